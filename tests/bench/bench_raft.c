@@ -1,12 +1,13 @@
-/* How many entries three cores of one group agree on in a second of processor time, alone: no disk, no network, one
- * thread for all three.
+/*
+ * Measures how many entries three Raft cores of one group commit per second of CPU time, on one thread and without disk
+ * or network.
  *
  * usage: bench_raft [--json] [--seconds N]
  *
- * So many proposals are kept in flight. In each turn every core takes what has arrived, its disk confirms what it was
- * given, and what is committed is applied; a log is cut when it has grown long. Messages go from core to core as they
- * are ("memory"), or as bytes: encoded in batches as nodes send them, and decoded again ("wire"). Each line is measured
- * for N seconds (2). */
+ * A fixed number of proposals is kept in flight. In each turn, every core receives its messages, persists its writes at
+ * once and applies the committed entries. A long log is compacted. Messages are passed as structs ("memory"), or are
+ * encoded in batches as nodes send them and decoded again ("wire"). Each line is measured for N seconds (default 2).
+ */
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,8 +25,8 @@
 #define ENTRY_MAX 4096
 #define QUEUE_MAX 1024          /* messages to one core in one turn */
 #define LETTERS_MAX (32u << 20) /* bytes to one core in one turn */
-#define LOG_ENTRIES 1024        /* the log is cut when it is longer */
-#define TURNS_A_LOOK 64         /* between looks at the clock */
+#define LOG_ENTRIES 1024        /* a longer log is compacted */
+#define TURNS_A_LOOK 64         /* between reads of the clock */
 #define NODE(id) ((uint32_t)(id))
 
 /* A message and its entries, kept until it is delivered. */
@@ -37,14 +38,14 @@ struct letter {
 struct core {
     uint64_t id;
     struct raft *raft;
-    uint64_t persist_seq; /* not confirmed yet; 0: none */
+    uint64_t persist_seq; /* the write that awaits confirmation; 0: none */
     uint64_t commit, applied;
-    /* what arrived, in one of two ways */
+    /* Incoming messages, as structs or as frames. */
     struct letter *letters;
     size_t letter_count;
     struct buf frames;
     struct raft_batch batch;
-    bool open; /* the batch */
+    bool open; /* `batch` is being filled */
 };
 
 struct world {
@@ -54,7 +55,7 @@ struct world {
     bool wire;
     uint64_t now_ms;
     uint64_t random;
-    struct letter *taken; /* what a core is taking, while more arrives */
+    struct letter *taken; /* the messages that a core is processing while more arrive */
     struct buf taken_frames;
     uint8_t data[ENTRY_MAX];
 };
@@ -122,7 +123,7 @@ static void take_letters(struct world *w, struct core *c) {
     }
 }
 
-/* Frames are what a length of 4 bytes says. */
+/* Each frame starts with a 4-byte length. */
 static void take_frames(struct world *w, struct core *c) {
     if (c->open) {
         peer_raft_end(&c->batch);
@@ -226,7 +227,7 @@ static void world_open(struct world *w, bool wire) {
         core_open(&w->cores[i], i + 1, &config);
     }
     w->leader = &w->cores[0];
-    w->now_ms = 2 * ELECTION_MS; /* who has just started may have promised another leader to wait so long */
+    w->now_ms = 2 * ELECTION_MS; /* a new core does not vote yet, in case it had supported a leader */
     core_step(w, w->leader, (struct raft_event){.kind = RAFT_EV_CAMPAIGN});
     for (int i = 0; i < 16; i++) {
         turn(w);

@@ -1,9 +1,11 @@
-/* How fast one core digests chunks, and seals records and opens them again, with each cipher of a session.
+/*
+ * Measures how fast one core hashes chunks, and seals and opens records with each session cipher.
  *
  * usage: bench_session [--json] [--seconds N]
  *
- * A batch of records is sealed into a buffer, then the other end of the session opens it. Each pair of lines is
- * measured for N seconds (1) of processor time. The ratio is to ChaChaPoly with records of the same size. */
+ * A batch of records is sealed into a buffer, and the other end of the session opens it. Each pair of lines is measured
+ * for N seconds (default 1) of CPU time. The ratio is relative to ChaChaPoly with records of the same size.
+ */
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,18 +18,18 @@
 #include "tests/bench/measure.h"
 
 #define WIRE_MAX (128 * 1024)
-#define BATCH_BYTES (64 * 1024) /* between two looks at the clock */
+#define BATCH_BYTES (64 * 1024) /* between two reads of the clock */
 #define SIZES 3
 
 struct end {
     struct session *session;
-    uint8_t wire[WIRE_MAX]; /* what it sent */
+    uint8_t wire[WIRE_MAX]; /* the bytes that it has sent */
     size_t wire_size;
     size_t plain_size;
 };
 
 struct speed {
-    double sealed, opened; /* records a second */
+    double sealed, opened; /* records per second */
 };
 
 static int on_network(void *ctx, size_t size, uint8_t **ret_room) {

@@ -1,17 +1,19 @@
-/* What a durable commit of the store costs, beside a file that is written and synced.
+/*
+ * Measures the cost of a durable commit in the store, compared with writing and syncing a plain file.
  *
  * usage: bench_store [--json] [--seconds N] DIRECTORY
  *
- * DIRECTORY must not exist; it is made on the disk that is to be measured, and left for a look at the sizes of the
- * files. Each line is measured for N seconds (2). Rivals take turns of a twentieth of a second, so that whatever else
- * the machine does hits all alike; a ratio is to the first of them, "file". One operation is one entry or value; a
- * group is what one commit makes durable.
+ * DIRECTORY must not exist. It is created on the disk to be measured, and is kept so that the file sizes can be
+ * inspected. Each line is measured for N seconds (default 2). The methods alternate every 50 ms, so that other load on
+ * the machine affects them equally. Ratios are relative to the first method, "file". An operation is one entry or
+ * value, and a group is the set of operations in one commit.
  *
- *   log     entries at the end, the oldest deleted: as one value each ("values"), together in values that fill pages
- *           ("blocks"), or the same with a write-ahead log ("ahead"), as nodes keep theirs.
- *           "file" overwrites a file made before, one write and one fdatasync a group; "file-growing" appends to one.
- *   upsert  values under keys drawn from KEYS. "file" writes the same bytes to random places of a file.
- *   chunk   whole chunks of 1 MiB */
+ *   log     Appends entries and deletes the oldest: one value per entry ("values"), packed into values that fill
+ *           pages ("blocks"), or packed and with a write-ahead log, as in a node ("ahead"). "file" overwrites a
+ *           preallocated file with one write and one fdatasync per group; "file-growing" appends to a file.
+ *   upsert  Writes values under random keys out of KEYS. "file" writes the same bytes at random offsets.
+ *   chunk   Writes whole chunks of 1 MiB.
+ */
 #include <fcntl.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -30,7 +32,7 @@
 #define TURN_SECONDS 0.05
 #define FILE_SIZE ((uint64_t)64 << 20)
 #define FILE_STEP ((size_t)1 << 20)
-#define LIVE_BYTES ((uint64_t)32 << 20) /* what a log keeps */
+#define LIVE_BYTES ((uint64_t)32 << 20) /* retained by a log */
 #define ENTRY_SIZE 4096
 #define BLOCK_SIZE (15 * 4096 - 16) /* 15 pages, less LMDB's header of an overflow run */
 #define PAGE_VALUE_SIZE (4096 - 16) /* the largest value that takes one page */
@@ -46,7 +48,7 @@ struct load {
     const char *what;
     unsigned group;       /* operations that are made durable together */
     size_t size;          /* of one operation */
-    const uint8_t *bytes; /* to write: as many as a group has */
+    const uint8_t *bytes; /* the data of one group */
 };
 
 struct rival {
@@ -67,7 +69,7 @@ struct bench {
     const char *directory;
     double seconds;
     bool json;
-    unsigned made; /* files and environments */
+    unsigned made; /* number of files and stores created */
     uint8_t *bytes;
 };
 
@@ -103,7 +105,7 @@ static int file_upsert(struct rival *r, const struct load *l) {
     return rc ? rc : file_sync(r);
 }
 
-/* Writing to places that were never written costs more, and is not what a log in a file would do. */
+/* Fills the file first, as a log file would be preallocated: the first write to a block costs more. */
 static int file_open(struct rival *r, const struct bench *b, const char *path) {
     r->fd = open(path, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     int rc = r->fd >= 0 ? 0 : ERR_IO;
@@ -136,7 +138,7 @@ static int store_append(struct rival *r, const struct load *l) {
     for (size_t at = 0; at < size && rc == 0; at += r->value_size) {
         rc = log_put(r, t, l->bytes + at, size - at < r->value_size ? size - at : r->value_size);
     }
-    return store_commit(t); /* which reports the error of a put */
+    return store_commit(t); /* also reports the error of a failed put */
 }
 
 static int store_upsert(struct rival *r, const struct load *l) {
@@ -300,7 +302,7 @@ int main(int argc, char **argv) {
     b.bytes = malloc(BYTES_MAX);
     int rc = b.bytes ? 0 : ERR_NOMEM;
     if (rc == 0) {
-        memset(b.bytes, 1, BYTES_MAX); /* some disks keep no zeros */
+        memset(b.bytes, 1, BYTES_MAX); /* some disks do not store zeros */
         rc = mkdir(b.directory, 0700) == 0 ? run(&b) : ERR_IO;
     }
     free(b.bytes);

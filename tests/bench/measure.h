@@ -1,4 +1,4 @@
-/* What the measuring programs share: the clock, and lines of results, as text or as JSON (one object a line). */
+/* Shared by the benchmarks: clocks, and result lines as text or as one JSON object per line. */
 #ifndef SHOAL_TEST_MEASURE_H
 #define SHOAL_TEST_MEASURE_H
 
@@ -17,25 +17,25 @@ static inline double measure_now(void) {
     return measure_clock(CLOCK_MONOTONIC);
 }
 
-/* What this process had of the processors: the same whatever else runs. */
+/* The CPU time of this process, which other load does not inflate. */
 static inline double measure_cpu(void) {
     return measure_clock(CLOCK_PROCESS_CPUTIME_ID);
 }
 
-/* Scatters numbers over all of 64 bits, each to a place of its own. */
+/* A bijection that scatters numbers over all 64 bits. */
 static inline uint64_t measure_scatter(uint64_t n) {
     n = (n + 1) * 0x9e3779b97f4a7c15ULL;
     return n ^ n >> 29;
 }
 
 struct measure {
-    const char *what;  /* of the program: what is measured */
-    const char *how;   /* by which means */
-    unsigned group;    /* operations of one commit; entries in flight */
+    const char *what;  /* the workload */
+    const char *how;   /* the method */
+    unsigned group;    /* operations per commit, or entries in flight */
     size_t size;       /* of one operation, in bytes */
-    double operations; /* a second */
-    double rounds;     /* commits a second; 0: not applicable */
-    double ratio;      /* of operations to those of the baseline; 0: not applicable, or this is it */
+    double operations; /* per second */
+    double rounds;     /* commits per second; 0: not applicable */
+    double ratio;      /* `operations` relative to the baseline; 0: not applicable, or this is the baseline */
 };
 
 static inline void measure_print(const struct measure *m, bool json) {

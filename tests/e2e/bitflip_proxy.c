@@ -1,7 +1,10 @@
-/* bitflip_proxy TARGET-PORT OFFSET...: a TCP proxy on loopback that damages what passes. Prints its port, then one line
- * for each bit it flipped. The first connection to come by an OFFSET has a bit of the byte there flipped, each
- * connection at most one; once all OFFSETs are used up, connections are left alone. An OFFSET counts what the dialling
- * side sent; one that begins with 'r' counts what came back. */
+/*
+ * bitflip_proxy TARGET-PORT OFFSET...: a TCP proxy on loopback that corrupts the stream.
+ *
+ * Prints its port, and then one line for each flipped bit. The first connection to reach an OFFSET gets a bit of that
+ * byte flipped. Each OFFSET is used once, and each connection gets at most one flip. An OFFSET counts the bytes from
+ * the dialling side, or with the prefix 'r' the bytes that return to it.
+ */
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -18,7 +21,7 @@
 
 #define BLOCK_SIZE 65536
 
-/* Shared by the processes: which OFFSETs are used up. */
+/* The OFFSETs. `used` is shared between the processes. */
 struct flips {
     char **texts;
     int count;
@@ -27,7 +30,7 @@ struct flips {
 
 struct pipe_end {
     int from, to;
-    bool back;   /* carries what comes back to the dialling side */
+    bool back;   /* carries the bytes that return to the dialling side */
     long offset; /* of the next byte */
 };
 
@@ -43,7 +46,7 @@ static bool send_all(int fd, const char *bytes, size_t size) {
     return true;
 }
 
-/* Damages the block at the first OFFSET in it that is still to be had; whether there was one. */
+/* Flips a bit at the first unused OFFSET within the block. Returns whether there was one. */
 static bool damage(const struct pipe_end *p, const struct flips *flips, char *block, long size) {
     for (int i = 0; i < flips->count; i++) {
         bool back = flips->texts[i][0] == 'r';
@@ -59,7 +62,7 @@ static bool damage(const struct pipe_end *p, const struct flips *flips, char *bl
     return false;
 }
 
-/* False when the connection is over. */
+/* Returns false when the connection has ended. */
 static bool carry(struct pipe_end *p, const struct flips *flips, bool *damaged) {
     char block[BLOCK_SIZE];
     ssize_t got = recv(p->from, block, sizeof(block), 0);
@@ -71,7 +74,7 @@ static bool carry(struct pipe_end *p, const struct flips *flips, bool *damaged) 
     return send_all(p->to, block, (size_t)got);
 }
 
-/* One connection, in a process of its own: as soon as one side has gone, so does the other. */
+/* Serves one connection in its own process, until either side closes. */
 static void serve(int client, unsigned target, const struct flips *flips) {
     int server = loopback_connect(target);
     if (server < 0) {

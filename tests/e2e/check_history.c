@@ -1,6 +1,10 @@
-/* check_history FILE... [--final FILE]: are these histories (of `shoal bench --history`) together linearizable, name by
- * name? With --final, a history of reads that were made when all was quiet: every name that was ever acknowledged as
- * written must have been found by each of its clients. Exit status 1 and the earliest offence when not. */
+/*
+ * check_history FILE... [--final FILE]: checks that histories from `shoal bench --history` are together linearizable
+ * for each name.
+ *
+ * --final gives a history of reads made after all writes had ended. Each of its clients must have found every name with
+ * an acknowledged write. On failure, prints the earliest violation and exits with status 1.
+ */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -85,7 +89,7 @@ static bool is(struct text t, const char *word) {
     return t.size == strlen(word) && memcmp(t.bytes, word, t.size) == 0;
 }
 
-/* Which of the words, ended by NULL, the string is. */
+/* Reads a string, and returns its index in the NULL-terminated `words`. */
 static unsigned take_word(struct cursor *c, const char *const *words) {
     struct text t = take_string(c);
     unsigned i = 0;
@@ -124,7 +128,7 @@ static void take_field(struct cursor *c, struct op *op) {
     }
 }
 
-/* What the fields must say of each other. */
+/* Whether the fields are consistent with each other. */
 static bool sensible(const struct op *op) {
     bool value_due = op->writes || op->result == RESULT_OK;
     return op->key.bytes && op->call > 0 && op->call <= op->ret && (op->value.bytes != NULL) == value_due &&
@@ -208,12 +212,12 @@ static int compare_ops(const void *a, const void *b) {
     return order != 0 ? order : compare_texts(x->value, y->value);
 }
 
-/* What is known to have had no effect and to have seen nothing says nothing. */
+/* An operation that is known to have changed nothing and observed nothing does not constrain the order. */
 static bool tells(const struct op *op) {
     return op->writes ? op->result != RESULT_FAIL : op->result == RESULT_OK || op->result == RESULT_ABSENT;
 }
 
-/* The operations of one name, ordered by value: numbers the values. */
+/* Numbers the values of one name's operations, which are sorted by value. */
 static size_t translate(const struct op *ops, size_t count, struct zones_op *out, size_t *ret_origin) {
     uint64_t value = ZONES_ABSENT;
     size_t told = 0;
@@ -259,7 +263,7 @@ static void show_fault(enum zones_verdict verdict, const struct op *ops, const s
     }
 }
 
-/* Each name by itself, for linearizability is local; tells of the offence that was called first. */
+/* Linearizability is local, so each name is checked separately. Reports the violation with the earliest call. */
 static bool check_orders(const struct history *h, size_t *ret_keys) {
     struct zones_op *told = calloc(h->count + 1, sizeof(*told));
     size_t *origin = calloc(h->count + 1, sizeof(*origin));
@@ -315,7 +319,7 @@ static bool found_by(const struct op *ops, size_t count, uint64_t client) {
     return false;
 }
 
-/* That what is found at the end is not too old follows from the orders; that it is found is asked here. */
+/* Checks that the final reads found each stored name. check_orders shows that they were not stale. */
 static bool check_finals(struct history *h) {
     find_finals(h);
     for (size_t from = 0, to; from < h->count; from = to) {

@@ -1,8 +1,10 @@
-/* crowd SOCKET IDLE PUTS GETS NAME SECONDS: programs that take up room and do nothing with it, in one process.
+/*
+ * crowd SOCKET IDLE PUTS GETS NAME SECONDS: imitates clients that hold a node's resources and make no progress.
  *
- * Opens IDLE connections that ask nothing; PUTS that send half of a file of 3 MiB and fall silent; GETS that ask for
- * NAME and read nothing. Prints "there" when all of them have done so, as far as they get: a node that is full does not
- * read on. Holds them for so many seconds, prints how many of each are still open, and ends. */
+ * Opens IDLE connections that send nothing, PUTS connections that send half of a 3 MiB file and stall, and GETS
+ * connections that request NAME and read nothing. Prints "there" when all have sent as much as the node accepts; a node
+ * with full buffers stops reading. After SECONDS, prints how many of each kind are still open, and exits.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -23,7 +25,7 @@
 struct guest {
     int fd;
     size_t sent;
-    const struct buf *words; /* what it has to say */
+    const struct buf *words; /* the bytes to send */
 };
 
 static int dial(const char *path) {

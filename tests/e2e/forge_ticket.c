@@ -1,5 +1,7 @@
-/* forge_ticket secret|id|swarm|inviter|expires: reads a ticket, changes one field of it, and prints a well-formed
- * ticket again: what somebody could make who knows the format but was never invited. */
+/*
+ * forge_ticket secret|id|swarm|inviter|expires: reads a ticket, changes one field, and prints a well-formed ticket, as
+ * an attacker could who knows the format but was never invited.
+ */
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,7 +21,7 @@ static bool forge(struct ticket *t, const char *field) {
     } else if (strcmp(field, "expires") == 0) {
         t->expires_ms += HOUR_MS;
     } else if (strcmp(field, "inviter") == 0) {
-        /* A valid key, but nobody's. */
+        /* A valid key that belongs to no member. */
         struct identity nobody;
         uint8_t seed[IDENTITY_SEED_SIZE] = {1};
         if (identity_from_seed(seed, &nobody) != 0) {

@@ -1,15 +1,17 @@
-/* A member of the swarm that lies: it has a node's key, stands at its address, and says what no node would.
+/*
+ * A dishonest member of the swarm. It uses a node's key and address, and sends messages that no correct node would.
  *
  *   liar DIRECTORY SWARM KIND SECONDS
  *
- * The node of that directory does not run. Standard input lists the members, a line each: number, id, address, as
- * `status` shows them. KIND is
- *   remove     every replica of everybody else is told to remove itself, and to make place for another
- *   term       every replica hears from a leader, and from a candidate, in a term beyond all others
- *   table      in the member table everybody else is gone, by an epoch of a million
- *   farewell   whoever knocks hears that it is gone
+ * The node of DIRECTORY must be stopped. Standard input lists one member per line: number, id and address, as `status`
+ * shows them. KIND is one of:
+ *   remove     asks every replica on the other nodes to remove itself, and to give way to another
+ *   term       sends every replica messages of a leader and of a candidate, with a huge term
+ *   table      sends a member table of epoch 1,000,000 in which all other members are gone
+ *   farewell   sends a removal notice to every node that connects
  *
- * Prints how many lies it told; exit status 1 when it was none. */
+ * Prints the number of lies, and exits with status 1 if there was none.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,7 +29,7 @@
 #include "node/uv/uv_world.h"
 #include "simnet/station/station.h"
 
-#define GROUPS_MAX 65 /* asked about: the root and 64 arcs */
+#define GROUPS_MAX 65 /* the root group and 64 arcs */
 #define STEP_MS 500
 #define ASK_MS 2000
 #define FORGED_TERM ((uint64_t)1 << 61)
@@ -107,7 +109,7 @@ static void answered(void *ctx, int status, const uint8_t *body, size_t size) {
     free(q);
 }
 
-/* The honest tell the liar what it must know to lie well. */
+/* Queries an honest node for the details that make a lie plausible. */
 static void ask(struct liar *l, uint32_t node, uint32_t group) {
     struct replica_request req = {.group = group, .replica = 1};
     struct question *q = malloc(sizeof(*q));
@@ -246,5 +248,5 @@ int main(int argc, char **argv) {
     l.told += strcmp(l.kind, "farewell") == 0 ? l.station.accepted : 0;
     printf("%lu lies\n", l.told);
     fflush(stdout);
-    _exit(l.told > 0 ? 0 : 1); /* what is left is the system's to take away, and no leak */
+    _exit(l.told > 0 ? 0 : 1); /* skips the leak check: the system frees the rest */
 }

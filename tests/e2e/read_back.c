@@ -1,6 +1,8 @@
-/* read_back PREFIX COUNT DIR...: reads the files PREFIX00000000, PREFIX00000001, ... through the node of each data
- * directory, and prints what came of it, as lines of a history (of `shoal bench --history`). Each node is a client of
- * its own. A read that fails is tried again, for READ_PATIENCE_S. */
+/*
+ * read_back PREFIX COUNT DIR...: reads the files PREFIX00000000, PREFIX00000001, ... through the node of each data
+ * directory, and prints the results in the format of `shoal bench --history`. Each node counts as one client. A failed
+ * read is retried for READ_PATIENCE_S seconds.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,7 +28,7 @@ static uint64_t now_ns(void) {
     return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
 }
 
-/* 0 and the digest, or an error. */
+/* Returns 0 and the digest, or an error. */
 static int read_file(const char *dir, const char *name, struct digest *ret_digest) {
     struct shoal *s;
     struct digest_state state;

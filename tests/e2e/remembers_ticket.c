@@ -1,5 +1,7 @@
-/* remembers_ticket PID: reads a ticket, and looks for its secret in the memory of a process, as bytes and as text. Says
- * "yes" and where, or "no"; when it cannot tell, it ends with 2. */
+/*
+ * remembers_ticket PID: reads a ticket, and searches the memory of a process for its secret, as bytes and as text.
+ * Prints "yes" and the location, or "no". Exits with status 2 if it cannot search.
+ */
 #include <inttypes.h>
 #include <stdbool.h>
 #include <stdio.h>
@@ -9,10 +11,10 @@
 #include "crypto/ticket.h"
 
 #define LINE_SIZE 512
-#define TEXT_AT 70 /* of the ticket's characters, those that only the secret decides */
+#define TEXT_AT 70 /* the characters of the ticket that depend only on the secret */
 #define TEXT_SIZE 40
 #define PIECE_SIZE ((size_t)1 << 20)
-/* A sanitizer's notes of which bytes are valid are mapped at once, for all addresses, and hold no data. */
+/* Larger mappings are a sanitizer's shadow memory, which holds no data. */
 #define MAPPED_MAX (UINT64_C(1) << 40)
 
 struct wanted {
@@ -21,7 +23,7 @@ struct wanted {
 };
 
 static bool has(FILE *memory, uint64_t first, uint64_t end, const struct wanted *w) {
-    static uint8_t bytes[PIECE_SIZE + TICKET_TEXT_MAX]; /* a piece, and as much of the next as may begin in it */
+    static uint8_t bytes[PIECE_SIZE + TICKET_TEXT_MAX]; /* a piece, and an overlap for a match that crosses its end */
     for (uint64_t at = first; at < end; at += PIECE_SIZE) {
         size_t size = end - at < sizeof(bytes) ? (size_t)(end - at) : sizeof(bytes);
         size = fseeko(memory, (off_t)at, SEEK_SET) == 0 ? fread(bytes, 1, size, memory) : 0;

@@ -1,5 +1,7 @@
-/* staged DIRECTORY: how many rows of snapshots lie in the state of a node, staged and not installed yet. DIRECTORY is a
- * copy of its meta/, for it is opened as a store. */
+/*
+ * staged DIRECTORY: prints the number of snapshot rows that a node has staged but not installed. DIRECTORY must be a
+ * copy of its meta/, because it is opened as a store.
+ */
 #include <stdio.h>
 
 #include "node/store/store.h"

@@ -1,12 +1,14 @@
-/* A stranger to the swarm, who knocks in every way but the right one.
+/*
+ * An unauthenticated peer that connects to a node and misbehaves.
  *
- *   stranger send PORT|PATH    connects, sends its standard input, and waits until it is hung up on: prints the
- *                              milliseconds that took
- *   stranger flood PORT N      opens N connections and holds on to each until it is hung up on; half of them send
- *                              garbage
- *   stranger port              prints a port that is free
+ *   stranger send PORT|PATH    sends its standard input, waits until the node closes the connection, and prints
+ *                              the elapsed milliseconds
+ *   stranger flood PORT N      opens N connections, half of which send garbage, and waits until the node has closed
+ *                              them all
+ *   stranger port              prints a free port
  *
- * Exit status 1 when that takes longer than WAIT_MS. */
+ * Exits with status 1 if that takes longer than WAIT_MS.
+ */
 #include <errno.h>
 #include <poll.h>
 #include <stdbool.h>
@@ -42,7 +44,7 @@ static int local_connect(const char *path) {
     return connect(fd, (const struct sockaddr *)&sa, sizeof(sa)) == 0 ? fd : -1;
 }
 
-/* What the other side says meanwhile is read, so that it is not the one that waits. */
+/* Discards the node's output, so that the node never blocks on it. */
 static bool hung_up(int fd) {
     char block[BLOCK_SIZE];
     ssize_t got;
@@ -73,7 +75,7 @@ static int run_send(const char *address) {
     }
     while ((size = fread(block, 1, sizeof(block), stdin)) > 0) {
         if (send(fd, block, size, MSG_NOSIGNAL) < 0) {
-            break; /* hung up on in the middle */
+            break; /* the node has closed the connection */
         }
     }
     bool over = wait_hung_up(fd, began + WAIT_MS);

@@ -1,4 +1,4 @@
-/* The first byte chooses the family, the rest is its message. */
+/* The first byte selects the message family, and the rest is the message. */
 #include "tests/unit/machine_families.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,5 +1,7 @@
-/* However a byte stream is cut, the reader delivers the same frames and the same verdict. The first byte sets the
- * limit, the second the seed of the cuts, the rest is the stream. */
+/*
+ * However a byte stream is fragmented, the reader must deliver the same frames and the same result. The first byte sets
+ * the size limit, the second seeds the fragmentation, and the rest is the stream.
+ */
 #include <string.h>
 
 #include "crypto/check.h"
@@ -24,7 +26,7 @@ static int on_frame(void *ctx, const uint8_t *frame, size_t size) {
     digest_of_parts(parts, 2, &d->chain);
     d->frames++;
     d->bytes += size;
-    /* A frame may be refused by its receiver: the verdict is passed on. */
+    /* The reader must pass on an error from the receiver of a frame. */
     return frame[0] == 0xff ? ERR_REFUSED : 0;
 }
 

@@ -1,9 +1,13 @@
-/* Hostile bytes to both roles of a session, at every stage of its life. The first bytes of the input choose:
- *   byte 0, bits 0-1: stage: fresh, half-way, open, or `changed` (below); bit 2: the initiator is attacked;
- *           bits 3 and 4: the initiator and the responder may use AESGCM, if this processor can
- *   byte 1: the fragments the bytes come in; byte 2 (changed only): which leg of the handshake is changed
- * In the stage `changed` the rest is not sent itself but laid over what the honest peer sends, by exclusive or, so
- * that the fuzzer reaches behind the authentication only if the authentication lets it. */
+/*
+ * Sends hostile bytes to both roles of a session, at every stage. The first bytes of the input select:
+ *   byte 0, bits 0-1   the stage: fresh, half-way, open or `changed`
+ *   byte 0, bit 2      the initiator is the target
+ *   byte 0, bits 3-4   the initiator and the responder may use AESGCM, if this processor supports it
+ *   byte 1             the size of the fragments
+ *   byte 2             for `changed`, the handshake message to change
+ * In the stage `changed`, the rest of the input is XORed over the honest peer's message. The fuzzer thus gets past the
+ * authentication only if the authentication is faulty.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -85,7 +89,7 @@ static int carry(struct end *from, struct end *to) {
     return feed(to, (struct input){from->wire, size, WIRE_MAX});
 }
 
-/* The stages of honest talk, until `legs` messages have been carried. Even ones are the initiator's. */
+/* Runs the honest handshake for `legs` messages. The initiator sends the even ones. */
 static void talk(struct end ends[2], unsigned legs) {
     for (unsigned i = 0; i < legs; i++) {
         CHECK(carry(&ends[i % 2], &ends[1 - i % 2]) == 0);
@@ -96,7 +100,7 @@ static void attack_with_bytes(struct end ends[2], enum stage stage, unsigned tar
     static const unsigned legs[] = {[STAGE_FRESH] = 0, [STAGE_HALFWAY] = 2, [STAGE_OPEN] = 3};
     talk(ends, legs[stage]);
     (void)feed(&ends[target], in);
-    CHECK(ends[target].plain_size == 0); /* nobody without the key makes it say anything */
+    CHECK(ends[target].plain_size == 0); /* without the key, no input yields plaintext */
 }
 
 /* Leg 3 is a sealed message of the responder. */
@@ -121,7 +125,8 @@ static void attack_with_changes(struct end ends[2], unsigned leg, struct input i
     CHECK(to->plain_size == 0);
     CHECK(leg == 3 || session_state(to->session) != SESSION_OPEN);
     if (rc == 0 && leg == 0 && to->wire_size > 0) {
-        CHECK(carry(to, from) != 0); /* the first message is in the clear: its writer notices, in the answer */
+        /* message one is not authenticated, so its sender detects the change in the response */
+        CHECK(carry(to, from) != 0);
     }
 }
 

@@ -1,11 +1,11 @@
-/* What node/port/clock.h promises. */
+/* The contract of node/port/clock.h. */
 #include "tests/port/world.h"
 
 struct wakes {
     struct world *w;
     int count;
-    uint64_t at_ms; /* of the last one */
-    int again;      /* so many more are asked for from inside, for a time that has passed */
+    uint64_t at_ms; /* of the last wake-up */
+    int again;      /* further wake-ups that the callback requests for a past time */
 };
 
 static void on_wake(void *ctx) {

@@ -1,4 +1,4 @@
-/* What node/port/disk.h promises. */
+/* The contract of node/port/disk.h. */
 #include <stdatomic.h>
 
 #include "crypto/check.h"
@@ -10,17 +10,17 @@
 
 #define OPS 2000
 #define PIECE (1u << 20)
-#define NOT_DONE 1 /* no status */
+#define NOT_DONE 1 /* not a valid status */
 
 struct fixture {
     struct world *w;
-    bool inside;         /* a call into the port is under way: nothing may be told */
-    int failures;        /* calls of on_failed, */
-    int failure;         /* and of the last one */
-    uint32_t done;       /* operations done */
-    uint32_t ran;        /* lazy ones told to have run */
-    uint32_t told;       /* either, each operation counted once */
-    atomic_bool reading; /* a view */
+    bool inside;         /* a call into the port is in progress, so no callback may run */
+    int failures;        /* calls of on_failed */
+    int failure;         /* the status of the last one */
+    uint32_t done;       /* completed operations */
+    uint32_t ran;        /* lazy writes reported as run */
+    uint32_t told;       /* operations reported in either way, each counted once */
+    atomic_bool reading; /* a view is being read */
 };
 
 struct probe {
@@ -28,12 +28,12 @@ struct probe {
     struct fixture *f;
     uint32_t number; /* its key */
     size_t size;     /* of the value to write */
-    int answer;      /* what run returns */
+    int answer;      /* the result of `run` */
     bool lazy, ran;
     int status;
-    uint32_t told;  /* how many were told of before this one, */
-    uint32_t order; /* and how many were done */
-    uint32_t found; /* by a read */
+    uint32_t told;  /* operations reported before this one */
+    uint32_t order; /* operations completed before this one */
+    uint32_t found; /* rows counted by a read */
 };
 
 static void on_failed(void *ctx, int status) {
@@ -80,8 +80,10 @@ static int run_write(struct txn *txn, struct disk_op *op) {
     return rc ? rc : b->answer;
 }
 
-/* Counts the entries, whose keys begin at 0 and leave none out: writes that came later are never there without those
- * that came before. */
+/*
+ * Counts the entries, and checks that their keys run from 0 without a gap: a write is never visible without the earlier
+ * ones.
+ */
 static int run_count(struct txn *txn, struct disk_op *op) {
     struct probe *b = (struct probe *)op;
     struct slice key = {0};
@@ -96,7 +98,7 @@ static int run_count(struct txn *txn, struct disk_op *op) {
     return b->answer;
 }
 
-/* Of a view, which one alone reads at a time. */
+/* Also checks that only one operation at a time reads the view. */
 static int run_count_alone(struct txn *txn, struct disk_op *op) {
     struct probe *b = (struct probe *)op;
     int rc = 0;
@@ -108,7 +110,7 @@ static int run_count_alone(struct txn *txn, struct disk_op *op) {
     return rc;
 }
 
-/* What was written last before this call is there, and nothing of what came after. */
+/* Checks that the last write before this read is visible, and that no later one is. */
 static int run_check_latest(struct txn *txn, struct disk_op *op) {
     struct probe *b = (struct probe *)op;
     uint8_t before[4], after[4];
@@ -139,7 +141,7 @@ static void on_ran(struct disk_op *op) {
 static void on_done(struct disk_op *op, int status) {
     struct probe *b = (struct probe *)op;
     assert_false(b->f->inside);
-    assert_int_equal(b->status, NOT_DONE); /* once */
+    assert_int_equal(b->status, NOT_DONE); /* completes only once */
     assert_int_equal(b->ran, b->lazy);
     b->status = status;
     b->order = b->f->done++;
@@ -228,7 +230,7 @@ static void writes_are_done_once_and_in_the_order_of_the_calls(void **state) {
     }
 }
 
-/* Plain writes, lazy ones and reads of the latest, as drawn. */
+/* Submits a random mix of plain writes, lazy writes and reads of the latest state. */
 static void ask_mixed(struct fixture *f, enum disk_env env, struct probe *b, uint32_t seed) {
     uint32_t last = UINT32_MAX;
     for (uint32_t i = 0; i < OPS; i++) {
@@ -237,7 +239,7 @@ static void ask_mixed(struct fixture *f, enum disk_env env, struct probe *b, uin
         if (draw < 60) {
             b[i].op.run = run_check_latest;
             b[i].found = last;
-            b[i].answer = draw < 20 ? ERR_NOT_FOUND : 0; /* harms nobody */
+            b[i].answer = draw < 20 ? ERR_NOT_FOUND : 0; /* a failed read does not affect other operations */
             read_latest(f, env, &b[i]);
         } else if (draw < 70) {
             write_plain(f, env, &b[i]);
@@ -407,12 +409,12 @@ static void views_are_limited_and_each_reads_its_environment(void **state) {
         }
         free(b);
     }
-    assert_non_null(disk_view_open(f->w->disk, DISK_META)); /* and left to the end of the disk */
+    assert_non_null(disk_view_open(f->w->disk, DISK_META)); /* left open until the disk closes */
 }
 
 /* ---- failing ----------------------------------------------------------------------------------------------------- */
 
-/* One operation of many fails. What was told to be done is there afterwards, and nothing else. */
+/* One of many operations fails. Afterwards exactly the writes that were reported as done must be stored. */
 static void fail_one(struct fixture *f, bool lazy_ones, bool lazy_failing) {
     struct probe *b = probes_new(f, 100, run_write), *later = probes_new(f, 3, run_work);
     uint32_t found = count_rows(f, DISK_META), before = f->done;
@@ -428,7 +430,7 @@ static void fail_one(struct fixture *f, bool lazy_ones, bool lazy_failing) {
     }
     WORLD_WAIT(f->w, f->failures > 0);
     uint32_t done = f->done - before;
-    assert_true(done <= 50); /* some may have been committed before the failing one was taken */
+    assert_true(done <= 50); /* some may have been committed before the failing one ran */
     assert_false(b[50].ran);
     later[1].op.run = run_count;
     later[2].op.run = run_write;
@@ -473,11 +475,12 @@ static void what_commits_cost_and_what_waits_is_measured(void **state) {
     assert_int_equal(durations_count(&m.disk_commit_duration[DISK_META]), before + 2);
     assert_true(m.disk_commit_duration[DISK_META].sum_us > 0);
     assert_true(m.disk_commit_bytes[DISK_META] >= bytes + PIECE);
-    WORLD_WAIT(f->w, (disk_measure(f->w->disk, &m), m.disk_used_bytes >= PIECE)); /* a disk looks now and then */
+    /* the disk measures its usage periodically */
+    WORLD_WAIT(f->w, (disk_measure(f->w->disk, &m), m.disk_used_bytes >= PIECE));
     free(b);
 }
 
-/* ---- room -------------------------------------------------------------------------------------------------------- */
+/* ---- free space -------------------------------------------------------------------------------------------------- */
 
 static void what_may_be_used_changes_while_it_is_open(void **state) {
     struct fixture *f = *state;

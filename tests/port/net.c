@@ -1,4 +1,4 @@
-/* What node/port/net.h promises. Both ends of every connection belong to this node. */
+/* The contract of node/port/net.h. Both ends of every connection belong to this node. */
 #include "tests/port/world.h"
 #include "tests/unit/net_ends.h"
 
@@ -54,7 +54,7 @@ static void bytes_come_back_whole_however_they_were_cut_and_written(void **state
                                                                 end_send_owned, end_send,   end_send_owned};
         senders[turn++ % (sizeof(senders) / sizeof(senders[0]))](near, size);
         if (net_unsent(near->conn) > 512 * 1024) {
-            WORLD_WAIT(f->w, net_unsent(near->conn) < 100 * 1024); /* also behind bytes that are under way */
+            WORLD_WAIT(f->w, net_unsent(near->conn) < 100 * 1024); /* later sends queue behind unsent bytes */
         }
     }
     end_extend(near, NET_EXTEND_MAX);
@@ -237,7 +237,7 @@ static void closing_sends_what_is_queued(void **state) {
     assert_int_equal(near->received + (size_t)near->drains, 0);
 }
 
-/* What the other end sends meanwhile must not turn into a reset that eats the last bytes. */
+/* Data from the other end must not cause a reset that discards the last bytes. */
 static void closing_sends_what_is_queued_also_while_the_peer_sends(void **state) {
     struct fixture *f = *state;
     listen_peer(f, STAY_QUIET);
@@ -263,7 +263,7 @@ static void closing_does_not_wait_for_a_peer_that_does_not_read(void **state) {
     uint64_t before_us = clock_exact_us(f->w->clock);
     end_close(near);
     WORLD_WAIT(f->w, near->closes == 1);
-    assert_true(clock_exact_us(f->w->clock) - before_us >= 900000); /* how much later depends on the machine */
+    assert_true(clock_exact_us(f->w->clock) - before_us >= 900000); /* the upper bound depends on the machine */
     assert_int_equal(near->status, 0);
     net_resume(far->conn);
     WORLD_WAIT(f->w, far->closes == 1);

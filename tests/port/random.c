@@ -1,7 +1,7 @@
-/* What node/port/random.h promises. */
+/* The contract of node/port/random.h. */
 #include "tests/port/world.h"
 
-#define DRAWS 4096 /* several pools of them, where there are pools */
+#define DRAWS 4096 /* spans several pools, if the port uses them */
 
 static void as_many_bytes_are_drawn_as_were_asked_for(void **state) {
     struct world *w = *state;
@@ -24,7 +24,7 @@ static int by_value(const void *a, const void *b) {
     return (*x > *y) - (*x < *y);
 }
 
-/* Neither from one world to another, nor from one start to the next. */
+/* Neither between worlds nor across a restart. */
 static void numbers_do_not_repeat(void **state) {
     struct world *w = *state, *other = world_new();
     uint64_t *drawn = calloc(DRAWS, sizeof(*drawn));
@@ -37,7 +37,7 @@ static void numbers_do_not_repeat(void **state) {
     }
     world_free(other);
     qsort(drawn, DRAWS, sizeof(*drawn), by_value);
-    assert_true(drawn[0] != 0); /* what a wiped place holds */
+    assert_true(drawn[0] != 0); /* 0 would come from a wiped part of a pool */
     for (size_t i = 1; i < DRAWS; i++) {
         assert_true(drawn[i - 1] != drawn[i]);
     }

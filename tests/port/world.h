@@ -1,5 +1,7 @@
-/* One node's place in a world, as the suites of this folder need it: its ports, and time that goes on. world_uv.c makes
- * it of the real world, world_sim.c of the simulated one; the linker chooses, as for the ports themselves. */
+/*
+ * The environment of the suites in this folder: one node's ports, and a way to let time pass. world_uv.c implements it
+ * with the real ports and world_sim.c with the simulated ones. The linker selects one, as it does for the ports.
+ */
 #ifndef SHOAL_TEST_WORLD_H
 #define SHOAL_TEST_WORLD_H
 
@@ -28,27 +30,29 @@ struct world {
     struct random *random;
     struct net *net;
     struct disk *disk;
-    char peer_addr[64];   /* to listen on, at any free port */
-    char nobody_addr[64]; /* where nobody listens */
-    char local_addr[96];  /* to listen on for local programs */
-    uint32_t conns_max;   /* at once */
-    bool turning;         /* a test that fails inside a callback leaves its world there, and nobody can free it */
-    struct {              /* a local program, and all that it was sent */
+    char peer_addr[64];   /* a listen address with any free port */
+    char nobody_addr[64]; /* an address without a listener */
+    char local_addr[96];  /* a listen address for local clients */
+    uint32_t conns_max;   /* limit of simultaneous connections */
+    bool turning;         /* still set if a test failed inside a callback; such a world cannot be freed */
+    struct {              /* a local client, and the bytes that it has received */
         uint8_t bytes[WORLD_USER_MAX];
         size_t size;
         bool closed;
     } user;
 };
 
-/* So often each suite is run: a simulated world is another one each time. */
+/* How often each suite runs. A simulated world has a new seed each time. */
 extern const int world_rounds;
 
 struct world *world_new(void);
 void world_free(struct world *w);
-/* Lets something happen, or a little time pass. Fails the test when the world has lasted for too long. */
+/* Processes an event or lets a little time pass. Fails the test if the world has exceeded its time limit. */
 void world_turn(struct world *w);
-/* The disk is opened again, as by the next start of the node. Nothing may be under way, unless the disk has failed. The
- * other ports may be new ones too. */
+/*
+ * Reopens the disk, as a restart of the node would. No operation may be in progress, unless the disk has failed. The
+ * other ports may be replaced too.
+ */
 void world_reopen(struct world *w);
 void world_user_connect(struct world *w); /* to local_addr */
 void world_user_send(struct world *w, const uint8_t *bytes, size_t size);

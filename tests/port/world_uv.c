@@ -1,4 +1,4 @@
-/* The real world: node/uv, a directory of its own, and sockets of this machine. */
+/* The real world: node/uv, a scratch directory, and sockets of this machine. */
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -10,7 +10,7 @@
 #include "tests/port/world.h"
 #include "tests/unit/scratch.h"
 
-#define LIMIT_MS 60000 /* then it hangs, and is not slow */
+#define LIMIT_MS 60000 /* a test that takes this long has hung */
 #define TICK_MS 5
 #define CONNS_MAX 64
 #define LOCALS_MAX 16
@@ -22,14 +22,14 @@ struct place {
     uint64_t limit_ms;
     char directory[SCRATCH_SIZE];
     bool disk_open;
-    int nobody; /* a socket that has the port and does not listen */
+    int nobody; /* a socket that holds the port without listening */
     int user;   /* -1: none */
 };
 
 const int world_rounds = 1;
 
 static void on_tick(uv_timer_t *timer) {
-    (void)timer; /* turns the loop, so that whoever waits looks again */
+    (void)timer; /* only wakes the loop, so that a waiting test checks its condition */
 }
 
 static void disk_open(struct place *p) {

@@ -1,5 +1,6 @@
-/* For tests of replicas that come and go: one node of groups, and another that asks it for things a leader would ask
- * for. */
+/*
+ * A fixture for tests of the replica life cycle. Host 1 runs node/groups, and host 2 sends it the requests of a leader.
+ */
 #ifndef SHOAL_TEST_GROUP_HOST_H
 #define SHOAL_TEST_GROUP_HOST_H
 
@@ -21,7 +22,7 @@
 #include "simnet/world/sim.h"
 
 #define HOSTS 2
-#define LEADER 2 /* the host that asks */
+#define LEADER 2 /* the host that sends the requests */
 #define BITS 0
 #define ARC 1 /* the only group that is not the root */
 #define ANSWERS_MAX 8
@@ -46,17 +47,17 @@ struct group_host {
     struct groups *groups;
     bool started;
     int removed;
-    int asks;        /* whether a replica still belongs */
-    const int *says; /* answers of host 2 to proposals, one after the other */
+    int asks;        /* queries whether a replica is still a member */
+    const int *says; /* host 2's responses to successive proposals */
     int says_count;
-    bool gone;   /* host 2 says that whatever replica it is asked about was removed */
-    bool agrees; /* host 2 plays replica 2, which votes for replica 1 and has whatever it is sent, */
-    bool lacks;  /* but whose state is damaged */
+    bool gone;   /* host 2 reports every queried replica as removed */
+    bool agrees; /* host 2 plays replica 2, which votes for replica 1 and acknowledges everything */
+    bool lacks;  /* that replica reports a corrupt state */
     struct pupil {
-        bool here;               /* host 2 plays replica 2, which knows nothing yet */
-        int silent_at;           /* this piece, counted from 1, is not answered */
-        int pieces;              /* that came, */
-        uint32_t first, highest; /* number of the first after the silence; of all */
+        bool here;               /* host 2 plays an empty replica 2 */
+        int silent_at;           /* this snapshot piece, counted from 1, gets no response */
+        int pieces;              /* pieces received */
+        uint32_t first, highest; /* piece numbers: the first after the unanswered one, and the highest */
     } pupil;
 };
 
@@ -72,9 +73,9 @@ struct fixture {
     struct placement *placement;
 };
 
-/* ---- a replica that knows nothing -------------------------------------------------------------------------------- */
+/* ---- an empty replica -------------------------------------------------------------------------------------------- */
 
-/* It rejects whatever the log offers. */
+/* Rejects every append. */
 static inline void pupil_hears(struct group_host *h, const uint8_t *frame, size_t size) {
     struct raft_batch_reader *reader;
     struct raft_message *m;
@@ -126,7 +127,7 @@ static inline void agreeing_hears(struct group_host *h, const uint8_t *frame, si
     raft_batch_close(reader);
 }
 
-/* By a configuration in which it stands alone, and which is newer than any other. */
+/* If h->gone, responds with a very new configuration that contains only host 2. */
 static inline void says_gone(const struct group_host *h, struct peers_call *call) {
     struct replica_answer answer = {.replica = 40, .term = 1, .config = {.index = 1000, .next_id = 50, .count = 1}};
     struct buf b;
@@ -357,7 +358,7 @@ static inline void boot_peers(struct group_host *h) {
                                          .located = on_located,
                                          .make_ping = on_make_ping,
                                          .ctx = h}};
-    /* Each start is a life that holds no promise of the one before. */
+    /* Each start is a new incarnation, which is not bound by votes of the previous one. */
     const struct life_claim claim = {.life = {.number = 1 + sim_now_us(h->fixture->sim)}, .flags = LIFE_CLEAN};
     timers_init(&h->timers, on_arm, h);
     clock_on_wake(h->ports.clock, on_wake, h);
@@ -448,7 +449,7 @@ static inline void add_member(struct fixture *f, uint32_t node) {
     assert_int_equal(members_apply(f->members, &m, 1), 0);
 }
 
-/* Host 1 founded the swarm and leads both its groups as replica 1; or it has no replica yet. */
+/* With `founder`, host 1 has founded the swarm and leads both groups as replica 1. Otherwise it has no replica. */
 static inline struct fixture *world(void **state, bool founder) {
     struct fixture *f = *state;
     struct txn *t;
@@ -508,7 +509,7 @@ static inline void on_answer(void *ctx, int status, const uint8_t *body, size_t 
     }
 }
 
-/* Questions asked in one turn arrive in one turn, in this order. */
+/* Requests that are sent in one loop iteration arrive in one iteration, in order. */
 static inline struct answer *ask(struct fixture *f, enum peer_op op, const struct buf *body) {
     struct answer *a = &f->answers[f->asked++ % ANSWERS_MAX];
     *a = (struct answer){.fixture = f};

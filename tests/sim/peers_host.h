@@ -1,4 +1,7 @@
-/* Two nodes of nothing but peers on the simulated ports, and a third host that says what it likes. */
+/*
+ * A fixture with two nodes that run only node/peers on the simulated ports, and a third host that sends arbitrary
+ * bytes.
+ */
 #ifndef SHOAL_TEST_PEERS_HOST_H
 #define SHOAL_TEST_PEERS_HOST_H
 
@@ -20,12 +23,12 @@
 #include "simnet/world/sim.h"
 
 #define HOSTS 4
-#define RAW 3 /* the host that is no node */
+#define RAW 3 /* the host without a node */
 #define CONNS_MAX 256
-#define LARGE 100000 /* bytes of an answer that must take the bulk lane */
+#define LARGE 100000 /* bytes of a response that needs the bulk lane */
 
-/* What host RAW does on a connection. */
-enum manner { SILENT, GARBAGE, AS_MEMBER, AS_GUEST, HALFWAY, UNINVITED /* knows whom it calls not */ };
+/* The behaviour of host RAW on a connection. */
+enum manner { SILENT, GARBAGE, AS_MEMBER, AS_GUEST, HALFWAY, UNINVITED /* lacks the knowledge for a valid knock */ };
 
 struct raw {
     struct fixture *fixture;
@@ -33,11 +36,11 @@ struct raw {
     struct identity *identity;
     struct net_conn *conn; /* NULL: never dialled, or closed */
     struct session *session;
-    uint8_t *knock; /* where it goes, while the first message is written */
-    size_t heard;   /* bytes */
+    uint8_t *knock; /* the space for the knock, while the first message is written */
+    size_t heard;   /* bytes received */
     struct frame_reader frames;
     int replies, farewells, status;
-    struct peer_life life; /* that it was told */
+    struct peer_life life; /* the incarnation that the node reported to it */
     uint64_t closed_us;
 };
 
@@ -50,18 +53,18 @@ struct peer_host {
     struct identity identity;
     int requests, opened, lost, logs, farewells;
     uint64_t farewell_epoch;
-    struct life_claim claim; /* number 0: the first life */
+    struct life_claim claim; /* number 0 is the first incarnation */
     int noted, doubted, reborn;
     struct peer_life why; /* of the last doubt */
-    bool forgetful;       /* says of no life that it is durable */
-    int alive, suspected; /* how often it was told so of anybody */
-    uint64_t heard_ms;    /* what the last lapse said */
+    bool forgetful;       /* never reports an incarnation as durable */
+    int alive, suspected; /* callbacks of each kind, for any peer */
+    uint64_t heard_ms;    /* as reported by the last suspected failure */
     uint64_t lapsed_us;
     bool unfit;
-    int pings; /* that it made */
+    int pings; /* pings sent */
     uint64_t incarnation;
     uint32_t from;
-    bool hold; /* do not answer */
+    bool hold; /* do not respond */
     struct peers_call *held;
     size_t answer_size;
 };
@@ -193,9 +196,9 @@ static inline void boot_peers(struct peer_host *h) {
     peers_set_claim(h->station.peers, &h->claim);
 }
 
-/* ---- a host that says what it likes ------------------------------------------------------------------------------ */
+/* ---- a host that sends arbitrary bytes --------------------------------------------------------------------------- */
 
-/* The first message has room before it for its knock. */
+/* Reserves space for the knock before the first message. */
 static inline int raw_room(void *ctx, size_t size, uint8_t **ret_room) {
     struct raw *r = ctx;
     size_t before = !r->knock ? KNOCK_SIZE : 0;
@@ -228,7 +231,7 @@ static inline int raw_plain(void *ctx, const uint8_t *bytes, size_t size) {
     return frame_read(&r->frames, bytes, size, raw_frame, r);
 }
 
-/* Whoever answers a member that is none has dialled in vain. */
+/* Host RAW never responds to a node that dials it. */
 static inline void raw_accepted(void *ctx, struct net_conn *c) {
     (void)ctx;
     (void)c;
@@ -347,7 +350,7 @@ static inline void set_member(struct fixture *f, uint32_t node, enum member_stat
     assert_int_equal(members_apply(f->members, &m, epoch), 0);
 }
 
-/* The node knows its swarm and everybody in the table. */
+/* Gives the node its swarm id, its address and the member table. */
 static inline void enter(struct fixture *f, uint32_t node) {
     peers_set_swarm(f->hosts[node].station.peers, f->swarm, node);
     peers_set_addr(f->hosts[node].station.peers, sim_host_addr(sim_host(f->sim, node)));
@@ -364,7 +367,7 @@ static inline void make_identity(struct identity *id, uint8_t tag) {
     assert_int_equal(identity_from_seed(seed, id), 0);
 }
 
-/* Members 1 and 2 are up and in the table, but not yet entered; host RAW is up and in no table. */
+/* Members 1 and 2 are up and in the table, but enter() has not run. Host RAW is up and in no table. */
 static inline struct fixture *fixture_new(unsigned aes) {
     struct fixture *f = calloc(1, sizeof(*f));
     assert_non_null(f);

@@ -1,4 +1,4 @@
-/* What tests of whole swarms do often: found one, ask its nodes, put files all the while, wait until all is well. */
+/* Helpers for tests of whole swarms: founding, requests, background writes, and waiting for convergence. */
 #ifndef SHOAL_TEST_SWARM_USE_H
 #define SHOAL_TEST_SWARM_USE_H
 
@@ -23,9 +23,9 @@
 #define CALL_US (60 * (uint64_t)SIM_SECOND)
 #define PUTTERS_MAX 6
 #define FILES_EACH_MAX 500
-#define SMALL_SIZE 100 /* of a file that is inline */
+#define SMALL_SIZE 100 /* of an inline file */
 
-/* ---- asking ------------------------------------------------------------------------------------------------------ */
+/* ---- requests ---------------------------------------------------------------------------------------------------- */
 
 struct asked {
     struct user_result answer;
@@ -38,7 +38,7 @@ static inline void on_answer(void *ctx, const struct user_result *result) {
     a->answered = true;
 }
 
-/* Any answer will do; who wants a good one looks at it. It is valid until the next question. */
+/* Returns the response whatever its status. It is valid until the next request. */
 static inline const struct user_result *ask(struct swarm *w, uint32_t number, struct user_request *q) {
     static struct asked a;
     q->timeout_us = CALL_US;
@@ -79,7 +79,7 @@ static inline void join(struct swarm *w, uint32_t number) {
     start(w, number);
 }
 
-/* All arcs on their replicas, every reference with its chunk and every chunk with its reference. */
+/* Waits until every arc is on its assigned replicas, every reference has its chunk, and every chunk has a reference. */
 static inline void expect_whole_within(struct swarm *w, uint64_t limit_us) {
     char message[SWARM_MESSAGE_SIZE];
     uint64_t until = sim_now_us(w->sim) + limit_us;
@@ -93,7 +93,7 @@ static inline void expect_whole_within(struct swarm *w, uint64_t limit_us) {
     }
 }
 
-/* Hosts 1 to options->nodes, as the members of the same numbers. */
+/* Starts hosts 1 to options->nodes as the members with the same numbers. */
 static inline void found(struct swarm *w, const struct swarm_options *options) {
     swarm_init(w, options);
     start(w, 1);
@@ -152,7 +152,7 @@ static inline void put_next(struct putter *p) {
     }
 }
 
-/* Through the hosts from first to last, in turn. */
+/* Assigns the writers to the hosts from `first` to `last`, round-robin. */
 static inline void load_start(struct load *l, uint32_t first, uint32_t last) {
     assert_true(l->putters <= PUTTERS_MAX && l->files_each <= FILES_EACH_MAX);
     for (uint32_t i = 0; i < l->putters; i++) {

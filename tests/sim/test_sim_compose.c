@@ -1,4 +1,4 @@
-/* Copies and compositions when something is in their way: names that are none, a full disk, each other. */
+/* Copying and composing files with invalid names, on a full disk, and concurrently. */
 #include "tests/sim/swarm_use.h"
 
 #include "crypto/identity.h"
@@ -6,10 +6,10 @@
 #include "tests/unit/schema_fill.h"
 
 #define DISK ((uint64_t)4 << 30)
-#define NO_CHUNKS ((uint64_t)200 << 20) /* are written when no more is free: node/store/room.h */
+#define NO_CHUNKS ((uint64_t)200 << 20) /* free bytes at which no chunk is written: node/store/room.h */
 
-#define OFTEN ((USER_NAME_SIZE - 1) / 2) /* so many names of one letter fit a question */
-#define APPENDING_COSTS 10               /* entries of logs */
+#define OFTEN ((USER_NAME_SIZE - 1) / 2) /* the number of one-letter names that fit into a request */
+#define APPENDING_COSTS 10               /* log entries */
 #define ROUNDS 20
 #define CROWD 60
 #define CROWD_KEEPS (8 * CHUNK_PLAIN_MAX)
@@ -63,7 +63,7 @@ static void forget_client(void *ctx, int status) {
     ((struct question *)ctx)->client = NULL;
 }
 
-/* Streams have nothing in them but their end. */
+/* A request with a stream gets an empty one. */
 static void expect_answer(struct swarm *w, const struct client_message *m) {
     struct question q = {.answered = false};
     const struct sim_client_events events = {
@@ -72,7 +72,7 @@ static void expect_answer(struct swarm *w, const struct client_message *m) {
     client_encode(m, &q.bytes);
     if (q.bytes.error == ERR_TOO_LARGE) {
         buf_release(&q.bytes);
-        return; /* it cannot even be said */
+        return; /* the request cannot even be encoded */
     }
     if (m->kind == CLIENT_PUT || m->kind == CLIENT_COMPOSE || m->kind == CLIENT_TRANSACT) {
         client_encode(&(const struct client_message){.kind = CLIENT_END}, &q.bytes);
@@ -90,7 +90,7 @@ static void expect_answer(struct swarm *w, const struct client_message *m) {
     buf_release(&q.bytes);
 }
 
-/* In the place of one of its texts, or of all of them. */
+/* Sends the request with `text` in each of its text fields in turn, and in all of them. */
 static uint32_t ask_with(struct swarm *w, enum client_kind kind, const char *text) {
     const struct schema *s = client_schema(kind);
     uint32_t asked = 0;
@@ -135,7 +135,10 @@ static void no_question_about_no_name_ends_a_node(void **state) {
 
 /* ---- a full disk ------------------------------------------------------------------------------------------------- */
 
-/* Its lists of chunks are written again, and are there already. They are no smaller than the file that does not fit. */
+/*
+ * The move rewrites the file's chunk lists, which are already stored. They are no smaller than the file that does not
+ * fit.
+ */
 static void a_large_file_moves_on_a_full_disk(void **state) {
     struct swarm w;
     (void)state;
@@ -163,7 +166,7 @@ static void begin_to_ask(struct swarm *w, uint32_t through, struct user_request 
     user_call(swarm_node(w, through)->host, &q, on_answer, a);
 }
 
-/* Of two that append at once one may have to try again, but neither is told of a condition that it never gave. */
+/* One of two concurrent appends may have to be retried, but neither fails on a condition that its client never gave. */
 static void who_appends_at_the_same_time_is_told_to_try_again(void **state) {
     const struct swarm_options options = {.seed = 1, .nodes = 3, .bits = 2, .replicas = 3, .capacity = CAPACITY};
     const struct user_request append = {.kind = USER_COMPOSE, .name = "log", .after = "log\nx"};
@@ -191,7 +194,7 @@ static void who_appends_at_the_same_time_is_told_to_try_again(void **state) {
     end(&w);
 }
 
-/* Small chunks between large ones are not read, and written again, whenever something is appended. */
+/* An append does not read and rewrite the small chunks that lie between large ones. */
 static void appending_costs_little_whatever_is_there(void **state) {
     struct user_request q = {.kind = USER_COMPOSE, .name = "mixed", .after = "mixed\nx"};
     struct swarm w;
@@ -206,7 +209,7 @@ static void appending_costs_little_whatever_is_there(void **state) {
     end(&w);
 }
 
-/* Nobody sends what they read of small parts, so that nothing but themselves keeps it from becoming too much. */
+/* The small parts that compositions read are not sent anywhere, so no flow control limits their memory. */
 static void many_compositions_keep_little(void **state) {
     static struct asked a[CROWD];
     char name[USER_NAME_SIZE];

@@ -1,5 +1,7 @@
-/* A file whose content is not what its row's digest says is not delivered, by whatever way it came to be: here the rows
- * are written otherwise while the node is down, as whole rows, so that nothing below notices. */
+/*
+ * A file whose content does not match the digest in its row is never delivered, whatever the cause. The test rewrites
+ * whole rows while the node is down, so that the store's checksums stay valid.
+ */
 #include "tests/sim/swarm_use.h"
 
 #include "crypto/identity.h"
@@ -24,7 +26,7 @@ static const struct user_result *get(struct swarm *w, uint64_t number) {
     return ask(w, 1, &q);
 }
 
-/* Another byte, or another chunk, under the same digest. */
+/* Changes a byte or a chunk, and keeps the file's digest. */
 static void alter(struct name_row *row, uint8_t *bytes) {
     if (row->is_inline) {
         memcpy(bytes, row->bytes, row->size);
@@ -72,7 +74,7 @@ static void what_is_not_what_was_stored_is_not_delivered(void **state) {
     for (uint64_t i = 0; i < 4; i++) {
         put(&w, i + 1, sizes[i / 2]);
     }
-    run_ms(&w, 2000); /* what is applied is committed, so that nothing is applied again */
+    run_ms(&w, 2000); /* the applied state is committed, so the restart applies nothing again */
     sim_host_crash(swarm_node(&w, 1)->host, SIM_CRASH_PROCESS);
     alter_row(swarm_node(&w, 1)->host, 2);
     alter_row(swarm_node(&w, 1)->host, 4);

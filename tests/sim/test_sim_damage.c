@@ -1,4 +1,4 @@
-/* Damage to chunks: bits that change where they lie, and reads that find another chunk. */
+/* Simulated corruption of chunks: flipped bits on disk, and misdirected reads. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -86,7 +86,7 @@ static void read_often(struct fixture *f) {
 }
 
 struct wrong {
-    uint32_t told; /* by the store */
+    uint32_t told; /* detected by the store */
     uint32_t unnoticed;
 };
 

@@ -1,5 +1,4 @@
-/* The simulated disk, beyond what both worlds promise (tests/port/disk.c): when things happen, what a crash keeps,
- * faults. */
+/* The simulated disk beyond the port's contract (tests/port/disk.c): timing, crashes and faults. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -174,7 +173,7 @@ static void writes_queued_during_a_commit_share_the_next_one(void **state) {
         assert_true(stored(&f, key));
     }
     assert_true(f.ops[1].done_us > 0);
-    assert_true(f.ops[2].done_us > f.ops[1].done_us); /* the first one went alone: the writer was idle */
+    assert_true(f.ops[2].done_us > f.ops[1].done_us); /* the idle writer committed the first one alone */
     assert_int_equal(f.ops[10].done_us, f.ops[2].done_us);
     sim_free(f.sim);
 }
@@ -340,10 +339,10 @@ static void lazy_writes_that_wait_are_bounded_in_bytes(void **state) {
         early += w->done_us - w->ran_us < 8 * SIM_MS;
         sim_free(f.sim);
     }
-    assert_int_equal(early, 10); /* where a hold of up to 50 ms is drawn otherwise */
+    assert_int_equal(early, 10); /* the other seeds draw a different hold of up to 50 ms */
 }
 
-/* One crash in the middle of a commit of three, with two more queued behind. Returns how many were kept. */
+/* Crashes during a commit of three writes, with two more queued. Returns how many survived. */
 static int crash_in_a_commit(uint64_t seed, enum sim_crash how) {
     struct fixture f;
     open_world(&f, seed);
@@ -402,7 +401,7 @@ static void abandoned_operations_come_back_to_be_freed(void **state) {
     size_t ran = f.run_count;
     sim_host_crash(f.host, SIM_CRASH_PROCESS);
     assert_int_equal(f.done_count, 4);
-    assert_true(f.run_count <= ran + 1); /* at most the batch that was kept: the first write alone */
+    assert_true(f.run_count <= ran + 1); /* at most the surviving batch, which is the first write alone */
     assert_int_equal(f.ops[1].status + f.ops[2].status, 0);
     assert_int_equal(read->status, ERR_ABORTED);
     assert_int_equal(work->status, ERR_ABORTED);
@@ -429,7 +428,7 @@ static void a_failed_commit_ends_the_disk(void **state) {
     sim_host_start(f.host);
     write_key(&f, 5);
     sim_run_until(f.sim, 3 * SIM_SECOND);
-    assert_true(stored(&f, 5)); /* a new start has a working disk */
+    assert_true(stored(&f, 5)); /* the disk works again after a restart */
     sim_free(f.sim);
 }
 
@@ -444,7 +443,7 @@ static void a_hung_disk_completes_nothing_until_its_end(void **state) {
     struct write_op *work = make_op(&f, 3, run_work);
     disk_work(f.ports.disk, &work->op);
     sim_run_until(f.sim, 5 * SIM_SECOND - 1);
-    assert_int_equal(f.done_count, 1); /* the work, which needs no disk */
+    assert_int_equal(f.done_count, 1); /* only the work item, which needs no disk */
     assert_int_equal(work->times_done, 1);
     sim_run_until(f.sim, 6 * SIM_SECOND);
     assert_int_equal(f.done_count, 3);
@@ -461,13 +460,13 @@ static void a_slow_disk_takes_its_time(void **state) {
     disk_write(f.ports.disk, DISK_CHUNKS, &other->op);
     sim_run_until(f.sim, 100 * SIM_MS);
     assert_int_equal(f.done_count, 1);
-    assert_int_equal(other->times_done, 1); /* the other environment has its own pace */
+    assert_int_equal(other->times_done, 1); /* the other store is not slowed */
     sim_run_until(f.sim, 60 * SIM_SECOND);
     assert_int_equal(f.done_count, 2);
     sim_free(f.sim);
 }
 
-/* Of 64 MiB the last 16 are kept from chunks, 6 from names, 2 from logs. */
+/* Of 64 MiB, chunks cannot use the last 16, names the last 6, and logs the last 2. */
 static void a_disk_that_others_fill_stops_one_use_after_the_other(void **state) {
     (void)state;
     struct fixture f;
@@ -523,13 +522,13 @@ static void a_wiped_disk_is_empty(void **state) {
     sim_free(f.sim);
 }
 
-/* Of the value that a record wrote and another one wrote again, the later counts. */
+/* If two records wrote the same key, the later one counts. */
 static void lost_records_take_back_what_nobody_wrote_since(void **state) {
     (void)state;
     struct fixture f;
     open_world(&f, 10);
     sim_journal_keep(f.host, true);
-    for (uint8_t i = 0; i < 5; i++) { /* each in a record of its own: 1, 2, 3, 2, 4 */
+    for (uint8_t i = 0; i < 5; i++) { /* keys 1, 2, 3, 2 and 4, each in its own record */
         disk_write(f.ports.disk, DISK_LOG, &make_op(&f, i == 3 ? 2 : i == 4 ? 4 : i + 1, run_write)->op);
         sim_run_until(f.sim, (i + 1) * (uint64_t)SIM_SECOND);
     }

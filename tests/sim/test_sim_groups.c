@@ -1,8 +1,10 @@
-/* Replicas that come and go, are fed and asked: one node of groups, and another that asks it for things a leader would
- * ask for. */
+/*
+ * The life cycle of replicas, with their snapshots and queries. Host 1 runs node/groups, and host 2 sends it the
+ * requests of a leader.
+ */
 #include "tests/sim/group_host.h"
 
-/* ---- birth and death --------------------------------------------------------------------------------------------- */
+/* ---- creation and removal ---------------------------------------------------------------------------------------- */
 
 static void a_removed_replica_never_comes_back(void **state) {
     struct fixture *f = world(state, false);
@@ -24,7 +26,7 @@ static void a_removed_replica_never_comes_back(void **state) {
     expect_create(f, 5, ERR_STALE);
 }
 
-/* A tombstone would be one node's word for good. */
+/* A tombstone would make one node's unconfirmed report permanent. */
 static void a_removal_of_what_is_not_here_leaves_nothing(void **state) {
     struct fixture *f = world(state, false);
     expect_remove(f, 1000000, 0);
@@ -36,7 +38,7 @@ static void a_removal_of_what_is_not_here_leaves_nothing(void **state) {
     assert_int_equal(replica_here(f), 5);
 }
 
-/* It is a place for a snapshot, and nothing yet. Whose word its id was does not matter. */
+/* Such a replica is only a placeholder without state, so it does not matter which node chose its id. */
 static void a_replica_that_awaits_its_snapshot_makes_place_for_any_other(void **state) {
     struct fixture *f = world(state, false);
     expect_create(f, 1u << 30, 0);
@@ -50,7 +52,7 @@ static void a_replica_that_awaits_its_snapshot_makes_place_for_any_other(void **
     expect_create(f, 4, 0);
 }
 
-/* It is the only one that votes in its group, so it would have to know. */
+/* As the only voter of its group, it would know of its own removal. */
 static void a_lone_voter_is_removed_by_nobody(void **state) {
     struct fixture *f = world(state, true);
     f->hosts[LEADER].gone = true;
@@ -72,7 +74,7 @@ static struct raft_config two(void) {
     return c;
 }
 
-/* Host 1 is replica 1 of two that vote; whether it leads is up to host 2. */
+/* Makes host 1 replica 1 of this configuration. Host 2's vote decides whether it leads. */
 static void be_one_of(struct fixture *f, const struct raft_config *c, enum raft_lack lack) {
     const struct hard_row hard = {.replica = 1, .hard = {.term = 1}, .base_index = 1, .base_term = 1, .config = *c};
     const struct applied_row applied = {.replica = 1, .index = 1, .term = 1, .config = *c, .lack = lack};
@@ -101,7 +103,7 @@ static bool is_joint(struct fixture *f) {
     return raft_config_joint(&info.config);
 }
 
-/* The old half stays until the new voters have all chunks, which one that was buried since never will. */
+/* The old half stays until the new voters have all chunks, which a voter that was tombstoned meanwhile never will. */
 static void a_joint_configuration_does_not_wait_for_a_buried_voter(void **state) {
     struct fixture *f = world(state, false);
     struct raft_config c = two();
@@ -180,7 +182,7 @@ static void what_is_no_group_or_no_replica_is_refused(void **state) {
 
 /* ---- queries ----------------------------------------------------------------------------------------------------- */
 
-/* The query has its read index, and is on its way to the disk, when the replica and its rows are removed. */
+/* The replica and its rows are removed after the query has its read index, but before it reads the disk. */
 static void a_query_overtaken_by_the_removal_finds_nothing_out(void **state) {
     struct fixture *f = world(state, false);
     two_voters(f);
@@ -209,7 +211,7 @@ static void a_query_overtaken_by_the_removal_finds_nothing_out(void **state) {
 
 /* ---- snapshots --------------------------------------------------------------------------------------------------- */
 
-/* The state of a root group with a swarm in it, as one piece for replica `to` of group ROOT. */
+/* Encodes a root group's state with a founded swarm as one snapshot piece for replica `to`. */
 static void root_piece(struct fixture *f, uint64_t from, uint64_t to, struct buf *out) {
     const struct machine_arc arc = {.root = true};
     struct command c = {.kind = COMMAND_ROOT_INIT};
@@ -319,7 +321,7 @@ static struct answer *send_piece(struct fixture *f, const struct snapshot_piece 
     return a;
 }
 
-/* A session broke, and with it the answer to a piece: it comes again, and the transfer goes on from there. */
+/* A broken session loses the response to a piece. The piece is resent, and the transfer continues from there. */
 static void a_piece_that_comes_twice_is_staged_once(void **state) {
     struct fixture *f = world(state, false);
     struct snapshot_piece whole;
@@ -328,26 +330,26 @@ static void a_piece_that_comes_twice_is_staged_once(void **state) {
     root_piece(f, 1, 5, &b);
     assert_int_equal(snapshot_piece_decode(b.bytes, b.size, &whole), 0);
     expect(f, create_root(f, 5), 0);
-    expect(f, send_piece(f, &whole, 1, false), ERR_STALE); /* the beginning is missing */
+    expect(f, send_piece(f, &whole, 1, false), ERR_STALE); /* piece 0 is missing */
     expect(f, send_piece(f, &whole, 0, false), 0);
     expect(f, send_piece(f, &whole, 1, false), 0);
     expect(f, send_piece(f, &whole, 1, false), 0);
-    expect(f, send_piece(f, &whole, 3, false), ERR_STALE); /* one is missing */
-    expect(f, send_piece(f, &whole, 0, false), 0);         /* from the start: also after something was lost for good */
+    expect(f, send_piece(f, &whole, 3, false), ERR_STALE); /* piece 2 is missing */
+    expect(f, send_piece(f, &whole, 0, false), 0);         /* a restart from piece 0 is accepted */
     expect(f, send_piece(f, &whole, 1, false), 0);
     expect(f, send_piece(f, &whole, 2, true), 0);
     assert_int_equal(root_status(f), 0);
-    expect(f, send_piece(f, &whole, 2, true), ERR_STALE); /* it is installed: nothing is wanted any more */
+    expect(f, send_piece(f, &whole, 2, true), ERR_STALE); /* the snapshot is already installed */
     buf_release(&b);
 }
 
 static void blind_put_of(const char *name, uint8_t version, struct buf *out);
-static struct answer *ask_put(struct fixture *f, const struct buf *put, bool again); /* takes the bytes */
+static struct answer *ask_put(struct fixture *f, const struct buf *put, bool again); /* frees `put` */
 
 static void a_transfer_goes_on_where_its_session_broke(void **state) {
     struct fixture *f = *state;
     struct pupil *pupil = &f->hosts[LEADER].pupil;
-    f->piece_bytes = 1; /* a row each */
+    f->piece_bytes = 1; /* one row per piece */
     (void)world(state, true);
     for (uint8_t i = 1; i <= 5; i++) {
         const char name[] = {'a', '/', (char)('a' + i), '\0'};
@@ -366,11 +368,11 @@ static void a_transfer_goes_on_where_its_session_broke(void **state) {
     sim_host_crash(sim_host(f->sim, LEADER), SIM_CRASH_PROCESS);
     sim_host_start(sim_host(f->sim, LEADER));
     run_ms(f, 5000);
-    assert_int_equal(pupil->first, 2); /* not from the start */
+    assert_int_equal(pupil->first, 2); /* resumed, not restarted */
     assert_true(pupil->highest > 2);
 }
 
-/* The removal of the older replica clears the stage: before the first piece for the newer one, never after it. */
+/* Removing the older replica clears the staging area. That must precede the first piece for the newer one. */
 static void a_replica_created_and_fed_in_one_turn_keeps_its_first_piece(void **state) {
     struct fixture *f = world(state, false);
     struct buf b;
@@ -395,7 +397,7 @@ static void a_snapshot_from_the_replica_itself_is_refused(void **state) {
     buf_release(&b);
 }
 
-/* What was read of the old state may be found to be damaged while the new one is on its way to take its place. */
+/* A read of the old state may report corruption while a snapshot is replacing that state. */
 static void damage_to_a_state_that_is_being_replaced_goes_with_it(void **state) {
     struct fixture *f = world(state, true);
     struct groups_info info;
@@ -415,7 +417,7 @@ static void damage_to_a_state_that_is_being_replaced_goes_with_it(void **state) 
     assert_int_equal(root_status(f), 0);
     groups_info(f->hosts[1].groups, GROUPS_ROOT, &info);
     assert_int_equal(info.applied, 10);
-    expect(f, ask(f, OP_SNAPSHOT, &b), 0); /* should it be fed once more */
+    expect(f, ask(f, OP_SNAPSHOT, &b), 0); /* a repeated snapshot is accepted */
     assert_int_equal(root_status(f), 0);
     restart(f);
     groups_info(f->hosts[1].groups, GROUPS_ROOT, &info);
@@ -423,8 +425,7 @@ static void damage_to_a_state_that_is_being_replaced_goes_with_it(void **state) 
     buf_release(&b);
 }
 
-/* The last piece waits for the disk; meanwhile the replica leads, no other has the state, and it settles for its own.
- */
+/* While the last piece waits for the disk, the replica becomes leader, finds no better state and keeps its own. */
 static void a_snapshot_that_a_leader_has_no_use_for_changes_nothing(void **state) {
     struct fixture *f = world(state, false);
     struct groups_info info;
@@ -452,9 +453,9 @@ static void a_snapshot_that_a_leader_has_no_use_for_changes_nothing(void **state
     buf_release(&b);
 }
 
-/* ---- answers before the state is reached ------------------------------------------------------------------------- */
+/* ---- responses before the entry is applied ----------------------------------------------------------------------- */
 
-/* The command of a put that needs no look at the state. */
+/* Encodes a put whose result does not depend on the state. */
 static void blind_put_of(const char *name, uint8_t version, struct buf *out) {
     struct command c = {.kind = COMMAND_NAME_PUT};
     assert_int_equal(name_parse(name, strlen(name), &c.u.put.name), 0);
@@ -498,7 +499,7 @@ static void put_result(const struct answer *a, struct command_result *out) {
     assert_int_equal(out->status, 0);
 }
 
-/* Host 2 leads as replica 9, in a later term, and has one entry more than host 1 has committed. */
+/* Host 2 leads as replica 9 in a later term, and appends one entry after host 1's commit index. */
 static void append_one(struct fixture *f, struct raft_entry *e, uint64_t commit) {
     struct groups_info info;
     groups_info(f->hosts[1].groups, ARC, &info);
@@ -532,7 +533,7 @@ static uint64_t term(struct fixture *f) {
     return info.term;
 }
 
-/* The first word of the new leader replaces the entry and says that what replaces it is committed. */
+/* The new leader's first message replaces the entry and commits the replacement. */
 static void a_put_that_was_replaced_is_not_answered_by_the_commit_of_another(void **state) {
     struct fixture *f = world(state, true);
     uint64_t before = committed(f);
@@ -552,7 +553,7 @@ static void a_put_that_was_replaced_is_not_answered_by_the_commit_of_another(voi
     raft_entry_unref(e);
 }
 
-/* Whoever leads next may have it in the log, too. */
+/* The next leader may have the entry in its log too. */
 static void a_put_whose_leader_leads_no_more_may_yet_be_committed(void **state) {
     struct fixture *f = world(state, true);
     uint64_t before = committed(f);
@@ -573,7 +574,7 @@ static void a_put_whose_leader_leads_no_more_may_yet_be_committed(void **state) 
     raft_entry_unref(e);
 }
 
-/* The clock of the leader before was ahead, and of its last entry nothing has been seen but the log. */
+/* The previous leader's clock was ahead, and its last entry is in the log but has not been applied. */
 static void a_put_answered_at_commit_tells_the_time_that_it_gets(void **state) {
     struct fixture *f = world(state, true);
     struct groups_info info;
@@ -640,7 +641,7 @@ static void on_called(void *ctx, int status, const struct raft_config *config, c
     a->status = status;
 }
 
-/* What host 1 makes of these answers of host 2 to its attempts to put something. */
+/* Returns the result of host 1's proposal when host 2 gives these responses to its attempts. */
 static int called(struct fixture *f, const int *says, int count) {
     struct buf command;
     blind_put(1, &command);
@@ -660,7 +661,7 @@ static void a_refusal_is_told_unless_an_earlier_attempt_may_succeed(void **state
     const int full[] = {ERR_NO_SPACE};
     const int redirected[] = {ERR_NOT_LEADER, ERR_MOVED, ERR_BUSY, ERR_NO_SPACE};
     const int proposed[] = {ERR_TIMEOUT, ERR_NOT_LEADER, ERR_NO_SPACE};
-    groups_set_placement(f->hosts[1].groups, f->members, NULL); /* whom to ask */
+    groups_set_placement(f->hosts[1].groups, f->members, NULL); /* makes host 2 known as a target */
     assert_int_equal(called(f, full, 1), ERR_NO_SPACE);
     assert_int_equal(called(f, redirected, 4), ERR_NO_SPACE);
     assert_int_equal(called(f, proposed, 3), ERR_UNAVAILABLE);
@@ -671,7 +672,7 @@ static void a_refusal_is_told_unless_an_earlier_attempt_may_succeed(void **state
 #define LARGE 250000 /* bytes of an entry */
 #define HELD 80      /* entries */
 
-/* Of replica 9 to replica 1 of the root group, which holds the snapshot and what follows it. */
+/* Sends an append from replica 9 to replica 1 of the root group, which holds the snapshot and later entries. */
 static void feed_root(struct fixture *f, uint64_t index, uint64_t log_term, struct raft_entry *e, uint64_t commit) {
     struct raft_message m = {.kind = RAFT_APPEND,
                              .from = 9,
@@ -700,7 +701,10 @@ static struct raft_status root_log(struct fixture *f) {
     return st;
 }
 
-/* Of a leader that says it is the end of time. Time would stand still, and no snapshot could be taken over any more. */
+/*
+ * A leader sends a timestamp at the end of time. Adopting it would stop the group's clock, and no snapshot could be
+ * accepted any more.
+ */
 static void a_made_up_time_is_not_taken_over(void **state) {
     struct fixture *f = world(state, true);
     struct applied_row row;
@@ -725,7 +729,7 @@ static void a_made_up_time_is_not_taken_over(void **state) {
     buf_release(&b);
 }
 
-/* Host 1 is fed a snapshot of the root group, and while that becomes its state, many entries behind it. */
+/* Sends host 1 a snapshot of the root group, and many later entries while the snapshot is being installed. */
 static void hold_many(struct fixture *f, const uint8_t *bytes) {
     struct groups_info info;
     struct buf b;
@@ -752,7 +756,7 @@ static void hold_many(struct fixture *f, const uint8_t *bytes) {
     buf_release(&b);
 }
 
-/* What was held is one large batch, and its last entry stays needed while another group goes on. */
+/* The held entries form one large batch, whose last entry is still needed while another group advances. */
 static void a_large_batch_with_one_needed_entry_does_not_stay_for_ever(void **state) {
     struct fixture *f = *state;
     f->log_bytes_max = HELD * LARGE;
@@ -779,7 +783,7 @@ static void a_large_batch_with_one_needed_entry_does_not_stay_for_ever(void **st
     free(bytes);
 }
 
-/* Of the journal of host 1, from that batch on. */
+/* Returns the size of host 1's journal from this batch on. */
 static uint64_t journal_bytes(struct fixture *f, uint64_t batch, uint64_t *ret_next) {
     struct slice key, value;
     struct txn *t;
@@ -799,7 +803,7 @@ static uint64_t journal_bytes(struct fixture *f, uint64_t batch, uint64_t *ret_n
     return bytes;
 }
 
-/* All of it is needed, so nothing is won by writing it again behind every few bytes of another group. */
+/* All of the journal is needed, so rewriting it after every few bytes of another group would gain nothing. */
 static void a_long_journal_that_is_needed_lies_still(void **state) {
     struct fixture *f = *state;
     f->log_bytes_max = HELD * LARGE;
@@ -828,7 +832,7 @@ static void a_long_journal_that_is_needed_lies_still(void **state) {
 
 /* ---- a state that lags ------------------------------------------------------------------------------------------- */
 
-#define LOG_MAX (5u << 20) /* four times the usual log_bytes_max, and what comes at once */
+#define LOG_MAX (5u << 20) /* four times the usual log_bytes_max, plus one burst */
 #define PROPOSED_MAX (LOG_MAX + RAFT_PENDING_BYTES_MAX)
 #define MANY 60
 
@@ -836,7 +840,7 @@ static void hang_state(struct fixture *f, uint64_t ms) {
     sim_disk_hang_one(sim_host(f->sim, 1), DISK_META, sim_now_us(f->sim) + ms * SIM_MS);
 }
 
-/* Replica 9 of the root group leads, and appends one to what host 1 has, all of which is committed. */
+/* Replica 9 leads the root group. It appends one entry to host 1's log, and commits all earlier ones. */
 static void feed_next(struct fixture *f, const uint8_t *bytes) {
     struct groups_glance glance;
     struct raft_status st = root_log(f);
@@ -868,7 +872,7 @@ static void feed_next(struct fixture *f, const uint8_t *bytes) {
     raft_entry_unref(e);
 }
 
-/* Whoever cannot shorten its log takes no more into it, and goes on from there when it can. */
+/* A follower that cannot compact its log stops accepting entries, and resumes when it can. */
 static void a_follower_whose_state_lags_takes_no_endless_log(void **state) {
     struct fixture *f = world(state, true);
     uint8_t *bytes = calloc(1, LARGE);
@@ -899,7 +903,7 @@ static uint64_t arc_log_bytes(struct fixture *f) {
     return st.log_bytes;
 }
 
-/* The logs of many groups are as long as one of one group: what a node retains has a limit of its own. */
+/* The total size of a node's logs has its own limit, because many groups could together retain too much. */
 static void a_node_whose_logs_are_long_takes_no_more(void **state) {
     struct fixture *f = *state;
     f->logs_bytes_max = 1u << 20;
@@ -914,7 +918,7 @@ static void a_node_whose_logs_are_long_takes_no_more(void **state) {
         assert_true(root_log(f).log_bytes <= 2 * (uint64_t)f->logs_bytes_max + LARGE + 1000);
     }
     assert_true(root_log(f).last > before + 4);
-    /* A group with a short log goes on. */
+    /* A group with a short log still accepts entries. */
     struct group_request req = {.group = ARC, .bytes = bytes, .size = 1000};
     buf_init(&b, BODY_MAX);
     group_request_encode(&req, &b);
@@ -944,7 +948,7 @@ static void a_leader_whose_state_lags_proposes_no_endless_log(void **state) {
     int answered = 0;
     buf_init(&command, LARGE);
     memset(buf_extend(&command, LARGE), 0, LARGE);
-    groups_set_placement(f->hosts[1].groups, f->members, NULL); /* whom to ask */
+    groups_set_placement(f->hosts[1].groups, f->members, NULL); /* makes host 2 known as a target */
     hang_state(f, 5000);
     for (int i = 0; i < MANY; i++) {
         groups_propose(f->hosts[1].groups, ARC, &command, 60000, on_counted, &answered);

@@ -1,11 +1,10 @@
-/* Under load, a follower that is slower than the others: it is waited for, not left behind until only a snapshot of all
- * the state can help it. */
+/* Under load, the leader waits for a slow follower, so that it does not fall behind far enough to need a snapshot. */
 #include "node/groups/groups.h"
 #include "tests/sim/swarm_use.h"
 
 #define NODES 3
 #define SLOW 3
-#define SLOWER 60        /* times, its log's disk */
+#define SLOWER 60        /* slowdown factor of its log's disk */
 #define VALUE_SIZE 32000 /* inline */
 #define LOG_MAX (4u << 20)
 #define GROUPS 3 /* the root, and two arcs */
@@ -17,7 +16,7 @@
 
 struct seen {
     uint64_t log_bytes_max; /* of one group, at its leader */
-    bool snapshot;          /* somebody was sent one */
+    bool snapshot;          /* a snapshot was sent */
 };
 
 static void look(struct swarm *w, struct seen *seen) {
@@ -64,7 +63,7 @@ static void a_slow_follower_is_waited_for(void **state) {
         look(&w, &seen);
     }
     printf("a leader retained up to %llu bytes\n", (unsigned long long)seen.log_bytes_max);
-    assert_true(seen.log_bytes_max > LOG_MAX / 2); /* the situation arose */
+    assert_true(seen.log_bytes_max > LOG_MAX / 2); /* the follower did lag */
     assert_false(seen.snapshot);
     sim_disk_slow(sim_host(w.sim, SLOW), DISK_LOG, 1);
     expect_whole_within(&w, WHOLE_US);
@@ -72,7 +71,7 @@ static void a_slow_follower_is_waited_for(void **state) {
     end(&w);
 }
 
-/* How often the state of the groups led by others was sent to the host. */
+/* Counts the snapshot transfers to the host that other leaders have begun. */
 static uint32_t count_snapshots(struct swarm *w, uint32_t host, bool sends[][NODES + 1]) {
     uint32_t begun = 0;
     for (uint32_t from = 1; from <= NODES; from++) {
@@ -95,8 +94,10 @@ static uint32_t count_snapshots(struct swarm *w, uint32_t host, bool sends[][NOD
     return begun;
 }
 
-/* It needs a snapshot, and the log grows beyond its limit while that is on its way: what follows it is kept until the
- * node has it. */
+/*
+ * The node needs a snapshot, and the log exceeds its limit during the transfer. The leader must keep the entries after
+ * the snapshot until the node has them.
+ */
 static void one_that_comes_back_gets_no_snapshots_without_end(void **state) {
     struct swarm w;
     struct load load = {.swarm = &w, .putters = PUTTERS_MAX, .files_each = FILES_EACH_MAX, .size = BACK_SIZE};

@@ -1,4 +1,6 @@
-/* What replicas show is compared with what all of them showed before: each rule, kept and broken. */
+/*
+ * The ledger compares each replica's state with all earlier observations. Each of its rules is tested kept and broken.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -75,7 +77,7 @@ static void what_is_committed_stays(void **state) {
     assert_null(commit(&l, 2, 3));
     assert_null(commit(&l, 2, 3));
     assert_non_null(commit(&l, 2, 2));
-    assert_non_null(commit(&l, 4, 3)); /* and 3 is not */
+    assert_non_null(commit(&l, 4, 3)); /* index 3 is not committed */
     ledger_release(&l);
 }
 
@@ -102,7 +104,7 @@ static void one_leads_in_a_term(void **state) {
     assert_null(ledger_lead(&l, 2, 1, 1));
     assert_null(ledger_lead(&l, 3, 2, 1));
     assert_non_null(ledger_lead(&l, 2, 3, 1));
-    assert_non_null(ledger_lead(&l, 3, 2, 2)); /* it was started anew, and must not lead again in that term */
+    assert_non_null(ledger_lead(&l, 3, 2, 2)); /* after a restart it must not lead again in that term */
     ledger_release(&l);
 }
 

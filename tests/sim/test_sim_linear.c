@@ -1,5 +1,4 @@
-/* The checker itself: it must accept what an atomic register, a counter or a lock can do, and refuse what they cannot.
- */
+/* The linearizability checker must accept exactly the histories of an atomic register, a counter or a lock. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,7 +13,7 @@
 
 #define STEPS 20000000
 
-/* Short words for histories: times are call and return. */
+/* Shorthands for histories. The times are those of the call and the return. */
 static struct register_op put(uint64_t call, uint64_t ret, uint64_t content) {
     return (struct register_op){
         .call_us = call, .return_us = ret, .kind = REGISTER_PUT, .content = content, .version = content};
@@ -70,8 +69,8 @@ static void reads_see_the_last_write(void **state) {
     EXPECT(LINEAR_NO, put(2, 3, 7), get(4, 5, 0));                          /* lost */
     EXPECT(LINEAR_NO, put(2, 3, 7), put(4, 5, 8), get(6, 7, 7));            /* stale */
     EXPECT(LINEAR_NO, get(0, 1, 7), put(2, 3, 7));                          /* from the future */
-    EXPECT(LINEAR_NO, put(2, 3, 7), get(4, 5, 9));                          /* out of nowhere */
-    EXPECT(LINEAR_NO, put(2, 3, 7), rm(4, 5, REGISTER_DONE), get(6, 7, 7)); /* back from the dead */
+    EXPECT(LINEAR_NO, put(2, 3, 7), get(4, 5, 9));                          /* never written */
+    EXPECT(LINEAR_NO, put(2, 3, 7), rm(4, 5, REGISTER_DONE), get(6, 7, 7)); /* a removed value returns */
     EXPECT(LINEAR_YES, put(2, 3, 7), rm(4, 5, REGISTER_DONE), get(6, 7, 0));
 }
 
@@ -82,7 +81,7 @@ static void overlapping_operations_may_come_in_any_order(void **state) {
     EXPECT(LINEAR_YES, put(0, 10, 1), get(1, 2, 0), get(3, 4, 1));
     EXPECT(LINEAR_NO, put(0, 10, 1), get(1, 2, 1), get(3, 4, 0)); /* a read must not go back */
     EXPECT(LINEAR_NO, put(0, 10, 1), put(0, 10, 2), get(11, 12, 1), get(13, 14, 2));
-    EXPECT(LINEAR_YES, put(0, 10, 1), get(10, 12, 0)); /* touching is overlapping */
+    EXPECT(LINEAR_YES, put(0, 10, 1), get(10, 12, 0)); /* touching intervals overlap */
 }
 
 static void two_readers_must_agree_on_the_order(void **state) {
@@ -96,7 +95,7 @@ static void an_unknown_outcome_may_take_effect_late_or_never(void **state) {
     EXPECT(LINEAR_YES, lost(put(0, 1, 1)), get(2, 3, 0));
     EXPECT(LINEAR_YES, lost(put(0, 1, 1)), get(2, 3, 0), get(4, 5, 1));
     EXPECT(LINEAR_YES, lost(put(0, 1, 1)), put(2, 3, 2), get(4, 5, 1));
-    EXPECT(LINEAR_NO, lost(put(0, 1, 1)), get(2, 3, 1), get(4, 5, 0));               /* once only */
+    EXPECT(LINEAR_NO, lost(put(0, 1, 1)), get(2, 3, 1), get(4, 5, 0));               /* it cannot be undone */
     EXPECT(LINEAR_NO, lost(put(0, 1, 1)), get(2, 3, 1), put(4, 5, 2), get(6, 7, 1)); /* not twice */
     EXPECT(LINEAR_NO, get(0, 1, 1), lost(put(2, 3, 1)));                             /* not before its call */
     EXPECT(LINEAR_YES, put(0, 1, 1), lost(rm(2, 3, REGISTER_DONE)), get(4, 5, 1), get(6, 7, 0));
@@ -146,7 +145,7 @@ static void equal_contents_are_told_apart_by_their_versions(void **state) {
     EXPECT(LINEAR_YES, first, second, read);
     read.version = 10;
     EXPECT(LINEAR_NO, first, second, read);
-    read.content = 0; /* only the version was asked for */
+    read.content = 0; /* the read returns only the version */
     EXPECT(LINEAR_NO, first, second, read);
     read.version = 11;
     EXPECT(LINEAR_YES, first, second, read);
@@ -161,7 +160,7 @@ static void the_culprit_is_named(void **state) {
     assert_int_equal(register_check(ops, 4, 2, NULL), LINEAR_UNDECIDED);
 }
 
-/* A real register, with operations that take effect at a random moment between call and return. */
+/* Simulates a correct register, whose operations take effect at a random time between call and return. */
 static size_t make_history(struct prng *p, struct register_op *ops, size_t count, uint32_t lost_millionths) {
     uint64_t now = 20, there = 0;
     for (size_t i = 0; i < count; i++) {
@@ -233,8 +232,8 @@ static void a_known_version_is_only_that_put(void **state) {
 
 struct model_op {
     struct linear_span span;
-    uint64_t answer; /* a counter: its value after the operation; a lock: whether it was given */
-    uint64_t by;     /* a counter: what is added, 0 to read it; a lock: who takes it, 0 to give it back */
+    uint64_t answer; /* counter: the value after the operation; lock: whether it was granted */
+    uint64_t by;     /* counter: the amount, or 0 for a read; lock: the new holder, or 0 for a release */
 };
 
 static bool counter_step(const void *history, uint32_t op, uint64_t *state) {
@@ -287,7 +286,7 @@ static void a_lock_has_one_holder(void **state) {
     assert_int_equal(check_model(&lock, at_once, 3), LINEAR_NO);
 }
 
-/* Every order that the times allow, with every choice of what of unknown outcome took effect. */
+/* Tries every order that the times allow, with every subset of the operations whose outcome is unknown. */
 static bool some_order_explains(const struct linear_model *model, const struct model_op *ops, size_t count,
                                 unsigned placed, uint64_t state) {
     bool all = true;

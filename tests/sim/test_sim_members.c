@@ -1,5 +1,7 @@
-/* The life of members after they joined: they drain, are removed, are out for a while and come back; under load, and
- * whoever leads what meanwhile. Nothing acknowledged is lost by it. */
+/*
+ * Members drain, are removed, are marked out and return, under load and with any leaders. No acknowledged write may be
+ * lost.
+ */
 #include "crypto/identity.h"
 #include "simnet/swarm/witness.h"
 #include "tests/sim/swarm_use.h"
@@ -8,7 +10,7 @@
 #define ARC_BITS 4
 #define WHOLE_US (180 * (uint64_t)SIM_SECOND)
 #define LEAVE_US (120 * (uint64_t)SIM_SECOND)
-#define GRACE_MS 20000 /* until a silent member is out */
+#define GRACE_MS 20000 /* until an unreachable member is marked out */
 #define ZONE_GRACE_MS 60000
 #define PUTTERS 4
 #define FILES_EACH 150
@@ -18,12 +20,12 @@ struct world {
     struct swarm swarm;
     uint64_t capacity; /* of each node; 0: CAPACITY */
     unsigned replicas; /* 0: 3 */
-    unsigned zones;    /* 0: all hosts stand together */
+    unsigned zones;    /* 0: all hosts are in one zone */
     bool odd;          /* rare paths are made common: see swarm.h */
     struct load load;
 };
 
-/* ---- asking ------------------------------------------------------------------------------------------------------ */
+/* ---- requests ---------------------------------------------------------------------------------------------------- */
 
 static int change(struct world *w, uint32_t through, enum client_action action, uint32_t member, bool force) {
     struct user_request q = {.kind = USER_MEMBER, .action = action, .member = member, .force = force};
@@ -41,7 +43,7 @@ static void expect_whole(struct world *w) {
     expect_whole_within(&w->swarm, WHOLE_US);
 }
 
-/* Hosts 1 to `nodes`, as the members of the same numbers. */
+/* Starts hosts 1 to `nodes` as the members with the same numbers. */
 static void begin(struct world *w, uint64_t seed, uint32_t nodes, uint64_t grace_ms) {
     const struct swarm_options options = {.seed = seed,
                                           .nodes = nodes,
@@ -55,14 +57,14 @@ static void begin(struct world *w, uint64_t seed, uint32_t nodes, uint64_t grace
     expect_whole(w);
 }
 
-/* What host `number` knows of a member. */
+/* The member's state in the table of host `number`. */
 static enum member_state state_at(struct world *w, uint32_t number, uint32_t member) {
     const struct member *row = members_find(node_members(swarm_node(&w->swarm, number)->node), member);
     assert_non_null(row);
     return row->state;
 }
 
-/* Every host that serves knows the member to be in this state within the time. */
+/* Waits until every serving host has the member in this state. */
 static void expect_state(struct world *w, uint32_t member, enum member_state state, uint64_t within_us) {
     uint64_t until = sim_now_us(w->swarm.sim) + within_us;
     for (uint32_t number = 1; number <= w->swarm.count;) {
@@ -80,8 +82,7 @@ static void expect_state(struct world *w, uint32_t member, enum member_state sta
     }
 }
 
-/* The host that leads the group, and what it knows of it. While leadership is handed over there is none: that is waited
- * out. */
+/* Returns the host that leads the group, and its view of the group. Waits while there is none, as during a transfer. */
 static uint32_t await_leader(struct world *w, uint32_t group, struct groups_info *out) {
     for (uint64_t until = sim_now_us(w->swarm.sim) + CALL_US; sim_now_us(w->swarm.sim) < until; run_ms(&w->swarm, 10)) {
         for (uint32_t number = 1; number <= w->swarm.count; number++) {
@@ -99,7 +100,7 @@ static uint32_t await_leader(struct world *w, uint32_t group, struct groups_info
     return 0;
 }
 
-/* A leader's configuration names the member. */
+/* Whether any leader's configuration contains the member. */
 static bool serves_anything(struct world *w, uint32_t member) {
     struct groups_info info;
     for (uint32_t group = 0; group <= 1u << ARC_BITS; group++) {
@@ -117,7 +118,7 @@ static bool serves_anything(struct world *w, uint32_t member) {
     return false;
 }
 
-/* It is gone, and was not a moment before nobody needed it any more. */
+/* Waits until the member is gone, and checks that no group still needed it at that moment. */
 static void expect_drained(struct world *w, uint32_t member) {
     uint64_t until = sim_now_us(w->swarm.sim) + LEAVE_US;
     bool gone = false;
@@ -132,7 +133,7 @@ static void expect_drained(struct world *w, uint32_t member) {
     expect_state(w, member, MEMBER_GONE, 10 * (uint64_t)SIM_SECOND);
 }
 
-/* The node has said good-bye, and does so again whenever it is started. */
+/* Checks that the node has reported leaving and has exited, and that it does so again after a restart. */
 static void expect_left(struct world *w, uint32_t number) {
     struct swarm_node *n = swarm_node(&w->swarm, number);
     uint64_t until = sim_now_us(w->swarm.sim) + 10 * (uint64_t)SIM_SECOND;
@@ -150,7 +151,7 @@ static void expect_left(struct world *w, uint32_t number) {
 
 /* ---- load -------------------------------------------------------------------------------------------------------- */
 
-/* Through the hosts from first on, so that those before it may go. */
+/* Writes through the hosts from `first` on, so that the earlier ones may leave. */
 static void load_from(struct world *w, uint32_t first) {
     w->load = (struct load){
         .swarm = &w->swarm, .putters = PUTTERS, .files_each = FILES_EACH, .size = FILE_SIZE, .mixed = true};
@@ -166,9 +167,9 @@ static void a_member_drains_under_load(void **state) {
         begin(&w, seed, 5, 0);
         load_from(&w, 2);
         run_ms(&w.swarm, 2000);
-        assert_int_equal(change(&w, 2, CLIENT_DRAIN, 1, false), 0); /* the founder, by another's word */
+        assert_int_equal(change(&w, 2, CLIENT_DRAIN, 1, false), 0); /* drains the founder through another node */
         assert_int_equal(state_at(&w, 2, 1), MEMBER_DRAINING);
-        assert_int_equal(change(&w, 1, CLIENT_DRAIN, 0, false), 0); /* again, by its own */
+        assert_int_equal(change(&w, 1, CLIENT_DRAIN, 0, false), 0); /* repeated on the founder itself */
         expect_drained(&w, 1);
         expect_left(&w, 1);
         load_stop(&w.load);
@@ -182,7 +183,7 @@ static void one_that_leads_everything_drains(void **state) {
     (void)state;
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct world w = {0};
-        begin(&w, seed, 4, 0); /* whoever made the swarm leads its groups as long as nobody has a reason to elect */
+        begin(&w, seed, 4, 0); /* the founder leads its groups until there is a reason for an election */
         struct groups_info info;
         uint32_t led = 0;
         for (uint32_t group = 0; group <= 1u << ARC_BITS; group++) {
@@ -201,7 +202,7 @@ static void one_that_leads_everything_drains(void **state) {
     }
 }
 
-/* One replica: the last copy of everything moves, and then its disk is gone. */
+/* With one replica, the only copy of everything moves, and then the member's disk is gone. */
 static void the_only_copies_outlive_a_drain(void **state) {
     (void)state;
     for (uint64_t seed = 1; seed <= 2; seed++) {
@@ -243,7 +244,7 @@ static void two_drain_at_once_and_a_third_is_called_back(void **state) {
     }
 }
 
-/* It cannot hand over anything itself: the others have everything. */
+/* It cannot transfer anything itself, but the other nodes have all its data. */
 static void one_that_died_while_draining_is_gone_all_the_same(void **state) {
     (void)state;
     struct world w = {0};
@@ -262,7 +263,7 @@ static void one_that_died_while_draining_is_gone_all_the_same(void **state) {
     end(&w.swarm);
 }
 
-/* Of three copies one may be away, and with it no second one. Asking changes nothing. */
+/* Only one of three replicas may be down at a time. The check itself changes nothing. */
 static void one_at_a_time_may_be_stopped(void **state) {
     (void)state;
     struct world w = {0};
@@ -275,7 +276,7 @@ static void one_at_a_time_may_be_stopped(void **state) {
     assert_int_equal(change(&w, 1, CLIENT_MAY_STOP, 4, false), ERR_NOT_FOUND);
     sim_host_crash(sim_host(w.swarm.sim, 3), SIM_CRASH_PROCESS);
     run_ms(&w.swarm, 3000);
-    assert_int_equal(change(&w, 1, CLIENT_MAY_STOP, 3, false), 0); /* it is */
+    assert_int_equal(change(&w, 1, CLIENT_MAY_STOP, 3, false), 0); /* it is already down */
     assert_int_equal(change(&w, 1, CLIENT_MAY_STOP, 2, false), ERR_REFUSED);
     assert_int_equal(state_at(&w, 1, 2), MEMBER_UP);
     end(&w.swarm);
@@ -291,7 +292,7 @@ static void the_last_one_up_is_not_sent_away(void **state) {
     expect_drained(&w, 1);
     expect_left(&w, 1);
     assert_int_equal(change(&w, 2, CLIENT_DRAIN, 0, false), ERR_REFUSED);
-    assert_int_equal(change(&w, 2, CLIENT_DRAIN, 1, false), 0); /* it is so already */
+    assert_int_equal(change(&w, 2, CLIENT_DRAIN, 1, false), 0); /* it has already left */
     assert_int_equal(change(&w, 2, CLIENT_DRAIN_STOP, 1, false), ERR_REFUSED);
     assert_int_equal(change(&w, 2, CLIENT_DRAIN, 3, false), ERR_NOT_FOUND);
     expect_whole(&w);
@@ -308,7 +309,7 @@ static void no_drain_without_room_elsewhere(void **state) {
         assert_int_equal(ask(&w.swarm, 1, &q)->status, 0);
     }
     expect_whole(&w);
-    run_ms(&w.swarm, 2000); /* until everybody has told how much it uses */
+    run_ms(&w.swarm, 2000); /* until every node has reported its usage */
     assert_int_equal(change(&w, 1, CLIENT_DRAIN, 2, false), ERR_NO_SPACE);
     assert_int_equal(state_at(&w, 1, 2), MEMBER_UP);
     end(&w.swarm);
@@ -323,7 +324,7 @@ static void a_dead_member_is_removed(void **state) {
         begin(&w, seed, 5, 0);
         load_from(&w, 2);
         run_ms(&w.swarm, 1000);
-        assert_int_equal(change(&w, 2, CLIENT_DISMISS, 1, false), ERR_REFUSED); /* it lives */
+        assert_int_equal(change(&w, 2, CLIENT_DISMISS, 1, false), ERR_REFUSED); /* it is reachable */
         sim_host_crash(sim_host(w.swarm.sim, 1), SIM_CRASH_PROCESS);
         run_ms(&w.swarm, 15000); /* its groups have other leaders */
         assert_int_equal(change(&w, 2, CLIENT_DISMISS, 1, false), 0);
@@ -337,7 +338,7 @@ static void a_dead_member_is_removed(void **state) {
     }
 }
 
-/* Whether some arc, but not the root group, has two of its replicas there. */
+/* Whether both hosts hold replicas of some arc, but not both of the root group. */
 static bool share_arcs_only(struct world *w, uint32_t a, uint32_t b) {
     bool arcs = false, root = false;
     for (uint32_t group = 0; group <= 1U << ARC_BITS; group++) {
@@ -350,7 +351,7 @@ static bool share_arcs_only(struct world *w, uint32_t a, uint32_t b) {
     return arcs && !root;
 }
 
-/* With two of three gone, somebody must say that they are lost, and even then it takes a majority to hear it. */
+/* Removing a node that its groups need takes force, and even then a majority of the root group. */
 static void who_is_needed_is_removed_only_by_force(void **state) {
     (void)state;
     struct world w = {0};
@@ -365,7 +366,8 @@ static void who_is_needed_is_removed_only_by_force(void **state) {
     load_stop(&w.load);
     sim_host_crash(sim_host(w.swarm.sim, 4), SIM_CRASH_PROCESS);
     run_ms(&w.swarm, 10000);
-    assert_int_equal(change(&w, 1, CLIENT_DISMISS, 3, true), 0); /* it lives, and was needed beside 4 */
+    /* forced: it is reachable, and needed while 4 is down */
+    assert_int_equal(change(&w, 1, CLIENT_DISMISS, 3, true), 0);
     expect_left(&w, 3);
     assert_int_equal(change(&w, 1, CLIENT_DISMISS, 4, false), ERR_REFUSED);
     start(&w.swarm, 4);
@@ -374,7 +376,7 @@ static void who_is_needed_is_removed_only_by_force(void **state) {
     end(&w.swarm);
 }
 
-/* Two hosts that are no majority of the root group between them. */
+/* Picks two hosts that together are no majority of the root group. */
 static void choose_minority(struct world *w, bool *far, uint32_t *ret_victim, uint32_t *ret_other) {
     struct groups_info info = {0};
     uint32_t chosen = 0, in_root = 0;
@@ -410,7 +412,7 @@ static void one_is_removed_while_it_is_cut_off(void **state) {
                          ERR_UNAVAILABLE); /* a minority decides nothing */
         assert_int_equal(change(&w, near, CLIENT_DISMISS, victim, true), 0);
         run_ms(&w.swarm, 5000);
-        assert_int_equal(state_at(&w, victim, victim), MEMBER_UP); /* how should it know? */
+        assert_int_equal(state_at(&w, victim, victim), MEMBER_UP); /* the news cannot reach it */
         assert_int_equal(state_at(&w, other, victim), MEMBER_UP);
         sim_heal(w.swarm.sim);
         expect_state(&w, victim, MEMBER_GONE, 60 * (uint64_t)SIM_SECOND);
@@ -440,7 +442,7 @@ static void a_silent_member_is_out_and_comes_back(void **state) {
         load_from(&w, 2);
         sim_host_crash(sim_host(w.swarm.sim, 1), SIM_CRASH_POWER);
         run_ms(&w.swarm, GRACE_MS - 2000);
-        assert_int_equal(state_at(&w, 2, 1), MEMBER_UP); /* not before its time */
+        assert_int_equal(state_at(&w, 2, 1), MEMBER_UP); /* not before the grace period ends */
         expect_state(&w, 1, MEMBER_OUT, 30 * (uint64_t)SIM_SECOND);
         expect_replaced(&w, 1);
         start(&w.swarm, 1);
@@ -452,7 +454,7 @@ static void a_silent_member_is_out_and_comes_back(void **state) {
     }
 }
 
-/* The first that is out leaves groups behind that wait for the second, so that the second must be out, too. */
+/* After the first is marked out, some groups wait for the second, so the second must be marked out too. */
 static void of_five_two_are_out_one_after_the_other(void **state) {
     (void)state;
     for (uint64_t seed = 1; seed <= 2; seed++) {
@@ -489,7 +491,7 @@ static void of_five_two_are_out_one_after_the_other(void **state) {
     }
 }
 
-/* A room with three of nine members: no arc has two copies in it, so none of them waits for another. */
+/* A zone with three of nine members fails. No arc has two replicas in it, so none of them waits for another. */
 static void members_of_one_zone_are_out_together(void **state) {
     (void)state;
     struct world w = {.zones = 3};
@@ -502,7 +504,8 @@ static void members_of_one_zone_are_out_together(void **state) {
     }
     run_ms(&w.swarm, ZONE_GRACE_MS);
     for (uint32_t member = 3; member <= 9; member += 3) {
-        expect_state(&w, member, MEMBER_OUT, ZONE_GRACE_MS / 4 * SIM_MS); /* strangers would be out one by one */
+        /* members of different zones would be marked out one by one */
+        expect_state(&w, member, MEMBER_OUT, ZONE_GRACE_MS / 4 * SIM_MS);
     }
     for (uint32_t member = 3; member <= 9; member += 3) {
         start(&w.swarm, member);
@@ -519,7 +522,7 @@ static void a_majority_is_never_out(void **state) {
     begin(&w, 1, 3, GRACE_MS);
     sim_host_crash(sim_host(w.swarm.sim, 3), SIM_CRASH_PROCESS);
     expect_state(&w, 3, MEMBER_OUT, 60 * (uint64_t)SIM_SECOND);
-    run_ms(&w.swarm, 20000); /* two are left to serve it all */
+    run_ms(&w.swarm, 20000); /* two nodes now serve everything */
     sim_host_crash(sim_host(w.swarm.sim, 2), SIM_CRASH_PROCESS);
     run_ms(&w.swarm, 5 * GRACE_MS);
     assert_int_equal(state_at(&w, 1, 2), MEMBER_UP);
@@ -530,7 +533,7 @@ static void a_majority_is_never_out(void **state) {
     end(&w.swarm);
 }
 
-/* The leader of the root group hears nothing of it; the others do. */
+/* The leader of the root group cannot reach the member, but the other nodes can. */
 static void one_whom_others_hear_is_not_out(void **state) {
     (void)state;
     struct world w = {0};
@@ -551,7 +554,7 @@ static void one_whom_others_hear_is_not_out(void **state) {
     end(&w.swarm);
 }
 
-/* A process that was stopped has heard nobody, and must not conclude anything from that. */
+/* A suspended process has received nothing from its peers, and must not take that for their failure. */
 static void one_that_slept_judges_nobody(void **state) {
     (void)state;
     struct world w = {0};
@@ -568,7 +571,7 @@ static void one_that_slept_judges_nobody(void **state) {
     end(&w.swarm);
 }
 
-/* Blocks or frees the paths between the host and all that are near. */
+/* Blocks or unblocks the links between the host and every host that is not `far`. */
 static void block_from_near(struct world *w, const bool *far, uint32_t number, bool blocked) {
     for (uint32_t near = 1; near <= w->swarm.count; near++) {
         if (!far[near]) {
@@ -578,7 +581,7 @@ static void block_from_near(struct world *w, const bool *far, uint32_t number, b
     }
 }
 
-/* Whoever is told that it is gone hears its own row and no other: nobody takes the table of that epoch from it. */
+/* A removal notice carries only the node's own row, so no other node may take the table of that epoch from it. */
 static void one_that_is_told_to_go_spreads_no_table(void **state) {
     (void)state;
     for (uint64_t seed = 1; seed <= 2; seed++) {
@@ -656,7 +659,7 @@ static uint64_t root_committed(struct world *w) {
     return info.commit;
 }
 
-/* Whoever makes one up may try as often as he likes: the root's log does not grow by it. */
+/* Any number of attempts with a forged ticket must not grow the root group's log. */
 static void a_made_up_ticket_costs_no_entry(void **state) {
     struct world w = {0};
     uint8_t fresh[IDENTITY_SEED_SIZE] = {78};
@@ -673,7 +676,7 @@ static void a_made_up_ticket_costs_no_entry(void **state) {
     identity_release(&n->identity);
     assert_int_equal(identity_from_seed(fresh, &n->identity), 0);
     n->ticket.id[0] ^= 1;
-    /* Right after the entry by which replicas are compared, so that none comes meanwhile. */
+    /* Start just after the periodic entry that compares replicas, so that none falls into the test. */
     uint64_t before = root_committed(&w);
     while (root_committed(&w) == before) {
         run_ms(&w.swarm, 1000);
@@ -695,9 +698,9 @@ static void a_made_up_ticket_costs_no_entry(void **state) {
 struct storm {
     struct world *w;
     struct prng prng;
-    uint32_t down;       /* a host that is, or 0 */
+    uint32_t down;       /* the host that is down, or 0 */
     uint32_t drained;    /* a host whose member was last asked to drain, or 0 */
-    uint32_t identities; /* made so far */
+    uint32_t identities; /* generated so far */
     uint32_t left, came;
 };
 
@@ -710,7 +713,7 @@ static bool serving(struct storm *s, uint32_t number) {
     return n->ready && !n->left && number != s->down;
 }
 
-/* Whatever comes of it: an answer may be lost with its node. */
+/* Any result is acceptable, because the response may be lost with its node. */
 static int storm_change(struct storm *s, enum client_action action, uint32_t member) {
     struct user_request q = {.kind = USER_MEMBER, .action = action, .member = member};
     uint32_t through = any_host(s);
@@ -760,7 +763,7 @@ static void storm_cancel(struct storm *s) {
     }
 }
 
-/* Only one that is down, and without force: it may hold what others need. */
+/* Removes only a member that is down, and without force, because it may hold data that others need. */
 static void storm_dismiss(struct storm *s) {
     if (s->down && storm_change(s, CLIENT_DISMISS, swarm_node(&s->w->swarm, s->down)->number) == 0) {
         swarm_node(&s->w->swarm, s->down)->left = true;
@@ -810,7 +813,7 @@ static void storm_step(struct storm *s) {
     assert_string_equal(s->w->swarm.failure, "");
 }
 
-/* Nobody is left draining, so that the end is one that can be told. */
+/* Leaves no member draining, so that the final state can be checked. */
 static void storm_end(struct storm *s) {
     storm_wake(s);
     sim_heal(s->w->swarm.sim);
@@ -828,7 +831,7 @@ static void storm_end(struct storm *s) {
 
 static void members_come_and_go_and_files_stay(void **state) {
     (void)state;
-    const char *first = getenv("SHOAL_SEED"); /* more of them, by hand */
+    const char *first = getenv("SHOAL_SEED"); /* selects another seed */
     uint64_t seed = first ? strtoull(first, NULL, 10) : 1;
     for (uint64_t last = first ? seed : seed + 2; seed <= last; seed++) {
         struct world w = {.odd = seed % 2 == 0, .replicas = seed % 3 == 0 ? 1 : 3};

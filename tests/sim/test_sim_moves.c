@@ -1,5 +1,7 @@
-/* Moving arcs under load: what was acknowledged before, during or after a move is held by a majority of those who serve
- * it, at every moment. */
+/*
+ * Moves arcs under load. At every moment, a majority of an arc's replicas must hold each write that was acknowledged
+ * before, during or after a move.
+ */
 #include "node/store/chunks.h"
 #include "tests/sim/swarm_use.h"
 
@@ -9,7 +11,7 @@
 #define DISTANCE_US (20 * SIM_MS)
 #define FILE_SIZE 33000 /* one chunk */
 
-/* So that what is decided here is long known here before it is known there. */
+/* Delays all links, so that a node knows its own decisions long before the others do. */
 static void far_apart(struct swarm *w) {
     const struct sim_link link = {.delay_us = DISTANCE_US};
     for (uint32_t from = 1; from <= NODES; from++) {
@@ -19,7 +21,7 @@ static void far_apart(struct swarm *w) {
     }
 }
 
-/* One replica: the last copy moves along. */
+/* With one replica, the only copy must move with its arc. */
 static void a_single_copy_moves_with_its_arc(void **state) {
     struct swarm w;
     struct load load = {.swarm = &w, .putters = PUTTERS_MAX, .files_each = FILES_EACH_MAX, .size = FILE_SIZE};

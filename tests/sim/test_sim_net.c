@@ -1,4 +1,4 @@
-/* The simulated network: streams stay streams, whatever is done to the paths under them. */
+/* The simulated network keeps the guarantees of a byte stream under every link fault. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,7 +18,7 @@
 struct fixture {
     struct sim *sim;
     struct net *nets[HOSTS + 1];
-    struct ends *peers[HOSTS + 1]; /* what each host's node sees */
+    struct ends *peers[HOSTS + 1]; /* the connections of each host */
 };
 
 static void boot(void *ctx, struct sim_host *h, const struct sim_ports *ports) {
@@ -166,7 +166,7 @@ static void a_long_partition_breaks_quiet_connections_too(void **state) {
     assert_int_equal(near->closes + far->closes, 0);
     run_for(&f, 3 * SIM_SECOND);
     assert_int_equal(near->status, ERR_IO);
-    assert_int_equal(far->status, ERR_IO); /* it had nothing to say */
+    assert_int_equal(far->status, ERR_IO); /* although it sent nothing */
     close_world(&f);
 }
 
@@ -314,7 +314,7 @@ static void a_killed_process_closes_its_connections(void **state) {
     run_for(&f, SIM_SECOND);
     assert_int_equal(near->received, 1000); /* was on the wire */
     assert_int_equal(near->status, ERR_CLOSED);
-    assert_int_equal(far->closes, 0); /* no callback into the dead */
+    assert_int_equal(far->closes, 0); /* a dead process gets no callback */
     close_world(&f);
 }
 
@@ -368,7 +368,7 @@ static void a_power_cut_leaves_half_a_connection(void **state) {
     run_for(&f, SIM_SECOND);
     assert_int_equal(near_idle->closes, 0);
     run_for(&f, 100 * SIM_SECOND);
-    assert_int_equal(near_idle->status, ERR_IO); /* nobody acknowledged */
+    assert_int_equal(near_idle->status, ERR_IO); /* its bytes were never acknowledged */
     assert_int_equal(far->closes + far_idle->closes, 0);
     close_world(&f);
 }
@@ -409,7 +409,7 @@ static void healing_does_not_revive_a_dropped_stream(void **state) {
     run_for(&f, 100 * SIM_SECOND);
     assert_int_equal(near->closes, 1);
     assert_int_equal(far->closes, 1);
-    assert_int_equal(far->received, 0); /* nobody was left to send it again */
+    assert_int_equal(far->received, 0); /* the sender is gone and cannot retransmit */
     close_world(&f);
 }
 

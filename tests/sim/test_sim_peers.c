@@ -42,7 +42,7 @@ static void a_peer_that_was_late_is_waited_for(void **state) {
     assert_in_range(noticed_after_ms(f, 1500), PEERS_DEAD_MS - PEERS_PING_MS - 5, PEERS_DEAD_MS + 5);
 }
 
-/* Between two that have nothing to say there are fewer pings, until they have. */
+/* Idle peers exchange fewer pings until they have traffic again. */
 static void a_silence_at_rest_is_noticed_later(void **state) {
     struct fixture *f = two_members(state);
     uint32_t rest_ms = PEERS_DEAD_MS + PEERS_REST_PING_MS - PEERS_PING_MS;
@@ -53,7 +53,7 @@ static void a_silence_at_rest_is_noticed_later(void **state) {
     assert_in_range(noticed_after_ms(f, 2500), rest_ms - PEERS_REST_PING_MS - 5, rest_ms + 5);
 }
 
-/* Whoever is late itself blames the others less. */
+/* A node whose own timers were late extends the timeout of its peers. */
 static void a_node_that_was_late_waits_for_the_others(void **state) {
     struct fixture *f = two_members(state);
     sim_host_pause(sim_host(f->sim, 1), sim_now_us(f->sim) + 1500 * SIM_MS);
@@ -61,7 +61,7 @@ static void a_node_that_was_late_waits_for_the_others(void **state) {
     assert_int_equal(noticed_after_ms(f, 1500), 0);
 }
 
-/* One that is only silent may be back with all it knew; what breaks after that is told, too. */
+/* A peer that only timed out may return with all its state, so a later disconnection is reported separately. */
 static void silence_and_then_the_end_are_two_events(void **state) {
     struct fixture *f = two_members(state);
     sim_host_pause(sim_host(f->sim, 2), sim_now_us(f->sim) + 2 * (uint64_t)SIM_SECOND);
@@ -111,7 +111,7 @@ static void who_needs_each_other_not_hangs_up(void **state) {
     run_ms(f, 2000);
     assert_true(way(f, 1, 2).open && way(f, 2, 1).open);
     run_ms(f, 10 * PEERS_UNUSED_MS);
-    assert_true(way(f, 1, 2).open && way(f, 2, 1).open); /* one that needs the other is enough */
+    assert_true(way(f, 1, 2).open && way(f, 2, 1).open); /* the connection stays if either side needs it */
     assert_int_equal(f->hosts[1].suspected + f->hosts[2].suspected, 0);
 }
 
@@ -126,7 +126,7 @@ static void who_is_distant_can_be_asked(void **state) {
     assert_int_equal(f->hosts[1].suspected + f->hosts[2].suspected, 0);
 }
 
-/* By who needs it, who says so. */
+/* A peer that needs the failed node reports the failure to the others. */
 static void who_is_distant_and_ends_is_missed(void **state) {
     struct fixture *f = distant(state);
     sim_host_crash(sim_host(f->sim, 2), SIM_CRASH_PROCESS);
@@ -145,7 +145,7 @@ static void a_broken_session_is_noticed_at_once(void **state) {
     assert_true(f->hosts[1].lapsed_us <= killed_us + 50 * SIM_MS);
 }
 
-/* What it said before it was held up still waits to be read: nobody else was silent. */
+/* After its own pause, the node has unread input from its peers, so they were not unreachable. */
 static void a_node_that_was_held_up_does_not_blame_the_others(void **state) {
     struct fixture *f = two_members(state);
     sim_host_pause(sim_host(f->sim, 1), sim_now_us(f->sim) + 5 * (uint64_t)SIM_SECOND);
@@ -168,13 +168,13 @@ static void a_node_that_is_not_fit_is_not_alive(void **state) {
     run_ms(f, 1000);
     assert_false(peers_alive(f->hosts[1].station.peers, 2));
     assert_true(peers_alive(f->hosts[2].station.peers, 1));
-    ask(f, 2, LANE_CONTROL, 1000); /* its answers say nothing about it */
+    ask(f, 2, LANE_CONTROL, 1000); /* its responses do not count as liveness */
     run_ms(f, 500);
     assert_answered(f, 0);
     assert_false(peers_alive(f->hosts[1].station.peers, 2));
 }
 
-/* More than one peer may leave unread costs the session, so that both ends know that something was lost. */
+/* Exceeding the limit of unsent bytes closes the session, so that both ends know that messages were lost. */
 static void nothing_is_lost_but_with_its_session(void **state) {
     struct fixture *f = two_members(state);
     sim_host_pause(sim_host(f->sim, 2), sim_now_us(f->sim) + 1 * (uint64_t)SIM_SECOND);
@@ -229,7 +229,7 @@ static void a_node_answers_itself(void **state) {
     assert_int_equal(f->hosts[1].from, 1);
 }
 
-/* The answer is there long before the session that is to carry it. */
+/* The response is ready long before the session that must carry it. */
 static void a_large_answer_waits_for_its_session(void **state) {
     struct fixture *f = two_members(state);
     f->hosts[2].answer_size = LARGE;
@@ -250,7 +250,7 @@ static void a_question_without_an_answer_times_out(void **state) {
     peers_reply(f->hosts[2].held, 0, "late", 4);
     run_ms(f, 500);
     assert_int_equal(f->answers, 0);
-    assert_true(peers_alive(f->hosts[1].station.peers, 2)); /* a late answer is no offence */
+    assert_true(peers_alive(f->hosts[1].station.peers, 2)); /* a late response does not end the session */
 }
 
 static void a_question_ends_with_the_session_it_went_out_on(void **state) {
@@ -277,7 +277,7 @@ static void nobody_is_reached_where_nobody_is(void **state) {
     assert_answered(f, ERR_UNREACHABLE);
 }
 
-/* What one leaves unanswered here is no reason to refuse another. */
+/* One member's pending requests must not cause another member's to be refused. */
 static void one_member_cannot_take_all_the_room_for_questions(void **state) {
     struct fixture *f = *state;
     set_member(f, RAW, MEMBER_UP, 2);
@@ -348,7 +348,7 @@ static void a_removed_member_is_cut_off_and_stays_out(void **state) {
     assert_null(before->conn);
     assert_int_equal(after->farewells, 1);
     if (after->conn) {
-        raw_ask(after, 1, OP_MEMBERS, 1); /* it is not heard, and is cut off soon */
+        raw_ask(after, 1, OP_MEMBERS, 1); /* the request is ignored, and the connection closes soon */
     }
     run_ms(f, PEERS_HANDSHAKE_MS);
     assert_null(after->conn);
@@ -388,7 +388,7 @@ static void an_address_belongs_to_whoever_is_there(void **state) {
     two_members(state);
     int accepted = f->hosts[2].station.accepted;
     run_ms(f, 30000);
-    assert_int_equal(f->hosts[2].station.accepted, accepted); /* nobody looks for the lost one there, itself included */
+    assert_int_equal(f->hosts[2].station.accepted, accepted); /* no node dials the lost member there, not even node 2 */
     assert_true(peers_alive(f->hosts[1].station.peers, 2));
     assert_false(peers_alive(f->hosts[1].station.peers, 3));
     assert_false(peers_alive(f->hosts[2].station.peers, 3));
@@ -438,12 +438,12 @@ static void an_address_counts_when_somebody_has_been_met_there(void **state) {
     assert_true(peers_reached(f->hosts[2].station.peers));
     peers_set_addr(f->hosts[2].station.peers, "node9:7440");
     run_ms(f, 20000);
-    assert_false(peers_reached(f->hosts[2].station.peers)); /* it is nowhere near, */
-    assert_true(peers_alive(f->hosts[1].station.peers, 2)); /* and still found where it was */
+    assert_false(peers_reached(f->hosts[2].station.peers)); /* nothing listens at the new address */
+    assert_true(peers_alive(f->hosts[1].station.peers, 2)); /* but the old address still works */
 }
 
 static void on_probed(struct peers_probe *probe, int status) {
-    probe->until_ms = (uint64_t)-status; /* it is over */
+    probe->until_ms = (uint64_t)-status; /* the probe has finished */
 }
 
 static int probe_second(struct fixture *f, const char *addr) {
@@ -458,7 +458,7 @@ static int probe_second(struct fixture *f, const char *addr) {
 static void who_is_where_he_says_is_known_by_his_key(void **state) {
     struct fixture *f = two_members(state);
     assert_int_equal(probe_second(f, "node2:7440"), 0);
-    assert_int_equal(probe_second(f, "node1:7440"), ERR_NOT_THERE); /* it is another's */
+    assert_int_equal(probe_second(f, "node1:7440"), ERR_NOT_THERE); /* another member's address */
     assert_int_equal(probe_second(f, "node9:7440"), ERR_NOT_THERE);
 }
 

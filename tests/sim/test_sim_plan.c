@@ -1,4 +1,4 @@
-/* The numbered schedule of a run: what is left out leaves the rest as it is. */
+/* The numbered schedule of a run: omitting some events must leave the others unchanged. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -75,13 +75,13 @@ struct lines {
 static void keep_line(void *ctx, uint64_t now_us, const char *line) {
     struct lines *l = ctx;
     if (strstr(line, "loses its disk")) {
-        return; /* it waits for its moment, which what other faults leave decides */
+        return; /* its time depends on the effects of other faults */
     }
     assert_true(l->count < LINES_MAX);
     assert_true(snprintf(l->text[l->count++], LINE_SIZE, "%llu %s", (unsigned long long)now_us, line) < LINE_SIZE);
 }
 
-/* The number of a fault's line, "123 #7 isolate: ..."; 0: of no fault. */
+/* Returns the number in a fault's line, "123 #7 isolate: ...", or 0 for any other line. */
 static uint32_t number_of(const char *line) {
     const char *mark = strstr(line, " #");
     return mark && strcspn(line, " ") == (size_t)(mark - line) ? (uint32_t)strtoul(mark + 2, NULL, 10) : 0;
@@ -106,7 +106,10 @@ static void play_plan(uint64_t seed, const struct selection *select, struct line
     plan_release(&p);
 }
 
-/* What a fault finds (which hosts are down already, which copies can be spared) other faults decide; its time stays. */
+/*
+ * The targets of these faults depend on earlier faults (hosts that are down, spare copies), so only their time and kind
+ * are compared.
+ */
 static bool same_fault(const char *a, const char *b) {
     static const char *const finds[] = {
         " kill: ", " power: ", " blackout: ", " kill-all: ",  " rolling: ", " stumble: ",
@@ -157,7 +160,7 @@ static void play_run(struct run_options *options, struct lines *out) {
     assert_string_equal(result.reason, "");
 }
 
-/* Up to the name; conditions depend on what was heard before. */
+/* Compares up to the name, because conditions depend on earlier responses. */
 static bool is_asked(const struct lines *l, const char *line) {
     const char *end = strrchr(line, '\'');
     assert_non_null(end);

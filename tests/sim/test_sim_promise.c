@@ -1,4 +1,4 @@
-/* What users were promised is looked for on the disks, and what can be spared is not more than that. */
+/* Tests the checker that finds acknowledged writes on the disks, and the decision which copies a fault may destroy. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -24,7 +24,7 @@ struct world {
     uint32_t name;
 };
 
-/* Three nodes that hold a file of one chunk, each. */
+/* Starts three nodes that each hold a file of one chunk. */
 static struct world *begin(void) {
     const struct swarm_options options = {
         .seed = 5, .nodes = HOSTS, .bits = 2, .replicas = 3, .capacity = (uint64_t)1 << 30};
@@ -68,7 +68,7 @@ static void take_away(struct world *w, uint32_t host) {
     assert_int_equal(store_commit(t), 0);
 }
 
-/* Every name comes to be looked at. */
+/* Samples often enough to check every name. */
 static void look(struct world *w) {
     for (uint32_t i = 0; i < 2 * w->stage.history.name_count; i++) {
         promises_sample(&w->stage.load.promises);
@@ -99,7 +99,7 @@ static void the_last_good_copies_cannot_be_spared(void **state) {
     assert_true(sim_disk_rot(sim_host(s->sim, 2), chunk_of(w), 12345));
     assert_false(copies_spare(s, 1, chunk_of(w), &found));
     assert_false(copies_spare_host(s, 1));
-    assert_false(copies_spare(s, 2, chunk_of(w), &found)); /* it is not good */
+    assert_false(copies_spare(s, 2, chunk_of(w), &found)); /* this copy is corrupt */
     end(w);
 }
 

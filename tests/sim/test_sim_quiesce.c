@@ -1,11 +1,11 @@
-/* Whole nodes with nothing to do, and what happens when one that leads is lost. */
+/* Idle nodes, and failover when a leader is lost. */
 #include "node/groups/groups.h"
 #include "tests/sim/swarm_use.h"
 
 #define NODES 3
 #define ARC_BITS 4
 #define SETTLE_MS 40000
-#define DAY_MS (24ull * 3600 * 1000) /* comparing replicas is rare in a real swarm, and here */
+#define DAY_MS (24ull * 3600 * 1000) /* comparing replicas is as rare as in a real swarm */
 #define WRITERS 32                   /* names, so that every node leads some of them */
 #define FAILOVER_MS 1000
 
@@ -50,7 +50,7 @@ static uint32_t leads_most(struct world *w) {
     return most;
 }
 
-/* Three nodes that hold every arc, at rest. */
+/* Starts three idle nodes that hold every arc. */
 static void world_init(struct world *w, uint64_t seed) {
     *w = (struct world){0};
     const struct swarm_options options = {
@@ -102,7 +102,7 @@ static void write_all(struct world *w, uint32_t through) {
     }
 }
 
-/* The time from the fault to the last answer. */
+/* Returns the time from the fault to the last response. */
 static uint64_t all_written_ms(struct world *w, uint64_t since_us) {
     uint64_t last = since_us;
     for (uint32_t i = 0; i < WRITERS; i++) {
@@ -142,7 +142,7 @@ static void leadership_goes_where_the_placement_wants_it(void **state) {
     end(&w.swarm);
 }
 
-/* Handing over is no pause that a user would notice. */
+/* A leadership transfer causes no pause that a user would notice. */
 static void writes_go_on_while_leadership_moves(void **state) {
     static struct world w;
     (void)state;
@@ -196,7 +196,7 @@ static void inflict(struct world *w, enum fault fault, uint32_t victim) {
     }
 }
 
-/* Writes that were under way through another node, and those that follow. */
+/* Measures the writes in progress through another node, and those that follow. */
 static uint64_t failover_ms(enum fault fault, uint64_t seed) {
     static struct world w;
     world_init(&w, seed);
@@ -268,7 +268,7 @@ static void a_leader_that_hears_nobody_is_replaced_within_a_second(void **state)
     expect_failover(DEAF, FAILOVER_MS);
 }
 
-/* Writes go on without the leader's disk; all the same, who leads should be able to write down what it is told. */
+/* Writes can commit without the leader's disk, but a leader should still be able to persist its log. */
 static void a_leader_whose_disk_hangs_is_replaced(void **state) {
     static struct world w;
     (void)state;

@@ -1,4 +1,4 @@
-/* Repair: every replica of a chunk's group comes to hold the chunk, whatever it missed or lost behind its back. */
+/* Repair gives every replica of a group its chunks, whether it missed them or lost them unnoticed. */
 #include "node/store/chunks.h"
 #include "node/store/store.h"
 #include "tests/sim/swarm_use.h"
@@ -7,7 +7,7 @@
 #define ARC_BITS 3
 #define WHOLE_US (120 * (uint64_t)SIM_SECOND) /* for a new swarm to reach its configurations */
 #define REPAIR_US (60 * (uint64_t)SIM_SECOND)
-#define CALM_MS 10000 /* longer than a replica waits for bytes before it looks for them */
+#define CALM_MS 10000 /* longer than a replica waits for a chunk before fetching it */
 #define FILES 6
 #define FILE_SIZE (2 * CHUNK_PLAIN_MAX + 12345) /* three chunks */
 #define READS_MAX 20
@@ -67,7 +67,7 @@ static void flip(struct txn *t, const struct digest *d) {
     free(bytes);
 }
 
-/* Damages or deletes every chunk of a node; says how many. */
+/* Corrupts or deletes every chunk of a node, and returns their number. */
 static uint32_t ruin(struct swarm *w, uint32_t number, bool delete) {
     struct txn *t;
     struct digest d = {0};
@@ -85,7 +85,7 @@ static uint32_t ruin(struct swarm *w, uint32_t number, bool delete) {
     return count;
 }
 
-/* Whole, and nobody has any reason to look after a chunk. */
+/* Waits until the swarm has converged and no node has a reason to check a chunk. */
 static void calm_down(struct swarm *w) {
     run_ms(w, CALM_MS);
     expect_whole_within(w, REPAIR_US);
@@ -111,7 +111,7 @@ static void a_node_that_was_down_gets_the_chunks_it_missed(void **state) {
     end(&w);
 }
 
-/* It heard of the reference in time, but the bytes never came. */
+/* The node received the reference in time, but never the chunk. */
 static void a_node_that_only_missed_the_bytes_pulls_them(void **state) {
     struct swarm w;
     (void)state;
@@ -166,7 +166,7 @@ static void a_damaged_chunk_that_is_read_is_replaced(void **state) {
     end(&w);
 }
 
-/* With two replicas of each chunk, the readers ask the node with the damage for those they do not hold themselves. */
+/* With two replicas of each chunk, readers fetch the chunks that they lack from the node with the corrupt copies. */
 static void a_damaged_chunk_that_another_node_reads_is_replaced(void **state) {
     struct swarm w;
     (void)state;
@@ -183,7 +183,7 @@ static void a_damaged_chunk_that_another_node_reads_is_replaced(void **state) {
     end(&w);
 }
 
-/* A copy that was found bad is kept while no good one is to be had. */
+/* A corrupt copy is kept while no intact one is available. */
 static void a_damaged_chunk_waits_for_the_node_with_the_good_copy(void **state) {
     struct swarm w;
     (void)state;
@@ -205,7 +205,7 @@ static void a_damaged_chunk_waits_for_the_node_with_the_good_copy(void **state) 
     end(&w);
 }
 
-/* A put that died between a reference and its bytes. */
+/* For a put that died between a reference and its chunk. */
 static void referenced(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     bool *answered = ctx;
     (void)config;
@@ -236,7 +236,7 @@ static void a_reference_to_a_chunk_that_nobody_has_is_settled_early(void **state
     }
     assert_false(audit_swarm(&w, message, sizeof(message)));
     expect_whole_within(&w, EARLY_US);
-    read_files(&w, 2); /* theirs, as unconfirmed but with bytes, were left alone */
+    read_files(&w, 2); /* their references, also unconfirmed but with chunks, were kept */
     end(&w);
 }
 

@@ -1,4 +1,4 @@
-/* A rescue is decided by whoever has the disk of a node, and by nobody over the net. */
+/* A rescue needs access to a node's disk, and cannot be proposed over the network. */
 #include "tests/sim/group_host.h"
 
 static void nobody_can_propose_a_rescue(void **state) {

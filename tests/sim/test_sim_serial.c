@@ -1,4 +1,4 @@
-/* Whether the judge of transactions over several keys sees what no order explains, and nothing else. */
+/* The serializability checker must report exactly the histories that no order of transactions explains. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -38,7 +38,7 @@ static void half_of_a_transaction_is_seen(void **state) {
     assert_false(CHECKED(ops));
 }
 
-/* Each read what the other one changed: neither can be the first. */
+/* Each read the old version of the key that the other changed, so neither can be first. */
 static void skewed_writes_are_seen(void **state) {
     (void)state;
     const struct serial_op ops[] = {OP(0, 100, READS(1, 0), MAKES(2, 1)), OP(0, 100, READS(2, 0), MAKES(1, 1))};
@@ -58,7 +58,7 @@ static void what_was_answered_before_is_known(void **state) {
     assert_false(CHECKED(ops));
 }
 
-/* Nobody knows who made version 2 of the first key; but it came between these. */
+/* No recorded transaction wrote version 2 of the first key, but it still orders these two. */
 static void versions_that_nobody_tells_of_count(void **state) {
     (void)state;
     const struct serial_op ops[] = {OP(0, 100, READS(1, 1), READS(2, 3)), OP(0, 100, READS(1, 2), READS(2, 2))};

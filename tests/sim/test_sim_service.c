@@ -1,5 +1,4 @@
-/* Who may ask what, and in which order: with an asker that only notes what it hears, in a world where nothing happens.
- */
+/* The rights and the order of requests, with a client that only records responses and an otherwise idle node. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -12,7 +11,7 @@
 #include "node/service/service.h"
 #include "simnet/world/sim.h"
 
-/* Takes the place of the node's, and answers when the test says so. */
+/* Replaces the node's roster, and responds when the test decides. */
 struct roster {
     roster_invited_cb *invited;
     void *ctx;
@@ -221,7 +220,7 @@ static void test_answers_to_nobody_are_dropped(void **state) {
     end(&f);
 }
 
-/* What cannot be abandoned goes on without its asker, and is limited all the same. */
+/* A request that cannot be cancelled continues without its client, and still counts against the limit. */
 static void test_askers_that_go_away_are_counted(void **state) {
     (void)state;
     struct fixture f;

@@ -1,5 +1,7 @@
-/* The shrinker on failures that are planted as predicates over what a run may do, the processes that play runs, and
- * the command line that plays the smallest one again. */
+/*
+ * Tests the shrinker with failures that are planted as predicates on a run's options, the processes that execute runs,
+ * and the command line that replays the smallest run.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -67,7 +69,7 @@ static void progress(void *ctx, const char *line) {
     snprintf(p->last_line, sizeof(p->last_line), "%s", line);
 }
 
-/* What is left of the usual options, as a command line. */
+/* Shrinks the default options, and writes the result as a command line. */
 static void shrink_to(struct planted *p, char out[TEXT_SIZE]) {
     const struct shrink shrink = {
         .first_failing = first_failing, .out_of_time = out_of_time, .progress = progress, .ctx = p};

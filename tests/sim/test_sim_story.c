@@ -1,4 +1,4 @@
-/* What the nodes of a swarm tell of it: each event once, by those who see it. */
+/* The logs of a swarm: each event is logged once, by the nodes that observe it. */
 #include "crypto/identity.h"
 #include "tests/sim/swarm_use.h"
 
@@ -41,7 +41,7 @@ static struct story *begin(uint64_t seed) {
     return begin_with(seed, NODES);
 }
 
-/* Lines of this host with these words. */
+/* Counts the host's log lines that contain these words. */
 static uint32_t said(const struct story *s, uint32_t host, const char *words) {
     char from[32];
     uint32_t count = 0;
@@ -67,7 +67,7 @@ static void end_story(struct story *s) {
     free(s);
 }
 
-/* Others do not know yet whom they hear: nobody is taken for an intruder. */
+/* A joining node is not yet known to the others, but must not be logged as an intruder. */
 static void whoever_joins_is_named_and_not_complained_about(void **state) {
     (void)state;
     struct story *s = begin(1);
@@ -121,7 +121,7 @@ static void a_drain_is_told_by_all_and_who_asked_by_one(void **state) {
     end_story(s);
 }
 
-/* Those who take over speak before everybody knows them. */
+/* New replicas send messages before every node knows of them. */
 static void honest_moves_are_no_claims(void **state) {
     (void)state;
     struct user_request q = {.kind = USER_MEMBER, .action = CLIENT_DRAIN, .member = 2};
@@ -161,7 +161,7 @@ static void a_repair_is_told_when_it_is_done(void **state) {
     (void)state;
     struct story *s = begin(5);
     put_files(s, 20);
-    run_ms(&s->swarm, 10000); /* everybody knows that they are there to stay */
+    run_ms(&s->swarm, 10000); /* every node knows that the references are permanent */
     sim_host_crash(swarm_node(&s->swarm, 2)->host, SIM_CRASH_PROCESS);
     swarm_take_away(&s->swarm, 2, 1u << DISK_CHUNKS, false);
     start(&s->swarm, 2);

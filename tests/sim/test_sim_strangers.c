@@ -1,7 +1,7 @@
-/* Whoever is no member, or not yet. */
+/* Connections from peers that are not members, or not yet. */
 #include "tests/sim/peers_host.h"
 
-/* ---- strangers --------------------------------------------------------------------------------------------------- */
+/* ---- unauthenticated peers --------------------------------------------------------------------------------------- */
 
 static void assert_cut_off(struct fixture *f, const struct raw *r) {
     assert_null(r->conn);
@@ -9,7 +9,7 @@ static void assert_cut_off(struct fixture *f, const struct raw *r) {
     assert_true(f->hosts[1].logs > 0);
 }
 
-/* It may be a member's that this node has not heard of yet: only who goes on is complained about. */
+/* The key may belong to a member that this node does not know yet, so only repeated attempts are logged. */
 static void a_key_of_no_member_is_cut_off(void **state) {
     struct fixture *f = two_members(state);
     for (size_t i = 0; i < 4; i++) {

@@ -1,4 +1,4 @@
-/* Whole swarms under faults, a few seeds of what shoal-simnet runs by the hundred. */
+/* Whole swarms under faults: a few of the seeds that shoal-simnet runs by the hundred. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,9 +1,9 @@
-/* A follower trusts its leader while it hears the leader's node; and what ends that. */
+/* A follower trusts its leader while the leader's node is reachable. These tests also cover the end of that trust. */
 #include "tests/sim/group_host.h"
 
-/* Host 2 says that it leads as replica 1, once; replica 5 has nothing to catch up with. */
+/* Host 2 sends one heartbeat as replica 1. Replica 5 has nothing to catch up with. */
 static void lead_by_word(struct fixture *f) {
-    groups_set_placement(f->hosts[1].groups, f->members, NULL); /* whom to ask */
+    groups_set_placement(f->hosts[1].groups, f->members, NULL); /* makes host 2 known as a target */
     struct raft_message m = {.kind = RAFT_HEARTBEAT, .from = 1, .to = 5, .term = 3};
     struct raft_batch batch;
     struct buf *out = peers_control(f->hosts[LEADER].peers, 1);
@@ -26,7 +26,7 @@ static void tell(struct fixture *f, uint64_t term) {
     run_ms(f, 1000);
 }
 
-/* Whoever lost its leader asks before long whether it still belongs. */
+/* Counts host 1's queries whether it is still a member, which a replica sends soon after losing its leader. */
 static int asks_within_ms(struct fixture *f, uint64_t ms) {
     int before = f->hosts[LEADER].asks;
     run_ms(f, ms);
@@ -39,7 +39,7 @@ static void a_leader_that_lists_the_group_is_trusted(void **state) {
     lead_by_word(f);
     assert_int_equal(asks_within_ms(f, 30000), 0);
     tell(f, 3);
-    tell(f, 4); /* of a newer leadership the first message may still be on its way */
+    tell(f, 4); /* a newer term, whose first message may still be in flight */
     assert_int_equal(asks_within_ms(f, 30000), 0);
 }
 
@@ -63,7 +63,7 @@ static void a_leader_whose_node_is_lost_is_trusted_no_more(void **state) {
     assert_true(asks_within_ms(f, 25000) > 0);
 }
 
-/* There may be a thousand of them, and whoever is asked serves others, too. */
+/* A node may have a thousand such replicas, and the queried node serves others too. */
 static void who_has_no_leader_asks_now_and_then(void **state) {
     struct fixture *f = world(state, false);
     expect_create(f, 5, 0);
@@ -75,7 +75,7 @@ static void a_disk_that_has_stopped_is_said_to_be(void **state) {
     struct fixture *f = world(state, true);
     sim_disk_hang(sim_host(f->sim, 1), sim_now_us(f->sim) + 4 * (uint64_t)SIM_SECOND);
     run_ms(f, 1500);
-    assert_false(groups_disk_stuck(f->hosts[1].groups)); /* nobody asked it for anything */
+    assert_false(groups_disk_stuck(f->hosts[1].groups)); /* no operation has used the disk yet */
     assert_true(peers_alive(f->hosts[LEADER].peers, 1));
     (void)ask_replica(f, OP_REPLICA_CREATE, 1, 100);
     run_ms(f, 1900);
@@ -86,7 +86,7 @@ static void a_disk_that_has_stopped_is_said_to_be(void **state) {
     assert_true(peers_alive(f->hosts[LEADER].peers, 1));
 }
 
-/* Not as soon as of the log: a commit of the state may take its time. */
+/* The timeout is longer than that of the log, because a commit of the state may be slow. */
 static void expect_state_disk_stuck(struct fixture *f, enum peer_op op) {
     struct group_request req = {.group = ARC, .bytes = (const uint8_t *)"?", .size = 1};
     struct buf b;

@@ -212,7 +212,7 @@ static void open_world(struct world *w, uint64_t seed) {
     }
 }
 
-/* A minute of everything. The hash of it. */
+/* Runs one minute with all kinds of events, and returns the run's hash. */
 static uint64_t run_world(uint64_t seed) {
     struct world w;
     open_world(&w, seed);
@@ -250,7 +250,7 @@ static void the_same_seed_gives_the_same_run(void **state) {
     uint64_t hashes[4];
     for (uint64_t seed = 0; seed < 4; seed++) {
         hashes[seed] = run_world(seed);
-        void *shift = malloc(4096 * (seed + 1)); /* other addresses must not matter */
+        void *shift = malloc(4096 * (seed + 1)); /* different heap addresses must not matter */
         assert_int_equal(run_world(seed), hashes[seed]);
         free(shift);
         for (uint64_t other = 0; other < seed; other++) {
@@ -338,7 +338,7 @@ static void a_pause_delays_every_event_of_the_host_only(void **state) {
     sim_free(w.sim);
 }
 
-/* What it was to be woken for comes so much later; that time has passed, its clocks know. */
+/* A pending wake-up is delayed by the time of the sleep, and the host's clocks include that time. */
 static void a_machine_that_slept_knows_for_how_long(void **state) {
     (void)state;
     struct world w;
@@ -418,7 +418,7 @@ static void a_client_talks_to_its_host(void **state) {
     assert_int_equal(u.connected, 1);
     assert_int_equal(sim_client_send(u.client, (const uint8_t *)"hello", 5), 0);
     const bool alone[HOSTS + 1] = {[1] = true};
-    sim_partition(w.sim, alone); /* local connections know no network */
+    sim_partition(w.sim, alone); /* partitions do not affect local connections */
     sim_run_until(w.sim, 20 * SIM_MS);
     assert_int_equal(u.received, 5);
     assert_memory_equal(u.bytes, "hello", 5);
@@ -445,7 +445,7 @@ static void a_client_hears_of_the_end_of_its_host(void **state) {
     sim_run_until(w.sim, SIM_SECOND);
     assert_int_equal(killed.closed, 1);
     assert_int_equal(killed.status, ERR_CLOSED);
-    assert_int_equal(cut.closed, 1); /* it was on the same machine */
+    assert_int_equal(cut.closed, 1); /* the client ran on the same machine */
     assert_int_equal(late.connected, 0);
     assert_int_equal(late.status, ERR_UNREACHABLE);
     sim_free(w.sim);

@@ -1,4 +1,4 @@
-/* The checker of long histories: by hand, and against the other checker on small random ones. */
+/* Tests the checker of long histories on fixed cases, and against the other checker on small random histories. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -53,14 +53,14 @@ static void overlapping_operations_may_come_in_any_order(void **state) {
     EXPECT(ZONES_LINEARIZABLE, put(1, 10, 1), get(2, 3, 0), get(4, 5, 1));
     EXPECT(ZONES_OUT_OF_ORDER, put(1, 10, 1), get(2, 3, 1), get(4, 5, 0)); /* a read must not go back */
     EXPECT(ZONES_OUT_OF_ORDER, put(1, 10, 1), put(1, 10, 2), get(11, 12, 1), get(13, 14, 2));
-    EXPECT(ZONES_LINEARIZABLE, put(1, 10, 1), get(10, 12, 0)); /* touching is overlapping */
+    EXPECT(ZONES_LINEARIZABLE, put(1, 10, 1), get(10, 12, 0)); /* touching intervals overlap */
 }
 
 static void an_unknown_outcome_may_take_effect_late_or_never(void **state) {
     (void)state;
     EXPECT(ZONES_LINEARIZABLE, lost(1, 1), get(2, 3, 0));
     EXPECT(ZONES_LINEARIZABLE, lost(1, 1), put(2, 3, 2), get(4, 5, 2), get(6, 7, 1), get(8, 9, 1));
-    EXPECT(ZONES_OUT_OF_ORDER, lost(1, 1), get(2, 3, 1), get(4, 5, 0));               /* happened, and undone */
+    EXPECT(ZONES_OUT_OF_ORDER, lost(1, 1), get(2, 3, 1), get(4, 5, 0));               /* it cannot be undone */
     EXPECT(ZONES_OUT_OF_ORDER, lost(1, 1), get(2, 3, 1), put(4, 5, 2), get(6, 7, 1)); /* not twice */
     EXPECT(ZONES_FROM_FUTURE, get(1, 2, 1), lost(3, 1));
 }
@@ -85,8 +85,10 @@ static void the_culprit_is_named(void **state) {
 #define RANDOM_OPS 12
 #define RANDOM_HISTORIES 60000
 
-/* Operations of a register that works, each taking effect at some moment between its call and its return; then some
- * reads are made to have seen something else, or nothing is changed. */
+/*
+ * Simulates a correct register, whose operations take effect between call and return. It may then change the results of
+ * some reads.
+ */
 static size_t random_history(struct prng *p, struct zones_op *ops) {
     size_t count = 1 + prng_below(p, RANDOM_OPS);
     uint64_t effect[RANDOM_OPS] = {0};
@@ -149,13 +151,13 @@ static void both_checkers_agree_on_random_histories(void **state) {
         assert_int_equal(linearizable, verdict == LINEAR_YES);
         good += linearizable;
     }
-    /* Neither kind is rare, or little was compared. */
+    /* Both outcomes must be common, or the comparison shows little. */
     assert_in_range(good, RANDOM_HISTORIES / 5, RANDOM_HISTORIES / 5 * 4);
 }
 
 #define LONG_OPS 500000
 
-/* Many writers at once, some never heard of again, over a long time; one stale read among half a million. */
+/* A long history with many concurrent writers, some with unknown outcomes, and one stale read among half a million. */
 static void half_a_million_operations_are_checked(void **state) {
     (void)state;
     struct zones_op *ops = calloc(LONG_OPS, sizeof(*ops));

@@ -1,16 +1,16 @@
-/* cut_crash LOG ROOT SEED [NAME]
+/*
+ * cut_crash LOG ROOT SEED [NAME]
  *
- * Makes of ROOT, whose changes LOG holds (cut_record.c) and whose processes have ended, what a power cut could have
- * left:
+ * Turns ROOT into a state that a power cut could have left. LOG holds the changes to ROOT (cut_record.c), and the
+ * processes that made them must have exited.
  *
- *   - what was written before a sync of its file that returned is there;
- *   - of anything else each sector of 512 bytes is what was written, or what was there before: all of it, none of it,
- * or any mixture, as drawn for each file; likewise the file's size;
- *   - names that were made, taken away or changed since the last sync of their directory are as at some moment since
- *     then.
+ * - A write survives if it preceded a completed sync of its file.
+ * - Of any other write, each 512-byte sector has either its new or its old content. Each file randomly keeps all, none
+ *   or a mixture of them. The same holds for its size.
+ * - Each directory keeps a random prefix of the creations, removals and renames since its last sync.
  *
- * With NAME the disk lied about every sync of files whose path holds NAME: that shows whether a test would notice a
- * node that does not sync them. Prints one line: what was taken back. The log is emptied then: what is left is durable.
+ * With NAME, the syncs of files whose path contains NAME have no effect. That shows whether a test would detect a node
+ * that omits them. Prints one line on the undone changes, and empties the log, because the remaining state is durable.
  */
 #include <dirent.h>
 #include <errno.h>
@@ -29,14 +29,14 @@
 
 struct inode {
     uint64_t number;
-    int fd; /* -1: nowhere to be found */
+    int fd; /* -1: the file was not found */
     bool is_directory;
-    bool lied;            /* its syncs did nothing */
-    long durable;         /* records before this one are */
-    unsigned keep_256ths; /* chance of what is not durable to be there all the same, */
-    bool keep_whole;      /* drawn once for each write, not for each sector */
+    bool lied;            /* its syncs have no effect */
+    long durable;         /* its records before this index are durable */
+    unsigned keep_256ths; /* probability that an unsynced change survives */
+    bool keep_whole;      /* that is drawn per write, not per sector */
     bool keep_size;
-    long names_unsynced, names_kept; /* of a directory: its first changes since the sync stay */
+    long names_unsynced, names_kept; /* directories: the first `names_kept` unsynced changes survive */
     UT_hash_handle hh;
 };
 
@@ -146,7 +146,7 @@ static uint8_t *read_log(const char *path, size_t *ret_size) {
     return bytes;
 }
 
-/* The last record may have been interrupted by the end of the process: then its change was not begun. */
+/* Ignores a torn last record: the process died before it began that change. */
 static void parse(struct crash *c, uint8_t *bytes, size_t size) {
     long capacity = 0;
     for (size_t at = 0; size - at >= sizeof(struct cut_record);) {
@@ -184,7 +184,7 @@ static const uint8_t *old_bytes(const struct cut_record *r) {
     return (const uint8_t *)r + sizeof(*r);
 }
 
-/* Up to where each file and each directory is durable. */
+/* Finds the last durable record of each file and directory. */
 static void find_durable(struct crash *c) {
     for (long at = 0; at < c->count; at++) {
         const struct cut_record *r = c->records[at];
@@ -235,7 +235,7 @@ static void write_back(int fd, const uint8_t *bytes, size_t size, uint64_t offse
     }
 }
 
-/* [from, to) lies in the write, in one sector. */
+/* [from, to) must lie within the write and within one sector. */
 static void undo_sector(const struct inode *i, const struct cut_record *r, uint64_t from, uint64_t to) {
     static const uint8_t zeros[CUT_SECTOR];
     uint64_t old_end = r->offset + r->data_size;
@@ -306,7 +306,7 @@ static void bring_back(struct crash *c, const struct inode *directory, const cha
     }
     snprintf(kept, sizeof(kept), "%s/%llu", c->morgue, (unsigned long long)r->inode);
     int rc = linkat(AT_FDCWD, kept, directory->fd, name, 0);
-    (void)rc; /* it is there: the unlink was not begun */
+    (void)rc; /* the name still exists if the unlink had not begun */
 }
 
 static void undo_name(struct crash *c, const struct cut_record *r) {
@@ -314,7 +314,7 @@ static void undo_name(struct crash *c, const struct cut_record *r) {
     struct stat st;
     c->names_lost++;
     if (in->fd < 0) {
-        return; /* gone with a directory that is not there any more */
+        return; /* its directory no longer exists */
     }
     if (r->kind == CUT_CREATE) {
         remove_all(in->fd, r->name);

@@ -1,15 +1,18 @@
-/* cut_record.so: loaded in front of the C library (LD_PRELOAD), it writes down how a process changes the files of one
- * directory, so that cut_crash can make of them what a power cut leaves.
+/*
+ * cut_record.so: a library for LD_PRELOAD that logs how a process changes the files of one directory, so that cut_crash
+ * can imitate a power cut.
  *
- *   CUT_ROOT     the directory; nothing outside is recorded
- *   CUT_LOG      the log (cut_log.h); what is unlinked is kept in CUT_LOG.morgue/, on the same file system as the root
- *   CUT_KILL     N: the process kills itself in front of its N-th change or sync; NAME:N, counting only those of files
- *                whose path holds NAME; +NAME:N, and of these only the changes that make a file longer; -NAME:N, only
- *                those that give room back to the file system, and behind the N-th of them
- *   CUT_ARMED    a file; if set, CUT_KILL counts only while that file exists
- *   CUT_COUNT    a file that is told at the end how many changes and syncs there were
+ *   CUT_ROOT     the directory; changes outside it are not logged
+ *   CUT_LOG      the log (cut_log.h), on the same file system; unlinked files are kept in CUT_LOG.morgue/
+ *   CUT_KILL     N        the process kills itself before its Nth change or sync
+ *                NAME:N   counts only files whose path contains NAME
+ *                +NAME:N  counts only the changes that make those files longer
+ *                -NAME:N  counts only the changes that free their space, and kills after the Nth
+ *   CUT_ARMED    if set, CUT_KILL counts only while this file exists
+ *   CUT_COUNT    a file that receives the number of changes and syncs at exit
  *
- * Of changes by mmap nothing is seen: LMDB makes them to its lock file only, which means nothing after a reboot. */
+ * Changes through mmap are not logged. LMDB makes them only to its lock file, which is irrelevant after a reboot.
+ */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -33,7 +36,7 @@ struct file {
     bool recorded;
     bool synchronous;
     uint64_t inode;
-    int reader; /* a descriptor of our own: what was there is read past O_WRONLY and O_DIRECT */
+    int reader; /* a separate descriptor for reading old content despite O_WRONLY and O_DIRECT */
     char path[PATH_MAX];
 };
 
@@ -44,8 +47,8 @@ static struct {
     char root[PATH_MAX];
     char morgue[PATH_MAX];
     char kill_name[PATH_MAX];
-    char armed[PATH_MAX]; /* empty: always */
-    char kill_only;       /* '+', '-'; 0: at any change or sync */
+    char armed[PATH_MAX]; /* empty: always armed */
+    char kill_only;       /* '+' or '-' of CUT_KILL; 0 counts every change and sync */
     long kill_at;
     long count, kill_count;
     uint64_t next_id;
@@ -88,7 +91,7 @@ static void log_record(struct cut_record *r, const void *data) {
     }
 }
 
-/* In front of every change and sync of `path`: this may be where the power goes. kind: as kill_only. */
+/* Counts a change or sync of `path`, and kills the process if CUT_KILL selects it. `kind` is as kill_only. */
 static void tick(const char *path, char kind) {
     cut.count++;
     if (!strstr(path, cut.kill_name) || (cut.kill_only && cut.kill_only != kind)) {
@@ -108,8 +111,7 @@ static void tick_name(const char *directory, const char *name) {
     tick(path, 0);
 }
 
-/* A process that was killed may have left a part of a record, whose change it had not begun: nothing is appended to
- * that. */
+/* A killed process may have left a partial record, whose change it had not begun. Remove it before appending. */
 static void drop_torn_record(void) {
     struct cut_record r;
     struct stat st;
@@ -145,7 +147,7 @@ __attribute__((constructor)) static void begin(void) {
         die(log);
     }
     drop_torn_record();
-    int high = fcntl(cut.log, F_DUPFD_CLOEXEC, 200); /* out of the way of a program that counts its descriptors */
+    int high = fcntl(cut.log, F_DUPFD_CLOEXEC, 200); /* keeps it clear of a program that counts its descriptors */
     if (high >= 0) {
         REAL(close)(cut.log);
         cut.log = high;
@@ -161,8 +163,8 @@ __attribute__((constructor)) static void begin(void) {
         const char *armed = getenv("CUT_ARMED");
         snprintf(cut.armed, sizeof(cut.armed), "%s", armed ? armed : "");
     }
-    unsetenv("LD_PRELOAD");                 /* this process and no other */
-    cut.next_id = (uint64_t)getpid() << 32; /* several processes may write one log, one after the other */
+    unsetenv("LD_PRELOAD");                 /* do not record child processes */
+    cut.next_id = (uint64_t)getpid() << 32; /* ids stay unique if several processes append in turn */
     cut.on = true;
 }
 
@@ -182,7 +184,7 @@ static bool inside(const char *path) {
     return cut.on && strncmp(path, cut.root, n) == 0 && (path[n] == '/' || path[n] == '\0');
 }
 
-/* The directory of what is named, resolved, and the last part of its name; false when that lies elsewhere. */
+/* Splits a path into its resolved directory and its last component. Returns false if it is outside the root. */
 static bool split(int dirfd, const char *path, char directory[PATH_MAX], char name[CUT_NAME_MAX], uint64_t *ret_inode) {
     char whole[2 * PATH_MAX], base[PATH_MAX] = "";
     struct stat st;
@@ -255,7 +257,7 @@ static uint64_t size_of(int fd) {
     return (uint64_t)st.st_size;
 }
 
-/* What lies in [offset, offset + size), as far as the file goes, after the record. */
+/* Logs the record, followed by the old bytes of [offset, offset + size) up to the end of the file. */
 static void log_old(struct cut_record *r, int reader, uint64_t offset, uint64_t size) {
     uint64_t there = r->file_size > offset ? r->file_size - offset : 0;
     size_t old = (size_t)(there < size ? there : size);
@@ -279,7 +281,7 @@ static void log_write(struct file *f, int fd, uint64_t offset, uint64_t size) {
     log_old(&r, f->reader, offset, size);
 }
 
-/* It reads as zeros, as if they had been written. */
+/* A punched hole is logged as a write of zeros. */
 static void log_hole(struct file *f, int fd, uint64_t offset, uint64_t size) {
     struct cut_record r = {.kind = CUT_WRITE, .inode = f->inode, .offset = offset, .file_size = size_of(fd)};
     uint64_t there = r.file_size > offset ? r.file_size - offset : 0;
@@ -314,8 +316,7 @@ static size_t iov_size(const struct iovec *iov, int count) {
     return size;
 }
 
-/* Expands to the body of a function that changes a descriptor: what it does is written down first, and nothing comes
- * between. */
+/* Expands to the body of a function that changes a file. It logs the change and then makes it, under one lock. */
 #define CHANGE(fd, type, note, call)      \
     do {                                  \
         struct file *f_ = file_of(fd);    \
@@ -395,7 +396,7 @@ int fallocate64(int fd, int mode, off64_t offset, off64_t size) {
     return fallocate(fd, mode, offset, size);
 }
 
-/* Other threads go on during a sync; what they write meanwhile may be durable after it or not. */
+/* Other threads continue during a sync, and their writes may or may not be covered by it. */
 static int sync_recorded(struct file *f, int fd, int (*call)(int)) {
     pthread_mutex_lock(&cut.mutex);
     struct cut_record r = {.kind = CUT_SYNC_BEGIN, .inode = f->inode, .id = ++cut.next_id};
@@ -424,7 +425,7 @@ int fdatasync(int fd) {
 
 /* ---- changes of directories ------------------------------------------------------------------------------------- */
 
-/* A file that is emptied as it is opened. */
+/* Logs a truncation by O_TRUNC. */
 static void log_emptied(int dirfd, const char *path, const char *directory, const char *name, const struct stat *st) {
     struct cut_record r = {.kind = CUT_RESIZE, .inode = st->st_ino, .file_size = (uint64_t)st->st_size};
     int reader = REAL(openat)(dirfd, path, O_RDONLY | O_CLOEXEC);
@@ -486,7 +487,7 @@ int openat64(int dirfd, const char *path, int flags, ...) {
     return cut.on ? open_recorded(dirfd, path, flags, mode) : REAL(openat)(dirfd, path, flags, mode);
 }
 
-/* What a fortified program calls when it gives no mode. */
+/* A program built with _FORTIFY_SOURCE calls these when it passes no mode. */
 int __open_2(const char *path, int flags);
 int __open_2(const char *path, int flags) {
     return open(path, flags);
@@ -520,7 +521,7 @@ int close(int fd) {
     return REAL(close)(fd);
 }
 
-/* A second name, so that the inode outlives what is about to happen to its first. */
+/* Links the inode into the morgue, so that it outlives the removal of its name. */
 static void keep(int dirfd, const char *path, uint64_t inode) {
     char kept[PATH_MAX + 32];
     snprintf(kept, sizeof(kept), "%s/%llu", cut.morgue, (unsigned long long)inode);
@@ -541,7 +542,7 @@ static int unlink_recorded(int dirfd, const char *path, int flags) {
         if (S_ISREG(st.st_mode)) {
             keep(dirfd, path, st.st_ino);
         }
-        if (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode)) { /* a socket means nothing after a reboot */
+        if (S_ISREG(st.st_mode) || S_ISDIR(st.st_mode)) { /* a socket is irrelevant after a reboot */
             log_record(&r, NULL);
         }
     }

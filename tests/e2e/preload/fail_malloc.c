@@ -19,7 +19,7 @@
 
 #define LARGE_BYTES 16384 /* as in node/README.md */
 
-/* glibc's own, under the names it gives to those who stand in front of it. */
+/* The names under which glibc exports its allocator to interposers. */
 void *__libc_malloc(size_t size);
 void *__libc_calloc(size_t count, size_t size);
 void *__libc_realloc(void *old, size_t size);
@@ -81,7 +81,7 @@ void *aligned_alloc(size_t alignment, size_t size) {
     return fails(size) ? NULL : __libc_memalign(alignment, size);
 }
 
-/* Counting begins where main does: what comes before is the loader's. */
+/* Restarts the count before main, to leave out the loader's allocations. */
 __attribute__((constructor)) static void begin(void) {
     const char *number = getenv("FAIL_MALLOC");
     atomic_store(&counted, 0);

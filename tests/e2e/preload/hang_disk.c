@@ -1,5 +1,7 @@
-/* Loaded before the C library: as long as the file $HANG_DISK exists, nothing that is read from or written to files
- * whose path contains what is in it comes back. */
+/*
+ * A preloaded library that imitates a hung disk. While the file $HANG_DISK exists, reads and writes block on every file
+ * whose path contains the text in that file.
+ */
 #include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
