@@ -28,7 +28,7 @@
 #define LARGE 100000 /* bytes of a response that needs the bulk lane */
 
 /* The behaviour of host RAW on a connection. */
-enum manner { SILENT, GARBAGE, AS_MEMBER, AS_GUEST, HALFWAY, UNINVITED /* lacks the knowledge for a valid knock */ };
+enum manner { SILENT, GARBAGE, AS_MEMBER, AS_GUEST, HALFWAY, UNINVITED /* knocks for the wrong key */ };
 
 struct raw {
     struct fixture *fixture;

@@ -339,7 +339,7 @@ static void lazy_writes_that_wait_are_bounded_in_bytes(void **state) {
         early += w->done_us - w->ran_us < 8 * SIM_MS;
         sim_free(f.sim);
     }
-    assert_int_equal(early, 10); /* the other seeds draw a different hold of up to 50 ms */
+    assert_int_equal(early, 10); /* a smaller write would be held for a random time of up to 50 ms */
 }
 
 /* Crashes during a commit of three writes, with two more queued. Returns how many survived. */

@@ -1,4 +1,4 @@
-/* Processes of a test's own. */
+/* Child processes for tests. */
 #ifndef SHOAL_TEST_CHILD_PROCESS_H
 #define SHOAL_TEST_CHILD_PROCESS_H
 
@@ -7,8 +7,10 @@
 #include <sys/types.h>
 #include <unistd.h>
 
-/* As fork. A child that faults ends: the handlers of the test library would go on with the next test in it, which forks
- * again. */
+/*
+ * As fork, but a child that faults dies. Otherwise cmocka's signal handlers would run the next test in the child, which
+ * would fork again.
+ */
 static inline pid_t child_fork(void) {
     static const int faults[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGSYS};
     pid_t pid = fork();

@@ -1,4 +1,4 @@
-/* A command in a process of its own, as a user would run it; what it prints goes to files in the test's directory. */
+/* Runs a command in its own process, as a user would. Its output goes to files in the test's directory. */
 #ifndef SHOAL_TEST_CLI_CHILD_H
 #define SHOAL_TEST_CLI_CHILD_H
 
@@ -23,7 +23,7 @@ static inline void child_redirect(const char *dir, const char *name, int to) {
     close(fd);
 }
 
-/* In the child: args are the command's name and what follows it. */
+/* Runs in the child. `args` holds the command's name and its arguments. */
 static inline _Noreturn void child_run(const char *dir, const struct cli_command *command, int argc,
                                        const char *const *args) {
     char *argv[ARGS_MAX + 1] = {NULL};
@@ -49,7 +49,7 @@ static inline void child_read(const char *dir, const char *name, char out[OUTPUT
     close(fd);
 }
 
-/* Its exit code, or minus the signal it died of. */
+/* Reads the output, and returns the exit code or the negated number of the fatal signal. */
 static inline int child_end(const char *dir, int status, char out[OUTPUT_MAX], char err[OUTPUT_MAX]) {
     child_read(dir, "out", out);
     child_read(dir, "err", err);

@@ -1,4 +1,4 @@
-/* A command in a process of its own, against a node that the test plays. */
+/* Runs a command in its own process, against a node that the test plays. */
 #ifndef SHOAL_TEST_CLI_FIXTURE_H
 #define SHOAL_TEST_CLI_FIXTURE_H
 
@@ -31,7 +31,7 @@
 
 struct fixture {
     char dir[SCRATCH_SIZE];
-    char file[96]; /* what put reads and get writes */
+    char file[96]; /* the file that put reads and get writes */
     int listener;
     int fd; /* the command's connection */
     pid_t child;
@@ -85,7 +85,7 @@ static inline void start(struct fixture *f, const struct cli_command *command, c
 
 #define START(f, command, ...) start(f, command, (const char *const[]){__VA_ARGS__ __VA_OPT__(, ) NULL})
 
-/* Waits for the command's end; gives its exit code, or minus the signal it died of. */
+/* Waits for the command, and returns its exit code or the negated number of the fatal signal. */
 static inline int finish(struct fixture *f) {
     int rc = 0;
     assert_int_equal(waitpid(f->child, &rc, 0), f->child);
@@ -150,7 +150,5 @@ static inline void answer_result(struct fixture *f, int status, const char *mess
         .kind = CLIENT_RESULT, .u.result = {.status = status, .message = {.bytes = message, .size = strlen(message)}}};
     answer(f, &m);
 }
-
-/* Of a file with these bytes. */
 
 #endif

@@ -1,5 +1,7 @@
-/* Commands, queries, results, rows and pages as the unit tests and the fuzzers see them; see wire_families.h. Pages are
- * only walked: they are written by the machine, row by row. */
+/*
+ * The families of commands, queries, results, rows and pages for the unit tests and the fuzzers; see wire_families.h.
+ * Pages are decoded but not encoded again, because the state machine writes them row by row.
+ */
 #ifndef SHOAL_MACHINE_FAMILIES_H
 #define SHOAL_MACHINE_FAMILIES_H
 
@@ -12,7 +14,7 @@ static inline struct chunk_ref *family_space(void) {
     return space;
 }
 
-/* A member that asks for admission: what the machine decides itself is read and not kept. */
+/* In a join request, the fields that the state machine assigns are decoded but not kept. */
 static inline bool command_keeps_all(const struct command *c) {
     return c->kind != COMMAND_MEMBER_JOIN ||
            (c->u.join.row.node == 0 && c->u.join.row.state == MEMBER_JOINING && c->u.join.row.changed == 0);

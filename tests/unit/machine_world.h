@@ -1,4 +1,4 @@
-/* A machine in a store of its own, for the tests of node/machine: every command is one committed transaction. */
+/* A state machine with its own store, for the tests of node/machine. Each command is one committed transaction. */
 #ifndef SHOAL_MACHINE_WORLD_H
 #define SHOAL_MACHINE_WORLD_H
 
@@ -58,7 +58,7 @@ static inline struct machine_arc root_arc(void) {
     return (struct machine_arc){.root = true};
 }
 
-/* Of a test: a world of the whole ring. */
+/* A cmocka setup function: one arc covers the whole ring. */
 static inline int world_setup(void **state) {
     struct world *w = calloc(1, sizeof(*w));
     assert_non_null(w);
@@ -94,7 +94,7 @@ static inline struct command_result world_apply(struct world *w, const struct co
     return world_apply_bytes(w, w->command.bytes, w->command.size);
 }
 
-/* The answer is in w->answer. */
+/* The response is in w->answer. */
 static inline int world_query(struct world *w, const struct query *q) {
     buf_clear(&w->command);
     buf_clear(&w->answer);
@@ -220,7 +220,7 @@ static inline struct command bucket_of(const char *name, struct bucket_settings 
     return c;
 }
 
-/* What is replaced or removed goes at once. */
+/* Makes the name's bucket keep no old versions. */
 static inline void keeps_nothing(struct world *w, const char *name) {
     const struct command c = bucket_of(name, (struct bucket_settings){.changed_ms = 1});
     assert_int_equal(world_apply(w, &c).status, 0);

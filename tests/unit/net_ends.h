@@ -1,6 +1,8 @@
-/* Ends of connections, and all that the net port reported about them. What it must never do fails the test: a report
- * from inside a call, after `closed`, or of an end that is not open yet. Each end sends one pattern from its beginning
- * on, so that loss, repetition and disorder all show. */
+/*
+ * Connection ends that record every callback of the net port. The test fails on a callback from inside a call, after
+ * `closed`, or for an end that is not open yet. Each end sends a fixed pattern from its start, which reveals loss,
+ * duplication and reordering.
+ */
 #ifndef SHOAL_TEST_NET_ENDS_H
 #define SHOAL_TEST_NET_ENDS_H
 
@@ -19,7 +21,7 @@
 
 #define ENDS_MAX 256
 #define RECEIVED_MAX (256 * 1024)
-#define PERIOD 65521 /* of the bytes that are sent: a prime, so that no buffer's size is a multiple of it */
+#define PERIOD 65521 /* of the pattern; a prime, so that no buffer size is a multiple of it */
 #define MIB (1024 * 1024)
 
 enum end_behaviour { STAY_QUIET, SEND_BACK, STAY_PAUSED, STAY_ALONE };
@@ -33,14 +35,14 @@ struct end {
     int status;
     enum end_event close_on;
     size_t sent, received;
-    size_t largest; /* that was received at once */
+    size_t largest; /* the most bytes received in one callback */
     bool may_be_wrong;
-    size_t wrong; /* bytes received that are not what is sent there */
-    int last;     /* which of all receptions of these ends it had last */
+    size_t wrong; /* received bytes that differ from the pattern */
+    int last;     /* the number of its latest reception, counted over all ends */
 };
 
 struct ends {
-    bool inside;                  /* a call into the port is under way */
+    bool inside;                  /* a call into the port is in progress */
     enum end_behaviour behaviour; /* of accepted ends */
     enum end_event close_accepted_on;
     int receives;
@@ -58,8 +60,10 @@ static inline struct ends *ends_new(void) {
     return all;
 }
 
-/* What is sent from position `at` on, in pieces as long as they may be: compared and copied as a whole, because a
- * sanitizer looks at single bytes one by one. */
+/*
+ * Returns the longest contiguous piece of the pattern from position `at`. Callers compare and copy whole pieces,
+ * because a byte loop is slow under a sanitizer.
+ */
 static inline const uint8_t *pattern(const struct ends *all, size_t at, size_t size, size_t *ret_piece) {
     size_t left = PERIOD - at % PERIOD;
     *ret_piece = size < left ? size : left;
@@ -148,7 +152,7 @@ static inline struct end *end_new(struct ends *all, struct net_conn *c) {
     return e;
 }
 
-/* For net_listen, with ctx the ends. */
+/* The callback for net_listen. `ctx` is the struct ends. */
 static inline void ends_accept(void *ctx, struct net_conn *c) {
     struct ends *all = ctx;
     assert_false(all->inside);
@@ -185,7 +189,7 @@ static inline void end_send(struct end *e, size_t size) {
     free(bytes);
 }
 
-/* The same, written where it leaves from. */
+/* The same, but writes directly into the port's send buffer. */
 static inline void end_extend(struct end *e, size_t size) {
     uint8_t *room = NULL;
     e->all->inside = true;

@@ -1,11 +1,13 @@
-/* A tiny world for tests of the consensus core: replicas, their disks, and the messages between them. Nothing moves
- * by itself: a test delivers, drops, persists, ticks and crashes, and reads what happened as a trace of short lines:
+/*
+ * A small cluster for tests of the Raft core: replicas, their disks, and the messages between them. Nothing happens by
+ * itself. A test delivers, drops, persists, ticks and crashes, and reads the effects as a trace of short lines:
  *
- *   n1 persist #2 hard t1 v1        a batch handed to the disk (log [a..b], install)
+ *   n1 persist #2 hard t1 v1          a batch handed to the disk (log [a..b], install)
  *   n1>n2 append t1 prev 0/0 n1 commit 0 round 0
  *   n1 leader t1 · n1 commit 1 · n1 config 3 · n1 read 7 at 4 · n1 snapshot for n3
  *
- * The disk takes batches in order; a crash loses those not yet persisted. */
+ * The disk persists batches in order, and a crash loses those that are still pending.
+ */
 #ifndef SHOAL_TEST_RAFT_CLUSTER_H
 #define SHOAL_TEST_RAFT_CLUSTER_H
 
@@ -59,9 +61,9 @@ struct cluster_replica {
     size_t batch_count;
     uint64_t commit;
     uint32_t snapshot_count;
-    uint64_t snapshot_to[RAFT_REPLICAS_MAX]; /* asked for and not served */
+    uint64_t snapshot_to[RAFT_REPLICAS_MAX]; /* requested and not yet served */
     uint32_t read_count;
-    struct raft_read reads[CLUSTER_READS_MAX]; /* answers since last looked at */
+    struct raft_read reads[CLUSTER_READS_MAX]; /* results since the test last checked */
     uint64_t ret_index;
 };
 
@@ -72,10 +74,10 @@ struct cluster_packet {
 struct cluster {
     struct cluster_replica replicas[CLUSTER_MAX + 1]; /* by id, 0 unused */
     uint64_t now_ms;
-    uint64_t random; /* what the next events carry */
-    /* of replicas that start from now on */
+    uint64_t random; /* the random value of the next events */
+    /* Settings for the replicas that start from now on. */
     bool stays_joint;
-    bool knows_nodes; /* everybody hears everybody to begin with */
+    bool knows_nodes; /* tracks node liveness; all nodes are reachable at first */
     uint32_t lease_ms;
     struct cluster_packet *packets;
     size_t packet_count;
@@ -108,7 +110,7 @@ static inline void cluster_forget_trace(struct cluster *c) {
     c->trace[0] = '\0';
 }
 
-/* What happened since the last look is exactly this. */
+/* Asserts that the trace since the last check is exactly this text. */
 #define expect(c, text)                          \
     do {                                         \
         assert_string_equal((c)->trace, (text)); \
@@ -329,7 +331,7 @@ static inline int cluster_step(struct cluster *c, uint64_t id, struct raft_event
     return rc;
 }
 
-/* Applies what is committed and on the disk with the same content as in memory. */
+/* Applies the entries that are committed, and are on disk with the same term as in memory. */
 static inline void cluster_apply(struct cluster *c, uint64_t id) {
     struct cluster_replica *n = cluster_at(c, id);
     struct cluster_disk *d = &n->disk;
@@ -375,7 +377,7 @@ static inline int cluster_tick(struct cluster *c, uint64_t id) {
     return cluster_step(c, id, (struct raft_event){.kind = RAFT_EV_TICK});
 }
 
-/* Moves the clock to when this replica wants its tick, and ticks it. */
+/* Advances the clock to the replica's next timeout, and ticks it. */
 static inline void cluster_wake(struct cluster *c, uint64_t id) {
     uint64_t at = raft_wake_ms(cluster_at(c, id)->raft);
     assert_true(at != UINT64_MAX);
@@ -402,7 +404,7 @@ static inline int cluster_configure(struct cluster *c, uint64_t id, const struct
     return cluster_step(c, id, (struct raft_event){.kind = RAFT_EV_CONFIG, .config = config});
 }
 
-/* For cluster_receive: what a test says in the name of a replica. */
+/* Builds a message from a replica, for cluster_receive. */
 static inline struct raft_message cluster_request(enum raft_message_kind kind, uint64_t from, uint64_t to,
                                                   uint64_t term, uint64_t index, uint64_t log_term) {
     return (struct raft_message){.kind = kind,
@@ -477,7 +479,7 @@ static inline int cluster_deliver_at(struct cluster *c, size_t i) {
     return rc;
 }
 
-/* Delivers what is under way from one replica to another now (0: any); answers stay under way. */
+/* Delivers the messages now in flight from one replica to another (0: any). Their responses stay in flight. */
 static inline void cluster_deliver(struct cluster *c, uint64_t from, uint64_t to) {
     size_t left = c->packet_count;
     size_t i = 0;
@@ -517,7 +519,7 @@ static inline bool cluster_persist_all(struct cluster *c) {
     return any;
 }
 
-/* Everything is delivered and durable, until nothing more happens. No time passes. */
+/* Delivers and persists until nothing more happens. No time passes. */
 static inline void cluster_settle(struct cluster *c) {
     for (int i = 0; i < CLUSTER_ROUNDS_MAX; i++) {
         bool any = cluster_persist_all(c);
@@ -542,9 +544,9 @@ static inline void cluster_settle(struct cluster *c) {
         }                                      \
     } while (0)
 
-/* ---- life ------------------------------------------------------------------------------------------------------- */
+/* ---- life cycle -------------------------------------------------------------------------------------------------- */
 
-/* What replica `id` hears of the node of another. */
+/* Reports to replica `id` whether the node of replica `other` is reachable. */
 static inline void cluster_hears(struct cluster *c, uint64_t id, uint64_t other, bool alive) {
     struct cluster_replica *n = cluster_at(c, id);
     struct raft_event event = {.kind = RAFT_EV_NODE};
@@ -603,7 +605,7 @@ static inline void cluster_crash(struct cluster *c, uint64_t id) {
     n->read_count = 0;
 }
 
-/* Whoever has just started votes for nobody for a while, if it may have known a leader. */
+/* Lets the time pass during which a newly started replica refuses votes, in case it had followed a leader. */
 static inline void cluster_unstick(struct cluster *c) {
     c->now_ms += CLUSTER_TIMING.election_min_ms;
 }
@@ -613,7 +615,7 @@ static inline void cluster_restart(struct cluster *c, uint64_t id) {
     cluster_boot(c, id);
 }
 
-/* A row: "voter 3" is row(3, RAFT_VOTER). */
+/* Appends a replica to the configuration. */
 static inline void cluster_row(struct raft_config *config, uint64_t id, unsigned flags) {
     assert_true(config->count < RAFT_REPLICAS_MAX);
     config->replicas[config->count++] =
@@ -641,7 +643,7 @@ static inline void cluster_create(struct cluster *c, uint64_t id, const struct r
     assert_non_null(n->batches);
 }
 
-/* Seeds the disk: one letter for each entry, its term; '4' is term 4. */
+/* Seeds the log on disk. Each character of `terms` is the term of one entry: '4' is term 4. */
 static inline void cluster_seed(struct cluster *c, uint64_t id, const char *terms, uint64_t term, uint64_t applied) {
     struct cluster_disk *d = &cluster_at(c, id)->disk;
     d->hard.term = term;
@@ -705,7 +707,7 @@ static inline enum raft_role cluster_role(struct cluster *c, uint64_t id) {
     return cluster_status(c, id).role;
 }
 
-/* The terms of the retained log, one letter each. */
+/* The terms of the retained log, one character each. */
 static inline const char *cluster_terms(struct cluster *c, uint64_t id, char out[64]) {
     struct raft_status s = cluster_status(c, id);
     size_t at = 0;
@@ -725,7 +727,7 @@ static inline const char *cluster_terms(struct cluster *c, uint64_t id, char out
 
 /* Makes `id` the leader of everyone reachable, and settles. */
 static inline void cluster_elect(struct cluster *c, uint64_t id) {
-    c->now_ms += CLUSTER_TIMING.election_max_ms; /* nobody sticks to an earlier leader */
+    c->now_ms += CLUSTER_TIMING.election_max_ms; /* ends the stickiness to an earlier leader */
     cluster_campaign(c, id);
     cluster_settle(c);
     assert_int_equal(cluster_role(c, id), RAFT_LEADER);

@@ -1,5 +1,7 @@
-/* A value for every field of a struct, from its description: so that a new message is pinned, fuzzed and damaged
- * without a line of its own. */
+/*
+ * Fills every field of a struct from its schema, so that a new message is pinned, fuzzed and corrupted in tests without
+ * code of its own.
+ */
 #ifndef SHOAL_SCHEMA_FILL_H
 #define SHOAL_SCHEMA_FILL_H
 
@@ -8,7 +10,7 @@
 #include "crypto/check.h"
 #include "node/base/schema.h"
 
-#define SCHEMA_FILL_TEXT 40 /* bytes of what is lent, at most */
+#define SCHEMA_FILL_TEXT 40 /* maximum bytes of a borrowed text */
 #define SCHEMA_FILL_TRIES 8
 
 static inline void schema_fill_number(void *member, size_t size, uint64_t v) {
@@ -18,7 +20,7 @@ static inline void schema_fill_number(void *member, size_t size, uint64_t v) {
         uint16_t u16;
         uint8_t u8;
     } cut = {.u64 = v};
-    memcpy(member, &cut, size); /* little-endian machines run the tests that compare bytes */
+    memcpy(member, &cut, size); /* the tests that compare bytes assume a little-endian machine */
 }
 
 static inline void schema_fill(const struct schema *s, void *value, bool most);
@@ -68,7 +70,7 @@ static inline void schema_try(const struct schema *s, void *value, bool most, un
     }
 }
 
-/* `most`: the largest numbers and the longest texts; otherwise something that differs from field to field. */
+/* With `most`, uses the largest numbers and the longest texts. Otherwise each field gets a different value. */
 static inline void schema_fill(const struct schema *s, void *value, bool most) {
     unsigned from = 3;
     do {

@@ -1,4 +1,4 @@
-/* A directory of a test's own. */
+/* A temporary directory for one test. */
 #ifndef SHOAL_TEST_SCRATCH_H
 #define SHOAL_TEST_SCRATCH_H
 
@@ -28,7 +28,7 @@ static inline int scratch_remove_entry(const char *path, const struct stat *st, 
     return remove(path);
 }
 
-/* With all that is in it. */
+/* Removes the directory and its contents. */
 static inline void scratch_remove(const char *dir) {
     assert_int_equal(nftw(dir, scratch_remove_entry, 8, FTW_DEPTH | FTW_PHYS), 0);
 }

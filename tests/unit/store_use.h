@@ -1,4 +1,4 @@
-/* What tests that use a store say often. */
+/* Helpers for tests that use a store. */
 #ifndef SHOAL_TEST_STORE_USE_H
 #define SHOAL_TEST_STORE_USE_H
 

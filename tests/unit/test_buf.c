@@ -11,7 +11,7 @@
 #include "node/base/blob.h"
 #include "node/base/buf.h"
 
-/* A sanitizer's allocator answers what cannot be had with NULL, as malloc does, instead of ending the program. */
+/* Makes a sanitizer's allocator return NULL for an impossible size, as malloc does, instead of aborting. */
 const char *__asan_default_options(void);
 const char *__asan_default_options(void) {
     return "allocator_may_return_null=1";

@@ -1,4 +1,4 @@
-/* Chunks as pieces, on both stores: every boundary size, damage, deletion, iteration. */
+/* Chunks stored as pieces, on both stores: boundary sizes, corruption, deletion and iteration. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -205,7 +205,7 @@ static void test_damaged_pieces_are_corrupt(void **state) {
     struct place *p = *state;
     expect_noticed(p, 0, 0);
     expect_noticed(p, 0, 7);
-    expect_noticed(p, 0, CHUNK_PIECE); /* its length field now holds a pattern: far too much */
+    expect_noticed(p, 0, CHUNK_PIECE); /* its length field now holds the pattern, which is far too large */
     expect_noticed(p, 1, SIZE_MAX);
     expect_noticed(p, 1, CHUNK_PIECE - 1);
     expect_noticed(p, 2, SIZE_MAX);
@@ -239,12 +239,12 @@ static void test_headers(void **state) {
     assert_int_equal(chunk_header_decode(h, sizeof(h), &flags, &plain), ERR_CORRUPT);
 }
 
-/* ---- a sector that cannot be read ---- */
+/* ---- an unreadable sector ---------------------------------------------------------------------------------------- */
 
-static bool sector_breaks; /* the next large read finds it */
-static off_t broken = -1;  /* where it did */
+static bool sector_breaks; /* the next large read fails */
+static off_t broken = -1;  /* the offset of that read */
 
-/* Takes the place of the C library's. */
+/* Replaces the C library's pread. */
 ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset) {
     if (sector_breaks && nbytes > 4096) {
         sector_breaks = false;
@@ -257,7 +257,7 @@ ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset) {
     return syscall(SYS_pread64, fd, buf, nbytes, offset);
 }
 
-/* Only that copy is damaged, whatever else is read; and it can be written anew. */
+/* Only the unreadable chunk counts as corrupt, and it can be written again. */
 static void test_a_piece_that_cannot_be_read_is_a_damaged_copy(void **state) {
     struct place *p = *state;
     const struct digest whole = numbered(1), bad = numbered(2);

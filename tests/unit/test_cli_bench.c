@@ -1,4 +1,4 @@
-/* shoal bench against a node played by the test, which keeps files in memory and misbehaves as it is told. */
+/* shoal bench against a node played by the test, which keeps files in memory and can inject failures. */
 #include <fcntl.h>
 #include <poll.h>
 #include <setjmp.h>
@@ -37,7 +37,7 @@ struct conn {
     struct node *node;
     int fd;
     struct frame_reader frames;
-    char name[64]; /* of the put under way */
+    char name[64]; /* of the put in progress */
     uint8_t content[FILE_SIZE];
 };
 
@@ -52,12 +52,12 @@ struct node {
     struct conn conns[CONNS_MAX];
     struct stored files[KEYS];
     unsigned file_count, puts, gets, accepted;
-    unsigned dying;    /* hangs up instead of answering this many puts */
-    bool leaving;      /* the last time, nobody is let in any more before that */
-    unsigned refusing; /* so many puts are answered with an error */
-    bool silent;       /* answers nothing */
+    unsigned dying;    /* closes the connection instead of responding to this many puts */
+    bool leaving;      /* stops listening before the last of those */
+    unsigned refusing; /* refuses this many puts with an error */
+    bool silent;       /* never responds */
     bool forgets;      /* every get finds nothing */
-    bool mixes_up;     /* gets the bytes of another file */
+    bool mixes_up;     /* a get returns the bytes of another file */
 };
 
 struct fixture {
@@ -130,7 +130,7 @@ static struct stored *find(struct node *n, const char *name) {
     return NULL;
 }
 
-/* Gives false when it hangs up instead. */
+/* Returns false if the node closes the connection instead. */
 static bool end_put(struct conn *c) {
     struct node *n = c->node;
     n->puts++;
@@ -168,7 +168,7 @@ static void get(struct conn *c, const char *name) {
     if (n->mixes_up) {
         f = f == n->files ? f + 1 : n->files;
     }
-    /* In pieces, cut where the stamp at the front is not yet whole. */
+    /* Sends the content in two pieces, split inside the stamp. */
     struct client_message head = {.kind = CLIENT_HEAD, .u.head.size = FILE_SIZE};
     struct digest digest;
     file_digest_inline(f->content, FILE_SIZE, &digest);
@@ -287,7 +287,7 @@ static void start(struct fixture *f, const char *const *args) {
     if (f->child != 0) {
         return;
     }
-    node_close(&f->nodes[0]); /* the copies that this process has */
+    node_close(&f->nodes[0]); /* the child's copies of the sockets */
     node_close(&f->nodes[1]);
     child_run(f->base, &command_bench, argc, all);
 }
@@ -298,7 +298,7 @@ static time_t seconds(void) {
     return t.tv_sec;
 }
 
-/* Plays both nodes until the command ends; its exit code, or minus the signal it died of. */
+/* Plays both nodes until the command ends. Returns its exit code, or the negated number of the fatal signal. */
 static int finish(struct fixture *f) {
     int rc = 0;
     time_t limit = seconds() + LIMIT_SECONDS;
@@ -350,7 +350,7 @@ static void writes_are_counted_and_timed(void **state) {
     double seconds = figure(f->out, "seconds");
     assert_true(seconds >= 1 && seconds < 2);
     double operations = figure(f->out, "ops_per_second") * seconds;
-    /* All but what was under way at the end, and what rounding takes. */
+    /* The count omits only the operations in progress at the end, and a rounding error. */
     assert_true(operations > 0 && operations < f->nodes[0].puts + 1 && operations + 4 >= f->nodes[0].puts);
     assert_true(figure(f->out, "mib_per_second") > 0);
     assert_true(figure(f->out, "p50") > 0);
@@ -359,7 +359,7 @@ static void writes_are_counted_and_timed(void **state) {
     assert_true(figure(f->out, "p99") <= figure(f->out, "p999"));
     assert_true(figure(f->out, "p999") <= figure(f->out, "max"));
     assert_true(figure(f->out, "errors") == 0);
-    assert_int_equal(f->nodes[0].accepted, 3 + 1); /* one looked whether a node is there */
+    assert_int_equal(f->nodes[0].accepted, 3 + 1); /* one more for the initial check of the node */
     assert_int_equal(f->nodes[0].gets, 0);
     assert_int_equal(f->nodes[0].file_count, KEYS);
     assert_int_equal(strncmp(f->err, "names     bench/", 16), 0);
@@ -402,7 +402,7 @@ static void clients_are_spread_over_the_nodes(void **state) {
     assert_non_null(strstr(f->out, "5 clients at 2 nodes"));
 }
 
-/* Two that found nobody at home in between: each lost operation is an error, and of unknown outcome. */
+/* Each of the two lost operations counts as an error, and has an unknown outcome in the history. */
 static void a_broken_connection_is_an_error_and_is_made_again(void **state) {
     struct fixture *f = *state;
     char history[128];
@@ -469,7 +469,7 @@ static void a_file_of_another_name_ends_the_run(void **state) {
     assert_string_equal(f->err, "shoal: bench: a read returned data that was never written under that name\n");
 }
 
-/* Every line of the history is of the promised shape, and the last write of each key is what the node has. */
+/* Every history line has the documented format, and the node holds the last write of each key. */
 static void the_history_tells_what_happened(void **state) {
     struct fixture *f = *state;
     char path[128], hex[HEX_SIZE(DIGEST_SIZE)], expected[160];

@@ -210,7 +210,7 @@ static void get_believes_neither_too_little_nor_too_much(void **state) {
         answer_head(f, 10);
         answer_data(f, round == 0 ? "01234" : "0123456789a");
         if (round == 0) {
-            answer_end(f); /* too much needs none: the command has hung up by then */
+            answer_end(f); /* with excess data, the command has already disconnected */
         }
         assert_int_equal(finish(f), CLI_FAILED);
         assert_no_trace(f);
@@ -253,7 +253,7 @@ static void get_that_is_quit_leaves_no_trace_either(void **state) {
 
 /* --- the others ------------------------------------------------------------------------------------------------- */
 
-/* What came of it could not be told from something else the next time. */
+/* A later attempt could not verify the partial file. */
 static void get_keeps_nothing_of_a_composed_file(void **state) {
     struct fixture *f = *state;
     START(f, &command_get, "--resume", "a", f->file);
@@ -628,7 +628,7 @@ static void answer_arcs(struct fixture *f, uint32_t leaderless, uint64_t silent_
     answer_details(f);
 }
 
-/* Into a file: only what has changed is printed again, and an interruption is the usual end. */
+/* When the output is a file, only a changed status is printed again. An interrupt is the normal way to end. */
 static void status_is_watched_until_interrupted(void **state) {
     struct fixture *f = *state;
     START(f, &command_status, "--watch");
@@ -636,7 +636,7 @@ static void status_is_watched_until_interrupted(void **state) {
     answer_arcs(f, 8, 42000);
     answer_arcs(f, 8, 44000);
     answer_arcs(f, 0, 46000);
-    receive(f, CLIENT_STATUS); /* so the answer before was printed */
+    receive(f, CLIENT_STATUS); /* so the previous response has been printed */
     assert_int_equal(kill(f->child, SIGINT), 0);
     assert_int_equal(finish(f), CLI_DONE);
     const char *first = strstr(f->out, "unavailable: all 8 arcs have had no leader for 42 s, because node 2 ");
@@ -682,7 +682,7 @@ static void a_node_that_does_not_run_is_to_be_started(void **state) {
     assert_string_equal(f->err, expected);
 }
 
-/* What follows depends on what else runs on this machine. */
+/* The rest of the message depends on which nodes run on this machine. */
 static void where_no_node_is_none_is_to_be_started(void **state) {
     struct fixture *f = *state;
     char expected[OUTPUT_MAX];

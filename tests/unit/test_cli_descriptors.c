@@ -12,7 +12,7 @@
 #include "node/peers/peers.h"
 #include "node/port/net.h"
 
-/* The fewest with which a node starts that inherits so many. */
+/* The lowest limit with which a node starts if it inherits this many descriptors. */
 static uint64_t fewest(uint32_t inherited) {
     struct descriptors d;
     uint64_t limit = 0;
@@ -31,7 +31,7 @@ static void too_few_are_refused_with_numbers(void **state) {
     assert_non_null(strstr(text, "64 open files is too low: a node needs 76 (3 already open"));
     assert_non_null(strstr(text, "ulimit -n"));
     assert_int_equal(fewest(3), 76);
-    assert_int_equal(fewest(103), 176); /* what was open before counts */
+    assert_int_equal(fewest(103), 176); /* inherited descriptors count */
 }
 
 static void each_share_is_within_what_there_is(void **state) {

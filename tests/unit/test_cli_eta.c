@@ -1,4 +1,4 @@
-/* How long something will take, as fast as it went so far. */
+/* The estimate of the remaining time from the average rate. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,7 +11,7 @@ static void it_is_told_once_something_went(void **state) {
     struct eta e = {0};
     (void)state;
     assert_int_equal(eta_look(&e, 1000, 400), 0);
-    assert_int_equal(eta_look(&e, 61000, 400), 0); /* waits for a minute, which does not count */
+    assert_int_equal(eta_look(&e, 61000, 400), 0); /* a minute without progress does not count */
     assert_int_equal(eta_look(&e, 62000, 300), 3000);
     assert_int_equal(eta_look(&e, 63000, 200), 2000);
     assert_int_equal(eta_look(&e, 64000, 0), 0);

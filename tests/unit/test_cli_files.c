@@ -1,4 +1,6 @@
-/* The files the program itself writes: what `get` fetched, the data directory, the identity; and word to systemd. */
+/*
+ * Files that the program writes (the output of `get`, the data directory and the identity), and systemd notification.
+ */
 #include <dirent.h>
 #include <fcntl.h>
 #include <setjmp.h>

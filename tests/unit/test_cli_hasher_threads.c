@@ -1,4 +1,4 @@
-/* Threads make the same digest of a file as one reader does alone. */
+/* The threaded hasher computes the same file digest as a single reader. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

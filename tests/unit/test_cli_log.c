@@ -1,4 +1,4 @@
-/* How an event is written: for people, and as JSON. */
+/* The text and JSON formats of a log event. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

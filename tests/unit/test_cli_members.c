@@ -1,7 +1,7 @@
 /* The commands about members of the swarm, against a node played by the test. */
 #include "tests/unit/cli_fixture.h"
 
-/* Asked for the status: the answer comes from node 2, which drains or has drained. */
+/* Responds to STATUS as node 2, which is draining or has left. */
 static void answer_status(struct fixture *f, enum member_state state, uint32_t replicas) {
     receive(f, CLIENT_STATUS);
     const struct client_message m = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {.self = 2}};
@@ -26,7 +26,7 @@ static void drain_waits_until_the_node_is_gone(void **state) {
     START(f, &command_drain);
     expect_change(f, CLIENT_DRAIN, 0, false);
     answer_result(f, 0, "");
-    answer_status(f, MEMBER_UP, 9); /* the table of the node asked may be older than the decision */
+    answer_status(f, MEMBER_UP, 9); /* the node's table may predate the decision */
     answer_status(f, MEMBER_DRAINING, 9);
     answer_status(f, MEMBER_DRAINING, 0);
     answer_status(f, MEMBER_GONE, 0);
@@ -40,7 +40,7 @@ static void a_member_is_found_by_its_name(void **state) {
     const struct client_message m = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {.self = 1}};
     const struct client_member members[] = {{.node = 4, .name = "attic", .state = MEMBER_GONE},
                                             {.node = 5, .name = "attic", .state = MEMBER_UP}};
-    for (uint32_t known = 2; known > 0; known--) { /* of the two, then only the one that is gone */
+    for (uint32_t known = 2; known > 0; known--) { /* both members, and then only the one that has left */
         struct buf b;
         START(f, &command_set, "attic", "name=cellar", "capacity=all");
         accept_command(f);
@@ -94,7 +94,7 @@ static void drain_is_cancelled(void **state) {
     assert_string_equal(f->out, "node 2 is up\n");
 }
 
-/* As a node of an earlier release does. */
+/* Refuses STATUS_DETAILS, as a node of an earlier release does. */
 static void refuse_details(struct fixture *f) {
     receive(f, CLIENT_STATUS_DETAILS);
     answer_result(f, ERR_VERSION, "");

@@ -1,4 +1,4 @@
-/* What people type on the command line, and what they read. */
+/* Parsing of command-line values, and formatting of output. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -254,14 +254,14 @@ static void characters_that_cannot_be_seen_are_told(void **state) {
         size_t hidden;
     } cases[] = {{"a", 0},
                  {"\xc3\xa9", 0},                     /* e with an accent */
-                 {"\xe2\x80\xae gpj\xe2\x80\xac", 3}, /* right to left from here */
-                 {"\xe2\x80\x8b", 3},                 /* a space of no width */
+                 {"\xe2\x80\xae gpj\xe2\x80\xac", 3}, /* right-to-left override */
+                 {"\xe2\x80\x8b", 3},                 /* zero-width space */
                  {"\xc2\xad", 2},                     /* a soft hyphen */
                  {"\xe2\x80\x93", 0},                 /* a dash */
                  {"\xf0\x9f\x90\x9f", 0},             /* a fish */
                  {"\xf3\xa0\x81\x81", 4},             /* a tag */
-                 {"\xe2\x80", 0},                     /* cut short */
-                 {"\x85", 0},                         /* no UTF-8 */
+                 {"\xe2\x80", 0},                     /* truncated */
+                 {"\x85", 0},                         /* invalid UTF-8 */
                  {"\x1b]0;", 1},
                  {"", 0}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {

@@ -1,4 +1,4 @@
-/* Settings of a node: as users write them, and the copy of what its directory has of the member table. */
+/* A node's settings: their syntax, and the data directory's copy of the values from the member table. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* What a node reads of a client, however the stream is cut. */
+/* A node's reader of client messages, with any fragmentation of the stream. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,14 +12,14 @@
 
 #define STREAM_MAX (8u << 20)
 
-/* What was heard, in order: the kinds, with the bytes of one file between them. */
+/* The messages received so far, and the state of the current file. */
 struct heard {
     uint32_t puts, ends, others;
-    size_t size, files[8]; /* of the file that is on its way; of those that have ended */
-    uint8_t next;          /* byte of it */
+    size_t size, files[8]; /* bytes of the current file, and of each completed one */
+    uint8_t next;          /* the next expected byte */
     size_t kept_most;
-    bool any;   /* the bytes do not matter */
-    int refuse; /* for every message */
+    bool any;   /* do not check the bytes */
+    int refuse; /* the result for every message */
 };
 
 static int hear(void *ctx, const struct client_message *m) {
@@ -42,7 +42,7 @@ static int hear(void *ctx, const struct client_message *m) {
     return h->refuse;
 }
 
-/* A put in messages of so many bytes. */
+/* Encodes a put whose DATA messages have `block` bytes. */
 static void say_put(struct buf *out, size_t size, size_t block) {
     struct client_message put = {.kind = CLIENT_PUT, .u.put = {.name = client_text_of("a"), .size = size}};
     uint8_t *bytes = malloc(block);

@@ -1,4 +1,4 @@
-/* What `status` makes of what a node answers: a table of situations, and the lines that are said of each. */
+/* The verdict of `status`: a table of node responses, and the lines that each must produce. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -23,7 +23,7 @@
 struct situation {
     const char *name;
     struct client_message status;
-    struct client_member members[MEMBERS_SHOWN]; /* numbered from 1; the first without a state and life ends them */
+    struct client_member members[MEMBERS_SHOWN]; /* numbered from 1; a zeroed entry ends the list */
     const char *lines;
 };
 

@@ -1,5 +1,4 @@
-/* Which clock counts when they differ: the median, of an even number the lower one, and as long as a majority agrees.
- */
+/* The agreed time when clocks differ: the median, or the lower of the middle two, as long as a majority agrees. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -11,7 +10,7 @@
 
 #define DAY_MS (24ll * 3600 * 1000)
 
-/* The first clock is the own one. */
+/* The first clock is the local one. */
 static void look(struct clocks *c, uint32_t members, const int64_t *clocks_ms, uint32_t count) {
     int64_t list[8];
     memcpy(list, clocks_ms, count * sizeof(list[0]));
@@ -40,7 +39,10 @@ static void test_one_of_three_is_off(void **state) {
     assert_true(clocks_off(&c, c.own_ms));
 }
 
-/* Of two nobody can say which is right: time goes on from what was sure, and nobody is called wrong. */
+/*
+ * If two clocks differ, neither is known to be right. Time continues from the last agreement, and neither is reported
+ * as wrong.
+ */
 static void test_of_two_that_differ_neither_is_off(void **state) {
     struct clocks c = {0};
     (void)state;
@@ -57,7 +59,7 @@ static void test_who_is_away_counts(void **state) {
     struct clocks c = {0};
     (void)state;
     look(&c, 3, (int64_t[]){5}, 1);
-    assert_true(!c.sure && c.agreed_ms == 5); /* there is nothing else to go by */
+    assert_true(!c.sure && c.agreed_ms == 5); /* no other clock is known */
     look(&c, 5, (int64_t[]){5, 6}, 2);
     assert_false(c.sure);
     look(&c, 5, (int64_t[]){5, 6, 7}, 3);

@@ -1,4 +1,4 @@
-/* Commands, queries and results keep every field through their codecs, and a decoder survives anything. */
+/* Commands, queries and results keep every field through their codecs, and the decoders survive any input. */
 #include "node/base/codec.h"
 #include "tests/unit/machine_world.h"
 
@@ -16,7 +16,7 @@ static void make_chunks(void) {
 #define CLIENT_SAMPLES_FROM 35
 #define SAMPLES (CLIENT_SAMPLES_FROM + 12)
 
-/* Those of the root. */
+/* Samples of the root group's commands. */
 static struct command root_sample(unsigned i) {
     struct command c = {.kind = COMMAND_MEMBER_SET};
     switch (i) {
@@ -547,7 +547,7 @@ static uint64_t next_random(uint64_t *seed) {
     return *seed >> 33;
 }
 
-/* Whatever decodes after damage is a command whose bytes are exactly these: equal commands have equal bytes. */
+/* A mutated command that still decodes must encode to exactly the same bytes, so equal commands have equal bytes. */
 static void test_mutated(void **state) {
     (void)state;
     uint64_t seed = 1;

@@ -1,4 +1,4 @@
-/* Counts of damage, and the events that tell of it. */
+/* The counters of corruption, and their log events. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* What a leader does for its group in the background: pages, pace, failures, and an end when another one leads. */
+/* A leader's background task: paging, pacing, failures, and stopping on loss of leadership. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -15,9 +15,9 @@
 #define PAUSE_MS 10
 #define RETRY_MS 100
 #define EVERY_MS 1000
-#define STEPS 2 /* commands of an item, one after the other */
+#define STEPS 2 /* successive commands for each item */
 
-/* ---- the groups below, as far as a duty sees them --------------------------------------------------------------- */
+/* ---- a fake of node/groups --------------------------------------------------------------------------------------- */
 
 struct pages_asked {
     uint32_t group;
@@ -56,7 +56,7 @@ void groups_command(struct groups *g, uint32_t group, const struct command *c, u
     commands[command_count++] = (struct command_given){group, cb, ctx};
 }
 
-/* The oldest question is answered by a page. */
+/* Responds to the oldest query with a page. */
 static void answer_page(uint32_t rows, bool more) {
     struct buf b;
     assert_true(page_count > 0);
@@ -208,7 +208,7 @@ static void only_so_much_is_under_way(void **state) {
     answer_page(4, false);
     assert_int_equal(command_count, 3);
     answer_commands(4 * STEPS);
-    assert_int_equal(page_count, 2); /* the third group has its turn */
+    assert_int_equal(page_count, 2); /* the third group starts */
     assert_int_equal(pages[1].group, 3);
     end(&w);
 }
@@ -252,13 +252,13 @@ static void it_ends_with_the_leadership(void **state) {
     struct world_of_duty w;
     (void)state;
     begin(&w, EVERY_MS);
-    duty_due(w.duty, 0); /* no replica is here */
+    duty_due(w.duty, 0); /* this node has no replica of it */
     assert_int_equal(w.timers.count, 0);
     duty_due(w.duty, 1);
     pass(&w, EVERY_MS);
     answer_page(2, true);
     w.leader.leading = false;
-    answer_commands(2); /* their next ones are not given */
+    answer_commands(2); /* their next commands are not proposed */
     pass(&w, PAUSE_MS);
     assert_int_equal(page_count, 0);
     assert_int_equal(w.timers.count, 0);

@@ -1,4 +1,4 @@
-/* The digest of a file's content: as it is put, as it is read, and as others compute it. */
+/* The digest of a file's content, as computed by a put, by a reader and by Python. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,7 +12,7 @@
 
 #define LARGEST (3 * CHUNK_PLAIN_MAX)
 
-/* By hashlib.blake2b of Python. */
+/* Computed with Python's hashlib.blake2b. */
 static const struct {
     uint64_t size;
     const char *digest;
@@ -35,7 +35,7 @@ static void fill(uint8_t *bytes, size_t size) {
     }
 }
 
-/* As a put computes it. */
+/* Computes the digest as a put does. */
 static void digest_as_put(const uint8_t *bytes, uint64_t size, struct digest *out) {
     struct chunk_ref chunks[3];
     uint32_t count = 0;
@@ -56,7 +56,7 @@ static void digest_as_put(const uint8_t *bytes, uint64_t size, struct digest *ou
     free(stored);
 }
 
-/* As a reader does, who gets `piece` bytes at a time. */
+/* Verifies the digest as a reader does, with `piece` bytes at a time. */
 static bool digest_as_read(const uint8_t *bytes, uint64_t size, size_t piece, const struct digest *expected) {
     struct file_digester d;
     file_digester_init(&d, size);
@@ -85,7 +85,7 @@ static void put_and_reader_agree_with_python(void **state) {
     free(bytes);
 }
 
-/* Zeros, and more chunks of them than two sections have; also by hashlib. */
+/* A file of zeros with more chunks than two sections hold. The expected digest is also from hashlib. */
 static void sections_agree_with_python(void **state) {
     static const char *expected = "bfdfedffaf9fb422ddaa2aa545a39eb0bbbf5cc22d826272792e01e73413bcb4";
     static const uint32_t last = 9;
@@ -181,7 +181,7 @@ static void what_is_missing_counts(void **state) {
     assert_true(file_digester_matches(&d, &seven));
 }
 
-/* The bytes of a list of chunks, as a small file, are not the file of these chunks. */
+/* A small file that contains an encoded chunk list has a different digest than the file of those chunks. */
 static void a_list_is_no_file(void **state) {
     struct chunk_ref chunk = {.size = 40000};
     uint8_t list[DIGEST_SIZE + 4] = {0};

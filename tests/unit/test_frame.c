@@ -1,4 +1,4 @@
-/* Frames: cutting, limits, memory. */
+/* Frames: fragmentation, limits and memory. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -242,7 +242,7 @@ static int keep(void *ctx, const uint8_t *frame, size_t size) {
     return 0;
 }
 
-/* Feeds a frame in pieces, through the reader's own memory where it offers that. Returns how many went that way. */
+/* Feeds a frame in pieces, through the reader's own buffer where it offers one. Returns how many pieces used it. */
 static size_t feed_in_place(struct keeper *k, const struct buf *b, size_t piece) {
     size_t placed = 0;
     for (size_t at = 0; at < b->size; at += piece) {
@@ -271,10 +271,10 @@ static void test_a_reserved_frame_is_received_and_kept_without_copies(void **sta
     assert_int_equal(feed_in_place(&k, &b, 100), 9);
     assert_false(k.copied);
     assert_int_equal(feed_in_place(&k, &b, 1000), 0);
-    assert_true(k.copied); /* the frame lay in the caller's memory */
+    assert_true(k.copied); /* the frame was in the caller's memory */
     k.skip = 500;
     assert_int_equal(feed_in_place(&k, &b, 100), 9);
-    assert_true(k.copied); /* a small part does not hold a large frame */
+    assert_true(k.copied); /* a small part must not keep a large frame alive */
     buf_release(&b);
 }
 

@@ -1,4 +1,4 @@
-/* How a replica lies on disk: what is written is read again, and what is damaged is refused. */
+/* The stored rows of a replica: round trips, and the refusal of corrupt rows. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -124,7 +124,7 @@ static void the_applied_row_is_read_as_written(void **state) {
     assert_int_equal(applied_row_get(t, GROUP + 1, &out), ERR_NOT_FOUND);
 }
 
-/* Every prefix of a row, and every row with one byte too many, is damaged; so is a row of the other kind. */
+/* A truncated row, a row with an extra byte and a row of the other kind are all corrupt. */
 static void damaged_rows_are_refused(void **state) {
     struct txn *t = txn_of(state);
     struct hard_row in = {.replica = 1, .hard = {.term = 1}, .config = three_replicas(3)};

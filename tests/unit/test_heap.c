@@ -1,5 +1,7 @@
-/* Large values that lie apart from their rows: whatever is done, the table shows what a plain map would, and what
- * nobody points to any more does not pile up. */
+/*
+ * Large values that are stored apart from their rows. The table must behave like a plain map, and unreferenced values
+ * must not accumulate.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -23,13 +25,13 @@
 
 #define MAP_SIZE (512u << 20)
 #define KEYS 1000
-#define HOT 100 /* of them */
+#define HOT 100 /* frequently written keys */
 #define PAGE 4096
 #define PAGE_HEAD 16
 #define KEY_SIZE 12
 #define VALUE_MAX (200u * 1024)
 
-/* What the table must show: 0, or the seed and size of a value. */
+/* The expected content of the table: the seed and size of each value, or 0. */
 struct model {
     struct {
         uint32_t seed;
@@ -87,7 +89,7 @@ static void fill(uint8_t *bytes, uint32_t seed, uint32_t size) {
     }
 }
 
-/* Around every boundary: empty, the threshold, a segment, larger than one. */
+/* Picks sizes around each boundary: empty, the threshold, one segment, and more than one. */
 static uint32_t draw_size(struct world *w) {
     static const uint32_t sizes[] = {0,
                                      1,
@@ -185,7 +187,7 @@ static void some_writes(struct world *w, struct txn *t, struct model *m, uint32_
     }
 }
 
-/* Transactions of any size, some of them given up, readers that stay behind, and now and then a new start. */
+/* Runs transactions of any size, with aborts, readers of old snapshots, and occasional reopening. */
 static void it_shows_what_a_map_would(void **state) {
     struct world *w = *state;
     for (uint32_t round = 0; round < 150; round++) {
@@ -211,7 +213,7 @@ static void it_shows_what_a_map_would(void **state) {
     }
 }
 
-/* Every segment gets one value that stays for long, so that only moving these gives the space back. */
+/* Every segment gets one long-lived value, so space is freed only by moving those values. */
 static void leftovers_do_not_pile_up(void **state) {
     struct world *w = *state;
     struct model m = {0};
@@ -233,10 +235,10 @@ static void leftovers_do_not_pile_up(void **state) {
     struct txn *t = begin(w->store, true);
     del_some(t, &m, 0, KEYS - 1);
     assert_int_equal(store_commit(t), 0);
-    assert_true(store_used_bytes(w->store) < 64 * 1024); /* nothing is left of it */
+    assert_true(store_used_bytes(w->store) < 64 * 1024); /* all space is freed */
 }
 
-/* Who only removes gets space back, too: nobody else may put anything while the disk is full. */
+/* Deletions alone must free space, because nothing can be put while the disk is full. */
 static void removals_alone_give_space_back(void **state) {
     struct world *w = *state;
     struct model m = {0};
@@ -244,7 +246,7 @@ static void removals_alone_give_space_back(void **state) {
     for (uint32_t row = 0; row < KEYS; row += 100) {
         t = begin(w->store, true);
         for (uint32_t k = row; k < row + 100; k++) {
-            put(w, t, &m, k, k % 2 == 0 ? 60000 : 1100); /* in each segment one of either */
+            put(w, t, &m, k, k % 2 == 0 ? 60000 : 1100); /* each segment gets one of each size */
         }
         assert_int_equal(store_commit(t), 0);
     }
@@ -258,8 +260,10 @@ static void removals_alone_give_space_back(void **state) {
     assert_true(store_used_bytes(w->store) < 2 * KEYS / 2 * 1100 + HEAP_GARBAGE_MIN + (2u << 20));
 }
 
-/* Pages that nobody may touch in the map, as those that the disk cannot read: of large values all but the first, which
- * is looked at whenever the environment is opened. */
+/*
+ * Protects the mapped pages of a large value, as if the disk could not read them. The first page is left out, because
+ * opening the store reads it.
+ */
 static int hide_row(void *ctx, const struct pages_row *row) {
     const struct world *w = ctx;
     char line[256], path[SCRATCH_SIZE + 16];
@@ -279,14 +283,14 @@ static int hide_row(void *ctx, const struct pages_row *row) {
     return base && mprotect((void *)first, pages * PAGE, PROT_NONE) == 0 ? 0 : ERR_IO;
 }
 
-/* Whatever is done with them: read, replaced, and moved because little else is left beside them. */
+/* This holds when they are read, replaced, or moved out of a nearly empty segment. */
 static void large_values_are_not_touched_in_the_map(void **state) {
     struct world *w = *state;
     struct model m = {0};
     char path[SCRATCH_SIZE + 16];
     struct txn *t = begin(w->store, true);
     for (uint32_t row = 0; row < KEYS; row++) {
-        put(w, t, &m, row, row % 2 == 0 ? 60000 : 1100); /* in each segment one of either */
+        put(w, t, &m, row, row % 2 == 0 ? 60000 : 1100); /* each segment gets one of each size */
     }
     assert_int_equal(store_commit(t), 0);
     t = begin(w->store, true);
@@ -364,10 +368,10 @@ static void damage_is_told(void **state) {
     } cases[] = {
         {"names", 0, 0},  /* an unknown tag */
         {"names", 8, 0},  /* another segment */
-        {"names", 12, 0}, /* another place in it */
+        {"names", 12, 0}, /* another offset in it */
         {"names", 16, 0}, /* another size */
-        {"names", 0, 25}, /* nothing at all */
-        {"names", 1, 1},  /* a pointer cut short */
+        {"names", 0, 25}, /* an empty row */
+        {"names", 1, 1},  /* a truncated pointer */
         {"heap", 0, 0},   /* a record of another table */
         {"heap", 2, 0},   /* of another key size */
         {"heap", 6, 0},   /* of another size */
@@ -405,10 +409,10 @@ static void a_damaged_count_is_made_again(void **state) {
     t = begin(w->store, true);
     del(t, &m, 0);
     assert_int_equal(store_commit(t), 0);
-    assert_true(store_used_bytes(w->store) < 8 * 4096); /* it was right */
+    assert_true(store_used_bytes(w->store) < 8 * 4096); /* the recorded usage was correct */
 }
 
-/* As a copy is that was made because a page of the heap's tree is damaged. */
+/* Empties the heap, as in a copy that was made because a page of the heap's tree is corrupt. */
 static void lose_segments(struct world *w) {
     MDB_env *env;
     MDB_txn *txn;
@@ -422,7 +426,7 @@ static void lose_segments(struct world *w) {
     lmdb_env_suspect(w->directory);
 }
 
-/* What is written later gets the number of the segment that is lost, and must not be taken for it. */
+/* A later segment reuses the number of the lost one, and old pointers must not resolve into it. */
 static void rows_of_a_lost_segment_harm_no_other(void **state) {
     struct world *w = *state;
     struct model m = {0};

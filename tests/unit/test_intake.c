@@ -1,4 +1,4 @@
-/* Whose turn it is to send, when there is not room for all. */
+/* Scheduling of senders when the buffer space does not suffice for all. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -13,10 +13,10 @@
 #define MANY 200
 #define READ ((size_t)200000)
 
-/* A client that sends so many bytes; each piece is passed on at once, and done with one round later. */
+/* A client with a fixed amount to send. Each piece is passed on at once, and released one round later. */
 struct sender {
     struct intake_source source;
-    size_t left, held, stops_at; /* stops_at: of what is left it sends no more */
+    size_t left, held, stops_at; /* it stalls when `left` falls to stops_at */
     bool gave_up;
 };
 
@@ -43,7 +43,7 @@ static void serve(struct fixture *f) {
     f->most = sum > f->most ? sum : f->most;
 }
 
-/* One read, if it is read and has something to say. */
+/* Performs one read, if the sender is being read and has data. */
 static void send_some(struct fixture *f, struct sender *s) {
     size_t size = intake_most(&s->source), can = s->left - s->stops_at;
     size = size < READ ? size : READ;
@@ -126,7 +126,7 @@ static void all_finish_however_many_and_none_is_given_up(void **state) {
     assert_int_equal(f.intake.held + f.intake.promised + f.intake.count, 0);
 }
 
-/* When the first has finished, everybody has sent something. */
+/* By the time the first sender finishes, every sender has made progress. */
 static void nobody_is_passed_over(void **state) {
     static struct fixture f;
     (void)state;
@@ -178,7 +178,7 @@ static void whoever_comes_late_gets_through_a_crowd_that_is_silent(void **state)
     assert_true(f.most <= ROOM + SPARE + PIECE + MANY * INTAKE_SMALL);
 }
 
-/* All are in the middle of a piece, and there is no room for any of them to finish it: they fell silent at first. */
+/* All senders have stalled in the middle of a piece, and there is no buffer space for any of them to finish it. */
 static void those_who_go_on_are_not_given_up_for_each_other(void **state) {
     static struct fixture f;
     (void)state;
@@ -198,7 +198,7 @@ static void those_who_go_on_are_not_given_up_for_each_other(void **state) {
     assert_int_equal(finished(&f), f.count);
 }
 
-/* The node is slow, and whoever waits for it does nothing wrong. */
+/* The node is slow, so the senders that wait for it must not be dropped. */
 static void nobody_is_given_up_for_what_the_node_does_not_do(void **state) {
     static struct fixture f;
     (void)state;

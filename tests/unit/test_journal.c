@@ -1,4 +1,4 @@
-/* The journal: what was written is read again, in order, whatever its size; what is damaged is refused. */
+/* The journal returns what was written, in order and at any size, and refuses corrupt batches. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -129,7 +129,7 @@ static void an_empty_journal_is_no_error(void **state) {
     assert_true(STAILQ_EMPTY(&f->journal.batches));
 }
 
-/* Sizes that leave heads and data cut by the ends of parts in every way. */
+/* The sizes make part boundaries fall at every kind of position in headers and data. */
 static void what_is_written_is_read(void **state) {
     static const size_t sizes[] = {0, 1, 100, 4096, 8170, 8191, 21000, JOURNAL_PART - 45, JOURNAL_PART, RAFT_ENTRY_MAX};
     struct fixture *f = *state;
@@ -163,7 +163,7 @@ static void the_loop_knows_what_lies_on_disk(void **state) {
     assert_int_equal(f->seen.cuts[1], 2);
     b = STAILQ_NEXT(b, link);
     assert_int_equal(b->number, 9);
-    assert_int_equal(b->runs[0].last, 2); /* only a cut */
+    assert_int_equal(b->runs[0].last, 2); /* only a truncation */
     assert_null(STAILQ_NEXT(b, link));
     assert_int_equal(f->journal.bytes, 32 * 3 + 5 * 113);
     assert_int_equal(f->journal.next, 10);
@@ -211,7 +211,7 @@ static void a_journal_that_is_needed_is_not_sparse(void **state) {
     assert_false(journal_is_sparse(j, (uint64_t)2 * JOURNAL_KEEP_BYTES));
 }
 
-/* Otherwise a journal that is too long would go round and round by itself. */
+/* Otherwise an overlong journal would keep rewriting itself. */
 static void no_more_is_written_again_than_is_written(void **state) {
     struct journal *j = &((struct fixture *)*state)->journal;
     uint64_t fresh = 0, again = 0;
@@ -234,7 +234,7 @@ static void no_more_is_written_again_than_is_written(void **state) {
     assert_false(journal_spend(j, 1));
 }
 
-/* Every prefix of a batch but its whole runs, every count and size that lies, every part that is missing. */
+/* Refuses a batch that is truncated other than between runs, a wrong count or size, and a missing part. */
 static void damaged_batches_are_refused(void **state) {
     struct fixture *f = *state;
     struct slice stored;
@@ -258,7 +258,7 @@ static void damaged_batches_are_refused(void **state) {
         uint8_t was = bytes[lies[i].at];
         bytes[lies[i].at] = lies[i].value;
         put_part(f, 2, 0, bytes, size, KEY_SIZE);
-        if (lies[i].at != 20) { /* an absurd first index is whole as a row; who loads the replica refuses it */
+        if (lies[i].at != 20) { /* an absurd first index is a valid row; loading the replica refuses it */
             assert_int_equal(load(f), ERR_CORRUPT);
         }
         bytes[lies[i].at] = was;
@@ -270,7 +270,9 @@ static void damaged_batches_are_refused(void **state) {
     assert_int_equal(load(f), ERR_CORRUPT);
 }
 
-/* What is left of the others is all that there is of the promises: it is read, and somebody is told. */
+/*
+ * The other batches are the only record of the node's acknowledgements, so they are loaded, and the loss is reported.
+ */
 static void a_batch_that_lost_a_part_is_left_out(void **state) {
     struct fixture *f = *state;
     uint8_t key[KEY_SIZE];
@@ -295,7 +297,8 @@ static void a_batch_that_lost_a_part_is_left_out(void **state) {
         assert_int_equal(f->seen.runs[1].first, 300);
         assert_int_equal(f->seen.entry_count, 40);
         assert_int_equal(f->journal.next, 4);
-        assert_int_equal(STAILQ_NEXT(STAILQ_FIRST(&f->journal.batches), link)->number, 2); /* to be deleted */
+        /* listed, so that it is deleted */
+        assert_int_equal(STAILQ_NEXT(STAILQ_FIRST(&f->journal.batches), link)->number, 2);
     }
 }
 

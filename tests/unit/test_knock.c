@@ -1,4 +1,4 @@
-/* A knock fits one swarm, one key and one message, and nothing else. */
+/* A knock is valid only for one swarm, one key and one message. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* Events: what is said of them, and how many. */
+/* Log events: their content and their rate limit. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -84,7 +84,7 @@ static void what_was_left_out_is_counted(void **state) {
         log_event(&l, LOG_DAMAGE, NULL, "damage");
     }
     r.now_ms += LOG_WINDOW_MS;
-    log_look(&l); /* also when nothing more happens */
+    log_look(&l); /* also without a further event */
     assert_string_equal(r.last, "suppressed 1 more lines of this kind");
     assert_int_equal(r.number, 1);
     uint32_t count = r.count;

@@ -1,4 +1,7 @@
-/* The commands of an arc, rule by rule: names, references, outbox, settlement, exactly once; and the queries. */
+/*
+ * The commands of an arc, rule by rule: names, references, outbox, settlement and exactly-once execution. Also the
+ * queries.
+ */
 #include "node/machine/row_digest.h"
 #include "tests/unit/machine_world.h"
 
@@ -49,7 +52,7 @@ static bool known_answer(struct world *w, const struct command *c, struct buf *o
                                 w->command.size, out);
 }
 
-/* Whatever lies under the name: nothing, bytes, chunks. */
+/* This holds whether the name is absent, an inline file or a file with chunks. */
 static void test_the_answer_known_beforehand_is_the_one_given(void **state) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1), chunked(2)};
@@ -85,7 +88,7 @@ static void test_what_depends_on_the_state_is_not_known_beforehand(void **state)
     assert_false(known_answer(w, &c, &answer));
     c = put_inline("f", 1, "hello");
     struct machine_arc arc = w->arc;
-    w->arc.first = name_position(&c.u.put.name) + 1; /* not ours */
+    w->arc.first = name_position(&c.u.put.name) + 1; /* outside this arc */
     assert_false(known_answer(w, &c, &answer));
     w->arc = arc;
     assert_false(
@@ -275,7 +278,7 @@ static void test_settled_as_dead_can_never_be_put(void **state) {
     assert_false(world_apply(w, &c).live);
 }
 
-/* So long after, nobody can know any more whether it was aborted. */
+/* After that long, the record of an abort may have been deleted. */
 static void test_a_version_that_was_away_too_long_is_not_put(void **state) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1)};
@@ -288,10 +291,10 @@ static void test_a_version_that_was_away_too_long_is_not_put(void **state) {
     assert_int_equal(apply_status(w, c), 0);
     c.u.put.since_ms = 1;
     w->stamp_ms *= 2;
-    assert_int_equal(apply_status(w, c), 0); /* a repeat: it is there */
+    assert_int_equal(apply_status(w, c), 0); /* a retry of a put that has been applied */
 }
 
-/* What a put says later, since when its version was sure not to be aborted, it has from these answers. */
+/* A put later passes back the time from these responses, at which its version was known not to be aborted. */
 static void test_answers_say_when_a_version_was_sure(void **state) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1)};
@@ -317,7 +320,7 @@ static void test_aborted_versions_are_forgotten(void **state) {
     assert_int_equal(apply_status(w, put_chunks("f", 0, chunks, 1)), 0);
     assert_int_equal(world_rows(w, TABLE_ABORTED), 8);
     w->stamp_ms++;
-    for (uint8_t left = 8; left > 0; left -= 2) { /* each put looks at two */
+    for (uint8_t left = 8; left > 0; left -= 2) { /* each put examines two rows */
         struct command c = put_chunks("f", 0, chunks, 1);
         c.u.put.version.bytes[1] = left;
         assert_int_equal(world_rows(w, TABLE_ABORTED), left);
@@ -341,7 +344,7 @@ static void test_what_is_being_written_is_not_settled(void **state) {
     assert_int_equal(apply_status(w, keep("f", 3, 1000)), 0);
     assert_int_equal(apply_status(w, of_version(COMMAND_VERSION_SETTLE, "f", 1)), ERR_IN_USE);
     assert_int_equal(apply_status(w, put_chunks("f", 1, chunks, 1)), 0);
-    assert_int_equal(apply_status(w, keep("f", 1, 1000)), 0); /* it comes late, and changes nothing */
+    assert_int_equal(apply_status(w, keep("f", 1, 1000)), 0); /* a late one changes nothing */
     assert_int_equal(apply_status(w, keep("f", 2, 0)), 0);
     assert_int_equal(world_rows(w, TABLE_ABORTED), 1);
     w->stamp_ms = 6000;
@@ -542,7 +545,7 @@ static void test_acknowledged_is_stale_and_forgotten(void **state) {
     check_under(w, "f", 19, 1000);
     assert_int_equal(apply_status(w, numbered(put_inline("f", 17, "x"), 5, 17, 9)), 0);
     check_under(w, "f", 19, 1000);
-    /* an older promise does not lower what is recorded */
+    /* an older ack_below does not lower the recorded one */
     assert_int_equal(apply_status(w, numbered(put_inline("f", 20, "x"), 5, 20, 10)), 0);
     assert_int_equal(apply_status(w, numbered(put_inline("f", 16, "x"), 5, 16, 9)), ERR_STALE);
 }
@@ -583,7 +586,7 @@ static void test_root_and_first_arc_share_no_client_rows(void **state) {
     assert_true(same_digest(root, world_digest(w)));
 }
 
-/* Acknowledged answers go by sixteens, and every eighth command looks for idle clients. */
+/* Acknowledged results are deleted in batches of 16, and every eighth command looks for idle clients. */
 static void test_idle_clients_are_forgotten(void **state) {
     struct world *w = *state;
     for (uint64_t client = 1; client <= 5; client++) {
@@ -606,7 +609,7 @@ static void test_idle_clients_are_forgotten(void **state) {
     assert_int_equal(world_rows(w, TABLE_CLIENTS), 4);
 }
 
-/* They come once and never again; a few thousand of them a day leave no more rows than twice a day's. */
+/* Clients that send a single request leave at most the rows of two days. */
 static void test_those_who_ask_once_are_forgotten(void **state) {
     struct world *w = *state;
     const size_t a_day = 1000;
@@ -618,7 +621,9 @@ static void test_those_who_ask_once_are_forgotten(void **state) {
     }
 }
 
-/* A large window is deleted in bounded steps; what waits is below ack_below and so never answered from. */
+/*
+ * A large window is deleted in bounded steps. The remaining rows are below ack_below, so no retry is served from them.
+ */
 static void test_many_answers_of_an_idle_client(void **state) {
     struct world *w = *state;
     for (uint64_t seq = 0; seq < 1500; seq++) {
@@ -638,7 +643,7 @@ static unsigned shard_of(const char *text) {
     return name_shard(&n);
 }
 
-/* Walks the shard in pages of `limit` and checks the order; returns how many. */
+/* Lists the partition in pages of `limit`, checks the order, and returns the number of names. */
 static size_t list_all(struct world *w, struct query q, char last[NAME_KEY_MAX + 1]) {
     size_t count = 0;
     bool more = true;
@@ -680,7 +685,7 @@ static void test_list_in_order_with_prefix(void **state) {
         q.name.key_size = 0;
         q.limit = 0;
         assert_int_equal(list_all(w, q, last), per_shard[shard]);
-        /* everything up to `last` is behind */
+        /* nothing follows `last` */
         memcpy(q.after, last, sizeof(last));
         q.after_size = strlen(last);
         assert_int_equal(list_all(w, q, last), 0);
@@ -700,8 +705,10 @@ static void test_list_entry_fields(void **state) {
     assert_true(e.size == 4 && e.modified_ms == 77 && same_version(e.version, versioned(9)));
 }
 
-/* Keys over NAME_INDEX_KEY bytes that agree in what the index keeps: the table orders them by digest, a listing by
- * themselves. */
+/*
+ * Builds keys longer than NAME_INDEX_KEY with the same indexed prefix. The table orders them by digest, but a listing
+ * must order them by key.
+ */
 static void long_name(char *text, size_t size, const char *tail) {
     memcpy(text, "b/", 2);
     memset(text + 2, 'x', size - 2);
@@ -744,7 +751,7 @@ static void check_long_names(size_t shared) {
 
 static void test_list_of_keys_longer_than_the_index(void **state) {
     (void)state;
-    check_long_names(NAME_INDEX_KEY - 3); /* exactly as long: no digest */
+    check_long_names(NAME_INDEX_KEY - 3); /* exactly NAME_INDEX_KEY bytes: no digest */
     check_long_names(NAME_INDEX_KEY - 2);
     check_long_names(NAME_INDEX_KEY);
     check_long_names(900);
@@ -815,7 +822,7 @@ static void test_pages_of_references(void **state) {
     }
 }
 
-/* Few pending among many: a page that looked long enough ends with a row to go on from. */
+/* With few pending references among many, a page ends at the scan limit with a row from which to continue. */
 static void test_pending_scan_is_bounded(void **state) {
     struct world *w = *state;
     static struct chunk_ref chunks[COMMAND_CHUNKS_MAX];

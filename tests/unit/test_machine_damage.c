@@ -1,7 +1,7 @@
-/* Commands and queries that meet a row that is not what was written. */
+/* Commands and queries that encounter a corrupt row. */
 #include "tests/unit/machine_world.h"
 
-/* Every row of the table. */
+/* Corrupts every row of the table. */
 static void rot(struct world *w, enum txn_table table) {
     struct slice key;
     uint8_t last[TXN_KEY_MAX];
@@ -17,7 +17,7 @@ static void rot(struct world *w, enum txn_table table) {
     store_abort(t);
 }
 
-/* What it did until it found the damage is committed, or not. */
+/* Applies a command. `commits` decides whether its changes before the corrupt row are committed. */
 static int apply_until(struct world *w, const struct command *c, bool commits) {
     buf_clear(&w->command);
     buf_clear(&w->answer);
@@ -57,7 +57,7 @@ static void a_damaged_row_is_an_error_of_the_storage(void **state) {
     store_abort(t);
 }
 
-/* Whatever lies behind the last row of an arc. */
+/* A scan ignores corruption in the row that follows the arc's last row. */
 static void damage_in_the_next_arc_is_no_damage_here(void **state) {
     struct world *w = *state;
     struct digest digest, before;
@@ -97,8 +97,8 @@ static void alone_a_put_takes_the_place_of_a_damaged_row(void **state) {
     w->effects.alone = true;
     assert_int_equal(apply_status(w, put_inline("a", 1, "hello")), 0);
     rot(w, TABLE_NAMES);
-    assert_int_equal(apply_status(w, absent), ERR_DAMAGED); /* something is there */
-    assert_int_equal(apply_status(w, match), ERR_DAMAGED);  /* and nobody knows what */
+    assert_int_equal(apply_status(w, absent), ERR_DAMAGED); /* a row exists */
+    assert_int_equal(apply_status(w, match), ERR_DAMAGED);  /* but its version is unknown */
     assert_int_equal(apply_status(w, put_inline("a", 3, "again")), 0);
     assert_int_equal(world_name(w, &n, &row), 0);
     assert_memory_equal(row.bytes, "again", 5);
@@ -126,7 +126,7 @@ static void alone_nothing_is_settled_about_a_damaged_row(void **state) {
     assert_int_equal(apply_status(w, settle), ERR_DAMAGED);
 }
 
-/* Such a command is applied again, when the state is mended or nobody else has it. */
+/* Such a command is applied again after the state is repaired, or if no other replica has the state. */
 static void what_meets_a_damaged_version_has_changed_nothing(void **state) {
     struct world *w = *state;
     struct name_row row;
@@ -153,7 +153,7 @@ static void what_meets_a_damaged_version_has_changed_nothing(void **state) {
     assert_memory_equal(row.bytes, "third", 5);
 }
 
-/* What it was to keep is not known any more. */
+/* The bucket's retention setting is unknown, so all versions are kept. */
 static void alone_a_bucket_whose_row_is_damaged_keeps_all(void **state) {
     struct world *w = *state;
     w->effects.alone = true;
@@ -172,7 +172,7 @@ static int restamp(struct world *w, struct machine_arc arc, bool alone) {
     return rc;
 }
 
-/* Where nobody else has the state, the leases beside it go on. */
+/* If no other replica has the state, the intact leases keep working. */
 static void alone_a_damaged_lease_stops_nothing(void **state) {
     struct world *w = *state;
     const struct space_step grant = {
@@ -191,7 +191,7 @@ static void alone_a_damaged_lease_stops_nothing(void **state) {
     assert_int_equal(restamp(w, w->arc, true), 0);
     space_id_of(c.u.space.name, &id);
     const struct machine_arc before = {.first = 0, .last = ring_position(&id) - 1};
-    assert_int_equal(restamp(w, before, false), 0); /* it lies in the next arc */
+    assert_int_equal(restamp(w, before, false), 0); /* the row is in the next arc */
 }
 
 #define TEST(function) cmocka_unit_test_setup_teardown(function, world_setup, world_teardown)

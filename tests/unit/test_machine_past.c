@@ -1,4 +1,4 @@
-/* Versions that were replaced or removed: how long they are kept, how they come back; and what buckets have. */
+/* Old versions of replaced and removed files: their retention and restoration. Also the rows of buckets. */
 #include "tests/unit/machine_world.h"
 
 #define HOUR_MS (3600ull * 1000)
@@ -14,7 +14,7 @@ static void put(struct world *w, const char *name, uint8_t version) {
     assert_int_equal(apply_status(w, put_inline(name, version, text)), 0);
 }
 
-/* 0: there is none. */
+/* Returns the name's current version, or 0. */
 static uint8_t version_under(struct world *w, const char *text) {
     struct name_row row;
     struct name n = named(text);
@@ -83,12 +83,12 @@ static void test_undo(void **state) {
     struct command if_gone = undo;
     if_gone.u.version.if_gone = true;
     assert_int_equal(apply_status(w, if_gone), ERR_PRECONDITION);
-    assert_int_equal(apply_status(w, undo), 0); /* undoes the undoing */
+    assert_int_equal(apply_status(w, undo), 0); /* reverses the undo */
     assert_int_equal(version_under(w, "f"), 2);
     assert_int_equal(apply_status(w, rm("f")), 0);
     assert_int_equal(apply_status(w, if_gone), 0);
     assert_int_equal(version_under(w, "f"), 2);
-    assert_int_equal(world_rows(w, TABLE_PAST), 0); /* of two, one was kept; and that is under the name */
+    assert_int_equal(world_rows(w, TABLE_PAST), 0); /* the one kept version is current again */
 }
 
 static void test_a_version_by_its_number(void **state) {
@@ -100,14 +100,14 @@ static void test_a_version_by_its_number(void **state) {
     assert_int_equal(apply_status(w, of_version(COMMAND_NAME_RESTORE, "f", 1)), ERR_NOT_FOUND);
     assert_int_equal(apply_status(w, of_version(COMMAND_NAME_RESTORE, "f", 3)), 0);
     assert_int_equal(version_under(w, "f"), 3);
-    assert_int_equal(apply_status(w, of_version(COMMAND_NAME_RESTORE, "f", 3)), 0); /* again: it is there */
+    assert_int_equal(apply_status(w, of_version(COMMAND_NAME_RESTORE, "f", 3)), 0); /* a retry: it is already current */
     assert_int_equal(apply_status(w, of_version(COMMAND_PAST_DROP, "f", 5)), 0);
     assert_int_equal(apply_status(w, of_version(COMMAND_PAST_DROP, "f", 5)), ERR_NOT_FOUND);
     assert_int_equal(apply_status(w, of_version(COMMAND_PAST_DROP, "f", 3)), ERR_NOT_FOUND); /* it is the current one */
     assert_int_equal(world_rows(w, TABLE_PAST), 2);
 }
 
-/* Until it is over: then the next one is kept. */
+/* The oldest version is kept until it expires, and then the next replaced one is. */
 static void test_a_file_that_is_written_again_and_again(void **state) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1)};
@@ -130,7 +130,7 @@ static void test_a_file_that_is_written_again_and_again(void **state) {
     assert_int_equal(world_rows(w, TABLE_PAST), 5);
 }
 
-/* Its references stay for as long as it does. */
+/* A kept version retains its references. */
 static void test_chunks_of_what_is_kept(void **state) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1)};
@@ -139,7 +139,7 @@ static void test_chunks_of_what_is_kept(void **state) {
     assert_int_equal(effects_of(w, EFFECT_OUTBOX), 0);
     struct command settle = of_version(COMMAND_VERSION_SETTLE, "f", 1);
     assert_true(world_apply(w, &settle).live);
-    assert_int_equal(apply_status(w, put_chunks("f", 1, chunks, 1)), ERR_ABORTED); /* a late repeat */
+    assert_int_equal(apply_status(w, put_chunks("f", 1, chunks, 1)), ERR_ABORTED); /* a late retry */
     assert_int_equal(apply_status(w, put_chunks("f", 2, chunks, 1)), 0);
     w->stamp_ms += PAST_BRIEF_MS;
     assert_int_equal(apply_status(w, put_chunks("f", 3, chunks, 1)), 0);
@@ -160,12 +160,12 @@ static void test_removed_at_once(void **state) {
     assert_int_equal(apply_status(w, now), ERR_NOT_FOUND);
     put(w, "f", 3);
     assert_int_equal(apply_status(w, rm("f")), 0);
-    assert_int_equal(apply_status(w, now), 0); /* what was left of it */
+    assert_int_equal(apply_status(w, now), 0); /* purges its old versions */
     assert_int_equal(world_rows(w, TABLE_PAST), 0);
     assert_int_equal(world_rows(w, TABLE_BUCKETS), 0);
 }
 
-/* Its chunks are another name's; what was there before is kept. */
+/* The moved version's chunks belong to another name now, but the version before it is kept. */
 static void test_moved_away(void **state) {
     struct world *w = *state;
     struct command moved = rm("f");
@@ -224,7 +224,7 @@ static void test_what_was_kept_long_enough_goes(void **state) {
     assert_int_equal(world_rows(w, TABLE_PAST), 1);
     assert_int_equal(version_status(w, "c/b", 3), 0);
     keeps(w, "c/b", 1, 0);
-    assert_int_equal(over(w, true, &expire), 0); /* somebody wants it to be kept */
+    assert_int_equal(over(w, true, &expire), 0); /* the bucket's setting keeps it */
     put(w, "a", 4);
     put(w, "a", 5);
     assert_int_equal(over(w, true, &expire), 1);
@@ -264,7 +264,7 @@ static void test_a_bucket_is_counted(void **state) {
     assert_true(row.count.past == 1 && row.count.past_bytes == 3);
 }
 
-/* As from a version of the program that did not count. */
+/* As in data from a build that did not count. */
 static void test_a_bucket_without_a_row_is_counted_anew(void **state) {
     struct world *w = *state;
     struct row_key_of_shard {
@@ -340,7 +340,7 @@ static void test_listing_of_the_past(void **state) {
             more = p.more;
             while (page_list_next(&p, &e) == 0) {
                 bool same = e.key_size == q.after_size && memcmp(e.key, q.after, e.key_size) == 0;
-                assert_true(!same || e.version.bytes[0] < q.version.bytes[0]); /* the last one first */
+                assert_true(!same || e.version.bytes[0] < q.version.bytes[0]); /* newest first */
                 memcpy(q.after, e.key, e.key_size);
                 q.after_size = e.key_size;
                 q.version = e.version;

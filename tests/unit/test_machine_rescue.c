@@ -1,4 +1,4 @@
-/* A swarm that lost a majority goes on from one member's copy of the root group, as another swarm. */
+/* A swarm that lost its majority continues as a new swarm, from one member's copy of the root group. */
 #include "crypto/identity.h"
 #include "tests/unit/machine_world.h"
 

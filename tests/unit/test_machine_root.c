@@ -4,7 +4,7 @@
 #include "node/machine/rows_internal.h"
 #include "tests/unit/machine_world.h"
 
-#define START_MS 1000 /* of a world */
+#define START_MS 1000 /* the initial stamp of a world */
 #define EXPIRES_MS 10000
 #define TICKETS 64
 
@@ -22,7 +22,7 @@ static struct command root_init(void) {
     return c;
 }
 
-/* Of a ticket that is good until then, if the command is applied at START_MS. */
+/* Builds a ticket that expires at `expires_ms` if the command is applied at START_MS. */
 static struct command ticket_add(uint32_t number, uint32_t uses, uint64_t expires_ms) {
     struct command c = {.kind = COMMAND_TICKET_ADD};
     ticket_id(number, c.u.ticket.id);
@@ -33,7 +33,7 @@ static struct command ticket_add(uint32_t number, uint32_t uses, uint64_t expire
     return c;
 }
 
-/* `member` stands for who joins: its number decides its keys, not what it gets. */
+/* `member` selects the keys of the joining node, not the number that it gets. */
 static struct command join(uint32_t number, uint32_t member, uint8_t session) {
     struct command c = {.kind = COMMAND_MEMBER_JOIN};
     ticket_id(number, c.u.join.ticket);
@@ -78,7 +78,7 @@ static struct command_result apply(struct world *w, struct command c) {
     return world_apply(w, &c);
 }
 
-/* The whole table; returns how many members. */
+/* Reads the whole member table, and returns the number of members. */
 static size_t read_root(struct world *w, struct member *rows, size_t max, uint64_t *ret_epoch) {
     const struct query q = {.kind = QUERY_ROOT};
     struct page_reader p = world_page(w, &q);
@@ -223,7 +223,7 @@ static void test_join_again_after_a_lost_answer(void **state) {
     assert_true(r.epoch == 2);
     assert_int_equal(w->effects.count, 0);
     assert_true(same_digest(before, world_digest(w)));
-    /* it used one, so another member may still come */
+    /* the retry took no second use, so another member may still join */
     assert_int_equal(apply(w, join(1, 3, 3)).node, 3);
     assert_int_equal(apply(w, join(1, 2, 9)).node, 2);
     w->stamp_ms = EXPIRES_MS;
@@ -329,7 +329,7 @@ static void test_a_revoked_ticket_lets_nobody_in(void **state) {
     assert_int_equal(apply(w, join(1, 2, 1)).status, ERR_AUTH);
 }
 
-/* Tickets with an odd number are node 2's. */
+/* Node 2 issues the tickets with odd numbers. */
 static void test_the_tickets_of_who_is_removed_go_too(void **state) {
     struct world *w = *state;
     struct command c = step(2, 2, MEMBER_GONE);
@@ -366,7 +366,7 @@ static void test_who_never_comes_up_is_gone(void **state) {
     assert_int_equal(apply(w, c).status, ERR_NOT_FOUND);
     assert_int_equal(apply(w, join(1, 2, 1)).status, ERR_REFUSED);
     assert_int_equal(world_rows(w, TABLE_ROOT), rows + 2); /* the ticket and the member */
-    /* One that came up is nobody's to expire. */
+    /* A member that has come up cannot be expired. */
     c.u.expire.node = 3;
     assert_int_equal(apply(w, join(1, 3, 1)).node, 3);
     struct member up = member_numbered(3, MEMBER_UP);
@@ -443,12 +443,12 @@ static struct member row_of(struct world *w, uint32_t node) {
     return rows[node - 1];
 }
 
-/* One step, decided on the row as it stands. */
+/* Changes a member's state, conditional on its current row. */
 static int go(struct world *w, uint32_t node, enum member_state to) {
     return apply(w, step(node, row_of(w, node).changed, to)).status;
 }
 
-/* Brings member `node`, which is up, into the state, with the others staying up. */
+/* Moves a member from up to this state. The others stay up. */
 static void bring(struct world *w, uint32_t node, enum member_state to) {
     if (to != MEMBER_UP) {
         assert_int_equal(go(w, node, to), 0);
@@ -513,10 +513,10 @@ static void a_step_decided_on_an_older_row_is_refused(void **state) {
     swarm_of(w, 3, &epoch);
     uint64_t seen = row_of(w, 2).changed;
     assert_int_equal(apply(w, step(2, seen, MEMBER_DRAINING)).status, 0);
-    assert_int_equal(apply(w, step(2, seen, MEMBER_DRAINING)).status, 0); /* its repeat */
-    assert_int_equal(go(w, 2, MEMBER_UP), 0);                             /* called off */
+    assert_int_equal(apply(w, step(2, seen, MEMBER_DRAINING)).status, 0); /* a retry */
+    assert_int_equal(go(w, 2, MEMBER_UP), 0);                             /* cancelled */
     struct digest before = world_digest(w);
-    assert_int_equal(apply(w, step(2, seen, MEMBER_DRAINING)).status, ERR_STALE); /* the repeat comes late */
+    assert_int_equal(apply(w, step(2, seen, MEMBER_DRAINING)).status, ERR_STALE); /* a late retry */
     assert_int_equal(apply(w, step(2, seen + 100, MEMBER_DRAINING)).status, ERR_STALE);
     assert_true(same_digest(before, world_digest(w)));
 }
@@ -560,11 +560,11 @@ static void a_majority_is_never_out(void **state) {
     struct world *w = *state;
     uint64_t epoch = 0;
     swarm_of(w, 5, &epoch);
-    assert_int_equal(go(w, 5, MEMBER_DRAINING), 0); /* still in */
+    assert_int_equal(go(w, 5, MEMBER_DRAINING), 0); /* still counts as in */
     assert_int_equal(go(w, 2, MEMBER_OUT), 0);
     assert_int_equal(go(w, 3, MEMBER_OUT), 0);
     assert_int_equal(go(w, 4, MEMBER_OUT), ERR_PRECONDITION);
-    assert_int_equal(go(w, 3, MEMBER_GONE), 0); /* one less to count */
+    assert_int_equal(go(w, 3, MEMBER_GONE), 0); /* one member fewer to count */
     assert_int_equal(go(w, 4, MEMBER_OUT), ERR_PRECONDITION);
     assert_int_equal(go(w, 2, MEMBER_UP), 0);
     assert_int_equal(go(w, 4, MEMBER_OUT), 0);
@@ -601,7 +601,7 @@ static void a_member_says_that_it_came_up_and_no_more(void **state) {
             swarm_of(w, 4, &epoch);
             bring(w, 4, is);
             struct member row = member_numbered(4, said);
-            row.capacity = 77; /* which it changes whatever it says of its state */
+            row.capacity = 77; /* the capacity changes whatever state it reports */
             assert_int_equal(apply(w, set(row)).status, 0);
             assert_int_equal(row_of(w, 4).state, expected[is][said]);
             assert_true(row_of(w, 4).capacity == 77);
@@ -675,7 +675,7 @@ static void rot_ticket(struct world *w, uint32_t number) {
     assert_int_equal(store_mem_flip(w->store, TABLE_ROOT, row_key_slice(&key), 3), 0);
 }
 
-/* Or a single node with one damaged ticket could never be joined by those who would keep copies. */
+/* Otherwise one corrupt ticket would keep a single node from ever gaining the members that would hold its replicas. */
 static void alone_a_damaged_ticket_keeps_no_other_away(void **state) {
     struct world *w = *state;
     struct command del = {.kind = COMMAND_TICKET_DEL};

@@ -1,4 +1,7 @@
-/* What the member table says of a member beside what that says itself: name, zone, what it is allowed, maintenance. */
+/*
+ * Settings in the member table, and how they interact with a member's own report: name, zone, capacity limit and
+ * maintenance.
+ */
 #include "crypto/identity.h"
 #include "crypto/ticket.h"
 #include "node/machine/rows_internal.h"
@@ -40,7 +43,7 @@ static struct member row_of(struct world *w, uint32_t node) {
     return row;
 }
 
-/* By a ticket of its own. */
+/* Joins with a new ticket. */
 static struct command_result join(struct world *w, uint32_t number, const char *name) {
     static const uint8_t secret[TICKET_SECRET_SIZE] = {1, 2, 3};
     struct command add = {.kind = COMMAND_TICKET_ADD}, c = {.kind = COMMAND_MEMBER_JOIN};
@@ -55,7 +58,7 @@ static struct command_result join(struct world *w, uint32_t number, const char *
     return world_apply(w, &c);
 }
 
-/* What the member says of itself. */
+/* Applies the member's own report. */
 static int say(struct world *w, uint32_t node, const char *name, uint64_t allowed, const char *zone) {
     struct command c = {.kind = COMMAND_MEMBER_SET, .u.member = member_numbered(node, MEMBER_UP)};
     memcpy(c.u.member.name, name, strlen(name) + 1);
@@ -147,14 +150,14 @@ static void a_capacity_is_never_more_than_allowed(void **state) {
     struct world *w = *state;
     assert_int_equal(set(w, 1, (struct member_settings){.which = SETTING_ALLOWED, .allowed = GIB / 2}), 0);
     assert_true(row_of(w, 1).capacity == GIB / 2);
-    assert_int_equal(say(w, 1, "box", 0, ""), 0); /* it has not heard of it yet */
+    assert_int_equal(say(w, 1, "box", 0, ""), 0); /* it does not know the new limit yet */
     assert_true(row_of(w, 1).capacity == GIB / 2);
     assert_int_equal(set(w, 1, (struct member_settings){.which = SETTING_ALLOWED}), 0);
     assert_true(row_of(w, 1).capacity == GIB / 2);
-    assert_int_equal(say(w, 1, "box", 0, ""), 0); /* it has */
+    assert_int_equal(say(w, 1, "box", 0, ""), 0); /* now it does */
     assert_true(row_of(w, 1).capacity == GIB);
     assert_int_equal(set(w, 1, (struct member_settings){.which = SETTING_ALLOWED, .allowed = 1}), 0);
-    assert_true(row_of(w, 1).capacity == MEMBER_ALLOWED_MIN); /* or it would not start again */
+    assert_true(row_of(w, 1).capacity == MEMBER_ALLOWED_MIN); /* with less it could not start again */
 }
 
 static void maintenance_goes_by_the_stamp(void **state) {
@@ -167,7 +170,7 @@ static void maintenance_goes_by_the_stamp(void **state) {
     assert_true(row_of(w, 1).away_until_ms == 6 * HOUR_MS);
     struct command end = {.kind = COMMAND_MEMBER_SETTINGS, .u.settings = {.node = 1, .seen = row.changed - 1}};
     end.u.settings.change.which = SETTING_AWAY;
-    assert_int_equal(world_apply(w, &end).status, ERR_STALE); /* it may have been prolonged */
+    assert_int_equal(world_apply(w, &end).status, ERR_STALE); /* the maintenance may have been extended */
     end.u.settings.seen = row.changed;
     assert_int_equal(world_apply(w, &end).status, 0);
     assert_true(row_of(w, 1).away_until_ms == 0);

@@ -1,5 +1,7 @@
-/* Snapshots: what comes out goes in elsewhere as the same state; what no machine could have written is refused. Runs
- * on both stores. */
+/*
+ * Snapshots, on both stores. Installing one reproduces the exported state, and rows that no state machine could have
+ * written are refused.
+ */
 #include "crypto/identity.h"
 #include "node/base/codec.h"
 #include "tests/unit/machine_world.h"
@@ -20,7 +22,7 @@ static uint64_t next_random(uint64_t *seed) {
 static struct chunk_ref some_chunks[4];
 static char some_name[512];
 
-/* Few names, versions and chunks, so that commands meet each other. */
+/* Uses few names, versions and chunks, so that commands interact. */
 static struct command random_command(uint64_t *seed) {
     static const char *const names[] = {"a", "b/c", "b/d", "z/1/2"};
     const char *name = names[next_random(seed) % 4];
@@ -113,11 +115,11 @@ static void check_equal(struct world *a, struct world *b) {
     assert_true(same_digest(world_digest(a), world_digest(b)));
 }
 
-/* Two machines with the same commands, one of them begun from a snapshot of the other half-way, stay equal. */
+/* Two state machines with the same commands stay equal if one starts from a snapshot of the other half-way. */
 static void run_seed(struct world *a, struct world *b, uint64_t seed, size_t max_bytes) {
     uint64_t again;
     apply_random(a, &seed, 150);
-    apply_random(b, &(uint64_t){seed + 1}, 20); /* to be wiped */
+    apply_random(b, &(uint64_t){seed + 1}, 20); /* the snapshot must erase this */
     assert_true(carry(a, b, max_bytes) > (max_bytes < 1000 ? 10 : 0));
     install(b);
     check_equal(a, b);
@@ -156,7 +158,7 @@ static void test_equal_on_lmdb(void **state) {
     scratch_remove(directory);
 }
 
-/* The same commands give the same answers as well. */
+/* The same commands also give the same results. */
 static void test_equal_answers(void **state) {
     (void)state;
     struct world a, b;
@@ -193,7 +195,7 @@ static void test_empty_state(void **state) {
     world_close(&b);
 }
 
-/* An arc is a range: its neighbours in the same store are neither carried nor touched. */
+/* An arc is a range: its neighbours in the same store are neither exported nor changed. */
 static void test_neighbouring_arcs(void **state) {
     (void)state;
     struct world a, b;
@@ -352,7 +354,7 @@ static void test_client_rows_of_another_arc(void **state) {
     world_close(&w);
 }
 
-/* A name under a key that is not its own would be found by no one, or by the wrong one. */
+/* A name that is stored under the wrong key would be unreachable, or found under another name. */
 static void test_name_under_another_key(void **state) {
     (void)state;
     struct world a, b;
@@ -369,7 +371,9 @@ static void test_name_under_another_key(void **state) {
     store_abort(t);
     assert_true(cursor.done);
     assert_int_equal(stage_status(&b, piece.bytes, piece.size), 0);
-    /* head of the array, table, head of the key, position, length, bucket, key: the last byte of the key */
+    /*
+     * The key's last byte follows the array head, the table, the key's head, the position, the length and the bucket.
+     */
     size_t last = 1 + 1 + 1 + 8 + 1 + 1 + 3 - 1;
     assert_int_equal(piece.bytes[last], 'y');
     piece.bytes[last] = 'z';
@@ -379,7 +383,7 @@ static void test_name_under_another_key(void **state) {
     world_close(&b);
 }
 
-/* Any damage to a piece is refused or gives rows that the machine can live with: they install and export again. */
+/* A corrupted piece is either refused, or gives rows that can be installed and exported again. */
 static void test_damaged_pieces(void **state) {
     (void)state;
     struct world a, b;

@@ -1,4 +1,4 @@
-/* Spaces: what transactions do and refuse, and what is remembered of them, beside a model that forgets nothing. */
+/* Spaces: the effects and refusals of transactions, and their history, compared with a model that keeps everything. */
 #include "tests/unit/machine_world.h"
 
 #define KEYS 6
@@ -38,7 +38,7 @@ static struct space_step otherwise(struct space_step s) {
     return s;
 }
 
-/* The rows lie in the world until its next question. */
+/* The rows are valid until the world's next command or query. */
 static struct space_answer transact(struct world *w, const struct space_step *steps, uint32_t count,
                                     struct rows_reader *rows) {
     struct command c = {.kind = COMMAND_SPACE_TXN, .u.space.name = text_of("things")};
@@ -191,7 +191,7 @@ static void at_most_so_many_are_removed(void **state) {
     assert_int_equal(do_one(w, of_keys(SPACE_REMOVE, SPACE_PREFIX, "many/")).changes, 0);
 }
 
-/* Every page ends where a revision does, however much one of them changed. */
+/* A page always ends at the end of a revision, however many keys that changed. */
 static void pages_hold_whole_revisions(void **state) {
     struct world *w = *state;
     struct query q = {.kind = QUERY_CHANGES, .space = text_of("things"), .keys.span = SPACE_PREFIX, .revision = 1};
@@ -219,7 +219,7 @@ static void pages_hold_whole_revisions(void **state) {
     assert_int_equal(count, 2 * SPACE_REMOVE_MAX + 1);
 }
 
-/* What came before the first change that is remembered nobody can tell, whoever asks from the beginning. */
+/* A query for changes before the retained history must report the gap, also if it starts from revision 0. */
 static void what_is_forgotten_is_said(void **state) {
     struct world *w = *state;
     struct rows_reader rows;
@@ -232,7 +232,7 @@ static void what_is_forgotten_is_said(void **state) {
     assert_int_equal(ask(w, &q, &rows).status, ERR_STALE);
 }
 
-/* Somebody may write there before all of what is remembered is gone. */
+/* A client may write to a removed space before all its history has been deleted. */
 static void a_space_is_used_while_it_goes(void **state) {
     struct world *w = *state;
     const struct command rm = {.kind = COMMAND_SPACE_SET, .u.space_set = {.name = text_of("things"), .removes = true}};
@@ -261,7 +261,7 @@ static void a_full_space_gives_room_again(void **state) {
     while (a.status == 0 && count < 4096) {
         (void)snprintf(key, sizeof(key), "%u", count++);
         a = do_one(w, put(key, value));
-        w->stamp_ms += 100000; /* so that little is remembered */
+        w->stamp_ms += 100000; /* keeps the history short */
     }
     assert_int_equal(a.status, ERR_FULL);
     assert_int_equal(count, 1 + SPACE_BYTES_MAX / (SPACE_VALUE_MAX + SPACE_ENTRY_BYTES + 4));
@@ -339,7 +339,7 @@ static int say(struct world *w, enum leases_verdict verdict, uint64_t lease, uin
     return r.status;
 }
 
-/* How many there are, and since when the first one is doubted. */
+/* Returns the number of leases, and the time since which the first one is in doubt. */
 static size_t count_leases(struct world *w, uint64_t *ret_doubted_ms) {
     const struct query q = {.kind = QUERY_LEASES, .from_start = true};
     struct page_reader page = world_page(w, &q);
@@ -417,7 +417,7 @@ static void the_first_doubt_counts(void **state) {
     assert_int_equal(doubted_ms, 0);
 }
 
-/* A key that is written anew stays; and one command removes no more than any other does. */
+/* A key that the transaction writes again survives the release, which obeys the usual limit on removals. */
 static void a_release_comes_last(void **state) {
     struct world *w = *state;
     uint64_t lease = grant(w, "a");
@@ -456,9 +456,9 @@ static void who_lines_up_later_stands_behind(void **state) {
     }
 }
 
-/* ---- what is remembered ---- */
+/* ---- history ----------------------------------------------------------------------------------------------------- */
 
-/* The map after each revision; of each key the revision that wrote it, which is also its value. */
+/* The map after each revision. For each key it holds the revision that wrote it, which is also its value. */
 struct model {
     uint64_t at[REVISIONS + 1][KEYS];
     uint64_t random;
@@ -527,7 +527,7 @@ static void check_as_of(struct world *w, const struct model *m, uint64_t revisio
     assert_memory_equal(found, m->at[revision], sizeof(found));
 }
 
-/* From one revision to the next, what came is all there was. */
+/* Checks that the reported changes lead exactly from each revision to the next. */
 static void check_changes(struct world *w, const struct model *m, uint64_t since, uint64_t last, uint32_t limit) {
     struct query q = {
         .kind = QUERY_CHANGES, .space = text_of("things"), .keys = {.span = SPACE_PREFIX}, .limit = limit};

@@ -1,4 +1,7 @@
-/* Transactions over several groups, as each group sees them: what waits, what has to wait for it, and how it ends. */
+/*
+ * Cross-group transactions from the view of one group: prepared parts, the commands that they block, and their
+ * resolution.
+ */
 #include "tests/unit/machine_world.h"
 
 static struct command put_of(const char *text, uint8_t version, enum name_condition condition) {
@@ -97,7 +100,7 @@ static void what_is_given_up_leaves_nothing(void **state) {
     assert_false(about(w, COMMAND_TXN_RESOLVE, 1, position_of("x/a"), false).live);
     assert_false(exists(w, "x/a"));
     assert_int_equal(world_rows(w, TABLE_TXNS), 0);
-    assert_false(same_digest(before, world_digest(w))); /* that the client was answered is remembered */
+    assert_false(same_digest(before, world_digest(w))); /* the client's result is still recorded */
 }
 
 static void what_does_not_hold_is_refused_before(void **state) {
@@ -110,7 +113,7 @@ static void what_does_not_hold_is_refused_before(void **state) {
     assert_int_equal(world_rows(w, TABLE_TXNS), 0);
 }
 
-/* It is told who it is, and nothing of that is kept for a repeat. */
+/* A blocked command learns which transaction blocks it, and that result is not recorded for a retry. */
 static void others_wait_for_what_is_prepared(void **state) {
     struct world *w = *state;
     struct command a = put_of("x/a", 1, CONDITION_ANY), b = put_of("x/a", 2, CONDITION_ANY);
@@ -144,7 +147,7 @@ static void readers_do_not_wait_for_each_other(void **state) {
     assert_int_equal(world_apply(w, &a).status, ERR_BUSY);
 }
 
-/* Where it is decided, the decision lies until it is forgotten; a push changes nothing about it. */
+/* The deciding group keeps the decision until it is forgotten, and a push does not change it. */
 static void a_decision_is_found_until_it_is_forgotten(void **state) {
     struct world *w = *state;
     const struct command a = put_of("x/a", 1, CONDITION_ANY);
@@ -167,7 +170,7 @@ static void a_decision_is_found_until_it_is_forgotten(void **state) {
     assert_int_equal(world_rows(w, TABLE_TXNS), 0);
 }
 
-/* Whoever asks first ends it: the decision that comes later is refused, and so is its repeat. */
+/* A push before the decision aborts the transaction. The later decision is refused, and so is its retry. */
 static void what_was_not_decided_never_is(void **state) {
     struct world *w = *state;
     const struct command a = put_of("x/a", 1, CONDITION_ANY);
@@ -180,7 +183,7 @@ static void what_was_not_decided_never_is(void **state) {
     assert_false(about(w, COMMAND_TXN_PUSH, 3, position_of("x/a"), false).live);
 }
 
-/* Of one that has only one part lies nothing but its answer. */
+/* A transaction with a single part leaves only its recorded result. */
 static void what_was_decided_is_found_by_its_answer(void **state) {
     struct world *w = *state;
     const struct command a = put_of("x/a", 1, CONDITION_ANY);
@@ -188,7 +191,7 @@ static void what_was_decided_is_found_by_its_answer(void **state) {
     assert_true(about(w, COMMAND_TXN_PUSH, 3, position_of("x/a"), false).live);
 }
 
-/* No assertion hangs on what a peer says. */
+/* No assertion may depend on input from a peer. */
 static void a_transaction_of_nobody_is_refused(void **state) {
     struct world *w = *state;
     const enum command_kind kinds[] = {COMMAND_TXN_PREPARE, COMMAND_TXN_PUSH, COMMAND_TXN_RESOLVE, COMMAND_TXN_FORGET};
@@ -212,7 +215,7 @@ static unsigned traits_of(enum command_kind kind, const struct command *part) {
     return traits;
 }
 
-/* What is left of a full disk is for what removes. */
+/* The last free space of a full disk is reserved for removals. */
 static void what_adds_bytes_does_so_in_a_transaction(void **state) {
     const struct command a = put_of("x/a", 1, CONDITION_ANY), gone = rm_of("x/a", 1);
     (void)state;
@@ -233,7 +236,7 @@ static int prepare_bytes(struct world *w, const struct command *part, uint64_t p
     return status;
 }
 
-/* No command has another one in it that could have another one. */
+/* A part cannot itself be a command with a part. */
 static void what_can_be_no_part_is_refused(void **state) {
     struct world *w = *state;
     struct command part = put_of("x/a", 1, CONDITION_ANY);
@@ -247,7 +250,7 @@ static void what_can_be_no_part_is_refused(void **state) {
     assert_int_equal(prepare_bytes(w, &part, position), 0);
 }
 
-/* What a name needs is kept in full. */
+/* A prepared part keeps the whole of a long name. */
 static void names_of_any_length_are_held(void **state) {
     struct world *w = *state;
     char text[3 + NAME_KEY_MAX];
@@ -291,7 +294,7 @@ static void keys_of_a_space_wait_one_by_one(void **state) {
     assert_int_equal(space_answer_decode(r.answer, &a, &rows), 0);
     assert_true(a.held && a.changes == 1 && a.revision == w->index);
     const struct command_result again = with_part(w, COMMAND_TXN_DECIDE, 3, &adds, NULL);
-    assert_int_equal(again.status, ERR_PRECONDITION); /* it would be ten */
+    assert_int_equal(again.status, ERR_PRECONDITION); /* the sum would be ten */
     assert_int_equal(world_rows(w, TABLE_TXNS), 0);
     buf_release(&one);
     buf_release(&two);
@@ -323,8 +326,8 @@ static void a_lease_ends_after_what_is_decided(void **state) {
     assert_int_equal(prepare(w, 2, &checks), 0);
     assert_int_equal(world_apply(w, &ends).status, ERR_BUSY);
     (void)about(w, COMMAND_TXN_RESOLVE, 2, ring_position(&lease.space), true);
-    assert_int_equal(prepare(w, 3, &puts), 0);        /* it has nothing to do with the lease */
-    assert_int_equal(prepare(w, 4, &uses), ERR_BUSY); /* but this has, whatever its key */
+    assert_int_equal(prepare(w, 3, &puts), 0);        /* unrelated to the lease */
+    assert_int_equal(prepare(w, 4, &uses), ERR_BUSY); /* uses the lease, whatever its key */
     assert_int_equal(world_apply(w, &ends).status, 0);
     assert_int_equal(world_rows(w, TABLE_LEASES), 0);
     buf_release(&one);

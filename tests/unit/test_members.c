@@ -178,7 +178,7 @@ static void epochs_do_not_go_back(void **state) {
 static void a_row_may_arrive_twice(void **state) {
     assert_int_equal(apply(*state, row_of(1, MEMBER_GONE, 5)), 0);
     struct member again = row_of(1, MEMBER_GONE, 5);
-    memset(again.addr + strlen(again.addr) + 1, 'x', 4); /* what follows a text does not count */
+    memset(again.addr + strlen(again.addr) + 1, 'x', 4); /* bytes after the terminator are ignored */
     assert_int_equal(members_apply(*state, &again, 8), 0);
     assert_int_equal(members_epoch(*state), 8);
 }
@@ -210,7 +210,7 @@ static void absurd_fields_are_refused(void **state) {
     REFUSED(bad.zone[1] = '\x7f');
     REFUSED(bad.zone[1] = (char)0xc3);
     REFUSED(memset(bad.name, 'a', sizeof(bad.name)));
-    REFUSED(memcpy(bad.name, "17", 3)); /* it stands where a number can */
+    REFUSED(memcpy(bad.name, "17", 3)); /* it would be taken for a node number */
     REFUSED(memcpy(bad.name, "a=b", 4));
     REFUSED(memcpy(bad.name, "a b", 4));
     REFUSED(bad.away_for_ms = 1);

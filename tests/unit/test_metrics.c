@@ -1,5 +1,7 @@
-/* Counting, the text for Prometheus, and METRICS.md, which is written from the rows: after a change of these run this
- * program with SHOAL_WRITE_DOCS=1 and review the difference. */
+/*
+ * Counters, the Prometheus text, and METRICS.md, which is generated from the metric rows. After changing those, run
+ * this program with SHOAL_WRITE_DOCS=1 and review the difference.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* What is said of the swarm, from what a node is told: once, and only what lasts. */
+/* The monitor logs each lasting change of the swarm's state once, and ignores brief ones. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -166,7 +166,7 @@ static void a_quorum_that_is_lost_is_told_until_it_is_back(void **state) {
     assert_int_equal(f.kind, LOG_QUORUM);
     assert_non_null(strstr(f.last, "7 arcs and the member table have no quorum"));
     f.lines = 0;
-    f.copies = (struct monitor_copies){0}; /* by another configuration: nobody has come back */
+    f.copies = (struct monitor_copies){0}; /* restored by a new configuration; no node has returned */
     look_for(&f, 60);
     expect(&f, LOG_QUORUM, "quorum is restored everywhere after 58 s");
     monitor_release(&f.monitor);
@@ -179,7 +179,7 @@ static void a_repair_is_told_from_its_begin_to_its_end(void **state) {
     look_for(&f, 1);
     f.view.lacking = true;
     look_for(&f, 10);
-    assert_int_equal(f.lines, 0); /* perhaps nothing is missing */
+    assert_int_equal(f.lines, 0); /* it may turn out that nothing is missing */
     f.view.chunks = 1;
     look_for(&f, 1);
     expect(&f, LOG_REPAIR, "started: fetching missing chunks from other nodes");

@@ -1,4 +1,4 @@
-/* Names: what is one, how it is written, and where on the ring it lies. */
+/* Names: validity, text form, and position on the ring. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -77,7 +77,7 @@ static void test_refused(void **state) {
         "b/\xed\xa0\x80",     /* surrogate */
         "b/\xf4\x90\x80\x80", /* past U+10FFFF */
         "b/\xf8\x88\x80\x80\x80",
-        "b/\xe2\x82", /* cut */
+        "b/\xe2\x82", /* truncated */
         "b/\x80",
         "b/a\xff",
     };
@@ -108,8 +108,7 @@ static void test_limits(void **state) {
     assert_int_equal(name_parse(text, NAME_TEXT_MAX, &n), ERR_TOO_LARGE);
 }
 
-/* Every key of a bucket is in one of its shards, and its position is that shard's, so a listing needs no more than
- * NAME_SHARDS groups. */
+/* Every key of a bucket has the position of one of its partitions, so a listing needs at most NAME_SHARDS groups. */
 static void test_shards(void **state) {
     (void)state;
     unsigned used[NAME_SHARDS] = {0};
@@ -130,7 +129,7 @@ static void test_shards(void **state) {
     }
 }
 
-/* Names on disk are found by these numbers: they may never change. Computed from RFC 7693 by another program. */
+/* Stored names are found by these numbers, so they must never change. Another RFC 7693 implementation computed them. */
 static void test_positions_pinned(void **state) {
     (void)state;
     struct name n;

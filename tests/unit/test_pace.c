@@ -1,4 +1,4 @@
-/* Pace: repair gives way to users, takes all there is when nobody wants it, and never stands still. */
+/* Pacing: repair yields to users, takes all bandwidth when there are none, and never stops completely. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -14,12 +14,12 @@
 struct load {
     struct pace pace;
     uint64_t now_ms;
-    uint64_t user_us;          /* what a proposal takes without repair; 0: nobody proposes anything */
-    uint64_t us_per_mib_s;     /* and how much longer for each MiB/s of repair */
+    uint64_t user_us;          /* latency of a proposal without repair; 0: there are no proposals */
+    uint64_t us_per_mib_s;     /* added latency for each MiB/s of repair */
     uint64_t done[PACE_WORKS]; /* bytes */
 };
 
-/* Repair that always has something to do, of these kinds. */
+/* Runs repair with an endless backlog of these kinds of work. */
 static void run(struct load *l, uint64_t ms, unsigned works) {
     uint64_t rate = 0;
     for (uint64_t end = l->now_ms + ms; l->now_ms < end; l->now_ms += STEP_MS) {
@@ -54,12 +54,12 @@ static void users_that_notice_nothing_slow_nothing_down(void **state) {
     struct load l = {.now_ms = 1000, .user_us = QUIET_US};
     (void)state;
     run(&l, 3000, 0);
-    assert_true(rate_of(&l, 1000, 1u << PACE_MOVES) <= 4 * MIB); /* it begins gently */
+    assert_true(rate_of(&l, 1000, 1u << PACE_MOVES) <= 4 * MIB); /* it starts slowly */
     run(&l, 20000, 1u << PACE_MOVES);
     assert_true(rate_of(&l, 1000, 1u << PACE_MOVES) >= 100 * MIB);
 }
 
-/* One proposal a second, which nothing slows down. */
+/* One proposal per second, whose latency repair does not affect. */
 static void a_rare_user_is_no_reason_to_be_slow(void **state) {
     struct load l = {.now_ms = 1000};
     (void)state;
@@ -71,7 +71,7 @@ static void a_rare_user_is_no_reason_to_be_slow(void **state) {
 }
 
 static void users_wait_at_most_about_twice_as_long(void **state) {
-    struct load l = {.now_ms = 1000, .user_us = QUIET_US, .us_per_mib_s = 500}; /* twice, at 10 MiB/s */
+    struct load l = {.now_ms = 1000, .user_us = QUIET_US, .us_per_mib_s = 500}; /* doubles at 10 MiB/s */
     (void)state;
     run(&l, 3000, 0);
     run(&l, 10000, 1u << PACE_MOVES);

@@ -1,4 +1,4 @@
-/* What may be begun with a directory, row by row of the table; and whether its parts belong together. */
+/* The decision table for starting a node in a directory, and the check that its stores belong together. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -79,7 +79,7 @@ struct fixture {
     char why[PARTS_WHY_MAX];
 };
 
-/* A directory of the node 7 7 7..., whose last start came to its end. */
+/* A directory of the node with id 7 7 7..., whose last start completed. */
 static struct fixture whole(void) {
     struct fixture f = {.why = ""};
     memset(f.id, 7, sizeof(f.id));
@@ -107,7 +107,7 @@ static void parts_of_one_start_belong_together(void **state) {
     assert_int_equal(fit(&f), PARTS_FIT);
 }
 
-/* The log warns of the next generation, the state has it, the chunks may. */
+/* The log has announced the next generation, and the state and the chunks may each have it or not. */
 static void a_start_that_was_interrupted_leaves_parts_that_belong_together(void **state) {
     (void)state;
     for (unsigned stamped = 0; stamped < 4; stamped++) {
@@ -119,7 +119,7 @@ static void a_start_that_was_interrupted_leaves_parts_that_belong_together(void 
     }
 }
 
-/* Generations of the log, the state and the chunks; those of the state and the chunks before that. */
+/* Takes the generations of the log, the state and the chunks, and the previous ones of the state and the chunks. */
 static enum parts_fit fit_without_log(const uint64_t generations[DISK_ENVS], const uint64_t before[DISK_ENVS]) {
     struct fixture f = whole();
     for (int env = 0; env < DISK_ENVS; env++) {

@@ -1,5 +1,7 @@
-/* Properties of placement over swarms of 1 to 1,000 nodes. Loads are in replicas, moves in replicas that appear on a
- * node that did not have them. */
+/*
+ * Properties of placement for swarms of 1 to 1,000 nodes. A load is a number of replicas, and a move is a replica that
+ * appears on a node that did not have it.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdbool.h>
@@ -24,7 +26,7 @@ struct swarm {
     uint32_t nodes;
     unsigned bits;
     unsigned replicas;
-    int zones; /* that many, ZONES_NONE or one for each node */
+    int zones; /* a number of zones, ZONES_NONE or ZONES_OWN */
     enum weights weights;
     unsigned seed;
 };
@@ -145,7 +147,7 @@ static uint32_t moves(const struct table *from, const struct table *to) {
     return moved;
 }
 
-/* What each node should hold by weight when none may hold an arc twice. */
+/* Computes each node's fair load by weight, given that no node may hold an arc twice. */
 static void fair_loads(const struct swarm *s, double *fair) {
     double arcs = (double)(UINT32_C(1) << s->bits);
     unsigned replicas = s->replicas < s->nodes ? s->replicas : s->nodes;
@@ -173,8 +175,7 @@ static double root(double x) {
     return r;
 }
 
-/* The promise: within a tenth, or ten replicas where a tenth is less than that, or 1.25 times the root and one of a
- * share smaller still. */
+/* The guaranteed balance: 10 % of the fair load, or if that is more, 1.25 * sqrt(fair) + 1 replicas up to 10. */
 static double tolerance(double fair) {
     double small = 1.25 * root(fair) < 9 ? 1.25 * root(fair) + 1 : 10;
     return fair / 10 > small ? fair / 10 : small;
@@ -291,7 +292,7 @@ static void check_zones(struct swarm s, unsigned expected) {
 
 static void replicas_are_in_separate_zones(void **state) {
     (void)state;
-    /* Not 5 and 8 nodes: their smallest of three zones has too little room for one replica of every arc. */
+    /* With 5 or 8 nodes, the smallest of three zones is too small for one replica of every arc. */
     const uint32_t nodes[] = {3, 4, 6, 7, 9, 10, 11, 30, 31, 100, 1000};
     for (unsigned i = 0; i < sizeof(nodes) / sizeof(nodes[0]); i++) {
         check_zones((struct swarm){.nodes = nodes[i], .bits = 10, .replicas = 3, .zones = 3}, 3);
@@ -341,7 +342,7 @@ static void check_join_and_leave(struct swarm s, double limit) {
         release(after);
         release(without);
     }
-    /* Rounding of the bounds may cost two more each time, which shows where a node holds only a few. */
+    /* Rounding the bounds may cost two more moves each time, which matters if a node holds few replicas. */
     double rounding = 2.0 * s.seed;
     if (joined > limit * least_joined + rounding || left > limit * least_left + rounding) {
         fail_msg("nodes=%u bits=%u zones=%d: a join moves %.2f, a departure %.2f times the least", s.nodes, s.bits,
@@ -383,7 +384,7 @@ static void a_departure_leaves_the_lists_of_others_alone(void **state) {
                 changed += !list_has(before, arc, list[k]);
             }
         }
-        /* Up to a handful of nodes no load reaches its bound; then the bound is the only reason for a change. */
+        /* With up to six nodes no load reaches its bound. With more, only the bound causes changes. */
         assert_true(nodes[i] <= 6 ? changed == 0 : changed <= before->load[2] * 0.3);
         release(before);
         release(after);
@@ -412,8 +413,10 @@ static void the_order_of_arrival_does_not_matter(void **state) {
     release(t);
 }
 
-/* Nodes of one swarm compute placement for themselves, also on another processor, compiler or release: the function
- * is part of the protocol. A change of this value is a change of the protocol. */
+/*
+ * Each node computes the placement itself, on any processor, compiler or release. A change of this value is therefore a
+ * change of the protocol.
+ */
 static void the_function_is_the_same_everywhere(void **state) {
     (void)state;
     const struct swarm swarms[] = {{.nodes = 5, .bits = 10, .replicas = 3},

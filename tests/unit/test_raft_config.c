@@ -189,7 +189,7 @@ static void joint_is_left_by_the_leader_when_committed(void **state) { /* §6 */
     expect(c, "n1 config 3\n"
               "n1 persist #4 log [3..3]\n"
               "n1>n2 append t1 prev 2/1 n1 commit 2\n"
-              "n1 commit 2\n"); /* 4 is still being probed; 3 is not fed any more */
+              "n1 commit 2\n"); /* 4 is still being probed; 3 no longer gets entries */
     const struct raft_config *now = raft_config(cluster_at(c, 1)->raft);
     assert_false(raft_config_joint(now));
     assert_int_equal(now->count, 3);
@@ -200,8 +200,10 @@ static void joint_is_left_by_the_leader_when_committed(void **state) { /* §6 */
     cluster_free(c);
 }
 
-/* The voters may need more than the log before they can do without the old ones; a new leader does not know that they
- * have it, whatever the last one was told. */
+/*
+ * The new voters may need more than the log before the old ones can go. Only the host knows when they have it, so it
+ * must tell each new leader again.
+ */
 static void joint_is_kept_until_the_host_lets_go(void **state) {
     (void)state;
     struct cluster *c = three_and_one();
@@ -286,7 +288,7 @@ static void truncation_rolls_the_configuration_back(void **state) { /* §6 */
     struct raft_config joint = swap_3_for_4();
     assert_int_equal(cluster_configure(c, 1, &joint), 0);
     cluster_persist(c, 1);
-    cluster_drop(c, 0, 0); /* nobody else ever hears of it */
+    cluster_drop(c, 0, 0); /* no other replica receives it */
     assert_int_equal(raft_config(cluster_at(c, 1)->raft)->index, 2);
     cluster_crash(c, 1);
     c->now_ms += CLUSTER_TIMING.election_max_ms;
@@ -334,7 +336,7 @@ static void one_change_at_a_time(void **state) { /* §6 */
     cluster_persist(c, 1);
     cluster_deliver(c, 1, 2);
     cluster_persist(c, 2);
-    cluster_deliver(c, 2, 1); /* the joint is committed, the final one appended and not committed */
+    cluster_deliver(c, 2, 1); /* the joint entry is committed; the final one is only appended */
     assert_false(raft_config_joint(raft_config(cluster_at(c, 1)->raft)));
     assert_int_equal(cluster_configure(c, 1, &same), ERR_BUSY);
     cluster_free(c);
@@ -379,7 +381,9 @@ static void replica_ids_are_never_reused_nor_moved(void **state) { /* trap: remo
     cluster_free(c);
 }
 
-/* The leader takes itself out: it leads until the final configuration is committed, tells the others, and goes. */
+/*
+ * A leader that removes itself leads until the final configuration is committed, notifies the others, and steps down.
+ */
 static void leader_that_is_left_out_resigns(void **state) { /* §6, thesis §4.2.2 */
     (void)state;
     struct cluster *c = cluster_of(3);
@@ -394,7 +398,7 @@ static void leader_that_is_left_out_resigns(void **state) { /* §6, thesis §4.2
     cluster_settle(c);
     assert_int_equal(cluster_role(c, 1), RAFT_FOLLOWER);
     assert_int_equal(raft_wake_ms(cluster_at(c, 1)->raft), UINT64_MAX);
-    assert_int_equal(cluster_role(c, 2), RAFT_LEADER); /* it was told to take over: no time has passed */
+    assert_int_equal(cluster_role(c, 2), RAFT_LEADER); /* by leadership transfer: no time has passed */
     assert_int_equal(cluster_status(c, 2).commit, 4);
     assert_int_equal(cluster_status(c, 3).commit, 4);
     cluster_free(c);

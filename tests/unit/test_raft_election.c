@@ -47,7 +47,7 @@ static void three_voters_elect_in_two_rounds(void **state) { /* §5.2, thesis §
     cluster_free(c);
 }
 
-static void own_vote_waits_for_the_disk(void **state) { /* a term that a crash forgets was never asked for */
+static void own_vote_waits_for_the_disk(void **state) { /* a crash cannot forget a term in which votes were requested */
     (void)state;
     struct cluster *c = cluster_of(3);
     cluster_campaign(c, 1);
@@ -76,7 +76,7 @@ static void granted_vote_is_told_only_when_durable(void **state) { /* §5.2; vot
     struct raft_message rival = cluster_request(RAFT_VOTE, 1, 2, 1, 0, 0);
     assert_int_equal(cluster_receive(c, 2, &rival), 0);
     expect(c, "n2>n1 vote-no t1\n");
-    assert_int_equal(cluster_receive(c, 2, &vote), 0); /* the same candidate asks again: the same answer */
+    assert_int_equal(cluster_receive(c, 2, &vote), 0); /* a repeated request gets the same response */
     expect(c, "n2>n3 vote-ok t1\n");
     cluster_free(c);
 }
@@ -202,8 +202,10 @@ static void leader_with_a_bare_quorum_stays(void **state) {
     cluster_free(c);
 }
 
-/* 1 leads; 1 and 3 cannot hear each other, 2 hears both. 3 times out again and again and must not depose 1, which
- * keeps a quorum through the bridge. */
+/*
+ * 1 leads. 1 and 3 cannot reach each other, but 2 reaches both. 3 keeps timing out and must not depose 1, which has a
+ * quorum through 2.
+ */
 static void bridge_node_keeps_the_leader(void **state) {
     (void)state;
     struct cluster *c = cluster_of(3);
@@ -247,7 +249,8 @@ static void deposed_leader_learns_of_the_newer_term(void **state) { /* §5.1 */
     cluster_free(c);
 }
 
-static void stuck_higher_term_is_adopted_by_prevotes(void **state) { /* a short log in a high term blocks nobody */
+/* a short log in a high term must not block elections */
+static void stuck_higher_term_is_adopted_by_prevotes(void **state) {
     (void)state;
     struct cluster *c = cluster_new();
     struct raft_config config = cluster_voters(3);
@@ -371,7 +374,8 @@ static void joint_configuration_needs_both_halves(void **state) {
     cluster_deliver(c, 3, 1);
     assert_int_equal(cluster_role(c, 1), RAFT_PRECANDIDATE); /* one of two in the new half */
     cluster_settle(c);
-    assert_int_equal(cluster_role(c, 1), RAFT_FOLLOWER); /* led, left the joint, was not in the result, resigned */
+    /* it led, completed the change that excludes it, and resigned */
+    assert_int_equal(cluster_role(c, 1), RAFT_FOLLOWER);
     assert_int_equal(raft_config_committed(cluster_at(c, 3)->raft)->count, 2);
     cluster_free(c);
 }
@@ -464,7 +468,7 @@ static void impossible_messages_are_refused(void **state) {
     m = cluster_request(RAFT_MESSAGE_KINDS, 3, 2, 1, 0, 0);
     assert_int_equal(cluster_receive(c, 2, &m), ERR_PROTOCOL);
     m = cluster_request(RAFT_HEARTBEAT_REPLY, 2, 1, 1, 1, 0);
-    m.context = 1000; /* a round that never was */
+    m.context = 1000; /* a round that was never started */
     assert_int_equal(cluster_receive(c, 1, &m), ERR_PROTOCOL);
     m = cluster_request(RAFT_APPEND_REPLY, 2, 1, 1, 1000, 0); /* beyond the log */
     assert_int_equal(cluster_receive(c, 1, &m), ERR_PROTOCOL);

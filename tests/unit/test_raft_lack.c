@@ -1,4 +1,4 @@
-/* Replicas that lack the state that their log leads to, and are fed it beside the log. */
+/* Replicas whose applied state is missing or corrupt, and which receive a snapshot while their log continues. */
 #include "tests/unit/raft_cluster.h"
 
 static void lacks(struct cluster *c, uint64_t id, enum raft_lack lack) {
@@ -10,7 +10,7 @@ static enum raft_lack lack_of(struct cluster *c, uint64_t id) {
     return cluster_status(c, id).lack;
 }
 
-/* Three replicas, 1 leads, and all hold and know everything up to index 4. */
+/* Three replicas with leader 1, all committed up to index 4. */
 static struct cluster *settled(bool knows_nodes) {
     struct cluster *c = cluster_new();
     c->knows_nodes = knows_nodes;
@@ -33,7 +33,7 @@ static void one_that_lacks_its_state_is_fed_once(void **state) {
     assert_int_equal(cluster_at(c, 1)->snapshot_count, 1);
     assert_int_equal(cluster_at(c, 1)->snapshot_to[0], 3);
     assert_int_equal(cluster_status(c, 1).progress[1].lack, RAFT_DAMAGED);
-    assert_false(cluster_status(c, 1).progress[1].snapshot); /* its log lacks nothing */
+    assert_false(cluster_status(c, 1).progress[1].snapshot); /* its log is complete */
     for (int i = 0; i < 3; i++) {
         assert_int_equal(cluster_propose(c, 1, "y"), 0);
         cluster_settle(c);
@@ -41,7 +41,7 @@ static void one_that_lacks_its_state_is_fed_once(void **state) {
         cluster_settle(c);
     }
     assert_int_equal(cluster_at(c, 1)->snapshot_count, 1);
-    assert_int_equal(cluster_status(c, 3).commit, 7); /* and it goes on acknowledging */
+    assert_int_equal(cluster_status(c, 3).commit, 7); /* and it keeps acknowledging */
     assert_int_equal(cluster_status(c, 1).progress[1].match, 7);
     cluster_free(c);
 }
@@ -57,7 +57,7 @@ static void its_log_continues_the_snapshot(void **state) {
     assert_true(c->update.restore);
     assert_false(c->update.install);
     assert_int_equal(c->update.persist_seq, 0);
-    assert_int_equal(lack_of(c, 3), RAFT_WHOLE); /* but for the time that it takes */
+    assert_int_equal(lack_of(c, 3), RAFT_WHOLE); /* although the restore takes time */
     assert_int_equal(cluster_status(c, 3).last, 5);
     assert_int_equal(cluster_status(c, 3).first, 1);
     assert_int_equal(cluster_install(c, 3, 1, 4, 1, 1, &config), 0);
@@ -95,7 +95,7 @@ static void a_snapshot_from_before_the_log_is_of_no_use(void **state) {
     cluster_free(c);
 }
 
-/* Answers that were under way when the snapshot arrived tell of before. */
+/* Responses that were in flight when the snapshot arrived describe the earlier state. */
 static void what_was_said_before_the_snapshot_asks_for_no_other(void **state) {
     (void)state;
     struct cluster *c = settled(false);
@@ -103,7 +103,7 @@ static void what_was_said_before_the_snapshot_asks_for_no_other(void **state) {
     lacks(c, 3, RAFT_DAMAGED);
     cluster_settle(c);
     cluster_wake(c, 1);
-    cluster_deliver(c, 1, 3); /* its answer is late */
+    cluster_deliver(c, 1, 3); /* its response is delayed */
     assert_int_equal(cluster_install(c, 3, 1, 4, 1, 1, &config), 0);
     assert_int_equal(cluster_step(c, 3, (struct raft_event){.kind = RAFT_EV_APPLIED, .index = 4}), 0);
     cluster_sent(c, 1, 3, 4, true);
@@ -122,14 +122,14 @@ static void one_that_lacks_it_still_is_fed_again(void **state) {
     cluster_settle(c);
     cluster_sent(c, 1, 3, 0, false);
     cluster_settle(c);
-    assert_int_equal(cluster_at(c, 1)->snapshot_count, 0); /* at the pace of heartbeats */
+    assert_int_equal(cluster_at(c, 1)->snapshot_count, 0); /* it is retried with the next heartbeat */
     cluster_wake(c, 1);
     cluster_settle(c);
     assert_int_equal(cluster_at(c, 1)->snapshot_count, 1);
     cluster_free(c);
 }
 
-/* The word is lost, and nothing else is to be said in this group. */
+/* The report of the missing state is lost, and the group has no other traffic. */
 static void a_group_does_not_sleep_while_one_lacks_its_state(void **state) {
     (void)state;
     struct cluster *c = settled(true);
@@ -148,7 +148,7 @@ static void a_group_does_not_sleep_while_one_lacks_its_state(void **state) {
     }
     assert_int_equal(cluster_at(c, 1)->snapshot_count, 1);
     assert_true(raft_wake_ms(cluster_at(c, 1)->raft) != UINT64_MAX);
-    assert_int_equal(cluster_status(c, 1).role, RAFT_LEADER); /* and nobody was deposed for it */
+    assert_int_equal(cluster_status(c, 1).role, RAFT_LEADER); /* and there was no election */
     cluster_free(c);
 }
 
@@ -164,7 +164,7 @@ static void a_leader_that_lacks_its_state_feeds_nobody_and_hands_over(void **sta
         joint.replicas[i].flags = i == 2 ? RAFT_VOTER_OLD : RAFT_VOTER | RAFT_VOTER_OLD;
     }
     const struct raft_event transfer = {.kind = RAFT_EV_TRANSFER, .transfer = 2};
-    assert_int_equal(cluster_configure(c, 1, &joint), 0); /* not settled: that may take a while */
+    assert_int_equal(cluster_configure(c, 1, &joint), 0); /* the change stays unfinished, which may last a while */
     assert_int_equal(cluster_step(c, 1, transfer), 0);
     cluster_settle(c);
     assert_int_equal(cluster_status(c, 2).role, RAFT_LEADER);
@@ -209,7 +209,7 @@ static void it_is_remembered_over_a_restart(void **state) {
     assert_int_equal(status.lack, RAFT_DAMAGED);
     struct raft_update *update = calloc(1, sizeof(*update));
     const struct raft_event whole = {.kind = RAFT_EV_LACK, .lack = {.lack = RAFT_WHOLE, .index = 5}};
-    assert_int_equal(raft_step(r, &whole, update), 0); /* nobody has a better one */
+    assert_int_equal(raft_step(r, &whole, update), 0); /* no replica has a better state */
     raft_status(r, &status);
     assert_int_equal(status.lack, RAFT_WHOLE);
     free(update);

@@ -1,5 +1,7 @@
-/* Every allocation of the core fails in turn: the step says ERR_NOMEM, and nothing leaks or is freed twice. The core
- * is compiled into this program with its allocator counted. */
+/*
+ * Fails each allocation of the core in turn. The step must return ERR_NOMEM, and nothing may leak or be freed twice.
+ * The core is compiled into this program with a counting allocator.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -134,7 +136,7 @@ static int leading(void) {
     return s.rc;
 }
 
-/* A follower takes entries in place of its own, a configuration among them, and then a snapshot. */
+/* A follower has its entries overwritten, one of them by a configuration, and then installs a snapshot. */
 static int following(void) {
     struct raft_config config = {
         .next_id = 3,
@@ -178,7 +180,7 @@ static void each_allocation_fails_once(int (*scenario)(void)) {
         int rc = scenario();
         failed = allocations_left < 0;
         assert_int_equal(blocks_live, 0);
-        /* Only giving memory back may fail without a word. */
+        /* Only an allocation that shrinks a buffer may fail without an error. */
         assert_true(rc == ERR_NOMEM || rc == ERR_BUSY || rc == 0); /* ERR_BUSY: a proposal was refused */
         assert_true(failed || rc == 0);
     }
@@ -204,7 +206,7 @@ static void hear(struct subject *s, struct raft_message m) {
     feed(s, (struct raft_event){.kind = RAFT_EV_MESSAGE, .message = &m});
 }
 
-/* Two entries and the no-op, committed, applied and compacted; `bytes` is what all of it has cost until then. */
+/* Applies and compacts the two entries and the no-op. */
 static void settle(struct subject *s) {
     feed(s, (struct raft_event){.kind = RAFT_EV_APPLIED, .index = 3});
     feed(s, (struct raft_event){.kind = RAFT_EV_COMPACT, .index = 3});
@@ -239,7 +241,7 @@ static size_t quiesced_bytes(void (*become)(struct subject *s)) {
                                  .replicas = {{.id = 1, .node = 1, .flags = RAFT_VOTER},
                                               {.id = 2, .node = 2, .flags = RAFT_VOTER},
                                               {.id = 3, .node = 3, .flags = RAFT_VOTER}}};
-    struct raft_nodes *nodes = NULL; /* shared by all groups of a node: not part of what one costs */
+    struct raft_nodes *nodes = NULL; /* shared by all groups of a node, so it is not counted */
     struct subject s = {0};
     allocations_left = -1;
     assert_int_equal(raft_nodes_new(&nodes), 0);
@@ -261,7 +263,7 @@ static size_t quiesced_bytes(void (*become)(struct subject *s)) {
     return bytes;
 }
 
-/* With what else a node holds for each of its groups (node/groups/internal.h), within 2 KiB. */
+/* Together with a node's other state for each group (node/groups/internal.h), it must fit into 2 KiB. */
 static void a_quiesced_group_is_small(void **state) {
     (void)state;
     size_t leader = quiesced_bytes(lead_quiesced);

@@ -1,4 +1,4 @@
-/* What may be said and counted before the disk has answered, and what a restart finds. */
+/* The messages and commits that are allowed before a write is durable, and the state after a restart. */
 #include "tests/unit/raft_cluster.h"
 
 static void lone_leader_commits_only_what_is_durable(void **state) { /* trap: acknowledgement before fsync */
@@ -74,8 +74,10 @@ static struct raft_message append_of(uint64_t from, uint64_t term, uint64_t inde
                                  .entries = entries};
 }
 
-/* The trap of acknowledgement ABA: index 1 is written in term 1, cut off, and written again in term 2. The disk's word
- * for the first says nothing about the second. */
+/*
+ * The ABA problem of acknowledgements: index 1 is written in term 1, truncated, and written again in term 2. The
+ * confirmation of the first write proves nothing about the second.
+ */
 static void confirmation_of_cut_entries_vouches_for_nothing(void **state) {
     (void)state;
     struct cluster *c = cluster_of(3);
@@ -90,7 +92,7 @@ static void confirmation_of_cut_entries_vouches_for_nothing(void **state) {
     expect(c, "n2 persist #1 hard t1 v0 log [1..2]\n"
               "n2 persist #2 hard t2 v0 log [1..2]\n");
     cluster_persist_some(c, 2, 1);
-    expect(c, ""); /* neither the old leader nor the new one is told anything */
+    expect(c, ""); /* neither leader gets an acknowledgement */
     cluster_persist(c, 2);
     expect(c, "n2>n3 ack t2 match 2\n");
     for (int i = 0; i < 2; i++) {
@@ -119,7 +121,7 @@ static void confirmation_of_cut_entries_vouches_for_nothing_within_durable_terms
     assert_int_equal(cluster_receive(c, 2, &m), 0);
     cluster_forget_trace(c);
     cluster_persist_some(c, 2, 2);       /* entries 2..3 of term 2, and term 4 */
-    expect(c, "n2>n3 ack t4 match 1\n"); /* what it has shared with everybody all along */
+    expect(c, "n2>n3 ack t4 match 1\n"); /* only the entry that all logs have in common */
     cluster_persist(c, 2);
     expect(c, "n2>n3 ack t4 match 2\n");
     raft_entry_unref(old[0]);

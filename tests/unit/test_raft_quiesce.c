@@ -1,4 +1,6 @@
-/* Groups that have nothing to do run no timer: they go by what is heard of nodes. And what wakes them. */
+/*
+ * Quiescence: an idle group runs no timer and relies on node liveness. These tests also cover the events that wake it.
+ */
 #include "tests/unit/raft_cluster.h"
 
 #define STEP_MS (CLUSTER_TIMING.election_min_ms / 8 + 1)
@@ -16,7 +18,7 @@ static bool all_sleep(struct cluster *c, uint64_t count) {
     return true;
 }
 
-/* `count` voters that know of nodes, led by 1, an hour later: whoever may be wary of votes is not any more. */
+/* `count` voters that track node liveness, led by 1. An hour has passed, so no replica still withholds its vote. */
 static struct cluster *quiesced_cluster(uint64_t count) {
     struct cluster *c = cluster_new();
     c->knows_nodes = true;
@@ -40,7 +42,7 @@ static void group_that_agrees_says_nothing(void **state) {
     cluster_free(c);
 }
 
-/* One entry costs no heartbeat round: the commit index travels, is confirmed, and everybody sleeps again. */
+/* One entry needs no heartbeat round: the commit index is sent and confirmed, and all replicas quiesce again. */
 static void an_entry_wakes_everybody_for_its_own_time_only(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
@@ -67,7 +69,7 @@ static void a_follower_that_does_not_answer_keeps_the_leader_awake(void **state)
     cluster_drop(c, 0, 0);
     cluster_forget_trace(c);
     cluster_wake(c, 1);
-    expect(c, "n1>n3 beat t1 commit 1 round 1\n"); /* 2 has all it needs */
+    expect(c, "n1>n3 beat t1 commit 1 round 1\n"); /* 2 is up to date */
     cluster_settle(c);
     assert_true(all_sleep(c, 3));
     cluster_free(c);
@@ -127,7 +129,7 @@ static void voters_of_a_lost_leader_wake_by_rank(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(5);
     c->random = UINT64_MAX / 2;
-    cluster_hears(c, 4, 2, false); /* 4 is third of those it hears */
+    cluster_hears(c, 4, 2, false); /* 4 is third among the nodes that it can reach */
     for (uint64_t id = 2; id <= 5; id++) {
         cluster_hears(c, id, 1, false);
     }
@@ -151,7 +153,7 @@ static void whoever_still_hears_the_leader_helps_nobody_to_depose_it(void **stat
     cluster_forget_trace(c);
     cluster_deliver(c, 2, 3);
     expect(c, "");
-    cluster_deliver(c, 2, 1); /* the leader itself answers: here I am */
+    cluster_deliver(c, 2, 1); /* the leader itself responds, with a heartbeat */
     expect(c, "n1>n2 beat t1 commit 1 round 0\n");
     cluster_hears(c, 2, 1, true);
     cluster_settle(c);
@@ -161,7 +163,7 @@ static void whoever_still_hears_the_leader_helps_nobody_to_depose_it(void **stat
     cluster_free(c);
 }
 
-/* 3 hears the leader, 2 does not, until 3 does not either: 2 tries again soon enough to notice. */
+/* 2 detects the leader's failure before 3 does. 2 must retry soon enough to win once 3 has detected it too. */
 static void a_prevote_that_came_too_early_is_soon_repeated(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
@@ -180,7 +182,7 @@ static void a_prevote_that_came_too_early_is_soon_repeated(void **state) {
     cluster_free(c);
 }
 
-/* The first to campaign lacks what the second holds: the second need not wait for its turn. */
+/* The first candidate lacks an entry that the second has, so the second need not wait for its turn. */
 static void a_fitter_voter_follows_at_once(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
@@ -217,7 +219,7 @@ static void leader_that_lost_its_quorum_tells_those_who_trust_it(void **state) {
     expect(c, "n1 precandidate t1\n"
               "n1>n2 prevote t2 last 1/1\n"
               "n1>n3 prevote t2 last 1/1\n");
-    cluster_deliver(c, 1, 0); /* it can still speak, and hears nobody */
+    cluster_deliver(c, 1, 0); /* it can send, but receives nothing */
     cluster_drop(c, 0, 1);
     assert_int_equal(cluster_status(c, 2).leader, 0);
     cluster_wake(c, 2);
@@ -249,7 +251,7 @@ static void leader_bears_a_short_loss_of_its_quorum(void **state) {
     cluster_free(c);
 }
 
-/* What was not answered waits where it is not lost: whoever is late gets no more to do for it. */
+/* Unanswered heartbeats are queued and not lost, so sending more would only burden a slow follower. */
 static void heartbeats_that_nobody_answers_come_ever_later(void **state) {
     (void)state;
     static const uint64_t pauses[] = {1, 1, 2, 4, 8, 8};
@@ -267,7 +269,7 @@ static void heartbeats_that_nobody_answers_come_ever_later(void **state) {
     cluster_free(c);
 }
 
-/* One lapse of a node is not the end of every leadership there, and its return costs them nothing. */
+/* One liveness timeout of a node does not end all its leaderships, and its return costs them nothing. */
 static void a_leader_that_was_silent_is_followed_on(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
@@ -284,7 +286,7 @@ static void a_leader_that_was_silent_is_followed_on(void **state) {
     cluster_free(c);
 }
 
-/* Until it is told that its leader's node has lapsed it asks for no votes, but gives its own. */
+/* Until a replica is notified that its leader's node is suspected, it requests no votes, but does grant its own. */
 static void who_was_not_told_of_a_lapse_votes(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
@@ -311,9 +313,9 @@ static void trust_ends_with_doubt_and_begins_with_a_word(void **state) {
     cluster_free(c);
 }
 
-/* ---- promises to a leader --------------------------------------------------------------------------------------- */
+/* ---- withholding votes for a leader ------------------------------------------------------------------------------ */
 
-/* Whatever is heard of its node: a lease may depend on it. */
+/* This holds even if the leader's node seems down, because a read lease may depend on it. */
 static void no_vote_within_the_promise_to_a_leader_whose_node_is_lost(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
@@ -350,7 +352,7 @@ static void no_vote_within_the_promise_after_a_restart(void **state) {
     cluster_free(c);
 }
 
-/* It follows a group that has something to do, so that the table of nodes alone does not speak for its leader. */
+/* The group is active, so node liveness alone does not decide whether its leader is alive. */
 static void no_vote_within_an_election_timeout_of_a_living_leaders_word(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
@@ -369,7 +371,7 @@ static void no_vote_within_an_election_timeout_of_a_living_leaders_word(void **s
     cluster_free(c);
 }
 
-/* A joint configuration that leaves a replica as the only voter does not free it at once. */
+/* A replica that a configuration change leaves as the only voter is not released from that period early. */
 static void the_last_voter_keeps_its_promise(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(2);
@@ -422,7 +424,7 @@ static void a_lease_waits_for_the_no_op(void **state) {
     cluster_hears(c, 3, 1, false);
     cluster_wake(c, 2);
     cluster_until(c, cluster_role(c, 2) == RAFT_LEADER);
-    cluster_wake(c, 2); /* a round that is answered */
+    cluster_wake(c, 2); /* a round that gets a response */
     cluster_deliver(c, 2, 3);
     cluster_deliver(c, 3, 2);
     assert_false(cluster_status(c, 2).own_term_committed);
@@ -448,21 +450,21 @@ static void a_lease_ends_with_a_change_of_voters_and_with_a_transfer(void **stat
     assert_int_equal(cluster_at(c, 1)->read_count, 2);
     struct raft_event event = {.kind = RAFT_EV_TRANSFER, .transfer = 2};
     assert_int_equal(cluster_step(c, 1, event), 0);
-    cluster_drop(c, 1, 2); /* the word to take over is lost, or late: who knows */
+    cluster_drop(c, 1, 2); /* the leader cannot know whether the transfer message is lost or late */
     assert_int_equal(cluster_read(c, 1, 3), 0);
     assert_int_equal(cluster_at(c, 1)->read_count, 2);
     c->now_ms += CLUSTER_TIMING.election_max_ms;
     cluster_tick(c, 1);
     cluster_settle(c);
     assert_int_equal(cluster_role(c, 1), RAFT_LEADER);
-    assert_int_equal(cluster_read(c, 1, 4), 0); /* not in this term any more */
+    assert_int_equal(cluster_read(c, 1, 4), 0); /* the lease is not used again in this term */
     assert_int_equal(cluster_at(c, 1)->read_count, 3);
     cluster_settle(c);
     assert_int_equal(cluster_at(c, 1)->read_count, 4);
     cluster_free(c);
 }
 
-/* ---- handing over ----------------------------------------------------------------------------------------------- */
+/* ---- leadership transfer ----------------------------------------------------------------------------------------- */
 
 static void leader_hands_over_without_a_pause(void **state) { /* thesis §3.10 */
     (void)state;
@@ -523,7 +525,7 @@ static void transfer_has_conditions(void **state) {
     cluster_free(c);
 }
 
-/* Only the leader's own word lifts what its followers promised, and only in its term. */
+/* Only the leader itself can release its followers from withholding votes, and only in its term. */
 static void nobody_else_can_tell_a_follower_to_take_over(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);

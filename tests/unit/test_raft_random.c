@@ -1,7 +1,9 @@
-/* Many short random histories of a small group: messages lost, delayed, doubled and reordered, crashes that lose what
- * was not durable, slow disks, configuration changes, snapshots and compaction. After every step the safety
- * properties of Raft (figure 3 of the paper) are checked against a global record, and at the end of each history
- * everything heals and the group must come to agreement. SEED=n replays one history, SEEDS=n runs that many. */
+/*
+ * Runs many short random histories of a small group: lost, delayed, duplicated and reordered messages, crashes that
+ * lose unsynced writes, slow disks, configuration changes, snapshots and compaction. After every step, the safety
+ * properties of Raft (figure 3 of the paper) are checked against a global record. At the end of each history all faults
+ * heal, and the group must converge. SEED=n replays one history, and SEEDS=n runs that many.
+ */
 #include "tests/unit/raft_cluster.h"
 
 #define SEEDS_DEFAULT 3000
@@ -19,7 +21,7 @@ struct history {
     uint64_t committed_term[HISTORY_MAX]; /* state machine safety; 0: not known committed */
     uint64_t committed_max;
     struct raft_config config_at[HISTORY_MAX]; /* in force at each committed index */
-    uint64_t read_floor[HANDLES_MAX];          /* what was committed anywhere when the read was asked */
+    uint64_t read_floor[HANDLES_MAX];          /* the highest commit index anywhere when the read began */
     uint64_t handles;
     uint64_t next_replica;
     bool cut[CLUSTER_MAX + 1][CLUSTER_MAX + 1];
@@ -71,7 +73,7 @@ static void check_new_leader(struct history *h, const struct cluster_replica *n,
     }
 }
 
-/* State Machine Safety (§5.4.3): nobody ever commits another entry at the same index. */
+/* State Machine Safety (§5.4.3): no replica ever commits a different entry at the same index. */
 static void check_commits(struct history *h, struct cluster_replica *n, const struct raft_status *s) {
     must(h, s->commit < HISTORY_MAX);
     for (uint64_t i = s->first; i <= s->commit; i++) {
@@ -169,14 +171,14 @@ static void net_turn(struct history *h) {
     if (c->packet_count == 0) {
         return;
     }
-    size_t window = c->packet_count < 6 ? c->packet_count : 6; /* some reordering, some order */
+    size_t window = c->packet_count < 6 ? c->packet_count : 6; /* mostly reorders only nearby messages */
     size_t i = below(h, 4) == 0 ? below(h, c->packet_count) : below(h, window);
     const struct raft_message *m = &c->packets[i].m;
     uint64_t luck = below(h, 100);
     if (luck < 6 || h->cut[m->from][m->to]) {
         struct cluster_packet p = cluster_take(c, i);
         cluster_packet_release(&p);
-    } else if (luck < 12) { /* delivered, and kept to come again */
+    } else if (luck < 12) { /* delivered, and kept as a duplicate */
         struct raft_message copy = *m;
         if (c->replicas[m->to].raft) {
             must(h, cluster_receive(c, m->to, &copy) == 0);
@@ -275,7 +277,7 @@ static void disturb(struct history *h, uint64_t id) {
     } else if (what < 5) {
         struct raft_event event = {.kind = RAFT_EV_UNREACHABLE, .node = CLUSTER_NODE(1 + below(h, CLUSTER_MAX))};
         (void)cluster_step(h->c, id, event);
-    } else if (what < 7) { /* true or not: only elections depend on it */
+    } else if (what < 7) { /* it may be wrong, because only elections depend on it */
         uint64_t other = 1 + below(h, CLUSTER_MAX);
         if (h->c->replicas[id].nodes && other != id) {
             cluster_hears(h->c, id, other, below(h, 2) == 0);
@@ -369,7 +371,7 @@ static void show(struct cluster *c) {
     }
 }
 
-/* Sessions are made anew: whoever had been heard is lost, then heard. */
+/* Reconnects all sessions: each peer is reported unreachable, and then reachable. */
 static void hear_all(struct history *h) {
     for (uint64_t id = 1; id <= CLUSTER_MAX; id++) {
         for (uint64_t other = 1; other <= CLUSTER_MAX && h->c->replicas[id].nodes; other++) {
@@ -461,7 +463,7 @@ static void random_histories_are_safe_and_heal(void **state) {
                   "%llu snapshots\n",
                   U(from), U(from + count - 1), U(total->elections), U(total->transfers), U(total->commits),
                   U(total->reads_served), U(total->changes), U(total->installs));
-    if (!one && count >= SEEDS_DEFAULT) { /* the histories reach what they are meant to reach */
+    if (!one && count >= SEEDS_DEFAULT) { /* the histories must cover these events */
         assert_true(total->elections > count && total->commits > 5 * count && total->reads_served > count);
         assert_true(total->changes > count / 4 && total->installs > count / 20 && total->transfers > count / 20);
     }

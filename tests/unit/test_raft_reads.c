@@ -24,7 +24,7 @@ static void lone_voter_answers_at_once(void **state) {
     cluster_free(c);
 }
 
-/* A new leader may not know what its predecessor committed until its own no-op is (§8). */
+/* A new leader may not know its predecessor's commit index until its own no-op is committed (§8). */
 static void read_before_the_no_op_waits_for_it(void **state) {
     (void)state;
     struct cluster *c = cluster_of(3);
@@ -80,7 +80,7 @@ static void answers_to_an_earlier_round_prove_nothing(void **state) {
     struct cluster *c = cluster_of(3);
     cluster_elect(c, 1);
     cluster_wake(c, 1);
-    cluster_deliver(c, 1, 0); /* both have answered round 1, and the answers are under way */
+    cluster_deliver(c, 1, 0); /* both responses to round 1 are in flight */
     assert_int_equal(cluster_read(c, 1, 7), 0);
     cluster_drop(c, 1, 0);
     cluster_deliver(c, 0, 1);

@@ -22,7 +22,7 @@ static void commit_reaches_followers_within_one_hop(void **state) {
               "n2>n1 ack t1 match 2\n");
     cluster_deliver(c, 2, 1);
     expect(c, "n1>n2 beat t1 commit 2 round 0\n"
-              "n1 commit 2\n"); /* 3 has not acknowledged: a heartbeat may not name the index to it */
+              "n1 commit 2\n"); /* 3 has not acknowledged, so a heartbeat must not send it that commit index */
     cluster_deliver(c, 1, 2);
     expect(c, "n2>n1 beat-ok t1 at 2 round 0\n"
               "n2 commit 2\n");
@@ -41,7 +41,7 @@ static void appends_are_pipelined_up_to_the_limit(void **state) { /* thesis §10
     cluster_persist(c, 2);
     assert_int_equal(cluster_status(c, 2).last, 1 + RAFT_INFLIGHT_MAX);
     cluster_forget_trace(c);
-    cluster_deliver(c, 2, 1); /* what had to wait leaves as one message */
+    cluster_deliver(c, 2, 1); /* the waiting entries go in one message */
     expect(c, "n1>n2 append t1 prev 17/1 n4 commit 1\n");
     cluster_free(c);
 }
@@ -60,7 +60,7 @@ static void messages_have_a_size_limit(void **state) {
     cluster_deliver(c, 1, 2);
     cluster_persist(c, 2);
     cluster_forget_trace(c);
-    cluster_deliver(c, 2, 1); /* two entries of the largest size fill a message, and four are enough to be under way */
+    cluster_deliver(c, 2, 1); /* two maximal entries fill a message, and four reach the in-flight limit */
     expect(c, "n1>n2 append t1 prev 17/1 n2 commit 1\n"
               "n1>n2 append t1 prev 19/1 n2 commit 1\n");
     cluster_settle(c);
@@ -182,11 +182,12 @@ static void figure_8_older_term_is_not_committed_by_counting(void **state) {
         struct raft_message ack = {.kind = RAFT_APPEND_REPLY, .from = from, .to = 1, .term = 4, .index = 3};
         assert_int_equal(cluster_receive(c, 1, &ack), 0);
     }
-    assert_int_equal(cluster_status(c, 1).commit, 3); /* the own entry, and with it everything before */
+    /* the entry of its own term commits, and with it all earlier ones */
+    assert_int_equal(cluster_status(c, 1).commit, 3);
     cluster_free(c);
 }
 
-/* Trap: the commit index in a heartbeat says nothing about a log that has not been compared (§5.3). */
+/* Trap: the commit index in a heartbeat does not apply to a log that has not been matched (§5.3). */
 static void heartbeat_commits_nothing_without_a_log_match(void **state) {
     (void)state;
     struct cluster *c = cluster_new();
@@ -200,7 +201,7 @@ static void heartbeat_commits_nothing_without_a_log_match(void **state) {
     struct raft_message append = {.kind = RAFT_APPEND, .from = 1, .to = 2, .term = 2, .index = 2, .log_term = 1};
     append.commit = 4;
     assert_int_equal(cluster_receive(c, 2, &append), 0);
-    assert_int_equal(cluster_status(c, 2).commit, 2); /* as far as it was compared */
+    assert_int_equal(cluster_status(c, 2).commit, 2); /* only up to the matched index */
     cluster_free(c);
 }
 
@@ -217,7 +218,7 @@ static void leader_names_no_commit_that_does_not_match(void **state) { /* §5.3 
     cluster_free(c);
 }
 
-/* Recovers what was lost from one direction of one link, within two heartbeats. */
+/* Recovers from a loss in one direction of one link within two heartbeats. */
 static void recovers_from_loss(uint64_t lost_from, uint64_t lost_to) {
     struct cluster *c = led_by_one();
     assert_int_equal(cluster_propose(c, 1, "x"), 0);
@@ -273,7 +274,7 @@ static void entries_under_way_are_not_sent_again(void **state) { /* a slow disk 
     cluster_deliver(c, 1, 3); /* it has the entry, and the heartbeat; its disk has not confirmed */
     cluster_forget_trace(c);
     cluster_deliver(c, 3, 1);
-    expect(c, "n1>n3 append t1 prev 2/1 n0 commit 1\n"); /* only asked about */
+    expect(c, "n1>n3 append t1 prev 2/1 n0 commit 1\n"); /* only an empty probe */
     cluster_free(c);
 }
 
@@ -289,7 +290,7 @@ static void restarted_follower_verifies_its_log_anew(void **state) {
     cluster_drop(c, 1, 3);
     cluster_restart(c, 3);
     assert_int_equal(cluster_status(c, 3).commit, 1);
-    cluster_wake(c, 1); /* nothing is left to send: the heartbeat finds out */
+    cluster_wake(c, 1); /* nothing is left to send, so the heartbeat must detect it */
     cluster_settle(c);
     assert_int_equal(cluster_status(c, 3).commit, 2);
     cluster_free(c);
@@ -373,7 +374,7 @@ static void proposals_are_bounded_in_bytes(void **state) {
     cluster_free(c);
 }
 
-/* A full configuration with a long backlog: no update ever says more than it can hold. */
+/* With a full configuration and a long backlog, no update exceeds its capacity for messages. */
 static void sends_are_paced(void **state) {
     (void)state;
     struct raft_config config = {.next_id = 1};
@@ -454,7 +455,7 @@ static void old_and_doubled_appends_change_nothing(void **state) { /* §5.3: ide
     cluster_settle(c);
     assert_int_equal(cluster_status(c, 2).last, 3);
     cluster_forget_trace(c);
-    assert_int_equal(cluster_receive(c, 2, &first.m), 0); /* shorter than what it has: nothing is cut off */
+    assert_int_equal(cluster_receive(c, 2, &first.m), 0); /* shorter than its log, which must not be truncated */
     expect(c, "n2>n1 ack t1 match 3\n");
     assert_int_equal(cluster_status(c, 2).last, 3);
     cluster_packet_release(&first);

@@ -35,7 +35,7 @@ static void follower_too_far_behind_needs_a_snapshot_once(void **state) {
     assert_true(cluster_status(c, 1).progress[1].snapshot);
     cluster_wake(c, 1);
     cluster_settle(c);
-    assert_int_equal(cluster_at(c, 1)->snapshot_count, 1); /* and not again while it is on its way */
+    assert_int_equal(cluster_at(c, 1)->snapshot_count, 1); /* no second one while it is in flight */
     cluster_free(c);
 }
 
@@ -105,7 +105,7 @@ static void silent_replica_is_sent_no_snapshot(void **state) {
         cluster_settle(c);
     }
     assert_int_equal(cluster_at(c, 1)->snapshot_count, 0);
-    ask_for_one(c); /* it is back */
+    ask_for_one(c); /* it is reachable again */
     cluster_free(c);
 }
 
@@ -259,7 +259,7 @@ static void impossible_snapshots_are_refused(void **state) {
     assert_int_equal(cluster_install(c, 3, 1, 4, 1, 1, &nobody), ERR_PROTOCOL);
     assert_int_equal(cluster_install(c, 3, 1, 4, 1, 1, &later), ERR_PROTOCOL);
     assert_int_equal(cluster_install(c, 3, 1, 4, 1, UINT64_MAX, &config), ERR_PROTOCOL);
-    assert_int_equal(cluster_install(c, 1, 2, 99, 1, 1, &config), ERR_PROTOCOL); /* the leader lacks nothing */
+    assert_int_equal(cluster_install(c, 1, 2, 99, 1, 1, &config), ERR_PROTOCOL); /* a leader needs no snapshot */
     expect(c, "");
     cluster_free(c);
 }

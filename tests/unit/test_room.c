@@ -12,7 +12,7 @@
 #define GIB ((uint64_t)1 << 30)
 #define PLENTY (64 * GIB)
 
-/* The largest size that fits; UINT64_MAX: none does. */
+/* Returns the largest size that fits, or UINT64_MAX if none does. */
 static uint64_t most(const struct room *r, enum room_use use) {
     uint64_t fits = UINT64_MAX;
     for (uint64_t bit = (uint64_t)1 << 62; bit > 0; bit >>= 1) {
@@ -42,7 +42,7 @@ static void the_reserve_is_a_smaller_share_of_a_larger_disk(void **state) {
     }
 }
 
-/* What the logs may come to, in all they have beyond and besides, stays below half of what a node is allowed. */
+/* The logs, with all their overhead, must stay below half of a node's capacity. */
 static void logs_are_short_on_a_small_disk(void **state) {
     (void)state;
     assert_int_equal(room_logs(32 * MIB), MIB / 2);
@@ -74,7 +74,7 @@ static void chunks_stop_first_then_names_then_logs(void **state) {
     assert_false(room_for(&r, ROOM_LOGS, 0));
 }
 
-/* Or a disk that is full of names would take no removals. */
+/* Otherwise a disk that is full of names could not apply removals. */
 static void what_is_logged_already_finds_room_below_the_names(void **state) {
     (void)state;
     for (uint64_t capacity = 64 * MIB; capacity < 1024 * GIB; capacity *= 2) {
@@ -90,9 +90,9 @@ static void what_is_logged_already_finds_room_below_the_names(void **state) {
 static void what_is_spare_in_the_files_of_chunks_is_for_chunks(void **state) {
     (void)state;
     struct room r = {.capacity = PLENTY, .free_bytes = 200 * MIB, .spare = {[ROOM_CHUNKS] = 100 * MIB}};
-    assert_true(room_for(&r, ROOM_CHUNKS, 25 * MIB));  /* found in one piece */
-    assert_int_equal(most(&r, ROOM_CHUNKS), 72 * MIB); /* the files may grow for it, down to half of the reserve */
-    assert_int_equal(most(&r, ROOM_NAMES), 104 * MIB); /* for names there is none */
+    assert_true(room_for(&r, ROOM_CHUNKS, 25 * MIB));  /* fits into contiguous spare pages */
+    assert_int_equal(most(&r, ROOM_CHUNKS), 72 * MIB); /* the files may grow until half of the reserve is left */
+    assert_int_equal(most(&r, ROOM_NAMES), 104 * MIB); /* names have no spare pages */
     r.free_bytes = 65 * MIB;
     assert_int_equal(most(&r, ROOM_CHUNKS), 25 * MIB);
     r.free_bytes = 64 * MIB;
@@ -102,7 +102,7 @@ static void what_is_spare_in_the_files_of_chunks_is_for_chunks(void **state) {
     assert_int_equal(most(&r, ROOM_NAMES), 10 * MIB);
 }
 
-/* A file of LMDB always has some spare pages, also while it grows. */
+/* An LMDB file always has some spare pages, also while it grows. */
 static void whatever_is_spare_removals_outlast_writes(void **state) {
     (void)state;
     struct room r = {.capacity = 160 * MIB, .spare = {[ROOM_NAMES] = MIB, [ROOM_CHUNKS] = 8 * MIB}};
@@ -124,7 +124,7 @@ static void logs_may_pass_what_is_allowed(void **state) {
     assert_false(room_for(&r, ROOM_CHUNKS, 0));
     assert_false(room_for(&r, ROOM_NAMES, 0));
     assert_true(room_for(&r, ROOM_LOGS, GIB));
-    r.spare[ROOM_NAMES] = r.spare[ROOM_CHUNKS] = GIB; /* what is allowed is what is used, not what the files have */
+    r.spare[ROOM_NAMES] = r.spare[ROOM_CHUNKS] = GIB; /* the capacity limits the bytes in use, not the file sizes */
     assert_false(room_for(&r, ROOM_NAMES, 0));
     assert_false(room_for(&r, ROOM_CHUNKS, 0));
 }
@@ -152,7 +152,7 @@ static void room_is_scarce_before_a_disk_is_full(void **state) {
     assert_false(room_full(&r));
 }
 
-/* Less free, more used, or more wanted never makes room. */
+/* Less free space, more usage or a larger request never turns a refusal into a grant. */
 static void room_is_monotonic(void **state) {
     (void)state;
     for (enum room_use use = 0; use < ROOM_USES; use++) {
@@ -183,7 +183,7 @@ static void maps_hold_the_capacity_where_there_is_address_space(void **state) {
     }
 }
 
-/* 256 GB under 39 bits, 60 TB under 47, anything under a limit. */
+/* 256 GB in a 39-bit address space, 60 TB in a 47-bit one, and 10 GiB under small limits. */
 static void maps_are_cut_to_what_there_is(void **state) {
     (void)state;
     const uint64_t capacities[] = {238 * GIB, 60 * 1024 * GIB, 10 * GIB, 10 * GIB};

@@ -42,7 +42,7 @@ static void a_larger_configuration_replaces_the_voters(void **state) {
     assert_int_equal(own->config, 9);
     assert_int_equal(own->count, 2);
     assert_int_equal(own->nodes[1], 4);
-    assert_int_equal(own->nodes[2], 0); /* beyond count nothing is kept */
+    assert_int_equal(own->nodes[2], 0); /* entries beyond `count` are zeroed */
     assert_int_equal(own->leader, 1);   /* same term, still a voter */
     assert_int_equal(routes_get(*state, 0)->config, 0);
 }

@@ -1,4 +1,4 @@
-/* The lists that a file's chunks stand in, whatever the chunks' sizes: what is written is what a reader finds. */
+/* The nested chunk lists of a file: a reader finds exactly the chunks that were written, whatever their sizes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -38,7 +38,7 @@ static struct chunk_ref chunk(uint32_t number, uint64_t size) {
     return c;
 }
 
-/* All chunks below, in order, go on with the number at *next. */
+/* Checks that the chunks below these references are numbered consecutively from *next. */
 static void expect_chunks(const struct written *f, const struct chunk_ref *refs, uint32_t count, uint32_t *next) {
     for (uint32_t i = 0; i < count; i++) {
         if (!chunk_ref_is_list(&refs[i])) {
@@ -98,7 +98,7 @@ static void full_chunks_are_content(void **state) {
     assert_false(passes(COMMAND_CHUNKS_MAX, 3000, full, 1));
 }
 
-/* A list of them may hold less than one chunk could, and would be taken for one. */
+/* A list of short chunks may cover fewer bytes than one chunk, and must not be mistaken for one. */
 static void short_chunks_are_found_again(void **state) {
     static const uint64_t few[] = {INLINE_MAX + 1, 1}, mixed[] = {CHUNK_PLAIN_MAX, 7, INLINE_MAX + 1, 300000};
     (void)state;

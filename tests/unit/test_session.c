@@ -1,4 +1,4 @@
-/* Sealed sessions: two of them with a wire between, which the tests fragment, cut and damage. */
+/* Two encrypted sessions, connected by a wire that the tests fragment, truncate and corrupt. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -29,7 +29,7 @@ struct end {
     struct bytes plain;
     unsigned records;
     unsigned opened;
-    bool placed;              /* the last record */
+    bool placed;              /* the last record was decrypted into `plain` directly */
     size_t plain_size_opened; /* plain.size when `opened` was called */
     int fail_network;         /* what the callbacks return */
     int fail_plain;
@@ -42,7 +42,7 @@ struct link {
     struct end responder;
 };
 
-/* Who may use AESGCM: every test is run with all four. */
+/* Which ends may use AESGCM. Every test runs with all four combinations. */
 struct abilities {
     bool initiator;
     bool responder;
@@ -304,8 +304,10 @@ static size_t leg_size(const struct abilities *a, unsigned leg) {
     return size;
 }
 
-/* A flip may enlarge a length: then the end waits for more, so a second record follows to make up for it. Message
- * one is in the clear: a changed one is refused by its sender, in the answer. */
+/*
+ * A flip may enlarge a length, so that the receiver waits for more; further bytes are sent to satisfy it. Message one
+ * is not authenticated, so its sender detects a change in the response.
+ */
 static int receive_flipped(struct end *from, struct end *to) {
     static const uint8_t more[SESSION_RECORD_MAX];
     int rc = carry(from, to, WIRE_MAX);
@@ -386,7 +388,7 @@ static void garbage_is_refused_at_its_length(void **state) {
     for (size_t i = 0; i < sizeof(garbage) / sizeof(garbage[0]); i++) {
         struct link l;
         link_init(&l, *state);
-        /* Two bytes are enough: nothing is kept for a length that no handshake message has. */
+        /* Two bytes suffice: an impossible handshake length is refused before anything is buffered. */
         assert_int_equal(receive(&l.responder, (const uint8_t *)garbage[i], 1), 0);
         assert_int_equal(receive(&l.responder, (const uint8_t *)garbage[i] + 1, 1), ERR_PROTOCOL);
         expect_dead(&l.responder);
@@ -444,7 +446,7 @@ static void a_hello_has_a_limit(void **state) {
     link_release(&l);
 }
 
-/* A peer built straight from Noise, which may say what a session never would. */
+/* A peer that uses Noise directly, so that it can send messages that a session never would. */
 static struct noise *raw_initiator(const struct abilities *a) {
     struct identity self = identity_number(1);
     const uint8_t ephemeral[32] = {77};
@@ -551,7 +553,7 @@ static void an_offer_without_a_common_cipher_is_refused(void **state) {
     }
 }
 
-/* Where the offer stands in message 1, and the choice in message 2. */
+/* The offsets of the cipher offer in message 1, and of the choice in message 2. */
 #define OFFER_AT (2 + 32)
 #define CHOICE_AT 2
 
@@ -577,7 +579,7 @@ static void a_forged_choice_is_refused(void **state) {
     }
 }
 
-/* Somebody in the middle wants the other cipher, and may change the choice as well as the offer. */
+/* A man in the middle tries to force the other cipher, and may change the choice as well as the offer. */
 static void a_forged_offer_is_noticed_whatever_is_chosen(void **state) {
     const struct abilities *a = *state;
     for (unsigned offer = 0; offer <= UINT8_MAX; offer++) {
@@ -640,7 +642,7 @@ static void data_crosses_the_rekeying(void **state) {
     link_release(&l);
 }
 
-/* Seen from a peer built straight from Noise: the key of record N is another one than that of record N - 1. */
+/* Checks with a raw Noise peer that the key changes between records N - 1 and N. */
 static void the_key_changes_after_exactly_so_many_records(void **state) {
     struct end e;
     struct noise_key send, receive_key;
@@ -714,7 +716,7 @@ static void death_inside_a_callback_stops_the_delivery(void **state) {
     link_release(&l);
 }
 
-/* What a peer sends never makes a session allocate. */
+/* Input from a peer never makes a session allocate. */
 static void memory_stays_flat(void **state) {
     struct link l;
     link_open(&l, *state, WIRE_MAX);

@@ -1,4 +1,7 @@
-/* One conformance suite for both stores, then what only LMDB can do: be full, be locked, be killed. */
+/*
+ * One conformance suite for both stores, followed by the cases that only LMDB has: a full map, locking and a killed
+ * process.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -184,7 +187,7 @@ static void test_a_transaction_knows_about_what_it_holds(void **state) {
     uint64_t before = store_txn_bytes(t);
     assert_true(before >= sizeof(bytes) && before < sizeof(bytes) + 20000);
     expect(t, "a", "1");
-    assert_true(store_txn_bytes(t) == before); /* reading holds nothing */
+    assert_true(store_txn_bytes(t) == before); /* a read adds nothing */
     assert_int_equal(txn_del(t, TABLE_NAMES, text("a")), 0);
     assert_true(store_txn_bytes(t) > before);
     assert_int_equal(store_commit(t), 0);
@@ -216,7 +219,7 @@ static void test_readers_keep_their_snapshot(void **state) {
     store_abort(first);
     store_abort(after);
     expect(during, "b", "1");
-    assert_int_equal(store_commit(during), 0); /* either ends a read transaction */
+    assert_int_equal(store_commit(during), 0); /* a commit ends a read transaction too */
 }
 
 static void test_order_is_that_of_memcmp(void **state) {
@@ -379,7 +382,7 @@ static void test_large_values(void **state) {
     size_t deleted;
     assert_int_equal(txn_del_range(t, TABLE_CHUNKS, (struct slice){0}, (struct slice){0}, 100, &deleted), 0);
     assert_int_equal(store_commit(t), 0);
-    assert_true(store_used_bytes(p->store) < 1u << 20); /* room given back is not in use */
+    assert_true(store_used_bytes(p->store) < 1u << 20); /* freed space does not count as used */
     free(bytes);
 }
 
@@ -413,7 +416,7 @@ static uint32_t random_next(uint64_t *seed) {
     return (uint32_t)(*seed >> 33);
 }
 
-/* Short keys of few different bytes, so that they meet and share prefixes. */
+/* Returns short keys from a small alphabet, so that they collide and share prefixes. */
 static struct slice random_key(uint64_t *seed, uint8_t out[16]) {
     uint32_t n = random_next(seed) % TWIN_KEYS;
     size_t size = 1 + n % 13;
@@ -518,7 +521,7 @@ static void test_the_twin_gives_all_memory_back(void **state) {
     assert_int_equal(txn_del_range(t, TABLE_LOG, (struct slice){0}, (struct slice){0}, 4000, &deleted), 0);
     assert_int_equal(deleted, 4000);
     assert_int_equal(store_commit(t), 0);
-    assert_true(store_used_bytes(p->store) == 1000 * (16 + TXN_SUM_SIZE)); /* the sanitizer looks for the rest */
+    assert_true(store_used_bytes(p->store) == 1000 * (16 + TXN_SUM_SIZE)); /* the sanitizer detects other leaks */
 }
 
 /* ---- LMDB alone ---- */
@@ -614,7 +617,7 @@ static void test_map_full_keeps_the_earlier_state(void **state) {
         rc = txn_put(t, TABLE_NAMES, (struct slice){key, 4}, (struct slice){bytes, sizeof(bytes)});
     }
     assert_int_equal(rc, ERR_NO_SPACE);
-    /* Nothing but an abort is left. */
+    /* The transaction can now only be aborted. */
     assert_int_equal(txn_put(t, TABLE_NAMES, text("x"), text("y")), ERR_NO_SPACE);
     assert_int_equal(store_commit(t), ERR_NO_SPACE);
     t = begin(p->store, false);
@@ -631,7 +634,7 @@ static void test_map_full_keeps_the_earlier_state(void **state) {
     store_abort(t);
 }
 
-/* Runs in a forked child; its exit code is what it found. */
+/* Runs in a forked child, and returns its result as the exit code. */
 static int child_fails_to_commit(const char *directory) {
     struct store *s;
     struct txn *t;

@@ -1,5 +1,7 @@
-/* Rows that are not what was written: each is told from an intact one, by whatever way it is read, and harms nothing
- * but itself. The in-memory twin is damaged by its own means, LMDB's by writing with LMDB itself. */
+/*
+ * Corrupt rows. Every way of reading one detects the corruption, and no other row is affected. The in-memory store is
+ * corrupted through its own functions, and the LMDB store by writing with LMDB directly.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -17,7 +19,7 @@
 
 #define MAP_SIZE (64u << 20)
 #define SEGMENT_BYTES (256u << 10)
-#define LARGE 3000 /* lies in the heap */
+#define LARGE 3000 /* stored in the heap */
 
 enum kind { MEM, LMDB, LOG };
 
@@ -68,7 +70,7 @@ static int teardown(void **state) {
     return 0;
 }
 
-/* The value of each key: its name over and over. */
+/* The value of a key is its name, repeated. */
 static struct slice value_of(const char *key, size_t size, uint8_t bytes[LARGE]) {
     assert_true(size <= LARGE);
     for (size_t i = 0; i < size; i++) {
@@ -145,7 +147,7 @@ static void raw_del(struct raw *r, const char *key) {
     assert_int_equal(mdb_del(r->txn, r->dbi, &k, NULL), 0);
 }
 
-/* One bit of a row. */
+/* Flips one bit of a row. */
 static void flip(struct world *w, enum txn_table table, const char *key, uint64_t bit) {
     struct raw r;
     uint8_t bytes[2 * LARGE];
@@ -161,7 +163,7 @@ static void flip(struct world *w, enum txn_table table, const char *key, uint64_
     raw_close(w, &r);
 }
 
-/* The rows of two keys trade places. */
+/* Swaps the rows of two keys. */
 static void swap(struct world *w, enum txn_table table, const char *a, const char *b) {
     struct raw r;
     uint8_t left[2 * LARGE], right[2 * LARGE];
@@ -176,20 +178,21 @@ static void swap(struct world *w, enum txn_table table, const char *a, const cha
     raw_close(w, &r);
 }
 
-/* ---- what is seen of it ------------------------------------------------------------------------------------------ */
+/* ---- expectations ------------------------------------------------------------------------------------------------ */
 
-/* The middle one of the rows is damaged, and the others are not. */
+/* Checks that the middle row is corrupt, and that the others are intact. */
 static void expect_damaged(struct world *w, enum txn_table table, size_t size) {
     struct slice key = {0}, value = {0};
     struct txn *t = begin(w->store, false);
     assert_int_equal(txn_get(t, table, text("bravo"), &value), ERR_DAMAGED);
     assert_null(value.bytes);
-    assert_int_equal(txn_get(t, table, text("bravo"), NULL), 0); /* nothing is claimed but that there is such a row */
+    /* without a value, only the row's existence is reported */
+    assert_int_equal(txn_get(t, table, text("bravo"), NULL), 0);
     assert_int_equal(txn_seek(t, table, text("b"), &key, &value), ERR_DAMAGED);
     assert_memory_equal(key.bytes, "bravo", 5);
     assert_null(value.bytes);
     assert_int_equal(txn_next(t, table, text("alpha"), &key, &value), ERR_DAMAGED);
-    assert_int_equal(txn_next(t, table, key, &key, &value), 0); /* on behind it */
+    assert_int_equal(txn_next(t, table, key, &key, &value), 0); /* iteration continues after it */
     assert_memory_equal(key.bytes, "delta", 5);
     assert_int_equal(txn_seek(t, table, text("b"), &key, NULL), 0);
     assert_int_equal(txn_next(t, table, text("alpha"), &key, NULL), 0);
@@ -211,7 +214,7 @@ static void mend(struct world *w, enum txn_table table, size_t size, bool delete
     uint8_t bytes[LARGE];
     struct slice value;
     struct txn *t = begin(w->store, true);
-    /* What was found damaged does not end the transaction. */
+    /* Finding a corrupt row does not end the transaction. */
     assert_int_equal(txn_get(t, table, text("bravo"), &value), ERR_DAMAGED);
     if (delete_first) {
         assert_int_equal(txn_del(t, table, text("bravo")), 0);
@@ -227,7 +230,7 @@ static void every_bit_counts(void **state) {
     struct world *w = *state;
     static const enum txn_table tables[] = {TABLE_APPLIED, TABLE_NAMES, TABLE_CHUNKS};
     for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
-        size_t tag = w->kind != MEM && tables[i] == TABLE_NAMES; /* that of the heap */
+        size_t tag = w->kind != MEM && tables[i] == TABLE_NAMES; /* the heap's tag byte */
         put_all(w, tables[i], 5);
         for (uint64_t bit = 0; bit < (5 + TXN_SUM_SIZE + tag) * 8; bit += w->kind == MEM ? 1 : 9) {
             flip(w, tables[i], "bravo", bit);
@@ -238,7 +241,7 @@ static void every_bit_counts(void **state) {
     }
 }
 
-/* The rows of the log are in LMDB only once a segment has begun; until then they come from the records. */
+/* The log's rows reach LMDB only when a new segment begins. Until then they are read from the write-ahead records. */
 static void turn_log(struct world *w) {
     static const uint8_t filler[1000];
     if (w->kind != LOG) {
@@ -266,7 +269,7 @@ static void a_row_behind_the_log_is_verified_too(void **state) {
     expect_mended(w, TABLE_HARD, 40);
 }
 
-/* A pointer into the heap is a row like any other. */
+/* A pointer into the heap is verified like any other row. */
 static void large_values_are_verified(void **state) {
     struct world *w = *state;
     for (uint64_t bit = 0; bit < (17 + TXN_SUM_SIZE) * 8; bit += 9) {
@@ -294,7 +297,7 @@ static void a_row_of_another_key_is_damaged(void **state) {
     }
 }
 
-/* A byte that changed in the key makes it another row's. */
+/* A changed key byte moves the row to another key, where its checksum must fail. */
 static void a_row_whose_key_changed_is_damaged(void **state) {
     struct world *w = *state;
     struct raw r;
@@ -315,7 +318,7 @@ static void a_row_whose_key_changed_is_damaged(void **state) {
     }
 }
 
-/* The key's last byte does not become the value's first. */
+/* The checksum detects a byte that has moved from the end of the key to the start of the value. */
 static void a_byte_does_not_pass_from_key_to_value(void **state) {
     struct world *w = *state;
     struct raw r;
@@ -334,7 +337,7 @@ static void a_byte_does_not_pass_from_key_to_value(void **state) {
     store_abort(t);
 }
 
-/* Nor is a row of one table one of another. */
+/* The checksum also detects a row that has moved to another table. */
 static void a_row_of_another_table_is_damaged(void **state) {
     struct world *w = *state;
     struct raw r;
@@ -352,7 +355,7 @@ static void a_row_of_another_table_is_damaged(void **state) {
     store_abort(t);
 }
 
-/* A transaction that met a damaged row may write others and commit, and ranges may go whatever is in them. */
+/* A transaction that met a corrupt row may write others and commit, and may delete a range with corrupt rows. */
 static void damage_ends_no_transaction(void **state) {
     struct world *w = *state;
     struct slice value;

@@ -1,4 +1,4 @@
-/* Room that a store has freed goes back to the file system, and nothing else does. */
+/* A store returns its freed pages to the file system, and never any others. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,7 +14,7 @@
 #define ROWS 6000      /* 188 MiB */
 #define ROWS_A_COMMIT 200
 #define KEPT_EVERY 100
-#define HELD_MAX (72 * MIB) /* the rows that are kept, and what a store spares for the next writes */
+#define HELD_MAX (72 * MIB) /* the kept rows, and the store's spare pages for the next writes */
 #define OVERWRITES 3000
 #define SECTOR_NUMBERS 64
 
@@ -52,7 +52,7 @@ static void overwrite(struct world *w) {
     assert_int_equal(store_commit(t), 0);
 }
 
-/* One more commit follows, because what the last one has freed stays. */
+/* Ends with an extra commit, because the pages that the last commit freed are not returned yet. */
 static void remove_most(struct world *w) {
     uint8_t key[4];
     struct txn *t = begin(w->store, true);
@@ -129,14 +129,14 @@ static void small_commits_do_not_fill_the_holes_again(void **state) {
         overwrite(w);
     }
     assert_in_range(held_after_giving_back(w, false), 0, HELD_MAX);
-    (void)held_after_giving_back(w, true); /* to the end of the list, from wherever it was */
+    (void)held_after_giving_back(w, true); /* finishes the current pass over the free list */
     assert_in_range(held_after_giving_back(w, true), 0, 4 * MIB);
     struct txn *t = begin(w->store, false);
     expect_rows(t, KEPT_EVERY);
     store_abort(t);
 }
 
-/* The list of free pages is known by its numbers, which fall by one. */
+/* Recognizes a sector of the free list by its page numbers, which descend by one. */
 static void zero_a_sector_of_the_list(int fd) {
     uint64_t sector[SECTOR_NUMBERS];
     off_t at = 0;

@@ -1,6 +1,8 @@
-/* The store with a write-ahead log in front: it agrees with the in-memory twin through commits, aborts and reopenings;
- * and after a crash, which is a copy of its directory with the last write missing, torn or whole, it has what was
- * committed. */
+/*
+ * The store with a write-ahead log. It must agree with the in-memory store through commits, aborts and reopening, and
+ * keep every committed write after a crash. A crash is a copy of its directory with the last write missing, torn or
+ * complete.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -45,7 +47,7 @@ static int open_dir(const char *dir, struct store **ret) {
     return open_log(dir, MAP_SIZE, SEGMENT_BYTES, ret);
 }
 
-/* Opens what is damaged, and expects these records to be reported as lost; 0: none. */
+/* Opens a corrupt store, and expects this range of records to be reported as lost; 0: none. */
 static void open_damaged(const char *dir, uint64_t first, uint64_t last, struct store **ret) {
     const struct store_options options = {.path = dir, .map_size = MAP_SIZE, .segment_bytes = SEGMENT_BYTES};
     struct store_report report = {.text = ""};
@@ -55,7 +57,7 @@ static void open_damaged(const char *dir, uint64_t first, uint64_t last, struct 
     assert_true((report.text[0] != '\0') == (last > 0));
 }
 
-/* A power cut takes what was written without waiting. */
+/* A power cut loses the file `acked`, which is written without a sync. */
 static void forget_acked(const char *dir) {
     char path[2 * PATH_SIZE];
     (void)snprintf(path, sizeof(path), "%s/acked", dir);
@@ -98,7 +100,7 @@ static void copy_file(const char *from, const char *to) {
     assert_int_equal(close(in) | close(out), 0);
 }
 
-/* The directory as a crash would leave it. */
+/* Copies the directory, as a crash would leave it. */
 static void copy_dir(struct place *p, char ret_dir[PATH_SIZE]) {
     char from[2 * PATH_SIZE], to[2 * PATH_SIZE];
     (void)snprintf(ret_dir, PATH_SIZE, "%s/copy-%u", p->root, p->copies++);
@@ -127,7 +129,7 @@ static void del_one(struct store *s, enum txn_table table, const char *key) {
     assert_int_equal(store_commit(t), 0);
 }
 
-/* value NULL: absent */
+/* A NULL value expects the key to be absent. */
 static void expect_one(struct store *s, enum txn_table table, const char *key, const char *value) {
     struct slice got;
     struct txn *t = begin(s, false);
@@ -172,7 +174,7 @@ static uint64_t random_next(uint64_t *seed) {
     return x ^ x >> 31;
 }
 
-/* Deletes some keys in a row; the store itself hands them on, from what it has just found. */
+/* Deletes a range of keys. The store then deletes with keys that point into its own lookup results. */
 static void random_range(struct txn *const *twins, size_t count, uint64_t *seed) {
     static const enum txn_table tables[] = {TABLE_LOG, TABLE_HARD, TABLE_LOCAL};
     uint8_t first[2] = {7, (uint8_t)(random_next(seed) % 24)};
@@ -187,7 +189,7 @@ static void random_range(struct txn *const *twins, size_t count, uint64_t *seed)
     }
 }
 
-/* Puts under few keys, small or large, or deletes. */
+/* Puts a small or large value under one of a few keys, or deletes one. */
 static void random_step(struct txn *const *twins, size_t count, uint64_t *seed) {
     static uint8_t bytes[VALUE_MAX];
     static const enum txn_table tables[] = {TABLE_LOG, TABLE_LOG, TABLE_HARD, TABLE_LOCAL};
@@ -221,7 +223,7 @@ static unsigned count_files(const struct place *p, const char *prefix) {
     return count;
 }
 
-/* The log's file whose segment has the highest number, and where its records end. */
+/* Finds the log file with the highest segment number, and the offsets of its last record and of its end. */
 static void newest_file(const char *dir_path, char ret_path[2 * PATH_SIZE], off_t *ret_last, off_t *ret_end) {
     uint64_t newest = 0;
     uint8_t block[BLOCK];
@@ -326,7 +328,7 @@ static void test_a_transaction_sees_what_it_wrote(void **state) {
     expect_one(p->store, TABLE_LOG, "b", "old");
 }
 
-/* What others committed since the segment began goes with an aborted transaction, and is brought back. */
+/* An abort also undoes the commits since the segment began, so the store must replay them. */
 static void test_an_abort_takes_nothing_else(void **state) {
     struct place *p = *state;
     put_one(p->store, TABLE_HARD, "term", "1");
@@ -342,7 +344,7 @@ static void test_an_abort_takes_nothing_else(void **state) {
     expect_one(p->store, TABLE_HARD, "vote", "3");
 }
 
-/* One value stays, as many others come and go. */
+/* One value stays while many others are written and deleted. */
 static void test_files_are_used_again(void **state) {
     struct place *p = *state;
     static uint8_t bytes[30000];
@@ -372,7 +374,7 @@ static void test_files_are_used_again(void **state) {
     expect_one(p->store, TABLE_HARD, "term", "9");
 }
 
-/* What is needed is more than a share of the files: it stays where it is. */
+/* If the live data exceeds a share of the files, it is not moved. */
 static void test_much_that_is_needed_stays(void **state) {
     struct place *p = *state;
     static uint8_t bytes[30000];
@@ -470,7 +472,7 @@ static void test_what_was_committed_survives_a_crash(void **state) {
     }
 }
 
-/* Of the last record, which nobody was promised, any blocks may be missing. */
+/* The last record was never acknowledged, so any of its blocks may be missing. */
 static void test_a_torn_record_ends_the_log(void **state) {
     struct place *p = *state;
     char filler[3 * BLOCK];
@@ -522,14 +524,14 @@ static void test_every_damaged_byte_of_the_last_record_is_seen(void **state) {
         copy_dir(p, dir);
         newest_file(dir, copy, &last, &end);
         damage(copy, last + at, 0x10);
-        open_damaged(dir, 2, 2, &crashed); /* somebody was told of it */
+        open_damaged(dir, 2, 2, &crashed); /* this record was acknowledged */
         expect_state(crashed, &before);
         store_close(crashed);
         scratch_remove(dir);
     }
 }
 
-/* A crash after a segment has its header and before LMDB knows of it: LMDB's file is from before, twice over. */
+/* Crashes twice after a new segment has its header, but before LMDB records it: LMDB's file is the earlier one. */
 static void test_a_crash_in_a_turn(void **state) {
     struct place *p = *state;
     char dir[PATH_SIZE], from[2 * PATH_SIZE], to[2 * PATH_SIZE];
@@ -546,7 +548,7 @@ static void test_a_crash_in_a_turn(void **state) {
     for (int times = 0; times < 3; times++) {
         assert_int_equal(open_dir(dir, &crashed), 0);
         expect_state(crashed, &wanted);
-        store_abort(begin(crashed, true)); /* turns */
+        store_abort(begin(crashed, true)); /* begins a new segment */
         store_close(crashed);
         copy_file(from, to);
     }
@@ -560,7 +562,7 @@ static void test_a_crash_in_a_turn(void **state) {
     store_close(crashed);
 }
 
-/* A file system may forget that a file was deleted. */
+/* A crash may undo the deletion of a file. */
 static void test_a_deleted_file_may_come_back(void **state) {
     struct place *p = *state;
     static uint8_t bytes[30000];
@@ -615,11 +617,11 @@ static void test_damage_before_the_end_is_reported(void **state) {
     open_damaged(p->dir, 1, 1, &p->store);
     expect_one(p->store, TABLE_LOG, "first", NULL);
     expect_one(p->store, TABLE_LOG, "second", "2");
-    put_one(p->store, TABLE_LOG, "third", "3"); /* it goes on behind */
+    put_one(p->store, TABLE_LOG, "third", "3"); /* the log continues after the loss */
     assert_int_equal(store_position(p->store), 3);
 }
 
-/* What is lost is reported until somebody has dealt with it, whatever becomes of the file in which it showed. */
+/* A loss is reported until store_settle, whatever happens to the file that revealed it. */
 static void test_loss_is_reported_until_it_is_settled(void **state) {
     struct place *p = *state;
     char path[2 * PATH_SIZE];
@@ -631,7 +633,7 @@ static void test_loss_is_reported_until_it_is_settled(void **state) {
     damage(path, BLOCK + 50, 1);
     open_damaged(p->dir, 1, 1, &p->store);
     store_close(p->store);
-    damage(path, BLOCK + 50, 1); /* it is there again: nobody may count on that */
+    damage(path, BLOCK + 50, 1); /* the record is intact again, but must not be relied on */
     open_damaged(p->dir, 1, 1, &p->store);
     store_close(p->store);
     damage(path, BLOCK + 50, 1);
@@ -644,7 +646,7 @@ static void test_loss_is_reported_until_it_is_settled(void **state) {
     assert_int_equal(store_position(p->store), 3);
 }
 
-/* The numbers of records only grow, also behind those that are lost. */
+/* Record numbers are never reused, not even those of lost records. */
 static void test_numbers_go_on_behind_what_is_lost(void **state) {
     struct place *p = *state;
     char path[2 * PATH_SIZE];
@@ -664,8 +666,10 @@ static void test_numbers_go_on_behind_what_is_lost(void **state) {
     expect_one(p->store, TABLE_LOG, "key", "again");
 }
 
-/* Each byte of each file of a small log, some lengths of them, and each file missing: it opens, and what is not as it
- * was is reported. */
+/*
+ * Corrupts each byte of each file of a small log, truncates the files, and removes each one. The store must open and
+ * report every loss.
+ */
 static void test_all_damage_is_reported(void **state) {
     struct place *p = *state;
     static const char *const files[] = {"wal-0", "wal-1", "data.mdb"};
@@ -706,11 +710,11 @@ static void test_all_damage_is_reported(void **state) {
     }
 }
 
-/* The end of one segment, when another follows. */
+/* Loses the end of a segment that another one follows, or a whole file. */
 static void test_a_missing_end_or_file_is_reported(void **state) {
     struct place *p = *state;
     static const uint8_t filler[SEGMENT_BYTES];
-    static const struct { uint64_t first, last; /* lost */ } cases[] = {{2, 2}, {1, 2}, {3, 3}};
+    static const struct { uint64_t first, last; /* the lost records */ } cases[] = {{2, 2}, {1, 2}, {3, 3}};
     struct store *s = NULL;
     char path[2 * PATH_SIZE];
     off_t last = 0, end = 0;
@@ -746,8 +750,10 @@ static void test_a_missing_end_or_file_is_reported(void **state) {
     }
 }
 
-/* What is beside the log nobody else has: who this is, and what it has promised. So it does not begin empty because
- * there is no room for a copy. */
+/*
+ * No other node has the rows beside the log, such as this node's identity and votes. So the store must not start empty
+ * for lack of space for a copy.
+ */
 static void test_damaged_rows_wait_for_room(void **state) {
     struct place *p = *state;
     uint8_t value[VALUE_MAX] = {1};
@@ -762,11 +768,11 @@ static void test_damaged_rows_wait_for_room(void **state) {
     p->store = NULL;
     (void)snprintf(path, sizeof(path), "%s/data.mdb", p->dir);
     int fd = open(path, O_RDONLY);
-    for (off_t i = 0; i < 2; i++) { /* numbers of transactions, which are few */
+    for (off_t i = 0; i < 2; i++) { /* the transaction ids, which fit into one byte */
         assert_int_equal(pread(fd, &txns[i], 1, i * BLOCK + 16 + 128), 1);
     }
     close(fd);
-    damage(path, (txns[1] > txns[0]) * BLOCK + 16 + 56, 1); /* how many entries the free list has */
+    damage(path, (txns[1] > txns[0]) * BLOCK + 16 + 56, 1); /* the free list's entry count */
     assert_int_equal(open_log(p->dir, MAP_SMALL, SEGMENT_BYTES, &p->store), ERR_NO_SPACE);
     assert_int_equal(open_dir(p->dir, &p->store), 0);
     struct txn *t = begin(p->store, false);
@@ -791,8 +797,10 @@ static void test_foreign_files_and_formats(void **state) {
     assert_int_equal(open_dir("/no/such/directory", &s), ERR_IO);
 }
 
-/* Runs in a forked child: no file may grow past a segment. Returns 42 when the commit that needs more fails, and
- * nothing works after it. */
+/*
+ * Runs in a forked child, with a limit on the file size. Returns 42 if the commit that exceeds it fails, and everything
+ * after it too.
+ */
 static int child_fails(const char *dir) {
     static uint8_t bytes[4 * SEGMENT_BYTES];
     const struct rlimit limit = {2 * SEGMENT_BYTES, 2 * SEGMENT_BYTES};

@@ -1,6 +1,8 @@
-/* An environment whose file was damaged while it was closed: bits, pages, truncations. It opens, or says why not; what
- * it gives is what was written; what it does not give, it has reported as damaged or as missing; and once everything
- * was put again it is whole. */
+/*
+ * An LMDB environment whose file was corrupted while it was closed: flipped bits, lost pages and truncation. It must
+ * open or report why not, return only values that were written, and report all others as corrupt or missing. After
+ * every row is written again, it must be intact.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -25,10 +27,10 @@
 #include "tests/unit/store_use.h"
 
 #define MAP_SIZE (64u << 20)
-#define MAP_SMALL (256u << 10) /* does not hold what is in it, but the tables */
+#define MAP_SMALL (256u << 10) /* holds the empty tables, but not their rows */
 #define PAGE 4096
-#define KIND_AT 10        /* in a page, */
-#define TXN_AT (16 + 128) /* and in one of the first two */
+#define KIND_AT 10        /* offset in any page */
+#define TXN_AT (16 + 128) /* offset in a meta page */
 #define FREE_ENTRIES_AT (16 + 56)
 #define KEY_SIZE 40
 #define VALUE_MAX 70000
@@ -38,7 +40,7 @@
 #define CHANGES 30
 #define PASSING 50
 
-/* So many rows of each table, of a size each. */
+/* The number and the size of the rows in each table. */
 static const struct {
     enum txn_table table;
     uint32_t rows, size;
@@ -53,7 +55,7 @@ struct world {
     char file[SCRATCH_SIZE + 16];
     struct store *store;
     struct store_report report;
-    uint8_t *whole; /* the file, before it was damaged */
+    uint8_t *whole; /* the intact file */
     size_t size;
     uint64_t random;
     uint8_t value[VALUE_MAX];
@@ -128,7 +130,7 @@ static void write_file(struct world *w, const uint8_t *bytes, size_t size) {
     close(fd);
 }
 
-/* Written twice over, so that there are free pages. */
+/* Writes everything twice, so that there are free pages. */
 static int setup(void **state) {
     struct world *w = calloc(1, sizeof(*w));
     assert_non_null(w);
@@ -171,7 +173,7 @@ static bool reported(const struct world *w, enum txn_table table, struct slice k
     return w->report.more;
 }
 
-/* How many rows are not there as they were. */
+/* Returns the number of rows that are missing or corrupt. */
 static uint32_t check_rows(struct world *w) {
     struct txn *t = begin(w->store, false);
     uint32_t bad = 0;
@@ -194,14 +196,14 @@ static uint32_t check_rows(struct world *w) {
     return bad;
 }
 
-/* Opens what was damaged, looks at everything, mends it. True: something was reported. */
+/* Opens the corrupt store, checks every row and repairs it. Returns true if corruption was reported. */
 static bool open_damaged(struct world *w) {
     assert_int_equal(open_store(w), 0);
     bool said = w->report.text[0] != '\0';
     assert_true(!said || strstr(w->report.text, w->file));
     uint32_t bad = check_rows(w);
     bool missing = w->report.emptied || (w->report.copied && w->report.range_count > 0);
-    if (missing) { /* nothing of it is to be seen in the copy, and yet it is not forgotten */
+    if (missing) { /* the copy shows no trace of the loss, but it must still be reported */
         close_store(w);
         assert_int_equal(open_store(w), 0);
         assert_true(w->report.range_count > 0);
@@ -213,7 +215,7 @@ static bool open_damaged(struct world *w) {
     assert_int_equal(open_store(w), 0);
     assert_int_equal(check_rows(w), 0);
     assert_false(w->report.copied || w->report.emptied);
-    assert_true(w->report.rows > 0 || store_report_whole(&w->report)); /* a row that got another key stays there */
+    assert_true(w->report.rows > 0 || store_report_whole(&w->report)); /* a row with a corrupt key remains */
     close_store(w);
     return said || bad > 0;
 }
@@ -226,8 +228,10 @@ static void an_intact_one_is_called_so(void **state) {
     close_store(w);
 }
 
-/* Rows come and go and change their size, many times within one transaction: LMDB keeps the pages that a large value
- * has had when a smaller one takes its place, and may end a transaction with far more pages than it writes. */
+/*
+ * Adds, removes and resizes rows many times in one transaction. LMDB keeps the pages of a large value when a smaller
+ * one replaces it, and may end a transaction with far more pages than it writes.
+ */
 static void whatever_was_done_to_it_leaves_it_whole(void **state) {
     struct world *w = *state;
     uint8_t key[KEY_SIZE];
@@ -247,8 +251,10 @@ static void whatever_was_done_to_it_leaves_it_whole(void **state) {
     }
 }
 
-/* More was written than stays, and all of it within one transaction: what was never written to is free, and may lie far
- * behind the end of the file. */
+/*
+ * One transaction writes more than it keeps. The pages that were never written are free, and may lie far beyond the end
+ * of the file.
+ */
 static void a_file_may_be_far_shorter_than_its_pages(void **state) {
     struct world *w = *state;
     uint8_t key[KEY_SIZE];
@@ -285,8 +291,10 @@ static size_t newer_head(const struct world *w) {
     return txns[0] < txns[1];
 }
 
-/* Where LMDB says what the file holds, from its magic to the number of the transaction. Nobody reads the address and
- * the size of a map there, nor the trees of the older of the two. */
+/*
+ * Flips bits in LMDB's meta pages, from the magic to the transaction id. The map's address and size are never read, nor
+ * are the trees of the older meta page.
+ */
 static void a_bit_in_the_head_is_noticed(void **state) {
     struct world *w = *state;
     size_t newer = newer_head(w);
@@ -305,10 +313,10 @@ static void no_bit_makes_a_wrong_row(void **state) {
     for (uint32_t i = 0; i < FLIPS; i++) {
         noticed += flip(w, (size_t)draw(w, w->size), (unsigned)draw(w, 8));
     }
-    assert_true(noticed > FLIPS / 20); /* the rest fell on free pages and into gaps */
+    assert_true(noticed > FLIPS / 20); /* the others hit free pages and gaps */
 }
 
-/* The pages of trees are few: they are damaged one after the other. */
+/* There are few tree pages, so each is corrupted in turn. */
 static void every_page_of_a_tree_may_be_damaged(void **state) {
     struct world *w = *state;
     for (size_t page = 2; page < w->size / PAGE; page++) {
@@ -333,7 +341,7 @@ static void pages_that_are_lost_are_missed(void **state) {
         if (i % 2 == 0) {
             memset(bytes + page * PAGE, 0, PAGE);
         } else {
-            memcpy(bytes + page * PAGE, w->whole + other * PAGE, PAGE); /* written to the wrong place */
+            memcpy(bytes + page * PAGE, w->whole + other * PAGE, PAGE); /* a misdirected write */
         }
         write_file(w, bytes, w->size);
         (void)open_damaged(w);
@@ -346,7 +354,7 @@ static void every_truncation_is_survived(void **state) {
     for (size_t size = 0; size < w->size; size += size < 3 * PAGE ? 509 : 12007) {
         write_file(w, w->whole, size);
         bool said = open_damaged(w);
-        assert_true(said || size > w->size / 2); /* the end may be free */
+        assert_true(said || size > w->size / 2); /* the end may hold only free pages */
     }
 }
 
@@ -367,7 +375,7 @@ static void a_deleted_data_file_is_reported(void **state) {
     close_store(w);
 }
 
-/* A power cut in the middle of making one: what is left of it is none of the next one's business. */
+/* The remains of a creation that a power cut interrupted must not affect the next one. */
 static void one_that_was_begun_and_left_is_made_anew(void **state) {
     struct world *w = *state;
     char path[SCRATCH_SIZE + 32];
@@ -392,7 +400,7 @@ static void one_that_was_begun_and_left_is_made_anew(void **state) {
     }
 }
 
-/* The number of entries that the free list is said to have: nothing of what is stored is concerned. */
+/* Corrupts the free list's entry count, which affects no stored row. */
 static void damage_free_list(struct world *w) {
     uint8_t *at = w->whole + newer_head(w) * PAGE + FREE_ENTRIES_AT;
     uint64_t entries;
@@ -409,7 +417,7 @@ static void limit_files(rlim_t bytes) {
     assert_int_equal(setrlimit(RLIMIT_FSIZE, &limit), 0);
 }
 
-/* No room for a copy, nor for an empty one: what is there stays, and is copied when there is room again. */
+/* Without space for a copy or an empty store, the file is kept, and is copied once there is space. */
 static void a_damaged_one_waits_for_room(void **state) {
     struct world *w = *state;
     damage_free_list(w);
@@ -424,7 +432,7 @@ static void a_damaged_one_waits_for_room(void **state) {
     assert_int_equal(check_rows(w), 0);
 }
 
-/* Until somebody has dealt with it, whatever becomes of the process that began. */
+/* It is reported until store_settle, whatever happens to the process that emptied it. */
 static void one_that_began_empty_is_said_to_be_so_again(void **state) {
     struct world *w = *state;
     const struct store_options small = {.path = w->directory, .map_size = MAP_SMALL};
@@ -443,7 +451,7 @@ static void one_that_began_empty_is_said_to_be_so_again(void **state) {
     assert_true(store_report_whole(&w->report));
 }
 
-/* The way back is the one that node/store/README.md gives. */
+/* Restores the file as node/store/README.md describes. */
 static void what_was_set_aside_outlives_the_next_damage(void **state) {
     struct world *w = *state;
     const struct store_options small = {.path = w->directory, .map_size = MAP_SMALL};
@@ -469,11 +477,11 @@ static void write_damaged(struct world *w, size_t page) {
     write_file(w, w->whole, w->size);
 }
 
-/* A large environment is not looked at as a whole at each start; but when it was found damaged in use, it is. */
+/* A large environment is not fully checked at each start, unless corruption was found while it was in use. */
 static void what_is_suspected_is_looked_at(void **state) {
     struct world *w = *state;
     size_t page = w->size / PAGE;
-    do { /* one that is in use */
+    do { /* finds a page that is in use */
         read_file(w);
         write_damaged(w, --page);
         assert_int_equal(open_store(w), 0);
@@ -497,7 +505,7 @@ static void flip_in_place(const struct world *w, size_t at) {
     close(fd);
 }
 
-/* Puts a row behind all chunks, and tells where its first page begins in the file. */
+/* Puts a row after all chunks, and returns the file offset of its first page. */
 static size_t put_last(struct world *w, struct slice key, size_t size) {
     struct txn *t = begin(w->store, true);
     memset(w->value, 'z', size);
@@ -516,7 +524,7 @@ static void reopen_bulk(struct world *w) {
     assert_int_equal(store_open_lmdb(&options, &w->report, &w->store), 0);
 }
 
-/* What a deletion of the row comes to; a put over it must agree. */
+/* Returns the result of deleting the row, and checks that overwriting it gives the same. */
 static int try_to_free(struct world *w, struct slice key) {
     struct txn *t = begin(w->store, true);
     int rc = txn_del(t, TABLE_CHUNKS, key);
@@ -527,7 +535,7 @@ static int try_to_free(struct world *w, struct slice key) {
     return rc;
 }
 
-/* LMDB would free the pages of other values. */
+/* With a corrupt overflow page header, LMDB would free the pages of other values. */
 static void a_damaged_head_is_refused_and_mended_in_place(void **state) {
     static const size_t fields[] = {0, KIND_AT, KIND_AT + 2}; /* number, kind, count */
     struct world *w = *state;
@@ -547,7 +555,7 @@ static void a_damaged_head_is_refused_and_mended_in_place(void **state) {
     }
 }
 
-/* What a writer refuses, the look must find: or the node would end after every start. */
+/* The check at startup must find whatever a writer refuses, or the node would exit after every start. */
 static void a_size_that_has_shrunk_in_its_leaf_is_mended(void **state) {
     struct world *w = *state;
     const struct slice key = {(const uint8_t *)"the last row", 12};
@@ -561,7 +569,7 @@ static void a_size_that_has_shrunk_in_its_leaf_is_mended(void **state) {
     assert_int_equal(check_rows(w), 0);
 }
 
-/* True: the opening found damage. */
+/* Returns true if opening found corruption. */
 static bool open_and_die(struct world *w) {
     int status;
     pid_t pid = child_fork();
@@ -572,7 +580,7 @@ static bool open_and_die(struct world *w) {
     return WIFEXITED(status) && WEXITSTATUS(status) == 1;
 }
 
-/* The damage lies behind more rows than can be looked at in a millisecond. */
+/* The corruption lies beyond the rows that can be checked in a millisecond. */
 static void a_process_that_keeps_dying_looks_further(void **state) {
     struct world *w = *state;
     uint8_t key[KEY_SIZE];
@@ -585,7 +593,7 @@ static void a_process_that_keeps_dying_looks_further(void **state) {
     assert_int_equal(store_commit(t), 0);
     flip_in_place(w, put_last(w, (struct slice){(const uint8_t *)"z", 1}, 3000));
     close_store(w);
-    for (int life = 0; life < 8; life++) { /* an end in order ends the count */
+    for (int life = 0; life < 8; life++) { /* a clean close resets the count */
         assert_false(open_and_die(w));
         assert_int_equal(open_patiently_for(w, 1), 0);
         close_store(w);
@@ -602,7 +610,9 @@ static bool is_noted_rested(const struct world *w) {
     return access(name, F_OK) == 0;
 }
 
-/* Only an end in order lets the next look be short; a process that is killed leaves no note, whatever was before. */
+/*
+ * Only a clean close lets the next check be short. A killed process leaves no such mark, even if there was one before.
+ */
 static void an_end_in_order_is_noted(void **state) {
     struct world *w = *state;
     for (int i = 0; i < 2; i++) {
@@ -622,7 +632,7 @@ static void a_deleted_file_is_missed(void **state) {
     assert_true(store_in_place(w->store));
     assert_int_equal(unlink(w->file), 0);
     assert_false(store_in_place(w->store));
-    write_file(w, w->whole, w->size); /* another one with the same content */
+    write_file(w, w->whole, w->size); /* a new file with the same content */
     assert_false(store_in_place(w->store));
 }
 

@@ -1,4 +1,4 @@
-/* Tickets: what goes in comes out, and nothing else is a ticket. */
+/* Tickets survive a round trip, and any other text is refused. */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -36,7 +36,7 @@ static size_t encode(const struct ticket *t, char text[TICKET_TEXT_MAX]) {
     return strlen(text);
 }
 
-/* A text whose checksum holds around any body, to reach the checks behind the checksum. */
+/* Encodes any body with a valid checksum, to reach the checks that follow the checksum. */
 static size_t encode_body(const uint8_t *body, size_t size, char text[TICKET_TEXT_MAX]) {
     uint8_t whole[1400];
     struct digest sum;
@@ -49,7 +49,7 @@ static size_t encode_body(const uint8_t *body, size_t size, char text[TICKET_TEX
     return strlen(text);
 }
 
-/* swarm, id, secret, expiry: what stands before the hosts */
+/* The fields before the hosts: swarm, id, secret and expiry. */
 #define FIXED (32 + 16 + 32 + 8)
 #define KEY "0123456789abcdef0123456789abcdef"
 
@@ -188,10 +188,10 @@ static void a_false_body_behind_a_true_checksum_is_refused(void **state) {
         {"\1" KEY "\3a 1", 37, ERR_INVALID},  /* space inside */
         {"\1" KEY "\x80"
          "a:1",
-         37, ERR_INVALID}, /* longer than any */
+         37, ERR_INVALID}, /* too long */
         {"\1" KEY "\xff"
          "a:1",
-         37, ERR_INVALID},                     /* longer than any */
+         37, ERR_INVALID},                     /* too long */
         {"\xff" KEY "\3a:1", 37, ERR_INVALID}, /* too many */
         {"\6" KEY "\1a" KEY "\1a" KEY "\1a" KEY "\1a" KEY "\1a" KEY "\1a", 205, ERR_INVALID},
     };
@@ -222,7 +222,7 @@ static void a_proof_is_bound_to_secret_and_session(void **state) {
     assert_false(ticket_proves(other, hash, proof));
 }
 
-/* What lies on every member's disk is no secret: whoever signs with it proves nothing. */
+/* The key on every member's disk is no secret, so a proof made with it must be invalid. */
 static void the_key_that_the_swarm_keeps_proves_nothing(void **state) {
     (void)state;
     uint8_t secret[TICKET_SECRET_SIZE] = {1}, hash[32] = {2};

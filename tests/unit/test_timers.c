@@ -14,7 +14,7 @@ struct probe {
     struct timer timer; /* first: fire() casts back */
     struct world *world;
     char name;
-    uint64_t restart_at; /* 0: do not */
+    uint64_t restart_at; /* 0: no restart */
     struct probe *stops; /* may be NULL */
 };
 
@@ -102,7 +102,7 @@ static void test_started_inside_for_the_past_waits_for_the_next_run(void **state
     expect_run(&w, 10, "ab");
     assert_true(timers_next(&w.timers) == 10);
     w.probes[0].restart_at = 0;
-    start(&w, 2, 3); /* for the past: behind a, which was asked for earlier */
+    start(&w, 2, 3); /* a past time: fires after a, which was started earlier */
     expect_run(&w, 10, "ac");
     expect_run(&w, 10, "");
     timers_release(&w.timers);
@@ -149,7 +149,7 @@ static uint64_t random_next(uint64_t *seed) {
     return *seed >> 33;
 }
 
-/* The model: the earliest by (time, order) over all running probes, found by looking at each. */
+/* The model: a linear search for the earliest running probe by (time, order). */
 static struct probe *model_first(struct world *w) {
     struct probe *first = NULL;
     for (size_t i = 0; i < PROBES; i++) {

@@ -1,4 +1,4 @@
-/* Addresses as text: what is one, and what is not. */
+/* Valid and invalid addresses as text. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

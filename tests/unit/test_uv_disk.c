@@ -1,5 +1,7 @@
-/* The disk port over real threads, beyond what both worlds promise (tests/port/disk.c): what shares a commit, what is
- * held in memory, environments beside each other, closing, sizes. */
+/*
+ * The disk port with real threads, beyond the port's contract (tests/port/disk.c): shared commits, memory use,
+ * concurrent stores, closing and sizes.
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -32,21 +34,21 @@ struct place {
     struct disk *disk;
     uv_timer_t limit;
     int open;      /* disks not closed yet */
-    uint32_t done; /* operations done */
-    uint32_t ran;  /* lazy ones told to have run */
-    uint32_t told; /* either, each operation counted once */
+    uint32_t done; /* completed operations */
+    uint32_t ran;  /* lazy writes reported as run */
+    uint32_t told; /* operations reported in either way, each counted once */
 };
 
 struct probe {
     struct disk_op op; /* first: callbacks cast back */
     struct place *place;
     uint32_t number;
-    uint32_t order; /* how many were done before this one */
+    uint32_t order; /* operations completed before this one */
     bool lazy;
     bool ran;
-    uint32_t told;  /* how many were told of before this one */
-    int status;     /* what done was given; 1: not called */
-    uint32_t found; /* by a read */
+    uint32_t told;  /* operations reported before this one */
+    int status;     /* the status passed to `done`; 1 before that */
+    uint32_t found; /* rows counted by a read */
     size_t size;    /* of the value to write */
     uv_sem_t *gate; /* a write waits here */
     struct disk *then_close;
@@ -148,7 +150,7 @@ static int run_count(struct txn *txn, struct disk_op *op) {
 
 static void on_done(struct disk_op *op, int status) {
     struct probe *b = (struct probe *)op;
-    assert_int_equal(b->status, 1); /* once */
+    assert_int_equal(b->status, 1); /* completes only once */
     b->status = status;
     b->order = b->place->done++;
     assert_int_equal(b->ran, b->lazy);
@@ -236,7 +238,7 @@ static void test_writes_finish_in_order_and_share_commits(void **state) {
         assert_int_equal(b[i].order, i);
     }
     assert_in_range(commits(p->disk, DISK_META), 1,
-                    OPS / 10); /* two, but what has waited for DISK_LAZY_MS is committed at once */
+                    OPS / 10); /* two, unless a write has waited for DISK_LAZY_MS and is committed early */
     assert_true(commits(p->disk, DISK_CHUNKS) == 0);
     uv_sem_destroy(&gate);
     free(b);
@@ -335,7 +337,7 @@ static void test_environments_do_not_wait_for_each_other(void **state) {
     free(b);
 }
 
-/* A view lives as long as it takes to send all that a group holds, and must not come to hold all of that. */
+/* A view lives for a whole snapshot transfer, so it must not accumulate the rows that it reads. */
 static void test_a_view_keeps_nothing_of_what_it_read(void **state) {
     struct place *p = *state;
     struct probe *writes = probes_new(p, LARGE_ROWS, run_write), *reads = probes_new(p, LARGE_READS, run_count);
@@ -359,7 +361,7 @@ static void test_a_view_keeps_nothing_of_what_it_read(void **state) {
     free(reads);
 }
 
-/* Reads everything, and tells what the process holds then. */
+/* Reads everything, and records the process's heap usage. */
 static int run_hold(struct txn *txn, struct disk_op *op) {
     struct probe *b = (struct probe *)op;
     int rc = run_count(txn, op);
@@ -367,7 +369,7 @@ static int run_hold(struct txn *txn, struct disk_op *op) {
     return rc;
 }
 
-/* Nor must a transaction of many operations, each of which looks at what is there and finds nothing to write. */
+/* Neither may a transaction of many operations that only read. */
 static void test_a_transaction_keeps_nothing_of_what_it_read(void **state) {
     struct place *p = *state;
     struct probe *writes = probes_new(p, LARGE_ROWS, run_write), *reads = probes_new(p, LARGE_READS, run_hold), first;
@@ -444,7 +446,8 @@ static void test_room_shrinks_with_use_and_meta_has_a_reserve(void **state) {
     assert_true(disk_has_room(p->disk, DISK_CHUNKS, 1u << 20));
     assert_true(disk_has_room(p->disk, DISK_META, CAPACITY - 1));
     assert_false(disk_has_room(p->disk, DISK_META, CAPACITY + 1));
-    assert_true(disk_has_room(p->disk, DISK_LOG, CAPACITY + 1));     /* removals are logged whatever is allowed */
+    /* the log ignores the capacity, so that removals stay possible */
+    assert_true(disk_has_room(p->disk, DISK_LOG, CAPACITY + 1));
     assert_false(disk_has_room(p->disk, DISK_CHUNKS, CAPACITY - 1)); /* the reserve */
     assert_false(disk_has_room(p->disk, DISK_CHUNKS, UINT64_MAX));
     struct probe *b = probes_new(p, 500, run_write);
@@ -453,7 +456,7 @@ static void test_room_shrinks_with_use_and_meta_has_a_reserve(void **state) {
         disk_write(p->disk, DISK_CHUNKS, &b[i].op);
     }
     wait_done(p, 500);
-    /* The writer looks at the sizes again within a second, also when idle; the timer of the test is the limit. */
+    /* The writer measures the sizes again within a second, also when idle. The test's timer bounds this loop. */
     while (disk_has_room(p->disk, DISK_CHUNKS, 0)) {
         (void)uv_run(&p->loop, UV_RUN_NOWAIT);
         uv_sleep(5);

@@ -1,4 +1,4 @@
-/* A file that is cut short under a map ends the process with a line that names it. */
+/* Truncating a mapped file ends the process with a message that names the file. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -23,7 +23,7 @@
 #define PAGE 4096
 #define TOUCHED (5 * PAGE + 100)
 
-/* Touches a byte behind the end of the file, which lies from the second page on in its map. */
+/* Reads a byte beyond the end of the file, which is mapped from its second page on. */
 static int touch(const char *path, int errors) {
     int fd = open(path, O_RDWR | O_CREAT, 0600);
     if (fd < 0 || ftruncate(fd, (off_t)PAGES * PAGE) != 0 || dup2(errors, STDERR_FILENO) < 0 || !uv_fault_watch()) {
@@ -69,7 +69,7 @@ static void *touch_map(void *map) {
     return (void *)(uintptr_t)((const volatile uint8_t *)map)[0];
 }
 
-/* Threads that read the same file meet the same fault, at the same moment. */
+/* Several threads hit the same fault at the same moment. */
 static int touch_together(int errors) {
     pthread_t threads[THREADS];
     char path[] = "/tmp/shoal-test-XXXXXX";

@@ -1,5 +1,7 @@
-/* What only the real network port can do; what both worlds promise is in tests/port/net.c. Two ends of every connection
- * live in this process, on one loop. */
+/*
+ * Behaviour that only the real network port has; tests/port/net.c covers the common contract. Both ends of every
+ * connection are in this process, on one loop.
+ */
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -25,7 +27,7 @@
 #include "node/uv/uv_world.h"
 #include "tests/unit/net_ends.h"
 
-#define LIMIT_MS 60000 /* of each test: then it hangs, and is not slow */
+#define LIMIT_MS 60000 /* a test that takes this long has hung */
 
 struct fixture {
     struct uv_world w;
@@ -40,7 +42,7 @@ struct fixture {
 };
 
 static void on_tick(uv_timer_t *timer) {
-    (void)timer; /* wakes the loop, so that RUN looks at its condition and its limit */
+    (void)timer; /* wakes the loop, so that RUN checks its condition and its deadline */
 }
 
 static int set_up(void **state) {
@@ -96,7 +98,7 @@ static void pair(struct fixture *f, struct end **ret_client, struct end **ret_se
     assert_true((*ret_server)->accepted);
 }
 
-/* A peer that is no port: a socket that the test reads and writes itself. */
+/* Connects a plain socket, which the test reads and writes itself. */
 static int connect_socket(struct fixture *f) {
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -142,7 +144,7 @@ static void the_address_of_another_machine_cannot_be_listened_on(void **state) {
 static void a_name_with_several_addresses_is_tried_until_one_answers(void **state) {
     struct fixture *f = *state;
     char addr[80];
-    listen_peer(f, STAY_QUIET); /* on IPv4 alone: where localhost is ::1 as well, one attempt fails first */
+    listen_peer(f, STAY_QUIET); /* IPv4 only: if localhost is also ::1, one attempt fails first */
     snprintf(addr, sizeof(addr), "localhost:%s", strrchr(f->addr, ':') + 1);
     struct end *client = dial_to(f, addr);
     RUN(f, client->connected == 1);
@@ -203,7 +205,7 @@ static void a_long_turn_leaves_closing_its_time(void **state) {
     struct end *client, *server;
     listen_peer(f, STAY_QUIET);
     pair(f, &client, &server);
-    usleep(1200 * 1000); /* the turn of the loop that lasts */
+    usleep(1200 * 1000); /* imitates a slow loop iteration */
     end_send(client, 100000);
     end_close(client);
     RUN(f, client->closes == 1 && server->closes == 1);
@@ -222,7 +224,7 @@ static void closing_goes_on_while_the_peer_reads(void **state) {
     assert_non_null(bytes);
     size_t received = 0;
     ssize_t got;
-    do { /* some 10 MiB a second: far longer than a second for all */
+    do { /* about 10 MiB/s, so the whole takes far longer than a second */
         usleep(100 * 1000);
         uv_run(f->w.loop, UV_RUN_NOWAIT);
         got = recv(fd, bytes, MIB, MSG_DONTWAIT);
@@ -268,7 +270,7 @@ static void releasing_the_world_calls_nobody_back(void **state) {
     uv_run(f->w.loop, UV_RUN_NOWAIT);
     dial_to(f, "localhost:1");
     dial_to(f, f->addr);
-    f->all->inside = true; /* every report fails the test; the release itself happens in tear_down */
+    f->all->inside = true; /* any callback now fails the test; tear_down does the release */
 }
 
 /* --- running out ------------------------------------------------------------------------------------------------ */
@@ -332,7 +334,7 @@ static void what_came_meanwhile_is_heard_before_a_late_wake(void **state) {
     clock_wake_at(f->w.clock, clock_now_ms(f->w.clock) + 50);
     pattern_copy(f->all, 0, bytes, sizeof(bytes));
     assert_int_equal(write(fd, bytes, sizeof(bytes)), sizeof(bytes));
-    usleep(200 * 1000); /* this process is kept from running */
+    usleep(200 * 1000); /* imitates a stalled process */
     RUN(f, f->wakes == 1);
     assert_int_equal(f->received_at_wake, sizeof(bytes));
     close(fd);

@@ -1,4 +1,4 @@
-/* A real loop: the time of day, signals, stopping. */
+/* The real event loop: wall time, signals and stopping. */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>

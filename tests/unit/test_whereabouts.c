@@ -1,4 +1,4 @@
-/* Where a member may be reached: the likeliest address first, and the oldest forgotten. */
+/* A member's known addresses: the most likely one comes first, and the oldest is dropped. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

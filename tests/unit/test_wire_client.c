@@ -1,4 +1,4 @@
-/* Client messages: what goes in comes out, and what no correct program sends is refused. */
+/* Client messages survive a round trip, and those that no correct program sends are refused. */
 #include "node/base/codec.h"
 #include "tests/unit/wire_samples.h"
 #include "tests/unit/wire_sweep.h"
@@ -14,7 +14,7 @@ static void assert_text(struct client_text text, const char *expected) {
     assert_memory_equal(text.bytes, expected, text.size);
 }
 
-/* Encodes and decodes; texts of the result lie in *b, which the caller releases. */
+/* Encodes and decodes. The result's texts point into *b, which the caller releases. */
 static struct client_message again(const struct client_message *m, struct buf *b) {
     struct client_message out;
     *b = scratch();

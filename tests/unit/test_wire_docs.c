@@ -1,5 +1,7 @@
-/* node/wire/MESSAGES.md is written from the rows and fields that the code sends by. After a change of these run this
- * program with SHOAL_WRITE_DOCS=1 and review the difference. */
+/*
+ * node/wire/MESSAGES.md is generated from the message tables and schemas. After changing those, run this program with
+ * SHOAL_WRITE_DOCS=1 and review the difference.
+ */
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -104,7 +106,7 @@ static void body(struct buf *out, const struct schema *s) {
     say(out, " | ");
 }
 
-/* Those that are more than a struct. */
+/* Returns NULL for a frame that is not a plain struct. */
 static const struct schema *frame_schema(enum peer_kind kind) {
     static const struct schema *const schemas[PEER_KINDS] = {
 #define FRAME_SCHEMA(id, name, type) [PEER_##id] = &name##_schema,

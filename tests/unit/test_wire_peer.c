@@ -1,4 +1,4 @@
-/* Peer frames and bodies: what goes in comes out, field by field, and what no correct peer sends is refused. */
+/* Peer frames and bodies keep every field in a round trip, and those that no correct peer sends are refused. */
 #include "node/base/codec.h"
 #include "tests/unit/wire_samples.h"
 #include "tests/unit/wire_sweep.h"
@@ -432,7 +432,7 @@ static void test_led_is_full_at_its_limit_and_small(void **state) {
     }
     assert_false(peer_led_add(&batch, 3 * PEER_LED_MAX, 20));
     peer_led_end(&batch, 3 * PEER_LED_MAX - 1);
-    assert_true(b.size < 2 * PEER_LED_MAX + 32); /* two bytes a group: idle pairs of nodes exchange nothing else */
+    assert_true(b.size < 2 * PEER_LED_MAX + 32); /* two bytes per group: idle pairs of nodes exchange nothing else */
     assert_int_equal(peer_led_open(b.bytes + 4, b.size - 4, &rows), 0);
     assert_int_equal(rows.left, PEER_LED_MAX);
     buf_release(&b);
@@ -517,8 +517,10 @@ static void test_member_row(void **state) {
     buf_release(&b);
 }
 
-/* Rows that were written before members had names are read, and written again as they were: replicas that apply the
- * same entries before and after their nodes are renewed have the same bytes. */
+/*
+ * A row from before members had names must encode to its original bytes. Replicas then agree whether they apply an
+ * entry before or after an upgrade.
+ */
 static void test_member_row_of_before(void **state) {
     (void)state;
     struct buf b = scratch(), again = scratch();
@@ -537,7 +539,7 @@ static void test_member_row_of_before(void **state) {
     assert_int_equal(b.bytes[0], 0x8a);
     assert_int_equal(member_row_decode(b.bytes, b.size, &out), 0);
     assert_member(&out, &in);
-    b.bytes[b.size - 1] = 0; /* what would have been left out */
+    b.bytes[b.size - 1] = 0; /* a trailing zero field must be omitted */
     assert_int_equal(member_row_decode(b.bytes, b.size, &out), ERR_PROTOCOL);
     buf_release(&b);
     buf_release(&again);
@@ -596,7 +598,7 @@ static void test_members_delta_holds_what_changed(void **state) {
     buf_release(&b);
 }
 
-/* The asker repeats its request with the epoch it got to, as nodes do. */
+/* The client repeats its request with the epoch that it has reached, as nodes do. */
 static void test_a_table_too_large_for_one_message_comes_in_several(void **state) {
     (void)state;
     struct members *table = table_of(MEMBERS_MAX);
@@ -632,7 +634,7 @@ static void test_claims_of_counts_take_no_memory(void **state) {
     struct rows_reader routes;
     struct member member;
     struct group_route route;
-    /* arrays of 2^60 items, and of the most that is allowed, with nothing in them */
+    /* empty arrays that claim 2^60 items, or the maximum allowed */
     static const uint8_t delta_2_60[] = {0x84, 1, 10, 3, 0x9b, 0x10, 0, 0, 0, 0, 0, 0, 0};
     static const uint8_t delta_max[] = {0x84, 1, 10, 3, 0x99, 0x40, 0};
     static const uint8_t routes_2_60[] = {0x82, PEER_ROUTES, 0x9b, 0x10, 0, 0, 0, 0, 0, 0, 0};

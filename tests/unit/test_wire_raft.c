@@ -1,4 +1,4 @@
-/* Raft batches: every field, filling a frame, and what no correct peer sends. */
+/* Raft batches: every field, filling a frame, and the refusal of malformed messages. */
 #include "node/base/codec.h"
 #include "tests/unit/wire_samples.h"
 #include "tests/unit/wire_sweep.h"
@@ -118,7 +118,7 @@ static void test_a_batch_is_full_at_its_count(void **state) {
     buf_release(&b);
 }
 
-/* The largest append the core makes: many entries, the last of which went over the limit of bytes. */
+/* The largest append that the core produces: many entries, the last of which exceeds the byte limit. */
 static void test_a_batch_is_full_at_its_bytes(void **state) {
     (void)state;
     struct buf b = scratch();
@@ -205,7 +205,7 @@ struct forged {
     uint64_t lack;
     uint64_t entry_count; /* claimed */
     uint64_t entry_kind, entry_term, entry_size;
-    bool entry; /* one is really there */
+    bool entry; /* the message really contains an entry */
 };
 
 static const struct forged honest = {.kind = RAFT_APPEND,
@@ -270,7 +270,7 @@ static void test_forged_messages_are_refused(void **state) {
     ASSERT_FORGED(ERR_PROTOCOL, f.from = 0);
     ASSERT_FORGED(ERR_PROTOCOL, f.to = 0);
     ASSERT_FORGED(ERR_PROTOCOL, f.reject = true);
-    ASSERT_FORGED(ERR_PROTOCOL, f.lack = RAFT_DAMAGED); /* only who answers its leader lacks something */
+    ASSERT_FORGED(ERR_PROTOCOL, f.lack = RAFT_DAMAGED); /* only a response to the leader may report missing state */
     ASSERT_FORGED(0, f.kind = RAFT_HEARTBEAT_REPLY, f.entry = false, f.entry_count = 0, f.lack = RAFT_EMPTY);
     ASSERT_FORGED(ERR_PROTOCOL, f.kind = RAFT_HEARTBEAT_REPLY, f.entry = false, f.entry_count = 0,
                   f.lack = RAFT_EMPTY + 1);
@@ -328,7 +328,7 @@ static void test_terms_of_entries_never_fall(void **state) {
     buf_release(&b);
 }
 
-/* A batch is read as it goes: what came before the damage was a message. */
+/* A batch is decoded incrementally, so the messages before a malformed one are valid. */
 static void test_messages_before_a_malformed_one_are_delivered(void **state) {
     (void)state;
     struct buf b = scratch();

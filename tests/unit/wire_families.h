@@ -1,6 +1,8 @@
-/* The families of messages as the unit tests and the fuzzers see them. Each `pass` decodes, walks everything that was
- * decoded, checks its bounds, and encodes it again: what decodes must encode to the very same bytes (the encoding is
- * canonical). It returns the decoder's error; anything wrong on our side aborts. */
+/*
+ * The message families for the unit tests and the fuzzers. Each `pass` decodes its input, walks the result, checks its
+ * bounds, and encodes it again. The encoding is canonical, so that must reproduce the input. A pass returns the
+ * decoder's error, and aborts if one of these checks fails.
+ */
 #ifndef SHOAL_WIRE_FAMILIES_H
 #define SHOAL_WIRE_FAMILIES_H
 
@@ -136,7 +138,7 @@ static inline int lacks_pass(const uint8_t *bytes, size_t size) {
     return led_rows_pass(rc, rows, true, bytes, size);
 }
 
-/* The table a delta comes from is not at hand: its rows are compared one by one. */
+/* The source table of a delta is not available, so its rows are compared one by one. */
 static inline int members_delta_pass(const uint8_t *bytes, size_t size) {
     struct members_delta delta;
     struct rows_reader rows;
@@ -200,7 +202,7 @@ static inline int raft_batch_pass(const uint8_t *bytes, size_t size) {
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-/* A configuration's bytes, and as index what its entry would have. */
+/* Decodes a configuration with an arbitrary entry index. */
 static inline int raft_config_pass(const uint8_t *bytes, size_t size) {
     struct raft_config config;
     if (raft_config_decode(bytes, size, 7, &config)) {

@@ -441,7 +441,7 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
     if (!later) {
         clear_later_fields(schema, &m);
     }
-    if (kind == CLIENT_STATUS_REPLY) { /* by their names, so that the order in which they are sent is pinned */
+    if (kind == CLIENT_STATUS_REPLY) { /* set by name, so that their order on the wire is pinned */
         m.u.status_reply.damage[DAMAGE_STATE] = (struct damage_count){11, 1};
         m.u.status_reply.damage[DAMAGE_CHUNK] = (struct damage_count){12, 2};
         m.u.status_reply.damage[DAMAGE_JOURNAL] = (struct damage_count){13, 3};

@@ -1,6 +1,8 @@
-/* What every decoder must withstand, for one well-formed message: any truncation, a byte too many, any single byte
- * changed to any other. The bytes are copied to memory of exactly their size, so that a sanitizer sees one read past
- * the end. */
+/*
+ * Mutates a well-formed message in the ways that every decoder must survive: any truncation, one extra byte, and any
+ * change of a single byte. The bytes are copied to memory of their exact size, so that a sanitizer detects a read past
+ * the end.
+ */
 #ifndef SHOAL_WIRE_SWEEP_H
 #define SHOAL_WIRE_SWEEP_H
 
