@@ -19,7 +19,7 @@
 #define CHANGE_ATTEMPTS_MAX 4
 #define CHANGE_CENSUSES_MAX 10 /* a group in the middle of an election will soon have a leader */
 #define CHANGE_CENSUS_PAUSE_MS 1000
-#define CHANGE_WAITS_MAX 30 /* waits for a second member to confirm the root leader's table */
+#define CHANGE_WAITS_MAX 30 /* waits for the local table to reach the root group's epoch */
 #define CHANGE_WAIT_MS 100  /* the length of each wait */
 #define MIB (UINT64_C(1) << 20)
 
@@ -421,9 +421,7 @@ static void read_fire(struct timer *t) {
     }
 }
 
-/*
- * The root leader's response is only one report, so this node may have to wait for a second before it adopts the table.
- */
+/* This node does not adopt the table in the response, so it may have to wait for its root replica or for reports. */
 static void table_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct change *c = ctx;
     struct roster *r = c->roster;
@@ -433,7 +431,7 @@ static void table_read(void *ctx, int status, const struct raft_config *config, 
     int rc = status ? status : table_take_root(result, size, &table);
     if (!rc) {
         epoch = members_epoch(table);
-        rc = words_of_root(r, table);
+        words_of_root(r, table);
     }
     if (rc && !c->decided) {
         finish_plain(c, rc);

@@ -256,7 +256,8 @@ uint32_t words_needed(const struct roster *r); /* UINT32_MAX: only the local roo
 /* Applies a members_delta to a copy of the local table. *ret_table is NULL if the delta is not newer. */
 int words_decode_table(const struct roster *r, const uint8_t *bytes, size_t size, struct members **ret_table);
 int words_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, size_t size); /* from is 0 during a join */
-int words_of_root(struct roster *r, struct members *table); /* a report from the root group's leader; takes ownership */
+/* Fetches reports if `table`, the response to a root query, is newer than the local one. Frees `table`. */
+void words_of_root(struct roster *r, struct members *table);
 
 /* forecast.c: the disk space that another placement would need */
 struct forecast {

@@ -245,9 +245,21 @@ static int believe(struct roster *r, uint32_t from, struct members *table) {
     return 0;
 }
 
-int words_of_root(struct roster *r, struct members *table) {
+/*
+ * The response to a query is not a report, because its author is unknown: any candidate for the leader may have sent
+ * it, or a member that forwarded the query. That node's own report would count a second time (I10).
+ */
+void words_of_root(struct roster *r, struct members *table) {
     uint32_t leader = groups_route(r->params.groups, GROUPS_ROOT)->leader;
-    return believe(r, leader ? leader : UINT32_MAX, table); /* an unknown leader counts as one separate reporter */
+    uint64_t epoch = members_epoch(table);
+    members_free(table);
+    if (epoch <= members_epoch(r->members) || r->state == ROSTER_STOPPED) {
+        return;
+    }
+    if (leader != r->swarm.self && peers_alive(r->params.peers, leader)) {
+        pull_from(r, leader);
+    }
+    ask_for_second(r, epoch);
 }
 
 int words_decode_table(const struct roster *r, const uint8_t *bytes, size_t size, struct members **ret_table) {

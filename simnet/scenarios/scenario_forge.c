@@ -292,6 +292,121 @@ void scenario_forged_table(struct script *s) {
     drill_end(d);
 }
 
+struct root_liar {
+    struct drill *drill;
+    uint32_t host, victim;
+    bool redirects; /* the next query is refused, so that the victim forgets the root group's leader */
+    uint32_t pages, deltas;
+};
+
+/* Encodes `table` as the response to a QUERY_ROOT. */
+static void forge_root_page(const struct swarm *w, const struct members *table, struct buf *out) {
+    enum { HEAD_FIELDS = 3, SETTINGS_FIELDS = 4 };
+    uint64_t rows = 1 + members_count(table);
+    cbor_put_array(out, HEAD_FIELDS + rows);
+    cbor_put_int(out, 0);
+    cbor_put_bool(out, false);
+    cbor_put_uint(out, rows);
+    cbor_put_array(out, SETTINGS_FIELDS);
+    cbor_put_bytes(out, w->id, sizeof(w->id));
+    cbor_put_uint(out, w->bits);
+    cbor_put_uint(out, w->replicas);
+    cbor_put_uint(out, members_epoch(table));
+    for (size_t i = 0; i < members_count(table); i++) {
+        struct buf row;
+        buf_init(&row, PEER_BODY_MAX);
+        member_row_encode(members_at(table, i), &row);
+        cbor_put_bytes(out, row.bytes, row.size);
+        buf_release(&row);
+    }
+}
+
+static bool is_root_query(enum peer_op op, const uint8_t *body, size_t size) {
+    struct group_request req;
+    struct query query;
+    return op == OP_QUERY && group_request_decode(body, size, &req) == 0 &&
+           query_decode(req.bytes, req.size, &query) == 0 && query.kind == QUERY_ROOT;
+}
+
+/* Sends the victim the same forged table in response to a root query and to a fetch. */
+static bool answer_as_root(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
+    struct root_liar *l = ctx;
+    struct swarm *w = &l->drill->stage.swarm;
+    const struct swarm_node *victim = swarm_node(w, l->victim);
+    struct buf b;
+    if (!victim->node || call->from != victim->number || (op != OP_MEMBERS && !is_root_query(op, body, size))) {
+        return false;
+    }
+    if (op == OP_QUERY && l->redirects) {
+        l->redirects = false;
+        peers_reply(call, ERR_NOT_LEADER, NULL, 0);
+        return true;
+    }
+    struct members *table = station_alone(node_members(victim->node), swarm_node(w, l->host)->number, FORGED_EPOCH);
+    CHECK(table);
+    buf_init(&b, PEER_BODY_MAX);
+    if (op == OP_QUERY) {
+        forge_root_page(w, table, &b);
+        l->pages++;
+    } else {
+        members_delta_encode(table, w->bits, w->replicas, 0, &b);
+        l->deltas++;
+    }
+    CHECK(!b.error);
+    peers_reply(call, 0, b.bytes, b.size);
+    buf_release(&b);
+    members_free(table);
+    return true;
+}
+
+/*
+ * The victim has no root replica and reaches only the liar, which has one. If the liar was the leader, the victim's
+ * route names no leader when the forged page arrives. Otherwise it names an honest node.
+ */
+static void forge_root(struct script *s, bool as_leader) {
+    struct drill *d = drill_new(s, &five);
+    struct root_liar liar = {.drill = d, .redirects = as_leader};
+    const struct forger_script tells = {.epoch = FORGED_EPOCH, .answer = answer_as_root, .ctx = &liar};
+    drill_pass(d, 15000);
+    uint32_t leader = drill_leader(d, GROUPS_ROOT);
+    for (uint32_t node = 1; node <= NODES; node++) {
+        if (!drill_info(d, node, GROUPS_ROOT).here) {
+            liar.victim = node;
+        } else if ((node == leader) == as_leader) {
+            liar.host = node;
+        }
+    }
+    script_arose(s, liar.victim != 0 && liar.host != 0, "one node has a root replica, and another has none");
+    if (s->failed) {
+        drill_end(d);
+        return;
+    }
+    const struct swarm_node *victim = swarm_node(&d->stage.swarm, liar.victim);
+    drill_isolate(d, liar.victim, true);
+    drill_isolate(d, liar.host, true); /* or it would forward the query to an honest node */
+    drill_cut(d, liar.victim, liar.host, false);
+    drill_crash(d, liar.host, SIM_CRASH_PROCESS);
+    swarm_node(&d->stage.swarm, liar.host)->forges = &tells;
+    drill_start(d, liar.host);
+    drill_pass(d, 5000);
+    (void)drill_member(d, liar.victim, CLIENT_DRAIN_STOP, liar.victim, false); /* only reads the root's table */
+    drill_pass(d, 3000);
+    bool stays = !victim->left && victim->node && members_epoch(node_members(victim->node)) < FORGED_EPOCH;
+    script_expect(s, s->failed || stays, "node %" PRIu32 " counts one member's table as two reports", liar.victim);
+    script_arose(s, s->failed || (liar.pages > 0 && liar.deltas > 0), "the forged table is both queried and fetched");
+    drill_crash(d, liar.host, SIM_CRASH_PROCESS);
+    swarm_node(&d->stage.swarm, liar.host)->forges = NULL;
+    drill_end(d);
+}
+
+void scenario_forged_root_leader(struct script *s) {
+    forge_root(s, true);
+}
+
+void scenario_forged_root_follower(struct script *s) {
+    forge_root(s, false);
+}
+
 /* ---- lives ------------------------------------------------------------------------------------------------------- */
 
 /* It says to have heard more of node 1 than any node can have lived, or promised. Were that taken over, the node could

@@ -187,6 +187,8 @@
     X(forged_term, "forged-term", "I10, a member that speaks of terms which no elections can have reached")           \
     X(forged_snapshot, "forged-snapshot", "I10, a member that feeds states to groups it does not serve")              \
     X(forged_table, "forged-table", "I10, a member in whose table everybody else is gone")                            \
+    X(forged_root_leader, "forged-root-leader", "I10, a former root leader that reports one false table twice")       \
+    X(forged_root_follower, "forged-root-follower", "I10, a root follower that responds in place of the leader")      \
     X(forged_life, "forged-life", "I10, a member that heard of a life which no node can have lived")                  \
     X(forged_record, "forged-record", "I10, a member that heard more promises than a node can have made")             \
     X(forged_crowd, "forged-crowd", "I13, a member that has more questions passed on than there is room for")         \
