@@ -12,12 +12,15 @@ int64_t watch_own_ms(const struct peers *p) {
     return (int64_t)(wall < PEER_WALL_MAX ? wall : PEER_WALL_MAX) - (int64_t)clock_now_ms(p->params.clock);
 }
 
-/* Counts the members whose clocks are expected: this node, and all that are neither joining nor removed. */
+/* The clocks that decide the agreed time are those of this node and of members that are neither joining nor removed. */
+static bool clock_counts(const struct peers *p, const struct member *m) {
+    return m && (m->node == p->self || (m->state != MEMBER_GONE && m->state != MEMBER_JOINING));
+}
+
 static uint32_t count_members(const struct peers *p) {
     uint32_t count = 0;
     for (size_t i = 0; p->members && i < members_count(p->members); i++) {
-        const struct member *m = members_at(p->members, i);
-        count += m->node == p->self || (m->state != MEMBER_GONE && m->state != MEMBER_JOINING);
+        count += clock_counts(p, members_at(p->members, i));
     }
     return count > 0 ? count : 1;
 }
@@ -33,7 +36,7 @@ static void look(struct peers *p) {
     }
     p->clock_list[count++] = watch_own_ms(p);
     HASH_ITER(hh, p->peers, peer, next) {
-        if (peer->alive) {
+        if (peer->alive && clock_counts(p, members_find(p->members, peer->node))) {
             p->clock_list[count++] = peer->clock_ms;
         }
     }

@@ -2,8 +2,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "simnet/faults/forge.h"
 #include "simnet/scenarios/drill.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/forger.h"
 
 #define MINUTE_MS 60000
 #define HOUR_MS (60ll * MINUTE_MS)
@@ -100,6 +102,56 @@ void scenario_clock_guest(struct script *s) {
         drill_pass(d, SOON_MS);
         use(d, "with a member whose clock is off");
     }
+    drill_end(d);
+}
+
+static bool lists_joining_node(const void *ctx) {
+    const struct members *table = node_members(((const struct swarm_node *)ctx)->node);
+    return members_at(table, members_count(table) - 1)->state == MEMBER_JOINING;
+}
+
+/* One of three members and a joining node have the same wrong clock. The other members are down. */
+void scenario_clock_joining(struct script *s) {
+    enum { JOINING = 4 };
+    const struct forger_script only_pings = {0};
+    struct drill *d = drill_new(
+        s, &(const struct drill_options){.nodes = JOINING, .founders = 3, .bits = 3, .join_after_ms = MINUTE_MS});
+    struct swarm *w = &d->stage.swarm;
+    drill_pass(d, SOON_MS);
+    drill_invite(d, JOINING, 1, 0);
+    drill_start(d, JOINING);
+    script_arose(s, drill_until(d, SOON_MS, lists_joining_node, swarm_node(w, 1)), "a node is admitted");
+    for (uint32_t node = 2; node <= JOINING; node++) {
+        drill_crash(d, node, SIM_CRASH_POWER);
+    }
+    drill_pass(d, SOON_MS);
+    if (!s->failed) {
+        const struct members *table = node_members(swarm_node(w, 1)->node);
+        struct swarm_node *joining = swarm_node(w, JOINING);
+        joining->number = members_at(table, members_count(table) - 1)->node;
+        joining->forges = &only_pings;
+        sim_promise_wall(w->sim, OFF_MAX_MS);
+        drill_set_clock(d, 1, DAY_MS);
+        drill_set_clock(d, JOINING, DAY_MS);
+        drill_start(d, JOINING);
+        drill_pass(d, SOON_MS);
+        struct peers *peers = forge_peers(w, 1);
+        bool sure = false;
+        script_arose(s, peers && peers_alive(peers, joining->number), "the joining node is reachable");
+        script_expect(s, s->failed || peers_wall_ms(peers, &sure) <= sim_wall_latest_ms(w->sim),
+                      "a joining node completes a majority of clocks");
+        drill_crash(d, JOINING, SIM_CRASH_POWER);
+        joining->forges = NULL;
+        drill_set_clock(d, 1, 0);
+        drill_set_clock(d, JOINING, 0);
+        drill_start(d, 2);
+        drill_start(d, 3);
+        drill_pass(d, (uint64_t)2 * MINUTE_MS); /* the unfinished join expires */
+    }
+    if (!s->failed) {
+        swarm_reborn(w, JOINING);
+    }
+    drill_join(d, JOINING, 1);
     drill_end(d);
 }
 

@@ -32,6 +32,7 @@
     X(clock_leads, "clock-leads", "I10, a leader of the root whose clock is 400 days ahead for half a minute")        \
     X(clock_hands_over, "clock-hands-over", "a node that leads while its clock is a day off")                         \
     X(clock_guest, "clock-guest", "guests whose clocks are a day off, either way")                                    \
+    X(clock_joining, "clock-joining", "I10, a joining node that shares the wrong clock of one member of three")       \
     X(clock_restart, "clock-restart", "I10, restarts of all nodes with one clock off by years")                       \
     X(clock_behind, "clock-behind", "I8, all clocks are set back while the swarm is down, and nobody writes")         \
     X(clock_settles, "clock-settles",                                                                                 \

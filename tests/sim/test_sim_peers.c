@@ -462,6 +462,37 @@ static void who_is_where_he_says_is_known_by_his_key(void **state) {
     assert_int_equal(probe_second(f, "node9:7440"), ERR_NOT_THERE);
 }
 
+/* ---- the agreed time --------------------------------------------------------------------------------------------- */
+
+/* Member 1 reaches the joining host THIRD. Member 2 is unreachable. */
+static struct peers *with_a_joining_node(struct fixture *f) {
+    set_member(f, THIRD, MEMBER_JOINING, 2);
+    enter(f, 1);
+    enter(f, THIRD);
+    run_ms(f, 2000);
+    assert_true(peers_alive(f->hosts[1].station.peers, THIRD));
+    return f->hosts[1].station.peers;
+}
+
+static void a_joining_node_does_not_complete_a_majority_of_clocks(void **state) {
+    struct fixture *f = *state;
+    struct peers *p = with_a_joining_node(f);
+    assert_false(peers_clocks(p)->sure);
+    set_member(f, THIRD, MEMBER_UP, 3);
+    peers_set_members(p, f->members);
+    run_ms(f, 1000);
+    assert_true(peers_clocks(p)->sure);
+}
+
+static void a_joining_node_does_not_set_the_time_of_the_only_member(void **state) {
+    struct fixture *f = *state;
+    set_member(f, 2, MEMBER_GONE, 2);
+    sim_host_set_wall(sim_host(f->sim, THIRD), -100 * (int64_t)CLOCKS_NEAR_MS);
+    struct peers *p = with_a_joining_node(f);
+    assert_false(peers_clock_off(p, 1));
+    assert_true(peers_clock_off(p, THIRD));
+}
+
 /* ---- machines with AES instructions and without ------------------------------------------------------------------ */
 
 static void any_two_machines_understand_each_other(void **state) {
@@ -518,6 +549,8 @@ int main(void) {
         TEST(an_address_counts_when_somebody_has_been_met_there),
         TEST(who_is_where_he_says_is_known_by_his_key),
         TEST(who_is_not_wanted_does_not_knock_all_the_time),
+        TEST(a_joining_node_does_not_complete_a_majority_of_clocks),
+        TEST(a_joining_node_does_not_set_the_time_of_the_only_member),
         cmocka_unit_test(any_two_machines_understand_each_other),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
