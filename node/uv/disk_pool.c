@@ -157,6 +157,7 @@ struct disk_view *disk_view_open(struct disk *d, enum disk_env env) {
         uv_mutex_lock(&d->pool_mutex);
         CHECK(!v->lane->view && !v->lane->busy);
         v->lane->view = txn;
+        v->lane->env = env;
         uv_mutex_unlock(&d->pool_mutex);
         v->open = true;
         return v;

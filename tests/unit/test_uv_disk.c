@@ -361,6 +361,27 @@ static void test_a_view_keeps_nothing_of_what_it_read(void **state) {
     free(reads);
 }
 
+/* The pending operations of each store determine which disk is reported as hung. */
+static void test_a_view_read_is_pending_in_its_own_store(void **state) {
+    struct place *p = *state;
+    struct metrics *m = calloc(1, sizeof(*m));
+    assert_non_null(m);
+    for (enum disk_env env = DISK_META; env < DISK_ENVS; env++) {
+        struct probe read;
+        struct disk_view *v = disk_view_open(p->disk, env);
+        assert_non_null(v);
+        probe_init(&read, p, 0, run_count);
+        disk_view_read(v, &read.op);
+        disk_measure(p->disk, m);
+        wait_done(p, p->done + 1);
+        disk_view_close(v);
+        for (enum disk_env other = 0; other < DISK_ENVS; other++) {
+            assert_int_equal(m->disk_operations_waiting[other], other == env);
+        }
+    }
+    free(m);
+}
+
 /* Reads everything, and records the process's heap usage. */
 static int run_hold(struct txn *txn, struct disk_op *op) {
     struct probe *b = (struct probe *)op;
@@ -488,6 +509,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_a_write_takes_the_lazy_ones_along, setup, teardown),
         cmocka_unit_test_setup_teardown(test_environments_do_not_wait_for_each_other, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_view_keeps_nothing_of_what_it_read, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_view_read_is_pending_in_its_own_store, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_transaction_keeps_nothing_of_what_it_read, setup, teardown),
         cmocka_unit_test_setup_teardown(test_closing_commits_what_waits, setup, teardown),
         cmocka_unit_test_setup_teardown(test_close_finishes_what_is_queued_and_what_that_queues, setup, teardown),
