@@ -116,7 +116,7 @@ void roster_root_changed(struct roster *r);
 /* Fills in this node's part of a ping, except for the number of arcs that it leads. */
 void roster_describe(const struct roster *r, struct peer_ping *out);
 
-/* ---- client requests to a running roster; each `done` is called exactly once, later ------------------------------ */
+/* ---- client requests to a running roster; each `done` is called exactly once, later unless noted ----------------- */
 
 typedef void roster_invited_cb(void *ctx, int status, const char *ticket);
 /* message is one line for the user, or "" if status is 0. */
@@ -145,6 +145,7 @@ struct invitation {
     const uint8_t *creator;           /* the key of the remote client that requests it, or zeros */
     const struct access_grant *grant; /* NULL: a ticket for nodes */
 };
+/* If no reachable member has an address to dial, `done` gets ERR_NOT_THERE before this function returns. */
 void roster_invite(struct roster *r, const struct invitation *invitation, roster_invited_cb *done, void *ctx);
 /* roster_tickets serves a CLIENT_TICKETS, and roster_revoke revokes one ticket. */
 void roster_tickets(struct roster *r, const struct client_message *m, roster_tickets_cb *done, void *ctx);
