@@ -409,7 +409,7 @@ static void a_damaged_count_is_made_again(void **state) {
     t = begin(w->store, true);
     del(t, &m, 0);
     assert_int_equal(store_commit(t), 0);
-    assert_true(store_used_bytes(w->store) < 8 * 4096); /* the recorded usage was correct */
+    assert_true(store_used_bytes(w->store) < 8 * 4096); /* the rebuilt count was correct */
 }
 
 /* Empties the heap, as in a copy that was made because a page of the heap's tree is corrupt. */

@@ -586,7 +586,7 @@ static void a_step_of_nobody(void **state) {
 
 static void a_member_says_that_it_came_up_and_no_more(void **state) {
     static const enum member_state expected[STATES][STATES] = {
-        /* said:              joining          up               draining         out              gone */
+        /* reported:          joining          up               draining         out              gone */
         [MEMBER_UP] = {MEMBER_UP, MEMBER_UP, MEMBER_UP, MEMBER_UP, MEMBER_UP},
         [MEMBER_DRAINING] = {MEMBER_DRAINING, MEMBER_DRAINING, MEMBER_DRAINING, MEMBER_DRAINING, MEMBER_DRAINING},
         [MEMBER_OUT] = {MEMBER_OUT, MEMBER_UP, MEMBER_OUT, MEMBER_OUT, MEMBER_OUT},
