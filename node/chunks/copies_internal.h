@@ -1,6 +1,8 @@
-/* What redundancy means. The group that a chunk's digest falls to keeps it, as a whole copy on every replica. It is
- * durable when its reference is committed and a majority of the configuration it was committed in (of both halves, when
- * joint) has the bytes on disk (I6). Any copy that matches the digest is the chunk again. */
+/*
+ * The durability rule for a replicated chunk. The group that its digest maps to stores a full copy on every replica.
+ * The chunk is durable when its reference is committed, and a majority of the configuration of that commit has it on
+ * disk (I6). A joint configuration needs a majority of both halves. Any copy that matches the digest is valid.
+ */
 #ifndef SHOAL_COPIES_H
 #define SHOAL_COPIES_H
 
@@ -9,24 +11,24 @@
 enum copy_state { COPY_IDLE, COPY_ASKED, COPY_STORED, COPY_REFUSED };
 
 struct copies {
-    struct raft_config config; /* in force where the reference was committed; count 0: it is not yet */
+    struct raft_config config; /* in which the reference was committed; count 0: not committed yet */
     uint32_t count;
     struct copy {
         struct copies *copies;
         uint32_t node;
         enum copy_state state;
-        bool given;  /* gets the bytes: whoever has them need not */
-        bool tried;  /* got them, and may have stored them, whatever came of it */
-        bool before; /* had them before anybody sent them */
+        bool given;  /* is sent the bytes, and not only a claim */
+        bool tried;  /* an earlier attempt sent the bytes, and may have stored them whatever its result */
+        bool before; /* it had the chunk before this write sent it */
     } all[RAFT_REPLICAS_MAX];
 };
 
-/* Adds the nodes that should have one: whom the route says, until the reference is committed. */
+/* Adds the nodes that need a copy: those of the route until the reference is committed, and then the voters. */
 void copies_plan(struct copies *c, const struct route *route);
 bool copies_durable(struct copies *c);
 bool copies_possible(struct copies *c);     /* it is durable, or may become so */
-bool copies_before(const struct copies *c); /* somebody of those who have it had it before */
-/* ERR_CORRUPT when the bytes are not what the digest says, or no chunk. */
+bool copies_before(const struct copies *c); /* some node already had the chunk */
+/* ERR_CORRUPT if the bytes do not match the digest, or have no valid chunk header. */
 int copies_verify(const struct digest *digest, const uint8_t *stored, size_t size);
 /* The same for bytes whose digest, `actual`, is known. */
 int copies_verify_hashed(const struct digest *digest, const struct digest *actual, const uint8_t *stored, size_t size);

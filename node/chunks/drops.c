@@ -1,14 +1,16 @@
-/* Chunks that nobody references any more wait here, and are deleted a few at a time. To delete one, the disk has to
- * read where it lies, and whoever writes chunks stands behind that: a file system of them may go in one moment.
+/*
+ * The queue of unreferenced chunks, which are deleted in small batches. A deletion must read the chunk's location, and
+ * chunk writes queue behind it. A whole file system's worth of chunks may lose their references at once.
  *
- * What is queued for the disk is deleted, whatever comes later; so whoever writes it anew, or looks whether it is here,
- * does so behind it. What waits is spared as soon as a reference is known. */
+ * A deletion that has been queued for the disk cannot be cancelled, but any later write or claim of the chunk runs
+ * after it. A deletion that still waits here is cancelled as soon as a reference is known.
+ */
 #include <stdlib.h>
 
 #include "node/chunks/internal.h"
 
 #define DROPS_AT_ONCE 16
-#define DROPS_MAX 65536 /* that wait */
+#define DROPS_MAX 65536 /* waiting deletions */
 
 struct drop {
     struct digest digest;
@@ -18,9 +20,9 @@ struct drop {
 struct drops {
     struct disk_op op;
     struct chunks *chunks;
-    struct drop *waiting; /* by digest, and in the order in which they came */
+    struct drop *waiting; /* hashed by digest, and iterated in order of arrival */
     struct digest batch[DROPS_AT_ONCE];
-    uint32_t count; /* of them; 0: none is under way */
+    uint32_t count; /* in `batch`; 0: no batch is running */
 };
 
 static int drops_run(struct txn *t, struct disk_op *op) {

@@ -1,19 +1,21 @@
-/* Every row and every chunk of this node is read again within a period, so that what nobody asks for does not rot until
- * the last copy has: reading verifies, what is damaged is mended from the other nodes.
+/*
+ * The scrub reads this node's rows and chunks once per period, so that corruption of unused data is found while an
+ * intact copy still exists. Reading verifies, and corrupt data is repaired from other nodes. scrub_page.c lists the
+ * tables.
  *
- *   LOADING ──▶ IDLE ──due, or asked for──▶ READING ──page──▶ PAUSE ──▶ READING ... ──last page──▶ IDLE
+ *   LOADING ──▶ IDLE ──due, or requested──▶ READING ──page──▶ PAUSE ──▶ READING ... ──last page──▶ IDLE
  *
- * A pass begins when half of the period has gone since the last one began, and its pace is such that it takes the other
- * half at most. It gives way to the users: while something is put, fetched or sent here, or the loop is late, the
- * pauses are several times as long as the reading was. Where a pass is, and what the last one came to, is a row of
- * LOCAL.
+ * A pass begins half a period after the previous one began, and is paced to take at most the other half. It yields to
+ * clients: while this node stores, fetches or receives chunks, or the loop is late, each pause is several times as long
+ * as the read before it. A row of LOCAL holds the position of the pass and the result of the last one.
  *
  * A replica cannot verify a shard alone. Before a page ends, each of its shards is decoded with those of other nodes
  * and compared with the verified chunk (FETCH_SCRUB).
  *
- * What becomes of a find: a chunk is pulled anew (repair.c), the state of a group is rebuilt from another node's
- * (node/groups/rebuild.c). What this node keeps for itself, and its journal, nobody else has: that is said. A chunk
- * that is missing altogether is not met here, so each pass has the references looked through, too. */
+ * A corrupt chunk is pulled again (repair.c), and a corrupt group state is rebuilt from another node
+ * (node/groups/rebuild.c). No other node has this node's local rows and journal, so their corruption is only reported.
+ * The scan cannot see a missing chunk, so each pass also starts an audit of the references.
+ */
 #include "node/chunks/scrub_internal.h"
 #include "node/store/store_report.h"
 
@@ -28,17 +30,17 @@
 #define SCRUB_MAGIC 0x53435255u
 #define SCRUB_FORMAT 1
 #define SCRUB_ROW_MAX 1024
-#define SCRUB_LOOK_MS (3600 * 1000) /* a pass that is due much later is looked for again: wall clocks jump */
-#define SCRUB_RETRY_MS 1000         /* after an error of reading, or when repair has too much to do */
-#define SCRUB_TRIES 3               /* of a table whose structure leads nowhere */
-#define SCRUB_SAVE_MS 60000         /* how often the place is written, or, if that is less, */
-#define SCRUB_SAVES 20              /* so many times in a period */
-#define SCRUB_STEP_MS 20            /* between pages, at least; */
-#define SCRUB_LATE_MS 50            /* a timer that fires so late tells of a busy loop: */
-#define SCRUB_YIELD 8               /* then, or while users wait, so many times as long as the reading took */
-#define SCRUB_RATE_MIN (64 * 1024)  /* bytes a second */
+#define SCRUB_LOOK_MS (3600 * 1000) /* longest sleep before a pass, because the wall clock may jump */
+#define SCRUB_RETRY_MS 1000         /* after a read error, or when repair cannot track more chunks */
+#define SCRUB_TRIES 3               /* attempts at a page that cannot be read */
+#define SCRUB_SAVE_MS 60000         /* interval between saves of the position */
+#define SCRUB_SAVES 20              /* saves per period, if that gives a shorter interval */
+#define SCRUB_STEP_MS 20            /* minimum pause between pages */
+#define SCRUB_LATE_MS 50            /* a timer that fires this late indicates a busy loop */
+#define SCRUB_YIELD 8               /* then, or while clients wait, the pause is this multiple of the read time */
+#define SCRUB_RATE_MIN (64 * 1024)  /* bytes per second */
 #define SCRUB_RATE_NOW (64 * 1024 * 1024)
-#define SCRUB_CHUNK_PAGES 8 /* a second: higher rates read larger pages, whose chunks are hashed together */
+#define SCRUB_CHUNK_PAGES 8 /* per second: higher rates read larger pages, whose chunks are hashed together */
 #define SCRUB_SHORT_ID 8
 
 static const struct slice ROW_KEY = {.bytes = (const uint8_t *)"scrub", .size = 5};
@@ -50,17 +52,17 @@ struct scrub {
     struct chunks *chunks;
     struct timer timer;
     struct scrub_page page;
-    struct disk_op io; /* the row of LOCAL */
+    struct disk_op io; /* loads or saves the row of LOCAL */
     enum scrub_state state;
     bool settles; /* the store may forget the loss that it reported as soon as this pass is saved */
     bool saving, save_again;
-    bool asked; /* the pass was asked for: it need not last */
-    bool stale; /* the page being read is of a pass that was given up */
+    bool asked; /* the pass was requested, so it need not be spread over the period */
+    bool stale; /* the page being read belongs to an abandoned pass */
     struct scrub_place place;
-    struct chunks_scrub info; /* as it is told */
+    struct chunks_scrub info; /* as reported to callers */
     uint64_t last_began_ms;   /* wall clock */
     uint64_t saved_ms, submitted_ms;
-    uint32_t tries, told; /* told: finds of the page that have been passed on */
+    uint32_t tries, told; /* told: finds of the page that have been reported */
     uint64_t undecoded;   /* shards of this pass that could not be compared with their chunk */
     struct buf row;
     /* Corruption that only an operator can repair: counted as found and not yet as repaired; seen in this pass. */
@@ -113,7 +115,7 @@ int scrub_row_decode(struct slice value, struct scrub_row *out) {
     uint64_t began_ms = cbor_get_uint(&r, UINT64_MAX);
     i.running = cbor_get_bool(&r);
     bool asked = cbor_get_bool(&r);
-    place.stage = (enum scrub_stage)cbor_get_uint(&r, SCRUB_STAGES); /* behind the last: it was over */
+    place.stage = (enum scrub_stage)cbor_get_uint(&r, SCRUB_STAGES); /* SCRUB_STAGES: the pass was complete */
     const uint8_t *key = cbor_get_bytes(&r, sizeof(place.key), &place.key_size);
     i.rows = cbor_get_uint(&r, UINT64_MAX);
     i.chunks = cbor_get_uint(&r, UINT64_MAX);
@@ -173,7 +175,7 @@ static void save_done(struct disk_op *op, int status) {
     }
 }
 
-/* The row does not change under the writer: what comes meanwhile is written next. */
+/* The buffer must not change during a write, so a save that is requested meanwhile follows it. */
 static void save(struct scrub *s) {
     s->save_again = s->saving;
     if (s->saving || s->chunks->stopped || !disk_has_room(s->chunks->params.disk, DISK_LOG, SCRUB_ROW_MAX)) {
@@ -183,7 +185,7 @@ static void save(struct scrub *s) {
     s->saved_ms = now_ms(s);
     buf_clear(&s->row);
     encode(s, &s->row);
-    CHECK(s->row.error == 0); /* it has a bound, and was allocated with the first */
+    CHECK(s->row.error == 0); /* the row is bounded, and the first save allocated the buffer */
     s->io = (struct disk_op){.run = save_run, .done = save_done};
     disk_write(s->chunks->params.disk, DISK_LOG, &s->io);
 }
@@ -201,7 +203,7 @@ static uint64_t rate(const struct scrub *s) {
     if (s->asked) {
         return SCRUB_RATE_NOW;
     }
-    /* A quarter more than what would do it, for what is not reading. */
+    /* A quarter above the required rate, to allow for the time that is not spent reading. */
     uint64_t seconds = half_period_ms(s) * 4 / 5 / 1000 + 1;
     uint64_t needed = disk_used_bytes(s->chunks->params.disk) / seconds;
     return needed > SCRUB_RATE_MIN ? needed : SCRUB_RATE_MIN;
@@ -222,14 +224,14 @@ static void rest(struct scrub *s) {
     fire_after(s, ms > least ? ms : least);
 }
 
-/* ---- what was found --------------------------------------------------------------------------------------------- */
+/* ---- reporting corruption ---------------------------------------------------------------------------------------- */
 
 static const char *shown(const struct scrub_find *f, char out[HEX_SIZE(SCRUB_SHORT_ID)]) {
     hex_encode(f->key, f->key_size < SCRUB_SHORT_ID ? f->key_size : SCRUB_SHORT_ID, out);
     return out;
 }
 
-/* The group whose state the row is of. False: of none that is here. */
+/* Finds the group that the row belongs to. Returns false if this node has no replica of it. */
 static bool group_of_row(const struct scrub *s, enum scrub_stage stage, const struct scrub_find *f, uint32_t *ret) {
     const struct groups *g = s->chunks->params.groups;
     struct groups_info info;
@@ -299,7 +301,7 @@ static void pass_on_row(struct scrub *s, enum scrub_stage stage, const struct sc
     }
 }
 
-/* False: repair has too much to do to remember it. */
+/* Reports a find. Returns false if repair cannot track another chunk. */
 static bool pass_on(struct scrub *s, const struct scrub_find *f) {
     enum scrub_stage stage = s->page.from.stage;
     if (stage != SCRUB_CHUNKS) {
@@ -360,7 +362,7 @@ static void next_table(struct scrub *s) {
     s->tries = 0;
 }
 
-/* The structure of the rows, or the disk. */
+/* The table's structure is corrupt, or the disk has failed. After SCRUB_TRIES, skips the rest of the table. */
 static void page_failed(struct scrub *s, int status) {
     if (++s->tries < SCRUB_TRIES) {
         s->state = SCRUB_PAUSE;
@@ -381,7 +383,7 @@ static void page_over(struct scrub *s) {
     const struct scrub_page *p = &s->page;
     while (s->told < p->find_count) {
         if (!pass_on(s, &p->finds[s->told])) {
-            s->state = SCRUB_PAUSE; /* then the page is read again */
+            s->state = SCRUB_PAUSE; /* the page is then read again */
             fire_after(s, SCRUB_RETRY_MS);
             return;
         }
@@ -412,7 +414,7 @@ static void decode_shards(struct scrub *s) {
         const struct digest *d = &p->shards[p->shard_count - 1];
         struct groups_info info;
         groups_info(s->chunks->params.groups, chunks_group_of(s->chunks, d), &info);
-        if (info.here) { /* or else the shard waits for the sweep */
+        if (info.here) { /* otherwise the sweep will delete the shard */
             (void)fetch_begin(s->chunks, d, FETCH_SCRUB, shard_decoded, s);
             return;
         }
@@ -485,9 +487,9 @@ static void scrub_fire(struct timer *t) {
     }
 }
 
-/* ---- beginning -------------------------------------------------------------------------------------------------- */
+/* ---- startup ----------------------------------------------------------------------------------------------------- */
 
-/* On a thread of the disk, while the loop may be asked how far the scrub is: only the row's bytes are fetched here. */
+/* Runs on a disk thread while the loop may read the scrub's state, so it only copies the row's bytes. */
 static int load_run(struct txn *t, struct disk_op *op) {
     struct scrub *s = of_io(op);
     struct slice value;
@@ -513,11 +515,11 @@ static void load_done(struct disk_op *op, int status) {
                      "log: the saved scrub position is corrupt; the scrub restarts from the beginning");
         damage_mended(s->chunks->params.damage, DAMAGE_LOCAL, "log: replaced the saved scrub position");
     }
-    if (status) { /* what is here was written just now, or is read soon */
+    if (status) { /* a new node waits half a period; after corruption a pass is due at once */
         s->last_began_ms = clock_wall_ms(s->chunks->params.clock) - (status == ERR_NOT_FOUND ? 0 : half_period_ms(s));
-        save(s); /* or a node that never lives for half a period would never begin */
+        save(s); /* otherwise a node that restarts every half period would never scrub */
     }
-    /* The damage may have taken some pieces of a chunk and left the first one, which is all that an audit asks for. */
+    /* The corruption may have removed later pieces of a chunk and left the first, which is all that an audit checks. */
     if (!store_report_whole(disk_report(s->chunks->params.disk, DISK_CHUNKS))) {
         s->asked = s->settles = true;
         pass_begin(s);
@@ -563,7 +565,7 @@ void scrub_free(struct chunks *c) {
     }
 }
 
-/* ---- from outside ----------------------------------------------------------------------------------------------- */
+/* ---- interface --------------------------------------------------------------------------------------------------- */
 
 static uint32_t permille(const struct scrub *s) {
     const struct scrub_place *p = &s->place;
@@ -571,7 +573,7 @@ static uint32_t permille(const struct scrub *s) {
         return 0;
     }
     if (p->stage < SCRUB_CHUNKS) {
-        return 100 * p->stage / SCRUB_CHUNKS; /* rows are the smaller part, mostly */
+        return 100 * p->stage / SCRUB_CHUNKS; /* rows are usually the smaller part */
     }
     uint32_t first = p->stage == SCRUB_STAGES ? 65536 : p->key_size < 2 ? 0 : (uint32_t)p->key[0] << 8 | p->key[1];
     return 100 + 899 * first / 65536;

@@ -4,11 +4,11 @@
 
 #include "node/chunks/internal.h"
 
-#define SCRUB_ROWS 256           /* of a page */
-#define SCRUB_BYTES (256 * 1024) /* of rows; a page ends with the row that passes it */
-#define SCRUB_FINDS 16           /* a page ends with so many */
+#define SCRUB_ROWS 256           /* per page */
+#define SCRUB_BYTES (256 * 1024) /* a page of rows ends with the row that reaches this size */
+#define SCRUB_FINDS 16           /* a page ends after this many corrupt rows */
 
-/* In the order of a pass. Numbers are stored: a change of them changes the format of the row. */
+/* The tables in the order of a pass. These numbers are stored, so changing them changes the format of the row. */
 enum scrub_stage {
     SCRUB_LOCAL,
     SCRUB_HARD,
@@ -21,14 +21,14 @@ enum scrub_stage {
     SCRUB_ABORTED,
     SCRUB_CLIENTS,
     SCRUB_CHUNKS,
-    SCRUB_STAGES /* behind all of them */
+    SCRUB_STAGES /* the pass is complete */
 };
 
-/* Where a pass is: behind this key of this table. */
+/* The position of a pass: after this key of this table. */
 struct scrub_place {
     enum scrub_stage stage;
     uint8_t key[TXN_KEY_MAX];
-    size_t key_size; /* 0: before the first */
+    size_t key_size; /* 0: before the first key */
 };
 
 /* The LOCAL row "scrub". */
@@ -44,16 +44,16 @@ int scrub_row_decode(struct slice value, struct scrub_row *out); /* ERR_CORRUPT 
 struct scrub_find {
     uint8_t key[TXN_KEY_MAX];
     size_t key_size;
-    int status; /* ERR_DAMAGED: not what was written; ERR_CORRUPT: it was, and is no file as it was put, or a chunk
-                   that does not match its digest; others: as the disk said */
+    /* ERR_DAMAGED: wrong checksum; ERR_CORRUPT: the file or chunk does not match its digest; else the disk's error */
+    int status;
 };
 
 struct scrub_page {
     struct disk_op op;
-    int (*judge)(enum txn_table table, struct slice value); /* as the hook */
-    struct scrub_place from, to;                            /* to: behind the last one read */
-    bool end;                                               /* of the table */
-    uint32_t room;                                          /* rows to look at, at most */
+    int (*judge)(enum txn_table table, struct slice value); /* see struct chunks_hooks */
+    struct scrub_place from, to;                            /* `to` is the last key that was read */
+    bool end;                                               /* the end of the table was reached */
+    uint32_t room;                                          /* maximum number of rows */
     uint64_t chunk_bytes; /* a page of chunks ends with the one that reaches this size, or with DIGEST_BATCH */
     uint32_t rows, chunks, find_count;
     uint64_t bytes;
@@ -65,8 +65,10 @@ struct scrub_page {
 enum disk_env scrub_env(enum scrub_stage stage);
 const char *scrub_table_name(enum scrub_stage stage);
 void scrub_page_add_find(struct scrub_page *p, struct slice key, int status);
-/* Reads what follows page->from: a `run` of disk operations. What is damaged is a find; an error is one of the
- * structure that holds the rows. */
+/*
+ * Reads the page after page->from; the `run` function of a disk operation. A corrupt row becomes a find. An error means
+ * that the table's structure could not be read.
+ */
 int scrub_page_run(struct txn *t, struct disk_op *op);
 
 #endif

@@ -1,5 +1,7 @@
-/* What a scrub does inside a transaction: reading is verifying, as every row carries its checksum and every chunk its
- * digest. Beyond that, a hook says whether a whole row is what was put. */
+/*
+ * The part of a scrub that runs inside a transaction. Reading verifies, because every row has a checksum and every
+ * chunk a digest. A hook also checks the content of each row whose checksum is valid.
+ */
 #include "node/base/container.h"
 #include "node/chunks/held.h"
 #include "node/chunks/scrub_internal.h"
@@ -53,7 +55,7 @@ static bool whole(const struct scrub_page *p) {
     return p->rows + p->chunks == p->room || p->bytes >= SCRUB_BYTES || p->find_count == SCRUB_FINDS;
 }
 
-/* The key comes without its value first, so that the next one is found behind a value that cannot be read. */
+/* Reads each key without its value first, so that the scan can continue after an unreadable value. */
 static int read_rows(struct txn *t, struct scrub_page *p) {
     enum txn_table table = STAGES[p->from.stage].table;
     while (!whole(p)) {

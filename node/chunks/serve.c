@@ -1,4 +1,4 @@
-/* What other nodes ask of the chunks here. */
+/* Serves the chunk requests of other nodes. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,8 +9,9 @@
 
 #define CHUNKS_WAITING_MAX (64 * 1024 * 1024) /* bytes held for references that have not arrived */
 
-/* ---- OP_CHUNK_PUT: verified on the pool, then stored as store_chunk says -----------------------------------------
- * Who claims that the chunk is here need not send it: then the copy that is here is verified, and stands for the bytes.
+/*
+ * An OP_CHUNK_PUT. Its bytes are verified on the pool, and then stored by store_chunk_as. A claim carries no bytes, so
+ * the local copy is verified instead.
  */
 
 struct incoming {
@@ -57,7 +58,7 @@ static void stored(void *ctx, int status, bool before) {
     struct incoming *in = ctx;
     struct buf body;
     if (status == 0 && in->size == 0 && repair_is_bad(in->chunks, &in->digest)) {
-        status = ERR_NOT_FOUND; /* found since the claim was looked at */
+        status = ERR_NOT_FOUND; /* found corrupt after the claim was verified */
     }
     buf_init(&body, PEER_BODY_MAX);
     if (status == 0) {
@@ -93,8 +94,10 @@ static void incoming_hashed(struct hash_job *job, int status) {
     incoming_done(&in->op, status ? status : copies_verify_hashed(&in->digest, &job->digest, job->bytes, job->size));
 }
 
-/* A full chunk is probably part of a stream. While the disk is busy it would wait anyway, so it waits for company in
- * the lanes. */
+/*
+ * A full chunk is probably part of a stream. While the disk is busy it would wait anyway, so its hashing is deferred to
+ * fill a batch.
+ */
 static void incoming_hash(struct incoming *in) {
     struct chunks *c = in->chunks;
     in->hash = (struct hash_job){.bytes = in->bytes->bytes, .size = in->size, .done = incoming_hashed};
@@ -112,7 +115,7 @@ static bool is_claimed_shard(const struct incoming *in, const uint8_t *bytes, si
            info.index == in->slot && (in->checksum == 0 || in->checksum == shard_checksum(bytes));
 }
 
-/* The asker has no bytes to verify, so the digest is verified here. */
+/* A claim has no bytes, so this verifies the stored copy. */
 static int claim_run(struct txn *t, struct disk_op *op) {
     struct incoming *in = (struct incoming *)op;
     uint8_t *bytes = malloc(CHUNK_STORED_MAX);

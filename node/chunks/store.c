@@ -1,18 +1,19 @@
-/* Why a chunk's bytes are written in this order.
+/*
+ * Writes chunks to the local disk, in an order that keeps an older removal from deleting an acknowledged chunk.
  *
- * A chunk is deleted here when the last reference to it is removed by an applied entry (index d), and it is needed
- * again from the entry that adds a new reference (index a > d). Deletes wait (drops.c) or are queued to the chunk
- * writer from the moment on at which the apply of d is reported to the loop; reports come in log order. Whoever queues
- * bytes takes the delete that waits away. So bytes that are queued only after the apply of a was reported lie behind
- * every delete with d < a, and no acknowledged byte can be taken away by an older removal.
+ * A chunk is deleted when an applied entry (index d) removes its last reference. It is needed again once an entry
+ * (index a > d) adds a new one. Applied entries are reported to the loop in log order, and from the report of d on, the
+ * deletion either waits in drops.c or is queued for the chunk writer. Queueing a write cancels a waiting deletion. So a
+ * write that is queued after the report of a runs after every deletion with d < a.
  *
- * The report of a is seen directly (EFFECT_REF_ADDED while the bytes wait), or a was applied before the bytes came.
- * Then a query finds the reference; but a query may see a transaction whose reports have not all reached the loop. An
- * empty write queued behind it is the barrier: completions come in the order of writes, so when it completes, every
- * report of transactions the query could see is in.
+ * Either the report of a arrives while the bytes wait (EFFECT_REF_ADDED), or a was applied before they came. In the
+ * second case a query finds the reference, but it may see a transaction whose reports have not all reached the loop. An
+ * empty disk_read_latest therefore follows as a barrier. It completes in order with the writes, so by then every
+ * transaction that the query could see has been reported.
  *
- * A claim, that the bytes are here already, goes the same way as bytes: the writer looks for them where it would write
- * them. So they lie behind every such delete, too, and they are durable when it is done. */
+ * A claim, which states that the chunk is already stored, takes the same path: the chunk writer looks for the chunk
+ * instead of writing it. A claim thus also runs after every such deletion, and the chunk is durable when it completes.
+ */
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,11 +22,13 @@
 #include "node/store/store.h"
 
 #define ARRIVAL_MAGIC 0x41525256u
-#define ARRIVAL_WAIT_MS 10000 /* for the reference, */
-#define ARRIVAL_WATCH_MS 500  /* and longer while it is looked for */
+#define ARRIVAL_WAIT_MS 10000 /* timeout for the reference to be applied */
+#define ARRIVAL_WATCH_MS 500  /* extension of that timeout while a query or the barrier is running */
 
-/* LOOKING ──▶ BARRIER or WAITING ──▶ WRITING, by way of CROWDED when what is being written takes all the room. A swap
- * begins in WRITING, or in REFUSED if the disk is full. */
+/*
+ * LOOKING ──▶ BARRIER or WAITING ──▶ WRITING. An arrival passes through CROWDED if the queued writes take all free
+ * space. A swap begins in WRITING, or in REFUSED if the disk is full.
+ */
 enum arrival_state {
     ARRIVAL_LOOKING,
     ARRIVAL_BARRIER,
@@ -42,7 +45,7 @@ struct arrival {
     struct disk_op op; /* barrier, then write */
     struct timer timer;
     enum arrival_state state;
-    bool looking; /* a query or the barrier is under way */
+    bool looking; /* a query or the barrier is running */
     bool seen;    /* the reference was reported to the loop */
     bool wait;
     uint32_t group;
@@ -53,7 +56,7 @@ struct arrival {
     bool replaces;
     bool swaps;         /* writes only in place of another copy */
     int refusal;        /* why the writer did not store it */
-    bool before;        /* the chunk was here already */
+    bool before;        /* the chunk was already stored */
     struct blob *bytes; /* NULL: a claim */
     size_t size;
     store_chunk_cb *cb;
@@ -144,8 +147,10 @@ static void queue_write(struct arrival *a) {
     disk_write(c->params.disk, DISK_CHUNKS, &a->op);
 }
 
-/* What is queued does not show in the sizes that the disk knows, and must not use up the reserve. What would fit
- * without it waits for it: it may turn out to take the place of something that was removed. */
+/*
+ * The disk's free space does not reflect queued writes, which must not use up the reserve. A chunk that would fit
+ * without them waits for them, because they may turn out to reuse freed space.
+ */
 static void arrival_write(struct arrival *a) {
     struct chunks *c = a->chunks;
     CHECK(a->state != ARRIVAL_WRITING);
@@ -277,7 +282,7 @@ void store_swap(struct chunks *c, const struct digest *digest, enum chunk_form f
     timer_start(c->params.timers, &a->timer, clock_now_ms(c->params.clock));
 }
 
-/* A reference was applied: bytes that wait for it may be written. */
+/* A reference was applied, so the chunks that wait for it may be written. */
 void store_chunk_effect(struct chunks *c, const struct machine_effect *e) {
     struct arrival *a, *next;
     for (a = TAILQ_FIRST(&c->arrivals); a; a = next) {

@@ -1,14 +1,15 @@
-/* Chunks that nobody references are deleted: bytes of a put that failed, of a group that moved away, of a removal whose
- * delete was lost with a crash.
+/*
+ * Deletes unreferenced chunks: those of a failed put, of a group that has moved away, or of a removal whose deletion
+ * was lost in a crash.
  *
  *   IDLE ──time──▶ SCANNING ──a page of digests──▶ ASKING ──unreferenced and still a candidate──▶ deleted
- *    ▲                 ▲  └─none left─┐               │
- *    │                 └──── pause ───┼───────────────┘
- *    └────────────────────────────────┘
+ *     ▲              ▲  └─none left─┐               │
+ *     │              └──── pause ───┼───────────────┘
+ *     └─────────────────────────────┘
  *
- * The digests of a page are candidates before the references are read, and whoever learns of a reference or queues a
- * write from then on spares its digest. So a deletion is queued only when neither the tables, read after that,
- * nor anything reported since knows of the chunk; drops.c says what holds for whatever comes later.
+ * The digests of a page become candidates before the references are read. From then on, a reported reference or a
+ * queued write spares its digest. So a deletion is queued only if neither the tables nor any later report needs the
+ * chunk. drops.c covers the references that arrive after that.
  */
 #include <stdlib.h>
 
@@ -37,9 +38,9 @@ struct sweep {
     struct disk_op op;
     enum sweep_state state;
     bool started;
-    bool again;         /* asked for during a sweep */
+    bool again;         /* requested during a sweep */
     bool begun;         /* `last` is set */
-    struct digest last; /* scanned so far */
+    struct digest last; /* the last digest that was scanned */
     struct candidate page[SWEEP_PAGE];
     uint32_t count;
 };
@@ -69,9 +70,9 @@ static void page_over(struct sweep *s, bool more) {
     s->count = 0;
 }
 
-/* ---- are they referenced? --------------------------------------------------------------------------------------- */
+/* ---- checking the references ------------------------------------------------------------------------------------- */
 
-/* When it cannot be known, the chunk stays. */
+/* A chunk counts as used if the query fails. */
 static bool used(struct txn *t, const struct candidate *d) {
     struct query q = {.kind = QUERY_USED, .digest = d->digest};
     struct buf query, answer;
@@ -126,9 +127,11 @@ static void ask(struct sweep *s) {
         uint32_t group = chunks_group_of(s->chunks, &d->digest);
         groups_info(g, group, &info);
         d->asked = info.here;
-        /* A replica that awaits its first snapshot, or has yet to apply again what a crash took back, does not know
-         * what it will need; nor does one that is to be made here, perhaps anew, because this node had forgotten
-         * promises: then these may be the only copies beside another one's. */
+        /*
+         * A replica that awaits its first snapshot, or has yet to reapply entries that a crash undid, does not know
+         * which chunks it needs. Neither does a replica that is placed here but not created yet, perhaps because this
+         * node lost its Raft state. These chunks may then be the only copies apart from one other node's.
+         */
         d->spared = info.here ? info.applied == 0 || !info.recovered : is_placed(g, group);
         if (d->asked) {
             groups_arc(g, group, &d->arc);
@@ -139,7 +142,7 @@ static void ask(struct sweep *s) {
     disk_read_latest(s->chunks->params.disk, DISK_META, &s->op);
 }
 
-/* ---- what is here? ---------------------------------------------------------------------------------------------- */
+/* ---- scanning the chunk store ------------------------------------------------------------------------------------ */
 
 static int scan_run(struct txn *t, struct disk_op *op) {
     struct sweep *s = sweep_of(op);
@@ -182,14 +185,14 @@ static void sweep_fire(struct timer *t) {
     CHECK(s->magic == SWEEP_MAGIC);
     CHECK(s->state == SWEEP_IDLE || s->state == SWEEP_PAUSE);
     if (drops_wait(s->chunks)) {
-        s->state = SWEEP_PAUSE; /* as many as the disk can delete, and no more */
+        s->state = SWEEP_PAUSE; /* do not scan faster than the disk deletes */
         sweep_after(s, SWEEP_PAUSE_MS);
     } else {
         scan(s);
     }
 }
 
-/* ---- from outside ----------------------------------------------------------------------------------------------- */
+/* ---- interface --------------------------------------------------------------------------------------------------- */
 
 bool sweep_spare(struct chunks *c, const struct digest *digest) {
     struct sweep *s = c->sweep;

@@ -1,17 +1,18 @@
-/* One chunk becomes durable: hashed on the pool, then its reference goes through the group's leader and its bytes to
- * the nodes that are to have a copy, at the same time.
+/*
+ * Makes one chunk durable. It is hashed on the pool. Then its reference is committed through the group's leader while
+ * its bytes go to the nodes that need a copy.
  *
- * Where the chunk before it was stored already, this one may be, too: then the nodes are asked first, and get the bytes
- * when they lack them. So of what is stored again no more is sent than at the beginning, where nothing is known, and
- * what is new waits for no such question. What the same version contains again is durable already.
+ * If the previous chunk was a duplicate, this one probably is too. The nodes then get a claim first, and the bytes only
+ * if they lack them. Storing known content thus sends only its first chunks, and new content waits for no extra round
+ * trip. A chunk that repeats within the same version is already durable.
  *
  * A chunk that is coded while it is written commits its reference first, because the voters of that commit decide its
  * shards. If one of them does not store its shard, the chunk is written whole (CODING.md).
  *
  * In a bucket with compression, the chunk is compressed after it is hashed, and its full copies are that frame.
  *
- *   HASHING ──▶ CODING ──▶ FALLING BACK ──reference committed──▶ SENDING ──durable, or nobody waits for it──▶ over
- *      └────────────────────────────────────────────────────────────▲      (an empty shell until all responses are in)
+ *   HASHING ──▶ CODING ──▶ FALLING BACK ──reference committed──▶ SENDING ──durable, or cancelled──▶ over
+ *      └────────────────────────────────────────────────────────────▲      (kept until all responses are in)
  */
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +26,7 @@
 #include "node/store/compress.h"
 
 #define WRITE_MAGIC 0x50434b21u
-#define WRITE_RETRY_MS 200       /* pause before a node is asked again */
+#define WRITE_RETRY_MS 200       /* pause before a request to a node is retried */
 #define WRITE_MOVED_MS 1000      /* after a commit of the reference, before it may be committed again */
 #define WRITE_REFERENCE_MS 20000 /* for the reference to be committed */
 #define WRITE_WHOLE_MS 5000      /* for which a writer does not code after a voter has failed it */
@@ -37,15 +38,15 @@ struct chunk_write {
     TAILQ_ENTRY(chunk_write) link;
     struct hash_job hash;
     struct disk_op compress;
-    struct timer timer; /* asks again */
+    struct timer timer; /* retries */
     uint32_t group;
-    uint32_t refs; /* callbacks under way */
+    uint32_t refs; /* pending callbacks */
     struct blob *bytes;
     size_t size;
     uint8_t *compressed; /* while it is being compressed */
     size_t compressed_size;
     struct blob *frame; /* NULL: full copies are whole */
-    bool claims;        /* asks before it sends */
+    bool claims;        /* sends a claim before the bytes */
     struct digest digest;
     struct chunk_ref *ref; /* the writer's */
     struct copies copies;
@@ -73,8 +74,10 @@ static void write_unref(struct chunk_write *c) {
     }
 }
 
-/* While most of a stream's chunks are on their way to the disks, the next ones can wait for company in the lanes at no
- * cost in speed. Each of those ends in write_over, which decides again. */
+/*
+ * While most of a stream's chunks are on their way to the disks, the next ones can wait to fill a hashing batch at no
+ * cost in speed. Each of the former ends in write_over, which decides again.
+ */
 static void hash_unless_busy(struct chunk_writer *w) {
     if (w->unhashed > 0 && (!w->streams || w->over || w->unhashed >= w->hashed)) {
         hashing_flush(w->chunks->hashing);
@@ -103,7 +106,7 @@ static void write_over(struct chunk_write *c, bool durable) {
     w->ended(w, c->ref, c->size, durable);
 }
 
-/* Whether somebody waits for it still. */
+/* Ends the write if it was cancelled or the node has stopped. Returns whether it continues. */
 static bool wanted(struct chunk_write *c) {
     if (c->writer && (c->writer->over || c->chunks->stopped)) {
         write_over(c, false);
@@ -139,7 +142,7 @@ static void check(struct chunk_write *c) {
     }
 }
 
-/* Later chunks wait behind this one, on the links and at the disks: so they have come nearer, too. */
+/* Later chunks queue behind this one on the links and at the disks, so its progress counts for them too. */
 static void note_progress(struct chunk_write *c) {
     for (uint64_t now = clock_now_ms(c->chunks->params.clock); c; c = TAILQ_NEXT(c, link)) {
         if (c->writer) {
@@ -157,7 +160,7 @@ static void answered(void *ctx, int status, bool before) {
     copy->tried = copy->given;
     bool spared = status == 0 && !copy->given && copy->node != groups_self(c->chunks->params.groups);
     c->chunks->params.metrics->chunks_spared_bytes += spared ? c->size : 0;
-    /* Who knows of no claims takes it for damaged bytes. */
+    /* A node that does not support claims reports one as corrupt bytes. */
     bool lacks = !copy->given && (status == ERR_NOT_FOUND || status == ERR_CORRUPT);
     copy->given = copy->given || lacks;
     if (wanted(c)) {
@@ -186,8 +189,10 @@ static enum chunk_form copy_form(const struct chunk_write *c) {
     return c->frame ? CHUNK_ZSTD : CHUNK_WHOLE;
 }
 
-/* This node's own copy. Its digest was just made here, so nobody makes it again. False: it is to be asked like others,
- * which tells why it cannot be. */
+/*
+ * Stores the local copy directly, without verifying the digest that was just computed. Returns false for another node,
+ * or if this one would refuse the chunk; the normal request then returns the reason.
+ */
 static bool keep_copy(struct chunk_write *c, struct copy *copy) {
     struct chunks *chunks = c->chunks;
     if (copy->node != groups_self(chunks->params.groups) || serve_chunk_refusal(chunks, copy_bytes(c)->size) != 0) {
@@ -215,7 +220,7 @@ static void encode_request(const struct chunk_write *c, bool with_bytes, struct 
     chunk_put_encode(&req, out);
 }
 
-/* request: empty, or as it was sent for another copy. */
+/* `request` is empty, or was already encoded for another copy. */
 static void send_copy(struct chunk_write *c, struct copy *copy, struct buf *request) {
     if (copy->given && keep_copy(c, copy)) {
         return;

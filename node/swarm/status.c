@@ -1,4 +1,4 @@
-/* The state of the swarm as users see it. */
+/* Builds the status of the swarm for clients. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -20,13 +20,13 @@ void roster_describe(const struct roster *r, struct peer_ping *out) {
                                    .permille = s.running ? s.done_permille : SCRUBBED_WHOLE};
 }
 
-/* ping: what it said of itself last; NULL: it is not heard. */
+/* `ping` is the member's latest ping, or NULL if it is unreachable. */
 static void fill_row(const struct roster *r, size_t place, const struct peer_ping *ping, struct client_member *row) {
     const struct member *m = members_at(r->members, place);
     *row = (struct client_member){
         .node = m->node, .state = (uint8_t)m->state, .capacity = m->capacity, .out_ms = CLIENT_NEVER};
     if (m->node == r->swarm.self && r->gone) {
-        row->state = MEMBER_GONE; /* it may be all that we heard of its epoch */
+        row->state = MEMBER_GONE; /* the removal notice may be all that this node got of that epoch */
     }
     memcpy(row->name, m->name, sizeof(row->name));
     memcpy(row->id, m->id, sizeof(row->id));
@@ -47,8 +47,10 @@ static void fill_row(const struct roster *r, size_t place, const struct peer_pin
     row->scrub = ping->scrub;
 }
 
-/* The arcs, as those say who lead them. While leadership moves, two nodes may count the same arc: then one too many may
- * be under strength here, but none too few. */
+/*
+ * Counts the arcs from the reports of their leaders. During a leadership change two nodes may count the same arc, so
+ * the number of under-replicated arcs may be too high, but never too low.
+ */
 static void fill_arcs(const struct roster *r, uint32_t led, uint32_t under, struct client_message *out) {
     uint32_t total = groups_count(r->params.groups) - 1;
     led = led < total ? led : total;
