@@ -51,7 +51,7 @@ struct space_step step_of(enum space_done kind, const char *prefix, uint64_t num
                                .number = number};
 }
 
-/* ---- what is heard ----------------------------------------------------------------------------------------------- */
+/* ---- responses --------------------------------------------------------------------------------------------------- */
 
 static void note_answer(struct question *q, const struct space_answer *a, struct rows_reader *rows) {
     struct space_row row;
@@ -101,7 +101,7 @@ static void question_closed(void *ctx, int status) {
     ((struct question *)ctx)->talk = NULL;
 }
 
-/* ---- what is asked ----------------------------------------------------------------------------------------------- */
+/* ---- requests ---------------------------------------------------------------------------------------------------- */
 
 static struct question *question_new(struct drill *d, uint32_t node, enum client_kind kind) {
     struct question *q = drill_alloc(d, sizeof(*q));

@@ -1,5 +1,7 @@
-/* How scenarios ask spaces. A question begins at once, and belongs to the drill. Once something is wrong nothing is
- * asked any more, and questions are over without an answer. */
+/*
+ * Requests on spaces, for scenarios. Each ask_* function sends its request at once, on a new connection. The drill owns
+ * the resulting `struct question`. Once the script has failed, nothing is sent and requests end without a response.
+ */
 #ifndef SHOAL_SIM_ASKING_H
 #define SHOAL_SIM_ASKING_H
 
@@ -8,55 +10,58 @@
 
 #define ASK_BITS 3
 #define ASK_ANSWER_MS 30000
-#define ASK_SPACES_MAX 3 /* of one transaction */
+#define ASK_SPACES_MAX 3 /* Most spaces in one transaction. */
 #define ASK_TEXT_SIZE 256
 
 struct question {
     struct drill *drill;
-    struct talk *talk; /* NULL: it is over */
+    struct talk *talk; /* NULL once the request has ended. */
     enum client_kind kind;
-    int status;                 /* of its last answer; ERR_CLOSED: there was none */
-    struct space_answer answer; /* the last one */
+    int status;                 /* Of the last response, or ERR_CLOSED if there was none. */
+    struct space_answer answer; /* The last response. */
     uint32_t answers, rows, resets;
-    /* The rows so far, as "a=1 -b ", where b was removed; a reset of a watch begins it anew, with "reset ". Of a
-     * refusal, its words. */
+    /*
+     * The rows received so far, as "a=1 -b ", where "-b" is a removal. A watch reset restarts the text with "reset ".
+     * After an error, this is the error message.
+     */
     char text[ASK_TEXT_SIZE];
-    int64_t values[ASK_SPACES_MAX]; /* of the last row of each of the first answers */
-    uint64_t created;               /* of the last row */
-    struct space_state state;       /* of the first space that was listed */
+    int64_t values[ASK_SPACES_MAX]; /* The last row's value in each of the first responses. */
+    uint64_t created;               /* Creation revision of the last row. */
+    struct space_state state;       /* Of the first space in a listing. */
 };
 
-/* A swarm in which leadership has gone where the placement wants it. */
+/* Creates a swarm, and waits until the leaders have moved to their preferred nodes. */
 struct drill *ask_drill(struct script *s, uint32_t nodes);
 uint32_t ask_group_of(struct drill *d, const char *space);
 struct space_text ask_text(const char *text);
 
 struct space_step step_put(const char *key, const char *value, uint64_t lease);
 struct space_step step_add(const char *key, int64_t amount);
-struct space_step step_of(enum space_done kind, const char *prefix, uint64_t number); /* GET, REMOVE, GRANT, RELEASE */
+/* GET, REMOVE, GRANT or RELEASE. */
+struct space_step step_of(enum space_done kind, const char *prefix, uint64_t number);
 
-/* A watch fails the script when its answers do not follow each other without a gap. */
+/* Sends any request. A watch fails the script if there is a gap between its responses. */
 struct question *ask_message(struct drill *d, uint32_t node, const struct client_message *m);
 struct question *ask_steps(struct drill *d, uint32_t node, const char *space, uint64_t once,
                            const struct space_step *steps, uint32_t count);
 struct question *ask_step(struct drill *d, uint32_t node, const char *space, struct space_step step);
-/* One step in each space, all or none. */
+/* Sends a cross-space transaction with one step in each space. */
 struct question *ask_joint(struct drill *d, uint32_t node, const char *const *spaces, const struct space_step *steps,
                            uint32_t count);
 struct question *ask_keys(struct drill *d, uint32_t node, const char *space, uint64_t revision);
 struct question *ask_watch(struct drill *d, uint32_t node, const char *space, const char *prefix, uint64_t revision);
 struct question *ask_renewal(struct drill *d, uint32_t node, const char *space, uint64_t lease);
 
-bool question_over(const struct question *q, uint64_t ms); /* within the time */
-/* These wait for its end. */
+bool question_over(const struct question *q, uint64_t ms); /* Waits at most `ms`. */
+/* These wait for the request to end. question_done requires success, and returns the revision. */
 int question_status(const struct question *q);
-uint64_t question_done(const struct question *q); /* its revision; it must not be refused */
-/* Its text has to come to be this. */
+uint64_t question_done(const struct question *q);
+/* Fails the script unless q->text becomes `text` in time. */
 void question_tells(const struct question *q, const char *text);
 
-/* These wait, and must not be refused. The first two give the revision, which is also the number of a lease. */
+/* These wait for the response and require success. The first two return the revision, which is also the lease's id. */
 uint64_t ask_put(struct drill *d, uint32_t node, const char *space, const char *key, const char *value);
-uint64_t ask_lease(struct drill *d, uint32_t node, const char *space, uint64_t lasts_ms); /* with "key=held" */
-void ask_removal(struct drill *d, uint32_t node, const char *space); /* of all keys, and then of the space */
+uint64_t ask_lease(struct drill *d, uint32_t node, const char *space, uint64_t lasts_ms); /* Attaches "key=held". */
+void ask_removal(struct drill *d, uint32_t node, const char *space); /* Removes all keys, then the space. */
 
 #endif

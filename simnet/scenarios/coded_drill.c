@@ -10,7 +10,7 @@
 #define AWAIT_MS 120000
 #define LOOK_MS 50
 #define NARROW_BYTES_PER_MS 2
-#define NO_CHUNKS_BYTES ((uint64_t)150 << 20) /* within the reserve of a drill's disk */
+#define NO_CHUNKS_BYTES ((uint64_t)150 << 20) /* Less than the reserve of a drill's disk. */
 
 struct drill *coded_drill(struct script *s, uint32_t nodes, uint32_t founders) {
     return drill_new(
@@ -40,7 +40,7 @@ struct coded_file coded_put_shards(struct drill *d, uint32_t shards) {
     struct coded_file f = coded_put(d);
     struct coded_count count = coded_count(&f);
     script_arose(d->script, count.copies == 0 && count.shards == shards, "a file is written as shards");
-    drill_pass(d, 5000); /* for its mark, and the counts of marks */
+    drill_pass(d, 5000); /* Lets the coded mark and its counters be updated. */
     return f;
 }
 

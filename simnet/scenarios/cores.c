@@ -10,7 +10,7 @@
 #include "simnet/world/sim.h"
 
 #define NODE_OF(id) ((uint32_t)(100 + (id)))
-#define PASSES_MAX 64 /* of messages within one millisecond */
+#define PASSES_MAX 64 /* Rounds of message delivery per millisecond. */
 #define ELECT_MS_MAX 120000
 
 static const struct raft_timing timing = {
@@ -25,7 +25,7 @@ static bool running(const struct cores *c, uint64_t id) {
     return core_at(c, id)->raft != NULL;
 }
 
-/* ---- what the cores show ----------------------------------------------------------------------------------------- */
+/* ---- safety checks ----------------------------------------------------------------------------------------------- */
 
 static void judge(struct cores *c, uint64_t id, const char *trouble) {
     if (trouble) {
@@ -40,7 +40,7 @@ static uint64_t term_before(const struct core *n, uint64_t index) {
     return index - 1 == base_index ? base_term : raft_entry_at(n->raft, index - 1)->term;
 }
 
-/* An entry on the disks, for quorum_has. */
+/* Context for quorum_has: the entry to look for on the disks. */
 struct on_disk {
     const struct cores *cores;
     uint64_t index, term;
@@ -55,7 +55,7 @@ static bool has_on_disk(void *ctx, uint64_t id) {
     return e->index <= n->base_index + n->entry_count && n->entries[e->index - n->base_index - 1]->term == e->term;
 }
 
-/* Nobody tells these cores of a burial. */
+/* These scenarios never tombstone a replica. */
 static bool none_buried(void *ctx, uint64_t id) {
     (void)ctx;
     (void)id;
@@ -157,7 +157,7 @@ static void send_message(struct cores *c, const struct raft_message *m) {
         p->entries = calloc(m->entry_count, sizeof(*p->entries));
         CHECK(p->entries);
     }
-    for (uint32_t i = 0; i < m->entry_count; i++) { /* copies, as over a wire */
+    for (uint32_t i = 0; i < m->entry_count; i++) { /* Copies the entries, as a network would. */
         const struct raft_entry *e = m->entries[i];
         p->entries[i] = raft_entry_new(e->index, e->term, (enum raft_entry_kind)e->kind, e->data, e->size);
         CHECK(p->entries[i]);
@@ -215,7 +215,7 @@ bool cores_persist_one(struct cores *c, uint64_t id) {
     return true;
 }
 
-/* What is committed and durable is applied. */
+/* Applies the entries that are committed and durable. Returns whether there were any. */
 static bool apply(struct cores *c, uint64_t id) {
     struct core *n = core_at(c, id);
     uint64_t upto = n->base_index + n->entry_count;
@@ -248,7 +248,7 @@ static void arrive(struct cores *c, struct raft_message *m) {
     release_message(m);
 }
 
-/* Everything that is under way now, but what is held. */
+/* Delivers the messages now in flight, except those that are held. Returns whether there were any. */
 static bool deliver(struct cores *c) {
     bool any = false;
     size_t left = c->packet_count;
@@ -343,7 +343,7 @@ void cores_pass(struct cores *c, uint64_t ms) {
     }
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- start and crash --------------------------------------------------------------------------------------------- */
 
 void cores_boot(struct cores *c, uint64_t id) {
     struct core *n = core_at(c, id);
@@ -468,7 +468,7 @@ void cores_hears(struct cores *c, uint64_t id, uint64_t other, bool alive) {
     (void)step(c, id, (struct raft_event){.kind = RAFT_EV_NODE, .liveness = {.node = node, .alive = alive}});
 }
 
-/* ---- what a host does -------------------------------------------------------------------------------------------- */
+/* ---- operations -------------------------------------------------------------------------------------------------- */
 
 void cores_campaign(struct cores *c, uint64_t id) {
     (void)step(c, id, (struct raft_event){.kind = RAFT_EV_CAMPAIGN});
@@ -579,7 +579,7 @@ void cores_snapshot_sent(struct cores *c, uint64_t leader, uint64_t to, uint64_t
     (void)step(c, leader, event);
 }
 
-/* ---- views ------------------------------------------------------------------------------------------------------- */
+/* ---- inspection -------------------------------------------------------------------------------------------------- */
 
 struct raft_status cores_status(const struct cores *c, uint64_t id) {
     struct raft_status status = {0};

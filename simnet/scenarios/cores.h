@@ -1,9 +1,11 @@
-/* A few consensus cores of one group, their disks and the messages between them, without nodes around: for scenarios
- * that decide which message arrives and which batch is durable. Everything that the cores show goes to a ledger, which
- * knows what must never be.
+/*
+ * A test bed of bare Raft cores for one group, with simulated disks and messages but no nodes. A scenario controls
+ * which message arrives and which batch becomes durable. A ledger checks Raft's safety properties after every step.
  *
- * Time passes in cores_pass only: timers run out, messages arrive, batches become durable, what is committed is
- * applied. Links can be cut (messages are lost) or held (they wait), disks stuck (batches wait; a crash loses them). */
+ * Time advances only in cores_pass, which fires timers, delivers messages, persists batches and applies committed
+ * entries. A link can be cut (messages are lost) or held (they wait). A disk can be stuck (batches wait, and a crash
+ * loses them).
+ */
 #ifndef SHOAL_CORES_H
 #define SHOAL_CORES_H
 
@@ -18,11 +20,11 @@
 #define CORES_PACKETS_MAX 1024
 #define CORES_READS_MAX 16
 
-struct core_batch { /* handed to the disk */
+struct core_batch { /* Writes submitted to the disk together. */
     uint64_t seq;
     bool hard_changed, install;
     struct raft_hard hard;
-    uint64_t append_from, append_to; /* 0: nothing of the log */
+    uint64_t append_from, append_to; /* 0 if no entries are appended. */
     struct raft_entry *entries[CORES_LOG_MAX];
     uint64_t base_index, base_term;
     struct raft_config base_config;
@@ -30,20 +32,20 @@ struct core_batch { /* handed to the disk */
 
 struct core {
     uint64_t id;
-    struct raft *raft;        /* NULL: down, or not created */
-    struct raft_nodes *nodes; /* whom its host hears; NULL: the host does not tell */
+    struct raft *raft;        /* NULL if down or not yet created. */
+    struct raft_nodes *nodes; /* Reachability of the other nodes; NULL without read leases. */
     bool stuck;
-    struct core_batch *batches; /* not durable yet, oldest first */
+    struct core_batch *batches; /* Not yet durable, oldest first. */
     size_t batch_count;
-    /* On its disk: */
+    /* Durable state. */
     struct raft_hard hard;
     uint64_t base_index, base_term, applied;
     struct raft_config base_config;
-    struct raft_entry *entries[CORES_LOG_MAX]; /* base_index + 1 ... */
+    struct raft_entry *entries[CORES_LOG_MAX]; /* Starting at base_index + 1. */
     size_t entry_count;
-    /* What it said: */
+    /* Outputs of the core. */
     uint64_t commit;
-    bool wanted_snapshot[CORES_MAX + 1]; /* by replica id, of the leader */
+    bool wanted_snapshot[CORES_MAX + 1]; /* Replicas, by id, to which this leader wants to send a snapshot. */
     struct raft_read reads[CORES_READS_MAX];
     size_t read_count;
 };
@@ -51,13 +53,13 @@ struct core {
 struct cores {
     struct script *script;
     uint64_t now_ms;
-    uint64_t favourite; /* only its timers run out; 0: everybody's */
+    uint64_t favourite; /* If not 0, only this core's timers fire. */
     struct prng prng;
     bool stays_joint;
     struct raft_timing timing;
-    struct core *cores;                          /* by id; 0 unused */
-    bool cut[CORES_MAX + 1][CORES_MAX + 1];      /* from, to */
-    unsigned held[CORES_MAX + 1][CORES_MAX + 1]; /* a bit for each kind of message */
+    struct core *cores;                          /* Indexed by id; 0 is unused. */
+    bool cut[CORES_MAX + 1][CORES_MAX + 1];      /* Indexed by sender and receiver. */
+    unsigned held[CORES_MAX + 1][CORES_MAX + 1]; /* One bit per message kind. */
     struct raft_message packets[CORES_PACKETS_MAX];
     size_t packet_count;
     struct ledger ledger;
@@ -67,61 +69,63 @@ struct cores {
 
 #define CORES_ALL_KINDS ((1u << RAFT_MESSAGE_KINDS) - 1)
 
-/* Replicas 1..voters, running, with empty logs. */
+/* Starts replicas 1..voters with empty logs. */
 struct cores *cores_new(struct script *s, uint64_t voters);
-/* The same, whose leaders answer reads by a lease of so many milliseconds, and whose hosts tell whom they hear:
- * everybody, at first. */
+/*
+ * Like cores_new, but leaders serve reads under a lease of `lease_ms`, and the cores track which nodes are reachable.
+ * Initially all are.
+ */
 struct cores *cores_new_leased(struct script *s, uint64_t voters, uint32_t lease_ms);
 void cores_free(struct cores *c);
-/* One more, which awaits its first snapshot or entries: it knows nobody. */
+/* Starts another replica with an empty configuration. It waits for a leader's snapshot or entries. */
 void cores_create(struct cores *c, uint64_t id);
 
 void cores_crash(struct cores *c, uint64_t id);
 void cores_boot(struct cores *c, uint64_t id);
-/* Both ways. */
+/* Cuts or restores the link in both directions. */
 void cores_cut(struct cores *c, uint64_t a, uint64_t b, bool cut);
-/* From and to everybody. */
+/* Cuts or restores all links of one core. */
 void cores_isolate(struct cores *c, uint64_t id, bool cut);
-/* The host of `id` hears the node of `other`, or has lost it. */
+/* Reports to core `id` whether the node of `other` is reachable. */
 void cores_hears(struct cores *c, uint64_t id, uint64_t other, bool alive);
-/* Messages of these kinds wait, or go on. */
+/* Holds back the message kinds in the bit mask `kinds`, and releases all others. */
 void cores_hold(struct cores *c, uint64_t from, uint64_t to, unsigned kinds);
-/* How many messages of a kind wait under way, accepting ones only for replies. */
+/* Counts the messages of one kind in flight, excluding rejections. */
 size_t cores_waiting(const struct cores *c, uint64_t from, uint64_t to, enum raft_message_kind kind);
-/* The highest index that replies under way acknowledge; 0: none. */
+/* Returns the highest index that an append response in flight acknowledges, or 0. */
 uint64_t cores_acknowledged(const struct cores *c, uint64_t from, uint64_t to);
-/* Loses what waits there. */
+/* Drops the messages in flight on one link. */
 void cores_lose(struct cores *c, uint64_t from, uint64_t to);
 
 void cores_pass(struct cores *c, uint64_t ms);
-/* The oldest batch becomes durable, although the disk is stuck. False: there was none. */
+/* Makes the oldest batch durable, even if the disk is stuck. Returns false if there is none. */
 bool cores_persist_one(struct cores *c, uint64_t id);
 
-/* Passes time until this one leads. The timers of the others stand still: nobody beats or runs against it. */
+/* Runs until this core leads. The others' timers are frozen, so they send no heartbeats and do not campaign. */
 void cores_win(struct cores *c, uint64_t id);
-/* And until it has committed an entry of its term. */
+/* Like cores_win, but also waits until the core has committed an entry of its term. */
 void cores_elect(struct cores *c, uint64_t id);
 /* Starts an election. */
 void cores_campaign(struct cores *c, uint64_t id);
-/* 0: refused. */
+/* Returns the entry's index, or 0 if the proposal is rejected. */
 uint64_t cores_propose(struct cores *c, uint64_t id, const char *text);
-/* What raft_step says. */
+/* These return the result of raft_step. */
 int cores_change(struct cores *c, uint64_t id, const struct raft_config *config);
 int cores_read(struct cores *c, uint64_t id, uint64_t handle);
-/* Hands the leadership over; what raft_step says. */
+/* Transfers leadership. Returns the result of raft_step. */
 int cores_transfer(struct cores *c, uint64_t id, uint64_t to);
 int cores_compact(struct cores *c, uint64_t id, uint64_t index);
-/* `from` gives all that it has applied to `to`; what raft_step says. leader_term: of the sending. */
+/* Gives `to` a snapshot of all that `from` has applied, as sent in `leader_term`. Returns the result of raft_step. */
 int cores_snapshot(struct cores *c, uint64_t from, uint64_t to, uint64_t leader_term);
-/* The same of an older state: what `from` had applied at this index of its log. */
+/* Like cores_snapshot, for the state that `from` had at an earlier index. */
 int cores_snapshot_at(struct cores *c, uint64_t from, uint64_t to, uint64_t index, uint64_t leader_term);
 void cores_snapshot_sent(struct cores *c, uint64_t leader, uint64_t to, uint64_t index, bool ok);
 
-/* All zero when it is down. */
+/* Returns zeros if the core is down. */
 struct raft_status cores_status(const struct cores *c, uint64_t id);
 bool cores_leads(const struct cores *c, uint64_t id);
-uint64_t cores_leader(const struct cores *c); /* of the highest term; 0: none */
-/* A row more. */
+uint64_t cores_leader(const struct cores *c); /* The one with the highest term, or 0. */
+/* Appends a replica to a configuration. */
 void cores_row(struct raft_config *config, uint64_t id, unsigned flags);
 
 #endif

@@ -22,7 +22,7 @@ static struct sim *sim_of(const struct drill *d) {
     return d->stage.swarm.sim;
 }
 
-/* What a stage found is what the script fails with. */
+/* Fails the script if a stage function returned false. The stage has already recorded the reason. */
 static bool staged(struct drill *d, bool good) {
     if (!good && !d->script->failed) {
         d->script->failed = true;
@@ -39,7 +39,7 @@ struct sim_host *drill_host(struct drill *d, uint32_t node) {
     return sim_host(sim_of(d), node >= 1 && node <= d->stage.swarm.count ? node : 1);
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- setup and teardown ------------------------------------------------------------------------------------------ */
 
 static uint64_t now_us(void *ctx) {
     return sim_now_us(sim_of(ctx));
@@ -152,7 +152,7 @@ void drill_end(struct drill *d) {
     script_tell(d->script, "everything is healed");
     heal(d);
     t->checking = RUN_ANSWER;
-    /* Each of these is worth knowing even if one before it failed; the first one is the reason. */
+    /* The history is checked even after a failure, for the trace. The first failure remains the reason. */
     bool good = !failed(d) && staged(d, stage_pass_time(t, 2 * STAGE_CALL_US, idle, d)) &&
                 staged(d, stage_wait_healthy(t, d->answer)) && staged(d, stage_read_all_back(t, d->first, d->answer)) &&
                 staged(d, stage_list_all(t, d->answer)) && staged(d, stage_still_admits(t, d->answer));
@@ -188,7 +188,7 @@ void drill_pass(struct drill *d, uint64_t ms) {
     (void)drill_until(d, ms, never, NULL);
 }
 
-/* ---- users ------------------------------------------------------------------------------------------------------- */
+/* ---- client requests --------------------------------------------------------------------------------------------- */
 
 static uint32_t name_of(struct drill *d, const char *text) {
     struct history *h = &d->stage.history;
@@ -357,7 +357,7 @@ void drill_await(struct drill *d, const struct drill_aside *a) {
     (void)drill_until(d, CALL_MS, is_true, &a->heard);
 }
 
-/* ---- what is done to it ------------------------------------------------------------------------------------------ */
+/* ---- faults and operator actions --------------------------------------------------------------------------------- */
 
 void drill_crash(struct drill *d, uint32_t node, enum sim_crash how) {
     if (!failed(d) && node != 0 && sim_host_up(drill_host(d, node))) {
@@ -560,7 +560,7 @@ void drill_set_clock(struct drill *d, uint32_t node, int64_t off_ms) {
     }
 }
 
-/* ---- what is seen ------------------------------------------------------------------------------------------------ */
+/* ---- inspection -------------------------------------------------------------------------------------------------- */
 
 uint32_t drill_group(struct drill *d, const char *name) {
     return failed(d) ? 0 : stage_group_of(&d->stage, name);

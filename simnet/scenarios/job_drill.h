@@ -12,15 +12,15 @@ struct job_drill {
     struct sim_driver *client;
     struct client_op *watch;
     const struct jobs_pool *view;
-    struct client_op *last; /* the operation that job_drill_run has waited for */
+    struct client_op *last; /* The operation of the last job_drill_run. */
 };
 
-/* The first `started` agents have joined. */
+/* Creates the swarm, and waits until the first `started` agents have joined. */
 struct job_drill *job_drill_new(struct script *s, uint32_t agents, uint32_t started);
 void job_drill_end(struct job_drill *j);
 
 struct client *job_drill_client(struct job_drill *j);
-/* Waits for an operation of the operator, and returns its status. It lasts until the next call. */
+/* Waits for an operation and returns its status. The operation stays valid until the next call. */
 int job_drill_run(struct job_drill *j, struct client_op *op);
 /* These must succeed. A submission waits until the view has the job. */
 struct sim_job *job_drill_add(struct job_drill *j, const struct sim_job *job);
@@ -28,11 +28,15 @@ void job_drill_update(struct job_drill *j, const struct sim_job *job);
 void job_drill_control(struct job_drill *j, struct jobs_control_params params);
 void job_drill_join(struct job_drill *j, uint32_t agent);
 
-/* The job in the view. It is zeroed if there is none. */
+/* These look up a job or task in the view, and return a zeroed record if it is missing. */
 const struct jobs_job *job_drill_job(const struct job_drill *j, const struct sim_job *job);
 const struct jobs_task_record *job_drill_task(const struct job_drill *j, const struct sim_job *job, uint64_t task);
-/* These fail the script unless it happens in time: the job finishes in this phase; so many attempts have started;
- * exactly so many processes run, and all are ready instances of the last generation. */
+/*
+ * These wait for a condition, and fail the script on timeout:
+ * - finishes: the job has finished in this phase.
+ * - starts: `count` attempts have started.
+ * - serves: exactly `count` processes run, and all are ready instances of the latest generation.
+ */
 void job_drill_finishes(struct job_drill *j, const struct sim_job *job, enum jobs_phase phase);
 void job_drill_starts(struct job_drill *j, const struct sim_job *job, uint32_t count);
 void job_drill_serves(struct job_drill *j, const struct sim_job *job, uint32_t count);

@@ -5,7 +5,7 @@
 
 #include "simnet/scenarios/drill.h"
 
-#define RAW_REQUESTS_MAX 8192 /* of one connection */
+#define RAW_REQUESTS_MAX 8192 /* Per connection. */
 
 struct raw_request {
     struct raw_client *client;
@@ -14,19 +14,19 @@ struct raw_request {
     uint32_t responses;
     bool done;
     int status;
-    uint8_t version[16]; /* of its RESULT, */
-    uint64_t size;       /* likewise */
-    uint64_t revision;   /* of its last SPACE_REPLY or CHANGES */
+    uint8_t version[16]; /* From its RESULT. */
+    uint64_t size;       /* From its RESULT. */
+    uint64_t revision;   /* From its last SPACE_REPLY or CHANGES. */
 };
 
 struct raw_client {
     struct drill *drill;
-    struct sim_client *socket; /* NULL: closed */
+    struct sim_client *socket; /* NULL once closed. */
     bool connected;
     struct frame_reader frames;
     uint64_t opened, selected;
-    struct raw_request *requests; /* by id; the first is MULTIPLEX */
-    struct multiplex_open next;   /* the window and the key of the requests that follow */
+    struct raw_request *requests; /* Indexed by id; request 0 is MULTIPLEX. */
+    struct multiplex_open next;   /* Window and idempotency key for the next requests. */
 };
 
 /* Connects, and waits until the node multiplexes. */

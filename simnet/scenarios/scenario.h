@@ -1,5 +1,7 @@
-/* Scenarios: short stories that each drive a swarm, or a few consensus cores, into one bad situation on purpose, and
- * check that it holds. Seeds find what nobody thought of; scenarios make sure of what somebody did. */
+/*
+ * The table of scenarios. A scenario is a short script that drives a swarm, or a few Raft cores, into one specific
+ * situation and checks the outcome. Random seeds find unexpected failures; scenarios cover the known ones reliably.
+ */
 #ifndef SHOAL_SCENARIO_H
 #define SHOAL_SCENARIO_H
 
@@ -7,14 +9,14 @@
 
 struct scenario {
     const char *name;
-    const char *attacks; /* one line: what it tries to break */
+    const char *attacks; /* One-line description. */
     void (*play)(struct script *s);
 };
 
 size_t scenario_count(void);
 const struct scenario *scenario_at(size_t i);
-const struct scenario *scenario_find(const char *name); /* NULL: none */
-/* Plays options->scenario with options->seed. */
+const struct scenario *scenario_find(const char *name); /* NULL if unknown. */
+/* Runs options->scenario with options->seed. */
 void scenario_play(const struct run_options *options, struct run_result *result);
 
 #endif

@@ -1,4 +1,4 @@
-/* Scenarios about hosts that change their addresses, with whole nodes. */
+/* Scenarios in which hosts change their addresses or cannot be dialled. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,14 +8,14 @@
 #include "simnet/world/prng.h"
 
 #define SOON_MS 15000
-#define FORGOTTEN_MS 10000 /* twice what a broken connection may take */
-#define MOVED_MS 2500      /* it looks where it is every second */
-#define WRITTEN_MS 200     /* a few commits */
-#define ELSEWHERE 100      /* places that nobody has had: from here on */
+#define FORGOTTEN_MS 10000 /* Twice the time to detect a broken connection. */
+#define MOVED_MS 2500      /* A node checks its own address every second. */
+#define WRITTEN_MS 200     /* A few commits. */
+#define ELSEWHERE 100      /* The first address that no host has had. */
 
 static const struct drill_options three = {.nodes = 3, .bits = 1};
 
-/* Each can tell every other, and hears it. */
+/* Returns whether every node is ready and reaches every other. */
 static bool all_hear(const void *ctx) {
     const struct drill *d = ctx;
     const struct swarm *w = &d->stage.swarm;
@@ -35,7 +35,7 @@ static void expect_found(struct drill *d, uint64_t ms, const char *what) {
     script_expect(d->script, found, "%s: not everybody is heard in %" PRIu64 " ms", what, ms);
 }
 
-/* What the table says is where it is, too: whoever joins or returns goes by that. */
+/* Returns whether every member table has the current addresses. Joining and returning nodes depend on them. */
 static bool table_is_right(const void *ctx) {
     const struct drill *d = ctx;
     const struct swarm *w = &d->stage.swarm;
@@ -63,7 +63,7 @@ static void restart_at(struct drill *d, uint32_t node, uint32_t place) {
     drill_start(d, node);
 }
 
-/* ---- one of them ------------------------------------------------------------------------------------------------- */
+/* ---- one node moves ---------------------------------------------------------------------------------------------- */
 
 void scenario_readdressed(struct script *s) {
     struct drill *d = drill_new(s, &three);
@@ -73,7 +73,7 @@ void scenario_readdressed(struct script *s) {
     drill_end(d);
 }
 
-/* While it is down the others try its old address, too, where nobody even refuses them. */
+/* While the node is down, its peers also dial its old address, where attempts time out instead of being refused. */
 void scenario_readdressed_before(struct script *s) {
     struct drill *d = drill_new(s, &three);
     restart_at(d, 2, ELSEWHERE);
@@ -102,9 +102,9 @@ void scenario_readdressed_live(struct script *s) {
     drill_end(d);
 }
 
-/* ---- nowhere ----------------------------------------------------------------------------------------------------- */
+/* ---- no inbound connections -------------------------------------------------------------------------------------- */
 
-/* Its vote counts, and so does its disk, although it has to make every connection itself. */
+/* Node 3 must open every connection itself. Its vote and its disk still count for the quorum. */
 void scenario_called_back(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 1, .hidden = 3});
     expect_found(d, SOON_MS, "nobody can connect to one of them");
@@ -122,10 +122,12 @@ void scenario_called_back(struct script *s) {
     drill_end(d);
 }
 
-/* ---- several ----------------------------------------------------------------------------------------------------- */
+/* ---- several nodes move ------------------------------------------------------------------------------------------ */
 
-/* Whoever is left knows nobody's address, and is no quorum. Those who moved know where it is, and each other only by
- * what it passes on. */
+/*
+ * The node that stays knows no current address and has no quorum. The others know its address, and can learn each
+ * other's only from it.
+ */
 void scenario_readdressed_most(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 2});
     for (uint32_t node = 2; node <= 5; node++) {
@@ -141,7 +143,7 @@ void scenario_readdressed_most(struct script *s) {
     drill_end(d);
 }
 
-/* As the leases of a router that has forgotten them: the addresses are the same, and each is somebody else's. */
+/* The hosts swap addresses, as when a router forgets its DHCP leases. */
 void scenario_readdressed_anew(struct script *s) {
     struct drill *d = drill_new(s, &three);
     for (uint32_t node = 1; node <= 3; node++) {
@@ -160,7 +162,7 @@ void scenario_readdressed_anew(struct script *s) {
     drill_end(d);
 }
 
-/* No address that anybody knows is anybody's any more. */
+/* Restarts all hosts at new addresses, so that every known address is stale. */
 static void move_all(struct drill *d) {
     for (uint32_t node = 1; node <= d->stage.swarm.count; node++) {
         drill_crash(d, node, SIM_CRASH_POWER);
@@ -199,8 +201,10 @@ static void expect_both(struct drill *d) {
     script_expect(d->script, drill_until(d, SOON_MS, two_hear, d), "two that could do not hear each other");
 }
 
-/* Two of five are there, so no table can say where the second has gone. The first was told, and must still know it when
- * it starts at an address that nobody was ever told. */
+/*
+ * Two of five nodes are up, so the member table cannot record that node 2 has moved. Node 1 learns the new address
+ * directly, and must remember it when it restarts at a new address of its own.
+ */
 void scenario_readdressed_told(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 1});
     for (uint32_t node = 3; node <= 5; node++) {
@@ -208,7 +212,7 @@ void scenario_readdressed_told(struct script *s) {
     }
     restart_at(d, 2, ELSEWHERE);
     expect_both(d);
-    drill_pass(d, 3000); /* it is written down */
+    drill_pass(d, 3000); /* Lets node 1 store the address. */
     drill_crash(d, 2, SIM_CRASH_POWER);
     restart_at(d, 1, ELSEWHERE + 1);
     drill_start(d, 2);
@@ -221,8 +225,10 @@ void scenario_readdressed_told(struct script *s) {
     drill_end(d);
 }
 
-/* The third has met the others at new addresses, and ends a moment later. It is back where only it can find them: at
- * another address, and on no local network of theirs. */
+/*
+ * Node 3 learns the others' new addresses and crashes a moment later. It returns at a new address, without LAN
+ * discovery, so it must have stored theirs.
+ */
 void scenario_readdressed_lately(struct script *s) {
     struct drill *d = drill_new(s, &three);
     for (uint32_t round = 0; round < PEERS_ADDRS; round++) {
@@ -243,7 +249,7 @@ void scenario_readdressed_lately(struct script *s) {
     drill_end(d);
 }
 
-/* Where it was not before: as it runs, or while it is down. */
+/* Moves a host to a new address, either while it runs or across a power cut. */
 static void wander(struct drill *d, uint32_t node, uint32_t place, struct prng *prng) {
     if (prng_chance(prng, 500000)) {
         drill_readdress(d, node, place);
@@ -255,8 +261,10 @@ static void wander(struct drill *d, uint32_t node, uint32_t place, struct prng *
     drill_start(d, node);
 }
 
-/* As from providers that give out new addresses all the time: everybody has another one twice an hour, for an hour, or
- * for as long as --minutes says. Sometimes two move at once: the third knows neither, and both know where it is. */
+/*
+ * Dynamic addresses: every host moves twice an hour, for an hour or for --minutes. Sometimes two move at once, and then
+ * only they know the third one's address.
+ */
 void scenario_wandering(struct script *s) {
     const uint64_t half_hour_ms = 1800000;
     struct drill *d = drill_new(s, &three);
@@ -286,8 +294,10 @@ void scenario_wandering(struct script *s) {
     drill_end(d);
 }
 
-/* A router forgets some of their connections, again and again: of two nodes that go on hearing each other on one of
- * them another hangs. Whoever asks for something must not notice it for long. */
+/*
+ * A router repeatedly forgets some connections, so one lane between two nodes hangs while the other works. Requests
+ * must not be delayed for long.
+ */
 void scenario_connections_forgotten(struct script *s) {
     struct drill *d = drill_new(s, &three);
     for (uint32_t round = 0; round < 10 && !s->failed; round++) {
@@ -305,9 +315,12 @@ void scenario_connections_forgotten(struct script *s) {
     drill_end(d);
 }
 
-/* ---- who cannot be dialled --------------------------------------------------------------------------------------- */
+/* ---- nodes that cannot be dialled -------------------------------------------------------------------------------- */
 
-/* As behind a router that lets nobody in: what goes to its address ends at another machine, where nobody listens. */
+/*
+ * Simulates a router without port forwarding: connections to the node's address reach the host `behind`, which refuses
+ * them. 0 undoes this.
+ */
 static void hide(struct drill *d, uint32_t node, uint32_t behind) {
     for (uint32_t from = 1; from <= d->stage.founders; from++) {
         sim_link_redirect(d->stage.swarm.sim, from, node, behind);
@@ -318,9 +331,9 @@ void scenario_join_unreachable(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 3});
     struct swarm_node *guest = swarm_node(&d->stage.swarm, 4);
     hide(d, 4, 5);
-    guest->advertise = sim_host_addr(guest->host); /* without the option it would join as a node behind NAT */
+    guest->advertise = sim_host_addr(guest->host); /* Otherwise it would join as a node behind NAT. */
     drill_invite(d, 4, 1, 0);
-    guest->newcomer = true; /* it may end without having joined */
+    guest->newcomer = true; /* Allows it to exit without joining. */
     drill_start(d, 4);
     drill_pass(d, 15000);
     script_expect(s, s->failed || !sim_host_up(guest->host), "a node that cannot be reached goes on joining");
@@ -328,7 +341,7 @@ void scenario_join_unreachable(struct script *s) {
     script_expect(s, s->failed || members_count(node_members(inviter->node)) == 3,
                   "somebody is a member whom nobody can reach");
     hide(d, 4, 0);
-    drill_start(d, 4); /* with the same ticket, which is good for one */
+    drill_start(d, 4); /* With the same single-use ticket. */
     script_expect(s, drill_ready(d, 4, SOON_MS), "a ticket is used up by whoever did not get in");
     drill_join(d, 5, 1);
     drill_end(d);
@@ -339,7 +352,7 @@ static bool third_is_member(const void *ctx) {
     return members_count(node_members(d->stage.swarm.nodes[0].node)) == 3;
 }
 
-/* It is a member, and does not know: the answer was on its way. */
+/* The node crashes after its admission, but before the response arrives. */
 void scenario_join_called_back_again(struct script *s) {
     struct drill *d = drill_new(
         s, &(const struct drill_options){

@@ -1,4 +1,4 @@
-/* Scenarios about content that is stored again: whoever has a chunk says so, and does not get it. */
+/* Scenarios about deduplication: a replica that already has a chunk acknowledges it without receiving the bytes. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,7 +9,7 @@
 #include "simnet/scenarios/scenarios.h"
 
 #define THREE_CHUNKS (3 * (uint64_t)CHUNK_PLAIN_MAX)
-#define LONG (12 * (uint64_t)CHUNK_PLAIN_MAX) /* more than is under way at once */
+#define LONG (12 * (uint64_t)CHUNK_PLAIN_MAX) /* More than a put has in flight at once. */
 #define CUTS 4
 #define RACES 24
 #define COPIES_MAX 8
@@ -18,7 +18,7 @@
 
 static const struct drill_options three = {.nodes = 3, .bits = 1, .settle_ms = 5000};
 
-/* Bytes that were not sent, as their receivers had them. */
+/* Returns the bytes that were not sent because their receivers had them. */
 static uint64_t spared(struct drill *d) {
     struct metrics m = {0};
     swarm_metrics(&d->stage.swarm, &m);
@@ -31,7 +31,7 @@ static void put_same(struct drill *d, uint32_t node, const struct drill_call *pu
                   "what is there cannot be stored again");
 }
 
-/* Twice through one node, so that it asks for the chunks before it sends them the next time. */
+/* Stores the same content twice through one node. Its next put then checks for each chunk before sending it. */
 static struct drill_call *put_twice(struct drill *d, uint32_t node) {
     struct drill_call *put = drill_ask(d, node, USER_PUT, "old", THREE_CHUNKS, CLIENT_ANY);
     script_expect(d->script, drill_heard(d, put, CALL_MS) && put->result.status == 0, "a put fails while all is well");
@@ -53,7 +53,7 @@ static size_t references(struct drill *d) {
     return rows;
 }
 
-/* Who serves the put dies when half of it is there, or a little later; another serves it then. */
+/* The node serving a put crashes in the second half of it. The put is then repeated through another node. */
 void scenario_again_interrupted(struct script *s) {
     struct drill *d = drill_new(s, &three);
     uint32_t there = 0;
@@ -82,7 +82,7 @@ void scenario_again_interrupted(struct script *s) {
     drill_end(d);
 }
 
-/* The last other reference to the chunks goes at the same time, a little earlier or later each time. */
+/* The put races with the removal of the chunks' only other reference, with a different delay in each round. */
 void scenario_again_removed(struct script *s) {
     struct drill *d = drill_new(s, &three);
     uint32_t there = 0, gone = 0;
@@ -103,7 +103,7 @@ void scenario_again_removed(struct script *s) {
     drill_end(d);
 }
 
-/* Every copy that the node has of anything. */
+/* Corrupts the node's chunks, up to COPIES_MAX. Returns their number. */
 static uint32_t rot_all(struct drill *d, uint32_t node) {
     struct txn *t;
     struct digest found[COPIES_MAX];
@@ -120,7 +120,10 @@ static uint32_t rot_all(struct drill *d, uint32_t node) {
     return rotten;
 }
 
-/* Nobody has a good copy any more but the user, who stores it again. Then a node has lost all of its copies. */
+/*
+ * All copies are corrupt, and the client stores the content again. Later, one node loses all of its chunks. Neither a
+ * corrupt nor a lost copy may count as stored.
+ */
 void scenario_again_damaged(struct script *s) {
     struct drill *d = drill_new(s, &three);
     struct drill_call *put = put_twice(d, 1);
@@ -129,11 +132,11 @@ void scenario_again_damaged(struct script *s) {
     for (uint32_t node = 1; node <= three.nodes && !s->failed; node++) {
         rotten += rot_all(d, node);
     }
-    /* Three chunks, or the same one three times. */
+    /* The file has three different chunks, or one chunk three times. */
     script_arose(s, rotten == 3 * three.nodes || rotten == three.nodes, "%" PRIu32 " copies rot", rotten);
     put_same(d, 1, put, "new");
     script_expect(s, drill_get(d, 3, "new") == 0, "a damaged copy stands for what was stored again");
-    drill_pass(d, SETTLED_MS); /* until then copies are in doubt, and stand for nothing */
+    drill_pass(d, SETTLED_MS); /* Until then the copies are suspect, and are not used for deduplication. */
     put_same(d, 1, put, "new");
 
     drill_crash(d, 3, SIM_CRASH_POWER);

@@ -9,7 +9,7 @@
 #include "simnet/swarm/witness.h"
 
 #define GUARDED 6
-#define RESTORED_ERA 9 /* above the member numbers, from which a rescue takes its era */
+#define RESTORED_ERA 9 /* Above the member numbers, from which a rescue takes its era. */
 #define ERA_START(era) ((uint64_t)(era) << 40)
 
 struct exchange {
@@ -56,7 +56,7 @@ static const struct exchange *send_request(struct drill *d, uint32_t node, const
 }
 
 static int guard(struct drill *d, uint32_t index, uint64_t token) {
-    char name[NAME_KEY_MAX]; /* the later ones are longer than a row's key */
+    char name[NAME_KEY_MAX]; /* The later names are longer than a row's key. */
     (void)snprintf(name, sizeof(name), "guarded/%0*" PRIu32, (int)(1 + index * 150), index);
     const struct client_message m = {.kind = CLIENT_GUARD,
                                      .u.put = {.name = client_text_of(name), .fence.token = token}};

@@ -11,20 +11,20 @@
 
 #define CALLER 2
 #define CALLEE 3
-#define IDS_MAX 400 /* more than the relay has had connections when a scenario guesses circuit ids */
+#define IDS_MAX 400 /* More than the connections that the relay has had when a scenario guesses circuit ids. */
 #define ENDS_MAX 1024
-#define BATCH 16 /* handshakes at a time: fewer than the relay's limit on unauthenticated connections */
+#define BATCH 16 /* Concurrent handshakes: below the relay's limit on unauthenticated connections. */
 #define BATCH_MS 25
-#define STALLED 80                /* circuits whose full buffers would exceed half of the relay's limit */
-#define STREAM_BYTES (600 * 1024) /* more than the network and one full buffer hold */
+#define STALLED 80                /* Circuits whose full buffers would exceed half of the relay's limit. */
+#define STREAM_BYTES (600 * 1024) /* More than the network and one full buffer hold. */
 
 struct end {
-    struct net_conn *conn; /* NULL: closed */
+    struct net_conn *conn; /* NULL once closed. */
     struct session *session;
     uint8_t knock_key[KNOCK_KEY_SIZE];
     uint8_t *knock;
     bool is_caller;
-    size_t received; /* bytes after the handshake */
+    size_t received; /* Bytes after the handshake. */
 };
 
 struct ends {

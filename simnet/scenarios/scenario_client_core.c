@@ -100,7 +100,7 @@ void scenario_client_uploads(struct script *s) {
 #define NAME "core/file"
 #define FILE_SIZE ((size_t)2 * 1024 * 1024)
 #define BLOCK_SIZE ((size_t)64 * 1024)
-#define GET_WINDOW ((uint64_t)512 * 1024) /* the file is still on its way when its first bytes are read */
+#define GET_WINDOW ((uint64_t)512 * 1024) /* The file is still in flight when its first bytes are read. */
 #define TRANSFER_MS 60000
 #define SUSPEND_US (20 * (uint64_t)SIM_SECOND)
 
@@ -158,7 +158,7 @@ static void transfer_until(struct paced_transfer *x, uint64_t limit) {
     script_expect(x->drill->script, drill_until(x->drill, TRANSFER_MS, transfer_stopped, x), "a transfer stalls");
 }
 
-/* It uses node 1, and then node 2. */
+/* Starts a transfer through node 1, with failover to node 2. */
 static struct paced_transfer *transfer_new(struct drill *d, enum client_kind kind, uint64_t content, bool rewindable) {
     static const uint32_t hosts[] = {1, 2};
     struct paced_transfer *x = drill_alloc(d, sizeof(*x));
@@ -184,7 +184,7 @@ static void transfer_finish(struct paced_transfer *x) {
     sim_driver_free(x->driver);
 }
 
-/* The connection breaks while the response is on its way. */
+/* Starts a get whose connection breaks during the response. */
 static struct paced_transfer *interrupted_get(struct drill *d, uint64_t content) {
     struct paced_transfer *x = transfer_new(d, CLIENT_GET, content, false);
     transfer_until(x, 1);

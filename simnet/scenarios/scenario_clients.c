@@ -1,5 +1,7 @@
-/* Scenarios about programs that do not keep to what a well-behaved one does: some fall silent in the middle of a file,
- * some do not wait for their answers. */
+/*
+ * Scenarios with misbehaving clients, which stall in the middle of an upload, do not read their responses, or send
+ * requests without waiting for responses.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,21 +15,21 @@
 #include "simnet/world/user.h"
 
 #define GUESTS 24
-#define BLOCKS 2                 /* that a silent one sends of its three */
-#define BLOCK (1000 * 1000)      /* bytes of each */
-#define INTAKE (4 * 1000 * 1000) /* for so many there is room; */
-#define BEYOND (6 * 1000 * 1000) /* and no more than that many besides */
-#define DEAF 30                  /* that ask for a file and read nothing: more than a node has chunks for */
-#define SAID_MAX (8u << 20)      /* by one of them */
-#define SLOW_MS 64000            /* that a file takes to come, */
-#define SLOW_BLOCKS 16           /* in so many parts */
-#define TURN_MS 15000            /* in which somebody who works has had his turns */
+#define BLOCKS 2                 /* A stalling client sends this many of its three blocks. */
+#define BLOCK (1000 * 1000)      /* Bytes. */
+#define INTAKE (4 * 1000 * 1000) /* The node's buffer space for uploads. */
+#define BEYOND (6 * 1000 * 1000) /* It may exceed INTAKE by at most this much. */
+#define DEAF 30                  /* Clients that never read their get: more than a node has chunk buffers. */
+#define SAID_MAX (8u << 20)      /* Most bytes that one client sends. */
+#define SLOW_MS 64000            /* Duration of the slow put. */
+#define SLOW_BLOCKS 16           /* Its number of blocks. */
+#define TURN_MS 15000            /* A well-behaved client must be served within this time. */
 
 struct guest {
-    struct sim_client *client; /* NULL: it was cut off, or never came */
-    struct buf words;          /* to be said as soon as it is there */
-    bool deaf;                 /* from then on */
-    uint32_t heard;            /* bytes */
+    struct sim_client *client; /* NULL if disconnected or never connected. */
+    struct buf words;          /* Sent as soon as it connects. */
+    bool deaf;                 /* It never reads. */
+    uint32_t heard;            /* Bytes received. */
 };
 
 static void guest_connected(void *ctx) {
@@ -91,7 +93,7 @@ static void say_end(struct buf *out) {
     client_encode(&(struct client_message){.kind = CLIENT_END}, out);
 }
 
-/* ---- what is there after that ------------------------------------------------------------------------------------ */
+/* ---- checking the result ----------------------------------------------------------------------------------------- */
 
 struct found {
     bool heard;
@@ -108,7 +110,7 @@ static bool is_found(const void *ctx) {
     return ((const struct found *)ctx)->heard;
 }
 
-/* The file is what was sent, or there is none. */
+/* Reads a file, and returns whether it is either absent or has exactly this content. */
 static bool whole_or_absent(struct drill *d, const char *name, uint64_t content, uint64_t size, bool *ret_there) {
     struct found *f = calloc(1, sizeof(*f));
     struct user_request q = {.kind = USER_GET, .timeout_us = 60 * (uint64_t)SIM_SECOND};
@@ -124,7 +126,7 @@ static bool whole_or_absent(struct drill *d, const char *name, uint64_t content,
     return fine;
 }
 
-/* ---- silence ----------------------------------------------------------------------------------------------------- */
+/* ---- stalled clients --------------------------------------------------------------------------------------------- */
 
 static uint64_t clients_bytes(struct drill *d) {
     struct swarm_node *n = swarm_node(&d->stage.swarm, 1);
@@ -140,7 +142,7 @@ static struct guest *given_up(struct guest guests[GUESTS]) {
     return NULL;
 }
 
-/* It goes on after all, as if nothing had been said to it, and then sends a whole file. */
+/* A client whose put was aborted sends the rest of it anyway, followed by a complete second put. */
 static void go_on(struct script *s, struct drill *d, struct guest *g) {
     struct buf rest;
     bool there = false;
@@ -159,7 +161,7 @@ static void go_on(struct script *s, struct drill *d, struct guest *g) {
                   "who was given up once cannot store a file any more");
 }
 
-/* Programs that send half of a file and fall silent, beside one that works. */
+/* Many clients send part of a file and stall. A well-behaved client must still be served. */
 void scenario_crowd(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2, .intake_bytes = INTAKE});
     struct guest *guests = calloc(GUESTS, sizeof(*guests));
@@ -219,7 +221,7 @@ void scenario_idle_burst(struct script *s) {
     free(guests);
 }
 
-/* Programs that ask for a file and read nothing, beside one that does. */
+/* Many clients request a file and never read it. A well-behaved client must still be served. */
 void scenario_deaf(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2});
     struct guest *guests = calloc(DEAF, sizeof(*guests));
@@ -245,10 +247,12 @@ void scenario_deaf(struct script *s) {
     free(guests);
 }
 
-/* ---- haste ------------------------------------------------------------------------------------------------------- */
+/* ---- pipelining -------------------------------------------------------------------------------------------------- */
 
-/* Files that follow each other without a pause: the first of each pair is refused early, or is not, and nothing of it
- * becomes part of the next. */
+/*
+ * Each client sends two puts back to back. The first may be rejected early, and none of its data may end up in the
+ * second.
+ */
 void scenario_pipelines(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2, .intake_bytes = INTAKE / 8});
     struct guest *guests = calloc(GUESTS, sizeof(*guests));
@@ -284,9 +288,9 @@ void scenario_pipelines(struct script *s) {
     free(guests);
 }
 
-/* ---- patience ---------------------------------------------------------------------------------------------------- */
+/* ---- slow clients ------------------------------------------------------------------------------------------------ */
 
-/* A file that comes so slowly that what is known of its beginning looks like the rest of a put that died. */
+/* The put is so slow that the references of its first chunks look abandoned. */
 void scenario_slow_put(struct script *s) {
     const struct drill_options options = {.nodes = 3, .bits = 2, .settle_ms = SLOW_MS / 8};
     struct drill *d = drill_new(s, &options);

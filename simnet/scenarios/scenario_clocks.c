@@ -1,4 +1,4 @@
-/* Scenarios about wall clocks, of which any may be off by years, and about what lasts only for a while. */
+/* Scenarios about wall clocks that are wrong by up to years, and about tickets and other state that expires. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -10,7 +10,7 @@
 #define MINUTE_MS 60000
 #define HOUR_MS (60ll * MINUTE_MS)
 #define DAY_MS (24 * HOUR_MS)
-#define OFF_MAX_MS 60000 /* clocks_off and how long pings take, and more */
+#define OFF_MAX_MS 60000 /* Above the tolerated clock offset plus a ping's delay. */
 #define SOON_MS 15000
 #define ROOT 0
 #define CHUNKY_BYTES 200000
@@ -20,11 +20,11 @@ static struct drill *begin(struct script *s, uint32_t nodes, uint32_t founders) 
     if (!s->failed) {
         sim_promise_wall(d->stage.swarm.sim, OFF_MAX_MS);
     }
-    drill_pass(d, SOON_MS); /* leadership has gone where the placement wants it */
+    drill_pass(d, SOON_MS); /* Lets the leaders move to their preferred nodes. */
     return d;
 }
 
-/* Everybody can be asked, and answers within reason. */
+/* Checks that a put and a get succeed on every founder. */
 static void use(struct drill *d, const char *when) {
     for (uint32_t node = 1; node <= d->stage.founders; node++) {
         int rc = drill_put(d, node, "a", 100);
@@ -33,13 +33,13 @@ static void use(struct drill *d, const char *when) {
     }
 }
 
-/* What the leader did with a wrong clock outlived it: its stamps lay in the future, and no stamp goes back. */
+/* A group's time never goes back, so a leader whose clock is ahead must not stamp entries with it. */
 void scenario_clock_leads(struct script *s) {
     struct drill *d = begin(s, 4, 3);
     uint32_t leader = drill_leader(d, ROOT);
     drill_set_clock(d, leader, 400 * DAY_MS);
     for (int i = 0; i < 6; i++) {
-        drill_invite(d, 4, leader, 0); /* an entry with a stamp */
+        drill_invite(d, 4, leader, 0); /* Appends a stamped entry to the root group. */
         use(d, "while a leader's clock is ahead");
         drill_pass(d, 5000);
     }
@@ -62,7 +62,7 @@ static uint32_t count_led(struct drill *d, uint32_t node) {
 struct led {
     struct drill *drill;
     uint32_t node;
-    bool some; /* wanted: it leads some, or none */
+    bool some; /* Wait until it leads some groups, instead of none. */
 };
 
 static bool leads(const void *ctx) {
@@ -79,7 +79,7 @@ void scenario_clock_hands_over(struct script *s) {
         script_expect(s, drill_until(d, SOON_MS, leads, &none), "node %" PRIu32 " leads on with a wrong clock", node);
         use(d, "while a clock is a day off");
         script_expect(s, leads(&none), "node %" PRIu32 " leads again with a wrong clock", node);
-        /* When nobody else can, it does: the others are away in turn, and no majority of clocks agrees. */
+        /* With another node isolated, the node is needed for the quorum, although no majority of clocks agrees. */
         uint32_t away = drill_other(d, node, 0);
         drill_isolate(d, away, true);
         drill_pass(d, SOON_MS);
@@ -155,7 +155,7 @@ void scenario_clock_joining(struct script *s) {
     drill_end(d);
 }
 
-/* No monotonic clock has seen how long the swarm was down: the wall clocks tell, and one of them lies. */
+/* After a full restart only the wall clocks can measure the downtime, and one of them is wrong. */
 void scenario_clock_restart(struct script *s) {
     struct drill *d = begin(s, 5, 3);
     uint32_t leader = drill_leader(d, ROOT);
@@ -165,21 +165,21 @@ void scenario_clock_restart(struct script *s) {
         drill_crash(d, node, SIM_CRASH_POWER);
     }
     drill_pass(d, 1000);
-    drill_start(d, leader); /* first, so that it may well lead again */
+    drill_start(d, leader); /* First, so that it is likely to lead again. */
     drill_pass(d, SOON_MS);
     drill_start(d, drill_other(d, leader, 0));
     drill_pass(d, SOON_MS);
-    /* Two clocks, of which one lies, and nobody can tell which: what is stored is not dated ahead of both. */
+    /* Two clocks disagree, and either could be the wrong one. A new file must not get the later date. */
     script_expect(s, drill_put(d, leader, "b", 100) == 0 && drill_get(d, leader, "b") == 0,
                   "two of three, one with a wrong clock, store nothing after a restart");
     drill_start(d, drill_other(d, leader, drill_other(d, leader, 0)));
     script_expect(s, drill_leader(d, ROOT) != 0, "nobody leads the root");
     drill_pass(d, SOON_MS);
     use(d, "after a restart with a wrong clock");
-    drill_start(d, 4); /* with the ticket from before */
+    drill_start(d, 4); /* Uses the ticket from before the restart. */
     script_expect(s, drill_ready(d, 4, 2 * SOON_MS),
                   "a ticket of an hour is gone after a minute, for a clock that was off");
-    /* And the other way round: all clocks come back far behind what the log holds. */
+    /* The opposite case: all clocks restart far behind the log's time. */
     for (uint32_t node = 1; node <= 4; node++) {
         drill_crash(d, node, SIM_CRASH_POWER);
         drill_set_clock(d, node, -DAY_MS);
@@ -188,7 +188,7 @@ void scenario_clock_restart(struct script *s) {
     drill_pass(d, SOON_MS);
     drill_invite(d, 5, leader, 2 * MINUTE_MS);
     drill_pass(d, 3 * MINUTE_MS);
-    swarm_node(&d->stage.swarm, 5)->newcomer = true; /* it is to be refused */
+    swarm_node(&d->stage.swarm, 5)->newcomer = true; /* Its join is expected to fail. */
     drill_start(d, 5);
     script_expect(s, !drill_ready(d, 5, SOON_MS), "a ticket outlives its time, for clocks that are behind the log");
     drill_pass(d, SOON_MS);
@@ -200,7 +200,7 @@ void scenario_clock_restart(struct script *s) {
     drill_end(d);
 }
 
-/* A ticket lasts as long as it says, while all the clocks are set at once: people do that, and time servers. */
+/* A ticket keeps its lifetime when all clocks are stepped at once, as by an operator or a time server. */
 void scenario_ticket_lasts(struct script *s) {
     struct drill *d = begin(s, 6, 3);
     static const int64_t offs[] = {2 * DAY_MS, -2 * DAY_MS};
@@ -223,7 +223,7 @@ void scenario_ticket_lasts(struct script *s) {
         drill_set_clock(d, node, -400 * DAY_MS);
     }
     drill_pass(d, MINUTE_MS);
-    swarm_node(&d->stage.swarm, 6)->newcomer = true; /* it is to be refused */
+    swarm_node(&d->stage.swarm, 6)->newcomer = true; /* Its join is expected to fail. */
     drill_start(d, 6);
     script_expect(s, !drill_ready(d, 6, SOON_MS), "a ticket lives on when all clocks were set back");
     drill_pass(d, SOON_MS);
@@ -244,8 +244,10 @@ static bool no_refs(const void *ctx) {
     return (rows == 0) == !((const struct led *)ctx)->some;
 }
 
-/* The log holds dates of tomorrow, and after a restart no group hears a command: what waits for time to pass in it must
- * not wait for the wall clocks to come to tomorrow. */
+/*
+ * The log's stamps are a day ahead, and the groups are idle after a restart. Abandoned references must still expire,
+ * without waiting for the wall clocks to catch up.
+ */
 void scenario_clock_settles(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 3, .settle_ms = 5000});
     const struct led some = {d, 0, true}, none = {d, 0, false};
@@ -280,7 +282,7 @@ struct admitted {
     enum member_state state;
 };
 
-/* The first founder that is up knows of a member in that state. */
+/* Returns whether the first running founder's table has a member in this state. */
 static bool somebody_is(const void *ctx) {
     const struct admitted *a = ctx;
     const struct members *m = NULL;
@@ -296,7 +298,7 @@ static bool somebody_is(const void *ctx) {
     return false;
 }
 
-/* Its row would stand in the table for ever, and would count wherever members are counted. */
+/* An admitted node that never comes up must be removed. Otherwise it would count as a member forever. */
 void scenario_never_up(struct script *s) {
     struct drill *d =
         drill_new(s, &(const struct drill_options){.nodes = 4, .founders = 3, .bits = 3, .join_after_ms = MINUTE_MS});
@@ -306,7 +308,7 @@ void scenario_never_up(struct script *s) {
     script_arose(s, drill_until(d, SOON_MS, somebody_is, &joining), "a newcomer is admitted");
     drill_crash(d, 4, SIM_CRASH_POWER);
     drill_pass(d, MINUTE_MS / 2);
-    drill_crash(d, drill_leader(d, ROOT), SIM_CRASH_PROCESS); /* who leads then has not seen it come */
+    drill_crash(d, drill_leader(d, ROOT), SIM_CRASH_PROCESS); /* The next leader has not seen the admission. */
     script_expect(s, somebody_is(&joining) && !somebody_is(&gone), "a newcomer is given up before its time");
     for (uint32_t node = 1; node <= 3; node++) {
         drill_pass(d, 1000);
@@ -322,7 +324,7 @@ void scenario_never_up(struct script *s) {
     drill_end(d);
 }
 
-/* Nobody writes in a group after a start, and all clocks are behind its last entry: its time passes all the same. */
+/* After a restart, a group is idle and all clocks are behind its last entry. Its time must still advance. */
 void scenario_clock_behind(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 3});
     for (uint32_t node = 1; node <= 3; node++) {

@@ -14,11 +14,14 @@
 #define NODES 3
 #define FILES 6
 #define RESPONSE_MS 60000
-#define NO_REUSE_BYTES ((uint64_t)48 << 20) /* so little free space that chunks may not even take freed pages */
+#define NO_REUSE_BYTES ((uint64_t)48 << 20) /* So little free space that chunks may not even reuse freed pages. */
 
 static const struct coded_count all_shards = {.shards = NODES}, all_copies = {.copies = NODES};
 
-/* Node 3 cannot store its shard. Two shards must neither be acknowledged, nor be made of the copies later. */
+/*
+ * Node 3 cannot store its shard. The put must fall back to full copies, and these must not be converted to just two
+ * shards.
+ */
 static struct coded_file put_without_third(struct drill *d, const char *when) {
     uint64_t fallbacks = coded_metrics(d).chunks_coded_fallbacks;
     struct coded_file f = coded_put(d);
@@ -84,7 +87,7 @@ void scenario_coded_full_disk(struct script *s) {
     fill_all(d, false);
     drill_pass(d, 3000);
     coded_set_class(d, STORAGE_REPLICATED, 0);
-    fill_all(d, true); /* after the check of free space, and before the first chunk is decoded */
+    fill_all(d, true); /* After the check of free space, and before the first chunk is decoded. */
     for (uint32_t node = 1; node <= NODES; node++) {
         sim_disk_fill(drill_host(d, node), NO_REUSE_BYTES);
     }
@@ -106,7 +109,9 @@ static void expect_done(struct drill *d, const struct drill_call *call, const ch
     script_expect(d->script, drill_heard(d, call, RESPONSE_MS) && call->result.status == 0, "%s fails", what);
 }
 
-/* The second put finds its chunk stored, so the third one asks the replicas before it sends any bytes. */
+/*
+ * The second put finds its chunk already stored, so the third one checks with the replicas before it sends any bytes.
+ */
 void scenario_coded_shared(struct script *s) {
     const struct user_request copy = {.kind = USER_COPY, .name = CODED_BUCKET "/again", .after = "copies/whole"};
     struct drill *d = coded_drill(s, NODES, NODES);

@@ -12,11 +12,11 @@
 #include "simnet/swarm/holdings.h"
 
 #define CHANGE_MS 60000
-#define BATCH_HANG_MS 8000      /* less than makes a node stop its pings */
-#define DECODING_STARTS_MS 5000 /* half of the time between two walks */
+#define BATCH_HANG_MS 8000      /* Too short to make the node stop its pings. */
+#define DECODING_STARTS_MS 5000 /* Half of the time between two walks. */
 #define RACING_PUTS 12
 #define LARGE_FILE_SIZE ((uint64_t)15 << 20)
-#define SMALL_CAPACITY ((uint64_t)16 << 20) /* enough for half of the large file, but not for all of it */
+#define SMALL_CAPACITY ((uint64_t)16 << 20) /* Enough for half of the large file, but not for all of it. */
 
 static bool is_joint(const void *ctx) {
     struct drill *d = ((const struct coded_file *)ctx)->drill;
@@ -83,7 +83,7 @@ void scenario_coded_shrink(struct script *s) {
 void scenario_joint_batch(struct script *s) {
     struct drill *d = coded_drill(s, 3, 3);
     const struct coded_file any = {.drill = d};
-    drill_pass(d, 15000); /* for the leadership to follow the placement */
+    drill_pass(d, 15000); /* Lets the leader move to its preferred node. */
     uint32_t leader = drill_leader(d, CODED_GROUP), victim = placed_host(d, 2);
     script_arose(s, victim != leader, "a follower stays");
     coded_throttle(d, victim, true);
@@ -110,7 +110,10 @@ static void set_replicas(const struct coded_file *f, uint32_t replicas, struct c
     coded_await(f, wanted, when);
 }
 
-/* The promises are checked at each configuration on the way. Marks of coded writes race with the step below three. */
+/*
+ * The durability of acknowledged data is checked at each intermediate configuration. The marks of coded writes race
+ * with the change to two replicas.
+ */
 void scenario_coded_replicas(struct script *s) {
     struct drill *d = coded_drill(s, 5, 5);
     struct coded_file f = coded_put_shards(d, 5);
@@ -128,7 +131,7 @@ void scenario_coded_replicas(struct script *s) {
     drill_end(d);
 }
 
-/* Any two of the three nodes include one of these. */
+/* Sets the capacity of nodes 1 and 2. Any two of the three nodes include one of them. */
 static void set_capacities(struct drill *d, uint64_t bytes) {
     const struct member_settings settings = {.which = SETTING_ALLOWED, .allowed = bytes};
     for (uint32_t node = 1; node <= 2; node++) {
@@ -194,7 +197,7 @@ void scenario_coded_new_leader(struct script *s) {
     struct drill *d = coded_drill(s, 4, 4);
     struct coded_file f = coded_put_shards(d, 4);
     const uint32_t victim = placed_host(d, 3);
-    drill_pass(d, CODED_PASSES_MS); /* until the file's reference is confirmed */
+    drill_pass(d, CODED_PASSES_MS); /* Until the file's reference is confirmed. */
     coded_lose_chunks(d, victim);
     coded_throttle(d, victim, true);
     drill_start(d, victim);

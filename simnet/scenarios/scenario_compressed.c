@@ -13,7 +13,7 @@
 
 #define NODES 3
 #define RESPONSE_MS 60000
-#define SAVES_MOST 1 /* random bytes in every 8: a copy is smaller than a shard */
+#define SAVES_MOST 1 /* Random bytes in every 8. A compressed copy is then smaller than a shard. */
 #define SAVES_LITTLE 5
 
 static const struct coded_count all_shards = {.shards = NODES}, all_copies = {.copies = NODES};

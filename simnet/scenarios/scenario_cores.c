@@ -1,13 +1,15 @@
-/* Traps of consensus that need this message to be late and that batch to be lost: on bare cores, where the script
- * decides. */
+/*
+ * Raft safety scenarios that depend on one particular late message or lost batch. They run on bare cores (cores.h),
+ * where the script controls both.
+ */
 #include <inttypes.h>
 
 #include "crypto/errors.h"
 #include "simnet/scenarios/cores.h"
 #include "simnet/scenarios/scenarios.h"
 
-#define LONG_MS 20000    /* for everything to come right */
-#define ELECTION_MS 4500 /* two elections at their slowest */
+#define LONG_MS 20000    /* Enough for the group to recover fully. */
+#define ELECTION_MS 4500 /* Two elections at their slowest. */
 
 static struct raft_config joint_of_five(void) {
     struct raft_config config = {0};
@@ -19,7 +21,7 @@ static struct raft_config joint_of_five(void) {
     return config;
 }
 
-/* Voters 1, 2, 3 with leader 1; 4 and 5 are learners that know everything. */
+/* Creates voters 1, 2 and 3 with leader 1, and up-to-date learners 4 and 5. */
 static struct cores *three_and_two(struct script *s) {
     struct cores *c = cores_new(s, 3);
     struct raft_config config = {0};
@@ -53,7 +55,7 @@ static uint64_t count_voters(const struct cores *c, uint64_t id) {
     return count;
 }
 
-/* Of the entry at this index; 0: there is none. */
+/* Returns the term of the entry at this index, or 0 if there is none. */
 static uint64_t term_at(const struct cores *c, uint64_t id, uint64_t index) {
     const struct raft_entry *e = c->cores[id].raft ? raft_entry_at(c->cores[id].raft, index) : NULL;
     return e ? e->term : 0;
@@ -63,7 +65,7 @@ static bool is_joint(const struct cores *c, uint64_t id) {
     return c->cores[id].raft && raft_config_joint(raft_config(c->cores[id].raft));
 }
 
-/* Somebody leads, has committed in its term, and everybody who is up knows it. */
+/* Checks liveness: a leader is elected, it commits a new entry, and every running replica learns of the commit. */
 static void comes_right(struct script *s, struct cores *c) {
     cores_pass(c, LONG_MS);
     uint64_t leader = cores_leader(c);
@@ -83,7 +85,7 @@ static void comes_right(struct script *s, struct cores *c) {
     }
 }
 
-/* The same of five, once nobody is cut off any more. */
+/* Reconnects cores 1 to 5, then checks liveness. */
 static void comes_right_together(struct script *s, struct cores *c) {
     for (uint64_t id = 1; id <= 5; id++) {
         cores_isolate(c, id, false);
@@ -117,7 +119,7 @@ void scenario_config_on_append(struct script *s) {
     cores_free(c);
 }
 
-/* The leader and those who are to come have the joint configuration; two of the three old voters do not. */
+/* The leader and the new voters have the joint configuration, but two of the three old voters do not. */
 void scenario_new_half_alone(struct script *s) {
     struct cores *c = three_and_two(s);
     const struct raft_config joint = joint_of_five();
@@ -142,7 +144,7 @@ void scenario_single_step(struct script *s) {
     struct cores *c = cores_new(s, 4);
     cores_create(c, 5);
     cores_elect(c, 1);
-    /* 1 appends a configuration with 5 in it, which nobody hears of. */
+    /* 1 appends a configuration that adds 5. No other voter receives it. */
     struct raft_config wider = {0}, narrower = {0};
     for (uint64_t id = 1; id <= 5; id++) {
         cores_row(&wider, id, id == 5 ? RAFT_VOTER : RAFT_VOTER | RAFT_VOTER_OLD);
@@ -151,7 +153,7 @@ void scenario_single_step(struct script *s) {
     cores_cut(c, 1, 5, false);
     script_arose(s, cores_change(c, 1, &wider) == 0, "the first leader appends its configuration");
     cores_pass(c, 50);
-    /* 2 is elected; nothing of its term is committed yet. */
+    /* 2 is elected, but cannot commit an entry of its term yet. */
     for (uint64_t to = 3; to <= 4; to++) {
         cores_hold(c, 2, to, 1u << RAFT_APPEND);
     }
@@ -206,7 +208,7 @@ void scenario_joint_leaderless(struct script *s) {
 
 /* ---- elections --------------------------------------------------------------------------------------------------- */
 
-/* 1 and 4 ask for votes of the same term, and nobody has heard them. */
+/* Makes 1 and 4 candidates of the same term, with their vote requests held back. Returns the term. */
 static uint64_t two_candidates(struct script *s, struct cores *c) {
     const unsigned votes = 1u << RAFT_VOTE | 1u << RAFT_VOTE_REPLY;
     for (uint64_t from = 1; from <= 5; from++) {
@@ -237,7 +239,7 @@ void scenario_vote_forgotten(struct script *s) {
     cores_crash(c, 1);
     cores_boot(c, 1);
     uint64_t term = two_candidates(s, c);
-    /* 3 takes the term from the refusal of a pre-vote: so the vote after that raises no term. */
+    /* 3 learns the term from a rejected pre-vote, so its later vote changes only the vote and not the term. */
     for (uint64_t to = 1; to <= 5; to++) {
         cores_hold(c, 3, to, to == 1 ? 0 : CORES_ALL_KINDS);
     }
@@ -245,7 +247,7 @@ void scenario_vote_forgotten(struct script *s) {
     cores_pass(c, 3);
     script_arose(s, cores_status(c, 3).term == term && c->cores[3].hard.term == term && c->cores[3].hard.vote == 0,
                  "a voter in the term that has not voted");
-    /* It promises 1 its vote, and crashes before that is durable: the promise must not have been heard. */
+    /* 3 votes for 1 while its disk is stuck. The vote must not be sent before it is durable. */
     c->cores[3].stuck = true;
     cores_hold(c, 3, 1, CORES_ALL_KINDS);
     cores_hold(c, 3, 4, CORES_ALL_KINDS);
@@ -261,7 +263,8 @@ void scenario_vote_forgotten(struct script *s) {
     c->cores[3].stuck = false;
     cores_boot(c, 3);
     script_expect(s, c->cores[3].raft && raft_hard(c->cores[3].raft).vote == 1, "a vote is forgotten by a restart");
-    c->favourite = UINT64_MAX; /* until it may vote: it could have heard a leader just before the crash */
+    /* Freezes all timers while 3 waits out the time after a restart in which it may not vote. */
+    c->favourite = UINT64_MAX;
     cores_pass(c, ELECTION_MS);
     c->favourite = 0;
     script_arose(s, cores_waiting(c, 4, 3, RAFT_VOTE) == 1, "a second candidate of the term");
@@ -282,7 +285,7 @@ void scenario_stale_read(struct script *s) {
     struct cores *c = cores_new(s, 3);
     cores_elect(c, 1);
     cores_pass(c, 300);
-    /* 1 commits an entry and answers for it; 2 has it, and does not know that it is committed. */
+    /* 1 commits an entry, which it may then acknowledge. 2 has the entry, but does not know that it is committed. */
     cores_cut(c, 1, 3, true);
     c->cores[2].stuck = true;
     uint64_t index = cores_propose(c, 1, "acknowledged");
@@ -300,7 +303,7 @@ void scenario_stale_read(struct script *s) {
     script_arose(s, cores_leads(c, 2) && cores_status(c, 2).commit < index,
                  "a leader that does not know the last commit");
     script_expect(s, cores_read(c, 2, 77) == 0, "a leader refuses a read");
-    cores_pass(c, 800); /* heartbeats are answered: a quorum says that 2 leads */
+    cores_pass(c, 800); /* A quorum confirms 2's leadership by heartbeat. */
     script_expect(s, c->cores[2].read_count == 0, "a read is answered before an entry of the term is committed");
     cores_hold(c, 2, 3, 0);
     cores_pass(c, 800);
@@ -312,8 +315,10 @@ void scenario_stale_read(struct script *s) {
     cores_free(c);
 }
 
-/* A candidate's disk finishes what it was given before the candidacy. Were others asked for their votes by then, the
- * candidate could win, lose its disk's last write, and vote for somebody else. */
+/*
+ * A candidate's disk completes a batch from before the candidacy. If that triggered the vote requests, the candidate
+ * could win, lose its own vote in a crash, and then vote for another core.
+ */
 void scenario_candidacy_forgotten(struct script *s) {
     struct cores *c = cores_new(s, 3);
     cores_elect(c, 1);
@@ -355,7 +360,10 @@ static void campaigns_in_vain(struct script *s, struct cores *c, uint64_t id, co
     cores_isolate(c, id, true);
 }
 
-/* What was committed is in the logs of 1, 2 and 3; 4 has more entries, of an earlier term, and 5 less of the same. */
+/*
+ * The committed entries are on 1, 2 and 3. 4 has a longer log that ends in an earlier term, and 5 has a shorter log of
+ * the same term. Neither may be elected.
+ */
 void scenario_unfit(struct script *s) {
     struct cores *c = cores_new(s, 5);
     cores_elect(c, 4);
@@ -384,9 +392,9 @@ void scenario_unfit(struct script *s) {
 
 /* ---- leases ------------------------------------------------------------------------------------------------------ */
 
-#define LEASE_MS 800 /* the shortest election takes 1000 */
+#define LEASE_MS 800 /* The minimum election timeout is 1000 ms. */
 
-/* Whether one of the answers that came since `from` shows less than what was committed when it was asked for. */
+/* Returns whether a read result from position `from` on succeeded with an index below `index`. */
 static bool stale_answer(const struct core *n, size_t from, uint64_t index) {
     for (size_t i = from; i < n->read_count; i++) {
         if (n->reads[i].status == 0 && n->reads[i].index < index) {
@@ -396,14 +404,14 @@ static bool stale_answer(const struct core *n, size_t from, uint64_t index) {
     return false;
 }
 
-/* The first read of a group at rest asks a quorum, and gets a lease. */
+/* Acquires the lease: the first read of an idle group needs a quorum round. */
 static void read_first(struct cores *c) {
     (void)cores_read(c, 1, 0);
     cores_pass(c, 10);
     c->cores[1].read_count = 0;
 }
 
-/* The leader hands over: the next one is elected at once, while the lease of the old one would hold for long. */
+/* After a leadership transfer, the new leader is elected at once, long before the old leader's lease would expire. */
 void scenario_lease_handed_over(struct script *s) {
     struct cores *c = cores_new_leased(s, 3, LEASE_MS);
     cores_elect(c, 1);
@@ -438,8 +446,10 @@ void scenario_lease_handed_over(struct script *s) {
     cores_free(c);
 }
 
-/* The leader is cut off; it goes on to be asked until another has taken over, and beyond. The hosts of the others, if
- * they tell of nodes at all, have lost its node at once. */
+/*
+ * The leader is isolated, and keeps getting reads before and after another core takes over. With leases, the others
+ * learn at once that its node is unreachable.
+ */
 static void deposed(struct script *s, uint32_t lease_ms) {
     struct cores *c = cores_new_leased(s, 3, lease_ms);
     cores_elect(c, 1);
@@ -458,7 +468,7 @@ static void deposed(struct script *s, uint32_t lease_ms) {
         script_expect(s, !stale_answer(&c->cores[1], answered, index),
                       "a deposed leader answers %" PRIu64 " ms after another took over", c->now_ms - taken_ms);
         if (ms % 100 == 0 && index == 0) {
-            cores_campaign(c, 2); /* impatient: whoever has just heard the leader must not help it */
+            cores_campaign(c, 2); /* Too early: a recent follower of the leader must refuse its vote. */
         }
         cores_pass(c, 10);
         if (index == 0 && cores_leader(c) > 1) {
@@ -518,7 +528,7 @@ void scenario_heartbeat_commit(struct script *s) {
     }
     cores_pass(c, 300);
     script_arose(s, cores_status(c, 2).commit > own, "the others have committed past the end of its log");
-    /* It hears heartbeats of the leader that say how far is committed, and nothing that compares logs. */
+    /* 1 receives the leader's heartbeats with their commit index, but no append that would compare the logs. */
     cores_hold(c, 2, 1, 1u << RAFT_APPEND);
     cores_isolate(c, 1, false);
     cores_cut(c, 1, 3, true);
@@ -555,7 +565,9 @@ void scenario_ack_aba(struct script *s) {
     script_arose(s, term_at(c, 3, index) != term, "the acknowledged entries are gone");
     cores_isolate(c, 1, false);
     cores_pass(c, 500);
-    /* 1 leads again, with 3 and one other to be asked; nobody but itself and 2 has what it appends. */
+    /*
+     * 1 leads again, but only itself and 2 receive its new entries. The old acknowledgement of 3 would make a majority.
+     */
     cores_cut(c, 1, 3, true);
     cores_elect(c, 1);
     cores_cut(c, 1, 4, true);
@@ -581,7 +593,7 @@ void scenario_ack_aba(struct script *s) {
     cores_free(c);
 }
 
-/* A batch becomes durable when the index that it wrote holds another entry already, which is not durable. */
+/* A batch becomes durable after its entry was replaced by another at the same index, which is not yet durable. */
 void scenario_durable_aba(struct script *s) {
     struct cores *c = cores_new(s, 5);
     cores_elect(c, 1);
@@ -597,7 +609,7 @@ void scenario_durable_aba(struct script *s) {
     cores_hold(c, 3, 2, 1u << RAFT_APPEND_REPLY);
     cores_elect(c, 2);
     cores_pass(c, 300);
-    /* What 3 refused or asked for goes to 2; what it promises waits. */
+    /* Lets 3's rejections through until 2 has replaced the entry, then holds back its acknowledgements. */
     for (int i = 0;
          i < 10 && cores_status(c, 3).last >= index && term_at(c, 3, index) != cores_status(c, 2).term && !s->failed;
          i++) {
@@ -621,7 +633,7 @@ void scenario_durable_aba(struct script *s) {
     cores_free(c);
 }
 
-/* 2 leads, has sent 3 its own log, and goes on. */
+/* 2 becomes leader, replicates its log to 3, and appends more entries. */
 static void follows_another(struct cores *c, bool rebooted) {
     cores_isolate(c, 1, true);
     if (!rebooted) {
@@ -630,7 +642,7 @@ static void follows_another(struct cores *c, bool rebooted) {
     } else {
         cores_hold(c, 2, 3, 1u << RAFT_APPEND | 1u << RAFT_HEARTBEAT);
         cores_win(c, 2);
-        c->cores[3].stuck = true; /* nothing it gets is applied before it crashes */
+        c->cores[3].stuck = true; /* 3 applies nothing before it crashes. */
         cores_hold(c, 2, 3, 0);
         cores_pass(c, 300);
     }
@@ -639,7 +651,7 @@ static void follows_another(struct cores *c, bool rebooted) {
     }
     c->cores[3].stuck = true;
     cores_pass(c, 50);
-    if (rebooted) { /* what it holds it has still; that most of it is committed it knows no more */
+    if (rebooted) { /* 3 keeps its log, but forgets that most of it is committed. */
         while (cores_persist_one(c, 3)) {
         }
         cores_crash(c, 3);
@@ -647,7 +659,7 @@ static void follows_another(struct cores *c, bool rebooted) {
     }
 }
 
-/* A snapshot that was begun before a truncation is complete after it. */
+/* A snapshot from an old leader arrives after the follower's log has moved past it. */
 static void snapshot_late(struct script *s, bool rebooted) {
     struct cores *c = cores_new(s, 3);
     cores_elect(c, 1);
@@ -690,8 +702,10 @@ void scenario_snapshot_truncation(struct script *s) {
     }
 }
 
-/* The disk stops after the installation of a snapshot was handed to it, with entries queued behind: whatever the crash
- * keeps must be a log that starts. */
+/*
+ * A core crashes with a snapshot installation and later entries queued for its disk. It must be able to restart,
+ * however many of these batches are durable.
+ */
 void scenario_snapshot_crash(struct script *s) {
     for (int kept = 0; kept <= 3 && !s->failed; kept++) {
         struct cores *c = cores_new(s, 3);

@@ -1,4 +1,4 @@
-/* Scenarios about what is on which disk at which moment, with whole nodes. */
+/* Scenarios about hung and slow disks, power cuts, and the durability of acknowledged writes. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -6,7 +6,7 @@
 #include "simnet/scenarios/drill.h"
 #include "simnet/scenarios/scenarios.h"
 
-#define CHUNKY 300000 /* bytes: in chunks, not inline */
+#define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
 #define SOON_MS 10000
 
 static const struct drill_options three = {.nodes = 3, .bits = 2};
@@ -30,12 +30,12 @@ void scenario_hung_disk(struct script *s) {
     drill_end(d);
 }
 
-/* The log goes on: what is put at the leader is committed, and nobody hears what became of a removal. */
+/* Only the leader's state store hangs. Its log still commits, but it cannot apply the removal and return a result. */
 void scenario_hung_state(struct script *s) {
     struct drill *d = drill_new(s, &three);
     uint32_t group = drill_group(d, "a");
     script_expect(s, drill_put(d, 1, "a", 100) == 0, "a put fails while all is well");
-    drill_pass(d, 10000); /* until leadership is where it is wanted */
+    drill_pass(d, 10000); /* Lets the leaders move to their preferred nodes. */
     uint32_t leader = drill_leader(d, group);
     uint32_t other = drill_other(d, leader, 0);
     drill_hang_one(d, leader, DISK_META, 60000);
@@ -50,8 +50,7 @@ void scenario_hung_state(struct script *s) {
     drill_end(d);
 }
 
-/* A file's chunks are on three of five nodes. One holder's disk answers seconds later than it used to: no get waits for
- * it. */
+/* Each chunk is on three of five nodes. One holder's disk suddenly takes seconds, and no get may wait for it. */
 void scenario_late_copy(struct script *s) {
     enum { FILES = 12, LATE_MS = 4000 };
     static const struct drill_options five = {.nodes = 5, .bits = 2};
@@ -61,7 +60,7 @@ void scenario_late_copy(struct script *s) {
         (void)snprintf(name, sizeof(name), "f%d", i);
         script_expect(s, drill_put(d, 1, name, CHUNKY) == 0, "a put fails while all is well");
     }
-    for (uint32_t node = 1; node <= 5; node++) { /* so that everybody knows how long the others take */
+    for (uint32_t node = 1; node <= 5; node++) { /* Lets every node measure its peers' latency. */
         for (int i = 0; i < FILES; i++) {
             (void)snprintf(name, sizeof(name), "f%d", i);
             script_expect(s, drill_get(d, node, name) == 0, "a get fails while all is well");
@@ -77,7 +76,7 @@ void scenario_late_copy(struct script *s) {
     drill_end(d);
 }
 
-/* Only where the chunks lie: the node goes on, and does without them. */
+/* Only the chunk store hangs. The node must keep serving from the other nodes' copies. */
 void scenario_hung_chunks(struct script *s) {
     struct drill *d = drill_new(s, &three);
     script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails while all is well");
@@ -96,7 +95,7 @@ void scenario_hung_chunks(struct script *s) {
     drill_end(d);
 }
 
-/* A name of that group. */
+/* Finds a file name that belongs to this group. */
 static void find_name(struct drill *d, uint32_t group, char *out, size_t out_size) {
     for (int i = 0; i < 1000; i++) {
         snprintf(out, out_size, "turn %d", i);
@@ -106,7 +105,7 @@ static void find_name(struct drill *d, uint32_t group, char *out, size_t out_siz
     }
 }
 
-/* Something is asked of each group: a disk that nobody needs may hang unnoticed. */
+/* Each group gets a request, because a hung disk may go unnoticed while it is idle. */
 void scenario_hung_disks_in_turn(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 2});
     uint32_t deposed = 0;
@@ -142,7 +141,7 @@ static void start_all(struct drill *d) {
     }
 }
 
-/* The power goes in the very event in which a user hears that something is stored. */
+/* The power fails in the same event in which the client receives the acknowledgement. */
 void scenario_power_cut_single(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 1, .bits = 1, .replicas = 1});
     for (uint32_t i = 0; i < 12; i++) {
@@ -198,8 +197,10 @@ static bool no_chunks(const void *ctx) {
     return drill_rows(*(struct drill *const *)ctx, 1, DISK_CHUNKS, TABLE_CHUNKS) == 0;
 }
 
-/* The last reference to a chunk goes, and with it the bytes; another comes, and the bytes with it. Then the state is
- * lost that came of both, and made anew from the log: that must not take the bytes away. */
+/*
+ * A chunk's last reference is removed and its bytes are deleted. A new put then stores it again. A power cut loses the
+ * applied state of both, and replaying the removal from the log must not delete the bytes.
+ */
 void scenario_stored_again(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 1, .bits = 0, .replicas = 1});
     uint32_t group = drill_group(d, "a"), taken_back = 0;
@@ -226,7 +227,7 @@ void scenario_stored_again(struct script *s) {
     drill_end(d);
 }
 
-/* ---- I1: a replica's state and its applied index are one --------------------------------------------------------- */
+/* ---- I1: a replica's state and its applied index are atomic ------------------------------------------------------ */
 
 struct lag {
     struct drill *drill;
@@ -263,14 +264,14 @@ void scenario_applied_apart(struct script *s) {
     drill_end(d);
 }
 
-/* ---- much to delete --------------------------------------------------------------------------------------------- */
+/* ---- mass deletion ----------------------------------------------------------------------------------------------- */
 
 #define MANY 240
-#define ONE_PIECE 60000     /* bytes */
-#define DELETES_SLOWLY 600u /* a chunk in some 55 ms, all of them in 13 s */
+#define ONE_PIECE 60000     /* Bytes. */
+#define DELETES_SLOWLY 600u /* About 55 ms per chunk, and 13 s for all. */
 #define BESIDE_MS 5000
 
-/* Everything is removed from disks that take their time to delete: what is stored next does not wait for that. */
+/* All files are removed on disks that delete slowly. The next put must not wait for the deletions. */
 void scenario_much_to_delete(struct script *s) {
     struct drill *d = drill_new(s, &three);
     struct drill_call *calls[MANY];
@@ -289,7 +290,7 @@ void scenario_much_to_delete(struct script *s) {
     for (uint32_t i = 0; i < MANY; i++) {
         script_expect(s, drill_heard(d, calls[i], SOON_MS), "a file cannot be removed");
     }
-    drill_pass(d, 1000); /* their references are given up */
+    drill_pass(d, 1000); /* Lets their references be released. */
     struct drill_call *next = drill_ask(d, 1, USER_PUT, "next", ONE_PIECE, CLIENT_ANY);
     script_expect(s, drill_heard(d, next, BESIDE_MS) && next->result.status == 0,
                   "nothing can be stored while much is deleted");
@@ -300,9 +301,12 @@ void scenario_much_to_delete(struct script *s) {
     drill_end(d);
 }
 
-/* ---- I6: stored is what a majority holds ------------------------------------------------------------------------- */
+/* ---- I6: acknowledged chunks are on a majority ------------------------------------------------------------------- */
 
-/* One disk of three lags far behind; at the acknowledgement the power goes, and one of the two others stays away. */
+/*
+ * One of three disks lags far behind. The power fails at the acknowledgement, and one of the two other nodes stays
+ * down.
+ */
 void scenario_stored_on_one(struct script *s) {
     struct drill *d = drill_new(s, &three);
     for (uint32_t i = 0; i < 6; i++) {

@@ -8,7 +8,7 @@
 #include "simnet/swarm/machines.h"
 #include "simnet/swarm/witness.h"
 
-#define CHUNKY 40000 /* bytes: in chunks, not inline */
+#define CHUNKY 40000 /* Bytes. Large enough to be stored in chunks. */
 #define FILES 12
 #define SOON_MS 10000
 #define MOVED_MS 120000
@@ -93,7 +93,7 @@ static bool becomes(struct drill *d, uint32_t host, enum member_state state, uin
     return drill_until(d, ms, has_state, &watch);
 }
 
-/* ---- hosts ---- */
+/* ---- hosts ------------------------------------------------------------------------------------------------------- */
 
 static void set_machine(struct drill *d, uint32_t machine, bool up) {
     for (uint32_t host = machine; host <= swarm_of(d)->count; host += swarm_of(d)->machines) {
@@ -147,7 +147,7 @@ void scenario_host_moves(struct script *s) {
     drill_end(d);
 }
 
-/* Hosts 1 and 5 share a machine. The second is out without the pause that separates two failure domains. */
+/* Hosts 1 and 5 share a machine. The second is marked out without the pause that separates two failure domains. */
 void scenario_host_out(struct script *s) {
     struct drill *d =
         drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 3, .machines = 4, .out_after_ms = 6 * GRACE_MS});
@@ -172,7 +172,7 @@ static void upgrade_with_space(struct script *s) {
         script_expect(s, host == 4 || drill_replicas(d, host, 4) == ERR_VERSION, "an old swarm changes its count");
         drill_pass(d, host == 4 ? 0 : SOON_MS);
     }
-    drill_pass(d, 4 * SOON_MS); /* several times the delay of a finalization */
+    drill_pass(d, 4 * SOON_MS); /* Several times the delay of a finalization. */
     await_replicas(d, 3);
     script_expect(s, !has_shared_machine(&any), "an upgraded swarm keeps two replicas on one machine");
     drill_end(d);
@@ -220,7 +220,7 @@ void scenario_host_upgrade(struct script *s) {
     upgrade_without_space(s);
 }
 
-/* ---- the replica count ---- */
+/* ---- the replica count ------------------------------------------------------------------------------------------- */
 
 /* Files are written and read while the groups change, and none of these operations may fail. */
 static void change_count(struct drill *d, uint32_t host, uint32_t replicas) {
@@ -308,7 +308,7 @@ void scenario_replica_count_space(struct script *s) {
     drill_end(d);
 }
 
-/* ---- drains ---- */
+/* ---- drains ------------------------------------------------------------------------------------------------------ */
 
 static void drain(struct drill *d, uint32_t host) {
     swarm_node(swarm_of(d), host)->leaving = true;
@@ -319,7 +319,7 @@ void scenario_drain_beside_dead(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 4, .out_after_ms = NEVER_OUT_MS});
     put_files(d, 2, "a");
     drill_crash(d, 5, SIM_CRASH_POWER);
-    drill_pass(d, s->seed % 2 ? SOON_MS : 0); /* otherwise the dead node first becomes a learner */
+    drill_pass(d, s->seed % 2 ? SOON_MS : 0); /* Without this wait, the dead node first becomes a learner. */
     drain(d, 1);
     script_expect(s, becomes(d, 1, MEMBER_GONE, MOVED_MS), "a drain waits for an unrelated dead node");
     for (uint32_t group = 0; group < group_count(d) && !s->failed; group++) {
@@ -347,11 +347,11 @@ void scenario_drain_needs_host(struct script *s) {
     drill_end(d);
 }
 
-/* ---- health ---- */
+/* ---- health ------------------------------------------------------------------------------------------------------ */
 
 struct takeover {
     struct drill *drill;
-    uint32_t *seen; /* leaders that were observed before their first commit */
+    uint32_t *seen; /* Leaders that were observed before their first commit. */
 };
 
 static bool counts_takeover_as_under(const void *ctx) {

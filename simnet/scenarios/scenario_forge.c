@@ -1,5 +1,7 @@
-/* Scenarios about one member that says what its node never would: nothing irreversible follows from one node's word
- * (I10). */
+/*
+ * Scenarios in which one member, LIAR, sends forged messages. No irreversible action may follow from a single node's
+ * report (I10).
+ */
 #include <inttypes.h>
 
 #include "crypto/check.h"
@@ -10,8 +12,8 @@
 #include "simnet/station/station.h"
 #include "simnet/swarm/forger.h"
 
-#define CHUNKY 300000 /* bytes: in chunks, not inline */
-#define GROUPS_MAX 9  /* the root, and eight arcs */
+#define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
+#define GROUPS_MAX 9  /* The root group and eight arcs. */
 #define NODES 5
 #define LIAR 5
 #define FORGED_TERM ((uint64_t)1 << 61)
@@ -19,7 +21,7 @@
 
 static const struct drill_options five = {.nodes = NODES, .bits = 3};
 
-struct replicas { /* by node and group; 0: none */
+struct replicas { /* Replica ids by node and group; 0 if none. */
     uint64_t id[NODES + 1][GROUPS_MAX];
 };
 
@@ -34,7 +36,7 @@ static uint32_t look_at_replicas(struct drill *d, struct replicas *out) {
     return count;
 }
 
-/* With nobody coming or going, whatever is another is the liar's work. */
+/* No member joins or leaves, so any change of a replica is caused by the forgery. */
 static void expect_same(struct script *s, struct drill *d, const struct replicas *before) {
     struct replicas now;
     (void)look_at_replicas(d, &now);
@@ -68,8 +70,10 @@ static void forge_at_all(struct drill *d, const struct replicas *r, enum peer_op
     }
 }
 
-/* Every replica of every other node is to remove itself, then to make place for another; and whatever id may come next
- * is said to be removed already. */
+/*
+ * The liar orders every other node to remove its replicas, then to replace them with new ones, and finally to tombstone
+ * the next replica ids.
+ */
 void scenario_forged_removal(struct script *s) {
     struct drill *d = drill_new(s, &five);
     struct replicas before;
@@ -87,7 +91,7 @@ void scenario_forged_removal(struct script *s) {
     drill_end(d);
 }
 
-/* A replica of an enormous id, which then hears of a term, as if it were led. */
+/* Creates a replica with a huge id on the node, and gives it a term so that it looks active. */
 static void forge_replica(struct drill *d, uint32_t node, uint32_t group) {
     struct swarm *w = &d->stage.swarm;
     struct replica_request req = {.group = group, .replica = (uint64_t)1 << 40, .index = 1};
@@ -97,8 +101,10 @@ static void forge_replica(struct drill *d, uint32_t node, uint32_t group) {
     forge_raft(w, LIAR, node, group, &m);
 }
 
-/* Where there is no replica, the liar has one made. Then the node loses promises, so that it retires all that it has;
- * no replica that comes later may be refused because of the liar's. */
+/*
+ * The liar creates replicas where the node has none. The node then loses journal records, so it retires all of its
+ * replicas. The forged ids must not cause later, real replicas to be rejected.
+ */
 void scenario_forged_replica(struct script *s) {
     enum { FORGETFUL = 2 };
     struct drill *d = drill_new(s, &five);
@@ -124,7 +130,7 @@ void scenario_forged_replica(struct script *s) {
     drill_end(d);
 }
 
-/* As whatever replica the liar has there, and as one that nobody knows. */
+/* Sends Raft messages with this term, both from the liar's own replica and from an unknown one. */
 static void forge_terms(struct drill *d, uint64_t term) {
     static const enum raft_message_kind kinds[] = {RAFT_HEARTBEAT, RAFT_VOTE, RAFT_APPEND, RAFT_VOTE_REPLY,
                                                    RAFT_HEARTBEAT_REPLY};
@@ -143,7 +149,10 @@ static void forge_terms(struct drill *d, uint64_t term) {
     }
 }
 
-/* A term that no elections can have reached: nobody is in it, nothing stops, and a restart changes nothing of that. */
+/*
+ * The forged term is too high for any elections to reach. No replica may adopt it, and the swarm must keep working,
+ * also after a restart.
+ */
 void scenario_forged_term(struct script *s) {
     struct drill *d = drill_new(s, &five);
     script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails while all is well");
@@ -174,7 +183,7 @@ struct liar {
     uint32_t asked;
 };
 
-/* Everybody but the liar is gone. */
+/* Encodes a member table in which all nodes but the liar are removed. */
 static void forge_delta(struct drill *d, struct buf *out) {
     const struct swarm_node *one = swarm_node(&d->stage.swarm, 1);
     if (!one->node || !one->ready) {
@@ -221,7 +230,10 @@ static void stand_in(struct drill *d, const struct forger_script *script) {
 #define FORGED_ENTRIES 1000
 #define SNAPSHOT_BODY_MAX 4096
 
-/* States of groups that the liar does not serve, as if it were their only voter: empty, and newer than anybody's. */
+/*
+ * Sends snapshots for groups of which the liar has no replica. Each is empty, newer than the real state, and names the
+ * liar as the only voter. Returns their number.
+ */
 static uint32_t forge_snapshots(struct drill *d) {
     struct swarm *w = &d->stage.swarm;
     uint32_t count = 0;
@@ -265,8 +277,11 @@ void scenario_forged_snapshot(struct script *s) {
     drill_end(d);
 }
 
-/* In its table everybody else is gone, by an epoch that is far ahead; then it says farewell to whoever knocks.
- * Meanwhile the others start anew, one by one: at a start the first word is the liar's as often as not. */
+/*
+ * The liar first serves a member table, with a much later epoch, in which all others are removed. It then sends a
+ * removal notice to every node that connects. Meanwhile the others restart in turn, because a starting node often gets
+ * the liar's report first.
+ */
 void scenario_forged_table(struct script *s) {
     struct drill *d = drill_new(s, &five);
     struct liar liar = {.drill = d};
@@ -407,10 +422,12 @@ void scenario_forged_root_follower(struct script *s) {
     forge_root(s, false);
 }
 
-/* ---- lives ------------------------------------------------------------------------------------------------------- */
+/* ---- incarnations ------------------------------------------------------------------------------------------------ */
 
-/* It says to have heard more of node 1 than any node can have lived, or promised. Were that taken over, the node could
- * not count on from there, and every start of it would find that something was forgotten. */
+/*
+ * The liar reports an impossibly high incarnation or journal position for node 1. If node 1 adopted it, it could not
+ * count on from there, and every start would appear to have lost data.
+ */
 static void forge_life(struct script *s, const struct life_mark *heard) {
     struct drill *d = drill_new(s, &five);
     const struct forger_script remembers = {.heard = *heard};
@@ -447,9 +464,9 @@ void scenario_forged_record(struct script *s) {
     forge_life(s, &(const struct life_mark){.life = {.number = 1, .nonce = 1}, .record = UINT64_MAX});
 }
 
-/* ---- places ------------------------------------------------------------------------------------------------------ */
+/* ---- request slots ----------------------------------------------------------------------------------------------- */
 
-#define PASSED_ON 1100 /* questions: more than a node has room for */
+#define PASSED_ON 1100 /* Relayed requests: more than a node has slots for. */
 
 struct passed_on {
     bool heard;
@@ -463,7 +480,7 @@ static void passed_on_heard(void *ctx, int status, const uint8_t *body, size_t s
     *p = (struct passed_on){.heard = true, .status = status};
 }
 
-/* Of one that nobody can answer, for another member. */
+/* Encodes an invalid query, to be relayed to member `to`. */
 static void relay_frame(struct swarm *w, uint32_t to, struct buf *out) {
     const struct relay_request relay = {
         .to = swarm_node(w, to)->number, .op = OP_QUERY, .timeout_ms = 10000, .body = (const uint8_t *)""};
@@ -471,7 +488,7 @@ static void relay_frame(struct swarm *w, uint32_t to, struct buf *out) {
     relay_encode(&relay, out);
 }
 
-/* It has questions passed on to a node that does not answer, more than there is room for. */
+/* The liar floods node 1 with requests to relay to a paused node. Another member's request must still get a slot. */
 void scenario_forged_crowd(struct script *s) {
     struct drill *d = drill_new(s, &five);
     struct swarm *w = &d->stage.swarm;

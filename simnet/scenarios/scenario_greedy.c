@@ -1,4 +1,4 @@
-/* Multiplexed connections that take all that a node lets them have (node/service/usage.h). */
+/* Scenarios with multiplexed connections that use all the resources that a node allows (node/service/usage.h). */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -10,10 +10,10 @@
 #include "simnet/scenarios/scenarios.h"
 
 #define FILE_SIZE 1500000
-#define SHORT_SIZE 140000 /* more than one DATA message */
+#define SHORT_SIZE 140000 /* More than one DATA message. */
 #define UNREAD_GETS 100
 #define UPLOADS 1000
-#define WATCHES 3000 /* times VALUE_SIZE, more than a connection may leave unread */
+#define WATCHES 3000 /* Times VALUE_SIZE, this is more than a connection may leave unread. */
 #define VALUE_SIZE 30000
 #define PROMPT_MS 15000
 
@@ -86,7 +86,7 @@ static struct raw_client *watch_without_reading(struct drill *d) {
 struct awaited {
     const struct raw_client *client;
     uint64_t revision;
-    uint64_t *next; /* the first watch that has not reached it */
+    uint64_t *next; /* The first watch that has not reached the revision. */
 };
 
 static bool all_have_revision(const void *ctx) {

@@ -1,5 +1,4 @@
-/* Scenarios about replicas, configurations and commands, with whole nodes: who serves a group, and what is done once.
- */
+/* Scenarios about Raft groups on whole nodes: replica membership, leadership changes and exactly-once commands. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -7,12 +6,12 @@
 #include "simnet/scenarios/drill.h"
 #include "simnet/scenarios/scenarios.h"
 
-#define CHUNKY 300000 /* bytes: in chunks, not inline */
+#define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
 #define SOON_MS 10000
-#define HANDOVERS_PER_JUMP 2 /* leaderships leave a node whose clock is wrong, and come back to it */
-#define TERMS_OF_MOVES 5     /* leaderships that moving a group may take: leaders that go hand over */
-#define LOOK_MS 5            /* between looks at who leads */
-#define HANDOVER_MS 500      /* without a leader that went on purpose */
+#define HANDOVERS_PER_JUMP 2 /* Leadership leaves a node whose clock is wrong, and later returns. */
+#define TERMS_OF_MOVES 5     /* Terms that moving a group may take, as departing leaders hand over. */
+#define LOOK_MS 5            /* Polling interval for the leader. */
+#define HANDOVER_MS 500      /* Longest leaderless time after a planned handover. */
 #define HOUR_MS ((int64_t)3600 * 1000)
 
 static const struct drill_options three = {.nodes = 3, .bits = 2};
@@ -21,14 +20,16 @@ static uint32_t group_count(const struct drill *d) {
     return 1 + (1u << d->stage.swarm.bits);
 }
 
-/* ---- I3: only the log says who the replicas are ------------------------------------------------------------------ */
+/* ---- I3: only a group's log defines its replicas ----------------------------------------------------------------- */
 
-/* A newcomer knows by the table of members which arcs it should serve, and is cut off before their groups have taken it
- * in: it must not serve them, and the others must. */
+/*
+ * A new node computes from the member table which arcs it should serve, but is isolated before their groups add it. It
+ * must not serve them, and the other nodes must.
+ */
 struct newcomer {
     struct drill *drill;
     uint32_t node;
-    bool placed[1 + 16]; /* by group: it should serve, and does not */
+    bool placed[1 + 16]; /* By group: the node is placed there, but has no replica. */
 };
 
 static uint32_t note_placed(struct newcomer *n) {
@@ -55,9 +56,9 @@ void scenario_placement(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 4, .bits = 4});
     struct newcomer newcomer = {.drill = d, .node = 5};
     script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails while all is well");
-    drill_pass(d, SOON_MS);                    /* others lead, too: they will not hear of it */
-    uint32_t root = drill_leader(d, 0);        /* admits it, */
-    uint32_t second = drill_other(d, root, 5); /* and another says the same of the member table */
+    drill_pass(d, SOON_MS);                    /* Spreads the leaders over nodes that will not reach the new one. */
+    uint32_t root = drill_leader(d, 0);        /* Admits the new node. */
+    uint32_t second = drill_other(d, root, 5); /* Confirms the member table for it. */
     for (uint32_t node = 1; node <= 4; node++) {
         drill_cut(d, node, 5, node != root && node != second);
     }
@@ -82,8 +83,10 @@ void scenario_placement(struct script *s) {
 
 /* ---- I4: a removed replica --------------------------------------------------------------------------------------- */
 
-/* A node is out of its groups' configurations, and does not know: it was cut off. It comes back with its old replicas,
- * restarts with them, and they must neither win nor disturb anything. */
+/*
+ * An isolated node is removed from its groups without learning of it. It restarts and reconnects with its old replicas,
+ * which must neither win elections nor disturb the groups.
+ */
 void scenario_removed_replica(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 3, .out_after_ms = 10000});
     uint32_t stale = 0, old = 5;
@@ -101,7 +104,7 @@ void scenario_removed_replica(struct script *s) {
     drill_crash(d, old, SIM_CRASH_POWER);
     drill_pass(d, 1000);
     drill_start(d, old);
-    drill_pass(d, 10000); /* cut off still: they campaign as best they can */
+    drill_pass(d, 10000); /* Still isolated, its replicas try to campaign. */
     for (uint32_t group = 1; group < group_count(d); group++) {
         script_expect(s, drill_info(d, old, group).term <= terms[group],
                       "a removed replica of group %" PRIu32 " raises its term alone", group);
@@ -121,13 +124,13 @@ void scenario_removed_replica(struct script *s) {
 
 /* ---- leaders that leave ------------------------------------------------------------------------------------------ */
 
-/* A node drains that leads: the last thing it does in each group is to say who leads instead. */
+/* Tracks a group's leader during a drain. A draining leader must hand over before it leaves each group. */
 struct followed {
-    uint32_t leader;   /* host */
-    uint32_t alone_ms; /* since nobody leads */
+    uint32_t leader;   /* Host number. */
+    uint32_t alone_ms; /* Time without a leader so far. */
 };
 
-/* Whether the last leader is no member any more as the next one is seen. */
+/* Polls the group's leader. Returns whether the previously seen leader has left the committed configuration. */
 static bool follow(struct drill *d, uint32_t group, struct followed *f) {
     uint32_t leader = stage_leader(&d->stage, group);
     if (leader == 0) {
@@ -196,8 +199,10 @@ void scenario_drains_itself(struct script *s) {
     drill_end(d);
 }
 
-/* Most of those whom a node knows from its groups are lost for good, one after another, while it is down: nobody is
- * left who could confirm its promises to those configurations, and it is to be of use again all the same. */
+/*
+ * While a node is down, most of the voters that it knows are lost for good, one after another. No quorum of its old
+ * configurations remains to confirm its state, but it must become useful again.
+ */
 void scenario_old_company(struct script *s) {
     const uint32_t away = 3, lost[] = {4, 5, 6};
     struct drill *d =
@@ -212,7 +217,7 @@ void scenario_old_company(struct script *s) {
     }
     drill_start(d, away);
     drill_pass(d, 20000);
-    drill_crash(d, 2, SIM_CRASH_PROCESS); /* of the four that are left: no majority is without the one that came back */
+    drill_crash(d, 2, SIM_CRASH_PROCESS); /* Of the four remaining nodes, a majority now needs the one that returned. */
     for (uint32_t i = 0; i < 8 && !s->failed; i++) {
         char name[16];
         (void)snprintf(name, sizeof(name), "old-%" PRIu32, i);
@@ -221,7 +226,7 @@ void scenario_old_company(struct script *s) {
     drill_end(d);
 }
 
-/* ---- I5: a command is done once ---------------------------------------------------------------------------------- */
+/* ---- I5: a command is applied once ------------------------------------------------------------------------------- */
 
 struct moves_progress {
     struct drill *drill;
@@ -234,8 +239,7 @@ static bool has_applied(const void *ctx) {
     return drill_info(p->drill, p->node, p->group).applied > p->applied;
 }
 
-/* The leader applies a command, and its answer is lost: the one who asked asks again, and must hear the first answer.
- */
+/* The leader applies a command, and its response is lost. The retry must return the first result. */
 static void lost_answer(struct script *s, bool crash) {
     struct drill *d = drill_new(s, &three);
     uint32_t again = 0;
@@ -273,11 +277,11 @@ void scenario_lost_leader(struct script *s) {
     lost_answer(s, true);
 }
 
-/* ---- I7: what was given up never commits ------------------------------------------------------------------------- */
+/* ---- I7: an abandoned put never commits -------------------------------------------------------------------------- */
 
 struct refs {
     struct drill *drill;
-    bool some; /* wanted: some on any disk, or none */
+    bool some; /* Wait for references on any disk, instead of for none. */
 };
 
 static bool refs_are(const void *ctx) {
@@ -289,8 +293,10 @@ static bool refs_are(const void *ctx) {
     return (rows > 0) == r->some;
 }
 
-/* Whoever serves a put is far away, and stands still before it hears that its chunks are referenced: the references
- * stay unsettled for too long, others have the version recorded as given up, and then it goes on. */
+/*
+ * The node serving a put is distant, and pauses before it learns that its chunks are referenced. The references time
+ * out, and the other nodes record the version as abandoned. When the node resumes, the put must fail.
+ */
 void scenario_settled(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 4, .settle_ms = 3000});
     const struct refs some = {d, true}, none = {d, false};
@@ -342,7 +348,7 @@ void scenario_clock_jump(struct script *s) {
     struct drill *d = drill_new(s, &three);
     uint32_t group = drill_group(d, "a");
     drill_work(d);
-    drill_pass(d, 15000); /* leadership has gone where the placement wants it */
+    drill_pass(d, 15000); /* Lets the leaders move to their preferred nodes. */
     uint64_t term = drill_term(d, group);
     for (uint32_t i = 0; i < sizeof(jumps) / sizeof(jumps[0]); i++) {
         uint32_t node = i % 2 == 0 ? drill_leader(d, group) : drill_other(d, drill_leader(d, group), 0);
@@ -363,16 +369,16 @@ void scenario_clock_jump(struct script *s) {
     drill_end(d);
 }
 
-/* ---- I4: what was sent to a replica before it was removed -------------------------------------------------------- */
+/* ---- I4: delayed messages for a removed replica ------------------------------------------------------------------ */
 
 #define OLD_GROUP 1
 #define OLD_GROUPS (1 + 16)
 #define OLD_NODES 4
 
-struct follower { /* of OLD_GROUP */
+struct follower { /* A follower of OLD_GROUP. */
     struct drill *drill;
     uint32_t node;
-    uint64_t replicas[OLD_GROUPS]; /* its ids before the partition; 0: none */
+    uint64_t replicas[OLD_GROUPS]; /* Its replica ids before the partition; 0 if none. */
 };
 
 static bool has_old_replica(const struct follower *f, uint32_t group) {
@@ -425,13 +431,13 @@ void scenario_old_messages(struct script *s) {
     drill_end(d);
 }
 
-struct created { /* a replica of node 5 */
+struct created { /* A replica on node 5. */
     struct drill *drill;
     uint32_t group;
     uint64_t replica;
 };
 
-/* The first leader has committed that a newcomer learns a group; it has not told it yet. */
+/* Returns whether node 1, as leader, has committed a learner for the new node. The replica is not yet created. */
 static bool is_to_create(const void *ctx) {
     struct created *c = *(struct created *const *)ctx;
     for (uint32_t group = 1; group < group_count(c->drill); group++) {
@@ -458,8 +464,10 @@ static bool is_removed(const void *ctx) {
     return !is_created(ctx);
 }
 
-/* The leader tells a newcomer to create a replica, and is not heard any more. Others take over and create it; the
- * newcomer drains, and it is removed. Then the newcomer hears that it shall create it. */
+/*
+ * A leader's request to create a replica on a new node is delayed by a partition. Another leader creates the replica,
+ * the node drains, and the replica is removed. The old request then arrives, and must not recreate it.
+ */
 void scenario_old_creation(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 4, .bits = 4});
     struct created created = {.drill = d}, *it = &created;
@@ -481,11 +489,11 @@ void scenario_old_creation(struct script *s) {
     drill_end(d);
 }
 
-/* ---- a loss while groups move ------------------------------------------------------------------------------------ */
+/* ---- losing a node while groups move ----------------------------------------------------------------------------- */
 
 #define LOSS_NODES 7
-#define LOSS_MS 5000       /* in which every group that still has a majority elects */
-#define HANDED_OVER_MS 100 /* much less than it takes to miss somebody */
+#define LOSS_MS 5000       /* Every group that still has a majority elects a leader in this time. */
+#define HANDED_OVER_MS 100 /* Much less than the failure detection time. */
 
 struct loss_case {
     struct drill *drill;
@@ -507,8 +515,10 @@ static bool all_are_led(const void *ctx) {
     return group_led_by_nobody(l) == group_count(l->drill);
 }
 
-/* A newcomer joins, groups move to it, and a member is lost at whatever moment that is. One loss leaves every group a
- * majority, so every group has a leader again at once. */
+/*
+ * A member crashes at a random moment while groups move to a new node. One loss leaves every group a majority, so every
+ * group must elect a leader promptly.
+ */
 void scenario_loss_while_moving(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = LOSS_NODES, .founders = 5, .bits = 5});
     struct prng prng;
@@ -534,7 +544,7 @@ void scenario_loss_while_moving(struct script *s) {
     drill_end(d);
 }
 
-/* Who is told to end hands over what it leads first, so nobody has to notice that it is missing. */
+/* A node that is stopped gracefully transfers its leaderships first, so no group waits for failure detection. */
 void scenario_stopped(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 4});
     uint32_t led = 0;
@@ -561,7 +571,7 @@ struct blank {
     uint32_t node;
 };
 
-/* It awaits the state of some group, whose leader it has heard. */
+/* Returns whether the node has a replica that knows a leader's term, but still awaits its first snapshot. */
 static bool awaits_state(const void *ctx) {
     const struct blank *b = ctx;
     for (uint32_t group = 1; group < group_count(b->drill); group++) {
@@ -573,8 +583,10 @@ static bool awaits_state(const void *ctx) {
     return false;
 }
 
-/* One node has all, and gives the others their replicas; whom it does so lapses in the middle of it, and the other one
- * takes its turn. What a node was given and has nothing of yet makes place for others when it is heard again. */
+/*
+ * The founder replicates all groups to two new nodes, which become unreachable in turn during the transfer. When such a
+ * node returns, its empty replicas must give way to their replacements.
+ */
 void scenario_learner_lapses(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .founders = 1, .bits = 6});
     uint32_t arose = 0;
@@ -595,10 +607,12 @@ void scenario_learner_lapses(struct script *s) {
     drill_end(d);
 }
 
-/* ---- groups with nothing to do ----------------------------------------------------------------------------------- */
+/* ---- idle groups ------------------------------------------------------------------------------------------------- */
 
-/* Nobody asks for anything, so nobody says anything for the groups; and their leader's process is back before anyone
- * misses its node. It leads nothing any more: the groups must find that out by themselves. */
+/*
+ * The groups are quiesced, and their leader's process restarts before its node is suspected. It no longer leads them,
+ * and the groups must detect this without any request.
+ */
 void scenario_blink(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 4});
     uint32_t led = 0;
@@ -623,7 +637,7 @@ void scenario_blink(struct script *s) {
     drill_end(d);
 }
 
-/* A status that is asked for while an entry is on its way to followers that were quiesced. */
+/* Status is requested while an entry is in flight to quiesced followers. The arc must still count as healthy. */
 void scenario_woken(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 4});
     uint32_t before = 0;
@@ -646,8 +660,7 @@ void scenario_woken(struct script *s) {
     drill_end(d);
 }
 
-/* ---- what status counts after a removal ---------------------------------------------------------------------------
- */
+/* ---- status after a removal -------------------------------------------------------------------------------------- */
 
 static bool is_voter_somewhere(struct drill *d, uint32_t member) {
     for (uint32_t group = 1; group < group_count(d) && !d->script->failed; group++) {
@@ -661,7 +674,7 @@ static bool is_voter_somewhere(struct drill *d, uint32_t member) {
     return false;
 }
 
-/* A host that leads nothing, and keeps an arc or does not; 0: there is none. */
+/* Returns a host that leads no group, and has a replica of some arc exactly if `keeps`. Returns 0 if there is none. */
 static uint32_t find_idle(struct drill *d, bool keeps) {
     for (uint32_t host = stage_next(&d->stage, 0); host != 0 && !d->script->failed;
          host = stage_next(&d->stage, host)) {
@@ -677,11 +690,13 @@ static uint32_t find_idle(struct drill *d, bool keeps) {
     return 0;
 }
 
-/* Whoever removes one node after the other waits for status to say that all is healthy: what the others counted before
- * the removal says nothing about it. */
+/*
+ * An operator who removes several nodes waits for a healthy status after each. The status must therefore not use health
+ * counts that other nodes reported before the removal.
+ */
 void scenario_counted_before(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 8, .bits = 1});
-    drill_pass(d, SOON_MS); /* leaderships have spread */
+    drill_pass(d, SOON_MS); /* Lets the leaders spread. */
     uint32_t moving = 0, number = 0, removed = find_idle(d, true), asked = find_idle(d, false);
     script_arose(s, removed != 0 && asked != 0, "two nodes that lead nothing, and one keeps an arc");
     number = s->failed ? 0 : swarm_node(&d->stage.swarm, removed)->number;
@@ -700,8 +715,7 @@ void scenario_counted_before(struct script *s) {
     drill_end(d);
 }
 
-/* ---- I4: what was given up -----------------------------------------------------------------------------------------
- */
+/* ---- I4: truncated entries --------------------------------------------------------------------------------------- */
 
 static uint64_t last_entry(struct drill *d, uint32_t node, uint32_t group) {
     struct groups_glance now = {0};
@@ -716,7 +730,10 @@ static uint64_t last_entry(struct drill *d, uint32_t node, uint32_t group) {
     return st.last;
 }
 
-/* The others have gone on with fewer entries than it wrote alone: these are cut off its log, and stay so. */
+/*
+ * An isolated leader appends more entries than the others commit meanwhile. They are truncated when it returns, and
+ * must not reappear after a restart.
+ */
 void scenario_cut_entries(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2});
     uint32_t group = drill_group(d, "a"), leader = drill_leader(d, group);
@@ -725,7 +742,7 @@ void scenario_cut_entries(struct script *s) {
     for (int i = 0; i < 6; i++) {
         (void)drill_ask(d, leader, USER_PUT, "a", 100, CLIENT_ANY);
     }
-    drill_pass(d, 60000); /* until none of them is tried again */
+    drill_pass(d, 60000); /* Until the puts are no longer retried. */
     uint64_t alone = last_entry(d, leader, group);
     uint32_t next = drill_other_leader(d, group, leader, SOON_MS);
     drill_isolate(d, leader, false);

@@ -1,4 +1,4 @@
-/* Scenarios about work that is handed over half done: of a log, of removals, of chunks. */
+/* Scenarios about interrupted background work: log truncation, releasing references, and moving chunks. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -7,7 +7,7 @@
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/sim.h"
 
-#define CHUNKY 60000 /* bytes: one chunk, not inline */
+#define CHUNKY 60000 /* Bytes. One chunk, too large to be stored inline. */
 #define FILES 24
 
 static void name_of(uint32_t i, char out[USER_NAME_SIZE]) {
@@ -24,7 +24,7 @@ static void put_files(struct drill *d, uint32_t count, uint32_t nodes) {
 
 /* ---- logs -------------------------------------------------------------------------------------------------------- */
 
-struct tail { /* of the log of one replica */
+struct tail { /* The end of one replica's log. */
     struct drill *drill;
     uint32_t node, group;
     uint64_t last;
@@ -50,7 +50,7 @@ static bool is_longer(const void *ctx) {
     return last >= t->last && durable == last;
 }
 
-/* And what it has instead is durable, too. */
+/* Returns whether the log has been truncated, and its new entries are durable. */
 static bool is_shorter(const void *ctx) {
     const struct tail *t = ctx;
     uint64_t durable = 0, last = last_of(t->drill, t->node, t->group, &durable);
@@ -69,7 +69,8 @@ void scenario_truncated(struct script *s) {
     }
     script_arose(s, drill_until(d, 1000, is_longer, &tail), "a log that nobody else has");
     script_arose(s, drill_other_leader(d, group, old, 10000) != 0, "another leader");
-    drill_pass(d, FILES_TIMEOUT_MS); /* or the node would propose the puts again, and its log would not get shorter */
+    /* Otherwise the node would propose the puts again, and its log would not shrink. */
+    drill_pass(d, FILES_TIMEOUT_MS);
     drill_isolate(d, old, false);
     script_arose(s, drill_until(d, 10000, is_shorter, &tail), "a log that was truncated");
     drill_crash(d, old, SIM_CRASH_POWER);
@@ -92,7 +93,7 @@ static uint32_t groups_shared(struct drill *d, uint32_t a, uint32_t b) {
     return count;
 }
 
-/* The two that serve the most groups together: placement may have given some two none. */
+/* Finds the two nodes that share the most groups. An arbitrary pair may share none. */
 static void find_pair(struct drill *d, uint32_t ret_pair[2]) {
     uint32_t most = 0;
     ret_pair[0] = 4;
@@ -109,13 +110,16 @@ static void find_pair(struct drill *d, uint32_t ret_pair[2]) {
     }
 }
 
-/* Groups of which two replicas are cut off hear of no removal until long after those who remove have lost patience. */
+/*
+ * Two nodes are isolated, so the groups that they share have no quorum. The releases of removed files' chunks in those
+ * groups must wait in the outbox, long after the removing requests have timed out.
+ */
 void scenario_outbox_alone(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = ARC_BITS, .settle_ms = 30000});
     uint32_t removed = 0, away[2];
     size_t waiting = 0;
     put_files(d, FILES, 5);
-    drill_pass(d, 60000); /* until the references are confirmed: nobody will settle them any more */
+    drill_pass(d, 60000); /* Until the references are confirmed, so that only the outbox can release them. */
     find_pair(d, away);
     drill_isolate(d, away[0], true);
     drill_isolate(d, away[1], true);
@@ -135,13 +139,15 @@ void scenario_outbox_alone(struct script *s) {
     drill_isolate(d, away[1], false);
     drill_pass(d, 30000);
     drill_end(d);
-    /* Last, because none waits where they were forgotten, and that is for the checkers to notice. */
+    /* Checked last: if the releases were dropped, the audit in drill_end should report that first. */
     script_arose(s, removed > 0 && waiting > 0, "removals that chunks cannot hear of: %" PRIu32 ", of which %zu wait",
                  removed, waiting);
 }
 
-/* The power goes when a reference is applied and not yet durable. The nodes come back and hear nobody: what their logs
- * hold is not known to be committed, their tables know nothing of that reference, and a sweep comes by. */
+/*
+ * The power fails when a reference is applied but not yet durable. The nodes restart in isolation, so they cannot
+ * replay it, and their tables lack it. The sweep must not delete its chunk.
+ */
 void scenario_sweep_unrecovered(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 0});
     uint32_t group = drill_group(d, "a"), behind = 0;
@@ -173,7 +179,7 @@ void scenario_sweep_unrecovered(struct script *s) {
 void scenario_slow_newcomer(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 4, .founders = 3, .bits = 3});
     put_files(d, FILES, 3);
-    drill_pass(d, 70000); /* stored well before the moves begin */
+    drill_pass(d, 70000); /* The files are old when the moves begin. */
     drill_join(d, 4, 1);
     sim_disk_slow(drill_host(d, 4), DISK_CHUNKS, 500);
     sim_disk_slow(drill_host(d, 4), DISK_META, 20);
@@ -184,8 +190,10 @@ void scenario_slow_newcomer(struct script *s) {
     drill_end(d);
 }
 
-/* One of those who stay writes no chunk for long, the newcomer is slow, and a node drains that has what is being
- * stored. */
+/*
+ * A node that holds the newly written chunks drains, while one remaining voter barely writes chunks and the new voter
+ * is slow.
+ */
 void scenario_old_half_goes(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 4, .bits = 0});
     uint32_t group = drill_group(d, "a"), here[4] = {0}, count = 0, newcomer = 0;

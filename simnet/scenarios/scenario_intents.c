@@ -1,4 +1,6 @@
-/* Scenarios about what meets a transaction that is prepared. The script is its coordinator, and stops where it likes.
+/*
+ * Scenarios about requests that conflict with a prepared cross-group transaction. The script acts as the two-phase
+ * commit coordinator, so it can stop at any step.
  */
 #include <stdio.h>
 
@@ -8,25 +10,25 @@
 #include "simnet/scenarios/asking.h"
 #include "simnet/scenarios/scenarios.h"
 
-#define COORDINATOR 77 /* as a client of the groups */
+#define COORDINATOR 77 /* The coordinator's client id in the groups. */
 #define OLDEST 1
 #define YOUNGEST INT64_MAX
 #define AT_ONCE_MS 500
 #define PATIENCE_MS 2000
 #define ABANDONED 1000
 
-/* In different groups. */
+/* These two spaces are in different groups. */
 #define HOME "drill/a"
 #define PART "drill/b"
 static const char *const both[] = {HOME, PART};
 
 struct coordinator {
     struct drill *d;
-    uint32_t waiting; /* answers to come */
-    uint64_t age_ms;  /* of its transactions */
+    uint32_t waiting; /* Outstanding responses. */
+    uint64_t age_ms;  /* Priority of its transactions for wound-wait. */
     uint64_t ack_below;
-    int expected;      /* as the answer to its commands */
-    const char *space; /* of the parts that are prepared */
+    int expected;      /* Expected status of its commands. */
+    const char *space; /* The space in which parts are prepared. */
 };
 
 /* ---- the coordinator --------------------------------------------------------------------------------------------- */
@@ -52,8 +54,10 @@ static uint64_t position_of(const char *space) {
     return ring_position(&id);
 }
 
-/* Prepares a step of transaction `number` as its part `part`, from 1 on. Part 0 decides it, with so many parts that
- * wait. */
+/*
+ * Prepares a step as part `part` (from 1) of transaction `number`. Part 0 instead commits the transaction in its home
+ * group, with `parts` prepared parts to resolve.
+ */
 static void send_part(struct coordinator *c, uint64_t number, uint32_t part, uint32_t parts, struct space_step step) {
     const char *space = part == 0 ? HOME : c->space;
     const struct txn_part all[] = {{position_of(c->space), 1}, {position_of(c->space), 2}};
@@ -117,7 +121,7 @@ static void expect_wait(const struct question *q, const char *who) {
     script_expect(s, question_over(q, PATIENCE_MS - AT_ONCE_MS) && q->status == 0, "%s waits too long", who);
 }
 
-/* ---- the stories ------------------------------------------------------------------------------------------------- */
+/* ---- scenarios --------------------------------------------------------------------------------------------------- */
 
 void scenario_intent_locks(struct script *s) {
     struct coordinator *c = begin(s);
@@ -162,7 +166,7 @@ void scenario_intent_decided_late(struct script *s) {
     drill_end(c->d);
 }
 
-/* The first transaction is given up, and the second is decided after a plain put. */
+/* The first transaction is abandoned, and the second commits after a plain put. */
 void scenario_intent_hidden(struct script *s) {
     struct coordinator *c = begin(s);
     const struct question *watch = ask_watch(c->d, 2, PART, "", ask_put(c->d, 2, PART, "a", "1"));
@@ -176,8 +180,10 @@ void scenario_intent_hidden(struct script *s) {
     drill_end(c->d);
 }
 
-/* The home group has dropped its kept answer, and ends the transaction before the group of the intents asks: they are
- * prepared out of order here only to be the younger rows. */
+/*
+ * The home group has dropped its cached result, and finishes the transaction before the intents' group queries it. The
+ * parts are prepared after the decision here only to make their rows younger.
+ */
 void scenario_intent_all_resolved(struct script *s) {
     struct coordinator *c = begin(s);
     decide(c, 1, 2);
@@ -190,7 +196,7 @@ void scenario_intent_all_resolved(struct script *s) {
     drill_end(c->d);
 }
 
-/* They count as abandoned after 1.4 s, and have to be gone a second later. */
+/* The intents count as abandoned after 1.4 s, and must be gone a second later. */
 void scenario_intent_abandoned(struct script *s) {
     struct coordinator *c = begin(s);
     const char *const spaces[] = {"left/a", "left/b", "left/c", "left/d", "left/e", "left/f", "left/g", "left/h"};
@@ -219,7 +225,7 @@ void scenario_intent_no_root(struct script *s) {
     for (int i = 0; i < 3; i++) {
         (void)question_done(ask_joint(c->d, 2, both, steps, 2));
     }
-    /* One entry may be that of a comparison of the replicas. */
+    /* One entry may come from the periodic comparison of the replicas. */
     script_expect(s, drill_info(c->d, leader, GROUPS_ROOT).commit <= commit + 1,
                   "a transaction writes to the root group");
     drill_end(c->d);

@@ -5,7 +5,7 @@
 #include "simnet/scenarios/job_drill.h"
 #include "simnet/scenarios/scenarios.h"
 
-#define LEASE_END_MS 12000 /* by then an agent's lease has ended */
+#define LEASE_END_MS 12000 /* An agent's lease has expired after this time. */
 
 static uint32_t started(const struct sim_job *job) {
     return judged_job_count(&job->judged, 0).started;
@@ -293,7 +293,7 @@ void scenario_jobs_move(struct script *s) {
 /* ---- periodic jobs ---------------------------------------------------------------------------------------------- */
 
 #define MINUTE_MS ((uint64_t)60000)
-#define CLOCK_ERROR_MS 2000 /* of the simulated nodes */
+#define CLOCK_ERROR_MS 2000 /* Clock error of the simulated nodes. */
 
 static uint64_t true_time_ms(const struct job_drill *j) {
     return SIM_WALL_START_MS + sim_now_us(j->drill->stage.swarm.sim) / SIM_MS;

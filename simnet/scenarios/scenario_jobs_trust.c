@@ -95,7 +95,9 @@ static void replay(struct job_drill *j) {
     buf_release(&spec);
 }
 
-/* The member takes a signed job that no agent has seen, and changes it, or puts a job of another place there. */
+/*
+ * The member alters a signed job that no agent has seen, substitutes a job of another swarm, and replaces a task list.
+ */
 static void alter(struct job_drill *j) {
     stop_agents(j);
     const struct sim_job *altered = job_drill_add(j, &(const struct sim_job){.name = "altered"});

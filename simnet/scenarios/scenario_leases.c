@@ -1,4 +1,7 @@
-/* Scenarios about leases: what a leader knows of them, and what the next one does not. */
+/*
+ * Scenarios about the expiry of leases in spaces. Only the leader knows of renewals, so a new leader must neither end a
+ * renewed lease early nor keep an abandoned one forever.
+ */
 #include "crypto/errors.h"
 #include "simnet/scenarios/asking.h"
 #include "simnet/scenarios/scenarios.h"
@@ -18,7 +21,10 @@ static uint64_t commit_of(struct drill *d) {
     return drill_info(d, leader_of(d), ask_group_of(d, SPACE)).commit;
 }
 
-/* Each leader goes before the lease would end, and the next one gives it its whole time. */
+/*
+ * Each leader is replaced before the lease would expire. If each new leader restarted its full term, it would never
+ * expire.
+ */
 void scenario_lease_flapping(struct script *s) {
     struct drill *d = ask_drill(s, 3);
     uint64_t lease = ask_lease(d, 1, SPACE, 9000);
@@ -39,12 +45,12 @@ void scenario_lease_flapping(struct script *s) {
     drill_end(d);
 }
 
-/* All nodes restart, with clocks that say it took them a minute: nobody knows better. */
+/* All nodes restart with their clocks a minute ahead. The apparent downtime must not expire the lease. */
 void scenario_lease_restarts(struct script *s) {
     struct drill *d = ask_drill(s, 3);
     uint64_t lease = ask_lease(d, 1, SPACE, 9000);
     uint32_t leader = leader_of(d);
-    drill_isolate(d, leader, true); /* the next one doubts the lease */
+    drill_isolate(d, leader, true); /* The next leader records a doubt on the lease. */
     drill_pass(d, 2500);
     drill_isolate(d, leader, false);
     for (uint32_t node = 1; node <= 3; node++) {
@@ -62,7 +68,10 @@ void scenario_lease_restarts(struct script *s) {
     drill_end(d);
 }
 
-/* The first leader after that says how late it is, as far as it knows; and the next one believes that. */
+/*
+ * After such a restart, the first leader stamps an entry with its estimate of the time. The next leader must not expire
+ * the lease by that estimate.
+ */
 void scenario_lease_guessed(struct script *s) {
     struct drill *d = ask_drill(s, 3);
     uint64_t lease = ask_lease(d, 1, SPACE, 9000);
@@ -85,13 +94,16 @@ void scenario_lease_guessed(struct script *s) {
     drill_end(d);
 }
 
-/* What a leader decided when it was cut off comes to the next one, who knows better. */
+/*
+ * An isolated leader decides to expire a lease, which is then renewed through the next leader. The old decision must
+ * have no effect.
+ */
 void scenario_lease_ended_late(struct script *s) {
     struct drill *d = ask_drill(s, 3);
     uint32_t leader = leader_of(d), other = drill_other(d, leader, 0);
     uint64_t lease = ask_lease(d, leader, SPACE, 2000);
     drill_pass(d, 2100);
-    drill_isolate(d, leader, true); /* just before it ends the lease, which nobody else hears */
+    drill_isolate(d, leader, true); /* Just before it expires the lease. */
     for (int i = 0; i < 8; i++) {
         drill_pass(d, 900);
         script_expect(s, renew(d, other, lease) == 0, "a lease ends with its leader");
@@ -104,7 +116,7 @@ void scenario_lease_ended_late(struct script *s) {
     drill_end(d);
 }
 
-/* The end of a lease is on its way to slow disks when a renewal comes. Whatever that is told must be true. */
+/* A renewal arrives while the lease's expiry is being written to slow disks. If it succeeds, the lease must live. */
 void scenario_lease_renewed_late(struct script *s) {
     struct drill *d = ask_drill(s, 3);
     bool lost = false;
@@ -141,8 +153,10 @@ static bool log_reaches(const void *ctx) {
     return st.last >= e->index;
 }
 
-/* A new leader's doubt is committed after the leader has given up waiting for it. The renewal that comes then has to
- * take it back, or the next leader counts from the doubt. */
+/*
+ * A new leader's doubt commits after the leader has stopped waiting for it. The next renewal must clear the doubt, or
+ * the following leader would count the lease's time from it.
+ */
 static void renew_after_doubt(struct drill *d) {
     struct script *s = d->script;
     uint64_t lease = ask_lease(d, 1, SPACE, 40000);
@@ -150,14 +164,14 @@ static void renew_after_doubt(struct drill *d) {
     uint32_t first = leader_of(d);
     drill_crash(d, first, SIM_CRASH_PROCESS);
     uint32_t second = leader_of(d);
-    const struct log_end doubt = {d, second, lease + 2}; /* behind the entry that begins its term */
+    const struct log_end doubt = {d, second, lease + 2}; /* Follows the first entry of the new term. */
     script_arose(s, drill_until(d, ASK_ANSWER_MS, log_reaches, &doubt), "the new leader doubts the lease");
     drill_pause_one(d, second, 21000);
     drill_pause_one(d, drill_other(d, first, second), 21000);
     drill_pass(d, 21050);
     script_expect(s, renew(d, second, lease) == 0, "a lease ends after half of its time");
     drill_start(d, first);
-    (void)ask_put(d, second, SPACE, "other", "1"); /* by which the restarted node learns the time of the group */
+    (void)ask_put(d, second, SPACE, "other", "1"); /* Gives the restarted node the group's time. */
     drill_pass(d, 3000);
     drill_isolate(d, second, true);
     drill_pass(d, 30000);
@@ -175,7 +189,7 @@ void scenario_lease_doubt_unanswered(struct script *s) {
     drill_end(d);
 }
 
-/* A lease that is renewed lives through what happens to its leader; afterwards, left alone, it ends. */
+/* A lease must survive a fault of its leader while it is renewed, and expire afterwards. */
 static void outlive(struct script *s, void (*happens)(struct drill *d, uint32_t leader)) {
     struct drill *d = ask_drill(s, 3);
     uint32_t leader = leader_of(d), other = drill_other(d, leader, 0);
@@ -205,7 +219,7 @@ static void leader_sleeps(struct drill *d, uint32_t leader) {
 
 static void sync_hangs(struct drill *d, uint32_t leader) {
     drill_hang_one(d, leader, DISK_LOG, 10000);
-    (void)ask_step(d, leader, SPACE, step_put("other", "1", 0)); /* so that there is something to sync */
+    (void)ask_step(d, leader, SPACE, step_put("other", "1", 0)); /* Gives the log something to sync. */
 }
 
 void scenario_lease_clock_step(struct script *s) {
@@ -220,7 +234,7 @@ void scenario_lease_sync_hangs(struct script *s) {
     outlive(s, sync_hangs);
 }
 
-/* The renewals come while the node is held up, so they share a query; one in the middle is of no lease. */
+/* The renewals arrive while the node is paused, so they share one query. The middle one names no lease. */
 void scenario_lease_kept_alive(struct script *s) {
     struct drill *d = ask_drill(s, 3);
     uint64_t first = ask_lease(d, 1, SPACE, 8000), second = ask_lease(d, 1, SPACE, 8000), commit = commit_of(d);
@@ -233,7 +247,7 @@ void scenario_lease_kept_alive(struct script *s) {
         script_expect(s, question_status(a) == 0 && question_status(b) == 0, "a lease ends before its time");
         script_expect(s, question_status(none) == ERR_EXPIRED, "a lease that was never granted is renewed");
     }
-    /* One entry may be that of a comparison of the replicas. */
+    /* One entry may come from the periodic comparison of the replicas. */
     script_expect(s, commit_of(d) <= commit + 1, "renewals are written to the log");
     drill_end(d);
 }
@@ -251,7 +265,7 @@ void scenario_lease_detached(struct script *s) {
     drill_end(d);
 }
 
-/* One lease ends on time. The time of all others runs out while the node is held up. */
+/* One lease expires on time, and all others while the node is paused. */
 void scenario_lease_mass_end(struct script *s) {
     struct drill *d = ask_drill(s, 1);
     const struct client_message list = {.kind = CLIENT_SPACES, .u.spaces.from_start = true};
@@ -273,14 +287,14 @@ void scenario_lease_mass_end(struct script *s) {
     drill_end(d);
 }
 
-/* The leader is cut off while its read lease holds: it still answers for files, and for nothing that a lock needs. */
+/* An isolated leader may serve file reads under its read lease, but no request on which a lock depends. */
 void scenario_lease_by_quorum(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .read_lease = true});
     drill_pass(d, 15000);
     uint32_t leader = leader_of(d);
     uint64_t lease = ask_lease(d, leader, SPACE, 9000);
     for (int i = 0; i < 2; i++) {
-        (void)renew(d, leader, lease); /* its round renews the read lease */
+        (void)renew(d, leader, lease); /* Its quorum round also renews the read lease. */
     }
     drill_isolate(d, leader, true);
     script_arose(s, drill_heard(d, drill_ask(d, leader, USER_STAT, "file", 0, CLIENT_ANY), 50), "the read lease holds");

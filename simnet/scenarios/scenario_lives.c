@@ -1,4 +1,6 @@
-/* Scenarios about nodes that come back with less than they promised, and about two of one identity, with whole nodes.
+/*
+ * Scenarios about incarnations (I9): nodes that return with less data than they acknowledged, copied or moved data
+ * directories, and clones that run with one identity.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -8,10 +10,11 @@
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/copies.h"
 
-#define CHUNKY 300000 /* bytes: in chunks, not inline */
+#define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
 #define FILES 30
-#define ALL_GROUPS 5 /* the root, and four arcs */
-#define STARTS 100   /* more than a scenario has: lives that begin anew are counted on from far above */
+#define ALL_GROUPS 5 /* The root group and four arcs. */
+/* More starts than any scenario has. A node that recovers from lost writes jumps to a far higher incarnation. */
+#define STARTS 100
 
 static const struct drill_options three = {.nodes = 3, .bits = 2};
 
@@ -38,7 +41,7 @@ static void get_files(struct drill *d, uint32_t node, uint32_t count) {
     }
 }
 
-/* Starts of node 1 that the others do not hear of. */
+/* Starts node 1 several times in isolation, which raises its incarnation unseen. */
 static void start_unheard(struct drill *d, uint32_t starts) {
     for (uint32_t i = 0; i < starts; i++) {
         drill_cut(d, 1, 2, true);
@@ -51,8 +54,11 @@ static void start_unheard(struct drill *d, uint32_t starts) {
     }
 }
 
-/* The directory of a node is copied; one of the others is down while files are acknowledged; then the old copy comes
- * back, with the one that has the files or with the one that has not, and at last everybody is there. */
+/*
+ * Node 1 is copied, while `stopped` or running. Files are then acknowledged while node 3 is down. Node 1 is rolled back
+ * in `envs`, starts `unheard` times in isolation, and returns beside node `with`: 2 has the files, and 3 does not. No
+ * read may report an acknowledged file as missing.
+ */
 static void old_copy(struct script *s, unsigned envs, bool stopped, uint32_t with, uint32_t unheard) {
     struct drill *d = drill_new(s, &three);
     put_files(d, 1, 0, 5);
@@ -114,8 +120,10 @@ void scenario_old_log(struct script *s) {
     old_copy(s, 1u << DISK_LOG, false, 3, 0);
 }
 
-/* Nobody can dial node 3, so it has to find the others itself. Its old copy knows node 2 where that is not any more,
- * and those who came later not at all; what node 1 says alone it must not believe. */
+/*
+ * Node 3 accepts no connections, so it must dial the others. Its old copy has a stale address for node 2, and does not
+ * know the later members. It must not act on the report of node 1 alone.
+ */
 void scenario_old_copy_hidden(struct script *s) {
     struct drill *d =
         drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 3, .bits = 3, .replicas = 3, .hidden = 3});
@@ -135,8 +143,10 @@ void scenario_old_copy_hidden(struct script *s) {
     drill_end(d);
 }
 
-/* Nobody can dial the host on which an old copy of node 1 runs, while node 1 does not. What the copy says of its
- * address is true; but when it is gone and node 1 is back, that is where it always was. */
+/*
+ * An old copy of node 1 runs briefly on a host that accepts no connections, while node 1 is down. The address that the
+ * copy announces must not outlast it: node 1 returns at its original address.
+ */
 void scenario_old_copy_gone(struct script *s) {
     struct drill *d = drill_new(
         s, &(const struct drill_options){.nodes = 4, .founders = 3, .bits = 2, .hidden = 4, .settle_ms = 5000});
@@ -147,15 +157,17 @@ void scenario_old_copy_gone(struct script *s) {
     drill_crash(d, 1, SIM_CRASH_POWER);
     drill_pass(d, 10000);
     drill_twin(d, 4, 1, copy);
-    drill_pass(d, 150); /* nobody takes it in yet */
+    drill_pass(d, 150); /* Too short for the copy to be accepted. */
     drill_crash(d, 4, SIM_CRASH_POWER);
     drill_start(d, 1);
     sim_copy_free(copy);
     drill_end(d);
 }
 
-/* Where two replicas are kept, node 3 comes back as it was before any of its own was made: nothing that it knows says
- * that it votes, and no more than one node can tell. */
+/*
+ * With two replicas, node 3 is rolled back to before any of its replicas existed. It has no record that it is a voter,
+ * and in each group only one other node knows.
+ */
 void scenario_old_copy_of_two(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .founders = 2, .bits = 2, .replicas = 2});
     put_files(d, 1, 0, 5);
@@ -190,9 +202,11 @@ static void put_all_back(struct drill *d, struct sim_copy *const copies[3]) {
     }
 }
 
-/* Copies of all three nodes were made one after the other, while they ran and elected leaders; now all have them back.
- * The first has forgotten what the second heard, and the second what the third did. Were each to begin anew, nothing
- * would be left; so they wait, and with what belongs together they go on. */
+/*
+ * All three nodes are rolled back to copies taken one after another, with elections in between. Each has lost writes
+ * that another one saw. If each retired its replicas, no data would remain. They must wait instead, and continue once a
+ * consistent set of copies is restored.
+ */
 void scenario_all_old_copies(struct script *s) {
     struct drill *d = drill_new(s, &three);
     struct sim_copy *running[3], *last[3];
@@ -251,8 +265,11 @@ static void put_in(struct drill *d, uint32_t node, uint32_t group) {
     }
 }
 
-/* Five voters. Three acknowledge, of which one comes back as an old copy, with the two who had missed it. One of these
- * knows that something is missing, but the copy does not hear that one: it must wait for as many as it needs. */
+/*
+ * Three of five voters acknowledge writes. One of them is rolled back, and returns with the two that missed the writes.
+ * One of those knows that it has lost data, but the copy cannot reach that node. The copy must stay passive until
+ * enough voters have confirmed it.
+ */
 void scenario_old_copy_unheard(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .replicas = 5, .bits = 1});
     drill_pass(d, 10000);
@@ -287,8 +304,10 @@ void scenario_old_copy_unheard(struct script *s) {
     drill_end(d);
 }
 
-/* An old copy whose member table is old, too: arcs are led by members that it has never heard of, and that it does not
- * let in. It must not wait for them to speak. */
+/*
+ * An old copy also has an old member table. Some arcs are now led by members that it does not know and whose
+ * connections it rejects, so it must not wait for their messages.
+ */
 void scenario_old_table(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 6, .founders = 3, .bits = 3});
     put_files(d, 1, 0, 5);
@@ -298,7 +317,7 @@ void scenario_old_table(struct script *s) {
         drill_join(d, node, 2);
         script_arose(s, drill_ready(d, node, 30000), "another node joins");
     }
-    drill_pass(d, 20000); /* arcs go to them, and they lead some */
+    drill_pass(d, 20000); /* Arcs and leaderships move to the new nodes. */
     put_files(d, 2, 5, FILES - 5);
     drill_crash(d, 1, SIM_CRASH_POWER);
     drill_put_back(d, 1, copy, SIM_ENVS_ALL);
@@ -309,10 +328,12 @@ void scenario_old_table(struct script *s) {
     drill_end(d);
 }
 
-/* ---- records that the own disk misses ---------------------------------------------------------------------------- */
+/* ---- lost journal records ---------------------------------------------------------------------------------------- */
 
-/* One of three nodes is down while files are acknowledged; then the journal of another loses records, and the third
- * goes away: the two that are left are a majority, and neither has the files. */
+/*
+ * Files are acknowledged while node 3 is down. Node 1 then loses journal records, and node 2 fails. Nodes 1 and 3 are a
+ * majority without the files, and must not report them as missing.
+ */
 static void lost_records(struct script *s, uint32_t behind, uint32_t count) {
     struct drill *d = drill_new(s, &three);
     put_files(d, 1, 0, 5);
@@ -349,7 +370,10 @@ void scenario_journal_hole(struct script *s) {
     lost_records(s, 10, 20);
 }
 
-/* A record is lost that only tells what the state holds already; what follows it is held by this node alone. */
+/*
+ * A single node loses a record whose entry is already applied. It must keep the later records, of which no other copy
+ * exists.
+ */
 void scenario_journal_applied(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 1, .bits = 2});
     drill_keep_records(d, 1);
@@ -366,8 +390,10 @@ void scenario_journal_applied(struct script *s) {
     drill_end(d);
 }
 
-/* A node that dies within moments of its start, also twice, and whose log loses what it said of that: whichever of the
- * others were told, they are still one node's. */
+/*
+ * A node crashes milliseconds after its start, sometimes twice, and loses the journal records of these starts.
+ * Whichever peers saw those incarnations, they must not take it for a clone.
+ */
 void scenario_journal_moment(struct script *s) {
     struct drill *d = drill_new(s, &three);
     uint32_t lost = 0;
@@ -393,7 +419,7 @@ void scenario_journal_moment(struct script *s) {
     drill_end(d);
 }
 
-/* Everything since the last start is lost, and with it what the log says of that start: the other stores know it. */
+/* All records since the last start are lost, including that of the start itself. The other stores still record it. */
 void scenario_journal_start(struct script *s) {
     struct drill *d = drill_new(s, &three);
     put_files(d, 1, 0, 5);
@@ -411,8 +437,10 @@ void scenario_journal_start(struct script *s) {
     drill_end(d);
 }
 
-/* Two nodes join, and the journal of node 1 loses what it held of the first: it must not take its member table for the
- * newest because the second is in it. */
+/*
+ * Two nodes join, and node 1 loses the journal records about the first. It must not consider its member table current
+ * just because it contains the second.
+ */
 void scenario_journal_members(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 3, .bits = 2});
     drill_pass(d, 3000);
@@ -443,9 +471,11 @@ static void expect_replicas(struct drill *d, uint32_t node, const uint64_t held[
     }
 }
 
-/* Both nodes of a swarm lose power, and their disks lose records that they had confirmed. One starts a while before the
- * other. Were each to count on the other, nothing would be left; so both wait with all that they have, and go on when
- * the disks are what they were. */
+/*
+ * Both nodes of a swarm lose acknowledged journal records in a power cut, and one restarts before the other. If each
+ * retired its replicas in favour of the other's, no data would remain. Both must keep them and wait, and continue once
+ * the disks are restored.
+ */
 void scenario_journals_both(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 2, .bits = 2});
     struct sim_copy *whole[2];
@@ -480,8 +510,10 @@ void scenario_journals_both(struct script *s) {
     drill_end(d);
 }
 
-/* Node 4 alone hears the last that node 1 promises, and goes away. An old copy of node 1 comes back and begins anew
- * with what the others know. When node 4 is back, it must not take that for an older life. */
+/*
+ * Only node 4 sees the last writes of node 1, and then fails. Node 1 is rolled back, and starts a new incarnation based
+ * on the other nodes' knowledge. When node 4 returns, its older mark must not force another recovery.
+ */
 void scenario_clean_life(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 4, .bits = 2, .out_after_ms = 8000});
     put_files(d, 1, 0, 5);
@@ -516,14 +548,14 @@ void scenario_clean_life(struct script *s) {
     drill_end(d);
 }
 
-/* ---- two of one identity ----------------------------------------------------------------------------------------- */
+/* ---- clones ------------------------------------------------------------------------------------------------------ */
 
 #define NAMES 12
-#define TWIN 4 /* the host */
+#define TWIN 4 /* The host that runs the clone. */
 
 static const struct drill_options three_and_a_twin = {.nodes = TWIN, .founders = 3, .bits = 2};
 
-/* Nodes 1 and 2 on one side, 3 and the twin of 1 on the other, where it has the address of 1. */
+/* Partitions nodes 1 and 2 from node 3 and the clone of node 1. For node 3, the clone has the address of node 1. */
 static void cut_halves(struct drill *d, bool cut) {
     if (!d->script->failed) {
         sim_link_redirect(d->stage.swarm.sim, 3, 1, cut ? TWIN : 0);
@@ -535,7 +567,7 @@ static void cut_halves(struct drill *d, bool cut) {
     }
 }
 
-/* Node 1 and a copy of it run, one on each side of the cut. */
+/* Starts node 1 and its clone on opposite sides of the partition. */
 static struct sim_copy *start_twins(struct drill *d) {
     put_files(d, 1, 0, 5);
     drill_pass(d, 2000);
@@ -581,7 +613,7 @@ void scenario_twin_cut(struct script *s) {
     drill_end(d);
 }
 
-/* The same where nobody can dial the neighbour of the original: nobody but it could tell the copy. */
+/* Like twin-cut, but node 2 accepts no connections. It is the only node that can report the original to the clone. */
 void scenario_twin_called_back(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 4, .founders = 3, .bits = 2, .hidden = 2});
     struct sim_copy *copy = start_twins(d);
@@ -593,8 +625,10 @@ void scenario_twin_called_back(struct script *s) {
     drill_end(d);
 }
 
-/* Node 3, which knows the copy, hears the original first when the network comes back, and the copy only then. Until it
- * reaches node 2, the original's arcs have no leader without it. */
+/*
+ * Node 3 has accepted the clone. When the partition heals, it reaches the original first, and the clone later. The
+ * original must not exit yet: its arcs have no quorum without it until node 3 reaches node 2.
+ */
 void scenario_twin_met(struct script *s) {
     struct drill *d = drill_new(s, &three_and_a_twin);
     struct sim_copy *copy = start_twins(d);
@@ -614,8 +648,10 @@ void scenario_twin_met(struct script *s) {
     drill_end(d);
 }
 
-/* Node 2 heard a copy of node 3 while the swarm went on without it, and refuses the original, which alone can tell what
- * has been decided since. */
+/*
+ * Node 2 was isolated with a clone of node 3 while the swarm changed. It now rejects the original, which is the only
+ * node that can give it those changes.
+ */
 void scenario_refused_tells(struct script *s) {
     const uint32_t newcomer = TWIN + 1;
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = newcomer, .founders = 3, .bits = 4});
@@ -649,7 +685,7 @@ static uint64_t replica_of(struct drill *d, uint32_t node, uint32_t group) {
     return drill_info(d, node, group).replica;
 }
 
-/* A copy that is started where the original runs and is known: it gives way, and nothing comes of it. */
+/* A clone starts while the other nodes are connected to the original. The clone must exit without any effect. */
 void scenario_twin_late(struct script *s) {
     struct drill *d = drill_new(s, &three_and_a_twin);
     uint32_t group = drill_group(d, "file 0");
@@ -671,8 +707,10 @@ void scenario_twin_late(struct script *s) {
     drill_end(d);
 }
 
-/* An old copy is started where its node ran a moment ago, which seems to run yet: to one node at once, and to another,
- * which was paused just then, much later. */
+/*
+ * An old copy starts right after its node crashed, so the previous incarnation still seems to be running. One peer
+ * reports that at once, and a paused peer much later. The node must not exit as a clone.
+ */
 void scenario_old_copy_doubted(struct script *s) {
     struct drill *d = drill_new(s, &three);
     put_files(d, 1, 0, 5);
@@ -691,8 +729,10 @@ void scenario_old_copy_doubted(struct script *s) {
     drill_end(d);
 }
 
-/* The original misses records of its journal, and hears nobody who could spare it, when a copy of it is taken in. The
- * copy is made anew from the others', and the original ends. */
+/*
+ * The original has lost journal records and is isolated, so it cannot recover. Meanwhile the swarm accepts a copy of it
+ * and rebuilds that copy's replicas. The original must exit.
+ */
 void scenario_twin_of_lossy(struct script *s) {
     struct drill *d = drill_new(s, &three_and_a_twin);
     drill_keep_records(d, 3);
@@ -723,7 +763,7 @@ void scenario_moved(struct script *s) {
     drill_crash(d, 2, SIM_CRASH_PROCESS);
     drill_crash(d, 3, SIM_CRASH_POWER);
     drill_move(d, 2);
-    for (int i = 0; i < 2; i++) { /* the second start is on a copy, too */
+    for (int i = 0; i < 2; i++) { /* The directory still counts as a copy at the second start. */
         drill_crash(d, 2, SIM_CRASH_PROCESS);
         drill_start(d, 2);
         drill_pass(d, 4000);
@@ -749,8 +789,10 @@ void scenario_moved(struct script *s) {
     drill_end(d);
 }
 
-/* The others heard it a moment ago where it was, say so, and are held up just then. When they go on, that moment is
- * long over, and they have not noticed. */
+/*
+ * The peers report the moved node's previous incarnation as running, and are then paused. When they resume, their
+ * knowledge is stale, and must not make the node exit.
+ */
 void scenario_moved_held_up(struct script *s) {
     struct drill *d = drill_new(s, &three);
     put_files(d, 1, 0, 5);
@@ -766,7 +808,7 @@ void scenario_moved_held_up(struct script *s) {
     drill_end(d);
 }
 
-/* Of the replicas at a node, those that do not wait for anybody. */
+/* Counts the node's replicas that are active, as opposed to passive until confirmed. */
 static uint32_t speaking(struct drill *d, uint32_t node) {
     const struct swarm_node *n = swarm_node(&d->stage.swarm, node);
     uint32_t all = 0, alone = 0, silent = 0;
@@ -776,8 +818,10 @@ static uint32_t speaking(struct drill *d, uint32_t node) {
     return all - silent;
 }
 
-/* The others have not noticed yet that it is gone from where it was, when all are paused; after that they still have
- * not. */
+/*
+ * All hosts are paused before the peers detect that the moved node's previous incarnation is gone. They still have not
+ * detected it when they resume.
+ */
 void scenario_moved_paused(struct script *s) {
     struct drill *d = drill_new(s, &three);
     put_files(d, 1, 0, 5);
@@ -793,7 +837,10 @@ void scenario_moved_paused(struct script *s) {
     drill_end(d);
 }
 
-/* A node is moved so quickly that another still hears it where it was, and says so; and then that one is lost. */
+/*
+ * A node moves so quickly that a peer reports its previous incarnation as running. That peer then fails, and its report
+ * must not keep the node passive forever.
+ */
 void scenario_moved_doubted(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 4});
     put_files(d, 1, 0, 5);

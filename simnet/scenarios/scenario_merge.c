@@ -13,14 +13,14 @@
 #define NODES 5
 #define TARGET (NODES + 1)
 #define FILES 16
-#define FILE_BYTES 100000            /* not inline */
-#define MANY_CHUNKS_BYTES (5u << 20) /* with LIST_CHUNKS, a tree */
+#define FILE_BYTES 100000            /* Too large to be stored inline. */
+#define MANY_CHUNKS_BYTES (5u << 20) /* With LIST_CHUNKS, this needs a tree of chunk lists. */
 #define LIST_CHUNKS 4
 #define REPLACED "merge/replaced"
-#define REPLICATED_MS 50 /* an entry has reached all logs, and its state is not durable yet */
+#define REPLICATED_MS 50 /* An entry has reached all logs, but its state is not yet durable. */
 #define SOON_MS 20000
 #define SETTLE_MS 20000
-#define SETTLED_MS 150000 /* every pending reference is confirmed or dropped */
+#define SETTLED_MS 150000 /* Every pending reference is confirmed or dropped. */
 #define CUT_STEP_EVENTS 37
 #define CAPACITY_BYTES ((uint64_t)1 << 32)
 
@@ -63,7 +63,7 @@ static void step_done(void *ctx, int status) {
     w->status = status;
 }
 
-/* False: the step failed, or used up the events. */
+/* Returns false if the step fails or uses up the events. */
 static bool run_step(struct workshop *w, uint64_t *events_left) {
     w->is_done = false;
     while (!w->is_done && *events_left > 0 && sim_step(w->sim, SIM_FOREVER)) {
@@ -72,7 +72,7 @@ static bool run_step(struct workshop *w, uint64_t *events_left) {
     return w->is_done && w->status == 0;
 }
 
-/* Cuts the power after so many events. */
+/* Runs the merge, and cuts the power after at most `events` events. Returns whether it completed. */
 static bool attempt_merge(struct workshop *w, const struct identity *identity, uint64_t events) {
     struct merge_params params = {
         .source_count = NODES, .events = {.lost = file_lost, .progress = progress_made, .done = step_done, .ctx = w}};
@@ -98,7 +98,7 @@ static bool attempt_merge(struct workshop *w, const struct identity *identity, u
     return is_complete;
 }
 
-/* Each attempt gets further than the one before. Returns the target's disks. */
+/* Repeats the merge with a later power cut each time, until it completes. Returns a copy of the target's stores. */
 static struct sim_copy *merge_copies(struct script *s, struct sim_copy *const *copies,
                                      const struct identity *identity) {
     struct workshop w = {0};
@@ -119,7 +119,7 @@ static struct sim_copy *merge_copies(struct script *s, struct sim_copy *const *c
     return merged;
 }
 
-/* The ledgers begin again, as the new swarm's groups have no history in common with the old ones. */
+/* Starts node 1 from the merged stores. The ledgers are reset, because the new groups share no history with the old. */
 static void start_merged(struct drill *d, struct sim_copy *const *copies) {
     struct swarm *swarm = &d->stage.swarm;
     const struct witness old = *swarm->witness;
@@ -149,7 +149,7 @@ static void each_file(struct drill *d, bool stores, uint32_t first, uint32_t end
     }
 }
 
-/* This name goes back in time, so its requests stay out of the history. */
+/* The rescue rolls this name back, so its requests are kept out of the linearizability history. */
 static void request_replaced(struct drill *d, enum user_kind kind, uint64_t content) {
     const struct user_request request = {
         .kind = kind, .name = REPLACED, .content = content, .size = MANY_CHUNKS_BYTES, .now = true};

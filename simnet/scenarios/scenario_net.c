@@ -1,4 +1,4 @@
-/* Scenarios about who hears whom, with whole nodes. */
+/* Scenarios about network partitions, one-way links and idle connection pruning, with whole nodes. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -29,7 +29,7 @@ static void note_terms(struct drill *d, struct terms *out) {
     }
 }
 
-/* ---- one-sided silence ------------------------------------------------------------------------------------------- */
+/* ---- one-way links ----------------------------------------------------------------------------------------------- */
 
 static void one_sided(struct script *s, bool hears, const char *what) {
     struct drill *d = drill_new(s, &three);
@@ -59,14 +59,17 @@ void scenario_deaf_leader(struct script *s) {
     one_sided(s, false, "hears nobody");
 }
 
-/* The second, by the first. */
+/* Returns whether node 1 considers node 2 unreachable. */
 static bool is_given_up(const void *ctx) {
     const struct drill *d = ctx;
     const struct swarm_node *n = d->stage.swarm.nodes;
     return n[0].ready && !peers_alive(node_peers(n[0].node), n[1].number);
 }
 
-/* It says in its pings whom it does not hear: long before the connection breaks. */
+/*
+ * Node 2 reports in its pings that it receives nothing from node 1, so node 1 learns of it long before the connection
+ * times out.
+ */
 void scenario_deaf_member(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 1});
     drill_pass(d, 5000);
@@ -83,8 +86,10 @@ void scenario_mute_leader(struct script *s) {
 
 /* ---- a bridge ---------------------------------------------------------------------------------------------------- */
 
-/* The leader and one follower do not hear each other; the third hears both. The follower must not push the leader out
- * again and again. */
+/*
+ * The leader and one follower are partitioned from each other, but the third node reaches both. The follower must not
+ * repeatedly depose the leader.
+ */
 void scenario_bridge_three(struct script *s) {
     struct drill *d = drill_new(s, &three);
     uint32_t group = drill_group(d, "a"), leader = drill_leader(d, group);
@@ -128,12 +133,13 @@ void scenario_bridge_five(struct script *s) {
     drill_end(d);
 }
 
-/* ---- distance ---------------------------------------------------------------------------------------------------- */
+/* ---- idle connection pruning ------------------------------------------------------------------------------------- */
 
 #define DISTANT_NODES 8
-#define DISTANT_MS 120000 /* in which all have come to rest */
-#define MISSED_MS 8000    /* by those who do not need it either */
-#define PAIRS_ASKED 6     /* counted from both ends, in a put: who asks, and the replicas of the file */
+#define DISTANT_MS 120000 /* All idle connections are closed after this time. */
+#define MISSED_MS 8000    /* Even unconnected members detect a failure in this time. */
+/* Connections that one put may open, counted at both ends: from its node to the file's replicas. */
+#define PAIRS_ASKED 6
 
 static bool serve_together(struct drill *d, uint32_t a, uint32_t b) {
     bool together = false;
@@ -143,7 +149,10 @@ static bool serve_together(struct drill *d, uint32_t a, uint32_t b) {
     return together || drill_info(d, a, GROUPS_ROOT).here || drill_info(d, b, GROUPS_ROOT).here;
 }
 
-/* Of all pairs; *ret_wrong: need each other and are not connected, or are for nothing. */
+/*
+ * Counts the ordered pairs whose connection is pruned. *ret_wrong receives the number of pairs that are connected
+ * without needing it, or need a connection and lack it.
+ */
 static uint32_t count_apart(struct drill *d, uint32_t *ret_wrong) {
     uint32_t count = 0;
     *ret_wrong = 0;
@@ -195,7 +204,10 @@ void scenario_distant(struct script *s) {
     drill_end(d);
 }
 
-/* It looks for everybody. Whoever does not hear the original, and was told by nobody that it is gone, asks it first. */
+/*
+ * The clone dials every member. A member that is not connected to the original, and has no report of its failure, must
+ * contact the original before it accepts the clone.
+ */
 void scenario_distant_twin(struct script *s) {
     const uint32_t twin = DISTANT_NODES + 1, group = GROUPS_ROOT + 2;
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = twin, .founders = DISTANT_NODES, .bits = 1});
@@ -222,11 +234,14 @@ void scenario_distant_twin(struct script *s) {
     drill_end(d);
 }
 
-/* ---- apart from some --------------------------------------------------------------------------------------------- */
+/* ---- partial partitions ------------------------------------------------------------------------------------------ */
 
-#define APART_MS 1500 /* to the answer of a request: as long as it takes to see that somebody does not answer */
+#define APART_MS 1500 /* Limit for a request: the time to detect that a peer does not respond. */
 
-/* Whoever leads is heard by a majority, and has no reason to go. So whoever does not hear it asks it through others. */
+/*
+ * Node 5 cannot reach nodes 1 and 2. Their leaders have a majority and stay, so node 5 must relay its requests to them
+ * through other nodes. If `hears`, only its outbound direction is blocked.
+ */
 static void apart(struct script *s, bool hears) {
     struct drill *d = drill_new(s, &five);
     char name[24];
@@ -259,7 +274,7 @@ void scenario_unheard_by_leaders(struct script *s) {
     apart(s, true);
 }
 
-/* ---- links that come and go -------------------------------------------------------------------------------------- */
+/* ---- flapping links and long isolation --------------------------------------------------------------------------- */
 
 void scenario_flapping(struct script *s) {
     struct drill *d = drill_new(s, &three);
@@ -279,13 +294,16 @@ void scenario_flapping(struct script *s) {
     drill_end(d);
 }
 
-/* What the return of a node may cost a group. While it was away another stood in for it, and could not lead before the
- * group had settled, which it does now: it leads; it goes, as the returned one is taken in again, and hands over to
- * one that stays; and that one hands over to the returned one. */
+/*
+ * Elections that a node's return may cost a group. The substitute replica, which could not lead until the group was
+ * stable, takes over. It is then removed in favour of the returning node, and hands over to a voter that stays.
+ * Finally, that voter hands over to the returning node.
+ */
 #define TERMS_OF_RETURN 3
 
-/* Another node than the leader of anything is alone for an hour: it must neither run away with terms, nor disturb when
- * it is back, nor answer anything meanwhile. */
+/*
+ * A node is isolated for an hour. It must not serve reads or raise its terms, nor disturb the groups when it returns.
+ */
 void scenario_minority_hour(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 2});
     struct terms before;
@@ -318,7 +336,7 @@ void scenario_minority_hour(struct script *s) {
     drill_end(d);
 }
 
-/* ---- members in mid-partition ------------------------------------------------------------------------------------ */
+/* ---- membership changes during a partition ----------------------------------------------------------------------- */
 
 void scenario_join_in_partition(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 3, .bits = 3});
@@ -333,9 +351,9 @@ void scenario_join_in_partition(struct script *s) {
     drill_isolate(d, 2, true);
     drill_isolate(d, 3, false);
     drill_cut(d, 2, 3, true);
-    drill_pass(d, 5000); /* who leads without a quorum has noticed */
+    drill_pass(d, 5000); /* Leaders without a quorum step down. */
     if (drill_other_leader(d, GROUPS_ROOT, 2, 15000) == 0) {
-        drill_isolate(d, 2, false); /* no quorum of the root group hears each other, and without one nobody joins */
+        drill_isolate(d, 2, false); /* The root group has no connected quorum, which a join needs. */
         drill_pass(d, 5000);
     }
     drill_join(d, 5, 4);
@@ -366,7 +384,7 @@ static bool has_left(const void *ctx) {
     return ((const struct swarm_node *)ctx)->left;
 }
 
-/* A member drains while another, which should take over some of its arcs, comes and goes. */
+/* A member drains while another, which should take over some of its arcs, is repeatedly isolated. */
 void scenario_drain_in_partition(struct script *s) {
     struct drill *d = drill_new(s, &five);
     drill_work(d);

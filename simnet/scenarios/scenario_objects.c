@@ -13,8 +13,8 @@
 #define ROUNDS 4
 #define RESPONSE_MS 60000
 #define SETTLED_MS 75000
-#define EXPIRED_MS 130000                /* the leader looks twice */
-#define FREE_BYTES ((uint64_t)150 << 20) /* too few for chunks */
+#define EXPIRED_MS 130000                /* Two of the leader's scans for expired versions. */
+#define FREE_BYTES ((uint64_t)150 << 20) /* Too little free space for chunks. */
 
 static void op_ready(void *ctx, struct client_op *op) {
     const uint8_t *bytes;

@@ -1,4 +1,4 @@
-/* Scenarios about repair beside users at work. */
+/* A scenario about the pace and order of repair while clients are active. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -8,16 +8,16 @@
 #define PACE_BITS 6
 #define PACE_GROUPS (1 + (1 << PACE_BITS))
 #define PACE_OUT_MS 8000
-#define PACE_ASK_MS 40 /* between puts, under so many names */
+#define PACE_ASK_MS 40 /* Interval between puts, which cycle through PACE_NAMES names. */
 #define PACE_NAMES 64
 #define PACE_SOON_MS 500
 
-/* Groups that have lost a copy, or two: how they were when the losses were new. */
+/* The state of the groups just after two nodes are lost, before repair begins. */
 struct losses {
     struct drill *drill;
     uint32_t lost[2];
     uint32_t leader[PACE_GROUPS];
-    uint32_t copies[PACE_GROUPS]; /* that are left; 0: the group has nothing to do with it */
+    uint32_t copies[PACE_GROUPS]; /* Replicas left; 0 if the first lost node was not in the group. */
     uint64_t config[PACE_GROUPS];
 };
 
@@ -57,7 +57,7 @@ static bool any_begun(const void *ctx) {
     return begun(ctx) > 0;
 }
 
-/* A group that is led by the same node, has fewer copies left, and still waits; 0: none. */
+/* Returns a group with the same leader and fewer replicas left whose repair has not begun, or 0. */
 static uint32_t passed_over(const struct losses *l, uint32_t group) {
     for (uint32_t other = 1; other < PACE_GROUPS; other++) {
         if (l->leader[other] == l->leader[group] && l->copies[other] > 0 && l->copies[other] < l->copies[group] &&
@@ -78,8 +78,10 @@ static void ask_for_a_while(struct drill *d, uint64_t ms, uint32_t *asked) {
     }
 }
 
-/* Two members are lost, and one of them is out while users are at work: not all groups move at once, and those that
- * have lost two copies go first. */
+/*
+ * Two members are lost, and one is marked out while clients are active. The groups must not all move at once, and those
+ * that have lost two replicas must go first.
+ */
 void scenario_repair_beside_users(struct script *s) {
     struct drill *d = drill_new(
         s, &(const struct drill_options){.nodes = 7, .bits = PACE_BITS, .replicas = 5, .out_after_ms = PACE_OUT_MS});

@@ -1,4 +1,4 @@
-/* Scenarios about directories of which parts are missing, or of another copy, with whole nodes. */
+/* Scenarios about data directories in which a store or the key is missing, or comes from another copy (I11). */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -7,7 +7,7 @@
 #include "simnet/scenarios/drill.h"
 #include "simnet/scenarios/scenarios.h"
 
-#define CHUNKY 300000 /* bytes: in a chunk, not inline */
+#define CHUNKY 300000 /* Bytes. One chunk, too large to be stored inline. */
 #define CHUNKY_ROWS (CHUNKY / CHUNK_PIECE + 1)
 #define FILES 12
 #define TRIES 3
@@ -40,7 +40,10 @@ static struct swarm_node *node_of(struct drill *d, uint32_t node) {
     return swarm_node(&d->stage.swarm, node);
 }
 
-/* Started again and again, as a unit file does it, it is no node: neither one of another swarm nor an empty one. */
+/*
+ * Starts the node repeatedly, as a service manager would. It must refuse each time, instead of founding a new swarm or
+ * serving as an empty member.
+ */
 static void must_not_start(struct drill *d, uint32_t node) {
     for (uint32_t i = 0; i < TRIES && !d->script->failed; i++) {
         drill_start(d, node);
@@ -59,7 +62,10 @@ static void give_back(struct drill *d, uint32_t node, const struct sim_copy *hel
     drill_start(d, node);
 }
 
-/* Meanwhile the others go on; then the parts are back, and all is there. */
+/*
+ * Removes the stores in `envs`, and optionally the key, from node 2. The others keep working. Once the parts are
+ * restored, the node must have all files.
+ */
 static void until_back(struct script *s, unsigned envs, bool key) {
     struct drill *d = drill_new(s, &three);
     put_files(d, 1);
@@ -100,7 +106,7 @@ void scenario_key_missing(struct script *s) {
     until_back(s, 0, true);
 }
 
-/* One part of a copy that is a start older than the rest. */
+/* Replaces the stores in `envs` with those of a copy that is one start older. */
 static void mixed(struct script *s, unsigned envs) {
     struct drill *d = drill_new(s, &three);
     put_files(d, 1);
@@ -131,7 +137,9 @@ void scenario_state_of_another_copy(struct script *s) {
     mixed(s, 1u << DISK_META);
 }
 
-/* A join that fails, because nobody is there to let it in: started without its ticket, it is no swarm of its own. */
+/*
+ * A join fails because the swarm is unreachable. Restarted without its ticket, the node must not found its own swarm.
+ */
 void scenario_join_failed(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 4, .bits = 2, .founders = 3});
     put_files(d, 1);
@@ -159,7 +167,7 @@ void scenario_join_failed(struct script *s) {
     drill_end(d);
 }
 
-/* ---- chunks alone ------------------------------------------------------------------------------------------------ */
+/* ---- missing chunks ---------------------------------------------------------------------------------------------- */
 
 static bool arcs_healthy(struct drill *d, uint32_t node) {
     struct drill_call *call = drill_ask(d, node, USER_STATUS, "", 0, CLIENT_ANY);
@@ -171,7 +179,10 @@ static size_t chunks_of(struct drill *d, uint32_t node) {
     return drill_rows(d, node, DISK_CHUNKS, TABLE_CHUNKS);
 }
 
-/* They are made anew and fetched, slowly here; as long as one is missing no node takes all arcs for healthy. */
+/*
+ * The node recreates its chunk store and fetches the chunks, here slowly. No node may report all arcs as healthy while
+ * a chunk is missing.
+ */
 void scenario_chunks_missing(struct script *s) {
     struct drill *d = drill_new(s, &three);
     uint32_t seen = 0;
@@ -189,7 +200,7 @@ void scenario_chunks_missing(struct script *s) {
     }
     for (int i = 0; i < 600 && !s->failed && chunks_of(d, 1) < all; i++) {
         uint32_t asked = 1 + (uint32_t)i % 3;
-        drill_pass(d, 1500); /* who leads an arc hears of it within a second */
+        drill_pass(d, 1500); /* An arc's leader learns of missing chunks within a second. */
         bool healthy = arcs_healthy(d, asked);
         bool missing = chunks_of(d, 1) < all;
         seen += missing;
@@ -205,7 +216,7 @@ void scenario_chunks_missing(struct script *s) {
     drill_end(d);
 }
 
-/* While its journal hangs a node says nothing; that it lacks no chunk any more is found just then. */
+/* A node sends nothing while its journal hangs. Its repair completes during that time, and must be reported later. */
 void scenario_chunks_back_unheard(struct script *s) {
     struct drill *d = drill_new(s, &three);
     put_files(d, 2);
@@ -229,13 +240,17 @@ void scenario_chunks_back_unheard(struct script *s) {
     drill_end(d);
 }
 
-/* A reference is there, and its chunk nowhere: nobody was told that it is stored, so nothing is lacking. */
+/*
+ * A reference exists, but no node has its chunk. The put was never acknowledged, so the chunk must not count as
+ * missing.
+ */
 void scenario_chunks_never_written(struct script *s) {
     struct drill *d = drill_new(s, &three);
     for (uint32_t node = 1; node <= 3; node++) {
         drill_hang_one(d, node, DISK_CHUNKS, 4000);
     }
-    drill_ask(d, 1, USER_PUT, "before", CHUNKY, CLIENT_ANY); /* a write that has begun may be there after all */
+    /* Occupies the writer, whose current commit may survive. */
+    drill_ask(d, 1, USER_PUT, "before", CHUNKY, CLIENT_ANY);
     drill_pass(d, 1000);
     struct drill_call *call = drill_ask(d, 1, USER_PUT, "half", CHUNKY, CLIENT_ANY);
     drill_pass(d, 2000);

@@ -1,5 +1,6 @@
-/* Versions that were replaced or removed: kept for as long as their bucket says, brought back, and given up. And how
- * much a bucket may hold. */
+/*
+ * Scenarios about old versions of replaced or removed files (retention, restore and expiry), and about bucket quotas.
+ */
 #include <inttypes.h>
 #include <string.h>
 
@@ -7,15 +8,16 @@
 #include "simnet/scenarios/drill.h"
 #include "simnet/scenarios/scenarios.h"
 
-#define CHUNKY 300000 /* bytes: in chunks, not inline */
+#define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
 #define NO_CHUNKS ((uint64_t)150 << 20)
 #define KEPT_MS 5000
 #define APPLIED_MS 2000
 #define SETTLED_MS 15000
-#define COUNTED_MS 4000 /* a count is older than it may be */
-#define OVER_MS 130000  /* their leader looks twice */
+#define COUNTED_MS 4000 /* A cached usage count has expired after this time. */
+#define OVER_MS 130000  /* Two of the leader's scans for expired versions. */
 #define ROUNDS 6
-#define SEEN_MS 15000 /* what lay under its name for so long, by any clock, is kept when it is replaced */
+#define SEEN_MS 15000 /* A version that was current for this long, by any node's clock, is kept when it is replaced. \
+                       */
 #define HEARD_MS 20000
 
 static const struct drill_options three = {.nodes = 3, .bits = 2, .settle_ms = 5000};
@@ -39,7 +41,7 @@ static size_t rows(struct drill *d, enum disk_env env, enum txn_table table) {
     return count;
 }
 
-/* Whoever leads the name is another one when its time is over. */
+/* The name's group has a new leader by the time the version expires. */
 void scenario_past_over(struct script *s) {
     struct drill *d = drill_new(s, &three);
     keep(d, 1, KEPT_MS);
@@ -60,8 +62,10 @@ void scenario_past_over(struct script *s) {
     drill_end(d);
 }
 
-/* Who stored it dies before its references are confirmed, and then it is replaced: when they are settled, it lies under
- * no name, and is kept all the same. */
+/*
+ * A node crashes before its put's references are confirmed, and the file is then replaced. When the references are
+ * settled, the version is no longer current, but its chunks must be kept.
+ */
 void scenario_past_restored(struct script *s) {
     struct drill *d = drill_new(s, &three);
     for (uint32_t i = 0; i < ROUNDS && !s->failed; i++) {
@@ -77,13 +81,13 @@ void scenario_past_restored(struct script *s) {
     drill_end(d);
 }
 
-/* One alone would not be believed by the others. */
+/* Fills two disks, because the other nodes would not act on one node's report. */
 static void fill(struct drill *d, uint64_t room) {
     sim_disk_fill(drill_host(d, 2), room);
     sim_disk_fill(drill_host(d, 3), room);
 }
 
-/* What nobody asked to keep makes room; what somebody did stays. */
+/* On full disks, versions that are kept only by default are dropped. Those that a bucket's settings keep must stay. */
 void scenario_past_no_room(struct script *s) {
     struct drill *d = drill_new(s, &three);
     for (int asked = 0; asked < 2; asked++) {
@@ -110,7 +114,7 @@ static void expect_put(struct drill *d, uint32_t node, const char *name, uint64_
     script_expect(d->script, rc == status, "%s, asked of node %" PRIu32 ", is answered %s", name, node, err_name(rc));
 }
 
-/* Whoever is asked counts what is there, also what others have stored, once it knows that there is a bound. */
+/* Once a node knows of the quota, it must also count the files that were stored through other nodes. */
 void scenario_quota(struct script *s) {
     struct drill *d = drill_new(s, &three);
     const struct bucket_settings bounds = {.changed_ms = 1, .names_max = 3, .bytes_max = 2 * CHUNKY + 1000};

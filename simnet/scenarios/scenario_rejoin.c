@@ -9,11 +9,11 @@
 #include "simnet/swarm/forger.h"
 
 #define ABSENT 3
-#define FILE_SIZE 300000 /* bytes: in a chunk, not inline */
+#define FILE_SIZE 300000 /* Bytes. One chunk, too large to be stored inline. */
 #define DRAIN_MS 120000
 #define REJOIN_MS 60000
 #define FORGED_EPOCH 1000
-#define PUPPETS 2 /* members that a forger invents */
+#define PUPPETS 2 /* Members that the forger invents. */
 #define FIRST_PUPPET 6
 
 static struct swarm_node *node_of(struct drill *d, uint32_t host) {
@@ -55,7 +55,7 @@ static uint64_t stop_absent(struct drill *d) {
     uint64_t replica = drill_info(d, ABSENT, drill_group(d, "before")).replica;
     drill_crash(d, ABSENT, SIM_CRASH_POWER);
     ticket_release(&node_of(d, ABSENT)->ticket);
-    drill_pass(d, 5000); /* until the others count it as unreachable */
+    drill_pass(d, 5000); /* Until the others count it as unreachable. */
     return replica;
 }
 
@@ -250,7 +250,7 @@ void scenario_rejoin_forged(struct script *s) {
     uint64_t replica = stop_absent(d);
     drill_invite(d, ABSENT, 1, 1000);
     replace_pair(d, 1, 4);
-    drill_pass(d, 60000); /* longer than the clocks differ */
+    drill_pass(d, 60000); /* Longer than the clocks differ. */
     if (!s->failed) {
         forge_table(f);
         drill_cut(d, ABSENT, 4, true);

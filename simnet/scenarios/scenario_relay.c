@@ -7,8 +7,8 @@
 #include "simnet/scenarios/scenarios.h"
 
 #define SOON_MS 20000
-#define PROBED_MS 45000  /* more than the longest pause between two probes for a direct path */
-#define FAILOVER_MS 3000 /* less than NET_STALL_MS, so the kernel does not do the work */
+#define PROBED_MS 45000  /* More than the longest pause between two probes for a direct path. */
+#define FAILOVER_MS 3000 /* Less than NET_STALL_MS, so that the TCP timeout cannot cause the failover. */
 #define NARROW_BYTES_PER_MS 400
 #define FILE_SIZE 3000000
 #define HOST(n) (UINT64_C(1) << (n))
@@ -29,7 +29,7 @@ struct wanted_path {
     struct drill *drill;
     uint32_t from, to;
     enum peers_path path;
-    uint32_t avoided; /* a host that must not be the relay; 0: none */
+    uint32_t avoided; /* A host that must not be the relay, or 0. */
 };
 
 static bool path_works(const void *ctx) {
@@ -121,7 +121,7 @@ static bool second_accepts_first(const void *ctx) {
 
 static void expect_relay_recovers(struct drill *d, const char *name) {
     struct swarm *w = &d->stage.swarm;
-    drill_pass(d, SOON_MS); /* all leaders step down */
+    drill_pass(d, SOON_MS); /* All leaders step down. */
     drill_start(d, 1);
     script_arose(d->script, drill_until(d, SOON_MS, second_refuses_first, w), "node 2 refuses the relay");
     script_expect(d->script, drill_until(d, 3 * SOON_MS, second_accepts_first, w), "the only relay does not recover");
@@ -228,7 +228,7 @@ void scenario_relay_detour(struct script *s) {
 void scenario_relay_old_session(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2, .detours = true});
     expect_path(d, 1, 3, PATH_DIRECT, SOON_MS);
-    drill_pass(d, 2 * PEERS_UNUSED_MS); /* the bulk lanes close */
+    drill_pass(d, 2 * PEERS_UNUSED_MS); /* The bulk lanes close. */
     script_tell(s, "a firewall in front of node 3 blocks new connections only");
     sim_host_set_router(drill_host(d, 3), 3);
     drill_work(d);

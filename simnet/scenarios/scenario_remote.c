@@ -121,7 +121,7 @@ void scenario_remote_login(struct script *s) {
         drill_end(d);
         return;
     }
-    drill_far(d, 3, true); /* its replica of the root group lags behind the login */
+    drill_far(d, 3, true); /* Its replica of the root group lags behind the login. */
     struct login *login = log_in(d, "laptop", "");
     expect_status(d, run(d, remote_client(d, login, 3), NULL, NULL), 0,
                   "a connection to another node just after the login");

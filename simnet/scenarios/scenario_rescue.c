@@ -1,4 +1,7 @@
-/* Scenarios about swarms that lost a majority for good, and go on from one disk. */
+/*
+ * Scenarios in which a swarm has lost its majority for good and is rescued from one disk, and about vouching for a
+ * copied directory.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -7,10 +10,10 @@
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/witness.h"
 
-#define CHUNKY 300000 /* bytes: in a chunk, not inline */
+#define CHUNKY 300000 /* Bytes. One chunk, too large to be stored inline. */
 #define FILES 12
 #define SOON_MS 20000
-#define CUTS 60 /* a ms later each time: one of them comes in the middle of whatever is to be whole */
+#define CUTS 60 /* Power cuts, each 1 ms later, so that one hits every step that must be atomic. */
 
 static const struct drill_options three = {.nodes = 3, .bits = 3};
 
@@ -18,7 +21,7 @@ static void file_name(char out[USER_NAME_SIZE], uint32_t i) {
     snprintf(out, USER_NAME_SIZE, "file %" PRIu32, i);
 }
 
-/* On all three disks, and all three know it. */
+/* Stores files, waits until all three nodes have applied them, and cuts the power. */
 static struct drill *store(struct script *s) {
     struct drill *d = drill_new(s, &three);
     drill_keep_records(d, 2);
@@ -66,7 +69,7 @@ void scenario_rescued(struct script *s) {
     drill_end(d);
 }
 
-/* The last node has missed changes whose revisions were heard. */
+/* The surviving node has missed changes whose revisions clients have seen. It must not reuse these revisions. */
 void scenario_space_rescued(struct script *s) {
     struct drill *d = ask_drill(s, 3);
     uint64_t heard = ask_put(d, 2, "tokens", "a", "kept");
@@ -89,7 +92,10 @@ void scenario_space_rescued(struct script *s) {
     drill_end(d);
 }
 
-/* It finds nobody, and nobody hears it: neither what it knows of the members nor its votes. */
+/*
+ * A member of the old swarm returns. It must reach no quorum, and the rescued swarm must ignore its member table and
+ * its votes.
+ */
 void scenario_rescued_return(struct script *s) {
     struct drill *d = store(s);
     drill_start_alone(d, 2);
@@ -107,7 +113,10 @@ void scenario_rescued_return(struct script *s) {
     drill_end(d);
 }
 
-/* Before it is written nothing has changed, and afterwards every start does it until it is done. */
+/*
+ * The power fails during the rescue. Until the decision is durable nothing changes, and afterwards every start
+ * continues the rescue until it is complete.
+ */
 void scenario_rescued_cut(struct script *s) {
     struct drill *d = store(s);
     for (uint64_t i = 0; i < CUTS; i++) {
@@ -122,7 +131,10 @@ void scenario_rescued_cut(struct script *s) {
     drill_end(d);
 }
 
-/* What it still knows of the members is the table from before, where all of them are up. */
+/*
+ * The surviving directory is a copy with lost journal records. It has only the old member table, in which all members
+ * are up.
+ */
 void scenario_rescued_damaged(struct script *s) {
     struct drill *d = store(s);
     drill_lose_records(d, 2, 3, 2);
@@ -171,7 +183,10 @@ static bool has_guest(const void *ctx) {
     return members_count(table) == 2 && members_at(table, 1)->state == MEMBER_JOINING;
 }
 
-/* Only the leader of the root group could remove the guest, so waiting for the guest would never end. */
+/*
+ * Only the root group's leader can remove a member that never came up. If the copy waited for that member's
+ * confirmation, it would wait forever.
+ */
 void scenario_copy_guest(struct script *s) {
     struct drill *d =
         drill_new(s, &(const struct drill_options){.nodes = 2, .founders = 1, .bits = 3, .join_after_ms = 3 * SOON_MS});

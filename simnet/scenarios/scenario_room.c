@@ -1,6 +1,8 @@
-/* Scenarios about disks that fill up, by the rules of node/store/room.h: file systems that others fill and leave, that
- * the node fills itself, and what it is allowed. Each disk has 4 GiB, so chunks stop when 256 MiB are free, names at 96
- * MiB, logs at 32 MiB. */
+/*
+ * Scenarios about running out of disk space (node/store/room.h): other programs fill the file system, the node fills
+ * it, or the node reaches its capacity. Each disk has 4 GiB, so a node refuses new chunks at 256 MiB of free space, new
+ * names at 96 MiB, and log entries at 32 MiB.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -10,14 +12,14 @@
 #include "simnet/world/disk_space.h"
 
 #define MIB ((uint64_t)1 << 20)
-#define CHUNKY 300000 /* bytes: in chunks, not inline */
-#define SMALL 20000   /* inline */
+#define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
+#define SMALL 20000   /* Stored inline. */
 #define NO_CHUNKS (150 * MIB)
 #define NO_NAMES (48 * MIB)
 #define NO_LOGS (24 * MIB)
 #define SOON_MS 10000
 #define FILES_MAX 60
-#define HOLES_FILES 26 /* of 2 MiB: fewer spare bytes than a store keeps on a disk with free space */
+#define HOLES_FILES 26 /* Of 2 MiB each: fewer spare bytes than a store keeps on a disk with free space. */
 
 static const struct drill_options three = {.nodes = 3, .bits = 2};
 
@@ -43,7 +45,7 @@ static int remove_one(struct drill *d, uint32_t node, const char *name) {
     return heard ? call->result.status : 0;
 }
 
-/* What the node says of the swarm. */
+/* Returns the node's status response. */
 static const struct user_result *status_of(struct drill *d, uint32_t node) {
     static const struct user_result none;
     struct drill_call *call = drill_ask(d, node, USER_STATUS, "", 0, CLIENT_ANY);
@@ -70,7 +72,7 @@ void scenario_disk_full(struct script *s) {
     drill_end(d);
 }
 
-/* What is left is for those who take away. */
+/* The remaining space is reserved for removals. */
 void scenario_disk_full_names(struct script *s) {
     struct drill *d = drill_new(s, &three);
     script_expect(s, drill_put(d, 1, "removed", SMALL) == 0, "a put fails while there is room");
@@ -84,7 +86,7 @@ void scenario_disk_full_names(struct script *s) {
     drill_end(d);
 }
 
-/* The last level: nothing is logged any more, because what is logged has to be applied, too. */
+/* At the last level even removals are refused, because a logged entry needs space to be applied. */
 void scenario_disk_full_logs(struct script *s) {
     struct drill *d = drill_new(s, &three);
     script_expect(s, drill_put(d, 1, "kept", SMALL) == 0, "a put fails while there is room");
@@ -105,7 +107,7 @@ void scenario_disk_full_logs(struct script *s) {
     drill_end(d);
 }
 
-/* Others take the last byte while writes are on their way. The nodes wait, also after a restart, and lose nothing. */
+/* Other programs take the last byte. The nodes' writes wait, also after a restart, and nothing is lost. */
 void scenario_disk_full_last_byte(struct script *s) {
     struct drill *d = drill_new(s, &three);
     script_expect(s, drill_put(d, 1, "kept", CHUNKY) == 0, "a put fails while there is free space");
@@ -126,10 +128,10 @@ void scenario_disk_full_last_byte(struct script *s) {
     drill_end(d);
 }
 
-/* Where one of three has no room the two others are a majority; nobody may think that all is well. */
+/* One of three disks is full. The other two are a majority and keep working, but the arcs must not count as healthy. */
 void scenario_disk_full_follower(struct script *s) {
     struct drill *d = drill_new(s, &three);
-    drill_pass(d, SOON_MS); /* until leadership is where it is wanted */
+    drill_pass(d, SOON_MS); /* Lets the leaders move to their preferred nodes. */
     uint32_t group = drill_group(d, "a"), leader = drill_leader(d, group);
     uint32_t full = drill_other(d, leader, 0);
     char name[USER_NAME_SIZE];
@@ -163,7 +165,7 @@ void scenario_disk_full_follower(struct script *s) {
     drill_end(d);
 }
 
-/* Puts until there is no room; how many were stored. */
+/* Stores files until a put fails with ERR_NO_SPACE. Returns the number stored. */
 static int fill_by_puts(struct drill *d, const char *prefix, uint64_t size, int max) {
     char name[USER_NAME_SIZE];
     int stored = 0, rc = 0;
@@ -194,7 +196,7 @@ static void expect_all_stored(struct drill *d, const char *prefix, int count) {
     }
 }
 
-/* The nodes themselves use up what others left, and live on in what they remove. */
+/* The nodes use up the remaining space themselves, and then reuse the space of removed files. */
 void scenario_disk_filled(struct script *s) {
     struct drill *d = drill_new(s, &three);
     fill_all(d, 256 * MIB + 12 * MIB);
@@ -216,7 +218,7 @@ void scenario_disk_filled(struct script *s) {
     drill_end(d);
 }
 
-/* The same with --capacity, on a disk that has plenty. */
+/* Like disk-filled, but the limit is --capacity and the disk has plenty of space. */
 void scenario_capacity_used(struct script *s) {
     struct drill *d = drill_new(s, &three);
     d->stage.swarm.low_on_disk = true;
@@ -229,7 +231,7 @@ void scenario_capacity_used(struct script *s) {
     expect_all_stored(d, "large", large);
     expect_all_stored(d, "small", small);
     for (uint32_t node = 1; node <= 3; node++) {
-        sim_disk_allow(drill_host(d, node), 0); /* to the last byte */
+        sim_disk_allow(drill_host(d, node), 0); /* No space is left at all. */
     }
     remove_all(d, "small", small);
     remove_all(d, "large", large);
@@ -239,8 +241,10 @@ void scenario_capacity_used(struct script *s) {
     drill_end(d);
 }
 
-/* What is free inside the files looks like room, and is none: chunks make the files grow, and that must end where names
- * go on. */
+/*
+ * The free space inside the chunk files is too fragmented to use, so new chunks grow the files. That must stop while
+ * there is still space for names.
+ */
 void scenario_chunks_scattered(struct script *s) {
     struct drill *d = drill_new(s, &three);
     char name[USER_NAME_SIZE];
@@ -263,7 +267,7 @@ void scenario_chunks_scattered(struct script *s) {
     drill_end(d);
 }
 
-/* The files are mapped whole, so they hold no more than the system lets a process map, however large the disk is. */
+/* The files are mapped whole, so the address space limits their size, however large the disk is. */
 void scenario_address_space_used(struct script *s) {
     struct drill *d = drill_new(s, &three);
     d->stage.swarm.low_on_disk = true;
@@ -280,7 +284,7 @@ void scenario_address_space_used(struct script *s) {
     drill_end(d);
 }
 
-/* Names have stopped, and only holes in the file of chunks can give them space again. */
+/* New names are refused, and only holes punched in the chunk file can free space for them. */
 void scenario_holes_for_names(struct script *s) {
     struct drill *d = drill_new(s, &three);
     char name[USER_NAME_SIZE];

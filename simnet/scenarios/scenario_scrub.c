@@ -1,4 +1,4 @@
-/* Scenarios about what nobody asks for: it is read again all the same. */
+/* Scenarios about the scrub, which must find corruption in data that no client reads. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,8 +9,8 @@
 #include "simnet/swarm/holdings.h"
 #include "simnet/swarm/rot.h"
 
-#define CHUNKY 300000 /* bytes: in chunks, not inline */
-#define SMALL 4600    /* inline, in the name's row */
+#define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
+#define SMALL 4600    /* Stored inline, in the name's row. */
 #define FILES 12
 #define PERIOD_MS 30000
 #define ROTS 4
@@ -41,7 +41,7 @@ static struct drill *with_files(struct script *s, uint64_t size) {
     return d;
 }
 
-/* The first copy on the node whose digest begins with that byte or a later one, if there is one. */
+/* Corrupts the node's first expendable copy whose digest begins with `from_byte` or higher, if there is one. */
 static void rot_copy(struct rotten *r, uint32_t node, uint8_t from_byte) {
     struct swarm *w = swarm_of(r->drill);
     struct digest from, found;
@@ -65,7 +65,7 @@ static bool all_good(const void *ctx) {
     return true;
 }
 
-/* Looked at now and then, as all bytes are read for it. */
+/* Waits for the repair. It polls only twice a second, because each check reads all bytes. */
 static bool good_within(struct rotten *r, uint64_t ms) {
     for (uint64_t passed = 0; passed < ms; passed += 500) {
         if (all_good(r)) {
@@ -87,7 +87,7 @@ void scenario_scrub_chunks(struct script *s) {
     drill_end(r.drill);
 }
 
-/* Only a start can mend a tree. So the node has to end, even if nobody but the scrub meets the page. */
+/* Only a start can repair a B-tree, so the node must exit even if only the scrub hits the broken page. */
 void scenario_scrub_page(struct script *s) {
     struct rotten r = {.drill = with_files(s, CHUNKY), .count = 1, .copies[0].node = 2};
     struct drill *d = r.drill;
@@ -107,7 +107,7 @@ void scenario_scrub_page(struct script *s) {
     drill_end(d);
 }
 
-/* A follower never looks at the row of a name that is not asked for. */
+/* Without the scrub, a follower never reads the row of an unused name. */
 void scenario_scrub_rows(struct script *s) {
     struct drill *d = with_files(s, SMALL);
     uint32_t group = drill_group(d, "still 1"), leader = drill_leader(d, group), victim = drill_other(d, leader, 0);
@@ -123,7 +123,7 @@ void scenario_scrub_rows(struct script *s) {
     drill_end(d);
 }
 
-/* The last chunks of a pass are damaged, and no life of the node is long enough for half of a pass. */
+/* A chunk late in the scrub's order is corrupt, and the node never runs long enough for half of a pass. */
 void scenario_scrub_restarts(struct script *s) {
     struct rotten r = {.drill = with_files(s, CHUNKY)};
     uint32_t lives = 0;

@@ -1,4 +1,4 @@
-/* Scenarios about what the member table says of members, beside what they say themselves. */
+/* Scenarios about maintenance mode and the other settings that an operator stores in the member table. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -7,14 +7,14 @@
 
 #define GRACE_MS 10000
 #define AWAY_MS 60000
-#define LONGER_MS 15000 /* than the grace period, and not yet as long as all of it */
+#define LONGER_MS 15000 /* Longer than the grace period, but it ends within the maintenance. */
 #define SOON_MS 10000
 #define ALLOWED ((uint64_t)64 << 20)
 
-struct told { /* what host `node` knows of a member */
+struct told { /* One member's row, as seen by the host `node`. */
     struct drill *drill;
     uint32_t node, member;
-    enum member_state state; /* wanted */
+    enum member_state state; /* The state to wait for. */
 };
 
 static const struct member *row_of(const struct told *t) {
@@ -50,7 +50,7 @@ static bool leads_nothing(const void *ctx) {
     return true;
 }
 
-/* Leads some arc, and is not needed by the root group. */
+/* Finds a node that leads some arc, and has no replica of the root group. */
 static uint32_t find_resting(struct drill *d) {
     for (uint32_t node = 1; node <= d->stage.swarm.count; node++) {
         const struct leads leads = {d, node};
@@ -62,11 +62,11 @@ static uint32_t find_resting(struct drill *d) {
     return 1;
 }
 
-/* The leader of the root group is another one meanwhile: time goes on where it was. */
+/* The root group changes its leader during the maintenance, which must still end on time. */
 void scenario_maintenance(struct script *s) {
     const struct member_settings away = {.which = SETTING_AWAY, .away_for_ms = AWAY_MS};
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 3, .out_after_ms = GRACE_MS});
-    drill_pass(d, SOON_MS); /* leaderships have spread */
+    drill_pass(d, SOON_MS); /* Lets the leaders spread. */
     uint32_t resting = find_resting(d), other = drill_other(d, resting, 0);
     uint32_t number = s->failed ? 0 : swarm_node(&d->stage.swarm, resting)->number;
     const struct leads leads = {d, resting};

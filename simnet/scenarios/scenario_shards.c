@@ -14,7 +14,7 @@
 #define SOON_MS 20000
 #define STEP_MS 250
 #define SCRUB_MS 30000
-#define LATE_MS 3000 /* less than the timeout of a chunk request */
+#define LATE_MS 3000 /* Less than the timeout of a chunk request. */
 
 static struct swarm *swarm_of(const struct coded_file *f) {
     return &f->drill->stage.swarm;
@@ -24,7 +24,7 @@ static const char *name_of(const struct coded_file *f) {
     return f->put ? f->put->request.name : "";
 }
 
-/* Each node has a right shard of its own. */
+/* Returns whether every node has a correct and distinct shard. */
 static bool is_fully_coded(const struct coded_file *f) {
     struct erasure_tally tally = {0};
     for (uint32_t host = 1; host <= swarm_of(f)->count; host++) {

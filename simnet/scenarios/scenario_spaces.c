@@ -21,7 +21,7 @@ void scenario_space_recreated(struct script *s) {
     drill_end(d);
 }
 
-/* It holds far more than its new limit, also after the first removals. */
+/* The space holds far more than its new limit, even after the first removals. They must succeed anyway. */
 void scenario_space_full(struct script *s) {
     struct drill *d = ask_drill(s, 1);
     const struct client_message set = {.kind = CLIENT_SPACE_SET, .u.space = {.name = ask_text(SPACE), .bytes_max = 70}};
@@ -40,7 +40,9 @@ void scenario_space_full(struct script *s) {
     drill_end(d);
 }
 
-/* The last change that is forgotten is a removal: a watch from just before it would never hear of it. */
+/*
+ * The last change trimmed from the history is a removal. A watch from just before it would miss it, so it must reset.
+ */
 void scenario_space_trimmed(struct script *s) {
     struct drill *d = ask_drill(s, 1);
     (void)ask_put(d, 1, SPACE, "a", "1");
@@ -66,7 +68,7 @@ void scenario_space_once(struct script *s) {
     drill_end(d);
 }
 
-/* Both keys have to be absent. */
+/* The transaction's condition is that both keys are absent. */
 void scenario_space_compared(struct script *s) {
     struct drill *d = ask_drill(s, 1);
     struct space_step steps[] = {{.kind = SPACE_IF_CREATED, .keys.key = {"a", 1}},
@@ -97,7 +99,7 @@ void scenario_space_pages(struct script *s) {
     drill_end(d);
 }
 
-/* Each node in turn, so also the leader. */
+/* Each node is isolated in turn, including the leader. */
 void scenario_space_stale(struct script *s) {
     struct drill *d = ask_drill(s, 3);
     const struct client_message m = {.kind = CLIENT_KEYS,
@@ -117,7 +119,9 @@ void scenario_space_stale(struct script *s) {
     drill_end(d);
 }
 
-/* Waiters line up at different nodes. The line is used twice, with a removal of its space in between. */
+/*
+ * Waiters join the lock's queue through different nodes. The lock is used twice, and its space is removed in between.
+ */
 void scenario_lock_fair(struct script *s) {
     struct drill *d = ask_drill(s, 3);
     uint64_t token = 0, leases[WAITERS];
@@ -157,7 +161,7 @@ void scenario_lock_fenced(struct script *s) {
     struct drill *d = ask_drill(s, 1);
     expect_fenced(d, CLIENT_PUT, 1, 10, 0);
     expect_fenced(d, CLIENT_GUARD, 1, 11, 0);
-    expect_fenced(d, CLIENT_PUT, 1, 10, ERR_STALE); /* before the successor has written anything */
+    expect_fenced(d, CLIENT_PUT, 1, 10, ERR_STALE); /* Before the new holder has written anything. */
     expect_fenced(d, CLIENT_RM, 1, 10, ERR_STALE);
     expect_fenced(d, CLIENT_PUT, 2, 99, ERR_IN_USE);
     expect_fenced(d, CLIENT_PUT, 1, 11, 0);

@@ -1,4 +1,4 @@
-/* Scenarios about processors that many share: nodes that live, and are late. */
+/* Scenarios about CPU starvation: the nodes are alive, but respond late. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -8,21 +8,21 @@
 #define BITS 6
 #define MANY_BITS 8
 #define STARVED_MS 120000
-#define SETTLED_MS 15000 /* leadership has gone where the placement wants it */
-#define GAP_MS_MIN 300   /* without the processor, */
+#define SETTLED_MS 15000 /* The leaders have moved to their preferred nodes. */
+#define GAP_MS_MIN 300   /* Time without the CPU. */
 #define GAP_MS_MAX 1500
-#define SLICE_MS_MIN 20 /* and with it */
+#define SLICE_MS_MIN 20 /* Time with the CPU. */
 #define SLICE_MS_MAX 250
 #define PUT_BYTES 100
 #define PUTS_AT_ONCE 4
 #define PUT_EVERY_MS 1000
 #define PUT_LONGEST_MS 20000
-#define PUT_MS_MAX 2500 /* on average */
+#define PUT_MS_MAX 2500 /* Limit on the average. */
 #define SLOW_FACTOR 100
 
 static const struct drill_options three = {.nodes = 3, .bits = BITS}, many = {.nodes = 3, .bits = MANY_BITS};
 
-/* A host whose processor comes in slices. */
+/* A host that gets its CPU in time slices. */
 struct sliced {
     struct event next;
     struct drill *drill;
@@ -59,7 +59,7 @@ static uint64_t count_elections(struct drill *d) {
     return m.raft_elections_won;
 }
 
-/* Some puts at once, one at every node, and then the next, for as long as the nodes starve. */
+/* Runs rounds of concurrent puts through all nodes for `ms`, and checks the throughput and the number of elections. */
 static void use(struct drill *d, uint64_t ms, uint64_t elections_max) {
     struct sim *s = d->stage.swarm.sim;
     uint64_t until_us = sim_now_us(s) + ms * SIM_MS, before = count_elections(d), slowest_us = 0;
@@ -112,7 +112,7 @@ void scenario_starved_one(struct script *s) {
     drill_end(d);
 }
 
-/* The sessions of one node break, and what follows from it has to be done by processors that are slow. */
+/* One node's sessions break, and slow CPUs must handle the recovery. */
 void scenario_starved_slow(struct script *s) {
     struct drill *d = drill_new(s, &many);
     drill_pass(d, SETTLED_MS);
@@ -127,9 +127,9 @@ void scenario_starved_slow(struct script *s) {
     drill_end(d);
 }
 
-/* ---- silence ----------------------------------------------------------------------------------------------------- */
+/* ---- a paused leader --------------------------------------------------------------------------------------------- */
 
-/* Whoever asks for a group does not wait for its leader to come back. */
+/* A request must trigger an election, instead of waiting for its paused leader to return. */
 void scenario_silent_leader(struct script *s) {
     struct drill *d = drill_new(s, &three);
     drill_pass(d, SETTLED_MS);
@@ -138,7 +138,7 @@ void scenario_silent_leader(struct script *s) {
         snprintf(name, sizeof(name), "f%" PRIu32, i);
         uint32_t leader = drill_leader(d, drill_group(d, name));
         sim_host_pause(drill_host(d, leader), sim_now_us(d->stage.swarm.sim) + GAP_MS_MAX * SIM_MS);
-        drill_pass(d, 60000); /* it was late once, and is not any more */
+        drill_pass(d, 60000); /* Lets the peers forget the first pause. */
         sim_host_pause(drill_host(d, leader), sim_now_us(d->stage.swarm.sim) + 4500 * SIM_MS);
         drill_pass(d, 700);
         const struct drill_call *call = drill_ask(d, drill_other(d, leader, 0), USER_PUT, name, PUT_BYTES, CLIENT_ANY);

@@ -1,4 +1,7 @@
-/* Scenarios about state that is not what was written: rows that rot, and rows that were written wrong. */
+/*
+ * Scenarios about corrupt rows (I8): bit rot, which checksums detect, and wrongly written rows, which only a comparison
+ * of the replicas detects.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -9,13 +12,13 @@
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/rot.h"
 
-#define CHUNKY 300000 /* bytes: in chunks, not inline */
-#define SMALL 4600    /* bytes: inline, in the name's row */
-#define LARGE 32000   /* bytes: likewise */
+#define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
+#define SMALL 4600    /* Bytes. Stored inline, in the name's row. */
+#define LARGE 32000   /* Bytes. Also inline. */
 #define FAR_US (60 * SIM_MS)
 #define SOON_MS 10000
 #define MENDED_MS 30000
-#define COMPARED_MS 90000 /* every group has had its turn */
+#define COMPARED_MS 90000 /* Every group has compared its replicas after this time. */
 
 static const struct drill_options three = {.nodes = 3, .bits = 1};
 
@@ -28,7 +31,7 @@ static struct swarm *swarm_of(struct drill *d) {
     return &d->stage.swarm;
 }
 
-/* Its own word for it; whether that is true the witness says. */
+/* Returns whether the replica considers its state complete. The invariant checker knows whether it really is. */
 static bool is_whole(const void *ctx) {
     const struct state_wait *w = ctx;
     struct groups_info info = drill_info(w->drill, w->node, w->group);
@@ -57,16 +60,16 @@ static void rot(struct script *s, struct drill *d, uint32_t node, const char *na
     script_tell(s, "the row of '%s' rots on node %" PRIu32, name, node);
 }
 
-/* What is everywhere, durably. */
+/* Creates a swarm in which the files "a" and "b" are durable on every replica. */
 static struct drill *with_names(struct script *s, const struct drill_options *options) {
     struct drill *d = drill_new(s, options);
     script_expect(s, drill_put(d, 1, "a", SMALL) == 0, "a put fails while all is well");
     script_expect(s, drill_put(d, 1, "b", SMALL) == 0, "a put fails while all is well");
-    drill_pass(d, SOON_MS); /* until leadership is where it is wanted, and all is applied */
+    drill_pass(d, SOON_MS); /* Until the leaders are on their preferred nodes, and all entries are applied. */
     return d;
 }
 
-/* Every node gives what was put, whoever leads; the history tells whether it is right. */
+/* Reads the file through every node except `down`. The history check verifies the content. */
 static void read_everywhere_but(struct script *s, struct drill *d, const char *name, uint32_t down) {
     for (uint32_t node = 1; node <= swarm_of(d)->count; node++) {
         script_expect(s, node == down || drill_get(d, node, name) == 0, "a get fails while one state is damaged");
@@ -82,9 +85,9 @@ static void expect_rebuilt(struct script *s, struct drill *d, uint32_t node, uin
     script_expect(s, drill_until(d, MENDED_MS, mended, &w), "a damaged state is not rebuilt");
 }
 
-/* ---- one of three ------------------------------------------------------------------------------------------------ */
+/* ---- corruption on one replica ----------------------------------------------------------------------------------- */
 
-/* A command that needs the damaged row finds it. */
+/* The follower finds the corruption when it applies a command to the row. */
 void scenario_state_follower(struct script *s) {
     struct drill *d = with_names(s, &three);
     uint32_t group = drill_group(d, "a"), leader = drill_leader(d, group), victim = drill_other(d, leader, 0);
@@ -100,7 +103,7 @@ void scenario_state_follower(struct script *s) {
     drill_end(d);
 }
 
-/* The state of a leader is the one that answers. */
+/* The leader finds the corruption when it serves a read. */
 void scenario_state_leader(struct script *s) {
     struct drill *d = with_names(s, &three);
     uint32_t group = drill_group(d, "a"), leader = drill_leader(d, group);
@@ -113,7 +116,7 @@ void scenario_state_leader(struct script *s) {
     drill_end(d);
 }
 
-/* What cannot be read must stay so over restarts, at any moment of the rebuilding. */
+/* A replica must remember that its state is corrupt across a crash at any moment of the rebuild. */
 void scenario_state_crashes(struct script *s) {
     struct drill *d = with_names(s, &three);
     uint32_t group = drill_group(d, "a"), hit = 0;
@@ -136,8 +139,10 @@ void scenario_state_crashes(struct script *s) {
     drill_end(d);
 }
 
-/* It is found while the replica is silent: by the node's own look at what it must keep, before others have said that it
- * has forgotten nothing. */
+/*
+ * The node's own scan of its references finds the corruption while the replica is passive, before its peers have
+ * confirmed that it has lost no writes.
+ */
 void scenario_state_silent(struct script *s) {
     struct drill *d = with_names(s, &three);
     script_expect(s, drill_put(d, 1, "chunky", CHUNKY) == 0, "a put fails while all is well");
@@ -157,7 +162,7 @@ void scenario_state_silent(struct script *s) {
     drill_end(d);
 }
 
-/* Who feeds the other finds its own damage: in another row, which nobody has asked for. */
+/* The leader finds its own corruption, in an unread row, while it sends a snapshot to a corrupt follower. */
 void scenario_state_source(struct script *s) {
     struct drill *d = with_names(s, &(const struct drill_options){.nodes = 5, .bits = 0, .replicas = 5});
     uint32_t group = drill_group(d, "a"), leader = drill_leader(d, group), victim = drill_other(d, leader, 0);
@@ -173,7 +178,7 @@ void scenario_state_source(struct script *s) {
     drill_end(d);
 }
 
-/* A snapshot of two pieces, of which the second is long in coming: the first lies on the disk meanwhile. */
+/* Creates a swarm with slow links whose snapshots have two pieces, so the first piece waits on disk for the second. */
 static struct drill *with_long_snapshots(struct script *s) {
     struct drill *d = with_names(s, &(const struct drill_options){.nodes = 3});
     const struct sim_link link = {.delay_us = FAR_US};
@@ -188,7 +193,7 @@ static struct drill *with_long_snapshots(struct script *s) {
     return d;
 }
 
-/* What is rebuilt rots again, the snapshot on its way too, and what says how far the state is. */
+/* A rebuilt row rots again, as do the staged snapshot and the applied index. */
 void scenario_state_twice(struct script *s) {
     struct drill *d = with_long_snapshots(s);
     uint32_t group = drill_group(d, "a"), staged = 0;
@@ -215,7 +220,7 @@ void scenario_state_twice(struct script *s) {
     drill_end(d);
 }
 
-/* ---- nobody else has it ------------------------------------------------------------------------------------------ */
+/* ---- no intact replica ------------------------------------------------------------------------------------------- */
 
 void scenario_state_single(struct script *s) {
     struct drill *d = with_names(s, &(const struct drill_options){.nodes = 1, .bits = 0, .replicas = 1});
@@ -238,7 +243,10 @@ void scenario_state_single(struct script *s) {
     drill_end(d);
 }
 
-/* All replicas are damaged, each in another row: each steps aside for the next, and the last has to do. */
+/*
+ * The same row is corrupt on all replicas. Each leader steps aside for the next, and the last one must serve the
+ * remaining rows.
+ */
 void scenario_state_all(struct script *s) {
     struct drill *d = with_names(s, &(const struct drill_options){.nodes = 3, .bits = 0});
     script_expect(s, drill_put(d, 1, "c", SMALL) == 0, "a put fails while all is well");
@@ -265,7 +273,7 @@ void scenario_state_all(struct script *s) {
     drill_end(d);
 }
 
-/* Two are damaged, and the third is lost for good: as long as it is a member it may come back with a whole state. */
+/* Two replicas are corrupt, and the third node is lost. Until it is removed, it could return with an intact state. */
 void scenario_state_left(struct script *s) {
     struct drill *d = with_names(s, &(const struct drill_options){.nodes = 3, .bits = 0});
     drill_crash(d, 3, SIM_CRASH_POWER);
@@ -283,23 +291,23 @@ void scenario_state_left(struct script *s) {
     drill_end(d);
 }
 
-/* ---- written wrong: only the others can tell --------------------------------------------------------------------- */
+/* ---- wrongly written rows ---------------------------------------------------------------------------------------- */
 
 static void forge(struct script *s, struct drill *d, uint32_t node, const char *name) {
     script_arose(s, s->failed || rot_name(swarm_of(d), node, name, WITNESS_FORGED), "the row of '%s' is another", name);
     script_tell(s, "the row of '%s' is written wrong on node %" PRIu32, name, node);
 }
 
-/* A follower, and who answers in its place afterwards: the others are away. */
+/* A follower's state differs. It must not serve its wrong row later, even after a restart while the leader is down. */
 void scenario_state_differs(struct script *s) {
     struct drill *d = with_names(s, &three);
     uint32_t group = drill_group(d, "a"), leader = drill_leader(d, group), victim = drill_other(d, leader, 0);
     const struct state_wait w = {d, victim, group};
     forge(s, d, victim, "a");
     script_expect(s, drill_until(d, COMPARED_MS, is_lacking, &w), "a state that differs from the others' stays");
-    drill_isolate(d, victim, true); /* nobody can mend it now, */
+    drill_isolate(d, victim, true); /* Prevents the repair. */
     drill_pass(d, 50);
-    drill_crash(d, victim, SIM_CRASH_POWER); /* and what is known of it must not be forgotten */
+    drill_crash(d, victim, SIM_CRASH_POWER); /* It must remember that its state differs. */
     drill_pass(d, 100);
     drill_start(d, victim);
     drill_crash(d, leader, SIM_CRASH_POWER);
@@ -311,7 +319,7 @@ void scenario_state_differs(struct script *s) {
     drill_end(d);
 }
 
-/* The leader's own is the one that differs: it hands over, and nobody is asked to be like it. */
+/* The leader's state is the one that differs. It must hand over, instead of overwriting the followers. */
 void scenario_state_leader_differs(struct script *s) {
     struct drill *d = with_names(s, &three);
     uint32_t group = drill_group(d, "a"), leader = drill_leader(d, group);
@@ -324,7 +332,7 @@ void scenario_state_leader_differs(struct script *s) {
     drill_end(d);
 }
 
-/* Users are at work meanwhile: each comparison is of one index. */
+/* Concurrent writes must cause no false alarm, because each comparison is made at one log index. */
 void scenario_state_compared(struct script *s) {
     struct drill *d = with_names(s, &three);
     drill_work(d);
@@ -340,9 +348,9 @@ void scenario_state_compared(struct script *s) {
     drill_end(d);
 }
 
-/* ---- what a node keeps for itself -------------------------------------------------------------------------------- */
+/* ---- the node's local rows --------------------------------------------------------------------------------------- */
 
-/* Rows of its copy of the member table; all of them, when `count` is that of the members. */
+/* Corrupts the rows of members 1 to `count` in the node's copy of the member table. */
 static void rot_members(struct script *s, struct drill *d, uint32_t node, uint32_t count) {
     for (uint32_t member = 1; member <= count && !s->failed; member++) {
         uint8_t key[5] = {'m', 0, 0, 0, (uint8_t)member};
@@ -368,7 +376,7 @@ void scenario_state_table(struct script *s) {
     drill_end(d);
 }
 
-/* Each row that a node needs to know who and where it is, and what it promised; not of the arcs' groups alone. */
+/* Corrupts each row that holds the node's identity, incarnation, terms and votes, including the root group's. */
 void scenario_state_own(struct script *s) {
     static const struct {
         enum txn_table table;
@@ -394,8 +402,10 @@ void scenario_state_own(struct script *s) {
     drill_end(d);
 }
 
-/* A page of the log's environment is lost, with the rows in it, on the only node: nothing else says which replicas are
- * here but the state, and it is the only one. */
+/*
+ * The only node loses the page of its log store that holds the terms and votes. Only its state store still shows which
+ * replicas it has, and no other replica exists.
+ */
 void scenario_terms_lost(struct script *s) {
     struct drill *d = with_names(s, &(const struct drill_options){.nodes = 1, .bits = 1, .replicas = 1});
     size_t lost = 0;
@@ -419,7 +429,7 @@ void scenario_terms_lost(struct script *s) {
     drill_end(d);
 }
 
-/* A batch of the journal, by how many lie before it; false: there are not so many. */
+/* Corrupts the log batch at position `number`, counted from 0. Returns false if there is none. */
 static bool rot_batch(struct drill *d, uint32_t node, uint32_t number) {
     struct store *store = sim_host_store(drill_host(d, node), DISK_LOG);
     uint8_t bytes[TXN_KEY_MAX];
@@ -437,7 +447,7 @@ static bool rot_batch(struct drill *d, uint32_t node, uint32_t number) {
     return rc == 0 && sim_disk_rot_row(drill_host(d, node), DISK_LOG, TABLE_LOG, key, 40);
 }
 
-/* What was applied is there, and what comes after it is not taken for what was before. */
+/* Corrupts old log batches. Applied entries must survive, and later entries must not be mistaken for earlier ones. */
 static void rot_journal(struct script *s, const struct drill_options *options) {
     struct drill *d = with_names(s, options);
     uint32_t node = options->nodes, rotten = 0;

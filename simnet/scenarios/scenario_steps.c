@@ -1,5 +1,8 @@
-/* The coordinator of an operation on a deep file dies at one of its steps: alone, with a partition, or while groups
- * move. The seed chooses the operation, the step and the circumstance, so that consecutive seeds go through all. */
+/*
+ * Crashes the node that coordinates an operation on a file with nested chunk lists, at one of the operation's steps.
+ * The crash happens alone, with a partition, or while groups move. The seed selects the operation, the step and the
+ * circumstance, so that consecutive seeds cover all combinations.
+ */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -13,19 +16,21 @@
 #define FOUNDERS 4
 #define JOINER 5
 #define BITS 3
-#define SIZE (4 * (uint64_t)CHUNK_PLAIN_MAX + 1) /* five chunks: with two in a list, the tree has three levels */
+#define SIZE (4 * (uint64_t)CHUNK_PLAIN_MAX + 1) /* Five chunks. With two per list, the tree has three levels. */
 #define FIRST_PART (CHUNK_PLAIN_MAX + 17)
 #define SETTLE_MS 5000
 #define ANSWER_MS 30000
-#define DWELL_EVENTS 40 /* for which the step may go on before the death */
+#define DWELL_EVENTS 40 /* Events for which the step may continue before the crash. */
 #define NAME "steps/file"
 #define SOURCE "other/source"
 #define REST "other/rest"
 
 enum step_content { CONTENT_NONE, CONTENT_OLD, CONTENT_NEW };
 enum step_operation { DOES_PUT, DOES_OVERWRITE, DOES_COMPOSE, DOES_COPY, DOES_MOVE, DOES_REMOVE, STEP_OPERATIONS };
-/* The node shows most of them. COMMITTED: the group of the name has committed an entry while the node is NAMING.
- * DECIDED: so has the group of the old name, which decides a move. */
+/*
+ * Most steps are those of files_step. AT_COMMITTED: the name's group has committed an entry while the node is NAMING.
+ * AT_DECIDED: the same for the old name's group, which decides a move.
+ */
 enum step {
     AT_FILLING,
     AT_DRAINING,
@@ -46,7 +51,7 @@ enum step_circumstance { WITH_NOTHING, WITH_PARTITION, WITH_MOVES, STEP_CIRCUMST
 static const struct {
     const char *name;
     unsigned steps;
-    enum step_content before, after; /* under NAME */
+    enum step_content before, after; /* The content of NAME. */
     struct user_request request;
 } operations[STEP_OPERATIONS] = {
     {"put", WRITES | AT(DRAINING), CONTENT_NONE, CONTENT_NEW, {.kind = USER_PUT, .name = NAME, .size = SIZE}},
@@ -75,9 +80,9 @@ struct death {
     enum step step;
     enum step_circumstance circumstance;
     uint32_t victim;
-    uint32_t group;  /* whose commit is waited for, */
-    uint64_t commit; /* beyond this index */
-    uint64_t event;  /* at which it dies at the latest */
+    uint32_t group;  /* The group whose commit is awaited. */
+    uint64_t commit; /* Its commit index before the step. */
+    uint64_t event;  /* The event count at which the node crashes at the latest. */
     struct drill_aside asked, other;
 };
 
@@ -138,10 +143,10 @@ static void prepare(struct death *x) {
     } else if (x->operation != DOES_PUT) {
         store(x, SOURCE, CONTENT_NEW, 0, SIZE);
     }
-    drill_pass(x->drill, prng_below(&x->prng, 3 * SETTLE_MS)); /* its references are confirmed, or not yet */
+    drill_pass(x->drill, prng_below(&x->prng, 3 * SETTLE_MS)); /* The references may or may not be confirmed. */
 }
 
-/* ---- the moment -------------------------------------------------------------------------------------------------- */
+/* ---- choosing the moment ----------------------------------------------------------------------------------------- */
 
 static bool groups_move(const void *ctx) {
     const struct death *x = ctx;
@@ -158,7 +163,7 @@ static enum files_step step_at(const struct death *x, uint32_t node) {
     return files_step(node_files(swarm_node(&x->drill->stage.swarm, node)->node));
 }
 
-/* References are given up by whoever leads the group of the name. 0: by nobody at the moment. */
+/* Returns the node that is releasing references, or 0. This is the leader of the name's group. */
 static uint32_t who_releases(const struct death *x) {
     for (uint32_t node = 1; node <= FOUNDERS; node++) {
         if (step_at(x, node) == FILES_RELEASING) {
@@ -198,7 +203,7 @@ static bool has_dwelt(const void *ctx) {
     return !is_at_step(x) || sim_events_count(x->drill->stage.swarm.sim) >= x->event;
 }
 
-/* To some moment from the event that begins the step to the one that ends it. */
+/* Starts the operation, and runs to a random event within the chosen step. */
 static void run_to_step(struct death *x) {
     struct drill *d = x->drill;
     struct user_request q = operations[x->operation].request;
@@ -218,7 +223,7 @@ static void run_to_step(struct death *x) {
     (void)drill_until(d, ANSWER_MS, has_dwelt, x);
 }
 
-/* The partition ends before the references of the dead node are settled, or after that. */
+/* Crashes and restarts the victim. The partition ends randomly before or after its references are settled. */
 static void die(struct death *x) {
     struct drill *d = x->drill;
     uint32_t leader = stage_leader(&d->stage, drill_group(d, NAME));
@@ -235,7 +240,7 @@ static void die(struct death *x) {
     drill_await(d, &x->asked);
 }
 
-/* The audit at the end of the drill looks at the chunks and their references. */
+/* Checks that the operation was atomic. The audit in drill_end checks the chunks and their references. */
 static void judge(struct death *x) {
     struct script *s = x->script;
     enum step_content before = operations[x->operation].before, after = operations[x->operation].after;
@@ -266,7 +271,7 @@ void scenario_steps(struct script *s) {
                                                           .list_chunks = 2});
     prepare(x);
     if (x->circumstance == WITH_MOVES) {
-        drill_far(x->drill, JOINER, true); /* so the moves take longer than the operation */
+        drill_far(x->drill, JOINER, true); /* Makes the moves outlast the operation. */
         drill_join(x->drill, JOINER, 1);
         (void)drill_until(x->drill, ANSWER_MS, groups_move, x);
     }

@@ -1,4 +1,4 @@
-/* Files that take long to go in or to come out. */
+/* Scenarios about long puts and gets over narrow links. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -7,7 +7,7 @@
 #include "simnet/scenarios/scenarios.h"
 
 #define SIZE (12 * (uint64_t)CHUNK_PLAIN_MAX)
-#define NARROW_BYTES_PER_MS 400 /* a chunk takes half the time of an attempt */
+#define NARROW_BYTES_PER_MS 400 /* A chunk takes half of an attempt's timeout. */
 #define SMALL 40000
 #define FILES 12
 #define ANSWER_MS 90000
@@ -32,12 +32,12 @@ static bool succeeds(struct drill *d, const struct drill_call *call, uint64_t ms
     return call && drill_heard(d, call, ms) && call->result.status == 0;
 }
 
-/* A chunk waits behind others for longer than an attempt lasts. To send it again would only make the queue longer. */
+/* A chunk waits behind others for longer than an attempt's timeout. Resending it would only lengthen the queue. */
 void scenario_narrow_put(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 3, .unique = true});
     narrow(d, NARROW_BYTES_PER_MS);
     struct drill_call *put = drill_ask(d, 1, USER_PUT, "large", SIZE + SIZE / 4, CLIENT_ANY);
-    drill_pass(d, 20000); /* its window has shrunk */
+    drill_pass(d, 20000); /* The large put's window has shrunk. */
     struct drill_call *small = drill_ask(d, 1, USER_PUT, "small", SMALL, CLIENT_ANY);
     script_expect(s, succeeds(d, small, 8000), "a small file waits behind more than three chunks of a large one");
     script_expect(s, succeeds(d, put, ANSWER_MS), "a file cannot be stored over narrow links");
@@ -47,7 +47,7 @@ void scenario_narrow_put(struct script *s) {
     drill_end(d);
 }
 
-/* The last of them waits behind the others for longer than a put may be without progress. */
+/* The last put waits behind the others for longer than a put's progress timeout. */
 void scenario_narrow_many(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 2, .bits = 3, .unique = true});
     struct drill_call *calls[FILES];
@@ -78,11 +78,11 @@ void scenario_narrow_get(struct script *s) {
     drill_end(d);
 }
 
-/* The reader has to ask again for some chunks, after the name was given to another version. Its own is still kept. */
+/* The reader must request some chunks again after the file is replaced. The version that it reads is still kept. */
 void scenario_get_replaced(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 2, .bits = 3, .unique = true, .replicas = 1});
     script_expect(s, drill_put(d, 1, "large", SIZE) == 0, "a file cannot be stored");
-    uint32_t reader = bulk_bytes(d) > SIZE / 2 ? 1 : 2; /* who has fewer of the chunks */
+    uint32_t reader = bulk_bytes(d) > SIZE / 2 ? 1 : 2; /* The node with fewer of the chunks. */
     narrow(d, NARROW_BYTES_PER_MS);
     struct drill_call *get = drill_ask(d, reader, USER_GET, "large", 0, CLIENT_ANY);
     drill_pass(d, 9000);

@@ -1,5 +1,7 @@
-/* Files of which a list does not hold all chunks: lists of them are chunks, too, and stand in lists again. Here a list
- * has two, so that nine chunks are four levels deep. */
+/*
+ * Scenarios about put, remove, move and compose on files with nested chunk lists. A list is itself a chunk, and can
+ * appear in another list. Here a list has two entries, so nine chunks are four levels deep.
+ */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,7 +18,7 @@
 #define STEPS 12
 #define STEP_MS 5
 #define REMOVED_MS 250
-#define CONFIRMED_MS 12000 /* its references are known to be of a file that came to be */
+#define CONFIRMED_MS 12000 /* A stored file's references are confirmed after this time. */
 #define SETTLED_MS 30000
 #define MOVES 16
 #define MOVE_SLOWNESS 2
@@ -30,7 +32,7 @@
 
 static const struct drill_options trees = {.nodes = 3, .bits = 4, .settle_ms = 5000, .list_chunks = 2};
 
-/* Who serves the put dies a little later each time. */
+/* The node serving the put crashes a little later in each round. */
 void scenario_tree_put(struct script *s) {
     struct drill *d = drill_new(s, &trees);
     uint32_t cut_short = 0, stored = 0;
@@ -60,8 +62,7 @@ static void all_far(struct drill *d, uint32_t but, bool far) {
     }
 }
 
-/* Who leads the group of the name dies while the chunks of what was removed are given up, which takes its time because
- * the others are far away. */
+/* The leader of the name's group crashes while it releases a removed file's chunks. Distant peers make that slow. */
 void scenario_tree_removed(struct script *s) {
     struct drill *d = drill_new(s, &trees);
     uint32_t left = 0, leader = 1;
@@ -84,7 +85,7 @@ void scenario_tree_removed(struct script *s) {
     drill_end(d);
 }
 
-/* ---- other names ------------------------------------------------------------------------------------------------- */
+/* ---- moves ------------------------------------------------------------------------------------------------------- */
 
 static struct user_request request(enum user_kind kind, const char *name) {
     struct user_request q = {.kind = kind};
@@ -104,7 +105,7 @@ static void ask(struct drill *d, uint32_t node, const struct user_request *q, st
     drill_await(d, a);
 }
 
-/* It is there as it was stored; or there is none, or something else is wrong. */
+/* Returns whether the file exists with this content. Fails the script if it is neither absent nor complete. */
 static bool is_there(struct script *s, struct drill *d, const char *name, uint64_t content, struct drill_aside *a) {
     const struct user_request q = request(USER_GET, name);
     ask(d, 2, &q, a);
@@ -131,7 +132,7 @@ static void remove_new(struct drill *d, struct drill_aside *a) {
     ask(d, 2, &q, a);
 }
 
-/* Whoever moves a file dies a little later each time: it has the old name or the new one, never both. */
+/* The node that moves a file crashes a little later in each round. The file must have exactly one of the two names. */
 void scenario_move_dies(struct script *s) {
     struct drill *d = drill_new(s, &trees);
     struct drill_aside *a = calloc(1, sizeof(*a));
@@ -158,8 +159,10 @@ void scenario_move_dies(struct script *s) {
     free(a);
 }
 
-/* Somebody stores a small file under the new name while the first moves there, if it is free: what he was told is
- * there, whoever came first. */
+/*
+ * A put to the new name races with a move that requires the name to be absent. In either order, the put's file must end
+ * up there.
+ */
 void scenario_move_onto(struct script *s) {
     struct drill *d = drill_new(s, &trees);
     struct drill_aside *move = calloc(1, sizeof(*move)), *put = calloc(1, sizeof(*put)), *a = calloc(1, sizeof(*a));
@@ -194,8 +197,10 @@ void scenario_move_onto(struct script *s) {
     free(a);
 }
 
-/* Another file gets the old name while the first moves, a little earlier or later each time: it is never lost, whatever
- * becomes of the first. Its chunks are others, so those of the first are given up meanwhile. */
+/*
+ * A put to the old name races with the move, at a different offset in each round. The put's file must never be lost. It
+ * has different chunks, so the first file's chunks are released during the move.
+ */
 void scenario_move_raced(struct script *s) {
     struct drill *d = drill_new(s, &trees);
     struct drill_aside *move = calloc(1, sizeof(*move)), *put = calloc(1, sizeof(*put)), *a = calloc(1, sizeof(*a));
@@ -235,9 +240,9 @@ void scenario_move_raced(struct script *s) {
     free(a);
 }
 
-/* ---- composed of others ------------------------------------------------------------------------------------------ */
+/* ---- compose ----------------------------------------------------------------------------------------------------- */
 
-/* Sizes that leave a few bytes between chunks, and two small chunks side by side. */
+/* Stores the parts. Their sizes leave a few bytes between chunks, and put two small chunks side by side. */
 static void put_parts(struct script *s, struct drill *d, uint64_t content, struct drill_aside *a) {
     static const uint64_t ends[PARTS + 1] = {0, FEW - 10, FEW, FEW + SMALL, FEW + 2 * SMALL, MOVED};
     for (unsigned i = 0; i < PARTS; i++) {
@@ -265,8 +270,10 @@ static void remove_parts(struct drill *d, struct drill_aside *a) {
     }
 }
 
-/* Whoever composes a file dies a little later each time: it is there as a whole, or not at all; and stays when its
- * parts are gone. */
+/*
+ * The node that composes a file crashes a little later in each round. The file must be complete or absent, and must
+ * survive the removal of its parts.
+ */
 void scenario_compose_dies(struct script *s) {
     struct drill *d = drill_new(s, &trees);
     struct drill_aside *compose = calloc(1, sizeof(*compose)), *a = calloc(1, sizeof(*a));
@@ -296,8 +303,10 @@ void scenario_compose_dies(struct script *s) {
     free(a);
 }
 
-/* Whoever composes a file is alone for a while, from a little later on each time, and does not have all of the parts:
- * it waits for them. */
+/*
+ * The node that composes a file lacks some parts, and is isolated for a while, a little later in each round. The
+ * compose must wait and succeed.
+ */
 void scenario_compose_alone(struct script *s) {
     static const struct drill_options many = {.nodes = 5, .bits = 4, .settle_ms = 20000, .list_chunks = 2};
     struct drill *d = drill_new(s, &many);

@@ -1,21 +1,24 @@
-/* Scenarios about transactions over several groups: whoever begins, decides or hears them goes away in between. */
+/*
+ * Scenarios about cross-group transactions in which a node crashes during the two-phase commit: the coordinator, the
+ * leader of the deciding group, or the leader of a participant.
+ */
 #include "crypto/errors.h"
 #include "simnet/scenarios/asking.h"
 #include "simnet/scenarios/scenarios.h"
 
 #define ROUNDS 40
 #define UNHEARD_ROUNDS 16
-#define LATER_MS 1 /* than in the round before, somebody dies */
+#define LATER_MS 1 /* Each round's crash comes this much later. */
 #define SOON_MS 8000
-#define READ_MS 5000 /* what nobody ends is ended within two seconds, and then read */
+#define READ_MS 5000 /* An abandoned transaction is resolved within two seconds, and then read. */
 
-/* In different groups. */
+/* The spaces are in different groups. */
 #define SPACES 3
 static const char *const names[SPACES] = {"drill/a", "drill/b", "drill/c"};
 
-/* ---- asking ------------------------------------------------------------------------------------------------------ */
+/* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-/* What the first has less the others have more; of nothing, what they have. */
+/* Transfers `amount` from the first space to each of the others, so the sum stays 0. If `amount` is 0, reads all. */
 static const struct question *begin_trade(struct drill *d, uint32_t node, int64_t amount) {
     struct space_step steps[SPACES];
     for (int i = 0; i < SPACES; i++) {
@@ -31,14 +34,17 @@ static int64_t read_one(struct drill *d, uint32_t node, int space) {
     return q->values[0];
 }
 
-/* Who sees that one has changed sees the others changed, too, whether or not they have heard of it. */
+/*
+ * Reads the spaces one by one. If the first has changed, the others must have too, even if their groups have not
+ * learned the decision yet.
+ */
 static void read_in_turn(struct drill *d, uint32_t node, int64_t before) {
     int64_t first = read_one(d, node, 0);
     int64_t sum = first == before ? 0 : first + read_one(d, node, 1) + read_one(d, node, 2);
     script_expect(d->script, sum == 0, "a part of a transaction is seen: %lld", (long long)sum);
 }
 
-/* What the first one has, after all were read together. */
+/* Reads all spaces in one transaction, and checks their sum. Returns the first one's value. */
 static int64_t read_all(struct drill *d, uint32_t node) {
     const struct question *t = begin_trade(d, node, 0);
     bool answered = question_over(t, READ_MS) && t->status == 0;
@@ -51,11 +57,11 @@ static int64_t read_all(struct drill *d, uint32_t node) {
     return first;
 }
 
-/* ---- the stories ------------------------------------------------------------------------------------------------- */
+/* ---- scenarios --------------------------------------------------------------------------------------------------- */
 
 enum victim { WHO_BEGAN, WHO_DECIDES, WHO_HEARS };
 
-/* A little later each time. */
+/* Crashes the chosen node a little later in each round. */
 static void story(struct script *s, enum victim who) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = ASK_BITS});
     uint32_t done = 0, undone = 0;
@@ -72,7 +78,7 @@ static void story(struct script *s, enum victim who) {
         if (i % 3 == 1) {
             read_in_turn(d, drill_other(d, victim, 0), before);
         } else if (i % 3 == 2) {
-            drill_pass(d, 4000); /* nobody else waits for it meanwhile */
+            drill_pass(d, 4000); /* No read triggers the recovery during this time. */
         }
         int64_t now = read_all(d, drill_other(d, victim, 0));
         script_expect(s, !told || now != before, "a transaction that was answered is not there");
@@ -98,14 +104,14 @@ void scenario_txn_hears(struct script *s) {
     story(s, WHO_HEARS);
 }
 
-/* Whether the group has no majority without these two. */
+/* Returns whether the space's group has no majority without these two nodes. */
 static bool needs(struct drill *d, const char *space, uint32_t a, uint32_t b) {
     const struct groups_info of_a = drill_info(d, a, ask_group_of(d, space)),
                              of_b = drill_info(d, b, ask_group_of(d, space));
     return of_a.here && of_b.here;
 }
 
-/* Two nodes without which one of those that hear it has no majority, and the others have; and a third. */
+/* Finds two nodes whose loss takes the majority from one participant group only. out[2] receives a third node. */
 static bool find_two(struct drill *d, uint32_t out[3]) {
     for (uint32_t a = 1; a <= 5; a++) {
         for (uint32_t b = a + 1; b <= 5; b++) {
@@ -120,7 +126,7 @@ static bool find_two(struct drill *d, uint32_t out[3]) {
     return false;
 }
 
-/* Whoever is to hear of it cannot, for longer than anybody waits for an answer: the decision is still there then. */
+/* A participant group is unavailable for longer than any timeout. The decision must still exist when it returns. */
 void scenario_txn_unheard(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = ASK_BITS});
     uint32_t nodes[3] = {0};
@@ -133,7 +139,7 @@ void scenario_txn_unheard(struct script *s) {
         drill_crash(d, nodes[1], SIM_CRASH_PROCESS);
         (void)question_status(t);
         drill_pass(d, ASK_ANSWER_MS);
-        /* With this node's next command the deciding group drops its kept answer, which also tells the decision. */
+        /* This node's next command makes the deciding group drop its cached result, which also holds the decision. */
         (void)ask_put(d, nodes[2], names[0], "later", "0");
         drill_start(d, nodes[0]);
         drill_start(d, nodes[1]);

@@ -1,5 +1,7 @@
-/* Scenarios about rolling upgrades. Throughout, programs.c checks that no version is active too early, and the witness
- * checks that no log holds a command that an old member could not apply. */
+/*
+ * Scenarios about rolling upgrades. Throughout, programs.c checks that no version is active too early, and the
+ * invariant checker verifies that no log holds a command that an old member could not apply.
+ */
 #include <inttypes.h>
 #include <string.h>
 
@@ -7,8 +9,8 @@
 #include "simnet/scenarios/scenarios.h"
 
 #define READY_MS 30000
-#define FINALIZED_MS 40000  /* several times the delay of an automatic finalization */
-#define CLOCK_SKEW_MS 60000 /* more than the clocks of two healthy nodes differ */
+#define FINALIZED_MS 40000  /* Several times the delay of an automatic finalization. */
+#define CLOCK_SKEW_MS 60000 /* More than the clocks of two healthy nodes differ. */
 #define UNCAPPED 0
 
 static struct swarm_node *node_of(struct drill *d, uint32_t host) {

@@ -14,14 +14,14 @@
 
 #define NODES 3
 #define RESPONSE_MS 60000
-#define SWEEP_MS 130000 /* two walks of the sweeper */
+#define SWEEP_MS 130000 /* Two walks of the sweeper. */
 #define KEY_STREAM ((uint64_t)10 << 48)
 
 struct drill_client {
     struct drill *drill;
     struct sim_driver *driver;
     bool is_ready;
-    struct version version; /* of the last result */
+    struct version version; /* From the last result. */
 };
 
 static void set_ready(void *ctx, struct client_op *op) {
@@ -42,7 +42,7 @@ static struct drill_client *connect_to(struct drill *d, uint32_t node) {
     return s;
 }
 
-/* Returns false if nothing happens. */
+/* Waits until an operation can proceed. Returns false on timeout. */
 static bool await_progress(struct drill_client *s) {
     s->is_ready = false;
     bool ready = drill_until(s->drill, RESPONSE_MS, is_ready, s);
@@ -117,7 +117,7 @@ static void purge(struct drill_client *s, const char *name) {
 
 #define BUCKET "listed/"
 #define KEYS 120
-#define ROWS_MAX 5 /* of one key */
+#define ROWS_MAX 5 /* Per key. */
 #define LISTINGS 50
 
 struct model_row {
@@ -127,14 +127,14 @@ struct model_row {
 
 struct model_key {
     char name[NAME_TEXT_MAX + 1];
-    struct model_row versions[ROWS_MAX], uploads[ROWS_MAX]; /* in the order of listings */
+    struct model_row versions[ROWS_MAX], uploads[ROWS_MAX]; /* In listing order. */
     uint32_t version_count, upload_count;
 };
 
 struct model_entry {
     const char *key;
     size_t size;
-    const struct model_row *row; /* NULL: a folder */
+    const struct model_row *row; /* NULL for a folder. */
     bool is_old;
 };
 
@@ -307,7 +307,7 @@ void scenario_listing_model(struct script *script) {
 /* ---- the end of an upload ---------------------------------------------------------------------------------------- */
 
 #define TARGET "uploads/target"
-#define MANY_PARTS 300 /* more than one command releases */
+#define MANY_PARTS 300 /* More than one command releases. */
 #define CHUNKED_SIZE ((size_t)40000)
 
 static void expect_name_rows(struct drill *d, size_t expected, const char *when) {
@@ -382,7 +382,7 @@ void scenario_upload_quota(struct script *script) {
 /* ---- pins -------------------------------------------------------------------------------------------------------- */
 
 #define PINNED "pins/file"
-#define PINNED_SIZE ((size_t)20 * 1024 * 1024) /* more than the windows of the node and the client hold */
+#define PINNED_SIZE ((size_t)20 * 1024 * 1024) /* More than the windows of the node and the client hold. */
 #define PIN_MS 60000
 
 /* Returns the status of the get: CLIENT_PENDING if it stops at `end`. */

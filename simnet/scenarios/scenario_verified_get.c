@@ -21,7 +21,7 @@
 /* Two batches. The last chunk is short, so it arrives in several frames. */
 #define FILE_SIZE ((DIGEST_BATCH + 2) * (uint64_t)CHUNK_PLAIN_MAX + 300000)
 #define FORGED_AT ((DIGEST_BATCH - 1) * (uint64_t)CHUNK_PLAIN_MAX)
-#define SHORT_SIZE 1000 /* of a forged chunk */
+#define SHORT_SIZE 1000 /* Size of a forged chunk. */
 #define SMALL_WINDOW (256 * 1024)
 #define BLOCK_SIZE 65536
 #define CUT_CHANCE (PRNG_MILLION / 20)

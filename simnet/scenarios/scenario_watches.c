@@ -1,4 +1,4 @@
-/* Scenarios about watches. That their answers follow each other without a gap is checked in asking.c. */
+/* Scenarios about watches. asking.c checks that there is no gap between a watch's responses. */
 #include <stdio.h>
 #include <string.h>
 
@@ -8,9 +8,9 @@
 #include "simnet/scenarios/scenarios.h"
 
 #define SPACE "drill/watched"
-#define PROGRESS_MS 6000 /* within which a watch says how far it is */
-#define CUT_OFF_MS 10000 /* or that it is cut off */
-#define FILLS 20         /* of SPACE_STEPS_MAX keys each: several pages */
+#define PROGRESS_MS 6000 /* An idle watch reports its revision within this time. */
+#define CUT_OFF_MS 10000 /* An isolated node's watch reports that within this time. */
+#define FILLS 20         /* Transactions of SPACE_STEPS_MAX keys each, for several pages. */
 
 /* Four nodes, so that one of them has no replica. */
 struct watching {
@@ -71,15 +71,17 @@ void scenario_watch_recreated(struct script *s) {
     question_tells(far, "reset b=1 ");
     question_tells(ask_watch(w.d, w.follower, SPACE, "", old), "reset b=1 ");
     question_tells(ask_watch(w.d, w.follower, SPACE, "", last + 1), "reset b=1 ");
-    drill_pause_one(w.d, w.outsider, 2000); /* it does not see that the space is gone for a moment */
+    drill_pause_one(w.d, w.outsider, 2000); /* It misses the moment at which the space is absent. */
     ask_removal(w.d, w.leader, SPACE);
     (void)put(&w, "c", "1");
     question_tells(far, "reset c=1 ");
     drill_end(w.d);
 }
 
-/* The cut comes a little later each time. Once, the node knows by then that it must list the keys, and has not got
- * them. */
+/*
+ * The node is isolated a little later in each round. In one of them it already knows that it must reset the watch, but
+ * has not yet received the keys.
+ */
 void scenario_watch_reset_cut(struct script *s) {
     const struct watching w = begin(s);
     uint64_t ahead = put(&w, "a", "1") + 1000;
@@ -96,7 +98,7 @@ void scenario_watch_reset_cut(struct script *s) {
     drill_end(w.d);
 }
 
-/* The second watch begins during the cut, further back than the changes that the node reads next for the first. */
+/* The second watch starts during the isolation, at an earlier revision than the node will next read for the first. */
 void scenario_watch_cut_off(struct script *s) {
     const struct watching w = begin(s);
     uint64_t old = put(&w, "a", "1");
@@ -136,7 +138,7 @@ static bool has_answer(const void *ctx) {
     return ((const struct question *)ctx)->answers > 0;
 }
 
-/* Changes and keys of several pages; the space is replaced in the middle of a listing. */
+/* The changes and the keys fill several pages. The space is recreated in the middle of a listing. */
 void scenario_watch_pages(struct script *s) {
     const struct watching w = begin(s);
     char keys[SPACE_STEPS_MAX][24];

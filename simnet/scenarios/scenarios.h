@@ -1,10 +1,13 @@
-/* All scenarios, for the table in scenario.c. */
+/*
+ * The list of all scenarios, from which scenario.c builds its table. "I1" to "I17" are the invariants of
+ * node/DESIGN.md.
+ */
 #ifndef SHOAL_SCENARIOS_H
 #define SHOAL_SCENARIOS_H
 
 #include "simnet/scenarios/script.h"
 
-/* X(function, name, what it attacks) */
+/* X(function, name, description) */
 #define SCENARIOS_OF_CORES(X)                                                                                        \
     X(config_on_append, "config-on-append",                                                                          \
       "a configuration that takes effect when it is applied: the old half would commit and elect alone")             \

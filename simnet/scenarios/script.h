@@ -1,7 +1,10 @@
-/* What a scenario is written with. A script goes on until something is wrong; from then on every step of it does
- * nothing and every question is answered 0, false or NULL, so that scenarios read as if nothing could fail.
+/*
+ * The result and the assertions of a scenario. After the first failure, every step of the script does nothing and
+ * returns 0, false or NULL, so scenarios need no error paths.
  *
- * A scenario that does not get into the situation which it is about proves nothing: script_arose fails it then. */
+ * A scenario that does not reach the situation that it tests proves nothing, so it checks its preconditions with
+ * script_arose.
+ */
 #ifndef SHOAL_SCRIPT_H
 #define SHOAL_SCRIPT_H
 
@@ -13,20 +16,20 @@ struct script {
     struct run_result *result;
     bool failed;
     uint64_t hash;
-    void (*tell)(void *ctx, uint64_t now_us, const char *line); /* NULL: nobody listens */
+    void (*tell)(void *ctx, uint64_t now_us, const char *line); /* Prints the schedule; may be NULL. */
     void *tell_ctx;
-    uint64_t (*now_us)(void *ctx); /* virtual time; NULL before anything runs */
+    uint64_t (*now_us)(void *ctx); /* Virtual time; NULL while nothing runs. */
     void *now_ctx;
 };
 
-/* The first trouble is the reason. */
+/* Fails the script. Only the first failure is recorded. */
 void script_fail(struct script *s, enum run_checker checker, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* A line of the schedule. */
+/* Prints a line of the schedule. */
 void script_tell(struct script *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* What must hold; the words say what does not. */
+/* Fails the script unless `holds`. The message describes the violation. */
 void script_expect(struct script *s, bool holds, const char *format, ...) __attribute__((format(printf, 3, 4)));
-/* What the scenario is about has come to pass; the words say what has not. */
+/* Fails the script unless a precondition was reached. The message describes that precondition. */
 void script_arose(struct script *s, bool arose, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 #endif

@@ -11,15 +11,15 @@ struct talk {
     struct sim_client *client;
     struct talk_events events;
     struct frame_reader frames;
-    struct buf said; /* until it is connected */
+    struct buf said; /* Buffered until the connection is established. */
     bool connected;
-    int status; /* of its end, when it is decided here */
+    int status; /* The close status if this side ends the connection, or 0. */
 };
 
 static void send_said(struct talk *t) {
     CHECK(t->said.error == 0);
     if (t->connected && t->said.size > 0) {
-        (void)sim_client_send(t->client, t->said.bytes, t->said.size); /* closed already: `closed` follows */
+        (void)sim_client_send(t->client, t->said.bytes, t->said.size); /* On error, `closed` follows. */
         buf_clear(&t->said);
     }
 }

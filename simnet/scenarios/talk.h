@@ -7,16 +7,16 @@
 #include "simnet/world/sim.h"
 
 struct talk_events {
-    /* Valid during the call. */
+    /* The message is valid only during the callback. */
     void (*heard)(void *ctx, const struct client_message *m, struct rows_reader *rows);
-    /* Once, always last; the talk is gone when it returns. ERR_PROTOCOL: a response was malformed. */
+    /* Called once, last; the talk is then freed. The status is ERR_PROTOCOL if a response was malformed. */
     void (*closed)(void *ctx, int status);
     void *ctx;
 };
 
 struct talk;
 struct talk *talk_open(struct sim_host *h, const struct talk_events *events);
-void talk_say(struct talk *t, const struct client_message *m); /* also before it is connected */
+void talk_say(struct talk *t, const struct client_message *m); /* Allowed before it is connected. */
 void talk_close(struct talk *t);
 
 #endif
