@@ -1,4 +1,4 @@
-/* What the commands lock, semaphore, elect and barrier share: their options, listings and the supervised COMMAND. */
+/* Shared by the commands lock, semaphore, elect and barrier: their options, listings and the supervised COMMAND. */
 #ifndef SHOAL_LOCK_COMMAND_H
 #define SHOAL_LOCK_COMMAND_H
 

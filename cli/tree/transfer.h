@@ -1,4 +1,6 @@
-/* One run of a tree command: its listings and plan, the worker pool that executes the plan, and what the user is told.
+/*
+ * One run of a tree command: its listings and plan, the worker pool that executes the plan, and its messages to the
+ * user.
  */
 #ifndef SHOAL_TRANSFER_H
 #define SHOAL_TRANSFER_H

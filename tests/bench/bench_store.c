@@ -173,7 +173,7 @@ static int store_chunks(struct rival *r, const struct load *l) {
     return store_commit(t);
 }
 
-/* ---- rivals take turns ---- */
+/* ---- alternating the methods ------------------------------------------------------------------------------------- */
 
 static int rival_open(struct bench *b, struct rival *r) {
     char path[PATH_SIZE];

@@ -55,7 +55,7 @@ struct question {
     uint32_t node, group;
 };
 
-/* ---- what it says ------------------------------------------------------------------------------------------------ */
+/* ---- sending ----------------------------------------------------------------------------------------------------- */
 
 static void heard(void *ctx, int status, const uint8_t *body, size_t size) {
     (void)ctx;
@@ -151,7 +151,7 @@ static void step(struct timer *t) {
     }
 }
 
-/* ---- what it hears ----------------------------------------------------------------------------------------------- */
+/* ---- receiving --------------------------------------------------------------------------------------------------- */
 
 static void on_request(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
     struct liar *l = ctx;
@@ -178,7 +178,7 @@ static bool on_make_ping(void *ctx, struct peer_ping *out) {
     return true;
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- setup ------------------------------------------------------------------------------------------------------- */
 
 static bool read_members(struct liar *l) {
     char line[512], id[128], addr[MEMBER_ADDR_SIZE];

@@ -158,7 +158,7 @@ static struct probe *probes_new(struct fixture *f, size_t count, int (*run)(stru
     return b;
 }
 
-/* ---- asking ------------------------------------------------------------------------------------------------------ */
+/* ---- submitting operations --------------------------------------------------------------------------------------- */
 
 static void write_plain(struct fixture *f, enum disk_env env, struct probe *b) {
     f->inside = true;
@@ -453,7 +453,7 @@ static void a_failing_write_ends_the_disk_and_takes_its_transaction_down(void **
     }
 }
 
-/* ---- measures ---------------------------------------------------------------------------------------------------- */
+/* ---- metrics ----------------------------------------------------------------------------------------------------- */
 
 static void what_commits_cost_and_what_waits_is_measured(void **state) {
     struct fixture *f = *state;

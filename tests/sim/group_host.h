@@ -95,7 +95,7 @@ static inline void pupil_hears(struct group_host *h, const uint8_t *frame, size_
     raft_batch_close(reader);
 }
 
-/* ---- one that agrees to everything ------------------------------------------------------------------------------- */
+/* ---- a replica that accepts everything --------------------------------------------------------------------------- */
 
 static inline bool agrees_to(const struct raft_message *m, struct raft_message *out) {
     static const enum raft_message_kind answers[RAFT_MESSAGE_KINDS] = {[RAFT_PREVOTE] = RAFT_PREVOTE_REPLY,
@@ -161,7 +161,7 @@ static inline void pupil_is_asked(struct group_host *h, struct peers_call *call,
     }
 }
 
-/* ---- a node of peers, and of groups on host 1 -------------------------------------------------------------------- */
+/* ---- the hosts: node/peers on both, and node/groups on host 1 ---------------------------------------------------- */
 
 static inline void on_ping(void *ctx, uint32_t from, const struct peer_ping *ping) {
     (void)ctx;
@@ -495,7 +495,7 @@ static inline int teardown(void **state) {
     return 0;
 }
 
-/* ---- what the leader asks ---------------------------------------------------------------------------------------- */
+/* ---- requests of the leader -------------------------------------------------------------------------------------- */
 
 static inline void on_answer(void *ctx, int status, const uint8_t *body, size_t size) {
     struct answer *a = ctx;

@@ -40,7 +40,7 @@ static void compose_often(struct swarm *w, const char *name, const char *part) {
     assert_int_equal(ask(w, 1, &q)->status, 0);
 }
 
-/* ---- names that are none ----------------------------------------------------------------------------------------- */
+/* ---- invalid names ----------------------------------------------------------------------------------------------- */
 
 struct question {
     struct sim_client *client;
@@ -158,7 +158,7 @@ static void a_large_file_moves_on_a_full_disk(void **state) {
     end(&w);
 }
 
-/* ---- many at once ------------------------------------------------------------------------------------------------ */
+/* ---- concurrency ------------------------------------------------------------------------------------------------- */
 
 static void begin_to_ask(struct swarm *w, uint32_t through, struct user_request q, struct asked *a) {
     q.timeout_us = LONG_US;

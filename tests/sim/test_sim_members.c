@@ -424,7 +424,7 @@ static void one_is_removed_while_it_is_cut_off(void **state) {
     }
 }
 
-/* ---- out, and back ----------------------------------------------------------------------------------------------- */
+/* ---- marked out, and returning ----------------------------------------------------------------------------------- */
 
 static void expect_replaced(struct world *w, uint32_t member) {
     uint64_t until = sim_now_us(w->swarm.sim) + LEAVE_US;
@@ -650,7 +650,7 @@ static void a_machine_without_its_disk_is_another_member(void **state) {
     }
 }
 
-/* ---- strangers --------------------------------------------------------------------------------------------------- */
+/* ---- unauthenticated peers --------------------------------------------------------------------------------------- */
 
 static uint64_t root_committed(struct world *w) {
     struct groups_info info;
@@ -690,7 +690,7 @@ static void a_made_up_ticket_costs_no_entry(void **state) {
     end(&w.swarm);
 }
 
-/* ---- all of it, for a while -------------------------------------------------------------------------------------- */
+/* ---- random membership changes ----------------------------------------------------------------------------------- */
 
 #define STORM_STEPS 40
 #define STORM_STEP_MS 8000 /* at most, between two events */

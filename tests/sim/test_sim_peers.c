@@ -312,7 +312,7 @@ static void a_question_to_a_node_that_the_table_brings_meanwhile_is_unreachable(
     assert_answered(f, 0);
 }
 
-/* ---- members that come anew, and that go ------------------------------------------------------------------------- */
+/* ---- members that join and leave --------------------------------------------------------------------------------- */
 
 static void a_newer_session_replaces_the_older(void **state) {
     struct fixture *f = *state;

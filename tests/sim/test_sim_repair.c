@@ -50,7 +50,7 @@ static void begin(struct swarm *w, uint64_t seed, unsigned replicas) {
     begin_settling(w, seed, replicas, 0);
 }
 
-/* ---- damage ------------------------------------------------------------------------------------------------------ */
+/* ---- corruption -------------------------------------------------------------------------------------------------- */
 
 static void flip(struct txn *t, const struct digest *d) {
     uint8_t key[DIGEST_SIZE + 1] = {0}; /* the first piece */
@@ -96,7 +96,7 @@ static bool intact(struct swarm *w) {
     return audit_bytes(w, message, sizeof(message));
 }
 
-/* ---- what must heal ---------------------------------------------------------------------------------------------- */
+/* ---- tests ------------------------------------------------------------------------------------------------------- */
 
 static void a_node_that_was_down_gets_the_chunks_it_missed(void **state) {
     struct swarm w;

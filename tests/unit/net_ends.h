@@ -88,7 +88,7 @@ static inline size_t pattern_differs(const struct ends *all, size_t at, const ui
     return wrong;
 }
 
-/* ---- what the port reports --------------------------------------------------------------------------------------- */
+/* ---- callbacks of the port --------------------------------------------------------------------------------------- */
 
 static inline struct end *end_reported(void *owner, struct net_conn *c, enum end_event event) {
     struct end *e = owner;
@@ -168,7 +168,7 @@ static inline void ends_accept(void *ctx, struct net_conn *c) {
     end_reported(e, c, ON_ACCEPTED);
 }
 
-/* ---- what is asked of it ----------------------------------------------------------------------------------------- */
+/* ---- calls into the port ----------------------------------------------------------------------------------------- */
 
 static inline struct end *end_dial(struct ends *all, struct net *net, const char *addr) {
     struct net_conn *c;

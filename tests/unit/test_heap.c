@@ -312,7 +312,7 @@ static void large_values_are_not_touched_in_the_map(void **state) {
     check_committed(w, &m);
 }
 
-/* ---- damage: bytes of the tables are changed behind the store's back --------------------------------------------- */
+/* ---- corruption, written with LMDB directly ---------------------------------------------------------------------- */
 
 static int open_raw(struct world *w, const char *table, MDB_env **env, MDB_txn **txn, MDB_dbi *dbi) {
     store_close(w->store);

@@ -375,7 +375,7 @@ static void test_who_never_comes_up_is_gone(void **state) {
     assert_int_equal(apply(w, c).status, ERR_NOT_FOUND);
 }
 
-/* ---- what members change ---- */
+/* ---- changes by members ------------------------------------------------------------------------------------------ */
 
 static void test_member_set(void **state) {
     struct world *w = *state;
@@ -419,7 +419,7 @@ static void test_member_set_refusals(void **state) {
     assert_true(same_digest(before, world_digest(w)));
 }
 
-/* ---- the steps of members ---- */
+/* ---- member state transitions ------------------------------------------------------------------------------------ */
 
 #define STATES (MEMBER_GONE + 1)
 

@@ -71,7 +71,7 @@ static void chunks_alone_may_be_missing(void **state) {
     expect(PARTS_KEY_WHOLE, LOG | META, PARTS_TAKEN, PARTS_OPEN, PARTS_OPEN);
 }
 
-/* ---- what the environments say of themselves -------------------------------------------------------------------- */
+/* ---- the identity and generation of each store ------------------------------------------------------------------- */
 
 struct fixture {
     uint8_t id[32];

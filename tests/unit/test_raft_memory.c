@@ -198,7 +198,7 @@ static void follower_survives_every_failing_allocation(void **state) {
     each_allocation_fails_once(following);
 }
 
-/* ---- what a quiesced group costs --------------------------------------------------------------------------------- */
+/* ---- the memory of a quiesced group ------------------------------------------------------------------------------ */
 
 static void hear(struct subject *s, struct raft_message m) {
     m.from_node = (uint32_t)m.from;

@@ -406,7 +406,7 @@ static void test_table_digest_tells_differences(void **state) {
     store_abort(t);
 }
 
-/* ---- the twins do the same ---- */
+/* ---- both stores agree ------------------------------------------------------------------------------------------- */
 
 #define TWIN_STEPS 6000
 #define TWIN_KEYS 400

@@ -99,7 +99,7 @@ static void expect_whole(struct txn *t, enum txn_table table, const char *key, s
     assert_memory_equal(value.bytes, value_of(key, size, bytes).bytes, size);
 }
 
-/* ---- damage ------------------------------------------------------------------------------------------------------ */
+/* ---- corruption -------------------------------------------------------------------------------------------------- */
 
 struct raw {
     MDB_env *env;

@@ -589,7 +589,7 @@ static void test_a_deleted_file_may_come_back(void **state) {
     assert_int_equal(access(first, F_OK), -1);
 }
 
-/* ---- damage ---- */
+/* ---- corruption -------------------------------------------------------------------------------------------------- */
 
 static void test_damage_before_the_end_is_reported(void **state) {
     struct place *p = *state;

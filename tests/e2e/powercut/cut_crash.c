@@ -227,7 +227,7 @@ static void draw_names(struct crash *c) {
     }
 }
 
-/* ---- taking back ------------------------------------------------------------------------------------------------- */
+/* ---- undoing changes --------------------------------------------------------------------------------------------- */
 
 static void write_back(int fd, const uint8_t *bytes, size_t size, uint64_t offset) {
     if (size > 0 && pwrite(fd, bytes, size, (off_t)offset) != (ssize_t)size) {
