@@ -1,4 +1,4 @@
-/* Shared by restore.c, which orders the phases of a restore, and restore_file.c, which writes each file. */
+/* Shared by restore_tree.c, which orders a restore's phases, and restore_file.c, which writes each file. */
 #ifndef SHOAL_RESTORE_INTERNAL_H
 #define SHOAL_RESTORE_INTERNAL_H
 
