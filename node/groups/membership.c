@@ -241,10 +241,21 @@ void serve_replica_ask(struct groups *g, struct peers_call *call, const struct r
 
 /* ---- replicas that are absent here, but still in other nodes' configurations ------------------------------------- */
 
+/* Returns the highest id that this node will never accept again, for a report about replica `id`. A newer replica
+ * excludes all lower ids, unless it is blank: then its id may be forged, and serve_replica_create replaces it. */
+static uint64_t tombstone_for(const struct groups *g, uint32_t group, uint64_t id) {
+    const struct replica *r = g->replicas[group];
+    return r && r->id > id && !replica_is_blank(r) ? r->id - 1 : g->tombstones[group];
+}
+
 static void bury_forgotten(struct groups *g, uint32_t group, uint64_t id) {
     struct replica *r = g->replicas[group];
-    if (g->tombstones[group] >= id || (r && r->id >= id)) {
+    if (tombstone_for(g, group, id) >= id || (r && r->id == id)) {
         return;
+    }
+    if (r && r->id > id) {
+        discard(r, NULL);
+        r = NULL;
     }
     g->tombstones[group] = id;
     g->params.hooks.retired(g->params.hooks.ctx, group, id);
@@ -308,9 +319,8 @@ static void missed_answer(void *ctx, int status, const uint8_t *body, size_t siz
  * wait forever. Otherwise the replica is about to be created, or this node has lost all records of it. If such messages
  * continue, the sender is queried, because it knows whether the replica is a voter. */
 void membership_missed(struct groups *g, uint32_t from, uint32_t group, uint64_t id) {
-    const struct replica *r = g->replicas[group];
     uint64_t now = clock_now_ms(g->params.clock), since = now - g->missed_ms[group];
-    uint64_t tombstone = r && r->id > id ? r->id - 1 : g->tombstones[group];
+    uint64_t tombstone = tombstone_for(g, group, id);
     bool first = g->missed_ms[group] == 0 || since > GROUPS_FORGOTTEN_MS;
     if (g->silenced || from == g->self || (!first && since < GROUPS_RETRY_MS)) {
         return;
@@ -327,8 +337,7 @@ void membership_missed(struct groups *g, uint32_t from, uint32_t group, uint64_t
 
 static void ask_missed(struct ask *a, uint32_t node) {
     struct groups *g = a->groups;
-    const struct replica *r = g->replicas[a->group];
-    uint64_t tombstone = r && r->id > a->target ? r->id - 1 : g->tombstones[a->group];
+    uint64_t tombstone = tombstone_for(g, a->group, a->target);
     struct replica_request req = {.group = a->group, .replica = a->target, .index = tombstone};
     a->node = node;
     ask_send(g, node, OP_REPLICA_DEAD, &req, GROUPS_ATTEMPT_MS, missed_answer, a);
