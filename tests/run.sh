@@ -9,7 +9,7 @@
 #   tidy     clang-tidy
 #   all      all stages in this order; "rest" is all but dev
 # Later stages are built at the lowest priority while the tests of earlier ones run.
-# Environment: JOBS (default: the number of processors), SIM_SEEDS (56) and SIM_MINUTES (2, of simulated time).
+# Environment: JOBS (default: the number of processors), SIM_SEEDS (24) and SIM_MINUTES (5, of simulated time).
 # The last line is "N passed, N failed, N skipped". The exit status is 0 if nothing failed.
 set -u
 cd "$(dirname "$0")/.." || exit 1
@@ -244,8 +244,8 @@ stage_release() {
 # longest tests are left out.
 stage_asan() {
     long_sim='sim_steps|sim_mutate|test_sim_(lag|members|quiesce|repair|swarm)'
-    long_e2e='slow_.*|addresses|captured_member|compat_data|damaged_stores|founding|large_file|lives|lost_disk|manual|membership|power_cuts|reference|spaces?'
-    SIM_SEEDS=8 run_ctest asan $((2 * jobs)) -E "^($long_sim|e2e_($long_e2e))\$"
+    long_e2e='slow_.*|addresses|captured_member|compat_data|damaged_stores|founding|large_file|lives|lost_chunks|lost_disk|manual|membership|power_cuts|reference|spaces?'
+    SIM_SEEDS=8 SIM_MINUTES=2 run_ctest asan $((2 * jobs)) -E "^($long_sim|e2e_($long_e2e))\$"
 }
 
 stage_tsan() {

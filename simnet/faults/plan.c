@@ -12,6 +12,7 @@
 #include "simnet/world/sim.h"
 
 #define PLAN_WATCH_US (500 * SIM_MS)
+#define PLAN_HASTENED_US SIM_SECOND
 #define PLAN_FIERCE 120000 /* millionths of the seeds have one fault on top of another */
 #define PLAN_LATE_MAX 2    /* hosts that join later */
 #define PLAN_LINE_SIZE (PLAN_TEXT_SIZE + 80)
@@ -181,6 +182,18 @@ static void begin(struct plan_fault *f, uint32_t number, const struct prng *prng
     }
 }
 
+/* After half of the faults that start a repair or a move, the next fault comes early enough to meet it. */
+static void hasten_next(struct plan *p, enum plan_kind kind) {
+    struct sim *s = p->swarm->sim;
+    const bool starts_repair = kind == PLAN_LOST_DISK || kind == PLAN_DRAIN || kind == PLAN_JOIN ||
+                               kind == PLAN_REPLICAS || kind == PLAN_OLD_COPY || kind == PLAN_RECORDS ||
+                               kind == PLAN_PARTS;
+    if (starts_repair && prng_chance(&p->coming, 500000)) {
+        sim_cancel(s, &p->next);
+        sim_at(s, &p->next, sim_now_us(s) + 1 + prng_exponential(&p->coming, PLAN_HASTENED_US));
+    }
+}
+
 static void next_fire(struct event *e) {
     struct plan *p = CONTAINER(e, struct plan, next);
     const struct prng prng = p->coming;
@@ -189,6 +202,7 @@ static void next_fire(struct event *e) {
     for (int i = 0; i < PLAN_ACTIVE_MAX; i++) {
         if (!p->faults[i].active) {
             begin(&p->faults[i], number, &prng);
+            hasten_next(p, p->faults[i].kind);
             return;
         }
     }

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #define MIXED_RUNS (PRNG_MILLION / 3)
+#define FROM_LAST_RELEASE (PRNG_MILLION / 2) /* of the mixed runs; the others start from any release */
 #define JOINS_CAPPED (PRNG_MILLION / 3)
 #define RESTART_UPGRADES (PRNG_MILLION / 4 * 3)
 #define RESTART_ROLLS_BACK (PRNG_MILLION / 8)
@@ -12,7 +13,8 @@
 void programs_init(struct swarm *w, const struct swarm_options *options) {
     struct prng old;
     prng_init(&old, options->seed, PRNG_SCENARIO, OLD_PROTOCOL_STREAM);
-    w->old_protocol = (uint32_t)prng_range(&old, PROTOCOL_BASE, PROTOCOL_NEWEST - 1);
+    const uint32_t first = prng_chance(&old, FROM_LAST_RELEASE) ? PROTOCOL_NEWEST - 1 : PROTOCOL_BASE;
+    w->old_protocol = (uint32_t)prng_range(&old, first, PROTOCOL_NEWEST - 1);
     prng_init(&w->programs, options->seed, PRNG_SCENARIO, PROGRAMS_STREAM);
     w->mixed = options->odd && prng_chance(&w->programs, MIXED_RUNS);
     for (uint32_t i = 0; i < w->count; i++) {

@@ -10,7 +10,7 @@
 #include "simnet/swarm/tuning.h"
 
 #define STORAGE_STREAM 41
-#define CODED_RUNS (PRNG_MILLION / 3 * 2)
+#define CODED_RUNS (PRNG_MILLION / 20 * 19)
 #define CODED_BUCKETS (PRNG_MILLION / 10 * 7)
 #define AT_WRITE (PRNG_MILLION / 2) /* of the coded buckets */
 #define COMPRESSED_BUCKETS (PRNG_MILLION / 4)

@@ -5,8 +5,8 @@ set -u
 simnet=$1
 part=$2
 parts=$3
-minutes=${SIM_MINUTES:-2}
-last=${SIM_SEEDS:-56}
+minutes=${SIM_MINUTES:-5}
+last=${SIM_SEEDS:-24}
 failed=0
 
 # The part of a result line that the same seed must repeat: everything but the time it took.
