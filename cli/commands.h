@@ -60,6 +60,7 @@
     COMMAND(drain) \
     COMMAND(remove) \
     COMMAND(scrub) \
+    COMMAND(lost) \
     COMMAND(upgrade) \
     COMMAND(vouch) \
     COMMAND(backup) \

@@ -17,6 +17,7 @@
 #include "cli/tree/worker_pool.h"
 #include "crypto/check.h"
 
+#define PROTOCOL_OF_LOSSES 10 /* from this version on, a get reports corruption only if no replica has the chunk */
 #define FULL_PASSES 2
 #define PASSES_MAX 6
 #define READ_ATTEMPTS_MAX 20 /* for a file that is replaced while it is read */
@@ -200,7 +201,15 @@ static bool reuse(const struct file_saver *s, json_t *const sources[SOURCES], en
     return false;
 }
 
-/* A get also reports corruption if the only intact copy is on an unreachable node or disk. That version is not lost. */
+static bool reports_only_losses(struct shoal *shoal) {
+    const struct shoal_upgrade *upgrade;
+    struct shoal_op *op = shoal_upgrade(shoal, SHOAL_UPGRADE_SHOW);
+    const bool reports = shoal_upgrade_result(op, &upgrade) == 0 && upgrade->active >= PROTOCOL_OF_LOSSES;
+    shoal_op_free(op);
+    return reports;
+}
+
+/* An older node also reports corruption if the only intact copy is on an unreachable node or disk. */
 static int check_all_reachable(struct shoal *shoal, const char *name) {
     const struct shoal_swarm *swarm;
     struct shoal_op *op = shoal_status_get(shoal, false);
@@ -209,6 +218,9 @@ static int check_all_reachable(struct shoal *shoal, const char *name) {
         const struct shoal_node *node = swarm->nodes[i];
         if (node->replicas > 0 && node->state != SHOAL_NODE_GONE &&
             (!node->reachable || strcmp(node->disk, "hung") == 0)) {
+            if (reports_only_losses(shoal)) {
+                break;
+            }
             cli_error("cannot read %s, and node %" PRIu32 ", which may have an intact copy, does not respond; "
                       "bring that node back, or remove it if it is gone for good",
                       name, node->number);

@@ -90,6 +90,20 @@ struct shoal_swarm { /* as the responding node sees it */
 struct shoal_op *shoal_status_get(struct shoal *s, bool with_health);
 int shoal_status_result(struct shoal_op *op, const struct shoal_swarm **ret_swarm);
 
+/* A chunk is lost when all its replicas have responded, and none can supply it. */
+struct shoal_lost {
+    const char *name;
+    struct shoal_version version; /* that needs the chunk */
+    uint32_t part;                /* of a multipart upload to that name, or 0 */
+    struct shoal_digest chunk;
+    uint32_t size; /* of the chunk */
+};
+/* Lists the lost chunks that one member has found, once for each version that needs them. Other members may list them
+ * too. It fails with SHOAL_ERR_REFUSED if the member does not respond, and ends with SHOAL_ERR_TOO_LARGE if the member
+ * has more lost chunks than it can track. Unless it is the responding node, this needs protocol version 10. */
+struct shoal_op *shoal_lost_list(struct shoal *s, uint32_t node);
+int shoal_lost_next(struct shoal_op *op, const struct shoal_lost **ret_lost); /* or SHOAL_DONE */
+
 #define SHOAL_MAINTENANCE_MAX_MS 86400000
 enum shoal_node_action {
     SHOAL_NODE_DRAIN = 1, /* the node leaves once other nodes have its data; the status shows the progress */

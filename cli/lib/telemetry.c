@@ -1,4 +1,4 @@
-/* The ring and the activity of nodes, in shoal_gateway.h. */
+/* The ring, and the lost chunks and the activity of nodes. */
 #include <string.h>
 
 #include "cli/lib/internal.h"
@@ -42,6 +42,37 @@ static int take_arc(struct shoal_op *op, void *ret_arc) {
 
 int shoal_arc_next(struct shoal_op *op, const struct shoal_arc **ret_arc) {
     return lib_wait(op, &arcs_family, take_arc, (void *)ret_arc);
+}
+
+/* ---- lost chunks ------------------------------------------------------------------------------------------------ */
+
+struct lib_lost_op {
+    struct shoal_op base;
+    struct lost_row row;
+    struct shoal_lost lost;
+};
+
+static const struct lib_family lost_family = {.size = sizeof(struct lib_lost_op)};
+
+struct shoal_op *shoal_lost_list(struct shoal *s, uint32_t node) {
+    struct shoal_op *op = lib_begin(s, &lost_family);
+    return op ? lib_started(op, client_list_lost(s->core, NULL, node)) : NULL;
+}
+
+static int take_lost(struct shoal_op *op, void *ret_lost) {
+    struct lib_lost_op *o = (struct lib_lost_op *)op;
+    int rc = client_list_lost_next(op->core, &o->row);
+    if (rc == 0) {
+        o->lost = (struct shoal_lost){.name = o->row.name, .part = o->row.part, .size = o->row.size};
+        memcpy(o->lost.version.bytes, o->row.at.version, sizeof(o->lost.version.bytes));
+        memcpy(o->lost.chunk.bytes, o->row.at.digest.bytes, sizeof(o->lost.chunk.bytes));
+        *(const struct shoal_lost **)ret_lost = &o->lost;
+    }
+    return rc;
+}
+
+int shoal_lost_next(struct shoal_op *op, const struct shoal_lost **ret_lost) {
+    return lib_wait(op, &lost_family, take_lost, (void *)ret_lost);
 }
 
 /* ---- activity --------------------------------------------------------------------------------------------------- */

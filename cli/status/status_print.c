@@ -124,12 +124,14 @@ void status_print_text(FILE *out, const struct status_page *a, bool all) {
 
 /* ---- JSON -------------------------------------------------------------------------------------------------------- */
 
-static void print_verdict_json(FILE *out, const struct shoal_swarm *v) {
+static void print_verdict_json(FILE *out, const struct shoal_swarm *v, bool hides_files) {
     fprintf(out, "\"verdict\":{\"state\":\"%s\",\"reasons\":[", shoal_health_name(v->health));
     for (size_t i = 0; i < v->reason_count; i++) {
         const struct shoal_reason *r = &v->reasons[i];
+        const bool names_files = strcmp(r->name, "unreadable") == 0 || strcmp(r->name, "chunks") == 0;
+        const char *text = hides_files && names_files ? "data is lost, so some files are unreadable" : r->text;
         fprintf(out, "%s{\"name\":\"%s\",\"state\":\"%s\",", i > 0 ? "," : "", r->name, shoal_health_name(r->health));
-        format_json_pair(out, "what", r->text, strlen(r->text));
+        format_json_pair(out, "what", text, strlen(text));
         putc(',', out);
         format_json_pair(out, "remedy", r->remedy, strlen(r->remedy));
         putc('}', out);
@@ -214,7 +216,7 @@ static void print_member_json(FILE *out, const struct shoal_node *m) {
 void status_print_json(FILE *out, const struct status_page *a, bool all) {
     bool first = true;
     putc('{', out);
-    print_verdict_json(out, a->swarm);
+    print_verdict_json(out, a->swarm, a->hides_files);
     print_head_json(out, a);
     fputs("\"members\":[", out);
     for (size_t i = 0; i < a->swarm->node_count; i++) {

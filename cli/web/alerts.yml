@@ -18,11 +18,11 @@ groups:
           summary: Some arcs have no leader, so their files cannot be read or written.
 
       - alert: ShoalFilesUnreadable
-        expr: shoal_swarm_reason{reason="unreadable"} == 1
+        expr: shoal_swarm_reason{reason=~"unreadable|chunks"} == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Some files have lost a chunk. Store them again or restore them from a backup.
+          summary: Some files have lost a chunk. List them with shoal lost, and store them again or restore them from a backup.
 
       # The verdict is degraded for some seconds after each restart, and throughout announced maintenance.
       - alert: ShoalDegraded

@@ -1,4 +1,5 @@
 /* The routes that return the monitor's reading, and the health of the dashboard itself. */
+#include "cli/status/status_print.h"
 #include "cli/web/monitor.h"
 #include "cli/web/parameters.h"
 
@@ -21,7 +22,13 @@ static void put_status(struct web_request *r, const struct web_reading *reading)
     const char *error = reading->error ? reading->error : age_ms > STALE_MS ? NO_RESPONSE : NULL;
     fprintf(r->out, "{\"age_ms\":%" PRIu64 ",\"stale\":%s", age_ms, error ? "true" : "false");
     web_put_text(r, ",\"error\":", error);
-    fprintf(r->out, ",\"status\":%s", reading->status);
+    fputs(",\"status\":", r->out);
+    if (r->user->monitor) {
+        const struct status_page page = {.swarm = reading->swarm, .time_ms = web_wall_ms(), .hides_files = true};
+        status_print_json(r->out, &page, false);
+    } else {
+        fputs(reading->status, r->out);
+    }
 }
 
 static void put_capacity(FILE *out, const struct shoal_swarm *swarm) {

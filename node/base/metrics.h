@@ -65,6 +65,7 @@
     X(COUNTER, chunk_fetches_late, NONE, NONE, "Chunk reads sent to a second node because the first was slow.")      \
     X(COUNTER, chunks_decoded, NONE, NONE, "Chunks rebuilt from erasure-coded shards.")                              \
     X(GAUGE, chunk_repairs_waiting, NONE, NONE, "Chunks queued for repair.")                                         \
+    X(GAUGE, chunks_lost, NONE, NONE, "Chunks that this node needs and that no replica can supply.")                 \
     X(COUNTER, chunks_coded_written, NONE, NONE, "Chunks that this node wrote as shards.")                           \
     X(COUNTER, chunks_coded_fallbacks, NONE, NONE, "Chunks written whole because a replica could not take a shard.") \
     X(GAUGE, chunks_coded, NONE, NONE, "Erasure-coded chunks in the arcs that this node leads.")                     \

@@ -12,6 +12,7 @@ int chunks_new(const struct chunks_params *params, struct chunks **ret_chunks) {
     }
     c->params = *params;
     c->looked = repair_looked;
+    c->is_lost = chunks_is_lost;
     c->storing = swap_restart;
     TAILQ_INIT(&c->arrivals);
     TAILQ_INIT(&c->incoming);
@@ -19,6 +20,7 @@ int chunks_new(const struct chunks_params *params, struct chunks **ret_chunks) {
     TAILQ_INIT(&c->shard_writes);
     TAILQ_INIT(&c->markings);
     TAILQ_INIT(&c->confirmations);
+    TAILQ_INIT(&c->lost_listings);
     TAILQ_INIT(&c->fetches);
     TAILQ_INIT(&c->looks);
     TAILQ_INIT(&c->asks);
@@ -51,6 +53,7 @@ void chunks_free(struct chunks *c) {
     shard_write_release(c);
     mark_release(c);
     confirm_release(c);
+    lost_list_release(c);
     fetch_release(c);
     hashing_free(c->hashing);
     free(c);
@@ -82,6 +85,7 @@ void chunks_applied(struct chunks *c, uint32_t group, const struct machine_effec
             swap_restart(c, &effects[i].digest);
             repair_referenced(c, group, effects[i].index, &effects[i].digest);
         } else if (effects[i].kind == EFFECT_CHUNK_DROPPED) {
+            repair_dropped(c, &effects[i].digest);
             if (!drops_add(c, &effects[i].digest)) {
                 sweep_soon(c);
             }

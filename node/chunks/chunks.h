@@ -7,6 +7,7 @@
 
 #include "node/groups/groups.h"
 #include "node/store/chunks.h"
+#include "node/wire/telemetry.h"
 
 #define CHUNKS_PAGE_MAX 256    /* rows that background work looks at in one go */
 #define CHUNKS_ATTEMPT_MS 5000 /* one try to move a chunk to or from a node */
@@ -57,12 +58,11 @@ void chunks_measure(struct chunks *c); /* the gauge of the metrics that is the c
 void chunks_applied(struct chunks *c, uint32_t group, const struct machine_effect *effects, size_t count);
 void chunks_installed(struct chunks *c, uint32_t group);
 void chunks_removed(struct chunks *c, uint32_t group);
-bool chunks_complete(const struct chunks *c, uint32_t group, uint64_t index);
-/* Does this node's replica lack chunks? Those that were never promised and that nobody has do not count. GROUPS_ROOT:
- * does any replica? */
+/* Whether the local replica has all chunks that were referenced at `index`, apart from the lost ones. */
+bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index);
+/* Whether the local replica, or with GROUPS_ROOT any local replica, misses chunks. Lost chunks and those of
+ * unacknowledged writes do not count. */
 bool chunks_lacking(const struct chunks *c, uint32_t group);
-/* How many chunks of stored files are missing here and on every other replica. */
-uint32_t chunks_lost(const struct chunks *c);
 /* From peers. False: it is no question for the chunks. */
 bool chunks_request(struct chunks *c, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
 
@@ -70,6 +70,26 @@ bool chunks_request(struct chunks *c, struct peers_call *call, enum peer_op op, 
 uint32_t chunks_group_of(const struct chunks *c, const struct digest *digest);
 /* Nobody has had it for a good while, though everybody was asked. */
 bool chunks_hopeless(const struct chunks *c, const struct digest *digest);
+
+/* Lost chunks: this node needs them, and no replica can supply them (README.md). */
+#define CHUNKS_LOST_NAMES 4
+struct chunks_lost {
+    uint32_t count;
+    bool incomplete;                      /* there are more than the node can track */
+    const char *names[CHUNKS_LOST_NAMES]; /* some affected files, fit for a message; valid until the next event */
+    uint32_t name_count;
+};
+void chunks_lost(const struct chunks *c, struct chunks_lost *out);
+bool chunks_is_lost(const struct chunks *c, const struct digest *digest);
+bool chunks_has_lost(const struct chunks *c, uint32_t group);
+/* Lists the references to lost chunks that follow `after`. Returns 0 or ERR_NOMEM. */
+struct lost_page {
+    struct lost_row rows[LOST_ROWS_MAX];
+    uint32_t count;  /* a page that is not full is the last */
+    bool incomplete; /* as in struct chunks_lost */
+};
+typedef void chunks_lost_cb(void *ctx, int status, const struct lost_page *page);
+int chunks_list_lost(struct chunks *c, const struct lost_cursor *after, chunks_lost_cb *cb, void *ctx);
 
 /* Whoever writes the chunks of one version. The struct is the caller's until every one of them has ended. */
 struct chunk_writer {
@@ -101,12 +121,15 @@ enum fetch_purpose {
     FETCH_SCRUB       /* Compares the shards with the chunk. ERR_DAMAGED: the local one is wrong. */
 };
 /* Reads one whole chunk from copies or shards on any nodes. The callback owns the bytes and must free() them.
- * ERR_NOT_FOUND: all replicas responded, with no copy and fewer than k shards. */
+ * ERR_NOT_FOUND: all replicas responded, with no copy and fewer than k shards. ERR_CORRUPT: the same, and some of their
+ * data was corrupt. After any other error, a replica may still have the chunk. */
 struct fetch;
 typedef void fetch_cb(void *ctx, int status, uint8_t *stored, size_t size);
 struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fetch_purpose purpose, fetch_cb *cb,
                           void *ctx);
 void fetch_cancel(struct fetch *x); /* its callback is not made */
+/* Inside the callback of a failed fetch: whether a replica has declared the chunk lost, so that a retry is futile. */
+bool fetch_reported_lost(const struct fetch *x);
 
 /* The bytes that all replicas hold for some chunks. The struct begins as zeros, apart from its callback. */
 #define CHUNKS_SIZES_MAX 512

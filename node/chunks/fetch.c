@@ -22,7 +22,8 @@
 #include "node/store/compress.h"
 
 #define FETCH_MAGIC 0x46455443u
-#define FETCH_LOCAL 0                          /* in place of a node's number: this node's disk */
+#define FETCH_LOCAL 0 /* in place of a node's number: this node's disk */
+#define FETCH_NODES_MAX (ROUTE_NODES_MAX + PLACEMENT_REPLICAS_MAX + 2 * RAFT_REPLICAS_MAX)
 #define FETCH_ASKS_MAX (2 * (SHARD_K_MAX - 1)) /* at once: the missing shards, and one more for each that is late */
 
 enum look_kind { LOOK_LOCAL, LOOK_WHOLE, LOOK_SHARDS };
@@ -70,9 +71,11 @@ struct fetch {
     struct digest digest;
     enum fetch_purpose purpose;
     uint32_t group;
-    uint32_t candidates[ROUTE_NODES_MAX]; /* nodes that have had no request */
+    uint32_t candidates[FETCH_NODES_MAX]; /* nodes that have had no request */
     uint32_t candidate_count;
-    uint32_t unasked; /* unreachable replicas, which may have a copy */
+    bool unasked;       /* an unreachable replica may have a copy */
+    bool given_up;      /* so may an unreachable node that is out or draining */
+    bool reported_lost; /* a replica has declared the chunk lost */
     struct shard_set shards;
     uint32_t decoded;   /* the number of shards at the last decode, which did not match */
     int worst;          /* the status to report if all nodes fail */
@@ -129,10 +132,15 @@ static void fetch_finish(struct fetch *x, int status, uint8_t *bytes, size_t siz
     }
 }
 
-/* Corruption is the most specific error. ERR_NOT_FOUND stands only while no node has failed in another way. */
+/* Whether the status shows that a replica cannot supply the chunk. After a timeout, for example, it still may. */
+static bool is_conclusive(int status) {
+    return status == ERR_NOT_FOUND || status == ERR_CORRUPT;
+}
+
+/* An inconclusive error outranks ERR_CORRUPT, which outranks ERR_NOT_FOUND. */
 static void note_failure(struct fetch *x, int status) {
     CHECK(status != 0);
-    if (x->worst != ERR_CORRUPT && (status != ERR_NOT_FOUND || x->worst == 0)) {
+    if (x->worst == 0 || x->worst == ERR_NOT_FOUND || !is_conclusive(status)) {
         x->worst = status;
     }
 }
@@ -264,7 +272,7 @@ static void look_done(struct disk_op *op, int status) {
         if (status == 0) {
             keep_shard(x, FETCH_LOCAL, k->bytes, k->size);
             k->bytes = NULL;
-        } else if (!k->only_shard) {
+        } else {
             note_failure(x, status);
         }
         advance(x);
@@ -346,6 +354,10 @@ static void verify_shards(struct fetch *x) {
 /* ---- other nodes ------------------------------------------------------------------------------------------------- */
 
 static void take_response(struct fetch *x, uint32_t from, int status, const uint8_t *body, size_t size) {
+    if (status == CHUNK_GET_LOST) {
+        x->reported_lost = true;
+        status = ERR_NOT_FOUND;
+    }
     if (!status && (size < CHUNK_HEADER_SIZE || size > CHUNK_STORED_MAX)) {
         status = ERR_CORRUPT;
     }
@@ -390,10 +402,17 @@ static void add_candidate(struct fetch *x, uint32_t node) {
             return;
         }
     }
-    if (node && peers_reaches(peers, node) && x->candidate_count < ROUTE_NODES_MAX) {
+    const enum member_state state = groups_member_state(x->chunks->params.groups, node);
+    if (state == MEMBER_GONE) {
+        return;
+    }
+    if (node && peers_reaches(peers, node)) {
+        CHECK(x->candidate_count < FETCH_NODES_MAX);
         x->candidates[x->candidate_count++] = node;
+    } else if (state == MEMBER_OUT || state == MEMBER_DRAINING) {
+        x->given_up = true;
     } else {
-        x->unasked++;
+        x->unasked = true;
     }
 }
 
@@ -405,16 +424,26 @@ static void add_candidates_of(struct fetch *x, const uint32_t *nodes, unsigned c
     }
 }
 
-/* Those of the route, and of the placement: a route is hearsay. Before anything is known of it (after a start), what
- * they lack may be elsewhere. */
-static void add_candidates(struct fetch *x) {
+static void add_replicas(struct fetch *x, const struct raft_config *config) {
+    for (uint32_t i = 0; i < config->count; i++) {
+        add_candidates_of(x, &config->replicas[i].node, 1);
+    }
+}
+
+/* The route may be outdated, so the placed nodes are candidates too. Until the route is known, the chunk may be on any
+ * other node. A repair may declare the chunk lost, and must therefore try every replica, also a learner. */
+static void add_candidates(struct fetch *x, const struct groups_info *info) {
     const struct groups *g = x->chunks->params.groups;
     const struct route *route = groups_route(g, x->group);
     const uint32_t *nodes = NULL;
     unsigned count = groups_placed(g, x->group, &nodes);
-    x->unasked += route->count == 0;
+    x->unasked = route->count == 0;
     add_candidates_of(x, route->nodes, route->count);
     add_candidates_of(x, nodes, count);
+    if (x->purpose == FETCH_REPAIR) {
+        add_replicas(x, &info->config);
+        add_replicas(x, &info->committed);
+    }
 }
 
 static uint32_t take_candidate(struct fetch *x, uint32_t i) {
@@ -492,7 +521,10 @@ static void advance(struct fetch *x) {
         watch_lateness(x);
         return;
     }
-    bool open = x->worst == 0 || (x->worst == ERR_NOT_FOUND && x->unasked > 0);
+    /* A replica that declared the chunk lost has had a response from the nodes that the swarm has given up since. */
+    x->reported_lost = x->reported_lost || x->chunks->is_lost(x->chunks, &x->digest);
+    const bool may_be_elsewhere = x->unasked || (x->given_up && !x->reported_lost);
+    const bool open = x->worst == 0 || (is_conclusive(x->worst) && may_be_elsewhere);
     fetch_finish(x, open ? ERR_UNAVAILABLE : x->worst, NULL, 0);
 }
 
@@ -508,6 +540,7 @@ static void timeout_fire(struct timer *t) {
     for (uint32_t i = 0; i < x->ask_count; i++) {
         x->asks[i]->late = x->asks[i]->late_at_ms <= clock_now_ms(c->params.clock);
     }
+    x->unasked = x->unasked || x->look;
     abandon_look(x);
     advance(x); /* It cannot finish the fetch, because a candidate is left. */
     c->params.metrics->chunk_fetches_late += before > 0 ? x->ask_count - before : 0;
@@ -527,13 +560,14 @@ struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fe
     x->ctx = ctx;
     TAILQ_INSERT_TAIL(&c->fetches, x, link);
     groups_info(c->params.groups, x->group, &info);
-    add_candidates(x);
+    add_candidates(x, &info);
     x->timeout.fire = timeout_fire;
     bool hangs = disk_waits_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS;
     /* Without candidates, the local read makes sure that the callback comes in a later turn. */
     if ((info.here && !hangs) || x->candidate_count == 0) {
         look_locally(x);
     } else {
+        x->unasked = x->unasked || info.here;
         advance(x);
     }
     return x;
@@ -542,6 +576,22 @@ struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fe
 struct blob *fetch_frame(const struct fetch *x) {
     CHECK(x->magic == FETCH_MAGIC);
     return x->frame;
+}
+
+bool fetch_reported_lost(const struct fetch *x) {
+    CHECK(x->magic == FETCH_MAGIC);
+    return x->reported_lost && is_conclusive(x->worst) && !x->unasked;
+}
+
+struct blob *fetch_intact_shard(const struct fetch *x, uint32_t node) {
+    CHECK(x->magic == FETCH_MAGIC && node != FETCH_LOCAL);
+    for (uint32_t i = 0; i < x->shards.count; i++) {
+        struct blob *shard = x->shards.at[i].blob;
+        if (x->shards.at[i].from == node && held_check(&x->digest, CHUNK_SHARD, shard->bytes, shard->size) == 0) {
+            return shard;
+        }
+    }
+    return NULL;
 }
 
 void fetch_cancel(struct fetch *x) {

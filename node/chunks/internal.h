@@ -21,7 +21,8 @@ struct chunks {
     bool stopped;
     /* What came of reading the own copy of a chunk: see repair_looked. */
     void (*looked)(struct chunks *c, const struct digest *digest, int status, bool promised);
-    void (*storing)(struct chunks *c, const struct digest *digest); /* a write or a claim is being queued */
+    bool (*is_lost)(const struct chunks *c, const struct digest *digest); /* chunks_is_lost */
+    void (*storing)(struct chunks *c, const struct digest *digest);       /* a write or a claim is being queued */
     TAILQ_HEAD(, arrival) arrivals;
     TAILQ_HEAD(, incoming) incoming; /* sent to us, until they are answered */
     uint64_t waiting_bytes;          /* of incoming and arrivals */
@@ -31,6 +32,7 @@ struct chunks {
     TAILQ_HEAD(, shard_write) shard_writes;
     TAILQ_HEAD(, marking) markings;
     TAILQ_HEAD(, confirmation) confirmations;
+    TAILQ_HEAD(, lost_listing) lost_listings;
     bool written_before; /* the last one that became durable was stored before */
     struct written {
         struct digest digest;
@@ -87,6 +89,7 @@ int serve_shard_refusal(const struct chunks *c, const struct digest *digest, siz
 void serve_chunk_release(struct chunks *c);
 
 /* serve_get.c */
+#define CHUNK_GET_LOST ERR_ABORTED /* the response of a replica that has declared the chunk lost */
 void serve_chunk_get(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size);
 
 /* sizes.c */
@@ -99,7 +102,13 @@ void confirm_release(struct chunks *c);
 /* fetch.c */
 /* Inside the callback of a successful fetch: the compressed form in which a peer sent the chunk, or NULL. */
 struct blob *fetch_frame(const struct fetch *x);
+/* Inside the callback of a failed fetch: the shard that this node sent, or NULL if it sent none with a valid checksum.
+ */
+struct blob *fetch_intact_shard(const struct fetch *x, uint32_t node);
 void fetch_release(struct chunks *c);
+
+/* lost_list.c */
+void lost_list_release(struct chunks *c);
 
 /* repair.c: chunks this node should hold and lacks */
 int repair_new(struct chunks *c);
@@ -115,7 +124,8 @@ bool repair_is_bad(const struct chunks *c, const struct digest *digest); /* as f
 /* The own copy was read. promised: for a file that somebody reads. Whoever else asks for it may be looking for what
  * nobody was promised. */
 void repair_looked(struct chunks *c, const struct digest *digest, int status, bool promised);
-void repair_audit(struct chunks *c); /* all references are looked through */
+void repair_dropped(struct chunks *c, const struct digest *digest); /* its last reference is gone */
+void repair_audit(struct chunks *c);                                /* all references are looked through */
 
 /* sweep.c: chunks without any reference */
 int sweep_new(struct chunks *c);

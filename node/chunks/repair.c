@@ -9,7 +9,8 @@
  *                     │ failed: backoff         MISSING ──▶ PULLING ──stored, or referenced no more──▶ gone
  *                     └────────────────────────────────────────┘
  *
- * A reference that arrives while the disk is being looked at or the chunk is on its way starts the item over. */
+ * A reference that arrives while the disk is being looked at or the chunk is on its way starts the item over. An item
+ * that no replica can supply stays in this cycle as a lost item (repair_lost.c). */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -24,6 +25,7 @@ static void work(struct repair *r) {
     if (!r->started || r->chunks->stopped) {
         return;
     }
+    repair_lost_refill(r);
     for (uint32_t i = 0; i < REPAIR_AUDITS; i++) {
         struct chunk_audit *a = &r->audits[i];
         repair_audit_work(a);
@@ -61,6 +63,7 @@ void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const s
     sweep_spare(c, digest);
     if (it) {
         repair_item_renew(it, index);
+        repair_lost_revoke(it);
     } else if (r->item_count < c->params.tuning.repair_items) {
         it = repair_item_new(r, group, index, digest);
         it->graces = receives_writes(c, group) ? REPAIR_GRACES : 1;
@@ -145,7 +148,11 @@ void chunks_installed(struct chunks *c, uint32_t group) {
         return;
     }
     struct repair_group *g = repair_group_of(r, group);
+    struct repair_item *it;
     swap_restart(c, NULL); /* The new state may lack a mark whose removal was never reported. */
+    TAILQ_FOREACH(it, &g->items, group_link) {
+        repair_lost_revoke(it); /* It may also have references that were never reported. */
+    }
     g->here = true;
     repair_group_set_unverified(r, g, r->started || r->distrusted);
     repair_audit_request(r, g);
@@ -160,6 +167,7 @@ void chunks_removed(struct chunks *c, uint32_t group) {
     struct repair_group *g = repair_group_of(r, group);
     g->here = false;
     g->again = false;
+    g->lost_untracked = false;
     repair_group_set_unverified(r, g, false);
     while (!TAILQ_EMPTY(&g->items)) {
         if (TAILQ_FIRST(&g->items)->bad) {
@@ -186,29 +194,25 @@ bool chunks_hopeless(const struct chunks *c, const struct digest *digest) {
     return it && it->missing && it->backoff_ms >= REPAIR_BACKOFF_MAX_MS;
 }
 
-bool chunks_complete(const struct chunks *c, uint32_t group, uint64_t index) {
-    const struct repair *r = c->repair;
+bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index) {
+    struct repair *r = c->repair;
     const struct repair_item *it;
     if (group == GROUPS_ROOT) {
         return true;
     }
-    if (group >= r->group_count || !r->groups[group].here || r->groups[group].audit != AUDIT_NONE) {
+    if (group >= r->group_count || !r->groups[group].here) {
+        return false;
+    }
+    repair_lost_review(r, group);
+    if (r->groups[group].audit != AUDIT_NONE) {
         return false;
     }
     TAILQ_FOREACH(it, &r->groups[group].items, group_link) {
-        if (it->index <= index) {
+        if (it->index <= index && !(it->lost && it->lost_in == r->groups[group].reviewed_in)) {
             return false;
         }
     }
     return true;
-}
-
-uint32_t chunks_lost(const struct chunks *c) {
-    uint32_t count = 0;
-    for (const struct repair_item *it = c->repair->items; it; it = it->hh.next) {
-        count += it->counted && it->nowhere;
-    }
-    return count;
 }
 
 void chunks_measure(struct chunks *c) {
@@ -218,6 +222,7 @@ void chunks_measure(struct chunks *c) {
         lacking += r->groups[group].lacking;
     }
     c->params.metrics->chunk_repairs_waiting = lacking;
+    c->params.metrics->chunks_lost = r->lost_count;
 }
 
 bool chunks_lacking(const struct chunks *c, uint32_t group) {

@@ -12,7 +12,9 @@
 #define REPAIR_CHECKS 64
 #define REPAIR_PULLS 8
 #define REPAIR_AUDITS 8
+#define REPAIR_BACKOFF_MIN_MS 500
 #define REPAIR_BACKOFF_MAX_MS 16000
+#define REPAIR_REFS 16   /* references of one chunk that are read at once */
 #define SHOWN_DIGEST 8   /* bytes of a digest in a log line */
 #define FOUND_BY_AUDIT 0 /* the index of an item whose reference may be of any age */
 
@@ -27,9 +29,11 @@ struct repair_item {
     struct timer timer; /* WAITING */
     struct digest digest;
     uint32_t group;
-    uint64_t index; /* of the chunk's oldest tracked reference */
+    uint64_t index;   /* of the chunk's oldest tracked reference */
+    uint64_t lost_in; /* the index of the configuration in which it was last found to be lost */
     uint32_t backoff_ms;
-    uint32_t graces;                              /* remaining grace periods */
+    uint32_t failures; /* consecutive pulls in which all replicas responded, and none could supply it */
+    uint32_t graces;   /* remaining grace periods */
     uint64_t received_at_first, received_at_look; /* see repair_bulk_received */
     enum item_state state;
     bool missing;    /* a check has not found it */
@@ -40,6 +44,8 @@ struct repair_item {
     bool counted;    /* in the counts of missing chunks */
     bool bad;        /* the local copy is corrupt, and counts as missing */
     bool occupied;   /* the disk holds something else of the chunk, which only a full copy may replace */
+    bool lost;       /* see repair_lost.c */
+    bool settled;    /* PULLING: no write of the chunk is in progress */
     bool again;      /* referenced while CHECKING or PULLING */
     bool gone;       /* its group left while CHECKING or PULLING */
 };
@@ -49,9 +55,12 @@ enum audit_state { AUDIT_NONE, AUDIT_QUEUED, AUDIT_RUNNING };
 
 struct repair_group {
     bool here;
-    bool again;       /* audit once more */
-    bool unverified;  /* no audit has ended since its state or the chunk store was replaced */
-    uint32_t lacking; /* items that count as missing */
+    bool again;           /* audit once more */
+    bool unverified;      /* no audit has ended since its state or the chunk store was replaced */
+    uint32_t lacking;     /* items that count as missing */
+    uint32_t lost;        /* lost items */
+    bool lost_untracked;  /* it has further lost chunks, for which the table had no space */
+    uint64_t reviewed_in; /* the index of the configuration for which its lost items were last retried */
     enum audit_state audit;
     TAILQ_ENTRY(repair_group) link; /* QUEUED */
     struct item_list items;
@@ -79,6 +88,10 @@ struct pull {
     struct repair_item *item; /* NULL: idle */
     size_t size;              /* of its bytes, once they are here */
     struct fetch *fetch;
+    uint64_t config_index; /* when it began */
+    struct version after;  /* the last reference that was read */
+    struct name name;      /* of that reference */
+    bool used;             /* the chunk has a reference */
     /* For a shard: */
     uint8_t k, slot; /* k 0: the whole chunk is stored */
     struct disk_op cut;
@@ -106,6 +119,12 @@ struct check {
     struct finding findings[REPAIR_CHECKS];
 };
 
+/* A name for `shoal status`. */
+struct lost_example {
+    const struct repair_item *item; /* NULL: unused */
+    char name[NAME_SHOWN_SIZE];
+};
+
 struct repair {
     uint32_t magic;
     struct chunks *chunks;
@@ -113,7 +132,10 @@ struct repair {
     bool started;
     bool distrusted;           /* chunks may have been lost before the start */
     struct repair_item *items; /* by digest */
-    uint32_t item_count;
+    uint32_t item_count;       /* without the lost ones */
+    uint32_t lost_count;
+    bool lost_untracked; /* of any group */
+    struct lost_example examples[CHUNKS_LOST_NAMES];
     uint32_t lacking_count; /* items that count as missing, and unverified groups */
     struct timer pause;     /* until the next pull may begin */
     struct item_list ready, missing;
@@ -134,6 +156,7 @@ bool repair_item_held(const struct repair_item *it);
 void repair_item_detach(struct repair_item *it);
 /* An unacknowledged chunk belongs to a running or failed put, so it counts as missing only if it is distrusted. */
 void repair_item_recount(struct repair_item *it);
+void repair_item_set_lost(struct repair_item *it, bool lost);
 void repair_group_set_unverified(struct repair *r, struct repair_group *g, bool unverified);
 /* Stops tracking the item. If a check or a pull holds it, that one frees it. */
 void repair_item_forget(struct repair_item *it);
@@ -161,6 +184,22 @@ void repair_check_begin(struct repair *r);
 void repair_log_repaired(const struct repair_item *it, bool is_fetched);
 /* Starts as many pulls as the repair budget allows. */
 void repair_pull_some(struct repair *r);
+
+/* repair_lost.c */
+/* Returns the index of the committed configuration, as the local replica knows it. */
+uint64_t repair_config_index(const struct repair *r, uint32_t group);
+/* Whether the failed pulls suffice. `reported`: another replica has declared the chunk lost. */
+bool repair_lost_is_certain(const struct repair_item *it, bool reported);
+/* Ends a pull that began in this configuration. It may free the item. */
+void repair_lost_declare(struct repair_item *it, uint64_t config_index, const struct name *name);
+/* Advances the next retry of a lost item, and ignores any other. */
+void repair_lost_retry(struct repair_item *it, uint64_t after_ms);
+/* Discards the evidence that the chunk is lost, because a writer may have stored it again. */
+void repair_lost_revoke(struct repair_item *it);
+/* Retries the group's lost chunks, once for each configuration. */
+void repair_lost_review(struct repair *r, uint32_t group);
+/* Looks for untracked lost chunks once the table has space for them. */
+void repair_lost_refill(struct repair *r);
 
 /* repair_audit.c */
 void repair_audit_fire(struct timer *t);

@@ -4,8 +4,6 @@
 #include "node/base/container.h"
 #include "node/chunks/repair_internal.h"
 
-#define REPAIR_BACKOFF_MIN_MS 500
-
 struct repair_group *repair_group_of(struct repair *r, uint32_t group) {
     if (!r->groups) {
         r->group_count = groups_count(r->chunks->params.groups);
@@ -45,7 +43,8 @@ void repair_item_detach(struct repair_item *it) {
 
 void repair_item_recount(struct repair_item *it) {
     struct repair *r = it->repair;
-    bool counts = (it->missing || it->unverified) && (it->promised || (it->distrusted && !it->nowhere)) && !it->gone;
+    bool counts =
+        (it->missing || it->unverified) && (it->promised || (it->distrusted && !it->nowhere)) && !it->lost && !it->gone;
     if (counts != it->counted) {
         struct repair_group *g = repair_group_of(r, it->group);
         CHECK(counts || (g->lacking > 0 && r->lacking_count > 0));
@@ -55,7 +54,29 @@ void repair_item_recount(struct repair_item *it) {
     }
 }
 
+void repair_item_set_lost(struct repair_item *it, bool lost) {
+    struct repair *r = it->repair;
+    const uint32_t change = lost ? 1u : (uint32_t)-1;
+    if (lost == it->lost) {
+        return;
+    }
+    it->lost = lost;
+    r->lost_count += change;
+    r->item_count -= change;
+    repair_group_of(r, it->group)->lost += change;
+    for (uint32_t i = 0; i < CHUNKS_LOST_NAMES; i++) {
+        if (r->examples[i].item == it) {
+            r->examples[i].item = NULL;
+        }
+    }
+    repair_item_recount(it);
+}
+
 static void item_set_missing(struct repair_item *it, bool missing) {
+    if (!missing) {
+        repair_item_set_lost(it, false);
+        it->failures = 0;
+    }
     it->missing = missing;
     it->unverified = it->unverified && missing;
     repair_item_recount(it);
@@ -70,9 +91,10 @@ void repair_group_set_unverified(struct repair *r, struct repair_group *g, bool 
 
 void repair_item_forget(struct repair_item *it) {
     struct repair *r = it->repair;
-    CHECK(it->magic == ITEM_MAGIC && !it->gone && r->item_count > 0);
+    CHECK(it->magic == ITEM_MAGIC && !it->gone);
     repair_item_detach(it);
     item_set_missing(it, false);
+    CHECK(r->item_count > 0);
     HASH_DEL(r->items, it);
     TAILQ_REMOVE(&r->groups[it->group].items, it, group_link);
     r->item_count--;

@@ -12,7 +12,7 @@
 #include "node/chunks/repair_internal.h"
 #include "node/groups/slots.h"
 
-#define REPAIR_REFS 16 /* references of one chunk that are searched for a confirmed one */
+#define PULL_LOST 1 /* a status beside the errors */
 
 static struct repair_item *pull_item(struct pull *p) {
     CHECK(p->magic == PULL_MAGIC);
@@ -33,13 +33,15 @@ void repair_log_repaired(const struct repair_item *it, bool is_fetched) {
     }
 }
 
-/* ERR_NOT_FOUND: the chunk has no reference any more. */
+/* ERR_NOT_FOUND: the chunk has no reference any more. PULL_LOST: no replica can supply it. */
 static void pull_over(struct pull *p, int status) {
     struct repair_item *it = pull_item(p);
     p->item = NULL;
     pace_refund(groups_pace(p->repair->chunks->params.groups), PACE_CHUNKS, CHUNK_STORED_MAX - p->size);
     if (it->gone) {
         free(it);
+    } else if (status == PULL_LOST && it->settled && p->config_index == repair_config_index(p->repair, it->group)) {
+        repair_lost_declare(it, p->config_index, &p->name);
     } else if (status == 0 || status == ERR_NOT_FOUND) {
         if (status == 0) {
             p->repair->chunks->params.metrics->chunks_repaired++;
@@ -92,17 +94,64 @@ static void shard_ready(struct disk_op *op, int status) {
     }
 }
 
+/* Returns the node whose shard of a lost chunk this replica should take over, or 0. A replica that arrives succeeds the
+ * one that leaves. If none arrives, any replica that stays does. */
+static uint32_t predecessor(const struct groups_info *info) {
+    uint32_t leaving = 0;
+    for (uint32_t i = 0; i < info->committed.count; i++) {
+        const struct raft_replica *row = &info->committed.replicas[i];
+        if (row->flags == RAFT_VOTER && row->id != info->replica) {
+            return 0;
+        }
+        leaving = row->flags == RAFT_VOTER_OLD && row->id != info->replica ? row->node : leaving;
+    }
+    return leaving;
+}
+
+/* ERR_EXISTS: the disk has an intact shard already. */
+static void shard_kept(void *ctx, int status, bool before) {
+    (void)before;
+    pull_over(ctx, status == 0 || status == ERR_EXISTS ? PULL_LOST : status);
+}
+
+/* All replicas have responded, and none could supply the chunk. */
+static void pull_failed_everywhere(struct pull *p, const struct fetch *fetch) {
+    struct repair_item *it = p->item;
+    struct groups_info info;
+    if (it->failures++ == 0) {
+        it->backoff_ms = REPAIR_BACKOFF_MIN_MS; /* A change of the group may be waiting for the verdict. */
+    }
+    if (!it->settled || !repair_lost_is_certain(it, fetch_reported_lost(fetch))) {
+        pull_over(p, ERR_UNAVAILABLE);
+        return;
+    }
+    groups_info(p->repair->chunks->params.groups, it->group, &info);
+    const uint32_t leaving = predecessor(&info);
+    struct blob *shard = leaving ? fetch_intact_shard(fetch, leaving) : NULL;
+    if (shard) {
+        const struct store_request r = {
+            .group = it->group, .digest = &it->digest, .form = CHUNK_SHARD, .bytes = blob_ref(shard)};
+        store_chunk_as(p->repair->chunks, &r, shard_kept, p);
+    } else {
+        pull_over(p, PULL_LOST);
+    }
+}
+
 static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     struct pull *p = ctx;
     struct repair_item *it = pull_item(p);
-    struct blob *frame = status ? NULL : fetch_frame(p->fetch);
+    const struct fetch *fetch = p->fetch;
+    struct blob *frame = status ? NULL : fetch_frame(fetch);
     bool cuts = p->k > 0 && !it->occupied && !it->bad;
     p->fetch = NULL;
-    it->nowhere = status == ERR_NOT_FOUND;
+    it->nowhere = status == ERR_NOT_FOUND || status == ERR_CORRUPT;
+    it->failures = it->nowhere ? it->failures : 0;
     repair_item_recount(it);
-    if (status || it->gone) {
+    if (it->nowhere && !it->gone) {
+        pull_failed_everywhere(p, fetch);
+    } else if (status || it->gone) {
         free(stored);
-        pull_over(p, status == ERR_NOT_FOUND || !status ? ERR_UNAVAILABLE : status);
+        pull_over(p, ERR_UNAVAILABLE);
     } else if (frame && (!cuts || frame->size <= shard_size(p->k, size))) {
         const struct store_request r = {
             .group = it->group, .digest = &it->digest, .form = CHUNK_ZSTD, .bytes = blob_ref(frame)};
@@ -122,57 +171,109 @@ static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     }
 }
 
-/* ERR_NOT_FOUND: the chunk has no reference. Only the local references show whether its write was acknowledged. A
- * peer's request does not, because the peer may be repairing the same chunk. */
-static int pull_references(struct pull *p, const uint8_t *bytes, size_t size) {
-    struct repair_item *it = p->item;
-    struct page_reader page;
-    struct ref_row row;
-    bool used = false, promised = false;
-    int rc = page_open(bytes, size, &page);
-    while (!rc && (rc = page_ref_next(&page, &row)) == 0) {
-        if (digest_equal(&row.digest, &it->digest)) {
-            used = true;
-            p->k = row.k;
-            promised = promised || !row.pending;
-        }
-    }
-    if (used && rc == ERR_NOT_FOUND) {
-        it->promised = it->promised || promised;
-        repair_item_recount(it);
-        return 0;
-    }
-    return rc;
-}
+/* ---- the references ---------------------------------------------------------------------------------------------- */
 
-static void pull_used(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct pull *p = ctx;
+static void pull_fetch(struct pull *p) {
     struct repair_item *it = pull_item(p);
-    (void)config;
-    int rc = status ? status : pull_references(p, result, size);
-    if (!rc && !store_chunk_room(p->repair->chunks, CHUNK_STORED_MAX)) {
-        rc = ERR_NO_SPACE;
-    }
-    if (rc || it->gone) {
-        pull_over(p, rc);
+    if (!p->used || it->gone) {
+        pull_over(p, ERR_NOT_FOUND);
+    } else if (!store_chunk_room(p->repair->chunks, CHUNK_STORED_MAX)) {
+        pull_over(p, ERR_NO_SPACE);
     } else {
+        repair_item_recount(it);
         p->fetch = fetch_begin(p->repair->chunks, &it->digest, FETCH_REPAIR, pull_fetched, p);
     }
 }
 
-/* The references are read first, so that an unreferenced chunk is not requested forever. */
+static void read_references(struct pull *p);
+
+static bool is_version(const uint8_t *result, size_t size) {
+    struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));
+    struct name_row row;
+    const bool found = space && machine_name_answer(result, size, space, &row) == 0;
+    free(space);
+    return found;
+}
+
+static void version_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct pull *p = ctx;
+    struct repair_item *it = pull_item(p);
+    (void)config;
+    if (status == 0 && is_version(result, size) && !it->gone) {
+        it->promised = true;
+        read_references(p);
+    } else {
+        it->settled = false;
+        pull_fetch(p);
+    }
+}
+
+/* A reference stays pending long after its put has ended. The put is over if its version exists (I6). */
+static void read_version(struct pull *p) {
+    struct groups *g = p->repair->chunks->params.groups;
+    const struct query q = {.kind = QUERY_VERSION, .name = p->name, .version = p->after};
+    groups_query(g, groups_of(g, name_position(&p->name)), &q, CHUNKS_ATTEMPT_MS, version_read, p);
+}
+
+/* Only the local references show whether the write was acknowledged. A peer's request does not, because the peer may be
+ * repairing the same chunk. One page is enough, unless the pull must show that no write is in progress. */
+static void references_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
+                            size_t size) {
+    struct pull *p = ctx;
+    struct repair_item *it = pull_item(p);
+    struct page_reader page;
+    struct ref_row row;
+    bool continues = false;
+    (void)config;
+    int rc = status ? status : page_open(result, size, &page);
+    while (rc == 0 && !it->gone && (rc = page_ref_next(&page, &row)) == 0) {
+        continues = digest_equal(&row.digest, &it->digest);
+        if (!continues) {
+            break;
+        }
+        p->used = true;
+        p->k = row.k;
+        p->after = row.version;
+        p->name = row.name;
+        it->promised = it->promised || !row.pending;
+        if (row.pending && it->settled) {
+            read_version(p);
+            return;
+        }
+    }
+    if (rc != 0 && rc != ERR_NOT_FOUND) {
+        pull_over(p, rc);
+    } else if (continues && page.more && it->settled) {
+        read_references(p);
+    } else {
+        pull_fetch(p);
+    }
+}
+
+static void read_references(struct pull *p) {
+    const struct chunks *c = p->repair->chunks;
+    const struct query q = {.kind = QUERY_REFS,
+                            .limit = chunks_page_rows(c, REPAIR_REFS),
+                            .after_digest = p->item->digest,
+                            .after_version = p->after};
+    groups_query_local(c->params.groups, p->item->group, &q, references_read, p);
+}
+
+/* The references are read first, so that an unreferenced chunk is not requested forever. After a failure, `settled`
+ * holds until a reference refutes it. */
 static void pull_begin(struct pull *p, struct repair_item *it) {
-    struct query q = {.kind = QUERY_REFS,
-                      .limit = chunks_page_rows(p->repair->chunks, REPAIR_REFS),
-                      .after_digest = it->digest}; /* no version is all zeros */
     const struct chunks *c = p->repair->chunks;
     CHECK(!p->item && it->state == ITEM_MISSING);
     pace_spend(groups_pace(c->params.groups), clock_now_ms(c->params.clock), PACE_CHUNKS, CHUNK_STORED_MAX);
     p->size = 0;
+    p->used = false;
+    p->after = (struct version){0}; /* no version is all zeros */
+    p->config_index = repair_config_index(p->repair, it->group);
     repair_item_detach(it);
     it->state = ITEM_PULLING;
+    it->settled = it->failures > 0 || it->lost;
     p->item = it;
-    groups_query_local(p->repair->chunks->params.groups, it->group, &q, pull_used, p);
+    read_references(p);
 }
 
 void repair_pull_some(struct repair *r) {

@@ -57,10 +57,18 @@ static void compare_shard(struct chunks *c, const struct digest *digest) {
     }
 }
 
+static void reply(const struct chunk_reply *o, int status) {
+    if ((status == ERR_NOT_FOUND || status == ERR_CORRUPT) && chunks_is_lost(o->chunks, &o->req.digest) &&
+        groups_has_feature(o->chunks->params.groups, FEATURE_LOST_CHUNKS)) {
+        status = CHUNK_GET_LOST;
+    }
+    peers_reply(o->call, status, o->bytes, status ? 0 : o->size);
+}
+
 static void outgoing_done(struct disk_op *op, int status) {
     struct chunk_reply *o = (struct chunk_reply *)op;
     if (!o->chunks->stopped) {
-        peers_reply(o->call, status, o->bytes, status ? 0 : o->size);
+        reply(o, status);
         repair_looked(o->chunks, &o->req.digest, status, false);
         if (status == 0 && o->req.doubt && o->form == CHUNK_SHARD) {
             compare_shard(o->chunks, &o->req.digest);

@@ -25,4 +25,9 @@ int client_peers_next(struct client_op *op, struct client_peer *out);
 struct client_op *client_list_arcs(struct client *c, struct client_op *parent);
 int client_list_arcs_next(struct client_op *op, struct arc_view *out);
 
+/* The versions that need the lost chunks of one member. After the last row, the listing fails with ERR_TOO_LARGE if the
+ * member has more lost chunks than it can track. */
+struct client_op *client_list_lost(struct client *c, struct client_op *parent, uint32_t node);
+int client_list_lost_next(struct client_op *op, struct lost_row *out);
+
 #endif

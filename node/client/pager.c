@@ -31,6 +31,7 @@ static int take_page(struct client_pager *p) {
     }
     p->has_page = rc == 0;
     p->more = rc == 0 && m->u.list.more;
+    p->incomplete = rc == 0 && m->u.list.incomplete;
     if (p->more && p->page.left == 0) {
         client_op_fail_protocol(p->owner); /* the cursor would not advance */
         return ERR_PROTOCOL;

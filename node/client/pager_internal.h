@@ -10,7 +10,7 @@ struct client_pager {
     struct client_message request; /* for the next page; its response has `u.list.more` */
     struct client_op *call;
     struct rows_reader page;
-    bool has_page, more;
+    bool has_page, more, incomplete;
 };
 
 /* For the owner's step: requests the first page, and passes progress on. */

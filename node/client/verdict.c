@@ -10,6 +10,7 @@
 #include "node/base/time_span.h"
 
 #define NAMED_MAX 4      /* entries in a list of nodes; in a longer list, the last one counts the rest */
+#define LOST_NAMES_MAX 3
 #define LIST_TAIL_MAX 32 /* bytes of a separator and " and N more" */
 
 struct swarm_seen {
@@ -366,10 +367,26 @@ static bool tell_unreadable(const struct swarm_seen *s, struct verdict_reason *o
     return true;
 }
 
+/* Several replicas report the same file. */
+static bool is_first_with_text(const struct facts *facts, const struct fact *fact) {
+    const struct fact *first = facts->items;
+    while (first->kind != fact->kind || strcmp(first->text, fact->text) != 0) {
+        first++;
+    }
+    return first == fact;
+}
+
 static bool tell_lost_chunks(const struct swarm_seen *s, struct verdict_reason *out) {
-    uint64_t count = largest_value(s, FACT_LOST_CHUNKS);
-    add(out->what, "at least %" PRIu64 " %s missing on every replica, so some files are unreadable", count,
-        count == 1 ? "chunk is" : "chunks are");
+    uint64_t count = largest_value(s, FACT_LOST_CHUNKS), named = 0;
+    add(out->what, "data is lost: no replica can supply at least %" PRIu64 " %s, so some files are unreadable", count,
+        count == 1 ? "chunk" : "chunks");
+    for (uint32_t i = 0; count > 0 && i < s->facts->count && named < LOST_NAMES_MAX; i++) {
+        const struct fact *f = &s->facts->items[i];
+        if (f->kind == FACT_LOST_FILE && is_first_with_text(s->facts, f) &&
+            strlen(out->what) + strlen(f->text) + LIST_TAIL_MAX < VERDICT_TEXT_MAX) {
+            add(out->what, "%s%s", named++ == 0 ? ", such as " : ", ", f->text);
+        }
+    }
     return count > 0;
 }
 
@@ -468,7 +485,7 @@ static bool tell_copies(const struct swarm_seen *s, struct verdict_reason *out) 
     if (count_members(s, is_silent) > 0) {
         add_silent(s, out);
         add_way_back(s, out);
-    } else if (count_members(s, disk_is_unfit) == 0 && !facts_find(s->facts, FACT_LOST_CHUNKS, 0)) {
+    } else if (count_members(s, disk_is_unfit) == 0) {
         add(out->remedy, "wait: the missing replicas are being rebuilt");
     }
     return true;
@@ -648,7 +665,7 @@ static const struct verdict_row {
     {.name = "chunks",
      .state = VERDICT_DEGRADED,
      .tell = tell_lost_chunks,
-     .remedy = "put each file that 'shoal get' cannot read again, or remove it with 'shoal rm --now'"},
+     .remedy = "list the files with 'shoal lost'; then restore each from a backup, put it again, or remove it"},
     {.name = "stale", .state = VERDICT_DEGRADED, .tell = tell_stale},
     {.name = "unconfirmed", .state = VERDICT_DEGRADED, .tell = tell_unconfirmed},
     {.name = "copies", .state = VERDICT_DEGRADED, .tell = tell_copies},

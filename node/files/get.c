@@ -32,6 +32,7 @@ struct chunk_slot {
     struct fetch *fetch;
     uint8_t *bytes; /* stored bytes */
     bool unverified;
+    bool lost; /* SLOT_FAILED: a retry is futile */
     int status;
 };
 
@@ -224,6 +225,7 @@ static void slot_filled(void *ctx, int status, uint8_t *stored, size_t size) {
     struct files_get *g = s->get;
     CHECK(g->magic == GET_MAGIC && s->state == SLOT_FETCHING);
     CHECK(g->state == GET_READING && s->at.start < g->asking.at);
+    s->lost = status && fetch_reported_lost(s->fetch);
     s->fetch = NULL;
     s->bytes = stored;
     s->status = status || size == (size_t)s->at.chunk.size + CHUNK_HEADER_SIZE ? status : ERR_CORRUPT;
@@ -278,16 +280,14 @@ static int ask_ahead(struct files_get *g) {
     return rc == ERR_BUSY ? 0 : rc;
 }
 
-/* After a failed fetch, checks that the version still exists and retries, until the timeout. */
-static void part_failed(struct files_get *g, int status) {
+/* Unless the chunk is lost, it is requested again, after a check that the version still exists. */
+static void part_failed(struct files_get *g, int status, bool lost) {
     char remedy[FILES_MESSAGE_MAX / 2];
     uint64_t now = clock_now_ms(g->files->params.clock);
-    if (now > g->progress_ms + FILES_TIMEOUT_MS) {
-        (void)snprintf(remedy, sizeof(remedy), "at byte %" PRIu64 ": %s", g->at,
-                       status == ERR_NOT_FOUND ? "a chunk is missing on all reachable nodes; see 'shoal status', and "
-                                                 "repair a lost file with 'shoal restore BACKUP NAME'"
-                                               : files_remedy(status));
-        get_fail(g, status == ERR_NOT_FOUND ? ERR_CORRUPT : status, remedy);
+    if (lost || now > g->progress_ms + FILES_TIMEOUT_MS) {
+        status = status == ERR_NOT_FOUND ? ERR_CORRUPT : status;
+        (void)snprintf(remedy, sizeof(remedy), "at byte %" PRIu64 ": %s", g->at, files_remedy(status));
+        get_fail(g, status, remedy);
     } else {
         g->recheck = true;
     }
@@ -378,7 +378,7 @@ static void deliver_layout(struct files_get *g) {
         files_get_abandon(g);
         g->params.layout(g->params.ctx, path.bytes, path.size);
     } else if (rc != ERR_BUSY) {
-        part_failed(g, rc);
+        part_failed(g, rc, false);
     }
     buf_release(&path);
     if (g->recheck && g->state == GET_READING) {
@@ -399,9 +399,10 @@ static void read_on(struct files_get *g) {
         if (s && s->state == SLOT_READY) {
             deliver_part(g, s);
         } else if (s && s->state == SLOT_FAILED) {
-            int status = s->status;
+            const int status = s->status;
+            const bool lost = s->lost;
             slot_clear(g, s);
-            part_failed(g, status);
+            part_failed(g, status, lost);
         } else {
             break;
         }
@@ -423,7 +424,7 @@ static void read_on(struct files_get *g) {
     give_back(g);
     int rc = g->recheck ? 0 : ask_ahead(g);
     if (rc && !next_slot(g)) {
-        part_failed(g, rc);
+        part_failed(g, rc, false);
     }
     if (g->recheck && g->state == GET_READING) {
         get_name(g);

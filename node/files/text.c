@@ -19,7 +19,8 @@ const char *files_remedy(int status) {
     case ERR_ABORTED:
         return "the upload took too long and was aborted; retry";
     case ERR_CORRUPT:
-        return "a chunk is corrupt, and no intact copy was found; repair the file with 'shoal restore BACKUP NAME'";
+        return "a chunk is missing or corrupt, and no intact copy was found; repair the file with 'shoal restore "
+               "BACKUP NAME'";
     case ERR_DAMAGED:
         return "the file's metadata is corrupt on every node; check the log of the node that leads its arc";
     case ERR_STALE:

@@ -43,8 +43,10 @@ static void list_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     } else {
         free(space);
     }
-    if (w->referenced && (rc == ERR_NOT_FOUND || (rc == ERR_CORRUPT && status == 0))) {
-        lowest(w)->looked++; /* the list is lost: skip its unknown entries and continue */
+    /* The chunks in a lost list keep their references, but the rest of the version must still be removed (I18). */
+    if (w->referenced &&
+        (rc == ERR_NOT_FOUND || (rc == ERR_CORRUPT && (status == 0 || fetch_reported_lost(w->fetch))))) {
+        lowest(w)->looked++;
         rc = 0;
     }
     w->ready(w, rc);
@@ -52,7 +54,7 @@ static void list_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
 
 static void fetch_list(struct walk *w) {
     const struct walk_level *l = lowest(w);
-    (void)fetch_begin(w->files->chunks, &l->chunks[l->looked].digest, FETCH_READ, list_fetched, w);
+    w->fetch = fetch_begin(w->files->chunks, &l->chunks[l->looked].digest, FETCH_READ, list_fetched, w);
 }
 
 static void list_looked_for(void *ctx, int status, const struct raft_config *config, const uint8_t *result,

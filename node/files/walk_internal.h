@@ -18,6 +18,7 @@ struct walk {
     const struct files_params *files;
     const struct version *referenced;          /* if not NULL, skip lists that this version no longer references */
     void (*ready)(struct walk *w, int status); /* the awaited list has arrived, was skipped, or has failed */
+    struct fetch *fetch;                       /* of the last list; valid until its callback returns */
     uint32_t level_count;
     struct walk_level levels[CHUNK_LISTS_MAX];
 };

@@ -26,9 +26,13 @@ void groups_arc(const struct groups *g, uint32_t group, struct machine_arc *out)
     }
 }
 
-bool groups_is_gone(const struct groups *g, uint32_t node) {
+enum member_state groups_member_state(const struct groups *g, uint32_t node) {
     const struct member *m = g->members ? members_find(g->members, node) : NULL;
-    return m && m->state == MEMBER_GONE;
+    return m ? m->state : MEMBER_UP;
+}
+
+bool groups_is_gone(const struct groups *g, uint32_t node) {
+    return groups_member_state(g, node) == MEMBER_GONE;
 }
 
 bool groups_is_away(const struct groups *g, uint32_t node) {

@@ -50,6 +50,8 @@ struct groups_hooks {
     /* Returns whether the local replica is missing chunks, or has yet to verify that it is not. For GROUPS_ROOT,
      * returns whether any local replica is missing chunks. */
     bool (*lacking)(void *ctx, uint32_t group);
+    /* Returns whether the replica has declared chunks lost. May be NULL. */
+    bool (*has_lost)(void *ctx, uint32_t group);
     /* Passes lease renewals to the group's leader. ERR_BUSY makes the sender retry. */
     int (*renewed)(void *ctx, uint32_t group, struct space_bytes leases);
     /* The local root state changed; read it with groups_query_local(QUERY_ROOT). */
@@ -192,6 +194,8 @@ uint32_t groups_known_leader(const struct groups *g, uint32_t group); /* The lea
 /* Returns the nodes to which the placement assigns the group, for callers that do not know its configuration.
  * *ret_nodes points into the placement. */
 unsigned groups_placed(const struct groups *g, uint32_t group, const uint32_t **ret_nodes);
+/* Returns the node's state in the local member table, or MEMBER_UP if the table does not list it yet. */
+enum member_state groups_member_state(const struct groups *g, uint32_t node);
 void groups_arc(const struct groups *g, uint32_t group, struct machine_arc *out);
 
 struct groups_info {

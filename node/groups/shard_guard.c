@@ -153,8 +153,10 @@ bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving)
 bool shard_guard_may_leave(const struct replica *r, bool (*is_complete)(void *ctx, uint64_t id), void *ctx) {
     const struct raft_config *c = raft_config(r->raft);
     const struct raft_replica *dropped = dropped_voter(c);
+    const struct groups_hooks *hooks = &r->groups->params.hooks;
     CHECK(raft_config_joint(c) && r->move.marks_for == c->index);
-    if (r->move.marks_k == 0) {
+    /* A lost chunk keeps its shards after its mark is gone, and a replica that stays must take over the leaving one. */
+    if (r->move.marks_k == 0 && !(hooks->has_lost && hooks->has_lost(hooks->ctx, r->group))) {
         return true;
     }
     if (dropped && needs_decoding(r, c, dropped)) {

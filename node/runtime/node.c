@@ -278,6 +278,11 @@ static bool on_lacking(void *ctx, uint32_t group) {
     return chunks_lacking(n->chunks, group);
 }
 
+static bool on_has_lost(void *ctx, uint32_t group) {
+    const struct node *n = ctx;
+    return chunks_has_lost(n->chunks, group);
+}
+
 static bool on_busy(void *ctx) {
     const struct node *n = ctx;
     return files_busy(n->files);
@@ -447,6 +452,7 @@ static int make_parts(struct node *n) {
                                          .must_decode = on_must_decode,
                                          .complete = on_complete,
                                          .lacking = on_lacking,
+                                         .has_lost = on_has_lost,
                                          .renewed = on_renewed,
                                          .root_changed = on_root_changed,
                                          .failed = on_failed,
@@ -559,6 +565,10 @@ void node_free(struct node *n) {
 
 struct groups *node_groups(const struct node *n) {
     return n->groups;
+}
+
+const struct chunks *node_chunks(const struct node *n) {
+    return n->chunks;
 }
 
 const struct files *node_files(const struct node *n) {

@@ -103,6 +103,7 @@ void node_free(struct node *n);
 
 /* For simulation and tests. */
 struct groups *node_groups(const struct node *n);
+const struct chunks *node_chunks(const struct node *n);
 const struct files *node_files(const struct node *n);
 const struct node_versions *node_versions(const struct node *n);
 uint32_t node_protocol_required(const struct node *n); /* including a write that is not durable yet */

@@ -337,6 +337,7 @@ static const struct rule rules[CLIENT_KINDS] = {
     [CLIENT_ARCS] = {ACCESS_READ, whole_swarm, NULL},
     [CLIENT_ACTIVITY] = {ACCESS_READ, whole_swarm, NULL},
     [CLIENT_NODE_METRICS] = {ACCESS_READ, whole_swarm, NULL},
+    [CLIENT_LOST] = {ACCESS_READ, whole_swarm, NULL},
     [CLIENT_VERIFY] = {ACCESS_ADMIN, whole_swarm, NULL},
     [CLIENT_FENCES] = {ACCESS_ADMIN, whole_swarm, NULL},
     [CLIENT_FENCE_LOAD] = {ACCESS_ADMIN, whole_swarm, NULL},

@@ -26,7 +26,13 @@ static void status_begin(struct service_request *r, const struct client_message 
     free(rows);
 }
 
-static void facts_gathered(void *ctx, const struct facts *facts) {
+/* A monitor may not learn the names of files. */
+static void facts_gathered(void *ctx, struct facts *facts) {
+    const struct service_request *r = ctx;
+    if (r->channel && access_is_monitor(&r->channel->principal->rights)) {
+        facts_remove(facts, FACT_UNREADABLE_FILE);
+        facts_remove(facts, FACT_LOST_FILE);
+    }
     request_reply_rows(ctx, &(struct client_message){.kind = CLIENT_STATUS_DETAILS_REPLY}, facts->items, facts->count);
 }
 

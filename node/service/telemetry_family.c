@@ -1,4 +1,4 @@
-/* The ring, and the metrics and the activity of any member.
+/* The ring, and the metrics, the activity and the lost chunks of any member.
  *
  * A request about another member travels there in an OP_TELEMETRY as the client's own frame, and the response returns
  * as a frame too. The client's node decodes it, and leaves out the events that the client may not see. */
@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
+#include "node/chunks/chunks.h"
 #include "node/service/operation_internal.h"
 #include "node/swarm/client_records.h"
 
@@ -97,6 +98,17 @@ static void encode_metrics(const struct service_params *node, struct buf *out) {
     buf_release(&text);
 }
 
+static void lost_listed(void *ctx, int status, const struct lost_page *page) {
+    const struct client_message reply = {
+        .kind = CLIENT_LOST_REPLY, .u.list = {.more = page->count == LOST_ROWS_MAX, .incomplete = page->incomplete}};
+    struct buf out;
+    buf_init(&out, PEER_RELAYED_MAX);
+    client_encode_rows(&reply, page->rows, page->count, &out);
+    status = status ? status : out.error;
+    peers_reply(ctx, status, out.bytes, status ? 0 : out.size);
+    buf_release(&out);
+}
+
 static int decode_frame(const uint8_t *frame, size_t size, struct client_message *out, struct rows_reader *ret_rows) {
     return size < FRAME_PREFIX_SIZE ? ERR_PROTOCOL
                                     : client_decode(frame + FRAME_PREFIX_SIZE, size - FRAME_PREFIX_SIZE, out, ret_rows);
@@ -107,8 +119,14 @@ void service_serve_telemetry(const struct service_params *node, struct peers_cal
     struct client_message m;
     struct buf out;
     if (call->from == 0 || decode_frame(body, size, &m, NULL) != 0 ||
-        (m.kind != CLIENT_ACTIVITY && m.kind != CLIENT_NODE_METRICS)) {
+        (m.kind != CLIENT_ACTIVITY && m.kind != CLIENT_NODE_METRICS && m.kind != CLIENT_LOST)) {
         peers_reply(call, ERR_PROTOCOL, NULL, 0);
+        return;
+    }
+    if (m.kind == CLIENT_LOST) {
+        if (chunks_list_lost(node->chunks, &m.u.telemetry.after, lost_listed, call) != 0) {
+            peers_reply(call, ERR_NOMEM, NULL, 0);
+        }
         return;
     }
     buf_init(&out, PEER_RELAYED_MAX);
@@ -124,6 +142,21 @@ void service_serve_telemetry(const struct service_params *node, struct peers_cal
 
 /* ---- forwarding ------------------------------------------------------------------------------------------------- */
 
+static void forward_lost(struct service_request *r, const struct client_message *m, struct rows_reader *page) {
+    struct lost_row *rows = malloc(LOST_ROWS_MAX * sizeof(*rows));
+    uint32_t count = 0;
+    int rc = rows ? 0 : ERR_NOMEM;
+    while (rc == 0 && page->left > 0 && count < LOST_ROWS_MAX) {
+        rc = rows_next(page, &rows[count++]);
+    }
+    if (rc) {
+        request_refuse(r, rc, err_text(rc));
+    } else {
+        request_reply_rows(r, m, rows, count);
+    }
+    free(rows);
+}
+
 static void member_responded(void *ctx, int status, const uint8_t *body, size_t size) {
     struct service_request *r = ctx;
     const bool is_admin = r->channel && r->channel->principal->rights.access == ACCESS_ADMIN;
@@ -135,6 +168,10 @@ static void member_responded(void *ctx, int status, const uint8_t *body, size_t 
     if (rc != 0 || m.kind != client_answer(r->operation->asked)) {
         /* Not an error that makes the client fail over, because this node works. */
         request_refuse(r, ERR_REFUSED, "the member did not respond; see 'shoal status'");
+        return;
+    }
+    if (m.kind == CLIENT_LOST_REPLY) {
+        forward_lost(r, &m, &rows);
         return;
     }
     while (rows.left > 0 && count < TELEMETRY_EVENTS_MAX && rows_next(&rows, &events[count]) == 0) {
@@ -151,7 +188,7 @@ static void forward_begin(struct service_request *r, const struct client_message
         return;
     }
     if (memcmp(member->id, r->node->identity->public_key, sizeof(member->id)) != 0 &&
-        !request_needs(r, FEATURE_TELEMETRY)) {
+        !request_needs(r, m->kind == CLIENT_LOST ? FEATURE_LOST_CHUNKS : FEATURE_TELEMETRY)) {
         return;
     }
     buf_init(&frame, PEER_BODY_MAX);
@@ -165,5 +202,6 @@ static const struct operation operations[] = {
     {.asked = CLIENT_ARCS, .name = "arcs", .begin = arcs_begin},
     {.asked = CLIENT_ACTIVITY, .name = "activity", .begin = forward_begin},
     {.asked = CLIENT_NODE_METRICS, .name = "metrics", .begin = forward_begin},
+    {.asked = CLIENT_LOST, .name = "lost", .begin = forward_begin},
 };
 const struct family telemetry_family = {operations, sizeof(operations) / sizeof(operations[0])};

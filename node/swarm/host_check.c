@@ -23,7 +23,7 @@ static bool all_responded(const struct roster *r, const struct facts *facts) {
     return members_epoch(r->members) > 0;
 }
 
-static void hosts_gathered(void *ctx, const struct facts *facts) {
+static void hosts_gathered(void *ctx, struct facts *facts) {
     struct roster *r = ctx;
     struct forecast forecast;
     r->host_check.polling = false;

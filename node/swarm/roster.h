@@ -131,7 +131,7 @@ int roster_status(struct roster *r, struct client_message *out, struct client_me
 int roster_arcs(struct roster *r, uint32_t first, struct arc_view out[TELEMETRY_ARCS_MAX], uint32_t *ret_count,
                 bool *ret_more);
 /* Gathers the rows of a STATUS_DETAILS_REPLY. They are valid during the callback. */
-typedef void roster_facts_cb(void *ctx, const struct facts *facts);
+typedef void roster_facts_cb(void *ctx, struct facts *facts);
 void roster_facts(struct roster *r, roster_facts_cb *done, void *ctx);
 /* Carries out a CLIENT_VOUCH: replicas no longer wait for members to rule out a second process with this identity.
  * ERR_STALE: the directory lacks acknowledged writes. ERR_IN_USE: a member reaches such a process. */

@@ -74,9 +74,15 @@ static void add_refusing_peers(const struct roster *r, struct facts *out) {
 }
 
 static void add_lost_chunks(const struct roster *r, struct facts *out) {
-    uint32_t count = chunks_lost(r->params.chunks);
-    if (count > 0) {
-        facts_add(out, &(struct fact){.kind = FACT_LOST_CHUNKS, .node = r->swarm.self, .value = count});
+    struct chunks_lost lost;
+    chunks_lost(r->params.chunks, &lost);
+    if (lost.count > 0) {
+        facts_add(out, &(struct fact){.kind = FACT_LOST_CHUNKS, .node = r->swarm.self, .value = lost.count});
+    }
+    for (uint32_t i = 0; i < lost.name_count; i++) {
+        struct fact fact = {.kind = FACT_LOST_FILE, .node = r->swarm.self};
+        fact_set_text(&fact, lost.names[i]);
+        facts_add(out, &fact);
     }
 }
 

@@ -139,7 +139,9 @@
     X(BUCKET_STORAGE_SET, RESULT, "")                                                                                 \
     X(CHUNK, NOTHING, "in a GET: the following DATA of this size is unverified, and has this digest (multiplex.h)")   \
     X(STORED_SIZE, STORED_SIZE_REPLY, "the bytes that a version takes on the disks of its replicas")                  \
-    X(STORED_SIZE_REPLY, NOTHING, "partial: a replica did not respond")
+    X(STORED_SIZE_REPLY, NOTHING, "partial: a replica did not respond")                                               \
+    X(LOST, LOST_REPLY, "one page of the references to any member's lost chunks; continue after its last row")        \
+    X(LOST_REPLY, NOTHING, "incomplete: the member has more lost chunks than it can track")
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
@@ -309,7 +311,8 @@ struct client_message {
         } copy;
         struct {
             bool more;
-        } list; /* LIST, TICKETS_REPLY, PEERS_REPLY */
+            bool incomplete; /* LOST_REPLY */
+        } list;              /* LIST, TICKETS_REPLY, PEERS_REPLY */
         struct {
             struct client_text name;
             uint64_t size, modified_ms;
@@ -415,7 +418,8 @@ struct client_message {
         struct {
             uint32_t node;
             uint64_t started_ms, after_event; /* ACTIVITY: of the previous response */
-        } telemetry;                          /* ACTIVITY, NODE_METRICS */
+            struct lost_cursor after;         /* LOST */
+        } telemetry;                          /* ACTIVITY, NODE_METRICS, LOST */
         struct activity activity;
         struct {
             int status; /* not 0: the connection ends, and `message` gives the reason */

@@ -395,6 +395,10 @@ static const struct field activity_fields[] = {F_UINT(message, u.telemetry.node)
                                                F_UINT(message, u.telemetry.after_event)};
 static const struct field activity_reply_fields[] = {F_STRUCT(message, u.activity, activity_schema)};
 static const struct field node_metrics_fields[] = {F_UINT(message, u.telemetry.node)};
+static const struct field lost_fields[] = {F_UINT(message, u.telemetry.node),
+                                           F_FIXED(message, u.telemetry.after.digest),
+                                           F_FIXED(message, u.telemetry.after.version)};
+static const struct field lost_reply_fields[] = {F_BOOL(message, u.list.more), F_BOOL(message, u.list.incomplete)};
 
 /* ---- multiplexing ----------------------------------------------------------------------------------------------- */
 
@@ -495,6 +499,8 @@ static const struct schema schemas[CLIENT_KINDS] = {
     [CLIENT_ACTIVITY_REPLY] = {SCHEMA(message, activity_reply_fields), .rows = &activity_event_schema,
                                .rows_max = TELEMETRY_EVENTS_MAX},
     [CLIENT_NODE_METRICS] = {SCHEMA(message, node_metrics_fields)},
+    [CLIENT_LOST] = {SCHEMA(message, lost_fields)},
+    [CLIENT_LOST_REPLY] = {SCHEMA(message, lost_reply_fields), .rows = &lost_row_schema, .rows_max = LOST_ROWS_MAX},
     [CLIENT_MULTIPLEX] = {SCHEMA(message, multiplex_fields), .later = 1},
     [CLIENT_OPEN] = {SCHEMA(message, open_fields), .later = 1},
     [CLIENT_SELECT] = {SCHEMA(message, select_fields)},

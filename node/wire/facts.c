@@ -23,6 +23,16 @@ void facts_add(struct facts *list, const struct fact *fact) {
     list->items[list->count++] = *fact;
 }
 
+void facts_remove(struct facts *list, enum fact_kind kind) {
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (list->items[i].kind != kind) {
+            list->items[kept++] = list->items[i];
+        }
+    }
+    list->count = kept;
+}
+
 void facts_release(struct facts *list) {
     free(list->items);
     *list = (struct facts){0};

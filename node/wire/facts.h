@@ -28,7 +28,8 @@
     X(CODED, "the arcs that `node` leads have `value` coded chunks with `other` bytes of content")               \
     X(FEW_SHARDS, "of those arcs, `value` have no shard to spare, and `other` have too few to read")             \
     X(DECODING, "of their coded chunks, `value` wait to be decoded because the number of replicas has changed")  \
-    X(FULL_STORES, "`node` has no space in the directories `text`; if `value` is 1, not even for removals")
+    X(FULL_STORES, "`node` has no space in the directories `text`; if `value` is 1, not even for removals")      \
+    X(LOST_FILE, "`text` is the name of a file that needs one of the LOST_CHUNKS of `node`")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,
@@ -52,6 +53,7 @@ struct facts {
 };
 /* Appends a copy. A fact that exceeds FACTS_MAX or the available memory is dropped. */
 void facts_add(struct facts *list, const struct fact *fact);
+void facts_remove(struct facts *list, enum fact_kind kind);
 void facts_release(struct facts *list);
 /* The first fact of this kind, about `node` unless that is 0. NULL: there is none. */
 const struct fact *facts_find(const struct facts *list, enum fact_kind kind, uint32_t node);

@@ -172,7 +172,7 @@ struct peer_farewell {
     X(SNAPSHOT, snapshot_piece, nothing, "a piece of a group's state; bulk lane")                                      \
     X(CHUNK_PUT, chunk_put, chunk_stored,                                                                              \
       "bulk lane; without bytes, checks whether the receiver has the chunk; NOT_FOUND: it does not")                   \
-    X(CHUNK_GET, chunk_get, bytes, "the stored bytes; bulk lane")                                                      \
+    X(CHUNK_GET, chunk_get, bytes, "the stored bytes; bulk lane. ABORTED: the chunk is lost")                          \
     X(REPLICA_ASK, replica_request, replica_answer, "the replica's view of its group")                                 \
     X(CENSUS, census_request, census, "the groups that the receiver leads, and those that include a given member")     \
     X(REPLICA_DEAD, replica_request, nothing,                                                                          \
@@ -185,7 +185,7 @@ struct peer_farewell {
     X(TABLE_PROOF, proof_request, table_proof,                                                                         \
       "the signed member table and its signers' endorsements; also sent to and by nodes whose key is unknown")         \
     X(FACTS, nothing, bytes, "a list of facts about the receiver, as in STATUS_DETAILS_REPLY")                         \
-    X(TELEMETRY, bytes, bytes, "the frame of a client's ACTIVITY or NODE_METRICS, and the frame of its response")      \
+    X(TELEMETRY, bytes, bytes, "the frame of a client's ACTIVITY, NODE_METRICS or LOST, and that of its response")     \
     X(CHUNK_SIZES, bytes, bytes, "digests (32), each with a size (4); the bytes (8) that the receiver holds for them") \
     X(POLICY_CHANGED, nothing, nothing, "the storage policy of some bucket has changed, so leaders should apply it")   \
     X(CHUNK_COPIES, bytes, nothing, "digests (32); bulk lane; NOT_FOUND: the receiver lacks a full copy of one")       \

@@ -36,7 +36,8 @@
     X(CODED_CHUNKS, 9, "erasure coding")                    \
     X(COMPRESSION, 9, "compression")                        \
     X(TELEMETRY, 9, "metrics and events of other nodes")    \
-    X(RETURNS, 10, "counting the returns of a version")
+    X(RETURNS, 10, "counting the returns of a version")     \
+    X(LOST_CHUNKS, 10, "listing the lost data of other nodes")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

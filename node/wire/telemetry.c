@@ -42,3 +42,8 @@ static const struct field event_fields[] = {
     F_STRING(struct activity_event, kind),
     F_BYTES(struct activity_event, message, message_size, TELEMETRY_MESSAGE_MAX)};
 const struct schema activity_event_schema = {SCHEMA(struct activity_event, event_fields)};
+
+static const struct field lost_fields[] = {F_FIXED(struct lost_row, at.digest), F_FIXED(struct lost_row, at.version),
+                                           F_UINT(struct lost_row, size), F_UINT(struct lost_row, part),
+                                           F_STRING(struct lost_row, name)};
+const struct schema lost_row_schema = {SCHEMA(struct lost_row, lost_fields)};

@@ -5,6 +5,7 @@
 #include "node/store/room.h"
 #include "simnet/faults/faults_internal.h"
 #include "simnet/swarm/copies.h"
+#include "simnet/swarm/doomed.h"
 #include "simnet/swarm/rot.h"
 #include "simnet/world/disk_space.h"
 #include "simnet/world/sim.h"
@@ -212,6 +213,17 @@ void begin_rot(struct plan_fault *f) {
         }
     }
     plan_say(f, "%" PRIu32 " bits in chunks of node %" PRIu32, done, f->host);
+    f->until_us = 0;
+}
+
+void begin_destroy(struct plan_fault *f) {
+    struct swarm *w = f->plan->swarm;
+    const uint64_t index = prng_below(&f->prng, SWARM_DOOMED_MAX);
+    const bool destroys = index < w->doomed_count && !w->doomed[index].destroyed && !swarm_has_twins(w);
+    if (destroys) {
+        doomed_destroy(w, &w->doomed[index], f->host, &f->prng);
+    }
+    plan_say(f, "%s", destroys ? w->doomed[index].name : "nothing");
     f->until_us = 0;
 }
 

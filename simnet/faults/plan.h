@@ -1,5 +1,6 @@
 /* The faults of a run, drawn from its seed: which kinds, how often, how long. Every seed has its own mood. No
- * fault takes the last good copy of anything (copies.h), so any loss of what was acknowledged is a bug of the node.
+ * fault takes the last good copy of anything (copies.h) but a doomed file (doomed.h), so any other loss of what was
+ * acknowledged is a bug of the node.
  *
  * Faults are numbered in the order of their times, from 1. Each draws everything about itself from a stream of its own,
  * (seed, number), and what it finds: so when some are skipped, the others come at the same times, are of the same
@@ -62,7 +63,8 @@
     X(TURNOVER, turnover, "turnover", 1)    /* members are replaced while one is down */                 \
     X(PAGE, page, "page", 2)                /* of the tree of chunks is broken */                        \
     X(REPLICAS, replicas, "replicas", 5)    /* the replica count is changed */                           \
-    X(NAT, nat, "nat", 3)                   /* a host is behind another router, or behind none */
+    X(NAT, nat, "nat", 3)                   /* a host is behind another router, or behind none */        \
+    X(DESTROY, destroy, "destroy", 4)       /* a chunk of a doomed file becomes unrecoverable */
 
 enum plan_kind {
 #define PLAN_FAULT_ENUM(id, function, name, weight) PLAN_##id,

@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "simnet/runner/history_json.h"
+#include "simnet/runner/losses.h"
 #include "simnet/runner/stage.h"
 #include "simnet/swarm/space_load.h"
 
@@ -51,14 +52,15 @@ static bool break_everything(struct run *r) {
 
 static bool phases(struct run *r, struct user_result *first, struct user_result *answer) {
     if (!stage_gather(&r->stage, answer) || !stage_wait_healthy(&r->stage, answer) ||
-        !stage_draw_policies(&r->stage, false, answer) || !break_everything(r)) {
+        !stage_draw_policies(&r->stage, false, answer) || !losses_store(&r->stage, answer) || !break_everything(r)) {
         return false;
     }
     sim_note(r->stage.swarm.sim, "healed");
     /* Each of these is worth knowing even if one before it failed; the first one is the reason. */
     bool good = stage_wait_healthy(&r->stage, answer) && stage_write_all(&r->stage, answer) &&
                 stage_read_all_back(&r->stage, first, answer) && stage_list_all(&r->stage, answer) &&
-                stage_still_admits(&r->stage, answer) && stage_draw_policies(&r->stage, true, answer);
+                stage_still_admits(&r->stage, answer) && losses_check(&r->stage, answer) &&
+                stage_draw_policies(&r->stage, true, answer);
     good = stage_check_history(&r->stage) && good;
     good = stage_check_spaces(&r->stage, &r->spaces) && good;
     return good && stage_wait_quiet(&r->stage);
@@ -138,6 +140,9 @@ void run_seed(const struct run_options *options, struct run_result *result) {
     result->calls = r->stage.load.calls;
     result->bytes_put = r->stage.load.bytes_put;
     report_spaces(r, result);
+    for (uint32_t i = 0; i < r->stage.swarm.doomed_count; i++) {
+        result->lost_files += r->stage.swarm.doomed[i].lost;
+    }
     result->answered = r->stage.history.answered;
     result->unanswered = r->stage.history.unanswered;
     swarm_metrics(&r->stage.swarm, &result->metrics);

@@ -64,6 +64,7 @@ struct run_result {
     uint64_t events, calls, answered, unanswered, bytes_put;
     uint64_t transactions, revisions, turns, trades; /* of spaces, at a lock, over several spaces */
     uint64_t passages, deliveries, registrations;    /* at barriers, from a queue, of a service */
+    uint32_t lost_files;                             /* doomed files that were lost at the end */
     uint64_t faults_from_us;                         /* the phase with faults began; 0: it never did */
     uint32_t faults;                                 /* drawn: the last number */
     uint32_t asks[RUN_USERS_MAX];

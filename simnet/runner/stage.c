@@ -8,6 +8,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "simnet/swarm/audit.h"
+#include "simnet/swarm/doomed.h"
 #include "simnet/swarm/storage.h"
 
 _Static_assert(RUN_USERS_MAX == WORKLOAD_USERS_MAX, "as many selections as users");
@@ -59,6 +60,7 @@ void stage_note_extent(struct stage *t) {
 static bool sample(struct stage *t) {
     stage_note_extent(t);
     swarm_check(&t->swarm);
+    doomed_check_reports(&t->swarm);
     promises_sample(&t->load.promises);
     if (t->swarm.failure[0] != '\0') {
         return fail_as(t, RUN_INVARIANT, t->swarm.failure);

@@ -8,6 +8,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/store/store.h"
+#include "simnet/runner/losses.h"
 #include "simnet/swarm/storage.h"
 #include "simnet/world/content.h"
 #include "simnet/world/sim.h"
@@ -155,7 +156,8 @@ void drill_end(struct drill *d) {
     /* The history is checked even after a failure, for the trace. The first failure remains the reason. */
     bool good = !failed(d) && staged(d, stage_pass_time(t, 2 * STAGE_CALL_US, idle, d)) &&
                 staged(d, stage_wait_healthy(t, d->answer)) && staged(d, stage_read_all_back(t, d->first, d->answer)) &&
-                staged(d, stage_list_all(t, d->answer)) && staged(d, stage_still_admits(t, d->answer));
+                staged(d, stage_list_all(t, d->answer)) && staged(d, losses_check(t, d->answer)) &&
+                staged(d, stage_still_admits(t, d->answer));
     good = staged(d, stage_check_history(t)) && good;
     (void)(good && staged(d, stage_wait_quiet(t)));
     release(d);

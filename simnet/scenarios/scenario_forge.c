@@ -11,6 +11,7 @@
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/station/station.h"
 #include "simnet/swarm/forger.h"
+#include "simnet/swarm/witness.h"
 
 #define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
 #define GROUPS_MAX 9  /* The root group and eight arcs. */
@@ -127,6 +128,44 @@ void scenario_forged_replica(struct script *s) {
     drill_pass(d, 10000);
     script_expect(s, drill_member(d, 1, CLIENT_DRAIN, LIAR, false) == 0, "a member cannot be drained");
     drill_pass(d, 20000);
+    drill_end(d);
+}
+
+static uint64_t replica_on(struct drill *d, uint32_t node, uint32_t group) {
+    struct swarm *w = &d->stage.swarm;
+    const struct raft_replica *row =
+        raft_config_find_node(witness_config(w->witness, group), swarm_node(w, node)->number);
+    return row ? row->id : 0;
+}
+
+/* The leader's first messages to a new learner may arrive before the request that creates it. The node must not report
+ * that learner as tombstoned because it has a blank replica with a higher id. */
+void scenario_forged_blank(struct script *s) {
+    enum { TARGET = 2, LEAVING = 3 };
+    struct drill *d = drill_new(s, &five);
+    uint64_t first[GROUPS_MAX] = {0};
+    bool forged[GROUPS_MAX] = {false};
+    uint32_t arrived = 0;
+    drill_pass(d, 5000);
+    for (uint32_t group = 0; group < GROUPS_MAX && !s->failed; group++) {
+        forged[group] = !drill_info(d, TARGET, group).here;
+        if (forged[group]) {
+            const struct replica_request req = {.group = group, .replica = (uint64_t)1 << 40, .index = 1};
+            forge_replica_request(&d->stage.swarm, LIAR, TARGET, OP_REPLICA_CREATE, &req);
+        }
+    }
+    drill_pass(d, 500);
+    script_expect(s, drill_member(d, 1, CLIENT_DRAIN, LEAVING, false) == 0, "a member cannot be drained");
+    for (uint32_t ms = 0; ms < 20000 && !s->failed; ms += 10) {
+        for (uint32_t group = 0; group < GROUPS_MAX; group++) {
+            const uint64_t id = forged[group] ? replica_on(d, TARGET, group) : 0;
+            arrived += id != 0 && first[group] == 0;
+            first[group] = first[group] ? first[group] : id;
+            script_expect(s, id == first[group], "group %" PRIu32 " drops its new replica as tombstoned", group);
+        }
+        drill_pass(d, 10);
+    }
+    script_arose(s, arrived > 0, "a group moves to the node with the forged replica");
     drill_end(d);
 }
 

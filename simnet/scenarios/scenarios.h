@@ -188,6 +188,7 @@
     X(rolling_restart, "rolling-restart", "restarts of one node after the other, with users at work")                 \
     X(forged_removal, "forged-removal", "I10, a member that tells every replica of everybody else to go")             \
     X(forged_replica, "forged-replica", "I10, a replica that only a liar knows, at a node that loses promises")       \
+    X(forged_blank, "forged-blank", "I4, a forged blank replica on a node to which the group then moves")             \
     X(forged_term, "forged-term", "I10, a member that speaks of terms which no elections can have reached")           \
     X(forged_snapshot, "forged-snapshot", "I10, a member that feeds states to groups it does not serve")              \
     X(forged_table, "forged-table", "I10, a member in whose table everybody else is gone")                            \
@@ -362,6 +363,12 @@
     X(coded_reversal, "coded-reversal", "a bucket returns to full copies, without and with space to decode")          \
     X(coded_new_leader, "coded-new-leader", "the leader changes while a group decodes in order to shrink")            \
     X(coded_lost_node, "coded-lost-node", "one of three nodes is lost, without and with space to decode")             \
+    X(lost_replaced, "lost-replaced", "I18, a chunk is lost with a node; later drains keep its last shard")           \
+    X(lost_only_copy, "lost-only-copy", "I18, the only copy is corrupt when the replica count rises")                 \
+    X(lost_unreachable, "lost-unreachable", "I18, a chunk is not lost while a holder of a shard is down or out")      \
+    X(lost_then_out, "lost-then-out", "I18, a group with a lost chunk replaces a node that is out")                   \
+    X(lost_decoding, "lost-decoding", "I18, a group with a lost chunk decodes in order to shrink")                    \
+    X(lost_late_bytes, "lost-late-bytes", "I18, a chunk whose put is still in progress is not lost")                  \
     X(coded_may_stop, "coded-may-stop", "ok-to-stop and remove with a quorum of voters but too few shards")
 
 #define SCENARIO_FUNCTION(function, name, attacks) void scenario_##function(struct script *s);

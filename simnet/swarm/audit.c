@@ -13,6 +13,7 @@
 #include "node/machine/chunk_list.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"
+#include "simnet/swarm/doomed.h"
 #include "simnet/swarm/holdings.h"
 #include "simnet/swarm/machines.h"
 #include "simnet/swarm/storage.h"
@@ -333,7 +334,7 @@ static bool node_is_consistent(struct audit *a, uint32_t i) {
     for (size_t r = 0; r < a->refs[i].count; r++) {
         const struct pair *ref = &a->refs[i].items[r];
         digest_word(&ref->digest, word);
-        if (!pairs_have(&a->bytes[i], &ref->digest, NULL)) {
+        if (!pairs_have(&a->bytes[i], &ref->digest, NULL) && !doomed_is_lost(a->swarm, &ref->digest)) {
             return trouble(a, "node %" PRIu32 ": chunk %s is referenced and not there", i + 1, word);
         }
         if (!pairs_have(&a->live, &ref->digest, &ref->version)) {
@@ -388,8 +389,9 @@ static bool forms_are_settled(struct audit *a) {
             bool overruled = (need != STORAGE_NEEDS_COPIES && pairs_have(&a->needs[STORAGE_NEEDS_COPIES], d, NULL)) ||
                              (need == STORAGE_NEEDS_SHARDS && pairs_have(&a->needs[STORAGE_NEEDS_EITHER], d, NULL));
             const struct raft_config *config = witness_config(w->witness, 1 + ring_arc(ring_position(d), w->bits));
-            const char *wrong =
-                repeated || overruled ? NULL : storage_check_forms(w, config, d, (enum storage_need)need);
+            const char *wrong = repeated || overruled || doomed_is_lost(w, d)
+                                    ? NULL
+                                    : storage_check_forms(w, config, d, (enum storage_need)need);
             if (wrong) {
                 digest_word(d, word);
                 return trouble(a, "chunk %s %s", word, wrong);
@@ -450,7 +452,8 @@ static bool node_bytes_are_good(struct audit *a, uint32_t i) {
     struct digest d, *after = NULL;
     bool good = true;
     while (good && chunk_next(t, after, &d) == 0) {
-        if (!swarm_is_damaged(a->swarm, i + 1, &d) && !holdings_verify(a->swarm, i + 1, &d)) {
+        if (!swarm_is_damaged(a->swarm, i + 1, &d) && !doomed_is_lost(a->swarm, &d) &&
+            !holdings_verify(a->swarm, i + 1, &d)) {
             good = trouble(a, "node %" PRIu32 " holds a chunk that does not match its digest", i + 1);
         }
         after = &d;

@@ -6,6 +6,7 @@
 #include "dht/ring.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"
+#include "simnet/swarm/doomed.h"
 #include "simnet/swarm/holdings.h"
 #include "simnet/swarm/witness.h"
 #include "simnet/world/sim.h"
@@ -89,7 +90,7 @@ static bool chunks_spare(struct swarm *w, uint32_t host) {
     bool all = true;
     CHECK(store_begin(sim_host_store(sim_host(w->sim, host), DISK_CHUNKS), false, &t) == 0);
     while (all && chunk_next(t, after, &d) == 0) {
-        all = spare(w, host, &d);
+        all = doomed_is_destroyed(w, &d) || spare(w, host, &d);
         after = &d;
     }
     store_abort(t);

@@ -12,6 +12,8 @@
 
 #define SWARM_MESSAGE_SIZE 256
 #define SWARM_POLICIES_MAX 8
+#define SWARM_DOOMED_MAX 4
+#define SWARM_DOOMED_NAME_SIZE 32
 
 struct forger;
 struct forger_script;
@@ -64,6 +66,13 @@ struct swarm_policy { /* see storage.h */
     bool known, coded;
 };
 
+struct doomed_file { /* see doomed.h */
+    char name[SWARM_DOOMED_NAME_SIZE];
+    struct digest chunk;
+    bool destroyed; /* a fault has left too little of the chunk; a copy in transit may still restore it */
+    bool lost;      /* the final check has found that nothing can restore it */
+};
+
 struct swarm {
     struct sim *sim;
     struct swarm_node *nodes; /* index number - 1 */
@@ -85,6 +94,8 @@ struct swarm {
     struct metrics ended;         /* of all nodes that ended */
     struct swarm_damage *damages; /* copies of chunks that rotted */
     size_t damage_count, damage_capacity;
+    struct doomed_file doomed[SWARM_DOOMED_MAX];
+    uint32_t doomed_count;
     bool misreads;                    /* a disk has given wrong bytes */
     bool low_on_disk;                 /* a disk had little room left */
     char failure[SWARM_MESSAGE_SIZE]; /* what went wrong first; "": nothing */

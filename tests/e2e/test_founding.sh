@@ -212,9 +212,9 @@ for pid in $getting; do
     wait "$pid" && fail "what is lost is read"
 done
 for lone in 6 7; do
-    said_once "a chunk is missing on all reachable nodes" "chunks that nobody has" "$work/lost.$lone"
-    [ "$(status_json $lone '.arcs.under_replicated > 0')" = true ] ||
-        fail "chunks are lost, and status says: $(status_json $lone .arcs)"
+    said_once "no intact copy was found" "chunks that nobody has" "$work/lost.$lone"
+    [ "$(status_json $lone 'any(.verdict.reasons[]; .name == "chunks")')" = true ] ||
+        fail "chunks are lost, and status says: $(status_json $lone .verdict)"
     must_be_same $lone kept "$work/file.0"
 done
 ok "where nobody else has chunks, get and status go on saying so"

@@ -200,13 +200,18 @@ static void the_only_relay_is_a_note_and_its_loss_a_cause(void **state) {
 static void lost_data_is_reported_and_unknown_facts_are_ignored(void **state) {
     struct client_member members[] = {{UP}, {UP}, {UP}};
     struct fact files[] = {{FACT_UNREADABLE_FILES, 1, .value = 7}, {FACT_UNREADABLE_FILE, 1, .text = "docs/a"}};
-    struct fact chunks[] = {{FACT_LOST_CHUNKS, 1, .value = 2}, {FACT_LOST_CHUNKS, 3, .value = 3}};
+    struct fact chunks[] = {{FACT_LOST_CHUNKS, 1, .value = 2},
+                            {FACT_LOST_FILE, 1, .text = "docs/a"},
+                            {FACT_LOST_CHUNKS, 3, .value = 3},
+                            {FACT_LOST_FILE, 3, .text = "docs/a"},
+                            {FACT_LOST_FILE, 3, .text = "docs/b"}};
     struct fact unknown = {FACT_KINDS_COUNT, 1, .value = 1};
     (void)state;
     expect_first_reason(members, 0, (struct facts){files, 2, 2}, VERDICT_DEGRADED,
                         "7 files are unreadable, because a rescue lost some of their data: docs/a and 6 more");
-    expect_first_reason(members, 0, (struct facts){chunks, 2, 2}, VERDICT_DEGRADED,
-                        "at least 3 chunks are missing on every replica, so some files are unreadable");
+    expect_first_reason(
+        members, 0, (struct facts){chunks, 5, 5}, VERDICT_DEGRADED,
+        "data is lost: no replica can supply at least 3 chunks, so some files are unreadable, such as docs/a, docs/b");
     expect_first_reason(members, 0, (struct facts){&unknown, 1, 1}, VERDICT_OK, "");
 }
 

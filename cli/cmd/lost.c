@@ -1,0 +1,197 @@
+/* shoal lost: lists the versions that need a lost chunk. Each member knows only the chunks that it has failed to
+ * repair, so the command merges the listings of all members. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/term/command.h"
+#include "cli/term/connect.h"
+#include "cli/term/format.h"
+#include "crypto/digest.h"
+
+enum { OPTION_JSON = 256 };
+
+struct lost_entry {
+    struct shoal_lost lost;
+    char *name; /* owns lost.name */
+};
+
+struct lost_rows {
+    struct lost_entry *items;
+    size_t count, capacity;
+};
+
+static bool rows_add(struct lost_rows *rows, const struct shoal_lost *lost) {
+    if (rows->count == rows->capacity) {
+        const size_t capacity = 2 * rows->capacity + 64;
+        struct lost_entry *items = reallocarray(rows->items, capacity, sizeof(*items));
+        if (!items) {
+            return false;
+        }
+        rows->items = items;
+        rows->capacity = capacity;
+    }
+    struct lost_entry entry = {*lost, strdup(lost->name)};
+    if (!entry.name) {
+        return false;
+    }
+    entry.lost.name = entry.name;
+    rows->items[rows->count++] = entry;
+    return true;
+}
+
+static void rows_release(struct lost_rows *rows) {
+    for (size_t i = 0; i < rows->count; i++) {
+        free(rows->items[i].name);
+    }
+    free(rows->items);
+}
+
+/* Returns whether the member's listing is complete. */
+static bool read_member(struct shoal *s, uint32_t node, struct lost_rows *rows) {
+    struct shoal_op *op = shoal_lost_list(s, node);
+    const struct shoal_lost *lost;
+    int rc = shoal_lost_next(op, &lost);
+    while (rc == 0 && rows_add(rows, lost)) {
+        rc = shoal_lost_next(op, &lost);
+    }
+    if (rc == 0) {
+        cli_error("lost: out of memory");
+    } else if (rc == SHOAL_ERR_REFUSED) {
+        cli_error("lost: node %" PRIu32 " did not respond, so the list may be incomplete", node);
+    } else {
+        (void)cli_report(op, rc);
+    }
+    shoal_op_free(op);
+    return rc == SHOAL_DONE;
+}
+
+static int read_swarm(struct shoal *s, struct lost_rows *rows) {
+    struct shoal_op *op = shoal_status_get(s, false);
+    const struct shoal_swarm *swarm;
+    const int rc = shoal_status_result(op, &swarm);
+    int exit_code = cli_report(op, rc);
+    for (size_t i = 0; rc == 0 && i < swarm->node_count; i++) {
+        const struct shoal_node *node = swarm->nodes[i];
+        if (node->state != SHOAL_NODE_GONE && !read_member(s, node->number, rows)) {
+            exit_code = CLI_UNAVAILABLE;
+        }
+    }
+    shoal_op_free(op);
+    return exit_code;
+}
+
+static int compare_versions(const struct shoal_lost *a, const struct shoal_lost *b) {
+    const int order = strcmp(a->name, b->name);
+    return order ? order : memcmp(&a->version, &b->version, sizeof(a->version));
+}
+
+static int compare_rows(const void *left, const void *right) {
+    const struct shoal_lost *a = &((const struct lost_entry *)left)->lost,
+                            *b = &((const struct lost_entry *)right)->lost;
+    const int order = compare_versions(a, b);
+    return order ? order : memcmp(&a->chunk, &b->chunk, sizeof(a->chunk));
+}
+
+static const char *state_of(struct shoal *s, const struct shoal_lost *lost) {
+    if (lost->part != 0) {
+        return "upload";
+    }
+    struct shoal_op *op = shoal_stat(s, lost->name, NULL);
+    const struct shoal_file *file;
+    const int rc = shoal_file_info(op, &file);
+    const bool current = rc == 0 && memcmp(&file->version, &lost->version, sizeof(lost->version)) == 0;
+    shoal_op_free(op);
+    if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
+        return "unknown";
+    }
+    return current ? "current" : "old";
+}
+
+static void print_version(const struct shoal_lost *lost, const char *state, uint64_t bytes, bool json) {
+    char version[HEX_SIZE(sizeof(lost->version.bytes))], size[FORMAT_SIZE_MAX];
+    hex_encode(lost->version.bytes, sizeof(lost->version.bytes), version);
+    if (json) {
+        putchar('{');
+        format_json_pair(stdout, "name", lost->name, strlen(lost->name));
+        printf(",\"version\":\"%s\",\"state\":\"%s\",\"lost_bytes\":%s}", version, state, format_json_uint(bytes).text);
+    } else {
+        format_size(bytes, size);
+        printf("%s  %-7s  %10s  ", version, state, size);
+        format_name(stdout, lost->name, strlen(lost->name));
+        putchar('\n');
+    }
+}
+
+/* Several members list the same chunk. */
+static void print_rows(struct shoal *s, struct lost_rows *rows, bool json) {
+    if (rows->count > 0) {
+        qsort(rows->items, rows->count, sizeof(rows->items[0]), compare_rows);
+    }
+    fputs(json ? "[" : "", stdout);
+    for (size_t first = 0, end = 0; first < rows->count; first = end) {
+        const struct shoal_lost *lost = &rows->items[first].lost;
+        uint64_t bytes = lost->size;
+        for (end = first + 1; end < rows->count && compare_versions(lost, &rows->items[end].lost) == 0; end++) {
+            bytes += compare_rows(&rows->items[end - 1], &rows->items[end]) != 0 ? rows->items[end].lost.size : 0;
+        }
+        fputs(json && first > 0 ? "," : "", stdout);
+        print_version(lost, state_of(s, lost), bytes, json);
+    }
+    fputs(json ? "]\n" : "", stdout);
+}
+
+static int list_lost(struct shoal *s, bool json) {
+    struct lost_rows rows = {0};
+    int exit_code = read_swarm(s, &rows);
+    if (exit_code == CLI_DONE || rows.count > 0) {
+        print_rows(s, &rows, json);
+        exit_code = cli_finish_output();
+    }
+    if (exit_code == CLI_DONE && rows.count > 0) {
+        exit_code = CLI_DEGRADED;
+    }
+    rows_release(&rows);
+    return exit_code;
+}
+
+static int lost_run(int argc, char **argv) {
+    static const struct option options[] = {CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {0}};
+    struct cli_args args = {.command = &command_lost,
+                            .argc = argc,
+                            .argv = argv,
+                            .short_options = CLI_SHORT_OPTIONS,
+                            .long_options = options};
+    struct shoal *s;
+    bool json = false;
+    for (int option; (option = cli_next(&args)) != CLI_END; json = true) {
+        if (option == CLI_STOP) {
+            return args.exit;
+        }
+    }
+    if (cli_expect_operands(&args, 0, 0) == CLI_STOP) {
+        return args.exit;
+    }
+    int exit_code = cli_connect(&args, NULL, -1, &s);
+    exit_code = exit_code ? exit_code : list_lost(s, json);
+    shoal_close(s);
+    return exit_code;
+}
+
+const struct cli_command command_lost = {
+    .name = "lost",
+    .summary = "list the files whose data is lost",
+    .usage =
+        "  shoal lost [-d DIR] [--json]\n\n"
+        "  --json          Print [{name, version, state, lost_bytes}].\n"
+        "  -d, --data DIR  Use the node with this data directory.\n\n"
+        "Prints one line for each version that needs a chunk which no replica can supply: the version, its\n"
+        "state, the amount that is lost, and the name. The state is current, old (replaced or removed, but\n"
+        "still kept), upload (a part of an unfinished S3 upload) or unknown (the name has no quorum).\n\n"
+        "Restore a file with 'shoal restore', put it again, or remove it with 'shoal rm --now'. Remove an old\n"
+        "version with 'shoal rm --version'. Nodes find corruption when they read, repair or scrub a chunk; run\n"
+        "'shoal scrub --now' on each node to check all data.\n\n"
+        "Exits with status 7 if it lists a file, 5 if it lists none but a node did not respond, and otherwise 0.\n",
+    .run = lost_run,
+};

@@ -1,0 +1,150 @@
+/* Decides that a chunk is lost, so that it stops holding up its group (I18). README.md gives the rules and their
+ * reasons.
+ *
+ * A lost item stays in the table, is retried rarely, and does not count as missing. It also does not count against the
+ * limit of the table, or enough of them would stop all other repairs. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/chunks/repair_internal.h"
+
+#define LOST_AFTER_FAILURES 5 /* With the backoff they take 7.5 s, which a transient read error does not outlast. */
+#define LOST_RETRY_MS 60000
+#define LOST_RETRY_EACH_MS 100 /* Many lost chunks are retried less often (I14). */
+#define LOST_PER_ITEM 4        /* lost items, for each item that the table may hold */
+
+uint64_t repair_config_index(const struct repair *r, uint32_t group) {
+    struct groups_info info;
+    groups_info(r->chunks->params.groups, group, &info);
+    return info.committed.index;
+}
+
+static void log_lost(const struct repair_item *it) {
+    char hex[HEX_SIZE(SHOWN_DIGEST)];
+    hex_encode(it->digest.bytes, SHOWN_DIGEST, hex);
+    log_event(it->repair->chunks->params.log, LOG_DAMAGE, NULL,
+              "chunk %s... of arc %" PRIu32 " is lost: no replica can supply it; 'shoal lost' lists the files", hex,
+              it->group - 1);
+}
+
+static void keep_name(struct repair_item *it, const struct name *name) {
+    struct repair *r = it->repair;
+    char text[NAME_TEXT_MAX + 1], shown[NAME_SHOWN_SIZE];
+    struct lost_example *unused = NULL;
+    name_show(text, name_text(name, text), shown);
+    for (struct lost_example *e = r->examples; e < r->examples + CHUNKS_LOST_NAMES; e++) {
+        if (e->item && strcmp(e->name, shown) == 0) {
+            return;
+        }
+        if (e->item == it || !e->item) {
+            e->item = NULL;
+            unused = e;
+        }
+    }
+    if (unused) {
+        unused->item = it;
+        memcpy(unused->name, shown, sizeof(shown));
+    }
+}
+
+bool repair_lost_is_certain(const struct repair_item *it, bool reported) {
+    return it->lost || reported || it->failures >= LOST_AFTER_FAILURES;
+}
+
+void repair_lost_declare(struct repair_item *it, uint64_t config_index, const struct name *name) {
+    struct repair *r = it->repair;
+    const uint64_t spread_ms = (uint64_t)r->lost_count * LOST_RETRY_EACH_MS;
+    CHECK(it->state == ITEM_PULLING && it->missing && !it->gone);
+    if (!it->lost) {
+        log_lost(it);
+    }
+    if (!it->lost && r->lost_count >= LOST_PER_ITEM * r->chunks->params.tuning.repair_items) {
+        repair_group_of(r, it->group)->lost_untracked = r->lost_untracked = true;
+        it->state = ITEM_WAITING; /* no pull holds it */
+        repair_item_forget(it);
+        return;
+    }
+    repair_item_set_lost(it, true);
+    it->lost_in = config_index;
+    it->again = false;
+    keep_name(it, name);
+    repair_item_wait(it, spread_ms > LOST_RETRY_MS ? spread_ms : LOST_RETRY_MS);
+}
+
+void repair_lost_retry(struct repair_item *it, uint64_t after_ms) {
+    if (it->lost && it->state == ITEM_WAITING) {
+        repair_item_detach(it);
+        repair_item_wait(it, after_ms);
+    }
+}
+
+void repair_lost_revoke(struct repair_item *it) {
+    repair_lost_retry(it, it->repair->chunks->params.tuning.grace_ms);
+    repair_item_set_lost(it, false);
+    it->failures = 0;
+    it->settled = false;
+}
+
+/* The audit finds the untracked chunks again. */
+static void audit_untracked(struct repair *r, struct repair_group *g) {
+    g->lost_untracked = false;
+    repair_audit_request(r, g);
+}
+
+void repair_lost_review(struct repair *r, uint32_t group) {
+    struct repair_group *g = repair_group_of(r, group);
+    const uint64_t config_index = repair_config_index(r, group);
+    struct repair_item *it;
+    if (g->reviewed_in == config_index) {
+        return;
+    }
+    g->reviewed_in = config_index;
+    if (g->lost_untracked) {
+        audit_untracked(r, g);
+        timer_start(r->chunks->params.timers, &r->pause, clock_now_ms(r->chunks->params.clock)); /* starts the audit */
+    }
+    TAILQ_FOREACH(it, &g->items, group_link) {
+        if (it->lost_in != config_index) {
+            repair_lost_retry(it, 0);
+        }
+    }
+}
+
+void repair_lost_refill(struct repair *r) {
+    if (r->lost_untracked && r->lost_count < r->chunks->params.tuning.repair_items) {
+        r->lost_untracked = false;
+        for (uint32_t group = 0; group < r->group_count; group++) {
+            if (r->groups[group].lost_untracked) {
+                audit_untracked(r, &r->groups[group]);
+            }
+        }
+    }
+}
+
+void repair_dropped(struct chunks *c, const struct digest *digest) {
+    struct repair_item *it = repair_item_find(c->repair, digest);
+    if (it) {
+        repair_lost_retry(it, 0);
+    }
+}
+
+bool chunks_is_lost(const struct chunks *c, const struct digest *digest) {
+    const struct repair_item *it = repair_item_find(c->repair, digest);
+    return it && it->lost;
+}
+
+bool chunks_has_lost(const struct chunks *c, uint32_t group) {
+    const struct repair *r = c->repair;
+    return group < r->group_count && (r->groups[group].lost > 0 || r->groups[group].lost_untracked);
+}
+
+void chunks_lost(const struct chunks *c, struct chunks_lost *out) {
+    const struct repair *r = c->repair;
+    *out = (struct chunks_lost){.count = r->lost_count, .incomplete = r->lost_untracked};
+    for (uint32_t i = 0; i < CHUNKS_LOST_NAMES; i++) {
+        if (r->examples[i].item) {
+            out->names[out->name_count++] = r->examples[i].name;
+        }
+    }
+}

@@ -1,0 +1,194 @@
+/* Scenarios about lost chunks: they cost only their own files, and are never declared too early (I18). Each swarm has
+ * one arc, with an intact file beside the doomed one. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "crypto/errors.h"
+#include "simnet/runner/losses.h"
+#include "simnet/scenarios/coded_drill.h"
+#include "simnet/scenarios/scenarios.h"
+
+#define OUT_AFTER_MS 20000
+#define DECLARED_MS 40000 /* several times as long as a node needs to declare a chunk lost */
+
+struct lost_case {
+    struct drill *drill;
+    struct doomed_file *file; /* NULL: the script has failed */
+    struct coded_file intact;
+};
+
+static struct lost_case loss_begin(struct script *s, uint32_t nodes, uint32_t founders) {
+    const struct drill_options options = {
+        .nodes = nodes, .founders = founders, .replicas = founders, .unique = true, .out_after_ms = OUT_AFTER_MS};
+    const struct storage_policy coded = {.storage_class = STORAGE_CODED};
+    struct lost_case l = {.drill = drill_new(s, &options)};
+    l.intact = founders > 1 ? coded_put_shards(l.drill, founders) : coded_put(l.drill);
+    if (founders > 1) {
+        script_expect(s, drill_storage(l.drill, 1, "pieces", &coded) == 0, "the storage class cannot be set");
+    }
+    l.file = s->failed ? NULL : losses_store_one(&l.drill->stage, "pieces", l.drill->answer);
+    s->failed = !l.file;
+    drill_pass(l.drill, 5000);
+    return l;
+}
+
+static void corrupt(const struct lost_case *l, uint32_t node) {
+    if (!l->drill->script->failed) {
+        script_tell(l->drill->script, "the doomed chunk is corrupt on node %" PRIu32, node);
+        script_arose(l->drill->script, sim_disk_rot(drill_host(l->drill, node), &l->file->chunk, node),
+                     "the node holds the chunk");
+        swarm_damaged(&l->drill->stage.swarm, node, &l->file->chunk);
+    }
+}
+
+/* Corrupts the chunk on the nodes from 1 to `last`, which leaves too little of it. */
+static void destroy(const struct lost_case *l, uint32_t last) {
+    for (uint32_t node = 1; node <= last && l->file; node++) {
+        corrupt(l, node);
+        l->file->destroyed = true;
+    }
+}
+
+static int request(const struct lost_case *l, enum user_kind kind) {
+    struct drill_aside *a = drill_alloc(l->drill, sizeof(*a));
+    struct user_request q = {.kind = kind, .now = true};
+    if (l->drill->script->failed) {
+        return 0;
+    }
+    snprintf(q.name, sizeof(q.name), "%s", l->file->name);
+    drill_aside(l->drill, 1, &q, a);
+    drill_await(l->drill, a);
+    return a->result.status;
+}
+
+static bool is_reported(const void *ctx) {
+    const struct lost_case *l = ctx;
+    return l->file && doomed_is_reported(&l->drill->stage.swarm, l->file);
+}
+
+static void expect_healthy(const struct lost_case *l) {
+    struct stage *t = &l->drill->stage;
+    if (!l->drill->script->failed && !stage_wait_healthy(t, l->drill->answer)) {
+        l->drill->script->failed = true;
+    }
+}
+
+static void expect_shards(const struct lost_case *l, uint32_t wanted, const char *when) {
+    uint32_t shards = wanted;
+    drill_pass(l->drill, 5000); /* for the nodes that have left to delete theirs */
+    if (!l->drill->script->failed) {
+        (void)doomed_survives(&l->drill->stage.swarm, l->file, &shards);
+    }
+    script_expect(l->drill->script, shards == wanted, "%s: %" PRIu32 " intact shards are left, not %" PRIu32, when,
+                  shards, wanted);
+}
+
+static void drain(const struct lost_case *l, uint32_t node) {
+    int rc = drill_member(l->drill, 1, CLIENT_DRAIN, node, false);
+    script_expect(l->drill->script, rc == 0, "node %" PRIu32 " cannot be drained: %s", node, err_name(rc));
+    drill_pass(l->drill, DECLARED_MS);
+    script_expect(l->drill->script, swarm_node(&l->drill->stage.swarm, node)->left, "a drain does not end");
+}
+
+static void remove_file(const struct lost_case *l) {
+    script_expect(l->drill->script, request(l, USER_REMOVE) == 0, "a lost file cannot be removed");
+    drill_pass(l->drill, 10000);
+    script_expect(l->drill->script, !is_reported(l), "the chunk of a removed file is still reported as lost");
+    l->drill->stage.swarm.doomed_count = 0;
+}
+
+void scenario_lost_replaced(struct script *s) {
+    const struct lost_case l = loss_begin(s, 5, 3);
+    struct drill *d = l.drill;
+    destroy(&l, 1);
+    coded_lose_chunks(d, 2);
+    drill_pass(d, 10000);
+    script_expect(s, drill_member(d, 1, CLIENT_DISMISS, 2, true) == 0, "a lost node cannot be removed");
+    swarm_node(&d->stage.swarm, 2)->left = true;
+    drill_join(d, 4, 1);
+    expect_healthy(&l);
+    script_expect(s, is_reported(&l), "the chunk is not reported as lost");
+    drill_join(d, 5, 1);
+    drain(&l, 3);
+    expect_shards(&l, 1, "after the drain of the last holder");
+    remove_file(&l);
+    drill_end(d);
+}
+
+void scenario_lost_only_copy(struct script *s) {
+    const struct lost_case l = loss_begin(s, 3, 1);
+    destroy(&l, 1);
+    drill_join(l.drill, 2, 1);
+    drill_join(l.drill, 3, 1);
+    drill_pass(l.drill, 5000);
+    script_expect(s, drill_replicas(l.drill, 1, 3) == 0, "the replica count cannot be raised");
+    coded_await(&l.intact, (struct coded_count){.copies = 3}, "with three replicas");
+    drill_end(l.drill);
+}
+
+/* Node 3 has one of the two intact shards. */
+void scenario_lost_unreachable(struct script *s) {
+    const struct lost_case l = loss_begin(s, 4, 3);
+    struct drill *d = l.drill;
+    corrupt(&l, 1);
+    drill_crash(d, 3, SIM_CRASH_POWER);
+    drill_join(d, 4, 1);
+    int rc = request(&l, USER_GET);
+    script_expect(s, rc == ERR_UNAVAILABLE, "a get without the node returns %s", err_name(rc));
+    drill_pass(d, OUT_AFTER_MS + DECLARED_MS);
+    script_arose(s, drill_info(d, 4, CODED_GROUP).here, "the group tries to replace the node");
+    drill_start(d, 3);
+    drill_end(d);
+}
+
+/* Node 4 never gets a response from node 3, and relies on the replicas that did. */
+void scenario_lost_then_out(struct script *s) {
+    const struct lost_case l = loss_begin(s, 4, 3);
+    struct drill *d = l.drill;
+    destroy(&l, 2);
+    script_expect(s, request(&l, USER_GET) == ERR_CORRUPT, "a get of a lost file does not report corruption");
+    script_arose(s, drill_until(d, DECLARED_MS, is_reported, &l), "the chunk is declared lost");
+    drill_crash(d, 3, SIM_CRASH_POWER);
+    drill_join(d, 4, 1);
+    drill_pass(d, OUT_AFTER_MS + DECLARED_MS);
+    const struct groups_info info = drill_info(d, 1, CODED_GROUP);
+    script_expect(s, info.config.count == 3 && !raft_config_find_node(&info.config, 3), "the node is not replaced");
+    drill_end(d);
+}
+
+/* The decoding removes the last mark, and the node that leaves holds the last shard. */
+void scenario_lost_decoding(struct script *s) {
+    const struct lost_case l = loss_begin(s, 3, 3);
+    destroy(&l, 2);
+    drain(&l, 3);
+    expect_shards(&l, 1, "after a drain to two nodes");
+    coded_await(&l.intact, (struct coded_count){.copies = 2}, "after a drain to two nodes");
+    drill_end(l.drill);
+}
+
+/* The reference commits at once, and the bytes take minutes. doomed_check_reports fails the script if a replica
+ * declares the chunk lost meanwhile. */
+void scenario_lost_late_bytes(struct script *s) {
+    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 4, .unique = true});
+    uint32_t writer = 0;
+    if (!s->failed) {
+        (void)losses_store_one(&d->stage, "pieces", d->answer);
+    }
+    drill_pass(d, 5000);
+    for (uint32_t node = 1; node <= 4; node++) {
+        if (drill_info(d, node, CODED_GROUP).here) {
+            coded_throttle(d, node, true);
+        } else {
+            writer = node;
+        }
+    }
+    script_arose(s, writer != 0, "a node has no replica");
+    const uint64_t retries = coded_metrics(d).chunk_repair_retries;
+    (void)drill_ask(d, writer, USER_PUT, "late", CODED_FILE_SIZE, CLIENT_ANY);
+    drill_pass(d, DECLARED_MS);
+    script_arose(s, coded_metrics(d).chunk_repair_retries >= retries + 15, "the replicas fail to repair the chunk");
+    for (uint32_t node = 1; node <= 4; node++) {
+        coded_throttle(d, node, false);
+    }
+    drill_end(d);
+}
