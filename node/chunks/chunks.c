@@ -1,4 +1,4 @@
-/* The parts of the chunks folder, and the way of events to them. */
+/* Creates the parts of this folder, and dispatches events to them. */
 #include <stdlib.h>
 
 #include "node/chunks/mark_internal.h"

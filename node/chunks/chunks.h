@@ -1,7 +1,9 @@
-/* The chunks of this node: kept, served to other nodes, fetched from them, repaired, read again, and deleted when
- * nobody references them. What a chunk is a part of is known to whoever references it, and not here.
+/*
+ * This node's chunks. The module stores them, serves them to other nodes, fetches, repairs and scrubs them, and deletes
+ * those without a reference. It does not know which file a chunk belongs to.
  *
- * All calls on the loop. Callbacks are never made from inside the call that causes them. */
+ * All calls run on the loop. A callback is never made from inside the call that causes it.
+ */
 #ifndef SHOAL_NODE_CHUNKS_H
 #define SHOAL_NODE_CHUNKS_H
 
@@ -9,24 +11,24 @@
 #include "node/store/chunks.h"
 #include "node/wire/telemetry.h"
 
-#define CHUNKS_PAGE_MAX 256    /* rows that background work looks at in one go */
-#define CHUNKS_ATTEMPT_MS 5000 /* one try to move a chunk to or from a node */
+#define CHUNKS_PAGE_MAX 256    /* rows per page of background work */
+#define CHUNKS_ATTEMPT_MS 5000 /* timeout of one attempt to transfer a chunk */
 
 struct chunks;
 
 struct chunks_tuning {
-    uint64_t sweep_every_ms;  /* how often unreferenced chunks are looked for */
-    uint64_t grace_ms;        /* how long a replica waits for bytes before it pulls them from a peer */
-    uint32_t repair_items;    /* chunks that are looked after at once: two at least */
-    uint64_t scrub_period_ms; /* within it every row and chunk is read again */
-    uint32_t page_rows;       /* of what background work looks at in one go; at most CHUNKS_PAGE_MAX */
+    uint64_t sweep_every_ms;  /* between scans for unreferenced chunks */
+    uint64_t grace_ms;        /* how long a replica waits for a chunk before it pulls it from a peer */
+    uint32_t repair_items;    /* chunks that repair tracks at once; at least 2 */
+    uint64_t scrub_period_ms; /* every row and chunk is verified within this period */
+    uint32_t page_rows;       /* rows per page of background work; at most CHUNKS_PAGE_MAX */
     uint32_t hash_lanes;      /* chunks that are hashed together: 1 to DIGEST_BATCH */
     uint32_t code_min_bytes;  /* smaller chunks are never coded; above the size of any chunk list */
 };
 
 struct chunks_hooks {
-    bool (*busy)(void *ctx); /* does a user wait for this node? */
-    /* Of a row that is what was written: is it what was put? On a thread of the disk. */
+    bool (*busy)(void *ctx); /* whether a client is waiting for this node */
+    /* Checks the content of a row whose checksum is valid. Runs on a disk thread. */
     int (*judge)(enum txn_table table, struct slice value);
     void *ctx;
 };
@@ -39,7 +41,7 @@ struct chunks_params {
     struct peers *peers;
     struct groups *groups;
     struct log *log;
-    struct damage *damage; /* what is found and mended is counted there */
+    struct damage *damage; /* counts the corruption that is found and repaired */
     struct metrics *metrics;
     struct chunks_tuning tuning;
     struct chunks_hooks hooks;
@@ -47,14 +49,16 @@ struct chunks_params {
 
 int chunks_new(const struct chunks_params *params, struct chunks **ret_chunks);
 void chunks_free(struct chunks *c);
-/* Before chunks_start: nobody vouches for the chunks that are here. Until all of them have been looked for, the
- * replicas count as lacking some. */
+/*
+ * Call before chunks_start if chunks may have been lost. Each replica then counts as missing chunks until an audit has
+ * checked all its references.
+ */
 void chunks_distrust(struct chunks *c);
-void chunks_start(struct chunks *c); /* groups are loaded */
+void chunks_start(struct chunks *c); /* call after the groups are loaded */
 void chunks_stop(struct chunks *c);
-void chunks_measure(struct chunks *c); /* the gauge of the metrics that is the chunks' */
+void chunks_measure(struct chunks *c); /* updates this module's gauges */
 
-/* From groups: see struct groups_hooks. */
+/* Callbacks from node/groups; see struct groups_hooks. */
 void chunks_applied(struct chunks *c, uint32_t group, const struct machine_effect *effects, size_t count);
 void chunks_installed(struct chunks *c, uint32_t group);
 void chunks_removed(struct chunks *c, uint32_t group);
@@ -63,12 +67,12 @@ bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index);
 /* Whether the local replica, or with GROUPS_ROOT any local replica, misses chunks. Lost chunks and those of
  * unacknowledged writes do not count. */
 bool chunks_lacking(const struct chunks *c, uint32_t group);
-/* From peers. False: it is no question for the chunks. */
+/* Serves a peer's request. Returns false if `op` does not concern chunks. */
 bool chunks_request(struct chunks *c, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
 
-/* The group that keeps a chunk. */
+/* The group that stores a chunk. */
 uint32_t chunks_group_of(const struct chunks *c, const struct digest *digest);
-/* Nobody has had it for a good while, though everybody was asked. */
+/* Whether the chunk is missing here, and pulling it has failed until the backoff reached its maximum. */
 bool chunks_hopeless(const struct chunks *c, const struct digest *digest);
 
 /* Lost chunks: this node needs them, and no replica can supply them (README.md). */
@@ -91,7 +95,7 @@ struct lost_page {
 typedef void chunks_lost_cb(void *ctx, int status, const struct lost_page *page);
 int chunks_list_lost(struct chunks *c, const struct lost_cursor *after, chunks_lost_cb *cb, void *ctx);
 
-/* Whoever writes the chunks of one version. The struct is the caller's until every one of them has ended. */
+/* Writes the chunks of one version. The caller owns the struct, and must keep it until every write has ended. */
 struct chunk_writer {
     struct chunks *chunks;
     struct command reference;     /* the COMMAND_REF_ADD for the version's chunks, without a chunk */
@@ -105,17 +109,19 @@ struct chunk_writer {
     uint64_t whole_until_ms;      /* after a voter failed to store its shard, chunks are written whole until then */
     uint32_t unhashed, hashed;    /* chunks that have not ended */
     bool streams; /* more chunks will follow; the caller sets it, and clears it with chunk_writer_flush */
-    void (*failed)(struct chunk_writer *w, int status); /* one cannot become durable */
+    void (*failed)(struct chunk_writer *w, int status); /* a chunk cannot become durable */
     void (*ended)(struct chunk_writer *w, struct chunk_ref *ref, size_t size, bool durable);
 };
-/* stored: header and content; it is taken over. ref is filled in when the digest is known, and not used after the end.
+/*
+ * Takes over `stored`, which holds the header and the content. Fills in `ref` once the digest is known, and does not
+ * use it after `ended`.
  */
 void chunk_write(struct chunk_writer *w, struct chunk_ref *ref, uint8_t *stored, size_t size);
 /* No more chunks follow soon, so none is held back to be hashed with later ones. */
 void chunk_writer_flush(struct chunk_writer *w);
 
 enum fetch_purpose {
-    FETCH_READ,       /* A client waits, so a slow node is overtaken. */
+    FETCH_READ,       /* A client waits, so a slow request is hedged with one to another node. */
     FETCH_UNVERIFIED, /* The same, but the receiver of the bytes must verify the digest. */
     FETCH_REPAIR,     /* The local copy is missing or corrupt; only a local shard is used. */
     FETCH_SCRUB       /* Compares the shards with the chunk. ERR_DAMAGED: the local one is wrong. */
@@ -127,7 +133,7 @@ struct fetch;
 typedef void fetch_cb(void *ctx, int status, uint8_t *stored, size_t size);
 struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fetch_purpose purpose, fetch_cb *cb,
                           void *ctx);
-void fetch_cancel(struct fetch *x); /* its callback is not made */
+void fetch_cancel(struct fetch *x); /* suppresses its callback */
 /* Inside the callback of a failed fetch: whether a replica has declared the chunk lost, so that a retry is futile. */
 bool fetch_reported_lost(const struct fetch *x);
 
@@ -158,22 +164,25 @@ typedef void chunk_marked_cb(void *ctx, int status);
 void chunk_mark(struct chunks *c, const struct digest *digest, const struct version *version, chunk_marked_cb *cb,
                 void *ctx);
 
-/* The scrub of this node: all of its rows and chunks are read again, and mended from the others'. */
+/* The state of the scrub, which verifies this node's rows and chunks, and repairs them from other nodes. */
 struct chunks_scrub {
     bool running;
-    uint32_t done_permille; /* of the pass under way */
-    uint64_t rows, chunks;  /* read in it, */
-    uint64_t found;         /* and of these damaged: of the last one when none is under way */
-    uint64_t ended_ms;      /* the last whole pass, by the wall clock; 0: none yet */
+    uint32_t done_permille; /* of the running pass */
+    uint64_t rows, chunks;  /* read in that pass */
+    uint64_t found;         /* corrupt ones in that pass, or in the last one if none is running */
+    uint64_t ended_ms;      /* wall time at the end of the last complete pass; 0: none yet */
     uint64_t last_rows, last_chunks;
-    uint64_t rate; /* bytes a second that were asked for; 0: as the period needs */
+    uint64_t rate; /* configured bytes per second; 0: derived from the period */
 };
 void chunks_scrub_info(const struct chunks *c, struct chunks_scrub *out);
 #define CHUNKS_SCRUB_RATE_KEEP UINT64_MAX
-/* now: a pass begins, from the start. ERR_UNAVAILABLE so soon after the start that nothing is known. */
+/*
+ * Sets the rate. With `now`, also starts a pass from the beginning. ERR_UNAVAILABLE until the saved state is loaded,
+ * and after chunks_stop.
+ */
 int chunks_scrub(struct chunks *c, bool now, uint64_t rate_bytes);
 
-/* Rows that background work with room for so many looks at in one go. */
+/* The page size for background work whose buffer holds `room` rows. */
 uint32_t chunks_page_rows(const struct chunks *c, uint32_t room);
 
 #endif

@@ -482,7 +482,7 @@ static void ask_next(struct fetch *x) {
 
 /* ---- the next step ----------------------------------------------------------------------------------------------- */
 
-/* One late copy is overtaken, or as many late shards as the code has parity. */
+/* Hedges one late copy, or as many late shards as the code has parity. */
 static bool may_ask(const struct fetch *x, unsigned wanted) {
     const unsigned late_max = x->shards.count > 0 ? x->shards.at[0].info.k - 1u : 1;
     unsigned timely = 0;

@@ -19,25 +19,25 @@
 struct chunks {
     struct chunks_params params;
     bool stopped;
-    /* What came of reading the own copy of a chunk: see repair_looked. */
+    /* Reports the result of reading the local copy of a chunk; see repair_looked. */
     void (*looked)(struct chunks *c, const struct digest *digest, int status, bool promised);
     bool (*is_lost)(const struct chunks *c, const struct digest *digest); /* chunks_is_lost */
     void (*storing)(struct chunks *c, const struct digest *digest);       /* a write or a claim is being queued */
     TAILQ_HEAD(, arrival) arrivals;
-    TAILQ_HEAD(, incoming) incoming; /* sent to us, until they are answered */
+    TAILQ_HEAD(, incoming) incoming; /* received puts that have no response yet */
     uint64_t waiting_bytes;          /* of incoming and arrivals */
-    uint64_t writing_bytes;          /* of them, what is queued for the disk */
+    uint64_t writing_bytes;          /* the part that is queued for the disk */
     uint64_t deferred_behind_bytes;  /* of those, the part that received chunks wait for before they are hashed */
     TAILQ_HEAD(, chunk_write) writes;
     TAILQ_HEAD(, shard_write) shard_writes;
     TAILQ_HEAD(, marking) markings;
     TAILQ_HEAD(, confirmation) confirmations;
     TAILQ_HEAD(, lost_listing) lost_listings;
-    bool written_before; /* the last one that became durable was stored before */
+    bool written_before; /* the last chunk that became durable was a duplicate */
     struct written {
         struct digest digest;
-        struct version version; /* that it is durable for */
-    } written[CHUNKS_WRITTEN];  /* lately, by digest */
+        struct version version; /* for which it is durable */
+    } written[CHUNKS_WRITTEN];  /* recently durable chunks, hashed by digest */
     TAILQ_HEAD(, fetch) fetches;
     TAILQ_HEAD(, fetch_look) looks;
     TAILQ_HEAD(, fetch_ask) asks;
@@ -52,14 +52,16 @@ struct chunks {
     struct scrub *scrub;
 };
 
-/* write.c: chunks of this node's users become durable */
+/* write.c: makes the chunks of this node's clients durable */
 void chunk_write_release(struct chunks *c);
 
-/* store.c: bytes onto this node's disk, in an order that no earlier removal can undo */
-typedef void store_chunk_cb(void *ctx, int status, bool before); /* before: the chunk was here already */
-/* version NULL: stored when anybody references the chunk. wait: hold the bytes until the reference is applied here.
- * The digest of the bytes must have been verified. The reference to them is taken over; NULL: they should be here, or
- * it is ERR_NOT_FOUND. */
+/* store.c: writes chunks to the local disk, ordered so that no earlier removal can delete them */
+typedef void store_chunk_cb(void *ctx, int status, bool before); /* before: the chunk was already stored */
+/*
+ * Stores a chunk that `version` references, or with NULL, that any version references. With `wait`, holds the bytes
+ * until the reference is applied here. Takes over the reference to `bytes`, whose digest must have been verified. NULL
+ * bytes are a claim that the chunk is already stored, which fails with ERR_NOT_FOUND if it is not.
+ */
 void store_chunk(struct chunks *c, uint32_t group, const struct digest *digest, const struct version *version,
                  struct blob *bytes, bool wait, store_chunk_cb *cb, void *ctx);
 /* The same in any form. A claim of CHUNK_SHARD is met by any form, and other claims only by a full copy. */
@@ -79,12 +81,11 @@ void store_chunk_as(struct chunks *c, const struct store_request *request, store
 void store_swap(struct chunks *c, const struct digest *digest, enum chunk_form form, struct blob *bytes,
                 store_chunk_cb *cb, void *ctx);
 void store_chunk_effect(struct chunks *c, const struct machine_effect *e);
-bool store_chunk_room(const struct chunks *c, uint64_t size); /* as far as is known: what is queued may take it */
+bool store_chunk_room(const struct chunks *c, uint64_t size); /* ignores the writes that are still queued */
 void store_chunk_release(struct chunks *c);
 
-/* serve.c: what other nodes ask of the chunks here */
-int serve_chunk_refusal(const struct chunks *c,
-                        size_t size); /* why a chunk cannot be taken at this moment; 0: it can */
+/* serve.c: requests from other nodes */
+int serve_chunk_refusal(const struct chunks *c, size_t size); /* why a chunk cannot be accepted now, or 0 */
 int serve_shard_refusal(const struct chunks *c, const struct digest *digest, size_t size); /* the same for a shard */
 void serve_chunk_release(struct chunks *c);
 
@@ -110,22 +111,26 @@ void fetch_release(struct chunks *c);
 /* lost_list.c */
 void lost_list_release(struct chunks *c);
 
-/* repair.c: chunks this node should hold and lacks */
+/* repair.c: chunks that this node should hold but is missing */
 int repair_new(struct chunks *c);
 void repair_free(struct chunks *c);
 void repair_start(struct chunks *c);
 void repair_stop(struct chunks *c);
 void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const struct digest *digest);
-/* The own copy is damaged: a good one is pulled, if it is referenced. The damaged one stays until the good one takes
- * its place: what was read may be worse than what is there, and it may be the last. False: too much else to do, say it
- * again later. */
+/*
+ * Reports a corrupt local copy. If the chunk is referenced, repair pulls an intact one. The corrupt copy stays until
+ * then, because the error may have been in the read, and it may be the last copy. Returns false if repair cannot track
+ * another chunk; report it again later.
+ */
 bool repair_bad(struct chunks *c, const struct digest *digest);
-bool repair_is_bad(const struct chunks *c, const struct digest *digest); /* as far as is known */
-/* The own copy was read. promised: for a file that somebody reads. Whoever else asks for it may be looking for what
- * nobody was promised. */
+bool repair_is_bad(const struct chunks *c, const struct digest *digest); /* whether it is known to be corrupt */
+/*
+ * Reports the result of reading the local copy. `promised` means that a client reads a stored file, so the chunk's
+ * write was acknowledged. Any other request may be for a chunk of a write that never was.
+ */
 void repair_looked(struct chunks *c, const struct digest *digest, int status, bool promised);
 void repair_dropped(struct chunks *c, const struct digest *digest); /* its last reference is gone */
-void repair_audit(struct chunks *c);                                /* all references are looked through */
+void repair_audit(struct chunks *c);                                /* checks all references */
 
 /* sweep.c: chunks without any reference */
 int sweep_new(struct chunks *c);
@@ -133,17 +138,17 @@ void sweep_free(struct chunks *c);
 void sweep_start(struct chunks *c);
 void sweep_stop(struct chunks *c);
 void sweep_soon(struct chunks *c);
-/* A reference to it is known, or a write of it is being queued. True: it was about to be deleted. */
+/* Protects a chunk that got a reference, or whose write is being queued. Returns true if its deletion was waiting. */
 bool sweep_spare(struct chunks *c, const struct digest *digest);
 
-/* drops.c: what is deleted, a little at a time */
+/* drops.c: deletes chunks in small batches */
 int drops_new(struct chunks *c);
 void drops_free(struct chunks *c);
-bool drops_add(struct chunks *c, const struct digest *digest); /* false: too many wait; a sweep finds it */
+bool drops_add(struct chunks *c, const struct digest *digest); /* false: the queue is full, so a sweep must find it */
 bool drops_spare(struct chunks *c, const struct digest *digest);
-bool drops_wait(const struct chunks *c); /* any */
+bool drops_wait(const struct chunks *c); /* whether any deletion is waiting */
 
-/* scrub.c: everything is read again */
+/* scrub.c: periodic verification */
 int scrub_new(struct chunks *c);
 void scrub_free(struct chunks *c);
 void scrub_start(struct chunks *c);

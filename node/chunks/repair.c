@@ -1,16 +1,18 @@
-/* Chunks this node should hold and lacks. The references in its own tables are the inventory: whatever a replica here
- * references is looked for on the disk and, when missing, pulled from whoever has it.
+/*
+ * Repairs the chunks that this node should hold but is missing. The references in its own tables are the inventory.
+ * Each chunk that a local replica references is looked up on the disk, and pulled from another node if it is missing.
  *
- * An item is one chunk that is not known to be here:
+ * An item is one chunk that is not known to be stored here:
  *
  *   referenced ──▶ WAITING ──grace──▶ READY ──▶ CHECKING ──here──▶ gone
  *   audit ────────────────────────────▶ ▲          │ missing
  *                     ▲                            ▼
- *                     │ failed: backoff         MISSING ──▶ PULLING ──stored, or referenced no more──▶ gone
+ *                     │ failed: backoff         MISSING ──▶ PULLING ──stored, or unreferenced──▶ gone
  *                     └────────────────────────────────────────┘
  *
- * A reference that arrives while the disk is being looked at or the chunk is on its way starts the item over. An item
- * that no replica can supply stays in this cycle as a lost item (repair_lost.c). */
+ * A reference that arrives during CHECKING or PULLING restarts the item. An item that no replica can supply stays in
+ * this cycle as a lost item (repair_lost.c).
+ */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -18,7 +20,7 @@
 #include "node/chunks/repair_internal.h"
 #include "node/chunks/swap_internal.h"
 
-#define REPAIR_GRACES 16 /* for a chunk that may be on its way, at most */
+#define REPAIR_GRACES 16 /* maximum grace periods for a chunk that may be in transit */
 
 static void work(struct repair *r) {
     CHECK(r->magic == REPAIR_MAGIC);
@@ -43,7 +45,7 @@ static void pause_fire(struct timer *t) {
     work(CONTAINER(t, struct repair, pause));
 }
 
-/* ---- from outside ----------------------------------------------------------------------------------------------- */
+/* ---- interface --------------------------------------------------------------------------------------------------- */
 
 /* Writers send chunks only to voters, so a learner that waited for one would only delay its promotion. */
 static bool receives_writes(const struct chunks *c, uint32_t group) {
@@ -74,7 +76,10 @@ void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const s
     }
 }
 
-/* NULL: not this node's business, or too much else to do; whoever looks at it next says so again. */
+/*
+ * Starts or renews the chunk's item. Returns NULL if the group has no replica here, or if the table is full; the next
+ * read of the chunk then reports it again.
+ */
 static struct repair_item *suspect(struct chunks *c, const struct digest *digest) {
     struct repair *r = c->repair;
     uint32_t group = chunks_group_of(c, digest);
@@ -107,7 +112,7 @@ bool repair_bad(struct chunks *c, const struct digest *digest) {
     }
     if (!it->bad) {
         it->bad = true;
-        it->promised = true; /* it was here */
+        it->promised = true; /* it had been stored here */
         repair_item_recount(it);
         say_bad(it);
         work(c->repair);
@@ -257,7 +262,7 @@ int repair_new(struct chunks *c) {
     return 0;
 }
 
-/* Items whose group left are known only to who holds them. */
+/* Only the check or pull that holds it still knows an item whose group has left. */
 static void free_held(struct repair_item *it) {
     if (it && it->gone) {
         free(it);
@@ -283,7 +288,7 @@ void repair_free(struct chunks *c) {
     timer_stop(c->params.timers, &r->pause);
     while (r->items) {
         struct repair_item *it = r->items;
-        it->state = repair_item_held(it) ? ITEM_WAITING : it->state; /* nothing comes back for it any more */
+        it->state = repair_item_held(it) ? ITEM_WAITING : it->state; /* no callback will come for it */
         repair_item_forget(it);
     }
     free(r->groups);
