@@ -223,51 +223,22 @@ int machine_buckets(struct txn *t, const struct machine_arc *arc, const struct q
 
 /* ---- encodings and command rows ---- */
 
-static void put_shard(const struct command *c, struct buf *out) {
-    const struct name *n = &c->u.bucket.bucket;
-    cbor_put_text(out, n->bucket, n->bucket_size);
-    cbor_put_uint(out, c->u.bucket.shard);
+static const struct field set_fields[] = {F_OWN(struct command, u.bucket.bucket, field_bucket),
+                                          F_RANGE(struct command, u.bucket.shard, 0, NAME_SHARDS - 1),
+                                          F_STRUCT(struct command, u.bucket.settings, bucket_settings_schema)};
+static const struct field storage_fields[] = {F_OWN(struct command, u.bucket.bucket, field_bucket),
+                                              F_RANGE(struct command, u.bucket.shard, 0, NAME_SHARDS - 1),
+                                              F_STRUCT(struct command, u.bucket.storage, storage_policy_schema)};
+static const struct field change_fields[] = {F_OWN(struct command, u.bucket.bucket, field_bucket),
+                                             F_RANGE(struct command, u.bucket.shard, 0, NAME_SHARDS - 1),
+                                             F_STRUCT(struct command, u.bucket.change, bucket_change_schema)};
+
+static bool storage_valid(const struct command *c) {
+    return c->u.bucket.storage.changed_ms != 0;
 }
 
-static void get_shard(struct cbor_reader *r, struct command *out) {
-    fields_get_bucket(r, &out->u.bucket.bucket);
-    out->u.bucket.shard = (unsigned)cbor_get_uint(r, NAME_SHARDS - 1);
-}
-
-static void put_set(const struct command *c, struct buf *out) {
-    put_shard(c, out);
-    fields_put_bucket_settings(out, &c->u.bucket.settings);
-}
-
-static void get_set(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    get_shard(r, out);
-    fields_get_bucket_settings(r, &out->u.bucket.settings);
-}
-
-static void put_storage(const struct command *c, struct buf *out) {
-    put_shard(c, out);
-    schema_encode(&storage_policy_schema, &c->u.bucket.storage, out);
-}
-
-static void get_storage(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    get_shard(r, out);
-    schema_get_array(&storage_policy_schema, r, &out->u.bucket.storage);
-    cbor_require(r, out->u.bucket.storage.changed_ms != 0);
-}
-
-static void put_change(const struct command *c, struct buf *out) {
-    put_shard(c, out);
-    schema_encode(&bucket_change_schema, &c->u.bucket.change, out);
-}
-
-static void get_change(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    const struct bucket_change *change = &out->u.bucket.change;
-    (void)space;
-    get_shard(r, out);
-    schema_get_array(&bucket_change_schema, r, &out->u.bucket.change);
-    cbor_require(r, change->record.created_ms != 0 && bucket_record_valid(&change->record));
+static bool change_valid(const struct command *c) {
+    return c->u.bucket.change.record.created_ms != 0 && bucket_record_valid(&c->u.bucket.change.record);
 }
 
 static void claim_change(const struct command *c, struct claims *out) {
@@ -283,14 +254,9 @@ static bool set_belongs(const struct machine_arc *arc, const struct command *c) 
     return machine_arc_holds(arc, name_shard_position(n->bucket, n->bucket_size, c->u.bucket.shard));
 }
 
-const struct command_row command_bucket_set = {
-    .fields = 3, .put = put_set, .get = get_set, .belongs = set_belongs, .apply = bucket_set};
-const struct command_row command_bucket_storage = {
-    .fields = 3, .put = put_storage, .get = get_storage, .belongs = set_belongs, .apply = bucket_storage};
-const struct command_row command_bucket_change = {.fields = 3,
-                                                  .put = put_change,
-                                                  .get = get_change,
-                                                  .belongs = set_belongs,
-                                                  .apply = bucket_change,
-                                                  .adds_bytes = change_adds_bytes,
-                                                  .claims = claim_change};
+const struct command_row command_bucket_set = {COMMAND_FIELDS(set_fields), .belongs = set_belongs, .apply = bucket_set};
+const struct command_row command_bucket_storage = {COMMAND_FIELDS(storage_fields), .valid = storage_valid,
+                                                   .belongs = set_belongs, .apply = bucket_storage};
+const struct command_row command_bucket_change = {COMMAND_FIELDS(change_fields),   .valid = change_valid,
+                                                  .belongs = set_belongs,          .apply = bucket_change,
+                                                  .adds_bytes = change_adds_bytes, .claims = claim_change};

@@ -130,7 +130,7 @@ struct swarm_settings {
     uint8_t swarm[32];
     uint32_t bits;     /* The ring has 2^bits arcs. */
     uint32_t replicas; /* Desired number of replicas of every group. */
-    uint32_t protocol; /* Active protocol version; 0 means PROTOCOL_BASE. fields_put_settings omits it. */
+    uint32_t protocol; /* Active protocol version; 0 means PROTOCOL_BASE. It is encoded separately. */
 };
 
 /* A cross-group transaction (txns.c) is identified by the client and sequence number of its deciding command. */

@@ -1,4 +1,5 @@
-/* Encodes and decodes any command through its row (command_row_internal.h), and computes its traits. */
+/* Encodes and decodes any command through its row (command_row_internal.h), and computes its traits. Also holds the
+ * codec of a command's result. */
 #include "crypto/check.h"
 #include "node/machine/command_row_internal.h"
 
@@ -16,26 +17,45 @@ const struct command_row *command_row(enum command_kind kind) {
 
 static unsigned laters_of(const struct command_row *row) {
     unsigned count = 0;
-    while (row->later && row->later[count].put) {
+    while (row->later && row->later[count].field.name) {
         count++;
     }
     return count;
 }
 
+static struct schema later_schema(const struct command_later *later) {
+    return (struct schema){.fields = &later->field, .count = 1};
+}
+
+static bool later_is_set(const struct command_later *later, const struct command *c) {
+    const struct schema schema = later_schema(later);
+    return later->is_set ? later->is_set(c) : !schema_is_blank(&schema, c);
+}
+
+static unsigned fixed_items(const struct command_row *row) {
+    CHECK(!row->put != !row->schema.fields && row->schema.later == 0);
+    return HEAD_FIELDS + (row->put ? row->items : schema_items(&row->schema));
+}
+
 void command_encode(const struct command *c, struct buf *out) {
     const struct command_row *row = command_row(c->kind);
     unsigned laters = laters_of(row);
-    while (laters > 0 && !row->later[laters - 1].is_said(c)) {
+    while (laters > 0 && !later_is_set(&row->later[laters - 1], c)) {
         laters--;
     }
-    cbor_put_array(out, HEAD_FIELDS + row->fields + laters);
+    cbor_put_array(out, fixed_items(row) + laters);
     cbor_put_uint(out, c->kind);
     cbor_put_uint(out, c->client);
     cbor_put_uint(out, c->seq);
     cbor_put_uint(out, c->ack_below);
-    row->put(c, out);
+    if (row->put) {
+        row->put(c, out);
+    } else {
+        schema_put(&row->schema, c, out);
+    }
     for (unsigned i = 0; i < laters; i++) {
-        row->later[i].put(c, out);
+        const struct schema schema = later_schema(&row->later[i]);
+        schema_put(&schema, c, out);
     }
 }
 
@@ -47,17 +67,23 @@ int command_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, s
     uint64_t count = cbor_get_array(&r, UINT8_MAX);
     c.kind = (enum command_kind)cbor_get_uint(&r, COMMAND_KINDS - 1);
     const struct command_row *row = command_row(c.kind);
-    const uint64_t fields = (uint64_t)HEAD_FIELDS + row->fields;
+    const uint64_t fields = fixed_items(row);
     const uint64_t laters = count > fields ? count - fields : 0;
     cbor_require(&r, count >= fields && laters <= laters_of(row));
     c.client = cbor_get_uint(&r, UINT64_MAX);
     c.seq = cbor_get_uint(&r, UINT64_MAX);
     c.ack_below = cbor_get_uint(&r, UINT64_MAX);
-    row->get(&r, space, &c);
-    for (uint64_t i = 0; i < laters && !r.error; i++) {
-        row->later[i].get(&r, &c);
-        cbor_require(&r, i + 1 < laters || row->later[i].is_said(&c));
+    if (row->get) {
+        row->get(&r, space, &c);
+    } else {
+        schema_get(&row->schema, &r, &c);
     }
+    for (uint64_t i = 0; i < laters && !r.error; i++) {
+        const struct schema schema = later_schema(&row->later[i]);
+        schema_get(&schema, &r, &c);
+        cbor_require(&r, i + 1 < laters || later_is_set(&row->later[i], &c));
+    }
+    cbor_require(&r, !r.error && (!row->valid || row->valid(&c)));
     int rc = cbor_finish(&r);
     if (rc == 0) {
         *out = c;
@@ -86,4 +112,29 @@ unsigned command_traits(const uint8_t *bytes, size_t size) {
     }
     bool asks = row && row->adds_bytes && command_decode(bytes, size, none, &c) == 0;
     return traits | (asks && row->adds_bytes(&c) ? COMMAND_ADDS_BYTES : 0);
+}
+
+/* ---- results ---- */
+
+static const struct field result_fields[] = {F_OWN(struct command_result, status, field_status),
+                                             F_FIXED(struct command_result, version),
+                                             F_UINT(struct command_result, modified_ms),
+                                             F_UINT(struct command_result, node),
+                                             F_UINT(struct command_result, epoch),
+                                             F_BOOL(struct command_result, live),
+                                             F_BYTES(struct command_result, answer.bytes, answer.size, MACHINE_ROW_MAX),
+                                             F_RANGE(struct command_result, flags, 0, SYSTEM_FLAGS)};
+static const struct schema result_schema = {SCHEMA(struct command_result, result_fields), .later = 2};
+
+void command_result_encode(const struct command_result *r, struct buf *out) {
+    schema_encode(&result_schema, r, out);
+}
+
+int command_result_decode(const uint8_t *bytes, size_t size, struct command_result *out) {
+    struct command_result result = {0};
+    int rc = schema_decode(&result_schema, bytes, size, &result);
+    if (rc == 0) {
+        *out = result;
+    }
+    return rc;
 }

@@ -5,13 +5,14 @@
 
 #include "node/machine/apply_internal.h"
 
-/* An optional item that a later release added. Such items follow the fixed ones, and trailing items for which is_said
- * is false are omitted. An older command therefore still decodes, and encodes to the same bytes. */
+/* An optional item that a later release added. Such items follow the fixed ones, and trailing items that are not set
+ * are omitted. An older command therefore still decodes, and encodes to the same bytes. */
 struct command_later {
-    bool (*is_said)(const struct command *c);
-    void (*put)(const struct command *c, struct buf *out);
-    void (*get)(struct cbor_reader *r, struct command *out);
+    struct field field;
+    bool (*is_set)(const struct command *c); /* If NULL, the item is set unless its field is blank. */
 };
+#define COMMAND_LATER_END \
+    { {0}, NULL }
 
 /* The keys that a command reads and writes, all at one ring position: names of a bucket partition, or keys of a
  * space. */
@@ -28,10 +29,15 @@ void claims_name(const struct name *n, bool changes, struct claims *out); /* `ou
 void claims_bucket(const struct name *bucket, unsigned shard, bool changes, struct claims *out);
 
 struct command_row {
-    uint8_t fields;                    /* Number of fixed CBOR items after the head. */
-    const struct command_later *later; /* Optional items, ended by an all-zero element; may be NULL. */
+    struct schema schema; /* The fixed items after the head; see COMMAND_FIELDS. */
+    /* A command with a chunk list has these three instead of a schema, because it decodes into the caller's array. */
+    uint8_t items;
     void (*put)(const struct command *c, struct buf *out);
     void (*get)(struct cbor_reader *r, struct chunk_ref *space, struct command *out);
+    const struct command_later *later; /* Optional items, up to COMMAND_LATER_END; may be NULL. */
+    /* Further conditions, which only the decoder checks; may be NULL. Limit a number from a client, a peer or the disk
+     * here, because the encoder asserts the ranges in the schema. */
+    bool (*valid)(const struct command *c);
     /* Whether the command is for this arc; a pure function of the two. NULL for a command of the root group. */
     bool (*belongs)(const struct machine_arc *arc, const struct command *c);
     machine_handler *apply;
@@ -45,14 +51,17 @@ struct command_row {
     void (*claims)(const struct command *c, struct claims *out);
 };
 
+#define COMMAND_FIELDS(list) .schema = {SCHEMA(struct command, list)}
+
 #define COMMAND_ROW_DECLARE(id, name) extern const struct command_row command_##name;
 COMMANDS(COMMAND_ROW_DECLARE)
 #undef COMMAND_ROW_DECLARE
 
 const struct command_row *command_row(enum command_kind kind);
 
-/* command_parts.c: the codec of a name and a version, which several families share. */
-void command_put_version(const struct command *c, struct buf *out);
-void command_get_version(struct cbor_reader *r, struct chunk_ref *space, struct command *out);
+/* The `valid` function of the commands that need a version in u.version. */
+static inline bool command_has_version(const struct command *c) {
+    return !version_is_zero(&c->u.version.version);
+}
 
 #endif

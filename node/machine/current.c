@@ -112,15 +112,3 @@ int current_set(struct applying *a, const struct command *c, const struct name *
     name_head_encode(&head, &a->row);
     return applying_put_row(a, TABLE_NAMES, &key);
 }
-
-bool current_counts_return(const struct command *c) {
-    return c->counts_return;
-}
-
-void current_put_return(const struct command *c, struct buf *out) {
-    cbor_put_bool(out, c->counts_return);
-}
-
-void current_get_return(struct cbor_reader *r, struct command *out) {
-    out->counts_return = cbor_get_bool(r);
-}

@@ -34,9 +34,4 @@ int current_discard(struct applying *a, const struct name *n, const struct curre
 int current_set(struct applying *a, const struct command *c, const struct name *n, const struct buf *row, uint8_t flags,
                 struct shard_bucket *s, struct command_result *r);
 
-/* The trailing item of the commands that call current_set. */
-bool current_counts_return(const struct command *c);
-void current_put_return(const struct command *c, struct buf *out);
-void current_get_return(struct cbor_reader *r, struct command *out);
-
 #endif

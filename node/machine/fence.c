@@ -76,15 +76,11 @@ static int name_fence(struct applying *a, const struct command *c, struct comman
     return rc == 0 && r->status == 0 ? machine_fence_see(a, &c->u.fence.name, &c->u.fence.fence) : rc;
 }
 
-static void put_fence(const struct command *c, struct buf *out) {
-    fields_put_name(out, &c->u.fence.name);
-    schema_encode(&fence_schema, &c->u.fence.fence, out);
-}
+static const struct field fence_fields[] = {F_OWN(struct command, u.fence.name, field_name),
+                                            F_STRUCT(struct command, u.fence.fence, fence_schema)};
 
-static void get_fence(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    fields_get_name(r, &out->u.fence.name);
-    fields_get_fence(r, &out->u.fence.fence);
+static bool fence_valid(const struct command *c) {
+    return c->u.fence.fence.token > 0;
 }
 
 static bool fence_belongs(const struct machine_arc *arc, const struct command *c) {
@@ -95,13 +91,9 @@ static void claim_fence(const struct command *c, struct claims *out) {
     claims_name(&c->u.fence.name, true, out);
 }
 
-const struct command_row command_name_fence = {.fields = FIELDS_NAME + 1,
-                                               .put = put_fence,
-                                               .get = get_fence,
-                                               .belongs = fence_belongs,
-                                               .apply = name_fence,
-                                               .traits = COMMAND_MAY_HOLD,
-                                               .claims = claim_fence};
+const struct command_row command_name_fence = {COMMAND_FIELDS(fence_fields), .valid = fence_valid,
+                                               .belongs = fence_belongs,     .apply = name_fence,
+                                               .traits = COMMAND_MAY_HOLD,   .claims = claim_fence};
 
 /* ---- backup and restore ---- */
 
@@ -138,14 +130,7 @@ static int fence_load(struct applying *a, const struct command *c, struct comman
     return rc == 0 && r->status == 0 ? put_row(a, &key, &e->fence) : rc;
 }
 
-static void put_loaded(const struct command *c, struct buf *out) {
-    schema_put(&fence_entry_schema, &c->u.loaded, out);
-}
-
-static void get_loaded(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    schema_get(&fence_entry_schema, r, &out->u.loaded);
-}
+static const struct field load_fields[] = {F_PART(struct command, u.loaded, fence_entry_schema)};
 
 static bool loaded_belongs(const struct machine_arc *arc, const struct command *c) {
     const struct fence_entry *e = &c->u.loaded;
@@ -153,9 +138,5 @@ static bool loaded_belongs(const struct machine_arc *arc, const struct command *
            e->fence.token != FENCE_NONE;
 }
 
-const struct command_row command_fence_load = {.fields = 3,
-                                               .put = put_loaded,
-                                               .get = get_loaded,
-                                               .belongs = loaded_belongs,
-                                               .apply = fence_load,
-                                               .traits = COMMAND_MAY_HOLD};
+const struct command_row command_fence_load = {COMMAND_FIELDS(load_fields), .belongs = loaded_belongs,
+                                               .apply = fence_load, .traits = COMMAND_MAY_HOLD};

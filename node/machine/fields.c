@@ -7,7 +7,6 @@
 #include "node/machine/fields_internal.h"
 #include "node/wire/name.h"
 #include "node/store/chunks.h"
-#include "node/wire/peer.h"
 
 /* ---- names ---- */
 
@@ -32,7 +31,8 @@ void fields_get_bucket(struct cbor_reader *r, struct name *out) {
     cbor_require(r, !r->error && name_set_bucket(out, bucket, size) == 0);
 }
 
-void fields_get_name(struct cbor_reader *r, struct name *out) {
+static void get_name(struct cbor_reader *r, void *member) {
+    struct name *out = member;
     size_t size = 0;
     *out = (struct name){0};
     fields_get_bucket(r, out);
@@ -43,21 +43,44 @@ void fields_get_name(struct cbor_reader *r, struct name *out) {
 void fields_get_any_name(struct cbor_reader *r, struct name *out) {
     uint8_t id[UPLOAD_ID_SIZE];
     if (!cbor_next_is_array(r)) {
-        fields_get_name(r, out);
+        get_name(r, out);
         return;
     }
     cbor_expect_array(r, UPLOAD_NAME_FIELDS);
     cbor_get_fixed(r, id, sizeof(id));
     uint32_t part = (uint32_t)cbor_get_uint(r, UPLOAD_STATE_PART);
-    fields_get_name(r, out);
+    get_name(r, out);
     cbor_require(r, name_set_upload(out, id, part) == 0);
 }
 
-void fields_get_prefix(struct cbor_reader *r, struct name *out) {
+static void put_name(const void *member, struct buf *out) {
+    fields_put_name(out, member);
+}
+
+static void get_any_name(struct cbor_reader *r, void *member) {
+    fields_get_any_name(r, member);
+}
+
+static void get_prefix(struct cbor_reader *r, void *member) {
+    struct name *out = member;
     *out = (struct name){0};
     fields_get_bucket(r, out);
     fields_get_key(r, out->key, &out->key_size);
 }
+
+static void put_bucket(const void *member, struct buf *out) {
+    const struct name *n = member;
+    cbor_put_text(out, n->bucket, n->bucket_size);
+}
+
+static void get_bucket(struct cbor_reader *r, void *member) {
+    fields_get_bucket(r, member);
+}
+
+const struct field_codec field_name = {"name", FIELDS_NAME, put_name, get_name};
+const struct field_codec field_any_name = {"name or upload", FIELDS_NAME, put_name, get_any_name};
+const struct field_codec field_prefix = {"prefix", FIELDS_NAME, put_name, get_prefix};
+const struct field_codec field_bucket = {"bucket", 1, put_bucket, get_bucket};
 
 void fields_get_key(struct cbor_reader *r, char out[NAME_KEY_MAX + 1], size_t *ret_size) {
     size_t size = 0;
@@ -165,64 +188,15 @@ void fields_get_system(struct cbor_reader *r, struct system_part *out) {
     cbor_require(r, !system_is_blank(out));
 }
 
-void fields_get_fence(struct cbor_reader *r, struct fence *out) {
-    cbor_expect_array(r, schema_items(&fence_schema));
-    schema_get(&fence_schema, r, out);
-    cbor_require(r, out->token > 0);
-}
+/* ---- settings and leases ---- */
 
-void fields_put_bucket_settings(struct buf *b, const struct bucket_settings *s) {
-    schema_encode(&bucket_settings_schema, s, b);
-}
+static const struct field settings_fields[] = {F_FIXED(struct swarm_settings, swarm),
+                                               F_RANGE(struct swarm_settings, bits, 0, RING_BITS_MAX),
+                                               F_RANGE(struct swarm_settings, replicas, 1, PLACEMENT_REPLICAS_MAX)};
+const struct schema swarm_settings_schema = {SCHEMA(struct swarm_settings, settings_fields)};
 
-void fields_get_bucket_settings(struct cbor_reader *r, struct bucket_settings *out) {
-    cbor_expect_array(r, bucket_settings_schema.count);
-    schema_get(&bucket_settings_schema, r, out);
-}
-
-/* ---- fields of the root group ---- */
-
-void fields_put_settings(struct buf *b, const struct swarm_settings *s) {
-    CHECK(s->bits <= RING_BITS_MAX);
-    CHECK(s->replicas > 0 && s->replicas <= PLACEMENT_REPLICAS_MAX);
-    cbor_put_bytes(b, s->swarm, sizeof(s->swarm));
-    cbor_put_uint(b, s->bits);
-    cbor_put_uint(b, s->replicas);
-}
-
-void fields_get_settings(struct cbor_reader *r, struct swarm_settings *out) {
-    cbor_get_fixed(r, out->swarm, sizeof(out->swarm));
-    out->bits = (uint32_t)cbor_get_uint(r, RING_BITS_MAX);
-    out->replicas = (uint32_t)cbor_get_uint(r, PLACEMENT_REPLICAS_MAX);
-    out->protocol = 0;
-    cbor_require(r, out->replicas > 0);
-}
-
-void fields_get_member(struct cbor_reader *r, struct member *out) {
-    CHECK(r->offset <= r->size);
-    *out = (struct member){0};
-    schema_get_array(&member_row_schema, r, out);
-}
-
-void fields_put_versioned_array(struct buf *out, uint64_t fields, uint32_t protocol) {
-    cbor_put_array(out, fields + (protocol != 0));
-}
-
-bool fields_get_versioned_array(struct cbor_reader *r, uint64_t fields) {
-    uint64_t count = cbor_get_array(r, fields + 1);
-    cbor_require(r, count >= fields);
-    return count > fields;
-}
-
-void fields_put_protocol(struct buf *out, uint32_t protocol) {
-    CHECK(protocol == 0 || protocol > PROTOCOL_BASE);
-    if (protocol != 0) {
-        cbor_put_uint(out, protocol);
-    }
-}
-
-uint32_t fields_get_protocol(struct cbor_reader *r) {
-    uint32_t protocol = (uint32_t)cbor_get_uint(r, UINT32_MAX);
-    cbor_require(r, protocol > PROTOCOL_BASE);
-    return protocol;
+bool fields_are_leases(struct space_bytes encoded) {
+    struct lease_name all[LEASES_MAX];
+    uint32_t count = 0;
+    return leases_decode(encoded, all, &count) == 0 && count > 0;
 }

@@ -6,14 +6,20 @@
 #include "node/machine/command.h"
 #include "node/wire/fields.h"
 
+/* A field for items that depend on several members. Its codec gets the whole struct. */
+#define F_WHOLE(by) \
+    { .name = #by, .type = FIELD_OWN, .codec = &(by) }
+/* A protocol version above the base. As a later field it may also be 0, and is then omitted. */
+#define F_PROTOCOL(owner, member) F_RANGE(owner, member, PROTOCOL_BASE + 1, UINT32_MAX)
+
 /* Two items: bucket, key. */
 #define FIELDS_NAME 2
 void fields_put_name(struct buf *b, const struct name *n);
-void fields_get_name(struct cbor_reader *r, struct name *out);
-void fields_get_any_name(struct cbor_reader *r, struct name *out); /* Also accepts the name of an upload's row. */
+void fields_get_any_name(struct cbor_reader *r, struct name *out); /* A file's name, or that of an upload's row. */
 void fields_get_bucket(struct cbor_reader *r, struct name *out);   /* One item; leaves the key unchanged. */
-/* Reads a bucket and a key prefix, which is any text of at most NAME_KEY_MAX bytes and may be empty. */
-void fields_get_prefix(struct cbor_reader *r, struct name *out);
+/* For a member of type struct name. field_name accepts only a file's name. field_prefix accepts a bucket and any text
+ * of at most NAME_KEY_MAX bytes, which may be empty. */
+extern const struct field_codec field_name, field_any_name, field_prefix, field_bucket;
 /* Reads a key into the caller's array, and terminates it. */
 void fields_get_key(struct cbor_reader *r, char out[NAME_KEY_MAX + 1], size_t *ret_size);
 
@@ -49,25 +55,10 @@ void fields_get_attributes(struct cbor_reader *r, struct attributes *out);
 /* One item, of system_schema; must not be blank. */
 void fields_get_system(struct cbor_reader *r, struct system_part *out);
 
-/* One item, of fence_schema; the token must not be 0. */
-void fields_get_fence(struct cbor_reader *r, struct fence *out);
+/* Lacks the protocol version, which is a later field of each enclosing array. */
+extern const struct schema swarm_settings_schema;
 
-void fields_put_bucket_settings(struct buf *b, const struct bucket_settings *s);
-void fields_get_bucket_settings(struct cbor_reader *r, struct bucket_settings *out);
-
-/* Three items. */
-#define FIELDS_SETTINGS 3
-void fields_put_settings(struct buf *b, const struct swarm_settings *s);
-void fields_get_settings(struct cbor_reader *r, struct swarm_settings *out);
-
-void fields_get_member(struct cbor_reader *r, struct member *out);
-
-/* Begins an array of `fields` items and, above the base version, a last one for the protocol version. The reader
- * returns whether that item is there. */
-void fields_put_versioned_array(struct buf *out, uint64_t fields, uint32_t protocol);
-bool fields_get_versioned_array(struct cbor_reader *r, uint64_t fields);
-/* The base version is omitted. */
-void fields_put_protocol(struct buf *out, uint32_t protocol);
-uint32_t fields_get_protocol(struct cbor_reader *r);
+/* Whether the bytes are an encoded list of at least one lease. */
+bool fields_are_leases(struct space_bytes encoded);
 
 #endif

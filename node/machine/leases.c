@@ -152,20 +152,12 @@ static int leases(struct applying *a, const struct command *c, struct command_re
     return rc;
 }
 
-static void put_leases(const struct command *c, struct buf *out) {
-    cbor_put_uint(out, c->u.leases.verdict);
-    cbor_put_uint(out, c->u.leases.term);
-    cbor_put_bytes(out, c->u.leases.leases.bytes, c->u.leases.leases.size);
-}
+static const struct field leases_fields[] = {
+    F_RANGE(struct command, u.leases.verdict, 0, LEASES_VERDICTS - 1), F_UINT(struct command, u.leases.term),
+    F_BYTES(struct command, u.leases.leases.bytes, u.leases.leases.size, MACHINE_ROW_MAX)};
 
-static void get_leases(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    struct lease_name all[LEASES_MAX];
-    uint32_t count = 0;
-    (void)space;
-    out->u.leases.verdict = (enum leases_verdict)cbor_get_uint(r, LEASES_VERDICTS - 1);
-    out->u.leases.term = cbor_get_uint(r, UINT64_MAX);
-    out->u.leases.leases.bytes = cbor_get_bytes(r, MACHINE_ROW_MAX, &out->u.leases.leases.size);
-    cbor_require(r, !r->error && leases_decode(out->u.leases.leases, all, &count) == 0 && count > 0);
+static bool leases_valid(const struct command *c) {
+    return fields_are_leases(c->u.leases.leases);
 }
 
 bool machine_leases_belong(const struct machine_arc *arc, struct space_bytes leases) {
@@ -185,9 +177,5 @@ static bool leases_belong(const struct machine_arc *arc, const struct command *c
     return machine_leases_belong(arc, c->u.leases.leases);
 }
 
-const struct command_row command_leases = {.fields = 3,
-                                           .put = put_leases,
-                                           .get = get_leases,
-                                           .belongs = leases_belong,
-                                           .apply = leases,
-                                           .traits = COMMAND_OF_TXN};
+const struct command_row command_leases = {COMMAND_FIELDS(leases_fields), .valid = leases_valid,
+                                           .belongs = leases_belong, .apply = leases, .traits = COMMAND_OF_TXN};

@@ -266,26 +266,13 @@ static int chunk_mark(struct applying *a, const struct command *c, struct comman
     return rc ? rc : applying_effect(a, EFFECT_CHUNK_MARKED, digest, NULL);
 }
 
-static void put_mark(const struct command *c, struct buf *out) {
-    CHECK(c->u.mark.k >= K_MIN && c->u.mark.k <= SHARD_K_MAX);
-    fields_put_digest(out, &c->u.mark.digest);
-    cbor_put_uint(out, c->u.mark.k);
-    cbor_put_uint(out, c->u.mark.config_index);
-    cbor_put_uint(out, c->u.mark.since);
-}
-
-static void get_mark(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    fields_get_digest(r, &out->u.mark.digest);
-    out->u.mark.k = (uint8_t)cbor_get_uint(r, SHARD_K_MAX);
-    cbor_require(r, out->u.mark.k >= K_MIN);
-    out->u.mark.config_index = cbor_get_uint(r, UINT64_MAX);
-    out->u.mark.since = cbor_get_uint(r, UINT64_MAX);
-}
+static const struct field command_fields[] = {
+    F_FIXED(struct command, u.mark.digest), F_RANGE(struct command, u.mark.k, K_MIN, SHARD_K_MAX),
+    F_UINT(struct command, u.mark.config_index), F_UINT(struct command, u.mark.since)};
 
 static bool mark_belongs(const struct machine_arc *arc, const struct command *c) {
     return machine_arc_holds(arc, ring_position(&c->u.mark.digest));
 }
 
-const struct command_row command_chunk_mark = {
-    .fields = 4, .put = put_mark, .get = get_mark, .belongs = mark_belongs, .apply = chunk_mark};
+const struct command_row command_chunk_mark = {COMMAND_FIELDS(command_fields), .belongs = mark_belongs,
+                                               .apply = chunk_mark};

@@ -94,20 +94,9 @@ static int name_update(struct applying *a, const struct command *c, struct comma
 
 /* ---- the command's row ---- */
 
-static void put_update(const struct command *c, struct buf *out) {
-    fields_put_name(out, &c->u.update.name);
-    fields_put_version(out, &c->u.update.version);
-    cbor_put_bool(out, c->u.update.as_object);
-    schema_encode(&attributes_update_schema, &c->u.update.change, out);
-}
-
-static void get_update(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    fields_get_name(r, &out->u.update.name);
-    fields_get_version(r, &out->u.update.version);
-    out->u.update.as_object = cbor_get_bool(r);
-    schema_get_array(&attributes_update_schema, r, &out->u.update.change);
-}
+static const struct field update_fields[] = {
+    F_OWN(struct command, u.update.name, field_name), F_FIXED(struct command, u.update.version),
+    F_BOOL(struct command, u.update.as_object), F_STRUCT(struct command, u.update.change, attributes_update_schema)};
 
 static bool update_belongs(const struct machine_arc *arc, const struct command *c) {
     return machine_arc_holds(arc, name_position(&c->u.update.name));
@@ -122,10 +111,6 @@ static void claim_update(const struct command *c, struct claims *out) {
     claims_name(&c->u.update.name, true, out);
 }
 
-const struct command_row command_name_update = {.fields = FIELDS_NAME + 3,
-                                                .put = put_update,
-                                                .get = get_update,
-                                                .belongs = update_belongs,
-                                                .apply = name_update,
-                                                .adds_bytes = update_adds_bytes,
+const struct command_row command_name_update = {COMMAND_FIELDS(update_fields), .belongs = update_belongs,
+                                                .apply = name_update, .adds_bytes = update_adds_bytes,
                                                 .claims = claim_update};

@@ -510,89 +510,20 @@ static void get_name_put(struct cbor_reader *r, struct chunk_ref *space, struct 
                         (out->u.put.size == 0 && memcmp(n->upload, &out->u.put.version, sizeof(n->upload)) == 0));
 }
 
-static bool has_attributes(const struct command *c) {
-    return attributes_are_known(&c->u.put.attributes);
-}
-
-static void put_attributes(const struct command *c, struct buf *out) {
-    fields_put_attributes(out, &c->u.put.attributes);
-}
-
-static void get_attributes(struct cbor_reader *r, struct command *out) {
-    fields_get_attributes(r, &out->u.put.attributes);
-}
-
-static bool has_since(const struct command *c) {
-    return c->u.put.since_ms > 0;
-}
-
-static void put_since(const struct command *c, struct buf *out) {
-    cbor_put_uint(out, c->u.put.since_ms);
-}
-
-static void get_since(struct cbor_reader *r, struct command *out) {
-    out->u.put.since_ms = cbor_get_uint(r, UINT64_MAX);
-}
-
 static bool has_fence(const struct command *c) {
     return c->u.put.fence.token > 0;
 }
 
-static void put_fence(const struct command *c, struct buf *out) {
-    schema_encode(&fence_schema, &c->u.put.fence, out);
-}
+static const struct field completion_fields[] = {F_FIXED(struct upload_completion, upload),
+                                                 F_FIXED(struct upload_completion, pieces)};
+static const struct schema completion_schema = {SCHEMA(struct upload_completion, completion_fields)};
 
-static void get_fence(struct cbor_reader *r, struct command *out) {
-    schema_get_array(&fence_schema, r, &out->u.put.fence);
-}
-
-static bool is_object(const struct command *c) {
-    return c->u.put.as_object;
-}
-
-static void put_as_object(const struct command *c, struct buf *out) {
-    cbor_put_bool(out, c->u.put.as_object);
-}
-
-static void get_as_object(struct cbor_reader *r, struct command *out) {
-    out->u.put.as_object = cbor_get_bool(r);
-}
-
-static bool has_system(const struct command *c) {
-    return !system_is_blank(&c->u.put.attributes.system);
-}
-
-static void put_system(const struct command *c, struct buf *out) {
-    schema_encode(&system_schema, &c->u.put.attributes.system, out);
-}
-
-static void get_system(struct cbor_reader *r, struct command *out) {
-    schema_get_array(&system_schema, r, &out->u.put.attributes.system);
-}
-
-static void put_completion(const struct command *c, struct buf *out) {
-    cbor_put_array(out, 2);
-    fields_put_version(out, &c->u.put.completes.upload);
-    fields_put_digest(out, &c->u.put.completes.pieces);
-}
-
-static void get_completion(struct cbor_reader *r, struct command *out) {
-    cbor_expect_array(r, 2);
-    fields_get_version(r, &out->u.put.completes.upload);
-    fields_get_digest(r, &out->u.put.completes.pieces);
-    cbor_require(r, !name_is_upload(&out->u.put.name));
+static bool put_valid(const struct command *c) {
+    return !completes_upload(c) || !name_is_upload(&c->u.put.name);
 }
 
 static bool has_removal_fence(const struct command *c) {
     return c->u.rm.fence.token > 0;
-}
-
-static void put_removal_fence(const struct command *c, struct buf *out) {
-    schema_encode(&fence_schema, &c->u.rm.fence, out);
-}
-
-static void get_removal_fence(struct cbor_reader *r, struct command *out) {
-    schema_get_array(&fence_schema, r, &out->u.rm.fence);
 }
 
 static const struct field object_removal_fields[] = {F_BOOL(struct command, u.rm.as_object),
@@ -600,69 +531,27 @@ static const struct field object_removal_fields[] = {F_BOOL(struct command, u.rm
                                                      F_BOOL(struct command, u.rm.bypass_governance)};
 static const struct schema object_removal_schema = {SCHEMA(struct command, object_removal_fields)};
 
-static bool has_object_removal(const struct command *c) {
-    return !schema_is_blank(&object_removal_schema, c);
-}
+static const struct field settle_fields[] = {F_OWN(struct command, u.version.name, field_any_name),
+                                             F_FIXED(struct command, u.version.version)};
+static const struct field keep_fields[] = {F_OWN(struct command, u.version.name, field_any_name),
+                                           F_FIXED(struct command, u.version.version),
+                                           F_UINT(struct command, u.version.lasts_ms)};
 
-static void put_object_removal(const struct command *c, struct buf *out) {
-    schema_encode(&object_removal_schema, c, out);
-}
-
-static void get_object_removal(struct cbor_reader *r, struct command *out) {
-    schema_get_array(&object_removal_schema, r, out);
-}
-
-static void put_keep(const struct command *c, struct buf *out) {
-    command_put_version(c, out);
-    cbor_put_uint(out, c->u.version.lasts_ms);
-}
-
-static void get_keep(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    command_get_version(r, space, out);
-    out->u.version.lasts_ms = cbor_get_uint(r, VERSION_KEEP_MAX_MS);
-}
-
-static bool has_removal(const struct command *c) {
-    return c->u.rm.removal != REMOVAL_KEEPS;
-}
-
-static void put_removal(const struct command *c, struct buf *out) {
-    cbor_put_uint(out, c->u.rm.removal);
-}
-
-static void get_removal(struct cbor_reader *r, struct command *out) {
-    out->u.rm.removal = (enum name_removal)cbor_get_uint(r, REMOVAL_MOVED);
-}
-
-static void put_restore(const struct command *c, struct buf *out) {
-    command_put_version(c, out);
-    cbor_put_bool(out, c->u.version.if_gone);
+static bool keep_valid(const struct command *c) {
+    return command_has_version(c) && c->u.version.lasts_ms <= VERSION_KEEP_MAX_MS;
 }
 
 /* Accepts a version of zeros, which selects the newest. */
-static void get_restore(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    fields_get_name(r, &out->u.version.name);
-    fields_get_version(r, &out->u.version.version);
-    out->u.version.if_gone = cbor_get_bool(r);
-}
+static const struct field restore_fields[] = {F_OWN(struct command, u.version.name, field_name),
+                                              F_FIXED(struct command, u.version.version),
+                                              F_BOOL(struct command, u.version.if_gone)};
 
-static void get_name_check(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    fields_get_name(r, &out->u.rm.name);
-    out->u.rm.condition = (enum name_condition)cbor_get_uint(r, CONDITION_MATCH);
-    fields_get_version(r, &out->u.rm.match);
-}
+static const struct field rm_fields[] = {F_OWN(struct command, u.rm.name, field_name),
+                                         F_RANGE(struct command, u.rm.condition, 0, CONDITION_MATCH),
+                                         F_FIXED(struct command, u.rm.match)};
 
-static void put_name_rm(const struct command *c, struct buf *out) {
-    fields_put_name(out, &c->u.rm.name);
-    cbor_put_uint(out, c->u.rm.condition);
-    fields_put_version(out, &c->u.rm.match);
-}
-
-static void get_name_rm(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    get_name_check(r, space, out);
-    cbor_require(r, out->u.rm.condition != CONDITION_ABSENT);
+static bool rm_valid(const struct command *c) {
+    return c->u.rm.condition != CONDITION_ABSENT;
 }
 
 static bool put_belongs(const struct machine_arc *arc, const struct command *c) {
@@ -698,59 +587,45 @@ static bool put_is_blind(const struct command *c, struct version *ret_version) {
            !object_lock_is_set(&c->u.put.attributes.system.lock);
 }
 
-static const struct command_later put_laters[] = {{has_attributes, put_attributes, get_attributes},
-                                                  {has_since, put_since, get_since},
-                                                  {has_fence, put_fence, get_fence},
-                                                  {is_object, put_as_object, get_as_object},
-                                                  {has_system, put_system, get_system},
-                                                  {completes_upload, put_completion, get_completion},
-                                                  {0}};
+static const struct command_later put_laters[] = {
+    {F_STRUCT(struct command, u.put.attributes, attributes_schema), NULL},
+    {F_UINT(struct command, u.put.since_ms), NULL},
+    {F_STRUCT(struct command, u.put.fence, fence_schema), has_fence},
+    {F_BOOL(struct command, u.put.as_object), NULL},
+    {F_STRUCT(struct command, u.put.attributes.system, system_schema), NULL},
+    {F_STRUCT(struct command, u.put.completes, completion_schema), completes_upload},
+    COMMAND_LATER_END};
 
 const struct command_row command_name_put = {
-    .fields = FIELDS_NAME + 5 + FIELDS_CONTENT,
-    .later = put_laters,
+    .items = FIELDS_NAME + 5 + FIELDS_CONTENT,
     .put = put_name_put,
     .get = get_name_put,
+    .later = put_laters,
+    .valid = put_valid,
     .belongs = put_belongs,
     .apply = name_put,
     .traits = COMMAND_ADDS_BYTES | COMMAND_DEFERRABLE | COMMAND_MAY_HOLD,
     .is_blind = put_is_blind,
     .claims = claim_put,
 };
-static const struct command_later removal_laters[] = {{has_removal, put_removal, get_removal},
-                                                      {has_removal_fence, put_removal_fence, get_removal_fence},
-                                                      {has_object_removal, put_object_removal, get_object_removal},
-                                                      {current_counts_return, current_put_return, current_get_return},
-                                                      {0}};
-static const struct command_later restore_laters[] = {{current_counts_return, current_put_return, current_get_return},
-                                                      {0}};
+static const struct command_later removal_laters[] = {
+    {F_RANGE(struct command, u.rm.removal, 0, REMOVAL_MOVED), NULL},
+    {F_STRUCT(struct command, u.rm.fence, fence_schema), has_removal_fence},
+    {{.name = "object", .type = FIELD_STRUCT, .schema = &object_removal_schema}, NULL},
+    {F_BOOL(struct command, counts_return), NULL},
+    COMMAND_LATER_END};
+static const struct command_later restore_laters[] = {{F_BOOL(struct command, counts_return), NULL}, COMMAND_LATER_END};
 
-const struct command_row command_name_rm = {.fields = FIELDS_NAME + 2,
-                                            .later = removal_laters,
-                                            .put = put_name_rm,
-                                            .get = get_name_rm,
-                                            .belongs = rm_belongs,
-                                            .apply = name_rm,
-                                            .traits = COMMAND_MAY_HOLD,
-                                            .claims = claim_rm};
-const struct command_row command_name_check = {.fields = FIELDS_NAME + 2,
-                                               .put = put_name_rm,
-                                               .get = get_name_check,
-                                               .belongs = rm_belongs,
-                                               .apply = name_check,
+const struct command_row command_name_rm = {
+    COMMAND_FIELDS(rm_fields), .later = removal_laters,    .valid = rm_valid, .belongs = rm_belongs,
+    .apply = name_rm,          .traits = COMMAND_MAY_HOLD, .claims = claim_rm};
+const struct command_row command_name_check = {COMMAND_FIELDS(rm_fields), .belongs = rm_belongs, .apply = name_check,
                                                .claims = claim_rm};
-const struct command_row command_name_restore = {.fields = FIELDS_NAME + 2,
-                                                 .later = restore_laters,
-                                                 .put = put_restore,
-                                                 .get = get_restore,
-                                                 .belongs = version_belongs,
-                                                 .apply = name_restore,
+const struct command_row command_name_restore = {COMMAND_FIELDS(restore_fields), .later = restore_laters,
+                                                 .belongs = version_belongs, .apply = name_restore,
                                                  .claims = claim_version};
-const struct command_row command_version_settle = {.fields = FIELDS_NAME + 1,
-                                                   .put = command_put_version,
-                                                   .get = command_get_version,
-                                                   .belongs = version_belongs,
-                                                   .apply = version_settle,
+const struct command_row command_version_settle = {COMMAND_FIELDS(settle_fields), .valid = command_has_version,
+                                                   .belongs = version_belongs, .apply = version_settle,
                                                    .claims = claim_version};
-const struct command_row command_version_keep = {
-    .fields = FIELDS_NAME + 2, .put = put_keep, .get = get_keep, .belongs = version_belongs, .apply = version_keep};
+const struct command_row command_version_keep = {COMMAND_FIELDS(keep_fields), .valid = keep_valid,
+                                                 .belongs = version_belongs, .apply = version_keep};

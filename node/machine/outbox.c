@@ -27,8 +27,8 @@ static bool belongs(const struct machine_arc *arc, const struct command *c) {
     return machine_arc_holds(arc, name_position(&c->u.version.name));
 }
 
-const struct command_row command_outbox_done = {.fields = FIELDS_NAME + 1,
-                                                .put = command_put_version,
-                                                .get = command_get_version,
-                                                .belongs = belongs,
-                                                .apply = outbox_done};
+static const struct field done_fields[] = {F_OWN(struct command, u.version.name, field_any_name),
+                                           F_FIXED(struct command, u.version.version)};
+
+const struct command_row command_outbox_done = {COMMAND_FIELDS(done_fields), .valid = command_has_version,
+                                                .belongs = belongs, .apply = outbox_done};

@@ -11,10 +11,8 @@
 
 #define PAGE_HEAD_FIELDS 3 /* status, more, count */
 #define PAGE_ROWS_MAX (1 + MEMBERS_MAX)
-#define LIST_FIELDS 6
 #define REF_FIELDS (5 + FIELDS_NAME) /* Plus k, if the reference is coded. */
 #define OUTBOX_FIELDS 3
-#define SETTINGS_FIELDS (FIELDS_SETTINGS + 1)
 #define MEMBER_ROW_MAX 512
 #define TICKET_ROW_FIELDS 2
 #define PAST_ROW_FIELDS (FIELDS_NAME + 1)
@@ -23,6 +21,46 @@
 
 /* The longest page is the member table. */
 #define PAGE_LIMIT (PAGE_ROWS_MAX * MEMBER_ROW_MAX)
+
+/* ---- schemas of rows ---- */
+
+static void put_key(const void *value, struct buf *out) {
+    const struct list_entry *e = value;
+    cbor_put_text(out, e->key, e->key_size);
+}
+
+static void get_key(struct cbor_reader *r, void *value) {
+    struct list_entry *e = value;
+    fields_get_key(r, e->key, &e->key_size);
+    cbor_require(r, e->key_size > 0);
+}
+
+static const struct field_codec key_codec = {"key", 1, put_key, get_key};
+static const struct field list_fields[] = {F_WHOLE(key_codec),
+                                           F_FIXED(struct list_entry, version),
+                                           F_UINT(struct list_entry, size),
+                                           F_UINT(struct list_entry, modified_ms),
+                                           F_FIXED(struct list_entry, digest),
+                                           F_STRUCT(struct list_entry, attributes, attributes_schema),
+                                           F_UINT(struct list_entry, ended_ms),
+                                           F_STRUCT(struct list_entry, attributes.system, system_schema)};
+static const struct schema list_schema = {SCHEMA(struct list_entry, list_fields), .later = 2};
+
+static const struct field past_fields[] = {F_OWN(struct past_row, name, field_any_name), F_BOOL(struct past_row, over)};
+static const struct schema past_schema = {SCHEMA(struct past_row, past_fields)};
+
+static const struct field settings_fields[] = {F_PART(struct root_value, settings, swarm_settings_schema),
+                                               F_UINT(struct root_value, epoch),
+                                               F_PROTOCOL(struct root_value, settings.protocol)};
+static const struct schema settings_schema = {SCHEMA(struct root_value, settings_fields), .later = 1};
+
+struct lease_row {
+    struct lease_name name;
+    struct lease_value value;
+};
+static const struct field lease_fields[] = {F_FIXED(struct lease_row, name.space), F_UINT(struct lease_row, name.lease),
+                                            F_STRUCT(struct lease_row, value, lease_value_schema)};
+static const struct schema lease_schema = {SCHEMA(struct lease_row, lease_fields)};
 
 /* ---- writing ---- */
 
@@ -73,20 +111,7 @@ static struct buf *begin_row(struct page *p, uint64_t fields) {
 }
 
 void page_put_list(struct page *p, const struct list_entry *e) {
-    unsigned optional = !system_is_blank(&e->attributes.system) ? 2 : e->ended_ms > 0;
-    struct buf *b = begin_row(p, LIST_FIELDS + optional);
-    cbor_put_text(b, e->key, e->key_size);
-    fields_put_version(b, &e->version);
-    cbor_put_uint(b, e->size);
-    cbor_put_uint(b, e->modified_ms);
-    fields_put_digest(b, &e->digest);
-    fields_put_attributes(b, &e->attributes);
-    if (optional > 0) {
-        cbor_put_uint(b, e->ended_ms);
-    }
-    if (optional > 1) {
-        schema_encode(&system_schema, &e->attributes.system, b);
-    }
+    schema_encode(&list_schema, e, begin_row(p, 0));
 }
 
 static uint64_t entry_fields(enum entry_kind kind) {
@@ -111,9 +136,7 @@ void page_put_entry(struct page *p, const struct list_entry *e) {
 }
 
 void page_put_upload(struct page *p, const struct past_row *row) {
-    struct buf *b = begin_row(p, PAST_ROW_FIELDS);
-    fields_put_name(b, &row->name);
-    cbor_put_bool(b, row->over);
+    schema_encode(&past_schema, row, begin_row(p, 0));
 }
 
 void page_put_ref(struct page *p, const struct digest *d, const struct version *v, const struct ref_value *value,
@@ -144,11 +167,7 @@ void page_put_outbox(struct page *p, uint64_t position, const struct version *v,
 
 void page_put_settings(struct page *p, const struct root_value *root) {
     CHECK(p->count == 0);
-    struct buf *b = begin_row(p, 0);
-    fields_put_versioned_array(b, SETTINGS_FIELDS, root->settings.protocol);
-    fields_put_settings(b, &root->settings);
-    cbor_put_uint(b, root->epoch);
-    fields_put_protocol(b, root->settings.protocol);
+    schema_encode(&settings_schema, root, begin_row(p, 0));
 }
 
 void page_put_member(struct page *p, struct slice value) {
@@ -239,32 +258,16 @@ static int row_end(struct page_reader *p, const struct cbor_reader *r) {
     return r->error;
 }
 
-int page_list_next(struct page_reader *p, struct list_entry *out) {
-    struct cbor_reader r;
-    struct list_entry e = {0};
-    int rc = row_begin(p, &r);
-    if (rc != 0) {
-        return rc;
-    }
-    uint64_t fields = cbor_get_array(&r, LIST_FIELDS + 2);
-    cbor_require(&r, fields >= LIST_FIELDS);
-    fields_get_key(&r, e.key, &e.key_size);
-    cbor_require(&r, e.key_size > 0);
-    fields_get_version(&r, &e.version);
-    e.size = cbor_get_uint(&r, UINT64_MAX);
-    e.modified_ms = cbor_get_uint(&r, UINT64_MAX);
-    fields_get_digest(&r, &e.digest);
-    fields_get_attributes(&r, &e.attributes);
-    e.ended_ms = fields > LIST_FIELDS ? cbor_get_uint(&r, UINT64_MAX) : 0;
-    cbor_require(&r, fields != LIST_FIELDS + 1 || e.ended_ms > 0);
-    if (fields > LIST_FIELDS + 1) {
-        fields_get_system(&r, &e.attributes.system);
-    }
-    rc = row_end(p, &r);
-    if (rc == 0) {
-        *out = e;
-    }
+static int row_next(struct page_reader *p, const struct schema *s, void *out) {
+    struct rows_reader rows = {s, p->bytes, p->size, p->offset, p->left};
+    int rc = rows_next(&rows, out);
+    p->offset = rows.offset;
+    p->left = rows.left;
     return rc;
+}
+
+int page_list_next(struct page_reader *p, struct list_entry *out) {
+    return row_next(p, &list_schema, out);
 }
 
 int page_entry_next(struct page_reader *p, struct list_entry *out) {
@@ -346,20 +349,11 @@ int page_outbox_next(struct page_reader *p, struct chunk_ref *space, struct outb
 }
 
 int page_root_settings(struct page_reader *p, struct swarm_settings *out, uint64_t *ret_epoch) {
-    struct cbor_reader r;
-    struct swarm_settings settings;
-    int rc = row_begin(p, &r);
-    if (rc != 0) {
-        return rc;
-    }
-    bool versioned = fields_get_versioned_array(&r, SETTINGS_FIELDS);
-    fields_get_settings(&r, &settings);
-    uint64_t epoch = cbor_get_uint(&r, UINT64_MAX);
-    settings.protocol = versioned ? fields_get_protocol(&r) : 0;
-    rc = row_end(p, &r);
+    struct root_value root;
+    int rc = row_next(p, &settings_schema, &root);
     if (rc == 0) {
-        *out = settings;
-        *ret_epoch = epoch;
+        *out = root.settings;
+        *ret_epoch = root.epoch;
     }
     return rc;
 }
@@ -393,14 +387,7 @@ int page_number_next(struct page_reader *p, uint64_t *ret_number) {
 }
 
 int page_access_next(struct page_reader *p, struct access_record *out) {
-    struct cbor_reader r;
-    int rc = row_begin(p, &r);
-    if (rc != 0) {
-        return rc;
-    }
-    *out = (struct access_record){0};
-    schema_get_array(&access_record_schema, &r, out);
-    return row_end(p, &r);
+    return row_next(p, &access_record_schema, out);
 }
 
 int page_ticket_next(struct page_reader *p, struct ticket_row *out) {
@@ -421,20 +408,7 @@ int page_ticket_next(struct page_reader *p, struct ticket_row *out) {
 }
 
 int page_past_next(struct page_reader *p, struct past_row *out) {
-    struct cbor_reader r;
-    struct past_row row;
-    int rc = row_begin(p, &r);
-    if (rc != 0) {
-        return rc;
-    }
-    cbor_expect_array(&r, PAST_ROW_FIELDS);
-    fields_get_any_name(&r, &row.name);
-    row.over = cbor_get_bool(&r);
-    rc = row_end(p, &r);
-    if (rc == 0) {
-        *out = row;
-    }
-    return rc;
+    return row_next(p, &past_schema, out);
 }
 
 int page_bucket_next(struct page_reader *p, struct bucket_row *out) {
@@ -482,50 +456,18 @@ int page_space_next(struct page_reader *p, struct space_entry *out) {
 }
 
 int page_lease_next(struct page_reader *p, struct lease_entry *out) {
-    struct cbor_reader r;
-    struct lease_entry e = {0};
-    struct lease_value value = {0};
-    int rc = row_begin(p, &r);
-    if (rc != 0) {
-        return rc;
-    }
-    cbor_expect_array(&r, LEASE_ROW_FIELDS);
-    fields_get_digest(&r, &e.name.space);
-    e.name.lease = cbor_get_uint(&r, UINT64_MAX);
-    cbor_expect_array(&r, schema_items(&lease_value_schema));
-    schema_get(&lease_value_schema, &r, &value);
-    rc = row_end(p, &r);
+    struct lease_row row;
+    int rc = row_next(p, &lease_schema, &row);
     if (rc == 0) {
-        e.lasts_ms = value.lasts_ms;
-        e.doubted_ms = value.doubted_ms;
-        *out = e;
+        *out = (struct lease_entry){row.name, row.value.lasts_ms, row.value.doubted_ms};
     }
     return rc;
 }
 
 int page_txn_next(struct page_reader *p, struct txn_row *out) {
-    struct cbor_reader r;
-    struct txn_row row = {0};
-    int rc = row_begin(p, &r);
-    if (rc != 0) {
-        return rc;
-    }
-    cbor_expect_array(&r, schema_items(&txn_row_schema));
-    schema_get(&txn_row_schema, &r, &row);
-    rc = row_end(p, &r);
-    if (rc == 0) {
-        *out = row;
-    }
-    return rc;
+    return row_next(p, &txn_row_schema, out);
 }
 
 int page_fence_next(struct page_reader *p, struct fence_entry *out) {
-    struct cbor_reader r;
-    int rc = row_begin(p, &r);
-    if (rc != 0) {
-        return rc;
-    }
-    *out = (struct fence_entry){0};
-    schema_get_array(&fence_entry_schema, &r, out);
-    return row_end(p, &r);
+    return row_next(p, &fence_entry_schema, out);
 }

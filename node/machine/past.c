@@ -4,8 +4,9 @@
 #include "node/machine/command_row_internal.h"
 #include "node/machine/past_internal.h"
 
-#define PAST_BYTES_MAX (1u << 20) /* A command stops expiring versions once it has processed this many bytes of rows. \
-                                   */
+#define PAST_BYTES_MAX                                                                             \
+    (1u << 20) /* A command stops expiring versions once it has processed this many bytes of rows. \
+                */
 
 static int first_of(struct applying *a, const struct name *n, struct row_key *ret_name, struct slice *ret_key) {
     struct row_key from;
@@ -173,26 +174,14 @@ static int past_expire(struct applying *a, const struct command *c, struct comma
 
 /* ---- encoding and command row ---- */
 
-static void put_expire(const struct command *c, struct buf *out) {
-    fields_put_name(out, &c->u.past.first);
-    fields_put_name(out, &c->u.past.last);
-    cbor_put_bool(out, c->u.past.no_room);
-}
-
-static void get_expire(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    fields_get_name(r, &out->u.past.first);
-    fields_get_name(r, &out->u.past.last);
-    out->u.past.no_room = cbor_get_bool(r);
-}
+static const struct field expire_fields[] = {F_OWN(struct command, u.past.first, field_name),
+                                             F_OWN(struct command, u.past.last, field_name),
+                                             F_BOOL(struct command, u.past.no_room)};
 
 static bool expire_belongs(const struct machine_arc *arc, const struct command *c) {
     return machine_arc_holds(arc, name_position(&c->u.past.first)) &&
            machine_arc_holds(arc, name_position(&c->u.past.last));
 }
 
-const struct command_row command_past_expire = {.fields = 2 * FIELDS_NAME + 1,
-                                                .put = put_expire,
-                                                .get = get_expire,
-                                                .belongs = expire_belongs,
+const struct command_row command_past_expire = {COMMAND_FIELDS(expire_fields), .belongs = expire_belongs,
                                                 .apply = past_expire};

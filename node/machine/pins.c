@@ -72,25 +72,17 @@ static int version_pin(struct applying *a, const struct command *c, struct comma
     return applying_put_row(a, TABLE_ABORTED, &key);
 }
 
-static void put_pin(const struct command *c, struct buf *out) {
-    fields_put_name(out, &c->u.pin.name);
-    fields_put_version(out, &c->u.pin.version);
-    cbor_put_uint(out, c->u.pin.reader);
-    cbor_put_uint(out, c->u.pin.lasts_ms);
-}
+static const struct field pin_fields[] = {F_OWN(struct command, u.pin.name, field_name),
+                                          F_FIXED(struct command, u.pin.version), F_UINT(struct command, u.pin.reader),
+                                          F_RANGE(struct command, u.pin.lasts_ms, 0, PIN_LASTS_MAX_MS)};
 
-static void get_pin(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    fields_get_name(r, &out->u.pin.name);
-    fields_get_version(r, &out->u.pin.version);
-    cbor_require(r, !version_is_zero(&out->u.pin.version) && !version_equal(&out->u.pin.version, &VERSION_NULL));
-    out->u.pin.reader = cbor_get_uint(r, UINT64_MAX);
-    out->u.pin.lasts_ms = cbor_get_uint(r, PIN_LASTS_MAX_MS);
+static bool pin_valid(const struct command *c) {
+    return !version_is_zero(&c->u.pin.version) && !version_equal(&c->u.pin.version, &VERSION_NULL);
 }
 
 static bool pin_belongs(const struct machine_arc *arc, const struct command *c) {
     return machine_arc_holds(arc, name_position(&c->u.pin.name));
 }
 
-const struct command_row command_version_pin = {
-    .fields = FIELDS_NAME + 3, .put = put_pin, .get = get_pin, .belongs = pin_belongs, .apply = version_pin};
+const struct command_row command_version_pin = {COMMAND_FIELDS(pin_fields), .valid = pin_valid, .belongs = pin_belongs,
+                                                .apply = version_pin};

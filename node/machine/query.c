@@ -24,9 +24,8 @@ struct asking {
 };
 
 struct query_row {
-    uint8_t fields;                                      /* Number of CBOR items after the kind. */
-    void (*put)(const struct query *q, struct buf *out); /* NULL if there are none. */
-    void (*get)(struct cbor_reader *r, struct query *q);
+    struct schema schema;                 /* The items after the kind. */
+    bool (*valid)(const struct query *q); /* Further conditions for the decoder only; may be NULL. */
     bool (*belongs)(const struct machine_arc *arc, const struct query *q); /* NULL for a query of the root group. */
     int (*answer)(const struct asking *a);
 };
@@ -285,7 +284,7 @@ static int answer_page(const struct asking *a, fill_page *fill, uint64_t count_m
     return rc;
 }
 
-/* ---- handlers, arc checks and codecs ---- */
+/* ---- handlers and arc checks ---- */
 
 static int page_of_names(const struct asking *a) {
     return answer_page(a, fill_list, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
@@ -415,261 +414,7 @@ static bool buckets_belong(const struct machine_arc *arc, const struct query *q)
     return !arc->root && (q->from_start || shard_belongs(arc, q));
 }
 
-static void put_name(const struct query *q, struct buf *out) {
-    fields_put_name(out, &q->name);
-}
-
-static void get_name(struct cbor_reader *r, struct query *q) {
-    fields_get_any_name(r, &q->name);
-}
-
-static void put_list(const struct query *q, struct buf *out) {
-    CHECK(q->after_size <= NAME_KEY_MAX);
-    fields_put_name(out, &q->name);
-    cbor_put_uint(out, q->shard);
-    cbor_put_text(out, q->after, q->after_size);
-    cbor_put_uint(out, q->limit);
-}
-
-static void get_list(struct cbor_reader *r, struct query *q) {
-    fields_get_prefix(r, &q->name);
-    q->shard = (unsigned)cbor_get_uint(r, NAME_SHARDS - 1);
-    fields_get_key(r, q->after, &q->after_size);
-    q->limit = field_get_u32(r);
-}
-
-static void put_of_version(const struct query *q, struct buf *out) {
-    fields_put_name(out, &q->name);
-    fields_put_version(out, &q->version);
-}
-
-static void get_of_version(struct cbor_reader *r, struct query *q) {
-    fields_get_any_name(r, &q->name);
-    fields_get_version(r, &q->version);
-}
-
-static void put_past(const struct query *q, struct buf *out) {
-    put_list(q, out);
-    fields_put_version(out, &q->version);
-}
-
-static void get_past(struct cbor_reader *r, struct query *q) {
-    get_list(r, q);
-    fields_get_version(r, &q->version);
-}
-
-/* With from_start, an empty name is sent. */
-static const struct name no_name;
-
-static void get_nothing(struct cbor_reader *r) {
-    size_t size = 0;
-    (void)cbor_get_text(r, 0, &size);
-}
-
-static void put_over(const struct query *q, struct buf *out) {
-    cbor_put_uint(out, q->limit);
-    cbor_put_uint(out, q->before_ms);
-    cbor_put_bool(out, q->no_room);
-    cbor_put_bool(out, q->from_start);
-    fields_put_name(out, q->from_start ? &no_name : &q->name);
-}
-
-static void get_over(struct cbor_reader *r, struct query *q) {
-    q->limit = field_get_u32(r);
-    q->before_ms = cbor_get_uint(r, UINT64_MAX);
-    q->no_room = cbor_get_bool(r);
-    q->from_start = cbor_get_bool(r);
-    if (q->from_start) {
-        get_nothing(r);
-        get_nothing(r);
-    } else {
-        fields_get_any_name(r, &q->name);
-    }
-}
-
-static void put_bucket(const struct query *q, struct buf *out) {
-    cbor_put_text(out, q->name.bucket, q->name.bucket_size);
-    cbor_put_uint(out, q->shard);
-}
-
-static void get_bucket(struct cbor_reader *r, struct query *q) {
-    fields_get_bucket(r, &q->name);
-    q->shard = (unsigned)cbor_get_uint(r, NAME_SHARDS - 1);
-}
-
-static void put_buckets(const struct query *q, struct buf *out) {
-    cbor_put_uint(out, q->limit);
-    cbor_put_bool(out, q->from_start);
-    put_bucket(q->from_start ? &(const struct query){0} : q, out);
-}
-
-static void get_buckets(struct cbor_reader *r, struct query *q) {
-    q->limit = field_get_u32(r);
-    q->from_start = cbor_get_bool(r);
-    if (q->from_start) {
-        get_nothing(r);
-        cbor_require(r, cbor_get_uint(r, 0) == 0);
-    } else {
-        get_bucket(r, q);
-    }
-}
-
-static void put_refs(const struct query *q, struct buf *out) {
-    cbor_put_uint(out, q->limit);
-    cbor_put_uint(out, q->before_ms);
-    cbor_put_bool(out, q->from_start);
-    fields_put_digest(out, &q->after_digest);
-    fields_put_version(out, &q->after_version);
-}
-
-static void get_refs(struct cbor_reader *r, struct query *q) {
-    q->limit = field_get_u32(r);
-    q->before_ms = cbor_get_uint(r, UINT64_MAX);
-    q->from_start = cbor_get_bool(r);
-    fields_get_digest(r, &q->after_digest);
-    fields_get_version(r, &q->after_version);
-}
-
-static void put_ref(const struct query *q, struct buf *out) {
-    fields_put_digest(out, &q->digest);
-    fields_put_version(out, &q->version);
-}
-
-static void get_ref(struct cbor_reader *r, struct query *q) {
-    fields_get_digest(r, &q->digest);
-    fields_get_version(r, &q->version);
-}
-
-static void put_digest(const struct query *q, struct buf *out) {
-    fields_put_digest(out, &q->digest);
-}
-
-static void get_digest(struct cbor_reader *r, struct query *q) {
-    fields_get_digest(r, &q->digest);
-}
-
-static void put_outbox(const struct query *q, struct buf *out) {
-    cbor_put_uint(out, q->limit);
-    cbor_put_bool(out, q->from_start);
-    cbor_put_uint(out, q->position);
-    fields_put_version(out, &q->version);
-}
-
-static void get_outbox(struct cbor_reader *r, struct query *q) {
-    q->limit = field_get_u32(r);
-    q->from_start = cbor_get_bool(r);
-    q->position = cbor_get_uint(r, UINT64_MAX);
-    fields_get_version(r, &q->version);
-}
-
-static void put_ticket(const struct query *q, struct buf *out) {
-    cbor_put_bytes(out, q->ticket, sizeof(q->ticket));
-}
-
-static void get_ticket(struct cbor_reader *r, struct query *q) {
-    cbor_get_fixed(r, q->ticket, sizeof(q->ticket));
-}
-
-static void put_tickets(const struct query *q, struct buf *out) {
-    cbor_put_uint(out, q->limit);
-    cbor_put_bool(out, q->from_start);
-    put_ticket(q, out);
-}
-
-static void get_tickets(struct cbor_reader *r, struct query *q) {
-    q->limit = field_get_u32(r);
-    q->from_start = cbor_get_bool(r);
-    get_ticket(r, q);
-}
-
-static void put_client(const struct query *q, struct buf *out) {
-    cbor_put_bool(out, q->from_start);
-    cbor_put_bytes(out, q->client, sizeof(q->client));
-}
-
-static void get_client(struct cbor_reader *r, struct query *q) {
-    q->from_start = cbor_get_bool(r);
-    cbor_get_fixed(r, q->client, sizeof(q->client));
-}
-
-static void put_space(const struct query *q, struct buf *out) {
-    cbor_put_text(out, q->space.bytes, q->space.size);
-    schema_put(&space_keys_schema, &q->keys, out);
-    cbor_put_text(out, q->after_key.bytes, q->after_key.size);
-    cbor_put_uint(out, q->revision);
-    cbor_put_uint(out, q->limit);
-}
-
-static void get_space(struct cbor_reader *r, struct query *q) {
-    q->space.bytes = cbor_get_text(r, SPACE_NAME_MAX, &q->space.size);
-    cbor_require(r, q->space.size > 0);
-    schema_get(&space_keys_schema, r, &q->keys);
-    cbor_require(r, !r->error && space_keys_valid(&q->keys));
-    q->after_key.bytes = cbor_get_text(r, SPACE_KEY_MAX, &q->after_key.size);
-    q->revision = cbor_get_uint(r, UINT64_MAX);
-    q->limit = field_get_u32(r);
-}
-
-static void put_leases(const struct query *q, struct buf *out) {
-    cbor_put_uint(out, q->limit);
-    cbor_put_bool(out, q->from_start);
-    fields_put_digest(out, &q->after_lease.space);
-    cbor_put_uint(out, q->after_lease.lease);
-}
-
-static void get_leases(struct cbor_reader *r, struct query *q) {
-    q->limit = field_get_u32(r);
-    q->from_start = cbor_get_bool(r);
-    fields_get_digest(r, &q->after_lease.space);
-    q->after_lease.lease = cbor_get_uint(r, UINT64_MAX);
-}
-
-static void put_renew(const struct query *q, struct buf *out) {
-    cbor_put_bytes(out, q->leases.bytes, q->leases.size);
-}
-
-static void get_renew(struct cbor_reader *r, struct query *q) {
-    struct lease_name all[LEASES_MAX];
-    uint32_t count = 0;
-    q->leases.bytes = cbor_get_bytes(r, MACHINE_ROW_MAX, &q->leases.size);
-    cbor_require(r, !r->error && leases_decode(q->leases, all, &count) == 0 && count > 0);
-}
-
-static void put_spaces(const struct query *q, struct buf *out) {
-    cbor_put_uint(out, q->limit);
-    cbor_put_bool(out, q->from_start);
-    fields_put_digest(out, &q->after_digest);
-}
-
-static void get_spaces(struct cbor_reader *r, struct query *q) {
-    q->limit = field_get_u32(r);
-    q->from_start = cbor_get_bool(r);
-    fields_get_digest(r, &q->after_digest);
-}
-
-static void put_txns(const struct query *q, struct buf *out) {
-    cbor_put_uint(out, q->limit);
-    cbor_put_bool(out, q->from_start);
-    cbor_put_bool(out, q->after_decision);
-    schema_put(&txn_intent_schema, &q->after_txn, out);
-}
-
-static void get_txns(struct cbor_reader *r, struct query *q) {
-    q->limit = field_get_u32(r);
-    q->from_start = cbor_get_bool(r);
-    q->after_decision = cbor_get_bool(r);
-    schema_get(&txn_intent_schema, r, &q->after_txn);
-}
-
 /* ---- for backups ---- */
-
-static void put_fences(const struct query *q, struct buf *out) {
-    cbor_put_bytes(out, q->after_fence.bytes, q->after_fence.size);
-}
-
-static void get_fences(struct cbor_reader *r, struct query *q) {
-    q->after_fence.bytes = cbor_get_bytes(r, FENCE_ID_MAX, &q->after_fence.size);
-}
 
 static bool fences_belong(const struct machine_arc *arc, const struct query *q) {
     const struct space_bytes after = q->after_fence;
@@ -702,36 +447,6 @@ static int page_of_era(const struct asking *a) {
 
 /* ---- listings and uploads ---- */
 
-static void put_entries(const struct query *q, struct buf *out) {
-    put_bucket(q, out);
-    cbor_put_uint(out, q->scope);
-    schema_encode(&key_filter_schema, &q->filter, out);
-    cbor_put_bytes(out, q->from.bytes, q->from.size);
-    fields_put_version(out, &q->version);
-    cbor_put_uint(out, q->limit);
-}
-
-static void get_entries(struct cbor_reader *r, struct query *q) {
-    get_bucket(r, q);
-    q->scope = (enum listing_scope)cbor_get_uint(r, LISTING_UPLOADS);
-    schema_get_array(&key_filter_schema, r, &q->filter);
-    q->from.bytes = (const char *)cbor_get_bytes(r, KEY_BOUND_MAX, &q->from.size);
-    cbor_require(r, key_bytes_valid(q->from));
-    fields_get_version(r, &q->version);
-    q->limit = field_get_u32(r);
-}
-
-static void put_parts(const struct query *q, struct buf *out) {
-    fields_put_name(out, &q->name);
-    cbor_put_uint(out, q->limit);
-}
-
-static void get_parts(struct cbor_reader *r, struct query *q) {
-    fields_get_any_name(r, &q->name);
-    cbor_require(r, name_is_upload(&q->name) && q->name.part <= UPLOAD_PARTS_MAX);
-    q->limit = field_get_u32(r);
-}
-
 static int fill_entries(const struct asking *a, struct page *page) {
     return (a->q->kind == QUERY_PARTS ? machine_parts : machine_entries)(a->t, a->q, page);
 }
@@ -759,50 +474,175 @@ static int page_of_mark(const struct asking *a) {
     return answer_page(a, fill_mark, MARK_PAGE_ROWS, PAGE_BYTES_MAX);
 }
 
+/* ---- encodings ---- */
+
+static void put_after(const void *value, struct buf *out) {
+    const struct query *q = value;
+    CHECK(q->after_size <= NAME_KEY_MAX);
+    cbor_put_text(out, q->after, q->after_size);
+}
+
+static void get_after(struct cbor_reader *r, void *value) {
+    struct query *q = value;
+    fields_get_key(r, q->after, &q->after_size);
+}
+
+/* With from_start, the name or partition to start after is sent empty. */
+static const struct name no_name;
+
+static void get_empty_text(struct cbor_reader *r) {
+    size_t size = 0;
+    (void)cbor_get_text(r, 0, &size);
+}
+
+static void put_last_name(const void *value, struct buf *out) {
+    const struct query *q = value;
+    fields_put_name(out, q->from_start ? &no_name : &q->name);
+}
+
+static void get_last_name(struct cbor_reader *r, void *value) {
+    struct query *q = value;
+    if (q->from_start) {
+        get_empty_text(r);
+        get_empty_text(r);
+    } else {
+        fields_get_any_name(r, &q->name);
+    }
+}
+
+static void put_last_bucket(const void *value, struct buf *out) {
+    const struct query *q = value;
+    cbor_put_text(out, q->name.bucket, q->from_start ? 0 : q->name.bucket_size);
+    cbor_put_uint(out, q->from_start ? 0 : q->shard);
+}
+
+static void get_last_bucket(struct cbor_reader *r, void *value) {
+    struct query *q = value;
+    if (q->from_start) {
+        get_empty_text(r);
+    } else {
+        fields_get_bucket(r, &q->name);
+    }
+    q->shard = (unsigned)cbor_get_uint(r, q->from_start ? 0 : NAME_SHARDS - 1);
+}
+
+static const struct field_codec after_codec = {"key", 1, put_after, get_after};
+static const struct field_codec last_name_codec = {"name", FIELDS_NAME, put_last_name, get_last_name};
+static const struct field_codec last_bucket_codec = {"partition", 2, put_last_bucket, get_last_bucket};
+
+static const struct field name_fields[] = {F_OWN(struct query, name, field_any_name)};
+static const struct field version_fields[] = {F_OWN(struct query, name, field_any_name),
+                                              F_FIXED(struct query, version)};
+static const struct field list_fields[] = {F_OWN(struct query, name, field_prefix), F_UINT(struct query, shard),
+                                           F_WHOLE(after_codec), F_UINT(struct query, limit)};
+static const struct field past_fields[] = {F_OWN(struct query, name, field_prefix), F_UINT(struct query, shard),
+                                           F_WHOLE(after_codec), F_UINT(struct query, limit),
+                                           F_FIXED(struct query, version)};
+static const struct field over_fields[] = {F_UINT(struct query, limit), F_UINT(struct query, before_ms),
+                                           F_BOOL(struct query, no_room), F_BOOL(struct query, from_start),
+                                           F_WHOLE(last_name_codec)};
+static const struct field bucket_fields[] = {F_OWN(struct query, name, field_bucket), F_UINT(struct query, shard)};
+static const struct field buckets_fields[] = {F_UINT(struct query, limit), F_BOOL(struct query, from_start),
+                                              F_WHOLE(last_bucket_codec)};
+static const struct field refs_fields[] = {F_UINT(struct query, limit), F_UINT(struct query, before_ms),
+                                           F_BOOL(struct query, from_start), F_FIXED(struct query, after_digest),
+                                           F_FIXED(struct query, after_version)};
+static const struct field ref_fields[] = {F_FIXED(struct query, digest), F_FIXED(struct query, version)};
+static const struct field digest_fields[] = {F_FIXED(struct query, digest)};
+static const struct field outbox_fields[] = {F_UINT(struct query, limit), F_BOOL(struct query, from_start),
+                                             F_UINT(struct query, position), F_FIXED(struct query, version)};
+static const struct field ticket_fields[] = {F_FIXED(struct query, ticket)};
+static const struct field tickets_fields[] = {F_UINT(struct query, limit), F_BOOL(struct query, from_start),
+                                              F_FIXED(struct query, ticket)};
+static const struct field client_fields[] = {F_BOOL(struct query, from_start), F_FIXED(struct query, client)};
+static const struct field space_fields[] = {
+    F_TEXT(struct query, space, SPACE_NAME_MAX), F_PART(struct query, keys, space_keys_schema),
+    F_TEXT(struct query, after_key, SPACE_KEY_MAX), F_UINT(struct query, revision), F_UINT(struct query, limit)};
+static const struct field spaces_fields[] = {F_UINT(struct query, limit), F_BOOL(struct query, from_start),
+                                             F_FIXED(struct query, after_digest)};
+static const struct field leases_fields[] = {F_UINT(struct query, limit), F_BOOL(struct query, from_start),
+                                             F_FIXED(struct query, after_lease.space),
+                                             F_UINT(struct query, after_lease.lease)};
+static const struct field renew_fields[] = {F_BYTES(struct query, leases.bytes, leases.size, MACHINE_ROW_MAX)};
+static const struct field txns_fields[] = {F_UINT(struct query, limit), F_BOOL(struct query, from_start),
+                                           F_BOOL(struct query, after_decision),
+                                           F_PART(struct query, after_txn, txn_intent_schema)};
+static const struct field fences_fields[] = {F_BYTES(struct query, after_fence.bytes, after_fence.size, FENCE_ID_MAX)};
+static const struct field entries_fields[] = {F_OWN(struct query, name, field_bucket),
+                                              F_UINT(struct query, shard),
+                                              F_UINT(struct query, scope),
+                                              F_STRUCT(struct query, filter, key_filter_schema),
+                                              F_BYTES(struct query, from.bytes, from.size, KEY_BOUND_MAX),
+                                              F_FIXED(struct query, version),
+                                              F_UINT(struct query, limit)};
+static const struct field parts_fields[] = {F_OWN(struct query, name, field_any_name), F_UINT(struct query, limit)};
+
+static bool shard_valid(const struct query *q) {
+    return q->shard < NAME_SHARDS;
+}
+
+static bool space_valid(const struct query *q) {
+    return q->space.size > 0 && space_keys_valid(&q->keys);
+}
+
+static bool renew_valid(const struct query *q) {
+    return fields_are_leases(q->leases);
+}
+
+static bool entries_valid(const struct query *q) {
+    return shard_valid(q) && q->scope <= LISTING_UPLOADS && key_bytes_valid(q->from);
+}
+
+static bool parts_valid(const struct query *q) {
+    return name_is_upload(&q->name) && q->name.part <= UPLOAD_PARTS_MAX;
+}
+
+#define FIELDS(list) \
+    { SCHEMA(struct query, list) }
+
 static const struct query_row rows[QUERY_KINDS] = {
-    [QUERY_NAME] = {FIELDS_NAME, put_name, get_name, name_belongs, query_name},
-    [QUERY_LIST] = {FIELDS_NAME + 3, put_list, get_list, shard_belongs, page_of_names},
-    [QUERY_PENDING] = {5, put_refs, get_refs, refs_belong, page_of_refs},
-    [QUERY_REFS] = {5, put_refs, get_refs, refs_belong, page_of_refs},
-    [QUERY_REF] = {2, put_ref, get_ref, digest_belongs, query_ref},
-    [QUERY_USED] = {1, put_digest, get_digest, digest_belongs, query_used},
-    [QUERY_OUTBOX] = {4, put_outbox, get_outbox, outbox_belongs, page_of_outbox},
-    [QUERY_ROOT] = {0, NULL, NULL, NULL, page_of_root},
-    [QUERY_TICKET] = {1, put_ticket, get_ticket, NULL, page_of_ticket},
-    [QUERY_TICKETS] = {3, put_tickets, get_tickets, NULL, page_of_tickets},
-    [QUERY_VERSION] = {FIELDS_NAME + 1, put_of_version, get_of_version, name_belongs, query_version},
-    [QUERY_ENTRIES] = {7, put_entries, get_entries, shard_belongs, page_of_entries},
-    [QUERY_PARTS] = {FIELDS_NAME + 1, put_parts, get_parts, name_belongs, page_of_entries},
-    [QUERY_UPLOADS_OVER] = {FIELDS_NAME + 4, put_over, get_over, over_belongs, page_of_uploads_over},
-    [QUERY_OBJECT] = {FIELDS_NAME + 1, put_of_version, get_of_version, name_belongs, query_object},
-    [QUERY_PAST] = {FIELDS_NAME + 4, put_past, get_past, shard_belongs, page_of_past},
-    [QUERY_OVER] = {FIELDS_NAME + 4, put_over, get_over, over_belongs, page_of_over},
-    [QUERY_BUCKET] = {2, put_bucket, get_bucket, shard_belongs, page_of_buckets},
-    [QUERY_BUCKETS] = {4, put_buckets, get_buckets, buckets_belong, page_of_buckets},
-    [QUERY_SPACE] = {7, put_space, get_space, space_belongs, keys_of_space},
-    [QUERY_CHANGES] = {7, put_space, get_space, space_belongs, changes_of_space},
-    [QUERY_SPACES] = {3, put_spaces, get_spaces, spaces_belong, page_of_spaces},
-    [QUERY_LEASES] = {4, put_leases, get_leases, leases_belong, page_of_leases},
-    [QUERY_RENEW] = {1, put_renew, get_renew, renew_belongs, leases_left},
-    [QUERY_TXNS] = {9, put_txns, get_txns, txns_belong, page_of_txns},
-    [QUERY_CLIENT] = {2, put_client, get_client, NULL, page_of_clients},
-    [QUERY_CLIENTS] = {2, put_client, get_client, NULL, page_of_clients},
-    [QUERY_FENCES] = {1, put_fences, get_fences, fences_belong, page_of_fences},
-    [QUERY_ERA] = {0, NULL, NULL, any_arc, page_of_era},
-    [QUERY_MARK] = {1, put_digest, get_digest, digest_belongs, page_of_mark},
-    [QUERY_MARKS] = {0, NULL, NULL, any_arc, page_of_mark},
-    [QUERY_PAST_TIMES] = {FIELDS_NAME + 4, put_past, get_past, shard_belongs, page_of_past},
+    [QUERY_NAME] = {FIELDS(name_fields), NULL, name_belongs, query_name},
+    [QUERY_LIST] = {FIELDS(list_fields), shard_valid, shard_belongs, page_of_names},
+    [QUERY_PENDING] = {FIELDS(refs_fields), NULL, refs_belong, page_of_refs},
+    [QUERY_REFS] = {FIELDS(refs_fields), NULL, refs_belong, page_of_refs},
+    [QUERY_REF] = {FIELDS(ref_fields), NULL, digest_belongs, query_ref},
+    [QUERY_USED] = {FIELDS(digest_fields), NULL, digest_belongs, query_used},
+    [QUERY_OUTBOX] = {FIELDS(outbox_fields), NULL, outbox_belongs, page_of_outbox},
+    [QUERY_ROOT] = {{0}, NULL, NULL, page_of_root},
+    [QUERY_TICKET] = {FIELDS(ticket_fields), NULL, NULL, page_of_ticket},
+    [QUERY_TICKETS] = {FIELDS(tickets_fields), NULL, NULL, page_of_tickets},
+    [QUERY_VERSION] = {FIELDS(version_fields), NULL, name_belongs, query_version},
+    [QUERY_ENTRIES] = {FIELDS(entries_fields), entries_valid, shard_belongs, page_of_entries},
+    [QUERY_PARTS] = {FIELDS(parts_fields), parts_valid, name_belongs, page_of_entries},
+    [QUERY_UPLOADS_OVER] = {FIELDS(over_fields), NULL, over_belongs, page_of_uploads_over},
+    [QUERY_OBJECT] = {FIELDS(version_fields), NULL, name_belongs, query_object},
+    [QUERY_PAST] = {FIELDS(past_fields), shard_valid, shard_belongs, page_of_past},
+    [QUERY_OVER] = {FIELDS(over_fields), NULL, over_belongs, page_of_over},
+    [QUERY_BUCKET] = {FIELDS(bucket_fields), shard_valid, shard_belongs, page_of_buckets},
+    [QUERY_BUCKETS] = {FIELDS(buckets_fields), NULL, buckets_belong, page_of_buckets},
+    [QUERY_SPACE] = {FIELDS(space_fields), space_valid, space_belongs, keys_of_space},
+    [QUERY_CHANGES] = {FIELDS(space_fields), space_valid, space_belongs, changes_of_space},
+    [QUERY_SPACES] = {FIELDS(spaces_fields), NULL, spaces_belong, page_of_spaces},
+    [QUERY_LEASES] = {FIELDS(leases_fields), NULL, leases_belong, page_of_leases},
+    [QUERY_RENEW] = {FIELDS(renew_fields), renew_valid, renew_belongs, leases_left},
+    [QUERY_TXNS] = {FIELDS(txns_fields), NULL, txns_belong, page_of_txns},
+    [QUERY_CLIENT] = {FIELDS(client_fields), NULL, NULL, page_of_clients},
+    [QUERY_CLIENTS] = {FIELDS(client_fields), NULL, NULL, page_of_clients},
+    [QUERY_FENCES] = {FIELDS(fences_fields), NULL, fences_belong, page_of_fences},
+    [QUERY_ERA] = {{0}, NULL, any_arc, page_of_era},
+    [QUERY_MARK] = {FIELDS(digest_fields), NULL, digest_belongs, page_of_mark},
+    [QUERY_MARKS] = {{0}, NULL, any_arc, page_of_mark},
+    [QUERY_PAST_TIMES] = {FIELDS(past_fields), shard_valid, shard_belongs, page_of_past},
 };
 
 /* ---- public functions ---- */
 
 void query_encode(const struct query *q, struct buf *out) {
     CHECK(q->kind < QUERY_KINDS);
-    cbor_put_array(out, 1u + rows[q->kind].fields);
+    const struct schema *schema = &rows[q->kind].schema;
+    cbor_put_array(out, 1u + schema_items(schema));
     cbor_put_uint(out, q->kind);
-    if (rows[q->kind].put) {
-        rows[q->kind].put(q, out);
-    }
+    schema_put(schema, q, out);
 }
 
 int query_decode(const uint8_t *bytes, size_t size, struct query *out) {
@@ -811,10 +651,10 @@ int query_decode(const uint8_t *bytes, size_t size, struct query *out) {
     cbor_reader_init(&r, bytes, size);
     uint64_t count = cbor_get_array(&r, UINT8_MAX);
     q.kind = (enum query_kind)cbor_get_uint(&r, QUERY_KINDS - 1);
-    cbor_require(&r, count == 1u + rows[q.kind].fields);
-    if (rows[q.kind].get) {
-        rows[q.kind].get(&r, &q);
-    }
+    const struct query_row *row = &rows[q.kind];
+    cbor_require(&r, count == 1u + schema_items(&row->schema));
+    schema_get(&row->schema, &r, &q);
+    cbor_require(&r, !r.error && (!row->valid || row->valid(&q)));
     int rc = cbor_finish(&r);
     if (rc == 0) {
         *out = q;

@@ -164,19 +164,7 @@ static void get_refs(struct cbor_reader *r, struct chunk_ref *space, struct comm
     }
 }
 
-static bool is_coded(const struct command *c) {
-    return c->u.refs.coded;
-}
-
-static void put_coded(const struct command *c, struct buf *out) {
-    cbor_put_bool(out, c->u.refs.coded);
-}
-
-static void get_coded(struct cbor_reader *r, struct command *out) {
-    out->u.refs.coded = cbor_get_bool(r);
-}
-
-static const struct command_later coded_laters[] = {{is_coded, put_coded, get_coded}, {0}};
+static const struct command_later coded_laters[] = {{F_BOOL(struct command, u.refs.coded), NULL}, COMMAND_LATER_END};
 
 static bool refs_belong(const struct machine_arc *arc, const struct command *c) {
     for (uint32_t i = 0; i < c->u.refs.chunk_count; i++) {
@@ -187,7 +175,7 @@ static bool refs_belong(const struct machine_arc *arc, const struct command *c) 
     return true;
 }
 
-const struct command_row command_ref_add = {.fields = 2 + FIELDS_NAME,
+const struct command_row command_ref_add = {.items = 2 + FIELDS_NAME,
                                             .later = coded_laters,
                                             .put = put_refs,
                                             .get = get_refs,
@@ -195,8 +183,8 @@ const struct command_row command_ref_add = {.fields = 2 + FIELDS_NAME,
                                             .apply = refs_add,
                                             .traits = COMMAND_ADDS_BYTES};
 const struct command_row command_ref_del = {
-    .fields = 2, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_del};
+    .items = 2, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_del};
 const struct command_row command_ref_confirm = {
-    .fields = 2, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_confirm};
+    .items = 2, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_confirm};
 const struct command_row command_ref_class = {
-    .fields = 2, .later = coded_laters, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_class};
+    .items = 2, .later = coded_laters, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_class};

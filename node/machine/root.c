@@ -124,30 +124,10 @@ static int root_init(struct applying *a, const struct command *c, struct command
 
 /* ---- encoding and command row ---- */
 
-static void put_init(const struct command *c, struct buf *out) {
-    fields_put_settings(out, &c->u.init.settings);
-    member_row_encode(&c->u.init.founder, out);
-}
+static const struct field init_fields[] = {F_PART(struct command, u.init.settings, swarm_settings_schema),
+                                           F_STRUCT(struct command, u.init.founder, member_row_schema)};
 
-static void get_init(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    fields_get_settings(r, &out->u.init.settings);
-    fields_get_member(r, &out->u.init.founder);
-}
+static const struct command_later init_later[] = {{F_PROTOCOL(struct command, u.init.settings.protocol), NULL},
+                                                  COMMAND_LATER_END};
 
-static bool has_protocol(const struct command *c) {
-    return c->u.init.settings.protocol != 0;
-}
-
-static void put_protocol(const struct command *c, struct buf *out) {
-    fields_put_protocol(out, c->u.init.settings.protocol);
-}
-
-static void get_protocol(struct cbor_reader *r, struct command *out) {
-    out->u.init.settings.protocol = fields_get_protocol(r);
-}
-
-static const struct command_later init_later[] = {{has_protocol, put_protocol, get_protocol}, {0}};
-
-const struct command_row command_root_init = {
-    .fields = FIELDS_SETTINGS + 1, .later = init_later, .put = put_init, .get = get_init, .apply = root_init};
+const struct command_row command_root_init = {COMMAND_FIELDS(init_fields), .later = init_later, .apply = root_init};

@@ -148,29 +148,10 @@ int machine_client_records(struct txn *t, const struct query *q, struct page *pa
 
 /* ---- encodings -------------------------------------------------------------------------------------------------- */
 
-static void put_login(const struct command *c, struct buf *out) {
-    schema_encode(&access_hello_schema, &c->u.login, out);
-}
-
-static void get_login(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    schema_get_array(&access_hello_schema, r, &out->u.login);
-}
+static const struct field login_fields[] = {F_STRUCT(struct command, u.login, access_hello_schema)};
 
 static const struct field revoke_fields[] = {F_STRING(struct command, u.revoke.name),
                                              F_FIXED(struct command, u.revoke.key)};
-static const struct schema revoke_schema = {SCHEMA(struct command, revoke_fields)};
 
-static void put_revoke(const struct command *c, struct buf *out) {
-    schema_put(&revoke_schema, c, out);
-}
-
-static void get_revoke(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    schema_get(&revoke_schema, r, out);
-}
-
-const struct command_row command_client_login = {
-    .fields = 1, .put = put_login, .get = get_login, .apply = client_login};
-const struct command_row command_client_revoke = {
-    .fields = 2, .put = put_revoke, .get = get_revoke, .apply = client_revoke};
+const struct command_row command_client_login = {COMMAND_FIELDS(login_fields), .apply = client_login};
+const struct command_row command_client_revoke = {COMMAND_FIELDS(revoke_fields), .apply = client_revoke};

@@ -172,51 +172,29 @@ static int member_set(struct applying *a, const struct command *c, struct comman
 
 /* ---- encodings and command rows ---- */
 
-static void put_join(const struct command *c, struct buf *out) {
-    struct member row = c->u.join.row;
+static void put_joiner(const void *member, struct buf *out) {
+    struct member row = *(const struct member *)member;
     row.node = 0; /* Clear the fields that the state machine assigns. */
     row.state = MEMBER_JOINING;
     row.changed = 0;
     row.away_for_ms = row.away_until_ms = 0;
-    cbor_put_bytes(out, c->u.join.ticket, sizeof(c->u.join.ticket));
-    cbor_put_bytes(out, c->u.join.handshake, sizeof(c->u.join.handshake));
-    cbor_put_bytes(out, c->u.join.proof, sizeof(c->u.join.proof));
     member_row_encode(&row, out);
 }
 
-static void get_join(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    cbor_get_fixed(r, out->u.join.ticket, sizeof(out->u.join.ticket));
-    cbor_get_fixed(r, out->u.join.handshake, sizeof(out->u.join.handshake));
-    cbor_get_fixed(r, out->u.join.proof, sizeof(out->u.join.proof));
-    fields_get_member(r, &out->u.join.row);
-    const struct member *row = &out->u.join.row;
+static void get_joiner(struct cbor_reader *r, void *member) {
+    struct member *row = member;
+    schema_get_array(&member_row_schema, r, row);
     cbor_require(r, row->node == 0 && row->state == MEMBER_JOINING && row->changed == 0 && row->away_for_ms == 0);
 }
 
-static void put_member(const struct command *c, struct buf *out) {
-    member_row_encode(&c->u.member, out);
-}
+static const struct field_codec joiner_codec = {"member", 1, put_joiner, get_joiner};
+static const struct field join_fields[] = {
+    F_FIXED(struct command, u.join.ticket), F_FIXED(struct command, u.join.handshake),
+    F_FIXED(struct command, u.join.proof), F_OWN(struct command, u.join.row, joiner_codec)};
 
-static void get_member(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    fields_get_member(r, &out->u.member);
-}
+static const struct command_later join_later[] = {{F_PROTOCOL(struct command, u.join.protocol_newest), NULL},
+                                                  COMMAND_LATER_END};
+static const struct field set_fields[] = {F_STRUCT(struct command, u.member, member_row_schema)};
 
-static bool has_protocol(const struct command *c) {
-    return c->u.join.protocol_newest != 0;
-}
-
-static void put_protocol(const struct command *c, struct buf *out) {
-    fields_put_protocol(out, c->u.join.protocol_newest);
-}
-
-static void get_protocol(struct cbor_reader *r, struct command *out) {
-    out->u.join.protocol_newest = fields_get_protocol(r);
-}
-
-static const struct command_later join_later[] = {{has_protocol, put_protocol, get_protocol}, {0}};
-
-const struct command_row command_member_join = {
-    .fields = 4, .later = join_later, .put = put_join, .get = get_join, .apply = member_join};
-const struct command_row command_member_set = {.fields = 1, .put = put_member, .get = get_member, .apply = member_set};
+const struct command_row command_member_join = {COMMAND_FIELDS(join_fields), .later = join_later, .apply = member_join};
+const struct command_row command_member_set = {COMMAND_FIELDS(set_fields), .apply = member_set};

@@ -29,18 +29,7 @@ static int root_replicas(struct applying *a, const struct command *c, struct com
     return rc;
 }
 
-static void put_replicas(const struct command *c, struct buf *out) {
-    CHECK(c->u.replicas.count > 0 && c->u.replicas.count <= PLACEMENT_REPLICAS_MAX);
-    cbor_put_uint(out, c->u.replicas.node);
-    cbor_put_uint(out, c->u.replicas.count);
-}
+static const struct field replicas_fields[] = {F_UINT(struct command, u.replicas.node),
+                                               F_RANGE(struct command, u.replicas.count, 1, PLACEMENT_REPLICAS_MAX)};
 
-static void get_replicas(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    out->u.replicas.node = field_get_u32(r);
-    out->u.replicas.count = (uint32_t)cbor_get_uint(r, PLACEMENT_REPLICAS_MAX);
-    cbor_require(r, out->u.replicas.count > 0);
-}
-
-const struct command_row command_root_replicas = {
-    .fields = 2, .put = put_replicas, .get = get_replicas, .apply = root_replicas};
+const struct command_row command_root_replicas = {COMMAND_FIELDS(replicas_fields), .apply = root_replicas};

@@ -76,39 +76,13 @@ static int root_rescue(struct applying *a, const struct command *c, struct comma
 
 /* ---- encoding and command row ---- */
 
-static void put_rescue(const struct command *c, struct buf *out) {
-    fields_put_settings(out, &c->u.rescue.settings);
-    cbor_put_uint(out, c->u.rescue.epoch);
-    cbor_put_uint(out, c->u.rescue.next_node);
-    member_row_encode(&c->u.rescue.self, out);
-}
-
-static void get_rescue(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    fields_get_settings(r, &out->u.rescue.settings);
-    out->u.rescue.epoch = cbor_get_uint(r, UINT64_MAX);
-    out->u.rescue.next_node = field_get_u32(r);
-    fields_get_member(r, &out->u.rescue.self);
-}
+static const struct field rescue_fields[] = {
+    F_PART(struct command, u.rescue.settings, swarm_settings_schema), F_UINT(struct command, u.rescue.epoch),
+    F_UINT(struct command, u.rescue.next_node), F_STRUCT(struct command, u.rescue.self, member_row_schema)};
 
 /* The protocol version that the rescued directory requires. As the only member, it determines the swarm's version. */
-static bool has_protocol(const struct command *c) {
-    return c->u.rescue.settings.protocol != 0;
-}
+static const struct command_later rescue_later[] = {{F_PROTOCOL(struct command, u.rescue.settings.protocol), NULL},
+                                                    COMMAND_LATER_END};
 
-static void put_protocol(const struct command *c, struct buf *out) {
-    fields_put_protocol(out, c->u.rescue.settings.protocol);
-}
-
-static void get_protocol(struct cbor_reader *r, struct command *out) {
-    out->u.rescue.settings.protocol = fields_get_protocol(r);
-}
-
-static const struct command_later rescue_later[] = {{has_protocol, put_protocol, get_protocol}, {0}};
-
-const struct command_row command_root_rescue = {.fields = FIELDS_SETTINGS + 3,
-                                                .later = rescue_later,
-                                                .put = put_rescue,
-                                                .get = get_rescue,
-                                                .apply = root_rescue,
-                                                .traits = COMMAND_OFFLINE};
+const struct command_row command_root_rescue = {COMMAND_FIELDS(rescue_fields), .later = rescue_later,
+                                                .apply = root_rescue, .traits = COMMAND_OFFLINE};

@@ -143,19 +143,8 @@ static int member_settings(struct applying *a, const struct command *c, struct c
 
 /* ---- encoding and command row ---- */
 
-static void put_settings(const struct command *c, struct buf *out) {
-    cbor_put_uint(out, c->u.settings.node);
-    cbor_put_uint(out, c->u.settings.seen);
-    schema_encode(&member_settings_schema, &c->u.settings.change, out);
-}
+static const struct field settings_fields[] = {F_UINT(struct command, u.settings.node),
+                                               F_UINT(struct command, u.settings.seen),
+                                               F_STRUCT(struct command, u.settings.change, member_settings_schema)};
 
-static void get_settings(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    out->u.settings.node = field_get_u32(r);
-    out->u.settings.seen = cbor_get_uint(r, UINT64_MAX);
-    cbor_expect_array(r, schema_items(&member_settings_schema));
-    schema_get(&member_settings_schema, r, &out->u.settings.change);
-}
-
-const struct command_row command_member_settings = {
-    .fields = 3, .put = put_settings, .get = get_settings, .apply = member_settings};
+const struct command_row command_member_settings = {COMMAND_FIELDS(settings_fields), .apply = member_settings};

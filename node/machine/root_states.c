@@ -117,34 +117,11 @@ static int member_state(struct applying *a, const struct command *c, struct comm
 
 /* ---- encodings and command rows ---- */
 
-static void put_state(const struct command *c, struct buf *out) {
-    CHECK(c->u.state.to <= MEMBER_GONE);
-    cbor_put_uint(out, c->u.state.node);
-    cbor_put_uint(out, c->u.state.seen);
-    cbor_put_uint(out, c->u.state.to);
-    cbor_put_bool(out, c->u.state.revokes);
-}
+static const struct field state_fields[] = {F_UINT(struct command, u.state.node), F_UINT(struct command, u.state.seen),
+                                            F_RANGE(struct command, u.state.to, 0, MEMBER_GONE),
+                                            F_BOOL(struct command, u.state.revokes)};
+static const struct field expire_fields[] = {F_UINT(struct command, u.expire.node),
+                                             F_UINT(struct command, u.expire.lasts_ms)};
 
-static void get_state(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    out->u.state.node = field_get_u32(r);
-    out->u.state.seen = cbor_get_uint(r, UINT64_MAX);
-    out->u.state.to = (enum member_state)cbor_get_uint(r, MEMBER_GONE);
-    out->u.state.revokes = cbor_get_bool(r);
-}
-
-static void put_expire(const struct command *c, struct buf *out) {
-    cbor_put_uint(out, c->u.expire.node);
-    cbor_put_uint(out, c->u.expire.lasts_ms);
-}
-
-static void get_expire(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    out->u.expire.node = field_get_u32(r);
-    out->u.expire.lasts_ms = cbor_get_uint(r, UINT64_MAX);
-}
-
-const struct command_row command_member_state = {
-    .fields = 4, .put = put_state, .get = get_state, .apply = member_state};
-const struct command_row command_join_expire = {
-    .fields = 2, .put = put_expire, .get = get_expire, .apply = join_expire};
+const struct command_row command_member_state = {COMMAND_FIELDS(state_fields), .apply = member_state};
+const struct command_row command_join_expire = {COMMAND_FIELDS(expire_fields), .apply = join_expire};

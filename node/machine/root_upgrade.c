@@ -28,16 +28,12 @@ static int root_upgrade(struct applying *a, const struct command *c, struct comm
     return rc == 0 ? applying_effect(a, EFFECT_ROOT, NULL, NULL) : rc;
 }
 
-static void put_upgrade(const struct command *c, struct buf *out) {
-    cbor_put_uint(out, c->u.upgrade.protocol);
-    cbor_put_uint(out, c->u.upgrade.epoch);
+static const struct field upgrade_fields[] = {F_UINT(struct command, u.upgrade.protocol),
+                                              F_UINT(struct command, u.upgrade.epoch)};
+
+static bool upgrade_valid(const struct command *c) {
+    return c->u.upgrade.protocol > PROTOCOL_BASE;
 }
 
-static void get_upgrade(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    out->u.upgrade.protocol = fields_get_protocol(r);
-    out->u.upgrade.epoch = cbor_get_uint(r, UINT64_MAX);
-}
-
-const struct command_row command_root_upgrade = {
-    .fields = 2, .put = put_upgrade, .get = get_upgrade, .apply = root_upgrade};
+const struct command_row command_root_upgrade = {COMMAND_FIELDS(upgrade_fields), .valid = upgrade_valid,
+                                                 .apply = root_upgrade};

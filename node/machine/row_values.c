@@ -7,19 +7,32 @@
 #include "node/wire/peer.h"
 
 #define NAME_ROW_FIELDS (5 + FIELDS_CONTENT) /* Optionally followed by the attributes, and then the system part. */
-#define REF_FIELDS (3 + FIELDS_NAME)
 #define OUTBOX_FIELDS (FIELDS_NAME + 1)
-#define CLIENT_FIELDS 2
 #define BUCKET_FIELDS 6
 #define BUCKET_RECORD_FIELDS 9 /* Later fields are omitted while they are blank. */
 #define BUCKET_STORAGE_FIELDS 10
-#define ROOT_FIELDS (FIELDS_SETTINGS + 2)
 #define TICKET_FIELDS 6
 
 static struct cbor_reader reader_of(struct slice value) {
     struct cbor_reader r;
     cbor_reader_init(&r, value.bytes, value.size);
     return r;
+}
+
+/* Leaves `out` unchanged on failure. */
+static int decode(const struct schema *s, struct slice value, void *out) {
+    union {
+        struct ref_value ref;
+        struct client_value client;
+        struct root_value root;
+    } v;
+    CHECK(s->size <= sizeof(v));
+    memset(&v, 0, s->size);
+    int rc = schema_decode(s, value.bytes, value.size, &v);
+    if (rc == 0) {
+        memcpy(out, &v, s->size);
+    }
+    return rc;
 }
 
 /* ---- NAMES ---- */
@@ -129,32 +142,17 @@ int name_head_decode(struct slice value, struct name_head *out) {
 
 /* ---- REFS ---- */
 
+static const struct field ref_fields[] = {
+    F_UINT(struct ref_value, size), F_BOOL(struct ref_value, pending), F_UINT(struct ref_value, stamp_ms),
+    F_OWN(struct ref_value, name, field_any_name), F_UINT(struct ref_value, coded_index)};
+static const struct schema ref_schema = {SCHEMA(struct ref_value, ref_fields), .later = 1};
+
 void ref_value_encode(const struct ref_value *v, struct buf *out) {
-    cbor_put_array(out, REF_FIELDS + (v->coded_index > 0));
-    cbor_put_uint(out, v->size);
-    cbor_put_bool(out, v->pending);
-    cbor_put_uint(out, v->stamp_ms);
-    fields_put_name(out, &v->name);
-    if (v->coded_index > 0) {
-        cbor_put_uint(out, v->coded_index);
-    }
+    schema_encode(&ref_schema, v, out);
 }
 
 int ref_value_decode(struct slice value, struct ref_value *out) {
-    struct ref_value v;
-    struct cbor_reader r = reader_of(value);
-    uint64_t fields = cbor_get_array(&r, REF_FIELDS + 1);
-    v.size = field_get_u32(&r);
-    v.pending = cbor_get_bool(&r);
-    v.stamp_ms = cbor_get_uint(&r, UINT64_MAX);
-    fields_get_any_name(&r, &v.name);
-    v.coded_index = fields > REF_FIELDS ? cbor_get_uint(&r, UINT64_MAX) : 0;
-    cbor_require(&r, fields == REF_FIELDS + (v.coded_index > 0));
-    int rc = cbor_finish(&r);
-    if (rc == 0) {
-        *out = v;
-    }
-    return rc;
+    return decode(&ref_schema, value, out);
 }
 
 /* ---- OUTBOX, ABORTED ---- */
@@ -237,7 +235,7 @@ static unsigned bucket_fields(const struct bucket_value *v) {
 void bucket_value_encode(const struct bucket_value *v, struct buf *out) {
     cbor_put_array(out, bucket_fields(v));
     cbor_put_uint(out, v->shard);
-    fields_put_bucket_settings(out, &v->settings);
+    schema_encode(&bucket_settings_schema, &v->settings, out);
     cbor_put_uint(out, v->count.names);
     cbor_put_uint(out, v->count.bytes);
     cbor_put_uint(out, v->count.past);
@@ -256,7 +254,7 @@ void bucket_value_read(struct cbor_reader *r, struct bucket_value *out) {
     uint64_t fields = cbor_get_array(r, BUCKET_STORAGE_FIELDS);
     *out = (struct bucket_value){0};
     out->shard = (unsigned)cbor_get_uint(r, NAME_SHARDS - 1);
-    fields_get_bucket_settings(r, &out->settings);
+    schema_get_array(&bucket_settings_schema, r, &out->settings);
     out->count.names = cbor_get_uint(r, UINT64_MAX);
     out->count.bytes = cbor_get_uint(r, UINT64_MAX);
     out->count.past = cbor_get_uint(r, UINT64_MAX);
@@ -285,53 +283,34 @@ int bucket_value_decode(struct slice value, struct bucket_value *out) {
 
 /* ---- CLIENTS ---- */
 
+static const struct field client_fields[] = {F_UINT(struct client_value, ack_below),
+                                             F_UINT(struct client_value, stamp_ms)};
+static const struct schema client_schema = {SCHEMA(struct client_value, client_fields)};
+
 void client_value_encode(const struct client_value *v, struct buf *out) {
-    cbor_put_array(out, CLIENT_FIELDS);
-    cbor_put_uint(out, v->ack_below);
-    cbor_put_uint(out, v->stamp_ms);
+    schema_encode(&client_schema, v, out);
 }
 
 int client_value_decode(struct slice value, struct client_value *out) {
-    struct client_value v;
-    struct cbor_reader r = reader_of(value);
-    cbor_expect_array(&r, CLIENT_FIELDS);
-    v.ack_below = cbor_get_uint(&r, UINT64_MAX);
-    v.stamp_ms = cbor_get_uint(&r, UINT64_MAX);
-    int rc = cbor_finish(&r);
-    if (rc == 0) {
-        *out = v;
-    }
-    return rc;
+    return decode(&client_schema, value, out);
 }
 
 /* ---- ROOT ---- */
 
+static const struct field root_fields[] = {F_PART(struct root_value, settings, swarm_settings_schema),
+                                           F_UINT(struct root_value, epoch), F_NONZERO(struct root_value, next_node),
+                                           F_PROTOCOL(struct root_value, settings.protocol)};
+static const struct schema root_schema = {SCHEMA(struct root_value, root_fields), .later = 1};
+
 void root_value_encode(const struct root_value *v, struct buf *out) {
-    CHECK(v->next_node > 0);
-    fields_put_versioned_array(out, ROOT_FIELDS, v->settings.protocol);
-    fields_put_settings(out, &v->settings);
-    cbor_put_uint(out, v->epoch);
-    cbor_put_uint(out, v->next_node);
-    fields_put_protocol(out, v->settings.protocol);
+    schema_encode(&root_schema, v, out);
 }
 
 int root_value_decode(struct slice value, struct root_value *out) {
-    struct root_value v;
-    struct cbor_reader r = reader_of(value);
-    bool versioned = fields_get_versioned_array(&r, ROOT_FIELDS);
-    fields_get_settings(&r, &v.settings);
-    v.epoch = cbor_get_uint(&r, UINT64_MAX);
-    v.next_node = field_get_u32(&r);
-    v.settings.protocol = versioned ? fields_get_protocol(&r) : 0;
-    cbor_require(&r, v.next_node > 0);
-    int rc = cbor_finish(&r);
-    if (rc == 0) {
-        *out = v;
-    }
-    return rc;
+    return decode(&root_schema, value, out);
 }
 
-bool ticket_has_creator(const uint8_t creator[ACCESS_KEY_SIZE]) {
+static bool ticket_has_creator(const uint8_t creator[ACCESS_KEY_SIZE]) {
     static const uint8_t none[ACCESS_KEY_SIZE];
     return memcmp(creator, none, sizeof(none)) != 0;
 }

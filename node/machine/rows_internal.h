@@ -158,7 +158,6 @@ struct root_value {
 void root_value_encode(const struct root_value *v, struct buf *out);
 int root_value_decode(struct slice value, struct root_value *out);
 
-bool ticket_has_creator(const uint8_t creator[ACCESS_KEY_SIZE]);
 void ticket_value_encode(const struct ticket_value *v, struct buf *out);
 void ticket_value_read(struct cbor_reader *r, struct ticket_value *out);
 int ticket_value_decode(struct slice value, struct ticket_value *out);

@@ -83,13 +83,10 @@ static int era_raise(struct applying *a, const struct command *c, struct command
     return rc == 0 && c->u.era > (a->revision - a->index) >> ERA_SHIFT ? space_era(a, c, r) : rc;
 }
 
-static void put_era(const struct command *c, struct buf *out) {
-    cbor_put_uint(out, c->u.era);
-}
+static const struct field era_fields[] = {F_UINT(struct command, u.era)};
 
-static void get_era(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    out->u.era = (uint32_t)cbor_get_uint(r, ERA_MAX);
+static bool era_valid(const struct command *c) {
+    return c->u.era <= ERA_MAX;
 }
 
 static bool era_belongs(const struct machine_arc *arc, const struct command *c) {
@@ -97,7 +94,7 @@ static bool era_belongs(const struct machine_arc *arc, const struct command *c) 
     return !arc->root;
 }
 
-const struct command_row command_space_era = {
-    .fields = 1, .put = put_era, .get = get_era, .belongs = era_belongs, .apply = space_era, .traits = COMMAND_OFFLINE};
-const struct command_row command_era_raise = {
-    .fields = 1, .put = put_era, .get = get_era, .belongs = era_belongs, .apply = era_raise};
+const struct command_row command_space_era = {COMMAND_FIELDS(era_fields), .valid = era_valid, .belongs = era_belongs,
+                                              .apply = space_era, .traits = COMMAND_OFFLINE};
+const struct command_row command_era_raise = {COMMAND_FIELDS(era_fields), .valid = era_valid, .belongs = era_belongs,
+                                              .apply = era_raise};

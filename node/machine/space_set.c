@@ -65,18 +65,12 @@ static int space_set(struct applying *a, const struct command *c, struct command
     return write_head(a, &id, &head);
 }
 
-static void put_set(const struct command *c, struct buf *out) {
-    cbor_put_text(out, c->u.space_set.name.bytes, c->u.space_set.name.size);
-    cbor_put_uint(out, c->u.space_set.bytes_max);
-    cbor_put_bool(out, c->u.space_set.removes);
-}
+static const struct field set_fields[] = {F_TEXT(struct command, u.space_set.name, SPACE_NAME_MAX),
+                                          F_UINT(struct command, u.space_set.bytes_max),
+                                          F_BOOL(struct command, u.space_set.removes)};
 
-static void get_set(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    out->u.space_set.name.bytes = cbor_get_text(r, SPACE_NAME_MAX, &out->u.space_set.name.size);
-    cbor_require(r, !r->error && out->u.space_set.name.size > 0);
-    out->u.space_set.bytes_max = cbor_get_uint(r, UINT64_MAX);
-    out->u.space_set.removes = cbor_get_bool(r);
+static bool set_valid(const struct command *c) {
+    return c->u.space_set.name.size > 0;
 }
 
 static bool set_belongs(const struct machine_arc *arc, const struct command *c) {
@@ -93,5 +87,5 @@ static void claim_set(const struct command *c, struct claims *out) {
     out->of[0] = (struct claim){.keys = {.span = SPACE_PREFIX}, .changes = true};
 }
 
-const struct command_row command_space_set = {
-    .fields = 3, .put = put_set, .get = get_set, .belongs = set_belongs, .apply = space_set, .claims = claim_set};
+const struct command_row command_space_set = {COMMAND_FIELDS(set_fields), .valid = set_valid, .belongs = set_belongs,
+                                              .apply = space_set, .claims = claim_set};

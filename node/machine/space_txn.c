@@ -545,19 +545,14 @@ static void claim_steps(const struct command *c, struct claims *out) {
     }
 }
 
-static void put_txn(const struct command *c, struct buf *out) {
-    cbor_put_text(out, c->u.space.name.bytes, c->u.space.name.size);
-    cbor_put_bytes(out, c->u.space.steps.bytes, c->u.space.steps.size);
-}
+static const struct field txn_fields[] = {
+    F_TEXT(struct command, u.space.name, SPACE_NAME_MAX),
+    F_BYTES(struct command, u.space.steps.bytes, u.space.steps.size, MACHINE_ROW_MAX)};
 
-static void get_txn(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
+static bool txn_valid(const struct command *c) {
     struct space_step steps[SPACE_STEPS_MAX];
     uint32_t count = 0;
-    (void)space;
-    out->u.space.name.bytes = cbor_get_text(r, SPACE_NAME_MAX, &out->u.space.name.size);
-    out->u.space.steps.bytes = cbor_get_bytes(r, MACHINE_ROW_MAX, &out->u.space.steps.size);
-    cbor_require(r, !r->error && out->u.space.name.size > 0);
-    cbor_require(r, !r->error && space_steps_decode(out->u.space.steps, steps, &count) == 0);
+    return c->u.space.name.size > 0 && space_steps_decode(c->u.space.steps, steps, &count) == 0;
 }
 
 static bool txn_belongs(const struct machine_arc *arc, const struct command *c) {
@@ -578,10 +573,6 @@ static bool txn_adds(const struct command *c) {
     return adds;
 }
 
-const struct command_row command_space_txn = {.fields = 2,
-                                              .put = put_txn,
-                                              .get = get_txn,
-                                              .belongs = txn_belongs,
-                                              .apply = space_txn,
-                                              .adds_bytes = txn_adds,
-                                              .claims = claim_steps};
+const struct command_row command_space_txn = {COMMAND_FIELDS(txn_fields), .valid = txn_valid,
+                                              .belongs = txn_belongs,     .apply = space_txn,
+                                              .adds_bytes = txn_adds,     .claims = claim_steps};

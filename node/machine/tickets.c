@@ -181,61 +181,28 @@ static int ticket_del(struct applying *a, const struct command *c, struct comman
 
 /* ---- encodings and command rows ---- */
 
-static void put_ticket(const struct command *c, struct buf *out) {
-    cbor_put_bytes(out, c->u.ticket.id, sizeof(c->u.ticket.id));
-    cbor_put_bytes(out, c->u.ticket.key, sizeof(c->u.ticket.key));
-    cbor_put_uint(out, c->u.ticket.by);
-    cbor_put_uint(out, c->u.ticket.lasts_ms);
-    cbor_put_uint(out, c->u.ticket.uses);
-}
-
-static void get_ticket(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    cbor_get_fixed(r, out->u.ticket.id, sizeof(out->u.ticket.id));
-    cbor_get_fixed(r, out->u.ticket.key, sizeof(out->u.ticket.key));
-    out->u.ticket.by = field_get_u32(r);
-    out->u.ticket.lasts_ms = cbor_get_uint(r, UINT64_MAX);
-    out->u.ticket.uses = field_get_u32(r);
-}
-
-static bool has_creator(const struct command *c) {
-    return ticket_has_creator(c->u.ticket.creator);
-}
-
-static void put_creator(const struct command *c, struct buf *out) {
-    cbor_put_bytes(out, c->u.ticket.creator, sizeof(c->u.ticket.creator));
-}
-
-static void get_creator(struct cbor_reader *r, struct command *out) {
-    cbor_get_fixed(r, out->u.ticket.creator, sizeof(out->u.ticket.creator));
-}
-
 static bool has_grant(const struct command *c) {
     return c->u.ticket.for_client;
 }
 
-static void put_grant(const struct command *c, struct buf *out) {
+static void put_grant(const void *value, struct buf *out) {
+    const struct command *c = value;
     schema_encode(&access_grant_schema, &c->u.ticket.grant, out);
 }
 
-static void get_grant(struct cbor_reader *r, struct command *out) {
+static void get_grant(struct cbor_reader *r, void *value) {
+    struct command *out = value;
     out->u.ticket.for_client = true;
     schema_get_array(&access_grant_schema, r, &out->u.ticket.grant);
 }
 
+static const struct field_codec grant_codec = {"grant", 1, put_grant, get_grant};
+static const struct field add_fields[] = {
+    F_FIXED(struct command, u.ticket.id), F_FIXED(struct command, u.ticket.key), F_UINT(struct command, u.ticket.by),
+    F_UINT(struct command, u.ticket.lasts_ms), F_UINT(struct command, u.ticket.uses)};
 static const struct command_later ticket_later[] = {
-    {has_creator, put_creator, get_creator}, {has_grant, put_grant, get_grant}, {0}};
+    {F_FIXED(struct command, u.ticket.creator), NULL}, {F_WHOLE(grant_codec), has_grant}, COMMAND_LATER_END};
+static const struct field del_fields[] = {F_FIXED(struct command, u.ticket.id)};
 
-static void put_ticket_id(const struct command *c, struct buf *out) {
-    cbor_put_bytes(out, c->u.ticket.id, sizeof(c->u.ticket.id));
-}
-
-static void get_ticket_id(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    cbor_get_fixed(r, out->u.ticket.id, sizeof(out->u.ticket.id));
-}
-
-const struct command_row command_ticket_add = {
-    .fields = 5, .later = ticket_later, .put = put_ticket, .get = get_ticket, .apply = ticket_add};
-const struct command_row command_ticket_del = {
-    .fields = 1, .put = put_ticket_id, .get = get_ticket_id, .apply = ticket_del};
+const struct command_row command_ticket_add = {COMMAND_FIELDS(add_fields), .later = ticket_later, .apply = ticket_add};
+const struct command_row command_ticket_del = {COMMAND_FIELDS(del_fields), .apply = ticket_del};

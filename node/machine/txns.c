@@ -12,14 +12,6 @@
 #include "crypto/errors.h"
 #include "node/machine/txns_internal.h"
 
-#define TXN_FIELDS 9
-
-static const struct field command_fields[] = {
-    F_PART(struct command_txn, intent, txn_intent_schema), F_BOOL(struct command_txn, commits),
-    F_BYTES(struct command_txn, command.bytes, command.size, MACHINE_ROW_MAX),
-    F_BYTES(struct command_txn, waiting.bytes, waiting.size, MACHINE_ROW_MAX)};
-static const struct schema command_schema = {SCHEMA(struct command_txn, command_fields)};
-
 /* ---- the query ---- */
 
 int machine_txns(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
@@ -83,23 +75,21 @@ static int txn_forget_decision(struct applying *a, const struct command *c, stru
 
 /* ---- encodings and command rows ---- */
 
-static void put_txn(const struct command *c, struct buf *out) {
-    schema_put(&command_schema, &c->u.txn, out);
+static const struct field txn_fields[] = {
+    F_PART(struct command, u.txn.intent, txn_intent_schema), F_BOOL(struct command, u.txn.commits),
+    F_BYTES(struct command, u.txn.command.bytes, u.txn.command.size, MACHINE_ROW_MAX),
+    F_BYTES(struct command, u.txn.waiting.bytes, u.txn.waiting.size, MACHINE_ROW_MAX)};
+
+static bool txn_valid(const struct command *c) {
+    return c->u.txn.intent.id.client != 0;
 }
 
-static void get_txn(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    schema_get(&command_schema, r, &out->u.txn);
-    cbor_require(r, !r->error && out->u.txn.intent.id.client != 0);
-}
-
-static void get_decide(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    const struct command_txn *x = &out->u.txn;
+static bool decide_valid(const struct command *c) {
+    const struct command_txn *x = &c->u.txn;
     struct txn_part parts[TXN_PARTS_MAX];
     uint32_t count = 0;
-    get_txn(r, space, out);
-    cbor_require(r, out->client != 0 && x->intent.id.client == out->client && x->intent.id.seq == out->seq);
-    cbor_require(r, !r->error && (x->waiting.size == 0 || txn_parts_decode(x->waiting, parts, &count) == 0));
+    return txn_valid(c) && x->intent.id.client == c->client && x->intent.id.seq == c->seq &&
+           (x->waiting.size == 0 || txn_parts_decode(x->waiting, parts, &count) == 0);
 }
 
 static bool part_belongs(const struct machine_arc *arc, const struct command *c) {
@@ -110,21 +100,14 @@ static bool home_belongs(const struct machine_arc *arc, const struct command *c)
     return machine_arc_holds(arc, c->u.txn.intent.home);
 }
 
-const struct command_row command_txn_prepare = {.fields = TXN_FIELDS,
-                                                .put = put_txn,
-                                                .get = get_txn,
-                                                .belongs = part_belongs,
-                                                .carries = true,
-                                                .traits = COMMAND_OF_TXN | COMMAND_MAY_HOLD};
-const struct command_row command_txn_decide = {.fields = TXN_FIELDS,
-                                               .put = put_txn,
-                                               .get = get_decide,
-                                               .belongs = home_belongs,
-                                               .carries = true,
+const struct command_row command_txn_prepare = {COMMAND_FIELDS(txn_fields), .valid = txn_valid, .belongs = part_belongs,
+                                                .carries = true, .traits = COMMAND_OF_TXN | COMMAND_MAY_HOLD};
+const struct command_row command_txn_decide = {COMMAND_FIELDS(txn_fields), .valid = decide_valid,
+                                               .belongs = home_belongs, .carries = true,
                                                .traits = COMMAND_OF_TXN | COMMAND_MAY_HOLD};
-const struct command_row command_txn_resolve = {
-    .fields = TXN_FIELDS, .put = put_txn, .get = get_txn, .belongs = part_belongs};
-const struct command_row command_txn_push = {
-    .fields = TXN_FIELDS, .put = put_txn, .get = get_txn, .belongs = home_belongs, .apply = txn_push};
-const struct command_row command_txn_forget = {
-    .fields = TXN_FIELDS, .put = put_txn, .get = get_txn, .belongs = home_belongs, .apply = txn_forget_decision};
+const struct command_row command_txn_resolve = {COMMAND_FIELDS(txn_fields), .valid = txn_valid,
+                                                .belongs = part_belongs};
+const struct command_row command_txn_push = {COMMAND_FIELDS(txn_fields), .valid = txn_valid, .belongs = home_belongs,
+                                             .apply = txn_push};
+const struct command_row command_txn_forget = {COMMAND_FIELDS(txn_fields), .valid = txn_valid, .belongs = home_belongs,
+                                               .apply = txn_forget_decision};

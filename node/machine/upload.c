@@ -172,21 +172,16 @@ static int upload_end(struct applying *a, const struct command *c, struct comman
     return rc ? rc : machine_shard_put(a, &s);
 }
 
-static void put_end(const struct command *c, struct buf *out) {
-    fields_put_name(out, &c->u.upload.name);
-    cbor_put_bool(out, c->u.upload.aborts);
-}
+static const struct field end_fields[] = {F_OWN(struct command, u.upload.name, field_any_name),
+                                          F_BOOL(struct command, u.upload.aborts)};
 
-static void get_end(struct cbor_reader *r, struct chunk_ref *space, struct command *out) {
-    (void)space;
-    fields_get_any_name(r, &out->u.upload.name);
-    cbor_require(r, name_is_upload(&out->u.upload.name) && out->u.upload.name.part == 0);
-    out->u.upload.aborts = cbor_get_bool(r);
+static bool end_valid(const struct command *c) {
+    return name_is_upload(&c->u.upload.name) && c->u.upload.name.part == 0;
 }
 
 static bool end_belongs(const struct machine_arc *arc, const struct command *c) {
     return machine_arc_holds(arc, name_position(&c->u.upload.name));
 }
 
-const struct command_row command_upload_end = {
-    .fields = FIELDS_NAME + 1, .put = put_end, .get = get_end, .belongs = end_belongs, .apply = upload_end};
+const struct command_row command_upload_end = {COMMAND_FIELDS(end_fields), .valid = end_valid, .belongs = end_belongs,
+                                               .apply = upload_end};

@@ -147,12 +147,10 @@ static bool drop_belongs(const struct machine_arc *arc, const struct command *c)
     return machine_arc_holds(arc, name_position(&c->u.version.name));
 }
 
-static const struct command_later drop_laters[] = {{current_counts_return, current_put_return, current_get_return},
-                                                   {0}};
+static const struct field drop_fields[] = {F_OWN(struct command, u.version.name, field_any_name),
+                                           F_FIXED(struct command, u.version.version)};
+static const struct command_later drop_laters[] = {{F_BOOL(struct command, counts_return), NULL}, COMMAND_LATER_END};
 
-const struct command_row command_past_drop = {.fields = FIELDS_NAME + 1,
-                                              .later = drop_laters,
-                                              .put = command_put_version,
-                                              .get = command_get_version,
-                                              .belongs = drop_belongs,
+const struct command_row command_past_drop = {COMMAND_FIELDS(drop_fields), .later = drop_laters,
+                                              .valid = command_has_version, .belongs = drop_belongs,
                                               .apply = past_drop};
