@@ -115,6 +115,9 @@ int machine_client_record(struct applying *a, const struct command *c, struct sl
 
 /* root.c: machine_root_get returns ERR_NOT_FOUND before ROOT_INIT. */
 int machine_root_get(struct applying *a, struct root_value *out);
+/* Begins a command that needs a founded swarm. Reads the root row and sets r->epoch, or refuses the command with
+ * ERR_NOT_FOUND in r->status. */
+int machine_root_begin(struct applying *a, struct root_value *out, struct command_result *r);
 int machine_root_put(struct applying *a, const struct root_value *v);
 int machine_member_get(struct applying *a, uint32_t node, struct member *out);
 /* Raises the epoch, and writes both the member's row and `root`. */

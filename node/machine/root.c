@@ -18,6 +18,19 @@ int machine_root_get(struct applying *a, struct root_value *out) {
     return rc;
 }
 
+int machine_root_begin(struct applying *a, struct root_value *out, struct command_result *r) {
+    CHECK(r->status == 0);
+    int rc = machine_root_get(a, out);
+    if (rc == ERR_NOT_FOUND) {
+        r->status = ERR_NOT_FOUND;
+        return 0;
+    }
+    if (rc == 0) {
+        r->epoch = out->epoch;
+    }
+    return rc;
+}
+
 int machine_root_put(struct applying *a, const struct root_value *v) {
     struct row_key key;
     CHECK(a->arc->root);

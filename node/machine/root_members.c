@@ -154,15 +154,10 @@ static int set_known(struct applying *a, const struct command *c, struct root_va
 static int member_set(struct applying *a, const struct command *c, struct command_result *r) {
     struct root_value root;
     CHECK(c->kind == COMMAND_MEMBER_SET);
-    int rc = machine_root_get(a, &root);
-    if (rc == ERR_NOT_FOUND) {
-        r->status = ERR_NOT_FOUND;
-        return 0;
-    }
-    if (rc != 0) {
+    int rc = machine_root_begin(a, &root, r);
+    if (rc != 0 || r->status != 0) {
         return rc;
     }
-    r->epoch = root.epoch;
     if (member_check(&c->u.member) != 0) {
         r->status = ERR_INVALID;
         return 0;

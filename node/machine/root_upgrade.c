@@ -7,15 +7,10 @@
 static int root_upgrade(struct applying *a, const struct command *c, struct command_result *r) {
     struct root_value root;
     CHECK(c->kind == COMMAND_ROOT_UPGRADE);
-    int rc = machine_root_get(a, &root);
-    if (rc == ERR_NOT_FOUND) {
-        r->status = ERR_NOT_FOUND;
-        return 0;
-    }
-    if (rc != 0) {
+    int rc = machine_root_begin(a, &root, r);
+    if (rc != 0 || r->status != 0) {
         return rc;
     }
-    r->epoch = root.epoch;
     if (root.settings.protocol >= c->u.upgrade.protocol) {
         return 0;
     }

@@ -141,15 +141,10 @@ static int ticket_decide(struct applying *a, const struct command *c, int *ret_s
 static int ticket_add(struct applying *a, const struct command *c, struct command_result *r) {
     struct root_value root;
     CHECK(c->kind == COMMAND_TICKET_ADD);
-    int rc = machine_root_get(a, &root);
-    if (rc == ERR_NOT_FOUND) {
-        r->status = ERR_NOT_FOUND;
-        return 0;
-    }
-    if (rc != 0) {
+    int rc = machine_root_begin(a, &root, r);
+    if (rc != 0 || r->status != 0) {
         return rc;
     }
-    r->epoch = root.epoch;
     rc = ticket_decide(a, c, &r->status);
     if (rc != 0 || r->status != 0) {
         return rc;
