@@ -33,15 +33,20 @@ static int check_row(struct applying *a, const struct row_key *key, const struct
         return 0;
     }
     int rc = applying_get(a, TABLE_FENCES, key, &value);
-    rc = rc ? rc : decode(value, &seen);
-    if (rc == 0 && f->token == 0) {
+    if (rc != 0) {
+        return rc == ERR_NOT_FOUND ? 0 : rc;
+    }
+    if (decode(value, &seen) != 0) {
+        return ERR_CORRUPT;
+    }
+    if (f->token == 0) {
         *ret_status = ERR_REFUSED;
-    } else if (rc == 0 && memcmp(&seen.fence.lock, &f->lock, sizeof(f->lock)) != 0) {
+    } else if (memcmp(&seen.fence.lock, &f->lock, sizeof(f->lock)) != 0) {
         *ret_status = ERR_IN_USE;
-    } else if (rc == 0 && f->token < seen.fence.token) {
+    } else if (f->token < seen.fence.token) {
         *ret_status = ERR_STALE;
     }
-    return rc == ERR_NOT_FOUND ? 0 : rc;
+    return 0;
 }
 
 int machine_fence_check(struct applying *a, const struct name *n, const struct fence *f, int *ret_status) {

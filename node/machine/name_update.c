@@ -23,9 +23,17 @@ static int find_row(struct applying *a, const struct name *n, const struct versi
     }
     out->table = TABLE_PAST;
     rc = machine_retained_find(a->t, n, v, &out->key);
-    rc = rc ? rc : applying_get(a, TABLE_PAST, &out->key, &value);
-    rc = rc == 0 && name_head_decode(value, &out->head) != 0 ? ERR_CORRUPT : rc;
-    return rc == 0 && (out->head.attributes.system.flags & SYSTEM_MARKER) ? ERR_NOT_FOUND : rc;
+    if (rc != 0) {
+        return rc;
+    }
+    rc = applying_get(a, TABLE_PAST, &out->key, &value);
+    if (rc != 0) {
+        return rc;
+    }
+    if (name_head_decode(value, &out->head) != 0) {
+        return ERR_CORRUPT;
+    }
+    return out->head.attributes.system.flags & SYSTEM_MARKER ? ERR_NOT_FOUND : 0;
 }
 
 static int refusal(const struct applying *a, const struct attributes_update *u, const struct system_part *has,

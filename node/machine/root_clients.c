@@ -45,6 +45,7 @@ static int add_record(struct applying *a, const struct access_hello *hello, stru
     if (rc != 0 || *ret_status != 0) {
         return rc;
     }
+    CHECK(ticket->for_client && ticket->uses > 0);
     ticket->uses--;
     rc = machine_ticket_put(a, hello->ticket, ticket);
     if (rc == 0) {
@@ -69,7 +70,10 @@ static int client_login(struct applying *a, const struct command *c, struct comm
         r->status = ERR_AUTH;
         return 0;
     }
-    rc = rc ? rc : machine_client_search(a, &known);
+    if (rc != 0) {
+        return rc;
+    }
+    rc = machine_client_search(a, &known);
     if (rc != 0) {
         return rc;
     }

@@ -31,9 +31,12 @@ static int remove_space(struct applying *a, const struct digest *id, struct spac
         rc = txn_del_range(a->t, TABLE_SPACES, row_key_slice(&all), row_key_slice(&all), ROWS_AT_ONCE, &deleted);
         r->live = deleted == ROWS_AT_ONCE;
     }
-    if (rc != 0 || !r->live) {
+    if (rc != 0) {
+        return rc;
+    }
+    if (!r->live) {
         space_key_of(id, SPACE_TAG_HEAD, &all);
-        rc = rc ? rc : applying_del(a, TABLE_SPACES, &all);
+        rc = applying_del(a, TABLE_SPACES, &all);
         return rc ? rc : applying_effect(a, EFFECT_SPACE, id, NULL);
     }
     struct space_head left = *head; /* The space must stay usable until the removal finishes. */

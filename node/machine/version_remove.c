@@ -28,9 +28,15 @@ static int find_successor(struct applying *a, const struct name *n, struct versi
 static int plan(struct applying *a, const struct name *n, const struct version *v, struct version_removal *x) {
     *x = (struct version_removal){0};
     int rc = machine_shard_of(a, n, &x->shard);
-    rc = rc ? rc : current_get(a, n, &x->key, &x->now);
-    x->is_current = rc == 0 && x->now.exists && !x->now.damaged && name_head_is(&x->now.head, v);
-    rc = rc || x->is_current ? rc : retained_get(a, n, v, &x->target);
+    if (rc != 0) {
+        return rc;
+    }
+    rc = current_get(a, n, &x->key, &x->now);
+    if (rc != 0) {
+        return rc;
+    }
+    x->is_current = x->now.exists && !x->now.damaged && name_head_is(&x->now.head, v);
+    rc = x->is_current ? 0 : retained_get(a, n, v, &x->target);
     return rc ? rc : find_successor(a, n, x);
 }
 
@@ -105,6 +111,7 @@ int machine_remove_version(struct applying *a, const struct command *c, struct c
     if (a->prepares) {
         return 0;
     }
+    CHECK(x.is_current || x.target.exists);
     rc = x.is_current ? remove_current(a, c, &x) : retained_drop(a, n, &x.target, &x.shard);
     rc = rc == 0 && x.successor.exists ? promote(a, c, &x) : rc;
     rc = rc == 0 && changes_current ? machine_fence_see(a, n, &c->u.rm.fence) : rc;
@@ -124,8 +131,11 @@ static int drop_retained(struct applying *a, const struct command *drop, struct 
         r->status = rc;
         return 0;
     }
+    if (rc != 0) {
+        return rc;
+    }
     claims_name(n, true, &mine);
-    rc = rc ? rc : machine_claim(a, &mine, r);
+    rc = machine_claim(a, &mine, r);
     return rc || r->status ? rc : machine_remove_version(a, &c, r);
 }
 
