@@ -4,11 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "crypto/errors.h"
 #include "node/base/codec.h"
-
-#define FORMAT 1
-#define SUMMARY_ITEMS 9
-#define DETAILS_ITEMS 7
+#include "node/base/s3_record.h"
 
 static size_t checksum_size(enum s3_algorithm algorithm) {
     return algorithm == S3_NO_CHECKSUM ? 0 : s3_algorithm_info(algorithm)->size;
@@ -16,13 +14,14 @@ static size_t checksum_size(enum s3_algorithm algorithm) {
 
 /* ---- decoding --------------------------------------------------------------------------------------------------- */
 
-static int begin_array(struct cbor_reader *c, const uint8_t *bytes, size_t size, uint64_t items_min) {
-    cbor_reader_init(c, bytes, size);
-    uint64_t items = cbor_get_array(c, size);
-    if (cbor_get_uint(c, UINT64_MAX) > FORMAT) {
-        return SHOAL_ERR_VERSION;
+static int decode_error(int rc) {
+    return rc == ERR_VERSION ? SHOAL_ERR_VERSION : SHOAL_ERR_CORRUPT;
+}
+
+static void copy_bytes(void *out, struct s3_record_bytes from) {
+    if (from.size > 0) {
+        memcpy(out, from.bytes, from.size);
     }
-    return c->error || items < items_min ? SHOAL_ERR_CORRUPT : 0;
 }
 
 /* Clients compare an ETag of 32 digits with the MD5 of the content, and do not check one with a suffix. */
@@ -32,31 +31,29 @@ static void summarize_plain_file(const struct shoal_file *file, struct s3_summar
 }
 
 int s3_summary_decode(const struct shoal_file *file, struct s3_summary *out) {
-    struct cbor_reader c;
-    size_t owner_size = 0;
+    struct s3_record_summary s;
     if (file->system.summary_size == 0) {
         summarize_plain_file(file, out);
         return 0;
     }
     *out = (struct s3_summary){0};
-    int rc = begin_array(&c, file->system.summary, file->system.summary_size, SUMMARY_ITEMS);
+    int rc = s3_record_summary_decode(file->system.summary, file->system.summary_size, &s);
     if (rc != 0) {
-        return rc;
+        return decode_error(rc);
     }
-    cbor_get_fixed(&c, out->md5, sizeof(out->md5));
-    out->part_count = (uint32_t)cbor_get_uint(&c, S3_PARTS_MAX);
-    out->checksum.algorithm = (enum s3_algorithm)cbor_get_uint(&c, S3_ALGORITHMS - 1);
-    cbor_get_fixed(&c, out->checksum.bytes, checksum_size(out->checksum.algorithm));
-    out->composite = cbor_get_bool(&c);
-    const char *owner = cbor_get_text(&c, sizeof(out->owner) - 1, &owner_size);
-    out->encrypted = cbor_get_bool(&c);
-    out->size = cbor_get_uint(&c, file->size);
-    if (c.error || (!out->encrypted && out->size != file->size)) {
+    if (s.md5.size != sizeof(out->md5) || s.part_count > S3_PARTS_MAX || s.algorithm >= S3_ALGORITHMS ||
+        s.checksum.size != checksum_size((enum s3_algorithm)s.algorithm) || s.owner.size >= sizeof(out->owner) ||
+        (s.encrypted ? s.size > file->size : s.size != file->size)) {
         return SHOAL_ERR_CORRUPT;
     }
-    if (owner_size > 0) {
-        memcpy(out->owner, owner, owner_size);
-    }
+    *out = (struct s3_summary){.size = s.size,
+                               .part_count = (uint32_t)s.part_count,
+                               .checksum.algorithm = (enum s3_algorithm)s.algorithm,
+                               .composite = s.composite,
+                               .encrypted = s.encrypted};
+    copy_bytes(out->md5, s.md5);
+    copy_bytes(out->checksum.bytes, s.checksum);
+    copy_bytes(out->owner, s.owner);
     return 0;
 }
 
@@ -66,39 +63,38 @@ static const char *get_string(struct s3_arena *a, struct cbor_reader *c) {
     return c->error || size == 0 ? "" : s3_arena_copy(a, bytes, size);
 }
 
-static const struct s3_pair *get_pairs(struct s3_arena *a, struct cbor_reader *c, size_t *ret_count) {
-    size_t items = (size_t)cbor_get_array(c, c->size);
-    cbor_require(c, items % 2 == 0);
-    *ret_count = items / 2;
-    struct s3_pair *pairs = *ret_count > 0 ? s3_arena_alloc(a, *ret_count * sizeof(*pairs)) : NULL;
-    for (size_t i = 0; i < *ret_count; i++) {
-        pairs[i].name = get_string(a, c);
-        pairs[i].value = get_string(a, c);
+/* Returns false if the list has a name without a value. */
+static bool get_pairs(struct s3_arena *a, struct s3_record_bytes list, const struct s3_pair **ret_pairs,
+                      size_t *ret_count) {
+    struct cbor_reader c;
+    cbor_reader_init(&c, list.bytes, list.size);
+    const size_t items = (size_t)cbor_get_array(&c, c.size), count = items / 2;
+    struct s3_pair *pairs = count > 0 ? s3_arena_alloc(a, count * sizeof(*pairs)) : NULL;
+    for (size_t i = 0; i < count; i++) {
+        pairs[i].name = get_string(a, &c);
+        pairs[i].value = get_string(a, &c);
     }
-    return pairs;
+    *ret_pairs = pairs;
+    *ret_count = count;
+    return items % 2 == 0;
 }
 
 static int decode_details(struct s3_arena *a, const struct shoal_system *system, struct s3_object *o) {
-    struct cbor_reader c;
-    int rc = begin_array(&c, system->details, system->details_size, DETAILS_ITEMS);
+    struct s3_record_details d;
+    int rc = s3_record_details_decode(system->details, system->details_size, &d);
     if (rc != 0) {
-        return rc;
+        return decode_error(rc);
     }
-    o->headers = get_pairs(a, &c, &o->header_count);
-    o->tags = get_pairs(a, &c, &o->tag_count);
-    o->acl = get_string(a, &c);
-    cbor_get_fixed(&c, &o->encryption, o->summary.encrypted ? sizeof(o->encryption) : 0);
-    size_t upload_size = 0;
-    const uint8_t *upload = cbor_get_bytes(&c, sizeof(o->upload), &upload_size);
-    const uint8_t *table = cbor_get_bytes(&c, c.size, &o->part_table_size);
-    if (c.error) {
+    if (!get_pairs(a, d.headers, &o->headers, &o->header_count) || !get_pairs(a, d.tags, &o->tags, &o->tag_count) ||
+        d.encryption.size != (o->summary.encrypted ? sizeof(o->encryption) : 0) || d.upload.size > sizeof(o->upload)) {
         return SHOAL_ERR_CORRUPT;
     }
-    if (upload_size > 0) {
-        memcpy(o->upload.bytes, upload, upload_size);
-    }
-    if (o->part_table_size > 0) {
-        o->part_table = (const uint8_t *)s3_arena_copy(a, table, o->part_table_size);
+    o->acl = d.acl.size > 0 ? s3_arena_copy(a, d.acl.bytes, d.acl.size) : "";
+    copy_bytes(&o->encryption, d.encryption);
+    copy_bytes(o->upload.bytes, d.upload);
+    o->part_table_size = d.part_table.size;
+    if (d.part_table.size > 0) {
+        o->part_table = (const uint8_t *)s3_arena_copy(a, d.part_table.bytes, d.part_table.size);
     }
     return 0;
 }
@@ -120,16 +116,15 @@ int s3_object_decode(struct s3_arena *a, const struct shoal_file *file, struct s
 /* ---- encoding --------------------------------------------------------------------------------------------------- */
 
 static void encode_summary(struct buf *b, const struct s3_summary *s) {
-    cbor_put_array(b, SUMMARY_ITEMS);
-    cbor_put_uint(b, FORMAT);
-    cbor_put_bytes(b, s->md5, sizeof(s->md5));
-    cbor_put_uint(b, s->part_count);
-    cbor_put_uint(b, s->checksum.algorithm);
-    cbor_put_bytes(b, s->checksum.bytes, checksum_size(s->checksum.algorithm));
-    cbor_put_bool(b, s->composite);
-    cbor_put_text(b, s->owner, strlen(s->owner));
-    cbor_put_bool(b, s->encrypted);
-    cbor_put_uint(b, s->size);
+    const struct s3_record_summary record = {.md5 = {s->md5, sizeof(s->md5)},
+                                             .part_count = s->part_count,
+                                             .algorithm = s->checksum.algorithm,
+                                             .checksum = {s->checksum.bytes, checksum_size(s->checksum.algorithm)},
+                                             .composite = s->composite,
+                                             .owner = {(const uint8_t *)s->owner, strlen(s->owner)},
+                                             .encrypted = s->encrypted,
+                                             .size = s->size};
+    s3_record_summary_encode(&record, b);
 }
 
 /* Header values need not be UTF-8, so they are byte strings. */
@@ -142,16 +137,25 @@ static void put_pairs(struct buf *b, const struct s3_pair *pairs, size_t count) 
 }
 
 static void encode_details(struct buf *b, const struct s3_object *o) {
-    const char *acl = o->acl ? o->acl : "";
+    struct buf headers, tags;
     bool has_upload = memcmp(&o->upload, &(const struct shoal_version){0}, sizeof(o->upload)) != 0;
-    cbor_put_array(b, DETAILS_ITEMS);
-    cbor_put_uint(b, FORMAT);
-    put_pairs(b, o->headers, o->header_count);
-    put_pairs(b, o->tags, o->tag_count);
-    cbor_put_bytes(b, acl, strlen(acl));
-    cbor_put_bytes(b, &o->encryption, o->summary.encrypted ? sizeof(o->encryption) : 0);
-    cbor_put_bytes(b, o->upload.bytes, has_upload ? sizeof(o->upload) : 0);
-    cbor_put_bytes(b, o->part_table, o->part_table_size);
+    buf_init(&headers, SHOAL_DETAILS_MAX);
+    buf_init(&tags, SHOAL_DETAILS_MAX);
+    put_pairs(&headers, o->headers, o->header_count);
+    put_pairs(&tags, o->tags, o->tag_count);
+    const struct s3_record_details record = {
+        .headers = {headers.bytes, headers.size},
+        .tags = {tags.bytes, tags.size},
+        .acl = {(const uint8_t *)o->acl, o->acl ? strlen(o->acl) : 0},
+        .encryption = {(const uint8_t *)&o->encryption, o->summary.encrypted ? sizeof(o->encryption) : 0},
+        .upload = {o->upload.bytes, has_upload ? sizeof(o->upload) : 0},
+        .part_table = {o->part_table, o->part_table_size}};
+    s3_record_details_encode(&record, b);
+    if (headers.error || tags.error) {
+        b->error = ERR_TOO_LARGE;
+    }
+    buf_release(&headers);
+    buf_release(&tags);
 }
 
 bool s3_object_encode(struct s3_arena *a, const struct s3_object *o, struct shoal_system *out) {

@@ -1,13 +1,6 @@
-/* The S3 data of an object, and its encoding in the system part of a file. Pure.
+/* The S3 data of an object, and its conversion to and from the system part of a file (node/base/s3_record.h). Pure.
  *
- * Both halves of the system part are CBOR arrays that begin with a format number:
- *
- *     summary  [1, md5, part count, checksum algorithm, checksum, composite, owner, encrypted, size]
- *     details  [1, [header, value, ...], [tag, value, ...], ACL, salt and key check, upload id, part table]
- *
- * A later release may append items to either array, and must raise the number for any other change. Files that the
- * commands have stored have no system part, and decode as private objects of the bucket's owner.
- * node/files/copy_access.c also reads this format, up to the owner and the ACL. */
+ * Files that the commands have stored have no system part, and decode as private objects of the bucket's owner. */
 #ifndef SHOAL_S3_OBJECT_RECORD_H
 #define SHOAL_S3_OBJECT_RECORD_H
 

@@ -1,0 +1,115 @@
+#include "node/base/s3_record.h"
+
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/base/schema.h"
+
+#define FORMAT 1
+
+static void put_strings(const void *member, struct buf *out) {
+    const struct s3_record_bytes *list = member;
+    buf_append(out, list->bytes, list->size);
+}
+
+static void get_strings(struct cbor_reader *r, void *member) {
+    const size_t start = r->offset;
+    size_t size = 0;
+    for (uint64_t left = cbor_get_array(r, r->size); left > 0 && !r->error; left--) {
+        (void)cbor_get_bytes(r, r->size, &size);
+    }
+    if (!r->error) {
+        *(struct s3_record_bytes *)member = (struct s3_record_bytes){r->bytes + start, r->offset - start};
+    }
+}
+
+static const struct field_codec strings_codec = {"[bytes]", 1, put_strings, get_strings};
+
+#define F_ANY_BYTES(owner, member) F_BYTES(owner, member.bytes, member.size, SIZE_MAX)
+
+static const struct field summary_fields[] = {
+    F_ANY_BYTES(struct s3_record_summary, md5),  F_UINT(struct s3_record_summary, part_count),
+    F_UINT(struct s3_record_summary, algorithm), F_ANY_BYTES(struct s3_record_summary, checksum),
+    F_BOOL(struct s3_record_summary, composite), F_TEXT(struct s3_record_summary, owner, SIZE_MAX),
+    F_BOOL(struct s3_record_summary, encrypted), F_UINT(struct s3_record_summary, size)};
+static const struct schema summary_schema = {SCHEMA(struct s3_record_summary, summary_fields)};
+
+static const struct field details_fields[] = {F_OWN(struct s3_record_details, headers, strings_codec),
+                                              F_OWN(struct s3_record_details, tags, strings_codec),
+                                              F_ANY_BYTES(struct s3_record_details, acl),
+                                              F_ANY_BYTES(struct s3_record_details, encryption),
+                                              F_ANY_BYTES(struct s3_record_details, upload),
+                                              F_ANY_BYTES(struct s3_record_details, part_table)};
+static const struct schema details_schema = {SCHEMA(struct s3_record_details, details_fields)};
+
+static void encode(const struct schema *s, const void *value, struct buf *out) {
+    cbor_put_array(out, 1 + schema_items(s));
+    cbor_put_uint(out, FORMAT);
+    schema_put(s, value, out);
+}
+
+static int decode(const struct schema *s, const uint8_t *bytes, size_t size, void *out) {
+    struct cbor_reader r;
+    cbor_reader_init(&r, bytes, size);
+    const uint64_t items = cbor_get_array(&r, size);
+    if (cbor_get_uint(&r, UINT64_MAX) > FORMAT) {
+        return ERR_VERSION;
+    }
+    schema_get(s, &r, out);
+    return r.error || items < 1 + schema_items(s) ? ERR_CORRUPT : 0;
+}
+
+/* Copies a record, and empties the string whose member is at `offset`. `scratch` is a struct of the schema's type. */
+static bool append_without(const struct schema *s, size_t offset, void *scratch, struct s3_record_bytes record,
+                           struct buf *out) {
+    struct cbor_reader r;
+    struct schema before = {.fields = s->fields};
+    while (s->fields[before.count].at != offset) {
+        before.count++;
+        CHECK(before.count < s->count);
+    }
+    const struct schema emptied = {.fields = &s->fields[before.count], .count = 1};
+    cbor_reader_init(&r, record.bytes, record.size);
+    (void)cbor_get_array(&r, record.size);
+    cbor_require(&r, cbor_get_uint(&r, UINT64_MAX) == FORMAT);
+    schema_get(&before, &r, scratch);
+    const size_t start = r.offset;
+    schema_get(&emptied, &r, scratch);
+    if (r.error) {
+        return false;
+    }
+    memset(scratch, 0, s->size);
+    buf_append(out, record.bytes, start);
+    schema_put(&emptied, scratch, out);
+    buf_append(out, record.bytes + r.offset, record.size - r.offset);
+    return true;
+}
+
+void s3_record_summary_encode(const struct s3_record_summary *summary, struct buf *out) {
+    encode(&summary_schema, summary, out);
+}
+
+void s3_record_details_encode(const struct s3_record_details *details, struct buf *out) {
+    encode(&details_schema, details, out);
+}
+
+int s3_record_summary_decode(const uint8_t *bytes, size_t size, struct s3_record_summary *out) {
+    return decode(&summary_schema, bytes, size, out);
+}
+
+int s3_record_details_decode(const uint8_t *bytes, size_t size, struct s3_record_details *out) {
+    return decode(&details_schema, bytes, size, out);
+}
+
+bool s3_record_append_without_owner(const uint8_t *summary, size_t size, struct buf *out) {
+    struct s3_record_summary scratch;
+    return append_without(&summary_schema, offsetof(struct s3_record_summary, owner), &scratch,
+                          (struct s3_record_bytes){summary, size}, out);
+}
+
+bool s3_record_append_without_acl(const uint8_t *details, size_t size, struct buf *out) {
+    struct s3_record_details scratch;
+    return append_without(&details_schema, offsetof(struct s3_record_details, acl), &scratch,
+                          (struct s3_record_bytes){details, size}, out);
+}

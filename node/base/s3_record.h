@@ -1,0 +1,48 @@
+/*
+ * The layout of an object's S3 data in the system part of a file. The S3 gateway gives the fields their meaning
+ * (cli/s3/object_record.h). A node only removes the owner and the ACL from a copy.
+ *
+ * Both halves of the system part are CBOR arrays: a format number, and then the members of a struct below, in order. A
+ * later release may append items to either array, and must raise the number for any other change.
+ */
+#ifndef SHOAL_S3_RECORD_H
+#define SHOAL_S3_RECORD_H
+
+#include <stdbool.h>
+
+#include "node/base/buf.h"
+
+struct s3_record_bytes {
+    const uint8_t *bytes;
+    size_t size;
+};
+
+struct s3_record_summary {
+    struct s3_record_bytes md5;
+    uint64_t part_count, algorithm;
+    struct s3_record_bytes checksum;
+    bool composite;
+    struct s3_record_bytes owner; /* UTF-8 */
+    bool encrypted;
+    uint64_t size;
+};
+
+struct s3_record_details {
+    struct s3_record_bytes headers, tags; /* Each is an encoded CBOR array of byte strings: name, value, name, ... */
+    struct s3_record_bytes acl, encryption, upload, part_table;
+};
+
+void s3_record_summary_encode(const struct s3_record_summary *summary, struct buf *out);
+void s3_record_details_encode(const struct s3_record_details *details, struct buf *out);
+
+/* These return 0, ERR_VERSION for the format of a later release, or ERR_CORRUPT. `out` points into the input, and is
+ * undefined after an error. */
+int s3_record_summary_decode(const uint8_t *bytes, size_t size, struct s3_record_summary *out);
+int s3_record_details_decode(const uint8_t *bytes, size_t size, struct s3_record_details *out);
+
+/* These append a summary with an empty owner, or details with an empty ACL. All other bytes are kept, including items
+ * of later releases. They return false, and append nothing, if the input is not in this format. */
+bool s3_record_append_without_owner(const uint8_t *summary, size_t size, struct buf *out);
+bool s3_record_append_without_acl(const uint8_t *details, size_t size, struct buf *out);
+
+#endif
