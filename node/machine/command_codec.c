@@ -1,5 +1,4 @@
-/* Encodes and decodes any command through its row (command_row_internal.h), and computes its traits. Also holds the
- * codec of a command's result. */
+/* Encodes and decodes any command through its row (command_row_internal.h), and computes its traits. */
 #include "crypto/check.h"
 #include "node/machine/command_row_internal.h"
 
@@ -112,29 +111,4 @@ unsigned command_traits(const uint8_t *bytes, size_t size) {
     }
     bool asks = row && row->adds_bytes && command_decode(bytes, size, none, &c) == 0;
     return traits | (asks && row->adds_bytes(&c) ? COMMAND_ADDS_BYTES : 0);
-}
-
-/* ---- results ---- */
-
-static const struct field result_fields[] = {F_OWN(struct command_result, status, field_status),
-                                             F_FIXED(struct command_result, version),
-                                             F_UINT(struct command_result, modified_ms),
-                                             F_UINT(struct command_result, node),
-                                             F_UINT(struct command_result, epoch),
-                                             F_BOOL(struct command_result, live),
-                                             F_BYTES(struct command_result, answer.bytes, answer.size, MACHINE_ROW_MAX),
-                                             F_RANGE(struct command_result, flags, 0, SYSTEM_FLAGS)};
-static const struct schema result_schema = {SCHEMA(struct command_result, result_fields), .later = 2};
-
-void command_result_encode(const struct command_result *r, struct buf *out) {
-    schema_encode(&result_schema, r, out);
-}
-
-int command_result_decode(const uint8_t *bytes, size_t size, struct command_result *out) {
-    struct command_result result = {0};
-    int rc = schema_decode(&result_schema, bytes, size, &result);
-    if (rc == 0) {
-        *out = result;
-    }
-    return rc;
 }
