@@ -10,6 +10,7 @@
 #include "cli/s3/call_internal.h"
 #include "cli/s3/encryption.h"
 #include "cli/s3/part_table.h"
+#include "node/base/s3_record.h"
 
 #define SUMMARY_HEX "8901500102030405060708090a0b0c0d0e0f10020144aabbccddf563616e6ef40c"
 #define DETAILS_HEX "87018241684176824174404040404440000206"
@@ -59,6 +60,28 @@ static void a_truncated_or_later_record_is_refused(void **state) {
         assert_int_equal(s3_object_decode(&arena, &file, &o), SHOAL_ERR_CORRUPT);
     }
     assert_int_equal(s3_object_decode(&arena, &later, &o), SHOAL_ERR_VERSION);
+}
+
+static void a_private_copy_loses_only_the_owner_and_the_acl(void **state) {
+    const struct shoal_file file = stored_file(SUMMARY_HEX, DETAILS_HEX);
+    struct shoal_system shared, private;
+    struct s3_object o;
+    struct buf b;
+    (void)state;
+    assert_int_equal(s3_object_decode(&arena, &file, &o), 0);
+    o.acl = "public";
+    assert_true(s3_object_encode(&arena, &o, &shared));
+    o.acl = "";
+    o.summary.owner[0] = '\0';
+    assert_true(s3_object_encode(&arena, &o, &private));
+    buf_init(&b, SHOAL_SUMMARY_MAX + SHOAL_DETAILS_MAX);
+    assert_false(s3_record_append_without_owner(bytes_of("8102"), 2, &b));
+    assert_true(s3_record_append_without_owner(shared.summary, shared.summary_size, &b));
+    assert_true(s3_record_append_without_acl(shared.details, shared.details_size, &b));
+    assert_int_equal(b.size, private.summary_size + private.details_size);
+    assert_memory_equal(b.bytes, private.summary, private.summary_size);
+    assert_memory_equal(b.bytes + private.summary_size, private.details, private.details_size);
+    buf_release(&b);
 }
 
 /* Returns the number of parts that are read back with a checksum, or -1 if the table does not fit. */
@@ -140,6 +163,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(format_1_is_read_and_written_unchanged),
         cmocka_unit_test(a_truncated_or_later_record_is_refused),
+        cmocka_unit_test(a_private_copy_loses_only_the_owner_and_the_acl),
         cmocka_unit_test(a_part_table_gives_up_its_checksums_before_its_sizes),
         cmocka_unit_test(a_segment_opens_only_unchanged_and_at_its_position),
     };
