@@ -1,4 +1,4 @@
-/* shoal-simnet: whole swarms under faults, from seeds. */
+/* shoal-simnet: runs whole swarms under faults, from seeds or scenarios. */
 #include <getopt.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -22,11 +22,11 @@ struct job_options {
     uint64_t first, last;
     uint32_t jobs, shrink_seconds;
     bool twice, verbose, shrink, list;
-    const char **scenarios; /* names */
-    size_t scenario_count;  /* 0: seeds */
-    bool failed;            /* a run did */
+    const char **scenarios; /* Their names. */
+    size_t scenario_count;  /* 0 for seeded runs. */
+    bool failed;            /* Some run has failed. */
     bool metrics;
-    struct metrics sum; /* over all runs */
+    struct metrics sum; /* Over all runs. */
 };
 
 static void usage(FILE *out) {
@@ -52,7 +52,7 @@ static void print_trace(void *ctx, uint64_t now_us, const char *line) {
     fprintf(stderr, "%4" PRIu64 ".%06" PRIu64 " %s\n", now_us / SIM_SECOND, now_us % SIM_SECOND, line);
 }
 
-/* Not lost when the process dies. */
+/* Flushes each line, so that it is not lost if the process dies. */
 static void print_schedule(void *ctx, uint64_t now_us, const char *line) {
     (void)ctx;
     printf("%4" PRIu64 ".%06" PRIu64 " %s\n", now_us / SIM_SECOND, now_us % SIM_SECOND, line);
@@ -67,7 +67,7 @@ static double wall_seconds(void) {
 
 /* ---- runs -------------------------------------------------------------------------------------------------------- */
 
-/* Whether a run came into the situations that it is for. */
+/* Prints the counts that show which situations a run has reached. */
 static void print_counts(const struct run_result *r) {
     const struct metrics *m = &r->metrics;
     const uint64_t *refused = m->disk_refusals;
@@ -167,7 +167,7 @@ static bool range(const char *text, struct job_options *o) {
     if (!first) {
         fprintf(stderr, "shoal-simnet: '%s' is not a range A..B\n", text);
     }
-    o->run.seed = o->first; /* a range may be of one */
+    o->run.seed = o->first; /* For a range of one seed. */
     free(first);
     return good;
 }

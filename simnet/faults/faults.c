@@ -27,7 +27,7 @@ void fault_step_after(struct plan_fault *f, void (*step)(struct plan_fault *f), 
     sim_at(fault_sim(f), &f->strike, sim_now_us(fault_sim(f)) + after_us);
 }
 
-/* ---- the table --------------------------------------------------------------------------------------------------- */
+/* ---- the table of fault kinds ------------------------------------------------------------------------------------ */
 
 static const struct {
     const char *name;

@@ -1,5 +1,7 @@
-/* What a fault does when its time comes, and what is undone at its end. plan.c says which, when, on whom, and for how
- * long. */
+/*
+ * The interface between the fault schedule and the faults. plan.c decides the kind, time, host and duration of each
+ * fault. The faults_*.c files inject it and undo it.
+ */
 #ifndef SHOAL_FAULTS_H
 #define SHOAL_FAULTS_H
 
@@ -7,29 +9,31 @@
 
 const char *fault_name(enum plan_kind kind);
 uint32_t fault_weight(enum plan_kind kind);
-/* How long a fault of this kind keeps its place, whether it happens or is skipped; 0: as long as is drawn. */
+/* Returns how long this kind of fault occupies its slot, even if it is skipped. 0 means a random duration. */
 uint64_t fault_keeps_us(const struct plan_fault *f);
-/* f->kind, host and until_us are set; writes f->text, and corrects until_us when it ends at another time than its place
- * is freed. Draws from f->prng only. */
+/*
+ * Injects the fault, whose `kind`, `host` and `until_us` are set. It describes itself in f->text, and corrects
+ * `until_us` if its effect ends at another time than its slot is freed. It may draw only from f->prng.
+ */
 void fault_begin(struct plan_fault *f);
-/* f is not active any more: undoes what it did, but for what other active faults still do. */
+/* Undoes a fault that is no longer active. The effects of other active faults remain. */
 void fault_end(struct plan_fault *f);
-/* A user just heard that something is stored. */
+/* Notifies the fault that a put of `size` bytes was just acknowledged. */
 void fault_acknowledged(struct plan_fault *f, uint64_t size);
 
-/* ---- of plan.c, for faults.c ------------------------------------------------------------------------------------- */
+/* ---- functions of plan.c for the faults -------------------------------------------------------------------------- */
 
-/* More for f->text. */
+/* Appends to f->text. The text is part of the run's hash. */
 void plan_say(struct plan_fault *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* The fault does something later than at its beginning: a line of its own, out of f->text, which starts empty again. */
+/* Prints f->text as a line of the schedule, and clears it. A fault calls this for each step after its first. */
 void plan_publish(struct plan_fault *f);
-/* How long something lasts that the fault does besides. */
+/* Draws a duration from the seed's distribution. */
 uint64_t plan_lasting(struct plan_fault *f);
-/* The host goes down if it is up, and comes back by itself after that time. */
+/* Crashes the host if it is up, and restarts it after `for_us`. */
 void plan_crash(struct plan_fault *f, uint32_t number, enum sim_crash how, uint64_t for_us);
-/* A host that leads what users work on, or else the other one. */
+/* Returns a host that leads the group of one of the workload's names, or else `otherwise`. */
 uint32_t plan_leader(struct plan *p, uint64_t random, uint32_t otherwise);
 struct sim_host *plan_host(struct plan *p, uint32_t number);
-size_t plan_link(const struct plan *p, uint32_t from, uint32_t to); /* index of a directed link */
+size_t plan_link(const struct plan *p, uint32_t from, uint32_t to); /* Index of a directed link. */
 
 #endif

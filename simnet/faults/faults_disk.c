@@ -1,4 +1,4 @@
-/* Faults of disks. */
+/* Disk faults: slow, hung, failing and full disks, power cuts at an acknowledgement, and corruption. */
 #include <inttypes.h>
 
 #include "crypto/check.h"
@@ -12,8 +12,8 @@
 
 #define FAULT_HANG_US_MAX (15 * SIM_SECOND)
 #define FAULT_INLINE 32768
-#define FAULT_ROT_MAX 8 /* chunks at once */
-#define FAULT_LEVELS 4  /* of room.h: where chunks, their files, names and logs stop */
+#define FAULT_ROT_MAX 8 /* Most chunks that one fault corrupts. */
+#define FAULT_LEVELS 4  /* The levels of room.h at which chunks, file growth, names and logs stop. */
 #define FAULT_TO_THE_LAST 150000
 #define FAULT_BY_OTHERS 700000
 #define FAULT_PINNED 300000
@@ -28,9 +28,9 @@ static const char *env_name(enum disk_env env) {
     return names[env];
 }
 
-/* ---- how fast they are ------------------------------------------------------------------------------------------- */
+/* ---- slow disks -------------------------------------------------------------------------------------------------- */
 
-/* Every environment as slow as the worst active fault makes it. */
+/* Sets each environment's latency factor to the highest among the active faults on it. */
 void fault_set_pace(struct plan *p) {
     for (uint32_t number = 1; number <= p->swarm->count; number++) {
         for (int env = 0; env < DISK_ENVS; env++) {
@@ -59,15 +59,17 @@ static void say_pace(struct plan_fault *f) {
     plan_say(f, " %" PRIu32 " times slower", f->slow_factor);
 }
 
-/* Chunks with the given chance, or one of the others. */
+/* Draws the chunk store with the given probability, or else one of the other two. */
 static enum disk_env draw_env(struct plan_fault *f, uint32_t chunks_millionths) {
     bool chunks = prng_chance(&f->prng, chunks_millionths);
     bool log = prng_chance(&f->prng, 500000);
     return chunks ? DISK_CHUNKS : log ? DISK_LOG : DISK_META;
 }
 
-/* Some or all environments, of one host or of all: what is acknowledged must be durable in each, however far one lags
- * behind the others. */
+/*
+ * Slows some environments on one host or on all. An acknowledged write must be durable in each of them, however far one
+ * lags behind.
+ */
 void begin_slow_disk(struct plan_fault *f) {
     f->slow_envs = (unsigned)prng_range(&f->prng, 1, FAULT_ALL_ENVS);
     f->slow_factor = (uint32_t)prng_range(&f->prng, 2, 500);
@@ -76,7 +78,10 @@ void begin_slow_disk(struct plan_fault *f) {
     say_pace(f);
 }
 
-/* One environment lags far behind the others everywhere, so that what is acknowledged too early is not durable yet. */
+/*
+ * Slows one environment on all hosts, so that a write acknowledged too early is not yet durable. The next
+ * acknowledgement then triggers a power cut (fault_acknowledged).
+ */
 void begin_ambush(struct plan_fault *f) {
     f->waiting = true;
     f->everywhere = true;
@@ -86,10 +91,12 @@ void begin_ambush(struct plan_fault *f) {
     say_pace(f);
 }
 
-/* Everybody, or who leads (and knows alone how far the others may go), or any one: the coordinator is hit often
- * enough. */
+/*
+ * Cuts the power of all hosts, of a leader (which alone knows the commit index), or of a random host. This hits the
+ * put's coordinator often enough.
+ */
 static void strike(struct plan_fault *f) {
-    f->slow_envs = f->plan->hunting ? f->slow_envs : 0; /* the next leader's beginning takes its time */
+    f->slow_envs = f->plan->hunting ? f->slow_envs : 0; /* A slow log delays the next leader's first commit. */
     fault_set_pace(f->plan);
     plan_say(f, "a put is acknowledged: ");
     uint64_t whom = prng_below(&f->prng, 100), aim = prng_u64(&f->prng);
@@ -107,14 +114,14 @@ static void strike(struct plan_fault *f) {
 
 void fault_acknowledged(struct plan_fault *f, uint64_t size) {
     CHECK(f->active);
-    /* What is in chunks takes more ways to the disks than what is inline. */
+    /* Prefer files with chunks, which have more write paths than inline files. */
     if (f->waiting && (f->plan->hunting || size > FAULT_INLINE || prng_chance(&f->prng, 100000))) {
         f->waiting = false;
         fault_step_after(f, strike, 0);
     }
 }
 
-/* ---- what they refuse -------------------------------------------------------------------------------------------- */
+/* ---- hung, failing and full disks -------------------------------------------------------------------------------- */
 
 void begin_hung_disk(struct plan_fault *f) {
     f->until_us = sim_now_us(fault_sim(f)) + prng_range(&f->prng, 100 * SIM_MS, FAULT_HANG_US_MAX);
@@ -147,8 +154,10 @@ static void set_room(struct plan_fault *f, uint32_t host, bool by_others, uint64
     }
 }
 
-/* Others fill the file system, to about one of the levels at which something of the node stops, or to the last byte; or
- * the node is allowed little more than it has. Users go on, and fill the rest. */
+/*
+ * Other programs fill the file system to about one of the levels of room.h, or to the last byte. Alternatively, the
+ * node's capacity drops to just above its usage. The workload fills the rest.
+ */
 void begin_full_disk(struct plan_fault *f) {
     struct swarm *w = f->plan->swarm;
     uint64_t level = room_reserve(w->capacity) >> prng_below(&f->prng, FAULT_LEVELS);
@@ -197,9 +206,9 @@ void fault_end_full(struct plan_fault *f) {
     }
 }
 
-/* ---- what they lose ---------------------------------------------------------------------------------------------- */
+/* ---- corruption -------------------------------------------------------------------------------------------------- */
 
-/* Some chunks of one host, where enough good copies are left. */
+/* Corrupts some chunks of one host, where enough good copies remain. */
 void begin_rot(struct plan_fault *f) {
     struct swarm *w = f->plan->swarm;
     uint32_t want = (uint32_t)prng_range(&f->prng, 1, FAULT_ROT_MAX), done = 0;
@@ -227,7 +236,7 @@ void begin_destroy(struct plan_fault *f) {
     f->until_us = 0;
 }
 
-/* The chunk behind the page rots as well, so that no other fault counts on this copy. */
+/* Breaks a B-tree page. The chunk behind it is corrupted too, so that no other fault counts on this copy. */
 void begin_page(struct plan_fault *f) {
     struct swarm *w = f->plan->swarm;
     struct sim_host *h = plan_host(f->plan, f->host);
@@ -243,7 +252,7 @@ void begin_page(struct plan_fault *f) {
     f->until_us = 0;
 }
 
-/* Some rows of one host, of any table, where enough good states are left. */
+/* Corrupts some rows of one host, in any table, where enough good replicas remain. */
 void begin_rot_row(struct plan_fault *f) {
     static const char *const names[TABLE_COUNT] = {
 #define FAULT_TABLE_NAME(id, name) [TABLE_##id] = (name),
@@ -262,7 +271,7 @@ void begin_rot_row(struct plan_fault *f) {
     f->until_us = 0;
 }
 
-/* As often as the worst active fault on the host makes it. */
+/* Sets the host's rate of misdirected reads to the highest among its active faults. */
 void fault_set_misreads(struct plan *p, uint32_t host) {
     uint32_t millionths = 0;
     for (int i = 0; i < PLAN_ACTIVE_MAX; i++) {

@@ -1,5 +1,4 @@
-/* A member whose key somebody else has, too: beside what its node says, or instead of it, the others hear forged
- * frames. */
+/* The fault of a compromised member: forged messages are sent with its key, in addition to its node's own. */
 #include <inttypes.h>
 
 #include "simnet/faults/faults_internal.h"
@@ -7,7 +6,7 @@
 #include "simnet/swarm/forger.h"
 #include "simnet/world/sim.h"
 
-#define FORGE_PAUSE_US (30 * SIM_MS) /* mean, between two */
+#define FORGE_PAUSE_US (30 * SIM_MS) /* Mean interval between forgeries. */
 #define FORGE_TEXT 80
 
 static void forge_step(struct plan_fault *f) {
@@ -19,7 +18,7 @@ static void forge_step(struct plan_fault *f) {
     fault_step_after(f, forge_step, 1 + prng_exponential(&f->prng, FORGE_PAUSE_US));
 }
 
-/* One at a time: what a swarm bears is one member that lies. */
+/* Returns whether a forgery other than `but` is active. A swarm tolerates only one lying member at a time. */
 bool fault_forging(const struct plan *p, const struct plan_fault *but) {
     for (int i = 0; i < PLAN_ACTIVE_MAX; i++) {
         const struct plan_fault *other = &p->faults[i];

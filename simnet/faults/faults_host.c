@@ -1,4 +1,7 @@
-/* Faults of whole machines: their processes, power and clocks. */
+/*
+ * Faults of whole hosts: crashes, pauses, CPU starvation, wrong clocks, membership changes, lost and rolled-back disks,
+ * and clones.
+ */
 #include <inttypes.h>
 
 #include "simnet/faults/faults_internal.h"
@@ -9,19 +12,19 @@
 #define FAULT_PAUSE_US_MAX (10 * SIM_SECOND)
 #define FAULT_ROLLING_DOWN_US (3 * SIM_SECOND)
 #define FAULT_ROLLING_PAUSE_US (4 * SIM_SECOND)
-#define FAULT_STUMBLE_US (100 * SIM_MS) /* mean, from one start to the next end */
+#define FAULT_STUMBLE_US (100 * SIM_MS) /* Mean uptime in a crash loop. */
 #define FAULT_SLOWNESS_MAX 60
-#define FAULT_GAP_US_MIN (300 * SIM_MS) /* without the processor, */
+#define FAULT_GAP_US_MIN (300 * SIM_MS) /* Time without the CPU. */
 #define FAULT_GAP_US_MAX (1500 * SIM_MS)
-#define FAULT_SLICE_US_MAX (300 * SIM_MS) /* and with it */
+#define FAULT_SLICE_US_MAX (300 * SIM_MS) /* Time with the CPU. */
 #define FAULT_WALL_MS_MAX 20000
 #define FAULT_WALL_FAR_MS_MAX 180000
 #define FAULT_WALL_YEARS_MS_MAX (3ll * 366 * 24 * 3600 * 1000)
-#define FAULT_LOSE_US (60 * SIM_SECOND)    /* for the moment to come */
-#define FAULT_COPY_US_MIN (3 * SIM_SECOND) /* older than that: what is younger, others may not have written down */
+#define FAULT_LOSE_US (60 * SIM_SECOND)    /* How long a fault waits until it is safe to inject. */
+#define FAULT_COPY_US_MIN (3 * SIM_SECOND) /* The peers may not have stored any progress since a younger copy. */
 #define FAULT_COPY_US_MAX (40 * SIM_SECOND)
 #define FAULT_TURNOVER_US (45 * SIM_SECOND)
-#define FAULT_RECORDS_BITS 8 /* so many of them go, and so many come after them */
+#define FAULT_RECORDS_BITS 8 /* Up to 2^7 records are lost, and up to 2^7 follow them. */
 #define FAULT_LOSE_AGAIN_US (250 * SIM_MS)
 
 uint64_t fault_keeps_us(const struct plan_fault *f) {
@@ -61,7 +64,7 @@ void begin_kill_all(struct plan_fault *f) {
     crash_all(f, SIM_CRASH_PROCESS);
 }
 
-/* One after the other, each as soon as the one before is back: as an upgrade does it, or somebody in a hurry. */
+/* Restarts the next host in a rolling restart, soon after the previous one is back. */
 static void rolling_step(struct plan_fault *f) {
     if (f->turn == f->plan->swarm->count) {
         return;
@@ -115,9 +118,9 @@ void begin_sleep(struct plan_fault *f) {
     hold_up(f, sim_host_sleep);
 }
 
-/* ---- processors that are shared ---------------------------------------------------------------------------------- */
+/* ---- CPU starvation ---------------------------------------------------------------------------------------------- */
 
-/* Every processor as slow as the worst active fault makes it. */
+/* Sets each host's CPU slowdown to the highest among the active faults on it. */
 void fault_set_speed(struct plan *p) {
     for (uint32_t number = 1; number <= p->swarm->count; number++) {
         uint32_t factor = 1;
@@ -130,7 +133,7 @@ void fault_set_speed(struct plan *p) {
     }
 }
 
-/* Others have the processor, for each node as long as it happens. */
+/* Pauses each affected host for a random gap, and schedules the next gap after a short time slice. */
 static void slice_step(struct plan_fault *f) {
     uint64_t now_us = sim_now_us(fault_sim(f)), longest_us = 0;
     for (uint32_t number = 1; number <= f->plan->swarm->count; number++) {
@@ -161,7 +164,7 @@ void begin_starve(struct plan_fault *f) {
 
 /* ---- clocks ------------------------------------------------------------------------------------------------------ */
 
-/* By how much a clock is to be off: by seconds mostly, or by minutes, or by anything from minutes to years. */
+/* Draws a clock offset: usually seconds, sometimes minutes, and if allowed, anything up to years. */
 static int64_t draw_off_ms(struct plan_fault *f, bool may_be_years) {
     bool far = prng_chance(&f->prng, 250000), years = prng_chance(&f->prng, 300000);
     int64_t most_ms = far ? FAULT_WALL_FAR_MS_MAX : FAULT_WALL_MS_MAX;
@@ -171,8 +174,10 @@ static int64_t draw_off_ms(struct plan_fault *f, bool may_be_years) {
     return (int64_t)prng_below(&f->prng, 2 * (uint64_t)most_ms) - most_ms;
 }
 
-/* Others than this one that are off by more than minutes: never so many that a majority's clocks could be wrong. Where
- * one or two nodes are all there is, nobody can tell which clock is right, but everything must go on. */
+/*
+ * Only one host at a time may be off by more than minutes, so that a majority's clocks stay right. With one or two
+ * nodes the right clock cannot be identified, but the swarm must keep working.
+ */
 static bool may_be_years(const struct plan_fault *f) {
     const struct plan *p = f->plan;
     for (uint32_t number = 1; number <= p->swarm->count; number++) {
@@ -207,7 +212,7 @@ uint32_t fault_join_vacant(struct plan *p) {
     for (uint32_t number = 1; number <= p->swarm->count; number++) {
         struct swarm_node *n = swarm_node(p->swarm, number);
         if (swarm_present(p->swarm, number) || sim_host_up(n->host) || errands_joining(&p->errands, number) ||
-            n->twin != 0 || n->ousted) { /* an ousted one gets back what its twin has */
+            n->twin != 0 || n->ousted) { /* An ousted original will get its clone's directory. */
             continue;
         }
         if (n->left) {
@@ -238,7 +243,7 @@ static uint32_t count_staying(struct plan *p) {
     return count;
 }
 
-/* A member goes, or stays after all; as many as copies are wanted stay. */
+/* Drains a member, or cancels its drain. At least as many members as replicas remain. */
 void begin_drain(struct plan_fault *f) {
     struct plan *p = f->plan;
     struct swarm_node *n = swarm_node(p->swarm, f->host);
@@ -280,8 +285,10 @@ void begin_replicas(struct plan_fault *f) {
     plan_say(f, "%" PRIu32, replicas);
 }
 
-/* Who misses that one member after the other is replaced knows too few in the end to hear what the table is, and may
- * need an operator. That is the subject of faults_turnover.c. */
+/*
+ * Returns whether all running nodes have the same member table. A node that misses several replacements can end up
+ * knowing too few members to learn the table, and may need an operator. faults_turnover.c tests that separately.
+ */
 static bool all_know_members(const struct swarm *w) {
     uint64_t epoch = 0;
     for (uint32_t i = 0; i < w->count; i++) {
@@ -301,7 +308,7 @@ static bool may_lose(struct plan *p, uint32_t number) {
            all_know_members(p->swarm) && copies_spare_host(p->swarm, number);
 }
 
-/* Waits for a moment in which the others have everything. */
+/* Waits until the other nodes have all of the host's data, then destroys its disk. */
 static void lose_disk(struct plan_fault *f) {
     struct plan *p = f->plan;
     if (!may_lose(p, f->host) || nat_needs(p->swarm, f->host)) {
@@ -317,7 +324,10 @@ static void lose_disk(struct plan_fault *f) {
     errands_replace(&p->errands, f->host);
 }
 
-/* What the others have on their disks about this host is more than the copy holds: without that nobody could know. */
+/*
+ * Returns whether every other member has stored a mark of this host that is newer than the copy. Otherwise the rollback
+ * would be undetectable.
+ */
 static bool remembered(const struct plan_fault *f) {
     struct swarm *w = f->plan->swarm;
     uint64_t promises = copies_promises(sim_copy_store(f->copy, DISK_LOG));
@@ -330,8 +340,10 @@ static bool remembered(const struct plan_fault *f) {
     return true;
 }
 
-/* Of the members that the copy knows at least two others are still there. A node that knows fewer hears no second word
- * of all that has changed since, and may need an operator (node/swarm/rejoin.c). */
+/*
+ * Returns whether at least two other members that the copy knows are still running. With fewer, the node cannot confirm
+ * the changes that it has missed, and may need an operator (node/swarm/rejoin.c).
+ */
 static bool known(const struct plan_fault *f) {
     const struct swarm *w = f->plan->swarm;
     uint32_t count = 0;
@@ -342,7 +354,10 @@ static bool known(const struct plan_fault *f) {
     return count >= 2;
 }
 
-/* A copy of one environment only fits those beside it that were not started since. */
+/*
+ * The copy must be of the host's current identity. A copy of a single store also requires that the host has not
+ * restarted since, or the node would refuse the mixed directory.
+ */
 static bool fits(const struct plan_fault *f) {
     return f->copied_lives == swarm_node(f->plan->swarm, f->host)->lives &&
            (f->copied_envs == SIM_ENVS_ALL || f->copied_boots == sim_host_boots(plan_host(f->plan, f->host)));
@@ -364,7 +379,10 @@ static void put_copy_back(struct plan_fault *f) {
     plan_publish(f);
 }
 
-/* A backup, a snapshot of a machine, a disk that lost what it had confirmed. */
+/*
+ * Copies the host's stores, and later rolls back to the copy. This simulates a restored backup, a reverted machine
+ * snapshot, or a disk that loses synced writes.
+ */
 void begin_old_copy(struct plan_fault *f) {
     const struct swarm_node *n = swarm_node(f->plan->swarm, f->host);
     uint64_t age_us = prng_range(&f->prng, FAULT_COPY_US_MIN, FAULT_COPY_US_MAX);
@@ -375,7 +393,8 @@ void begin_old_copy(struct plan_fault *f) {
         return;
     }
     f->copy = sim_disk_copy(plan_host(f->plan, f->host));
-    f->copied_envs = all || !n->ready ? SIM_ENVS_ALL : 1u << DISK_LOG; /* a start writes what makes them fit */
+    /* A start in progress is still pairing the stores. */
+    f->copied_envs = all || !n->ready ? SIM_ENVS_ALL : 1u << DISK_LOG;
     f->copied_lives = n->lives;
     f->copied_boots = sim_host_boots(plan_host(f->plan, f->host));
     for (uint32_t i = 0; i < f->plan->swarm->count && i < PLAN_KNOWN_MAX; i++) {
@@ -385,7 +404,7 @@ void begin_old_copy(struct plan_fault *f) {
     fault_step_after(f, put_copy_back, age_us);
 }
 
-/* The end of the journal, or a hole in it, which its next opening finds. */
+/* Corrupts journal records at the end or in the middle, as soon as the other nodes have all of the host's data. */
 static void lose_records(struct plan_fault *f) {
     struct plan *p = f->plan;
     if (!sim_host_up(plan_host(p, f->host)) || !may_lose(p, f->host)) {
@@ -415,7 +434,7 @@ void begin_records(struct plan_fault *f) {
     fault_step_after(f, lose_records, prng_range(&f->prng, 0, FAULT_COPY_US_MAX));
 }
 
-/* A host that is nobody's. */
+/* Returns a host that is down and belongs to no member, or 0. */
 static uint32_t vacant_host(struct plan *p) {
     for (uint32_t number = 1; number <= p->swarm->count; number++) {
         bool nobody = !swarm_present(p->swarm, number) && !errands_joining(&p->errands, number) &&
@@ -427,8 +446,10 @@ static uint32_t vacant_host(struct plan *p) {
     return 0;
 }
 
-/* The original goes on beside it, or is cut off for a while. The only relay gets no twin: the copy may take its place
- * at an address that the nodes behind NAT cannot learn or reach. */
+/*
+ * Starts a clone. The original keeps running, and may be isolated for a while. The only relay gets no clone, which
+ * could replace it at an address that the nodes behind NAT cannot learn or reach.
+ */
 static void start_twin(struct plan_fault *f) {
     struct plan *p = f->plan;
     uint32_t host = vacant_host(p);

@@ -1,4 +1,4 @@
-/* What the files of faults share: how each kind begins, and what ends with it. */
+/* Functions shared by the faults_*.c files: the start of each kind of fault, and the helpers that undo them. */
 #ifndef SHOAL_FAULTS_INTERNAL_H
 #define SHOAL_FAULTS_INTERNAL_H
 
@@ -13,10 +13,10 @@ struct sim *fault_sim(const struct plan_fault *f);
 uint32_t fault_any_host(struct plan_fault *f);
 /* A host that has never joined, or has left, begins to join. Returns its number, or 0 if there is none. */
 uint32_t fault_join_vacant(struct plan *p);
-/* `step` is called after that much time, unless the fault ends before. */
+/* Calls `step` after `after_us`, unless the fault ends first. */
 void fault_step_after(struct plan_fault *f, void (*step)(struct plan_fault *f), uint64_t after_us);
 
-/* ---- when it ends, but for what others still do ------------------------------------------------------------------ */
+/* ---- undoing a fault; the effects of other active faults remain -------------------------------------------------- */
 
 void fault_unblock(struct plan_fault *f);
 void fault_end_nat(struct plan_fault *f);

@@ -1,15 +1,15 @@
-/* Faults of the network between hosts. */
+/* Network faults: partitions, bad links, broken connections, NAT and address changes. */
 #include <inttypes.h>
 
 #include "simnet/faults/faults_internal.h"
 #include "simnet/swarm/nat.h"
 #include "simnet/world/sim.h"
 
-#define FAULT_GARBLING 200000 /* millionths of the lossy links garble too */
+#define FAULT_GARBLING 200000 /* Chance, in millionths, that a lossy link also flips bits. */
 #define FAULT_FLAP_US (700 * SIM_MS)
 #define FAULT_MOVED_MAX 64
 
-/* ---- the network: what is blocked -------------------------------------------------------------------------------- */
+/* ---- partitions -------------------------------------------------------------------------------------------------- */
 
 static void block(struct plan_fault *f, uint32_t from, uint32_t to) {
     if (from != to) {
@@ -18,7 +18,7 @@ static void block(struct plan_fault *f, uint32_t from, uint32_t to) {
     }
 }
 
-/* Two random parts; with a bridge, the host f->host belongs to both. */
+/* Splits the hosts into two random parts. With `bridge`, f->host stays connected to both. */
 static void block_parts(struct plan_fault *f, bool bridge) {
     uint32_t count = f->plan->swarm->count;
     uint64_t sides = prng_u64(&f->prng);
@@ -77,7 +77,7 @@ void begin_one_way(struct plan_fault *f) {
     plan_say(f, "nothing from node %" PRIu32 " to node %" PRIu32, f->host, to);
 }
 
-/* Nobody hears a majority, and everybody hears somebody. */
+/* Each host reaches only its two neighbours, so no two hosts of a larger swarm reach the same set. */
 void begin_ring(struct plan_fault *f) {
     uint32_t count = f->plan->swarm->count;
     for (uint32_t a = 1; a <= count; a++) {
@@ -119,7 +119,7 @@ void begin_flap(struct plan_fault *f) {
     flap_step(f);
 }
 
-/* What no other fault blocks. */
+/* Unblocks the fault's links, unless another fault blocks them too. */
 void fault_unblock(struct plan_fault *f) {
     struct plan *p = f->plan;
     for (uint32_t from = 1; from <= p->swarm->count; from++) {
@@ -132,7 +132,7 @@ void fault_unblock(struct plan_fault *f) {
     }
 }
 
-/* ---- the network: how well what is not blocked works ------------------------------------------------------------- */
+/* ---- link quality and connections -------------------------------------------------------------------------------- */
 
 void begin_clog(struct plan_fault *f) {
     uint64_t now_us = sim_now_us(fault_sim(f));
@@ -148,7 +148,7 @@ void begin_clog(struct plan_fault *f) {
     }
 }
 
-/* Every link as the youngest active fault on it has it, or else as it was. */
+/* Gives each link the settings of the newest active fault on it, or else its original settings. */
 void fault_set_links(struct plan *p) {
     for (uint32_t from = 1; from <= p->swarm->count; from++) {
         for (uint32_t to = 1; to <= p->swarm->count; to++) {
@@ -195,7 +195,7 @@ void begin_lossy(struct plan_fault *f) {
     say_links(f);
 }
 
-/* On the other side of the earth: nothing is lost, and everything is late. Half of such links are narrow, too. */
+/* A distant host: high latency without loss. Half of such links also have little bandwidth. */
 void begin_far(struct plan_fault *f) {
     f->link = (struct sim_link){.delay_us = (uint32_t)prng_range(&f->prng, 50 * SIM_MS, 500 * SIM_MS),
                                 .jitter_us = (uint32_t)prng_range(&f->prng, 1 * SIM_MS, 50 * SIM_MS)};
@@ -212,7 +212,7 @@ void begin_resets(struct plan_fault *f) {
     f->until_us = 0;
 }
 
-/* As routers do with what was quiet for a while, or when they start again. */
+/* Silently drops connections, as a router does after an idle timeout or a reboot. */
 void begin_forget(struct plan_fault *f) {
     uint32_t share = prng_chance(&f->prng, 300000) ? PRNG_MILLION : (uint32_t)prng_range(&f->prng, 100000, 900000);
     uint32_t count = sim_host_forget(plan_host(f->plan, f->host), share);
@@ -242,8 +242,10 @@ void fault_end_nat(struct plan_fault *f) {
 
 /* ---- addresses --------------------------------------------------------------------------------------------------- */
 
-/* Somebody must stay where all expect him, or nobody could find anybody: the first host, as long as it is the member
- * that it was, and will be, and nobody else is. */
+/*
+ * One host must keep its address, or the nodes could not find each other. This is host 1, so others may move only while
+ * it keeps its identity, stays a member, and no clone runs.
+ */
 static bool may_readdress(struct plan *p, uint32_t number) {
     const struct swarm_node *first = swarm_node(p->swarm, 1);
     return number != 1 && !swarm_has_twins(p->swarm) && swarm_present(p->swarm, 1) && first->number != 0 &&
@@ -257,7 +259,7 @@ static void readdress(struct plan_fault *f, uint32_t number, uint32_t place, uin
     plan_say(f, ", node %" PRIu32 " is at %s", number, sim_host_addr(h));
 }
 
-/* One host, or some at once, which may get each other's addresses: while they are down, or as they run. */
+/* Moves one host or several, while they are down or running. Several hosts may swap their addresses. */
 void begin_readdress(struct plan_fault *f) {
     struct plan *p = f->plan;
     uint32_t moved[FAULT_MOVED_MAX], places[FAULT_MOVED_MAX], count = 0;

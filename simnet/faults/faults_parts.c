@@ -1,6 +1,9 @@
-/* Parts of a host's directory are missing when it is started, or are of another copy: a disk is not mounted, somebody
- * was absent-minded, a backup was incomplete. The others have everything at that moment. A host that must not be
- * started is tried again and again, as a supervisor does it; then its parts come back, or it joins as somebody else. */
+/*
+ * The fault of an incomplete data directory: at a start, a store or the key is missing, or comes from an older copy.
+ * This happens with an unmounted disk, an operator's mistake or a partial backup. The fault waits until the other nodes
+ * have all data. A node that must refuse to start is restarted repeatedly, as by a supervisor. Its parts are then
+ * restored, or it joins with a new identity.
+ */
 #include <inttypes.h>
 
 #include "node/store/store.h"
@@ -10,7 +13,7 @@
 #include "simnet/world/sim.h"
 
 #define PARTS_AGAIN_US (250 * SIM_MS)
-#define PARTS_BETWEEN_US (1 * SIM_SECOND) /* at most, from one attempt to start it to the next */
+#define PARTS_BETWEEN_US (1 * SIM_SECOND) /* Longest interval between two attempts to start. */
 #define PARTS_TRIES 3
 #define LOG (1u << DISK_LOG)
 #define META (1u << DISK_META)
@@ -20,8 +23,8 @@ static const struct {
     const char *what;
     unsigned envs;
     bool key;
-    bool older;   /* what goes is not missing: an older copy of it is there */
-    bool emptied; /* the store is there, and reports that it has lost everything */
+    bool older;   /* The store is replaced by an older copy, instead of removed. */
+    bool emptied; /* The store exists, but reports that it has lost everything. */
 } cases[] = {
     {"log/ is missing", LOG, false, false, false},
     {"meta/ is missing", META, false, false, false},
@@ -41,8 +44,10 @@ static struct swarm_node *node_of(const struct plan_fault *f) {
     return swarm_node(f->plan->swarm, f->host);
 }
 
-/* A journal that misses records may miss its last start, too: then an older one is started, and all that was promised
- * there made anew. */
+/*
+ * Returns whether the fault may strike now. A journal with lost records may lack its last start. The node would then
+ * accept an older store and rebuild its replicas instead of refusing, so those cases must wait.
+ */
 static bool may_take(const struct plan_fault *f) {
     const struct swarm_node *n = node_of(f);
     bool lossy = sim_host_report(n->host, DISK_LOG)->last_record > 0;
@@ -65,7 +70,7 @@ static void forget_copies(struct plan_fault *f) {
     f->held = f->older = NULL;
 }
 
-/* Of a host that was reborn meanwhile nothing is given back. */
+/* Restores the directory, unless the host has got a new identity meanwhile. */
 static void give_back(struct plan_fault *f) {
     if (f->held && node_of(f)->unfit) {
         go_down(f);
@@ -95,11 +100,11 @@ static void conclude(struct plan_fault *f) {
     plan_publish(f);
 }
 
-/* Ends with the fault at the latest: then the parts come back. */
+/* Tries to start the node PARTS_TRIES times. If the fault ends earlier, fault_end_parts restores the parts. */
 static void try_step(struct plan_fault *f) {
     swarm_end_now(f->plan->swarm, f->host);
     if (!node_of(f)->unfit) {
-        forget_copies(f); /* it was reborn for another reason */
+        forget_copies(f); /* Another fault has wiped the host. */
         return;
     }
     if (f->turn++ == PARTS_TRIES) {
@@ -134,8 +139,10 @@ static void take(struct plan_fault *f, size_t which) {
     }
 }
 
-/* Until all parts have the number of a start, those of the one before are taken for its own: they are no older than
- * what the log can make good. */
+/*
+ * Returns whether all stores carry the number of the current start. Until then the node also accepts stores of the
+ * previous start, because the log can bring them up to date.
+ */
 static bool is_turned(struct plan_fault *f) {
     struct part_row row = {0};
     struct txn *t;
@@ -145,7 +152,10 @@ static bool is_turned(struct plan_fault *f) {
     return turned;
 }
 
-/* For an older copy it was started once more in between, and everybody has what it promised meanwhile. */
+/*
+ * Waits until the other nodes have all of the host's data, then strikes. For an older copy, the host is first copied
+ * and restarted.
+ */
 static void take_step(struct plan_fault *f) {
     if (!may_take(f) || !is_turned(f)) {
         fault_step_after(f, take_step, PARTS_AGAIN_US);

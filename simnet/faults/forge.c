@@ -12,13 +12,13 @@
 #define FORGE_BODY_MAX 65536
 #define FORGE_BYTES 200
 #define FORGE_TIMEOUT_MS 2000
-#define FAR_LEAST 40 /* bits of a number that no swarm ever reaches */
+#define FAR_LEAST 40 /* A number of this many bits never occurs in a real swarm. */
 
 struct drawn {
     struct swarm *swarm;
     struct prng *prng;
     uint32_t host, to, group;
-    struct groups_info seen; /* by `to`, of the group */
+    struct groups_info seen; /* The group as the host `to` sees it. */
     bool serves;
 };
 
@@ -52,7 +52,7 @@ bool forge_serves(struct swarm *w, uint32_t host, uint32_t to, uint32_t group) {
     return serves;
 }
 
-/* ---- saying it --------------------------------------------------------------------------------------------------- */
+/* ---- sending ----------------------------------------------------------------------------------------------------- */
 
 static struct buf *control(struct swarm *w, uint32_t host, uint32_t to) {
     struct peers *p = forge_peers(w, host);
@@ -93,14 +93,14 @@ void forge_replica_request(struct swarm *w, uint32_t host, uint32_t to, enum pee
     buf_release(&b);
 }
 
-/* ---- drawing it -------------------------------------------------------------------------------------------------- */
+/* ---- random forgeries -------------------------------------------------------------------------------------------- */
 
 static uint64_t far(struct prng *prng) {
     uint64_t bits = prng_range(prng, FAR_LEAST, 63);
     return prng_chance(prng, 100000) ? UINT64_MAX : ((uint64_t)1 << bits) + prng_below(prng, (uint64_t)1 << bits);
 }
 
-/* A little beside a real number, or out of this world. */
+/* Returns a number close to `real`, or an impossibly large one. */
 static uint64_t about(const struct drawn *d, uint64_t real) {
     uint64_t near = real + prng_below(d->prng, 5);
     return prng_chance(d->prng, 500000) ? far(d->prng) : near > 2 ? near - 2 : near;
@@ -119,7 +119,7 @@ static uint64_t replica_at(const struct drawn *d) {
     return d->seen.replica != 0 && prng_chance(d->prng, 800000) ? d->seen.replica : an_id(d);
 }
 
-/* In which everybody else is gone. */
+/* Returns a configuration in which the forger is the only voter. */
 static struct raft_config only_self(const struct drawn *d, uint64_t index) {
     struct raft_config c = {.index = index, .next_id = d->seen.config.next_id + 2, .count = 1};
     c.replicas[0] =
@@ -286,7 +286,7 @@ static void draw_chunk(struct drawn *d) {
     buf_release(&b);
 }
 
-/* A command or a query that nobody can read, or bytes where an operation wants something else. */
+/* Sends an undecodable command or query, or random bytes as the body of another operation. */
 static void draw_garbage(struct drawn *d) {
     uint8_t bytes[FORGE_BYTES];
     struct group_request req = {.group = d->group, .bytes = bytes, .size = sizeof(bytes)};

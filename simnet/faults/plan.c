@@ -13,13 +13,13 @@
 
 #define PLAN_WATCH_US (500 * SIM_MS)
 #define PLAN_HASTENED_US SIM_SECOND
-#define PLAN_FIERCE 120000 /* millionths of the seeds have one fault on top of another */
-#define PLAN_LATE_MAX 2    /* hosts that join later */
+#define PLAN_FIERCE 120000 /* Chance, in millionths, that a seed has faults in rapid succession. */
+#define PLAN_LATE_MAX 2    /* Most hosts that join after the faults have begun. */
 #define PLAN_LINE_SIZE (PLAN_TEXT_SIZE + 80)
 
-/* Streams of random numbers of the purpose PRNG_SCENARIO + 1: the mood is 0, the others by index. */
-#define PLAN_STREAM_FAULT ((uint64_t)1 << 32)   /* + number of the fault */
-#define PLAN_STREAM_RESTART ((uint64_t)2 << 32) /* + number of the last fault; mixed with the host */
+/* Random streams of the purpose PRNG_SCENARIO + 1. Stream 0 draws the seed's profile. */
+#define PLAN_STREAM_FAULT ((uint64_t)1 << 32)   /* Plus the fault's number. */
+#define PLAN_STREAM_RESTART ((uint64_t)2 << 32) /* Plus the last fault's number, mixed with the host. */
 
 static void draw_stream(struct plan *p, uint64_t index, struct prng *out) {
     prng_init(out, sim_seed(p->swarm->sim), PRNG_SCENARIO + 1, index);
@@ -46,7 +46,7 @@ uint32_t plan_leader(struct plan *p, uint64_t random, uint32_t otherwise) {
     return host != 0 ? host : otherwise;
 }
 
-/* ---- what is told ------------------------------------------------------------------------------------------------ */
+/* ---- the printed schedule ---------------------------------------------------------------------------------------- */
 
 void plan_say(struct plan_fault *f, const char *format, ...) {
     size_t size = strlen(f->text);
@@ -74,9 +74,9 @@ void plan_publish(struct plan_fault *f) {
     tell(f->plan, line);
 }
 
-/* ---- hosts go down and come back --------------------------------------------------------------------------------- */
+/* ---- crashes and restarts ---------------------------------------------------------------------------------------- */
 
-/* One that is still to be let in is started by whoever runs its errand. */
+/* A host that has not been admitted yet is started by errands.c instead. */
 static bool is_member(struct plan *p, uint32_t number) {
     return swarm_present(p->swarm, number) && swarm_node(p->swarm, number)->number != 0;
 }
@@ -102,7 +102,7 @@ void plan_crash(struct plan_fault *f, uint32_t number, enum sim_crash how, uint6
     }
 }
 
-/* A node that ended by itself is started again like one that was crashed. */
+/* Schedules the restart of nodes that have exited by themselves. */
 static void watch_fire(struct event *e) {
     struct plan *p = CONTAINER(e, struct plan, watch);
     struct sim *s = p->swarm->sim;
@@ -117,7 +117,7 @@ static void watch_fire(struct event *e) {
     sim_at(s, &p->watch, sim_now_us(s) + PLAN_WATCH_US);
 }
 
-/* ---- one fault after the other ----------------------------------------------------------------------------------- */
+/* ---- the sequence of faults -------------------------------------------------------------------------------------- */
 
 static void end(struct plan_fault *f) {
     f->active = false;
@@ -153,7 +153,7 @@ static enum plan_kind draw_kind(struct plan_fault *f) {
     return (enum plan_kind)kind;
 }
 
-/* Draws when the next one comes, from its own stream: the times do not depend on which of them happen. */
+/* Schedules the next fault. The time comes from that fault's own stream, so skipping others does not change it. */
 static void draw_next(struct plan *p) {
     struct sim *s = p->swarm->sim;
     CHECK(p->drawn < UINT32_MAX - 1);
@@ -161,7 +161,7 @@ static void draw_next(struct plan *p) {
     sim_at(s, &p->next, sim_now_us(s) + 1 + prng_exponential(&p->coming, p->pace_us));
 }
 
-/* A skipped fault takes its place too, so that there is room for the same ones after it. */
+/* A skipped fault also occupies its slot, so that the same later faults find a free one. */
 static void begin(struct plan_fault *f, uint32_t number, const struct prng *prng) {
     struct plan *p = f->plan;
     f->number = number;
@@ -217,7 +217,7 @@ void plan_acknowledged(void *plan, uint64_t size) {
     }
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- setup and healing ------------------------------------------------------------------------------------------- */
 
 static void draw_founders(struct plan *p, struct prng *prng) {
     uint32_t count = p->swarm->count;
@@ -234,7 +234,7 @@ static void draw_mood(struct plan *p) {
     for (int i = 0; i < PLAN_KINDS; i++) {
         p->weights[i] = prng_chance(&prng, 700000) ? fault_weight((enum plan_kind)i) : 0;
     }
-    p->weights[PLAN_KILL]++; /* never nothing at all */
+    p->weights[PLAN_KILL]++; /* Keeps the sum of the weights above 0. */
     bool fierce = prng_chance(&prng, PLAN_FIERCE);
     p->pace_us =
         fierce ? prng_range(&prng, 300 * SIM_MS, 2 * SIM_SECOND) : prng_range(&prng, 2 * SIM_SECOND, 20 * SIM_SECOND);

@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-/* Values are text, because they may be above 2^53. */
+/* Values are written as strings, because they may exceed 2^53. */
 static void write_item(uint32_t key, const struct judged_item *item, FILE *out) {
     fprintf(out,
             "\"key\":%" PRIu32 ",\"value\":\"%" PRId64 "\",\"created\":%" PRIu64 ",\"changed\":%" PRIu64

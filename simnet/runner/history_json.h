@@ -1,5 +1,7 @@
-/* What the users of spaces asked and heard in a run, for checkers outside: one JSON object a line. simnet/README.md
- * describes the lines. */
+/*
+ * Writes the history of the space workloads as JSON lines, for external checkers. simnet/README.md describes the
+ * format.
+ */
 #ifndef SHOAL_HISTORY_JSON_H
 #define SHOAL_HISTORY_JSON_H
 

@@ -18,7 +18,7 @@
 #define COMMAND_SIZE_MAX 65536
 #define COMMAND_WORDS_MAX 40
 #define OUTPUT_LINE_SIZE 8192
-#define SLOWER_THAN_FIRST 5 /* times longer in real time: not the same failure, or not worth waiting for */
+#define SLOWER_THAN_FIRST 5 /* A candidate that takes this many times longer than the first run is killed. */
 #define RUN_SECONDS_MIN 10
 #define LATE_FAULTS 2
 #define LATE_ASKS 8
@@ -28,10 +28,10 @@ struct minimizer {
     uint32_t jobs, run_seconds;
     time_t until, said;
     uint32_t runs;
-    /* Of the round under way: */
+    /* The current round. */
     const struct shrink_round *round;
-    uint32_t first; /* to fail, so far; round->count: none */
-    uint32_t done;  /* how many of those before it are */
+    uint32_t first; /* Lowest candidate that has failed so far, or round->count. */
+    uint32_t done;  /* Candidates that have finished. */
     struct run_result result;
 };
 
@@ -45,7 +45,7 @@ static bool out_of_time(void *ctx) {
     return now_seconds() >= ((const struct minimizer *)ctx)->until;
 }
 
-/* A process that died had no time to say what happened at the very last. */
+/* A process that died may not have recorded its last faults and requests, so allow for a few more. */
 static void extend(struct run_result *result) {
     if (result->checker == RUN_DEATH) {
         result->faults += LATE_FAULTS;
@@ -55,7 +55,7 @@ static void extend(struct run_result *result) {
     }
 }
 
-/* ---- a round, several at once ------------------------------------------------------------------------------------ */
+/* ---- running a round in parallel --------------------------------------------------------------------------------- */
 
 static bool next_of_round(void *ctx, size_t number, struct run_options *out) {
     struct minimizer *m = ctx;
@@ -66,7 +66,7 @@ static bool next_of_round(void *ctx, size_t number, struct run_options *out) {
     return true;
 }
 
-/* The first one in the order of the round wins, not the fastest: shrinking twice gives the same. */
+/* The first failing candidate in the round's order wins, not the fastest, so that shrinking is repeatable. */
 static bool done_of_round(void *ctx, const struct pool_run *run) {
     struct minimizer *m = ctx;
     m->runs++;
@@ -98,7 +98,7 @@ static uint32_t first_failing(void *ctx, const struct shrink_round *round, struc
     return m->first;
 }
 
-/* A line a second at most. */
+/* Prints at most one line per second. */
 static void progress(void *ctx, const char *line) {
     struct minimizer *m = ctx;
     if (m->said != now_seconds()) {
@@ -135,9 +135,9 @@ static bool play_single(struct single *s) {
     return pool_play(&pool);
 }
 
-/* ---- the last run ------------------------------------------------------------------------------------------------ */
+/* ---- the final replay -------------------------------------------------------------------------------------------- */
 
-/* This program again, with these words; what it says goes to `output`. */
+/* Runs this program with the command line `words`, and captures its output. */
 static bool play_command(char *words, FILE *output) {
     char *argv[COMMAND_WORDS_MAX] = {NULL};
     char *rest = words;

@@ -40,7 +40,7 @@ void options_release(struct run_options *options) {
     }
 }
 
-/* ---- from text --------------------------------------------------------------------------------------------------- */
+/* ---- parsing ----------------------------------------------------------------------------------------------------- */
 
 bool options_number(const char *text, uint64_t low, uint64_t high, uint64_t *out) {
     char *end;
@@ -64,7 +64,7 @@ static bool selection(const char *text, bool only, struct selection *out) {
     return true;
 }
 
-/* "2", all of user 2, or "2:1-5,9", some. */
+/* Parses "2" (all requests of client 2) or "2:1-5,9" (some of them). */
 static bool selection_of_user(char *text, bool only, struct run_options *run) {
     uint64_t user = 0;
     char *colon = strchr(text, ':');
@@ -78,7 +78,7 @@ static bool selection_of_user(char *text, bool only, struct run_options *run) {
         return selection(colon + 1, only, &run->asks[user - 1]);
     }
     selection_release(&run->asks[user - 1]);
-    run->asks[user - 1].only = !only; /* of an empty list: none, or all but none */
+    run->asks[user - 1].only = !only; /* With an empty list, this selects all or none. */
     return true;
 }
 
@@ -136,7 +136,7 @@ bool options_take(int option, const char *text, struct run_options *out) {
     }
 }
 
-/* ---- to text ----------------------------------------------------------------------------------------------------- */
+/* ---- formatting -------------------------------------------------------------------------------------------------- */
 
 struct option_words {
     char *out;
@@ -162,7 +162,9 @@ static bool is_all(const struct selection *s) {
     return !s->only && s->count == 0;
 }
 
-/* A list of the users that `only` lists: of those that ask at all, or of those of whom something is skipped. */
+/*
+ * Appends --only-asks with the clients that have selected requests, or --skip-asks with those that have skipped ones.
+ */
 static void add_asks(struct option_words *w, const struct selection *asks, bool only) {
     const char *between = only ? " --only-asks " : " --skip-asks ";
     bool any = false;

@@ -1,4 +1,4 @@
-/* The options of a run, as they are written on a command line. */
+/* Parses and formats the command-line options that define a run. */
 #ifndef SHOAL_SIM_OPTIONS_H
 #define SHOAL_SIM_OPTIONS_H
 
@@ -27,15 +27,14 @@
     "                  2:1-5,9/3 is some of client 2 and all of client 3.\n"
 
 void options_init(struct run_options *out);
-/* A deep copy; to be released. */
+/* Makes a deep copy, which the caller must release. */
 void options_copy(const struct run_options *from, struct run_options *out);
 void options_release(struct run_options *options);
-/* One of the options above, with its argument. False, after a message on standard error, when it makes no sense. */
+/* Applies one of the options above. Returns false if it is invalid, usually with a message on standard error. */
 bool options_take(int option, const char *text, struct run_options *out);
-/* Everything that differs from the defaults, and the seed. Returns the size without the final zero; when that is not
- * below out_size, out is of no use. */
+/* Formats the seed and every option that differs from its default. Truncates and returns as snprintf does. */
 size_t options_format(const struct run_options *options, char *out, size_t out_size);
-/* A number within limits; or a message on standard error. */
+/* Parses a number in [low, high]. On error, prints a message on standard error and returns false. */
 bool options_number(const char *text, uint64_t low, uint64_t high, uint64_t *out);
 
 #endif

@@ -16,10 +16,10 @@
 #define LINE_SIZE 4096
 
 struct pool_slot {
-    pid_t pid; /* 0: free */
+    pid_t pid; /* 0 if the slot is free. */
     struct pool_run run;
-    struct run_result *result; /* shared with the child, which writes it as it goes */
-    FILE *errors;              /* a file without a name, which the child writes */
+    struct run_result *result; /* Shared memory, which the child updates as it runs. */
+    FILE *errors;              /* Temporary file with the child's standard error. */
     double began;
 };
 
@@ -49,7 +49,7 @@ static _Noreturn void play_and_exit(const struct pool *pool, const struct pool_s
     alarm(pool->limit_seconds);
     pool->play(&s->run.options, s->result);
     fflush(stdout);
-    exit(0); /* runs the leak check of a sanitizer */
+    exit(0); /* Unlike _exit, this runs a sanitizer's leak check. */
 }
 
 static struct run_result *share_result(void) {
@@ -76,9 +76,11 @@ static bool start(const struct pool *pool, struct pool_slot *s, size_t number) {
     return true;
 }
 
-/* ---- what became of it ------------------------------------------------------------------------------------------- */
+/* ---- collecting results ------------------------------------------------------------------------------------------ */
 
-/* What killed it, in its own words: the line of a failed assertion, or the summary of a sanitizer. */
+/*
+ * Extracts the cause of a child's death: a failed assertion, a sanitizer's summary, or else the signal or exit status.
+ */
 static void last_words(FILE *errors, int status, char *out, size_t out_size) {
     char line[LINE_SIZE];
     bool found = false;

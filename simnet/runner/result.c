@@ -1,9 +1,10 @@
+/* Compares and names the failures of runs (run.h). */
 #include <string.h>
 
 #include "crypto/check.h"
 #include "simnet/runner/run.h"
 
-/* What is left of a message without its numbers, up to its first colon: the kind of trouble. */
+/* Reduces a message to its kind: the text before the first colon, without digits. */
 static void outline_of(const char *message, char *out, size_t out_size) {
     size_t size = 0;
     for (; *message != '\0' && *message != ':' && size + 1 < out_size; message++) {

@@ -10,8 +10,8 @@
 #include "simnet/swarm/space_load.h"
 
 #define RUN_CAPACITY ((uint64_t)1 << 30)
-#define RUN_CLOCKS_MIN 3          /* nodes, of which no more than one has a clock that is off by more than this */
-#define RUN_CLOCKS_OFF_MS 300000u /* minutes as faults_host.c draws them, and what is near to that */
+#define RUN_CLOCKS_MIN 3          /* With this many nodes, one wrong clock is a minority. */
+#define RUN_CLOCKS_OFF_MS 300000u /* The few minutes that faults_host.c gives other clocks, plus a margin. */
 
 struct run {
     const struct run_options *options;
@@ -22,7 +22,7 @@ struct run {
 
 /* ---- the phases -------------------------------------------------------------------------------------------------- */
 
-/* The host that leads the group of a name in use; 0 when none does. */
+/* Returns the host that leads the group of a random name in use, or 0. */
 static uint32_t leader_of_a_name(void *ctx, uint64_t random) {
     struct run *r = ctx;
     const char *text = r->stage.history.names[r->stage.load.names[random % r->stage.load.name_count]].text;
@@ -56,7 +56,7 @@ static bool phases(struct run *r, struct user_result *first, struct user_result 
         return false;
     }
     sim_note(r->stage.swarm.sim, "healed");
-    /* Each of these is worth knowing even if one before it failed; the first one is the reason. */
+    /* The histories are checked even after a failure, for the trace. The first failure remains the reason. */
     bool good = stage_wait_healthy(&r->stage, answer) && stage_write_all(&r->stage, answer) &&
                 stage_read_all_back(&r->stage, first, answer) && stage_list_all(&r->stage, answer) &&
                 stage_still_admits(&r->stage, answer) && losses_check(&r->stage, answer) &&

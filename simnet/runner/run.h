@@ -1,4 +1,6 @@
-/* One run of one seed: a swarm is made, works under faults (safety), is healed, and must become whole (liveness). */
+/*
+ * The run of one seed: a swarm forms, serves a workload under faults (safety), is healed, and must recover (liveness).
+ */
 #ifndef SHOAL_RUN_H
 #define SHOAL_RUN_H
 
@@ -13,22 +15,22 @@
 #define RUN_REASON_SIZE 256
 #define RUN_USERS_MAX 16
 
-/* Who says that a run is wrong. X(id, name) */
-#define RUN_CHECKERS(X)                                           \
-    X(NOBODY, "nobody")                                           \
-    X(GATHER, "gathering")      /* the swarm comes together */    \
-    X(ANSWER, "answers")        /* no fault excuses the answer */ \
-    X(INVARIANT, "invariants")  /* while it runs */               \
-    X(HEALTH, "health")         /* it is whole again in time */   \
-    X(WRITING, "writing")       /* everybody can store */         \
-    X(READING, "reading back")  /* everything can be read */      \
-    X(LISTING, "listing")       /* and is listed */               \
-    X(HISTORY, "histories")     /* are linearizable */            \
-    X(SPACES, "spaces")         /* what was heard of them */      \
-    X(AUDIT, "audit")           /* of the disks, in time */       \
-    X(SCENARIO, "scenario")     /* what it expects */             \
-    X(SITUATION, "situation")   /* what it is about arises */     \
-    X(TWICE, "two runs differ") /* of the same seed */            \
+/* The checks that can fail a run: X(id, name) */
+#define RUN_CHECKERS(X)                                                   \
+    X(NOBODY, "nobody")                                                   \
+    X(GATHER, "gathering")      /* the swarm forms */                     \
+    X(ANSWER, "answers")        /* a fault explains each error */         \
+    X(INVARIANT, "invariants")  /* hold throughout the run */             \
+    X(HEALTH, "health")         /* the swarm recovers in time */          \
+    X(WRITING, "writing")       /* every node can store files */          \
+    X(READING, "reading back")  /* every file can be read */              \
+    X(LISTING, "listing")       /* listings are complete */               \
+    X(HISTORY, "histories")     /* are linearizable */                    \
+    X(SPACES, "spaces")         /* the checks of the space workloads */   \
+    X(AUDIT, "audit")           /* the disks become consistent in time */ \
+    X(SCENARIO, "scenario")     /* a scenario's assertions */             \
+    X(SITUATION, "situation")   /* a scenario's preconditions */          \
+    X(TWICE, "two runs differ") /* for the same seed */                   \
     X(DEATH, "the process died")
 
 enum run_checker {
@@ -39,42 +41,44 @@ enum run_checker {
 };
 
 struct run_options {
-    const char *scenario; /* its name; NULL: faults and users drawn from the seed */
+    const char *scenario; /* NULL for random faults and clients. */
     uint64_t seed;
     uint32_t nodes;
-    uint64_t faults_us; /* how long the phase with faults lasts */
-    unsigned bits;      /* arcs = 2^bits */
+    uint64_t faults_us; /* Duration of the phase with faults. */
+    unsigned bits;      /* The swarm has 2^bits arcs. */
     uint32_t replicas;
-    struct selection faults;                                     /* which of the drawn ones happen */
-    struct selection asks[RUN_USERS_MAX];                        /* what each user asks */
-    void (*trace)(void *ctx, uint64_t now_us, const char *line); /* every event; NULL: none */
-    /* Only what is done to the swarm: faults, and what users ask and hear; NULL: none. */
+    struct selection faults;                                     /* The drawn faults that happen. */
+    struct selection asks[RUN_USERS_MAX];                        /* The drawn requests that each client sends. */
+    void (*trace)(void *ctx, uint64_t now_us, const char *line); /* Optional. Receives every event. */
+    /* Optional. Receives only the faults, and the clients' requests and responses. */
     void (*schedule)(void *ctx, uint64_t now_us, const char *line);
-    void *trace_ctx; /* of both */
-    FILE *history;   /* takes what the users of spaces asked and heard (history_json.h); NULL: nobody does */
+    void *trace_ctx; /* For both callbacks. */
+    FILE *history;   /* Optional. Receives the space workloads' history (history_json.h). */
 };
 
-/* Filled in as the run goes on; complete at its end. */
+/* Updated during the run, so that it is partly valid if the process dies. */
 struct run_result {
     bool passed;
-    enum run_checker checker;     /* NOBODY when passed */
-    char reason[RUN_REASON_SIZE]; /* one line; "" when passed */
+    enum run_checker checker;     /* RUN_NOBODY if the run passed. */
+    char reason[RUN_REASON_SIZE]; /* One line; empty if the run passed. */
     uint64_t hash;
     uint64_t simulated_us;
     uint64_t events, calls, answered, unanswered, bytes_put;
-    uint64_t transactions, revisions, turns, trades; /* of spaces, at a lock, over several spaces */
-    uint64_t passages, deliveries, registrations;    /* at barriers, from a queue, of a service */
+    uint64_t transactions, revisions, turns, trades; /* `turns`: lock grants; `trades`: cross-space transactions. */
+    uint64_t passages, deliveries, registrations;    /* Of barriers, queues and the service registry. */
     uint32_t lost_files;                             /* doomed files that were lost at the end */
-    uint64_t faults_from_us;                         /* the phase with faults began; 0: it never did */
-    uint32_t faults;                                 /* drawn: the last number */
+    uint64_t faults_from_us;                         /* Start of the phase with faults, or 0 if not reached. */
+    uint32_t faults;                                 /* Number of the last fault drawn. */
     uint32_t asks[RUN_USERS_MAX];
-    struct metrics metrics; /* of all nodes together; 0 when the process died */
+    struct metrics metrics; /* Summed over all nodes; zeros if the process died. */
 };
 
 void run_seed(const struct run_options *options, struct run_result *result);
 const char *run_checker_name(enum run_checker checker);
-/* Both failed, and in the same way, as far as that can be told: the same checker found it; where a checker looks at
- * many things, the same one of them. */
+/*
+ * Returns whether both runs failed in the same way: in the same checker, and for invariants and process deaths also
+ * with the same kind of message.
+ */
 bool run_same_failure(const struct run_result *a, const struct run_result *b);
 
 #endif

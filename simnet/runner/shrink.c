@@ -12,17 +12,17 @@
 #define SHRINK_ITEMS_MAX SELECT_RANGES_MAX
 #define SHRINK_LINE_SIZE 160
 
-/* What can be left out: the three kinds of items. */
+/* The three kinds of items that can be omitted: faults, whole clients and single requests. */
 enum shrink_stage { STAGE_FAULTS, STAGE_USERS, STAGE_ASKS };
 
 struct shrink_item {
-    uint32_t user;   /* from 1; 0 of a fault */
-    uint32_t number; /* 0 of a whole user */
+    uint32_t user;   /* From 1; 0 for a fault. */
+    uint32_t number; /* 0 for a whole client. */
 };
 
 struct items {
     enum shrink_stage stage;
-    struct shrink_item *list; /* by user, then by number */
+    struct shrink_item *list; /* Sorted by client, then by number. */
     uint32_t count;
 };
 
@@ -41,7 +41,7 @@ static void say(const struct shrinking *s, const char *what, uint64_t left) {
     }
 }
 
-/* Goes on with the first of the round that fails, if one does. */
+/* Adopts the round's first failing candidate. Returns false if there is none. */
 static bool try_round(struct shrinking *s, struct shrink_round *round, uint32_t *ret_which) {
     struct run_result result;
     round->from = s->options;
@@ -62,7 +62,7 @@ static bool try_round(struct shrinking *s, struct shrink_round *round, uint32_t 
     return true;
 }
 
-/* ---- leaving out items ------------------------------------------------------------------------------------------- */
+/* ---- omitting items ---------------------------------------------------------------------------------------------- */
 
 static void add_item(struct items *items, uint32_t user, uint32_t number) {
     if (items->count < SHRINK_ITEMS_MAX) {
@@ -70,7 +70,7 @@ static void add_item(struct items *items, uint32_t user, uint32_t number) {
     }
 }
 
-/* What the options let happen. */
+/* Lists the items of one kind that the current options select. */
 static void list_items(const struct shrinking *s, struct items *out) {
     out->count = 0;
     for (uint32_t n = 1; out->stage == STAGE_FAULTS && n <= s->result->faults; n++) {
@@ -102,7 +102,7 @@ static void select_nothing(struct selection *s) {
     s->only = true;
 }
 
-/* The items but those from `first` up to `end` happen, and no others of their kind. */
+/* Selects exactly the listed items, except those in [first, end). */
 static void leave_out(const struct items *items, uint32_t first, uint32_t end, struct run_options *out) {
     bool asks[RUN_USERS_MAX] = {false};
     for (uint32_t i = 0; i < items->count; i++) {
@@ -127,7 +127,7 @@ static void leave_out(const struct items *items, uint32_t first, uint32_t end, s
     }
 }
 
-/* The items in equal parts; each candidate lacks one of them, beginning with number `start`. */
+/* Divides the items into `count` equal parts. Each candidate omits one part, beginning with part `start`. */
 struct plan_parts {
     const struct items *items;
     uint32_t count, start;
@@ -152,7 +152,7 @@ static void drop(struct items *items, uint32_t first, uint32_t end) {
     items->count -= end - first;
 }
 
-/* Everything at once, then halves, then ever smaller parts. */
+/* Tries to omit all items, then halves, then ever smaller parts. Returns whether any were omitted. */
 static bool reduce_items(struct shrinking *s, enum shrink_stage stage, const char *name) {
     struct items items = {.stage = stage, .list = calloc(SHRINK_ITEMS_MAX, sizeof(struct shrink_item))};
     CHECK(items.list);
@@ -182,7 +182,7 @@ static bool reduce_items(struct shrinking *s, enum shrink_stage stage, const cha
     return any;
 }
 
-/* ---- shorter, fewer, smaller ------------------------------------------------------------------------------------- */
+/* ---- reducing the duration, nodes and arcs ----------------------------------------------------------------------- */
 
 struct ladder {
     uint64_t values[8];
@@ -207,7 +207,10 @@ static uint64_t whole_seconds(uint64_t us) {
     return (us + SIM_SECOND - 1) / SIM_SECOND * SIM_SECOND;
 }
 
-/* Up to the failure if it comes before the healing, or else as early a healing as still shows it. */
+/*
+ * Lists shorter durations to try: the time of the failure if it precedes the healing, or else fractions of the current
+ * duration in ascending order.
+ */
 static uint32_t draw_ladder(const struct shrinking *s, struct ladder *out) {
     static const unsigned eighths[] = {0, 1, 2, 4, 6, 7};
     const uint64_t now_us = s->options->faults_us;

@@ -1,9 +1,10 @@
-/* From a run that fails to a small one that fails in the same way: which faults, which users and requests, how long,
- * how many nodes and arcs it takes. Delta debugging (Zeller and Hildebrandt, "Simplifying and isolating
- * failure-inducing input", 2002): parts are left out, ever smaller ones, for as long as it still fails; at the end
- * nothing that is left can be left out alone.
+/*
+ * Reduces a failing run to a small one that fails in the same way, with fewer faults, clients, requests, seconds, nodes
+ * and arcs. It uses delta debugging (Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input", 2002):
+ * ever smaller parts are omitted while the run still fails, until no single item can be omitted.
  *
- * This file does not run anything: who calls it does. */
+ * This module only generates candidates. The caller runs them.
+ */
 #ifndef SHOAL_SHRINK_H
 #define SHOAL_SHRINK_H
 
@@ -11,24 +12,27 @@
 
 #define SHRINK_PASSES_MAX 8
 
-/* Smaller runs to try. */
+/* A set of smaller candidate runs. */
 struct shrink_round {
     uint32_t count;
-    void (*make)(const struct shrink_round *round, uint32_t i, struct run_options *out); /* out: to be released */
+    /* The caller releases `out`. */
+    void (*make)(const struct shrink_round *round, uint32_t i, struct run_options *out);
     const struct run_options *from;
-    const void *ctx; /* of make */
+    const void *ctx; /* For `make`. */
 };
 
 struct shrink {
-    /* The first of the round that fails in the same way; its result goes to *ret_result. round->count: none does, or
-     * there is no more time. */
+    /*
+     * Returns the first candidate that fails in the same way, with its result in *ret_result. Returns round->count if
+     * none does, or if time has run out.
+     */
     uint32_t (*first_failing)(void *ctx, const struct shrink_round *round, struct run_result *ret_result);
     bool (*out_of_time)(void *ctx);
-    void (*progress)(void *ctx, const char *line); /* may be NULL */
+    void (*progress)(void *ctx, const char *line); /* May be NULL. */
     void *ctx;
 };
 
-/* *options fail with *result, and are replaced by the smallest that do; so is the result. */
+/* Replaces *options, which fail with *result, and *result itself by those of the smallest failing run found. */
 void shrink_run(const struct shrink *s, struct run_options *options, struct run_result *result);
 
 #endif

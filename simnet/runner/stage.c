@@ -13,19 +13,19 @@
 
 _Static_assert(RUN_USERS_MAX == WORKLOAD_USERS_MAX, "as many selections as users");
 
-#define SAMPLE_US (250 * SIM_MS)    /* between looks at invariants */
-#define INVITE_US (60 * SIM_SECOND) /* for a ticket, when nothing is broken */
+#define SAMPLE_US (250 * SIM_MS)    /* Interval of the invariant checks. */
+#define INVITE_US (60 * SIM_SECOND) /* Time to get a ticket without faults. */
 #define WRITE_SMALL 100u
 #define WRITE_LARGE 1500000u
-#define READY_US (30 * SIM_SECOND)    /* from a start to serving */
-#define HEALTHY_US (180 * SIM_SECOND) /* from the healing: elections, catching up, dismissals, joins, moves */
-/* For what waits for a reference to be two minutes old, by clocks that may differ by six. */
+#define READY_US (30 * SIM_SECOND) /* Time from a node's start until it serves. */
+/* Time to recover after healing: elections, catch-up, removals, joins and moves. */
+#define HEALTHY_US (180 * SIM_SECOND)
+/* Cleanup waits until a reference is two minutes old, by clocks that may differ by six minutes. */
 #define QUIET_US (720 * (uint64_t)SIM_SECOND)
 #define POLL_US SIM_SECOND
 #define POLICY_STREAM 42
-#define LAST_POLICY_MS (2 * (uint64_t)SIM_WALL_START_MS) /* later than any faulty clock */
+#define LAST_POLICY_MS (2 * (uint64_t)SIM_WALL_START_MS) /* Later than any faulty clock. */
 
-/* The first trouble is the reason. Always false. */
 bool stage_fail(struct stage *t, const char *format, ...) {
     if (t->result->reason[0] == '\0') {
         va_list args;
@@ -38,7 +38,7 @@ bool stage_fail(struct stage *t, const char *format, ...) {
     return false;
 }
 
-/* ---- letting time pass ------------------------------------------------------------------------------------------- */
+/* ---- running the simulation -------------------------------------------------------------------------------------- */
 
 static bool fail_as(struct stage *t, enum run_checker checker, const char *message) {
     enum run_checker before = t->checking;
@@ -48,7 +48,6 @@ static bool fail_as(struct stage *t, enum run_checker checker, const char *messa
     return false;
 }
 
-/* Kept up to date while it runs: when the process dies, it is what is known. */
 void stage_note_extent(struct stage *t) {
     t->result->simulated_us = sim_now_us(t->swarm.sim);
     t->result->faults = t->plan ? t->plan->drawn : 0;
@@ -68,7 +67,6 @@ static bool sample(struct stage *t) {
     return t->load.failure[0] == '\0' || fail_as(t, RUN_ANSWER, t->load.failure);
 }
 
-/* Until done(ctx) or the limit; false when something is wrong, true otherwise. done NULL: the whole time. */
 bool stage_pass_time(struct stage *t, uint64_t limit_us, bool (*done)(const void *ctx), const void *ctx) {
     struct sim *s = t->swarm.sim;
     uint64_t until = sim_now_us(s) + limit_us;
@@ -100,13 +98,12 @@ static bool call_done(const void *ctx) {
     return ((const struct waited_call *)ctx)->done;
 }
 
-/* Asks, and waits for the answer. False when something is wrong with the run, not with the answer. */
 bool stage_ask(struct stage *t, uint32_t number, struct user_request *request, struct user_result *ret_result) {
     struct waited_call w = {.result = ret_result};
     request->timeout_us = STAGE_CALL_US;
     user_call(sim_host(t->swarm.sim, number), request, on_call_done, &w);
     if (!stage_pass_time(t, STAGE_CALL_US + SIM_SECOND, call_done, &w)) {
-        /* The call may still be answered: its waiter must not be touched then. */
+        /* The callback refers to `w` on this stack, so wait for it. */
         while (!w.done) {
             sim_step(t->swarm.sim, sim_now_us(t->swarm.sim) + STAGE_CALL_US);
         }
@@ -116,7 +113,7 @@ bool stage_ask(struct stage *t, uint32_t number, struct user_request *request, s
     return !ret_result->broken || stage_fail(t, "node %" PRIu32 ": %s", number, ret_result->message);
 }
 
-/* ---- the swarm comes together ------------------------------------------------------------------------------------ */
+/* ---- forming the swarm ------------------------------------------------------------------------------------------- */
 
 static bool node_ready(const void *ctx) {
     return ((const struct swarm_node *)ctx)->ready;
@@ -175,7 +172,6 @@ bool stage_gather(struct stage *t, struct user_result *answer) {
     return true;
 }
 
-/* The first host after this one that has joined and has not left; 0: there is none. */
 uint32_t stage_next(struct stage *t, uint32_t number) {
     do {
         number++;
@@ -191,12 +187,12 @@ static uint32_t count_present(struct stage *t) {
     return count;
 }
 
-/* ---- becoming whole ---------------------------------------------------------------------------------------------- */
+/* ---- recovery ---------------------------------------------------------------------------------------------------- */
 
 static bool node_says_healthy(struct stage *t, uint32_t number, struct user_result *answer, bool *ret_healthy) {
     struct user_request q = {.kind = USER_STATUS};
     if (!sim_host_up(sim_host(t->swarm.sim, number))) {
-        sim_host_start(sim_host(t->swarm.sim, number)); /* it ended by a fault made just before the healing */
+        sim_host_start(sim_host(t->swarm.sim, number)); /* It exited because of a fault just before the healing. */
     }
     if (!stage_ask(t, number, &q, answer)) {
         return false;
@@ -209,8 +205,10 @@ static bool node_says_healthy(struct stage *t, uint32_t number, struct user_resu
     return true;
 }
 
-/* Who was drained while it was away, and since then all that it knew but one are elsewhere, hears that it is gone from
- * that one only, and does not believe it: whoever drained it switches it off. */
+/*
+ * Returns whether a drained node cannot learn that it is removed: it knows the current address of at most one other
+ * member, and does not act on a single report. An operator would switch it off.
+ */
 static bool hears_of_one(struct stage *t, uint32_t number) {
     const struct swarm_node *n = swarm_node(&t->swarm, number);
     uint32_t known = 0;
@@ -242,7 +240,7 @@ bool stage_wait_healthy(struct stage *t, struct user_result *answer) {
         if (sim_now_us(t->swarm.sim) > from + HEALTHY_US / 2) {
             switch_off_drained(t);
         }
-        /* One that has ended for its copy may lose its place while it is waited for. */
+        /* A node that has exited because of its clone may stop being a member during the wait. */
         if (swarm_present(&t->swarm, number) && !node_says_healthy(t, number, answer, &healthy)) {
             return false;
         }
@@ -286,7 +284,7 @@ static bool write_one(struct stage *t, uint32_t number, uint64_t size, struct us
                                              err_name(answer->status), answer->message);
 }
 
-/* Users may have said that a bucket is full. */
+/* Resets the buckets' settings, because the workload may have set quotas. */
 static bool forget_bounds(struct stage *t, struct user_result *answer) {
     uint32_t number = stage_next(t, 0);
     for (uint32_t i = 0; i < WORKLOAD_BUCKETS && number != 0; i++) {
@@ -338,7 +336,7 @@ bool stage_write_all(struct stage *t, struct user_result *answer) {
 
 /* ---- reading everything back ------------------------------------------------------------------------------------- */
 
-/* One name through one node; compares with what the first node said. */
+/* Reads one name through one node, and compares the result with that of the first node. */
 static bool read_back(struct stage *t, uint32_t number, uint32_t name, struct user_result *first,
                       struct user_result *answer) {
     struct user_request q = {.kind = USER_GET};
@@ -387,7 +385,7 @@ static bool listed_matches(struct stage *t, uint32_t number, const struct user_e
     return stage_fail(t, "node %" PRIu32 " lists %.60s, which nobody put", number, e->name);
 }
 
-/* Every page of a bucket. */
+/* Lists all pages of a bucket, and marks the names in `seen`. */
 static bool list_bucket(struct stage *t, uint32_t number, const char *bucket, struct user_result *answer, bool *seen) {
     struct user_request q = {.kind = USER_LIST, .limit = 3};
     snprintf(q.name, sizeof(q.name), "%s", bucket);
@@ -414,7 +412,7 @@ static bool list_bucket(struct stage *t, uint32_t number, const char *bucket, st
     return stage_fail(t, "node %" PRIu32 " lists '%s' without end", number, bucket);
 }
 
-/* The last operation on a name was the reading back. */
+/* Returns whether the file exists. The last operation on each name is that of stage_read_all_back. */
 static bool present(const struct history_name *n) {
     return n->ops[n->count - 1].result == REGISTER_DONE;
 }
@@ -438,7 +436,6 @@ bool stage_list_all(struct stage *t, struct user_result *answer) {
     return true;
 }
 
-/* Until what is left to do in the background is done. */
 bool stage_wait_quiet(struct stage *t) {
     char message[RUN_REASON_SIZE];
     t->checking = RUN_AUDIT;

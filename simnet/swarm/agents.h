@@ -1,6 +1,8 @@
-/* Simulated machines that run the shipped agent (node/jobs), and the simulated processes of its attempts. As on a real
+/*
+ * Simulated machines that run the shipped agent (node/jobs), and the simulated processes of its attempts. As on a real
  * machine, a supervisor kills fenced processes at the agent's deadline, even if the agent is suspended or dead. A
- * process that is told to stop exits with status 0, as many programs do. A violation fails the swarm. */
+ * process exits with status 0 when it is signalled to stop, as many programs do. A violation fails the swarm.
+ */
 #ifndef SHOAL_SIM_AGENTS_H
 #define SHOAL_SIM_AGENTS_H
 
@@ -16,26 +18,26 @@
 struct sim_job {
     char name[JOBS_NAME_SIZE];
     enum jobs_kind kind;
-    uint32_t count, tries; /* a batch with a count has items */
+    uint32_t count, tries; /* A batch with a count has items. */
     bool movable, exclusive, attached, has_output, all;
     const char *schedule, *label;
     uint64_t cpu_milli, lifetime_ms;
-    uint64_t run_ms;   /* a process ends within 10 % of this time; 0: never */
-    uint32_t failures; /* the first attempts of each task fail */
-    uint32_t fails_on; /* every attempt on the agent with this number fails */
-    bool is_broken;    /* its processes never become ready */
+    uint64_t run_ms;   /* A process ends within 10 % of this time, or never if 0. */
+    uint32_t failures; /* This many first attempts of each task fail. */
+    uint32_t fails_on; /* Every attempt on the agent with this number fails. */
+    bool is_broken;    /* Its processes never become ready. */
     struct judged_job judged;
-    uint32_t ready_min; /* the fewest ready processes since this was set */
+    uint32_t ready_min; /* The fewest ready processes since this was set. */
 };
 
 struct sim_agent {
     struct sim_pool *pool;
-    uint32_t number; /* from 1; its name is "a" and this number */
+    uint32_t number; /* From 1. The agent's name is "a" and this number. */
     uint32_t hosts[3], host_count;
     const char *machine, *label;
     uint64_t cpu_milli, ttl_ms;
     int64_t wall_off_ms;
-    struct sim_driver *driver; /* NULL while it is down */
+    struct sim_driver *driver; /* NULL while it is down. */
     struct client_op *op;
     struct buf marks;
     uint64_t resumes_us, nap_max_ms;
@@ -70,9 +72,9 @@ int sim_output_check(struct sim_pool *pool, struct client_op *read, const struct
 
 /* A start first kills the processes of an earlier run, and ends that run. */
 void sim_agent_start(struct sim_agent *a);
-void sim_agent_crash(struct sim_agent *a); /* the whole machine */
+void sim_agent_crash(struct sim_agent *a); /* Crashes the whole machine. */
 void sim_agent_suspend(struct sim_agent *a, uint64_t ms);
-/* Until its next crash it is suspended again and again, for up to this long, as on a busy machine. */
+/* Repeatedly suspends the agent for up to `nap_max_ms`, as on a busy machine, until its next crash. */
 void sim_agent_slow_down(struct sim_agent *a, uint64_t nap_max_ms);
 void sim_agent_leave(struct sim_agent *a, uint64_t wait_ms);
 

@@ -35,18 +35,18 @@ enum archive_step {
 struct archived {
     uint8_t id[16];
     uint32_t name;
-    uint64_t tag; /* its summary, and the start of its content */
+    uint64_t tag; /* Its summary, and the start of its content. */
     bool locked;
-    bool targeted; /* a removal was sent, which may be applied at any later time */
+    bool targeted; /* A removal was sent, which may be applied at any later time. */
     bool removed;
-    uint32_t updates; /* that were acknowledged */
+    uint32_t updates; /* Acknowledged updates. */
 };
 
 struct archivist {
     struct task task;
     enum archive_step step;
     struct archived *target;
-    struct archived before; /* the target when the step began, or the version that is being stored */
+    struct archived before; /* The target when the step began, or the version being stored. */
 };
 
 struct archivists {
@@ -206,10 +206,10 @@ static void step_succeeded(struct archivist *x) {
 static bool is_expected(const struct archivist *x, int status) {
     const bool may_be_locked = x->target->locked && x->step >= ARCHIVE_REMOVE;
     switch (status) {
-    case ERR_VERSION: /* the swarm is not upgraded yet */
+    case ERR_VERSION: /* The swarm is not upgraded yet. */
         return true;
     case ERR_LOCKED:
-    case ERR_REFUSED: /* the same without multiplexing */
+    case ERR_REFUSED: /* ERR_LOCKED on a connection without multiplexing. */
         return may_be_locked;
     case ERR_TOO_LARGE:
         return x->step == ARCHIVE_PURGE;

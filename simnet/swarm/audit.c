@@ -20,7 +20,7 @@
 #include "simnet/swarm/witness.h"
 
 #define AUDIT_ROWS_MAX (1u << 22)
-#define BUCKET_SIZE_MASK 0x3f /* of the byte after the position in a name's key */
+#define BUCKET_SIZE_MASK 0x3f /* For the byte after the position in a name's key. */
 
 /* A growing list of (digest, version), to be sorted and searched. */
 struct pair {
@@ -37,16 +37,16 @@ struct audit {
     struct swarm *swarm;
     char *message;
     size_t message_size;
-    struct pairs live; /* what live versions need; each version once with a zero digest, too */
-    struct pairs needs[STORAGE_NEEDS_EITHER + 1]; /* chunks by the form that a live version asks for */
-    struct slice bucket;                          /* of the row that is being read */
-    struct pairs *refs;                           /* by node: references on its disk */
-    struct pairs *bytes;                          /* by node: chunks on its disk, with zero versions */
+    struct pairs live;                            /* Chunks of live versions, and each version with a zero digest. */
+    struct pairs needs[STORAGE_NEEDS_EITHER + 1]; /* Chunks, by the form that a live version requires. */
+    struct slice bucket;                          /* Of the row being read. */
+    struct pairs *refs;                           /* Per node: the references on its disk. */
+    struct pairs *bytes;                          /* Per node: the chunks on its disk, with zero versions. */
 };
 
 static bool trouble(struct audit *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Nobody asks what is on the disks of those that have left. */
+/* The disks of nodes that have left are not audited. */
 static const struct swarm_node *first_member(const struct audit *a) {
     for (uint32_t i = 0; i < a->swarm->count; i++) {
         if (!a->swarm->nodes[i].left) {
@@ -94,7 +94,7 @@ static bool pairs_have(const struct pairs *p, const struct digest *d, const stru
     return p->count > 0 && bsearch(&key, p->items, p->count, sizeof(key), compare_pairs);
 }
 
-/* Any version of this digest. */
+/* Returns whether the list has this digest with any version. */
 static bool pairs_have_digest(const struct pairs *p, const struct digest *d) {
     size_t low = 0, high = p->count;
     while (low < high) {
@@ -125,7 +125,9 @@ static bool table_empty(struct txn *t, enum txn_table table) {
     return txn_seek(t, table, (struct slice){NULL, 0}, &key, &value) == ERR_NOT_FOUND;
 }
 
-/* Every row of these tables begins with its position; who serves no arc has no row of it. */
+/*
+ * Checks that the node has no rows of arcs that it does not serve. Each key in these tables begins with its position.
+ */
 static bool rows_are_served(struct audit *a, uint32_t i, struct txn *t) {
     static const enum txn_table tables[] = {TABLE_NAMES,   TABLE_REFS,   TABLE_ABORTED, TABLE_CLIENTS, TABLE_PAST,
                                             TABLE_BUCKETS, TABLE_SPACES, TABLE_LEASES,  TABLE_FENCES,  TABLE_TXNS};
@@ -186,11 +188,11 @@ static bool add_list(struct audit *a, const struct version *v, const struct chun
     return good;
 }
 
-/* What a live version needs: its chunks, the lists of them, and what is in those. */
+/* Records the chunks that a live version needs, including its chunk lists and their contents. */
 static bool add_needed(struct audit *a, const struct version *v, const struct chunk_ref *chunks, uint32_t count) {
     bool good = true;
     for (uint32_t i = 0; i < count && good; i++) {
-        uint64_t size = chunk_ref_is_list(&chunks[i]) ? 0 : chunks[i].size; /* Lists stay whole. */
+        uint64_t size = chunk_ref_is_list(&chunks[i]) ? 0 : chunks[i].size; /* Lists are never coded. */
         pairs_add(&a->live, &chunks[i].digest, v);
         pairs_add(&a->needs[storage_need_of(a->swarm, (const char *)a->bucket.bytes, a->bucket.size, size)],
                   &chunks[i].digest, NULL);
@@ -199,7 +201,7 @@ static bool add_needed(struct audit *a, const struct version *v, const struct ch
     return good;
 }
 
-/* What lies under the names, or what was replaced or removed and is kept. */
+/* Records the live versions in TABLE_NAMES (current files) or TABLE_PAST (kept old versions). */
 static bool read_names(struct audit *a, uint32_t i, struct txn *t, enum txn_table table, struct chunk_ref *space,
                        struct name_row *row) {
     uint8_t last[TXN_KEY_MAX];

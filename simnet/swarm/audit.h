@@ -1,15 +1,21 @@
-/* What must hold on the disks of a swarm that is whole and quiet: every replica of a group has the same state, where
- * the placement wants it; no reference without its chunk, no chunk without a reference, no reference to a version that
- * is not live, and no live version without its references; no row of an arc that its host does not serve. */
+/*
+ * The final audit of the disks of a healed, idle swarm:
+ * - Every group has its intended configuration, and all of its replicas have the same state.
+ * - Every reference has its chunk and a live version, and every chunk has a reference.
+ * - Every live version has its references, and each chunk has the form that its buckets require.
+ * - No node has rows of an arc that it does not serve.
+ */
 #ifndef SHOAL_AUDIT_H
 #define SHOAL_AUDIT_H
 
 #include "simnet/swarm/swarm.h"
 
-/* True when all of it holds; otherwise the first trouble, as one line. Work may simply not be done yet: ask again
- * later, within a limit. */
+/*
+ * Runs the audit. On failure, returns false and describes the first violation in one line. Background work may still be
+ * in progress, so the caller retries until a time limit.
+ */
 bool audit_swarm(struct swarm *w, char *message, size_t message_size);
-/* Bytes on all disks that no digest vouches for; reads every chunk, so asked once. */
+/* Verifies every stored chunk and shard that no fault has corrupted. This reads all data, so call it only once. */
 bool audit_bytes(struct swarm *w, char *message, size_t message_size);
 
 #endif

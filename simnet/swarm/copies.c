@@ -11,7 +11,7 @@
 #include "simnet/swarm/witness.h"
 #include "simnet/world/sim.h"
 
-#define COPIES_TRIES 64 /* chunks looked at */
+#define COPIES_TRIES 64 /* Chunks that copies_spare examines. */
 
 uint32_t copies_host(const struct swarm *w, uint32_t node) {
     for (uint32_t i = 0; i < w->count; i++) {
@@ -62,7 +62,7 @@ static bool spare(struct swarm *w, uint32_t host, const struct digest *d) {
     return holders >= holders_needed(w, voters) && holders >= k;
 }
 
-/* The chunk after d, or the first one. */
+/* Finds the next chunk after `d`, wrapping around. */
 static bool next_chunk(struct txn *t, const struct digest *d, struct digest *ret_next) {
     return chunk_next(t, d, ret_next) == 0 || chunk_next(t, NULL, ret_next) == 0;
 }
@@ -97,8 +97,10 @@ static bool chunks_spare(struct swarm *w, uint32_t host) {
     return all;
 }
 
-/* The committed configuration is the only one there is, and all its voters but the host hold the whole log, and all
- * that they promised: one that has forgotten promises counts for nothing until it is made anew. */
+/*
+ * Returns whether the group can lose this host: its configuration is not joint, and all other voters have the full log
+ * and a good state, and are a majority. A voter that has lost writes does not count until it is rebuilt.
+ */
 static bool group_spares(struct swarm *w, uint32_t host, uint32_t group) {
     const struct raft_config *c = witness_config(w->witness, group);
     uint32_t voters = 0, whole = 0;
@@ -136,7 +138,7 @@ static bool nothing_pends(struct swarm *w, uint32_t group) {
     return c != NULL;
 }
 
-/* The last bytes of a row of the node itself; zeros: there is none. */
+/* Reads the last `size` bytes of a row in TABLE_LOCAL, or zeros if the row is missing. */
 static void read_end(struct store *log, const void *key, size_t key_size, uint8_t *out, size_t size) {
     struct slice value;
     struct txn *t;
@@ -170,7 +172,7 @@ static bool is_located(const struct swarm_node *by, const struct swarm_node *n) 
     return found;
 }
 
-/* Hosts that have moved at once find each other by one that has not: it is not to be lost before they have. */
+/* Hosts that have moved together find each other through one that has not, so that one must not be lost before then. */
 static bool others_are_located(const struct swarm *w, uint32_t host) {
     for (uint32_t i = 0; i < w->count; i++) {
         const struct swarm_node *n = &w->nodes[i];

@@ -1,22 +1,27 @@
-/* Where copies of chunks are, so that no fault takes the last good one of something a user may have been promised. */
+/* Decides which data a fault may destroy, so that no fault takes the last good copy of acknowledged data. */
 #ifndef SHOAL_COPIES_H
 #define SHOAL_COPIES_H
 
 #include "simnet/swarm/swarm.h"
 
-/* The first chunk after `from`, all around, of which this host has a good copy or shard that can be spared: a majority
- * of the voters keeps good ones. False: there is none. */
+/*
+ * Finds a chunk after `from`, wrapping around, whose intact copy or shard on this host is expendable: a majority of the
+ * voters keeps good ones. Returns false if none is found.
+ */
 bool copies_spare(struct swarm *w, uint32_t host, const struct digest *from, struct digest *ret_found);
-/* Whether everything this host holds can be spared: each group it votes in has its quorum without it, whose disks hold
- * all that was committed and all its chunks, nothing is about to change that, and the others know where they are. */
+/*
+ * Returns whether the host's whole disk is expendable. Each of its groups must have a quorum without it that holds all
+ * committed entries and chunks, no configuration change may be pending, and the other hosts must know each other's
+ * addresses.
+ */
 bool copies_spare_host(struct swarm *w, uint32_t host);
-/* How many transactions of the node whose log this is have promised something to others. */
+/* Returns the number of journal transactions in this log store that contained a vote or an acknowledgement. */
 uint64_t copies_promises(struct store *log);
-/* The most that a host has written down as heard of a member: the last of these, and its life; 0: nothing. */
+/* Returns the incarnation and journal position of member `node` that the host has stored, or zeros. */
 struct life_mark copies_heard(struct swarm *w, uint32_t host, uint32_t node);
-/* The host of the member of that number; 0: there is none. */
+/* Returns the host of the member with this number, or 0. Clones are ignored. */
 uint32_t copies_host(const struct swarm *w, uint32_t node);
-/* The host that runs a copy of this one's directory; 0: there is none. */
+/* Returns the host that runs a clone of this one, or 0. */
 uint32_t copies_twin(const struct swarm *w, uint32_t host);
 
 #endif

@@ -12,15 +12,15 @@
 #define WORKERS_MAX 4
 #define VALUES_MAX 2000
 #define TRIES_MAX 3
-#define WAIT_MS 3000 /* the mean */
+#define WAIT_MS 3000 /* The mean. */
 
 enum push_outcome { PUSH_UNKNOWN, PUSH_STORED, PUSH_REFUSED };
 
 struct queued_value {
     enum push_outcome push;
-    char position[LINE_UP_SIZE]; /* zeroed until it is seen */
+    char position[LINE_UP_SIZE]; /* Zeroed until the value is seen. */
     uint64_t receipt, claimed_until_us;
-    uint64_t done_us; /* when its removal was reported; 0: never */
+    uint64_t done_us; /* When its removal was reported, or 0. */
     bool may_be_done, listed;
 };
 
@@ -34,9 +34,9 @@ struct queue_worker {
     struct task task;
     enum client_take_mode mode;
     uint64_t started_us, ttl_ms;
-    struct queued_value *value; /* that it has taken; with CLIENT_TAKE_RECEIPT, until the next operation has ended */
+    struct queued_value *value; /* The value taken; with CLIENT_TAKE_RECEIPT, until the next operation ends. */
     uint64_t receipt;
-    bool settles; /* its operation ends a claim */
+    bool settles; /* Its operation ends a claim. */
     enum client_job_outcome outcome;
 };
 
@@ -46,9 +46,9 @@ struct couriers {
     struct queue_worker workers[WORKERS_MAX];
     struct queued_value values[VALUES_MAX];
     uint32_t value_count;
-    uint32_t unknown_pops; /* each may have removed a value */
+    uint32_t unknown_pops; /* Each may have removed a value. */
     struct task auditor;
-    uint32_t lists_read; /* the waiting values, and then the failed ones */
+    uint32_t lists_read; /* The waiting values are listed first, then the failed ones. */
 };
 
 static struct couriers *couriers_of(const struct task *t) {

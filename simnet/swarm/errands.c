@@ -8,11 +8,11 @@
 #include "simnet/world/sim.h"
 #include "simnet/world/user.h"
 
-#define ERRAND_PAUSE_US (1 * SIM_SECOND) /* mean, between attempts */
-#define ERRAND_ALONE_MAX 60              /* attempts, one after the other, at which a copy hears nobody */
-#define ERRAND_CONSENT_AFTER 20          /* attempts, for which a returning member gets no ticket */
+#define ERRAND_PAUSE_US (1 * SIM_SECOND) /* Mean interval between attempts. */
+#define ERRAND_ALONE_MAX 60              /* Consecutive checks at which a clone reaches no peer. */
+#define ERRAND_CONSENT_AFTER 20          /* Attempts before a returning member gets a ticket. */
 #define ERRAND_CALL_US (30 * SIM_SECOND)
-#define ERRAND_STREAM ((uint64_t)3 << 32) /* of PRNG_SCENARIO + 1: + number of the host; mixed with the attempts */
+#define ERRAND_STREAM ((uint64_t)3 << 32) /* Of PRNG_SCENARIO + 1; plus the host, mixed with the attempts. */
 
 bool errands_joining(const struct errands *e, uint32_t number) {
     const struct errand *a = &e->list[number - 1];
@@ -40,7 +40,7 @@ static void draw(struct errand *a, struct prng *out) {
     prng_init(out, sim_seed(a->errands->swarm->sim), PRNG_SCENARIO + 1, index);
 }
 
-/* Any other member that runs; 0: there is none. */
+/* Returns a random other member that is ready, or 0. */
 static uint32_t somebody(const struct errand *a, struct prng *prng) {
     struct swarm *w = a->errands->swarm;
     uint32_t first = (uint32_t)prng_below(prng, w->count);
@@ -53,7 +53,7 @@ static uint32_t somebody(const struct errand *a, struct prng *prng) {
     return 0;
 }
 
-/* With a ticket the newcomer may get in. When it does not, it asks for another one: who gave this one may be gone. */
+/* Starts the host with the ticket. If the join fails, the errand gets a new ticket, because the inviter may be gone. */
 static void let_in(struct errand *a, const struct user_result *result) {
     struct swarm *w = a->errands->swarm;
     struct swarm_node *n = swarm_node(w, a->number);
@@ -104,8 +104,7 @@ static void answered(void *ctx, const struct user_result *result) {
     }
 }
 
-/* Whether it is over. */
-/* Everybody has moved since it was copied: it does nothing, and whoever started it switches it off. */
+/* Returns whether a clone has long reached no peer, because all have moved since the copy. Its operator gives up. */
 static bool finds_nobody(struct errand *a) {
     struct swarm *w = a->errands->swarm;
     const struct swarm_node *n = swarm_node(w, a->number);
@@ -117,6 +116,7 @@ static bool finds_nobody(struct errand *a) {
     return a->alone >= ERRAND_ALONE_MAX;
 }
 
+/* Resolves a clone once it or its original has exited. Returns whether that has happened. */
 static bool tend_twin(struct errand *a) {
     struct swarm *w = a->errands->swarm;
     const struct swarm_node *n = swarm_node(w, a->number), *original = swarm_node(w, n->twin);
@@ -146,14 +146,14 @@ static void again_fire(struct event *e) {
         soon(a, &prng);
         return;
     }
-    /* It has been started, and may still come in. */
+    /* The host has started with a ticket, and may still be admitted. */
     bool waits = errands_joining(a->errands, a->number) && sim_host_up(swarm_node(a->errands->swarm, a->number)->host);
     waits = waits || (a->returning != 0 && !a->asks && a->waited++ < ERRAND_CONSENT_AFTER);
     a->tries++;
     draw(a, &prng);
     uint32_t asked = waits ? 0 : somebody(a, &prng);
     if (asked == 0) {
-        a->replicas = 0; /* there may never be another member */
+        a->replicas = 0; /* There may never be another member. */
         soon(a, &prng);
         return;
     }

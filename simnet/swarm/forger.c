@@ -30,7 +30,7 @@ static bool on_make_ping(void *ctx, struct peer_ping *out) {
     return true;
 }
 
-/* The newest table that any node has: a member has it, too. */
+/* Copies the newest member table of any node, which a real member could also have. */
 static void copy_table(struct forger *f) {
     struct swarm *w = f->node->swarm;
     const struct members *newest = NULL;
@@ -54,7 +54,7 @@ static void copy_table(struct forger *f) {
     }
 }
 
-/* Whoever calls has forgotten what it promised. */
+/* Sets the forged incarnation mark for all members, so that each appears to have lost writes. */
 static void remember_others(struct forger *f) {
     for (size_t i = 0; i < members_count(f->members) && f->script.heard.life.number != 0; i++) {
         peers_set_heard(f->station.peers, members_at(f->members, i)->node, &f->script.heard);

@@ -1,5 +1,7 @@
-/* A program that stands in for a member's node: it has its key, its address and its sessions, and none of its data. It
- * answers what it is asked with what it is told to, or with nothing, and pings as if all were well. */
+/*
+ * A program that impersonates a member's node. It has the member's key and address, but none of its data. It responds
+ * to requests as a script directs, and otherwise pings like a healthy node.
+ */
 #ifndef SHOAL_FORGER_H
 #define SHOAL_FORGER_H
 
@@ -9,18 +11,18 @@
 
 struct forger;
 
-/* Answers a call, or returns false: then ERR_BUSY is the answer. */
+/* Responds to a request, or returns false to have it refused with ERR_BUSY. */
 typedef bool forger_answer(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
 
 struct forger_script {
-    bool farewells;         /* whoever knocks hears that it is gone, and nothing else */
-    uint64_t epoch;         /* that its pings tell; 0: that of its table */
-    struct life_mark heard; /* what it says to have heard of every other node; number 0: nothing */
-    forger_answer *answer;  /* NULL: none */
+    bool farewells;         /* Send a removal notice to every node that connects. */
+    uint64_t epoch;         /* Epoch in its pings, or 0 for that of its table. */
+    struct life_mark heard; /* Incarnation mark that it reports for all other nodes, unless 0. */
+    forger_answer *answer;  /* May be NULL. */
     void *ctx;
 };
 
-/* On a host that starts: swarm_forge. The table is whatever another node has. */
+/* Called at the start of a host whose `forges` is set. The member table is copied from another node. */
 struct forger *forger_new(const struct sim_ports *ports, struct swarm_node *n, const struct forger_script *script);
 void forger_free(struct forger *f);
 struct peers *forger_peers(struct forger *f);

@@ -67,7 +67,7 @@ struct disk_holding holdings_read(struct swarm *w, uint32_t host, const struct d
     return h;
 }
 
-/* Takes the first k shards of this code with different indexes, from host `first` on and around. */
+/* Decodes the chunk from the first k distinct shards of this code, searching the hosts from index `first` on. */
 static bool decode(struct swarm *w, const struct digest *d, unsigned k, uint32_t first, uint8_t *out,
                    size_t *ret_size) {
     struct erasure_shard shards[ERASURE_K_MAX];

@@ -10,7 +10,7 @@
 
 #define NAME "instances"
 #define INSTANCES 3
-#define CHANGE_US (10 * SIM_SECOND) /* the mean time between updates */
+#define CHANGE_US (10 * SIM_SECOND) /* Mean interval between updates. */
 
 struct instance {
     struct task task;
@@ -23,7 +23,7 @@ struct instances {
     struct task_group group;
     struct instance all[INSTANCES];
     struct task auditor;
-    bool matches; /* a listing after the faults had the live instances */
+    bool matches; /* A listing after the faults had exactly the live instances. */
 };
 
 static struct client_op *instance_start(struct task *t, struct client *c) {

@@ -1,5 +1,7 @@
-/* Clients that create and delete one bucket while others store objects in it. The checks: the bucket has its record
- * for as long as an acknowledged object is in it, and no two acknowledged creations get by without a deletion. */
+/*
+ * Clients that create and delete one bucket while others store objects in it. The checks: the bucket exists for as long
+ * as it holds an acknowledged object, and two creations never both succeed without a deletion in between.
+ */
 #include <stdio.h>
 #include <string.h>
 
@@ -29,8 +31,8 @@ struct landlords {
     struct task_group group;
     struct landlord landlords[LANDLORDS];
     struct lodger lodgers[LODGERS];
-    uint64_t creations; /* that were acknowledged */
-    uint64_t deletions; /* that were sent and not refused */
+    uint64_t creations; /* Acknowledged. */
+    uint64_t deletions; /* Sent and not refused. */
 };
 
 static void expect_refusal(struct task *t, int status) {
@@ -94,7 +96,7 @@ static void lodger_ended(struct task *t, int status) {
     if (status == ERR_NO_BUCKET || status == ERR_REFUSED || status == ERR_NOT_FOUND) {
         task_group_fail(t->group, "a bucket was deleted with an object in it: %s", client_op_error(t->op));
     }
-    expect_refusal(t, status == ERR_PRECONDITION ? 0 : status); /* an earlier put has arrived late */
+    expect_refusal(t, status == ERR_PRECONDITION ? 0 : status); /* An earlier put has arrived late. */
     x->step = x->step == LODGER_LOOK ? LODGER_REMOVE : LODGER_PUT;
 }
 

@@ -10,13 +10,13 @@
 
 #define LOCKERS_MAX 5
 #define NAME "lockers"
-#define WAIT_MS 6000 /* the mean of the limited waits */
+#define WAIT_MS 6000 /* Mean of the limited waits. */
 
 struct locker {
     struct task task;
     bool shared, granted;
     uint64_t ttl_ms;
-    uint64_t until_us; /* it relies on the lock until then */
+    uint64_t until_us; /* It relies on the lock until then. */
 };
 
 struct lockers {
@@ -25,7 +25,7 @@ struct lockers {
     uint32_t limit, count;
     bool shares;
     struct locker all[LOCKERS_MAX];
-    uint64_t token, exclusive_token; /* the highest that were granted */
+    uint64_t token, exclusive_token; /* The highest that were granted. */
     struct task auditor;
     bool has_slots, empty;
 };

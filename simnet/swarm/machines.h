@@ -5,7 +5,7 @@
 
 #include "simnet/swarm/swarm.h"
 
-/* The number of machines of a seeded run; 0: the nodes do not know their machines. */
+/* Draws the number of machines for a seeded run. 0 means that the nodes report no machine. */
 uint32_t machines_draw(uint64_t seed, uint32_t hosts);
 /* The name that a host's node reports; "" if the swarm has no machines. */
 void machines_name(const struct swarm *w, uint32_t host, char out[MEMBER_HOST_SIZE]);

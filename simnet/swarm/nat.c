@@ -3,9 +3,9 @@
 #include "simnet/swarm/tuning.h"
 
 #define NAT_STREAM 28
-#define NAT_RUNS (PRNG_MILLION / 3) /* of those at the newest protocol version */
+#define NAT_RUNS (PRNG_MILLION / 3) /* Among the runs at the newest protocol version. */
 #define HOST_BEHIND_NAT (PRNG_MILLION / 4 * 3)
-#define HOST_ADVERTISES_NONE (PRNG_MILLION / 3) /* the others detect NAT when they join */
+#define HOST_ADVERTISES_NONE (PRNG_MILLION / 3) /* The others detect NAT when they join. */
 
 static void put_behind(struct swarm_node *n, uint32_t router) {
     n->router = router;

@@ -4,9 +4,9 @@
 
 #include "simnet/swarm/swarm.h"
 
-#define NAT_ROUTERS 4 /* that a seed puts hosts behind: few, so that some hosts share one */
+#define NAT_ROUTERS 4 /* Few, so that some hosts share a router. */
 
-/* Puts hosts behind routers, as the options say or the seed draws. Call it after programs_init. */
+/* Puts hosts behind routers, by the options or at random. Call it after programs_init. */
 void nat_init(struct swarm *w, const struct swarm_options *options);
 /* Whether the swarm may depend on this host as its only relay, so that no fault may take it away permanently. */
 bool nat_needs(const struct swarm *w, uint32_t host);

@@ -10,14 +10,14 @@
 
 #define PARTIES_MAX 5
 #define BARRIERS_MAX 200
-#define WAIT_MS 1500 /* the mean */
+#define WAIT_MS 1500 /* The mean. */
 #define PASSAGE_MAX_US (200 * SIM_MS)
 
 struct barrier_tally {
     uint32_t limit;
     uint32_t arrivals_left;
     uint32_t passed;
-    uint32_t undecided; /* parties that wait, or whose outcome is unknown */
+    uint32_t undecided; /* Parties that wait, or whose outcome is unknown. */
 };
 
 struct party {
@@ -30,9 +30,9 @@ struct parties {
     struct party all[PARTIES_MAX];
     struct barrier_tally barriers[BARRIERS_MAX];
     uint32_t current;
-    const struct task *latest; /* the party that arrived last, */
-    uint64_t arrived_us;       /* and when */
-    uint64_t passage_us;       /* from the arrival that completed the last group to its passage */
+    const struct task *latest; /* The party that arrived last. */
+    uint64_t arrived_us;       /* Its time of arrival. */
+    uint64_t passage_us;       /* Time from the arrival that completed the last group to its passage. */
 };
 
 /* The races of a barrier last only a few commits after an arrival: this party cancels while it joins, or a waiting one

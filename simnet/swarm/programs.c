@@ -32,8 +32,10 @@ static bool finalization_begun(const struct swarm *w) {
     return false;
 }
 
-/* A node rolls back whenever its own directory allows it, even while other nodes have begun to finalize. Twins keep
- * their programs, because one of them would respond for the other. */
+/*
+ * A node may roll back whenever its own directory allows it, even while other nodes have begun to finalize. No program
+ * changes while a clone runs, because the clone could respond in place of its original.
+ */
 void programs_choose(struct swarm_node *n) {
     struct swarm *w = n->swarm;
     if (!w->mixed || swarm_has_twins(w)) {

@@ -7,7 +7,7 @@
 #include "simnet/swarm/swarm.h"
 
 void programs_init(struct swarm *w, const struct swarm_options *options);
-void programs_choose(struct swarm_node *n); /* before each start */
+void programs_choose(struct swarm_node *n); /* Call it before each start. */
 /* Whether a host that has joined could still run a program without `version`, so that no log may hold a command of it
  * (I16). */
 bool programs_has_older(struct swarm *w, uint32_t version);

@@ -14,7 +14,7 @@
 #include "simnet/world/sim.h"
 
 #define PROMISE_EVERY_US (250 * SIM_MS)
-#define PROMISE_OLD_US (60 * (uint64_t)SIM_SECOND) /* longer than a move takes from its decision to its commit */
+#define PROMISE_OLD_US (60 * (uint64_t)SIM_SECOND) /* Longer than a move takes from its decision to its commit. */
 
 static uint32_t group_of(const struct swarm *w, const struct digest *d) {
     return 1 + ring_arc(ring_position(d), w->bits);
@@ -30,8 +30,8 @@ static uint32_t holder_of(struct swarm *w, uint32_t host, const struct digest *d
 /* What the voters of a group hold of one chunk. Bytes that have rotted since they were stored count. */
 struct chunk_census {
     uint32_t voters;
-    uint32_t excused; /* voters without a full copy whose disk was lost or rolled back */
-    bool in_doubt;    /* some voter may yet be dropped because of such a fault */
+    uint32_t excused; /* Voters without a full copy whose disk was lost or rolled back. */
+    bool in_doubt;    /* Some voter may yet be dropped because of such a fault. */
     bool has_shards;
     struct erasure_tally tally;
 };
@@ -67,7 +67,7 @@ static void check_chunk(struct swarm *w, const char *name, struct promised_chunk
     const struct raft_config *config = witness_config(w->witness, group);
     struct chunk_census c = {0};
     if (!config || raft_config_joint(config)) {
-        return; /* between two majorities: which of them counted is over soon */
+        return; /* Either half may hold the chunk; the check resumes after the change. */
     }
     for (uint32_t i = 0; i < config->count; i++) {
         if ((config->replicas[i].flags & RAFT_VOTER) != 0) {
@@ -132,7 +132,7 @@ void promises_check_all(struct promises *p) {
     }
 }
 
-/* A learner becomes a voter: it lacks nothing that was stored well before. */
+/* Checks that a learner that becomes a voter has all chunks that were stored well before. */
 static void promoted(void *ctx, uint32_t group, uint32_t node) {
     const struct promises *p = ctx;
     uint32_t host = copies_host(p->swarm, node);
@@ -150,7 +150,7 @@ static void promoted(void *ctx, uint32_t group, uint32_t node) {
     }
 }
 
-/* Repair soon hides that a change of the voters has left a chunk without redundancy. */
+/* Checks at once after a change of voters, because repair would soon hide a loss of redundancy. */
 static void configured(void *ctx, uint32_t group) {
     struct promises *p = ctx;
     for (uint32_t name = 0; name < p->history->name_count; name++) {

@@ -41,7 +41,7 @@ bool rot_spares(struct swarm *w, uint32_t host, uint32_t group) {
     return here && good > voters / 2;
 }
 
-/* Whose state a row is part of. */
+/* Returns the group whose state contains the row. */
 static uint32_t group_of(const struct swarm *w, enum txn_table table, const struct row *r) {
     if (table == TABLE_ROOT) {
         return GROUPS_ROOT;
@@ -54,7 +54,7 @@ static uint32_t group_of(const struct swarm *w, enum txn_table table, const stru
     return 1 + ring_arc(get_u64(r->key), w->bits);
 }
 
-/* The first row from a key on, or of all. */
+/* Finds the first row at or after `from`, wrapping around. */
 static bool find(struct swarm *w, uint32_t host, enum txn_table table, struct slice from, struct row *out) {
     struct txn *t;
     struct slice key;
@@ -98,7 +98,7 @@ bool rot_any(struct swarm *w, uint32_t host, struct prng *prng, enum txn_table *
     return false;
 }
 
-/* ---- on purpose -------------------------------------------------------------------------------------------------- */
+/* ---- specific rows, for scenarios -------------------------------------------------------------------------------- */
 
 static bool is_name(struct slice value, const struct name *name, struct chunk_ref *space, struct name_row *row) {
     return name_row_decode(value.bytes, value.size, space, row) == 0 && row->key_size == name->key_size &&

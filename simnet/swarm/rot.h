@@ -1,4 +1,4 @@
-/* Damage to rows of what the groups replicate, where enough good copies of the group's state are left. */
+/* Corrupts rows of the groups' replicated state. */
 #ifndef SHOAL_ROT_H
 #define SHOAL_ROT_H
 
@@ -7,14 +7,18 @@
 #include "simnet/swarm/witness.h"
 #include "simnet/world/prng.h"
 
-/* The host's state of the group can be spared: good ones are left on the disks of a majority of the voters. */
+/* Returns whether the host's state of the group is expendable, because a majority of the voters keeps a good one. */
 bool rot_spares(struct swarm *w, uint32_t host, uint32_t group);
-/* One bit of a row of any table of this host, which can be spared. False: none was found; otherwise *ret_table and
- * *ret_group say where it is. */
+/*
+ * Flips a bit in a random expendable row of the host, and returns its table and group. Returns false if none is found.
+ */
 bool rot_any(struct swarm *w, uint32_t host, struct prng *prng, enum txn_table *ret_table, uint32_t *ret_group);
-/* One bit of the row of that name, spared or not; its last bytes are those of the content. False: it is not there. */
+/*
+ * Flips the last bit of a name's row, expendable or not. For an inline file, that is content. Returns false if the row
+ * does not exist.
+ */
 bool rot_name(struct swarm *w, uint32_t host, const char *name, enum witness_state how);
-/* The first row of a table that belongs to the group. */
+/* Flips a bit in the group's first row of a table. Returns false if there is none. */
 bool rot_first(struct swarm *w, uint32_t host, enum txn_table table, uint32_t group);
 
 #endif

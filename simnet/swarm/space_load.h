@@ -6,7 +6,7 @@
 #include "simnet/judges/spaces.h"
 #include "simnet/swarm/task.h"
 
-#define SPACE_LOAD_SETTLE_US (150 * (uint64_t)SIM_SECOND) /* from the end of all faults */
+#define SPACE_LOAD_SETTLE_US (150 * (uint64_t)SIM_SECOND) /* Counted from the end of all faults. */
 
 /* X(ID, name); `name`.c defines `name`_type. New rows go at the end, because the position selects a random stream. */
 #define SPACE_LOADS(X)        \
@@ -35,7 +35,7 @@ SPACE_LOADS(SPACE_LOAD_TYPE)
 
 struct space_load {
     struct task_pool pool;
-    struct task_group *groups[SPACE_LOAD_KINDS]; /* NULL: it does not run */
+    struct task_group *groups[SPACE_LOAD_KINDS]; /* NULL if it does not run. */
 };
 
 /* `kinds` has a bit for each workload; with 0 the seed draws them. */

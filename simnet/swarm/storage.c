@@ -12,12 +12,12 @@
 #define STORAGE_STREAM 41
 #define CODED_RUNS (PRNG_MILLION / 20 * 19)
 #define CODED_BUCKETS (PRNG_MILLION / 10 * 7)
-#define AT_WRITE (PRNG_MILLION / 2) /* of the coded buckets */
+#define AT_WRITE (PRNG_MILLION / 2) /* Among the coded buckets. */
 #define COMPRESSED_BUCKETS (PRNG_MILLION / 4)
 #define AFTER_MS_MAX 20000
 #define CODED_VOTERS_MIN 3
 
-/* Those of workload.c, of the pieces of composed files, and of uploaders.c. */
+/* The buckets of workload.c, of the pieces of composed files, and of uploaders.c. */
 static const char *const buckets[STORAGE_BUCKETS] = {"default", "photos", "a.b-c", "pieces", "uploaders"};
 
 void storage_init(struct swarm *w, const struct swarm_options *options) {

@@ -5,7 +5,7 @@
 #include "simnet/swarm/swarm.h"
 #include "simnet/world/user.h"
 
-#define STORAGE_BUCKETS 5 /* whose policies seeded runs change */
+#define STORAGE_BUCKETS 5 /* Buckets whose policies seeded runs change. */
 
 /* Decides from the seed whether a run sets policies. */
 void storage_init(struct swarm *w, const struct swarm_options *options);
@@ -16,9 +16,9 @@ void storage_record(struct swarm *w, const struct user_request *request, int sta
 
 enum storage_need { STORAGE_NEEDS_COPIES, STORAGE_NEEDS_SHARDS, STORAGE_NEEDS_EITHER };
 
-/* The form that one file of this bucket asks for, for a chunk with `size` bytes of content. */
+/* Returns the form that a file of this bucket requires for a chunk with `size` bytes of content. */
 enum storage_need storage_need_of(const struct swarm *w, const char *bucket, size_t bucket_size, uint64_t size);
-/* Checks the forms of a chunk on all voters of a configuration. Returns NULL, or what is wrong. */
+/* Checks the forms of a chunk on all voters of a configuration. Returns the violation, or NULL. */
 const char *storage_check_forms(struct swarm *w, const struct raft_config *config, const struct digest *d,
                                 enum storage_need need);
 

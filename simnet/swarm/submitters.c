@@ -23,9 +23,9 @@ struct submitters {
     struct task_group group;
     struct sim_pool pool;
     struct task submitter, keeper, observer, auditor;
-    uint32_t stored; /* the jobs before this one are known to exist */
+    uint32_t stored; /* The jobs before this index are known to exist. */
     bool submits;
-    const char *awaited; /* by the observer */
+    const char *awaited; /* The condition that the observer waits for, or NULL. */
     enum jobs_phase phases[SIM_JOBS_MAX][TASKS_MAX];
     uint32_t audited_job, audited_task;
 };
@@ -61,7 +61,7 @@ static struct client_op *change_something(struct submitters *s, struct prng *p, 
         return sim_pool_submit(&s->pool, c, job, NULL);
     case 1:
         return jobs_control(c, NULL, &move);
-    default: /* the last two agents are never drained, so that the work can end */
+    default: /* The last two agents are never drained, so that the work can end. */
         return drain(c, 1 + (uint32_t)prng_below(p, AGENTS - 2), (enum jobs_drain)prng_below(p, JOBS_DRAINS));
     }
 }

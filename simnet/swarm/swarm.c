@@ -20,8 +20,8 @@
 #include "simnet/world/sim.h"
 
 #define SWARM_ZONE_SIZE 16
-#define SWARM_EXIT_US (5 * SIM_MS) /* from a fatal error to the end of the process */
-#define STEP_US 10                 /* of a processor that nobody shares, for one step of a replica */
+#define SWARM_EXIT_US (5 * SIM_MS) /* Delay from a fatal error to the exit of the process. */
+#define STEP_US 10                 /* CPU time of one Raft step on an unshared processor. */
 
 void swarm_fail(struct swarm *w, const char *format, ...) {
     va_list args;
@@ -184,7 +184,7 @@ static void start_node(struct swarm_node *n, enum node_begin begin, const struct
     CHECK(rc == 0);
 }
 
-/* As `shoal init` and the first `shoal node` after it. */
+/* Starts the node after the bootstrap, as `shoal node` follows `shoal init`. */
 static void on_founded(void *ctx, int status, const uint8_t swarm[FOUND_SWARM_SIZE]) {
     struct swarm_node *n = ctx;
     (void)swarm;
@@ -211,9 +211,12 @@ static void found(struct swarm_node *n) {
     CHECK(rc == 0);
 }
 
-/* ---- as `shoal rescue --alone` and `shoal node` after it --------------------------------------------------------- */
+/* ---- `shoal rescue --alone`, followed by `shoal node` ------------------------------------------------------------ */
 
-/* Read, then written; refused when an earlier start got as far as that. */
+/*
+ * Called after the rescue has read the directory, and again after it has written it. ERR_REFUSED means that an earlier
+ * start has already written it.
+ */
 static void on_rescue_step(void *ctx, int status) {
     struct swarm_node *n = ctx;
     bool written = n->rescuing;
@@ -245,11 +248,13 @@ static void go_alone(struct swarm_node *n) {
 void swarm_go_alone(struct swarm *w, uint32_t number) {
     CHECK(!sim_host_up(swarm_node(w, number)->host));
     swarm_node(w, number)->alone = true;
-    ticket_release(&swarm_node(w, number)->ticket); /* it is of the swarm that was */
+    ticket_release(&swarm_node(w, number)->ticket); /* The ticket is for the old swarm. */
 }
 
-/* What whoever starts the host has decided: the first founds the swarm, once, whatever is missing later; one that has
- * joined is started without its ticket. */
+/*
+ * Returns the operator's intent for this start. Host 1 founds the swarm exactly once, even if its data is missing
+ * later. A host that has joined starts without its ticket.
+ */
 static enum parts_aim aim_of(const struct swarm_node *n) {
     if (sim_host_number(n->host) == 1 && !n->swarm->founded) {
         return PARTS_FOUND;
@@ -264,7 +269,7 @@ static void see_parts(struct swarm_node *n, struct parts *out) {
     }
 }
 
-/* As the program does it before anything runs. */
+/* Checks the data directory as the daemon does, and then founds, rescues, joins or starts. */
 static void boot(void *ctx, struct sim_host *h, const struct sim_ports *ports) {
     struct swarm *w = ctx;
     struct swarm_node *n = swarm_node(w, sim_host_number(h));
@@ -330,7 +335,7 @@ static void dead(void *ctx, struct sim_host *h) {
     n->excused = false;
 }
 
-/* Steps of replicas are what takes a node's time when many groups have something to do at once. */
+/* Charges CPU time for Raft steps, which dominate a node's load when many groups are busy at once. */
 static void charge_steps(struct swarm_node *n) {
     const struct groups *g = n->node ? node_groups(n->node) : NULL;
     uint64_t steps = g ? groups_steps(g) : 0;
@@ -350,7 +355,7 @@ static void after(void *ctx, struct sim_host *h) {
     witness_look(w->witness, sim_host_number(h));
 }
 
-/* The stream of identities: the hosts' first ones come one after the other, later ones each from their own. */
+/* The hosts' first identities come from one stream, and each later identity from its own. */
 static void draw_identity(struct swarm_node *n, struct prng *prng) {
     uint8_t seed[IDENTITY_SEED_SIZE];
     prng_fill(prng, seed, sizeof(seed));
@@ -420,7 +425,7 @@ static void forget_damages(struct swarm *w, uint32_t host) {
     w->damage_count = kept;
 }
 
-/* Whose disks are a copy of another's has its rotten copies, too. */
+/* A copied disk inherits the original's corrupt chunks. */
 static void copy_damages(struct swarm *w, uint32_t from, uint32_t to) {
     size_t count = w->damage_count;
     for (size_t i = 0; i < count; i++) {
@@ -499,10 +504,10 @@ void swarm_untwin(struct swarm *w, uint32_t number) {
         sim_host_crash(n->host, SIM_CRASH_POWER);
     }
     if (n->protocol_required > original->protocol_required) {
-        original->protocol_required = n->protocol_required; /* the twin has responded for both */
+        original->protocol_required = n->protocol_required; /* The clone may have responded in place of the original. */
     }
     if (original->ousted) {
-        if (sim_host_up(original->host)) { /* started again with all the others */
+        if (sim_host_up(original->host)) { /* It was restarted with all the others. */
             sim_host_crash(original->host, SIM_CRASH_POWER);
         }
         struct sim_copy *copy = sim_disk_copy(n->host);
@@ -520,7 +525,7 @@ void swarm_untwin(struct swarm *w, uint32_t number) {
     swarm_reborn(w, number);
 }
 
-/* Rotten copies went with the chunks. */
+/* A lost chunk store takes its corrupt chunks with it. */
 void swarm_take_away(struct swarm *w, uint32_t number, unsigned envs, bool key) {
     struct swarm_node *n = swarm_node(w, number);
     CHECK((envs & ~SIM_ENVS_ALL) == 0 && n->key == PARTS_KEY_WHOLE);
@@ -589,7 +594,7 @@ static bool same_rows(const struct members *a, const struct members *b) {
     return same;
 }
 
-/* Copies of the member table of one epoch are the same. */
+/* Checks that all copies of the member table with the same epoch are equal. */
 static void compare_tables(struct swarm *w, uint32_t i) {
     const struct members *mine = node_members(w->nodes[i].node);
     for (uint32_t j = 0; j < i; j++) {
@@ -601,7 +606,7 @@ static void compare_tables(struct swarm *w, uint32_t i) {
             swarm_fail(w, "nodes %" PRIu32 " and %" PRIu32 " have other member tables of epoch %" PRIu64, j + 1, i + 1,
                        members_epoch(mine));
         }
-        return; /* all tables of this epoch are compared with this first one */
+        return; /* All tables of this epoch are compared with this first one. */
     }
 }
 

@@ -1,5 +1,8 @@
-/* A swarm of simulated nodes: one node program per host. The first host founds the swarm, the others join with a
- * ticket asked of it. */
+/*
+ * A swarm of simulated nodes, one per host, and the operations on their data directories. The first host founds the
+ * swarm, and the others join with tickets. A host is identified by its number in the world, which may differ from its
+ * node's member number.
+ */
 #ifndef SHOAL_SWARM_H
 #define SHOAL_SWARM_H
 
@@ -22,38 +25,38 @@ struct witness;
 struct swarm_node {
     struct swarm *swarm;
     struct sim_host *host;
-    struct log log;            /* of the current start */
-    struct node *node;         /* NULL while the host is down, or founds, or must not start what it holds */
-    struct sim_ports ports;    /* of the current start */
-    struct founding *founding; /* the first start of the first host: it founds the swarm, and starts a node then */
-    bool alone;                /* its next start goes on without all others, */
-    struct rescue *rescue;     /* which is prepared then: */
-    bool rescuing;             /* it has been read, and is written */
+    struct log log;            /* For the current start. */
+    struct node *node;         /* NULL while down, bootstrapping or refusing to start. */
+    struct sim_ports ports;    /* For the current start. */
+    struct founding *founding; /* The bootstrap, during the first start of host 1. */
+    bool alone;                /* The next start rescues the node as the only member. */
+    struct rescue *rescue;     /* That rescue, while it runs. */
+    bool rescuing;             /* The rescue has read the directory, and now writes it. */
     struct identity identity;
-    struct forger *forger;              /* or this stands in for it */
-    const struct forger_script *forges; /* it does at the next start; NULL: the node itself starts */
-    enum parts_key key;                 /* under which name it lies in the host's directory */
-    struct ticket ticket;               /* host_count 0: none */
-    struct event down;                  /* the process ends after a fatal error */
-    uint64_t steps;                     /* of its replicas, that have had their time of the processor */
-    uint32_t number;                    /* as which it was admitted; 0: not yet known */
-    bool ready;                         /* since its start */
-    bool excused;                       /* a fault was made that may end it */
-    bool unfit;                         /* its directory is not whole, or not of one piece: it must not be started */
-    uint32_t refused;                   /* so many starts came to nothing since it is unfit */
-    bool left;             /* it is a member no more: it ends whenever its host starts again, and nobody audits it */
-    bool belongs;          /* it has been started once: it may be started again */
-    bool leaving;          /* it was asked to drain, or may have been */
-    uint32_t lives;        /* identities it had */
-    uint32_t twin;         /* the host whose identity it has, too; 0: it has its own */
-    bool ousted;           /* it ended because another runs with its identity */
-    uint32_t protocol_cap; /* the newest protocol version of its program, from its next start; 0: no cap */
-    uint32_t protocol_required; /* the highest version that its directory has begun to require */
-    bool removed;               /* some node has seen it gone in the member table */
-    bool wants_ticket;          /* it has logged that it needs an operator's consent to rejoin */
-    const char *advertise;      /* its option --advertise; NULL: none is given */
-    uint32_t router;            /* that its host is behind while no fault says otherwise; 0: none */
-    bool newcomer;              /* it joins while things break: it may end when it does not get through */
+    struct forger *forger;              /* Runs in place of the node, or NULL. */
+    const struct forger_script *forges; /* If set, the next start runs a forger. */
+    enum parts_key key;                 /* State of the key file in the host's directory. */
+    struct ticket ticket;               /* host_count is 0 if it has none. */
+    struct event down;                  /* Ends the process after a fatal error. */
+    uint64_t steps;                     /* Raft steps already charged as CPU time. */
+    uint32_t number;                    /* Member number, or 0 if not yet admitted. */
+    bool ready;                         /* The node has become ready since its start. */
+    bool excused;                       /* A fault was injected that may make it exit. */
+    bool unfit;                         /* Its directory is incomplete or mixed, so it must refuse to start. */
+    uint32_t refused;                   /* Starts refused since it became unfit. */
+    bool left;                          /* No longer a member: it exits at every start, and is not audited. */
+    bool belongs;                       /* It has been started with this identity, and may be restarted. */
+    bool leaving;                       /* A drain was requested, or may have been. */
+    uint32_t lives;                     /* Number of times that the host got a new identity. */
+    uint32_t twin;                      /* The host of which this is a clone, or 0. */
+    bool ousted;                        /* It has exited because a clone has its identity. */
+    uint32_t protocol_cap;              /* Newest protocol version of its program from the next start; 0 for no cap. */
+    uint32_t protocol_required;         /* Highest version that its directory has begun to require. */
+    bool removed;                       /* Some node's member table has listed it as gone. */
+    bool wants_ticket;                  /* It has logged that it needs an operator's consent to rejoin. */
+    const char *advertise;              /* Its --advertise option, or NULL. */
+    uint32_t router;                    /* The host's NAT router when no fault applies, or 0. */
+    bool newcomer;                      /* It joins under faults, so it may exit if the join fails. */
 };
 
 struct swarm_damage {
@@ -61,7 +64,7 @@ struct swarm_damage {
     struct digest digest;
 };
 
-struct swarm_policy { /* see storage.h */
+struct swarm_policy { /* See storage.h. */
     char bucket[NAME_BUCKET_MAX + 1];
     bool known, coded;
 };
@@ -75,98 +78,104 @@ struct doomed_file { /* see doomed.h */
 
 struct swarm {
     struct sim *sim;
-    struct swarm_node *nodes; /* index number - 1 */
+    struct swarm_node *nodes; /* Indexed by host number - 1. */
     uint32_t count;
     unsigned bits, replicas, zones;
-    uint32_t machines; /* see machines.h */
-    uint8_t id[32];    /* of the swarm, once it is founded */
+    uint32_t machines; /* See machines.h. */
+    uint8_t id[32];    /* The swarm's id, once it is founded. */
     uint64_t seed, capacity, settle_ms, scrub_ms, compare_ms, out_after_ms, join_after_ms;
     uint32_t intake_bytes, list_chunks, code_min_bytes;
     struct swarm_policy policies[SWARM_POLICIES_MAX];
     uint32_t policy_count;
     bool odd, read_lease, no_detours;
     bool founded;
-    bool coded;            /* users may set buckets to be coded or compressed */
-    bool mixed;            /* restarts upgrade and roll back nodes, as the seed draws */
-    uint32_t old_protocol; /* of the old program in a mixed run */
+    bool coded;            /* Clients may set buckets to be coded or compressed. */
+    bool mixed;            /* Restarts randomly upgrade and roll back nodes. */
+    uint32_t old_protocol; /* Protocol version of the old program in a mixed run. */
     struct prng programs;
     struct witness *witness;
-    struct metrics ended;         /* of all nodes that ended */
-    struct swarm_damage *damages; /* copies of chunks that rotted */
+    struct metrics ended;         /* Sum over all nodes that have exited. */
+    struct swarm_damage *damages; /* Chunk copies that a fault has corrupted. */
     size_t damage_count, damage_capacity;
     struct doomed_file doomed[SWARM_DOOMED_MAX];
     uint32_t doomed_count;
-    bool misreads;                    /* a disk has given wrong bytes */
-    bool low_on_disk;                 /* a disk had little room left */
-    char failure[SWARM_MESSAGE_SIZE]; /* what went wrong first; "": nothing */
+    bool misreads;                    /* A disk has had misdirected reads. */
+    bool low_on_disk;                 /* A disk has been nearly full. */
+    char failure[SWARM_MESSAGE_SIZE]; /* The first violation, or empty. */
 };
 
+/* A time or size that is 0 keeps the value of the tuning. */
 struct swarm_options {
     uint64_t seed;
     uint32_t nodes;
     unsigned bits, replicas;
     uint64_t capacity;
-    uint64_t settle_ms;     /* age at which unconfirmed references are settled; 0: as the tuning says */
-    uint64_t scrub_ms;      /* period of scrubs; 0: as the tuning says */
-    uint64_t compare_ms;    /* period in which replicas are compared; 0: as the tuning says */
-    uint64_t join_after_ms; /* after which a member that never came up is gone; 0: as the tuning says */
-    uint64_t out_after_ms;  /* silence after which a member is out; 0: as the tuning says */
-    uint32_t intake_bytes;  /* of streams of users, before they take turns; 0: as the tuning says */
-    uint32_t list_chunks;   /* in one list of the chunks of a file; 0: as the tuning says */
-    unsigned zones;         /* hosts stand in so many, in turn; 0: nobody knows where */
-    uint32_t machines;      /* hosts share so many machines, in turn; 0: nodes do not know their machines */
-    uint32_t hidden;        /* nobody can connect to this host; 0: to all */
-    uint64_t behind_nat;    /* bit n: host n is behind a NAT router of its own */
-    bool no_detours;        /* a broken path between two nodes that have addresses stays broken */
-    bool near;              /* all hosts are on one local network */
-    bool named;             /* a domain names them */
-    bool read_lease;        /* leaders may answer reads by their lease */
-    uint32_t protocol_cap;  /* of all hosts at first; 0: no cap */
-    bool odd;               /* the tuning is drawn from the seed: tuning.h */
+    uint64_t settle_ms;     /* Age at which unconfirmed references are settled. */
+    uint64_t scrub_ms;      /* Scrub period. */
+    uint64_t compare_ms;    /* Interval at which replicas are compared. */
+    uint64_t join_after_ms; /* A member that never came up is removed after this time. */
+    uint64_t out_after_ms;  /* An unreachable member is marked out after this time. */
+    uint32_t intake_bytes;  /* Buffer space for uploads, beyond which they take turns. */
+    uint32_t list_chunks;   /* Entries in one chunk list. */
+    unsigned zones;         /* Hosts are assigned to this many zones in turn; 0 for none. */
+    uint32_t machines;      /* Hosts are assigned to this many machines in turn; 0 for none. */
+    uint32_t hidden;        /* This host accepts no inbound connections; 0 for none. */
+    uint64_t behind_nat;    /* Bit n: host n is behind its own NAT router. */
+    bool no_detours;        /* A broken path between two nodes that have addresses stays broken. */
+    bool near;              /* All hosts are on one LAN. */
+    bool named;             /* A DNS name resolves to all hosts. */
+    bool read_lease;        /* Leaders may serve reads under their lease. */
+    uint32_t protocol_cap;  /* Initial protocol limit of all hosts; 0 for none. */
+    bool odd;               /* Draw the settings from the seed; see tuning.h. */
     void (*trace)(void *ctx, uint64_t now_us, const char *line);
     void *trace_ctx;
 };
 
 void swarm_init(struct swarm *w, const struct swarm_options *options);
 void swarm_release(struct swarm *w);
-/* The sum over all nodes, and all their starts. */
+/* Sums the metrics over all nodes and all of their starts. */
 void swarm_metrics(const struct swarm *w, struct metrics *out);
-struct swarm_node *swarm_node(struct swarm *w, uint32_t number); /* 1..count */
-/* Something happened that no fault explains. */
+struct swarm_node *swarm_node(struct swarm *w, uint32_t number); /* Numbered from 1. */
+/* Fails the run because of a violation that no fault explains. Only the first is recorded. */
 void swarm_fail(struct swarm *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* This host's copy of a chunk is not what it was. */
+/* Records that a fault has corrupted this host's copy of a chunk. */
 void swarm_damaged(struct swarm *w, uint32_t host, const struct digest *d);
 bool swarm_is_damaged(const struct swarm *w, uint32_t host, const struct digest *d);
-/* The host has begun to join, and has not left. */
+/* Returns whether the host has begun to join, and has not left. */
 bool swarm_present(struct swarm *w, uint32_t number);
-/* Whoever has failed or left, and is about to go down, is down. */
+/* If the node has failed or left and is about to exit, ends its process now. */
 void swarm_end_now(struct swarm *w, uint32_t number);
-/* The host, which must be down, loses its disk and with it its identity; what it was stays a member until somebody
- * dismisses it. */
+/* Wipes a host that is down, and gives it a new identity. The old identity stays a member until it is removed. */
 void swarm_reborn(struct swarm *w, uint32_t number);
-/* The host, which must be down, has an earlier copy of its disks again, in some environments (a bit each). */
+/* Rolls the environments in the bit mask `envs` back to the copy. The host must be down. */
 void swarm_put_back(struct swarm *w, uint32_t number, const struct sim_copy *copy, unsigned envs);
-/* The log or the state of the host, which must be down, has lost its contents. The node must heal by itself. */
+/* Empties the log or the state store of a host that is down. The node must recover by itself. */
 void swarm_empty_store(struct swarm *w, uint32_t number, enum disk_env env);
-/* So many records of the host's journal are lost, as with sim_journal_lose. The host must be down. */
+/* Corrupts journal records, as sim_journal_lose does. The host must be down. */
 bool swarm_lose_records(struct swarm *w, uint32_t number, uint32_t behind, uint32_t count, bool entries);
-/* The host, which was never started, has a copy of another one's disks, and its identity: a twin of it. One of the two
- * may end for that, and is not started again then. */
+/*
+ * Makes a vacant host a clone of host `of`, with the copy and its identity. One of the two may then exit, and is not
+ * restarted.
+ */
 void swarm_twin(struct swarm *w, uint32_t number, uint32_t of, const struct sim_copy *copy);
-/* One of the two has given way. When that is the original, the copy's directory takes the place of its own, and it
- * starts with it. The twin's host is nobody's then. */
+/*
+ * Resolves a clone after one of the pair has exited. If that was the original, it restarts from the clone's directory.
+ * The clone's host becomes vacant.
+ */
 void swarm_untwin(struct swarm *w, uint32_t number);
 bool swarm_has_twins(const struct swarm *w);
-/* The host, which must be down, finds less in its directory than it left there: some environments (a bit each) are
- * gone, and its key perhaps. Without its log, its state or its key it must not be started. */
+/*
+ * Deletes the environments in the bit mask `envs`, and optionally the key, from a host that is down. Without its log,
+ * its state or its key, the node must refuse to start.
+ */
 void swarm_take_away(struct swarm *w, uint32_t number, unsigned envs, bool key);
-/* Environments of a copy take the place of what is there, and do not belong to it. */
+/* Replaces some environments with those of an older copy, so that the node must refuse to start. */
 void swarm_mix(struct swarm *w, uint32_t number, const struct sim_copy *copy, unsigned envs);
-/* All is as it was when the copy was made, at the last end of the host. */
+/* Undoes swarm_take_away or swarm_mix, from a copy taken when the host went down. */
 void swarm_give_back(struct swarm *w, uint32_t number, const struct sim_copy *copy);
-/* The host, which must be down, is told to go on without all others: it does from its next start on. */
+/* Makes the next start of a host that is down rescue it as the only member. */
 void swarm_go_alone(struct swarm *w, uint32_t number);
-/* Every node's own checks, their copies of the member table against each other, and one more look at the groups'. */
+/* Runs the periodic checks: each node's own invariants, equal member tables, and the replicas' state of one group. */
 void swarm_check(struct swarm *w);
 
 #endif

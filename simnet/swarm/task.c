@@ -148,7 +148,7 @@ static void start_unreliable_process(struct task_process *p) {
 
 static void start_ordinary_process(struct task_process *p) {
     const bool fails_over = prng_chance(&p->prng, PRNG_MILLION / 2);
-    const uint64_t age = prng_below(&p->prng, 8); /* of its nodes: all old, some old, or mostly none */
+    const uint64_t age = prng_below(&p->prng, 8); /* 0: all nodes are old; 1: some are; otherwise none. */
     p->host_count = fails_over ? (uint32_t)prng_range(&p->prng, 2, 3) : 1;
     for (uint32_t i = 0; i < p->host_count; i++) {
         p->hosts[i] = 1 + (uint32_t)prng_below(&p->prng, p->pool->swarm->count);

@@ -9,7 +9,7 @@
 #include "node/client/op.h"
 #include "simnet/swarm/swarm.h"
 
-#define TASK_PROCESSES 5 /* the last one runs the unreliable tasks, and no others */
+#define TASK_PROCESSES 5 /* The last one runs only the unreliable tasks. */
 
 struct task;
 struct task_group;
@@ -17,13 +17,13 @@ struct task_group;
 struct task_type {
     /* Returns the next operation, or NULL to pause again. */
     struct client_op *(*start)(struct task *t, struct client *c);
-    void (*progress)(struct task *t); /* optional: the operation has notified, also of its end */
-    void (*timer)(struct task *t);    /* optional: see task_set_timer */
+    void (*progress)(struct task *t); /* Optional. The operation has made progress or ended. */
+    void (*timer)(struct task *t);    /* Optional. See task_set_timer. */
     /* The operation is freed afterwards. After a crash or task_abandon, `op` is NULL and the status is ERR_UNSURE. */
     void (*ended)(struct task *t, int status);
-    uint64_t pause_us; /* the mean */
-    bool background;   /* it continues after its group has stopped */
-    bool unreliable;   /* its process loses many responses, and fails over between one old node and two new ones */
+    uint64_t pause_us; /* Mean pause between operations. */
+    bool background;   /* It continues after its group has stopped. */
+    bool unreliable;   /* Its process loses many responses, and fails over between one old node and two new ones. */
 };
 
 struct task_process {
@@ -38,7 +38,7 @@ struct task_process {
 
 struct task_pool {
     struct swarm *swarm;
-    bool faulty; /* its processes have faults */
+    bool faulty; /* Its processes have faults. */
     uint64_t fault_gap_us;
     struct task_process processes[TASK_PROCESSES];
 };
@@ -48,9 +48,9 @@ struct task {
     const struct task_type *type;
     struct task_group *group;
     struct task_process *process;
-    uint32_t number; /* from 0, in its group */
+    uint32_t number; /* From 0, within its group. */
     struct prng prng;
-    struct client_op *op; /* NULL during a pause */
+    struct client_op *op; /* NULL during a pause. */
     struct event timer;
     SLIST_ENTRY(task) link;
 };
@@ -58,12 +58,12 @@ struct task {
 /* A workload with its checker. */
 struct task_group_type {
     const char *name;
-    size_t size;                       /* of its struct, which begins with a struct task_group */
-    uint32_t chance;                   /* in millionths, that a seed runs it */
-    void (*init)(struct task_group *); /* adds its tasks */
-    /* After it has stopped and only background tasks run: the condition that it still waits for, or NULL. */
-    const char *(*awaited)(const struct task_group *); /* optional, like the rest */
-    void (*check)(struct task_group *);                /* at the end; it calls task_group_fail */
+    size_t size;                       /* Of its struct, which begins with a struct task_group. */
+    uint32_t chance;                   /* Chance, in millionths, that a seed runs it. */
+    void (*init)(struct task_group *); /* Adds its tasks. */
+    /* The rest is optional. `awaited` returns the condition that a stopped workload still waits for, or NULL. */
+    const char *(*awaited)(const struct task_group *);
+    void (*check)(struct task_group *); /* The final check, which may call task_group_fail. */
     void (*release)(struct task_group *);
 };
 
@@ -73,8 +73,8 @@ struct task_group {
     struct prng prng;
     bool working;
     uint32_t task_count;
-    uint32_t busy;      /* tasks with an operation, without the background ones */
-    uint64_t completed; /* grants, transactions or deliveries */
+    uint32_t busy;      /* Tasks with an operation, excluding background tasks. */
+    uint64_t completed; /* Grants, transactions or deliveries. */
 };
 
 void task_pool_init(struct task_pool *pool, struct swarm *w);

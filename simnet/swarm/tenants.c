@@ -17,23 +17,23 @@
 #define OPS_MAX 3000
 #define TIMEOUT_MS 45000
 #define PAUSE_US (300 * SIM_MS)
-#define PAGED_READS 150000 /* of a million operations */
-#define WITH_ID 400000     /* of a million transactions; the tenant retries these itself, */
+#define PAGED_READS 150000 /* Per million operations. */
+#define WITH_ID 400000     /* Per million transactions. The client retries these itself. */
 #define TRIES_MAX 8
-#define IMPATIENT_MS 500 /* and gives each attempt this long on average */
+#define IMPATIENT_MS 500 /* Mean timeout of an attempt with an id. */
 
 struct tenant {
     struct task task;
     struct judged_op op;
     bool reads_pages, retries;
-    char id[24]; /* "": none */
+    char id[24]; /* Empty if it has none. */
     uint32_t tries;
 };
 
 struct tenant_watch {
     struct task task;
     uint64_t since, revision, incarnation;
-    struct judged_space received; /* only its history, after `since`; unused by the first watch */
+    struct judged_space received; /* Only the changes after `since`. Unused by the first watch. */
 };
 
 struct tenants {
@@ -41,7 +41,7 @@ struct tenants {
     struct tenant all[TENANTS_MAX];
     struct tenant_watch watches[WATCHES];
     struct judged_space space;
-    uint64_t revision; /* the highest of any response */
+    uint64_t revision; /* The highest of any response. */
 };
 
 static struct tenants *tenants_of(const struct task *t) {
@@ -108,8 +108,8 @@ static void draw_op(struct tenant *x) {
             s->kind = SPACE_ADD;
             s->add = (int64_t)prng_below(&x->task.prng, 1000000) + 1;
             s->least = INT64_MIN;
-            s->most =
-                prng_chance(&x->task.prng, 300000) ? INT64_C(1) << 61 : INT64_MAX; /* half of the values are above */
+            s->most = prng_chance(&x->task.prng, 300000) ? INT64_C(1) << 61
+                                                         : INT64_MAX; /* Half of the values are above this bound. */
         } else if (at < 75) {
             s->kind = SPACE_REMOVE;
         } else {
@@ -214,7 +214,7 @@ static void record_response(struct tenant *x) {
     (void)judged_add_op(&all->space, &x->op);
 }
 
-/* A transaction that has failed with a definite error is not recorded, so the judge rejects any effect of it. */
+/* A transaction that has failed with a definite error is not recorded, so the checker rejects any effect of it. */
 static void tenant_ended(struct task *t, int status) {
     struct tenant *x = (struct tenant *)t;
     const bool is_unknown = status != 0 && status != ERR_PRECONDITION && (status == ERR_UNSURE || x->tries > 1);
@@ -335,7 +335,7 @@ static void tenants_init(struct task_group *g) {
     }
     for (struct tenant_watch *w = all->watches; w < all->watches + WATCHES; w++) {
         task_add(g, &w->task, &watch);
-        w->since = w->revision = 1; /* no space is created so early */
+        w->since = w->revision = 1; /* No space is created this early. */
     }
 }
 

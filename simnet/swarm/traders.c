@@ -9,7 +9,7 @@
 
 #define TRADERS_MAX 4
 #define TRADER_SPACES 4
-#define TRADER_KEYS 2 /* of each space */
+#define TRADER_KEYS 2 /* Per space. */
 #define TRADER_ACCOUNTS (TRADER_SPACES * TRADER_KEYS)
 #define OPS_MAX 600
 #define TIMEOUT_MS 45000
@@ -21,8 +21,8 @@ struct trader {
     enum trader_way way;
     int64_t changes[TRADER_ACCOUNTS];
     bool reads[TRADER_ACCOUNTS];
-    uint32_t spaces[TRADER_SPACES], space_count; /* in the order of the request */
-    uint64_t versions[TRADER_ACCOUNTS];          /* in the responses; 0: the key does not exist */
+    uint32_t spaces[TRADER_SPACES], space_count; /* In the order of the request. */
+    uint64_t versions[TRADER_ACCOUNTS];          /* From the responses; 0 if the key does not exist. */
     int64_t sum;
     uint64_t call_us;
 };
@@ -59,7 +59,7 @@ static void draw(struct trader *x) {
         }
     } else if (at < 75) {
         memset(x->reads, true, sizeof(x->reads));
-    } else if (at < 85) { /* from one key of a space to the other */
+    } else if (at < 85) { /* Transfer between the keys of one space. */
         first -= first % TRADER_KEYS;
         x->changes[first] = -amount;
         x->changes[first + 1] = amount;

@@ -2,12 +2,12 @@
 
 #include "simnet/world/prng.h"
 
-#define ODD_RUNS 600000   /* millionths of the seeds have odd settings at all; */
-#define LEASE_RUNS 500000 /* read by leases */
+#define ODD_RUNS 600000   /* Millionths of the seeds that have unusual settings. */
+#define LEASE_RUNS 500000 /* Millionths of the seeds that use read leases. */
 #define HIDDEN_RUNS (PRNG_MILLION / 6)
 #define NEAR_RUNS (PRNG_MILLION / 2)
 #define NAMED_RUNS (PRNG_MILLION / 6)
-#define ODD_FIELD 350000 /* and of the fields of such a run */
+#define ODD_FIELD 350000 /* Millionths of the settings that such a seed changes. */
 
 #define SETTLE_MS 60000
 #define SETTLE_EVERY_MS 10000
@@ -25,7 +25,7 @@ static uint64_t odd64(struct prng *p, uint64_t usual, uint64_t low, uint64_t hig
     return prng_chance(p, ODD_FIELD) ? value : usual;
 }
 
-/* What all nodes must have alike: how long a leader may be silent, and when a reference is too old. */
+/* Draws the settings that must be equal on all nodes: the Raft timing, and the timeouts of references and members. */
 static void draw_common(struct node_tuning *t, struct prng *p) {
     struct raft_timing *timing = &t->groups.timing;
     timing->heartbeat_ms = odd32(p, timing->heartbeat_ms, 50, 600);

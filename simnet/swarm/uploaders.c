@@ -17,7 +17,7 @@
 #define PARTS 4
 #define PART_SIZE_MAX (2 * CHUNK_PLAIN_MAX + 50000)
 #define BUCKET "uploaders/"
-#define TRIES_MAX 4 /* of one step */
+#define TRIES_MAX 4 /* Per step. */
 
 enum upload_step {
     STEP_BEGIN,
@@ -47,13 +47,13 @@ struct uploader {
     enum upload_step step;
     uint32_t round, tries;
     char name[NAME_TEXT_MAX + 1];
-    size_t folder_size; /* of the name */
+    size_t folder_size; /* Length of the name's folder prefix. */
     uint8_t upload[UPLOAD_ID_SIZE], version[VERSION_SIZE];
     struct model_part parts[PARTS + 1], sent;
     uint32_t sent_number, parts_left;
     struct buf pieces, file;
     bool completion_sent, is_composed;
-    uint64_t seen; /* entries or bytes of the running operation; of a listing of parts: the last number */
+    uint64_t seen; /* Entries or bytes of the current operation; for a listing of parts, the last number. */
 };
 
 struct uploaders {

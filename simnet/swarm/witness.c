@@ -16,7 +16,7 @@
 #include "simnet/swarm/copies.h"
 #include "simnet/world/sim.h"
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- setup ------------------------------------------------------------------------------------------------------- */
 
 void witness_init(struct witness *w, struct swarm *swarm, unsigned bits) {
     *w = (struct witness){.swarm = swarm, .groups = (1u << bits) + 1};
@@ -81,7 +81,7 @@ const struct raft_config *witness_config(const struct witness *w, uint32_t group
     return ledger_config(&w->ledgers[group]);
 }
 
-/* ---- what lies on a disk ----------------------------------------------------------------------------------------- */
+/* ---- reading the disks ------------------------------------------------------------------------------------------- */
 
 static struct txn *read_disk(struct witness *w, uint32_t host, enum disk_env env) {
     struct txn *t;
@@ -89,20 +89,21 @@ static struct txn *read_disk(struct witness *w, uint32_t host, enum disk_env env
     return t;
 }
 
-/* Parts of the host's directory are missing or another copy's, and what it promised lies elsewhere until they are put
- * back. */
+/* Returns whether a fault has removed or replaced parts of the host's directory. Its real data returns later. */
 static bool is_elsewhere(const struct witness *w, uint32_t host) {
     return w->swarm->nodes[host - 1].unfit;
 }
 
-/* The replica that has made promises here; 0: none. One that awaits its first snapshot has made none, nor has one that
- * the group never had, but a member that lies spoke of. */
+/*
+ * Returns the id of the replica in this row if it can have voted or acknowledged, or 0. A replica that awaits its first
+ * snapshot cannot have, nor can a forged one that the group never had.
+ */
 static uint64_t promising(const struct witness *w, uint32_t group, const struct hard_row *hard) {
     const struct raft_config *c = witness_config(w, group);
     return hard->config.count > 0 && c && hard->replica < c->next_id ? hard->replica : 0;
 }
 
-/* Tombstones are for ever. */
+/* Checks that no tombstone disappears from the host's disk, and that no replica disappears without one. */
 static void read_tombstones(struct witness *w, uint32_t host) {
     if (is_elsewhere(w, host)) {
         return;
@@ -118,7 +119,7 @@ static void read_tombstones(struct witness *w, uint32_t host) {
             hard = (struct hard_row){0};
         }
         if (rc == ERR_DAMAGED || (rc == ERR_NOT_FOUND && lossy)) {
-            continue; /* a fault's doing: what it held is to be buried all the same */
+            continue; /* A fault has destroyed the row. The replica must still get a tombstone later. */
         }
         if (rc != 0 && rc != ERR_NOT_FOUND) {
             trouble(w, host, group, "its hard state cannot be decoded");
@@ -161,7 +162,7 @@ static int read_entry(void *ctx, const struct journal_run *run, struct raft_entr
     const struct journal_reading *j = ctx;
     struct witness_log *log = &j->witness->hosts[j->host - 1].logs[run->group];
     size_t at = e->index % WITNESS_ENTRIES;
-    if (log->entries[at].index <= e->index) { /* what is written again is older than the end */
+    if (log->entries[at].index <= e->index) { /* A rewritten old entry must not displace a newer one. */
         log->entries[at].index = e->index;
         log->entries[at].term = e->term;
     }
@@ -169,7 +170,7 @@ static int read_entry(void *ctx, const struct journal_run *run, struct raft_entr
     return 0;
 }
 
-/* Whatever has been added to the journal of a host since it was read last. */
+/* Reads the records that were added to the host's journal since the last call. */
 static void read_journal(struct witness *w, uint32_t host, struct txn *t) {
     struct journal_reading reading = {.witness = w, .host = host};
     const struct journal_visitor visitor = {.run = read_run, .entry = read_entry, .ctx = &reading};
@@ -180,7 +181,7 @@ static void read_journal(struct witness *w, uint32_t host, struct txn *t) {
     journal_release(j);
 }
 
-/* Who starts again may begin its journal anew. */
+/* Discards the cached journal, because a restarted node may begin a new one. */
 static void forget_journal(struct witness *w, uint32_t host) {
     struct witness_host *h = &w->hosts[host - 1];
     for (uint32_t group = 0; group < w->groups; group++) {
@@ -231,7 +232,7 @@ void witness_restored(struct witness *w, uint32_t host) {
         struct digest digest;
         int rc = read_state(w, host, group, &applied, &digest);
         if (rc != 0 && rc != ERR_NOT_FOUND) {
-            h->states[group] = WITNESS_ROTTEN; /* it was when the copy was made */
+            h->states[group] = WITNESS_ROTTEN; /* The copy was already corrupt. */
         }
     }
     store_abort(t);
@@ -272,7 +273,7 @@ static void see_replica(struct witness *w, uint32_t host, uint32_t group, const 
     if (now->replica <= w->hosts[host - 1].dead[group]) {
         trouble(w, host, group, "a replica lives whose id has a tombstone");
     }
-    /* After a restart: what the disk says of it is the least that holds. */
+    /* After a restart, the term and vote must not fall behind those on the disk. */
     struct txn *t = read_disk(w, host, DISK_LOG);
     if (hard_row_get(t, group, &disk) == 0 && disk.replica == now->replica && disk.config.count > 0) {
         v->hard = disk.hard;
@@ -288,7 +289,9 @@ static const char *check_hard(const struct witness_view *v, const struct raft_ha
     return changed ? "a vote changes within a term" : NULL;
 }
 
-/* The first entry that has not been looked at. What was committed before cannot have been truncated since. */
+/*
+ * Returns the first index to check. If the log was truncated since the last check, it resumes after the commit index.
+ */
 static uint64_t first_unseen(const struct witness_view *v, const struct raft *r, uint64_t base) {
     const struct raft_entry *e = v->last > base ? raft_entry_at(r, v->last) : NULL;
     uint64_t seen = e && e->term == v->last_term ? v->last : v->commit;
@@ -327,7 +330,7 @@ static const char *check_log(struct ledger *l, struct witness_view *v, const str
     return wrong;
 }
 
-/* Two configurations of one log that are not committed yet could each decide without the other (§4.1 of the thesis). */
+/* Two uncommitted configurations in one log could each decide without the other (Raft thesis §4.1). */
 static const char *check_pending_configs(const struct ledger *l, const struct raft *r, uint64_t last) {
     uint32_t configs = 0;
     for (uint64_t i = last; i > l->committed; i--) {
@@ -364,16 +367,18 @@ static void tell_config(const struct witness *w, uint32_t group) {
 
 /* ---- leaders ----------------------------------------------------------------------------------------------------- */
 
-struct durable { /* what a quorum's disks are asked about */
+struct durable { /* Context for quorum_has: the vote or entry to look for on the disks. */
     struct witness *witness;
     const struct raft_config *config;
     uint32_t group;
     uint64_t index, term;
-    uint64_t leader; /* 0: about an entry */
+    uint64_t leader; /* The candidate, or 0 to look for an entry. */
 };
 
-/* A deposed leader that slept may count what a replica acknowledged before a newer configuration, which it has not
- * heard of, let it go: the journal had it then. */
+/*
+ * Returns whether the replica has the entry on disk. A tombstoned replica counts if its journal had the entry, because
+ * a paused old leader may count an acknowledgement from before a removal that it does not know of.
+ */
 static bool entry_held(struct txn *t, const struct witness_log *log, uint32_t group, uint64_t replica, uint64_t index,
                        uint64_t term) {
     struct hard_row hard;
@@ -389,7 +394,7 @@ static bool entry_held(struct txn *t, const struct witness_log *log, uint32_t gr
     return hard.base_index >= index || found;
 }
 
-/* A voter of a later term may have voted for anybody before. */
+/* Returns whether the replica has stored this vote. A replica in a later term may have cast it, so it counts. */
 static bool vote_held(struct txn *t, uint32_t group, uint64_t replica, uint64_t leader, uint64_t term) {
     struct hard_row hard;
     if (hard_row_get(t, group, &hard) != 0 || hard.replica != replica) {
@@ -414,7 +419,7 @@ static bool on_disk(void *ctx, uint64_t id) {
     const struct swarm *w = d->witness->swarm;
     uint32_t host = row ? copies_host(w, row->node) : 0;
     if (host == 0 || is_elsewhere(d->witness, host) || witness_forgot(d->witness, host, d->group, id)) {
-        return true; /* its host was wiped since, or has an older disk: nobody can tell */
+        return true; /* Its disk was wiped or rolled back, so this cannot be verified. */
     }
     bool held = held_by(d, host, id);
     for (uint32_t twin = 1; twin <= w->count && !held; twin++) {
@@ -430,13 +435,13 @@ static bool is_buried(void *ctx, uint64_t id) {
     return host != 0 && has_tombstone(d->witness, host, d->group, id);
 }
 
-/* A leader is one by votes that no crash can take back. */
+/* Checks that a quorum has stored its votes for the leader, so that no crash can revoke them. */
 static const char *check_votes(struct witness *w, uint32_t group, const struct raft *r, const struct raft_status *st) {
     struct durable d = {.witness = w, .config = raft_config(r), .group = group, .leader = st->self, .term = st->term};
     return quorum_has(d.config, on_disk, is_buried, &d) ? NULL : "a leader has no quorum of votes on disk";
 }
 
-/* A leader's commit index went on to this one while it led. */
+/* Checks a leader's new commit index: the entry must be of its own term (Raft §5.4.2), and durable on a quorum. */
 static const char *check_counting(struct witness *w, uint32_t group, const struct raft *r, uint64_t commit,
                                   uint64_t term) {
     const struct raft_entry *e = raft_entry_at(r, commit);
@@ -446,7 +451,7 @@ static const char *check_counting(struct witness *w, uint32_t group, const struc
     struct durable d = {.witness = w, .config = raft_config(r), .group = group, .index = commit, .term = term};
     bool durable = quorum_has(d.config, on_disk, is_buried, &d);
     if (!durable && d.config->index > commit) {
-        d.config = raft_config_committed(r); /* the newer one may have been appended after the counting */
+        d.config = raft_config_committed(r); /* The newer one may have been appended after the commit. */
         durable = quorum_has(d.config, on_disk, is_buried, &d);
     }
     return durable ? NULL : "an entry is committed that no quorum has on disk";
@@ -487,7 +492,7 @@ bool witness_whole(struct witness *w, uint32_t host, uint32_t group) {
     return whole;
 }
 
-/* ---- looking ----------------------------------------------------------------------------------------------------- */
+/* ---- the check after each step ----------------------------------------------------------------------------------- */
 
 static const char *look(struct witness *w, uint32_t host, uint32_t group, const struct groups_glance *now) {
     struct ledger *l = &w->ledgers[group];
@@ -502,7 +507,7 @@ static const char *look(struct witness *w, uint32_t host, uint32_t group, const 
     const char *wrong = check_hard(v, &hard);
     v->hard = hard;
     if (!wrong && base != v->base) {
-        /* One that awaits its first snapshot is nobody yet: its id may be anybody's word. */
+        /* Only a replica with a snapshot is bound to its host. Until then its id may be forged. */
         uint32_t original = swarm_node(w->swarm, host)->twin;
         wrong = ledger_holder(l, now->replica, original != 0 ? original : host);
         wrong = wrong ? wrong : ledger_base(l, base, base_term, config);
@@ -545,14 +550,14 @@ void witness_look(struct witness *w, uint32_t host) {
     }
 }
 
-/* ---- tables ------------------------------------------------------------------------------------------------------ */
+/* ---- replicated state -------------------------------------------------------------------------------------------- */
 
 void witness_damaged(struct witness *w, uint32_t host, uint32_t group, enum witness_state how) {
     CHECK(group < w->groups);
     w->hosts[host - 1].states[group] = (uint8_t)how;
 }
 
-/* Only a state that nothing lacks has a digest. */
+/* Reads the group's applied row from the host's disk, and the digest of its state if that is complete. */
 static int read_state(struct witness *w, uint32_t host, uint32_t group, struct applied_row *ret_applied,
                       struct digest *ret_digest) {
     struct machine_arc arc = {.root = group == GROUPS_ROOT};
@@ -568,7 +573,7 @@ static int read_state(struct witness *w, uint32_t host, uint32_t group, struct a
     return rc;
 }
 
-/* What one host's disk says of a group's state; false: it has none, or none to be believed. */
+/* Reads the applied index and the digest. Returns false if the host has no complete, readable state of the group. */
 static bool read_table(struct witness *w, uint32_t host, uint32_t group, uint64_t *ret_index,
                        struct digest *ret_digest) {
     struct applied_row applied;

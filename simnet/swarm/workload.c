@@ -14,29 +14,29 @@
 #include "simnet/world/sim.h"
 
 #define KIB 1024u
-#define TIMEOUT_US (45 * SIM_SECOND) /* longer than the node's own patience */
-#define KEEPSAKE_CHANCE 80000        /* millionths of the requests */
+#define TIMEOUT_US (45 * SIM_SECOND) /* Longer than the node's own timeout. */
+#define KEEPSAKE_CHANCE 80000        /* All chances are in millionths. This one is per request. */
 #define KEEPSAKE_SIZE_MAX (200 * KIB)
-#define NOW_CHANCE 300000   /* of the removals */
-#define BOUND_CHANCE 200000 /* of the buckets that get other settings: so many names at most */
+#define NOW_CHANCE 300000   /* A removal keeps no old version. */
+#define BOUND_CHANCE 200000 /* New bucket settings include a quota of names. */
 #define BOUND_NAMES 20
-#define PIECES_CHANCE 80000      /* of a million: of a put in pieces, */
-#define WORKLOAD_PIECES_MAX 3    /* so many at most */
-#define CONTENTS 3               /* that are stored again and again, */
-#define SLOW_CHANCE 50000        /* of a million: of a put whose content takes its time, */
-#define SLOW_US (TIMEOUT_US / 2) /* so long at most */
-#define AGAIN_CHANCE 250000      /* by so many millionths of the puts, */
-#define AGAIN_RUNS 500000        /* in so many millionths of the runs */
-#define POLICY_CHANCE 15000      /* millionths of the requests, in a run with storage policies */
-#define SPARSE_CHANCE 300000     /* and of its contents */
-#define INTERRUPTED_GETS 500000  /* millionths of those that can fail over */
+#define PIECES_CHANCE 80000      /* A put is composed of pieces. */
+#define WORKLOAD_PIECES_MAX 3    /* Most pieces of such a put. */
+#define CONTENTS 3               /* Contents that are stored repeatedly. */
+#define SLOW_CHANCE 50000        /* A put sends its content slowly. */
+#define SLOW_US (TIMEOUT_US / 2) /* Longest duration of such a put. */
+#define AGAIN_CHANCE 250000      /* A put repeats one of the CONTENTS. */
+#define AGAIN_RUNS 500000        /* A run has such puts. */
+#define POLICY_CHANCE 15000      /* A request sets a storage policy, in a run that has them. */
+#define SPARSE_CHANCE 300000     /* A content is compressible, in such a run. */
+#define INTERRUPTED_GETS 500000  /* Among the requests that can fail over. */
 #define INTERRUPTED_PUTS 200000
-#define INTERRUPTED_GAP_US (10 * SIM_MS) /* between the blocks of such a put */
+#define INTERRUPTED_GAP_US (10 * SIM_MS) /* Between the blocks of an interrupted put. */
 #define LINE_SIZE 320
 
-/* Streams of random numbers of the purpose PRNG_SCENARIO + 2: what the users are like is 0, the others by index. */
-#define STREAM_REQUEST ((uint64_t)1 << 48) /* + user << 32 + number */
-#define STREAM_CONTENT ((uint64_t)2 << 48) /* + number */
+/* Random streams of the purpose PRNG_SCENARIO + 2. Stream 0 draws the workload's profile. */
+#define STREAM_REQUEST ((uint64_t)1 << 48) /* Plus (client << 32) + request number. */
+#define STREAM_CONTENT ((uint64_t)2 << 48) /* Plus the content's number. */
 
 static void draw_stream(const struct workload *l, uint64_t index, struct prng *out) {
     prng_init(out, sim_seed(l->swarm->sim), PRNG_SCENARIO + 2, index);
@@ -48,11 +48,11 @@ const char *workload_bucket(size_t i) {
     return buckets[i];
 }
 
-/* ---- what to ask ------------------------------------------------------------------------------------------------- */
+/* ---- drawing requests -------------------------------------------------------------------------------------------- */
 
 static uint64_t draw_size(struct prng *p) {
     static const struct {
-        uint32_t upto; /* of a thousand */
+        uint32_t upto; /* Cumulative share, in thousandths. */
         uint64_t low, high;
     } sizes[] = {
         {30, 0, 0},
@@ -101,12 +101,12 @@ static uint32_t new_name(struct workload *l, struct prng *prng) {
     char text[USER_NAME_SIZE];
     unsigned number = (unsigned)l->history->name_count;
     const char *bucket = workload_bucket(prng_below(prng, WORKLOAD_BUCKETS));
-    bool deep = number % 5 == 4 && bucket[0] != '\0'; /* without a bucket, the part before a slash would become one */
+    bool deep = number % 5 == 4 && bucket[0] != '\0'; /* Without a bucket, the part before a slash would become one. */
     snprintf(text, sizeof(text), "%sfile %u%s", bucket, number, deep ? "/deep/\xc3\xa9t\xc3\xa9.txt" : "");
     return history_add_name(l->history, text);
 }
 
-/* A name that has a long history already makes room for a new one. */
+/* Draws a name. One whose history is full is replaced by a new name. */
 static uint32_t draw_name(struct worker *w) {
     struct workload *l = w->load;
     uint32_t *name = &l->names[prng_below(&w->prng, l->name_count)];
@@ -133,7 +133,10 @@ static void draw_put(struct worker *w, uint64_t size) {
     }
 }
 
-/* Some store the same content under several names, and again when it is gone: its chunks are shared. */
+/*
+ * Sometimes replaces a put's content with one of a few fixed ones, so that files share chunks, and removed chunks are
+ * stored again.
+ */
 static void draw_again(struct worker *w) {
     struct user_request *q = &w->request;
     struct prng p;
@@ -154,7 +157,9 @@ static void draw_pieces(struct worker *w) {
     }
 }
 
-/* What lies for long has seen the most moves, rot and lost disks. */
+/*
+ * Reads a long-lived file, or stores it if it may not exist. Such files go through the most moves, rot and lost disks.
+ */
 static void draw_keepsake(struct worker *w) {
     struct workload *l = w->load;
     uint64_t size = prng_range(&w->prng, INLINE_MAX + 1, KEEPSAKE_SIZE_MAX);
@@ -167,7 +172,7 @@ static void draw_keepsake(struct worker *w) {
     }
 }
 
-/* What was seen last: it may lie there still, be kept, or be gone. Or a version that never was. */
+/* Restores the version seen last, which may be current, kept or expired; or else a version that never existed. */
 static void draw_restore(struct worker *w) {
     const uint8_t *version = w->load->history->names[w->name].version;
     w->request.kind = USER_RESTORE;
@@ -223,7 +228,7 @@ static void draw_request(struct worker *w) {
     }
 }
 
-/* A get stops for about as long as a user pauses, so that other users can replace its file meanwhile. */
+/* A get stops for about one pause between requests, so that other clients can replace its file meanwhile. */
 static void draw_interruption(struct worker *w) {
     struct user_request *q = &w->request;
     if (q->kind == USER_GET && prng_chance(&w->prng, INTERRUPTED_GETS)) {
@@ -235,7 +240,7 @@ static void draw_interruption(struct worker *w) {
     }
 }
 
-/* ---- what is told ------------------------------------------------------------------------------------------------ */
+/* ---- the printed schedule, which is part of the run's hash ------------------------------------------------------- */
 
 static const char *kind_name(enum user_kind kind) {
     static const char *const names[] = {
@@ -291,11 +296,11 @@ static void tell_result(struct worker *w, const struct user_result *r) {
     }
 }
 
-/* ---- what is heard ----------------------------------------------------------------------------------------------- */
+/* ---- responses --------------------------------------------------------------------------------------------------- */
 
-/* What no fault of the plan explains. */
+/* Returns whether no injected fault can explain this result. */
 static bool inexcusable(const struct swarm *w, const struct user_result *r) {
-    bool damaged = w->damage_count > 0 || w->misreads; /* and who has the good copies may be out of reach */
+    bool damaged = w->damage_count > 0 || w->misreads; /* The nodes with good copies may be unreachable. */
     return r->broken || r->status == ERR_INVALID || r->status == ERR_DAMAGED || r->status == ERR_PROTOCOL ||
            (r->status == ERR_CORRUPT && !damaged) || r->status == ERR_TOO_LARGE || r->status == ERR_AUTH ||
            r->status == ERR_REFUSED || (r->status == ERR_NO_SPACE && !w->low_on_disk);
@@ -308,7 +313,7 @@ static void note_failure(struct workload *l, const struct user_request *q, const
     }
 }
 
-/* Which names of the listed bucket the page speaks about: those after `after`, up to its last one when more follow. */
+/* Returns whether the page's range includes the name: after `after`, and up to the last entry if more follow. */
 static bool page_covers(const struct user_request *q, const struct user_result *r, const char *name) {
     const char *slash = strchr(name, '/');
     size_t prefix = strlen(q->name);
@@ -365,7 +370,7 @@ static void on_done(void *ctx, const struct user_result *result) {
     }
     if (w->request.kind == USER_PUT && result->status == 0) {
         history_promise(l->history, w->name, w->op);
-        /* Of one in pieces it is not known how it is cut. */
+        /* The chunk boundaries of a composed file are unknown, so its chunks are not checked. */
         promises_made(&l->promises, w->name, w->request.content, w->request.pieces > 0 ? 0 : w->request.size);
     }
     if (l->acknowledged && w->request.kind == USER_PUT && result->status == 0) {
@@ -398,7 +403,7 @@ static void ask(struct worker *w) {
     user_call(sim_host(s, host), &w->request, on_done, w);
 }
 
-/* When it comes is drawn from its own stream, however long the ones before it take. */
+/* Schedules the next request. The time comes from that request's own stream, however long earlier requests take. */
 static void draw_next(struct worker *w) {
     struct sim *s = w->load->swarm->sim;
     CHECK(w->drawn < UINT32_MAX - 1);
@@ -419,14 +424,14 @@ static void on_think(struct event *e) {
     }
 }
 
-/* ---- life -------------------------------------------------------------------------------------------------------- */
+/* ---- setup ------------------------------------------------------------------------------------------------------- */
 
 void workload_init(struct workload *l, struct swarm *w, struct history *h) {
     *l = (struct workload){.swarm = w, .history = h};
     promises_init(&l->promises, w, h);
     struct prng prng;
     draw_stream(l, 0, &prng);
-    /* Some runs ask a lot of few names: what is wrong for a moment only must be asked about in that moment. */
+    /* Some runs send many requests for few names, to catch results that are wrong only for a moment. */
     bool hot = prng_chance(&prng, 350000);
     l->hot = hot;
     l->users = (uint32_t)prng_range(&prng, 3, 7);

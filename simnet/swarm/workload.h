@@ -1,8 +1,10 @@
-/* Simulated users at work: each asks one thing after the other of any node, on a few names they share.
+/*
+ * The file workload: several clients send one request at a time to random nodes, on a few shared names.
  *
- * What a user asks is numbered from 1, by user. Each request draws its time, what it asks and whom from a stream of its
- * own, (seed, user, number), and what it finds: so when some are skipped, the others stay as they are. A user who is
- * still waiting for an answer when the next time comes lets it pass. */
+ * Each client's requests are numbered from 1. A request draws its time, kind and node from its own stream, keyed by the
+ * seed, the client and its number, so skipping some requests does not change the others. A client that is still waiting
+ * for a response skips the request that is due.
+ */
 #ifndef SHOAL_WORKLOAD_H
 #define SHOAL_WORKLOAD_H
 
@@ -12,7 +14,7 @@
 #include "simnet/world/select.h"
 
 #define WORKLOAD_USERS_MAX 16
-#define WORKLOAD_NAMES_MAX 24 /* in use at a time */
+#define WORKLOAD_NAMES_MAX 24 /* In use at one time. */
 #define WORKLOAD_KEEPSAKES_MAX 16
 #define WORKLOAD_BUCKETS 3
 
@@ -20,11 +22,11 @@ struct workload;
 
 struct worker {
     struct workload *load;
-    uint32_t user;      /* from 1 */
-    uint32_t drawn;     /* number of the last request whose time came */
-    struct prng coming; /* the stream of the one after it */
-    struct prng prng;   /* of the one that was asked last */
-    uint32_t number;    /* of that one */
+    uint32_t user;      /* From 1. */
+    uint32_t drawn;     /* Number of the last request that was due. */
+    struct prng coming; /* The next request's stream. */
+    struct prng prng;   /* The stream of the last request sent. */
+    uint32_t number;    /* That request's number. */
     struct event think;
     bool busy;
     struct user_request request;
@@ -37,32 +39,32 @@ struct workload {
     struct swarm *swarm;
     struct history *history;
     struct promises promises;
-    const struct selection *select; /* of each user, WORKLOAD_USERS_MAX of them; NULL: all */
+    const struct selection *select; /* One per client, WORKLOAD_USERS_MAX in all; NULL selects everything. */
     struct worker workers[WORKLOAD_USERS_MAX];
     uint32_t users;
-    uint32_t names[WORKLOAD_NAMES_MAX]; /* of the history */
+    uint32_t names[WORKLOAD_NAMES_MAX]; /* Indexes into the history. */
     uint32_t name_count;
-    uint32_t keepsakes[WORKLOAD_KEEPSAKES_MAX]; /* stored once, and never touched again but by readers */
+    uint32_t keepsakes[WORKLOAD_KEEPSAKES_MAX]; /* Names that are stored once, and then only read. */
     uint32_t keepsake_count;
     uint64_t think_us;
     uint64_t calls, bytes_put;
-    void (*acknowledged)(void *ctx, uint64_t size); /* a put was; may be NULL */
+    void (*acknowledged)(void *ctx, uint64_t size); /* Optional. Called when a put is acknowledged. */
     void *acknowledged_ctx;
-    /* A line for everything that is asked and heard; NULL: none. */
+    /* Optional. Receives a line for each request and response. */
     void (*tell)(void *ctx, uint64_t now_us, const char *line);
     void *tell_ctx;
-    bool hot;                         /* few names, much asked */
-    bool again;                       /* few contents, stored again and again */
-    bool interrupts;                  /* some puts and gets lose their connection halfway */
-    char failure[SWARM_MESSAGE_SIZE]; /* an answer no fault excuses; "" otherwise */
+    bool hot;                         /* Many requests for few names. */
+    bool again;                       /* A few contents are stored repeatedly. */
+    bool interrupts;                  /* Some puts and gets lose their connection halfway. */
+    char failure[SWARM_MESSAGE_SIZE]; /* A response that no fault explains, or empty. */
 };
 
 void workload_init(struct workload *l, struct swarm *w, struct history *h);
 void workload_start(struct workload *l);
-/* No new request is made. */
+/* Stops sending new requests. */
 void workload_stop(struct workload *l);
 bool workload_idle(const struct workload *l);
-/* What to list to see every name of the workload, in WORKLOAD_BUCKETS parts. */
+/* Returns the name prefix of bucket i, which is below WORKLOAD_BUCKETS. */
 const char *workload_bucket(size_t i);
 
 #endif
