@@ -463,7 +463,7 @@ const struct cli_command command_rescue = {
              "chunk. The report lists the files that cannot be rebuilt.\n"
              "\n"
              "--alone works in place, and loses the changes that reached only the other nodes. Use it on one node\n"
-             "only. See 'When a majority is lost' in the manual page operations.md.\n",
+             "only. The manual page rescue.md gives the procedure.\n",
     .opens_dir = true,
     .run = rescue_main,
 };
