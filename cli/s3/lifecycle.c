@@ -75,7 +75,7 @@ static bool read_actions(const struct s3_element *element, struct lifecycle_rule
     const struct s3_element *transition = s3_xml_child(element, "Transition");
     if (transition || s3_xml_child(element, "NoncurrentVersionTransition")) {
         return read_date(transition, &(uint64_t){0}, why) &&
-               s3_refuse(why, S3_NotImplemented, "Transitions are not supported, because there is one storage class.");
+               s3_refuse(why, S3_NotImplemented, "Transitions are not supported, because a bucket has one class.");
     }
     if (!expiry && !noncurrent && !uploads) {
         return s3_refuse(why, S3_InvalidRequest, "The rule '%s' has no action.", rule->id);
