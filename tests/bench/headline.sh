@@ -1,5 +1,5 @@
 #!/bin/sh
-# headline.sh [DIR]: measures the first table of cli/manual/performance.md, which describes the method, and prints them as
+# headline.sh [DIR]: measures "Idle nodes, trees and failover" of cli/manual/performance.md, and prints the figures as
 # Markdown. Three nodes run on loopback, with their data in DIR (default build/). With the defaults it takes about two
 # minutes. versus.sh measures large files and small operations.
 #
