@@ -84,7 +84,7 @@ static void conclude(struct plan_fault *f) {
     struct plan *p = f->plan;
     const struct swarm_node *n = node_of(f);
     if (n->refused == 0) {
-        swarm_fail(p->swarm, "node %" PRIu32 " was started without all its parts, and nothing was said", f->host);
+        swarm_fail(p->swarm, "node %" PRIu32 " does not report its missing parts", f->host);
     }
     bool another = prng_chance(&f->prng, 400000) && !n->leaving && errands_done(&p->errands);
     if (another) {

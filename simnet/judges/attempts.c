@@ -20,7 +20,7 @@ static const char *conflict(const struct judged_job *job, const struct judged_at
         return "two attempts of a task run at once";
     }
     if (is_same_task && !job->may_overlap && old->token > next->token) {
-        return "the fencing token has fallen";
+        return "the fencing token has decreased";
     }
     return is_same_task && job->at_most_once ? "a task without retries has started twice" : NULL;
 }

@@ -228,7 +228,7 @@ static bool check_name(const struct history *h, const struct history_name *n, ch
         snprintf(message, message_size, "%s is not linearizable at %.6f s", n->text,
                  (double)ops[culprit].return_us / SIM_SECOND);
     } else if (verdict == LINEAR_UNDECIDED) {
-        snprintf(message, message_size, "%s: its history is too tangled to decide", n->text);
+        snprintf(message, message_size, "%s: the linearizability check exceeded its step limit", n->text);
     }
     free(ops);
     return verdict == LINEAR_YES;

@@ -86,7 +86,7 @@ const char *ledger_entry(struct ledger *l, const struct raft_entry *e, uint64_t 
     if (known->digest != digest) {
         return "two logs hold different entries of the same index and term";
     }
-    return known->before == before ? NULL : "two logs agree in an entry and not in the one before it";
+    return known->before == before ? NULL : "two logs share an entry but differ in the previous one";
 }
 
 /* ---- configurations ---------------------------------------------------------------------------------------------- */
@@ -115,7 +115,7 @@ static bool same_voters(const struct raft_config *a, unsigned flag_a, const stru
 static const char *check_step(const struct raft_config *from, const struct raft_config *to) {
     bool was = raft_config_joint(from), is = raft_config_joint(to);
     if (to->next_id < from->next_id) {
-        return "a configuration gives out replica ids again";
+        return "a configuration reuses replica ids";
     }
     for (uint32_t i = 0; i < to->count; i++) {
         const struct raft_replica *row = &to->replicas[i], *old = raft_config_find(from, row->id);
@@ -184,7 +184,7 @@ const char *ledger_commit(struct ledger *l, const struct raft_entry *e, uint64_t
         return slot->committed == known ? NULL : "a committed entry changes";
     }
     if (e->index != l->committed + 1) {
-        return "an entry is committed and one before it is not";
+        return "an entry is committed before its predecessor";
     }
     slot->committed = known;
     slot->committed_in = term;
@@ -208,13 +208,13 @@ const char *ledger_base(const struct ledger *l, uint64_t index, uint64_t term, c
     }
     const struct ledger_slot *slot = slot_seen(l, index);
     if (!slot || !slot->committed) {
-        return "a snapshot covers what nobody committed";
+        return "a snapshot covers an uncommitted entry";
     }
     if (slot->committed->term != term) {
-        return "a snapshot ends in another entry than the committed one";
+        return "a snapshot's last entry differs from the committed one";
     }
     return config_at(l, index)->index == config->index ? NULL
-                                                       : "a snapshot has another configuration than was committed";
+                                                       : "a snapshot's configuration differs from the committed one";
 }
 
 /* ---- leaders ----------------------------------------------------------------------------------------------------- */
@@ -261,7 +261,7 @@ const char *ledger_holder(struct ledger *l, uint64_t replica, uint32_t host) {
     }
     uint32_t *holder = &l->holders[replica - 1];
     if (*holder != 0 && *holder != host) {
-        return "a replica id lives on two nodes";
+        return "a replica id is on two nodes";
     }
     *holder = host;
     return NULL;

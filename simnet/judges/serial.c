@@ -144,8 +144,7 @@ bool serial_check(const struct serial_op *ops, size_t count, char *message, size
     bool good = connect_all(&g, message, message_size);
     size_t first = good ? place_all(&g) : count;
     if (first < count) {
-        (void)snprintf(message, message_size,
-                       "what was answered at %" PRIu64 " us fits into no order of all transactions",
+        (void)snprintf(message, message_size, "the transaction that returned at %" PRIu64 " us fits no serial order",
                        ops[first].return_us);
         good = false;
     }

@@ -162,9 +162,10 @@ static bool check_op(struct judging *j, const struct judged_op *op) {
     struct judged_item after[JUDGED_KEYS];
     bool held = holds(j->now, op), done = play(j->now, op, op->revision, held, after);
     if (held != op->held) {
-        return wrong(j, "revision %" PRIu64 ": what was compared %s", op->revision, held ? "held" : "did not hold");
+        return wrong(j, "revision %" PRIu64 ": the comparisons %s", op->revision, held ? "held" : "did not hold");
     }
-    return !done ? wrong(j, "revision %" PRIu64 ": a number passed its bound", op->revision) : check_rows(j, op, after);
+    return !done ? wrong(j, "revision %" PRIu64 ": an addition exceeded its bounds", op->revision)
+                 : check_rows(j, op, after);
 }
 
 /* ---- checking the history ---------------------------------------------------------------------------------------- */
@@ -190,12 +191,12 @@ static bool explain(struct judging *j, uint64_t revision, const struct judged_it
         }
     }
     if (found == s->op_count) {
-        return wrong(j, "nobody asked for what revision %" PRIu64 " has changed", revision);
+        return wrong(j, "no request explains revision %" PRIu64, revision);
     }
     const struct judged_op *op = &s->ops[found];
     j->used[found] = true;
     if (!play(j->now, op, revision, holds(j->now, op), played) || !all_same(played, after)) {
-        return wrong(j, "revision %" PRIu64 " is not what was asked for", revision);
+        return wrong(j, "revision %" PRIu64 " differs from its request", revision);
     }
     return op->return_us == JUDGED_NEVER || check_op(j, op);
 }
@@ -243,8 +244,8 @@ static bool check_time(struct judging *j) {
         }
         bool earlier = calls[i]->revision < newest + (calls[i]->changes > 0);
         if (calls[i]->return_us != JUDGED_NEVER && earlier) {
-            good = wrong(j, "revision %" PRIu64 " was heard at %" PRIu64 " us after %" PRIu64, calls[i]->revision,
-                         calls[i]->return_us, newest);
+            good = wrong(j, "revision %" PRIu64 " was returned at %" PRIu64 " us, after revision %" PRIu64,
+                         calls[i]->revision, calls[i]->return_us, newest);
         }
     }
     free(calls);
@@ -279,7 +280,7 @@ static bool check_history(struct judging *j) {
     for (size_t i = 0; i < s->op_count; i++) {
         if (s->ops[i].return_us != JUDGED_NEVER &&
             (s->ops[i].revision > revision || (s->ops[i].changes > 0 && !j->used[i]))) {
-            return wrong(j, "revision %" PRIu64 " was answered, and no watcher has seen it", s->ops[i].revision);
+            return wrong(j, "revision %" PRIu64 " was returned, but no watch delivered it", s->ops[i].revision);
         }
     }
     return true;

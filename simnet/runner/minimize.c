@@ -176,12 +176,12 @@ static bool replay(const struct run_options *options, const struct run_result *r
     CHECK(command && words);
     bool good = false;
     if (!output || options_format(options, command, COMMAND_SIZE_MAX) >= COMMAND_SIZE_MAX) {
-        fputs("shoal-simnet: what is left does not fit on a command line\n", stderr);
+        fputs("shoal-simnet: the smallest run does not fit on a command line\n", stderr);
         goto done;
     }
     if (snprintf(words, COMMAND_SIZE_MAX, "shoal-simnet %s --schedule", command) >= COMMAND_SIZE_MAX ||
         !play_command(words, output)) {
-        fputs("shoal-simnet: the last run cannot be played\n", stderr);
+        fputs("shoal-simnet: cannot replay the smallest run\n", stderr);
         goto done;
     }
     good = show_output(output, result->reason);

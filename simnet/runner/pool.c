@@ -68,7 +68,7 @@ static bool start(const struct pool *pool, struct pool_slot *s, size_t number) {
         play_and_exit(pool, s);
     }
     if (s->pid < 0) {
-        perror("shoal-simnet: a process for a run");
+        perror("shoal-simnet: cannot start a process for a run");
         s->pid = 0;
         slot_clear(s);
         return false;

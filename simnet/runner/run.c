@@ -47,7 +47,7 @@ static bool break_everything(struct run *r) {
     space_load_stop(&r->spaces);
     plan_heal(&r->plan);
     return stage_pass_time(&r->stage, 2 * STAGE_CALL_US, all_idle, r) &&
-           (all_idle(r) || stage_fail(&r->stage, "somebody still waits for an answer"));
+           (all_idle(r) || stage_fail(&r->stage, "a request still has no response after the faults"));
 }
 
 static bool phases(struct run *r, struct user_result *first, struct user_result *answer) {

@@ -11,7 +11,7 @@
 #include "simnet/swarm/doomed.h"
 #include "simnet/swarm/storage.h"
 
-_Static_assert(RUN_USERS_MAX == WORKLOAD_USERS_MAX, "as many selections as users");
+_Static_assert(RUN_USERS_MAX == WORKLOAD_USERS_MAX, "each client needs a selection");
 
 #define SAMPLE_US (250 * SIM_MS)    /* Interval of the invariant checks. */
 #define INVITE_US (60 * SIM_SECOND) /* Time to get a ticket without faults. */
@@ -156,7 +156,7 @@ bool stage_still_admits(struct stage *t, struct user_result *answer) {
             return false;
         }
     } while (answer->status != 0 && sim_now_us(t->swarm.sim) < until && stage_pass_time(t, POLL_US, NULL, NULL));
-    return answer->status == 0 || stage_fail(t, "nobody can be invited any more: %s", answer->message);
+    return answer->status == 0 || stage_fail(t, "cannot create a ticket: %s", answer->message);
 }
 
 bool stage_gather(struct stage *t, struct user_result *answer) {
@@ -294,7 +294,7 @@ static bool forget_bounds(struct stage *t, struct user_result *answer) {
             return false;
         }
         if (answer->status != 0) {
-            return stage_fail(t, "node %" PRIu32 " cannot forget the settings of a bucket: %s: %.80s", number,
+            return stage_fail(t, "node %" PRIu32 " cannot reset the settings of a bucket: %s: %.80s", number,
                               err_name(answer->status), answer->message);
         }
     }
@@ -348,14 +348,14 @@ static bool read_back(struct stage *t, uint32_t number, uint32_t name, struct us
     }
     history_return(&t->history, name, op, answer);
     if (answer->status != 0 && answer->status != ERR_NOT_FOUND) {
-        return stage_fail(t, "node %" PRIu32 " cannot give %.60s: %s: %.80s", number, text, err_name(answer->status),
+        return stage_fail(t, "node %" PRIu32 " cannot read %.60s: %s: %.80s", number, text, err_name(answer->status),
                           answer->message);
     }
     if (number == stage_next(t, 0)) {
         *first = *answer;
     } else if (first->status != answer->status || first->content != answer->content ||
                memcmp(first->version, answer->version, sizeof(first->version)) != 0) {
-        return stage_fail(t, "nodes %" PRIu32 " and %" PRIu32 " give different contents of %.60s", stage_next(t, 0),
+        return stage_fail(t, "nodes %" PRIu32 " and %" PRIu32 " return different contents of %.60s", stage_next(t, 0),
                           number, text);
     }
     return true;
@@ -382,7 +382,7 @@ static bool listed_matches(struct stage *t, uint32_t number, const struct user_e
                    stage_fail(t, "node %" PRIu32 " lists an old version of %.60s", number, e->name);
         }
     }
-    return stage_fail(t, "node %" PRIu32 " lists %.60s, which nobody put", number, e->name);
+    return stage_fail(t, "node %" PRIu32 " lists %.60s, which no client stored", number, e->name);
 }
 
 /* Lists all pages of a bucket, and marks the names in `seen`. */
@@ -405,7 +405,7 @@ static bool list_bucket(struct stage *t, uint32_t number, const char *bucket, st
             return true;
         }
         if (answer->entry_count == 0) {
-            return stage_fail(t, "node %" PRIu32 " promises more after an empty page", number);
+            return stage_fail(t, "node %" PRIu32 " reports more entries after an empty page", number);
         }
         snprintf(q.after, sizeof(q.after), "%s", answer->entries[answer->entry_count - 1].name);
     }

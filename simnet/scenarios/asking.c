@@ -60,7 +60,7 @@ static void note_answer(struct question *q, const struct space_answer *a, struct
         q->resets++;
     } else if (q->kind == CLIENT_WATCH) {
         script_expect(q->drill->script, a->since == q->answer.revision && a->revision >= a->since,
-                      "an answer of a watch does not begin where the last one ended");
+                      "a watch response does not start where the previous one ended");
     }
     while (rows_next(rows, &row) == 0) {
         char value[24] = "";
@@ -218,7 +218,8 @@ static bool has_text(const void *ctx) {
 
 void question_tells(const struct question *q, const char *text) {
     bool told = drill_until(q->drill, ASK_ANSWER_MS, has_text, &(const struct wanted_text){q, text});
-    script_expect(q->drill->script, told, "%s tells '%.60s', and not '%s'", client_kind_name(q->kind), q->text, text);
+    script_expect(q->drill->script, told, "%s returns '%.60s' instead of '%s'", client_kind_name(q->kind), q->text,
+                  text);
 }
 
 uint64_t ask_put(struct drill *d, uint32_t node, const char *space, const char *key, const char *value) {

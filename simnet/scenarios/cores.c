@@ -80,8 +80,8 @@ static void show(struct cores *c, struct core *n, const struct raft_update *u) {
     if (status.role == RAFT_LEADER && u->commit > n->commit && u->commit > base_index) {
         struct on_disk e = {c, u->commit, raft_entry_at(n->raft, u->commit)->term};
         bool durable = quorum_has(raft_config(n->raft), has_on_disk, none_buried, &e);
-        judge(c, n->id, durable ? NULL : "it commits what is not on the disks of a quorum");
-        judge(c, n->id, e.term == status.term ? NULL : "it commits an entry of another term by counting");
+        judge(c, n->id, durable ? NULL : "it commits an entry that is not durable on a quorum");
+        judge(c, n->id, e.term == status.term ? NULL : "it commits an entry of an earlier term by counting replicas");
     }
     if (status.role == RAFT_LEADER && u->role_changed) {
         judge(c, n->id, ledger_lead(&c->ledger, status.term, (uint32_t)n->id, c->boots));
@@ -211,7 +211,7 @@ bool cores_persist_one(struct cores *c, uint64_t id) {
     memmove(n->batches, n->batches + 1, n->batch_count * sizeof(*n->batches));
     struct raft_event event = {.kind = RAFT_EV_PERSISTED};
     event.seq = seq;
-    script_expect(c->script, step(c, id, event) == 0, "core %" PRIu64 " refuses that a batch is durable", id);
+    script_expect(c->script, step(c, id, event) == 0, "core %" PRIu64 " rejects RAFT_EV_PERSISTED", id);
     return true;
 }
 
@@ -226,7 +226,7 @@ static bool apply(struct cores *c, uint64_t id) {
     n->applied = upto;
     struct raft_event event = {.kind = RAFT_EV_APPLIED};
     event.index = upto;
-    script_expect(c->script, step(c, id, event) == 0, "core %" PRIu64 " refuses that an entry is applied", id);
+    script_expect(c->script, step(c, id, event) == 0, "core %" PRIu64 " rejects RAFT_EV_APPLIED", id);
     return true;
 }
 
@@ -244,7 +244,7 @@ static void arrive(struct cores *c, struct raft_message *m) {
     event.message = m;
     int rc = c->cut[m->from][m->to] ? ERR_CLOSED : step(c, m->to, event);
     script_expect(c->script, rc == 0 || rc == ERR_CLOSED,
-                  "core %" PRIu64 " takes a message of %" PRIu64 " for one that no correct peer sends", m->to, m->from);
+                  "core %" PRIu64 " rejects a message from %" PRIu64 " as invalid", m->to, m->from);
     release_message(m);
 }
 
@@ -297,12 +297,13 @@ uint64_t cores_acknowledged(const struct cores *c, uint64_t from, uint64_t to) {
 }
 
 void cores_cut(struct cores *c, uint64_t a, uint64_t b, bool cut) {
-    script_tell(c->script, "%s between %" PRIu64 " and %" PRIu64, cut ? "nothing passes" : "messages pass again", a, b);
+    script_tell(c->script, "%s between %" PRIu64 " and %" PRIu64, cut ? "messages are dropped" : "messages pass again",
+                a, b);
     c->cut[a][b] = c->cut[b][a] = cut;
 }
 
 void cores_isolate(struct cores *c, uint64_t id, bool cut) {
-    script_tell(c->script, "%" PRIu64 " %s", id, cut ? "is cut off" : "is back");
+    script_tell(c->script, "%" PRIu64 " %s", id, cut ? "is isolated" : "is reconnected");
     for (uint64_t other = 1; other <= CORES_MAX; other++) {
         c->cut[id][other] = c->cut[other][id] = cut;
     }
@@ -503,7 +504,7 @@ uint64_t cores_propose(struct cores *c, uint64_t id, const char *text) {
     event.propose.data = text;
     event.propose.size = strlen(text);
     int rc = step(c, id, event);
-    script_tell(c->script, "%" PRIu64 " is asked for '%s': %s", id, text, rc == 0 ? "appended" : err_name(rc));
+    script_tell(c->script, "%" PRIu64 " gets the proposal '%s': %s", id, text, rc == 0 ? "appended" : err_name(rc));
     return rc == 0 ? c->update.ret_index : 0;
 }
 
@@ -511,22 +512,21 @@ int cores_change(struct cores *c, uint64_t id, const struct raft_config *config)
     struct raft_event event = {.kind = RAFT_EV_CONFIG};
     event.config = config;
     int rc = step(c, id, event);
-    script_tell(c->script, "%" PRIu64 " is asked for another configuration: %s", id,
-                rc == 0 ? "appended" : err_name(rc));
+    script_tell(c->script, "%" PRIu64 " gets a configuration change: %s", id, rc == 0 ? "appended" : err_name(rc));
     return rc;
 }
 
 int cores_read(struct cores *c, uint64_t id, uint64_t handle) {
     struct raft_event event = {.kind = RAFT_EV_READ};
     event.read = handle;
-    script_tell(c->script, "%" PRIu64 " is asked for read %" PRIu64, id, handle);
+    script_tell(c->script, "%" PRIu64 " gets read %" PRIu64, id, handle);
     return step(c, id, event);
 }
 
 int cores_transfer(struct cores *c, uint64_t id, uint64_t to) {
     struct raft_event event = {.kind = RAFT_EV_TRANSFER};
     event.transfer = to;
-    script_tell(c->script, "%" PRIu64 " is asked to hand over to %" PRIu64, id, to);
+    script_tell(c->script, "%" PRIu64 " transfers leadership to %" PRIu64, id, to);
     return step(c, id, event);
 }
 
@@ -553,7 +553,7 @@ int cores_snapshot_at(struct cores *c, uint64_t from, uint64_t to, uint64_t inde
     const struct core *n = core_at(c, from);
     struct raft_event event = {.kind = RAFT_EV_SNAPSHOT};
     if (!n->raft || index < n->base_index || index > n->applied) {
-        script_fail(c->script, RUN_SITUATION, "core %" PRIu64 " has no state of index %" PRIu64, from, index);
+        script_fail(c->script, RUN_SITUATION, "core %" PRIu64 " has no state at index %" PRIu64, from, index);
         return ERR_CLOSED;
     }
     event.snapshot.index = index;
@@ -562,7 +562,7 @@ int cores_snapshot_at(struct cores *c, uint64_t from, uint64_t to, uint64_t inde
     event.snapshot.from = from;
     event.snapshot.from_node = NODE_OF(from);
     event.snapshot.leader_term = leader_term;
-    script_tell(c->script, "%" PRIu64 " has received a snapshot of index %" PRIu64, to, index);
+    script_tell(c->script, "%" PRIu64 " receives a snapshot at index %" PRIu64, to, index);
     return step(c, to, event);
 }
 

@@ -85,7 +85,7 @@ struct drill *drill_new(struct script *s, const struct drill_options *o) {
     s->now_us = now_us;
     s->now_ctx = d;
     (void)(staged(d, stage_gather(&d->stage, d->answer)) && staged(d, stage_wait_healthy(&d->stage, d->answer)));
-    script_tell(s, "%" PRIu32 " nodes are a swarm", d->stage.founders);
+    script_tell(s, "%" PRIu32 " nodes have formed a swarm", d->stage.founders);
     return d;
 }
 
@@ -165,7 +165,7 @@ void drill_end(struct drill *d) {
 
 void drill_work(struct drill *d) {
     if (!failed(d)) {
-        script_tell(d->script, "users are at work");
+        script_tell(d->script, "the workload starts");
         workload_start(&d->stage.load);
     }
 }
@@ -212,7 +212,7 @@ static void on_done(void *ctx, const struct user_result *result) {
     call->result = *result;
     call->done = true;
     call->done_us = sim_now_us(sim_of(d));
-    script_tell(d->script, "'%s' at node %" PRIu32 " is answered: %s %s", call->request.name, call->node,
+    script_tell(d->script, "'%s' at node %" PRIu32 " returns: %s %s", call->request.name, call->node,
                 result->status == 0 ? "ok" : err_name(result->status), result->message);
     if (in_history(call->request.kind)) {
         history_return(&d->stage.history, call->name, call->op, result);
@@ -282,7 +282,7 @@ bool drill_heard(struct drill *d, const struct drill_call *call, uint64_t ms) {
 
 static int finish(struct drill *d, const struct drill_call *call) {
     bool heard = drill_heard(d, call, CALL_MS);
-    script_expect(d->script, heard || failed(d), "a request is never answered");
+    script_expect(d->script, heard || failed(d), "a request gets no response");
     return heard ? call->result.status : 0;
 }
 
@@ -376,9 +376,9 @@ void drill_stop(struct drill *d, uint32_t node) {
     struct node *n = failed(d) ? NULL : swarm_node(&d->stage.swarm, node)->node;
     bool over = false;
     if (n) {
-        script_tell(d->script, "node %" PRIu32 " is told to end", node);
+        script_tell(d->script, "node %" PRIu32 " is stopped", node);
         node_hand_over(n, may_end, &over);
-        script_expect(d->script, drill_until(d, STOP_MS, is_true, &over), "a node does not end");
+        script_expect(d->script, drill_until(d, STOP_MS, is_true, &over), "a node does not stop");
         drill_crash(d, node, SIM_CRASH_PROCESS);
     }
 }
@@ -392,7 +392,7 @@ void drill_start(struct drill *d, uint32_t node) {
 
 void drill_start_alone(struct drill *d, uint32_t node) {
     if (!failed(d) && !sim_host_up(drill_host(d, node))) {
-        script_tell(d->script, "node %" PRIu32 " is to go on without all others", node);
+        script_tell(d->script, "node %" PRIu32 " is forced to continue alone", node);
         swarm_go_alone(&d->stage.swarm, node);
         drill_start(d, node);
     }
@@ -401,7 +401,7 @@ void drill_start_alone(struct drill *d, uint32_t node) {
 void drill_block(struct drill *d, uint32_t from, uint32_t to, bool blocked) {
     if (!failed(d) && from != 0 && to != 0 && from != to) {
         script_tell(d->script, "%s from node %" PRIu32 " to node %" PRIu32,
-                    blocked ? "nothing passes" : "messages pass", from, to);
+                    blocked ? "messages are dropped" : "messages pass", from, to);
         sim_link_block(sim_of(d), from, to, blocked);
     }
 }
@@ -415,7 +415,7 @@ void drill_isolate(struct drill *d, uint32_t node, bool cut) {
     if (failed(d) || node == 0) {
         return;
     }
-    script_tell(d->script, "node %" PRIu32 " %s", node, cut ? "is cut off" : "is reachable");
+    script_tell(d->script, "node %" PRIu32 " %s", node, cut ? "is isolated" : "is reachable");
     for (uint32_t other = 1; other <= d->stage.swarm.count; other++) {
         if (other != node) {
             sim_link_block(sim_of(d), node, other, cut);
@@ -485,7 +485,7 @@ struct sim_copy *drill_copy(struct drill *d, uint32_t node) {
 
 void drill_move(struct drill *d, uint32_t node) {
     if (!failed(d) && !sim_host_up(drill_host(d, node))) {
-        script_tell(d->script, "the directory of node %" PRIu32 " is a copy of it", node);
+        script_tell(d->script, "the directory of node %" PRIu32 " is replaced by a copy", node);
         sim_disk_move(drill_host(d, node));
     }
 }
@@ -507,10 +507,10 @@ void drill_keep_records(struct drill *d, uint32_t node) {
 void drill_lose_records(struct drill *d, uint32_t node, uint32_t behind, uint32_t count) {
     drill_crash(d, node, SIM_CRASH_PROCESS);
     if (!failed(d)) {
-        script_tell(d->script, "node %" PRIu32 " loses %" PRIu32 " records, %" PRIu32 " behind the last", node, count,
+        script_tell(d->script, "node %" PRIu32 " loses %" PRIu32 " records, %" PRIu32 " before the newest", node, count,
                     behind);
         bool lost = swarm_lose_records(&d->stage.swarm, node, behind, count, false);
-        script_arose(d->script, lost, "records of a journal are lost");
+        script_arose(d->script, lost, "journal records are lost");
     }
 }
 
@@ -520,7 +520,7 @@ bool drill_ousted(struct drill *d, uint32_t node) {
 
 void drill_put_back(struct drill *d, uint32_t node, const struct sim_copy *copy, unsigned envs) {
     if (!failed(d) && copy && !sim_host_up(drill_host(d, node))) {
-        script_tell(d->script, "node %" PRIu32 " has the copy on its disks again, environments %#x", node, envs);
+        script_tell(d->script, "node %" PRIu32 " is rolled back to the copy, environments %#x", node, envs);
         swarm_put_back(&d->stage.swarm, node, copy, envs);
     }
 }
@@ -586,7 +586,7 @@ uint32_t drill_other_leader(struct drill *d, uint32_t group, uint32_t old, uint6
 
 uint32_t drill_leader(struct drill *d, uint32_t group) {
     uint32_t leader = drill_other_leader(d, group, 0, LEADER_MS);
-    script_expect(d->script, leader != 0 || failed(d), "nobody leads group %" PRIu32, group);
+    script_expect(d->script, leader != 0 || failed(d), "no node leads group %" PRIu32, group);
     return leader;
 }
 

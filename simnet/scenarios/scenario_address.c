@@ -32,7 +32,7 @@ static bool all_hear(const void *ctx) {
 
 static void expect_found(struct drill *d, uint64_t ms, const char *what) {
     bool found = drill_until(d, ms, all_hear, d);
-    script_expect(d->script, found, "%s: not everybody is heard in %" PRIu64 " ms", what, ms);
+    script_expect(d->script, found, "%s: some node is still unreachable after %" PRIu64 " ms", what, ms);
 }
 
 /* Returns whether every member table has the current addresses. Joining and returning nodes depend on them. */
@@ -53,7 +53,7 @@ static bool table_is_right(const void *ctx) {
 
 static void expect_known(struct drill *d) {
     bool known = drill_until(d, SOON_MS, table_is_right, d);
-    script_expect(d->script, known, "the member table goes on to say where somebody was");
+    script_expect(d->script, known, "the member table keeps an old address");
 }
 
 static void restart_at(struct drill *d, uint32_t node, uint32_t place) {
@@ -83,7 +83,7 @@ void scenario_readdressed_before(struct script *s) {
         drill_crash(d, 2, SIM_CRASH_PROCESS);
         drill_pass(d, down_ms);
         drill_start(d, 2);
-        expect_found(d, MOVED_MS, "a node that once was elsewhere is started again");
+        expect_found(d, MOVED_MS, "a node that has moved before restarts");
     }
     drill_end(d);
 }
@@ -95,8 +95,8 @@ void scenario_readdressed_live(struct script *s) {
     for (uint32_t i = 0; i < 3; i++) {
         drill_readdress(d, 1 + i, ELSEWHERE + i);
         script_expect(s, drill_heard(d, drill_ask(d, 1 + i, USER_PUT, "moved", 3000, CLIENT_ANY), MOVED_MS),
-                      "node %" PRIu32 " serves nobody for long after it has moved", 1 + i);
-        expect_found(d, SOON_MS, "a node that runs has another address");
+                      "node %" PRIu32 " is unavailable for too long after it has moved", 1 + i);
+        expect_found(d, SOON_MS, "a running node has a new address");
     }
     expect_known(d);
     drill_end(d);
@@ -107,18 +107,18 @@ void scenario_readdressed_live(struct script *s) {
 /* Node 3 must open every connection itself. Its vote and its disk still count for the quorum. */
 void scenario_called_back(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 1, .hidden = 3});
-    expect_found(d, SOON_MS, "nobody can connect to one of them");
+    expect_found(d, SOON_MS, "one node accepts no connections");
     drill_crash(d, 2, SIM_CRASH_POWER);
     drill_pass(d, 5000);
-    script_expect(s, drill_put(d, 1, "there", 3000000) == 0, "two of three do not store");
-    script_expect(s, drill_put(d, 3, "here", 5000) == 0, "the one that nobody can connect to does not store");
+    script_expect(s, drill_put(d, 1, "there", 3000000) == 0, "two of three nodes cannot store a file");
+    script_expect(s, drill_put(d, 3, "here", 5000) == 0, "the node that accepts no connections cannot store a file");
     drill_start(d, 2);
-    expect_found(d, SOON_MS, "a third is back");
+    expect_found(d, SOON_MS, "the third node is back");
     drill_crash(d, 3, SIM_CRASH_POWER);
     drill_pass(d, 3000);
     drill_start(d, 3);
-    expect_found(d, SOON_MS, "the one that nobody can connect to is back");
-    script_expect(s, drill_get(d, 2, "here") == 0, "what it stored is not there");
+    expect_found(d, SOON_MS, "the node that accepts no connections is back");
+    script_expect(s, drill_get(d, 2, "here") == 0, "its file is missing");
     drill_end(d);
 }
 
@@ -157,7 +157,7 @@ void scenario_readdressed_anew(struct script *s) {
     for (uint32_t node = 1; node <= 3; node++) {
         drill_start(d, node);
     }
-    expect_found(d, 2 * SOON_MS, "all have exchanged their addresses");
+    expect_found(d, 2 * SOON_MS, "all nodes have swapped addresses");
     expect_known(d);
     drill_end(d);
 }
@@ -177,7 +177,7 @@ static void move_all(struct drill *d) {
 void scenario_found_around(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 1, .near = true});
     move_all(d);
-    expect_found(d, SOON_MS, "all have new addresses, and are on one local network");
+    expect_found(d, SOON_MS, "all nodes have new addresses on one LAN");
     expect_known(d);
     drill_end(d);
 }
@@ -185,7 +185,7 @@ void scenario_found_around(struct script *s) {
 void scenario_found_by_domain(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 1, .named = true});
     move_all(d);
-    expect_found(d, 2 * SOON_MS, "all have new addresses, which a domain names");
+    expect_found(d, 2 * SOON_MS, "all nodes have new addresses in DNS");
     expect_known(d);
     drill_end(d);
 }
@@ -198,7 +198,7 @@ static bool two_hear(const void *ctx) {
 }
 
 static void expect_both(struct drill *d) {
-    script_expect(d->script, drill_until(d, SOON_MS, two_hear, d), "two that could do not hear each other");
+    script_expect(d->script, drill_until(d, SOON_MS, two_hear, d), "the two running nodes do not find each other");
 }
 
 /*
@@ -284,9 +284,9 @@ void scenario_wandering(struct script *s) {
             if (i == 0 && prng_chance(&prng, 500000)) {
                 wander(d, 1 + (first + ++i) % 3, place++, &prng);
             }
-            expect_found(d, SOON_MS, "everybody wanders");
+            expect_found(d, SOON_MS, "addresses change repeatedly");
             snprintf(name, sizeof(name), "file %" PRIu64, round);
-            script_expect(s, drill_put(d, 1 + i, name, 100000) == 0, "nothing can be stored");
+            script_expect(s, drill_put(d, 1 + i, name, 100000) == 0, "a put fails");
         }
         drill_pass(d, left_ms);
         expect_known(d);
@@ -336,13 +336,12 @@ void scenario_join_unreachable(struct script *s) {
     guest->newcomer = true; /* Allows it to exit without joining. */
     drill_start(d, 4);
     drill_pass(d, 15000);
-    script_expect(s, s->failed || !sim_host_up(guest->host), "a node that cannot be reached goes on joining");
+    script_expect(s, s->failed || !sim_host_up(guest->host), "an unreachable node keeps trying to join");
     const struct swarm_node *inviter = swarm_node(&d->stage.swarm, 1);
-    script_expect(s, s->failed || members_count(node_members(inviter->node)) == 3,
-                  "somebody is a member whom nobody can reach");
+    script_expect(s, s->failed || members_count(node_members(inviter->node)) == 3, "an unreachable node is admitted");
     hide(d, 4, 0);
     drill_start(d, 4); /* With the same single-use ticket. */
-    script_expect(s, drill_ready(d, 4, SOON_MS), "a ticket is used up by whoever did not get in");
+    script_expect(s, drill_ready(d, 4, SOON_MS), "a failed join uses up the ticket");
     drill_join(d, 5, 1);
     drill_end(d);
 }
@@ -359,11 +358,11 @@ void scenario_join_called_back_again(struct script *s) {
                .nodes = 3, .founders = 2, .bits = 1, .hidden = 3, .protocol_cap = feature_version(FEATURE_RELAYS) - 1});
     drill_join(d, 3, 1);
     script_arose(s, drill_until(d, SOON_MS, third_is_member, d), "the newcomer is a member");
-    script_arose(s, s->failed || !swarm_node(&d->stage.swarm, 3)->ready, "it has not heard that it is one");
+    script_arose(s, s->failed || !swarm_node(&d->stage.swarm, 3)->ready, "it has not received the response");
     drill_crash(d, 3, SIM_CRASH_POWER);
     drill_pass(d, 1000);
     drill_start(d, 3);
-    script_expect(s, drill_ready(d, 3, SOON_MS), "a node that nobody can dial is refused because of itself");
+    script_expect(s, drill_ready(d, 3, SOON_MS), "a node that accepts no connections is rejected as its own clone");
     drill_end(d);
 }
 

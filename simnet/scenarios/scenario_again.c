@@ -28,21 +28,20 @@ static uint64_t spared(struct drill *d) {
 static void put_same(struct drill *d, uint32_t node, const struct drill_call *put, const char *name) {
     const struct drill_call *same = drill_ask_same(d, node, put, name);
     script_expect(d->script, drill_heard(d, same, CALL_MS) && same->result.status == 0,
-                  "what is there cannot be stored again");
+                  "a put of existing content fails");
 }
 
 /* Stores the same content twice through one node. Its next put then checks for each chunk before sending it. */
 static struct drill_call *put_twice(struct drill *d, uint32_t node) {
     struct drill_call *put = drill_ask(d, node, USER_PUT, "old", THREE_CHUNKS, CLIENT_ANY);
-    script_expect(d->script, drill_heard(d, put, CALL_MS) && put->result.status == 0, "a put fails while all is well");
+    script_expect(d->script, drill_heard(d, put, CALL_MS) && put->result.status == 0, "a put fails without faults");
     put_same(d, node, put, "old");
     return put;
 }
 
 static void remove_name(struct drill *d, const char *name) {
     struct drill_call *rm = drill_ask(d, 3, USER_REMOVE, name, 0, CLIENT_ANY);
-    script_expect(d->script, drill_heard(d, rm, CALL_MS) && rm->result.status == 0,
-                  "a removal fails while all is well");
+    script_expect(d->script, drill_heard(d, rm, CALL_MS) && rm->result.status == 0, "a removal fails without faults");
 }
 
 static size_t references(struct drill *d) {
@@ -59,7 +58,7 @@ void scenario_again_interrupted(struct script *s) {
     uint32_t there = 0;
     struct sim *sim = sim_host_sim(drill_host(d, 1));
     uint64_t began_us = sim_now_us(sim);
-    script_expect(s, drill_put(d, 1, "long", LONG) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "long", LONG) == 0, "a put fails without faults");
     uint64_t took_ms = (sim_now_us(sim) - began_us) / 1000;
     for (uint32_t i = 0; i < CUTS; i++) {
         (void)put_twice(d, 2);
@@ -70,15 +69,15 @@ void scenario_again_interrupted(struct script *s) {
         uint64_t before = spared(d);
         put_same(d, 2, cut, "long");
         there += interrupted && spared(d) > before;
-        script_expect(s, drill_get(d, 3, "long") == 0, "what was put again is not there");
+        script_expect(s, drill_get(d, 3, "long") == 0, "the repeated put cannot be read");
         drill_start(d, 1);
-        script_expect(s, drill_ready(d, 1, CALL_MS), "a node that died does not start");
+        script_expect(s, drill_ready(d, 1, CALL_MS), "a crashed node does not start");
     }
-    script_arose(s, there > 0, "chunks of a put that was interrupted are there, and not sent again");
+    script_arose(s, there > 0, "the chunks of an interrupted put are deduplicated");
     remove_name(d, "old");
     remove_name(d, "long");
     drill_pass(d, SETTLED_MS);
-    script_expect(s, s->failed || references(d) == 0, "what an interrupted put left stays");
+    script_expect(s, s->failed || references(d) == 0, "an interrupted put leaks references");
     drill_end(d);
 }
 
@@ -94,12 +93,12 @@ void scenario_again_removed(struct script *s) {
         put_same(d, 1 + i % 3, put, "new");
         there += spared(d) > before;
         gone += spared(d) == before;
-        script_expect(s, drill_heard(d, rm, CALL_MS), "a removal is never answered");
+        script_expect(s, drill_heard(d, rm, CALL_MS), "a removal gets no response");
         drill_pass(d, 1000);
-        script_expect(s, drill_get(d, 3, "new") == 0, "what was stored again went with what was removed");
+        script_expect(s, drill_get(d, 3, "new") == 0, "a removal deletes the chunks of a concurrent put");
         drill_pass(d, i % 4 == 0 ? SETTLED_MS : 0);
     }
-    script_arose(s, there > 0 && gone > 0, "%" PRIu32 " times it was there still, %" PRIu32 " times not", there, gone);
+    script_arose(s, there > 0 && gone > 0, "%" PRIu32 " puts are deduplicated and %" PRIu32 " are not", there, gone);
     drill_end(d);
 }
 
@@ -135,7 +134,7 @@ void scenario_again_damaged(struct script *s) {
     /* The file has three different chunks, or one chunk three times. */
     script_arose(s, rotten == 3 * three.nodes || rotten == three.nodes, "%" PRIu32 " copies rot", rotten);
     put_same(d, 1, put, "new");
-    script_expect(s, drill_get(d, 3, "new") == 0, "a damaged copy stands for what was stored again");
+    script_expect(s, drill_get(d, 3, "new") == 0, "a put is deduplicated against a corrupt copy");
     drill_pass(d, SETTLED_MS); /* Until then the copies are suspect, and are not used for deduplication. */
     put_same(d, 1, put, "new");
 
@@ -147,8 +146,8 @@ void scenario_again_damaged(struct script *s) {
     script_expect(s, drill_ready(d, 3, CALL_MS), "a node that lost its chunks does not start");
     uint64_t before = spared(d);
     put_same(d, 1, put, "newer");
-    script_arose(s, spared(d) > before, "the others have it, and do not get it");
-    script_expect(s, drill_get(d, 3, "newer") == 0, "a lost copy stands for what was stored again");
+    script_arose(s, spared(d) > before, "the other nodes deduplicate the put");
+    script_expect(s, drill_get(d, 3, "newer") == 0, "a put is deduplicated against a lost copy");
     drill_pass(d, SETTLED_MS);
     drill_end(d);
 }

@@ -156,9 +156,9 @@ static void go_on(struct script *s, struct drill *d, struct guest *g) {
     buf_release(&rest);
     drill_pass(d, TURN_MS);
     script_expect(s, whole_or_absent(d, "guests/half", 1, (BLOCKS + 1) * BLOCK, &there) && !there,
-                  "what was given up is there, in part or whole");
+                  "an aborted put is stored, in part or whole");
     script_expect(s, whole_or_absent(d, "guests/after", 2, 2 * BLOCK, &there) && there,
-                  "who was given up once cannot store a file any more");
+                  "a connection cannot store a file after an aborted put");
 }
 
 /* Many clients send part of a file and stall. A well-behaved client must still be served. */
@@ -178,15 +178,16 @@ void scenario_crowd(struct script *s) {
         most = bytes > most ? bytes : most;
         drill_pass(d, 10);
     }
-    script_arose(s, s->failed || most > INTAKE, "there is never much to keep: %" PRIu64 " bytes", most);
-    script_expect(s, most <= INTAKE + BEYOND, "%" PRIu64 " bytes of puts that do not go on are kept", most);
+    script_arose(s, s->failed || most > INTAKE, "the stalled puts fill the buffers; the peak is %" PRIu64 " bytes",
+                 most);
+    script_expect(s, most <= INTAKE + BEYOND, "%" PRIu64 " bytes of stalled puts are buffered", most);
     struct drill_call *put = drill_ask(d, 1, USER_PUT, "mine", 4 * BLOCK, CLIENT_ANY);
     struct drill_call *status = drill_ask(d, 1, USER_STATUS, "", 0, CLIENT_ANY);
-    script_expect(s, s->failed || drill_heard(d, status, 1000), "who asks how the swarm is has to wait");
-    script_expect(s, s->failed || drill_heard(d, put, TURN_MS), "who works never has a turn beside those who do not");
-    script_expect(s, s->failed || put->result.status == 0, "who works is refused because of those who do not");
+    script_expect(s, s->failed || drill_heard(d, status, 1000), "stalled puts delay a status request");
+    script_expect(s, s->failed || drill_heard(d, put, TURN_MS), "stalled puts starve another put");
+    script_expect(s, s->failed || put->result.status == 0, "stalled puts make another put fail");
     struct guest *g = s->failed ? NULL : given_up(guests);
-    script_arose(s, s->failed || g, "somebody is given up");
+    script_arose(s, s->failed || g, "a stalled put is aborted");
     if (g) {
         go_on(s, d, g);
     }
@@ -227,7 +228,7 @@ void scenario_deaf(struct script *s) {
     struct guest *guests = calloc(DEAF, sizeof(*guests));
     struct client_message get = {.kind = CLIENT_GET};
     CHECK(guests);
-    script_expect(s, drill_put(d, 1, "large", 4 * BLOCK) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "large", 4 * BLOCK) == 0, "a put fails without faults");
     get.u.get.name = client_text_of("large");
     get.u.get.length = CLIENT_SIZE_UNKNOWN;
     for (size_t i = 0; i < DEAF && !s->failed; i++) {
@@ -238,8 +239,8 @@ void scenario_deaf(struct script *s) {
     }
     drill_pass(d, 2000);
     struct drill_call *read = drill_ask(d, 1, USER_GET, "large", 0, CLIENT_ANY);
-    script_expect(s, s->failed || drill_heard(d, read, TURN_MS), "who reads has to wait for those who do not");
-    script_expect(s, s->failed || read->result.status == 0, "who reads is refused because of those who do not");
+    script_expect(s, s->failed || drill_heard(d, read, TURN_MS), "clients that do not read delay a get");
+    script_expect(s, s->failed || read->result.status == 0, "clients that do not read make a get fail");
     for (size_t i = 0; i < DEAF && !s->failed; i++) {
         guest_end(&guests[i]);
     }
@@ -259,7 +260,7 @@ void scenario_pipelines(struct script *s) {
     char name[16];
     uint32_t stored = 0;
     CHECK(guests);
-    script_expect(s, drill_put(d, 1, "taken", 100) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "taken", 100) == 0, "a put fails without faults");
     for (uint32_t i = 0; i < GUESTS && !s->failed; i++) {
         struct buf *words = &guests[i].words;
         buf_init(words, SAID_MAX);
@@ -276,11 +277,10 @@ void scenario_pipelines(struct script *s) {
     for (uint32_t i = 0; i < GUESTS && !s->failed; i++) {
         bool there = false;
         (void)snprintf(name, sizeof(name), "guests/%" PRIu32, i);
-        script_expect(s, whole_or_absent(d, name, 101 + i, 2 * BLOCK, &there),
-                      "a file that followed another is not what was sent");
+        script_expect(s, whole_or_absent(d, name, 101 + i, 2 * BLOCK, &there), "a pipelined put stores wrong content");
         stored += there;
     }
-    script_arose(s, s->failed || stored > 0, "no file that followed another is stored");
+    script_arose(s, s->failed || stored > 0, "a pipelined put is stored");
     for (size_t i = 0; i < GUESTS && !s->failed; i++) {
         guest_end(&guests[i]);
     }
@@ -306,14 +306,14 @@ void scenario_slow_put(struct script *s) {
         if (i + 1 == SLOW_BLOCKS) {
             say_end(&guest.words);
         }
-        script_expect(s, guest.client != NULL, "whoever sends slowly is cut off");
+        script_expect(s, guest.client != NULL, "a slow client is disconnected");
         if (guest.client) {
             (void)sim_client_send(guest.client, guest.words.bytes, guest.words.size);
         }
         drill_pass(d, SLOW_MS / SLOW_BLOCKS);
     }
     script_expect(s, whole_or_absent(d, "guests/slow", 7, SLOW_BLOCKS * BLOCK, &there) && there,
-                  "a file that came slowly is not there");
+                  "a slow put is not stored");
     guest_end(&guest);
     drill_end(d);
 }

@@ -47,7 +47,7 @@ void scenario_clock_leads(struct script *s) {
     drill_pass(d, 5000);
     use(d, "when all clocks are right again");
     drill_join(d, 4, leader);
-    script_expect(s, drill_ready(d, 4, SOON_MS), "nobody can join since a leader's clock was ahead");
+    script_expect(s, drill_ready(d, 4, SOON_MS), "a node cannot join after a leader's clock was ahead");
     drill_end(d);
 }
 
@@ -76,7 +76,8 @@ void scenario_clock_hands_over(struct script *s) {
         const struct led some = {d, node, true}, none = {d, node, false};
         script_arose(s, count_led(d, node) > 0, "node %" PRIu32 " leads", node);
         drill_set_clock(d, node, node % 2 == 0 ? DAY_MS : -DAY_MS);
-        script_expect(s, drill_until(d, SOON_MS, leads, &none), "node %" PRIu32 " leads on with a wrong clock", node);
+        script_expect(s, drill_until(d, SOON_MS, leads, &none), "node %" PRIu32 " keeps leading with a wrong clock",
+                      node);
         use(d, "while a clock is a day off");
         script_expect(s, leads(&none), "node %" PRIu32 " leads again with a wrong clock", node);
         /* With another node isolated, the node is needed for the quorum, although no majority of clocks agrees. */
@@ -84,7 +85,7 @@ void scenario_clock_hands_over(struct script *s) {
         drill_isolate(d, away, true);
         drill_pass(d, SOON_MS);
         int rc = drill_put(d, node, "b", 100);
-        script_expect(s, rc == 0, "two of three, one with a wrong clock, store nothing: %d", rc);
+        script_expect(s, rc == 0, "two of three nodes, one with a wrong clock, cannot store a file: %d", rc);
         drill_isolate(d, away, false);
         drill_set_clock(d, node, 0);
         script_expect(s, drill_until(d, 2 * SOON_MS, leads, &some), "node %" PRIu32 " never leads again", node);
@@ -98,7 +99,7 @@ void scenario_clock_guest(struct script *s) {
     for (uint32_t node = 4; node <= 5; node++) {
         drill_set_clock(d, node, node == 4 ? DAY_MS : -DAY_MS);
         drill_join(d, node, node == 4 ? 1 : 4);
-        script_expect(s, drill_ready(d, node, SOON_MS), "a guest whose clock is off cannot join");
+        script_expect(s, drill_ready(d, node, SOON_MS), "a node with a wrong clock cannot join");
         drill_pass(d, SOON_MS);
         use(d, "with a member whose clock is off");
     }
@@ -171,14 +172,13 @@ void scenario_clock_restart(struct script *s) {
     drill_pass(d, SOON_MS);
     /* Two clocks disagree, and either could be the wrong one. A new file must not get the later date. */
     script_expect(s, drill_put(d, leader, "b", 100) == 0 && drill_get(d, leader, "b") == 0,
-                  "two of three, one with a wrong clock, store nothing after a restart");
+                  "two of three nodes, one with a wrong clock, cannot store a file after a restart");
     drill_start(d, drill_other(d, leader, drill_other(d, leader, 0)));
-    script_expect(s, drill_leader(d, ROOT) != 0, "nobody leads the root");
+    script_expect(s, drill_leader(d, ROOT) != 0, "the root group has no leader");
     drill_pass(d, SOON_MS);
     use(d, "after a restart with a wrong clock");
     drill_start(d, 4); /* Uses the ticket from before the restart. */
-    script_expect(s, drill_ready(d, 4, 2 * SOON_MS),
-                  "a ticket of an hour is gone after a minute, for a clock that was off");
+    script_expect(s, drill_ready(d, 4, 2 * SOON_MS), "a wrong clock expires a one-hour ticket after a minute");
     /* The opposite case: all clocks restart far behind the log's time. */
     for (uint32_t node = 1; node <= 4; node++) {
         drill_crash(d, node, SIM_CRASH_POWER);
@@ -190,13 +190,13 @@ void scenario_clock_restart(struct script *s) {
     drill_pass(d, 3 * MINUTE_MS);
     swarm_node(&d->stage.swarm, 5)->newcomer = true; /* Its join is expected to fail. */
     drill_start(d, 5);
-    script_expect(s, !drill_ready(d, 5, SOON_MS), "a ticket outlives its time, for clocks that are behind the log");
+    script_expect(s, !drill_ready(d, 5, SOON_MS), "a ticket does not expire while the clocks are behind the log");
     drill_pass(d, SOON_MS);
     for (uint32_t node = 1; node <= 5; node++) {
         drill_set_clock(d, node, 0);
     }
     drill_join(d, 5, leader);
-    script_expect(s, drill_ready(d, 5, SOON_MS), "nobody can join when the clocks are right again");
+    script_expect(s, drill_ready(d, 5, SOON_MS), "a node cannot join after the clocks are corrected");
     drill_end(d);
 }
 
@@ -215,7 +215,7 @@ void scenario_ticket_lasts(struct script *s) {
         drill_pass(d, 5000);
         use(d, "when all clocks were set");
         drill_start(d, 4 + i);
-        script_expect(s, drill_ready(d, 4 + i, SOON_MS), "a ticket is not good any more when all clocks were set");
+        script_expect(s, drill_ready(d, 4 + i, SOON_MS), "a ticket expires early when all clocks are stepped");
     }
     drill_invite(d, 6, 2, MINUTE_MS);
     drill_pass(d, MINUTE_MS / 2);
@@ -225,13 +225,13 @@ void scenario_ticket_lasts(struct script *s) {
     drill_pass(d, MINUTE_MS);
     swarm_node(&d->stage.swarm, 6)->newcomer = true; /* Its join is expected to fail. */
     drill_start(d, 6);
-    script_expect(s, !drill_ready(d, 6, SOON_MS), "a ticket lives on when all clocks were set back");
+    script_expect(s, !drill_ready(d, 6, SOON_MS), "a ticket does not expire when all clocks are set back");
     drill_pass(d, SOON_MS);
     for (uint32_t node = 1; node <= 6; node++) {
         drill_set_clock(d, node, 0);
     }
     drill_join(d, 6, 3);
-    script_expect(s, drill_ready(d, 6, SOON_MS), "nobody can join when the clocks are right again");
+    script_expect(s, drill_ready(d, 6, SOON_MS), "a node cannot join after the clocks are corrected");
     drill_end(d);
 }
 
@@ -264,7 +264,7 @@ void scenario_clock_settles(struct script *s) {
     }
     const struct drill_call *put = drill_ask(d, 1, USER_PUT, "given up", CHUNKY_BYTES, CLIENT_ANY);
     bool begun = drill_until(d, 2000, no_refs, &some) && !drill_heard(d, put, 500);
-    script_arose(s, begun, "a put under way has references");
+    script_arose(s, begun, "a put in progress has references");
     for (uint32_t node = 1; node <= 3; node++) {
         drill_crash(d, node, SIM_CRASH_POWER);
         drill_set_clock(d, node, 0);
@@ -273,7 +273,7 @@ void scenario_clock_settles(struct script *s) {
         drill_start(d, node);
     }
     script_expect(s, drill_until(d, 2 * MINUTE_MS, no_refs, &none),
-                  "references of a put that died stay as long as its date lies ahead");
+                  "the references of an abandoned put stay while their stamps are in the future");
     drill_end(d);
 }
 
@@ -309,18 +309,18 @@ void scenario_never_up(struct script *s) {
     drill_crash(d, 4, SIM_CRASH_POWER);
     drill_pass(d, MINUTE_MS / 2);
     drill_crash(d, drill_leader(d, ROOT), SIM_CRASH_PROCESS); /* The next leader has not seen the admission. */
-    script_expect(s, somebody_is(&joining) && !somebody_is(&gone), "a newcomer is given up before its time");
+    script_expect(s, somebody_is(&joining) && !somebody_is(&gone), "a joining node is removed too early");
     for (uint32_t node = 1; node <= 3; node++) {
         drill_pass(d, 1000);
         drill_start(d, node);
     }
-    script_expect(s, drill_until(d, 3 * MINUTE_MS, somebody_is, &gone), "a newcomer that never came up stays");
-    script_expect(s, !somebody_is(&joining), "it is in the table twice");
+    script_expect(s, drill_until(d, 3 * MINUTE_MS, somebody_is, &gone), "a node that never came up stays a member");
+    script_expect(s, !somebody_is(&joining), "the removed node is also listed as joining");
     if (!s->failed) {
         swarm_reborn(&d->stage.swarm, 4);
     }
     drill_join(d, 4, 2);
-    script_expect(s, drill_ready(d, 4, SOON_MS), "the machine cannot join as somebody else");
+    script_expect(s, drill_ready(d, 4, SOON_MS), "the host cannot join with a new identity");
     drill_end(d);
 }
 
@@ -345,6 +345,7 @@ void scenario_clock_behind(struct script *s) {
     uint64_t before = node ? groups_stamp_ms(node_groups(node), group) : 0;
     drill_pass(d, SOON_MS);
     uint64_t passed = node ? groups_stamp_ms(node_groups(node), group) - before : SOON_MS;
-    script_expect(s, passed >= SOON_MS - SOON_MS / 100, "in %d ms only %" PRIu64 " pass in a group", SOON_MS, passed);
+    script_expect(s, passed >= SOON_MS - SOON_MS / 100, "in %d ms only %" PRIu64 " ms pass in a group", SOON_MS,
+                  passed);
     drill_end(d);
 }

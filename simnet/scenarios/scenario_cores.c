@@ -31,7 +31,7 @@ static struct cores *three_and_two(struct script *s) {
     for (uint64_t id = 1; id <= 5; id++) {
         cores_row(&config, id, id <= 3 ? RAFT_VOTER : RAFT_LEARNER);
     }
-    script_expect(s, cores_change(c, 1, &config) == 0, "a settled leader refuses learners");
+    script_expect(s, cores_change(c, 1, &config) == 0, "a stable leader rejects learners");
     cores_pass(c, LONG_MS);
     for (uint64_t id = 4; id <= 5; id++) {
         if (c->cores[1].wanted_snapshot[id]) {
@@ -41,7 +41,7 @@ static struct cores *three_and_two(struct script *s) {
         }
     }
     cores_pass(c, LONG_MS);
-    script_arose(s, cores_status(c, 5).last == cores_status(c, 1).last, "the learners know everything");
+    script_arose(s, cores_status(c, 5).last == cores_status(c, 1).last, "the learners are up to date");
     cores_elect(c, 1);
     return c;
 }
@@ -69,7 +69,7 @@ static bool is_joint(const struct cores *c, uint64_t id) {
 static void comes_right(struct script *s, struct cores *c) {
     cores_pass(c, LONG_MS);
     uint64_t leader = cores_leader(c);
-    script_expect(s, leader != 0, "nobody leads when everything is well again");
+    script_expect(s, leader != 0, "no leader is elected after the faults");
     if (leader == 0) {
         return;
     }
@@ -81,7 +81,7 @@ static void comes_right(struct script *s, struct cores *c) {
         uint64_t id = config->replicas[i].id;
         struct raft_status status = cores_status(c, id);
         script_expect(s, !c->cores[id].raft || status.commit >= index,
-                      "replica %" PRIu64 " does not hear of what is committed", id);
+                      "replica %" PRIu64 " does not learn of the commit", id);
     }
 }
 
@@ -102,7 +102,7 @@ void scenario_config_on_append(struct script *s) {
         cores_cut(c, old, 4, true);
         cores_cut(c, old, 5, true);
     }
-    script_expect(s, cores_change(c, 1, &joint) == 0, "a settled leader refuses a joint configuration");
+    script_expect(s, cores_change(c, 1, &joint) == 0, "a stable leader rejects a joint configuration");
     uint64_t index = c->update.ret_index;
     cores_pass(c, 50);
     script_arose(s, is_joint(c, 2) && is_joint(c, 3), "the old majority holds the joint configuration");
@@ -128,7 +128,7 @@ void scenario_new_half_alone(struct script *s) {
         cores_cut(c, old, 4, true);
         cores_cut(c, old, 5, true);
     }
-    script_expect(s, cores_change(c, 1, &joint) == 0, "a settled leader refuses a joint configuration");
+    script_expect(s, cores_change(c, 1, &joint) == 0, "a stable leader rejects a joint configuration");
     uint64_t index = c->update.ret_index;
     cores_pass(c, 50);
     script_arose(s, is_joint(c, 4) && is_joint(c, 5) && !is_joint(c, 2), "the new half holds the joint configuration");
@@ -170,14 +170,14 @@ void scenario_single_step(struct script *s) {
     cores_hold(c, 2, 4, 0);
     cores_pass(c, 500);
     cores_elect(c, 2);
-    script_expect(s, cores_change(c, 2, &narrower) == 0, "a settled leader refuses a configuration");
+    script_expect(s, cores_change(c, 2, &narrower) == 0, "a stable leader rejects a configuration");
     cores_pass(c, ELECTION_MS);
     script_expect(s, cores_status(c, 2).commit >= c->cores[2].applied && count_voters(c, 2) == 3,
                   "the second configuration is not reached");
     cores_pass(c, LONG_MS);
     cores_isolate(c, 1, false);
     comes_right(s, c);
-    script_expect(s, count_voters(c, 2) == 3, "the configuration that nobody heard of comes back");
+    script_expect(s, count_voters(c, 2) == 3, "the uncommitted configuration returns");
     cores_free(c);
 }
 
@@ -188,14 +188,14 @@ void scenario_joint_leaderless(struct script *s) {
     cores_cut(c, 1, 5, true);
     cores_hold(c, 2, 1, CORES_ALL_KINDS);
     cores_hold(c, 4, 1, CORES_ALL_KINDS);
-    script_expect(s, cores_change(c, 1, &joint) == 0, "a settled leader refuses a joint configuration");
+    script_expect(s, cores_change(c, 1, &joint) == 0, "a stable leader rejects a joint configuration");
     cores_pass(c, 20);
     cores_crash(c, 1);
     cores_hold(c, 2, 1, 0);
     cores_hold(c, 4, 1, 0);
     script_arose(s, is_joint(c, 2) && is_joint(c, 4), "a part of each half holds the joint configuration");
     script_arose(s, !is_joint(c, 3) && !is_joint(c, 5), "another part does not");
-    script_arose(s, cores_leader(c) == 0, "nobody leads");
+    script_arose(s, cores_leader(c) == 0, "there is no leader");
     cores_pass(c, 2 * LONG_MS);
     uint64_t leader = cores_leader(c);
     script_expect(s, leader == 2 || leader == 4 || leader == 5, "the joint configuration stays without a leader");
@@ -255,7 +255,7 @@ void scenario_vote_forgotten(struct script *s) {
     cores_pass(c, 3);
     script_arose(s, c->cores[3].raft && raft_hard(c->cores[3].raft).vote == 1, "a vote without a new term");
     script_arose(s, c->cores[3].batch_count > 0, "a vote that is not durable");
-    script_expect(s, cores_waiting(c, 3, 1, RAFT_VOTE_REPLY) == 0, "a vote is heard before it is durable");
+    script_expect(s, cores_waiting(c, 3, 1, RAFT_VOTE_REPLY) == 0, "a vote is sent before it is durable");
     (void)cores_persist_one(c, 3);
     cores_pass(c, 1);
     script_arose(s, cores_waiting(c, 3, 1, RAFT_VOTE_REPLY) == 1, "a vote that is durable");
@@ -270,7 +270,7 @@ void scenario_vote_forgotten(struct script *s) {
     script_arose(s, cores_waiting(c, 4, 3, RAFT_VOTE) == 1, "a second candidate of the term");
     cores_hold(c, 4, 3, 0);
     cores_pass(c, 3);
-    script_arose(s, cores_waiting(c, 4, 3, RAFT_VOTE) == 0, "the second candidate asks");
+    script_arose(s, cores_waiting(c, 4, 3, RAFT_VOTE) == 0, "the second candidate's request arrives");
     script_expect(s, cores_waiting(c, 3, 4, RAFT_VOTE_REPLY) == 0, "a voter votes twice in one term");
     for (uint64_t from = 1; from <= 5; from++) {
         for (uint64_t to = 1; to <= 5; to++) {
@@ -297,19 +297,19 @@ void scenario_stale_read(struct script *s) {
     cores_lose(c, 1, 2);
     cores_hold(c, 1, 2, 0);
     script_arose(s, cores_status(c, 1).commit >= index && cores_status(c, 2).commit < index,
-                 "what was acknowledged is not known as committed elsewhere");
+                 "only the leader knows that an acknowledged entry is committed");
     cores_hold(c, 2, 3, 1u << RAFT_APPEND);
     cores_win(c, 2);
     script_arose(s, cores_leads(c, 2) && cores_status(c, 2).commit < index,
                  "a leader that does not know the last commit");
     script_expect(s, cores_read(c, 2, 77) == 0, "a leader refuses a read");
     cores_pass(c, 800); /* A quorum confirms 2's leadership by heartbeat. */
-    script_expect(s, c->cores[2].read_count == 0, "a read is answered before an entry of the term is committed");
+    script_expect(s, c->cores[2].read_count == 0, "a read is served before an entry of the term is committed");
     cores_hold(c, 2, 3, 0);
     cores_pass(c, 800);
     script_expect(
         s, c->cores[2].read_count == 1 && c->cores[2].reads[0].status == 0 && c->cores[2].reads[0].index >= index,
-        "a read is answered without what was acknowledged before it");
+        "a read misses an acknowledged entry");
     cores_isolate(c, 1, false);
     comes_right(s, c);
     cores_free(c);
@@ -326,20 +326,21 @@ void scenario_candidacy_forgotten(struct script *s) {
     c->cores[2].stuck = true;
     cores_propose(c, 1, "what the disk is busy with");
     cores_pass(c, 20);
-    script_arose(s, c->cores[2].batch_count == 1, "a batch under way");
+    script_arose(s, c->cores[2].batch_count == 1, "a batch is in flight");
     cores_isolate(c, 1, true);
     for (int i = 0; i < 4000 && cores_status(c, 2).role != RAFT_CANDIDATE && !s->failed; i++) {
         c->favourite = 2;
         cores_pass(c, 1);
     }
-    script_arose(s, cores_status(c, 2).role == RAFT_CANDIDATE && c->cores[2].batch_count == 2, "a candidate in haste");
+    script_arose(s, cores_status(c, 2).role == RAFT_CANDIDATE && c->cores[2].batch_count == 2,
+                 "a candidate has two batches in flight");
     cores_hold(c, 2, 3, 1u << RAFT_VOTE);
     (void)cores_persist_one(c, 2);
     cores_pass(c, 5);
-    script_expect(s, cores_waiting(c, 2, 3, RAFT_VOTE) == 0, "votes are asked for before the own one is durable");
+    script_expect(s, cores_waiting(c, 2, 3, RAFT_VOTE) == 0, "a candidate requests votes before its own is durable");
     (void)cores_persist_one(c, 2);
     cores_pass(c, 5);
-    script_expect(s, cores_waiting(c, 2, 3, RAFT_VOTE) == 1, "no vote is asked for when the own one is durable");
+    script_expect(s, cores_waiting(c, 2, 3, RAFT_VOTE) == 1, "a candidate requests no votes after its own is durable");
     c->cores[2].stuck = false;
     c->favourite = 0;
     cores_hold(c, 2, 3, 0);
@@ -382,7 +383,7 @@ void scenario_unfit(struct script *s) {
                  "one log that is longer, and one that is shorter");
     cores_crash(c, 1);
     campaigns_in_vain(s, c, 4, "a log that ends in an earlier term");
-    campaigns_in_vain(s, c, 5, "a log that lacks what was committed");
+    campaigns_in_vain(s, c, 5, "a log that lacks committed entries");
     cores_boot(c, 1);
     cores_isolate(c, 4, false);
     cores_isolate(c, 5, false);
@@ -419,11 +420,10 @@ void scenario_lease_handed_over(struct script *s) {
     cores_pass(c, 300);
     read_first(c);
     script_expect(s, cores_read(c, 1, 1) == 0, "a leader refuses a read");
-    script_arose(s, c->cores[1].read_count == 1 && c->cores[1].reads[0].status == 0,
-                 "the lease answers a read at once");
+    script_arose(s, c->cores[1].read_count == 1 && c->cores[1].reads[0].status == 0, "the lease serves a read at once");
     cores_pass(c, 100);
     size_t answered = c->cores[1].read_count;
-    script_expect(s, cores_transfer(c, 1, 2) == 0, "a leader does not hand over");
+    script_expect(s, cores_transfer(c, 1, 2) == 0, "a leader does not transfer leadership");
     for (uint64_t id = 2; id <= 3; id++) {
         cores_hold(c, id, 1, CORES_ALL_KINDS);
     }
@@ -438,7 +438,7 @@ void scenario_lease_handed_over(struct script *s) {
     (void)cores_read(c, 1, 2);
     cores_pass(c, 5);
     script_expect(s, !stale_answer(&c->cores[1], answered, index),
-                  "a leader that has handed over answers by its lease");
+                  "a leader serves a read under its lease after a transfer");
     for (uint64_t id = 2; id <= 3; id++) {
         cores_hold(c, id, 1, 0);
     }
@@ -466,7 +466,7 @@ static void deposed(struct script *s, uint32_t lease_ms) {
         (void)cores_read(c, 1, (uint64_t)ms);
         answers += c->cores[1].read_count > 0 && c->cores[1].reads[0].status == 0;
         script_expect(s, !stale_answer(&c->cores[1], answered, index),
-                      "a deposed leader answers %" PRIu64 " ms after another took over", c->now_ms - taken_ms);
+                      "a deposed leader serves a read %" PRIu64 " ms after another took over", c->now_ms - taken_ms);
         if (ms % 100 == 0 && index == 0) {
             cores_campaign(c, 2); /* Too early: a recent follower of the leader must refuse its vote. */
         }
@@ -476,8 +476,8 @@ static void deposed(struct script *s, uint32_t lease_ms) {
             taken_ms = c->now_ms;
         }
     }
-    script_arose(s, lease_ms == 0 || answers > 10, "the lease answers reads");
-    script_expect(s, lease_ms > 0 || answers == 0, "a leader whom no quorum hears answers reads");
+    script_arose(s, lease_ms == 0 || answers > 10, "the lease serves reads");
+    script_expect(s, lease_ms > 0 || answers == 0, "a leader without a quorum serves reads");
     script_arose(s, index > 0, "another leader takes over");
     cores_isolate(c, 1, false);
     for (uint64_t id = 2; id <= 3 && lease_ms > 0; id++) {
@@ -504,12 +504,12 @@ void scenario_single_node_ack(struct script *s) {
     uint64_t index = cores_propose(c, 1, "not durable");
     cores_pass(c, ELECTION_MS);
     script_arose(s, c->cores[1].batch_count > 0, "an entry that is not durable");
-    script_expect(s, cores_status(c, 1).commit < index, "a single node commits before its disk has it");
+    script_expect(s, cores_status(c, 1).commit < index, "a single node commits an entry before it is durable");
     cores_crash(c, 1);
     c->cores[1].stuck = false;
     cores_boot(c, 1);
     comes_right(s, c);
-    script_arose(s, index > 0 && term_at(c, 1, index) != 0, "the log went on from there");
+    script_arose(s, index > 0 && term_at(c, 1, index) != 0, "the log continues at that index");
     cores_free(c);
 }
 
@@ -536,7 +536,7 @@ void scenario_heartbeat_commit(struct script *s) {
     script_arose(s,
                  cores_status(c, 1).term == cores_status(c, 2).term && cores_status(c, 1).leader == 2 &&
                      cores_status(c, 1).last == own,
-                 "a follower with another log that hears heartbeats only");
+                 "a follower with a diverged log receives only heartbeats");
     script_expect(s, cores_status(c, 1).commit <= common, "a heartbeat commits entries that were never compared");
     cores_hold(c, 2, 1, 0);
     cores_cut(c, 1, 3, false);
@@ -558,7 +558,7 @@ void scenario_ack_aba(struct script *s) {
     uint64_t index = cores_propose(c, 1, "second");
     cores_pass(c, 20);
     script_arose(s, cores_waiting(c, 3, 1, RAFT_APPEND_REPLY) > 0 && cores_status(c, 3).last == index,
-                 "an acknowledgement that is under way");
+                 "an acknowledgement is in flight");
     cores_isolate(c, 1, true);
     cores_elect(c, 2);
     cores_pass(c, 500);
@@ -604,7 +604,7 @@ void scenario_durable_aba(struct script *s) {
     c->cores[3].stuck = true;
     uint64_t index = cores_propose(c, 1, "first");
     cores_pass(c, 20);
-    script_arose(s, cores_status(c, 3).last == index && c->cores[3].batch_count == 1, "a batch is under way");
+    script_arose(s, cores_status(c, 3).last == index && c->cores[3].batch_count == 1, "a batch is in flight");
     cores_isolate(c, 1, true);
     cores_hold(c, 3, 2, 1u << RAFT_APPEND_REPLY);
     cores_elect(c, 2);
@@ -623,7 +623,8 @@ void scenario_durable_aba(struct script *s) {
         (void)cores_persist_one(c, 3);
     }
     cores_pass(c, 300);
-    script_expect(s, cores_acknowledged(c, 3, 2) < index, "the durability of a truncated entry is taken for another's");
+    script_expect(s, cores_acknowledged(c, 3, 2) < index,
+                  "the durability of a truncated entry counts for its replacement");
     c->cores[3].stuck = false;
     cores_pass(c, 300);
     script_expect(s, cores_acknowledged(c, 3, 2) >= index, "a durable entry is not acknowledged");
@@ -669,7 +670,7 @@ static void snapshot_late(struct script *s, bool rebooted) {
     }
     cores_pass(c, 500);
     uint64_t covered = c->cores[1].applied, term = cores_status(c, 1).term;
-    script_expect(s, rebooted || cores_compact(c, 1, covered) == 0, "what is applied cannot be compacted");
+    script_expect(s, rebooted || cores_compact(c, 1, covered) == 0, "applied entries cannot be compacted");
     cores_isolate(c, 3, false);
     cores_hold(c, 1, 3, 1u << RAFT_APPEND);
     cores_pass(c, ELECTION_MS);
@@ -677,11 +678,11 @@ static void snapshot_late(struct script *s, bool rebooted) {
     follows_another(c, rebooted);
     script_arose(s, cores_status(c, 3).term > term && cores_status(c, 3).last > covered,
                  "a log that is ahead of the snapshot");
-    script_arose(s, !rebooted || cores_status(c, 3).commit < covered, "a log that is ahead of what is known of it");
+    script_arose(s, !rebooted || cores_status(c, 3).commit < covered, "a log is ahead of its known commit index");
     uint64_t last = cores_status(c, 3).last, commit = cores_status(c, 3).commit;
     (void)cores_snapshot_at(c, 1, 3, covered, term);
     script_expect(s, cores_status(c, 3).last == last && cores_status(c, 3).commit >= commit,
-                  "a late snapshot throws away what came after it");
+                  "a late snapshot discards later entries");
     for (int i = 0; i < 3; i++) {
         (void)cores_persist_one(c, 3);
     }
@@ -716,7 +717,7 @@ void scenario_snapshot_crash(struct script *s) {
         }
         cores_pass(c, 500);
         uint64_t covered = c->cores[1].applied;
-        script_expect(s, cores_compact(c, 1, covered) == 0, "what is applied cannot be compacted");
+        script_expect(s, cores_compact(c, 1, covered) == 0, "applied entries cannot be compacted");
         cores_isolate(c, 3, false);
         cores_pass(c, ELECTION_MS);
         cores_elect(c, 1);
@@ -725,7 +726,7 @@ void scenario_snapshot_crash(struct script *s) {
         script_expect(s, cores_snapshot(c, 1, 3, cores_status(c, 1).term) == 0, "a snapshot is refused");
         cores_pass(c, 50);
         script_arose(s, c->cores[3].batch_count >= 1, "the installation waits for the disk");
-        script_expect(s, cores_acknowledged(c, 3, 1) == 0, "what is not durable is acknowledged");
+        script_expect(s, cores_acknowledged(c, 3, 1) == 0, "an entry is acknowledged before it is durable");
         cores_hold(c, 3, 1, kept == 1 ? CORES_ALL_KINDS : 0);
         for (int i = 0; i < kept; i++) {
             script_arose(s, cores_persist_one(c, 3), "a batch waits for the disk");
@@ -733,7 +734,7 @@ void scenario_snapshot_crash(struct script *s) {
             cores_snapshot_sent(c, 1, 3, covered, true);
             cores_pass(c, 500);
         }
-        script_arose(s, kept < 2 || cores_status(c, 3).last > covered, "entries behind the snapshot");
+        script_arose(s, kept < 2 || cores_status(c, 3).last > covered, "entries follow the snapshot");
         cores_crash(c, 3);
         c->cores[3].stuck = false;
         cores_boot(c, 3);

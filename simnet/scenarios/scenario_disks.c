@@ -18,12 +18,12 @@ void scenario_hung_disk(struct script *s) {
     uint32_t group = drill_group(d, "a");
     uint32_t leader = drill_leader(d, group);
     uint32_t other = drill_other(d, leader, 0);
-    script_expect(s, drill_put(d, other, "a", 100) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, other, "a", 100) == 0, "a put fails without faults");
     drill_hang(d, leader, 60000);
     struct drill_call *call = drill_ask(d, other, USER_PUT, "a", 100, CLIENT_ANY);
     uint32_t next = drill_other_leader(d, group, leader, SOON_MS);
     script_expect(s, next != 0, "a leader with a hung disk keeps its leadership");
-    script_arose(s, s->failed || sim_host_up(drill_host(d, leader)), "the leader lives, its disk does not");
+    script_arose(s, s->failed || sim_host_up(drill_host(d, leader)), "the leader runs while its disk hangs");
     script_expect(s, drill_heard(d, call, SOON_MS), "nothing can be stored while a leader's disk hangs");
     script_expect(s, !call || call->result.status == 0, "a put fails while one disk hangs");
     script_expect(s, drill_get(d, other, "a") == 0, "a get fails while one disk hangs");
@@ -34,19 +34,19 @@ void scenario_hung_disk(struct script *s) {
 void scenario_hung_state(struct script *s) {
     struct drill *d = drill_new(s, &three);
     uint32_t group = drill_group(d, "a");
-    script_expect(s, drill_put(d, 1, "a", 100) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "a", 100) == 0, "a put fails without faults");
     drill_pass(d, 10000); /* Lets the leaders move to their preferred nodes. */
     uint32_t leader = drill_leader(d, group);
     uint32_t other = drill_other(d, leader, 0);
     drill_hang_one(d, leader, DISK_META, 60000);
     struct drill_call *call = drill_ask(d, other, USER_REMOVE, "a", 0, CLIENT_ANY);
     uint32_t next = drill_other_leader(d, group, leader, 2 * SOON_MS);
-    script_expect(s, next != 0, "a leader whose state hangs keeps its leadership");
-    script_arose(s, s->failed || sim_host_up(drill_host(d, leader)), "the leader lives, its state does not");
-    script_expect(s, drill_heard(d, call, SOON_MS), "nothing can be removed while a leader's state hangs");
-    script_expect(s, !call || call->result.status == 0, "a removal fails while one state hangs");
-    script_expect(s, drill_put(d, other, "a", 100) == 0, "a put fails while one state hangs");
-    script_expect(s, drill_get(d, other, "a") == 0, "a get fails while one state hangs");
+    script_expect(s, next != 0, "a leader whose state store hangs keeps its leadership");
+    script_arose(s, s->failed || sim_host_up(drill_host(d, leader)), "the leader runs while its state store hangs");
+    script_expect(s, drill_heard(d, call, SOON_MS), "a removal stalls while a leader's state store hangs");
+    script_expect(s, !call || call->result.status == 0, "a removal fails while one state store hangs");
+    script_expect(s, drill_put(d, other, "a", 100) == 0, "a put fails while one state store hangs");
+    script_expect(s, drill_get(d, other, "a") == 0, "a get fails while one state store hangs");
     drill_end(d);
 }
 
@@ -58,12 +58,12 @@ void scenario_late_copy(struct script *s) {
     char name[16];
     for (int i = 0; i < FILES; i++) {
         (void)snprintf(name, sizeof(name), "f%d", i);
-        script_expect(s, drill_put(d, 1, name, CHUNKY) == 0, "a put fails while all is well");
+        script_expect(s, drill_put(d, 1, name, CHUNKY) == 0, "a put fails without faults");
     }
     for (uint32_t node = 1; node <= 5; node++) { /* Lets every node measure its peers' latency. */
         for (int i = 0; i < FILES; i++) {
             (void)snprintf(name, sizeof(name), "f%d", i);
-            script_expect(s, drill_get(d, node, name) == 0, "a get fails while all is well");
+            script_expect(s, drill_get(d, node, name) == 0, "a get fails without faults");
         }
     }
     drill_hang_one(d, 1, DISK_CHUNKS, LATE_MS);
@@ -79,12 +79,12 @@ void scenario_late_copy(struct script *s) {
 /* Only the chunk store hangs. The node must keep serving from the other nodes' copies. */
 void scenario_hung_chunks(struct script *s) {
     struct drill *d = drill_new(s, &three);
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
     drill_pass(d, 2000);
     drill_hang_one(d, 1, DISK_CHUNKS, 120000);
     struct drill_call *first = drill_ask(d, 1, USER_GET, "a", 0, CLIENT_ANY);
     script_expect(s, drill_heard(d, first, SOON_MS), "a get waits for a disk that hangs");
-    script_expect(s, !first || first->result.status == 0, "a get fails while one disk of chunks hangs");
+    script_expect(s, !first || first->result.status == 0, "a get fails while one chunk store hangs");
     for (int i = 0; i < 20; i++) {
         struct drill_call *get = drill_ask(d, 1 + i % 3, USER_GET, "a", 0, CLIENT_ANY);
         struct drill_call *put = drill_ask(d, 1 + i % 3, USER_PUT, "b", CHUNKY, CLIENT_ANY);
@@ -155,7 +155,7 @@ void scenario_power_cut_single(struct script *s) {
         drill_pass(d, 100);
         start_all(d);
         drill_pass(d, 3000);
-        script_expect(s, drill_get(d, 1, "a") == 0, "what was acknowledged is gone after a power cut");
+        script_expect(s, drill_get(d, 1, "a") == 0, "an acknowledged file is lost in a power cut");
     }
     drill_end(d);
 }
@@ -174,7 +174,7 @@ void scenario_power_cut_all(struct script *s) {
         drill_pass(d, 500);
         start_all(d);
         drill_pass(d, 5000);
-        script_expect(s, drill_get(d, 1 + (i + 1) % 5, name) == 0, "what was acknowledged is gone after a power cut");
+        script_expect(s, drill_get(d, 1 + (i + 1) % 5, name) == 0, "an acknowledged file is lost in a power cut");
     }
     drill_end(d);
 }
@@ -189,7 +189,7 @@ void scenario_blackout(struct script *s) {
         start_all(d);
     }
     drill_pass(d, 8000);
-    script_arose(s, d->stage.history.unanswered > 0, "somebody was waiting when the power went");
+    script_arose(s, d->stage.history.unanswered > 0, "a request is in flight when the power fails");
     drill_end(d);
 }
 
@@ -206,24 +206,24 @@ void scenario_stored_again(struct script *s) {
     uint32_t group = drill_group(d, "a"), taken_back = 0;
     for (uint32_t i = 0; i < 16; i++) {
         struct drill_call *put = drill_ask(d, 1, USER_PUT, "a", CHUNKY, CLIENT_ANY);
-        script_expect(s, drill_heard(d, put, 60000) && put->result.status == 0, "a put fails while all is well");
+        script_expect(s, drill_heard(d, put, 60000) && put->result.status == 0, "a put fails without faults");
         drill_pass(d, 3000);
         uint64_t before = drill_info(d, 1, group).saved;
         struct drill_call *rm = drill_ask(d, 1, USER_REMOVE, "a", 0, CLIENT_ANY);
-        script_expect(s, drill_heard(d, rm, 60000) && rm->result.status == 0, "a removal fails while all is well");
-        script_expect(s, drill_until(d, 60000, no_chunks, &d), "the bytes of what was removed stay");
+        script_expect(s, drill_heard(d, rm, 60000) && rm->result.status == 0, "a removal fails without faults");
+        script_expect(s, drill_until(d, 60000, no_chunks, &d), "the chunks of a removed file stay");
         struct drill_call *again = drill_ask_same(d, 1, put, "b");
-        script_expect(s, drill_heard(d, again, 60000) && again->result.status == 0, "a put fails while all is well");
+        script_expect(s, drill_heard(d, again, 60000) && again->result.status == 0, "a put fails without faults");
         taken_back += !s->failed && drill_info(d, 1, group).saved == before;
         cut_all(d);
         drill_pass(d, 100);
         start_all(d);
         drill_pass(d, 3000);
-        script_expect(s, drill_get(d, 1, "b") == 0, "what was stored again is gone after a power cut");
+        script_expect(s, drill_get(d, 1, "b") == 0, "a file that was stored again is lost in a power cut");
         (void)drill_ask(d, 1, USER_REMOVE, "b", 0, CLIENT_ANY);
         drill_pass(d, 3000);
     }
-    script_arose(s, taken_back > 0, "a power cut that takes the removal back");
+    script_arose(s, taken_back > 0, "a power cut loses the applied removal");
     drill_end(d);
 }
 
@@ -255,7 +255,7 @@ void scenario_applied_apart(struct script *s) {
         drill_pass(d, 50);
         drill_start(d, lag.node);
         for (int k = 0; k < 3; k++) {
-            script_expect(s, drill_heard(d, calls[k], 60000), "a request is never answered");
+            script_expect(s, drill_heard(d, calls[k], 60000), "a request gets no response");
         }
         drill_pass(d, 500);
     }
@@ -292,12 +292,11 @@ void scenario_much_to_delete(struct script *s) {
     }
     drill_pass(d, 1000); /* Lets their references be released. */
     struct drill_call *next = drill_ask(d, 1, USER_PUT, "next", ONE_PIECE, CLIENT_ANY);
-    script_expect(s, drill_heard(d, next, BESIDE_MS) && next->result.status == 0,
-                  "nothing can be stored while much is deleted");
-    script_arose(s, drill_rows(d, 1, DISK_CHUNKS, TABLE_CHUNKS) > MANY / 2, "much is still to be deleted");
+    script_expect(s, drill_heard(d, next, BESIDE_MS) && next->result.status == 0, "a put waits for a mass deletion");
+    script_arose(s, drill_rows(d, 1, DISK_CHUNKS, TABLE_CHUNKS) > MANY / 2, "most chunks are still to be deleted");
     drill_slow(d, DISK_CHUNKS, 1);
     drill_pass(d, SOON_MS);
-    script_expect(s, drill_rows(d, 1, DISK_CHUNKS, TABLE_CHUNKS) == 1, "what nobody needs is not deleted");
+    script_expect(s, drill_rows(d, 1, DISK_CHUNKS, TABLE_CHUNKS) == 1, "unreferenced chunks are not deleted");
     drill_end(d);
 }
 
@@ -319,7 +318,7 @@ void scenario_stored_on_one(struct script *s) {
         script_arose(s,
                      s->failed || drill_rows(d, lame, DISK_CHUNKS, TABLE_CHUNKS) <
                                       drill_rows(d, away, DISK_CHUNKS, TABLE_CHUNKS),
-                     "one disk lacks what was acknowledged");
+                     "one disk lacks an acknowledged chunk");
         cut_all(d);
         sim_disk_slow(drill_host(d, lame), DISK_CHUNKS, 1);
         drill_pass(d, 500);
@@ -329,7 +328,7 @@ void scenario_stored_on_one(struct script *s) {
             }
         }
         drill_pass(d, 5000);
-        script_expect(s, drill_get(d, lame, name) == 0, "what was acknowledged was on one disk only");
+        script_expect(s, drill_get(d, lame, name) == 0, "an acknowledged chunk was on one disk only");
         drill_start(d, away);
         drill_pass(d, 5000);
     }

@@ -45,15 +45,16 @@ static void expect_same(struct script *s, struct drill *d, const struct replicas
         for (uint32_t group = 0; group < GROUPS_MAX; group++) {
             uint64_t was = before->id[node][group];
             script_expect(s, s->failed || was == 0 || now.id[node][group] == was,
-                          "replica %" PRIu64 " of group %" PRIu32 " at node %" PRIu32 " goes on one node's word", was,
-                          group, node);
+                          "replica %" PRIu64 " of group %" PRIu32 " at node %" PRIu32
+                          " is removed on one node's report",
+                          was, group, node);
         }
     }
 }
 
 static void expect_stored(struct script *s, struct drill *d) {
     for (uint32_t node = 1; node <= NODES; node++) {
-        script_expect(s, drill_get(d, node, "a") == 0, "what was stored cannot be read at node %" PRIu32, node);
+        script_expect(s, drill_get(d, node, "a") == 0, "a stored file cannot be read at node %" PRIu32, node);
         script_expect(s, drill_put(d, node, "b", 100) == 0, "nothing can be stored at node %" PRIu32, node);
     }
 }
@@ -78,7 +79,7 @@ static void forge_at_all(struct drill *d, const struct replicas *r, enum peer_op
 void scenario_forged_removal(struct script *s) {
     struct drill *d = drill_new(s, &five);
     struct replicas before;
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
     drill_pass(d, 15000);
     script_arose(s, look_at_replicas(d, &before) >= 3 * GROUPS_MAX, "every group has its replicas");
     forge_at_all(d, &before, OP_REPLICA_REMOVE, 0);
@@ -117,7 +118,7 @@ void scenario_forged_replica(struct script *s) {
             forged++;
         }
     }
-    script_arose(s, forged > 0, "there is a group that the node has nothing of");
+    script_arose(s, forged > 0, "the node has no replica of some group");
     drill_keep_records(d, FORGETFUL);
     drill_work(d);
     drill_pass(d, 5000);
@@ -194,14 +195,14 @@ static void forge_terms(struct drill *d, uint64_t term) {
  */
 void scenario_forged_term(struct script *s) {
     struct drill *d = drill_new(s, &five);
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
     drill_pass(d, 5000);
     forge_terms(d, FORGED_TERM);
     drill_pass(d, 50);
     forge_terms(d, UINT64_MAX / 2);
     drill_pass(d, 5000);
     for (uint32_t group = 0; group < GROUPS_MAX; group++) {
-        script_expect(s, drill_term(d, group) < FORGED_TERM, "group %" PRIu32 " is in a made-up term", group);
+        script_expect(s, drill_term(d, group) < FORGED_TERM, "group %" PRIu32 " is in a forged term", group);
     }
     expect_stored(s, d);
     for (uint32_t node = 1; node <= NODES; node++) {
@@ -254,9 +255,9 @@ static bool answer_with_lies(void *ctx, struct peers_call *call, enum peer_op op
 static void expect_members(struct script *s, struct drill *d) {
     for (uint32_t node = 1; node < LIAR; node++) {
         const struct swarm_node *n = swarm_node(&d->stage.swarm, node);
-        script_expect(s, s->failed || !n->left, "node %" PRIu32 " leaves on one node's word", node);
+        script_expect(s, s->failed || !n->left, "node %" PRIu32 " leaves on one node's report", node);
         bool sane = s->failed || !n->node || !n->ready || members_epoch(node_members(n->node)) < FORGED_EPOCH;
-        script_expect(s, sane, "node %" PRIu32 " has a made-up member table", node);
+        script_expect(s, sane, "node %" PRIu32 " has a forged member table", node);
     }
 }
 
@@ -306,7 +307,7 @@ static uint32_t forge_snapshots(struct drill *d) {
 void scenario_forged_snapshot(struct script *s) {
     struct drill *d = drill_new(s, &five);
     struct replicas before;
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
     drill_pass(d, 5000);
     (void)look_at_replicas(d, &before);
     script_arose(s, forge_snapshots(d) > 0, "there are groups that the liar does not serve");
@@ -326,12 +327,12 @@ void scenario_forged_table(struct script *s) {
     struct liar liar = {.drill = d};
     const struct forger_script tells = {.epoch = FORGED_EPOCH, .answer = answer_with_lies, .ctx = &liar};
     const struct forger_script parts = {.farewells = true};
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
     drill_pass(d, 5000);
     stand_in(d, &tells);
     drill_pass(d, 5000);
     expect_members(s, d);
-    script_arose(s, s->failed || liar.asked >= NODES - 1, "everybody asks for the forged table");
+    script_arose(s, s->failed || liar.asked >= NODES - 1, "every node requests the forged table");
     stand_in(d, &parts);
     for (uint32_t node = 1; node < LIAR; node++) {
         drill_pass(d, 3000);
@@ -471,7 +472,7 @@ static void forge_life(struct script *s, const struct life_mark *heard) {
     struct drill *d = drill_new(s, &five);
     const struct forger_script remembers = {.heard = *heard};
     struct replicas before;
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
     drill_pass(d, 5000);
     script_arose(s, look_at_replicas(d, &before) > 0, "there are replicas");
     for (uint32_t node = 2; node < LIAR; node++) {
@@ -482,7 +483,7 @@ static void forge_life(struct script *s, const struct life_mark *heard) {
         drill_pass(d, 5000);
         drill_crash(d, 1, SIM_CRASH_PROCESS);
         drill_start(d, 1);
-        script_expect(s, drill_ready(d, 1, 20000), "after a made-up life the node does not start any more");
+        script_expect(s, drill_ready(d, 1, 20000), "a forged incarnation prevents the node from starting");
     }
     drill_pass(d, 5000);
     expect_same(s, d, &before);
@@ -533,7 +534,7 @@ void scenario_forged_crowd(struct script *s) {
     struct swarm *w = &d->stage.swarm;
     struct passed_on other = {.heard = false};
     struct buf relay;
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
     drill_pass(d, 2000);
     drill_pause_one(d, 2, 500);
     if (!s->failed) {
@@ -550,7 +551,7 @@ void scenario_forged_crowd(struct script *s) {
     }
     drill_pass(d, 200);
     script_expect(s, s->failed || (other.heard && other.status != ERR_BUSY),
-                  "one member takes all the room for questions that are passed on");
+                  "one member takes all slots for relayed requests");
     drill_pass(d, 15000);
     expect_stored(s, d);
     drill_end(d);

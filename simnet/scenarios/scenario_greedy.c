@@ -111,8 +111,8 @@ void scenario_greedy(struct script *s) {
     for (size_t i = 0; i < 3; i++) {
         steps[i].value = (struct space_bytes){bytes, VALUE_SIZE};
     }
-    script_expect(s, drill_put(d, 1, "file", FILE_SIZE) == 0, "a put fails while all is well");
-    script_expect(s, drill_put(d, 1, "short", SHORT_SIZE) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "file", FILE_SIZE) == 0, "a put fails without faults");
+    script_expect(s, drill_put(d, 1, "short", SHORT_SIZE) == 0, "a put fails without faults");
     (void)ask_put(d, 1, "greedy", "a", "1");
     struct raw_client *watches = watch_without_reading(d), *uploads = flood_uploads(d, bytes), *gets = flood_gets(d);
     struct raw_client *unread = get_without_reading(d);

@@ -55,7 +55,7 @@ static bool newcomer_placed(const void *ctx) {
 void scenario_placement(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 4, .bits = 4});
     struct newcomer newcomer = {.drill = d, .node = 5};
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
     drill_pass(d, SOON_MS);                    /* Spreads the leaders over nodes that will not reach the new one. */
     uint32_t root = drill_leader(d, 0);        /* Admits the new node. */
     uint32_t second = drill_other(d, root, 5); /* Confirms the member table for it. */
@@ -69,14 +69,14 @@ void scenario_placement(struct script *s) {
     (void)note_placed(&newcomer);
     struct drill_call *call = drill_ask(d, 5, USER_PUT, "b", 100, CLIENT_ANY);
     for (int i = 0; i < 10; i++) {
-        script_expect(s, drill_put(d, 1 + (uint32_t)i % 4, "a", 100) == 0, "arcs wait for a newcomer that is cut off");
+        script_expect(s, drill_put(d, 1 + (uint32_t)i % 4, "a", 100) == 0, "arcs wait for a newcomer that is isolated");
         drill_pass(d, 2000);
     }
     for (uint32_t group = 1; group < group_count(d); group++) {
         bool here = drill_info(d, 5, group).here;
         script_expect(s, !newcomer.placed[group] || !here, "a newcomer takes group %" PRIu32 " by itself", group);
     }
-    script_expect(s, !call || !call->done || call->result.status != 0, "a newcomer stores alone");
+    script_expect(s, !call || !call->done || call->result.status != 0, "an isolated newcomer acknowledges a put");
     drill_isolate(d, 5, false);
     drill_end(d);
 }
@@ -90,7 +90,7 @@ void scenario_placement(struct script *s) {
 void scenario_removed_replica(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 3, .out_after_ms = 10000});
     uint32_t stale = 0, old = 5;
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
     drill_isolate(d, old, true);
     drill_pass(d, 60000);
     uint64_t terms[1 + 8] = {0};
@@ -100,7 +100,7 @@ void scenario_removed_replica(struct script *s) {
         stale += mine.here && !member;
         terms[group] = drill_term(d, group);
     }
-    script_arose(s, stale > 0, "replicas that were removed and do not know");
+    script_arose(s, stale > 0, "some replicas are removed without knowing it");
     drill_crash(d, old, SIM_CRASH_POWER);
     drill_pass(d, 1000);
     drill_start(d, old);
@@ -136,7 +136,7 @@ static bool follow(struct drill *d, uint32_t group, struct followed *f) {
     if (leader == 0) {
         f->alone_ms += LOOK_MS;
         script_expect(d->script, f->alone_ms <= HANDOVER_MS,
-                      "group %" PRIu32 " waits for a leader, as node %" PRIu32 " left it", group, f->leader);
+                      "group %" PRIu32 " waits for a leader, as node %" PRIu32 " has left it", group, f->leader);
         return false;
     }
     struct groups_info info = drill_info(d, leader, group);
@@ -212,7 +212,7 @@ void scenario_old_company(struct script *s) {
         uint32_t number = swarm_node(&d->stage.swarm, lost[i])->number;
         drill_crash(d, lost[i], SIM_CRASH_PROCESS);
         drill_pass(d, 5000);
-        script_expect(s, drill_member(d, 1, CLIENT_DISMISS, number, false) == 0, "a node that is lost is not removed");
+        script_expect(s, drill_member(d, 1, CLIENT_DISMISS, number, false) == 0, "a lost node cannot be removed");
         drill_pass(d, 20000);
     }
     drill_start(d, away);
@@ -221,7 +221,7 @@ void scenario_old_company(struct script *s) {
     for (uint32_t i = 0; i < 8 && !s->failed; i++) {
         char name[16];
         (void)snprintf(name, sizeof(name), "old-%" PRIu32, i);
-        script_expect(s, drill_put(d, 1, name, 100) == 0, "a node that came back is of no use");
+        script_expect(s, drill_put(d, 1, name, 100) == 0, "a node that has returned does not count for the quorum");
     }
     drill_end(d);
 }
@@ -259,13 +259,13 @@ static void lost_answer(struct script *s, bool crash) {
         drill_pass(d, 12000);
         drill_start(d, leader);
         drill_cut(d, leader, asked, false);
-        script_expect(s, drill_heard(d, call, 90000), "a request is never answered");
+        script_expect(s, drill_heard(d, call, 90000), "a request gets no response");
         script_expect(s, !call || call->result.status == 0,
-                      "a put of a name that was absent hears %s: it was done twice, or its first answer is lost",
+                      "a put-if-absent returns %s: it was applied twice, or its first result is lost",
                       call == NULL ? "" : err_name(call->result.status));
         drill_pass(d, 3000);
     }
-    script_arose(s, again >= 3, "commands were applied and their answers lost, %" PRIu32 " times", again);
+    script_arose(s, again >= 3, "commands are applied and their responses lost, %" PRIu32 " times", again);
     drill_end(d);
 }
 
@@ -311,16 +311,16 @@ void scenario_settled(struct script *s) {
         bool settled = drill_until(d, 4000, refs_are, &some);
         drill_pause_one(d, asked, 25000);
         settled = settled && drill_until(d, 20000, refs_are, &none) && !call->done;
-        script_tell(s, settled ? "the references were settled" : "there were no references, or they stay");
+        script_tell(s, settled ? "the references are settled" : "there were no references, or they stay");
         drill_far(d, asked, false);
-        script_expect(s, drill_heard(d, call, 90000), "a put is never answered");
+        script_expect(s, drill_heard(d, call, 90000), "a put gets no response");
         script_expect(s, !settled || call->result.status != 0,
-                      "a put succeeds after its references were settled as given up");
+                      "a put succeeds after its references were settled as abandoned");
         arose += settled;
         (void)drill_ask(d, third, USER_REMOVE, name, 0, CLIENT_ANY);
         drill_pass(d, 20000);
     }
-    script_arose(s, arose > 0, "references are settled while their put is under way");
+    script_arose(s, arose > 0, "references are settled while their put is in progress");
     drill_end(d);
 }
 
@@ -339,7 +339,7 @@ void scenario_rolling_restart(struct script *s) {
                       "nothing can be stored while one node restarts");
         drill_pass(d, 4000);
     }
-    script_arose(s, d->stage.history.answered > 20, "users were at work");
+    script_arose(s, d->stage.history.answered > 20, "the workload has run");
     drill_end(d);
 }
 
@@ -360,7 +360,7 @@ void scenario_clock_jump(struct script *s) {
             struct drill_call *call = drill_ask(d, asked, USER_PUT, "a", asked == 1 ? CHUNKY : 100, CLIENT_ANY);
             script_expect(s, drill_heard(d, call, SOON_MS) && call->result.status == 0,
                           "a put at node %" PRIu32 " fails after a clock jumped: %s", asked,
-                          call && call->done ? call->result.message : "no answer");
+                          call && call->done ? call->result.message : "no response");
         }
         drill_pass(d, 5000);
     }
@@ -472,7 +472,7 @@ void scenario_old_creation(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 4, .bits = 4});
     struct created created = {.drill = d}, *it = &created;
     drill_join(d, 5, 1);
-    script_arose(s, drill_until(d, 30000, is_to_create, &it), "a leader that wants a replica created");
+    script_arose(s, drill_until(d, 30000, is_to_create, &it), "a leader is about to create a replica");
     drill_block(d, 1, 5, true);
     drill_pass(d, 60);
     drill_isolate(d, 1, true);
@@ -483,7 +483,7 @@ void scenario_old_creation(struct script *s) {
     drill_isolate(d, 1, false);
     for (int i = 0; i < 20; i++) {
         drill_pass(d, 10);
-        script_expect(s, !is_created(&created), "a removed replica is created anew by an old message");
+        script_expect(s, !is_created(&created), "an old message recreates a removed replica");
     }
     (void)drill_member(d, 2, CLIENT_DRAIN_STOP, number, false);
     drill_end(d);
@@ -527,7 +527,7 @@ void scenario_loss_while_moving(struct script *s) {
     for (uint32_t newcomer = 6; newcomer <= LOSS_NODES; newcomer++) {
         struct loss_case loss = {.drill = d, .node = 2 + (uint32_t)prng_below(&prng, newcomer - 2)};
         drill_join(d, newcomer, 1);
-        script_arose(s, drill_ready(d, newcomer, 30000), "a newcomer");
+        script_arose(s, drill_ready(d, newcomer, 30000), "a node joins");
         drill_pass(d, prng_below(&prng, 6000));
         for (uint32_t group = 1; group < group_count(d); group++) {
             moved += drill_info(d, newcomer, group).here;
@@ -557,12 +557,12 @@ void scenario_stopped(struct script *s) {
         }
         drill_stop(d, node);
         bool all = drill_until(d, HANDED_OVER_MS, all_are_led, &loss);
-        script_expect(s, all, "group %" PRIu32 " loses its leader when that is told to end",
+        script_expect(s, all, "group %" PRIu32 " has no leader after a graceful stop",
                       s->failed ? 0 : group_led_by_nobody(&loss));
         drill_start(d, node);
         drill_pass(d, SOON_MS);
     }
-    script_arose(s, led > 5, "nodes that lead are told to end");
+    script_arose(s, led > 5, "leaders are stopped gracefully");
     drill_end(d);
 }
 
@@ -603,7 +603,7 @@ void scenario_learner_lapses(struct script *s) {
     }
     drill_far(d, 2, false);
     drill_far(d, 3, false);
-    script_arose(s, arose > 0, "a node that awaits the state of a group lapses");
+    script_arose(s, arose > 0, "a node becomes unreachable while it awaits a snapshot");
     drill_end(d);
 }
 
@@ -628,7 +628,7 @@ void scenario_blink(struct script *s) {
         drill_pass(d, SOON_MS);
         for (uint32_t group = 0; group < group_count(d); group++) {
             uint32_t leader = s->failed ? 1 : stage_leader(&d->stage, group);
-            script_expect(s, leader != 0, "group %" PRIu32 " waits for a leader that forgot it", group);
+            script_expect(s, leader != 0, "group %" PRIu32 " waits for a leader that has restarted", group);
         }
         script_expect(s, drill_put(d, 1 + i % 3, "a", 100) == 0, "a put fails");
         drill_pass(d, 10000);
@@ -650,13 +650,13 @@ void scenario_woken(struct script *s) {
             if (drill_heard(d, call, 1000)) {
                 before += !put->done;
                 script_expect(s, call->result.arcs_healthy == call->result.arcs_total,
-                              "%" PRIu32 " arcs are not healthy, because somebody writes",
+                              "%" PRIu32 " arcs count as unhealthy during a write",
                               call->result.arcs_total - call->result.arcs_healthy);
             }
             drill_pass(d, 1);
         }
     }
-    script_arose(s, before > 0, "a status is there before the put is done");
+    script_arose(s, before > 0, "a status returns before the put");
     drill_end(d);
 }
 
@@ -698,7 +698,7 @@ void scenario_counted_before(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 8, .bits = 1});
     drill_pass(d, SOON_MS); /* Lets the leaders spread. */
     uint32_t moving = 0, number = 0, removed = find_idle(d, true), asked = find_idle(d, false);
-    script_arose(s, removed != 0 && asked != 0, "two nodes that lead nothing, and one keeps an arc");
+    script_arose(s, removed != 0 && asked != 0, "two nodes lead nothing, and one of them has a replica");
     number = s->failed ? 0 : swarm_node(&d->stage.swarm, removed)->number;
     drill_crash(d, removed, SIM_CRASH_PROCESS);
     drill_pass(d, 10);
@@ -748,13 +748,13 @@ void scenario_cut_entries(struct script *s) {
     drill_isolate(d, leader, false);
     drill_pass(d, SOON_MS);
     uint64_t kept = last_entry(d, next, group);
-    script_arose(s, alone > kept && kept > before, "it wrote more alone than the others together");
+    script_arose(s, alone > kept && kept > before, "the isolated leader has appended more than the others");
     drill_crash(d, leader, SIM_CRASH_POWER);
     drill_start(d, leader);
-    script_expect(s, drill_ready(d, leader, SOON_MS), "it does not start");
+    script_expect(s, drill_ready(d, leader, SOON_MS), "the old leader does not start");
     drill_pass(d, SOON_MS);
     struct node *node = s->failed ? NULL : swarm_node(&d->stage.swarm, leader)->node;
     script_expect(s, !node || node_metrics(node)->snapshots_installed == 0,
-                  "entries that were cut off a log are back after a restart, and spoil it");
+                  "truncated entries return after a restart and corrupt the log");
     drill_end(d);
 }

@@ -18,7 +18,7 @@ static void put_files(struct drill *d, uint32_t count, uint32_t nodes) {
     for (uint32_t i = 0; i < count; i++) {
         char name[USER_NAME_SIZE];
         name_of(i, name);
-        script_expect(d->script, drill_put(d, 1 + i % nodes, name, CHUNKY) == 0, "a put fails while all is well");
+        script_expect(d->script, drill_put(d, 1 + i % nodes, name, CHUNKY) == 0, "a put fails without faults");
     }
 }
 
@@ -67,12 +67,12 @@ void scenario_truncated(struct script *s) {
     for (int i = 0; i < 12; i++) {
         (void)drill_ask(d, old, USER_PUT, "a", 100, CLIENT_ANY);
     }
-    script_arose(s, drill_until(d, 1000, is_longer, &tail), "a log that nobody else has");
-    script_arose(s, drill_other_leader(d, group, old, 10000) != 0, "another leader");
+    script_arose(s, drill_until(d, 1000, is_longer, &tail), "the isolated leader has entries of its own");
+    script_arose(s, drill_other_leader(d, group, old, 10000) != 0, "another leader is elected");
     /* Otherwise the node would propose the puts again, and its log would not shrink. */
     drill_pass(d, FILES_TIMEOUT_MS);
     drill_isolate(d, old, false);
-    script_arose(s, drill_until(d, 10000, is_shorter, &tail), "a log that was truncated");
+    script_arose(s, drill_until(d, 10000, is_shorter, &tail), "the log is truncated");
     drill_crash(d, old, SIM_CRASH_POWER);
     drill_pass(d, 100);
     drill_start(d, old);
@@ -140,8 +140,8 @@ void scenario_outbox_alone(struct script *s) {
     drill_pass(d, 30000);
     drill_end(d);
     /* Checked last: if the releases were dropped, the audit in drill_end should report that first. */
-    script_arose(s, removed > 0 && waiting > 0, "removals that chunks cannot hear of: %" PRIu32 ", of which %zu wait",
-                 removed, waiting);
+    script_arose(s, removed > 0 && waiting > 0,
+                 "removals cannot reach their chunks' groups: %" PRIu32 ", of which %zu wait", removed, waiting);
 }
 
 /*
@@ -154,7 +154,7 @@ void scenario_sweep_unrecovered(struct script *s) {
     uint64_t applied[4] = {0};
     put_files(d, 4, 3);
     drill_pass(d, 1000);
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
     for (uint32_t node = 1; node <= 3; node++) {
         applied[node] = drill_info(d, node, group).applied;
         drill_crash(d, node, SIM_CRASH_POWER);
@@ -169,7 +169,7 @@ void scenario_sweep_unrecovered(struct script *s) {
         behind += drill_info(d, node, group).applied < applied[node];
         drill_isolate(d, node, false);
     }
-    script_arose(s, behind >= 2, "tables that are behind what was acknowledged, on %" PRIu32 " disks", behind);
+    script_arose(s, behind >= 2, "the tables lack an acknowledged write on %" PRIu32 " disks", behind);
     drill_pass(d, 5000);
     drill_end(d);
 }

@@ -45,7 +45,7 @@ static void command_answered(void *ctx, int status, const struct raft_config *co
     (void)config;
     (void)r;
     c->waiting--;
-    script_expect(c->d->script, status == c->expected, "a command of a transaction is answered %s", err_name(status));
+    script_expect(c->d->script, status == c->expected, "a transaction's command returns %s", err_name(status));
 }
 
 static uint64_t position_of(const char *space) {
@@ -98,7 +98,7 @@ static bool is_answered(const void *ctx) {
 }
 
 static void await_answers(struct coordinator *c) {
-    script_expect(c->d->script, drill_until(c->d, ASK_ANSWER_MS, is_answered, c), "a command is not answered");
+    script_expect(c->d->script, drill_until(c->d, ASK_ANSWER_MS, is_answered, c), "a command gets no response");
 }
 
 static void prepare(struct coordinator *c, uint64_t number, uint32_t part, struct space_step step) {
@@ -211,7 +211,8 @@ void scenario_intent_abandoned(struct script *s) {
     drill_pass(c->d, 1400 + 1000);
     for (size_t i = 0; i < count; i++) {
         const struct question *q = ask_keys(c->d, 2, spaces[i], 0);
-        script_expect(s, question_over(q, 100) && q->status == ERR_NOT_FOUND, "abandoned transactions are still there");
+        script_expect(s, question_over(q, 100) && q->status == ERR_NOT_FOUND,
+                      "abandoned transactions are not cleaned up");
     }
     drill_end(c->d);
 }

@@ -139,7 +139,7 @@ static void forge_claim(struct job_drill *j) {
     struct identity stranger;
     CHECK(identity_from_seed((const uint8_t[IDENTITY_SEED_SIZE]){1}, &stranger) == 0);
     script_arose(j->script, job_drill_run(j, sim_pool_submit(&j->pool, job_drill_client(j), job, &stranger)) == 0,
-                 "a stranger submits");
+                 "an untrusted key submits a job");
     expect_refusal(j, job, 0, "does not trust");
     const struct jobs_member *m = jobs_find_member(j->view, "a1");
     const struct jobs_task_record claim = {.phase = JOBS_RUNNING,

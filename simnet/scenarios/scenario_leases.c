@@ -33,7 +33,7 @@ void scenario_lease_flapping(struct script *s) {
         drill_isolate(d, leader, true);
         drill_pass(d, 4000);
         drill_isolate(d, leader, false);
-        script_expect(s, renew(d, drill_other(d, leader, 0), lease) == 0, "a lease that is renewed ends");
+        script_expect(s, renew(d, drill_other(d, leader, 0), lease) == 0, "a renewed lease expires");
     }
     for (int i = 0; i < 6; i++) {
         uint32_t leader = leader_of(d);
@@ -41,7 +41,7 @@ void scenario_lease_flapping(struct script *s) {
         drill_pass(d, 4000);
         drill_isolate(d, leader, false);
     }
-    script_expect(s, renew(d, 1, lease) == ERR_EXPIRED, "a lease that nobody renews outlives its time by leaders");
+    script_expect(s, renew(d, 1, lease) == ERR_EXPIRED, "leader changes keep an abandoned lease alive");
     drill_end(d);
 }
 
@@ -62,7 +62,7 @@ void scenario_lease_restarts(struct script *s) {
     }
     drill_pass(d, 3000);
     for (int i = 0; i < 4; i++) {
-        script_expect(s, renew(d, 1, lease) == 0, "a lease ends with its time as a clock has it");
+        script_expect(s, renew(d, 1, lease) == 0, "a wall clock step expires a lease");
         drill_pass(d, 2000);
     }
     drill_end(d);
@@ -89,7 +89,8 @@ void scenario_lease_guessed(struct script *s) {
     leader = leader_of(d);
     drill_isolate(d, leader, true);
     drill_pass(d, 2000);
-    script_expect(s, renew(d, drill_other(d, leader, 0), lease) == 0, "a lease ends by what another leader guessed");
+    script_expect(s, renew(d, drill_other(d, leader, 0), lease) == 0,
+                  "a lease expires by an earlier leader's estimate of the time");
     drill_isolate(d, leader, false);
     drill_end(d);
 }
@@ -106,12 +107,12 @@ void scenario_lease_ended_late(struct script *s) {
     drill_isolate(d, leader, true); /* Just before it expires the lease. */
     for (int i = 0; i < 8; i++) {
         drill_pass(d, 900);
-        script_expect(s, renew(d, other, lease) == 0, "a lease ends with its leader");
+        script_expect(s, renew(d, other, lease) == 0, "a lease expires when its leader is lost");
     }
     drill_isolate(d, leader, false);
     for (int i = 0; i < 12; i++) {
         drill_pass(d, 900);
-        script_expect(s, renew(d, other, lease) == 0, "a leader that is none any more ends a lease");
+        script_expect(s, renew(d, other, lease) == 0, "a deposed leader expires a lease");
     }
     drill_end(d);
 }
@@ -131,7 +132,7 @@ void scenario_lease_renewed_late(struct script *s) {
         int status = question_status(q);
         drill_pass(d, 500);
         lost = lost || status == ERR_EXPIRED;
-        script_expect(s, status != 0 || renew(d, 1, lease) == 0, "a lease ends after it was renewed");
+        script_expect(s, status != 0 || renew(d, 1, lease) == 0, "a lease expires after a successful renewal");
     }
     script_arose(s, lost, "a renewal comes too late");
     drill_end(d);
@@ -169,13 +170,13 @@ static void renew_after_doubt(struct drill *d) {
     drill_pause_one(d, second, 21000);
     drill_pause_one(d, drill_other(d, first, second), 21000);
     drill_pass(d, 21050);
-    script_expect(s, renew(d, second, lease) == 0, "a lease ends after half of its time");
+    script_expect(s, renew(d, second, lease) == 0, "a lease expires after half of its time");
     drill_start(d, first);
     (void)ask_put(d, second, SPACE, "other", "1"); /* Gives the restarted node the group's time. */
     drill_pass(d, 3000);
     drill_isolate(d, second, true);
     drill_pass(d, 30000);
-    script_expect(s, renew(d, first, lease) == 0, "a lease ends by a doubt from before its renewal");
+    script_expect(s, renew(d, first, lease) == 0, "a lease expires by a doubt from before its renewal");
     drill_isolate(d, second, false);
     drill_pass(d, 15000);
 }
@@ -197,7 +198,7 @@ static void outlive(struct script *s, void (*happens)(struct drill *d, uint32_t 
     happens(d, leader);
     for (int i = 0; i < 20; i++) {
         drill_pass(d, 1000);
-        script_expect(s, renew(d, other, lease) == 0, "a lease that is renewed ends");
+        script_expect(s, renew(d, other, lease) == 0, "a renewed lease expires");
     }
     drill_pass(d, 10000);
     script_expect(s, renew(d, other, lease) == ERR_EXPIRED, "a lease outlives twice its time");
@@ -244,7 +245,7 @@ void scenario_lease_kept_alive(struct script *s) {
         const struct question *none = ask_renewal(d, 1, SPACE, second + 1);
         const struct question *b = ask_renewal(d, 1, SPACE, second);
         drill_pause_one(d, 1, 10);
-        script_expect(s, question_status(a) == 0 && question_status(b) == 0, "a lease ends before its time");
+        script_expect(s, question_status(a) == 0 && question_status(b) == 0, "a lease expires early");
         script_expect(s, question_status(none) == ERR_EXPIRED, "a lease that was never granted is renewed");
     }
     /* One entry may come from the periodic comparison of the replicas. */
@@ -261,7 +262,8 @@ void scenario_lease_detached(struct script *s) {
     (void)question_done(ask_steps(d, 1, SPACE, 0, detach, 2));
     drill_pass(d, 3000);
     question_tells(ask_keys(d, 1, SPACE, 0), "a=2 b=2 ");
-    script_expect(s, question_status(ask_step(d, 1, SPACE, attach[0])) == ERR_EXPIRED, "an ended lease takes a key");
+    script_expect(s, question_status(ask_step(d, 1, SPACE, attach[0])) == ERR_EXPIRED,
+                  "a key is attached to an expired lease");
     drill_end(d);
 }
 
@@ -277,13 +279,14 @@ void scenario_lease_mass_end(struct script *s) {
     uint64_t commit = commit_of(d);
     drill_pause(d, 6000);
     drill_pass(d, 300);
-    script_expect(s, question_over(ask_step(d, 1, SPACE, step_put("a", "1", 0)), 200), "a user waits for the ends");
+    script_expect(s, question_over(ask_step(d, 1, SPACE, step_put("a", "1", 0)), 200),
+                  "a mass expiry delays a request");
     drill_pass(d, 700);
     const struct question *q = ask_message(d, 1, &list);
     (void)question_done(q);
-    script_expect(s, q->state.leases == 0, "leases that end together take more than a second");
-    script_expect(s, q->state.late_ends == MANY, "%u ends are counted as late", (unsigned)q->state.late_ends);
-    script_expect(s, commit_of(d) <= commit + MANY / 100, "leases that end together take many entries");
+    script_expect(s, q->state.leases == 0, "a mass expiry takes more than a second");
+    script_expect(s, q->state.late_ends == MANY, "%u expiries are counted as late", (unsigned)q->state.late_ends);
+    script_expect(s, commit_of(d) <= commit + MANY / 100, "a mass expiry takes many log entries");
     drill_end(d);
 }
 
@@ -299,6 +302,6 @@ void scenario_lease_by_quorum(struct script *s) {
     drill_isolate(d, leader, true);
     script_arose(s, drill_heard(d, drill_ask(d, leader, USER_STAT, "file", 0, CLIENT_ANY), 50), "the read lease holds");
     const struct question *q = s->seed % 2 ? ask_renewal(d, leader, SPACE, lease) : ask_keys(d, leader, SPACE, 0);
-    script_expect(s, !question_over(q, 1000), "the read lease answers what a lock depends on");
+    script_expect(s, !question_over(q, 1000), "the read lease serves a request on which a lock depends");
     drill_end(d);
 }

@@ -36,7 +36,7 @@ static void get_files(struct drill *d, uint32_t node, uint32_t count) {
         char name[USER_NAME_SIZE];
         file_name(name, i);
         int rc = drill_get(d, node, name);
-        script_expect(d->script, rc == 0, "file %" PRIu32 ", which was acknowledged, is %s at node %" PRIu32, i,
+        script_expect(d->script, rc == 0, "file %" PRIu32 ", which was acknowledged, returns %s at node %" PRIu32, i,
                       err_name(rc), node);
     }
 }
@@ -88,7 +88,7 @@ static void old_copy(struct script *s, unsigned envs, bool stopped, uint32_t wit
         file_name(name, i);
         struct drill_call *call = drill_ask(d, with, USER_GET, name, 0, CLIENT_ANY);
         bool gone = drill_heard(d, call, 3000) && call->result.status == ERR_NOT_FOUND;
-        script_expect(s, !gone, "file %" PRIu32 ", which was acknowledged, is gone with an old copy", i);
+        script_expect(s, !gone, "file %" PRIu32 ", which was acknowledged, is lost after a rollback", i);
     }
     drill_start(d, 2);
     drill_start(d, 3);
@@ -234,7 +234,8 @@ void scenario_all_old_copies(struct script *s) {
     for (uint32_t node = 1; node <= 3; node++) {
         for (uint32_t group = 0; group < ALL_GROUPS; group++) {
             script_expect(s, s->failed || drill_info(d, node, group).replica == held[node - 1][group],
-                          "node %" PRIu32 " gives up group %" PRIu32 ", which has no leader without it", node, group);
+                          "node %" PRIu32 " retires its replica of group %" PRIu32 ", which has no leader without it",
+                          node, group);
         }
     }
     put_all_back(d, last);
@@ -298,7 +299,7 @@ void scenario_old_copy_unheard(struct script *s) {
     for (uint32_t i = 0; i < FILES; i++) {
         char name[USER_NAME_SIZE];
         name_in(d, 2, i, name);
-        script_expect(s, drill_get(d, 1 + i % 5, name) == 0, "'%s', which was acknowledged, is gone", name);
+        script_expect(s, drill_get(d, 1 + i % 5, name) == 0, "'%s', which was acknowledged, is lost", name);
     }
     sim_copy_free(copy);
     drill_end(d);
@@ -352,7 +353,7 @@ static void lost_records(struct script *s, uint32_t behind, uint32_t count) {
         file_name(name, i);
         struct drill_call *call = drill_ask(d, 3, USER_GET, name, 0, CLIENT_ANY);
         bool gone = drill_heard(d, call, 3000) && call->result.status == ERR_NOT_FOUND;
-        script_expect(s, !gone, "file %" PRIu32 ", which was acknowledged, is gone with records of a journal", i);
+        script_expect(s, !gone, "file %" PRIu32 ", which was acknowledged, is lost with journal records", i);
     }
     drill_start(d, 2);
     drill_pass(d, 20000);
@@ -382,7 +383,7 @@ void scenario_journal_applied(struct script *s) {
     uint32_t before = s->failed ? 0 : (uint32_t)sim_journal_kept(drill_host(d, 1));
     put_files(d, 1, 20, FILES - 20);
     uint32_t kept = s->failed ? 1 : (uint32_t)sim_journal_kept(drill_host(d, 1));
-    script_arose(s, kept > before && before > 10, "records came before and after");
+    script_arose(s, kept > before && before > 10, "the lost record has predecessors and successors");
     drill_lose_records(d, 1, s->failed ? 0 : kept - before + 5, 1);
     drill_start(d, 1);
     drill_pass(d, 5000);
@@ -412,7 +413,7 @@ void scenario_journal_moment(struct script *s) {
             drill_start(d, 1);
             lost++;
         }
-        script_expect(s, drill_ready(d, 1, 20000), "node 1 serves after lost records");
+        script_expect(s, drill_ready(d, 1, 20000), "node 1 does not serve after losing records");
     }
     script_arose(s, lost > 20, "records of a start are lost");
     get_files(d, 1, 5);
@@ -467,7 +468,7 @@ static void note_replicas(struct drill *d, uint32_t node, uint64_t held[ALL_GROU
 static void expect_replicas(struct drill *d, uint32_t node, const uint64_t held[ALL_GROUPS], const char *why) {
     for (uint32_t group = 0; group < ALL_GROUPS; group++) {
         script_expect(d->script, d->script->failed || drill_info(d, node, group).replica == held[group],
-                      "node %" PRIu32 " gives up its replica of group %" PRIu32 ", %s", node, group, why);
+                      "node %" PRIu32 " retires its replica of group %" PRIu32 ", %s", node, group, why);
     }
 }
 
@@ -497,7 +498,7 @@ void scenario_journals_both(struct script *s) {
         drill_pass(d, 20000);
     }
     for (uint32_t node = 1; node <= 2; node++) {
-        expect_replicas(d, node, held[node - 1], "which the other has lost parts of, too");
+        expect_replicas(d, node, held[node - 1], "although the other node has lost records too");
         drill_crash(d, node, SIM_CRASH_POWER);
         drill_put_back(d, node, whole[node - 1], SIM_ENVS_ALL);
         sim_copy_free(whole[node - 1]);
@@ -540,10 +541,11 @@ void scenario_clean_life(struct script *s) {
     drill_start(d, 1);
     drill_pass(d, 5000);
     uint64_t life = s->failed ? 0 : copies_heard(&d->stage.swarm, 2, 1).life.number;
-    script_arose(s, s->failed || life > STARTS, "the old copy begins anew");
+    script_arose(s, s->failed || life > STARTS, "the old copy starts a new incarnation");
     drill_start(d, 4);
     drill_pass(d, 8000);
-    script_expect(s, s->failed || copies_heard(&d->stage.swarm, 2, 1).life.number == life, "it begins anew once more");
+    script_expect(s, s->failed || copies_heard(&d->stage.swarm, 2, 1).life.number == life,
+                  "the node recovers a second time");
     sim_copy_free(copy);
     drill_end(d);
 }
@@ -595,7 +597,7 @@ static void ask_for_names(struct drill *d, const uint32_t nodes[2], uint64_t ms,
             won[side] = calls[side][i]->done && calls[side][i]->result.status == 0;
             ret_won[side] += won[side];
         }
-        script_expect(d->script, !won[0] || !won[1], "name %" PRIu32 " is won on both sides of a cut", i);
+        script_expect(d->script, !won[0] || !won[1], "name %" PRIu32 " is created on both sides of a partition", i);
     }
 }
 
@@ -608,7 +610,7 @@ void scenario_twin_cut(struct script *s) {
     script_arose(s, won[0] > 0, "the original and its neighbour are a majority");
     cut_halves(d, false);
     drill_pass(d, 20000);
-    script_expect(s, drill_ousted(d, TWIN) && !drill_ousted(d, 1), "the copy goes on, or the original does not");
+    script_expect(s, drill_ousted(d, TWIN) && !drill_ousted(d, 1), "the clone keeps running, or the original exits");
     sim_copy_free(copy);
     drill_end(d);
 }
@@ -620,7 +622,8 @@ void scenario_twin_called_back(struct script *s) {
     drill_pass(d, 10000);
     cut_halves(d, false);
     drill_pass(d, 90000);
-    script_expect(s, drill_ousted(d, TWIN) != drill_ousted(d, 1), "both go on, or neither does");
+    script_expect(s, drill_ousted(d, TWIN) != drill_ousted(d, 1),
+                  "both the clone and the original run, or neither does");
     sim_copy_free(copy);
     drill_end(d);
 }
@@ -642,7 +645,8 @@ void scenario_twin_met(struct script *s) {
     script_expect(s, !drill_ousted(d, 1), "the original exits while its arcs have no leader without it");
     cut_halves(d, false);
     drill_pass(d, 20000);
-    script_expect(s, drill_ousted(d, TWIN) != drill_ousted(d, 1), "both go on, or neither does");
+    script_expect(s, drill_ousted(d, TWIN) != drill_ousted(d, 1),
+                  "both the clone and the original run, or neither does");
     get_files(d, 2, 5);
     sim_copy_free(copy);
     drill_end(d);
@@ -700,8 +704,8 @@ void scenario_twin_late(struct script *s) {
     drill_pass(d, 3000);
     put_files(d, 1, 5, 5);
     drill_pass(d, 10000);
-    script_expect(s, drill_ousted(d, TWIN) && !drill_ousted(d, 3), "a copy runs beside its original");
-    script_expect(s, replica_of(d, 3, group) == before, "an original is made anew because of a copy");
+    script_expect(s, drill_ousted(d, TWIN) && !drill_ousted(d, 3), "a clone keeps running beside its original");
+    script_expect(s, replica_of(d, 3, group) == before, "a clone causes the original's replica to be rebuilt");
     put_files(d, 3, 10, 5);
     sim_copy_free(copy);
     drill_end(d);
@@ -723,7 +727,7 @@ void scenario_old_copy_doubted(struct script *s) {
     drill_put_back(d, 1, copy, SIM_ENVS_ALL);
     drill_start(d, 1);
     drill_pass(d, 20000);
-    script_expect(s, !drill_ousted(d, 1), "a node ends for what it was a moment ago");
+    script_expect(s, !drill_ousted(d, 1), "a node exits as a clone of its previous incarnation");
     get_files(d, 1, 10);
     sim_copy_free(copy);
     drill_end(d);
@@ -746,7 +750,7 @@ void scenario_twin_of_lossy(struct script *s) {
     drill_pass(d, 5000);
     drill_isolate(d, 3, false);
     drill_pass(d, 30000);
-    script_expect(s, drill_ousted(d, 3) && !drill_ousted(d, TWIN), "an original that nobody hears any more stays");
+    script_expect(s, drill_ousted(d, 3) && !drill_ousted(d, TWIN), "a superseded original keeps running");
     get_files(d, 2, FILES);
     sim_copy_free(copy);
     drill_end(d);
@@ -769,9 +773,9 @@ void scenario_moved(struct script *s) {
         drill_pass(d, 4000);
     }
     struct drill_call *call = drill_ask(d, 1, USER_PUT, "alone", 100, CLIENT_ANY);
-    script_expect(s, !drill_heard(d, call, 5000), "a copy acts before the others have noted it");
+    script_expect(s, !drill_heard(d, call, 5000), "a copy acts before its peers have confirmed it");
     drill_start(d, 3);
-    script_expect(s, drill_heard(d, call, 20000), "a copy does not go on when the others have noted it");
+    script_expect(s, drill_heard(d, call, 20000), "a copy stays passive after its peers have confirmed it");
     put_files(d, 2, 5, 5);
     for (uint32_t node = 1; node <= 3; node++) {
         drill_crash(d, node, SIM_CRASH_PROCESS);
@@ -784,7 +788,7 @@ void scenario_moved(struct script *s) {
     drill_pass(d, 10000);
     get_files(d, 3, 10);
     for (uint32_t node = 1; node <= 3; node++) {
-        script_expect(s, replica_of(d, node, group) == before[node - 1], "a copy that lacks nothing is made anew");
+        script_expect(s, replica_of(d, node, group) == before[node - 1], "a complete copy is rebuilt");
     }
     drill_end(d);
 }
@@ -803,7 +807,7 @@ void scenario_moved_held_up(struct script *s) {
     drill_pause_one(d, 1, 5000);
     drill_pause_one(d, 3, 5000);
     drill_pass(d, 20000);
-    script_expect(s, !drill_ousted(d, 2), "a node ends for what it was before the others were held up");
+    script_expect(s, !drill_ousted(d, 2), "a node exits as a clone after its peers were paused");
     get_files(d, 2, 5);
     drill_end(d);
 }
@@ -832,7 +836,7 @@ void scenario_moved_paused(struct script *s) {
     drill_pass(d, 150);
     drill_pause(d, 8000);
     drill_pass(d, 20000);
-    script_expect(s, s->failed || speaking(d, 2) > 0, "a node is silent after it was moved and paused");
+    script_expect(s, s->failed || speaking(d, 2) > 0, "a node stays passive after it was moved and paused");
     get_files(d, 2, 5);
     drill_end(d);
 }
@@ -859,6 +863,6 @@ void scenario_moved_doubted(struct script *s) {
     }
     drill_pass(d, 30000);
     script_arose(s, before > 0, "node 2 holds replicas");
-    script_expect(s, s->failed || speaking(d, 2) > 0, "a node is silent for good because of one that is lost");
+    script_expect(s, s->failed || speaking(d, 2) > 0, "a failed peer's report keeps a node passive forever");
     drill_end(d);
 }

@@ -34,14 +34,14 @@ static void note_terms(struct drill *d, struct terms *out) {
 static void one_sided(struct script *s, bool hears, const char *what) {
     struct drill *d = drill_new(s, &three);
     uint32_t group = drill_group(d, "a"), leader = drill_leader(d, group), other = drill_other(d, leader, 0);
-    script_expect(s, drill_put(d, other, "a", 100) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, other, "a", 100) == 0, "a put fails without faults");
     for (uint32_t node = 1; node <= 3; node++) {
         drill_block(d, hears ? leader : node, hears ? node : leader, true);
     }
     uint32_t next = drill_other_leader(d, group, leader, SOON_MS);
     script_expect(s, next != 0, "a leader that %s keeps its leadership", what);
     drill_pass(d, 5000);
-    script_expect(s, !drill_info(d, leader, group).leading, "a leader that %s still takes itself for it", what);
+    script_expect(s, !drill_info(d, leader, group).leading, "a leader that %s does not step down", what);
     struct drill_call *call = drill_ask(d, other, USER_PUT, "a", 100, CLIENT_ANY);
     script_expect(s, drill_heard(d, call, SOON_MS) && call->result.status == 0,
                   "nothing can be stored while one node %s", what);
@@ -56,7 +56,7 @@ static void one_sided(struct script *s, bool hears, const char *what) {
 }
 
 void scenario_deaf_leader(struct script *s) {
-    one_sided(s, false, "hears nobody");
+    one_sided(s, false, "receives no messages");
 }
 
 /* Returns whether node 1 considers node 2 unreachable. */
@@ -73,15 +73,16 @@ static bool is_given_up(const void *ctx) {
 void scenario_deaf_member(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 1});
     drill_pass(d, 5000);
-    script_arose(s, !is_given_up(d), "the first hears the second");
+    script_arose(s, !is_given_up(d), "node 1 reaches node 2");
     drill_block(d, 1, 2, true);
-    script_expect(s, drill_until(d, GIVEN_UP_MS, is_given_up, d), "one that hears nothing is told things for long");
+    script_expect(s, drill_until(d, GIVEN_UP_MS, is_given_up, d),
+                  "a node that receives nothing counts as reachable for too long");
     drill_block(d, 1, 2, false);
     drill_end(d);
 }
 
 void scenario_mute_leader(struct script *s) {
-    one_sided(s, true, "is heard by nobody");
+    one_sided(s, true, "cannot send");
 }
 
 /* ---- a bridge ---------------------------------------------------------------------------------------------------- */
@@ -100,14 +101,14 @@ void scenario_bridge_three(struct script *s) {
     script_arose(s, s->failed || drill_info(d, apart, group).here, "a follower without its leader");
     uint32_t kept = drill_other_leader(d, group, 0, SOON_MS);
     script_tell(s, "node %" PRIu32 " leads in term %" PRIu64, kept, term);
-    script_expect(s, kept != 0, "nobody leads, although the bridge hears everybody");
+    script_expect(s, kept != 0, "there is no leader, although the bridge reaches both nodes");
     for (int i = 0; i < 10; i++) {
         script_expect(s, drill_put(d, bridge, "a", 100) == 0, "a put at the bridge fails");
         drill_pass(d, 3000);
     }
     script_expect(s, drill_term(d, group) == term,
-                  "a follower that hears no leader unseats it: term %" PRIu64 " after %" PRIu64, drill_term(d, group),
-                  term);
+                  "a follower that cannot reach the leader deposes it: term %" PRIu64 " after %" PRIu64,
+                  drill_term(d, group), term);
     drill_end(d);
 }
 
@@ -124,7 +125,7 @@ void scenario_bridge_five(struct script *s) {
     note_terms(d, &before);
     uint64_t answered = d->stage.history.answered;
     drill_pass(d, 60000);
-    script_arose(s, d->stage.history.answered > answered, "the bridge keeps the swarm at work");
+    script_arose(s, d->stage.history.answered > answered, "requests complete through the bridge");
     uint64_t elections = 0;
     for (uint32_t group = 0; group < group_count(d); group++) {
         elections += drill_term(d, group) - before.of[group];
@@ -185,22 +186,22 @@ void scenario_distant(struct script *s) {
     uint32_t wrong = 0;
     drill_pass(d, DISTANT_MS);
     uint32_t apart = count_apart(d, &wrong);
-    script_expect(s, wrong == 0, "%" PRIu32 " connections are missing, or there for nothing", wrong);
-    script_arose(s, apart > 0, "some do not need each other");
+    script_expect(s, wrong == 0, "%" PRIu32 " connections are missing or unnecessary", wrong);
+    script_arose(s, apart > 0, "some connections are pruned");
     for (uint32_t node = 1; node <= DISTANT_NODES; node++) {
         uint32_t before = count_apart(d, &wrong);
         script_expect(s, drill_put(d, node, "a", 100) == 0, "a put at node %" PRIu32 " fails", node);
         drill_pass(d, 1000);
-        script_expect(s, count_apart(d, &wrong) + PAIRS_ASKED >= before, "a put at node %" PRIu32 " connects all",
-                      node);
+        script_expect(s, count_apart(d, &wrong) + PAIRS_ASKED >= before,
+                      "a put at node %" PRIu32 " opens too many connections", node);
     }
     drill_pass(d, DISTANT_MS);
-    script_expect(s, count_apart(d, &wrong) == apart && wrong == 0, "what was asked once stays connected");
+    script_expect(s, count_apart(d, &wrong) == apart && wrong == 0, "a connection for one request is never pruned");
     drill_crash(d, DISTANT_NODES, SIM_CRASH_POWER);
-    script_expect(s, drill_until(d, MISSED_MS, is_missed_by_all, d), "one that ended is not missed by all");
+    script_expect(s, drill_until(d, MISSED_MS, is_missed_by_all, d), "some members do not detect a failure");
     drill_start(d, DISTANT_NODES);
     drill_pass(d, DISTANT_MS);
-    script_expect(s, count_apart(d, &wrong) == apart && wrong == 0, "after a failure all stay connected");
+    script_expect(s, count_apart(d, &wrong) == apart && wrong == 0, "connections are not pruned after a failure");
     drill_end(d);
 }
 
@@ -216,20 +217,21 @@ void scenario_distant_twin(struct script *s) {
            (drill_info(d, original, GROUPS_ROOT).here || !drill_info(d, original, group).here)) {
         original++;
     }
-    script_arose(s, s->failed || drill_info(d, original, group).here, "one outside the root group serves an arc");
+    script_arose(s, s->failed || drill_info(d, original, group).here, "a node outside the root group serves an arc");
     drill_pass(d, DISTANT_MS);
     struct sim_copy *copy = drill_copy(d, original);
     uint32_t wrong = 0;
-    script_arose(s, count_apart(d, &wrong) > 0, "some do not need each other");
+    script_arose(s, count_apart(d, &wrong) > 0, "some connections are pruned");
     uint64_t replica = drill_info(d, original, group).replica;
     drill_twin(d, twin, original, copy);
     drill_pass(d, 10000);
-    script_expect(s, drill_ousted(d, twin) && !drill_ousted(d, original), "a copy runs beside its original");
+    script_expect(s, drill_ousted(d, twin) && !drill_ousted(d, original), "a clone keeps running beside its original");
     for (uint32_t node = 1; node <= DISTANT_NODES; node++) {
         script_expect(s, drill_put(d, node, "a", 100) == 0, "a put at node %" PRIu32 " fails", node);
     }
     drill_pass(d, DISTANT_MS);
-    script_expect(s, drill_info(d, original, group).replica == replica, "an original is made anew because of a copy");
+    script_expect(s, drill_info(d, original, group).replica == replica,
+                  "a clone causes the original's replica to be rebuilt");
     sim_copy_free(copy);
     drill_end(d);
 }
@@ -257,12 +259,12 @@ static void apart(struct script *s, bool hears) {
         led += leader == 1 || leader == 2;
         struct drill_call *put = drill_ask(d, 5, USER_PUT, name, i % 4 == 0 ? 300000 : 100, CLIENT_ANY);
         script_expect(s, drill_heard(d, put, APART_MS) && put->result.status == 0,
-                      "a node that cannot reach node %" PRIu32 " cannot store what that leads", leader);
+                      "a node that cannot reach node %" PRIu32 " cannot write to the groups that it leads", leader);
         struct drill_call *get = drill_ask(d, 5, USER_GET, name, 0, CLIENT_ANY);
         script_expect(s, drill_heard(d, get, APART_MS) && get->result.status == 0,
-                      "a node that cannot reach node %" PRIu32 " cannot read what that leads", leader);
+                      "a node that cannot reach node %" PRIu32 " cannot read from the groups that it leads", leader);
     }
-    script_arose(s, s->failed || led > 0, "a name whose leader the asker does not hear");
+    script_arose(s, s->failed || led > 0, "a name's leader is unreachable from the client's node");
     drill_end(d);
 }
 
@@ -280,7 +282,7 @@ void scenario_flapping(struct script *s) {
     struct drill *d = drill_new(s, &three);
     uint32_t group = drill_group(d, "a"), leader = drill_leader(d, group), flappy = drill_other(d, leader, 0);
     uint32_t still = drill_other(d, leader, flappy), heard = 0;
-    script_expect(s, drill_put(d, still, "a", 100) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, still, "a", 100) == 0, "a put fails without faults");
     uint64_t term = drill_term(d, group);
     for (int i = 0; i < 40; i++) {
         struct drill_call *call = drill_ask(d, still, USER_PUT, "a", 100, CLIENT_ANY);
@@ -288,7 +290,7 @@ void scenario_flapping(struct script *s) {
         drill_pass(d, 700 + 100 * (uint64_t)(i % 9));
         heard += call && call->done && call->result.status == 0;
     }
-    script_expect(s, heard >= 38, "a flapping link holds up %" PRIu32 " of 40 puts that need it not", 40 - heard);
+    script_expect(s, heard >= 38, "a flapping link delays %" PRIu32 " of 40 puts that do not need it", 40 - heard);
     script_expect(s, drill_term(d, group) <= term + 3, "a flapping link costs %" PRIu64 " elections",
                   drill_term(d, group) - term);
     drill_end(d);
@@ -307,12 +309,12 @@ void scenario_flapping(struct script *s) {
 void scenario_minority_hour(struct script *s) {
     struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 2});
     struct terms before;
-    script_expect(s, drill_put(d, 1, "a", 100) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "a", 100) == 0, "a put fails without faults");
     drill_isolate(d, 5, true);
     drill_pass(d, 60000);
     script_expect(s, drill_put(d, 1, "a", 200) == 0, "a majority cannot store anything");
     struct drill_call *call = drill_ask(d, 5, USER_GET, "a", 0, CLIENT_ANY);
-    script_expect(s, drill_heard(d, call, 90000) && call->result.status != 0, "an island answers a read");
+    script_expect(s, drill_heard(d, call, 90000) && call->result.status != 0, "an isolated node serves a read");
     for (int i = 0; i < 58; i++) {
         drill_pass(d, 60000);
         if (i % 10 == 0) {
@@ -323,15 +325,15 @@ void scenario_minority_hour(struct script *s) {
     note_terms(d, &before);
     for (uint32_t group = 0; group < group_count(d); group++) {
         struct groups_info info = drill_info(d, 5, group);
-        script_expect(s, s->failed || !info.leading, "an island leads group %" PRIu32, group);
+        script_expect(s, s->failed || !info.leading, "an isolated node leads group %" PRIu32, group);
         script_expect(s, s->failed || info.term <= before.of[group],
-                      "an island runs away with terms: %" PRIu64 " of group %" PRIu32, info.term, group);
+                      "an isolated node raises its term to %" PRIu64 " in group %" PRIu32, info.term, group);
     }
     drill_isolate(d, 5, false);
     drill_pass(d, 60000);
     for (uint32_t group = 0; group < group_count(d); group++) {
         script_expect(s, drill_term(d, group) <= before.of[group] + TERMS_OF_RETURN,
-                      "the return of an island costs elections");
+                      "the return of an isolated node costs elections");
     }
     drill_end(d);
 }
@@ -347,7 +349,7 @@ void scenario_join_in_partition(struct script *s) {
     drill_block(d, 4, 3, true);
     drill_block(d, 3, 4, true);
     drill_pass(d, 15000);
-    script_arose(s, s->failed || swarm_node(&d->stage.swarm, 4)->ready, "a node joins while another is cut off");
+    script_arose(s, s->failed || swarm_node(&d->stage.swarm, 4)->ready, "a node joins while another is isolated");
     drill_isolate(d, 2, true);
     drill_isolate(d, 3, false);
     drill_cut(d, 2, 3, true);
@@ -369,14 +371,13 @@ void scenario_removal_in_partition(struct script *s) {
     uint32_t number = s->failed ? 0 : swarm_node(&d->stage.swarm, gone)->number;
     drill_isolate(d, gone, true);
     drill_pass(d, 3000);
-    script_expect(s, drill_member(d, asked, CLIENT_DISMISS, number, true) == 0,
-                  "a member that is cut off cannot be dismissed");
+    script_expect(s, drill_member(d, asked, CLIENT_DISMISS, number, true) == 0, "an isolated member cannot be removed");
     drill_pass(d, 20000);
     script_arose(s, s->failed || (sim_host_up(drill_host(d, gone)) && !swarm_node(&d->stage.swarm, gone)->left),
-                 "the dismissed node does not know");
+                 "the node does not know that it is removed");
     drill_isolate(d, gone, false);
     drill_pass(d, 60000);
-    script_expect(s, s->failed || swarm_node(&d->stage.swarm, gone)->left, "a dismissed node goes on");
+    script_expect(s, s->failed || swarm_node(&d->stage.swarm, gone)->left, "a removed node keeps running");
     drill_end(d);
 }
 
@@ -391,23 +392,22 @@ void scenario_drain_in_partition(struct script *s) {
     for (int i = 0; i < 4; i++) {
         char name[USER_NAME_SIZE];
         snprintf(name, sizeof(name), "drained %d", i);
-        script_expect(s, drill_put(d, 5, name, 300000) == 0, "a put fails while all is well");
+        script_expect(s, drill_put(d, 5, name, 300000) == 0, "a put fails without faults");
     }
     const struct swarm_node *leaving = swarm_node(&d->stage.swarm, 5);
-    script_expect(s, drill_member(d, 1, CLIENT_DRAIN, leaving->number, false) == 0, "a member may not drain");
+    script_expect(s, drill_member(d, 1, CLIENT_DRAIN, leaving->number, false) == 0, "the drain is refused");
     for (int i = 0; i < 3; i++) {
         drill_isolate(d, 4, true);
         drill_pass(d, 4000);
-        script_arose(s, i > 0 || !leaving->left, "a member drains while another is cut off");
+        script_arose(s, i > 0 || !leaving->left, "a member drains while another is isolated");
         drill_isolate(d, 4, false);
         drill_pass(d, 3000);
     }
-    script_expect(s, drill_until(d, 60000, has_left, leaving), "a member that drains never gets away");
+    script_expect(s, drill_until(d, 60000, has_left, leaving), "the drain does not end");
     for (int i = 0; i < 4; i++) {
         char name[USER_NAME_SIZE];
         snprintf(name, sizeof(name), "drained %d", i);
-        script_expect(s, drill_get(d, 1 + (uint32_t)i, name) == 0,
-                      "what was stored is gone with a member that drained");
+        script_expect(s, drill_get(d, 1 + (uint32_t)i, name) == 0, "a drain loses a file");
     }
     drill_end(d);
 }

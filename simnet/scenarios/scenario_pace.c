@@ -111,7 +111,7 @@ void scenario_repair_beside_users(struct script *s) {
         }
         ask_for_a_while(d, PACE_ASK_MS, &asked);
     }
-    script_expect(s, begun(&l) <= lacking / 2, "%" PRIu32 " of %" PRIu32 " groups move at once, beside users",
-                  begun(&l), lacking);
+    script_expect(s, begun(&l) <= lacking / 2,
+                  "%" PRIu32 " of %" PRIu32 " groups move at once while clients are active", begun(&l), lacking);
     drill_end(d);
 }

@@ -32,7 +32,7 @@ static void get_files(struct drill *d, uint32_t node) {
         char name[USER_NAME_SIZE];
         file_name(name, i);
         int rc = drill_get(d, node, name);
-        script_expect(d->script, rc == 0, "file %" PRIu32 " is %s at node %" PRIu32, i, err_name(rc), node);
+        script_expect(d->script, rc == 0, "file %" PRIu32 " returns %s at node %" PRIu32, i, err_name(rc), node);
     }
 }
 
@@ -51,7 +51,7 @@ static void must_not_start(struct drill *d, uint32_t node) {
         script_expect(d->script, !node_of(d, node)->ready, "node %" PRIu32 " serves without all its parts", node);
     }
     script_expect(d->script, d->script->failed || node_of(d, node)->refused >= TRIES,
-                  "node %" PRIu32 " does not say that parts are missing", node);
+                  "node %" PRIu32 " does not report its missing parts", node);
 }
 
 static void give_back(struct drill *d, uint32_t node, const struct sim_copy *held) {
@@ -76,11 +76,11 @@ static void until_back(struct script *s, unsigned envs, bool key) {
         swarm_take_away(&d->stage.swarm, 2, envs, key);
         must_not_start(d, 2);
         get_files(d, 1);
-        script_expect(s, drill_put(d, 3, "meanwhile", CHUNKY) == 0, "the others do not go on");
+        script_expect(s, drill_put(d, 3, "meanwhile", CHUNKY) == 0, "the other nodes cannot store a file");
         give_back(d, 2, held);
-        script_expect(s, drill_ready(d, 2, 20000), "with its parts back the node does not start");
+        script_expect(s, drill_ready(d, 2, 20000), "the node does not start with its parts restored");
         get_files(d, 2);
-        script_expect(s, drill_get(d, 2, "meanwhile") == 0, "it lacks what was stored meanwhile");
+        script_expect(s, drill_get(d, 2, "meanwhile") == 0, "the node lacks a file that was stored while it was down");
     }
     sim_copy_free(held);
     drill_end(d);
@@ -204,10 +204,10 @@ void scenario_chunks_missing(struct script *s) {
         bool healthy = arcs_healthy(d, asked);
         bool missing = chunks_of(d, 1) < all;
         seen += missing;
-        script_expect(s, !healthy || !missing,
-                      "node %" PRIu32 " says that all arcs are healthy, and chunks are missing", asked);
+        script_expect(s, !healthy || !missing, "node %" PRIu32 " reports all arcs as healthy while chunks are missing",
+                      asked);
     }
-    script_arose(s, seen > 0, "chunks are missing while status is asked");
+    script_arose(s, seen > 0, "chunks are missing during a status request");
     drill_slow(d, DISK_CHUNKS, 1);
     drill_pass(d, 10000);
     script_expect(s, chunks_of(d, 1) == all, "chunks that others have are not fetched");
@@ -229,14 +229,14 @@ void scenario_chunks_back_unheard(struct script *s) {
         script_expect(s, drill_ready(d, 1, 20000), "without chunks the node does not start");
         drill_hang_one(d, 1, DISK_CHUNKS, 4000);
         drill_pass(d, 3900);
-        script_arose(s, !arcs_healthy(d, 2), "the others hear that chunks are missing");
+        script_arose(s, !arcs_healthy(d, 2), "the other nodes learn that chunks are missing");
         drill_hang_one(d, 1, DISK_LOG, 5000);
         drill_put(d, 2, "meanwhile", 100);
         drill_pass(d, 3000);
         script_arose(s, chunks_of(d, 1) >= all, "the chunks are back while the journal hangs");
     }
     drill_pass(d, 5000);
-    script_expect(s, arcs_healthy(d, 2), "that nothing is missing any more is not said");
+    script_expect(s, arcs_healthy(d, 2), "the end of the repair is not reported");
     drill_end(d);
 }
 
@@ -265,7 +265,7 @@ void scenario_chunks_never_written(struct script *s) {
     drill_pass(d, 15000);
     script_arose(s, drill_rows(d, 1, DISK_META, TABLE_REFS) == 2, "the references are there");
     for (uint32_t node = 1; node <= 3; node++) {
-        script_expect(s, arcs_healthy(d, node), "node %" PRIu32 " misses a chunk that nobody was promised", node);
+        script_expect(s, arcs_healthy(d, node), "node %" PRIu32 " counts an unacknowledged chunk as missing", node);
     }
     drill_end(d);
 }

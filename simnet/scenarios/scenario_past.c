@@ -16,8 +16,9 @@
 #define COUNTED_MS 4000 /* A cached usage count has expired after this time. */
 #define OVER_MS 130000  /* Two of the leader's scans for expired versions. */
 #define ROUNDS 6
-#define SEEN_MS 15000 /* A version that was current for this long, by any node's clock, is kept when it is replaced. \
-                       */
+#define SEEN_MS                                                                                          \
+    15000 /* A version that was current for this long, by any node's clock, is kept when it is replaced. \
+           */
 #define HEARD_MS 20000
 
 static const struct drill_options three = {.nodes = 3, .bits = 2, .settle_ms = 5000};
@@ -30,7 +31,7 @@ static const struct drill_call *put(struct drill *d, uint32_t node, const char *
 
 static void keep(struct drill *d, uint32_t versions, uint64_t lasts_ms) {
     const struct bucket_settings s = {.changed_ms = 1, .versions = versions, .lasts_ms = lasts_ms};
-    script_expect(d->script, drill_bucket(d, 1, "a", &s) == 0, "a bucket cannot have settings");
+    script_expect(d->script, drill_bucket(d, 1, "a", &s) == 0, "a bucket's settings cannot be changed");
 }
 
 static size_t rows(struct drill *d, enum disk_env env, enum txn_table table) {
@@ -56,8 +57,7 @@ void scenario_past_over(struct script *s) {
     drill_start(d, leader);
     drill_pass(d, SETTLED_MS);
     size_t past = rows(d, DISK_META, TABLE_PAST), chunks = rows(d, DISK_CHUNKS, TABLE_CHUNKS);
-    script_expect(s, past == 0 && chunks == 0, "%zu versions and %zu rows of chunks are left of what was removed", past,
-                  chunks);
+    script_expect(s, past == 0 && chunks == 0, "%zu versions and %zu chunk rows outlive their expiry", past, chunks);
     script_arose(s, kept > 0, "a file that was replaced is kept");
     drill_end(d);
 }
@@ -75,8 +75,8 @@ void scenario_past_restored(struct script *s) {
         (void)put(d, 2, "a");
         drill_start(d, 1);
         drill_pass(d, SETTLED_MS * 5);
-        script_expect(s, drill_restore(d, 1 + i % 3, first) == 0, "what was replaced cannot be restored");
-        script_expect(s, drill_get(d, 3, "a") == 0, "what was restored cannot be read");
+        script_expect(s, drill_restore(d, 1 + i % 3, first) == 0, "a replaced version cannot be restored");
+        script_expect(s, drill_get(d, 3, "a") == 0, "a restored version cannot be read");
     }
     drill_end(d);
 }
@@ -97,7 +97,7 @@ void scenario_past_no_room(struct script *s) {
         (void)put(d, 1, "a");
         (void)drill_keep(d, 2, "a");
         drill_pass(d, APPLIED_MS);
-        script_expect(s, rows(d, DISK_META, TABLE_PAST) > 0, "what was removed is not kept");
+        script_expect(s, rows(d, DISK_META, TABLE_PAST) > 0, "a removed file is not kept");
         d->stage.swarm.low_on_disk = true;
         fill(d, NO_CHUNKS);
         drill_pass(d, OVER_MS);
@@ -111,14 +111,14 @@ void scenario_past_no_room(struct script *s) {
 
 static void expect_put(struct drill *d, uint32_t node, const char *name, uint64_t size, int status) {
     int rc = drill_put(d, node, name, size);
-    script_expect(d->script, rc == status, "%s, asked of node %" PRIu32 ", is answered %s", name, node, err_name(rc));
+    script_expect(d->script, rc == status, "the put of %s at node %" PRIu32 " returns %s", name, node, err_name(rc));
 }
 
 /* Once a node knows of the quota, it must also count the files that were stored through other nodes. */
 void scenario_quota(struct script *s) {
     struct drill *d = drill_new(s, &three);
     const struct bucket_settings bounds = {.changed_ms = 1, .names_max = 3, .bytes_max = 2 * CHUNKY + 1000};
-    script_expect(s, drill_bucket(d, 2, "a", &bounds) == 0, "a bucket cannot have settings");
+    script_expect(s, drill_bucket(d, 2, "a", &bounds) == 0, "a bucket's settings cannot be changed");
     for (uint32_t node = 1; node <= three.nodes; node++) {
         expect_put(d, node, "a", CHUNKY, 0);
     }

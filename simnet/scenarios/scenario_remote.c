@@ -43,7 +43,7 @@ static struct sim_driver *remote_client(struct drill *d, const struct login *log
             params.endpoints = &login->endpoints[i];
         }
     }
-    script_arose(d->script, params.endpoints != NULL, "the ticket does not list node %" PRIu32, node);
+    script_arose(d->script, params.endpoints != NULL, "the ticket lists node %" PRIu32, node);
     return params.endpoints ? sim_driver_new(d->stage.swarm.sim, &params) : local_client(d, node);
 }
 
@@ -242,7 +242,7 @@ void scenario_remote_rights(struct script *s) {
 
     (void)stored_before(d, owner, "secret/2");
     drill_pass(d, 1000);
-    script_arose(s, stored_before(d, owner, "secret/3") > 0, "equal content is not deduplicated");
+    script_arose(s, stored_before(d, owner, "secret/3") > 0, "equal content is deduplicated");
     script_expect(s, stored_before(d, c, "app/4") == 0, "the client learns that another file has the same content");
     remove_files(d, owner, files, sizeof(files) / sizeof(files[0]));
     remove_files(d, owner, (const char *const[]){"app/2", "app/4", "secret/2", "secret/3", "shared/b/4"}, 5);
@@ -262,7 +262,7 @@ static struct client_op *open_watch(struct drill *d, struct sim_driver *c) {
     struct client_op *op = start(c, &request, NULL);
     drill_pass(d, 1000);
     (void)sim_driver_client(c);
-    script_arose(d->script, client_call_next(op, &m, NULL) == 0, "a watch has not begun");
+    script_arose(d->script, client_call_next(op, &m, NULL) == 0, "a watch has begun");
     return op;
 }
 
@@ -303,7 +303,7 @@ void scenario_remote_revoked(struct script *s) {
     }
     script_expect(s, watch_status(d, bystander, kept) == CLIENT_PENDING, "another client was disconnected too");
     script_expect(s, run(d, remote_client(d, stolen, cut), NULL, NULL)->status < 0,
-                  "the node that is cut off admits it");
+                  "the isolated node admits the revoked client");
 
     drill_isolate(d, cut, false);
     for (uint32_t node = 1; node <= NODES; node++) {

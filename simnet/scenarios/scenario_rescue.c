@@ -42,14 +42,14 @@ static void read_all(struct drill *d, uint32_t node) {
         char name[USER_NAME_SIZE];
         file_name(name, i);
         int rc = drill_get(d, node, name);
-        script_expect(d->script, rc == 0, "file %" PRIu32 " is %s at node %" PRIu32, i, err_name(rc), node);
+        script_expect(d->script, rc == 0, "file %" PRIu32 " returns %s at node %" PRIu32, i, err_name(rc), node);
     }
 }
 
 static void serves(struct drill *d, uint32_t node) {
     script_expect(d->script, drill_ready(d, node, SOON_MS), "the last node does not start alone");
     read_all(d, node);
-    script_expect(d->script, drill_put(d, node, "alone", CHUNKY) == 0, "the last node takes nothing");
+    script_expect(d->script, drill_put(d, node, "alone", CHUNKY) == 0, "the last node cannot store a file");
 }
 
 static void join_anew(struct drill *d, uint32_t node, uint32_t inviter) {
@@ -57,7 +57,7 @@ static void join_anew(struct drill *d, uint32_t node, uint32_t inviter) {
         swarm_reborn(&d->stage.swarm, node);
     }
     drill_join(d, node, inviter);
-    script_expect(d->script, drill_ready(d, node, SOON_MS), "nobody can join the swarm that was rescued");
+    script_expect(d->script, drill_ready(d, node, SOON_MS), "a node cannot join the rescued swarm");
 }
 
 void scenario_rescued(struct script *s) {
@@ -83,7 +83,7 @@ void scenario_space_rescued(struct script *s) {
     witness_give_up_missed(d->stage.swarm.witness, 2);
     drill_start_alone(d, 2);
     script_expect(s, drill_ready(d, 2, SOON_MS), "the last node does not start alone");
-    script_expect(s, ask_put(d, 2, "tokens", "c", "new") > heard, "a revision is given out again after a rescue");
+    script_expect(s, ask_put(d, 2, "tokens", "c", "new") > heard, "a revision is reused after a rescue");
     join_anew(d, 1, 2);
     join_anew(d, 3, 1);
     question_tells(ask_watch(d, 3, "tokens", "", heard), "reset a=kept c=new ");
@@ -105,7 +105,7 @@ void scenario_rescued_return(struct script *s) {
     drill_pass(d, SOON_MS);
     const struct swarm_node *old = s->failed ? NULL : swarm_node(&d->stage.swarm, 1);
     const struct drill_call *put = drill_ask(d, 1, USER_PUT, "by an old member", 100, CLIENT_ANY);
-    script_expect(s, !drill_heard(d, put, SOON_MS) || put->result.status != 0, "an old member stores something");
+    script_expect(s, !drill_heard(d, put, SOON_MS) || put->result.status != 0, "an old member acknowledges a put");
     script_expect(s, !old || (old->node && !old->left), "an old member is one of the new swarm");
     read_all(d, 3);
     drill_crash(d, 1, SIM_CRASH_POWER);
@@ -192,7 +192,7 @@ void scenario_copy_guest(struct script *s) {
         drill_new(s, &(const struct drill_options){.nodes = 2, .founders = 1, .bits = 3, .join_after_ms = 3 * SOON_MS});
     drill_invite(d, 2, 1, 0);
     drill_start(d, 2);
-    script_arose(s, drill_until(d, SOON_MS, has_guest, swarm_node(&d->stage.swarm, 1)), "a guest is admitted");
+    script_arose(s, drill_until(d, SOON_MS, has_guest, swarm_node(&d->stage.swarm, 1)), "a joining node is admitted");
     drill_crash(d, 2, SIM_CRASH_POWER);
     drill_pass(d, 1000);
     drill_crash(d, 1, SIM_CRASH_PROCESS);

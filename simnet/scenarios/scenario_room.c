@@ -33,7 +33,7 @@ static void fill_all(struct drill *d, uint64_t left_bytes) {
 
 static void expect_all_up(struct script *s, struct drill *d) {
     for (uint32_t node = 1; node <= d->stage.swarm.count; node++) {
-        script_expect(s, s->failed || sim_host_up(drill_host(d, node)), "node %" PRIu32 " ended", node);
+        script_expect(s, s->failed || sim_host_up(drill_host(d, node)), "node %" PRIu32 " has exited", node);
     }
 }
 
@@ -41,7 +41,7 @@ static int remove_one(struct drill *d, uint32_t node, const char *name) {
     struct script *s = d->script;
     struct drill_call *call = drill_ask(d, node, USER_REMOVE, name, 0, CLIENT_ANY);
     bool heard = drill_heard(d, call, 60000);
-    script_expect(s, heard, "a removal from full disks is never answered");
+    script_expect(s, heard, "a removal from full disks gets no response");
     return heard ? call->result.status : 0;
 }
 
@@ -54,12 +54,13 @@ static const struct user_result *status_of(struct drill *d, uint32_t node) {
 
 void scenario_disk_full(struct script *s) {
     struct drill *d = drill_new(s, &three);
-    script_expect(s, drill_put(d, 1, "kept", CHUNKY) == 0, "a put fails while there is room");
-    script_expect(s, drill_put(d, 1, "removed", CHUNKY) == 0, "a put fails while there is room");
+    script_expect(s, drill_put(d, 1, "kept", CHUNKY) == 0, "a put fails while there is free space");
+    script_expect(s, drill_put(d, 1, "removed", CHUNKY) == 0, "a put fails while there is free space");
     fill_all(d, NO_CHUNKS);
     int rc = drill_put(d, 2, "more", CHUNKY);
-    script_expect(s, rc == ERR_NO_SPACE, "a full disk is called %s", err_name(rc));
-    script_expect(s, drill_put(d, 2, "small", SMALL) == 0, "what chunks leave free is not there for names");
+    script_expect(s, rc == ERR_NO_SPACE, "a write to full disks returns %s", err_name(rc));
+    script_expect(s, drill_put(d, 2, "small", SMALL) == 0,
+                  "an inline file is refused although only chunks have no space");
     script_expect(s, drill_get(d, 3, "kept") == 0, "full disks cannot be read");
     script_expect(s, remove_one(d, 2, "removed") == 0, "nothing can be removed from full disks");
     const struct user_result *seen = status_of(d, 3);
@@ -68,31 +69,31 @@ void scenario_disk_full(struct script *s) {
     expect_all_up(s, d);
     fill_all(d, SIM_DISK_EMPTY);
     drill_pass(d, SOON_MS);
-    script_expect(s, drill_put(d, 2, "more", CHUNKY) == 0, "a put fails although there is room again");
+    script_expect(s, drill_put(d, 2, "more", CHUNKY) == 0, "a put fails although there is free space again");
     drill_end(d);
 }
 
 /* The remaining space is reserved for removals. */
 void scenario_disk_full_names(struct script *s) {
     struct drill *d = drill_new(s, &three);
-    script_expect(s, drill_put(d, 1, "removed", SMALL) == 0, "a put fails while there is room");
+    script_expect(s, drill_put(d, 1, "removed", SMALL) == 0, "a put fails while there is free space");
     fill_all(d, NO_NAMES);
     int rc = drill_put(d, 2, "more", SMALL);
-    script_expect(s, rc == ERR_NO_SPACE, "a full disk is called %s", err_name(rc));
+    script_expect(s, rc == ERR_NO_SPACE, "a write to full disks returns %s", err_name(rc));
     script_expect(s, remove_one(d, 3, "removed") == 0, "nothing can be removed from full disks");
     expect_all_up(s, d);
     fill_all(d, SIM_DISK_EMPTY);
-    script_expect(s, drill_put(d, 2, "more", SMALL) == 0, "a put fails although there is room again");
+    script_expect(s, drill_put(d, 2, "more", SMALL) == 0, "a put fails although there is free space again");
     drill_end(d);
 }
 
 /* At the last level even removals are refused, because a logged entry needs space to be applied. */
 void scenario_disk_full_logs(struct script *s) {
     struct drill *d = drill_new(s, &three);
-    script_expect(s, drill_put(d, 1, "kept", SMALL) == 0, "a put fails while there is room");
+    script_expect(s, drill_put(d, 1, "kept", SMALL) == 0, "a put fails while there is free space");
     fill_all(d, NO_LOGS);
     int rc = remove_one(d, 2, "kept");
-    script_expect(s, rc == ERR_NO_SPACE, "a full disk is called %s", err_name(rc));
+    script_expect(s, rc == ERR_NO_SPACE, "a write to full disks returns %s", err_name(rc));
     script_expect(s, drill_get(d, 3, "kept") == 0, "full disks cannot be read");
     expect_all_up(s, d);
     for (uint32_t node = 1; node <= 3; node++) {
@@ -103,7 +104,7 @@ void scenario_disk_full_logs(struct script *s) {
     script_expect(s, drill_get(d, 3, "kept") == 0, "nodes do not start again on full disks");
     expect_all_up(s, d);
     fill_all(d, SIM_DISK_EMPTY);
-    script_expect(s, remove_one(d, 2, "kept") == 0, "a removal fails although there is room again");
+    script_expect(s, remove_one(d, 2, "kept") == 0, "a removal fails although there is free space again");
     drill_end(d);
 }
 
@@ -118,7 +119,7 @@ void scenario_disk_full_last_byte(struct script *s) {
         drill_start(d, node);
     }
     drill_pass(d, 2 * SOON_MS);
-    script_arose(s, s->failed || sim_disk_paused(drill_host(d, 1)), "no write waits for space");
+    script_arose(s, s->failed || sim_disk_paused(drill_host(d, 1)), "a write waits for space");
     expect_all_up(s, d);
     fill_all(d, SIM_DISK_EMPTY);
     drill_pass(d, SOON_MS);
@@ -138,25 +139,26 @@ void scenario_disk_full_follower(struct script *s) {
     d->stage.swarm.low_on_disk = true;
     sim_disk_fill(drill_host(d, full), NO_CHUNKS);
     drill_pass(d, 3000);
-    script_expect(s, status_of(d, leader)->arcs_healthy == 0, "arcs with a disk without room for chunks are healthy");
+    script_expect(s, status_of(d, leader)->arcs_healthy == 0,
+                  "arcs count as healthy although a disk has no space for chunks");
     sim_disk_fill(drill_host(d, full), NO_NAMES);
     for (int i = 0; i < 20; i++) {
         snprintf(name, sizeof(name), "file %d", i);
         int rc = drill_put(d, leader, name, i % 2 == 0 ? CHUNKY : SMALL);
-        script_expect(s, rc == 0, "two of three with room are not enough: %s", err_name(rc));
+        script_expect(s, rc == 0, "a put fails although two of three disks have space: %s", err_name(rc));
     }
     drill_pass(d, 15000);
     for (int i = 0; i < 20; i++) {
         snprintf(name, sizeof(name), "file %d", i);
-        script_expect(s, drill_leader(d, drill_group(d, name)) != full, "what the full one gave up is led by it again");
+        script_expect(s, drill_leader(d, drill_group(d, name)) != full, "the full node leads a group again");
     }
     sim_disk_fill(drill_host(d, full), NO_LOGS);
-    script_expect(s, drill_put(d, leader, "a", SMALL) == 0, "two of three with room are not enough");
-    script_expect(s, drill_put(d, full, "through", CHUNKY) == 0, "nothing can be stored through a node without room");
-    script_expect(s, drill_get(d, full, "a") == 0, "what two of three have cannot be read through the third");
+    script_expect(s, drill_put(d, leader, "a", SMALL) == 0, "a put fails although two of three disks have space");
+    script_expect(s, drill_put(d, full, "through", CHUNKY) == 0, "a put through the full node fails");
+    script_expect(s, drill_get(d, full, "a") == 0, "a get through the full node fails");
     drill_pass(d, 3000);
     struct groups_info lags = drill_info(d, full, group), leads = drill_info(d, leader, group);
-    script_arose(s, lags.commit < leads.commit, "the log of the full one stopped");
+    script_arose(s, lags.commit < leads.commit, "the full node's log stops");
     const struct user_result *seen = status_of(d, leader);
     script_expect(s, seen->members_full == 1, "%" PRIu32 " full disks are seen, not one", seen->members_full);
     script_expect(s, seen->arcs_healthy == 0, "%" PRIu32 " arcs with a full disk count as healthy", seen->arcs_healthy);
@@ -174,7 +176,7 @@ static int fill_by_puts(struct drill *d, const char *prefix, uint64_t size, int 
         rc = drill_put(d, 1 + (uint32_t)stored % 3, name, size);
         stored += rc == 0;
     }
-    script_expect(d->script, rc == ERR_NO_SPACE, "after %d files a disk that was filled is called %s", stored,
+    script_expect(d->script, rc == ERR_NO_SPACE, "after %d files, a put to the filled disks returns %s", stored,
                   err_name(rc));
     return stored;
 }
@@ -192,7 +194,7 @@ static void expect_all_stored(struct drill *d, const char *prefix, int count) {
     char name[USER_NAME_SIZE];
     for (int i = 0; i < count; i++) {
         snprintf(name, sizeof(name), "%s %d", prefix, i);
-        script_expect(d->script, drill_get(d, 3, name) == 0, "what was stored on a disk that filled up is gone");
+        script_expect(d->script, drill_get(d, 3, name) == 0, "a file is lost when the disks fill up");
     }
 }
 
@@ -201,17 +203,17 @@ void scenario_disk_filled(struct script *s) {
     struct drill *d = drill_new(s, &three);
     fill_all(d, 256 * MIB + 12 * MIB);
     int large = fill_by_puts(d, "large", 2 * MIB, FILES_MAX);
-    script_arose(s, s->failed || large >= 3, "only %d files found room", large);
+    script_arose(s, s->failed || large >= 3, "at least 3 files fit; %d did", large);
     expect_all_stored(d, "large", large);
     remove_all(d, "large", large - 1);
     drill_pass(d, 3 * SOON_MS);
     uint64_t before = sim_disk_free_bytes(drill_host(d, 1));
-    script_expect(s, drill_put(d, 1, "again", 2 * MIB) == 0, "what was removed makes no room");
+    script_expect(s, drill_put(d, 1, "again", 2 * MIB) == 0, "removals free no space");
     script_arose(s, s->failed || sim_disk_free_bytes(drill_host(d, 1)) >= before - MIB,
-                 "it was in place of the others");
+                 "a put reuses the space of removed files");
     fill_all(d, 96 * MIB + 2 * MIB);
     int small = fill_by_puts(d, "small", 32000, 4 * FILES_MAX);
-    script_arose(s, s->failed || small >= 3, "only %d names found room", small);
+    script_arose(s, s->failed || small >= 3, "at least 3 names fit; %d did", small);
     expect_all_stored(d, "small", small);
     remove_all(d, "small", small);
     expect_all_up(s, d);
@@ -226,7 +228,7 @@ void scenario_capacity_used(struct script *s) {
         sim_disk_allow(drill_host(d, node), 24 * MIB);
     }
     int large = fill_by_puts(d, "large", 2 * MIB, FILES_MAX);
-    script_arose(s, s->failed || large >= 3, "only %d files found room", large);
+    script_arose(s, s->failed || large >= 3, "at least 3 files fit; %d did", large);
     int small = fill_by_puts(d, "small", 32000, 4 * FILES_MAX);
     expect_all_stored(d, "large", large);
     expect_all_stored(d, "small", small);
@@ -236,7 +238,7 @@ void scenario_capacity_used(struct script *s) {
     remove_all(d, "small", small);
     remove_all(d, "large", large);
     drill_pass(d, 3 * SOON_MS);
-    script_expect(s, drill_put(d, 1, "again", 2 * MIB) == 0, "what was removed makes no room");
+    script_expect(s, drill_put(d, 1, "again", 2 * MIB) == 0, "removals free no space");
     expect_all_up(s, d);
     drill_end(d);
 }
@@ -250,7 +252,7 @@ void scenario_chunks_scattered(struct script *s) {
     char name[USER_NAME_SIZE];
     for (int i = 0; i < 4; i++) {
         snprintf(name, sizeof(name), "early %d", i);
-        script_expect(s, drill_put(d, 1, name, MIB) == 0, "a put fails while there is room");
+        script_expect(s, drill_put(d, 1, name, MIB) == 0, "a put fails while there is free space");
     }
     remove_all(d, "early", 2);
     drill_pass(d, 3 * SOON_MS);
@@ -260,9 +262,10 @@ void scenario_chunks_scattered(struct script *s) {
     }
     uint64_t before = sim_disk_free_bytes(drill_host(d, 1));
     int large = fill_by_puts(d, "large", MIB, FILES_MAX);
-    script_arose(s, s->failed || sim_disk_free_bytes(drill_host(d, 1)) + MIB <= before, "no file grew");
+    script_arose(s, s->failed || sim_disk_free_bytes(drill_host(d, 1)) + MIB <= before, "a store's file grows");
     expect_all_stored(d, "large", large);
-    script_expect(s, drill_put(d, 2, "small", SMALL) == 0, "what chunks leave free is not there for names");
+    script_expect(s, drill_put(d, 2, "small", SMALL) == 0,
+                  "an inline file is refused although only chunks have no space");
     expect_all_up(s, d);
     drill_end(d);
 }
@@ -275,11 +278,11 @@ void scenario_address_space_used(struct script *s) {
         sim_disk_map(drill_host(d, node), 32 * MIB);
     }
     int large = fill_by_puts(d, "large", 2 * MIB, FILES_MAX);
-    script_arose(s, s->failed || large >= 3, "only %d files found room", large);
+    script_arose(s, s->failed || large >= 3, "at least 3 files fit; %d did", large);
     expect_all_stored(d, "large", large);
     remove_all(d, "large", large);
     drill_pass(d, 3 * SOON_MS);
-    script_expect(s, drill_put(d, 1, "again", 2 * MIB) == 0, "what was removed makes no room");
+    script_expect(s, drill_put(d, 1, "again", 2 * MIB) == 0, "removals free no space");
     expect_all_up(s, d);
     drill_end(d);
 }
@@ -293,7 +296,7 @@ void scenario_holes_for_names(struct script *s) {
         script_expect(s, drill_put(d, 1, name, 2 * MIB) == 0, "a put fails while there is free space");
     }
     fill_all(d, 62 * MIB);
-    script_arose(s, s->failed || drill_put(d, 2, "small", SMALL) == ERR_NO_SPACE, "names have not stopped");
+    script_arose(s, s->failed || drill_put(d, 2, "small", SMALL) == ERR_NO_SPACE, "new names are refused");
     remove_all(d, "large", HOLES_FILES);
     drill_pass(d, 3 * SOON_MS);
     script_expect(s, drill_put(d, 2, "small", SMALL) == 0, "removed chunks give no space to names");
@@ -315,7 +318,7 @@ void scenario_spare_pages_pinned(struct script *s) {
     }
     remove_all(d, "early", 2 * FILES_MAX);
     fill_all(d, 80 * MIB);
-    script_arose(s, s->failed || drill_put(d, 2, "removed", SMALL) == 0, "spare pages are not used for names");
+    script_arose(s, s->failed || drill_put(d, 2, "removed", SMALL) == 0, "spare pages are used for names");
     fill_all(d, 33 * MIB);
     int rc = drill_put(d, 2, "small", SMALL);
     script_expect(s, rc == ERR_NO_SPACE, "a put into the space that removals need ends with %s", err_name(rc));

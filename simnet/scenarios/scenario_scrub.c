@@ -35,7 +35,7 @@ static struct drill *with_files(struct script *s, uint64_t size) {
     for (uint32_t i = 0; i < FILES; i++) {
         char name[USER_NAME_SIZE];
         snprintf(name, sizeof(name), "still %" PRIu32, i);
-        script_expect(s, drill_put(d, 1 + i % 3, name, size) == 0, "a put fails while all is well");
+        script_expect(s, drill_put(d, 1 + i % 3, name, size) == 0, "a put fails without faults");
     }
     drill_pass(d, 5000);
     return d;
@@ -81,9 +81,8 @@ void scenario_scrub_chunks(struct script *s) {
     for (uint32_t i = 0; i < ROTS; i++) {
         rot_copy(&r, 1 + i % 3, (uint8_t)(i * 64));
     }
-    script_arose(s, r.count > 1 && !all_good(&r), "bits rot in chunks that nobody reads");
-    script_expect(s, good_within(&r, PERIOD_MS),
-                  "a chunk that nobody read is damaged longer than the period of scrubs");
+    script_arose(s, r.count > 1 && !all_good(&r), "bits rot in unread chunks");
+    script_expect(s, good_within(&r, PERIOD_MS), "an unread chunk stays corrupt for longer than the scrub period");
     drill_end(r.drill);
 }
 
@@ -99,11 +98,11 @@ void scenario_scrub_page(struct script *s) {
         sim_disk_break_page(drill_host(d, 2), chunk);
         drill_pass(d, 2 * PERIOD_MS);
         script_expect(s, !sim_host_up(drill_host(d, 2)),
-                      "a node goes on with chunks that it can neither read nor mend");
+                      "a node keeps running with chunks that it can neither read nor repair");
     }
     drill_start(d, 2);
     script_arose(s, s->failed || !all_good(&r), "the next start finds the page");
-    script_expect(s, s->failed || good_within(&r, PERIOD_MS / 6), "what lay behind a broken page is not fetched again");
+    script_expect(s, s->failed || good_within(&r, PERIOD_MS / 6), "a chunk on a broken page is not fetched again");
     drill_end(d);
 }
 
@@ -112,14 +111,14 @@ void scenario_scrub_rows(struct script *s) {
     struct drill *d = with_files(s, SMALL);
     uint32_t group = drill_group(d, "still 1"), leader = drill_leader(d, group), victim = drill_other(d, leader, 0);
     script_arose(s, s->failed || rot_name(swarm_of(d), victim, "still 1", WITNESS_ROTTEN),
-                 "a bit of a row rots that nobody reads");
+                 "a bit rots in an unread row");
     bool good = false;
     for (uint64_t passed = 0; passed < PERIOD_MS && !good && !s->failed; passed += 100) {
         drill_pass(d, 100);
         good =
             drill_info(d, victim, group).lack == RAFT_WHOLE && witness_state_good(swarm_of(d)->witness, victim, group);
     }
-    script_expect(s, good, "a row that nobody read is damaged longer than the period of scrubs");
+    script_expect(s, good, "an unread row stays corrupt for longer than the scrub period");
     drill_end(d);
 }
 
@@ -130,7 +129,7 @@ void scenario_scrub_restarts(struct script *s) {
     for (uint8_t byte = 0xf0; byte >= 0x80 && r.count == 0; byte -= 0x10) {
         rot_copy(&r, 2, byte);
     }
-    script_arose(s, r.count == 1 && !all_good(&r), "a bit rots in a chunk that nobody reads");
+    script_arose(s, r.count == 1 && !all_good(&r), "a bit rots in an unread chunk");
     while (lives < 16 && !s->failed && !all_good(&r)) {
         drill_pass(r.drill, 5000);
         drill_crash(r.drill, 2, lives % 2 == 0 ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
@@ -139,6 +138,6 @@ void scenario_scrub_restarts(struct script *s) {
         lives++;
     }
     script_arose(s, lives > 1, "%" PRIu32 " restarts during a pass", lives);
-    script_expect(s, all_good(&r), "a node that restarts often never comes to the end of a scrub");
+    script_expect(s, all_good(&r), "a node that restarts often never finishes a scrub");
     drill_end(r.drill);
 }

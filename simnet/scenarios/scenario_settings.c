@@ -58,7 +58,7 @@ static uint32_t find_resting(struct drill *d) {
             return node;
         }
     }
-    script_arose(d->script, d->script->failed, "a node leads arcs and does not keep the member table");
+    script_arose(d->script, d->script->failed, "a node outside the root group leads an arc");
     return 1;
 }
 
@@ -72,7 +72,7 @@ void scenario_maintenance(struct script *s) {
     const struct leads leads = {d, resting};
     struct told told = {d, other, number, MEMBER_OUT};
     script_expect(s, drill_set(d, other, number, &away) == 0, "a node cannot be in maintenance");
-    script_expect(s, drill_until(d, SOON_MS, leads_nothing, &leads), "a node in maintenance goes on leading");
+    script_expect(s, drill_until(d, SOON_MS, leads_nothing, &leads), "a node in maintenance keeps leading");
     drill_pass(d, SOON_MS);
     script_expect(s, leads_nothing(&leads), "a node in maintenance leads again");
     drill_crash(d, resting, SIM_CRASH_POWER);
@@ -111,7 +111,7 @@ void scenario_settings_kept(struct script *s) {
         const struct told told = {.drill = d, .node = node, .member = number};
         const struct member *row = row_of(&told);
         bool kept = row && strcmp(row->name, "attic") == 0 && strcmp(row->zone, "cellar") == 0;
-        script_expect(s, kept && row->allowed == ALLOWED, "a node undoes its settings, as node %" PRIu32 " knows",
+        script_expect(s, kept && row->allowed == ALLOWED, "a node reverts its settings, as seen by node %" PRIu32,
                       node);
         script_expect(s, row && row->capacity == ALLOWED, "a node offers more than it is allowed");
     }

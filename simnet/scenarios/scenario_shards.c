@@ -102,7 +102,7 @@ void scenario_shard_wrong_scrub(struct script *s) {
     const struct coded_file f = coded_put_shards(drill_new(s, &five), 5);
     uint64_t before = repairs(&f);
     plant_shard(&f, 1 + s->seed % 5, 1 + s->seed % 5, 0x55);
-    expect_one_repair(&f, before, SCRUB_MS + SOON_MS, "a wrong shard that nobody reads");
+    expect_one_repair(&f, before, SCRUB_MS + SOON_MS, "an unread wrong shard");
     drill_end(f.drill);
 }
 

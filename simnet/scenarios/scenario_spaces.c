@@ -16,8 +16,9 @@ void scenario_space_recreated(struct script *s) {
     (void)ask_put(d, 1, SPACE, "a", "2");
     const struct question *q = ask_keys(d, 1, SPACE, 0);
     question_tells(q, "a=2 ");
-    script_expect(s, q->created > old && q->answer.incarnation > old, "the numbers of a space begin anew with it");
-    script_expect(s, question_status(ask_keys(d, 1, SPACE, old)) == ERR_STALE, "the new space answers for the old one");
+    script_expect(s, q->created > old && q->answer.incarnation > old, "a recreated space reuses revisions");
+    script_expect(s, question_status(ask_keys(d, 1, SPACE, old)) == ERR_STALE,
+                  "a recreated space serves a revision of the old one");
     drill_end(d);
 }
 
@@ -30,8 +31,9 @@ void scenario_space_full(struct script *s) {
     (void)ask_lease(d, 1, SPACE, 2000);
     (void)question_done(ask_message(d, 1, &set));
     const struct question *q = ask_step(d, 1, SPACE, step_put("d", "1", 0));
-    script_expect(s, question_status(q) == ERR_FULL, "a full space takes more");
-    script_expect(s, strstr(q->text, "335 bytes, and the limit is 70") != NULL, "a full space says: %s", q->text);
+    script_expect(s, question_status(q) == ERR_FULL, "a full space accepts a write");
+    script_expect(s, strstr(q->text, "335 bytes, and the limit is 70") != NULL, "a full space returns the message: %s",
+                  q->text);
     (void)question_done(ask_step(d, 1, SPACE, step_of(SPACE_REMOVE, "a", 0)));
     drill_pass(d, 3000);
     question_tells(ask_keys(d, 1, SPACE, 0), "b=1 c=1 ");
@@ -52,7 +54,8 @@ void scenario_space_trimmed(struct script *s) {
     question_tells(ask_watch(d, 1, SPACE, "", removed - 1), "reset b=1 ");
     question_tells(ask_watch(d, 1, SPACE, "", removed), "b=1 ");
     question_tells(ask_keys(d, 1, SPACE, removed), "");
-    script_expect(s, question_status(ask_keys(d, 1, SPACE, removed - 1)) == ERR_STALE, "a forgotten revision is read");
+    script_expect(s, question_status(ask_keys(d, 1, SPACE, removed - 1)) == ERR_STALE,
+                  "a trimmed revision can be read");
     drill_end(d);
 }
 
@@ -153,7 +156,7 @@ static void expect_fenced(struct drill *d, enum client_kind kind, uint8_t lock, 
         talk_say(q->talk, &(const struct client_message){.kind = CLIENT_END});
     }
     int status = question_status(q);
-    script_expect(d->script, status == expected, "%s with token %u is answered %s, and not %s", client_kind_name(kind),
+    script_expect(d->script, status == expected, "%s with token %u returns %s instead of %s", client_kind_name(kind),
                   (unsigned)token, err_name(status), err_name(expected));
 }
 

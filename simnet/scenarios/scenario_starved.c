@@ -84,7 +84,7 @@ static void use(struct drill *d, uint64_t ms, uint64_t elections_max) {
     script_tell(d->script, "%" PRIu32 " puts, the slowest in %.3f s, and %" PRIu64 " elections", puts,
                 (double)slowest_us / SIM_SECOND, elections);
     script_expect(d->script, elections <= elections_max,
-                  "%" PRIu64 " elections among nodes that all live, %" PRIu32 " puts", elections, puts);
+                  "%" PRIu64 " elections although no node has failed, %" PRIu32 " puts", elections, puts);
     script_expect(d->script, puts * PUT_MS_MAX >= ms, "only %" PRIu32 " puts while nodes starve", puts);
 }
 
@@ -142,8 +142,7 @@ void scenario_silent_leader(struct script *s) {
         sim_host_pause(drill_host(d, leader), sim_now_us(d->stage.swarm.sim) + 4500 * SIM_MS);
         drill_pass(d, 700);
         const struct drill_call *call = drill_ask(d, drill_other(d, leader, 0), USER_PUT, name, PUT_BYTES, CLIENT_ANY);
-        script_expect(s, drill_heard(d, call, 1000) && call->result.status == 0,
-                      "a put waits for a leader that is silent");
+        script_expect(s, drill_heard(d, call, 1000) && call->result.status == 0, "a put waits for a paused leader");
         drill_pass(d, SETTLED_MS);
     }
     drill_end(d);

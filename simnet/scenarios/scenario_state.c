@@ -63,8 +63,8 @@ static void rot(struct script *s, struct drill *d, uint32_t node, const char *na
 /* Creates a swarm in which the files "a" and "b" are durable on every replica. */
 static struct drill *with_names(struct script *s, const struct drill_options *options) {
     struct drill *d = drill_new(s, options);
-    script_expect(s, drill_put(d, 1, "a", SMALL) == 0, "a put fails while all is well");
-    script_expect(s, drill_put(d, 1, "b", SMALL) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "a", SMALL) == 0, "a put fails without faults");
+    script_expect(s, drill_put(d, 1, "b", SMALL) == 0, "a put fails without faults");
     drill_pass(d, SOON_MS); /* Until the leaders are on their preferred nodes, and all entries are applied. */
     return d;
 }
@@ -72,7 +72,7 @@ static struct drill *with_names(struct script *s, const struct drill_options *op
 /* Reads the file through every node except `down`. The history check verifies the content. */
 static void read_everywhere_but(struct script *s, struct drill *d, const char *name, uint32_t down) {
     for (uint32_t node = 1; node <= swarm_of(d)->count; node++) {
-        script_expect(s, node == down || drill_get(d, node, name) == 0, "a get fails while one state is damaged");
+        script_expect(s, node == down || drill_get(d, node, name) == 0, "a get fails while one state is corrupt");
     }
 }
 
@@ -82,7 +82,7 @@ static void read_everywhere(struct script *s, struct drill *d, const char *name)
 
 static void expect_rebuilt(struct script *s, struct drill *d, uint32_t node, uint32_t group) {
     const struct state_wait w = {d, node, group};
-    script_expect(s, drill_until(d, MENDED_MS, mended, &w), "a damaged state is not rebuilt");
+    script_expect(s, drill_until(d, MENDED_MS, mended, &w), "a corrupt state is not rebuilt");
 }
 
 /* ---- corruption on one replica ----------------------------------------------------------------------------------- */
@@ -94,12 +94,12 @@ void scenario_state_follower(struct script *s) {
     struct groups_info before = drill_info(d, victim, group);
     const struct state_wait w = {d, victim, group};
     rot(s, d, victim, "a");
-    script_expect(s, drill_put(d, leader, "a", SMALL) == 0, "a put fails while one state is damaged");
-    script_arose(s, drill_until(d, SOON_MS, is_lacking, &w), "a follower meets a damaged row");
+    script_expect(s, drill_put(d, leader, "a", SMALL) == 0, "a put fails while one state is corrupt");
+    script_arose(s, drill_until(d, SOON_MS, is_lacking, &w), "a follower finds a corrupt row");
     read_everywhere(s, d, "a");
     expect_rebuilt(s, d, victim, group);
     struct groups_info after = drill_info(d, victim, group);
-    script_expect(s, s->failed || after.replica == before.replica, "a damaged state cost a replica its place");
+    script_expect(s, s->failed || after.replica == before.replica, "a replica is replaced because of a corrupt row");
     drill_end(d);
 }
 
@@ -108,8 +108,8 @@ void scenario_state_leader(struct script *s) {
     struct drill *d = with_names(s, &three);
     uint32_t group = drill_group(d, "a"), leader = drill_leader(d, group);
     rot(s, d, leader, "a");
-    script_expect(s, drill_get(d, drill_other(d, leader, 0), "a") == 0, "a get fails while one state is damaged");
-    script_arose(s, drill_other_leader(d, group, leader, SOON_MS) != 0, "a leader whose state is damaged hands over");
+    script_expect(s, drill_get(d, drill_other(d, leader, 0), "a") == 0, "a get fails while one state is corrupt");
+    script_arose(s, drill_other_leader(d, group, leader, SOON_MS) != 0, "a leader with a corrupt state hands over");
     read_everywhere(s, d, "a");
     expect_rebuilt(s, d, leader, group);
     read_everywhere(s, d, "b");
@@ -124,14 +124,14 @@ void scenario_state_crashes(struct script *s) {
         uint32_t leader = drill_leader(d, group);
         const struct state_wait w = {d, leader, group};
         rot(s, d, leader, "a");
-        script_expect(s, drill_get(d, drill_other(d, leader, 0), "a") == 0, "a get fails while one state is damaged");
+        script_expect(s, drill_get(d, drill_other(d, leader, 0), "a") == 0, "a get fails while one state is corrupt");
         hit += drill_until(d, SOON_MS, is_lacking, &w);
         drill_pass(d, i * 20);
         drill_crash(d, leader, i % 2 == 0 ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
         drill_pass(d, 200);
         drill_start(d, leader);
         drill_pass(d, 2000);
-        script_expect(s, drill_get(d, leader, "a") == 0, "a get fails while one state is damaged");
+        script_expect(s, drill_get(d, leader, "a") == 0, "a get fails while one state is corrupt");
         expect_rebuilt(s, d, leader, group);
         drill_pass(d, SOON_MS);
     }
@@ -145,7 +145,7 @@ void scenario_state_crashes(struct script *s) {
  */
 void scenario_state_silent(struct script *s) {
     struct drill *d = with_names(s, &three);
-    script_expect(s, drill_put(d, 1, "chunky", CHUNKY) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "chunky", CHUNKY) == 0, "a put fails without faults");
     drill_pass(d, SOON_MS);
     for (uint32_t node = 1; node <= 3 && !s->failed; node++) {
         uint32_t group = 1;
@@ -155,7 +155,7 @@ void scenario_state_silent(struct script *s) {
         script_arose(s, group == 1 || rot_first(swarm_of(d), node, TABLE_REFS, group), "a reference rots");
         drill_start(d, node);
         const struct state_wait w = {d, node, group};
-        script_arose(s, drill_until(d, SOON_MS, is_lacking, &w), "a silent replica meets a damaged row");
+        script_arose(s, drill_until(d, SOON_MS, is_lacking, &w), "a passive replica finds a corrupt row");
         drill_isolate(d, node, false);
         expect_rebuilt(s, d, node, group);
     }
@@ -169,8 +169,8 @@ void scenario_state_source(struct script *s) {
     const struct state_wait w = {d, leader, group};
     rot(s, d, leader, "b");
     rot(s, d, victim, "a");
-    script_expect(s, drill_put(d, leader, "a", SMALL) == 0, "a put fails while two of five states are damaged");
-    script_arose(s, drill_until(d, SOON_MS, is_lacking, &w), "a leader meets a damaged row as it reads a snapshot");
+    script_expect(s, drill_put(d, leader, "a", SMALL) == 0, "a put fails while two of five states are corrupt");
+    script_arose(s, drill_until(d, SOON_MS, is_lacking, &w), "a leader finds a corrupt row as it reads a snapshot");
     read_everywhere(s, d, "a");
     read_everywhere(s, d, "b");
     expect_rebuilt(s, d, victim, group);
@@ -185,7 +185,7 @@ static struct drill *with_long_snapshots(struct script *s) {
     char name[16];
     for (uint32_t i = 0; i * LARGE <= MACHINE_PIECE_MAX; i++) {
         snprintf(name, sizeof(name), "large %" PRIu32, i);
-        script_expect(s, drill_put(d, 1, name, LARGE) == 0, "a put fails while all is well");
+        script_expect(s, drill_put(d, 1, name, LARGE) == 0, "a put fails without faults");
     }
     for (uint32_t i = 0; i < 9; i++) {
         sim_link_set(swarm_of(d)->sim, 1 + i / 3, 1 + i % 3, &link);
@@ -201,12 +201,12 @@ void scenario_state_twice(struct script *s) {
         uint32_t leader = drill_leader(d, group), victim = drill_other(d, leader, 0);
         const struct state_wait w = {d, victim, group};
         rot(s, d, victim, "a");
-        script_expect(s, drill_put(d, leader, "a", SMALL) == 0, "a put fails while one state is damaged");
-        script_arose(s, drill_until(d, SOON_MS, is_lacking, &w), "a follower meets a damaged row");
+        script_expect(s, drill_put(d, leader, "a", SMALL) == 0, "a put fails while one state is corrupt");
+        script_arose(s, drill_until(d, SOON_MS, is_lacking, &w), "a follower finds a corrupt row");
         bool hit = drill_until(d, MENDED_MS, is_staged, &w) && rot_first(swarm_of(d), victim, TABLE_STAGE, group);
         staged += hit;
         const struct state_wait other = {d, drill_other(d, leader, victim), group};
-        script_expect(s, is_whole(&other), "one damaged state made another");
+        script_expect(s, is_whole(&other), "the corruption spreads to another replica");
         expect_rebuilt(s, d, victim, group);
         script_arose(s, s->failed || rot_first(swarm_of(d), victim, TABLE_APPLIED, group), "its applied index rots");
         drill_crash(d, victim, SIM_CRASH_POWER);
@@ -216,7 +216,7 @@ void scenario_state_twice(struct script *s) {
         read_everywhere(s, d, "a");
         expect_rebuilt(s, d, victim, group);
     }
-    script_arose(s, staged > 0, "a snapshot on its way is damaged");
+    script_arose(s, staged > 0, "a staged snapshot is corrupted");
     drill_end(d);
 }
 
@@ -224,22 +224,24 @@ void scenario_state_twice(struct script *s) {
 
 void scenario_state_single(struct script *s) {
     struct drill *d = with_names(s, &(const struct drill_options){.nodes = 1, .bits = 0, .replicas = 1});
-    script_expect(s, drill_put(d, 1, "c", SMALL) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "c", SMALL) == 0, "a put fails without faults");
     drill_pass(d, 2000);
     rot(s, d, 1, "a");
     rot(s, d, 1, "b");
-    script_expect(s, drill_get(d, 1, "a") == ERR_DAMAGED, "a damaged file of a single node is not called damaged");
-    script_expect(s, drill_get(d, 1, "c") == 0, "what is not damaged cannot be read");
+    script_expect(s, drill_get(d, 1, "a") == ERR_DAMAGED,
+                  "a corrupt file on a single node does not return ERR_DAMAGED");
+    script_expect(s, drill_get(d, 1, "c") == 0, "an intact file cannot be read");
     drill_crash(d, 1, SIM_CRASH_POWER);
     drill_pass(d, 100);
     drill_start(d, 1);
     drill_pass(d, 3000);
-    script_expect(s, drill_get(d, 1, "b") == ERR_DAMAGED, "a damaged file of a single node is not called damaged");
-    script_expect(s, drill_get(d, 1, "c") == 0, "what is not damaged cannot be read");
-    script_expect(s, drill_put(d, 1, "a", SMALL) == 0, "a damaged file cannot be put again");
-    script_expect(s, drill_get(d, 1, "a") == 0, "a damaged file that was put again cannot be read");
+    script_expect(s, drill_get(d, 1, "b") == ERR_DAMAGED,
+                  "a corrupt file on a single node does not return ERR_DAMAGED");
+    script_expect(s, drill_get(d, 1, "c") == 0, "an intact file cannot be read");
+    script_expect(s, drill_put(d, 1, "a", SMALL) == 0, "a corrupt file cannot be overwritten");
+    script_expect(s, drill_get(d, 1, "a") == 0, "an overwritten corrupt file cannot be read");
     struct drill_call *rm = drill_ask(d, 1, USER_REMOVE, "b", 0, CLIENT_ANY);
-    script_expect(s, drill_heard(d, rm, 60000) && rm->result.status == 0, "a damaged file cannot be removed");
+    script_expect(s, drill_heard(d, rm, 60000) && rm->result.status == 0, "a corrupt file cannot be removed");
     drill_end(d);
 }
 
@@ -249,8 +251,8 @@ void scenario_state_single(struct script *s) {
  */
 void scenario_state_all(struct script *s) {
     struct drill *d = with_names(s, &(const struct drill_options){.nodes = 3, .bits = 0});
-    script_expect(s, drill_put(d, 1, "c", SMALL) == 0, "a put fails while all is well");
-    script_expect(s, drill_put(d, 1, "d", SMALL) == 0, "a put fails while all is well");
+    script_expect(s, drill_put(d, 1, "c", SMALL) == 0, "a put fails without faults");
+    script_expect(s, drill_put(d, 1, "d", SMALL) == 0, "a put fails without faults");
     drill_pass(d, 2000);
     rot(s, d, 1, "a");
     rot(s, d, 2, "a");
@@ -258,18 +260,18 @@ void scenario_state_all(struct script *s) {
     int rc = 0;
     for (int i = 0; i < 5 && rc != ERR_DAMAGED && !s->failed; i++) {
         rc = drill_get(d, 1 + (uint32_t)i % 3, "a");
-        script_expect(s, rc != 0, "what is damaged everywhere is read");
+        script_expect(s, rc != 0, "a file that is corrupt on all replicas is returned");
     }
-    script_expect(s, rc == ERR_DAMAGED, "what is damaged everywhere is not called so: %s", err_name(rc));
-    script_expect(s, drill_get(d, 2, "d") == 0, "what is not damaged cannot be read");
+    script_expect(s, rc == ERR_DAMAGED, "a file that is corrupt on all replicas returns %s", err_name(rc));
+    script_expect(s, drill_get(d, 2, "d") == 0, "an intact file cannot be read");
     drill_crash(d, drill_leader(d, drill_group(d, "a")), SIM_CRASH_POWER);
     drill_pass(d, 5000);
     for (uint32_t node = 1; node <= 3; node++) {
         drill_start(d, node);
     }
     drill_pass(d, 5000);
-    script_expect(s, drill_get(d, 1, "d") == 0, "what is not damaged cannot be read");
-    script_expect(s, drill_put(d, 3, "a", SMALL) == 0, "what is damaged everywhere cannot be put again");
+    script_expect(s, drill_get(d, 1, "d") == 0, "an intact file cannot be read");
+    script_expect(s, drill_put(d, 3, "a", SMALL) == 0, "a file that is corrupt on all replicas cannot be overwritten");
     drill_end(d);
 }
 
@@ -282,19 +284,20 @@ void scenario_state_left(struct script *s) {
     rot(s, d, 2, "a");
     for (uint32_t node = 1; node <= 2; node++) {
         int rc = drill_get(d, node, "a");
-        script_expect(s, s->failed || rc != 0, "what is damaged everywhere is read");
+        script_expect(s, s->failed || rc != 0, "a file that is corrupt on all replicas is returned");
     }
     script_expect(s, drill_member(d, 1, CLIENT_DISMISS, 3, true) == 0, "a lost member cannot be removed");
     drill_pass(d, SOON_MS);
-    script_expect(s, drill_get(d, 2, "b") == 0, "what is not damaged cannot be read when nobody else is left");
-    script_expect(s, drill_put(d, 1, "a", SMALL) == 0, "what is damaged everywhere cannot be put again");
+    script_expect(s, drill_get(d, 2, "b") == 0,
+                  "an intact file cannot be read after the last intact replica is removed");
+    script_expect(s, drill_put(d, 1, "a", SMALL) == 0, "a file that is corrupt on all replicas cannot be overwritten");
     drill_end(d);
 }
 
 /* ---- wrongly written rows ---------------------------------------------------------------------------------------- */
 
 static void forge(struct script *s, struct drill *d, uint32_t node, const char *name) {
-    script_arose(s, s->failed || rot_name(swarm_of(d), node, name, WITNESS_FORGED), "the row of '%s' is another", name);
+    script_arose(s, s->failed || rot_name(swarm_of(d), node, name, WITNESS_FORGED), "the row of '%s' is altered", name);
     script_tell(s, "the row of '%s' is written wrong on node %" PRIu32, name, node);
 }
 
@@ -304,7 +307,8 @@ void scenario_state_differs(struct script *s) {
     uint32_t group = drill_group(d, "a"), leader = drill_leader(d, group), victim = drill_other(d, leader, 0);
     const struct state_wait w = {d, victim, group};
     forge(s, d, victim, "a");
-    script_expect(s, drill_until(d, COMPARED_MS, is_lacking, &w), "a state that differs from the others' stays");
+    script_expect(s, drill_until(d, COMPARED_MS, is_lacking, &w),
+                  "a state that differs from the other replicas is not detected");
     drill_isolate(d, victim, true); /* Prevents the repair. */
     drill_pass(d, 50);
     drill_crash(d, victim, SIM_CRASH_POWER); /* It must remember that its state differs. */
@@ -326,7 +330,7 @@ void scenario_state_leader_differs(struct script *s) {
     const struct state_wait w = {d, leader, group};
     forge(s, d, leader, "a");
     script_expect(s, drill_until(d, COMPARED_MS, is_lacking, &w),
-                  "a leader's state that differs from the others' stays");
+                  "a leader's state that differs from the other replicas is not detected");
     read_everywhere(s, d, "a");
     expect_rebuilt(s, d, leader, group);
     drill_end(d);
@@ -344,7 +348,7 @@ void scenario_state_compared(struct script *s) {
         found += n->node ? node_damage(n->node).found : 0;
     }
     script_arose(s, compared >= 3, "every group is compared");
-    script_expect(s, found == 0, "damage is found where there is none");
+    script_expect(s, found == 0, "corruption is reported where there is none");
     drill_end(d);
 }
 
@@ -370,7 +374,7 @@ void scenario_state_table(struct script *s) {
         drill_pass(d, SOON_MS);
         const struct swarm_node *n = swarm_node(swarm_of(d), node);
         script_expect(s, s->failed || n->ready, "a node whose member table rotted does not serve");
-        script_expect(s, s->failed || (n->ready && node_damage(n->node).mended > 0), "a member table is not mended");
+        script_expect(s, s->failed || (n->ready && node_damage(n->node).mended > 0), "a member table is not repaired");
         read_everywhere(s, d, "a");
     }
     drill_end(d);

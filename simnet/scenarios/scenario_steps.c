@@ -127,14 +127,16 @@ static enum step_content fetch(struct death *x, const char *name) {
             return c;
         }
     }
-    script_expect(x->script, r->status == ERR_NOT_FOUND, "%s is not whole: %s", name, r->message);
+    script_expect(x->script, r->status == ERR_NOT_FOUND, "%s is incomplete: %s", name, r->message);
     return CONTENT_NONE;
 }
 
 static void prepare(struct death *x) {
     const struct bucket_settings keeps_nothing = {.changed_ms = 1};
-    script_expect(x->script, drill_bucket(x->drill, 1, NAME, &keeps_nothing) == 0, "a bucket takes no settings");
-    script_expect(x->script, drill_bucket(x->drill, 1, SOURCE, &keeps_nothing) == 0, "a bucket takes no settings");
+    script_expect(x->script, drill_bucket(x->drill, 1, NAME, &keeps_nothing) == 0,
+                  "a bucket's settings cannot be changed");
+    script_expect(x->script, drill_bucket(x->drill, 1, SOURCE, &keeps_nothing) == 0,
+                  "a bucket's settings cannot be changed");
     if (operations[x->operation].before == CONTENT_OLD) {
         store(x, NAME, CONTENT_OLD, 0, SIZE);
     } else if (x->operation == DOES_COMPOSE) {
@@ -228,7 +230,7 @@ static void die(struct death *x) {
     struct drill *d = x->drill;
     uint32_t leader = stage_leader(&d->stage, drill_group(d, NAME));
     uint32_t apart = leader != 0 && leader != x->victim ? leader : drill_other(d, x->victim, 0);
-    script_arose(x->script, x->circumstance != WITH_MOVES || groups_move(x), "groups move at the moment of the death");
+    script_arose(x->script, x->circumstance != WITH_MOVES || groups_move(x), "groups move at the moment of the crash");
     script_tell(x->script, "step: %s %s %s", operations[x->operation].name, step_names[x->step],
                 circumstance_names[x->circumstance]);
     drill_isolate(d, apart, x->circumstance == WITH_PARTITION);
@@ -247,14 +249,14 @@ static void judge(struct death *x) {
     drill_pass(x->drill, 2 * SETTLE_MS);
     enum step_content found = fetch(x, NAME);
     script_expect(s, found == after || (found == before && x->asked.result.status != 0),
-                  "a name has lost what was acknowledged");
+                  "an acknowledged change is lost");
     if (x->operation == DOES_MOVE) {
         script_expect(s, fetch(x, SOURCE) != found, "a file that moved has %s", found ? "both names" : "no name");
     }
     (void)ask(x, SOURCE, (struct user_request){.kind = USER_REMOVE, .now = true});
     (void)ask(x, REST, (struct user_request){.kind = USER_REMOVE, .now = true});
     drill_pass(x->drill, 4 * SETTLE_MS);
-    script_expect(s, fetch(x, NAME) == found, "a name changes long after its coordinator died");
+    script_expect(s, fetch(x, NAME) == found, "a name changes long after its coordinator crashed");
 }
 
 void scenario_steps(struct script *s) {

@@ -42,7 +42,7 @@ void scenario_narrow_put(struct script *s) {
     script_expect(s, succeeds(d, small, 8000), "a small file waits behind more than three chunks of a large one");
     script_expect(s, succeeds(d, put, ANSWER_MS), "a file cannot be stored over narrow links");
     uint64_t sent = bulk_bytes(d);
-    script_expect(s, sent < 3 * SIZE, "chunks are sent again and again: %" PRIu64 " bytes", sent);
+    script_expect(s, sent < 3 * SIZE, "chunks are resent repeatedly: %" PRIu64 " bytes", sent);
     narrow(d, 0);
     drill_end(d);
 }
@@ -72,8 +72,8 @@ void scenario_narrow_get(struct script *s) {
     narrow(d, NARROW_BYTES_PER_MS);
     script_expect(s, drill_get(d, 1, "large") == 0, "a file cannot be read over narrow links");
     uint64_t sent = bulk_bytes(d) - before;
-    script_expect(s, sent < before + CHUNK_PLAIN_MAX, "%" PRIu64 " bytes went out, and %" PRIu64 " came back", before,
-                  sent);
+    script_expect(s, sent < before + CHUNK_PLAIN_MAX,
+                  "%" PRIu64 " bytes were sent for the put, and %" PRIu64 " for the get", before, sent);
     narrow(d, 0);
     drill_end(d);
 }

@@ -40,7 +40,7 @@ void scenario_tree_put(struct script *s) {
         struct drill_call *call = drill_ask(d, 1, USER_PUT, "deep", DEEP, CLIENT_ANY);
         drill_pass(d, STEP_MS * (i + 1));
         cut_short += call && !call->done;
-        script_tell(s, "the put is %s, %" PRIu32 " ms after it began", call && call->done ? "answered" : "under way",
+        script_tell(s, "the put is %s, %" PRIu32 " ms after its start", call && call->done ? "answered" : "in progress",
                     STEP_MS * (i + 1));
         drill_crash(d, 1, SIM_CRASH_PROCESS);
         drill_pass(d, 1000);
@@ -80,7 +80,7 @@ void scenario_tree_removed(struct script *s) {
         drill_pass(d, 1000);
         drill_start(d, leader);
     }
-    script_arose(s, left > 0, "a leader dies before it has given up all chunks of a file");
+    script_arose(s, left > 0, "a leader crashes before it has released all chunks of a file");
     drill_pass(d, SETTLED_MS);
     drill_end(d);
 }
@@ -110,8 +110,7 @@ static bool is_there(struct script *s, struct drill *d, const char *name, uint64
     const struct user_request q = request(USER_GET, name);
     ask(d, 2, &q, a);
     bool whole = a->result.status == 0 && !a->result.broken && a->result.size == MOVED;
-    script_expect(s, s->failed || whole || a->result.status == ERR_NOT_FOUND,
-                  "a file is not whole that has another name, or consists of others");
+    script_expect(s, s->failed || whole || a->result.status == ERR_NOT_FOUND, "a moved or composed file is incomplete");
     return whole && a->result.content == content_identity(content, MOVED);
 }
 
@@ -184,7 +183,7 @@ void scenario_move_onto(struct script *s) {
         ask(d, 2, &small, a);
         script_expect(s, put->result.status == 0, "a file cannot be stored");
         script_expect(s, s->failed || (a->result.status == 0 && a->result.size == TINY),
-                      "a file that was stored is replaced by one that moves to a free name");
+                      "a move to an absent name overwrites a concurrent put");
         moved += move->result.status == 0;
         refused += move->result.status == ERR_PRECONDITION;
         remove_new(d, a);
@@ -226,7 +225,7 @@ void scenario_move_raced(struct script *s) {
         drill_far(d, 1, false);
         drill_pass(d, 2000);
         script_expect(s, is_there(s, d, "moves/old", second, a) || is_there(s, d, "moves/new", second, a),
-                      "a file is lost that got the name of one that moved");
+                      "a put to the old name of a moving file is lost");
         moved += is_there(s, d, "moves/new", first, a);
         refused += move->result.status != 0;
         remove_new(d, a);
@@ -291,7 +290,7 @@ void scenario_compose_dies(struct script *s) {
         remove_parts(d, a);
         drill_pass(d, 2000);
         bool whole = is_there(s, d, "moves/new", i + 1, a);
-        script_expect(s, s->failed || whole || compose->result.status != 0, "a composed file is not there");
+        script_expect(s, s->failed || whole || compose->result.status != 0, "a composed file is missing");
         there += whole;
         missing += !whole;
         remove_new(d, a);
@@ -322,8 +321,8 @@ void scenario_compose_alone(struct script *s) {
         drill_isolate(d, 1, false);
         drill_far(d, 1, false);
         drill_await(d, compose);
-        script_expect(s, compose->result.status == 0, "a file is not composed by a node that was alone for a while");
-        script_expect(s, is_there(s, d, "moves/new", i + 1, a), "a composed file is not there");
+        script_expect(s, compose->result.status == 0, "a compose fails on a node that was briefly isolated");
+        script_expect(s, is_there(s, d, "moves/new", i + 1, a), "a composed file is missing");
         remove_parts(d, a);
         remove_new(d, a);
     }

@@ -41,7 +41,7 @@ static int64_t read_one(struct drill *d, uint32_t node, int space) {
 static void read_in_turn(struct drill *d, uint32_t node, int64_t before) {
     int64_t first = read_one(d, node, 0);
     int64_t sum = first == before ? 0 : first + read_one(d, node, 1) + read_one(d, node, 2);
-    script_expect(d->script, sum == 0, "a part of a transaction is seen: %lld", (long long)sum);
+    script_expect(d->script, sum == 0, "a read sees part of a transaction: %lld", (long long)sum);
 }
 
 /* Reads all spaces in one transaction, and checks their sum. Returns the first one's value. */
@@ -53,7 +53,7 @@ static int64_t read_all(struct drill *d, uint32_t node) {
         sum += t->values[i];
     }
     script_expect(d->script, answered, "spaces cannot be read together: %s", err_name(t->status));
-    script_expect(d->script, !answered || sum == 0, "a part of a transaction was done: %lld", (long long)sum);
+    script_expect(d->script, !answered || sum == 0, "a transaction is applied in part: %lld", (long long)sum);
     return first;
 }
 
@@ -74,21 +74,22 @@ static void story(struct script *s, enum victim who) {
         drill_pass(d, i * LATER_MS);
         drill_crash(d, victim, SIM_CRASH_PROCESS);
         bool told = question_status(t) == 0;
-        script_expect(s, t->status != ERR_INVALID, "a prepare that is sent again meets its own intent");
+        script_expect(s, t->status != ERR_INVALID, "a retried prepare conflicts with its own intent");
         if (i % 3 == 1) {
             read_in_turn(d, drill_other(d, victim, 0), before);
         } else if (i % 3 == 2) {
             drill_pass(d, 4000); /* No read triggers the recovery during this time. */
         }
         int64_t now = read_all(d, drill_other(d, victim, 0));
-        script_expect(s, !told || now != before, "a transaction that was answered is not there");
+        script_expect(s, !told || now != before, "an acknowledged transaction is lost");
         done += now != before;
         undone += now == before;
         before = now;
         drill_start(d, victim);
         drill_pass(d, 2000);
     }
-    script_arose(s, s->failed || (done > 0 && (undone > 0 || who != WHO_BEGAN)), "some are done, and some are not");
+    script_arose(s, s->failed || (done > 0 && (undone > 0 || who != WHO_BEGAN)),
+                 "some transactions commit, and some abort");
     drill_end(d);
 }
 
@@ -146,6 +147,6 @@ void scenario_txn_unheard(struct script *s) {
         drill_pass(d, SOON_MS);
         (void)read_all(d, nodes[2]);
     }
-    script_arose(s, s->failed || found, "two nodes are all the difference for one group alone");
+    script_arose(s, s->failed || found, "two nodes are a majority of exactly one participant group");
     drill_end(d);
 }

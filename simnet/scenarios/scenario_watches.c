@@ -47,7 +47,7 @@ void scenario_watch_filtered(struct script *s) {
         drill_pass(w.d, 500);
         uint64_t last = put(&w, "a", "0");
         drill_pass(w.d, PROGRESS_MS);
-        script_expect(s, none->answer.revision == last && none->answer.age_ms < 1000, "a watch tells no progress");
+        script_expect(s, none->answer.revision == last && none->answer.age_ms < 1000, "a watch reports no progress");
         question_tells(none, "reset ");
         question_tells(some, "reset a=0 a=1 a=2 a=0 ");
         question_tells(ask_watch(w.d, 1 + node % 4, SPACE, "a", middle), "a=2 a=0 ");
@@ -112,9 +112,9 @@ void scenario_watch_cut_off(struct script *s) {
     const struct question *second = ask_message(w.d, w.outsider, &resume);
     (void)put(&w, "a", "3");
     drill_pass(w.d, CUT_OFF_MS);
-    script_expect(s, first->status == ERR_UNAVAILABLE, "a watch does not say that it is cut off");
+    script_expect(s, first->status == ERR_UNAVAILABLE, "a watch does not report that its node is isolated");
     script_expect(s, first->answer.age_ms > 3000 && first->answer.age_ms < CUT_OFF_MS + 1000,
-                  "a watch does not know since when it is cut off");
+                  "a watch reports the wrong age while its node is isolated");
     drill_isolate(w.d, w.outsider, false);
     question_tells(first, "a=2 a=3 ");
     question_tells(second, "a=2 a=3 ");
@@ -127,7 +127,7 @@ void scenario_watch_late_replica(struct script *s) {
     drill_isolate(w.d, w.follower, true);
     const struct question *q = ask_watch(w.d, w.follower, SPACE, "", put(&w, "a", "2"));
     drill_pass(w.d, CUT_OFF_MS);
-    script_expect(s, q->status == ERR_UNAVAILABLE, "a watch does not say that it is cut off");
+    script_expect(s, q->status == ERR_UNAVAILABLE, "a watch does not report that its node is isolated");
     (void)put(&w, "a", "3");
     drill_isolate(w.d, w.follower, false);
     question_tells(q, "a=3 ");
@@ -153,7 +153,7 @@ void scenario_watch_pages(struct script *s) {
     }
     const struct question *changes = ask_watch(w.d, w.outsider, SPACE, "", first);
     drill_pass(w.d, 2000);
-    script_expect(s, changes->rows == FILLS * SPACE_STEPS_MAX, "a watch tells a revision in part");
+    script_expect(s, changes->rows == FILLS * SPACE_STEPS_MAX, "a watch delivers only part of a revision");
     const struct question *q = ask_watch(w.d, w.outsider, SPACE, "", 0);
     script_arose(s, drill_until(w.d, ASK_ANSWER_MS, has_answer, q) && q->answer.more, "a listing has several pages");
     drill_pause_one(w.d, w.outsider, 2000);
@@ -174,7 +174,7 @@ void scenario_watch_crowd(struct script *s) {
             drill_pass(d, 10);
         }
     }
-    script_expect(s, question_status(ask_renewal(d, 1, SPACE, lease)) == 0, "watches leave no place for a renewal");
-    script_expect(s, strstr(last->text, "watches, and the limit is") != NULL, "the last watch hears: %s", last->text);
+    script_expect(s, question_status(ask_renewal(d, 1, SPACE, lease)) == 0, "watches leave no slot for a renewal");
+    script_expect(s, strstr(last->text, "watches, and the limit is") != NULL, "the last watch returns: %s", last->text);
     drill_end(d);
 }

@@ -175,7 +175,7 @@ static void check_read(const struct archivist *x) {
     (void)client_get_head(x->task.op, &head);
     const struct system_part *s = &head->u.head.attributes.system;
     if (x->before.removed) {
-        task_group_fail(x->task.group, "a removed version is back");
+        task_group_fail(x->task.group, "a removed version has returned");
     } else if (!system_is_blank(s) &&
                (s->summary_size != sizeof(uint64_t) || get_u64(s->summary) != x->before.tag ||
                 s->revision < x->before.updates || (s->lock.until_ms == UNTIL_MS) != x->before.locked)) {

@@ -214,7 +214,7 @@ static bool read_names(struct audit *a, uint32_t i, struct txn *t, enum txn_tabl
         pairs_add(&a->live, NULL, &row->version);
         a->bucket = (struct slice){key.bytes + sizeof(uint64_t) + 1, key.bytes[sizeof(uint64_t)] & BUCKET_SIZE_MASK};
         if (!row->is_inline && !add_needed(a, &row->version, row->chunks, row->chunk_count)) {
-            return trouble(a, "node %" PRIu32 ": a list of chunks of a live version is nowhere to be had", i + 1);
+            return trouble(a, "node %" PRIu32 ": a chunk list of a live version is on no disk", i + 1);
         }
         size_t size = key.size;
         memcpy(last, key.bytes, size);
@@ -227,10 +227,9 @@ static bool read_node(struct audit *a, uint32_t i, struct chunk_ref *space, stru
     struct swarm_node *n = &a->swarm->nodes[i];
     struct txn *t = begin_read(n, DISK_META);
     bool good = table_empty(t, TABLE_OUTBOX) || trouble(a, "node %" PRIu32 ": an outbox is not empty", i + 1);
-    good =
-        good && (table_empty(t, TABLE_TXNS) || trouble(a, "node %" PRIu32 ": something waits for a decision", i + 1));
-    good =
-        good && (table_empty(t, TABLE_STAGE) || trouble(a, "node %" PRIu32 ": a snapshot is left half taken", i + 1));
+    good = good && (table_empty(t, TABLE_TXNS) ||
+                    trouble(a, "node %" PRIu32 ": a cross-group transaction is unresolved", i + 1));
+    good = good && (table_empty(t, TABLE_STAGE) || trouble(a, "node %" PRIu32 ": a partial snapshot is left", i + 1));
     good = good && rows_are_served(a, i, t) && read_refs(a, i, t);
     good = good && read_names(a, i, t, TABLE_NAMES, space, row) && read_names(a, i, t, TABLE_PAST, space, row);
     store_abort(t);
@@ -337,7 +336,7 @@ static bool node_is_consistent(struct audit *a, uint32_t i) {
         const struct pair *ref = &a->refs[i].items[r];
         digest_word(&ref->digest, word);
         if (!pairs_have(&a->bytes[i], &ref->digest, NULL) && !doomed_is_lost(a->swarm, &ref->digest)) {
-            return trouble(a, "node %" PRIu32 ": chunk %s is referenced and not there", i + 1, word);
+            return trouble(a, "node %" PRIu32 ": chunk %s is referenced but missing", i + 1, word);
         }
         if (!pairs_have(&a->live, &ref->digest, &ref->version)) {
             return trouble(a, "node %" PRIu32 ": chunk %s is referenced by a version that is not live", i + 1, word);
@@ -346,7 +345,7 @@ static bool node_is_consistent(struct audit *a, uint32_t i) {
     for (size_t c = 0; c < a->bytes[i].count; c++) {
         digest_word(&a->bytes[i].items[c].digest, word);
         if (!pairs_have_digest(&a->refs[i], &a->bytes[i].items[c].digest)) {
-            return trouble(a, "node %" PRIu32 ": chunk %s is there and not referenced", i + 1, word);
+            return trouble(a, "node %" PRIu32 ": chunk %s is stored but not referenced", i + 1, word);
         }
     }
     return true;

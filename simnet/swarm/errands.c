@@ -62,7 +62,7 @@ static void let_in(struct errand *a, const struct user_result *result) {
     }
     ticket_release(&n->ticket);
     if (ticket_decode(result->ticket, strlen(result->ticket), &n->ticket) != 0) {
-        swarm_fail(w, "a ticket cannot be read");
+        swarm_fail(w, "a ticket cannot be decoded");
         return;
     }
     n->newcomer = true;
@@ -86,7 +86,7 @@ static void answered(void *ctx, const struct user_result *result) {
     struct prng prng;
     a->asking = false;
     if (result->broken) {
-        swarm_fail(a->errands->swarm, "an errand of node %u: %s", (unsigned)a->number, result->message);
+        swarm_fail(a->errands->swarm, "a membership request for node %u: %s", (unsigned)a->number, result->message);
     } else if (a->asked == USER_REPLICAS) {
         a->replicas = result->answered ? 0 : a->replicas;
     } else if (a->dismiss != 0) {
@@ -121,7 +121,7 @@ static bool tend_twin(struct errand *a) {
     struct swarm *w = a->errands->swarm;
     const struct swarm_node *n = swarm_node(w, a->number), *original = swarm_node(w, n->twin);
     if (n->ousted && original->ousted) {
-        swarm_fail(w, "nodes %u and %u have one identity, and both ended for it", (unsigned)a->number,
+        swarm_fail(w, "nodes %u and %u have one identity, and both have exited as clones", (unsigned)a->number,
                    (unsigned)n->twin);
     }
     if (!n->left && !original->ousted && !finds_nobody(a)) {

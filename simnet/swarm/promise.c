@@ -83,9 +83,9 @@ static void check_chunk(struct swarm *w, const char *name, struct promised_chunk
     }
     uint32_t losses = erasure_losses_to_destroy(&c.tally);
     if (!c.has_shards) {
-        swarm_fail(
-            w, "group %" PRIu32 ": %" PRIu32 " of %" PRIu32 " disks hold a chunk of %.60s, which was said to be stored",
-            group, c.tally.full + c.excused, c.voters, name);
+        swarm_fail(w,
+                   "group %" PRIu32 ": %" PRIu32 " of %" PRIu32 " disks hold a chunk of %.60s, which was acknowledged",
+                   group, c.tally.full + c.excused, c.voters, name);
     } else if (losses == 0 || !chunk->degraded) {
         unsigned k = 0;
         uint32_t shards = erasure_holders(&c.tally, &k) - c.tally.full;

@@ -56,7 +56,7 @@ static void on_ready(void *ctx, const struct node_ready *ready) {
     CHECK(ready->node != 0);
     memcpy(n->swarm->id, ready->swarm, sizeof(n->swarm->id));
     if (n->unfit) {
-        swarm_fail(n->swarm, "node %u serves from a directory that is not whole", (unsigned)sim_host_number(n->host));
+        swarm_fail(n->swarm, "node %u serves from an incomplete directory", (unsigned)sim_host_number(n->host));
     }
     n->ready = true;
     n->number = ready->node;
@@ -81,7 +81,7 @@ static void on_failed(void *ctx, int status, const char *message) {
     if (status == ERR_IN_USE && has_twin(w, sim_host_number(n->host))) {
         n->left = n->ousted = true;
     } else if (!n->excused && !broken && !n->newcomer && !n->unfit) {
-        swarm_fail(w, "node %u ended: %s", (unsigned)sim_host_number(n->host), message);
+        swarm_fail(w, "node %u has exited: %s", (unsigned)sim_host_number(n->host), message);
     }
     sim_at(w->sim, &n->down, sim_now_us(w->sim) + SWARM_EXIT_US);
 }
@@ -603,8 +603,8 @@ static void compare_tables(struct swarm *w, uint32_t i) {
             continue;
         }
         if (!same_rows(other, mine)) {
-            swarm_fail(w, "nodes %" PRIu32 " and %" PRIu32 " have other member tables of epoch %" PRIu64, j + 1, i + 1,
-                       members_epoch(mine));
+            swarm_fail(w, "nodes %" PRIu32 " and %" PRIu32 " have different member tables of epoch %" PRIu64, j + 1,
+                       i + 1, members_epoch(mine));
         }
         return; /* All tables of this epoch are compared with this first one. */
     }

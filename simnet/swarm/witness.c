@@ -126,7 +126,7 @@ static void read_tombstones(struct witness *w, uint32_t host) {
         } else if (hard.tombstone < *dead) {
             trouble(w, host, group, "a tombstone is gone");
         } else if (hard.replica != *held && hard.tombstone < *held) {
-            trouble(w, host, group, "a replica is gone and has left no tombstone");
+            trouble(w, host, group, "a replica is gone without a tombstone");
         } else {
             *dead = hard.tombstone;
             uint64_t replica = promising(w, group, &hard);
@@ -271,7 +271,7 @@ static void see_replica(struct witness *w, uint32_t host, uint32_t group, const 
         ledger_begin(l, base, base_term, config);
     }
     if (now->replica <= w->hosts[host - 1].dead[group]) {
-        trouble(w, host, group, "a replica lives whose id has a tombstone");
+        trouble(w, host, group, "a tombstoned replica is running");
     }
     /* After a restart, the term and vote must not fall behind those on the disk. */
     struct txn *t = read_disk(w, host, DISK_LOG);
@@ -283,7 +283,7 @@ static void see_replica(struct witness *w, uint32_t host, uint32_t group, const 
 
 static const char *check_hard(const struct witness_view *v, const struct raft_hard *hard) {
     if (hard->term < v->hard.term) {
-        return "a term falls";
+        return "a term decreases";
     }
     bool changed = hard->term == v->hard.term && v->hard.vote != 0 && hard->vote != v->hard.vote;
     return changed ? "a vote changes within a term" : NULL;
@@ -342,7 +342,7 @@ static const char *check_pending_configs(const struct ledger *l, const struct ra
 
 static const char *check_commits(struct ledger *l, struct witness_view *v, const struct raft *r, uint64_t base,
                                  uint64_t commit, uint64_t term) {
-    const char *wrong = commit < v->commit ? "a commit index falls" : NULL;
+    const char *wrong = commit < v->commit ? "a commit index decreases" : NULL;
     for (uint64_t i = (v->commit > base ? v->commit : base) + 1; i <= commit && !wrong; i++) {
         const struct raft_entry *e = raft_entry_at(r, i);
         wrong = !e ? "an entry is committed that the log lacks" : ledger_commit(l, e, term);

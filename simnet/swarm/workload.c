@@ -308,7 +308,7 @@ static bool inexcusable(const struct swarm *w, const struct user_result *r) {
 
 static void note_failure(struct workload *l, const struct user_request *q, const struct user_result *r) {
     if (l->failure[0] == '\0') {
-        snprintf(l->failure, sizeof(l->failure), "request %d on %.60s was answered %s: %.100s", (int)q->kind, q->name,
+        snprintf(l->failure, sizeof(l->failure), "request %d on %.60s returned %s: %.100s", (int)q->kind, q->name,
                  err_name(r->status), r->message);
     }
 }

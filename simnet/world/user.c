@@ -234,7 +234,7 @@ static bool in_future(struct user_call *c, uint64_t modified_ms) {
     if (modified_ms <= sim_wall_latest_ms(c->sim)) {
         return false;
     }
-    call_broken(c, "a file was modified in the future of a majority's clocks");
+    call_broken(c, "a file's modification time is ahead of the majority's clocks");
     return true;
 }
 
@@ -259,7 +259,7 @@ static void take_list(struct user_call *c, const struct client_message *m, struc
     while (rows_next(rows, &row) == 0) {
         if (c->result.entry_count == USER_LIST_MAX || c->result.entry_count == c->request.limit ||
             row.name.size >= USER_NAME_SIZE) {
-            call_broken(c, "more entries than were asked for");
+            call_broken(c, "the listing has more entries than its limit");
             return;
         }
         if (in_future(c, row.modified_ms)) {
@@ -393,14 +393,14 @@ static void check_content(struct user_call *c) {
     if (c->content.torn) {
         sim_note(c->sim, "torn: %" PRIu64 " of %" PRIu64 " bytes, first wrong one at %" PRIu64, c->content.got,
                  c->content.size, c->content.torn_at);
-        call_broken(c, "the bytes that were read are torn");
+        call_broken(c, "the content that was read is corrupt");
         return;
     }
     content_digest(c->content.number, c->content.size, &actual);
     if (c->head->u.head.composed || memcmp(actual.bytes, c->head->u.head.digest, sizeof(actual.bytes)) == 0) {
         call_finish(c, 0, true);
     } else {
-        call_broken(c, "the digest that was announced is not that of the bytes");
+        call_broken(c, "the file's digest does not match its content");
     }
 }
 
