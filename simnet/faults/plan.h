@@ -1,11 +1,12 @@
-/* The faults of a run, drawn from its seed: which kinds, how often, how long. Every seed has its own mood. No
- * fault takes the last good copy of anything (copies.h) but a doomed file (doomed.h), so any other loss of what was
- * acknowledged is a bug of the node.
+/*
+ * The fault schedule of a run. Each seed draws a profile: the kinds of faults that it prefers, their interval and their
+ * duration. No fault destroys the last good copy of any data (copies.h), except that of a doomed file (doomed.h). Every
+ * other loss of acknowledged data is therefore a bug in the node.
  *
- * Faults are numbered in the order of their times, from 1. Each draws everything about itself from a stream of its own,
- * (seed, number), and what it finds: so when some are skipped, the others come at the same times, are of the same
- * kinds, and last as long. Only what depends on the state of the swarm (who leads a group, who is up) may differ. What
- * a fault does is in faults.c. */
+ * Faults are numbered from 1 in order of time. Each draws its parameters from its own stream, keyed by the seed and its
+ * number. When some are skipped, the others therefore keep their time, kind and duration. Only choices that depend on
+ * the swarm's state, such as which host leads or is up, may differ. The faults_*.c files implement the faults.
+ */
 #ifndef SHOAL_PLAN_H
 #define SHOAL_PLAN_H
 

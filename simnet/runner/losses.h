@@ -1,4 +1,4 @@
-/* The steps of a run that store the doomed files (doomed.h), and check what has become of them. Each returns false if
+/* The steps of a run that store the doomed files (doomed.h), and check their final state. Each returns false if
  * the run has failed. */
 #ifndef SHOAL_LOSSES_H
 #define SHOAL_LOSSES_H

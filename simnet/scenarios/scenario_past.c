@@ -16,9 +16,8 @@
 #define COUNTED_MS 4000 /* A cached usage count has expired after this time. */
 #define OVER_MS 130000  /* Two of the leader's scans for expired versions. */
 #define ROUNDS 6
-#define SEEN_MS                                                                                          \
-    15000 /* A version that was current for this long, by any node's clock, is kept when it is replaced. \
-           */
+/* A version that was current for this long, by any node's clock, is kept when it is replaced. */
+#define SEEN_MS 15000
 #define HEARD_MS 20000
 
 static const struct drill_options three = {.nodes = 3, .bits = 2, .settle_ms = 5000};

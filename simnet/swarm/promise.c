@@ -27,7 +27,7 @@ static uint32_t holder_of(struct swarm *w, uint32_t host, const struct digest *d
     return form == HOLDING_FULL || (form == HOLDING_SHARD && holdings_form(w, host, d) == HOLDING_NONE) ? twin : host;
 }
 
-/* What the voters of a group hold of one chunk. Bytes that have rotted since they were stored count. */
+/* The copies and shards of one chunk on a group's voters, including those that have rotted since they were stored. */
 struct chunk_census {
     uint32_t voters;
     uint32_t excused; /* Voters without a full copy whose disk was lost or rolled back. */

@@ -43,7 +43,7 @@ struct user_request {
     uint32_t limit;             /* LIST: at most USER_LIST_MAX. */
     uint32_t uses;              /* INVITE */
     uint64_t lasts_ms;          /* INVITE: lifetime, or 0 for an hour. */
-    enum client_action action;  /* MEMBER: drain, stop draining, dismiss; */
+    enum client_action action;  /* MEMBER */
     uint32_t member;            /* MEMBER: the node's number, or 0 for the node that gets the request. */
     bool force;
     struct member_settings settings; /* MEMBER: SET */
