@@ -5,6 +5,8 @@
 #define CBOR_SHORT_MAX 23 /* The largest number that fits in the first byte (RFC 8949 §3). */
 #define CBOR_UINT8 0x18
 #define VERSION_8_KINDS 42
+#define VERSION_9_KINDS 45
+#define NAME_RESTORE 17 /* Version 10 added an item to this kind. */
 
 /* The maximum array length of each command kind. */
 static const uint8_t items_max[] = {16, 10, 8, 6, 6, 7, 7, 8, 9, 8, 5,  8,  5,  6,  7,  10,
@@ -36,4 +38,10 @@ bool version_7_entry(const uint8_t *bytes, size_t size) {
 bool version_8_entry(const uint8_t *bytes, size_t size) {
     size_t kind = 0, items = 0;
     return !read_head(bytes, size, &kind, &items) || kind < VERSION_8_KINDS;
+}
+
+bool version_9_entry(const uint8_t *bytes, size_t size) {
+    size_t kind = 0, items = 0;
+    return !read_head(bytes, size, &kind, &items) ||
+           (kind < VERSION_9_KINDS && (kind != NAME_RESTORE || items <= items_max[kind]));
 }

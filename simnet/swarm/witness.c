@@ -302,7 +302,10 @@ static bool oldest_member_reads(struct swarm *swarm, const struct raft_entry *e)
     if (programs_has_older(swarm, 7)) {
         return base_format_entry(e->data, e->size);
     }
-    return programs_has_older(swarm, 8) ? version_7_entry(e->data, e->size) : version_8_entry(e->data, e->size);
+    if (programs_has_older(swarm, 8)) {
+        return version_7_entry(e->data, e->size);
+    }
+    return programs_has_older(swarm, 9) ? version_8_entry(e->data, e->size) : version_9_entry(e->data, e->size);
 }
 
 static const char *check_formats(const struct witness *w, const struct raft *r, uint64_t from, uint64_t last) {
