@@ -20,10 +20,14 @@ static uint32_t group_of(const struct swarm *w, const struct digest *d) {
     return 1 + ring_arc(ring_position(d), w->bits);
 }
 
-/* Of two hosts with one identity, either may have acknowledged the chunk. Returns the one that holds more of it. */
-static uint32_t holder_of(struct swarm *w, uint32_t host, const struct digest *d) {
+/* Of two hosts with one identity, either may have acknowledged the chunk. Returns the one that holds more of it, or
+ * the one whose shard belongs to the code `k`. */
+static uint32_t holder_of(struct swarm *w, uint32_t host, const struct digest *d, unsigned k) {
     uint32_t twin = copies_twin(w, host);
     enum holding_form form = twin == 0 ? HOLDING_NONE : holdings_form(w, twin, d);
+    if (form == HOLDING_SHARD && holdings_form(w, host, d) == HOLDING_SHARD) {
+        return holdings_read(w, host, d).k != k && holdings_read(w, twin, d).k == k ? twin : host;
+    }
     return form == HOLDING_FULL || (form == HOLDING_SHARD && holdings_form(w, host, d) == HOLDING_NONE) ? twin : host;
 }
 
@@ -37,10 +41,10 @@ struct chunk_census {
 };
 
 static void count_voter(struct swarm *w, uint32_t group, const struct raft_replica *voter, const struct digest *d,
-                        struct chunk_census *out) {
+                        unsigned k, struct chunk_census *out) {
     uint32_t host = copies_host(w, voter->node);
     bool forgot = host == 0 || witness_forgot(w->witness, host, group, voter->id);
-    uint32_t holder = host == 0 ? 0 : holder_of(w, host, d);
+    uint32_t holder = host == 0 ? 0 : holder_of(w, host, d, k);
     enum holding_form form = holder == 0 ? HOLDING_NONE : holdings_form(w, holder, d);
     out->voters++;
     out->excused += forgot && form != HOLDING_FULL;
@@ -69,9 +73,13 @@ static void check_chunk(struct swarm *w, const char *name, struct promised_chunk
     if (!config || raft_config_joint(config)) {
         return; /* Either half may hold the chunk; the check resumes after the change. */
     }
+    uint32_t voters = 0;
+    for (uint32_t i = 0; i < config->count; i++) {
+        voters += (config->replicas[i].flags & RAFT_VOTER) != 0;
+    }
     for (uint32_t i = 0; i < config->count; i++) {
         if ((config->replicas[i].flags & RAFT_VOTER) != 0) {
-            count_voter(w, group, &config->replicas[i], &chunk->digest, &c);
+            count_voter(w, group, &config->replicas[i], &chunk->digest, voters / 2 + 1, &c);
         }
     }
     /* A group that has dropped a lost voter is short of a shard, also for a write that began after the loss. */
@@ -142,7 +150,7 @@ static void promoted(void *ctx, uint32_t group, uint32_t node) {
         for (uint32_t i = 0; i < promise->count && old && history_promised(p->history, name); i++) {
             const struct digest *d = &promise->chunks[i].digest;
             if (group_of(p->swarm, d) == group &&
-                holdings_form(p->swarm, holder_of(p->swarm, host, d), d) == HOLDING_NONE) {
+                holdings_form(p->swarm, holder_of(p->swarm, host, d, 0), d) == HOLDING_NONE) {
                 swarm_fail(p->swarm, "group %" PRIu32 ": node %" PRIu32 " becomes a voter and lacks a chunk of %.60s",
                            group, host, p->history->names[name].text);
             }
