@@ -7,6 +7,7 @@
 #include "simnet/runner/losses.h"
 #include "simnet/scenarios/coded_drill.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/holdings.h"
 
 #define OUT_AFTER_MS 20000
 #define DECLARED_MS 40000 /* several times as long as a node needs to declare a chunk lost */
@@ -56,7 +57,7 @@ static int request(const struct lost_case *l, enum user_kind kind) {
         return 0;
     }
     snprintf(q.name, sizeof(q.name), "%s", l->file->name);
-    drill_aside(l->drill, 1, &q, a);
+    drill_aside(l->drill, stage_next(&l->drill->stage, 0), &q, a);
     drill_await(l->drill, a);
     return a->result.status;
 }
@@ -90,6 +91,49 @@ static void drain(const struct lost_case *l, uint32_t node) {
     script_expect(l->drill->script, swarm_node(&l->drill->stage.swarm, node)->left, "a drain does not end");
 }
 
+static uint32_t last_holder(const struct lost_case *l) {
+    struct swarm *w = &l->drill->stage.swarm;
+    for (uint32_t host = 1; host <= w->count && l->file; host++) {
+        if (drill_info(l->drill, host, CODED_GROUP).here && holdings_read(w, host, &l->file->chunk).intact) {
+            return host;
+        }
+    }
+    script_fail(l->drill->script, RUN_INVARIANT, "no replica has kept a shard");
+    return 0;
+}
+
+/* The node of the arriving voter in the leader's joint configuration, or 0. */
+static uint32_t arriving_node(struct drill *d) {
+    const struct groups_info info = drill_info(d, stage_leader(&d->stage, CODED_GROUP), CODED_GROUP);
+    for (uint32_t i = 0; raft_config_joint(&info.config) && i < info.config.count; i++) {
+        if (info.config.replicas[i].flags == RAFT_VOTER) {
+            return info.config.replicas[i].node;
+        }
+    }
+    return 0;
+}
+
+static bool has_arriving_node(const void *ctx) {
+    return arriving_node(((const struct lost_case *)ctx)->drill) != 0;
+}
+
+/* For a while, the replica that arrives has no space for the shard that it must take over. */
+static void drain_slowly(const struct lost_case *l, uint32_t node) {
+    struct drill *d = l->drill;
+    struct drill_aside *drained = drill_alloc(d, sizeof(*drained));
+    if (d->script->failed) {
+        return;
+    }
+    drill_aside(d, node, &(const struct user_request){.kind = USER_MEMBER, .action = CLIENT_DRAIN}, drained);
+    script_arose(d->script, drill_until(d, DECLARED_MS, has_arriving_node, l), "a new voter replaces the node");
+    const uint32_t arriving = d->script->failed ? 0 : arriving_node(d);
+    coded_fill_disk(d, arriving, true);
+    drill_pass(d, 10000);
+    coded_fill_disk(d, arriving, false);
+    drill_pass(d, DECLARED_MS);
+    script_expect(d->script, swarm_node(&d->stage.swarm, node)->left, "a drain does not end");
+}
+
 static void remove_file(const struct lost_case *l) {
     script_expect(l->drill->script, request(l, USER_REMOVE) == 0, "a lost file cannot be removed");
     drill_pass(l->drill, 10000);
@@ -109,7 +153,8 @@ void scenario_lost_replaced(struct script *s) {
     expect_healthy(&l);
     script_expect(s, is_reported(&l), "the chunk is not reported as lost");
     drill_join(d, 5, 1);
-    drain(&l, 3);
+    expect_healthy(&l);
+    drain_slowly(&l, last_holder(&l));
     expect_shards(&l, 1, "after the drain of the last holder");
     remove_file(&l);
     drill_end(d);
