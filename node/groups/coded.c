@@ -8,7 +8,7 @@
 #include "node/groups/slots.h"
 #include "node/machine/marks.h"
 
-#define SPARE_PARTS 10 /* decoding leaves one of so many parts of a node's capacity free */
+#define SPARE_PARTS 10 /* Decoding must leave 1/SPARE_PARTS of a node's capacity free. */
 
 /* ---- the copy ---------------------------------------------------------------------------------------------------- */
 
@@ -85,7 +85,7 @@ static bool is_readable(const struct groups *g, uint32_t node) {
     return (ping || node == g->self) && (disk == DISK_WORKS || disk == DISK_FULL);
 }
 
-/* Each of these voters has a copy or its own shard of every chunk. */
+/* Counts the readable voters that have a copy or their own shard of every chunk. */
 static uint32_t count_complete(const struct replica *r, uint32_t without) {
     const struct raft_config *c = raft_config(r->raft);
     uint32_t count = 0;
@@ -182,7 +182,7 @@ bool groups_decoding_fits(const struct groups *g, uint32_t group) {
     return fits;
 }
 
-/* Keys are hashed, so the arcs of this node stand for all, and each has an equal part of the bucket. */
+/* Keys are hashed, so this node's arcs are representative, and each holds an equal part of the bucket. */
 static uint64_t arc_growth(const struct groups *g, uint64_t bucket_bytes) {
     struct coded_forecast all;
     groups_coded_forecast(g, 1, &all);
@@ -192,7 +192,7 @@ static uint64_t arc_growth(const struct groups *g, uint64_t bucket_bytes) {
 
 int groups_check_bucket_decoding(const struct groups *g, uint64_t bucket_bytes, struct decoding_shortage *out) {
     const uint64_t growth = arc_growth(g, bucket_bytes);
-    uint64_t *growths = calloc(MEMBERS_MAX + 1, sizeof(*growths)); /* by node */
+    uint64_t *growths = calloc(MEMBERS_MAX + 1, sizeof(*growths)); /* Indexed by node. */
     bool fits = true;
     if (!growths) {
         return ERR_NOMEM;

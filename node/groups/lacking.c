@@ -1,17 +1,17 @@
-/* Which replicas lack chunks. Whoever keeps one knows it from its own references and its own disk, and tells the others
- * when it changes; whoever leads the group counts it as under-replicated meanwhile. It serves `status` and the checks
- * of operators' requests; no replica acts on it. */
+/* Tracks which replicas are missing chunks. Each node determines that from its own references and disk, and sends its
+ * peers the list when it changes. A group's leader counts the group as under-replicated meanwhile. The lists serve
+ * `status` and the checks of operators' requests, and can delay coding or the removal of a voter. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
-#define GROUPS_LACKING_MS 1000                  /* between looks at which replicas here lack chunks */
-#define GROUPS_BELIEVED_MS (3 * GROUPS_TELL_MS) /* a list that is not repeated */
+#define GROUPS_LACKING_MS 1000                  /* Interval between checks of the local replicas. */
+#define GROUPS_BELIEVED_MS (3 * GROUPS_TELL_MS) /* A peer's list expires unless it is repeated within this time. */
 
-/* Of another node: a bit for each group in which its replica lacks chunks. A process that lacks nothing does not know
- * what an earlier one said. */
+/* A peer's list: one bit for each group in which its replica is missing chunks. It must expire, because a restarted
+ * peer that is missing nothing does not retract its earlier list. */
 struct lacking {
     uint32_t node;
     uint64_t heard_ms;
@@ -58,14 +58,14 @@ bool lacking_any(const struct groups *g) {
     return g->lacking || lacking_here(g, GROUPS_ROOT);
 }
 
-/* ---- telling ----------------------------------------------------------------------------------------------------- */
+/* ---- sending ----------------------------------------------------------------------------------------------------- */
 
 static bool concerns(const struct groups *g, uint32_t group, uint32_t node) {
     const struct replica *r = g->replicas[group];
     return r && g->lacking_told && bit_of(g->lacking_told, group) && raft_config_find_node(raft_config(r->raft), node);
 }
 
-/* What was found at the last look, even if it is nothing. */
+/* Sends a peer the result of the last check, even if it is empty. */
 void lacking_tell(struct groups *g, uint32_t node) {
     struct led_batch batch;
     struct buf *out = node == g->self || groups_disk_stuck(g) ? NULL : peers_control(g->params.peers, node);
@@ -84,7 +84,7 @@ void lacking_tell(struct groups *g, uint32_t node) {
     peer_led_end(&batch, g->count - 1);
 }
 
-/* Whether the look found something else than the last. */
+/* Checks the local replicas, and returns whether the list must be sent because it has changed. */
 static bool look(struct groups *g) {
     bool any = lacking_here(g, GROUPS_ROOT);
     if (!any && !g->lacking_told) {
@@ -105,7 +105,7 @@ static bool look(struct groups *g) {
     return !same;
 }
 
-/* A list that was lost with its session is told again before long. */
+/* A nonempty list is also resent periodically, in case it was lost with a session. */
 void lacking_fire(struct timer *t) {
     struct groups *g = CONTAINER(t, struct groups, lacking_look);
     uint64_t now = clock_now_ms(g->params.clock);
@@ -120,7 +120,7 @@ void lacking_fire(struct timer *t) {
     timer_start(g->params.timers, &g->lacking_look, now + GROUPS_LACKING_MS);
 }
 
-/* ---- hearing ----------------------------------------------------------------------------------------------------- */
+/* ---- receiving --------------------------------------------------------------------------------------------------- */
 
 static struct lacking *lacking_of(struct groups *g, uint32_t node) {
     struct lacking *l;

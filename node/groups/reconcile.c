@@ -1,18 +1,20 @@
-/* Placement is the goal, the group's own log the authority (I3): the leader of each group compares its configuration
- * with the placement and moves toward it, one change at a time.
+/* Moves each locally led group toward its placement, one configuration change at a time. The placement is only a goal;
+ * the group's own log determines its replicas (I3).
  *
- *   a node of the goal is missing ──▶ learner ──▶ its replica is created ──▶ caught up ──▶ lacks no chunk
- *     ──▶ joint swap (a node outside the goal leaves in the same step) ──▶ a majority of the new voters lacks no chunk
- *     ──▶ the old half goes ──▶ the left replica is told to remove itself
- *   a voter is buried on its own node ──▶ joint configuration without it ──▶ the rest as above, under a new id
- *   a voter drains, and the missing nodes of the goal are unreachable ──▶ as above, with a substitute as the learner */
+ * To add a node of the placement, the leader adds a learner, has the node create the replica, and waits until that has
+ * caught up and holds all chunks. A joint configuration then promotes it, and removes a voter outside the placement in
+ * the same step. Once a majority of the new voters holds all chunks, the group leaves the joint configuration, and the
+ * leader sends a removal request to the old replica.
+ *
+ * A voter that its own node has tombstoned is removed first, and then replaced in the same way under a new id. If a
+ * voter is draining and the missing nodes of the placement are unreachable, a substitute becomes the learner. */
 #include <string.h>
 
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 #include "node/groups/slots.h"
 
-#define THIN_VOTERS 3 /* of fewer voters none may be lost */
+#define THIN_VOTERS 3 /* A group with fewer voters tolerates no failure. */
 
 struct goal {
     const uint32_t *nodes;
@@ -34,7 +36,7 @@ static bool goal_has(const struct goal *goal, uint32_t node) {
     return false;
 }
 
-/* Whether a node of the goal holds no replica; *ret_node: the first of those that are alive, 0 when none is. */
+/* Returns whether a node of the placement has no replica. *ret_node is the first such node that is reachable, or 0. */
 static bool goal_lacking(const struct replica *r, const struct raft_config *c, const struct goal *goal,
                          uint32_t *ret_node) {
     bool lacking = false;
@@ -64,7 +66,7 @@ static bool needs_substitute(const struct replica *r, const struct raft_config *
     return blocked && substitute_leaver(r->groups, c);
 }
 
-/* 0: none is needed, or none fits. */
+/* Returns the substitute's node, or 0 if none is needed or none fits. */
 static uint32_t substitute(const struct replica *r, const struct raft_config *c, const struct goal *goal) {
     return needs_substitute(r, c, goal) ? substitute_choose(r->groups, c) : 0;
 }
@@ -73,7 +75,7 @@ static bool is_wanted(const struct replica *r, const struct raft_config *c, cons
     return goal_has(goal, node) || (needs_substitute(r, c, goal) && substitute_fits(r->groups, c, node));
 }
 
-/* A learner whose node is gone holds up nobody else who could take a replica. */
+/* Returns whether an unreachable learner is blocking another node that could take a replica. */
 static bool in_the_way(const struct replica *r, const struct raft_config *c, const struct raft_replica *learner,
                        const struct goal *goal) {
     uint32_t other;
@@ -95,7 +97,7 @@ static void forget_removed(struct replica *r, uint64_t id) {
 
 _Static_assert(RAFT_REPLICAS_MAX <= 32, "a row has a bit in move.whole");
 
-/* Nothing if that configuration is not the one any more. */
+/* Records that a replica holds all chunks, unless the configuration has changed since the request. */
 static void joint_whole(struct replica *r, uint64_t id) {
     const struct raft_config *c = raft_config(r->raft);
     const struct raft_replica *row = raft_config_find(c, id);
@@ -141,11 +143,12 @@ static void asked(void *ctx, int status, const uint8_t *body, size_t size) {
     ask_free(a);
 }
 
-/* One question of a group is out at a time, repeated at a pace. */
+/* Sends a request about a replica. Each group has at most one outstanding, and repeats are paced. */
 static void ask(struct replica *r, uint32_t node, enum peer_op op, uint64_t target, uint64_t index) {
     struct groups *g = r->groups;
     uint64_t now = clock_now_ms(g->params.clock);
-    uint64_t pace = op == OP_REPLICA_CHUNKS ? GROUPS_MOVING_MS : GROUPS_RECONCILE_MS; /* its answer comes soon */
+    /* Poll for chunks more often, because the move completes soon. */
+    uint64_t pace = op == OP_REPLICA_CHUNKS ? GROUPS_MOVING_MS : GROUPS_RECONCILE_MS;
     if (r->move.asking || (r->move.asked_ms && now < r->move.asked_ms + pace) || !peers_alive(g->params.peers, node)) {
         return;
     }
@@ -200,7 +203,8 @@ static bool drop_learner(struct replica *r, const struct raft_config *now, const
     return true;
 }
 
-/* The joint step: `learner` (0: none) becomes a voter, `leaving` (0: none) stops being one. */
+/* Proposes the joint configuration in which `learner` becomes a voter and `leaving` stops being one. Either may be
+ * 0. */
 static bool swap_voters(struct replica *r, const struct raft_config *now, uint64_t learner, uint64_t leaving) {
     struct raft_config c = *now;
     const struct raft_replica *left = NULL;
@@ -222,8 +226,8 @@ static bool swap_voters(struct replica *r, const struct raft_config *now, uint64
     return true;
 }
 
-/* Of the voters outside the goal, the one with the highest rank leaves first. A voter on the host of the node that
- * arrives (0: none) leaves in the same step, so that a move never puts more replicas on a host. */
+/* Of the voters outside the placement, the one with the highest rank leaves first. A voter on the host of the node
+ * `arriving` (0 if none) leaves in the same step, so that a move never puts more replicas on a host. */
 static unsigned leaving_rank(const struct replica *r, const struct raft_replica *row, uint32_t arriving) {
     const struct groups *g = r->groups;
     const struct member *own = members_find(g->members, row->node), *other = members_find(g->members, arriving);
@@ -275,13 +279,13 @@ bool replica_caught_up(const struct raft_status *st, uint64_t id) {
 static void with_learner(struct replica *r, const struct raft_status *st, const struct raft_config *c,
                          const struct raft_replica *learner, const struct goal *goal) {
     const struct raft_progress *p = progress_of(st, learner->id);
-    /* Its node may have lost it with its disk. When it was given it again since, its leader knows it to have held more.
-     */
+    /* The learner's node may have lost the replica with its disk. If it was recreated empty, the leader's match index
+     * for it is too high, so it must be replaced. */
     bool silent = !p || !p->active;
     bool forgot = p && p->match > 0 && p->lack == RAFT_EMPTY;
     if (!is_wanted(r, c, goal, learner->node) || r->move.refused == learner->id || forgot ||
         in_the_way(r, c, learner, goal)) {
-        (void)drop_learner(r, c, learner); /* an id that is dead over there stays so: another one will do */
+        (void)drop_learner(r, c, learner); /* A tombstone is permanent, so a new learner gets another id. */
     } else if (r->move.created != learner->id || silent) {
         ask(r, learner->node, OP_REPLICA_CREATE, learner->id, c->index);
     } else if (replica_caught_up(st, learner->id)) {
@@ -301,9 +305,10 @@ static void with_learner(struct replica *r, const struct raft_status *st, const 
     }
 }
 
-/* What was referenced before the joint configuration is on a majority of the old voters, which need not be one of the
- * new: those who leave may take the last copy with them. So the old half stays until a majority of the new voters lacks
- * nothing of it. What is referenced since is on majorities of both. Shards need more: shard_guard.c. */
+/* Decides when to leave a joint configuration (I6). A chunk referenced before it is on a majority of the old voters,
+ * which need not include any that stay, so the leaving voters may hold the last copy. The group therefore stays joint
+ * until a majority of the new voters holds all those chunks. Chunks referenced since are on majorities of both halves.
+ * Coded chunks need more; see shard_guard.c. */
 static void with_joint(struct replica *r, const struct raft_config *c) {
     const struct groups_hooks *hooks = &r->groups->params.hooks;
     struct raft_config final;
@@ -329,7 +334,8 @@ static void with_joint(struct replica *r, const struct raft_config *c) {
     }
 }
 
-/* A voter whose node has buried it: it is let go, and its node, if the goal still wants it there, gets another. */
+/* Returns the voter that its node has tombstoned, or NULL. It is removed, and its node gets a new replica if the
+ * placement still includes it. */
 static const struct raft_replica *dead_voter(const struct replica *r, const struct raft_config *c) {
     const struct raft_replica *row = r->move.dead ? raft_config_find(c, r->move.dead) : NULL;
     return row && (row->flags & RAFT_VOTER) && voter_count(c) > 1 ? row : NULL;
@@ -338,7 +344,7 @@ static const struct raft_replica *dead_voter(const struct replica *r, const stru
 static void send_removals(struct replica *r, const struct raft_config *c) {
     for (uint32_t i = r->move.removed_count; i-- > 0;) {
         const struct removed_replica left = r->move.removed[i];
-        if (groups_is_gone(r->groups, left.node)) { /* nobody waits for its answer */
+        if (groups_is_gone(r->groups, left.node)) { /* A node that is gone will never respond. */
             forget_removed(r, left.id);
         } else if (!raft_config_find(c, left.id)) {
             ask(r, left.node, OP_REPLICA_REMOVE, left.id, c->index);
@@ -346,7 +352,7 @@ static void send_removals(struct replica *r, const struct raft_config *c) {
     }
 }
 
-/* READY: the next step may be taken as soon as the node's pace allows it. */
+/* READY means that the next step can start as soon as the node's repair budget allows. */
 enum replica_progress { SETTLED, WAITING, READY, MOVING };
 
 static enum replica_progress step(struct replica *r, bool may_start) {
@@ -371,7 +377,8 @@ static enum replica_progress step(struct replica *r, bool may_start) {
     }
     bool alive = learner && peers_alive(r->groups->params.peers, learner->node);
     if (!alive) {
-        send_removals(r, c); /* one question at a time: who leaves can wait, and may never answer */
+        /* Only one request can be outstanding, and a reachable learner goes first: a removed node may never respond. */
+        send_removals(r, c);
     }
     const struct raft_replica *dead = dead_voter(r, c);
     if (dead) {
@@ -395,7 +402,7 @@ static enum replica_progress step(struct replica *r, bool may_start) {
     return r->move.removed_count ? WAITING : SETTLED;
 }
 
-/* How many would have to fall silent until nothing of the group is left. */
+/* Counts the reachable voters, which is how many failures would leave no replica reachable. */
 static uint8_t voters_heard(const struct replica *r) {
     const struct raft_config *c = raft_config(r->raft);
     uint8_t heard = 0;
@@ -410,8 +417,8 @@ bool reconcile_is_thin(const struct replica *r) {
     return voter_count(raft_config(r->raft)) < THIN_VOTERS;
 }
 
-/* Of the groups that are ready and of which so many voters are heard, as many as the pace allows, and all that are
- * thin. Returns how many were looked at. */
+/* Starts moves of the ready groups that have `heard` reachable voters, as far as moves_max and the repair budget allow.
+ * Thin groups are exempt from the budget. Returns the number of groups stepped. */
 static uint32_t start_moves(struct groups *g, uint32_t heard, uint32_t *moving) {
     uint64_t now = clock_now_ms(g->params.clock);
     uint32_t looked = 0;
@@ -461,7 +468,8 @@ void reconcile_fire(struct timer *t) {
     }
 }
 
-/* A follower that was quiesced is not active until it has answered for the entry that woke it. It lacks nothing. */
+/* Returns whether a follower is up to date. One that was idle is not `active` until it acknowledges the entry that woke
+ * the group, although it is missing nothing else. */
 static bool keeps_up(const struct replica *r, const struct raft_status *st, const struct raft_replica *row) {
     const struct groups *g = r->groups;
     bool steady = raft_nodes_alive(g->nodes, row->node) &&

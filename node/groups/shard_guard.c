@@ -63,7 +63,7 @@ static void read_marks(struct replica *r) {
     disk_read_latest(r->groups->params.disk, DISK_META, &read->op);
 }
 
-/* They are read again once a second, because decoding removes them. */
+/* Rereads the marks once a second, because decoding removes them. */
 bool shard_guard_ready(struct replica *r) {
     struct groups *g = r->groups;
     struct move *m = &r->move;
@@ -72,7 +72,7 @@ bool shard_guard_ready(struct replica *r) {
     if (r->group == GROUPS_ROOT) {
         note_marks(r, 0);
     } else if (r->lack != RAFT_WHOLE) {
-        note_marks(r, SHARD_K_MAX); /* The state cannot tell, so assume the worst. */
+        note_marks(r, SHARD_K_MAX); /* The corrupt state cannot be read, so assume the worst. */
     } else if (r->applied >= config_index && !m->marks_reading &&
                (m->marks_for != config_index || m->marks_second != second)) {
         m->marks_second = second;
@@ -83,12 +83,13 @@ bool shard_guard_ready(struct replica *r) {
 
 /* ---- the rules ---- */
 
-/* Its shards will never be read again. */
+/* Returns whether the replica's shards are permanently lost. */
 static bool is_destroyed(const struct replica *r, const struct raft_replica *row) {
     return row->id == r->move.dead || groups_is_gone(r->groups, row->node);
 }
 
-/* The swarm no longer waits for its node, so neither may a change: it would block the replica's own replacement. */
+/* Returns whether the swarm no longer waits for the replica's node. A change must not wait for it either, because that
+ * would block the replica's own replacement. */
 static bool is_given_up(const struct replica *r, const struct raft_replica *row) {
     const struct member *m = members_find(r->groups->members, row->node);
     return is_destroyed(r, row) || (m && m->state != MEMBER_UP && !peers_alive(r->groups->params.peers, row->node));
@@ -122,7 +123,8 @@ static void request_decoding(struct replica *r) {
     r->move.decoding_requested = true;
 }
 
-/* Every replica notes this, because a new leader would find no marks and could not tell that they were just removed. */
+/* Every replica records this, because a new leader would find no marks and could not know that they were just
+ * removed. */
 void shard_guard_note_effects(struct replica *r, const struct machine_effects *effects) {
     for (size_t i = 0; i < effects->count; i++) {
         r->decoding = r->decoding || effects->items[i].kind == EFFECT_CHUNK_UNMARKED;

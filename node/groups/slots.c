@@ -1,3 +1,4 @@
+/* Assigns shard slots to replicas, and derives a group's code from its configuration; see slots.h. */
 #include "node/groups/slots.h"
 
 #include "node/base/shard.h"
