@@ -38,113 +38,139 @@
 #define CLIENT_ADDR_SIZE MEMBER_ADDR_SIZE
 
 /*
- * X(id, response kind, description). A message that is not a request has the response NOTHING. The position is the
- * number on the wire, so add new rows at the end and never reuse one.
+ * X(id, response kind, description, schema...). A message that is not a request has the response NOTHING. The schema is
+ * the initializer of a struct schema: FIELDS(x) and ROWS(x, most) refer to x_fields and x_schema in client_schema.c.
+ * The position is the number on the wire, so add new rows at the end and never reuse one.
  */
-#define CLIENT_MESSAGES(X)                                                                                            \
-    X(PUT, RESULT, "followed by DATA and END; a RESULT before END is a failure, and the rest is discarded")           \
-    X(DATA, NOTHING, "at most 1 MiB")                                                                                 \
-    X(END, NOTHING, "system: replaces the summary and the details of a PUT")                                          \
-    X(GET, HEAD, "followed by DATA and END; a RESULT at any point is a failure")                                      \
-    X(HEAD, NOTHING, "digest: of the whole content, for the client to verify")                                        \
-    X(RM, RESULT, "")                                                                                                 \
-    X(LS, LIST, "one page; continue with its last name as `after`")                                                   \
-    X(LIST, NOTHING, "more: further names follow")                                                                    \
-    X(STAT, STAT_REPLY, "")                                                                                           \
-    X(STAT_REPLY, NOTHING, "")                                                                                        \
-    X(STATUS, STATUS_REPLY, "")                                                                                       \
-    X(STATUS_REPLY, NOTHING, "")                                                                                      \
-    X(INVITE, TEXT, "a ticket")                                                                                       \
-    X(TEXT, NOTHING, "")                                                                                              \
-    X(RESULT, NOTHING, "also the response to any failed request")                                                     \
-    X(MEMBER, RESULT, "sent when the change is committed; STATUS_REPLY shows its progress")                           \
-    X(TICKETS, TICKETS_REPLY, "one page; continue with its last id")                                                  \
-    X(TICKETS_REPLY, NOTHING, "over: the ticket can no longer be used")                                               \
-    X(REVOKE, RESULT, "")                                                                                             \
-    X(SCRUB, RESULT, "rate: 0 is automatic, 2^64-1 is unchanged; STATUS_REPLY shows the progress")                    \
-    X(METRICS, TEXT, "the node's metrics in the Prometheus text format")                                              \
-    X(PEERS, PEERS_REPLY, "one page; continue with its last node as `after`")                                         \
-    X(PEERS_REPLY, NOTHING, "the node's addresses for the other members, and the state of each connection")           \
-    X(COPY, RESULT, "copies a file to another name; moves: also removes the old name")                                \
-    X(RESTORE, RESULT, "restores an old version; without a version, the latest")                                      \
-    X(BUCKETS, BUCKETS_REPLY, "one page, or one bucket; continue with its last name as `after`")                      \
-    X(BUCKETS_REPLY, NOTHING, "")                                                                                     \
-    X(BUCKET_SET, RESULT, "changed_ms: 0 resets the bucket to the default settings")                                  \
-    X(COMPOSE, RESULT, "like PUT, but DATA lists the files to concatenate, one name per line")                        \
-    X(TRANSACT, SPACE_REPLY, "followed by DATA with the steps (space_steps_encode), and END")                         \
-    X(SPACE_REPLY, NOTHING, "")                                                                                       \
-    X(KEYS, SPACE_REPLY, "one page; continue with its last key as `after`, and its revision")                         \
-    X(WATCH, CHANGES, "a stream until the client disconnects: held responses list the keys, the others list changes") \
-    X(CHANGES, NOTHING, "without rows: no change up to this revision. UNAVAILABLE: the leader is unreachable")        \
-    X(RENEW, RESULT, "renews a lease; EXPIRED: the lease and its keys are gone")                                      \
-    X(SPACES, SPACES_REPLY, "one page; continue with its last id")                                                    \
-    X(SPACES_REPLY, NOTHING, "")                                                                                      \
-    X(GUARD, RESULT, "refuses later writes to this name that have a lower token")                                     \
-    X(SPACE_SET, RESULT, "removes: deletes the space if it is empty")                                                 \
-    X(COMMIT, SPACE_REPLY,                                                                                            \
-      "followed by DATA with the parts (client_parts_encode), and END; one response per space, then a RESULT")        \
-    X(HELLO, HELLO_REPLY, "optional: the socket protocol versions that the client supports")                          \
-    X(HELLO_REPLY, NOTHING, "the newest socket protocol version that both support, and the node's versions")          \
-    X(UPGRADE, UPGRADE_REPLY, "shows, holds, resumes or finalizes an upgrade")                                        \
-    X(UPGRADE_REPLY, NOTHING, "the versions of the responding node, and a row for each member")                       \
-    X(LS_TIMES, TIMES_LIST, "as LS, and kept versions have the time at which they ended")                             \
-    X(TIMES_LIST, NOTHING, "as LIST; ended_ms is 0 for a current version")                                            \
-    X(MULTIPLEX, RESULT, "switches the connection to many requests at a time (multiplex.h)")                          \
-    X(OPEN, NOTHING, "begins a request and selects it")                                                               \
-    X(SELECT, NOTHING, "the following frames belong to this request")                                                 \
-    X(CANCEL, NOTHING, "the client abandons a request")                                                               \
-    X(CREDIT, NOTHING, "the receiver may send this many more bytes of a request")                                     \
-    X(PING, NOTHING, "the client checks that the node is alive")                                                      \
-    X(PONG, NOTHING, "the response to PING")                                                                          \
-    X(STATUS_DETAILS, STATUS_DETAILS_REPLY, "facts that explain the last STATUS_REPLY")                               \
-    X(STATUS_DETAILS_REPLY, NOTHING, "the kinds are in facts.h; a client ignores unknown kinds")                      \
-    X(VOUCH, RESULT, "confirms that the original of this copied data directory will never run again")                 \
-    X(REPLICAS_SET, REPLICAS_REPLY, "changes the replica count; STATUS_DETAILS shows the progress")                   \
-    X(REPLICAS_REPLY, NOTHING, "the previous count, and estimates for the whole swarm")                               \
-    X(PEER_PATHS, PEER_PATHS_REPLY, "as PEERS, with the path of each connection")                                     \
-    X(PEER_PATHS_REPLY, NOTHING, "as PEERS_REPLY; path: 0 none, 1 direct, 2 callback, 3 relayed")                     \
-    X(ACCESS, NOTHING, "admits or disconnects a remote client, and lists members (access.h)")                         \
-    X(INVITE_CLIENT, TEXT, "a ticket for a remote client")                                                            \
-    X(INVITES, INVITES_REPLY, "as TICKETS, with the rights that each client ticket grants")                           \
-    X(INVITES_REPLY, NOTHING, "")                                                                                     \
-    X(RECORDS, RECORDS_REPLY, "one page of remote clients; continue with its last key")                               \
-    X(RECORDS_REPLY, NOTHING, "")                                                                                     \
-    X(REVOKE_CLIENT, RESULT, "revokes a remote client by name")                                                       \
-    X(LOGOUT, RESULT, "revokes the remote client that sends it")                                                      \
-    X(SPACES_CURRENT, SPACES_REPLY, "as SPACES, but read from the leaders, so that no new space is missing")          \
-    X(FENCES, FENCES_REPLY, "one page of the fences of all names; continue with its last id")                         \
-    X(FENCES_REPLY, NOTHING, "")                                                                                      \
-    X(FENCE_LOAD, RESULT, "as GUARD, for the name with this id from FENCES_REPLY")                                    \
-    X(ERA, ERA_REPLY, "raises the era of every arc to at least this one; 0 only reads")                               \
-    X(ERA_REPLY, NOTHING, "the highest era of any arc")                                                               \
-    X(UPDATE, RESULT, "changes the attributes or the lock of a version in place")                                     \
-    X(BUCKET_CHANGE, RESULT, "creates, updates or deletes the record of a bucket")                                    \
-    X(ENTRIES, ENTRIES_REPLY, "one page of a listing (listing.h); continue with its last key, version and part")      \
-    X(ENTRIES_REPLY, NOTHING, "kind: 0 current, 1 old, 2 folder")                                                     \
-    X(COMPOSE_PIECES, RESULT, "like COMPOSE, with pieces (pieces.h); upload: stores that part, or completes it")      \
-    X(UPLOAD_BEGIN, RESULT, "begins a multipart upload; the version of the RESULT is its id")                         \
-    X(UPLOAD_ABORT, RESULT, "")                                                                                       \
-    X(LAYOUT, LAYOUT_REPLY, "as GET, but returns the lists of chunks above the byte at `offset`")                     \
-    X(LAYOUT_REPLY, NOTHING, "a path of file_layout.h, with which a client verifies a composed file")                 \
-    X(ATTEST, TEXT, "an attestation of the caller (crypto/attestation.h)")                                            \
-    X(VERIFY, TEXT, "the same attestation, if a member has signed it for this purpose and it has not expired")        \
-    X(WHOAMI, RECORDS_REPLY, "the key, the name and the rights with which the node serves this connection")           \
-    X(ARCS, ARCS_REPLY, "one page of the ring, from the arc `first` on")                                              \
-    X(ARCS_REPLY, NOTHING, "")                                                                                        \
-    X(ACTIVITY, ACTIVITY_REPLY, "the counters of any member, and its events since an earlier response")               \
-    X(ACTIVITY_REPLY, NOTHING, "")                                                                                    \
-    X(NODE_METRICS, TEXT, "as METRICS, for any member")                                                               \
-    X(BUCKET_STORAGE, BUCKET_STORAGE_REPLY, "reads the storage policy of a bucket")                                   \
-    X(BUCKET_STORAGE_REPLY, NOTHING, "class: 0 replicated, 1 coded; compression: 0 none, 1 zstd")                     \
-    X(BUCKET_STORAGE_SET, RESULT, "")                                                                                 \
-    X(CHUNK, NOTHING, "in a GET: the following DATA of this size is unverified, and has this digest (multiplex.h)")   \
-    X(STORED_SIZE, STORED_SIZE_REPLY, "the bytes that a version takes on the disks of its replicas")                  \
-    X(STORED_SIZE_REPLY, NOTHING, "partial: a replica did not respond")                                               \
-    X(LOST, LOST_REPLY, "one page of the references to any member's lost chunks; continue after its last row")        \
-    X(LOST_REPLY, NOTHING, "incomplete: the member has more lost chunks than it can track")
+#define CLIENT_MESSAGES(X)                                                                                             \
+    X(PUT, RESULT, "followed by DATA and END; a RESULT before END is a failure, and the rest is discarded",            \
+      FIELDS(put), .later = 3)                                                                                         \
+    X(DATA, NOTHING, "at most 1 MiB", FIELDS(data))                                                                    \
+    X(END, NOTHING, "system: replaces the summary and the details of a PUT", FIELDS(end), .later = 1)                  \
+    X(GET, HEAD, "followed by DATA and END; a RESULT at any point is a failure", FIELDS(get), .later = 1)              \
+    X(HEAD, NOTHING, "digest: of the whole content, for the client to verify", FIELDS(head), .later = 1)               \
+    X(RM, RESULT, "", FIELDS(rm), .later = 3, .valid = rm_valid)                                                       \
+    X(LS, LIST, "one page; continue with its last name as `after`", FIELDS(ls))                                        \
+    X(LIST, NOTHING, "more: further names follow", FIELDS(list), ROWS(entry, CLIENT_LIST_MAX))                         \
+    X(STAT, STAT_REPLY, "", FIELDS(version), .later = 2)                                                               \
+    X(STAT_REPLY, NOTHING, "", FIELDS(stat_reply), .later = 1, .valid = stat_reply_valid)                              \
+    X(STATUS, STATUS_REPLY, "", NO_FIELDS)                                                                             \
+    X(STATUS_REPLY, NOTHING, "", FIELDS(status), ROWS(member, MEMBERS_MAX))                                            \
+    X(INVITE, TEXT, "a ticket", FIELDS(invite))                                                                        \
+    X(TEXT, NOTHING, "", FIELDS(text))                                                                                 \
+    X(RESULT, NOTHING, "also the response to any failed request", FIELDS(result), .later = 1)                          \
+    X(MEMBER, RESULT, "sent when the change is committed; STATUS_REPLY shows its progress", FIELDS(change))            \
+    X(TICKETS, TICKETS_REPLY, "one page; continue with its last id", FIELDS(tickets))                                  \
+    X(TICKETS_REPLY, NOTHING, "over: the ticket can no longer be used", FIELDS(list), ROWS(ticket, CLIENT_LIST_MAX))   \
+    X(REVOKE, RESULT, "", FIELDS(revoke))                                                                              \
+    X(SCRUB, RESULT, "rate: 0 is automatic, 2^64-1 is unchanged; STATUS_REPLY shows the progress", FIELDS(scrub))      \
+    X(METRICS, TEXT, "the node's metrics in the Prometheus text format", NO_FIELDS)                                    \
+    X(PEERS, PEERS_REPLY, "one page; continue with its last node as `after`", FIELDS(peers))                           \
+    X(PEERS_REPLY, NOTHING, "the node's addresses for the other members, and the state of each connection",            \
+      FIELDS(list), ROWS(peer, CLIENT_LIST_MAX))                                                                       \
+    X(COPY, RESULT, "copies a file to another name; moves: also removes the old name", FIELDS(copy))                   \
+    X(RESTORE, RESULT, "restores an old version; without a version, the latest", FIELDS(restore))                      \
+    X(BUCKETS, BUCKETS_REPLY, "one page, or one bucket; continue with its last name as `after`", FIELDS(buckets),      \
+      .later = 1)                                                                                                      \
+    X(BUCKETS_REPLY, NOTHING, "", FIELDS(list), ROWS(bucket, CLIENT_LIST_MAX))                                         \
+    X(BUCKET_SET, RESULT, "changed_ms: 0 resets the bucket to the default settings", FIELDS(bucket_set))               \
+    X(COMPOSE, RESULT, "like PUT, but DATA lists the files to concatenate, one name per line", FIELDS(compose),        \
+      .later = 2)                                                                                                      \
+    X(TRANSACT, SPACE_REPLY, "followed by DATA with the steps (space_steps_encode), and END", FIELDS(transact))        \
+    X(SPACE_REPLY, NOTHING, "", FIELDS(answer), ROWS(space_row, SPACE_ROWS_MAX))                                       \
+    X(KEYS, SPACE_REPLY, "one page; continue with its last key as `after`, and its revision", FIELDS(keys))            \
+    X(WATCH, CHANGES, "a stream until the client disconnects: held responses list the keys, the others list changes",  \
+      FIELDS(watch))                                                                                                   \
+    X(CHANGES, NOTHING, "without rows: no change up to this revision. UNAVAILABLE: the leader is unreachable",         \
+      FIELDS(answer), ROWS(space_row, SPACE_ROWS_MAX))                                                                 \
+    X(RENEW, RESULT, "renews a lease; EXPIRED: the lease and its keys are gone", FIELDS(renew))                        \
+    X(SPACES, SPACES_REPLY, "one page; continue with its last id", FIELDS(spaces))                                     \
+    X(SPACES_REPLY, NOTHING, "", FIELDS(list), ROWS(space, CLIENT_LIST_MAX))                                           \
+    X(GUARD, RESULT, "refuses later writes to this name that have a lower token", FIELDS(guard))                       \
+    X(SPACE_SET, RESULT, "removes: deletes the space if it is empty", FIELDS(space_set))                               \
+    X(COMMIT, SPACE_REPLY,                                                                                             \
+      "followed by DATA with the parts (client_parts_encode), and END; one response per space, then a RESULT",         \
+      NO_FIELDS)                                                                                                       \
+    X(HELLO, HELLO_REPLY, "optional: the socket protocol versions that the client supports", FIELDS(hello))            \
+    X(HELLO_REPLY, NOTHING, "the newest socket protocol version that both support, and the node's versions",           \
+      FIELDS(hello_reply))                                                                                             \
+    X(UPGRADE, UPGRADE_REPLY, "shows, holds, resumes or finalizes an upgrade", FIELDS(upgrade))                        \
+    X(UPGRADE_REPLY, NOTHING, "the versions of the responding node, and a row for each member", FIELDS(upgrade_reply), \
+      ROWS(member_versions, MEMBERS_MAX))                                                                              \
+    X(LS_TIMES, TIMES_LIST, "as LS, and kept versions have the time at which they ended", FIELDS(ls))                  \
+    X(TIMES_LIST, NOTHING, "as LIST; ended_ms is 0 for a current version", FIELDS(list),                               \
+      ROWS(timed_entry, CLIENT_LIST_MAX))                                                                              \
+    X(MULTIPLEX, RESULT, "switches the connection to many requests at a time (multiplex.h)", FIELDS(multiplex),        \
+      .later = 1)                                                                                                      \
+    X(OPEN, NOTHING, "begins a request and selects it", FIELDS(open), .later = 1)                                      \
+    X(SELECT, NOTHING, "the following frames belong to this request", FIELDS(select))                                  \
+    X(CANCEL, NOTHING, "the client abandons a request", FIELDS(select))                                                \
+    X(CREDIT, NOTHING, "the receiver may send this many more bytes of a request", FIELDS(credit))                      \
+    X(PING, NOTHING, "the client checks that the node is alive", NO_FIELDS)                                            \
+    X(PONG, NOTHING, "the response to PING", NO_FIELDS)                                                                \
+    X(STATUS_DETAILS, STATUS_DETAILS_REPLY, "facts that explain the last STATUS_REPLY", NO_FIELDS)                     \
+    X(STATUS_DETAILS_REPLY, NOTHING, "the kinds are in facts.h; a client ignores unknown kinds",                       \
+      ROWS(fact, FACTS_MAX))                                                                                           \
+    X(VOUCH, RESULT, "confirms that the original of this copied data directory will never run again", NO_FIELDS)       \
+    X(REPLICAS_SET, REPLICAS_REPLY, "changes the replica count; STATUS_DETAILS shows the progress",                    \
+      FIELDS(replicas_set))                                                                                            \
+    X(REPLICAS_REPLY, NOTHING, "the previous count, and estimates for the whole swarm", FIELDS(forecast))              \
+    X(PEER_PATHS, PEER_PATHS_REPLY, "as PEERS, with the path of each connection", FIELDS(peers))                       \
+    X(PEER_PATHS_REPLY, NOTHING, "as PEERS_REPLY; path: 0 none, 1 direct, 2 callback, 3 relayed", FIELDS(list),        \
+      ROWS(peer_path, CLIENT_LIST_MAX))                                                                                \
+    X(ACCESS, NOTHING, "admits or disconnects a remote client, and lists members (access.h)", FIELDS(access),          \
+      ROWS(access_node, ACCESS_NODES_MAX))                                                                             \
+    X(INVITE_CLIENT, TEXT, "a ticket for a remote client", FIELDS(grant))                                              \
+    X(INVITES, INVITES_REPLY, "as TICKETS, with the rights that each client ticket grants", FIELDS(tickets))           \
+    X(INVITES_REPLY, NOTHING, "", FIELDS(list), ROWS(granting_ticket, CLIENT_LIST_MAX))                                \
+    X(RECORDS, RECORDS_REPLY, "one page of remote clients; continue with its last key", FIELDS(records))               \
+    X(RECORDS_REPLY, NOTHING, "", FIELDS(list), ROWS(access_record, ACCESS_PAGE_MAX))                                  \
+    X(REVOKE_CLIENT, RESULT, "revokes a remote client by name", FIELDS(revoke_client))                                 \
+    X(LOGOUT, RESULT, "revokes the remote client that sends it", NO_FIELDS)                                            \
+    X(SPACES_CURRENT, SPACES_REPLY, "as SPACES, but read from the leaders, so that no new space is missing",           \
+      FIELDS(spaces))                                                                                                  \
+    X(FENCES, FENCES_REPLY, "one page of the fences of all names; continue with its last id", FIELDS(fences))          \
+    X(FENCES_REPLY, NOTHING, "", FIELDS(list), ROWS(fence_entry, CLIENT_LIST_MAX))                                     \
+    X(FENCE_LOAD, RESULT, "as GUARD, for the name with this id from FENCES_REPLY", FIELDS(fence_load))                 \
+    X(ERA, ERA_REPLY, "raises the era of every arc to at least this one; 0 only reads", FIELDS(era))                   \
+    X(ERA_REPLY, NOTHING, "the highest era of any arc", FIELDS(era_reply))                                             \
+    X(UPDATE, RESULT, "changes the attributes or the lock of a version in place", FIELDS(update))                      \
+    X(BUCKET_CHANGE, RESULT, "creates, updates or deletes the record of a bucket", FIELDS(bucket_change))              \
+    X(ENTRIES, ENTRIES_REPLY, "one page of a listing (listing.h); continue with its last key, version and part",       \
+      FIELDS(entries), .valid = entries_valid)                                                                         \
+    X(ENTRIES_REPLY, NOTHING, "kind: 0 current, 1 old, 2 folder", FIELDS(list), ROWS(listed, LISTING_PAGE_MAX))        \
+    X(COMPOSE_PIECES, RESULT, "like COMPOSE, with pieces (pieces.h); upload: stores that part, or completes it",       \
+      FIELDS(pieces))                                                                                                  \
+    X(UPLOAD_BEGIN, RESULT, "begins a multipart upload; the version of the RESULT is its id", FIELDS(upload_begin))    \
+    X(UPLOAD_ABORT, RESULT, "", FIELDS(upload_abort))                                                                  \
+    X(LAYOUT, LAYOUT_REPLY, "as GET, but returns the lists of chunks above the byte at `offset`", FIELDS(layout))      \
+    X(LAYOUT_REPLY, NOTHING, "a path of file_layout.h, with which a client verifies a composed file", FIELDS(data))    \
+    X(ATTEST, TEXT, "an attestation of the caller (crypto/attestation.h)", FIELDS(attest))                             \
+    X(VERIFY, TEXT, "the same attestation, if a member has signed it for this purpose and it has not expired",         \
+      FIELDS(verify))                                                                                                  \
+    X(WHOAMI, RECORDS_REPLY, "the key, the name and the rights with which the node serves this connection", NO_FIELDS) \
+    X(ARCS, ARCS_REPLY, "one page of the ring, from the arc `first` on", FIELDS(arcs))                                 \
+    X(ARCS_REPLY, NOTHING, "", FIELDS(list), ROWS(arc_view, TELEMETRY_ARCS_MAX))                                       \
+    X(ACTIVITY, ACTIVITY_REPLY, "the counters of any member, and its events since an earlier response",                \
+      FIELDS(activity))                                                                                                \
+    X(ACTIVITY_REPLY, NOTHING, "", FIELDS(activity_reply), ROWS(activity_event, TELEMETRY_EVENTS_MAX))                 \
+    X(NODE_METRICS, TEXT, "as METRICS, for any member", FIELDS(node_metrics))                                          \
+    X(BUCKET_STORAGE, BUCKET_STORAGE_REPLY, "reads the storage policy of a bucket", FIELDS(bucket_storage))            \
+    X(BUCKET_STORAGE_REPLY, NOTHING, "class: 0 replicated, 1 coded; compression: 0 none, 1 zstd",                      \
+      FIELDS(storage_reply))                                                                                           \
+    X(BUCKET_STORAGE_SET, RESULT, "", FIELDS(storage_set))                                                             \
+    X(CHUNK, NOTHING, "in a GET: the following DATA of this size is unverified, and has this digest (multiplex.h)",    \
+      FIELDS(chunk))                                                                                                   \
+    X(STORED_SIZE, STORED_SIZE_REPLY, "the bytes that a version takes on the disks of its replicas",                   \
+      FIELDS(stored_size))                                                                                             \
+    X(STORED_SIZE_REPLY, NOTHING, "partial: a replica did not respond", FIELDS(stored_reply))                          \
+    X(LOST, LOST_REPLY, "one page of the references to any member's lost chunks; continue after its last row",         \
+      FIELDS(lost))                                                                                                    \
+    X(LOST_REPLY, NOTHING, "incomplete: the member has more lost chunks than it can track", FIELDS(lost_reply),        \
+      ROWS(lost_row, LOST_ROWS_MAX))
 
 enum client_kind {
-#define CLIENT_KIND_ENUM(id, answer, about) CLIENT_##id,
+#define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
     CLIENT_MESSAGES(CLIENT_KIND_ENUM)
 #undef CLIENT_KIND_ENUM
         CLIENT_KINDS,

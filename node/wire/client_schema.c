@@ -412,134 +412,33 @@ static const struct field credit_fields[] = {F_NONZERO(message, u.control.id), F
 
 /* ---- the table of messages --------------------------------------------------------------------------------------- */
 
-static const struct schema schemas[CLIENT_KINDS] = {
-    [CLIENT_PUT] = {SCHEMA(message, put_fields), .later = 3},
-    [CLIENT_DATA] = {SCHEMA(message, data_fields)},
-    [CLIENT_CHUNK] = {SCHEMA(message, chunk_fields)},
-    [CLIENT_END] = {SCHEMA(message, end_fields), .later = 1},
-    [CLIENT_UPDATE] = {SCHEMA(message, update_fields)},
-    [CLIENT_BUCKET_CHANGE] = {SCHEMA(message, bucket_change_fields)},
-    [CLIENT_LAYOUT] = {SCHEMA(message, layout_fields)},
-    [CLIENT_LAYOUT_REPLY] = {SCHEMA(message, data_fields)},
-    [CLIENT_GET] = {SCHEMA(message, get_fields), .later = 1},
-    [CLIENT_HEAD] = {SCHEMA(message, head_fields), .later = 1},
-    [CLIENT_COPY] = {SCHEMA(message, copy_fields)},
-    [CLIENT_COMPOSE] = {SCHEMA(message, compose_fields), .later = 2},
-    [CLIENT_RM] = {SCHEMA(message, rm_fields), .later = 3, .valid = rm_valid},
-    [CLIENT_LS] = {SCHEMA(message, ls_fields)},
-    [CLIENT_LIST] = {SCHEMA(message, list_fields), .rows = &entry_schema, .rows_max = CLIENT_LIST_MAX},
-    [CLIENT_LS_TIMES] = {SCHEMA(message, ls_fields)},
-    [CLIENT_TIMES_LIST] = {SCHEMA(message, list_fields), .rows = &timed_entry_schema, .rows_max = CLIENT_LIST_MAX},
-    [CLIENT_ENTRIES] = {SCHEMA(message, entries_fields), .valid = entries_valid},
-    [CLIENT_ENTRIES_REPLY] = {SCHEMA(message, list_fields), .rows = &listed_schema, .rows_max = LISTING_PAGE_MAX},
-    [CLIENT_COMPOSE_PIECES] = {SCHEMA(message, pieces_fields)},
-    [CLIENT_UPLOAD_BEGIN] = {SCHEMA(message, upload_begin_fields)},
-    [CLIENT_UPLOAD_ABORT] = {SCHEMA(message, upload_abort_fields)},
-    [CLIENT_STAT] = {SCHEMA(message, version_fields), .later = 2},
-    [CLIENT_RESTORE] = {SCHEMA(message, restore_fields)},
-    [CLIENT_BUCKETS] = {SCHEMA(message, buckets_fields), .later = 1},
-    [CLIENT_BUCKETS_REPLY] = {SCHEMA(message, list_fields), .rows = &bucket_schema, .rows_max = CLIENT_LIST_MAX},
-    [CLIENT_BUCKET_SET] = {SCHEMA(message, bucket_set_fields)},
-    [CLIENT_BUCKET_STORAGE] = {SCHEMA(message, bucket_storage_fields)},
-    [CLIENT_BUCKET_STORAGE_REPLY] = {SCHEMA(message, storage_reply_fields)},
-    [CLIENT_BUCKET_STORAGE_SET] = {SCHEMA(message, storage_set_fields)},
-    [CLIENT_STORED_SIZE] = {SCHEMA(message, stored_size_fields)},
-    [CLIENT_STORED_SIZE_REPLY] = {SCHEMA(message, stored_reply_fields)},
-    [CLIENT_TRANSACT] = {SCHEMA(message, transact_fields)},
-    [CLIENT_SPACE_REPLY] = {SCHEMA(message, answer_fields), .rows = &space_row_schema, .rows_max = SPACE_ROWS_MAX},
-    [CLIENT_KEYS] = {SCHEMA(message, keys_fields)},
-    [CLIENT_WATCH] = {SCHEMA(message, watch_fields)},
-    [CLIENT_CHANGES] = {SCHEMA(message, answer_fields), .rows = &space_row_schema, .rows_max = SPACE_ROWS_MAX},
-    [CLIENT_RENEW] = {SCHEMA(message, renew_fields)},
-    [CLIENT_GUARD] = {SCHEMA(message, guard_fields)},
-    [CLIENT_SPACE_SET] = {SCHEMA(message, space_set_fields)},
-    [CLIENT_COMMIT] = {0},
-    [CLIENT_SPACES] = {SCHEMA(message, spaces_fields)},
-    [CLIENT_SPACES_REPLY] = {SCHEMA(message, list_fields), .rows = &space_schema, .rows_max = CLIENT_LIST_MAX},
-    [CLIENT_STAT_REPLY] = {SCHEMA(message, stat_reply_fields), .later = 1, .valid = stat_reply_valid},
-    [CLIENT_STATUS] = {0},
-    [CLIENT_STATUS_REPLY] = {SCHEMA(message, status_fields), .rows = &member_schema, .rows_max = MEMBERS_MAX},
-    [CLIENT_STATUS_DETAILS] = {0},
-    [CLIENT_STATUS_DETAILS_REPLY] = {.rows = &fact_schema, .rows_max = FACTS_MAX},
-    [CLIENT_VOUCH] = {0},
-    [CLIENT_INVITE] = {SCHEMA(message, invite_fields)},
-    [CLIENT_TEXT] = {SCHEMA(message, text_fields)},
-    [CLIENT_RESULT] = {SCHEMA(message, result_fields), .later = 1},
-    [CLIENT_MEMBER] = {SCHEMA(message, change_fields)},
-    [CLIENT_TICKETS] = {SCHEMA(message, tickets_fields)},
-    [CLIENT_TICKETS_REPLY] = {SCHEMA(message, list_fields), .rows = &ticket_schema, .rows_max = CLIENT_LIST_MAX},
-    [CLIENT_REVOKE] = {SCHEMA(message, revoke_fields)},
-    [CLIENT_SCRUB] = {SCHEMA(message, scrub_fields)},
-    [CLIENT_METRICS] = {0},
-    [CLIENT_PEERS] = {SCHEMA(message, peers_fields)},
-    [CLIENT_PEERS_REPLY] = {SCHEMA(message, list_fields), .rows = &peer_schema, .rows_max = CLIENT_LIST_MAX},
-    [CLIENT_PEER_PATHS] = {SCHEMA(message, peers_fields)},
-    [CLIENT_PEER_PATHS_REPLY] = {SCHEMA(message, list_fields), .rows = &peer_path_schema, .rows_max = CLIENT_LIST_MAX},
-    [CLIENT_ACCESS] = {SCHEMA(message, access_fields), .rows = &access_node_schema, .rows_max = ACCESS_NODES_MAX},
-    [CLIENT_INVITE_CLIENT] = {SCHEMA(message, grant_fields)},
-    [CLIENT_INVITES] = {SCHEMA(message, tickets_fields)},
-    [CLIENT_INVITES_REPLY] = {SCHEMA(message, list_fields), .rows = &granting_ticket_schema,
-                              .rows_max = CLIENT_LIST_MAX},
-    [CLIENT_RECORDS] = {SCHEMA(message, records_fields)},
-    [CLIENT_RECORDS_REPLY] = {SCHEMA(message, list_fields), .rows = &access_record_schema, .rows_max = ACCESS_PAGE_MAX},
-    [CLIENT_REVOKE_CLIENT] = {SCHEMA(message, revoke_client_fields)},
-    [CLIENT_LOGOUT] = {0},
-    [CLIENT_SPACES_CURRENT] = {SCHEMA(message, spaces_fields)},
-    [CLIENT_FENCES] = {SCHEMA(message, fences_fields)},
-    [CLIENT_FENCES_REPLY] = {SCHEMA(message, list_fields), .rows = &fence_entry_schema, .rows_max = CLIENT_LIST_MAX},
-    [CLIENT_FENCE_LOAD] = {SCHEMA(message, fence_load_fields)},
-    [CLIENT_ERA] = {SCHEMA(message, era_fields)},
-    [CLIENT_ERA_REPLY] = {SCHEMA(message, era_reply_fields)},
-    [CLIENT_ATTEST] = {SCHEMA(message, attest_fields)},
-    [CLIENT_VERIFY] = {SCHEMA(message, verify_fields)},
-    [CLIENT_WHOAMI] = {0},
-    [CLIENT_ARCS] = {SCHEMA(message, arcs_fields)},
-    [CLIENT_ARCS_REPLY] = {SCHEMA(message, list_fields), .rows = &arc_view_schema, .rows_max = TELEMETRY_ARCS_MAX},
-    [CLIENT_ACTIVITY] = {SCHEMA(message, activity_fields)},
-    [CLIENT_ACTIVITY_REPLY] = {SCHEMA(message, activity_reply_fields), .rows = &activity_event_schema,
-                               .rows_max = TELEMETRY_EVENTS_MAX},
-    [CLIENT_NODE_METRICS] = {SCHEMA(message, node_metrics_fields)},
-    [CLIENT_LOST] = {SCHEMA(message, lost_fields)},
-    [CLIENT_LOST_REPLY] = {SCHEMA(message, lost_reply_fields), .rows = &lost_row_schema, .rows_max = LOST_ROWS_MAX},
-    [CLIENT_MULTIPLEX] = {SCHEMA(message, multiplex_fields), .later = 1},
-    [CLIENT_OPEN] = {SCHEMA(message, open_fields), .later = 1},
-    [CLIENT_SELECT] = {SCHEMA(message, select_fields)},
-    [CLIENT_CANCEL] = {SCHEMA(message, select_fields)},
-    [CLIENT_CREDIT] = {SCHEMA(message, credit_fields)},
-    [CLIENT_PING] = {0},
-    [CLIENT_PONG] = {0},
-    [CLIENT_REPLICAS_SET] = {SCHEMA(message, replicas_set_fields)},
-    [CLIENT_REPLICAS_REPLY] = {SCHEMA(message, forecast_fields)},
-    [CLIENT_HELLO] = {SCHEMA(message, hello_fields)},
-    [CLIENT_HELLO_REPLY] = {SCHEMA(message, hello_reply_fields)},
-    [CLIENT_UPGRADE] = {SCHEMA(message, upgrade_fields)},
-    [CLIENT_UPGRADE_REPLY] = {SCHEMA(message, upgrade_reply_fields), .rows = &member_versions_schema,
-                              .rows_max = MEMBERS_MAX},
+#define FIELDS(name) SCHEMA(message, name##_fields)
+#define ROWS(name, most) .rows = &name##_schema, .rows_max = (most)
+#define NO_FIELDS .count = 0
+
+static const struct {
+    const char *name;
+    enum client_kind response;
+    struct schema schema;
+} kinds[CLIENT_KINDS] = {
+#define CLIENT_KIND_ROW(id, answer, about, ...) {#id, CLIENT_##answer, {__VA_ARGS__}},
+    CLIENT_MESSAGES(CLIENT_KIND_ROW)
+#undef CLIENT_KIND_ROW
 };
 
 const struct schema *client_schema(enum client_kind kind) {
     CHECK(kind < CLIENT_KINDS);
-    return &schemas[kind];
+    return &kinds[kind].schema;
 }
 
 const char *client_kind_name(enum client_kind kind) {
-    static const char *const names[CLIENT_KINDS] = {
-#define CLIENT_KIND_NAME(id, answer, about) #id,
-        CLIENT_MESSAGES(CLIENT_KIND_NAME)
-#undef CLIENT_KIND_NAME
-    };
     CHECK(kind < CLIENT_KINDS);
-    return names[kind];
+    return kinds[kind].name;
 }
 
 enum client_kind client_answer(enum client_kind question) {
-    static const enum client_kind answers[CLIENT_KINDS] = {
-#define CLIENT_KIND_ANSWER(id, answer, about) CLIENT_##answer,
-        CLIENT_MESSAGES(CLIENT_KIND_ANSWER)
-#undef CLIENT_KIND_ANSWER
-    };
     CHECK(question < CLIENT_KINDS);
-    return answers[question];
+    return kinds[question].response;
 }
 
 bool client_kind_is_keyed(enum client_kind kind) {
@@ -633,7 +532,7 @@ bool client_frame_is_newer(const uint8_t *frame, size_t size) {
         return false;
     }
     return kind >= CLIENT_KINDS ||
-           (client_answer((enum client_kind)kind) != CLIENT_NOTHING && items > 1 + schema_items(&schemas[kind]));
+           (client_answer((enum client_kind)kind) != CLIENT_NOTHING && items > 1 + schema_items(&kinds[kind].schema));
 }
 
 struct client_text client_text_of(const char *text) {

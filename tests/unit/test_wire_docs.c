@@ -153,7 +153,7 @@ static void questions(struct buf *out) {
 
 static void client_messages(struct buf *out) {
     static const char *const abouts[] = {
-#define CLIENT_ABOUT(id, answer, about) about,
+#define CLIENT_ABOUT(id, answer, about, ...) about,
         CLIENT_MESSAGES(CLIENT_ABOUT)};
     say(out, "\n"
              "## On the local socket: `[kind, fields]`\n\n"
