@@ -44,9 +44,7 @@ static void records_listed(void *ctx, int status, const struct client_records *p
 }
 
 static void records_begin(struct service_request *r, const struct client_message *m) {
-    if (request_needs(r, FEATURE_REMOTE_CLIENTS)) {
-        roster_list_clients(r->node->roster, m->u.records.from_start ? NULL : m->u.records.key, records_listed, r);
-    }
+    roster_list_clients(r->node->roster, m->u.records.from_start ? NULL : m->u.records.key, records_listed, r);
 }
 
 static void revoked(void *ctx, int status) {
@@ -79,10 +77,31 @@ static void logout_begin(struct service_request *r, const struct client_message 
     }
 }
 
+static void describe_client_ticket(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+    const struct client_text name = m->u.grant.name, prefixes = m->u.grant.prefixes;
+    struct access_rights rights = {.access = m->u.grant.access};
+    memcpy(rights.prefixes, prefixes.bytes, prefixes.size);
+    if (access_is_monitor(&rights)) {
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "create a client ticket%s%.*s with monitor access",
+                       name.size > 0 ? " for " : "", (int)name.size, name.bytes);
+        return;
+    }
+    (void)snprintf(out, AUDIT_CHANGE_SIZE, "create a client ticket%s%.*s with %s access to %s%.*s",
+                   name.size > 0 ? " for " : "", (int)name.size, name.bytes, access_class_name(m->u.grant.access),
+                   prefixes.size > 0 ? "" : "all names", (int)prefixes.size - (prefixes.size > 0), prefixes.bytes);
+    for (char *newline = out; (newline = strchr(newline, '\n')) != NULL;) {
+        *newline = ' ';
+    }
+}
+
 static const struct operation operations[] = {
-    {.asked = CLIENT_INVITE_CLIENT, .name = "invite", .begin = invite_begin},
-    {.asked = CLIENT_RECORDS, .name = "client ls", .begin = records_begin},
-    {.asked = CLIENT_REVOKE_CLIENT, .name = "client revoke", .begin = revoke_begin},
-    {.asked = CLIENT_LOGOUT, .name = "logout", .begin = logout_begin},
+    {OPERATION(CLIENT_INVITE_CLIENT, "invite", invite_begin, ACCESS_ADMIN, NAMES_SWARM),
+     .describe = describe_client_ticket},
+    {OPERATION(CLIENT_RECORDS, "client ls", records_begin, ACCESS_ADMIN, NAMES_SWARM), GATE(FEATURE_REMOTE_CLIENTS),
+     NO_AUDIT},
+    {OPERATION(CLIENT_REVOKE_CLIENT, "client revoke", revoke_begin, ACCESS_ADMIN, NAMES_SWARM),
+     AUDIT("revoke client", u.grant.name)},
+    {OPERATION(CLIENT_LOGOUT, "logout", logout_begin, ACCESS_READ, NAMES_NONE), .rule.monitor = true,
+     .audit = "logout"},
 };
 const struct family access_family = {operations, sizeof(operations) / sizeof(operations[0])};

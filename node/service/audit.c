@@ -1,6 +1,5 @@
 /* Audit events. The node logs an administrative change before it begins, so that a crash cannot hide it, and logs it
  * again if it fails. */
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,120 +7,28 @@
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
 
-#define CHANGE_SIZE 448
-
 /* These are also in cli/s3/access_key.h. */
 #define S3_CONFIG_SPACE "s3-system/config"
 #define S3_KEY_ROW "key/"
 #define S3_KEY_CHANGE_ROW "change/"
 
-static void describe_member_change(const struct client_message *m, char out[CHANGE_SIZE]) {
-    static const char *const verbs[CLIENT_ACTIONS] = {[CLIENT_DRAIN] = "drain",
-                                                      [CLIENT_DRAIN_STOP] = "cancel the drain of",
-                                                      [CLIENT_DISMISS] = "remove",
-                                                      [CLIENT_SET] = "change the settings of"};
-    const char *verb = verbs[m->u.member.action] ? verbs[m->u.member.action] : "change";
-    if (m->u.member.action == CLIENT_MAY_STOP || m->u.member.action == CLIENT_MAY_DRAIN ||
-        m->u.member.action == CLIENT_MAY_DISMISS) {
-        return;
-    }
-    if (m->u.member.node == 0) {
-        (void)snprintf(out, CHANGE_SIZE, "%s this node", verb);
+static void describe(const struct operation *op, const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+    if (op->describe) {
+        op->describe(m, out);
+    } else if (op->audit_object != 0) {
+        struct client_text name;
+        _Static_assert(sizeof(name) == sizeof(struct space_text), "the name of a space has the same layout");
+        memcpy(&name, (const char *)m + op->audit_object, sizeof(name));
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s %.*s", op->audit, (int)name.size, name.bytes);
     } else {
-        (void)snprintf(out, CHANGE_SIZE, "%s node %" PRIu32, verb, m->u.member.node);
-    }
-}
-
-static void describe_client_ticket(const struct client_message *m, char out[CHANGE_SIZE]) {
-    const struct client_text name = m->u.grant.name, prefixes = m->u.grant.prefixes;
-    struct access_rights rights = {.access = m->u.grant.access};
-    memcpy(rights.prefixes, prefixes.bytes, prefixes.size);
-    if (access_is_monitor(&rights)) {
-        (void)snprintf(out, CHANGE_SIZE, "create a client ticket%s%.*s with monitor access",
-                       name.size > 0 ? " for " : "", (int)name.size, name.bytes);
-        return;
-    }
-    (void)snprintf(out, CHANGE_SIZE, "create a client ticket%s%.*s with %s access to %s%.*s",
-                   name.size > 0 ? " for " : "", (int)name.size, name.bytes, access_class_name(m->u.grant.access),
-                   prefixes.size > 0 ? "" : "all names", (int)prefixes.size - (prefixes.size > 0), prefixes.bytes);
-    for (char *newline = out; (newline = strchr(newline, '\n')) != NULL;) {
-        *newline = ' ';
-    }
-}
-
-static void describe_named(const char *action, const char *name, size_t size, char out[CHANGE_SIZE]) {
-    (void)snprintf(out, CHANGE_SIZE, "%s %.*s", action, (int)size, name);
-}
-
-/* Leaves `out` empty if the request changes nothing. */
-static void describe(const struct operation *op, const struct client_message *m, char out[CHANGE_SIZE]) {
-    static const char *const upgrades[CLIENT_UPGRADE_ACTIONS] = {"", "hold the upgrade", "resume the upgrade",
-                                                                 "finalize the upgrade"};
-    char id[HEX_SIZE(TICKET_ID_SIZE)];
-    switch (m->kind) {
-    case CLIENT_TICKETS:
-    case CLIENT_INVITES:
-    case CLIENT_RECORDS:
-    case CLIENT_VERIFY:
-    case CLIENT_FENCES:
-    case CLIENT_FENCE_LOAD: /* a GUARD, which is no administrative change */
-        break;
-    case CLIENT_ERA:
-        if (m->u.era.number > 0) {
-            (void)snprintf(out, CHANGE_SIZE, "raise the era of revisions to %" PRIu32, m->u.era.number);
-        }
-        break;
-    case CLIENT_MEMBER:
-        describe_member_change(m, out);
-        break;
-    case CLIENT_UPGRADE:
-        (void)snprintf(out, CHANGE_SIZE, "%s", upgrades[m->u.upgrade.action]);
-        break;
-    case CLIENT_REPLICAS_SET:
-        if (!m->u.replicas_set.dry_run) {
-            (void)snprintf(out, CHANGE_SIZE, "set the replica count to %u", (unsigned)m->u.replicas_set.count);
-        }
-        break;
-    case CLIENT_INVITE:
-        (void)snprintf(out, CHANGE_SIZE, "create a node ticket");
-        break;
-    case CLIENT_INVITE_CLIENT:
-        describe_client_ticket(m, out);
-        break;
-    case CLIENT_REVOKE:
-        hex_encode(m->u.tickets.id, TICKET_ID_SIZE, id);
-        describe_named("revoke ticket", id, strlen(id), out);
-        break;
-    case CLIENT_REVOKE_CLIENT:
-        describe_named("revoke client", m->u.grant.name.bytes, m->u.grant.name.size, out);
-        break;
-    case CLIENT_BUCKET_SET:
-        describe_named("change the settings of bucket", m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, out);
-        break;
-    case CLIENT_BUCKET_STORAGE_SET:
-        describe_named("change the storage policy of bucket", m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, out);
-        break;
-    case CLIENT_BUCKET_CHANGE:
-        describe_named("change the record of bucket", m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, out);
-        break;
-    case CLIENT_RM:
-        describe_named("bypass governance to remove", m->u.put.name.bytes, m->u.put.name.size, out);
-        break;
-    case CLIENT_UPDATE:
-        describe_named("lift the object lock of", m->u.update.name.bytes, m->u.update.name.size, out);
-        break;
-    case CLIENT_SPACE_SET:
-        describe_named("change the size limit of space", m->u.space.name.bytes, m->u.space.name.size, out);
-        break;
-    default:
-        (void)snprintf(out, CHANGE_SIZE, "%s", op->name);
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s", op->audit ? op->audit : op->name);
     }
 }
 
 static void log_change(struct service_request *r, const char *change) {
     char event[LOG_MESSAGE_SIZE];
     size_t size = strlen(change);
-    while (size > CHANGE_SIZE - 4 && !cbor_is_text((const uint8_t *)change, size)) {
+    while (size > AUDIT_CHANGE_SIZE - 4 && !cbor_is_text((const uint8_t *)change, size)) {
         size--; /* it was truncated within a character, and grep would treat the log as binary */
     }
     (void)snprintf(event, sizeof(event), "%s: %.*s", r->channel->caller, (int)size, change);
@@ -131,9 +38,10 @@ static void log_change(struct service_request *r, const char *change) {
 }
 
 void audit_begin(struct service_request *r, const struct client_message *m) {
-    char change[CHANGE_SIZE] = "";
-    if (rights_class_of(m) == ACCESS_ADMIN || m->kind == CLIENT_LOGOUT) {
-        describe(r->operation, m, change);
+    char change[AUDIT_CHANGE_SIZE] = "";
+    const struct operation *op = r->operation;
+    if (rights_class_of(&op->rule, m) == ACCESS_ADMIN || (op->audit && !op->rule.needs_admin)) {
+        describe(op, m, change);
     }
     if (change[0] != '\0') {
         log_change(r, change);
@@ -177,28 +85,29 @@ static struct space_bytes find_summary(const struct space_step *steps, uint32_t 
 }
 
 static void describe_key_change(const struct space_step *steps, uint32_t count, const struct space_step *s,
-                                char out[CHANGE_SIZE]) {
+                                char out[AUDIT_CHANGE_SIZE]) {
     const struct space_text key = s->keys.key, last = s->keys.last;
     const struct space_bytes summary = find_summary(steps, count);
     const size_t skipped = strlen(S3_KEY_ROW);
     if (s->keys.span == SPACE_PREFIX) {
-        (void)snprintf(out, CHANGE_SIZE, "remove the S3 keys in the rows '%.*s...'", (int)key.size, key.bytes);
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "remove the S3 keys in the rows '%.*s...'", (int)key.size, key.bytes);
     } else if (s->keys.span == SPACE_UNTIL) {
-        (void)snprintf(out, CHANGE_SIZE, "remove the S3 keys in the rows from '%.*s' to '%.*s'", (int)key.size,
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "remove the S3 keys in the rows from '%.*s' to '%.*s'", (int)key.size,
                        key.bytes, (int)last.size, last.bytes);
     } else {
         const char *verb = s->kind == SPACE_REMOVE               ? "remove"
                            : requires_absence(steps, count, key) ? "create"
                                                                  : "change";
-        (void)snprintf(out, CHANGE_SIZE, "%s S3 key %.*s%s%.*s", verb, (int)(key.size - skipped), key.bytes + skipped,
-                       summary.size > 0 ? ": " : "", (int)summary.size, (const char *)summary.bytes);
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s S3 key %.*s%s%.*s", verb, (int)(key.size - skipped),
+                       key.bytes + skipped, summary.size > 0 ? ": " : "", (int)summary.size,
+                       (const char *)summary.bytes);
     }
 }
 
 void audit_steps(struct service_request *r, struct space_bytes body) {
     const struct space_keys all = {.span = SPACE_PREFIX, .key = {S3_KEY_ROW, strlen(S3_KEY_ROW)}};
     struct space_step steps[SPACE_STEPS_MAX];
-    char change[CHANGE_SIZE];
+    char change[AUDIT_CHANGE_SIZE];
     uint32_t count = 0;
     if (space_steps_decode(body, steps, &count) != 0) {
         return; /* the operation refuses it */

@@ -1,4 +1,6 @@
 /* The state that only a backup reads and only a restore writes: all fences, and the era of revisions. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -69,7 +71,7 @@ static void fences_read(void *ctx, int status, const struct raft_config *config,
 
 static void fences_begin(struct service_request *r, const struct client_message *m) {
     const struct space_bytes after = m->u.fence.id;
-    if (!request_needs(r, FEATURE_BACKUP) || (after.size > 0 && !has_position(r, after))) {
+    if (after.size > 0 && !has_position(r, after)) {
         return;
     }
     struct fence_listing *l = r->work = malloc(sizeof(*l));
@@ -93,7 +95,7 @@ static void fence_loaded(void *ctx, int status, const struct raft_config *config
 
 static void fence_load_begin(struct service_request *r, const struct client_message *m) {
     struct groups *g = r->node->groups;
-    if (request_needs(r, FEATURE_BACKUP) && has_position(r, m->u.fence.id)) {
+    if (has_position(r, m->u.fence.id)) {
         groups_command(g, groups_of(g, get_u64(m->u.fence.id.bytes)),
                        &(const struct command){.kind = COMMAND_FENCE_LOAD, .u.loaded = m->u.fence}, GROUP_TIMEOUT_MS,
                        fence_loaded, r);
@@ -187,9 +189,6 @@ static void era_advance(struct service_request *r) {
 }
 
 static void era_begin(struct service_request *r, const struct client_message *m) {
-    if (!request_needs(r, FEATURE_BACKUP)) {
-        return;
-    }
     struct era_walk *w = r->work = malloc(sizeof(*w));
     if (!w) {
         refuse(r, ERR_NOMEM);
@@ -199,9 +198,19 @@ static void era_begin(struct service_request *r, const struct client_message *m)
     era_advance(r);
 }
 
+static void describe_era(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+    if (m->u.era.number > 0) {
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "raise the era of revisions to %" PRIu32, m->u.era.number);
+    }
+}
+
 static const struct operation operations[] = {
-    {.asked = CLIENT_FENCES, .name = "fences", .begin = fences_begin, .release = free_work},
-    {.asked = CLIENT_FENCE_LOAD, .name = "guard", .begin = fence_load_begin},
-    {.asked = CLIENT_ERA, .name = "era", .begin = era_begin, .release = free_work},
+    {OPERATION(CLIENT_FENCES, "fences", fences_begin, ACCESS_ADMIN, NAMES_SWARM), GATE(FEATURE_BACKUP), NO_AUDIT,
+     .release = free_work},
+    /* A GUARD, which is no administrative change. */
+    {OPERATION(CLIENT_FENCE_LOAD, "guard", fence_load_begin, ACCESS_ADMIN, NAMES_SWARM), GATE(FEATURE_BACKUP),
+     NO_AUDIT},
+    {OPERATION(CLIENT_ERA, "era", era_begin, ACCESS_ADMIN, NAMES_SWARM), GATE(FEATURE_BACKUP), .describe = describe_era,
+     .release = free_work},
 };
 const struct family backup_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -281,12 +281,7 @@ static void commit_release(struct service_request *r) {
     commit_free(r->work);
 }
 
-static const struct operation operations[] = {{.asked = CLIENT_COMMIT,
-                                               .name = "txn",
-                                               .begin = commit_begin,
-                                               .input = commit_input,
-                                               .held = commit_held,
-                                               .body_max = COMMIT_BYTES_MAX,
-                                               .abandon = commit_abandon,
-                                               .release = commit_release}};
+static const struct operation operations[] = {
+    {OPERATION(CLIENT_COMMIT, "txn", commit_begin, ACCESS_WRITE, NAMES_COMMIT), .input = commit_input,
+     .held = commit_held, .body_max = COMMIT_BYTES_MAX, .abandon = commit_abandon, .release = commit_release}};
 const struct family commit_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -225,17 +225,15 @@ static void rm_begin(struct service_request *r, const struct client_message *m) 
 }
 
 static void update_begin(struct service_request *r, const struct client_message *m) {
-    if (request_needs(r, FEATURE_OBJECTS)) {
-        files_change(r->node->files, &(const struct files_change_params){.change = FILES_UPDATE,
-                                                                         .name = m->u.update.name.bytes,
-                                                                         .name_size = m->u.update.name.size,
-                                                                         .as_object = m->u.update.as_object,
-                                                                         .version = version_of(m->u.update.version),
-                                                                         .update = m->u.update.change,
-                                                                         .key = r->channel->key,
-                                                                         .done = changed,
-                                                                         .ctx = r});
-    }
+    files_change(r->node->files, &(const struct files_change_params){.change = FILES_UPDATE,
+                                                                     .name = m->u.update.name.bytes,
+                                                                     .name_size = m->u.update.name.size,
+                                                                     .as_object = m->u.update.as_object,
+                                                                     .version = version_of(m->u.update.version),
+                                                                     .update = m->u.update.change,
+                                                                     .key = r->channel->key,
+                                                                     .done = changed,
+                                                                     .ctx = r});
 }
 
 static void guard_begin(struct service_request *r, const struct client_message *m) {
@@ -276,7 +274,7 @@ static void copy_begin(struct service_request *r, const struct client_message *m
 
 static void compose_begin(struct service_request *r, const struct client_message *m) {
     const bool has_pieces = m->kind == CLIENT_COMPOSE_PIECES;
-    if (has_pieces ? !request_needs(r, FEATURE_UPLOADS) : !may_use_later_fields(r, m)) {
+    if (!has_pieces && !may_use_later_fields(r, m)) {
         return;
     }
     r->work = files_compose_begin(
@@ -312,30 +310,25 @@ static void compose_abandon(struct service_request *r) {
 }
 
 static void upload_begin(struct service_request *r, const struct client_message *m) {
-    if (request_needs(r, FEATURE_UPLOADS)) {
-        files_put_end(
-            files_put_begin(r->node->files, &(const struct files_put_params){.verb = "upload",
-                                                                             .name = m->u.put.name.bytes,
-                                                                             .name_size = m->u.put.name.size,
-                                                                             .attributes = m->u.put.attributes,
-                                                                             .as_object = m->u.put.as_object,
-                                                                             .begins_upload = true,
-                                                                             .key = r->channel->key,
-                                                                             .done = changed,
-                                                                             .ctx = r}));
-    }
+    files_put_end(files_put_begin(r->node->files, &(const struct files_put_params){.verb = "upload",
+                                                                                   .name = m->u.put.name.bytes,
+                                                                                   .name_size = m->u.put.name.size,
+                                                                                   .attributes = m->u.put.attributes,
+                                                                                   .as_object = m->u.put.as_object,
+                                                                                   .begins_upload = true,
+                                                                                   .key = r->channel->key,
+                                                                                   .done = changed,
+                                                                                   .ctx = r}));
 }
 
 static void upload_abort(struct service_request *r, const struct client_message *m) {
-    if (request_needs(r, FEATURE_UPLOADS)) {
-        files_change(r->node->files, &(const struct files_change_params){.change = FILES_ABORT,
-                                                                         .name = m->u.put.name.bytes,
-                                                                         .name_size = m->u.put.name.size,
-                                                                         .match = version_of(m->u.put.upload.id),
-                                                                         .key = r->channel->key,
-                                                                         .done = changed,
-                                                                         .ctx = r});
-    }
+    files_change(r->node->files, &(const struct files_change_params){.change = FILES_ABORT,
+                                                                     .name = m->u.put.name.bytes,
+                                                                     .name_size = m->u.put.name.size,
+                                                                     .match = version_of(m->u.put.upload.id),
+                                                                     .key = r->channel->key,
+                                                                     .done = changed,
+                                                                     .ctx = r});
 }
 
 static void found(void *ctx, const struct files_stat *stat) {
@@ -384,9 +377,7 @@ static void stored_size_found(void *ctx, const struct files_result *result, uint
 
 static void stored_size_begin(struct service_request *r, const struct client_message *m) {
     const struct version version = version_of(m->u.get.version);
-    if (request_needs(r, FEATURE_COMPRESSION)) {
-        files_stored_size(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &version, stored_size_found, r);
-    }
+    files_stored_size(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &version, stored_size_found, r);
 }
 
 /* ---- buckets ---------------------------------------------------------------------------------------------------- */
@@ -467,51 +458,56 @@ static void storage_set_begin(struct service_request *r, const struct client_mes
 }
 
 static void bucket_change_begin(struct service_request *r, const struct client_message *m) {
-    if (request_needs(r, FEATURE_OBJECTS)) {
-        files_bucket_change(r->node->files, m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, &m->u.bucket.change,
-                            changed, r);
-    }
+    files_bucket_change(r->node->files, m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, &m->u.bucket.change, changed,
+                        r);
+}
+
+static bool bypasses_governance(const struct client_message *m) {
+    return m->u.put.bypass_governance;
+}
+
+static bool lifts_lock(const struct client_message *m) {
+    const struct attributes_update *u = &m->u.update.change;
+    return u->bypass_governance || ((u->parts & UPDATE_LEGAL_HOLD) && !u->to.system.lock.legal_hold);
+}
+
+/* Deleting the record of a bucket would also end its modes. */
+static bool changes_modes(const struct client_message *m) {
+    const struct bucket_change *b = &m->u.bucket.change;
+    return b->action == BUCKET_DELETE || b->record.versioning != VERSIONING_OFF || b->record.object_lock ||
+           b->record.created_ms != 0;
 }
 
 static const struct operation operations[] = {
-    {.asked = CLIENT_PUT,
-     .name = "put",
-     .begin = put_begin,
-     .input = put_input,
-     .held = put_held,
+    {OPERATION(CLIENT_PUT, "put", put_begin, ACCESS_WRITE, NAMES_PUT), .input = put_input, .held = put_held,
      .abandon = put_abandon},
-    {.asked = CLIENT_GET,
-     .name = "get",
-     .begin = get_begin,
-     .pause = get_pause,
-     .drained = get_drained,
+    {OPERATION(CLIENT_GET, "get", get_begin, ACCESS_READ, NAMES_GET), .pause = get_pause, .drained = get_drained,
      .abandon = get_abandon},
-    {.asked = CLIENT_LAYOUT, .name = "get", .begin = layout_begin, .abandon = get_abandon},
-    {.asked = CLIENT_RM, .name = "rm", .begin = rm_begin},
-    {.asked = CLIENT_GUARD, .name = "guard", .begin = guard_begin},
-    {.asked = CLIENT_COPY, .name = "cp", .begin = copy_begin},
-    {.asked = CLIENT_COMPOSE,
-     .name = "compose",
-     .begin = compose_begin,
-     .input = compose_input,
-     .held = compose_held,
-     .abandon = compose_abandon},
-    {.asked = CLIENT_COMPOSE_PIECES,
-     .name = "compose",
-     .begin = compose_begin,
-     .input = compose_input,
-     .held = compose_held,
-     .abandon = compose_abandon},
-    {.asked = CLIENT_UPLOAD_BEGIN, .name = "upload begin", .begin = upload_begin},
-    {.asked = CLIENT_UPLOAD_ABORT, .name = "upload abort", .begin = upload_abort},
-    {.asked = CLIENT_STAT, .name = "stat", .begin = stat_begin},
-    {.asked = CLIENT_RESTORE, .name = "undo", .begin = restore_begin},
-    {.asked = CLIENT_BUCKETS, .name = "bucket ls", .begin = buckets_begin},
-    {.asked = CLIENT_BUCKET_SET, .name = "bucket set", .begin = bucket_set_begin},
-    {.asked = CLIENT_UPDATE, .name = "update", .begin = update_begin},
-    {.asked = CLIENT_BUCKET_STORAGE, .name = "bucket stat", .begin = storage_begin},
-    {.asked = CLIENT_BUCKET_STORAGE_SET, .name = "bucket set", .begin = storage_set_begin},
-    {.asked = CLIENT_STORED_SIZE, .name = "du", .begin = stored_size_begin},
-    {.asked = CLIENT_BUCKET_CHANGE, .name = "bucket", .begin = bucket_change_begin},
+    {OPERATION(CLIENT_LAYOUT, "get", layout_begin, ACCESS_READ, NAMES_GET), .abandon = get_abandon},
+    {OPERATION(CLIENT_RM, "rm", rm_begin, ACCESS_WRITE, NAMES_PUT), .rule.needs_admin = bypasses_governance,
+     AUDIT("bypass governance to remove", u.put.name)},
+    {OPERATION(CLIENT_GUARD, "guard", guard_begin, ACCESS_WRITE, NAMES_PUT)},
+    {OPERATION(CLIENT_COPY, "cp", copy_begin, ACCESS_WRITE, NAMES_COPY)},
+    {OPERATION(CLIENT_COMPOSE, "compose", compose_begin, ACCESS_WRITE, NAMES_COMPOSE), .input = compose_input,
+     .held = compose_held, .abandon = compose_abandon},
+    {OPERATION(CLIENT_COMPOSE_PIECES, "compose", compose_begin, ACCESS_WRITE, NAMES_PIECES), GATE(FEATURE_UPLOADS),
+     .input = compose_input, .held = compose_held, .abandon = compose_abandon},
+    {OPERATION(CLIENT_UPLOAD_BEGIN, "upload begin", upload_begin, ACCESS_WRITE, NAMES_PUT), GATE(FEATURE_UPLOADS)},
+    {OPERATION(CLIENT_UPLOAD_ABORT, "upload abort", upload_abort, ACCESS_WRITE, NAMES_PUT), GATE(FEATURE_UPLOADS)},
+    {OPERATION(CLIENT_STAT, "stat", stat_begin, ACCESS_READ, NAMES_GET)},
+    {OPERATION(CLIENT_RESTORE, "undo", restore_begin, ACCESS_WRITE, NAMES_GET)},
+    {OPERATION(CLIENT_BUCKETS, "bucket ls", buckets_begin, ACCESS_READ, NAMES_BUCKETS)},
+    /* Quotas and retention bind clients, so only an admin sets them. */
+    {OPERATION(CLIENT_BUCKET_SET, "bucket set", bucket_set_begin, ACCESS_ADMIN, NAMES_ALL),
+     AUDIT("change the settings of bucket", u.bucket.bucket)},
+    {OPERATION(CLIENT_UPDATE, "update", update_begin, ACCESS_WRITE, NAMES_UPDATE), GATE(FEATURE_OBJECTS),
+     .rule.needs_admin = lifts_lock, AUDIT("lift the object lock of", u.update.name)},
+    {OPERATION(CLIENT_BUCKET_STORAGE, "bucket stat", storage_begin, ACCESS_READ, NAMES_IN_BUCKET)},
+    {OPERATION(CLIENT_BUCKET_STORAGE_SET, "bucket set", storage_set_begin, ACCESS_ADMIN, NAMES_ALL),
+     AUDIT("change the storage policy of bucket", u.bucket.bucket)},
+    /* The form of a chunk would reveal that a bucket with another policy holds the same content. */
+    {OPERATION(CLIENT_STORED_SIZE, "du", stored_size_begin, ACCESS_READ, NAMES_ALL), GATE(FEATURE_COMPRESSION)},
+    {OPERATION(CLIENT_BUCKET_CHANGE, "bucket", bucket_change_begin, ACCESS_WRITE, NAMES_BUCKET), GATE(FEATURE_OBJECTS),
+     .rule.needs_admin = changes_modes, AUDIT("change the record of bucket", u.bucket.bucket)},
 };
 const struct family files_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -59,8 +59,8 @@ static void whoami_begin(struct service_request *r, const struct client_message 
 }
 
 static const struct operation operations[] = {
-    {.asked = CLIENT_ATTEST, .name = "attest", .begin = attest_begin},
-    {.asked = CLIENT_VERIFY, .name = "verify", .begin = verify_begin},
-    {.asked = CLIENT_WHOAMI, .name = "whoami", .begin = whoami_begin},
+    {OPERATION(CLIENT_ATTEST, "attest", attest_begin, ACCESS_READ, NAMES_NONE), .rule.monitor = true},
+    {OPERATION(CLIENT_VERIFY, "verify", verify_begin, ACCESS_ADMIN, NAMES_SWARM), NO_AUDIT},
+    {OPERATION(CLIENT_WHOAMI, "whoami", whoami_begin, ACCESS_READ, NAMES_NONE), .rule.monitor = true},
 };
 const struct family gateway_family = {operations, sizeof(operations) / sizeof(operations[0])};

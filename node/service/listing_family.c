@@ -84,10 +84,6 @@ static void keep_text(const char **text, size_t size, char *copy) {
 }
 
 static void ls_begin(struct service_request *r, const struct client_message *m) {
-    if ((m->kind == CLIENT_LS_TIMES && !request_needs(r, FEATURE_PAST_TIMES)) ||
-        (m->kind == CLIENT_ENTRIES && !request_needs(r, FEATURE_DELIMITERS))) {
-        return;
-    }
     if (access_covers_all(&r->channel->principal->rights, m->u.ls.prefix.bytes, m->u.ls.prefix.size)) {
         list_page(r, m, m->u.ls.prefix, listed);
         return;
@@ -106,8 +102,10 @@ static void ls_release(struct service_request *r) {
 }
 
 static const struct operation operations[] = {
-    {.asked = CLIENT_LS, .name = "ls", .begin = ls_begin, .release = ls_release},
-    {.asked = CLIENT_LS_TIMES, .name = "ls", .begin = ls_begin, .release = ls_release},
-    {.asked = CLIENT_ENTRIES, .name = "ls", .begin = ls_begin, .release = ls_release},
+    {OPERATION(CLIENT_LS, "ls", ls_begin, ACCESS_READ, NAMES_LISTING), .release = ls_release},
+    {OPERATION(CLIENT_LS_TIMES, "ls", ls_begin, ACCESS_READ, NAMES_LISTING), GATE(FEATURE_PAST_TIMES),
+     .release = ls_release},
+    {OPERATION(CLIENT_ENTRIES, "ls", ls_begin, ACCESS_READ, NAMES_LISTING), GATE(FEATURE_DELIMITERS),
+     .release = ls_release},
 };
 const struct family listing_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -1,5 +1,5 @@
-/* An operation is a table row with the callbacks for one request kind. A family has its rows in one file, and its line
- * in service.c. The rights that each kind needs are in rights.c. */
+/* An operation is a table row with the rights, the audit text, the feature gate and the callbacks for one request kind.
+ * A family has its rows in one file, and its line in service.c. */
 #ifndef SHOAL_OPERATION_INTERNAL_H
 #define SHOAL_OPERATION_INTERNAL_H
 
@@ -8,9 +8,21 @@
 #include "node/service/clients_internal.h"
 #include "node/service/rights_internal.h"
 
+#define AUDIT_CHANGE_SIZE 448
+
 struct operation {
     enum client_kind asked;
     const char *name; /* for messages */
+    struct rights_rule rule;
+    /* The audit log describes a request that needs the admin class by `audit`, or else by `name`. An empty text is not
+     * logged. `describe` writes a text that depends on the message. A text in a row without `needs_admin` is logged for
+     * any class. */
+    const char *audit;
+    size_t audit_object; /* 0, or the offset in the message of a name that follows the text */
+    void (*describe)(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]);
+    /* If set, the request is refused while `feature` is off. A gate that depends on the message is a request_needs. */
+    bool gated;
+    enum feature feature;
     /* Starts the operation, which must respond and end the request exactly once, now or later. */
     void (*begin)(struct service_request *r, const struct client_message *m);
     /* Receives the request's body: DATA messages, then END. NULL if the request has no body. */
@@ -26,9 +38,21 @@ struct operation {
     void (*release)(struct service_request *r);
 };
 
+/* Every row begins with OPERATION. The other macros are optional. */
+#define OPERATION(kind, text, handler, class, covered) \
+    .asked = (kind), .name = (text), .begin = (handler), .rule.access = (class), .rule.names = (covered)
+#define GATE(needed) .gated = true, .feature = (needed)
+#define AUDIT(text, member) .audit = (text), .audit_object = offsetof(struct client_message, member)
+#define NO_AUDIT .audit = ""
+
+/* Whether the request monitors or manages the swarm. */
+static inline bool operation_is_operational(const struct operation *o) {
+    return o->rule.names == NAMES_SWARM || o->asked == CLIENT_HELLO;
+}
+
 /* The last connection slots and request slots are reserved for operators. */
 static inline bool may_use_reserve(const struct operation *o, const struct principal *p) {
-    return p->rights.access == ACCESS_ADMIN && rights_is_operational(o->asked);
+    return p->rights.access == ACCESS_ADMIN && operation_is_operational(o);
 }
 
 struct family {

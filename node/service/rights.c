@@ -108,26 +108,8 @@ static bool space_allowed(struct rights_check *c, struct space_text name) {
 
 /* ---- the names of each request, for a client with prefixes ------------------------------------------------------ */
 
-/* A fence names its lock by a digest and changes only the file's own row, so it needs no right to the lock. */
-static bool written_file(struct rights_check *c, const struct client_message *m) {
-    return file_allowed(c, m->u.put.name);
-}
-
-static bool versioned_file(struct rights_check *c, const struct client_message *m) {
-    return file_allowed(c, m->u.get.name);
-}
-
-static bool updated_file(struct rights_check *c, const struct client_message *m) {
-    return file_allowed(c, m->u.update.name);
-}
-
-static bool whole_bucket(struct rights_check *c, const struct client_message *m) {
-    const struct client_text bucket = m->u.bucket.bucket;
-    return rights_cover_bucket(c->rights, bucket) == BUCKET_COVERED || deny_name(c, bucket.bytes, bucket.size);
-}
-
-static bool copied_files(struct rights_check *c, const struct client_message *m) {
-    return file_allowed(c, m->u.copy.from) && file_allowed(c, m->u.copy.to);
+static bool bucket_allowed(struct rights_check *c, struct client_text bucket, enum bucket_coverage needed) {
+    return rights_cover_bucket(c->rights, bucket) >= needed || deny_name(c, bucket.bytes, bucket.size);
 }
 
 /* An empty result would make a mirroring client delete its copies, so only the top level may be entirely hidden. */
@@ -137,38 +119,39 @@ static bool listed_files(struct rights_check *c, const struct client_message *m)
            file_allowed(c, m->u.ls.prefix);
 }
 
-static bool visible_bucket(struct rights_check *c, const struct client_message *m) {
-    const struct client_text bucket = m->u.bucket.bucket;
-    return rights_cover_bucket(c->rights, bucket) != BUCKET_HIDDEN || deny_name(c, bucket.bytes, bucket.size);
-}
-
-static bool listed_buckets(struct rights_check *c, const struct client_message *m) {
-    return !m->u.bucket.one || visible_bucket(c, m);
-}
-
-/* A lease belongs to one space, and so does every step that uses it. */
-static bool named_space(struct rights_check *c, const struct client_message *m) {
-    return space_allowed(c, m->u.space.name);
-}
-
-/* Disk usage and counters would reveal other clients' activity, and whether an uploaded content was already stored. */
-static bool whole_swarm(struct rights_check *c, const struct client_message *m) {
-    (void)m;
-    (void)snprintf(c->why, CLIENT_MESSAGE_MAX,
-                   "permission denied: this shows the whole swarm, and this client is limited to prefixes; use a "
-                   "client without --prefix");
-    return false;
-}
-
-/* The form of a chunk would reveal that a bucket with another policy holds the same content. */
-static bool shared_chunks(struct rights_check *c, const struct client_message *m) {
-    return whole_swarm(c, m);
-}
-
-static bool no_names(struct rights_check *c, const struct client_message *m) {
-    (void)c;
-    (void)m;
-    return true;
+static bool names_allowed(struct rights_check *c, enum rights_names names, const struct client_message *m) {
+    switch (names) {
+    case NAMES_NONE:
+    case NAMES_COMMIT:
+        return true;
+    case NAMES_GET:
+        return file_allowed(c, m->u.get.name);
+    case NAMES_PUT: /* A fence names its lock by a digest and changes only the file's row, so the lock needs no right.
+                     */
+    case NAMES_COMPOSE:
+    case NAMES_PIECES:
+        return file_allowed(c, m->u.put.name);
+    case NAMES_UPDATE:
+        return file_allowed(c, m->u.update.name);
+    case NAMES_COPY:
+        return file_allowed(c, m->u.copy.from) && file_allowed(c, m->u.copy.to);
+    case NAMES_LISTING:
+        return listed_files(c, m);
+    case NAMES_BUCKET:
+        return bucket_allowed(c, m->u.bucket.bucket, BUCKET_COVERED);
+    case NAMES_IN_BUCKET:
+        return bucket_allowed(c, m->u.bucket.bucket, BUCKET_PARTLY_COVERED);
+    case NAMES_BUCKETS:
+        return !m->u.bucket.one || bucket_allowed(c, m->u.bucket.bucket, BUCKET_PARTLY_COVERED);
+    case NAMES_SPACE: /* A lease belongs to one space, and so does every step that uses it. */
+    case NAMES_STEPS:
+        return space_allowed(c, m->u.space.name);
+    default: /* Disk usage and counters would reveal other clients' activity, and whether a content was stored. */
+        (void)snprintf(c->why, CLIENT_MESSAGE_MAX,
+                       "permission denied: this shows the whole swarm, and this client is limited to prefixes; use a "
+                       "client without --prefix");
+        return false;
+    }
 }
 
 /* ---- jobs ------------------------------------------------------------------------------------------------------- */
@@ -281,160 +264,43 @@ static bool committed_names(struct rights_check *c, struct space_bytes body) {
     return allowed;
 }
 
-/* ---- the rules -------------------------------------------------------------------------------------------------- */
+static bool (*const body_checks[NAMES_KINDS])(struct rights_check *c,
+                                              struct space_bytes body) = {[NAMES_COMPOSE] = composed_files,
+                                                                          [NAMES_PIECES] = composed_pieces,
+                                                                          [NAMES_STEPS] = transaction_steps,
+                                                                          [NAMES_COMMIT] = committed_names};
 
-struct rule {
-    enum access_class access;
-    bool (*names)(struct rights_check *c, const struct client_message *m); /* NULL: the kind has no rule */
-    bool (*body)(struct rights_check *c, struct space_bytes body);
-};
+/* ---- the checks ------------------------------------------------------------------------------------------------- */
 
-/* Quotas and retention bind clients, so only an admin sets them. */
-static const struct rule rules[CLIENT_KINDS] = {
-    [CLIENT_HELLO] = {ACCESS_READ, no_names, NULL},
-    [CLIENT_MULTIPLEX] = {ACCESS_READ, no_names, NULL},
-    [CLIENT_LOGOUT] = {ACCESS_READ, no_names, NULL},
-    [CLIENT_WHOAMI] = {ACCESS_READ, no_names, NULL},
-    [CLIENT_ATTEST] = {ACCESS_READ, no_names, NULL},
-
-    [CLIENT_GET] = {ACCESS_READ, versioned_file, NULL},
-    [CLIENT_LAYOUT] = {ACCESS_READ, versioned_file, NULL},
-    [CLIENT_STAT] = {ACCESS_READ, versioned_file, NULL},
-    [CLIENT_LS] = {ACCESS_READ, listed_files, NULL},
-    [CLIENT_LS_TIMES] = {ACCESS_READ, listed_files, NULL},
-    [CLIENT_ENTRIES] = {ACCESS_READ, listed_files, NULL},
-    [CLIENT_BUCKETS] = {ACCESS_READ, listed_buckets, NULL},
-    [CLIENT_PUT] = {ACCESS_WRITE, written_file, NULL},
-    [CLIENT_RM] = {ACCESS_WRITE, written_file, NULL},
-    [CLIENT_GUARD] = {ACCESS_WRITE, written_file, NULL},
-    [CLIENT_RESTORE] = {ACCESS_WRITE, versioned_file, NULL},
-    [CLIENT_COPY] = {ACCESS_WRITE, copied_files, NULL},
-    [CLIENT_COMPOSE] = {ACCESS_WRITE, written_file, composed_files},
-    [CLIENT_UPDATE] = {ACCESS_WRITE, updated_file, NULL}, /* but see needs_admin */
-    [CLIENT_BUCKET_CHANGE] = {ACCESS_WRITE, whole_bucket, NULL},
-    [CLIENT_COMPOSE_PIECES] = {ACCESS_WRITE, written_file, composed_pieces},
-    [CLIENT_UPLOAD_BEGIN] = {ACCESS_WRITE, written_file, NULL},
-    [CLIENT_UPLOAD_ABORT] = {ACCESS_WRITE, written_file, NULL},
-    [CLIENT_BUCKET_SET] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_STORED_SIZE] = {ACCESS_READ, shared_chunks, NULL},
-    [CLIENT_BUCKET_STORAGE] = {ACCESS_READ, visible_bucket, NULL},
-    [CLIENT_BUCKET_STORAGE_SET] = {ACCESS_ADMIN, whole_swarm, NULL},
-
-    [CLIENT_KEYS] = {ACCESS_READ, named_space, NULL},
-    [CLIENT_WATCH] = {ACCESS_READ, named_space, NULL},
-    [CLIENT_SPACES] = {ACCESS_READ, no_names, NULL},
-    [CLIENT_SPACES_CURRENT] = {ACCESS_READ, no_names, NULL},
-    [CLIENT_TRANSACT] = {ACCESS_READ, named_space, transaction_steps},
-    [CLIENT_RENEW] = {ACCESS_WRITE, named_space, NULL},
-    [CLIENT_SPACE_SET] = {ACCESS_ADMIN, named_space, NULL}, /* but see rights_class_of */
-    [CLIENT_COMMIT] = {ACCESS_WRITE, no_names, committed_names},
-
-    [CLIENT_STATUS] = {ACCESS_READ, whole_swarm, NULL},
-    [CLIENT_PEERS] = {ACCESS_READ, whole_swarm, NULL},
-    [CLIENT_METRICS] = {ACCESS_READ, whole_swarm, NULL},
-    [CLIENT_STATUS_DETAILS] = {ACCESS_READ, whole_swarm, NULL},
-    [CLIENT_PEER_PATHS] = {ACCESS_READ, whole_swarm, NULL},
-    [CLIENT_ARCS] = {ACCESS_READ, whole_swarm, NULL},
-    [CLIENT_ACTIVITY] = {ACCESS_READ, whole_swarm, NULL},
-    [CLIENT_NODE_METRICS] = {ACCESS_READ, whole_swarm, NULL},
-    [CLIENT_LOST] = {ACCESS_READ, whole_swarm, NULL},
-    [CLIENT_VERIFY] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_FENCES] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_FENCE_LOAD] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_ERA] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_VOUCH] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_REPLICAS_SET] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_SCRUB] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_MEMBER] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_UPGRADE] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_INVITE] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_INVITE_CLIENT] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_TICKETS] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_INVITES] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_REVOKE] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_RECORDS] = {ACCESS_ADMIN, whole_swarm, NULL},
-    [CLIENT_REVOKE_CLIENT] = {ACCESS_ADMIN, whole_swarm, NULL},
-};
-
-static const struct rule *rule_of(enum client_kind kind) {
-    static const struct rule strictest = {ACCESS_ADMIN, whole_swarm, NULL};
-    return rights_have_rule(kind) ? &rules[kind] : &strictest;
-}
-
-bool rights_have_rule(enum client_kind kind) {
-    CHECK(kind < CLIENT_KINDS);
-    return rules[kind].names != NULL;
-}
-
-bool rights_is_operational(enum client_kind kind) {
-    return kind == CLIENT_HELLO ||
-           (rule_of(kind)->names == whole_swarm && kind != CLIENT_BUCKET_SET && kind != CLIENT_BUCKET_STORAGE_SET);
-}
-
-/* A client that may write cannot lift a lock, or change the modes of a bucket. Deleting its record would end them. */
-static bool needs_admin(const struct client_message *m) {
-    const struct attributes_update *u = &m->u.update.change;
-    const struct bucket_change *b = &m->u.bucket.change;
-    switch (m->kind) {
-    case CLIENT_RM:
-        return m->u.put.bypass_governance;
-    case CLIENT_UPDATE:
-        return u->bypass_governance || ((u->parts & UPDATE_LEGAL_HOLD) && !u->to.system.lock.legal_hold);
-    case CLIENT_BUCKET_CHANGE:
-        return b->action == BUCKET_DELETE || b->record.versioning != VERSIONING_OFF || b->record.object_lock ||
-               b->record.created_ms != 0;
-    default:
-        return false;
-    }
-}
-
-/* The last holder of a lock removes its empty space. */
-enum access_class rights_class_of(const struct client_message *m) {
-    if (needs_admin(m)) {
-        return ACCESS_ADMIN;
-    }
-    return m->kind == CLIENT_SPACE_SET && m->u.space.removes ? ACCESS_WRITE : rule_of(m->kind)->access;
-}
-
-/* The events of ACTIVITY are left out, because they can name files and clients. */
-static bool monitor_allowed(struct rights_check *c, enum client_kind kind) {
-    static const bool allowed[CLIENT_KINDS] = {
-        [CLIENT_HELLO] = true,  [CLIENT_MULTIPLEX] = true,  [CLIENT_LOGOUT] = true,  [CLIENT_WHOAMI] = true,
-        [CLIENT_ATTEST] = true, [CLIENT_STATUS] = true,     [CLIENT_ARCS] = true,    [CLIENT_STATUS_DETAILS] = true,
-        [CLIENT_PEERS] = true,  [CLIENT_PEER_PATHS] = true, [CLIENT_METRICS] = true, [CLIENT_NODE_METRICS] = true};
-    if (!allowed[kind]) {
-        (void)snprintf(c->why, CLIENT_MESSAGE_MAX,
+int rights_check(const struct access_rights *rights, const struct rights_rule *rule, const struct client_message *m,
+                 char why[CLIENT_MESSAGE_MAX]) {
+    struct rights_check c = {.rights = rights, .why = why};
+    why[0] = '\0';
+    if (access_is_monitor(rights) && !rule->monitor) {
+        (void)snprintf(why, CLIENT_MESSAGE_MAX,
                        "permission denied: this client has monitor access, which covers only status, peers and "
                        "metrics; use another login");
+        return ERR_DENIED;
     }
-    return allowed[kind];
-}
-
-int rights_check(const struct access_rights *rights, const struct client_message *m, char why[CLIENT_MESSAGE_MAX]) {
-    struct rights_check c = {.rights = rights, .why = why};
-    const struct rule *rule = rule_of(m->kind);
-    why[0] = '\0';
     if (access_is_monitor(rights)) {
-        return monitor_allowed(&c, m->kind) ? 0 : ERR_DENIED;
+        return 0;
     }
-    bool checks_names = rights_have_prefixes(rights) || rule->names == named_space;
-    bool allowed = has_class(&c, rights_class_of(m)) && (!checks_names || rule->names(&c, m));
+    bool checks_names = rights_have_prefixes(rights) || rule->names == NAMES_SPACE || rule->names == NAMES_STEPS;
+    bool allowed = has_class(&c, rights_class_of(rule, m)) && (!checks_names || names_allowed(&c, rule->names, m));
     return allowed ? 0 : ERR_DENIED;
 }
 
 /* Bodies hold names, and the steps of a transaction also decide its class. A commit can name an admin's space. */
-bool rights_need_body(const struct access_rights *rights, enum client_kind kind) {
-    if (kind == CLIENT_COMMIT && rights->access < ACCESS_ADMIN) {
-        return true;
-    }
-    return rule_of(kind)->body &&
-           (rights_have_prefixes(rights) || (kind == CLIENT_TRANSACT && rights->access == ACCESS_READ));
+bool rights_need_body(const struct access_rights *rights, const struct rights_rule *rule) {
+    return (body_checks[rule->names] && rights_have_prefixes(rights)) ||
+           (rule->names == NAMES_STEPS && rights->access == ACCESS_READ) ||
+           (rule->names == NAMES_COMMIT && rights->access < ACCESS_ADMIN);
 }
 
-int rights_check_body(const struct access_rights *rights, enum client_kind kind, struct space_bytes body,
+int rights_check_body(const struct access_rights *rights, const struct rights_rule *rule, struct space_bytes body,
                       char why[CLIENT_MESSAGE_MAX]) {
     struct rights_check c = {.rights = rights, .why = why};
-    CHECK(rule_of(kind)->body);
+    CHECK(body_checks[rule->names]);
     why[0] = '\0';
-    return rule_of(kind)->body(&c, body) ? 0 : c.malformed ? ERR_INVALID : ERR_DENIED;
+    return body_checks[rule->names](&c, body) ? 0 : c.malformed ? ERR_INVALID : ERR_DENIED;
 }

@@ -1,6 +1,6 @@
 /* The rights check: an access class times name prefixes (node/wire/access.h). Pure.
  *
- * Every request passes rights_check before its operation begins. A request kind without a rule needs the admin class.
+ * Every request passes rights_check with the rule of its operation, before the operation begins.
  * Listings pass the check and then use the last functions here to leave out the names that the client may not read. */
 #ifndef SHOAL_RIGHTS_INTERNAL_H
 #define SHOAL_RIGHTS_INTERNAL_H
@@ -14,21 +14,49 @@ static inline bool rights_have_prefixes(const struct access_rights *rights) {
     return rights->prefixes[0] != '\0';
 }
 
+/* The names that the prefixes of a client must cover. 0 is invalid, so that no request lacks a rule. */
+enum rights_names {
+    NAMES_NONE = 1,  /* the request has none, or the operation filters its response */
+    NAMES_GET,       /* u.get.name */
+    NAMES_PUT,       /* u.put.name */
+    NAMES_COMPOSE,   /* u.put.name, and the files that the body lists */
+    NAMES_PIECES,    /* u.put.name, and the pieces in the body */
+    NAMES_UPDATE,    /* u.update.name */
+    NAMES_COPY,      /* u.copy.from and u.copy.to */
+    NAMES_LISTING,   /* some names under u.ls.prefix */
+    NAMES_BUCKET,    /* all names in u.bucket.bucket */
+    NAMES_IN_BUCKET, /* some names in u.bucket.bucket */
+    NAMES_BUCKETS,   /* the same, if the request selects one bucket */
+    NAMES_SPACE,     /* u.space.name */
+    NAMES_STEPS,     /* u.space.name; steps in the body that write also need the write class */
+    NAMES_COMMIT,    /* the parts in the body */
+    NAMES_ALL,       /* all names: the client must have no prefixes */
+    NAMES_SWARM,     /* the same, for a request that monitors or manages the swarm */
+    NAMES_KINDS
+};
+
+struct rights_rule {
+    enum access_class access;
+    enum rights_names names;
+    bool monitor;                                        /* a client with monitor access may send the request */
+    bool (*needs_admin)(const struct client_message *m); /* NULL, or whether this message needs more than `access` */
+};
+
+static inline enum access_class rights_class_of(const struct rights_rule *rule, const struct client_message *m) {
+    return rule->needs_admin && rule->needs_admin(m) ? ACCESS_ADMIN : rule->access;
+}
+
 /* Returns 0, or ERR_DENIED with the reason in `why`. */
-int rights_check(const struct access_rights *rights, const struct client_message *m, char why[CLIENT_MESSAGE_MAX]);
+int rights_check(const struct access_rights *rights, const struct rights_rule *rule, const struct client_message *m,
+                 char why[CLIENT_MESSAGE_MAX]);
 /* Whether the request's body must pass rights_check_body before the operation receives any of it. */
-bool rights_need_body(const struct access_rights *rights, enum client_kind kind);
+bool rights_need_body(const struct access_rights *rights, const struct rights_rule *rule);
 /* As rights_check, for the whole body. Returns ERR_INVALID if the body is malformed. */
-int rights_check_body(const struct access_rights *rights, enum client_kind kind, struct space_bytes body,
+int rights_check_body(const struct access_rights *rights, const struct rights_rule *rule, struct space_bytes body,
                       char why[CLIENT_MESSAGE_MAX]);
 
-enum access_class rights_class_of(const struct client_message *m);
-bool rights_have_rule(enum client_kind kind);
-/* Whether the request monitors or manages the swarm, and so may use the slots that are reserved for operators. */
-bool rights_is_operational(enum client_kind kind);
-
 bool rights_cover_space(const struct access_rights *rights, struct space_text name);
-enum bucket_coverage { BUCKET_HIDDEN, BUCKET_PARTLY_COVERED, BUCKET_COVERED };
+enum bucket_coverage { BUCKET_HIDDEN, BUCKET_PARTLY_COVERED, BUCKET_COVERED }; /* in ascending order */
 enum bucket_coverage rights_cover_bucket(const struct access_rights *rights, struct client_text bucket);
 /* For a listing of `listed`, which the rights cover only in part: advances to their next prefix within it that can
  * have keys from the key `last` on. Start with a zeroed `at`. Returns false at the end. */

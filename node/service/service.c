@@ -44,7 +44,7 @@ static void begin(struct channel *a, const struct operation *op, const struct cl
     struct service_request *r = NULL;
     char why[CLIENT_MESSAGE_MAX] = "";
     s->params.metrics->operation_names[op->asked] = client_kind_name(op->asked);
-    int rc = rights_check(&a->principal->rights, m, why);
+    int rc = rights_check(&a->principal->rights, &op->rule, m, why);
     if (rc) {
         log_denial(a, op, why);
     }
@@ -63,11 +63,13 @@ static void begin(struct channel *a, const struct operation *op, const struct cl
     if (a->streams) {
         clients_enter(a);
     }
-    r->checks_body = rights_need_body(&a->principal->rights, m->kind);
+    r->checks_body = rights_need_body(&a->principal->rights, &op->rule);
     r->audits_body = m->kind == CLIENT_TRANSACT && audit_covers_space(m->u.space.name);
     r->checks_body = r->checks_body || r->audits_body;
     audit_begin(r, m);
-    op->begin(r, m);
+    if (!op->gated || request_needs(r, op->feature)) {
+        op->begin(r, m);
+    }
 }
 
 /* Holds the body back from the operation until it is complete and has passed the rights check. */
@@ -79,7 +81,7 @@ static void check_input(struct service_request *r, const struct client_message *
         return;
     }
     const struct space_bytes body = {r->body.bytes, r->body.size};
-    int rc = r->body.error ? r->body.error : rights_check_body(&r->channel->principal->rights, op->asked, body, why);
+    int rc = r->body.error ? r->body.error : rights_check_body(&r->channel->principal->rights, &op->rule, body, why);
     if (rc == ERR_DENIED) {
         log_denial(r->channel, op, why);
     }
@@ -196,11 +198,13 @@ void service_stored(void *service) {
 
 /* Each named operation adds 4 KiB to a text of at most CLIENT_TEXT_MAX. Those on files and spaces are exported from the
  * start, so that rate() sees their first errors, and the administrative ones after their first request. */
-static void name_operations(struct metrics *m) {
+static void register_operations(struct service_params *p) {
     _Static_assert(CLIENT_KINDS <= METRIC_OPERATIONS, "every request has its metrics");
-    for (unsigned kind = 0; kind < CLIENT_KINDS; kind++) {
-        bool exported = service_operation((enum client_kind)kind) && !rights_is_operational((enum client_kind)kind);
-        m->operation_names[kind] = exported ? client_kind_name((enum client_kind)kind) : NULL;
+    for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
+        const struct operation *op = service_operation(kind);
+        CHECK(!op || op->rule.names != 0);
+        p->serves_data[kind] = op && !operation_is_operational(op);
+        p->metrics->operation_names[kind] = p->serves_data[kind] ? client_kind_name(kind) : NULL;
     }
 }
 
@@ -213,7 +217,7 @@ int service_new(const struct service_params *params, struct service **ret_servic
     TAILQ_INIT(&s->requests.list);
     clients_init(&s->clients, &s->params, give_up);
     authorizer_init(&s->authorizer, &s->params);
-    name_operations(params->metrics);
+    register_operations(&s->params);
     *ret_service = s;
     return 0;
 }

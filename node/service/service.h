@@ -110,7 +110,8 @@ struct service_params {
     struct roster *roster;
     struct peers *peers;
     const struct identity *identity;
-    uint64_t started_ms; /* since 1970 */
+    uint64_t started_ms;            /* since 1970 */
+    bool serves_data[CLIENT_KINDS]; /* set by service_new: the requests that do not monitor or manage the swarm */
 };
 
 int service_new(const struct service_params *params, struct service **ret_service); /* ERR_NOMEM */

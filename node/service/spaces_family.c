@@ -246,24 +246,21 @@ static void spaces_begin(struct service_request *r, const struct client_message 
                 listed, r);
 }
 
+/* Only an admin sets a quota, but the last holder of a lock removes its empty space. */
+static bool sets_quota(const struct client_message *m) {
+    return !m->u.space.removes;
+}
+
 static const struct operation operations[] = {
-    {.asked = CLIENT_TRANSACT,
-     .name = "txn",
-     .begin = transact_begin,
-     .input = transact_input,
-     .held = transact_held,
-     .body_max = (size_t)SPACE_TXN_MAX,
-     .abandon = transact_abandon},
-    {.asked = CLIENT_KEYS, .name = "kv", .begin = keys_begin},
-    {.asked = CLIENT_WATCH,
-     .name = "watch",
-     .begin = watch_begin,
-     .pause = watch_pause,
-     .drained = watch_drained,
-     .abandon = watch_abandon},
-    {.asked = CLIENT_RENEW, .name = "renew", .begin = renew_begin},
-    {.asked = CLIENT_SPACE_SET, .name = "space set", .begin = set_begin},
-    {.asked = CLIENT_SPACES, .name = "space ls", .begin = spaces_begin},
-    {.asked = CLIENT_SPACES_CURRENT, .name = "space ls", .begin = spaces_begin},
+    {OPERATION(CLIENT_TRANSACT, "txn", transact_begin, ACCESS_READ, NAMES_STEPS), .input = transact_input,
+     .held = transact_held, .body_max = (size_t)SPACE_TXN_MAX, .abandon = transact_abandon},
+    {OPERATION(CLIENT_KEYS, "kv", keys_begin, ACCESS_READ, NAMES_SPACE)},
+    {OPERATION(CLIENT_WATCH, "watch", watch_begin, ACCESS_READ, NAMES_SPACE), .pause = watch_pause,
+     .drained = watch_drained, .abandon = watch_abandon},
+    {OPERATION(CLIENT_RENEW, "renew", renew_begin, ACCESS_WRITE, NAMES_SPACE)},
+    {OPERATION(CLIENT_SPACE_SET, "space set", set_begin, ACCESS_WRITE, NAMES_SPACE), .rule.needs_admin = sets_quota,
+     AUDIT("change the size limit of space", u.space.name)},
+    {OPERATION(CLIENT_SPACES, "space ls", spaces_begin, ACCESS_READ, NAMES_NONE)},
+    {OPERATION(CLIENT_SPACES_CURRENT, "space ls", spaces_begin, ACCESS_READ, NAMES_NONE)},
 };
 const struct family spaces_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -1,4 +1,5 @@
 /* Operations on the swarm: status, membership and tickets. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -147,24 +148,53 @@ static void replicas_decided(void *ctx, int status, const char *message,
 }
 
 static void replicas_begin(struct service_request *r, const struct client_message *m) {
-    if (request_needs(r, FEATURE_REPLICA_COUNT)) {
-        roster_set_replicas(r->node->roster, m->u.replicas_set.count, m->u.replicas_set.dry_run, replicas_decided, r);
+    roster_set_replicas(r->node->roster, m->u.replicas_set.count, m->u.replicas_set.dry_run, replicas_decided, r);
+}
+
+static void describe_member_change(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+    static const char *const verbs[CLIENT_ACTIONS] = {[CLIENT_DRAIN] = "drain",
+                                                      [CLIENT_DRAIN_STOP] = "cancel the drain of",
+                                                      [CLIENT_DISMISS] = "remove",
+                                                      [CLIENT_SET] = "change the settings of"};
+    const char *verb = verbs[m->u.member.action] ? verbs[m->u.member.action] : "change";
+    if (m->u.member.action == CLIENT_MAY_STOP || m->u.member.action == CLIENT_MAY_DRAIN ||
+        m->u.member.action == CLIENT_MAY_DISMISS) {
+        return;
+    }
+    if (m->u.member.node == 0) {
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s this node", verb);
+    } else {
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s node %" PRIu32, verb, m->u.member.node);
     }
 }
 
+static void describe_replicas(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+    if (!m->u.replicas_set.dry_run) {
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "set the replica count to %u", (unsigned)m->u.replicas_set.count);
+    }
+}
+
+static void describe_revocation(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+    char id[HEX_SIZE(TICKET_ID_SIZE)];
+    hex_encode(m->u.tickets.id, TICKET_ID_SIZE, id);
+    (void)snprintf(out, AUDIT_CHANGE_SIZE, "revoke ticket %s", id);
+}
+
 static const struct operation operations[] = {
-    {.asked = CLIENT_STATUS, .name = "status", .begin = status_begin},
-    {.asked = CLIENT_STATUS_DETAILS, .name = "status_details", .begin = status_details_begin},
-    {.asked = CLIENT_VOUCH, .name = "vouch", .begin = vouch_begin},
-    {.asked = CLIENT_PEERS, .name = "peers", .begin = peers_begin},
-    {.asked = CLIENT_PEER_PATHS, .name = "peers", .begin = peers_begin},
-    {.asked = CLIENT_METRICS, .name = "metrics", .begin = metrics_begin},
-    {.asked = CLIENT_SCRUB, .name = "scrub", .begin = scrub_begin},
-    {.asked = CLIENT_INVITE, .name = "invite", .begin = invite_begin},
-    {.asked = CLIENT_TICKETS, .name = "invite", .begin = tickets_begin},
-    {.asked = CLIENT_INVITES, .name = "invite", .begin = tickets_begin},
-    {.asked = CLIENT_REVOKE, .name = "invite", .begin = revoke_begin},
-    {.asked = CLIENT_MEMBER, .name = "member", .begin = member_begin},
-    {.asked = CLIENT_REPLICAS_SET, .name = "replicas", .begin = replicas_begin},
+    {OPERATION(CLIENT_STATUS, "status", status_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},
+    {OPERATION(CLIENT_STATUS_DETAILS, "status_details", status_details_begin, ACCESS_READ, NAMES_SWARM),
+     .rule.monitor = true},
+    {OPERATION(CLIENT_VOUCH, "vouch", vouch_begin, ACCESS_ADMIN, NAMES_SWARM)},
+    {OPERATION(CLIENT_PEERS, "peers", peers_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},
+    {OPERATION(CLIENT_PEER_PATHS, "peers", peers_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},
+    {OPERATION(CLIENT_METRICS, "metrics", metrics_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},
+    {OPERATION(CLIENT_SCRUB, "scrub", scrub_begin, ACCESS_ADMIN, NAMES_SWARM)},
+    {OPERATION(CLIENT_INVITE, "invite", invite_begin, ACCESS_ADMIN, NAMES_SWARM), .audit = "create a node ticket"},
+    {OPERATION(CLIENT_TICKETS, "invite", tickets_begin, ACCESS_ADMIN, NAMES_SWARM), NO_AUDIT},
+    {OPERATION(CLIENT_INVITES, "invite", tickets_begin, ACCESS_ADMIN, NAMES_SWARM), NO_AUDIT},
+    {OPERATION(CLIENT_REVOKE, "invite", revoke_begin, ACCESS_ADMIN, NAMES_SWARM), .describe = describe_revocation},
+    {OPERATION(CLIENT_MEMBER, "member", member_begin, ACCESS_ADMIN, NAMES_SWARM), .describe = describe_member_change},
+    {OPERATION(CLIENT_REPLICAS_SET, "replicas", replicas_begin, ACCESS_ADMIN, NAMES_SWARM), GATE(FEATURE_REPLICA_COUNT),
+     .describe = describe_replicas},
 };
 const struct family swarm_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -33,9 +33,8 @@ static void arcs_begin(struct service_request *r, const struct client_message *m
 /* ---- this node's responses -------------------------------------------------------------------------------------- */
 
 /* Monitoring must not show up as load, and a watch lasts as long as its client wants. */
-static bool is_workload(enum client_kind kind) {
-    return client_answer(kind) != CLIENT_NOTHING && !rights_is_operational(kind) && kind != CLIENT_WATCH &&
-           kind != CLIENT_WHOAMI && kind != CLIENT_ATTEST;
+static bool is_workload(const struct service_params *node, enum client_kind kind) {
+    return node->serves_data[kind] && kind != CLIENT_WATCH && kind != CLIENT_WHOAMI && kind != CLIENT_ATTEST;
 }
 
 /* A missing name or a failed condition is a result, not a failure of the swarm. */
@@ -59,7 +58,7 @@ static void count_activity(const struct service_params *node, struct activity *o
                              .repairs_waiting = m->chunk_repairs_waiting,
                              .last_event = node->log ? node->log->written : 0};
     for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
-        if (is_workload(kind)) {
+        if (is_workload(node, kind)) {
             out->errors += count_failures(m->operations[kind]);
             for (size_t i = 0; i < DURATIONS_BUCKETS; i++) {
                 out->latency[i] += m->operation_duration[kind].buckets[i];
@@ -199,9 +198,10 @@ static void forward_begin(struct service_request *r, const struct client_message
 }
 
 static const struct operation operations[] = {
-    {.asked = CLIENT_ARCS, .name = "arcs", .begin = arcs_begin},
-    {.asked = CLIENT_ACTIVITY, .name = "activity", .begin = forward_begin},
-    {.asked = CLIENT_NODE_METRICS, .name = "metrics", .begin = forward_begin},
-    {.asked = CLIENT_LOST, .name = "lost", .begin = forward_begin},
+    {OPERATION(CLIENT_ARCS, "arcs", arcs_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},
+    /* Not for monitors, because events can name files and clients. */
+    {OPERATION(CLIENT_ACTIVITY, "activity", forward_begin, ACCESS_READ, NAMES_SWARM)},
+    {OPERATION(CLIENT_NODE_METRICS, "metrics", forward_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},
+    {OPERATION(CLIENT_LOST, "lost", forward_begin, ACCESS_READ, NAMES_SWARM)},
 };
 const struct family telemetry_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -37,8 +37,14 @@ static void upgrade_begin(struct service_request *r, const struct client_message
     roster_upgrade(r->node->roster, (enum client_upgrade_action)m->u.upgrade.action, upgrade_reply, r);
 }
 
+static void describe_upgrade(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+    static const char *const changes[CLIENT_UPGRADE_ACTIONS] = {"", "hold the upgrade", "resume the upgrade",
+                                                                "finalize the upgrade"};
+    (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s", changes[m->u.upgrade.action]);
+}
+
 static const struct operation operations[] = {
-    {.asked = CLIENT_HELLO, .name = "hello", .begin = hello_begin},
-    {.asked = CLIENT_UPGRADE, .name = "upgrade", .begin = upgrade_begin},
+    {OPERATION(CLIENT_HELLO, "hello", hello_begin, ACCESS_READ, NAMES_NONE), .rule.monitor = true},
+    {OPERATION(CLIENT_UPGRADE, "upgrade", upgrade_begin, ACCESS_ADMIN, NAMES_SWARM), .describe = describe_upgrade},
 };
 const struct family versions_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -1,5 +1,5 @@
-/* The rights of each request kind, as a table. A request kind without a row here, or without a rule in
- * node/service/rights.c, fails the first test. */
+/* The rights of each request kind, as a table that is independent of the operations in node/service. A request kind
+ * without a row here, or without a rule in its operation, fails the first test. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "crypto/errors.h"
-#include "node/service/rights_internal.h"
+#include "node/service/operation_internal.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define FIELD(member) offsetof(struct client_message, u.member)
@@ -28,7 +28,6 @@ static const struct row {
     size_t fields[2];
 } rows[CLIENT_KINDS] = {
     [CLIENT_HELLO] = {ANY_NAMES, ACCESS_READ, {0}},
-    [CLIENT_MULTIPLEX] = {ANY_NAMES, ACCESS_READ, {0}},
     [CLIENT_LOGOUT] = {ANY_NAMES, ACCESS_READ, {0}},
     [CLIENT_WHOAMI] = {ANY_NAMES, ACCESS_READ, {0}},
     [CLIENT_ATTEST] = {ANY_NAMES, ACCESS_READ, {0}},
@@ -93,7 +92,7 @@ static const struct access_rights app_writer = {ACCESS_WRITE, "app/\n"};
 
 static bool allows(const struct access_rights *rights, const struct client_message *m) {
     char why[CLIENT_MESSAGE_MAX];
-    int rc = rights_check(rights, m, why);
+    int rc = rights_check(rights, &service_operation(m->kind)->rule, m, why);
     assert_true(rc == 0 || (rc == ERR_DENIED && strstr(why, "permission denied")));
     return rc == 0;
 }
@@ -101,9 +100,11 @@ static bool allows(const struct access_rights *rights, const struct client_messa
 static void every_request_kind_has_a_row_and_a_rule(void **state) {
     (void)state;
     for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
-        bool is_request = client_answer(kind) != CLIENT_NOTHING;
-        if (is_request != (rows[kind].scope != 0) || is_request != rights_have_rule(kind)) {
-            fail_msg("%s: each request needs a row in this file and a rule in rights.c", client_kind_name(kind));
+        const struct operation *op = service_operation(kind);
+        /* The connection handles MULTIPLEX itself, for every client. */
+        bool is_request = client_answer(kind) != CLIENT_NOTHING && kind != CLIENT_MULTIPLEX;
+        if (is_request != (rows[kind].scope != 0) || is_request != (op && op->rule.names != 0)) {
+            fail_msg("%s: each request needs a row in this file and a rule in its operation", client_kind_name(kind));
         }
     }
 }
@@ -158,15 +159,17 @@ static void every_request_follows_its_row(void **state) {
 
 static void a_monitor_gets_no_names_and_changes_nothing(void **state) {
     const struct access_rights monitor = {ACCESS_READ, ACCESS_MONITOR_PREFIXES};
+    static const bool allowed[CLIENT_KINDS] = {
+        [CLIENT_HELLO] = true,      [CLIENT_LOGOUT] = true,  [CLIENT_WHOAMI] = true,         [CLIENT_ATTEST] = true,
+        [CLIENT_STATUS] = true,     [CLIENT_ARCS] = true,    [CLIENT_STATUS_DETAILS] = true, [CLIENT_PEERS] = true,
+        [CLIENT_PEER_PATHS] = true, [CLIENT_METRICS] = true, [CLIENT_NODE_METRICS] = true};
     (void)state;
     assert_true(access_rights_valid(&monitor));
     for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
-        if (allows(&monitor, &(const struct client_message){.kind = kind})) {
-            assert_true(rows[kind].access == ACCESS_READ && rows[kind].scope >= ANY_NAMES);
-            assert_true(kind != CLIENT_BUCKETS && kind != CLIENT_SPACES && kind != CLIENT_ACTIVITY);
-        }
+        assert_int_equal(rows[kind].scope != 0 && allows(&monitor, &(const struct client_message){.kind = kind}),
+                         allowed[kind]);
+        assert_true(!allowed[kind] || (rows[kind].access == ACCESS_READ && rows[kind].scope >= ANY_NAMES));
     }
-    assert_true(allows(&monitor, &(const struct client_message){.kind = CLIENT_STATUS}));
 }
 
 static void a_writer_may_remove_its_own_empty_space(void **state) {
@@ -297,8 +300,9 @@ static void listings_visit_the_remaining_prefixes_in_order(void **state) {
 /* Releases the body. */
 static int check_body(const struct access_rights *rights, enum client_kind kind, struct buf *body) {
     char why[CLIENT_MESSAGE_MAX];
-    assert_true(rights_need_body(rights, kind));
-    int rc = rights_check_body(rights, kind, (struct space_bytes){body->bytes, body->size}, why);
+    assert_true(rights_need_body(rights, &service_operation(kind)->rule));
+    int rc =
+        rights_check_body(rights, &service_operation(kind)->rule, (struct space_bytes){body->bytes, body->size}, why);
     buf_release(body);
     return rc;
 }
@@ -317,11 +321,10 @@ static void every_named_piece_is_checked(void **state) {
 static void parts_need_the_right_to_their_name(void **state) {
     const struct access_rights rights = {ACCESS_READ, "b/key/\n"};
     struct client_message m = {.kind = CLIENT_ENTRIES, .u.ls = {.prefix = {"b/k", 3}, .scope = LISTING_UPLOADS}};
-    char why[CLIENT_MESSAGE_MAX];
     (void)state;
-    assert_int_equal(rights_check(&rights, &m, why), 0);
+    assert_true(allows(&rights, &m));
     m.u.ls.scope = LISTING_PARTS;
-    assert_int_equal(rights_check(&rights, &m, why), ERR_DENIED);
+    assert_false(allows(&rights, &m));
 }
 
 static void every_composed_name_is_checked(void **state) {
