@@ -10,6 +10,7 @@
 #include "node/store/store_report.h"
 #include "simnet/faults/faults_internal.h"
 #include "simnet/swarm/copies.h"
+#include "simnet/swarm/nat.h"
 #include "simnet/world/sim.h"
 
 #define PARTS_AGAIN_US (250 * SIM_MS)
@@ -53,7 +54,7 @@ static bool may_take(const struct plan_fault *f) {
     bool lossy = sim_host_report(n->host, DISK_LOG)->last_record > 0;
     return !(lossy && (cases[f->other].older || cases[f->other].emptied)) && swarm_present(f->plan->swarm, f->host) &&
            n->number != 0 && n->ready && !n->leaving && !n->unfit && errands_done(&f->plan->errands) &&
-           copies_spare_host(f->plan->swarm, f->host);
+           !nat_needs(f->plan->swarm, f->host) && copies_spare_host(f->plan->swarm, f->host);
 }
 
 static void go_down(struct plan_fault *f) {
