@@ -112,18 +112,15 @@ static bool is_found(const void *ctx) {
 
 /* Reads a file, and returns whether it is either absent or has exactly this content. */
 static bool whole_or_absent(struct drill *d, const char *name, uint64_t content, uint64_t size, bool *ret_there) {
-    struct found *f = calloc(1, sizeof(*f));
+    struct found *f = drill_alloc(d, sizeof(*f));
     struct user_request q = {.kind = USER_GET, .timeout_us = 60 * (uint64_t)SIM_SECOND};
-    CHECK(f);
     (void)snprintf(q.name, sizeof(q.name), "%s", name);
     user_call(drill_host(d, 1), &q, found_file, f);
     bool heard = drill_until(d, 70000, is_found, f);
     const struct user_result *r = &f->result;
     *ret_there = heard && r->status == 0;
     bool whole = *ret_there && r->size == size && r->content == content_identity(content, size);
-    bool fine = heard && !r->broken && (whole || r->status == ERR_NOT_FOUND);
-    free(f);
-    return fine;
+    return heard && !r->broken && (whole || r->status == ERR_NOT_FOUND);
 }
 
 /* ---- stalled clients --------------------------------------------------------------------------------------------- */

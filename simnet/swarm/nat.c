@@ -2,7 +2,7 @@
 
 #include "simnet/swarm/tuning.h"
 
-#define NAT_STREAM 28
+#define NAT_STREAM 29
 #define NAT_RUNS (PRNG_MILLION / 3) /* Among the runs at the newest protocol version. */
 #define HOST_BEHIND_NAT (PRNG_MILLION / 4 * 3)
 #define HOST_ADVERTISES_NONE (PRNG_MILLION / 3) /* The others detect NAT when they join. */
