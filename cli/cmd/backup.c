@@ -221,6 +221,9 @@ const struct cli_command command_backup = {
              "\n"
              "The exit code is 7 if the snapshot lacks lost versions, or if old snapshots are corrupt or could\n"
              "not be removed. With --verify it is 1 for corruption, and otherwise 7 for lost versions.\n"
-             "See also 'shoal restore'.\n",
+             "See also 'shoal restore'.\n"
+             "\nExamples:\n\n"
+             "    shoal backup --keep 30 swarm-backup\n"
+             "    shoal backup --verify swarm-backup\n",
     .run = backup_run,
 };

@@ -527,6 +527,9 @@ const struct cli_command command_bucket = {
              "codes them as they are written.\n"
              "\n"
              "compress=zstd compresses the files that are written from now on, where that saves at least an\n"
-             "eighth. The default is none. Sizes, digests and quotas refer to the uncompressed content.\n",
+             "eighth. The default is none. Sizes, digests and quotas refer to the uncompressed content.\n"
+             "\nExamples:\n\n"
+             "    shoal bucket set backup versions=10 keep=30d\n"
+             "    shoal bucket create video class=coded\n",
     .run = bucket_run,
 };

@@ -134,7 +134,8 @@ const struct cli_command command_cp = {
              "\n"
              "A copy shares its data with the original, so it takes no extra space. Later changes to one do not\n"
              "affect the other. A coded file that is copied into a replicated bucket is decoded first.\n"
-             "\n" TREE_PATTERN_USAGE,
+             "\n" TREE_PATTERN_USAGE "\nExample:\n\n"
+             "    shoal cp docs/report.pdf archive/\n",
     .run = cp_run,
 };
 
@@ -155,6 +156,7 @@ const struct cli_command command_mv = {
              "\n"
              "Each file moves in one transaction, so after any failure it has exactly one of its two names. Retry\n"
              "an interrupted mv -r to move the rest. 'shoal undo' on the old name restores the moved file there.\n"
-             "\n" TREE_PATTERN_USAGE,
+             "\n" TREE_PATTERN_USAGE "\nExample:\n\n"
+             "    shoal mv archive/report.pdf archive/2026/report.pdf\n",
     .run = mv_run,
 };

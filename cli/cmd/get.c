@@ -384,6 +384,8 @@ const struct cli_command command_get = {
         "A file appears under its name only when it is complete and its digest is verified. Without -r, a\n"
         "new file gets the stored mode less the umask, a replaced file keeps its mode and owner, and a\n"
         "symbolic link is fetched as a file that contains its target.\n"
-        "\n" TREE_PATTERN_USAGE,
+        "\n" TREE_PATTERN_USAGE "\nExamples:\n\n"
+        "    shoal get docs/report.pdf copy.pdf\n"
+        "    shoal get -r backup/project/ restored\n",
     .run = get_run,
 };

@@ -264,6 +264,9 @@ const struct cli_command command_invite = {
              "not come up within an hour needs a new ticket and an empty directory. 'shoal remove' revokes the\n"
              "tickets that the removed node created.\n\n"
              "A client ticket admits no node. Revoking it does not affect the clients that have already logged\n"
-             "in; see 'shoal client revoke'.\n",
+             "in; see 'shoal client revoke'.\n"
+             "\nExamples:\n\n"
+             "    shoal invite --uses 2\n"
+             "    shoal invite --client --name laptop --prefix app/\n",
     .run = invite_run,
 };

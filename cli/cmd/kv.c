@@ -375,6 +375,9 @@ const struct cli_command command_kv = {
              "{\"reset\": true} and lists all keys, ending with \"listed\": true. Discard cached keys at a reset, and\n"
              "do not resume from an 'until' that precedes the end of the listing.\n\n"
              "The exit status is 3 if the key or space does not exist, 4 if a condition failed, and 8 if the\n"
-             "outcome is unknown. Use --id to make a retry after status 8 safe.\n",
+             "outcome is unknown. Use --id to make a retry after status 8 safe.\n"
+             "\nExamples:\n\n"
+             "    shoal kv put app/settings colour blue\n"
+             "    shoal kv get app/settings colour\n",
     .run = kv_run,
 };

@@ -83,6 +83,7 @@ const struct cli_command command_lock = {
              "\n"
              "'acquire' is for scripts: it takes the lock and prints its token (with --json: {token, holds}). The\n"
              "lock lasts until 'release', or for --ttl after the last 'renew'. Both exit with 4 if the lock was\n"
-             "already lost.\n\n" LOCK_EXIT_USAGE,
+             "already lost.\n\n" LOCK_EXIT_USAGE "\nExample:\n\n"
+             "    shoal lock nightly -- ./job.sh\n",
     .run = lock_run,
 };

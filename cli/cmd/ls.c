@@ -181,6 +181,9 @@ const struct cli_command command_ls = {
              "\n"
              "Lists the names that start with PREFIX, in order. BUCKET/ lists a bucket, and / lists the buckets.\n"
              "A PREFIX without a slash lists matching names in bucket default or, if there are none, the bucket\n"
-             "of that name. On a terminal and in JSON, invisible characters are printed as \\uXXXX.\n",
+             "of that name. On a terminal and in JSON, invisible characters are printed as \\uXXXX.\n"
+             "\nExamples:\n\n"
+             "    shoal ls /\n"
+             "    shoal ls -lh docs/\n",
     .run = ls_run,
 };

@@ -340,6 +340,9 @@ const struct cli_command command_put = {
         "Exit status 0 means that the data is on the disks of a majority of its replicas. Retry an\n"
         "interrupted put within an hour, and the data that had arrived is not replicated again. A file that\n"
         "grows while it is read is stored as it was when opened; one that is rewritten is not stored.\n"
-        "\n" TREE_PATTERN_USAGE,
+        "\n" TREE_PATTERN_USAGE "\nExamples:\n\n"
+        "    shoal put report.pdf docs/\n"
+        "    shoal put -r project backup/project/\n"
+        "    shoal put --stdin-from backup/project.tar -- tar c project\n",
     .run = put_run,
 };

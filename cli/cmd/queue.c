@@ -327,6 +327,9 @@ const struct cli_command command_queue = {
              "COMMAND, 75 if no value is available, and otherwise as for 'shoal lock'.\n\n"
              "'pop' without a COMMAND prints the value and removes it. 'take' prints a line with a receipt and the\n"
              "number of the try, then the value. Both exit with 3 if no value is available. 'ack' removes a taken\n"
-             "value and 'nack' returns it for a retry; both exit with 4 if the receipt has expired.\n",
+             "value and 'nack' returns it for a retry; both exit with 4 if the receipt has expired.\n"
+             "\nExamples:\n\n"
+             "    shoal queue push thumbnails photos/1.raw\n"
+             "    shoal queue pop thumbnails -- ./job.sh\n",
     .run = queue_run,
 };

@@ -331,6 +331,9 @@ const struct cli_command command_restore = {
              "are signed for one swarm, so submit them again; the command lists those that were active.\n"
              "\n"
              "The exit code is 7 if the snapshot lacks versions that the swarm had lost. To bring back a file\n"
-             "that was just removed or replaced, use 'shoal undo'.\n",
+             "that was just removed or replaced, use 'shoal undo'.\n"
+             "\nExamples:\n\n"
+             "    shoal restore --list swarm-backup\n"
+             "    shoal restore --overwrite swarm-backup docs/report.pdf\n",
     .run = restore_run,
 };

@@ -147,6 +147,9 @@ const struct cli_command command_rm = {
              "full. Until then, 'shoal undo' restores it. If one name fails, rm continues with the next.\n"
              "\n"
              "In a bucket with versioning, rm adds a delete marker and keeps every version. Removing the marker\n"
-             "with --version brings the file back. A version with an object lock cannot be removed.\n",
+             "with --version brings the file back. A version with an object lock cannot be removed.\n"
+             "\nExamples:\n\n"
+             "    shoal rm docs/report.pdf\n"
+             "    shoal rm -r --now archive/\n",
     .run = rm_run,
 };

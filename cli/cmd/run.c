@@ -256,6 +256,8 @@ const struct cli_command command_run = {
         "Ctrl-C stops the job.\n\n"
         "The exit status is that of COMMAND, 128 plus the number of a signal that killed it, 126 or 127 if it\n"
         "could not start, and 8 if its agent was lost. With --all and --each it is 0 if all tasks succeeded,\n"
-        "1 if one failed, and otherwise 8.\n",
+        "1 if one failed, and otherwise 8.\n"
+        "\nExample:\n\n"
+        "    shoal run --all -- uptime\n",
     .run = run_main,
 };

@@ -93,6 +93,8 @@ const struct cli_command command_sync = {
         "Deleting comes last, and is skipped if anything failed. Paths that are excluded, unreadable,\n"
         "impossible to store or outside this client's prefixes are never deleted. The data directory of a\n"
         "node, and files with credentials, job keys or tickets, are never stored, replaced or deleted.\n"
-        "\n" TREE_PATTERN_USAGE,
+        "\n" TREE_PATTERN_USAGE "\nExamples:\n\n"
+        "    shoal sync --delete --exclude '*.o' project backup/project/\n"
+        "    shoal sync --back restored backup/project/\n",
     .run = sync_run,
 };

@@ -64,6 +64,8 @@ const struct cli_command command_undo = {
              "\n"
              "By default a bucket keeps one old version for one hour, or less when a disk is nearly full; see\n"
              "'shoal bucket stat'. With that default, a version that is replaced within five seconds is not kept\n"
-             "if an older one is.\n",
+             "if an older one is.\n"
+             "\nExample:\n\n"
+             "    shoal undo docs/report.pdf\n",
     .run = undo_run,
 };

@@ -57,6 +57,22 @@ done
 [ -z "$problems" ] || fail "$problems"
 ok "each command accepts exactly the options in its help"
 
+examples_of() { # COMMAND...: as a page for test_manual.sh
+    echo '```sh'
+    for command; do
+        "$SHOAL" help "$command" | sed -n '/^Examples*:$/,$s/^    shoal /shoal /p' | grep . || echo "false # $command has no example"
+    done
+    echo '```'
+}
+
+{
+    echo '<!-- test: mkdir project && echo x | tee report.pdf >project/main.c && ln -s /bin/cat job.sh -->'
+    examples_of put get ls cp mv rm undo sync bucket kv lock queue invite backup restore
+    echo '<!-- test: skip it needs agents -->'
+    examples_of run
+} >"$work/examples.md"
+sh "$e2e/test_manual.sh" "$work/examples.md" || fail "an example in the help does not work"
+
 # --- man page ---------------------------------------------------------------------------------------------------------
 
 mandoc -Tlint -Wwarning "$reference/shoal.1" || fail "mandoc reports problems in the man page"
