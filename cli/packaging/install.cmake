@@ -17,13 +17,18 @@ set(configurations ${packaging}/node.conf ${packaging}/agent.conf ${packaging}/s
 # `shoal setup` looks for these templates in ../share/shoal, relative to the program.
 install(FILES ${units} ${configurations} DESTINATION share/shoal)
 
-install(DIRECTORY cli/manual DESTINATION ${CMAKE_INSTALL_DOCDIR} FILES_MATCHING PATTERN "*.md")
-install(FILES cli/web/alerts.yml DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
+file(GLOB manual CONFIGURE_DEPENDS cli/manual/*)
+set(other_docs README.md CHANGELOG.md crypto/TRUST.md node/base/METRICS.md)
+add_custom_command(OUTPUT ${packaging_out}/doc/README.md
+  COMMAND ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR} "-DOTHERS=${other_docs}" -DOUT=${packaging_out}/doc
+          -P ${packaging}/stage_docs.cmake
+  DEPENDS ${manual} ${other_docs} cli/web/alerts.yml ${packaging}/stage_docs.cmake VERBATIM)
+add_custom_target(shoal_docs DEPENDS ${packaging_out}/doc/README.md)
+add_dependencies(shoal shoal_docs) # building only the program is enough for `cmake --install`
+install(DIRECTORY ${packaging_out}/doc/ DESTINATION ${CMAKE_INSTALL_DOCDIR})
 # The program contains Chart.js.
 install(FILES /usr/share/doc/libjs-chart.js/copyright DESTINATION ${CMAKE_INSTALL_DOCDIR}/licences
         RENAME libjs-chart.js.txt OPTIONAL)
-install(FILES README.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
-install(FILES CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR} OPTIONAL)
 
 if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   include(${packaging}/portable.cmake)
