@@ -168,7 +168,7 @@ endif()
 
 # Once is enough, and sanitizers add symbols of their own.
 if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
-  foreach(rule format sizes banned includes dialect shell)
+  foreach(rule format sizes banned includes dialect limits shell)
     add_test(NAME lint_${rule} COMMAND sh ${tests}/lint/${rule}.sh ${CMAKE_CURRENT_SOURCE_DIR})
   endforeach()
   foreach(rule globals circles)
@@ -179,7 +179,7 @@ if(NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ)
   add_test(NAME lint_selftest COMMAND sh ${tests}/lint/selftest.sh)
   add_test(NAME lint_tidy COMMAND sh ${tests}/lint/tidy.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR})
   set_tests_properties(lint_format lint_sizes lint_banned lint_includes lint_dialect lint_globals lint_circles
-                       lint_shell lint_hardening lint_selftest lint_tidy PROPERTIES LABELS lint TIMEOUT 600)
+                       lint_limits lint_shell lint_hardening lint_selftest lint_tidy PROPERTIES LABELS lint TIMEOUT 600)
   # It installs ruff and mypy from PyPI, which the default run must not need.
   add_test(NAME lint_python COMMAND sh ${tests}/lint/python.sh ${CMAKE_CURRENT_SOURCE_DIR} ${CMAKE_BINARY_DIR}/venv)
   set_tests_properties(lint_python PROPERTIES LABELS "lint;slow" TIMEOUT 600 SKIP_RETURN_CODE 77)
