@@ -73,6 +73,8 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT SHOAL_SANITIZE AND NOT SHOAL_FUZZ
     set(fortify 3)
   endif()
   target_compile_options(shoal_options INTERFACE -fPIC -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=${fortify})
+  # Assertions name their file relative to the source tree, so the program does not depend on where it was built.
+  target_compile_options(shoal_options INTERFACE -ffile-prefix-map=${CMAKE_CURRENT_SOURCE_DIR}/=)
   foreach(flag -fstack-clash-protection -fcf-protection=full -mbranch-protection=standard)
     string(MAKE_C_IDENTIFIER "SHOAL_HAS${flag}" has)
     check_c_compiler_flag(${flag} ${has})

@@ -38,6 +38,7 @@ wants "has no canaries on its stacks" elf -s ' __stack_chk_fail'
 if grep -q -- '-O3' "$commands"; then
     wants "does not check copies into buffers" elf -s ' __(mem|str|sn?printf|vsn?printf|fprintf|read)[a-z]*_chk'
     wants "was compiled in part without stack-clash protection" compiled -fstack-clash-protection
+    wants "was compiled in part with the absolute paths of its sources" compiled -ffile-prefix-map=
     case $(uname -m) in
     x86_64) wants "was compiled in part without control-flow protection" compiled -fcf-protection=full ;;
     aarch64) wants "was compiled in part without branch protection" compiled -mbranch-protection=standard ;;
