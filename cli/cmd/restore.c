@@ -176,14 +176,22 @@ static int list_files(const struct archive *a, const struct restore_options *o, 
 
 /* The catalogue also has removed files, for their old versions. A name that selects only those restores nothing. */
 static int check_current(const struct restore_options *o, const struct catalog *files, uint64_t number) {
-    struct catalog_totals totals;
-    catalog_count(files, &totals);
-    if (totals.files + totals.lost_versions > 0 || o->selection.count == 0) {
-        return CLI_DONE;
+    int rc = CLI_DONE;
+    for (size_t i = 0; i < o->selection.count; i++) {
+        const struct file_selection one = {.names = &o->selection.names[i], .count = 1};
+        struct catalog selected = {0};
+        struct catalog_totals totals;
+        selection_apply(&one, files, &(bool){false}, &selected);
+        catalog_count(&selected, &totals);
+        catalog_clear(&selected);
+        if (totals.files + totals.lost_versions == 0) {
+            cli_error("snapshot %" PRIu64
+                      " has only old versions of '%s'; find one with --list, and select it with --version",
+                      number, one.names[0]);
+            rc = CLI_NOT_FOUND;
+        }
     }
-    cli_error("snapshot %" PRIu64 " has only old versions of '%s'; find one with --list, and select it with --version",
-              number, o->selection.names[0]);
-    return CLI_NOT_FOUND;
+    return rc;
 }
 
 static int restore_files(const struct cli_args *args, const struct archive *a, const struct restore_options *o,

@@ -101,6 +101,7 @@ listed() { # NAME...
 refused 3 "no file, folder or bucket 'docs/hist'" "the start of a name" shoal 1 restore "$b" docs/hist
 refused 3 'no file' "an empty name" shoal 1 restore --overwrite "$b" ''
 refused 3 'only old versions' "a file that was removed before the backup" shoal 1 restore "$b" docs/removed
+refused 3 "only old versions of 'docs/removed'" "also among other names" shoal 1 restore "$b" docs/numbers docs/removed
 refused 2 'require a name' "--overwrite of a whole swarm" shoal 1 restore --overwrite "$b"
 
 out=$work/out
