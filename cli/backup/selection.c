@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "cli/term/format.h"
+#include "cli/term/name_escape.h"
 #include "crypto/check.h"
 
 #define SCHEME "s3://"
@@ -89,12 +90,26 @@ static bool add_name(const struct file_selection *s, const struct catalog *c, co
            (text[size - 1] == '*' && add_prefix(s, c, text, size - 1, out));
 }
 
+/* The tree commands store a local name with escapes, and the library stores control characters as they are. */
+static bool add_either_spelling(const struct file_selection *s, const struct catalog *c, const char *text,
+                                struct catalog *out) {
+    char raw[FULL_NAME_SIZE], escaped[FULL_NAME_SIZE];
+    if (add_name(s, c, text, out)) {
+        return true;
+    }
+    if (name_is_plain(text) || (size_t)snprintf(raw, sizeof(raw), "%s", text) >= sizeof(raw)) {
+        return false;
+    }
+    name_unescape(raw);
+    return name_escape(raw, escaped, sizeof(escaped)) && add_name(s, c, escaped, out);
+}
+
 void selection_apply(const struct file_selection *s, const struct catalog *c, bool *matched, struct catalog *out) {
     if (s->count == 0) {
         (void)add_prefix(s, c, "", 0, out);
     }
     for (size_t i = 0; i < s->count; i++) {
-        matched[i] = add_name(s, c, s->names[i], out) || matched[i];
+        matched[i] = add_either_spelling(s, c, s->names[i], out) || matched[i];
     }
 }
 

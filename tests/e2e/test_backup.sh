@@ -90,6 +90,9 @@ ln -s sub/file "$work/tree/link"
 must shoal 1 bucket create trees versions=3 compress=zstd
 must shoal 1 put -r "$work/tree" trees/t/
 must put_text 1 trees/../docs/outside text 2>/dev/null
+latin1=$(printf 'K\366ln')
+mkdir -p "$work/odd/$latin1" && echo text >"$work/odd/$latin1/a"
+must shoal 1 sync "$work/odd" odd
 expect 0 "a backup with two intact snapshots" shoal 1 backup "$b"
 [ "$(snapshots)" = "8 9" ] || fail "the corrupt snapshots stay: $(snapshots)"
 
@@ -109,6 +112,8 @@ refused 1 'leads outside' "a restore to a directory, except for a name that leav
 diff -r --no-dereference "$work/tree" "$out/trees/t" || fail "the tree differs"
 [ -f "$out/default/plain \"ü\" name" ] || fail "the default bucket is missing"
 [ "$(stat -c '%a %Y' "$out/docs/numbers") $(stat -c %h "$out/trees/t/hard")" = "640 1234567890 2" ] || fail "their metadata differs"
+expect 0 "a name that is not UTF-8, in its local spelling" "$SHOAL" restore --to "$out" "$b" "odd/$latin1"
+[ "$(cat "$out/odd/$latin1/a")" = text ] || fail "that file is missing: $(find "$out/odd")"
 echo newer >"$out/docs/numbers"
 refused 1 'differs from the backup' "a newer local file" "$SHOAL" restore --to "$out" "$b" docs/numbers trees/t
 [ "$(cat "$out/docs/numbers")" = newer ] || fail "it was replaced"
