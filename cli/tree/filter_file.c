@@ -161,6 +161,11 @@ static char *find_pattern(char *text) {
     return ends_with(text, "\\ ") ? text : text_trim(text);
 }
 
+char *filter_file_pattern(char *line) {
+    line = text_skip_blanks(line);
+    return find_pattern(line + (sign_of(line) != '\0'));
+}
+
 static bool starts_with_word(const char *line, const char *const *words, size_t count) {
     size_t size = strcspn(line, " \t");
     for (size_t i = 0; i < count; i++) {

@@ -8,6 +8,7 @@
 #include <strings.h>
 #include <utf8proc.h>
 
+#include "cli/tree/filter_file.h"
 #include "crypto/check.h"
 
 #define WORD_SEPARATORS " \t\n,;|=\"'`^#{}()"
@@ -139,8 +140,12 @@ static const struct tree_entry *find_meant_path(const struct pattern_review *v, 
                                                 size_t count) {
     struct filter path = {0}, words = {0};
     const struct tree_entry *meant = NULL;
+    char line[PATH_MAX];
+    (void)snprintf(line, sizeof(line), "%s", rules->text);
+    const char *pattern = filter_file_pattern(line);
     read_as_path(v, &path, rules->text);
-    read_as_words(v, &words, rules->text);
+    read_as_path(v, &path, pattern);
+    read_as_words(v, &words, pattern);
     for (size_t i = 0; i < v->doomed_count && !meant; i++) {
         const struct doomed_path *d = &v->doomed[i];
         bool is_near = rules->is_undecoded || filter_judge(&path, d->folded, true) == FILTER_EXCLUDED ||

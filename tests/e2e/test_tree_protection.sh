@@ -57,7 +57,7 @@ ok "filter files are read as people save and type them"
 
 for text in Secret.env secret.env/ -secret.env 'a.env, secret.env' 'secret.env // mine' 'exclude secret.env' \
     --exclude=secret.env "$work/project/secret.env" 'C:\\me\\project\\secret.env' '\0342\0200\0223 secret.env' \
-    '^secret.env$' ': .rsync-filter' '- {{.*env}}' '+ code\n!x' '\0361\0345\0352'; do
+    '^secret.env$' ': .rsync-filter' '- {{.*env}}' '+ code\n!x' '\0361\0345\0352' 'Secret.env  # mine' '- "Secret.env"'; do
     printf '# mine\n%b\n' "$text" >rules
     restores 2 secret.env
     grep -q 'rules:[23]: ' "$work/stderr" || fail "the error names no line: $(cat "$work/stderr")"
@@ -76,6 +76,10 @@ expect 0 "lines without effect" shoal 1 sync --back --delete --exclude-from rule
 [ "$(sed -n 's/.*rules:\([0-9]*\): .* had no effect.*/\1/p' "$work/stderr" | xargs)" = "2 4 5" ] ||
     fail "wrong warnings: $(cat "$work/stderr")"
 [ ! -e project/network ] || fail "a line without effect stopped the deletion"
+echo '*.bak  # old src files' >rules
+create project/src/stale
+expect 0 "a comment that names a deleted path" shoal 1 sync --back --delete --exclude-from rules project b/project/
+[ ! -e project/src ] || fail "a comment stopped the deletion"
 printf '+ code\n- *\n' >rules
 expect 0 "a rule that hides directories" shoal 1 sync -n --exclude-from rules project b/project/
 says "put '+ */' before it"
