@@ -111,6 +111,18 @@ static void read_as_path(const struct pattern_review *v, struct filter *loose, c
     free(folded);
 }
 
+/* These lines of widely used gitignore templates are single names. As lists, they would resemble ordinary files. */
+static bool is_known_name(const char *pattern) {
+    static const char *const names[] = {"*.py,cover",       "*.synctex(busy)", "*.synctex.gz(busy)",
+                                        "Backup of *.doc*", "Desktop DB",      "Desktop DF"};
+    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+        if (strcmp(pattern, names[i]) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Words keep their case, so that the usual line "Network Trash Folder" does not resemble a directory "network". */
 static void read_as_words(const struct pattern_review *v, struct filter *loose, const char *text) {
     char *folded = fold(text, false), *rest = folded;
@@ -145,7 +157,9 @@ static const struct tree_entry *find_meant_path(const struct pattern_review *v, 
     const char *pattern = filter_file_pattern(line);
     read_as_path(v, &path, rules->text);
     read_as_path(v, &path, pattern);
-    read_as_words(v, &words, pattern);
+    if (!is_known_name(pattern)) {
+        read_as_words(v, &words, pattern);
+    }
     for (size_t i = 0; i < v->doomed_count && !meant; i++) {
         const struct doomed_path *d = &v->doomed[i];
         bool is_near = rules->is_undecoded || filter_judge(&path, d->folded, true) == FILTER_EXCLUDED ||

@@ -80,6 +80,10 @@ echo '*.bak  # old src files' >rules
 create project/src/stale
 expect 0 "a comment that names a deleted path" shoal 1 sync --back --delete --exclude-from rules project b/project/
 [ ! -e project/src ] || fail "a comment stopped the deletion"
+printf '*.py,cover\nBackup of *.doc*\nDesktop DB\n' >rules
+create project/stale.py project/Desktop/stale.docx
+expect 0 "lines of gitignore templates" shoal 1 sync --back --delete --exclude-from rules project b/project/
+[ ! -e project/stale.py ] || fail "such a line stopped the deletion"
 printf '+ code\n- *\n' >rules
 expect 0 "a rule that hides directories" shoal 1 sync -n --exclude-from rules project b/project/
 says "put '+ */' before it"
