@@ -104,6 +104,20 @@ static bool choose_alternatives(const char *pattern, size_t choice, char out[REA
     return choice == 0;
 }
 
+/* Removes the blanks around the alternatives of "{a, b}". Returns false if there are none. */
+static bool trim_alternatives(char *pattern) {
+    char *to = pattern;
+    const char *from = pattern;
+    for (bool is_inside = false; *from != '\0'; from++) {
+        is_inside = *from == '{' || (is_inside && *from != '}');
+        if (!is_inside || *from != ' ' || !(strchr("{,", to[-1]) || strchr(",}", from[strspn(from, " ")]))) {
+            *to++ = *from;
+        }
+    }
+    *to = '\0';
+    return to < from;
+}
+
 /* A backslash that quotes no special character separates the components of a Windows path. */
 static bool is_windows_path(const char *pattern) {
     for (const char *at = pattern; (at = strchr(at, '\\')) != NULL; at += 2) {
@@ -222,6 +236,9 @@ static void add_readings(struct filter_reader *r, const char *line) {
         add_literal(r, line);
     }
     add_pattern(r, pattern);
+    if (trim_alternatives(pattern)) {
+        add_pattern(r, pattern);
+    }
 }
 
 /* A line that is not UTF-8 matches local names with the same bytes, and names in the most common code page. */

@@ -38,7 +38,8 @@ restores() { # STATUS PATH: the file 'rules' protects PATH, and another file is 
 }
 
 for text in '- secret.env' 'secret.env  # mine' 'secret.env #mine' '# mine\rsecret.env\r' ' \tsecret.env\t\0302\0240' \
-    '"secret.env"' "- 'secret.env' # mine" '.\\secret.env' '*.{key,env}' '; mine\n+ code\n- *.env'; do
+    '"secret.env"' "- 'secret.env' # mine" '.\\secret.env' '*.{key,env}' '; mine\n+ code\n- *.env' \
+    '*.{key, env}' '- *.{ env , key }'; do
     printf '%b\n' "$text" >rules
     restores 0 secret.env
 done
