@@ -48,8 +48,8 @@ static void rows_release(struct lost_rows *rows) {
     free(rows->items);
 }
 
-/* Returns whether the member's listing is complete. */
-static bool read_member(struct shoal *s, uint32_t node, struct lost_rows *rows) {
+/* Returns SHOAL_DONE if the member's listing is complete. */
+static int read_member(struct shoal *s, uint32_t node, struct lost_rows *rows) {
     struct shoal_op *op = shoal_lost_list(s, node);
     const struct shoal_lost *lost;
     int rc = shoal_lost_next(op, &lost);
@@ -64,7 +64,7 @@ static bool read_member(struct shoal *s, uint32_t node, struct lost_rows *rows) 
         (void)cli_report(op, rc);
     }
     shoal_op_free(op);
-    return rc == SHOAL_DONE;
+    return rc;
 }
 
 static int read_swarm(struct shoal *s, struct lost_rows *rows) {
@@ -72,10 +72,11 @@ static int read_swarm(struct shoal *s, struct lost_rows *rows) {
     const struct shoal_swarm *swarm;
     const int rc = shoal_status_result(op, &swarm);
     int exit_code = cli_report(op, rc);
-    for (size_t i = 0; rc == 0 && i < swarm->node_count; i++) {
+    for (size_t i = 0; rc == 0 && exit_code != CLI_FAILED && i < swarm->node_count; i++) {
         const struct shoal_node *node = swarm->nodes[i];
-        if (node->state != SHOAL_NODE_GONE && !read_member(s, node->number, rows)) {
-            exit_code = CLI_UNAVAILABLE;
+        const int listed = node->state == SHOAL_NODE_GONE ? SHOAL_DONE : read_member(s, node->number, rows);
+        if (listed != SHOAL_DONE) {
+            exit_code = listed == SHOAL_ERR_DENIED ? CLI_FAILED : CLI_UNAVAILABLE;
         }
     }
     shoal_op_free(op);

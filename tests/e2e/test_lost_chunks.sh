@@ -68,6 +68,7 @@ export XDG_CONFIG_HOME="$work/config"
 run env HOME="$work" "$SHOAL" status
 grep -q 'data is lost' "$work/stdout" || fail "a monitor does not see the loss: $(cat "$work/stdout" "$work/stderr")"
 ! grep -q doomed "$work/stdout" || fail 'a monitor sees the name of a file'
+refused 1 'permission denied' 'a monitor cannot list the files' env HOME="$work" "$SHOAL" lost
 refused 1 'no intact copy' 'get reports the loss' get 4 'coded/doomed file' "$work/out"
 
 wait_for 60 'a node may stop' shoal 1 ok-to-stop "$corrupted" >/dev/null 2>&1
