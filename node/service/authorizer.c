@@ -171,9 +171,10 @@ static void tick(struct timer *t) {
     uint64_t now_ms = clock_now_ms(z->node->clock), wall_ms = roster_wall_ms(z->node->roster);
     for (struct authorized_client *c = z->clients, *next; c; c = next) {
         next = c->hh.next;
+        c->used_ms = c->count > 0 ? now_ms : c->used_ms;
         if (c->expires_ms != 0 && wall_ms >= c->expires_ms) {
             client_disconnect(z, c, ERR_AUTH, REVOKED);
-        } else if (c->count == 0 && now_ms >= c->left_ms + MONITOR_KEPT_MS) {
+        } else if (c->count == 0 && now_ms >= c->used_ms + MONITOR_KEPT_MS) {
             client_free(z, c);
         } else {
             authorizer_enforce(z, c);
@@ -221,6 +222,7 @@ static void request_finish(struct record_read *r, int status, const char *why) {
 
 static void admit_as(struct record_read *r, struct authorized_client *c) {
     c->count++;
+    c->used_ms = clock_now_ms(r->authorizer->node->clock);
     r->authorization->client = c;
     LIST_INSERT_HEAD(&c->authorizations, r->authorization, link);
 }
@@ -333,7 +335,6 @@ void authorizer_cancel(struct authorizer *z, struct authorization *a) {
         return;
     }
     LIST_REMOVE(a, link);
-    c->left_ms = clock_now_ms(z->node->clock);
     if (--c->count == 0 && (c->status != 0 || !access_is_monitor(&c->principal.rights))) {
         client_free(z, c);
     }

@@ -27,7 +27,7 @@ struct authorized_client {
     uint64_t expires_ms;   /* since 1970; 0: never */
     uint64_t revision;     /* the record existed at this revision */
     uint64_t confirmed_ms; /* the record existed at some time after this one */
-    uint64_t left_ms;      /* when a connection last ended */
+    uint64_t used_ms;      /* when it last had a connection */
     bool outdated;         /* the root group has reported another revision */
     bool rereading;
     int status; /* not 0: its connections are closing for this reason */
@@ -61,7 +61,7 @@ void authorizer_release(struct authorizer *z);
 
 /* Logs the client in if the hello has a ticket, and reads its record. Needs FEATURE_REMOTE_CLIENTS. */
 void authorizer_request(struct authorizer *z, const struct access_hello *hello, struct authorization *a);
-/* Ends the authorization in any state. The principal's connection must have been freed. */
+/* Ends the authorization in any state, and touches no port. The principal's connection must have been freed. */
 void authorizer_cancel(struct authorizer *z, struct authorization *a);
 /* Disconnects the client if its lease has ended. A node that was suspended may receive bytes before its timers run. */
 void authorizer_enforce(struct authorizer *z, struct authorized_client *client);

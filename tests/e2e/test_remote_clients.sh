@@ -213,3 +213,12 @@ audited "client boss: revoke client app$"
 audited "local uid $(id -u): revoke client app: failed"
 audited "client leaving: logout"
 ok "administrative changes leave audit events"
+
+"$SHOAL" kv -s default watch app/config >"$work/watch" 2>&1 &
+pids="$pids $!"
+wait_for 30 "the watch begins" grep -q mode "$work/watch"
+for node in 1 2 3; do
+    stop_node "$node"
+    [ "$status" -eq 0 ] || fail "node $node ended with status $status"
+done
+ok "a node stops cleanly while a remote client is connected"
