@@ -28,8 +28,8 @@ foreach(source ${unit_tests})
     shoal_test(${name} ${source} shoal_uv unit threads)
   elseif(name MATCHES "^test_(cron$|jobs?_)")
     shoal_test(${name} ${source} shoal_jobs unit)
-  elseif(name STREQUAL "test_rights")
-    shoal_test(${name} ${source} shoal_world unit) # the operations need an implementation of the ports
+  elseif(name MATCHES "^test_(raft_|rights$)") # these need the disk of a bare core, or the simulated ports
+    shoal_test(${name} ${source} shoal_scenarios unit)
   else()
     shoal_test(${name} ${source} shoal_node unit)
   endif()

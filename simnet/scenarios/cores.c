@@ -9,7 +9,6 @@
 #include "simnet/judges/quorum.h"
 #include "simnet/world/sim.h"
 
-#define NODE_OF(id) ((uint32_t)(100 + (id)))
 #define PASSES_MAX 64 /* Rounds of message delivery per millisecond. */
 #define ELECT_MS_MAX 120000
 
@@ -49,10 +48,10 @@ struct on_disk {
 static bool has_on_disk(void *ctx, uint64_t id) {
     const struct on_disk *e = ctx;
     const struct core *n = core_at(e->cores, id);
-    if (e->index <= n->base_index) {
+    if (e->index <= n->disk.base_index) {
         return true;
     }
-    return e->index <= n->base_index + n->entry_count && n->entries[e->index - n->base_index - 1]->term == e->term;
+    return e->index <= core_disk_last(&n->disk) && n->disk.entries[e->index - n->disk.base_index - 1]->term == e->term;
 }
 
 /* These scenarios never tombstone a replica. */
@@ -91,86 +90,13 @@ static void show(struct cores *c, struct core *n, const struct raft_update *u) {
     n->commit = u->commit > n->commit ? u->commit : n->commit;
 }
 
-/* ---- disks ------------------------------------------------------------------------------------------------------- */
-
-static void batch_add(struct core *n, const struct raft_update *u) {
-    const struct raft_config *config;
-    CHECK(n->batch_count < CORES_BATCHES_MAX);
-    struct core_batch *b = &n->batches[n->batch_count++];
-    *b = (struct core_batch){.seq = u->persist_seq,
-                             .hard_changed = u->hard_changed,
-                             .install = u->install,
-                             .hard = raft_hard(n->raft),
-                             .append_from = u->append_from,
-                             .append_to = u->append_to};
-    raft_base(n->raft, &b->base_index, &b->base_term, &config);
-    b->base_config = *config;
-    for (uint64_t i = u->append_from; i != 0 && i <= u->append_to; i++) {
-        CHECK(i - u->append_from < CORES_LOG_MAX);
-        b->entries[i - u->append_from] = raft_entry_ref(raft_entry_at(n->raft, i));
-    }
-}
-
-static void batch_release(struct core_batch *b) {
-    for (uint64_t i = b->append_from; i != 0 && i <= b->append_to; i++) {
-        raft_entry_unref(b->entries[i - b->append_from]);
-    }
-}
-
-static void truncate_disk(struct core *n, uint64_t from) {
-    while (n->entry_count > 0 && n->base_index + n->entry_count >= from) {
-        raft_entry_unref(n->entries[--n->entry_count]);
-    }
-}
-
-static void write_batch(struct core *n, const struct core_batch *b) {
-    if (b->install) {
-        truncate_disk(n, 0);
-        n->base_index = b->base_index;
-        n->base_term = b->base_term;
-        n->base_config = b->base_config;
-        n->applied = b->base_index;
-    }
-    if (b->hard_changed) {
-        n->hard = b->hard;
-    }
-    if (b->append_from != 0) {
-        truncate_disk(n, b->append_from);
-        CHECK(n->base_index + n->entry_count + 1 == b->append_from);
-    }
-    for (uint64_t i = b->append_from; i != 0 && i <= b->append_to; i++) {
-        CHECK(n->entry_count < CORES_LOG_MAX);
-        n->entries[n->entry_count++] = raft_entry_ref(b->entries[i - b->append_from]);
-    }
-}
-
 /* ---- steps ------------------------------------------------------------------------------------------------------- */
 
 static void send_message(struct cores *c, const struct raft_message *m) {
     CHECK(c->packet_count < CORES_PACKETS_MAX);
-    struct raft_message *p = &c->packets[c->packet_count++];
-    *p = *m;
-    p->to_node = 0;
-    p->from_node = NODE_OF(m->from);
-    p->entries = NULL;
-    if (m->entry_count > 0) {
-        p->entries = calloc(m->entry_count, sizeof(*p->entries));
-        CHECK(p->entries);
-    }
-    for (uint32_t i = 0; i < m->entry_count; i++) { /* Copies the entries, as a network would. */
-        const struct raft_entry *e = m->entries[i];
-        p->entries[i] = raft_entry_new(e->index, e->term, (enum raft_entry_kind)e->kind, e->data, e->size);
-        CHECK(p->entries[i]);
-    }
+    c->packets[c->packet_count++] = core_message_copy(m);
     const uint64_t words[] = {c->now_ms, m->from, m->to, m->kind, m->term, m->index, m->commit};
     c->script->hash = sim_fold(c->script->hash, words, sizeof(words));
-}
-
-static void release_message(struct raft_message *m) {
-    for (uint32_t i = 0; i < m->entry_count; i++) {
-        raft_entry_unref(m->entries[i]);
-    }
-    free(m->entries);
 }
 
 static int step(struct cores *c, uint64_t id, struct raft_event event) {
@@ -184,7 +110,7 @@ static int step(struct cores *c, uint64_t id, struct raft_event event) {
     int rc = raft_step(n->raft, &event, u);
     show(c, n, u);
     if (u->persist_seq != 0) {
-        batch_add(n, u);
+        (void)core_disk_submit(&n->disk, n->raft, u);
     }
     for (uint32_t i = 0; i < u->message_count; i++) {
         send_message(c, &u->messages[i]);
@@ -201,16 +127,10 @@ static int step(struct cores *c, uint64_t id, struct raft_event event) {
 
 bool cores_persist_one(struct cores *c, uint64_t id) {
     struct core *n = core_at(c, id);
-    if (c->script->failed || !n->raft || n->batch_count == 0) {
+    if (c->script->failed || !n->raft || n->disk.batch_count == 0) {
         return false;
     }
-    uint64_t seq = n->batches[0].seq;
-    write_batch(n, &n->batches[0]);
-    batch_release(&n->batches[0]);
-    n->batch_count--;
-    memmove(n->batches, n->batches + 1, n->batch_count * sizeof(*n->batches));
-    struct raft_event event = {.kind = RAFT_EV_PERSISTED};
-    event.seq = seq;
+    struct raft_event event = {.kind = RAFT_EV_PERSISTED, .seq = core_disk_persist(&n->disk, 1)};
     script_expect(c->script, step(c, id, event) == 0, "core %" PRIu64 " rejects RAFT_EV_PERSISTED", id);
     return true;
 }
@@ -218,12 +138,12 @@ bool cores_persist_one(struct cores *c, uint64_t id) {
 /* Applies the entries that are committed and durable. Returns whether there were any. */
 static bool apply(struct cores *c, uint64_t id) {
     struct core *n = core_at(c, id);
-    uint64_t upto = n->base_index + n->entry_count;
+    uint64_t upto = core_disk_last(&n->disk);
     upto = n->commit < upto ? n->commit : upto;
-    if (!n->raft || n->batch_count > 0 || upto <= n->applied) {
+    if (!n->raft || n->disk.batch_count > 0 || upto <= n->disk.applied) {
         return false;
     }
-    n->applied = upto;
+    n->disk.applied = upto;
     struct raft_event event = {.kind = RAFT_EV_APPLIED};
     event.index = upto;
     script_expect(c->script, step(c, id, event) == 0, "core %" PRIu64 " rejects RAFT_EV_APPLIED", id);
@@ -245,7 +165,7 @@ static void arrive(struct cores *c, struct raft_message *m) {
     int rc = c->cut[m->from][m->to] ? ERR_CLOSED : step(c, m->to, event);
     script_expect(c->script, rc == 0 || rc == ERR_CLOSED,
                   "core %" PRIu64 " rejects a message from %" PRIu64 " as invalid", m->to, m->from);
-    release_message(m);
+    core_message_release(m);
 }
 
 /* Delivers the messages now in flight, except those that are held. Returns whether there were any. */
@@ -269,7 +189,7 @@ void cores_lose(struct cores *c, uint64_t from, uint64_t to) {
     for (size_t i = 0; i < c->packet_count;) {
         if (c->packets[i].from == from && c->packets[i].to == to) {
             struct raft_message m = take_packet(c, i);
-            release_message(&m);
+            core_message_release(&m);
         } else {
             i++;
         }
@@ -353,29 +273,20 @@ void cores_boot(struct cores *c, uint64_t id) {
                                .timing = c->timing,
                                .nodes = n->nodes,
                                .stays_joint = c->stays_joint,
-                               .hard = n->hard,
-                               .base_index = n->base_index,
-                               .base_term = n->base_term,
-                               .base_config = &n->base_config,
-                               .applied = n->applied,
-                               .entries = n->entries,
-                               .entry_count = n->entry_count,
                                .now_ms = c->now_ms,
                                .random = prng_u64(&c->prng)};
+    start = core_disk_load(&n->disk, start);
     c->boots++;
     script_expect(c->script, raft_new(&start, &n->raft) == 0, "core %" PRIu64 " does not start from its disk", id);
-    n->commit = n->applied;
+    n->commit = n->disk.applied;
 }
 
 void cores_crash(struct cores *c, uint64_t id) {
     struct core *n = core_at(c, id);
-    script_tell(c->script, "%" PRIu64 " crashes, %zu batches are lost", id, n->batch_count);
+    script_tell(c->script, "%" PRIu64 " crashes, %zu batches are lost", id, n->disk.batch_count);
     raft_free(n->raft);
     n->raft = NULL;
-    for (size_t i = 0; i < n->batch_count; i++) {
-        batch_release(&n->batches[i]);
-    }
-    n->batch_count = 0;
+    core_disk_crash(&n->disk);
     n->read_count = 0;
     memset(n->wanted_snapshot, 0, sizeof(n->wanted_snapshot));
 }
@@ -384,9 +295,7 @@ static void create(struct cores *c, uint64_t id, const struct raft_config *confi
     struct core *n = core_at(c, id);
     CHECK(n->id == 0);
     n->id = id;
-    n->base_config = *config;
-    n->batches = calloc(CORES_BATCHES_MAX, sizeof(*n->batches));
-    CHECK(n->batches);
+    core_disk_init(&n->disk, config);
     cores_boot(c, id);
 }
 
@@ -396,7 +305,7 @@ void cores_create(struct cores *c, uint64_t id) {
 
 void cores_row(struct raft_config *config, uint64_t id, unsigned flags) {
     CHECK(config->count < RAFT_REPLICAS_MAX);
-    config->replicas[config->count++] = (struct raft_replica){.id = id, .node = NODE_OF(id), .flags = (uint8_t)flags};
+    config->replicas[config->count++] = (struct raft_replica){.id = id, .node = CORE_NODE(id), .flags = (uint8_t)flags};
     config->next_id = id >= config->next_id ? id + 1 : config->next_id;
 }
 
@@ -408,7 +317,7 @@ static void meet_everybody(struct cores *c, uint64_t id) {
     struct core *n = core_at(c, id);
     CHECK(raft_nodes_new(&n->nodes) == 0);
     for (uint64_t other = 1; other <= CORES_MAX; other++) {
-        CHECK(raft_nodes_set(n->nodes, NODE_OF(other), true, c->now_ms) == 0);
+        CHECK(raft_nodes_set(n->nodes, CORE_NODE(other), true, c->now_ms) == 0);
     }
 }
 
@@ -446,17 +355,13 @@ void cores_free(struct cores *c) {
     c->script->result->simulated_us = c->now_ms * SIM_MS;
     c->script->now_us = NULL;
     for (size_t i = 0; i < c->packet_count; i++) {
-        release_message(&c->packets[i]);
+        core_message_release(&c->packets[i]);
     }
     for (uint64_t id = 1; id <= CORES_MAX; id++) {
         struct core *n = core_at(c, id);
-        for (size_t i = 0; i < n->batch_count; i++) {
-            batch_release(&n->batches[i]);
-        }
         raft_free(n->raft);
         raft_nodes_free(n->nodes);
-        truncate_disk(n, 0);
-        free(n->batches);
+        core_disk_release(&n->disk);
     }
     ledger_release(&c->ledger);
     free(c->cores);
@@ -464,7 +369,7 @@ void cores_free(struct cores *c) {
 }
 
 void cores_hears(struct cores *c, uint64_t id, uint64_t other, bool alive) {
-    uint32_t node = NODE_OF(other);
+    uint32_t node = CORE_NODE(other);
     CHECK(raft_nodes_set(core_at(c, id)->nodes, node, alive, c->now_ms) == 0);
     (void)step(c, id, (struct raft_event){.kind = RAFT_EV_NODE, .liveness = {.node = node, .alive = alive}});
 }
@@ -533,18 +438,10 @@ int cores_transfer(struct cores *c, uint64_t id, uint64_t to) {
 int cores_compact(struct cores *c, uint64_t id, uint64_t index) {
     struct raft_event event = {.kind = RAFT_EV_COMPACT};
     struct core *n = core_at(c, id);
-    const struct raft_config *config;
     event.index = index;
     int rc = step(c, id, event);
     if (rc == 0) {
-        uint64_t drop = index - n->base_index;
-        for (uint64_t i = 0; i < drop; i++) {
-            raft_entry_unref(n->entries[i]);
-        }
-        n->entry_count -= drop;
-        memmove(n->entries, n->entries + drop, n->entry_count * sizeof(*n->entries));
-        raft_base(n->raft, &n->base_index, &n->base_term, &config);
-        n->base_config = *config;
+        core_disk_compact(&n->disk, n->raft);
     }
     return rc;
 }
@@ -552,22 +449,23 @@ int cores_compact(struct cores *c, uint64_t id, uint64_t index) {
 int cores_snapshot_at(struct cores *c, uint64_t from, uint64_t to, uint64_t index, uint64_t leader_term) {
     const struct core *n = core_at(c, from);
     struct raft_event event = {.kind = RAFT_EV_SNAPSHOT};
-    if (!n->raft || index < n->base_index || index > n->applied) {
+    if (!n->raft || index < n->disk.base_index || index > n->disk.applied) {
         script_fail(c->script, RUN_SITUATION, "core %" PRIu64 " has no state at index %" PRIu64, from, index);
         return ERR_CLOSED;
     }
     event.snapshot.index = index;
-    event.snapshot.term = index == n->base_index ? n->base_term : n->entries[index - n->base_index - 1]->term;
+    event.snapshot.term =
+        index == n->disk.base_index ? n->disk.base_term : n->disk.entries[index - n->disk.base_index - 1]->term;
     event.snapshot.config = raft_config_committed(n->raft);
     event.snapshot.from = from;
-    event.snapshot.from_node = NODE_OF(from);
+    event.snapshot.from_node = CORE_NODE(from);
     event.snapshot.leader_term = leader_term;
     script_tell(c->script, "%" PRIu64 " receives a snapshot at index %" PRIu64, to, index);
     return step(c, to, event);
 }
 
 int cores_snapshot(struct cores *c, uint64_t from, uint64_t to, uint64_t leader_term) {
-    return cores_snapshot_at(c, from, to, core_at(c, from)->applied, leader_term);
+    return cores_snapshot_at(c, from, to, core_at(c, from)->disk.applied, leader_term);
 }
 
 void cores_snapshot_sent(struct cores *c, uint64_t leader, uint64_t to, uint64_t index, bool ok) {

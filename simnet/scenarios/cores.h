@@ -9,40 +9,21 @@
 #ifndef SHOAL_CORES_H
 #define SHOAL_CORES_H
 
-#include "node/raft/raft.h"
 #include "simnet/judges/ledger.h"
+#include "simnet/scenarios/core_io.h"
 #include "simnet/scenarios/script.h"
 #include "simnet/world/prng.h"
 
 #define CORES_MAX 7
-#define CORES_LOG_MAX 512
-#define CORES_BATCHES_MAX 128
 #define CORES_PACKETS_MAX 1024
 #define CORES_READS_MAX 16
-
-struct core_batch { /* Writes submitted to the disk together. */
-    uint64_t seq;
-    bool hard_changed, install;
-    struct raft_hard hard;
-    uint64_t append_from, append_to; /* 0 if no entries are appended. */
-    struct raft_entry *entries[CORES_LOG_MAX];
-    uint64_t base_index, base_term;
-    struct raft_config base_config;
-};
 
 struct core {
     uint64_t id;
     struct raft *raft;        /* NULL if down or not yet created. */
     struct raft_nodes *nodes; /* Reachability of the other nodes; NULL without read leases. */
     bool stuck;
-    struct core_batch *batches; /* Not yet durable, oldest first. */
-    size_t batch_count;
-    /* Durable state. */
-    struct raft_hard hard;
-    uint64_t base_index, base_term, applied;
-    struct raft_config base_config;
-    struct raft_entry *entries[CORES_LOG_MAX]; /* Starting at base_index + 1. */
-    size_t entry_count;
+    struct core_disk disk;
     /* Outputs of the core. */
     uint64_t commit;
     bool wanted_snapshot[CORES_MAX + 1]; /* Replicas, by id, to which this leader wants to send a snapshot. */

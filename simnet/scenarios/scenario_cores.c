@@ -37,7 +37,7 @@ static struct cores *three_and_two(struct script *s) {
         if (c->cores[1].wanted_snapshot[id]) {
             (void)cores_snapshot(c, 1, id, cores_status(c, 1).term);
             cores_pass(c, ELECTION_MS);
-            cores_snapshot_sent(c, 1, id, c->cores[1].applied, true);
+            cores_snapshot_sent(c, 1, id, c->cores[1].disk.applied, true);
         }
     }
     cores_pass(c, LONG_MS);
@@ -172,7 +172,7 @@ void scenario_single_step(struct script *s) {
     cores_elect(c, 2);
     script_expect(s, cores_change(c, 2, &narrower) == 0, "a stable leader rejects a configuration");
     cores_pass(c, ELECTION_MS);
-    script_expect(s, cores_status(c, 2).commit >= c->cores[2].applied && count_voters(c, 2) == 3,
+    script_expect(s, cores_status(c, 2).commit >= c->cores[2].disk.applied && count_voters(c, 2) == 3,
                   "the second configuration is not reached");
     cores_pass(c, LONG_MS);
     cores_isolate(c, 1, false);
@@ -245,8 +245,9 @@ void scenario_vote_forgotten(struct script *s) {
     }
     cores_campaign(c, 3);
     cores_pass(c, 3);
-    script_arose(s, cores_status(c, 3).term == term && c->cores[3].hard.term == term && c->cores[3].hard.vote == 0,
-                 "a voter in the term that has not voted");
+    script_arose(
+        s, cores_status(c, 3).term == term && c->cores[3].disk.hard.term == term && c->cores[3].disk.hard.vote == 0,
+        "a voter in the term that has not voted");
     /* 3 votes for 1 while its disk is stuck. The vote must not be sent before it is durable. */
     c->cores[3].stuck = true;
     cores_hold(c, 3, 1, CORES_ALL_KINDS);
@@ -254,7 +255,7 @@ void scenario_vote_forgotten(struct script *s) {
     cores_hold(c, 1, 3, 0);
     cores_pass(c, 3);
     script_arose(s, c->cores[3].raft && raft_hard(c->cores[3].raft).vote == 1, "a vote without a new term");
-    script_arose(s, c->cores[3].batch_count > 0, "a vote that is not durable");
+    script_arose(s, c->cores[3].disk.batch_count > 0, "a vote that is not durable");
     script_expect(s, cores_waiting(c, 3, 1, RAFT_VOTE_REPLY) == 0, "a vote is sent before it is durable");
     (void)cores_persist_one(c, 3);
     cores_pass(c, 1);
@@ -326,13 +327,13 @@ void scenario_candidacy_forgotten(struct script *s) {
     c->cores[2].stuck = true;
     cores_propose(c, 1, "what the disk is busy with");
     cores_pass(c, 20);
-    script_arose(s, c->cores[2].batch_count == 1, "a batch is in flight");
+    script_arose(s, c->cores[2].disk.batch_count == 1, "a batch is in flight");
     cores_isolate(c, 1, true);
     for (int i = 0; i < 4000 && cores_status(c, 2).role != RAFT_CANDIDATE && !s->failed; i++) {
         c->favourite = 2;
         cores_pass(c, 1);
     }
-    script_arose(s, cores_status(c, 2).role == RAFT_CANDIDATE && c->cores[2].batch_count == 2,
+    script_arose(s, cores_status(c, 2).role == RAFT_CANDIDATE && c->cores[2].disk.batch_count == 2,
                  "a candidate has two batches in flight");
     cores_hold(c, 2, 3, 1u << RAFT_VOTE);
     (void)cores_persist_one(c, 2);
@@ -503,7 +504,7 @@ void scenario_single_node_ack(struct script *s) {
     c->cores[1].stuck = true;
     uint64_t index = cores_propose(c, 1, "not durable");
     cores_pass(c, ELECTION_MS);
-    script_arose(s, c->cores[1].batch_count > 0, "an entry that is not durable");
+    script_arose(s, c->cores[1].disk.batch_count > 0, "an entry that is not durable");
     script_expect(s, cores_status(c, 1).commit < index, "a single node commits an entry before it is durable");
     cores_crash(c, 1);
     c->cores[1].stuck = false;
@@ -604,7 +605,7 @@ void scenario_durable_aba(struct script *s) {
     c->cores[3].stuck = true;
     uint64_t index = cores_propose(c, 1, "first");
     cores_pass(c, 20);
-    script_arose(s, cores_status(c, 3).last == index && c->cores[3].batch_count == 1, "a batch is in flight");
+    script_arose(s, cores_status(c, 3).last == index && c->cores[3].disk.batch_count == 1, "a batch is in flight");
     cores_isolate(c, 1, true);
     cores_hold(c, 3, 2, 1u << RAFT_APPEND_REPLY);
     cores_elect(c, 2);
@@ -617,9 +618,9 @@ void scenario_durable_aba(struct script *s) {
         cores_pass(c, 100);
     }
     cores_hold(c, 3, 2, 1u << RAFT_APPEND_REPLY);
-    script_arose(s, term_at(c, 3, index) == cores_status(c, 2).term && c->cores[3].batch_count >= 2,
+    script_arose(s, term_at(c, 3, index) == cores_status(c, 2).term && c->cores[3].disk.batch_count >= 2,
                  "another entry at that index");
-    while (c->cores[3].batch_count > 1) {
+    while (c->cores[3].disk.batch_count > 1) {
         (void)cores_persist_one(c, 3);
     }
     cores_pass(c, 300);
@@ -669,7 +670,7 @@ static void snapshot_late(struct script *s, bool rebooted) {
         cores_propose(c, 1, "before the snapshot");
     }
     cores_pass(c, 500);
-    uint64_t covered = c->cores[1].applied, term = cores_status(c, 1).term;
+    uint64_t covered = c->cores[1].disk.applied, term = cores_status(c, 1).term;
     script_expect(s, rebooted || cores_compact(c, 1, covered) == 0, "applied entries cannot be compacted");
     cores_isolate(c, 3, false);
     cores_hold(c, 1, 3, 1u << RAFT_APPEND);
@@ -716,7 +717,7 @@ void scenario_snapshot_crash(struct script *s) {
             cores_propose(c, 1, "before the snapshot");
         }
         cores_pass(c, 500);
-        uint64_t covered = c->cores[1].applied;
+        uint64_t covered = c->cores[1].disk.applied;
         script_expect(s, cores_compact(c, 1, covered) == 0, "applied entries cannot be compacted");
         cores_isolate(c, 3, false);
         cores_pass(c, ELECTION_MS);
@@ -725,7 +726,7 @@ void scenario_snapshot_crash(struct script *s) {
         c->cores[3].stuck = true;
         script_expect(s, cores_snapshot(c, 1, 3, cores_status(c, 1).term) == 0, "a snapshot is refused");
         cores_pass(c, 50);
-        script_arose(s, c->cores[3].batch_count >= 1, "the installation waits for the disk");
+        script_arose(s, c->cores[3].disk.batch_count >= 1, "the installation waits for the disk");
         script_expect(s, cores_acknowledged(c, 3, 1) == 0, "an entry is acknowledged before it is durable");
         cores_hold(c, 3, 1, kept == 1 ? CORES_ALL_KINDS : 0);
         for (int i = 0; i < kept; i++) {
@@ -739,13 +740,13 @@ void scenario_snapshot_crash(struct script *s) {
         c->cores[3].stuck = false;
         cores_boot(c, 3);
         cores_hold(c, 3, 1, 0);
-        script_expect(s, kept == 0 || c->cores[3].base_index == covered, "an installed snapshot is lost");
+        script_expect(s, kept == 0 || c->cores[3].disk.base_index == covered, "an installed snapshot is lost");
         if (kept == 0) {
             cores_pass(c, ELECTION_MS);
             cores_elect(c, 1);
             (void)cores_snapshot(c, 1, 3, cores_status(c, 1).term);
             cores_pass(c, 10);
-            cores_snapshot_sent(c, 1, 3, c->cores[1].applied, true);
+            cores_snapshot_sent(c, 1, 3, c->cores[1].disk.applied, true);
         }
         comes_right(s, c);
         cores_free(c);

@@ -20,55 +20,28 @@
 #include <cmocka.h>
 
 #include "crypto/errors.h"
-#include "node/raft/raft.h"
+#include "simnet/scenarios/core_io.h"
 
 #define CLUSTER_MAX 8
-#define CLUSTER_LOG_MAX 8192
-#define CLUSTER_BATCHES_MAX 2048
 #define CLUSTER_PACKETS_MAX 8192
 #define CLUSTER_TRACE_MAX 65536
 #define CLUSTER_ROUNDS_MAX 20000
 #define CLUSTER_READS_MAX 4096
-#define CLUSTER_NODE(id) ((uint32_t)(100 + (id)))
 
 static const struct raft_timing CLUSTER_TIMING = {
     .heartbeat_ms = 100, .election_min_ms = 1000, .election_max_ms = 2000, .promise_ms = 400};
-
-struct cluster_batch {
-    uint64_t seq;
-    bool hard_changed, install;
-    struct raft_hard hard;
-    uint64_t append_from, append_to;
-    struct raft_entry **entries;
-    uint64_t base_index, base_term;
-    struct raft_config base_config;
-};
-
-struct cluster_disk {
-    struct raft_hard hard;
-    uint64_t base_index, base_term, applied;
-    struct raft_config base_config;
-    struct raft_entry **entries; /* base_index + 1 ... */
-    size_t count;
-};
 
 struct cluster_replica {
     uint64_t id;
     struct raft *raft; /* NULL: down, or not created */
     struct raft_nodes *nodes;
-    struct cluster_disk disk;
-    struct cluster_batch *batches; /* not yet durable, oldest first */
-    size_t batch_count;
+    struct core_disk disk;
     uint64_t commit;
     uint32_t snapshot_count;
     uint64_t snapshot_to[RAFT_REPLICAS_MAX]; /* requested and not yet served */
     uint32_t read_count;
     struct raft_read reads[CLUSTER_READS_MAX]; /* results since the test last checked */
     uint64_t ret_index;
-};
-
-struct cluster_packet {
-    struct raft_message m;
 };
 
 struct cluster {
@@ -79,7 +52,7 @@ struct cluster {
     bool stays_joint;
     bool knows_nodes; /* tracks node liveness; all nodes are reachable at first */
     uint32_t lease_ms;
-    struct cluster_packet *packets;
+    struct raft_message *packets;
     size_t packet_count;
     bool tracing;
     size_t trace_size;
@@ -156,7 +129,7 @@ static inline void cluster_say_message(struct cluster *c, const struct raft_mess
     }
 }
 
-static inline void cluster_say_durable(struct cluster *c, uint64_t id, const struct cluster_batch *b) {
+static inline void cluster_say_durable(struct cluster *c, uint64_t id, const struct core_batch *b) {
     cluster_say(c, "n%llu persist #%llu", U(id), U(b->seq));
     if (b->install) {
         cluster_say(c, " install %llu/%llu", U(b->base_index), U(b->base_term));
@@ -170,82 +143,6 @@ static inline void cluster_say_durable(struct cluster *c, uint64_t id, const str
     cluster_say(c, "\n");
 }
 
-/* ---- disk ------------------------------------------------------------------------------------------------------- */
-
-static inline void cluster_batch_release(struct cluster_batch *b) {
-    for (uint64_t i = 0; b->append_from && b->append_from + i <= b->append_to; i++) {
-        raft_entry_unref(b->entries[i]);
-    }
-    free(b->entries);
-}
-
-static inline void cluster_batch_add(struct cluster *c, struct cluster_replica *n, const struct raft_update *u) {
-    assert_true(n->batch_count < CLUSTER_BATCHES_MAX);
-    struct cluster_batch *b = &n->batches[n->batch_count++];
-    *b = (struct cluster_batch){.seq = u->persist_seq,
-                                .hard_changed = u->hard_changed,
-                                .install = u->install,
-                                .hard = raft_hard(n->raft),
-                                .append_from = u->append_from,
-                                .append_to = u->append_to};
-    const struct raft_config *config;
-    raft_base(n->raft, &b->base_index, &b->base_term, &config);
-    b->base_config = *config;
-    if (u->append_from && u->append_to >= u->append_from) {
-        b->entries = calloc((size_t)(u->append_to - u->append_from + 1), sizeof(struct raft_entry *));
-        assert_non_null(b->entries);
-        for (uint64_t i = u->append_from; i <= u->append_to; i++) {
-            b->entries[i - u->append_from] = raft_entry_ref(raft_entry_at(n->raft, i));
-        }
-    }
-    cluster_say_durable(c, n->id, b);
-}
-
-static inline uint64_t cluster_disk_last(const struct cluster_disk *d) {
-    return d->base_index + d->count;
-}
-
-static inline void cluster_disk_truncate(struct cluster_disk *d, uint64_t from) {
-    while (d->count > 0 && cluster_disk_last(d) >= from) {
-        raft_entry_unref(d->entries[--d->count]);
-    }
-}
-
-static inline void cluster_disk_write(struct cluster_disk *d, struct cluster_batch *b) {
-    if (b->install) {
-        cluster_disk_truncate(d, 0);
-        d->base_index = b->base_index;
-        d->base_term = b->base_term;
-        d->base_config = b->base_config;
-        d->applied = b->base_index;
-    }
-    if (b->hard_changed) {
-        d->hard = b->hard;
-    }
-    if (b->append_from) {
-        cluster_disk_truncate(d, b->append_from);
-        assert_int_equal(cluster_disk_last(d) + 1, b->append_from);
-        for (uint64_t i = b->append_from; i <= b->append_to; i++) {
-            assert_true(d->count < CLUSTER_LOG_MAX);
-            d->entries[d->count++] = raft_entry_ref(b->entries[i - b->append_from]);
-        }
-    }
-}
-
-static inline void cluster_disk_compact(struct cluster_disk *d, uint64_t index, uint64_t term,
-                                        const struct raft_config *config) {
-    assert_true(index >= d->base_index && index <= cluster_disk_last(d));
-    size_t drop = (size_t)(index - d->base_index);
-    for (size_t i = 0; i < drop; i++) {
-        raft_entry_unref(d->entries[i]);
-    }
-    d->count -= drop;
-    memmove(d->entries, d->entries + drop, d->count * sizeof(*d->entries));
-    d->base_index = index;
-    d->base_term = term;
-    d->base_config = *config;
-}
-
 /* ---- steps ------------------------------------------------------------------------------------------------------ */
 
 static inline struct cluster_replica *cluster_at(struct cluster *c, uint64_t id) {
@@ -255,28 +152,9 @@ static inline struct cluster_replica *cluster_at(struct cluster *c, uint64_t id)
 
 static inline void cluster_send(struct cluster *c, const struct raft_message *m) {
     cluster_say_message(c, m);
-    assert_int_equal(m->to_node, CLUSTER_NODE(m->to));
+    assert_int_equal(m->to_node, CORE_NODE(m->to));
     assert_true(c->packet_count < CLUSTER_PACKETS_MAX);
-    struct cluster_packet *p = &c->packets[c->packet_count++];
-    p->m = *m;
-    p->m.to_node = 0;
-    p->m.from_node = CLUSTER_NODE(m->from);
-    p->m.entries = NULL;
-    if (m->entry_count > 0) {
-        p->m.entries = calloc(m->entry_count, sizeof(struct raft_entry *));
-        assert_non_null(p->m.entries);
-        for (uint32_t i = 0; i < m->entry_count; i++) { /* a copy, as over a wire */
-            const struct raft_entry *e = m->entries[i];
-            p->m.entries[i] = raft_entry_new(e->index, e->term, (enum raft_entry_kind)e->kind, e->data, e->size);
-        }
-    }
-}
-
-static inline void cluster_packet_release(struct cluster_packet *p) {
-    for (uint32_t i = 0; i < p->m.entry_count; i++) {
-        raft_entry_unref(p->m.entries[i]);
-    }
-    free(p->m.entries);
+    c->packets[c->packet_count++] = core_message_copy(m);
 }
 
 static inline void cluster_take_update(struct cluster *c, struct cluster_replica *n, const struct raft_update *u) {
@@ -290,7 +168,7 @@ static inline void cluster_take_update(struct cluster *c, struct cluster_replica
         cluster_say(c, "n%llu config %llu\n", U(n->id), U(raft_config(n->raft)->index));
     }
     if (u->persist_seq) {
-        cluster_batch_add(c, n, u);
+        cluster_say_durable(c, n->id, core_disk_submit(&n->disk, n->raft, u));
     }
     for (uint32_t i = 0; i < u->message_count; i++) {
         cluster_send(c, &u->messages[i]);
@@ -334,9 +212,9 @@ static inline int cluster_step(struct cluster *c, uint64_t id, struct raft_event
 /* Applies the entries that are committed, and are on disk with the same term as in memory. */
 static inline void cluster_apply(struct cluster *c, uint64_t id) {
     struct cluster_replica *n = cluster_at(c, id);
-    struct cluster_disk *d = &n->disk;
+    struct core_disk *d = &n->disk;
     uint64_t before = d->applied;
-    while (d->applied < n->commit && d->applied < cluster_disk_last(d) && d->applied >= d->base_index) {
+    while (d->applied < n->commit && d->applied < core_disk_last(d) && d->applied >= d->base_index) {
         const struct raft_entry *stored = d->entries[d->applied - d->base_index];
         const struct raft_entry *held = raft_entry_at(n->raft, d->applied + 1);
         if (!held || held->term != stored->term) {
@@ -355,22 +233,15 @@ static inline void cluster_apply(struct cluster *c, uint64_t id) {
 /* Makes the oldest `count` batches durable, and reports them. */
 static inline void cluster_persist_some(struct cluster *c, uint64_t id, size_t count) {
     struct cluster_replica *n = cluster_at(c, id);
-    assert_true(count <= n->batch_count);
     if (count > 0) {
-        uint64_t seq = n->batches[count - 1].seq;
-        for (size_t i = 0; i < count; i++) {
-            cluster_disk_write(&n->disk, &n->batches[i]);
-            cluster_batch_release(&n->batches[i]);
-        }
-        n->batch_count -= count;
-        memmove(n->batches, n->batches + count, n->batch_count * sizeof(*n->batches));
+        uint64_t seq = core_disk_persist(&n->disk, count);
         assert_int_equal(cluster_step(c, id, (struct raft_event){.kind = RAFT_EV_PERSISTED, .seq = seq}), 0);
     }
     cluster_apply(c, id);
 }
 
 static inline void cluster_persist(struct cluster *c, uint64_t id) {
-    cluster_persist_some(c, id, cluster_at(c, id)->batch_count);
+    cluster_persist_some(c, id, cluster_at(c, id)->disk.batch_count);
 }
 
 static inline int cluster_tick(struct cluster *c, uint64_t id) {
@@ -409,7 +280,7 @@ static inline struct raft_message cluster_request(enum raft_message_kind kind, u
                                                   uint64_t term, uint64_t index, uint64_t log_term) {
     return (struct raft_message){.kind = kind,
                                  .from = from,
-                                 .from_node = CLUSTER_NODE(from),
+                                 .from_node = CORE_NODE(from),
                                  .to = to,
                                  .term = term,
                                  .index = index,
@@ -427,7 +298,7 @@ static inline void cluster_compact(struct cluster *c, uint64_t id, uint64_t inde
     struct cluster_replica *n = cluster_at(c, id);
     raft_base(n->raft, &base_index, &base_term, &config);
     if (base_index > n->disk.base_index && base_index <= n->disk.applied) {
-        cluster_disk_compact(&n->disk, base_index, base_term, config);
+        core_disk_compact(&n->disk, n->raft);
     }
 }
 
@@ -439,7 +310,7 @@ static inline int cluster_install(struct cluster *c, uint64_t to, uint64_t from,
     event.snapshot.term = term;
     event.snapshot.config = config;
     event.snapshot.from = from;
-    event.snapshot.from_node = CLUSTER_NODE(from);
+    event.snapshot.from_node = CORE_NODE(from);
     event.snapshot.leader_term = leader_term;
     return cluster_step(c, to, event);
 }
@@ -461,21 +332,21 @@ static inline void cluster_sent(struct cluster *c, uint64_t id, uint64_t replica
 /* ---- the network ------------------------------------------------------------------------------------------------ */
 
 /* Takes packet i off the network; the caller releases it. */
-static inline struct cluster_packet cluster_take(struct cluster *c, size_t i) {
+static inline struct raft_message cluster_take(struct cluster *c, size_t i) {
     assert_true(i < c->packet_count);
-    struct cluster_packet p = c->packets[i];
+    struct raft_message p = c->packets[i];
     c->packet_count--;
     memmove(c->packets + i, c->packets + i + 1, (c->packet_count - i) * sizeof(p));
     return p;
 }
 
 static inline int cluster_deliver_at(struct cluster *c, size_t i) {
-    struct cluster_packet p = cluster_take(c, i);
+    struct raft_message p = cluster_take(c, i);
     int rc = 0;
-    if (cluster_at(c, p.m.to)->raft) {
-        rc = cluster_receive(c, p.m.to, &p.m);
+    if (cluster_at(c, p.to)->raft) {
+        rc = cluster_receive(c, p.to, &p);
     }
-    cluster_packet_release(&p);
+    core_message_release(&p);
     return rc;
 }
 
@@ -484,7 +355,7 @@ static inline void cluster_deliver(struct cluster *c, uint64_t from, uint64_t to
     size_t left = c->packet_count;
     size_t i = 0;
     while (left-- > 0) {
-        const struct raft_message *m = &c->packets[i].m;
+        const struct raft_message *m = &c->packets[i];
         if ((from == 0 || m->from == from) && (to == 0 || m->to == to)) {
             assert_int_equal(cluster_deliver_at(c, i), 0);
         } else {
@@ -495,10 +366,10 @@ static inline void cluster_deliver(struct cluster *c, uint64_t from, uint64_t to
 
 static inline void cluster_drop(struct cluster *c, uint64_t from, uint64_t to) {
     for (size_t i = 0; i < c->packet_count;) {
-        const struct raft_message *m = &c->packets[i].m;
+        const struct raft_message *m = &c->packets[i];
         if ((from == 0 || m->from == from) && (to == 0 || m->to == to)) {
-            struct cluster_packet p = cluster_take(c, i);
-            cluster_packet_release(&p);
+            struct raft_message p = cluster_take(c, i);
+            core_message_release(&p);
         } else {
             i++;
         }
@@ -509,9 +380,9 @@ static inline bool cluster_persist_all(struct cluster *c) {
     bool any = false;
     for (uint64_t id = 1; id <= CLUSTER_MAX; id++) {
         struct cluster_replica *n = cluster_at(c, id);
-        if (n->raft && (n->batch_count > 0 || n->disk.applied < n->commit)) {
+        if (n->raft && (n->disk.batch_count > 0 || n->disk.applied < n->commit)) {
             uint64_t applied = n->disk.applied;
-            any = any || n->batch_count > 0;
+            any = any || n->disk.batch_count > 0;
             cluster_persist(c, id);
             any = any || n->disk.applied > applied;
         }
@@ -550,9 +421,9 @@ static inline void cluster_settle(struct cluster *c) {
 static inline void cluster_hears(struct cluster *c, uint64_t id, uint64_t other, bool alive) {
     struct cluster_replica *n = cluster_at(c, id);
     struct raft_event event = {.kind = RAFT_EV_NODE};
-    event.liveness.node = CLUSTER_NODE(other);
+    event.liveness.node = CORE_NODE(other);
     event.liveness.alive = alive;
-    assert_int_equal(raft_nodes_set(n->nodes, CLUSTER_NODE(other), alive, c->now_ms), 0);
+    assert_int_equal(raft_nodes_set(n->nodes, CORE_NODE(other), alive, c->now_ms), 0);
     assert_int_equal(cluster_step(c, id, event), 0);
 }
 
@@ -560,7 +431,7 @@ static inline void cluster_nodes_boot(struct cluster *c, struct cluster_replica 
     if (c->knows_nodes && !n->nodes) {
         assert_int_equal(raft_nodes_new(&n->nodes), 0);
         for (uint64_t id = 1; id <= CLUSTER_MAX; id++) {
-            assert_int_equal(raft_nodes_set(n->nodes, CLUSTER_NODE(id), true, c->now_ms), 0);
+            assert_int_equal(raft_nodes_set(n->nodes, CORE_NODE(id), true, c->now_ms), 0);
         }
     }
 }
@@ -568,19 +439,13 @@ static inline void cluster_nodes_boot(struct cluster *c, struct cluster_replica 
 static inline struct raft_start cluster_start_of(struct cluster *c, struct cluster_replica *n) {
     struct raft_timing timing = CLUSTER_TIMING;
     timing.lease_ms = c->lease_ms;
-    return (struct raft_start){.self = n->id,
-                               .timing = timing,
-                               .nodes = n->nodes,
-                               .stays_joint = c->stays_joint,
-                               .hard = n->disk.hard,
-                               .base_index = n->disk.base_index,
-                               .base_term = n->disk.base_term,
-                               .base_config = &n->disk.base_config,
-                               .applied = n->disk.applied,
-                               .entries = n->disk.entries,
-                               .entry_count = n->disk.count,
-                               .now_ms = c->now_ms,
-                               .random = c->random};
+    const struct raft_start start = {.self = n->id,
+                                     .timing = timing,
+                                     .nodes = n->nodes,
+                                     .stays_joint = c->stays_joint,
+                                     .now_ms = c->now_ms,
+                                     .random = c->random};
+    return core_disk_load(&n->disk, start);
 }
 
 static inline void cluster_boot(struct cluster *c, uint64_t id) {
@@ -597,10 +462,7 @@ static inline void cluster_crash(struct cluster *c, uint64_t id) {
     struct cluster_replica *n = cluster_at(c, id);
     raft_free(n->raft);
     n->raft = NULL;
-    for (size_t i = 0; i < n->batch_count; i++) {
-        cluster_batch_release(&n->batches[i]);
-    }
-    n->batch_count = 0;
+    core_disk_crash(&n->disk);
     n->snapshot_count = 0;
     n->read_count = 0;
 }
@@ -618,8 +480,7 @@ static inline void cluster_restart(struct cluster *c, uint64_t id) {
 /* Appends a replica to the configuration. */
 static inline void cluster_row(struct raft_config *config, uint64_t id, unsigned flags) {
     assert_true(config->count < RAFT_REPLICAS_MAX);
-    config->replicas[config->count++] =
-        (struct raft_replica){.id = id, .node = CLUSTER_NODE(id), .flags = (uint8_t)flags};
+    config->replicas[config->count++] = (struct raft_replica){.id = id, .node = CORE_NODE(id), .flags = (uint8_t)flags};
     config->next_id = id >= config->next_id ? id + 1 : config->next_id;
 }
 
@@ -636,20 +497,16 @@ static inline void cluster_create(struct cluster *c, uint64_t id, const struct r
     struct cluster_replica *n = cluster_at(c, id);
     assert_int_equal(n->id, 0);
     n->id = id;
-    n->disk.base_config = *config;
-    n->disk.entries = calloc(CLUSTER_LOG_MAX, sizeof(struct raft_entry *));
-    n->batches = calloc(CLUSTER_BATCHES_MAX, sizeof(*n->batches));
-    assert_non_null(n->disk.entries);
-    assert_non_null(n->batches);
+    core_disk_init(&n->disk, config);
 }
 
 /* Seeds the log on disk. Each character of `terms` is the term of one entry: '4' is term 4. */
 static inline void cluster_seed(struct cluster *c, uint64_t id, const char *terms, uint64_t term, uint64_t applied) {
-    struct cluster_disk *d = &cluster_at(c, id)->disk;
+    struct core_disk *d = &cluster_at(c, id)->disk;
     d->hard.term = term;
     d->applied = applied;
     for (const char *t = terms; *t; t++) {
-        uint64_t index = cluster_disk_last(d) + 1;
+        uint64_t index = core_disk_last(d) + 1;
         char text[32];
         int size = snprintf(text, sizeof(text), "seed %c", *t);
         d->entries[d->count++] = raft_entry_new(index, (uint64_t)(*t - '0'), RAFT_ENTRY_COMMAND, text, (size_t)size);
@@ -687,9 +544,7 @@ static inline void cluster_free(struct cluster *c) {
         struct cluster_replica *n = &c->replicas[id];
         cluster_crash(c, id);
         raft_nodes_free(n->nodes);
-        cluster_disk_truncate(&n->disk, 0);
-        free(n->disk.entries);
-        free(n->batches);
+        core_disk_release(&n->disk);
     }
     free(c->packets);
     free(c);

@@ -108,7 +108,7 @@ static bool votes_for(uint64_t index, uint64_t log_term, enum raft_message_kind 
     assert_int_equal(cluster_receive(c, 2, &m), 0);
     cluster_persist(c, 2);
     assert_int_equal(c->packet_count, 1);
-    bool granted = !c->packets[0].m.reject;
+    bool granted = !c->packets[0].reject;
     cluster_free(c);
     return granted;
 }
@@ -446,7 +446,7 @@ static void heartbeats_hold_off_elections(void **state) { /* §5.2 */
         cluster_settle(c);
     }
     assert_int_equal(cluster_role(c, 2), RAFT_FOLLOWER);
-    assert_int_equal(cluster_status(c, 2).leader_node, CLUSTER_NODE(1));
+    assert_int_equal(cluster_status(c, 2).leader_node, CORE_NODE(1));
     assert_int_equal(cluster_status(c, 1).term, 1);
     cluster_free(c);
 }

@@ -41,7 +41,7 @@ static void followers_alone_can_commit_for_a_slow_leader_disk(void **state) {
     cluster_persist(c, 3);
     cluster_deliver(c, 0, 1);
     assert_int_equal(cluster_status(c, 1).commit, 2);
-    assert_int_equal(cluster_at(c, 1)->batch_count, 1);
+    assert_int_equal(cluster_at(c, 1)->disk.batch_count, 1);
     cluster_free(c);
 }
 

@@ -37,7 +37,7 @@ static void group_that_agrees_says_nothing(void **state) {
     }
     expect(c, "");
     assert_true(all_sleep(c, 3));
-    assert_int_equal(raft_trusted(cluster_at(c, 2)->raft), CLUSTER_NODE(1));
+    assert_int_equal(raft_trusted(cluster_at(c, 2)->raft), CORE_NODE(1));
     assert_true(cluster_status(c, 1).progress[0].active);
     cluster_free(c);
 }
@@ -210,11 +210,11 @@ static void leader_that_lost_its_quorum_tells_those_who_trust_it(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     assert_int_equal(
-        raft_nodes_set(cluster_at(c, 1)->nodes, CLUSTER_NODE(2), false, c->now_ms - CLUSTER_TIMING.election_min_ms), 0);
+        raft_nodes_set(cluster_at(c, 1)->nodes, CORE_NODE(2), false, c->now_ms - CLUSTER_TIMING.election_min_ms), 0);
     assert_int_equal(
-        raft_nodes_set(cluster_at(c, 1)->nodes, CLUSTER_NODE(3), false, c->now_ms - CLUSTER_TIMING.election_min_ms), 0);
+        raft_nodes_set(cluster_at(c, 1)->nodes, CORE_NODE(3), false, c->now_ms - CLUSTER_TIMING.election_min_ms), 0);
     struct raft_event event = {.kind = RAFT_EV_NODE};
-    event.liveness.node = CLUSTER_NODE(3);
+    event.liveness.node = CORE_NODE(3);
     assert_int_equal(cluster_step(c, 1, event), 0);
     expect(c, "n1 precandidate t1\n"
               "n1>n2 prevote t2 last 1/1\n"
@@ -273,12 +273,12 @@ static void heartbeats_that_nobody_answers_come_ever_later(void **state) {
 static void a_leader_that_was_silent_is_followed_on(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
-    assert_int_equal(raft_nodes_set(cluster_at(c, 2)->nodes, CLUSTER_NODE(1), false, c->now_ms), 0);
+    assert_int_equal(raft_nodes_set(cluster_at(c, 2)->nodes, CORE_NODE(1), false, c->now_ms), 0);
     assert_true(wake_of(c, 2) == UINT64_MAX);
-    assert_int_equal(raft_nodes_set(cluster_at(c, 1)->nodes, CLUSTER_NODE(2), false, c->now_ms), 0);
-    struct raft_event event = {.kind = RAFT_EV_NODE, .liveness = {.node = CLUSTER_NODE(2), .stayed = true}};
+    assert_int_equal(raft_nodes_set(cluster_at(c, 1)->nodes, CORE_NODE(2), false, c->now_ms), 0);
+    struct raft_event event = {.kind = RAFT_EV_NODE, .liveness = {.node = CORE_NODE(2), .stayed = true}};
     assert_int_equal(cluster_step(c, 1, event), 0);
-    assert_int_equal(raft_nodes_set(cluster_at(c, 1)->nodes, CLUSTER_NODE(2), true, c->now_ms), 0);
+    assert_int_equal(raft_nodes_set(cluster_at(c, 1)->nodes, CORE_NODE(2), true, c->now_ms), 0);
     event.liveness.alive = true;
     assert_int_equal(cluster_step(c, 1, event), 0);
     expect(c, "");
@@ -291,7 +291,7 @@ static void who_was_not_told_of_a_lapse_votes(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     c->now_ms += CLUSTER_TIMING.election_min_ms;
-    assert_int_equal(raft_nodes_set(cluster_at(c, 3)->nodes, CLUSTER_NODE(1), false, c->now_ms), 0);
+    assert_int_equal(raft_nodes_set(cluster_at(c, 3)->nodes, CORE_NODE(1), false, c->now_ms), 0);
     cluster_hears(c, 2, 1, false);
     cluster_wake(c, 2);
     cluster_drop(c, 0, 1);
@@ -551,8 +551,8 @@ static void payload_under_way_is_bounded(void **state) {
     }
     size_t bytes = 0;
     for (size_t i = 0; i < c->packet_count; i++) {
-        for (uint32_t k = 0; k < c->packets[i].m.entry_count; k++) {
-            bytes += c->packets[i].m.entries[k]->size;
+        for (uint32_t k = 0; k < c->packets[i].entry_count; k++) {
+            bytes += c->packets[i].entries[k]->size;
         }
     }
     assert_int_equal(bytes, RAFT_INFLIGHT_BYTES_MAX);

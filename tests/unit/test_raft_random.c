@@ -173,11 +173,11 @@ static void net_turn(struct history *h) {
     }
     size_t window = c->packet_count < 6 ? c->packet_count : 6; /* mostly reorders only nearby messages */
     size_t i = below(h, 4) == 0 ? below(h, c->packet_count) : below(h, window);
-    const struct raft_message *m = &c->packets[i].m;
+    const struct raft_message *m = &c->packets[i];
     uint64_t luck = below(h, 100);
     if (luck < 6 || h->cut[m->from][m->to]) {
-        struct cluster_packet p = cluster_take(c, i);
-        cluster_packet_release(&p);
+        struct raft_message p = cluster_take(c, i);
+        core_message_release(&p);
     } else if (luck < 12) { /* delivered, and kept as a duplicate */
         struct raft_message copy = *m;
         if (c->replicas[m->to].raft) {
@@ -275,7 +275,7 @@ static void disturb(struct history *h, uint64_t id) {
     if (what < 3) {
         shake(h);
     } else if (what < 5) {
-        struct raft_event event = {.kind = RAFT_EV_UNREACHABLE, .node = CLUSTER_NODE(1 + below(h, CLUSTER_MAX))};
+        struct raft_event event = {.kind = RAFT_EV_UNREACHABLE, .node = CORE_NODE(1 + below(h, CLUSTER_MAX))};
         (void)cluster_step(h->c, id, event);
     } else if (what < 7) { /* it may be wrong, because only elections depend on it */
         uint64_t other = 1 + below(h, CLUSTER_MAX);
@@ -309,7 +309,7 @@ static void act(struct history *h) {
             cluster_boot(c, down);
         }
     } else if (what < 70) {
-        cluster_persist_some(c, id, below(h, c->replicas[id].batch_count + 1));
+        cluster_persist_some(c, id, below(h, c->replicas[id].disk.batch_count + 1));
     } else if (what < 78) {
         c->now_ms += below(h, 8) == 0 ? below(h, 700) : below(h, 60);
         (void)cluster_tick(c, id);

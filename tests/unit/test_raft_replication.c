@@ -81,7 +81,7 @@ static void messages_have_an_entry_limit(void **state) {
     cluster_deliver(c, 2, 1);
     size_t sent = 0;
     for (size_t i = 0; i < c->packet_count; i++) {
-        const struct raft_message *m = &c->packets[i].m;
+        const struct raft_message *m = &c->packets[i];
         assert_true(m->entry_count <= RAFT_APPEND_ENTRIES_MAX);
         sent += m->to == 2 && m->entry_count == RAFT_APPEND_ENTRIES_MAX;
     }
@@ -300,7 +300,7 @@ static void unreachable_follower_is_probed_once_a_heartbeat(void **state) {
     (void)state;
     struct cluster *c = led_by_one();
     assert_int_equal(cluster_propose(c, 1, "x"), 0);
-    struct raft_event event = {.kind = RAFT_EV_UNREACHABLE, .node = CLUSTER_NODE(3)};
+    struct raft_event event = {.kind = RAFT_EV_UNREACHABLE, .node = CORE_NODE(3)};
     assert_int_equal(cluster_step(c, 1, event), 0);
     cluster_drop(c, 0, 0);
     cluster_forget_trace(c);
@@ -444,21 +444,21 @@ static void old_and_doubled_appends_change_nothing(void **state) { /* §5.3: ide
     struct cluster *c = led_by_one();
     assert_int_equal(cluster_propose(c, 1, "x"), 0);
     assert_int_equal(cluster_propose(c, 1, "y"), 0);
-    struct cluster_packet first = {0};
+    struct raft_message first = {0};
     for (size_t i = 0; i < c->packet_count; i++) {
-        if (c->packets[i].m.to == 2) {
+        if (c->packets[i].to == 2) {
             first = cluster_take(c, i);
             break;
         }
     }
-    assert_int_equal(cluster_receive(c, 2, &first.m), 0);
+    assert_int_equal(cluster_receive(c, 2, &first), 0);
     cluster_settle(c);
     assert_int_equal(cluster_status(c, 2).last, 3);
     cluster_forget_trace(c);
-    assert_int_equal(cluster_receive(c, 2, &first.m), 0); /* shorter than its log, which must not be truncated */
+    assert_int_equal(cluster_receive(c, 2, &first), 0); /* shorter than its log, which must not be truncated */
     expect(c, "n2>n1 ack t1 match 3\n");
     assert_int_equal(cluster_status(c, 2).last, 3);
-    cluster_packet_release(&first);
+    core_message_release(&first);
     cluster_free(c);
 }
 

@@ -184,7 +184,7 @@ static void install_is_not_confirmed_by_earlier_batches(void **state) {
     struct raft_config config = cluster_voters(3);
     assert_int_equal(cluster_install(c, 3, 1, 9, 1, 1, &config), 0);
     cluster_forget_trace(c);
-    size_t batches = cluster_at(c, 3)->batch_count;
+    size_t batches = cluster_at(c, 3)->disk.batch_count;
     assert_int_equal(batches, 4);
     cluster_persist_some(c, 3, batches - 1);
     expect(c, "");
