@@ -44,6 +44,7 @@ struct repair_item {
     bool counted;    /* in the counts of missing chunks */
     bool bad;        /* the local copy is corrupt, and counts as missing */
     bool occupied;   /* the disk holds something else of the chunk, which only a full copy may replace */
+    bool available;  /* the last fetch succeeded */
     bool lost;       /* see repair_lost.c */
     bool settled;    /* PULLING: no write of the chunk is in progress */
     bool again;      /* referenced while CHECKING or PULLING */
@@ -194,7 +195,7 @@ bool repair_lost_is_certain(const struct repair_item *it, bool reported);
 void repair_lost_declare(struct repair_item *it, uint64_t config_index, const struct name *name);
 /* Advances the next retry of a lost item, and ignores any other. */
 void repair_lost_retry(struct repair_item *it, uint64_t after_ms);
-/* Discards the evidence that the chunk is lost, because a writer may have stored it again. */
+/* Discards the evidence that the chunk is lost, because a replica may have it again. */
 void repair_lost_revoke(struct repair_item *it);
 /* Retries the group's lost chunks, once for each configuration. */
 void repair_lost_review(struct repair *r, uint32_t group);

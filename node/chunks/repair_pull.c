@@ -145,7 +145,11 @@ static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     bool cuts = p->k > 0 && !it->occupied && !it->bad;
     p->fetch = NULL;
     it->nowhere = status == ERR_NOT_FOUND || status == ERR_CORRUPT;
+    it->available = status == 0;
     it->failures = it->nowhere ? it->failures : 0;
+    if (it->available) {
+        repair_lost_revoke(it); /* The chunk is not lost, even if it cannot be stored. */
+    }
     repair_item_recount(it);
     if (it->nowhere && !it->gone) {
         pull_failed_everywhere(p, fetch);
@@ -177,8 +181,8 @@ static void pull_fetch(struct pull *p) {
     struct repair_item *it = pull_item(p);
     if (!p->used || it->gone) {
         pull_over(p, ERR_NOT_FOUND);
-    } else if (!store_chunk_room(p->repair->chunks, CHUNK_STORED_MAX)) {
-        pull_over(p, ERR_NO_SPACE);
+    } else if (it->available && !store_chunk_room(p->repair->chunks, CHUNK_STORED_MAX)) {
+        pull_over(p, ERR_NO_SPACE); /* A full disk still fetches any other chunk, to learn whether it is lost. */
     } else {
         repair_item_recount(it);
         p->fetch = fetch_begin(p->repair->chunks, &it->digest, FETCH_REPAIR, pull_fetched, p);

@@ -11,6 +11,7 @@
 
 #define OUT_AFTER_MS 20000
 #define DECLARED_MS 40000 /* several times as long as a node needs to declare a chunk lost */
+#define RETRIED_MS 120000 /* twice the interval at which a lost chunk is retried */
 
 struct lost_case {
     struct drill *drill;
@@ -198,6 +199,49 @@ void scenario_lost_then_out(struct script *s) {
     drill_pass(d, OUT_AFTER_MS + DECLARED_MS);
     const struct groups_info info = drill_info(d, 1, CODED_GROUP);
     script_expect(s, info.config.count == 3 && !raft_config_find_node(&info.config, 3), "the node is not replaced");
+    drill_end(d);
+}
+
+static void fill_disks(const struct lost_case *l, bool full) {
+    for (uint32_t node = 1; node <= 3; node++) {
+        coded_fill_disk(l->drill, node, full);
+    }
+    drill_pass(l->drill, 2000);
+}
+
+/* Both replicas that stay miss the chunk, and have no space to repair anything. */
+void scenario_lost_full_disks(struct script *s) {
+    const struct lost_case l = loss_begin(s, 4, 3);
+    struct drill *d = l.drill;
+    destroy(&l, 2);
+    fill_disks(&l, true);
+    script_expect(s, request(&l, USER_GET) == ERR_CORRUPT, "a get of a lost file does not report corruption");
+    script_expect(s, drill_until(d, DECLARED_MS, is_reported, &l), "full disks hide the loss");
+    drill_join(d, 4, 1);
+    drill_pass(d, 5000);
+    drain(&l, 3);
+    expect_shards(&l, 1, "after the drain of the last holder");
+    fill_disks(&l, false);
+    drill_end(d);
+}
+
+static bool is_not_reported(const void *ctx) {
+    return !is_reported(ctx);
+}
+
+/* The disk of node 2 recovers from read errors. Node 1 can then fetch the chunk, but cannot store it. */
+void scenario_lost_returns(struct script *s) {
+    const struct lost_case l = loss_begin(s, 3, 3);
+    struct drill *d = l.drill;
+    corrupt(&l, 1);
+    d->stage.swarm.misreads = true;
+    sim_disk_misread(drill_host(d, 2), 1000000);
+    script_expect(s, request(&l, USER_GET) == ERR_CORRUPT, "a get of a lost file does not report corruption");
+    script_arose(s, drill_until(d, DECLARED_MS, is_reported, &l), "the chunk is declared lost");
+    fill_disks(&l, true);
+    sim_disk_misread(drill_host(d, 2), 0);
+    script_expect(s, drill_until(d, RETRIED_MS, is_not_reported, &l), "a readable chunk is still reported as lost");
+    fill_disks(&l, false);
     drill_end(d);
 }
 
