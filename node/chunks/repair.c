@@ -126,6 +126,10 @@ bool repair_is_bad(const struct chunks *c, const struct digest *digest) {
 }
 
 void repair_looked(struct chunks *c, const struct digest *digest, int status, bool promised) {
+    /* Replicas that forget lost chunks would remind each other of them for ever, and never become complete. */
+    if (status != 0 && !promised && repair_group_of(c->repair, chunks_group_of(c, digest))->lost_untracked) {
+        return;
+    }
     struct repair_item *it = status == ERR_NOT_FOUND ? suspect(c, digest) : NULL;
     if (status == ERR_CORRUPT) {
         repair_bad(c, digest);

@@ -227,7 +227,7 @@ void begin_rot(struct plan_fault *f) {
 
 void begin_destroy(struct plan_fault *f) {
     struct swarm *w = f->plan->swarm;
-    const uint64_t index = prng_below(&f->prng, SWARM_DOOMED_MAX);
+    const uint64_t index = prng_below(&f->prng, SWARM_DOOMED_IN_SEED);
     const bool destroys = index < w->doomed_count && !w->doomed[index].destroyed && !swarm_has_twins(w);
     if (destroys) {
         doomed_destroy(w, &w->doomed[index], f->host, &f->prng);

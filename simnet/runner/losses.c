@@ -25,7 +25,7 @@ struct doomed_file *losses_store_one(struct stage *t, const char *bucket, struct
 
 /* The bucket has a storage policy, and no workload lists it. */
 bool losses_store(struct stage *t, struct user_result *answer) {
-    while (t->swarm.doomed_count < SWARM_DOOMED_MAX) {
+    while (t->swarm.doomed_count < SWARM_DOOMED_IN_SEED) {
         if (!losses_store_one(t, "pieces", answer)) {
             return false;
         }

@@ -67,6 +67,7 @@ struct drill *drill_new(struct script *s, const struct drill_options *o) {
                                      .read_lease = o->read_lease,
                                      .intake_bytes = o->intake_bytes,
                                      .list_chunks = o->list_chunks,
+                                     .repair_items = o->repair_items,
                                      .protocol_cap = o->protocol_cap,
                                      .trace = s->options->trace,
                                      .trace_ctx = s->options->trace_ctx};

@@ -25,6 +25,7 @@ struct drill_options {
     bool read_lease;       /* Leaders may serve reads under their lease. */
     uint32_t intake_bytes; /* 0 for the default. */
     uint32_t list_chunks;  /* Chunks per chunk list; 0 for the default. */
+    uint32_t repair_items; /* Chunks that repair tracks; 0 for the default. */
     uint32_t protocol_cap; /* Initial protocol limit of all nodes; 0 for none. */
     bool unique;           /* No file contains the same chunk twice. */
 };

@@ -12,6 +12,7 @@
 #define OUT_AFTER_MS 20000
 #define DECLARED_MS 40000 /* several times as long as a node needs to declare a chunk lost */
 #define RETRIED_MS 120000 /* twice the interval at which a lost chunk is retried */
+#define UNTRACKED_MS 900000
 
 struct lost_case {
     struct drill *drill;
@@ -170,6 +171,40 @@ void scenario_lost_only_copy(struct script *s) {
     script_expect(s, drill_replicas(l.drill, 1, 3) == 0, "the replica count cannot be raised");
     coded_await(&l.intact, (struct coded_count){.copies = 3}, "with three replicas");
     drill_end(l.drill);
+}
+
+static bool has_three_voters(const void *ctx) {
+    const struct lost_case *l = ctx;
+    const struct raft_config config = drill_info(l->drill, 1, CODED_GROUP).committed;
+    uint32_t voters = 0;
+    for (uint32_t i = 0; i < config.count; i++) {
+        voters += (config.replicas[i].flags & RAFT_VOTER) != 0;
+    }
+    return voters == 3 && !raft_config_joint(&config);
+}
+
+/* A table of 4 items remembers 16 lost chunks. The replicas must not keep reminding each other of the others. */
+void scenario_lost_untracked(struct script *s) {
+    const struct drill_options options = {.nodes = 3, .founders = 1, .replicas = 1, .repair_items = 4, .unique = true};
+    struct lost_case l = {.drill = drill_new(s, &options)};
+    struct drill *d = l.drill;
+    struct swarm *w = &d->stage.swarm;
+    while (!s->failed && w->doomed_count < SWARM_DOOMED_MAX) {
+        l.file = losses_store_one(&d->stage, "pieces", d->answer);
+        s->failed = !l.file;
+        destroy(&l, 1);
+    }
+    drill_join(d, 2, 1);
+    drill_join(d, 3, 1);
+    drill_pass(d, 5000);
+    script_expect(s, drill_replicas(d, 1, 3) == 0, "the replica count cannot be raised");
+    script_expect(s, drill_until(d, UNTRACKED_MS, has_three_voters, &l), "the group does not get its replicas");
+    for (l.file = w->doomed; l.file < w->doomed + w->doomed_count; l.file++) {
+        script_expect(s, request(&l, USER_REMOVE) == 0, "a lost file cannot be removed");
+    }
+    drill_pass(d, DECLARED_MS);
+    w->doomed_count = 0;
+    drill_end(d);
 }
 
 /* Node 3 has one of the two intact shards. */

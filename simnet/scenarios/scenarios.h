@@ -371,6 +371,7 @@
     X(lost_then_out, "lost-then-out", "I18, a group with a lost chunk replaces a node that is out")                    \
     X(lost_full_disks, "lost-full-disks", "I18, replicas with full disks report a lost chunk, and let a node drain")   \
     X(lost_returns, "lost-returns", "I18, a lost chunk returns while the disks are full")                              \
+    X(lost_untracked, "lost-untracked", "I18, a group grows with more lost chunks than its replicas can track")        \
     X(lost_decoding, "lost-decoding", "I18, a group with a lost chunk decodes in order to shrink")                     \
     X(lost_late_bytes, "lost-late-bytes", "I18, a chunk whose put is still in progress is not lost")                   \
     X(coded_may_stop, "coded-may-stop", "ok-to-stop and remove with a quorum of voters but too few shards")

@@ -134,6 +134,7 @@ static void tune(const struct swarm *w, uint32_t host, struct node_tuning *t) {
     t->groups.compare_ms = w->compare_ms != 0 ? w->compare_ms : t->groups.compare_ms;
     t->service.intake_bytes = w->intake_bytes != 0 ? w->intake_bytes : t->service.intake_bytes;
     t->files.list_chunks = w->list_chunks != 0 ? w->list_chunks : t->files.list_chunks;
+    t->chunks.repair_items = w->repair_items != 0 ? w->repair_items : t->chunks.repair_items;
     t->members.out_after_ms = w->out_after_ms != 0 ? w->out_after_ms : t->members.out_after_ms;
 }
 
@@ -381,6 +382,7 @@ void swarm_init(struct swarm *w, const struct swarm_options *options) {
                         .join_after_ms = options->join_after_ms,
                         .intake_bytes = options->intake_bytes,
                         .list_chunks = options->list_chunks,
+                        .repair_items = options->repair_items,
                         .zones = options->zones,
                         .machines = options->odd ? machines_draw(options->seed, options->nodes) : options->machines,
                         .odd = options->odd};

@@ -15,7 +15,8 @@
 
 #define SWARM_MESSAGE_SIZE 256
 #define SWARM_POLICIES_MAX 8
-#define SWARM_DOOMED_MAX 4
+#define SWARM_DOOMED_MAX 24
+#define SWARM_DOOMED_IN_SEED 4
 #define SWARM_DOOMED_NAME_SIZE 32
 
 struct forger;
@@ -84,7 +85,7 @@ struct swarm {
     uint32_t machines; /* See machines.h. */
     uint8_t id[32];    /* The swarm's id, once it is founded. */
     uint64_t seed, capacity, settle_ms, scrub_ms, compare_ms, out_after_ms, join_after_ms;
-    uint32_t intake_bytes, list_chunks, code_min_bytes;
+    uint32_t intake_bytes, list_chunks, repair_items, code_min_bytes;
     struct swarm_policy policies[SWARM_POLICIES_MAX];
     uint32_t policy_count;
     bool odd, read_lease, no_detours;
@@ -117,6 +118,7 @@ struct swarm_options {
     uint64_t out_after_ms;  /* An unreachable member is marked out after this time. */
     uint32_t intake_bytes;  /* Buffer space for uploads, beyond which they take turns. */
     uint32_t list_chunks;   /* Entries in one chunk list. */
+    uint32_t repair_items;  /* Chunks that repair tracks. */
     unsigned zones;         /* Hosts are assigned to this many zones in turn; 0 for none. */
     uint32_t machines;      /* Hosts are assigned to this many machines in turn; 0 for none. */
     uint32_t hidden;        /* This host accepts no inbound connections; 0 for none. */
