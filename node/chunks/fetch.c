@@ -74,7 +74,7 @@ struct fetch {
     uint32_t candidates[FETCH_NODES_MAX]; /* nodes that have had no request */
     uint32_t candidate_count;
     bool unasked;       /* an unreachable replica may have a copy */
-    bool given_up;      /* so may an unreachable node that is out or draining */
+    bool given_up;      /* so may an unreachable node that is out */
     bool reported_lost; /* a replica has declared the chunk lost */
     struct shard_set shards;
     uint32_t decoded;   /* the number of shards at the last decode, which did not match */
@@ -409,7 +409,7 @@ static void add_candidate(struct fetch *x, uint32_t node) {
     if (node && peers_reaches(peers, node)) {
         CHECK(x->candidate_count < FETCH_NODES_MAX);
         x->candidates[x->candidate_count++] = node;
-    } else if (state == MEMBER_OUT || state == MEMBER_DRAINING) {
+    } else if (state == MEMBER_OUT) {
         x->given_up = true;
     } else {
         x->unasked = true;
