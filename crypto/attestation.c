@@ -61,7 +61,7 @@ void attestation_sign(struct attestation *a, const struct attestation_context *c
 bool attestation_is_signed(const struct attestation *a, const struct attestation_context *context,
                            const uint8_t signer[IDENTITY_PUBLIC_SIZE]) {
     const struct attestation_statement s = statement_of(a, context);
-    return identity_signed(signer, &s, sizeof(s), a->signature);
+    return identity_verify(signer, &s, sizeof(s), a->signature);
 }
 
 void attestation_encode(const struct attestation *a, char out[ATTESTATION_TEXT_SIZE]) {

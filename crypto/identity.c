@@ -65,7 +65,7 @@ void identity_sign(const struct identity *id, const void *bytes, size_t size,
     sodium_memzero(secret_key, sizeof(secret_key));
 }
 
-bool identity_signed(const uint8_t ed25519_public[32], const void *bytes, size_t size,
+bool identity_verify(const uint8_t ed25519_public[32], const void *bytes, size_t size,
                      const uint8_t signature[IDENTITY_SIGNATURE_SIZE]) {
     return crypto_sign_verify_detached(signature, bytes, size, ed25519_public) == 0;
 }

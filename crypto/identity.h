@@ -34,7 +34,7 @@ int identity_dh_public(const uint8_t ed25519_public[32], uint8_t ret_x25519[32])
 /* Ed25519 (RFC 8032). Begin the signed bytes with a label, so that a signature for one purpose cannot serve another. */
 void identity_sign(const struct identity *id, const void *bytes, size_t size,
                    uint8_t ret_signature[IDENTITY_SIGNATURE_SIZE]);
-bool identity_signed(const uint8_t ed25519_public[32], const void *bytes, size_t size,
+bool identity_verify(const uint8_t ed25519_public[32], const void *bytes, size_t size,
                      const uint8_t signature[IDENTITY_SIGNATURE_SIZE]);
 /*
  * Writes the key file, which is one line: "shoal-identity-2 <hex seed> <hex id>". The id is derived from the seed, and

@@ -26,7 +26,8 @@ void knock_make(const uint8_t key[KNOCK_KEY_SIZE], const void *message, size_t s
     memcpy(ret_knock, tag.bytes, KNOCK_SIZE);
 }
 
-bool knock_fits(const uint8_t key[KNOCK_KEY_SIZE], const void *message, size_t size, const uint8_t knock[KNOCK_SIZE]) {
+bool knock_verify(const uint8_t key[KNOCK_KEY_SIZE], const void *message, size_t size,
+                  const uint8_t knock[KNOCK_SIZE]) {
     uint8_t wanted[KNOCK_SIZE];
     knock_make(key, message, size, wanted);
     return sodium_memcmp(wanted, knock, KNOCK_SIZE) == 0;

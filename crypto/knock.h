@@ -18,6 +18,6 @@
 void knock_key(const void *prologue, size_t prologue_size, const uint8_t responder[32],
                uint8_t ret_key[KNOCK_KEY_SIZE]);
 void knock_make(const uint8_t key[KNOCK_KEY_SIZE], const void *message, size_t size, uint8_t ret_knock[KNOCK_SIZE]);
-bool knock_fits(const uint8_t key[KNOCK_KEY_SIZE], const void *message, size_t size, const uint8_t knock[KNOCK_SIZE]);
+bool knock_verify(const uint8_t key[KNOCK_KEY_SIZE], const void *message, size_t size, const uint8_t knock[KNOCK_SIZE]);
 
 #endif

@@ -109,7 +109,7 @@ static void enter(struct session *s, enum session_state next) {
 }
 
 /* Any error kills the session. With nested calls, the innermost one has done that already. */
-static int die_of(struct session *s, int rc) {
+static int fail_on(struct session *s, int rc) {
     if (rc != 0 && s->state != SESSION_DEAD) {
         enter(s, SESSION_DEAD);
     }
@@ -182,7 +182,7 @@ enum session_state session_state(const struct session *s) {
 }
 
 /* Allocates output for a record of this size, and writes its length prefix. */
-static int record_room(struct session *s, size_t size, session_room *room, void *ctx, uint8_t **ret_record) {
+static int reserve_record(struct session *s, size_t size, session_reserve *room, void *ctx, uint8_t **ret_record) {
     uint8_t *at = NULL;
     CHECK(size > 0 && size <= SESSION_RECORD_MAX);
     CHECK(!s->sending);
@@ -199,9 +199,9 @@ static int record_room(struct session *s, size_t size, session_room *room, void 
     return 0;
 }
 
-static int emit(struct session *s, const uint8_t *record, size_t size, session_room *room, void *ctx) {
+static int emit(struct session *s, const uint8_t *record, size_t size, session_reserve *room, void *ctx) {
     uint8_t *at;
-    int rc = record_room(s, size, room, ctx, &at);
+    int rc = reserve_record(s, size, room, ctx, &at);
     if (rc == 0) {
         memcpy(at, record, size);
     }
@@ -212,7 +212,7 @@ static int emit(struct session *s, const uint8_t *record, size_t size, session_r
  * Writes message 1. It is the same for all candidates, because they share the ephemeral key and nothing is encrypted
  * yet. Only the chosen candidate continues, so that key is used with one cipher only.
  */
-static int write_offer(struct session *s, session_room *room, void *ctx) {
+static int write_offer(struct session *s, session_reserve *room, void *ctx) {
     uint8_t offer = 0;
     uint8_t message[HANDSHAKE_RECORD_MAX];
     size_t size = 0;
@@ -228,7 +228,7 @@ static int write_offer(struct session *s, session_room *room, void *ctx) {
 }
 
 /* Writes message 2, preceded by the chosen cipher, or message 3. Both carry this side's hello. */
-static int write_handshake(struct session *s, session_room *room, void *ctx) {
+static int write_handshake(struct session *s, session_reserve *room, void *ctx) {
     uint8_t message[HANDSHAKE_RECORD_MAX];
     size_t prefix = s->initiator ? 0 : CHOICE_SIZE, size;
     message[0] = (uint8_t)s->cipher;
@@ -236,10 +236,10 @@ static int write_handshake(struct session *s, session_room *room, void *ctx) {
     return rc != 0 ? rc : emit(s, message, prefix + size, room, ctx);
 }
 
-int session_start(struct session *s, session_room *room, void *ctx) {
+int session_start(struct session *s, session_reserve *room, void *ctx) {
     CHECK(!s->started && s->state == SESSION_HANDSHAKE);
     s->started = true;
-    return s->initiator ? die_of(s, write_offer(s, room, ctx)) : 0;
+    return s->initiator ? fail_on(s, write_offer(s, room, ctx)) : 0;
 }
 
 /* Continues with this cipher's candidate alone. Returns ERR_PROTOCOL if there is none. */
@@ -446,7 +446,7 @@ int session_receive(struct session *s, const uint8_t *bytes, size_t size, const 
         return ERR_CLOSED;
     }
     s->receiving = true;
-    int rc = die_of(s, receive_records(s, (struct input){bytes, size}, cb));
+    int rc = fail_on(s, receive_records(s, (struct input){bytes, size}, cb));
     if (s->in_used == 0) {
         free_in(s); /* a node has several sessions per peer, and most are idle */
     }
@@ -454,7 +454,7 @@ int session_receive(struct session *s, const uint8_t *bytes, size_t size, const 
     return rc;
 }
 
-int session_send(struct session *s, const uint8_t *plain, size_t size, session_room *room, void *ctx) {
+int session_send(struct session *s, const uint8_t *plain, size_t size, session_reserve *room, void *ctx) {
     CHECK(plain || size == 0);
     CHECK(!s->sending);
     if (s->state != SESSION_OPEN) {
@@ -463,9 +463,9 @@ int session_send(struct session *s, const uint8_t *plain, size_t size, session_r
     while (size > 0) {
         size_t piece = size < SESSION_PLAIN_MAX ? size : SESSION_PLAIN_MAX;
         uint8_t *record;
-        int rc = record_room(s, piece + NOISE_TAG_SIZE, room, ctx, &record);
+        int rc = reserve_record(s, piece + NOISE_TAG_SIZE, room, ctx, &record);
         if (rc != 0) {
-            return die_of(s, rc);
+            return fail_on(s, rc);
         }
         noise_seal(&s->send_key, plain, piece, record);
         rekey_when_due(&s->send_key);

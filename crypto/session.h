@@ -54,7 +54,7 @@ struct session_params {
  * `room` provides `size` bytes of output buffer for one record, so that records are encrypted directly into the send
  * buffer. The session fills all of it before it requests more, and before the current call returns.
  */
-typedef int session_room(void *ctx, size_t size, uint8_t **ret_room);
+typedef int session_reserve(void *ctx, size_t size, uint8_t **ret_room);
 /* Delivers decrypted bytes, which are valid only during the call. */
 typedef int session_plain(void *ctx, const uint8_t *bytes, size_t size);
 
@@ -63,7 +63,7 @@ int session_new(const struct session_params *params, struct session **ret_sessio
 void session_free(struct session *s); /* wipes the secrets; accepts NULL */
 enum session_state session_state(const struct session *s);
 /* Call once after session_new, on both sides. The initiator writes message 1. Returns any error from `room`. */
-int session_start(struct session *s, session_room *room, void *ctx);
+int session_start(struct session *s, session_reserve *room, void *ctx);
 /*
  * session_receive consumes bytes from the network. Handshake responses go to `room`, and decrypted bytes go to `plain`
  * in order. It buffers at most one partial record, and rejects a record by its length before any of its contents
@@ -71,7 +71,7 @@ int session_start(struct session *s, session_room *room, void *ctx);
  * opens during the call, the rest of the input is delivered after `opened` (may be NULL) has returned 0.
  */
 struct session_callbacks {
-    session_room *room;
+    session_reserve *room;
     session_plain *plain;
     int (*opened)(void *ctx);
     void *ctx;
@@ -86,7 +86,7 @@ int session_receive(struct session *s, const uint8_t *bytes, size_t size, const 
  * Encrypts any amount of plaintext into records, calling `room` for each. Errors: ERR_PRECONDITION before OPEN,
  * ERR_CLOSED once dead, or an error from `room`, which kills the session.
  */
-int session_send(struct session *s, const uint8_t *plain, size_t size, session_room *room, void *ctx);
+int session_send(struct session *s, const uint8_t *plain, size_t size, session_reserve *room, void *ctx);
 /* Valid once the session has been OPEN: the peer's X25519 static key, its hello, the handshake hash and the cipher. */
 const uint8_t *session_remote_key(const struct session *s);
 const uint8_t *session_remote_hello(const struct session *s, size_t *ret_size);

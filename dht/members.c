@@ -246,7 +246,7 @@ int member_check(const struct member *row) {
 }
 
 /* Bytes after a text's terminator are ignored. */
-bool member_says_same(const struct member *a, const struct member *b) {
+bool member_fields_equal(const struct member *a, const struct member *b) {
     return a->state == b->state && a->capacity == b->capacity && a->allowed == b->allowed &&
            a->away_for_ms == b->away_for_ms && a->away_until_ms == b->away_until_ms && strcmp(a->addr, b->addr) == 0 &&
            strcmp(a->zone, b->zone) == 0 && strcmp(a->name, b->name) == 0 && strcmp(a->host, b->host) == 0 &&
@@ -255,7 +255,7 @@ bool member_says_same(const struct member *a, const struct member *b) {
 
 static bool row_equal(const struct member *a, const struct member *b) {
     return a->node == b->node && order_id(a, b) == 0 && order_dh(a, b) == 0 && a->changed == b->changed &&
-           member_says_same(a, b);
+           member_fields_equal(a, b);
 }
 
 /* Copies field by field, so that equal rows have equal bytes regardless of padding and bytes after a terminator. */

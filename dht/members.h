@@ -110,7 +110,7 @@ const char *member_state_name(enum member_state s);
  */
 bool member_name_valid(const char name[MEMBER_NAME_SIZE]);
 /* Compares two rows, ignoring the node number, the keys and the epoch of the change. */
-bool member_says_same(const struct member *a, const struct member *b);
+bool member_fields_equal(const struct member *a, const struct member *b);
 /*
  * Validates a row from a peer or the disk: terminated printable texts (no space in the address), a known state, node !=
  * 0, and keys that are not all zero. Returns 0 or ERR_INVALID.

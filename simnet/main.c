@@ -255,7 +255,7 @@ static bool take_options(int argc, char **argv, struct job_options *o) {
 
 static void list_scenarios(void) {
     for (size_t i = 0; i < scenario_count(); i++) {
-        printf("%-24s %s\n", scenario_at(i)->name, scenario_at(i)->attacks);
+        printf("%-24s %s\n", scenario_at(i)->name, scenario_at(i)->summary_line);
     }
 }
 

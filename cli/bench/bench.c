@@ -15,8 +15,8 @@
 #define TICK_NS 5000000
 #define TICK_MS 5
 #define SHOW_NS 200000000
-#define FILL_PATIENCE_NS 60000000000ull   /* without a single key filled */
-#define EXPIRY_PATIENCE_NS 60000000000ull /* until all leases are gone */
+#define FILL_TIMEOUT_NS 60000000000ull   /* without a single key filled */
+#define EXPIRY_TIMEOUT_NS 60000000000ull /* until all leases are gone */
 
 const char *bench_mode_name(enum bench_mode mode) {
     static const char *const names[BENCH_MODES] = {"write", "read",  "mixed", "counter",  "txn",
@@ -101,7 +101,7 @@ static int fill(struct bench *b) {
     b->progress_ns = b->now_ns;
     while ((b->filled < b->to_fill || b->now_ns < b->expiry_ns) && b->fatal == 0 && !b->result->interrupted) {
         turn(b);
-        if (b->filled < b->to_fill && b->now_ns - b->progress_ns >= FILL_PATIENCE_NS) {
+        if (b->filled < b->to_fill && b->now_ns - b->progress_ns >= FILL_TIMEOUT_NS) {
             return b->result->status != 0 ? b->result->status : ERR_TIMEOUT;
         }
     }
@@ -111,7 +111,7 @@ static int fill(struct bench *b) {
 static void measure(struct bench *b) {
     b->phase = BENCH_MEASURING;
     b->began_ns = bench_clock_ns();
-    b->deadline_ns = b->began_ns + (b->expiry_ns ? EXPIRY_PATIENCE_NS : b->params->duration_ns);
+    b->deadline_ns = b->began_ns + (b->expiry_ns ? EXPIRY_TIMEOUT_NS : b->params->duration_ns);
     for (uint32_t i = 0; i < b->params->clients; i++) { /* spread the starts of paced clients over one interval */
         b->clients[i].due_ns = b->params->every_ns ? b->began_ns + b->params->every_ns / b->params->clients * i : 0;
     }

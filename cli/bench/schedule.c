@@ -6,7 +6,7 @@
 #include "crypto/check.h"
 
 #define NS_PER_SECOND 1000000000ull
-#define EXPIRY_LOOK_NS 100000000 /* between checks for remaining leases */
+#define EXPIRY_POLL_NS 100000000 /* between checks for remaining leases */
 
 uint64_t bench_clock_ns(void) {
     struct timespec t;
@@ -64,7 +64,7 @@ void bench_ended(struct bench *b, struct bench_client *c, const char *result) {
         return;
     }
     bool looks = b->params->mode == BENCH_EXPIRY && c == b->clients;
-    c->due_ns = c->call_ns + (looks ? EXPIRY_LOOK_NS : b->params->every_ns);
+    c->due_ns = c->call_ns + (looks ? EXPIRY_POLL_NS : b->params->every_ns);
     if (b->params->mode == BENCH_LEASE && b->params->every_ns) { /* renew at a fixed rate, as lock holders do */
         c->due_ns = (c->call_ns / b->params->every_ns + 1) * b->params->every_ns;
     }

@@ -14,7 +14,7 @@
 
 enum { OPTION_CANCEL = 256, OPTION_NO_WAIT, OPTION_DRY_RUN };
 
-#define DRAIN_LOOK_MS 250 /* shorter than the time for which a node still responds after it has left */
+#define DRAIN_STATUS_EVERY_MS 250 /* shorter than the time for which a node still responds after it has left */
 
 struct drain {
     const struct cli_args *args;
@@ -40,29 +40,29 @@ static void drain_clear(struct drain *d) {
 
 /* Estimates the remaining bytes and time on the assumption that all groups are of equal size. */
 static void drain_show(struct drain *d, uint32_t left) {
-    char bytes[FORMAT_SIZE_MAX], span[CLOCKS_SPAN_MAX];
-    uint64_t left_ms = eta_look(&d->eta, eta_now_ms(), left);
+    char bytes[FORMAT_SIZE_MAX], span[TIME_SPAN_SIZE];
+    uint64_t left_ms = eta_update(&d->eta, eta_now_ms(), left);
     if (isatty(STDERR_FILENO) != 1) {
         return;
     }
     format_size(d->eta.most > 0 ? d->used / d->eta.most * left : 0, bytes);
     fprintf(stderr, "\r\033[Knode %u is draining: %u of %u groups remain, about %s", d->node, left, d->eta.most, bytes);
     if (left_ms > 0) {
-        clocks_span((int64_t)left_ms, span);
+        time_span_format((int64_t)left_ms, span);
         fprintf(stderr, "; %s to go", span);
     }
     fflush(stderr);
     d->shown = true;
 }
 
-static int drain_look(struct drain *d) {
+static int drain_poll(struct drain *d) {
     int exit_code = member_read(d->args, d->shoal, &(const struct cli_member){.number = d->node}, &d->reading);
     d->node = exit_code == CLI_DONE ? d->reading.node->number : d->node;
     return exit_code;
 }
 
 /* Sets *ret_over, and then *ret_exit, once the member has left or has stopped draining. */
-static void drain_judge(struct drain *d, const struct shoal_node *row, bool *ret_over, int *ret_exit) {
+static void drain_check_finished(struct drain *d, const struct shoal_node *row, bool *ret_over, int *ret_exit) {
     d->used = row->used > d->used ? row->used : d->used;
     *ret_over = row->state == SHOAL_NODE_GONE || (d->seen && row->state != SHOAL_NODE_DRAINING);
     d->seen = d->seen || row->state == SHOAL_NODE_DRAINING;
@@ -90,21 +90,21 @@ static int drain_wait(struct drain *d) {
     struct pollfd signals = {.fd = d->interrupt.fd, .events = POLLIN};
     for (;;) {
         bool over = false;
-        int exit_code = drain_look(d);
+        int exit_code = drain_poll(d);
         if (exit_code != CLI_DONE) {
             return interrupt_came(d->interrupt.fd) ? drain_interrupted(d) : exit_code;
         }
-        drain_judge(d, d->reading.node, &over, &exit_code);
+        drain_check_finished(d, d->reading.node, &over, &exit_code);
         if (over) {
             return exit_code;
         }
-        if (poll(&signals, 1, DRAIN_LOOK_MS) > 0) {
+        if (poll(&signals, 1, DRAIN_STATUS_EVERY_MS) > 0) {
             return drain_interrupted(d);
         }
     }
 }
 
-static int drain_tell(const struct shoal_node *node) {
+static int drain_print_state(const struct shoal_node *node) {
     if (node->state == SHOAL_NODE_DRAINING) {
         printf("node %u is draining: %u groups remain\n", node->number, node->replicas);
     } else {
@@ -120,12 +120,12 @@ static int drain_do(struct drain *d) {
         return exit_code ? exit_code : drain_wait(d);
     }
     d->reading.with_health = d->action == SHOAL_NODE_CHECK_DRAIN;
-    exit_code = drain_look(d);
+    exit_code = drain_poll(d);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
     if (d->action != SHOAL_NODE_CHECK_DRAIN) {
-        return drain_tell(d->reading.node);
+        return drain_print_state(d->reading.node);
     }
     drain_print_forecast(stdout, d->reading.swarm, d->reading.node);
     putchar('\n');

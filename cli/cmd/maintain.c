@@ -11,7 +11,7 @@
 enum { OPTION_FOR = 256, OPTION_END };
 
 #define MAINTAIN_LEAST_MS 1000
-#define MAINTAIN_LOOK_MS 100
+#define MAINTAIN_POLL_MS 100
 #define MAINTAIN_WAIT_MS 15000 /* for the transfer of its leaderships */
 
 /* Waits while a reachable node transfers its leaderships. *ret_led is the number of groups that it still leads. */
@@ -24,7 +24,7 @@ static int wait_for_leaders(const struct cli_args *args, struct shoal *s, uint32
         if (!r.node->reachable || (r.node->maintenance_ms > 0 && r.node->leaders == 0)) {
             break;
         }
-        (void)poll(NULL, 0, MAINTAIN_LOOK_MS);
+        (void)poll(NULL, 0, MAINTAIN_POLL_MS);
     }
     *ret_led = exit_code == CLI_DONE && r.node->reachable ? r.node->leaders : 0;
     return exit_code;
@@ -43,7 +43,7 @@ static void warn_of_few_shards(const struct cli_args *args, struct shoal *s, con
 
 static int maintain_do(const struct cli_args *args, struct shoal *s, const struct cli_member *member,
                        uint64_t lasts_ms) {
-    char span[CLOCKS_SPAN_MAX];
+    char span[TIME_SPAN_SIZE];
     uint32_t node = 0, led = 0;
     int exit_code =
         member_change(args, s, member, SHOAL_NODE_SET,
@@ -57,7 +57,7 @@ static int maintain_do(const struct cli_args *args, struct shoal *s, const struc
     if (lasts_ms > 0) {
         warn_of_few_shards(args, s, member);
     }
-    clocks_span((int64_t)lasts_ms, span);
+    time_span_format((int64_t)lasts_ms, span);
     if (lasts_ms == 0) {
         printf("node %u is not in maintenance\n", node);
     } else if (led == 0) {

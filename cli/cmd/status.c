@@ -130,7 +130,7 @@ static int status_watch(struct status_run *s) {
         struct status_page a;
         rc = status_read(s, &a);
         if (!rc) {
-            a.repair_ms = eta_look(&s->eta, eta_now_ms(), a.swarm->arcs_under_replicated);
+            a.repair_ms = eta_update(&s->eta, eta_now_ms(), a.swarm->arcs_under_replicated);
             exit_code = in_place ? status_replace(s, &a) : status_append(s, &a);
         }
     } while (!rc && exit_code == CLI_DONE && poll(&signals, 1, STATUS_WATCH_MS) <= 0);

@@ -59,7 +59,7 @@ static bool datadir_has(const struct datadir *d, const char *name) {
     return faccessat(d->fd, name, F_OK, AT_SYMLINK_NOFOLLOW) == 0;
 }
 
-void datadir_look(const struct datadir *d, struct parts *out) {
+void datadir_find_parts(const struct datadir *d, struct parts *out) {
     *out = (struct parts){.key = PARTS_KEY_NONE};
     for (int key = PARTS_KEY_NONE + 1; key < PARTS_KEYS; key++) {
         if (datadir_has(d, parts_key_name((enum parts_key)key))) {
@@ -79,7 +79,7 @@ void datadir_look(const struct datadir *d, struct parts *out) {
     }
 }
 
-int datadir_give_up_store(struct datadir *d, enum disk_env env) {
+int datadir_mark_store_lost(struct datadir *d, enum disk_env env) {
     char file[ENTRY_MAX];
     const char *name = parts_env_name(env);
     snprintf(file, sizeof(file), "%s/" STORE_LOST_NAME, name);
@@ -100,7 +100,7 @@ bool datadir_is_node(const char *path) {
 /* The lock file is created first, so even an interrupted founding or join has left it behind. */
 static bool is_of_a_node(const struct datadir *d) {
     struct parts seen;
-    datadir_look(d, &seen);
+    datadir_find_parts(d, &seen);
     bool env = seen.env[DISK_LOG] || seen.env[DISK_META] || seen.env[DISK_CHUNKS];
     return env || seen.key != PARTS_KEY_NONE || datadir_has(d, IDENTITY_TEMP) || is_own_lock(d);
 }

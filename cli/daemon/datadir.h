@@ -39,9 +39,9 @@ void datadir_close(struct datadir *d);
  * Reports which parts of a node exist. A store exists if its data file does, because an empty directory may be the
  * mount point of an unmounted disk. One of log/ and meta/ may lack its data file if its other files exist.
  */
-void datadir_look(const struct datadir *d, struct parts *out);
+void datadir_find_parts(const struct datadir *d, struct parts *out);
 /* Marks a missing store as lost, so that the next start creates it and the other nodes fill it. */
-int datadir_give_up_store(struct datadir *d, enum disk_env env);
+int datadir_mark_store_lost(struct datadir *d, enum disk_env env);
 /* Returns whether the directory holds a node's final key file. It need not be open. */
 bool datadir_is_node(const char *path);
 /*

@@ -8,15 +8,15 @@
 #include "cli/daemon/running_nodes.h"
 #include "crypto/check.h"
 
-#define TOLD_MAX 512
+#define RUNNING_TEXT_MAX 512
 #define PARTS_TEXT 64
 
 /* If a node already runs on this machine, the user hardly wants a second swarm, so the advice puts joining first. */
 static void no_node(const char *dir, char *out, size_t size) {
     struct running r;
-    char told[TOLD_MAX];
-    running_look(&r);
-    running_tell(&r, told, sizeof(told));
+    char told[RUNNING_TEXT_MAX];
+    running_find(&r);
+    running_describe(&r, told, sizeof(told));
     if (r.count == 0) {
         snprintf(out, size,
                  "%s holds no node: check that its disk is mounted. To join a swarm, run 'shoal node -d %s --join "
@@ -113,7 +113,7 @@ void advice_refused(const struct parts *seen, enum parts_verdict verdict, const 
 
 void advice_not_running(const char *dir, char *out, size_t size) {
     struct running r;
-    char told[TOLD_MAX];
+    char told[RUNNING_TEXT_MAX];
     if (compatibility_of_directory(dir, out, size) != COMPATIBILITY_CURRENT) {
         return;
     }
@@ -122,8 +122,8 @@ void advice_not_running(const char *dir, char *out, size_t size) {
                  dir);
         return;
     }
-    running_look(&r);
-    running_tell(&r, told, sizeof(told));
+    running_find(&r);
+    running_describe(&r, told, sizeof(told));
     if (r.count > 0) {
         snprintf(out, size, "no node is running in %s, which is not a data directory; %s: select a node with -d", dir,
                  told);

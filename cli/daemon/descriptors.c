@@ -29,10 +29,10 @@
 #define MEMBERS_LEAST 12
 #define CLIENTS_LEAST 8
 #define CLIENTS_SHARE 2 /* local clients get 1/N of the connections beyond CONNS_LEAST */
-#define STRANGERS_LEAST 4
+#define UNAUTHENTICATED_LEAST 4
 #define REMOTE_SHARE 4
-#define STRANGERS_SHARE 16
-#define CONNS_LEAST (MEMBERS_LEAST + CLIENTS_LEAST + 2 * STRANGERS_LEAST)
+#define UNAUTHENTICATED_SHARE 16
+#define CONNS_LEAST (MEMBERS_LEAST + CLIENTS_LEAST + 2 * UNAUTHENTICATED_LEAST)
 
 static uint32_t between(uint32_t value, uint32_t least, uint32_t most) {
     CHECK(least <= most);
@@ -52,7 +52,7 @@ int descriptors_share(uint64_t limit, uint32_t inherited, struct descriptors *ou
     out->conns = left < NET_CONNS_MAX ? (uint32_t)left : NET_CONNS_MAX;
     out->clients = between(CLIENTS_LEAST + (out->conns - CONNS_LEAST) / CLIENTS_SHARE, CLIENTS_LEAST, LOCAL_CONNS_MAX);
     out->remote = between((out->conns - CONNS_LEAST) / REMOTE_SHARE, 1, REMOTE_CONNS_MAX);
-    out->strangers = between(out->conns / STRANGERS_SHARE, STRANGERS_LEAST, PEERS_STRANGERS_MAX);
+    out->strangers = between(out->conns / UNAUTHENTICATED_SHARE, UNAUTHENTICATED_LEAST, PEERS_UNAUTHENTICATED_MAX);
     CHECK(out->clients + 2 * out->strangers + MEMBERS_LEAST <= out->conns);
     return 0;
 }

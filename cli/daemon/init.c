@@ -19,7 +19,7 @@
 #include "crypto/errors.h"
 #include "dht/placement.h"
 #include "dht/ring.h"
-#include "node/runtime/found.h"
+#include "node/runtime/bootstrap.h"
 #include "node/port/random.h"
 #include "node/uv/uv_disk.h"
 #include "node/uv/uv_world.h"
@@ -105,7 +105,7 @@ static int open_dir(struct init *i) {
     if (rc != 0) {
         return dir_failed(i, rc);
     }
-    datadir_look(&i->dir, &seen);
+    datadir_find_parts(&i->dir, &seen);
     enum parts_verdict verdict = parts_judge(&seen, PARTS_FOUND);
     if (verdict == PARTS_REMAKE) {
         rc = datadir_clear(&i->dir);
@@ -160,14 +160,14 @@ static int write_rows(struct init *i) {
         cli_error("%s: cannot create the stores: %s", i->dir.path, err_text(rc));
         return rc;
     }
-    const struct founding_params params = {.disk = i->disk,
-                                           .random = i->world.random,
-                                           .identity = &i->identity,
-                                           .bits = i->bits,
-                                           .replicas = i->replicas,
-                                           .done = on_founded,
-                                           .ctx = i};
-    rc = founding_new(&params, &i->founding);
+    const struct bootstrap_params params = {.disk = i->disk,
+                                            .random = i->world.random,
+                                            .identity = &i->identity,
+                                            .bits = i->bits,
+                                            .replicas = i->replicas,
+                                            .done = on_founded,
+                                            .ctx = i};
+    rc = bootstrap_new(&params, &i->founding);
     while (rc == 0 && !i->over) {
         uv_world_run(&i->world);
     }
@@ -233,7 +233,7 @@ static int init_run(int argc, char **argv) {
     if (i->has_world) {
         uv_world_release(&i->world);
     }
-    founding_free(i->founding);
+    bootstrap_free(i->founding);
     if (i->has_identity) {
         identity_release(&i->identity);
     }

@@ -31,7 +31,7 @@
 #include "node/runtime/node.h"
 #include "node/port/net.h"
 #include "node/port/random.h"
-#include "node/store/room.h"
+#include "node/store/disk_budget.h"
 #include "node/store/store_report.h"
 #include "node/uv/uv_disk.h"
 #include "node/uv/uv_world.h"
@@ -181,16 +181,16 @@ static void host_on_disk_closed(void *ctx) {
 /* --- opening ---------------------------------------------------------------------------------------------------- */
 
 /* Refuses the directory, or sets h->key to the key to continue with. PARTS_KEY_NONE means that one must be created. */
-static int host_judge_dir(struct host *h, enum parts_aim aim) {
+static int host_check_dir(struct host *h, enum parts_aim aim) {
     struct parts seen;
     char why[CLI_DIR_MAX + NODE_LINE_MAX];
-    datadir_look(&h->dir, &seen);
+    datadir_find_parts(&h->dir, &seen);
     if (h->options.rebuild && parts_rebuildable(&seen)) {
-        if (datadir_give_up_store(&h->dir, seen.env[DISK_LOG] ? DISK_META : DISK_LOG) != 0) {
+        if (datadir_mark_store_lost(&h->dir, seen.env[DISK_LOG] ? DISK_META : DISK_LOG) != 0) {
             cli_error("%s", h->dir.error);
             return ERR_IO;
         }
-        datadir_look(&h->dir, &seen);
+        datadir_find_parts(&h->dir, &seen);
     }
     enum parts_verdict verdict = parts_judge(&seen, aim);
     h->key = seen.key == PARTS_KEY_FOUNDING ? PARTS_KEY_NONE : seen.key;
@@ -231,7 +231,7 @@ static int host_open_dir(struct host *h, const char *path) {
     }
     int rc = datadir_open(&h->dir, path, aim == PARTS_JOIN);
     if (rc == 0) {
-        rc = host_judge_dir(h, aim);
+        rc = host_check_dir(h, aim);
         return rc == 0 && h->options.shared ? host_share_dir(h) : rc;
     }
     if (rc == ERR_NOT_FOUND) {
@@ -315,10 +315,10 @@ static int host_open_world(struct host *h) {
     return rc;
 }
 
-static void host_tell_cut(struct host *h) {
+static void host_log_map_limit(struct host *h) {
     uint64_t names, chunks;
     char of_names[FORMAT_SIZE_MAX], of_chunks[FORMAT_SIZE_MAX];
-    if (!uv_disk_cut(h->disk, &names, &chunks)) {
+    if (!uv_disk_address_space_limited(h->disk, &names, &chunks)) {
         return;
     }
     format_size(names, of_names);
@@ -329,7 +329,7 @@ static void host_tell_cut(struct host *h) {
               of_names, of_chunks);
 }
 
-static void host_tell_damage(struct host *h, const struct store_report *r) {
+static void host_log_corruption(struct host *h, const struct store_report *r) {
     if (r->text[0] != '\0') {
         log_event(&h->log, LOG_DAMAGE, NULL, "%s; %s", r->text, store_report_outcome(r));
     }
@@ -346,7 +346,7 @@ static void host_warn_if_remote(struct host *h, enum disk_env env) {
 }
 
 static int host_open_disk(struct host *h) {
-    h->capacity = room_capacity(h->allowed, uv_disk_total_bytes(h->dir.path));
+    h->capacity = disk_budget_capacity(h->allowed, uv_disk_total_bytes(h->dir.path));
     char reason[STORE_REPORT_TEXT] = "";
     enum disk_env failed = DISK_LOG;
     const struct uv_disk_options options = {.dir = h->dir.path,
@@ -364,10 +364,10 @@ static int host_open_disk(struct host *h) {
                   rc == ERR_NOMEM ? " or address space (see ulimit -v)" : "", reason[0] != '\0' ? ": " : "", reason);
         return rc;
     }
-    host_tell_cut(h);
+    host_log_map_limit(h);
     for (int env = 0; env < DISK_ENVS; env++) {
         host_warn_if_remote(h, env);
-        host_tell_damage(h, disk_report(h->disk, env));
+        host_log_corruption(h, disk_report(h->disk, env));
     }
     return 0;
 }

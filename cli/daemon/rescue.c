@@ -148,7 +148,7 @@ static int open_dir(struct rescue_run *r) {
         return rc;
     }
     if (rc == 0) {
-        datadir_look(&r->dir, &seen);
+        datadir_find_parts(&r->dir, &seen);
     }
     enum parts_verdict verdict = parts_judge(&seen, PARTS_START);
     if (verdict == PARTS_OPEN) {
@@ -222,7 +222,7 @@ static int seek_peers(struct rescue_run *r) {
                       p->node, p->addr, p->node, p->addr);
             return ERR_NOT_FOUND;
         }
-        if (rescue_seek(r->rescue, p->node, p->addr) != 0) {
+        if (rescue_set_address(r->rescue, p->node, p->addr) != 0) {
             cli_error(
                 "--peer %" PRIu32 "=%s: node %" PRIu32
                 " is not another member of this swarm, so nothing was changed; 'shoal rescue -d %s' lists the members",
@@ -355,7 +355,7 @@ static int go_alone(struct rescue_run *r) {
 /* ---- inspection -------------------------------------------------------------------------------------------------- */
 
 static void show_member(const struct rescue_run *r, const struct member *row, bool self) {
-    const struct whereabouts *w = self ? NULL : rescue_place(r->rescue, row->node);
+    const struct whereabouts *w = self ? NULL : rescue_addresses(r->rescue, row->node);
     const char *first = w && w->addrs[0][0] != '\0' ? w->addrs[0] : row->addr, *before = "; also ";
     bool listed = strcmp(first, row->addr) == 0;
     printf("%s%4" PRIu32 "  %-8s  %-4s  %s", self ? "*" : " ", row->node, member_state_name(row->state),

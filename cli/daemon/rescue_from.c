@@ -74,7 +74,7 @@ static int open_target(struct merge_run *r) {
         cli_error("%s", r->dir.error);
         return rc;
     }
-    datadir_look(&r->dir, &seen);
+    datadir_find_parts(&r->dir, &seen);
     enum parts_verdict verdict = parts_judge(&seen, PARTS_FOUND);
     if (verdict != PARTS_MAKE && verdict != PARTS_REMAKE) {
         return refuse_target(r);

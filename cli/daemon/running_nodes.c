@@ -68,11 +68,11 @@ void running_read(const char *list_path, struct running *out) {
     fclose(list);
 }
 
-void running_look(struct running *out) {
+void running_find(struct running *out) {
     running_read(UNIX_LIST, out);
 }
 
-void running_tell(const struct running *r, char *out, size_t size) {
+void running_describe(const struct running *r, char *out, size_t size) {
     CHECK(size > 0);
     out[0] = '\0';
     for (unsigned i = 0; i < r->count && i < RUNNING_MAX; i++) {

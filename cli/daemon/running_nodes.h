@@ -17,10 +17,10 @@ struct running {
 };
 
 /* Finds the nodes whose sockets are visible in /proc/net/unix; see proc(5). */
-void running_look(struct running *out);
+void running_find(struct running *out);
 /* The same from another file of that format, for tests. */
 void running_read(const char *list_path, struct running *out);
 /* Writes "a node is running in A", "nodes are running in A, B, C and 4 more", or "" if there is none. */
-void running_tell(const struct running *r, char *out, size_t size);
+void running_describe(const struct running *r, char *out, size_t size);
 
 #endif

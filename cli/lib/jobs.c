@@ -65,7 +65,7 @@ bool shoal_job_verify_input(const struct shoal_job_key *key, const char *files, 
         return false;
     }
     jobs_input_message(files, sequence, (struct space_bytes){bytes, size}, message);
-    return identity_signed(key->bytes, message, sizeof(message), signature->bytes);
+    return identity_verify(key->bytes, message, sizeof(message), signature->bytes);
 }
 
 /* ---- submitting ------------------------------------------------------------------------------------------------- */

@@ -6,7 +6,7 @@
 #include "node/client/watch.h"
 
 _Static_assert(SHOAL_SPACE_NAME_MAX == SPACE_NAME_MAX && SHOAL_KEY_MAX == SPACE_KEY_MAX &&
-                   SHOAL_VALUE_MAX == SPACE_VALUE_MAX && SHOAL_TXN_READ_MAX == SPACE_ANSWER_MAX &&
+                   SHOAL_VALUE_MAX == SPACE_VALUE_MAX && SHOAL_TXN_READ_MAX == SPACE_READ_BYTES_MAX &&
                    SHOAL_LEASES_MAX == SPACE_LEASES_MAX && SHOAL_TTL_MIN_MS == LEASE_LEAST_MS &&
                    SHOAL_TTL_MAX_MS == LEASE_MOST_MS,
                "the public limits are those of the protocol");
@@ -60,13 +60,13 @@ int shoal_key_next(struct shoal_op *op, const struct shoal_key **ret_key) {
 }
 
 static int take_revision(struct shoal_op *op, void *out) {
-    const struct space_answer *page = client_keys_answer(op->core);
-    *(struct space_answer *)out = *page;
+    const struct space_response *page = client_keys_response(op->core);
+    *(struct space_response *)out = *page;
     return page->revision != 0 ? 0 : op->core->status;
 }
 
 int shoal_kv_revision(struct shoal_op *op, uint64_t *ret_revision, uint64_t *ret_age_ms) {
-    struct space_answer page;
+    struct space_response page;
     int rc = lib_wait(op, &lib_keys_family, take_revision, &page);
     if (rc == 0) {
         *ret_revision = page.revision;
@@ -124,7 +124,7 @@ struct shoal_op *shoal_kv_remove(struct shoal *s, const char *space, const char 
 
 struct lib_watch {
     struct shoal_op op;
-    struct space_answer batch;
+    struct space_response batch;
     struct rows_reader rows;
     bool in_batch;
     struct shoal_key key;
@@ -168,7 +168,7 @@ static int next_of_batch(struct lib_watch *w) {
 
 static int take_event(struct shoal_op *op, void *ret_event) {
     struct lib_watch *w = (struct lib_watch *)op;
-    const struct space_answer *b = &w->batch;
+    const struct space_response *b = &w->batch;
     int rc = w->in_batch ? 0 : client_watch_next(op->core, &w->batch, &w->rows);
     if (rc != 0) {
         return rc;

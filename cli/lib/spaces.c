@@ -6,7 +6,7 @@
 
 static const struct lib_family counter_family = {.size = sizeof(struct shoal_op)};
 
-static struct shoal_op *use_counter(struct shoal *s, const char *name, enum space_done kind, int64_t number,
+static struct shoal_op *use_counter(struct shoal *s, const char *name, enum space_action kind, int64_t number,
                                     const struct shoal_counter_options *options) {
     struct shoal_counter_options o;
     struct shoal_op *op = lib_begin(s, &counter_family);

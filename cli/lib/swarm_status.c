@@ -104,9 +104,9 @@ static void describe_swarm(struct lib_status_op *s, const struct client_status *
     s->swarm.coded_chunks = coded.value;
     s->swarm.coded_bytes = coded.other;
     for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
-        const struct damage_count *count = &m->u.status_reply.damage[kind];
+        const struct corruption_tally *count = &m->u.status_reply.damage[kind];
         s->corruption[kind] =
-            (struct shoal_corruption){damage_name((enum damage_kind)kind), count->found, count->mended};
+            (struct shoal_corruption){corruption_kind_name((enum corruption_kind)kind), count->found, count->mended};
     }
     for (uint32_t i = 0; i < r->member_count; i++) {
         describe_node(&r->members[i], &r->facts, &s->nodes[i]);

@@ -262,7 +262,7 @@ static int take_repeated(struct lib_txn *t, struct space_bytes note) {
 static int next_result(struct lib_txn *t) {
     const struct client_op *core = t->op.core;
     struct space_bytes note;
-    if (t->is_commit ? core->status != 0 : !client_txn_answer(core, NULL)) {
+    if (t->is_commit ? core->status != 0 : !client_txn_response(core, NULL)) {
         return core->status;
     }
     if (t->is_commit && client_commit_was_repeated(core, &note)) {
@@ -271,8 +271,8 @@ static int next_result(struct lib_txn *t) {
     if (t->taken == t->space_count) {
         return CLIENT_DONE;
     }
-    const struct space_answer *a =
-        t->is_commit ? client_commit_answer(core, t->taken, &t->rows) : client_txn_answer(core, &t->rows);
+    const struct space_response *a =
+        t->is_commit ? client_commit_response(core, t->taken, &t->rows) : client_txn_response(core, &t->rows);
     t->result = (struct shoal_txn_result){.space = t->spaces[t->taken++],
                                           .succeeded = t->is_commit || a->held,
                                           .truncated = a->more,

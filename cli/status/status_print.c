@@ -59,8 +59,8 @@ static void print_head(FILE *out, const struct status_page *a) {
                 s->coded_chunks == 1 ? "chunk" : "chunks", size);
     }
     if (a->repair_ms > 0) {
-        char span[CLOCKS_SPAN_MAX];
-        clocks_span((int64_t)a->repair_ms, span);
+        char span[TIME_SPAN_SIZE];
+        time_span_format((int64_t)a->repair_ms, span);
         fprintf(out, "repair    about %s to go\n", span);
     }
     print_corruption(out, s);
@@ -83,8 +83,8 @@ static void print_member(FILE *out, const struct shoal_node *m, bool self) {
                                             : m->disk,
             used, capacity, m->leaders, m->replicas);
     if (m->clock_ignored) {
-        char span[CLOCKS_SPAN_MAX];
-        clocks_span(m->clock_offset_ms, span);
+        char span[TIME_SPAN_SIZE];
+        time_span_format(m->clock_offset_ms, span);
         fprintf(out, "        its clock is %s %s the majority's and is ignored; set the time\n", span,
                 m->clock_offset_ms > 0 ? "ahead of" : "behind");
     }
@@ -163,14 +163,14 @@ static void print_head_json(FILE *out, const struct status_page *a) {
 }
 
 /* These fields are known only for a reachable member. */
-static void print_heard_json(FILE *out, const struct shoal_node *m) {
+static void print_reachable_json(FILE *out, const struct shoal_node *m) {
     fprintf(out, ",\"used\":%llu,\"disk\":\"%s\",\"clock_ms\":%lld,\"damage\":{\"found\":%llu,\"mended\":%llu}",
             (unsigned long long)m->used, m->disk, (long long)m->clock_offset_ms,
             (unsigned long long)m->corruption_found, (unsigned long long)m->corruption_repaired);
     fprintf(out, ",\"silent_ms\":null,\"out_ms\":null");
 }
 
-static void print_silent_json(FILE *out, const struct shoal_node *m) {
+static void print_unreachable_json(FILE *out, const struct shoal_node *m) {
     fprintf(out, ",\"used\":null,\"disk\":null,\"clock_ms\":null,\"damage\":null,\"silent_ms\":%llu",
             (unsigned long long)m->unreachable_ms);
     if (m->out_after_ms == SHOAL_FOREVER) {
@@ -193,9 +193,9 @@ static void print_member_json(FILE *out, const struct shoal_node *m) {
             m->state_name, m->reachable ? "true" : "false", (unsigned long long)m->capacity, m->leaders, m->replicas,
             m->clock_ignored ? "true" : "false");
     if (m->reachable) {
-        print_heard_json(out, m);
+        print_reachable_json(out, m);
     } else {
-        print_silent_json(out, m);
+        print_unreachable_json(out, m);
     }
     if (m->maintenance_ms > 0) {
         fprintf(out, ",\"maintenance_ms\":%llu", (unsigned long long)m->maintenance_ms);

@@ -11,7 +11,7 @@ uint64_t eta_now_ms(void) {
 }
 
 /* The measurement restarts until the count falls, so a delay before the work begins does not lower the rate. */
-uint64_t eta_look(struct eta *e, uint64_t now_ms, uint32_t left) {
+uint64_t eta_update(struct eta *e, uint64_t now_ms, uint32_t left) {
     if (left == 0 || left >= e->most) {
         *e = (struct eta){.most = left, .since_ms = now_ms};
         return 0;

@@ -114,7 +114,7 @@ static void confirm(struct web_monitor *m) {
     const uint64_t now_ms = shoal_now_ms();
     m->reading.confirmed_at_ms = now_ms;
     m->reading.error = NULL;
-    m->reading.repair_eta_ms = eta_look(&m->eta, now_ms, m->reading.swarm->arcs_under_replicated);
+    m->reading.repair_eta_ms = eta_update(&m->eta, now_ms, m->reading.swarm->arcs_under_replicated);
     m->reading.repair_total = m->eta.most;
     if (is_due(m, m->activity_at_ms, MAX(TICK_MS, member_count(m) * ACTIVITY_PER_NODE_MS))) {
         m->activity_at_ms = now_ms;

@@ -45,24 +45,25 @@ const struct log_entry *log_entry_after(const struct log *l, uint64_t serial) {
     return &l->history[((l->written - serial > LOG_HISTORY ? l->written : serial) + 1) % LOG_HISTORY];
 }
 
-static void tell_unsaid(struct log *l, enum log_kind kind) {
+static void log_suppressed(struct log *l, enum log_kind kind) {
     char message[LOG_MESSAGE_SIZE];
-    uint32_t unsaid = l->windows[kind].unsaid;
-    l->windows[kind].unsaid = 0;
-    if (unsaid > 0) {
-        (void)snprintf(message, sizeof(message), "suppressed %" PRIu32 " more lines of this kind", unsaid);
-        write_event(l, &(const struct log_event){kind, kinds[kind].level, message, LOG_FIELDS({"left_out", unsaid})});
+    uint32_t suppressed = l->windows[kind].suppressed;
+    l->windows[kind].suppressed = 0;
+    if (suppressed > 0) {
+        (void)snprintf(message, sizeof(message), "suppressed %" PRIu32 " more lines of this kind", suppressed);
+        write_event(l,
+                    &(const struct log_event){kind, kinds[kind].level, message, LOG_FIELDS({"left_out", suppressed})});
     }
 }
 
-void log_look(struct log *l) {
+void log_flush_suppressed(struct log *l) {
     if (!l) {
         return;
     }
     uint64_t now = l->now_ms(l->ctx);
     for (enum log_kind kind = 0; kind < LOG_KINDS_COUNT; kind++) {
         if (now >= l->windows[kind].until_ms) {
-            tell_unsaid(l, kind);
+            log_suppressed(l, kind);
         }
     }
 }
@@ -76,12 +77,12 @@ void log_event_list(struct log *l, enum log_kind kind, enum log_level level, con
     }
     uint64_t now = l->now_ms(l->ctx);
     if (now >= l->windows[kind].until_ms) {
-        tell_unsaid(l, kind);
+        log_suppressed(l, kind);
         l->windows[kind].until_ms = now + LOG_WINDOW_MS;
         l->windows[kind].said = 0;
     }
     if (l->windows[kind].said == kinds[kind].lines) {
-        l->windows[kind].unsaid++;
+        l->windows[kind].suppressed++;
         return;
     }
     l->windows[kind].said++;

@@ -89,7 +89,7 @@ struct log {
     void *ctx;
     struct {
         uint64_t until_ms;
-        uint32_t said, unsaid;
+        uint32_t said, suppressed;
     } windows[LOG_KINDS_COUNT];
     uint64_t written; /* the serial of the last event */
     struct log_entry history[LOG_HISTORY];
@@ -104,7 +104,7 @@ void log_event_as(struct log *l, enum log_kind kind, enum log_level level, const
 void log_event_list(struct log *l, enum log_kind kind, enum log_level level, const struct log_field *fields,
                     const char *format, va_list args) __attribute__((format(printf, 5, 0)));
 /* Logs the number of suppressed lines for each window that has ended. Call it periodically. */
-void log_look(struct log *l);
+void log_flush_suppressed(struct log *l);
 /* Returns the oldest event of the history with a higher serial, or NULL. */
 const struct log_entry *log_entry_after(const struct log *l, uint64_t serial);
 

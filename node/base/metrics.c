@@ -64,7 +64,7 @@ static const char *store_name(const struct metrics *m, unsigned value) {
 
 static const char *kind_name(const struct metrics *m, unsigned value) {
     (void)m;
-    return damage_name((enum damage_kind)value);
+    return corruption_kind_name((enum corruption_kind)value);
 }
 
 static const struct label {
@@ -91,7 +91,7 @@ static void __attribute__((format(printf, 2, 3))) say(struct buf *out, const cha
 }
 
 /* Appends key="value", escaped and in lower case. Returns false if the label has no such value. */
-static bool say_label(struct buf *out, const struct metrics *m, enum metric_label id, unsigned value) {
+static bool write_label(struct buf *out, const struct metrics *m, enum metric_label id, unsigned value) {
     const struct label *l = &labels[id];
     if (!l->name) {
         return true;
@@ -112,7 +112,7 @@ static bool say_label(struct buf *out, const struct metrics *m, enum metric_labe
     return true;
 }
 
-static void say_seconds(struct buf *out, uint64_t us) {
+static void write_seconds(struct buf *out, uint64_t us) {
     say(out, "%" PRIu64 ".%06" PRIu64, us / US_PER_SECOND, us % US_PER_SECOND);
 }
 
@@ -125,30 +125,30 @@ uint64_t durations_count(const struct durations *d) {
 }
 
 /* Appends a histogram with cumulative buckets, as Prometheus requires. `by` holds the labels, and may be empty. */
-static void say_durations(struct buf *out, const char *name, const char *by, const struct durations *d) {
+static void write_durations(struct buf *out, const char *name, const char *by, const struct durations *d) {
     const char *between = *by ? "," : "", *open = *by ? "{" : "", *close = *by ? "}" : "";
     uint64_t count = 0;
     for (unsigned i = 0; i + 1 < DURATIONS_BUCKETS; i++) {
         count += d->buckets[i];
         say(out, "%s_bucket{%s%sle=\"", name, by, between);
-        say_seconds(out, UINT64_C(1) << (DURATIONS_FIRST_BITS + i));
+        write_seconds(out, UINT64_C(1) << (DURATIONS_FIRST_BITS + i));
         say(out, "\"} %" PRIu64 "\n", count);
     }
     count = durations_count(d);
     say(out, "%s_bucket{%s%sle=\"+Inf\"} %" PRIu64 "\n%s_sum%s%s%s ", name, by, between, count, name, open, by, close);
-    say_seconds(out, d->sum_us);
+    write_seconds(out, d->sum_us);
     say(out, "\n%s_count%s%s%s %" PRIu64 "\n", name, open, by, close, count);
 }
 
-static void say_series(struct buf *out, const struct metric *row, const char *by, const void *value) {
+static void write_series(struct buf *out, const struct metric *row, const char *by, const void *value) {
     if (row->type == METRIC_DURATION) {
-        say_durations(out, row->name, by, value);
+        write_durations(out, row->name, by, value);
     } else {
         say(out, "%s%s%s%s %" PRIu64 "\n", row->name, *by ? "{" : "", by, *by ? "}" : "", *(const uint64_t *)value);
     }
 }
 
-static void say_row(struct buf *out, const struct metrics *m, const struct metric *row) {
+static void write_row(struct buf *out, const struct metrics *m, const struct metric *row) {
     static const char *const types[] = {"counter", "gauge", "histogram"};
     unsigned seconds = labels[row->second].values, count = labels[row->first].values * seconds;
     struct buf by;
@@ -157,11 +157,11 @@ static void say_row(struct buf *out, const struct metrics *m, const struct metri
     for (unsigned i = 0; i < count && !out->error; i++) {
         const void *value = (const char *)m + row->at + row->size / count * i;
         buf_clear(&by);
-        bool known = say_label(&by, m, row->first, i / seconds) && say_label(&by, m, row->second, i % seconds);
+        bool known = write_label(&by, m, row->first, i / seconds) && write_label(&by, m, row->second, i % seconds);
         buf_append(&by, "", 1);
         out->error = by.error;
         if (known && !by.error) {
-            say_series(out, row, (const char *)by.bytes, value);
+            write_series(out, row, (const char *)by.bytes, value);
         }
     }
     buf_release(&by);
@@ -169,7 +169,7 @@ static void say_row(struct buf *out, const struct metrics *m, const struct metri
 
 void metrics_write(const struct metrics *m, struct buf *out) {
     for (size_t i = 0; i < ROWS; i++) {
-        say_row(out, m, &rows[i]);
+        write_row(out, m, &rows[i]);
     }
 }
 

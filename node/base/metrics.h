@@ -13,7 +13,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"
-#include "node/base/damage.h"
+#include "node/base/corruption.h"
 
 /*
  * X(type, name, label, label, help). Each row becomes a field of struct metrics, with one element per combination of

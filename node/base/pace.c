@@ -2,17 +2,17 @@
 
 #include "crypto/check.h"
 
-#define PACE_MOST ((uint64_t)4 << 30) /* maximum bytes per second, more than any disk */
-#define PACE_WINDOW_MS 250            /* minimum length of a measurement window */
-#define PACE_PROPOSALS 16             /* minimum number of proposals in a window */
-#define PACE_WINDOW_MAX_MS 1000       /* a window ends after this time even with fewer proposals */
-#define PACE_USERS_MS 2000            /* the limit is lifted after this time without proposals */
-#define PACE_SAVED_MS 100             /* a bucket holds at most the tokens of this period */
-#define PACE_WAIT_MAX_MS 1000         /* longest wait, because the rate may change meanwhile */
-#define PACE_DOUBLES_MS 1000          /* while latency is low, the rate grows by its own value in this time */
-#define PACE_SLACK_US 2000            /* a latency increase below this is ignored */
-#define PACE_LEARN 8                  /* the baseline moves by 1/N of its difference from a window's latency */
-#define PACE_LEARN_LOADED 64          /* the same for an increase while repair is running */
+#define PACE_RATE_MAX ((uint64_t)4 << 30) /* maximum bytes per second, more than any disk */
+#define PACE_WINDOW_MS 250                /* minimum length of a measurement window */
+#define PACE_PROPOSALS 16                 /* minimum number of proposals in a window */
+#define PACE_WINDOW_MAX_MS 1000           /* a window ends after this time even with fewer proposals */
+#define PACE_USERS_MS 2000                /* the limit is lifted after this time without proposals */
+#define PACE_SAVED_MS 100                 /* a bucket holds at most the tokens of this period */
+#define PACE_WAIT_MAX_MS 1000             /* longest wait, because the rate may change meanwhile */
+#define PACE_DOUBLES_MS 1000              /* while latency is low, the rate grows by its own value in this time */
+#define PACE_SLACK_US 2000                /* a latency increase below this is ignored */
+#define PACE_LEARN 8                      /* the baseline moves by 1/N of its difference from a window's latency */
+#define PACE_LEARN_LOADED 64              /* the same for an increase while repair is running */
 
 /* ---- rate control ------------------------------------------------------------------------------------------------ */
 
@@ -21,27 +21,27 @@
  * then has another cause.
  */
 static void learn(struct pace *p, uint64_t took_us, bool repairs) {
-    uint64_t part = repairs && took_us > p->quiet_us ? PACE_LEARN_LOADED : PACE_LEARN;
-    if (p->quiet_us == 0) {
-        p->quiet_us = took_us + 1;
-    } else if (took_us < p->quiet_us) {
-        p->quiet_us -= (p->quiet_us - took_us) / part;
-    } else if (!repairs || p->rate == PACE_LEAST) {
-        p->quiet_us += (took_us - p->quiet_us) / part;
+    uint64_t part = repairs && took_us > p->baseline_us ? PACE_LEARN_LOADED : PACE_LEARN;
+    if (p->baseline_us == 0) {
+        p->baseline_us = took_us + 1;
+    } else if (took_us < p->baseline_us) {
+        p->baseline_us -= (p->baseline_us - took_us) / part;
+    } else if (!repairs || p->rate == PACE_RATE_MIN) {
+        p->baseline_us += (took_us - p->baseline_us) / part;
     }
 }
 
 static void judge(struct pace *p, uint64_t took_us, uint64_t lasted_ms) {
     bool repairs = p->spent + p->spent_before > 0;
     uint64_t spent_rate = p->spent * 1000 / lasted_ms;
-    if (!repairs || p->quiet_us == 0) {
-        p->rate = PACE_LEAST; /* new repair work starts slowly */
-    } else if (took_us > 2 * p->quiet_us + PACE_SLACK_US) {
+    if (!repairs || p->baseline_us == 0) {
+        p->rate = PACE_RATE_MIN; /* new repair work starts slowly */
+    } else if (took_us > 2 * p->baseline_us + PACE_SLACK_US) {
         p->rate = (spent_rate < p->rate ? spent_rate : p->rate) / 2;
-    } else if (took_us < p->quiet_us * 3 / 2 + PACE_SLACK_US) {
+    } else if (took_us < p->baseline_us * 3 / 2 + PACE_SLACK_US) {
         p->rate += p->rate * lasted_ms / PACE_DOUBLES_MS;
     }
-    p->rate = p->rate < PACE_LEAST ? PACE_LEAST : p->rate > PACE_MOST ? PACE_MOST : p->rate;
+    p->rate = p->rate < PACE_RATE_MIN ? PACE_RATE_MIN : p->rate > PACE_RATE_MAX ? PACE_RATE_MAX : p->rate;
     learn(p, took_us, repairs);
 }
 
@@ -62,7 +62,7 @@ static void look(struct pace *p, uint64_t now_ms) {
 
 void pace_proposed(struct pace *p, uint64_t now_ms, uint64_t took_us) {
     if (p->rate == 0) {
-        p->rate = PACE_LEAST;
+        p->rate = PACE_RATE_MIN;
         p->window_ms = p->earned_ms = now_ms;
         p->spent_before = p->spent;
         p->spent = p->took_us = p->count = 0;

@@ -16,8 +16,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define PACE_LEAST (1024 * 1024) /* minimum bytes per second, so that repair finishes under any load */
-#define PACE_MOVE (256 * 1024)   /* bytes charged for the log entries and syncs of a group move */
+#define PACE_RATE_MIN (1024 * 1024) /* minimum bytes per second, so that repair finishes under any load */
+#define PACE_MOVE (256 * 1024)      /* bytes charged for the log entries and syncs of a group move */
 
 enum pace_work { PACE_MOVES, PACE_SNAPSHOTS, PACE_CHUNKS, PACE_WORKS };
 
@@ -30,7 +30,7 @@ struct pace {
     uint64_t window_ms;           /* start of the current measurement window */
     uint64_t took_us, count;      /* total latency and number of its proposals */
     uint64_t spent, spent_before; /* repair bytes in this window and the last, whose effect may linger */
-    uint64_t quiet_us;            /* baseline latency without repair; 0: unknown */
+    uint64_t baseline_us;         /* baseline latency without repair; 0: unknown */
 };
 
 /* Records the latency of a completed proposal. */

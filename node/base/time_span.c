@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-void clocks_span(int64_t ms, char out[CLOCKS_SPAN_MAX]) {
+void time_span_format(int64_t ms, char out[TIME_SPAN_SIZE]) {
     static const struct {
         int64_t ms;
         const char *name;
@@ -14,5 +14,5 @@ void clocks_span(int64_t ms, char out[CLOCKS_SPAN_MAX]) {
         i++;
     }
     int64_t rounded = ms / units[i].ms + (ms % units[i].ms >= units[i].ms / 2);
-    (void)snprintf(out, CLOCKS_SPAN_MAX, "%" PRId64 " %s", rounded, units[i].name);
+    (void)snprintf(out, TIME_SPAN_SIZE, "%" PRId64 " %s", rounded, units[i].name);
 }

@@ -4,8 +4,8 @@
 
 #include <stdint.h>
 
-#define CLOCKS_SPAN_MAX 32
+#define TIME_SPAN_SIZE 32
 /* Formats the absolute value, rounded: "41 s", "3 h", "400 days". */
-void clocks_span(int64_t ms, char out[CLOCKS_SPAN_MAX]);
+void time_span_format(int64_t ms, char out[TIME_SPAN_SIZE]);
 
 #endif

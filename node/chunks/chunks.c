@@ -11,7 +11,7 @@ int chunks_new(const struct chunks_params *params, struct chunks **ret_chunks) {
         return ERR_NOMEM;
     }
     c->params = *params;
-    c->looked = repair_looked;
+    c->looked = repair_note_read;
     c->is_lost = chunks_is_lost;
     c->storing = swap_restart;
     TAILQ_INIT(&c->arrivals);

@@ -66,14 +66,14 @@ void chunks_removed(struct chunks *c, uint32_t group);
 bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index);
 /* Whether the local replica, or with GROUPS_ROOT any local replica, misses chunks. Lost chunks and those of
  * unacknowledged writes do not count. */
-bool chunks_lacking(const struct chunks *c, uint32_t group);
+bool chunks_are_missing(const struct chunks *c, uint32_t group);
 /* Serves a peer's request. Returns false if `op` does not concern chunks. */
 bool chunks_request(struct chunks *c, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
 
 /* The group that stores a chunk. */
 uint32_t chunks_group_of(const struct chunks *c, const struct digest *digest);
 /* Whether the chunk is missing here, and pulling it has failed until the backoff reached its maximum. */
-bool chunks_hopeless(const struct chunks *c, const struct digest *digest);
+bool chunks_pull_stalled(const struct chunks *c, const struct digest *digest);
 
 /* Lost chunks: this node needs them, and no replica can supply them (README.md). */
 #define CHUNKS_LOST_NAMES 4

@@ -38,7 +38,7 @@ static void lookup_done(struct disk_op *op, int status) {
     struct copies_lookup *l = CONTAINER(op, struct copies_lookup, op);
     if (!l->chunks->stopped) {
         for (size_t i = 0; i < l->count && status == 0; i++) {
-            status = repair_is_bad(l->chunks, &l->digests[i]) ? ERR_NOT_FOUND : 0;
+            status = repair_is_corrupt(l->chunks, &l->digests[i]) ? ERR_NOT_FOUND : 0;
         }
         peers_reply(l->call, status, NULL, 0);
     }
@@ -59,7 +59,7 @@ static void barrier_done(struct disk_op *op, int status) {
 void serve_chunk_copies(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
     const struct disk *d = c->params.disk;
     int rc = size > 0 && size % DIGEST_SIZE == 0 && size / DIGEST_SIZE <= COMMAND_CHUNKS_MAX ? 0 : ERR_PROTOCOL;
-    if (rc == 0 && (disk_waits_for_space(d, DISK_CHUNKS) || disk_waits_ms(d, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS)) {
+    if (rc == 0 && (disk_waits_for_space(d, DISK_CHUNKS) || disk_stalled_ms(d, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS)) {
         rc = ERR_BUSY;
     }
     struct copies_lookup *l = rc ? NULL : malloc(sizeof(*l) + size);
@@ -97,7 +97,7 @@ static void copies_reported(void *ctx, int status, const uint8_t *body, size_t s
     struct confirmation *n = CONTAINER(copy->copies, struct confirmation, copies);
     (void)body;
     (void)size;
-    CHECK(n->pending > 0 && copy->state == COPY_ASKED);
+    CHECK(n->pending > 0 && copy->state == COPY_REQUESTED);
     copy->state = status == 0 ? COPY_STORED : COPY_REFUSED;
     const bool confirmed = copies_durable(&n->copies);
     if (n->cb && !n->chunks->stopped && (confirmed || !copies_possible(&n->copies))) {
@@ -123,7 +123,7 @@ void chunks_confirm_copies(struct chunks *c, const struct raft_config *config, c
     copies_set_config(&n->copies, config);
     copies_plan(&n->copies, groups_route(c->params.groups, chunks_group_of(c, &refs[0].digest)));
     for (struct copy *copy = n->copies.all; copy < n->copies.all + n->copies.count; copy++) {
-        copy->state = COPY_ASKED;
+        copy->state = COPY_REQUESTED;
         n->pending++;
         peers_request(c->params.peers, copy->node, LANE_BULK, OP_CHUNK_COPIES, &body, CHUNKS_ATTEMPT_MS,
                       copies_reported, copy);

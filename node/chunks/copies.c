@@ -55,7 +55,7 @@ bool copies_possible(struct copies *c) {
 /* A node that stored the chunk for an earlier configuration may have left the group since, and dropped it. */
 void copies_set_config(struct copies *c, const struct raft_config *config) {
     for (uint32_t i = 0; c->config.count > 0 && i < c->count; i++) {
-        c->all[i].state = c->all[i].state == COPY_ASKED ? COPY_ASKED : COPY_IDLE;
+        c->all[i].state = c->all[i].state == COPY_REQUESTED ? COPY_REQUESTED : COPY_IDLE;
     }
     c->config = *config;
 }

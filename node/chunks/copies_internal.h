@@ -8,7 +8,7 @@
 
 #include "node/chunks/internal.h"
 
-enum copy_state { COPY_IDLE, COPY_ASKED, COPY_STORED, COPY_REFUSED };
+enum copy_state { COPY_IDLE, COPY_REQUESTED, COPY_STORED, COPY_REFUSED };
 
 struct copies {
     struct raft_config config; /* in which the reference was committed; count 0: not committed yet */

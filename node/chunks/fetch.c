@@ -24,35 +24,36 @@
 #define FETCH_MAGIC 0x46455443u
 #define FETCH_LOCAL 0 /* in place of a node's number: this node's disk */
 #define FETCH_NODES_MAX (ROUTE_NODES_MAX + PLACEMENT_REPLICAS_MAX + 2 * RAFT_REPLICAS_MAX)
-#define FETCH_ASKS_MAX (2 * (SHARD_K_MAX - 1)) /* at once: the missing shards, and one more for each that is late */
+/* at once: the missing shards, and one more for each that is late */
+#define FETCH_REQUESTS_MAX (2 * (SHARD_K_MAX - 1))
 
-enum look_kind { LOOK_LOCAL, LOOK_WHOLE, LOOK_SHARDS };
+enum attempt_kind { ATTEMPT_LOCAL, ATTEMPT_WHOLE, ATTEMPT_SHARDS };
 
 /* One attempt at the chunk, on the pool. It reads the local disk, takes a peer's copy or joins shards, and hashes the
  * result in a batch with other chunks. If joined shards do not match, it searches the other subsets. */
-struct fetch_look {
+struct fetch_attempt {
     struct disk_op op;
     struct hash_job hash;
-    TAILQ_ENTRY(fetch_look) link;
+    TAILQ_ENTRY(fetch_attempt) link;
     struct chunks *chunks;
     struct fetch *fetch; /* NULL: abandoned */
     struct digest digest;
-    enum look_kind kind;
+    enum attempt_kind kind;
     enum fetch_purpose purpose;
-    uint32_t from;    /* LOOK_WHOLE */
-    bool only_shard;  /* LOOK_LOCAL ignores a full copy */
-    bool found_shard; /* LOOK_LOCAL: `bytes` are a shard */
+    uint32_t from;    /* ATTEMPT_WHOLE */
+    bool only_shard;  /* ATTEMPT_LOCAL ignores a full copy */
+    bool found_shard; /* ATTEMPT_LOCAL: `bytes` are a shard */
     bool compares;    /* compare each shard with the verified chunk */
     struct shard_set shards;
     uint32_t wrong; /* a mask of `shards` */
     uint8_t *bytes;
     size_t size;
-    struct blob *frame; /* LOOK_WHOLE: the peer sent this, and `bytes` are decompressed from it */
+    struct blob *frame; /* ATTEMPT_WHOLE: the peer sent this, and `bytes` are decompressed from it */
 };
 
 /* One request to another node. */
-struct fetch_ask {
-    TAILQ_ENTRY(fetch_ask) link;
+struct fetch_request {
+    TAILQ_ENTRY(fetch_request) link;
     struct chunks *chunks;
     struct fetch *fetch; /* NULL: abandoned */
     uint32_t node;
@@ -64,16 +65,16 @@ struct fetch {
     uint32_t magic;
     struct chunks *chunks;
     TAILQ_ENTRY(fetch) link;
-    struct fetch_look *look; /* pending, or NULL */
-    struct fetch_ask *asks[FETCH_ASKS_MAX];
-    uint32_t ask_count;
+    struct fetch_attempt *look; /* pending, or NULL */
+    struct fetch_request *asks[FETCH_REQUESTS_MAX];
+    uint32_t request_count;
     struct timer timeout; /* of the local disk, or of the next request to become late */
     struct digest digest;
     enum fetch_purpose purpose;
     uint32_t group;
     uint32_t candidates[FETCH_NODES_MAX]; /* nodes that have had no request */
     uint32_t candidate_count;
-    bool unasked;       /* an unreachable replica may have a copy */
+    bool unreachable;   /* an unreachable replica may have a copy */
     bool given_up;      /* so may an unreachable node that is out */
     bool reported_lost; /* a replica has declared the chunk lost */
     struct shard_set shards;
@@ -90,7 +91,7 @@ static bool is_read(enum fetch_purpose purpose) {
     return purpose == FETCH_READ || purpose == FETCH_UNVERIFIED;
 }
 
-static void look_free(struct fetch_look *k) {
+static void attempt_free(struct fetch_attempt *k) {
     TAILQ_REMOVE(&k->chunks->looks, k, link);
     shard_set_release(&k->shards);
     blob_unref(k->frame);
@@ -98,12 +99,12 @@ static void look_free(struct fetch_look *k) {
     free(k);
 }
 
-static void ask_free(struct fetch_ask *k) {
+static void ask_free(struct fetch_request *k) {
     TAILQ_REMOVE(&k->chunks->asks, k, link);
     free(k);
 }
 
-static void abandon_look(struct fetch *x) {
+static void abandon_attempt(struct fetch *x) {
     if (x->look) {
         x->look->fetch = NULL;
         x->look = NULL;
@@ -113,8 +114,8 @@ static void abandon_look(struct fetch *x) {
 static void fetch_free(struct fetch *x) {
     TAILQ_REMOVE(&x->chunks->fetches, x, link);
     timer_stop(x->chunks->params.timers, &x->timeout);
-    abandon_look(x);
-    for (uint32_t i = 0; i < x->ask_count; i++) {
+    abandon_attempt(x);
+    for (uint32_t i = 0; i < x->request_count; i++) {
         x->asks[i]->fetch = NULL;
     }
     shard_set_release(&x->shards);
@@ -163,13 +164,13 @@ static void send_get(struct chunks *c, uint32_t node, const struct digest *diges
 
 /* ---- steps on the pool ------------------------------------------------------------------------------------------- */
 
-static int check_header(const struct fetch_look *k) {
+static int check_header(const struct fetch_attempt *k) {
     uint32_t flags;
     uint64_t plain_size;
     return chunk_header_decode(k->bytes, k->size, &flags, &plain_size);
 }
 
-static int read_local(struct txn *t, struct fetch_look *k) {
+static int read_local(struct txn *t, struct fetch_attempt *k) {
     enum chunk_form form = CHUNK_SHARD;
     int rc = k->only_shard ? chunk_form_of(t, &k->digest, &form) : 0;
     if (rc || form != CHUNK_SHARD) {
@@ -181,33 +182,36 @@ static int read_local(struct txn *t, struct fetch_look *k) {
     return rc;
 }
 
-static int join(struct fetch_look *k) {
+static int join(struct fetch_attempt *k) {
     k->bytes = malloc(CHUNK_STORED_MAX);
     int rc = k->bytes ? shard_set_join(&k->shards, k->bytes, &k->size) : ERR_NOMEM;
     return rc == ERR_INVALID ? ERR_CORRUPT : rc;
 }
 
-static int decompress(struct fetch_look *k) {
+static int decompress(struct fetch_attempt *k) {
     k->bytes = malloc(CHUNK_STORED_MAX);
     return k->bytes ? chunk_decompress(k->frame->bytes, k->frame->size, k->bytes, CHUNK_STORED_MAX, &k->size)
                     : ERR_NOMEM;
 }
 
-static int look_run(struct txn *t, struct disk_op *op) {
-    struct fetch_look *k = (struct fetch_look *)op;
-    int rc = k->kind == LOOK_LOCAL ? read_local(t, k) : k->kind == LOOK_SHARDS ? join(k) : k->frame ? decompress(k) : 0;
+static int attempt_run(struct txn *t, struct disk_op *op) {
+    struct fetch_attempt *k = (struct fetch_attempt *)op;
+    int rc = k->kind == ATTEMPT_LOCAL    ? read_local(t, k)
+             : k->kind == ATTEMPT_SHARDS ? join(k)
+             : k->frame                  ? decompress(k)
+                                         : 0;
     return rc || k->found_shard ? rc : check_header(k);
 }
 
 static int compare_run(struct txn *t, struct disk_op *op) {
-    struct fetch_look *k = (struct fetch_look *)op;
+    struct fetch_attempt *k = (struct fetch_attempt *)op;
     (void)t;
     return shard_set_wrong(&k->shards, &k->digest, k->bytes, k->size, &k->wrong);
 }
 
 /* The digest covers the shards that were used, so their checksums matter only if no subset matches. */
 static int search_run(struct txn *t, struct disk_op *op) {
-    struct fetch_look *k = (struct fetch_look *)op;
+    struct fetch_attempt *k = (struct fetch_attempt *)op;
     int rc = shard_set_rebuild(&k->shards, &k->digest, k->bytes, &k->size);
     if (rc == ERR_CORRUPT) {
         k->wrong = shard_set_corrupt(&k->shards, &k->digest);
@@ -225,13 +229,13 @@ static void doubt_answered(void *ctx, int status, const uint8_t *body, size_t si
 
 /* Returns whether the local shard is wrong. Only a read reports that here: a repair replaces the shard anyway, and a
  * scrub gets it as its status. */
-static bool report_findings(const struct fetch_look *k, int status) {
+static bool report_findings(const struct fetch_attempt *k, int status) {
     struct chunks *c = k->chunks;
     bool local_wrong = false;
-    if (k->kind == LOOK_LOCAL && !k->only_shard) {
+    if (k->kind == ATTEMPT_LOCAL && !k->only_shard) {
         c->looked(c, &k->digest, status, is_read(k->purpose));
     }
-    if (k->kind == LOOK_WHOLE && status == ERR_CORRUPT) {
+    if (k->kind == ATTEMPT_WHOLE && status == ERR_CORRUPT) {
         send_get(c, k->from, &k->digest, true, doubt_answered, NULL);
     }
     for (uint32_t i = 0; i < k->shards.count; i++) {
@@ -247,8 +251,8 @@ static bool report_findings(const struct fetch_look *k, int status) {
     return local_wrong;
 }
 
-static void look_done(struct disk_op *op, int status) {
-    struct fetch_look *k = (struct fetch_look *)op;
+static void attempt_done(struct disk_op *op, int status) {
+    struct fetch_attempt *k = (struct fetch_attempt *)op;
     struct chunks *c = k->chunks;
     bool local_wrong = !c->stopped && report_findings(k, status);
     struct fetch *x = k->fetch;
@@ -258,13 +262,13 @@ static void look_done(struct disk_op *op, int status) {
         timer_stop(c->params.timers, &x->timeout);
     }
     if (!x || c->stopped) {
-        look_free(k);
+        attempt_free(k);
         return;
     }
     if (local_wrong && x->purpose == FETCH_SCRUB) {
         fetch_finish(x, ERR_DAMAGED, NULL, 0);
     } else if (status == 0 && !k->found_shard) {
-        c->params.metrics->chunks_decoded += k->kind == LOOK_SHARDS;
+        c->params.metrics->chunks_decoded += k->kind == ATTEMPT_SHARDS;
         x->frame = k->frame;
         fetch_finish(x, 0, k->bytes, k->size);
         k->bytes = NULL;
@@ -277,40 +281,40 @@ static void look_done(struct disk_op *op, int status) {
         }
         advance(x);
     }
-    look_free(k);
+    attempt_free(k);
 }
 
-static void look_verified(struct fetch_look *k, int status) {
-    bool searches = status == ERR_CORRUPT && k->kind == LOOK_SHARDS;
+static void attempt_verified(struct fetch_attempt *k, int status) {
+    bool searches = status == ERR_CORRUPT && k->kind == ATTEMPT_SHARDS;
     if (!k->chunks->stopped && (searches || (status == 0 && k->compares))) {
-        k->op = (struct disk_op){.run = searches ? search_run : compare_run, .done = look_done};
+        k->op = (struct disk_op){.run = searches ? search_run : compare_run, .done = attempt_done};
         disk_work(k->chunks->params.disk, &k->op);
     } else {
-        look_done(&k->op, status);
+        attempt_done(&k->op, status);
     }
 }
 
-static void look_hashed(struct hash_job *job, int status) {
-    struct fetch_look *k = CONTAINER(job, struct fetch_look, hash);
-    look_verified(k, status || digest_equal(&job->digest, &k->digest) ? status : ERR_CORRUPT);
+static void attempt_hashed(struct hash_job *job, int status) {
+    struct fetch_attempt *k = CONTAINER(job, struct fetch_attempt, hash);
+    attempt_verified(k, status || digest_equal(&job->digest, &k->digest) ? status : ERR_CORRUPT);
 }
 
-static void look_assembled(struct disk_op *op, int status) {
-    struct fetch_look *k = (struct fetch_look *)op;
+static void attempt_assembled(struct disk_op *op, int status) {
+    struct fetch_attempt *k = (struct fetch_attempt *)op;
     if (k->chunks->stopped || k->found_shard) {
-        look_done(op, status);
+        attempt_done(op, status);
     } else if (status || k->purpose == FETCH_UNVERIFIED) {
-        look_verified(k, status);
+        attempt_verified(k, status);
     } else {
-        k->hash = (struct hash_job){.bytes = k->bytes, .size = k->size, .done = look_hashed};
+        k->hash = (struct hash_job){.bytes = k->bytes, .size = k->size, .done = attempt_hashed};
         hashing_submit(k->chunks->hashing, &k->hash);
     }
 }
 
-static struct fetch_look *look_new(struct fetch *x, enum look_kind kind) {
-    struct fetch_look *k = calloc(1, sizeof(*k));
+static struct fetch_attempt *attempt_new(struct fetch *x, enum attempt_kind kind) {
+    struct fetch_attempt *k = calloc(1, sizeof(*k));
     CHECK(k && !x->look);
-    k->op = (struct disk_op){.run = look_run, .done = look_assembled};
+    k->op = (struct disk_op){.run = attempt_run, .done = attempt_assembled};
     k->chunks = x->chunks;
     k->fetch = x;
     k->digest = x->digest;
@@ -324,9 +328,9 @@ static struct fetch_look *look_new(struct fetch *x, enum look_kind kind) {
     return k;
 }
 
-static void look_locally(struct fetch *x) {
+static void read_locally(struct fetch *x) {
     struct chunks *c = x->chunks;
-    struct fetch_look *k = look_new(x, LOOK_LOCAL);
+    struct fetch_attempt *k = attempt_new(x, ATTEMPT_LOCAL);
     k->only_shard = x->purpose == FETCH_REPAIR && x->candidate_count > 0;
     timer_start(c->params.timers, &x->timeout, clock_now_ms(c->params.clock) + CHUNKS_ATTEMPT_MS);
     disk_read(c->params.disk, DISK_CHUNKS, &k->op);
@@ -334,7 +338,7 @@ static void look_locally(struct fetch *x) {
 
 /* Takes over the bytes. */
 static void verify_whole(struct fetch *x, uint32_t from, uint8_t *bytes, size_t size) {
-    struct fetch_look *k = look_new(x, LOOK_WHOLE);
+    struct fetch_attempt *k = attempt_new(x, ATTEMPT_WHOLE);
     k->from = from;
     if (chunk_is_compressed(bytes, size)) {
         k->frame = blob_take(bytes, size);
@@ -346,7 +350,7 @@ static void verify_whole(struct fetch *x, uint32_t from, uint8_t *bytes, size_t 
 }
 
 static void verify_shards(struct fetch *x) {
-    struct fetch_look *k = look_new(x, LOOK_SHARDS);
+    struct fetch_attempt *k = attempt_new(x, ATTEMPT_SHARDS);
     x->decoded = x->shards.count;
     disk_work(x->chunks->params.disk, &k->op);
 }
@@ -377,14 +381,14 @@ static void take_response(struct fetch *x, uint32_t from, int status, const uint
 }
 
 static void responded(void *ctx, int status, const uint8_t *body, size_t size) {
-    struct fetch_ask *k = ctx;
+    struct fetch_request *k = ctx;
     struct fetch *x = k->fetch;
     struct chunks *c = k->chunks;
     uint32_t node = k->node;
     latency_learn(c, node, clock_now_ms(c->params.clock) - k->asked_ms + (status ? CHUNKS_ATTEMPT_MS : 0));
-    for (uint32_t i = 0; x && i < x->ask_count; i++) {
+    for (uint32_t i = 0; x && i < x->request_count; i++) {
         if (x->asks[i] == k) {
-            x->asks[i] = x->asks[--x->ask_count];
+            x->asks[i] = x->asks[--x->request_count];
             break;
         }
     }
@@ -412,7 +416,7 @@ static void add_candidate(struct fetch *x, uint32_t node) {
     } else if (state == MEMBER_OUT) {
         x->given_up = true;
     } else {
-        x->unasked = true;
+        x->unreachable = true;
     }
 }
 
@@ -437,7 +441,7 @@ static void add_candidates(struct fetch *x, const struct groups_info *info) {
     const struct route *route = groups_route(g, x->group);
     const uint32_t *nodes = NULL;
     unsigned count = groups_placed(g, x->group, &nodes);
-    x->unasked = route->count == 0;
+    x->unreachable = route->count == 0;
     add_candidates_of(x, route->nodes, route->count);
     add_candidates_of(x, nodes, count);
     if (x->purpose == FETCH_REPAIR) {
@@ -469,32 +473,32 @@ static uint32_t choose(struct fetch *x) {
                           cost(x, &info.config, x->candidates[a]) <= cost(x, &info.config, x->candidates[b]) ? a : b);
 }
 
-static void ask_next(struct fetch *x) {
+static void request_next(struct fetch *x) {
     struct chunks *c = x->chunks;
-    struct fetch_ask *k = calloc(1, sizeof(*k));
-    CHECK(k && x->ask_count < FETCH_ASKS_MAX);
-    *k = (struct fetch_ask){.chunks = c, .fetch = x, .node = choose(x), .asked_ms = clock_now_ms(c->params.clock)};
+    struct fetch_request *k = calloc(1, sizeof(*k));
+    CHECK(k && x->request_count < FETCH_REQUESTS_MAX);
+    *k = (struct fetch_request){.chunks = c, .fetch = x, .node = choose(x), .asked_ms = clock_now_ms(c->params.clock)};
     k->late_at_ms = k->asked_ms + latency_late_ms(c, k->node);
     TAILQ_INSERT_TAIL(&c->asks, k, link);
-    x->asks[x->ask_count++] = k;
+    x->asks[x->request_count++] = k;
     send_get(c, k->node, &x->digest, false, responded, k);
 }
 
 /* ---- the next step ----------------------------------------------------------------------------------------------- */
 
 /* Hedges one late copy, or as many late shards as the code has parity. */
-static bool may_ask(const struct fetch *x, unsigned wanted) {
+static bool may_request(const struct fetch *x, unsigned wanted) {
     const unsigned late_max = x->shards.count > 0 ? x->shards.at[0].info.k - 1u : 1;
     unsigned timely = 0;
-    for (uint32_t i = 0; i < x->ask_count; i++) {
+    for (uint32_t i = 0; i < x->request_count; i++) {
         timely += !x->asks[i]->late;
     }
-    return x->candidate_count > 0 && timely < wanted && x->ask_count < wanted + late_max;
+    return x->candidate_count > 0 && timely < wanted && x->request_count < wanted + late_max;
 }
 
 static void watch_lateness(struct fetch *x) {
     uint64_t first_ms = UINT64_MAX;
-    for (uint32_t i = 0; i < x->ask_count; i++) {
+    for (uint32_t i = 0; i < x->request_count; i++) {
         if (!x->asks[i]->late && x->asks[i]->late_at_ms < first_ms) {
             first_ms = x->asks[i]->late_at_ms;
         }
@@ -514,16 +518,16 @@ static void advance(struct fetch *x) {
         verify_shards(x);
         return;
     }
-    while (may_ask(x, missing > 0 ? missing : 1)) {
-        ask_next(x);
+    while (may_request(x, missing > 0 ? missing : 1)) {
+        request_next(x);
     }
-    if (x->ask_count > 0) {
+    if (x->request_count > 0) {
         watch_lateness(x);
         return;
     }
     /* A replica that declared the chunk lost has had a response from the nodes that the swarm has given up since. */
     x->reported_lost = x->reported_lost || x->chunks->is_lost(x->chunks, &x->digest);
-    const bool may_be_elsewhere = x->unasked || (x->given_up && !x->reported_lost);
+    const bool may_be_elsewhere = x->unreachable || (x->given_up && !x->reported_lost);
     const bool open = x->worst == 0 || (is_conclusive(x->worst) && may_be_elsewhere);
     fetch_finish(x, open ? ERR_UNAVAILABLE : x->worst, NULL, 0);
 }
@@ -536,14 +540,14 @@ static void timeout_fire(struct timer *t) {
     if (x->candidate_count == 0 || c->stopped) {
         return;
     }
-    uint32_t before = x->ask_count;
-    for (uint32_t i = 0; i < x->ask_count; i++) {
+    uint32_t before = x->request_count;
+    for (uint32_t i = 0; i < x->request_count; i++) {
         x->asks[i]->late = x->asks[i]->late_at_ms <= clock_now_ms(c->params.clock);
     }
-    x->unasked = x->unasked || x->look;
-    abandon_look(x);
+    x->unreachable = x->unreachable || x->look;
+    abandon_attempt(x);
     advance(x); /* It cannot finish the fetch, because a candidate is left. */
-    c->params.metrics->chunk_fetches_late += before > 0 ? x->ask_count - before : 0;
+    c->params.metrics->chunk_fetches_late += before > 0 ? x->request_count - before : 0;
 }
 
 struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fetch_purpose purpose, fetch_cb *cb,
@@ -562,12 +566,12 @@ struct fetch *fetch_begin(struct chunks *c, const struct digest *digest, enum fe
     groups_info(c->params.groups, x->group, &info);
     add_candidates(x, &info);
     x->timeout.fire = timeout_fire;
-    bool hangs = disk_waits_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS;
+    bool hangs = disk_stalled_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS;
     /* Without candidates, the local read makes sure that the callback comes in a later turn. */
     if ((info.here && !hangs) || x->candidate_count == 0) {
-        look_locally(x);
+        read_locally(x);
     } else {
-        x->unasked = x->unasked || info.here;
+        x->unreachable = x->unreachable || info.here;
         advance(x);
     }
     return x;
@@ -580,7 +584,7 @@ struct blob *fetch_frame(const struct fetch *x) {
 
 bool fetch_reported_lost(const struct fetch *x) {
     CHECK(x->magic == FETCH_MAGIC);
-    return x->reported_lost && is_conclusive(x->worst) && !x->unasked;
+    return x->reported_lost && is_conclusive(x->worst) && !x->unreachable;
 }
 
 struct blob *fetch_intact_shard(const struct fetch *x, uint32_t node) {
@@ -604,7 +608,7 @@ void fetch_release(struct chunks *c) {
         fetch_free(TAILQ_FIRST(&c->fetches));
     }
     while (!TAILQ_EMPTY(&c->looks)) {
-        look_free(TAILQ_FIRST(&c->looks));
+        attempt_free(TAILQ_FIRST(&c->looks));
     }
     while (!TAILQ_EMPTY(&c->asks)) {
         ask_free(TAILQ_FIRST(&c->asks));

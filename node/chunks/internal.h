@@ -19,8 +19,8 @@
 struct chunks {
     struct chunks_params params;
     bool stopped;
-    /* Reports the result of reading the local copy of a chunk; see repair_looked. */
-    void (*looked)(struct chunks *c, const struct digest *digest, int status, bool promised);
+    /* Reports the result of reading the local copy of a chunk; see repair_note_read. */
+    void (*looked)(struct chunks *c, const struct digest *digest, int status, bool acknowledged);
     bool (*is_lost)(const struct chunks *c, const struct digest *digest); /* chunks_is_lost */
     void (*storing)(struct chunks *c, const struct digest *digest);       /* a write or a claim is being queued */
     TAILQ_HEAD(, arrival) arrivals;
@@ -39,8 +39,8 @@ struct chunks {
         struct version version; /* for which it is durable */
     } written[CHUNKS_WRITTEN];  /* recently durable chunks, hashed by digest */
     TAILQ_HEAD(, fetch) fetches;
-    TAILQ_HEAD(, fetch_look) looks;
-    TAILQ_HEAD(, fetch_ask) asks;
+    TAILQ_HEAD(, fetch_attempt) looks;
+    TAILQ_HEAD(, fetch_request) asks;
     struct latency *latencies; /* by node */
     bool compares_shard;       /* a peer doubted a local shard, and a fetch checks it */
     struct digest compared;    /* the chunk of that shard */
@@ -81,7 +81,7 @@ void store_chunk_as(struct chunks *c, const struct store_request *request, store
 void store_swap(struct chunks *c, const struct digest *digest, enum chunk_form form, struct blob *bytes,
                 store_chunk_cb *cb, void *ctx);
 void store_chunk_effect(struct chunks *c, const struct machine_effect *e);
-bool store_chunk_room(const struct chunks *c, uint64_t size); /* ignores the writes that are still queued */
+bool store_chunk_fits(const struct chunks *c, uint64_t size); /* ignores the writes that are still queued */
 void store_chunk_release(struct chunks *c);
 
 /* serve.c: requests from other nodes */
@@ -122,13 +122,13 @@ void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const s
  * then, because the error may have been in the read, and it may be the last copy. Returns false if repair cannot track
  * another chunk; report it again later.
  */
-bool repair_bad(struct chunks *c, const struct digest *digest);
-bool repair_is_bad(const struct chunks *c, const struct digest *digest); /* whether it is known to be corrupt */
+bool repair_report_corrupt(struct chunks *c, const struct digest *digest);
+bool repair_is_corrupt(const struct chunks *c, const struct digest *digest); /* whether it is known to be corrupt */
 /*
  * Reports the result of reading the local copy. `promised` means that a client reads a stored file, so the chunk's
  * write was acknowledged. Any other request may be for a chunk of a write that never was.
  */
-void repair_looked(struct chunks *c, const struct digest *digest, int status, bool promised);
+void repair_note_read(struct chunks *c, const struct digest *digest, int status, bool acknowledged);
 void repair_dropped(struct chunks *c, const struct digest *digest); /* its last reference is gone */
 void repair_audit(struct chunks *c);                                /* checks all references */
 

@@ -84,7 +84,7 @@ static void references_read(void *ctx, int status, const struct raft_config *non
     struct chunk_mark mark;
     struct groups_info info;
     (void)none;
-    int rc = status ? status : machine_mark_answer(result, size, &mark);
+    int rc = status ? status : machine_mark_response(result, size, &mark);
     if (rc || mark.since == 0 || m->chunks->stopped) {
         marking_end(m, rc || mark.k ? rc : ERR_IN_USE);
         return;

@@ -96,7 +96,7 @@ static struct repair_item *suspect(struct chunks *c, const struct digest *digest
     return it;
 }
 
-static void say_bad(const struct repair_item *it) {
+static void log_corrupt(const struct repair_item *it) {
     const struct chunks *c = it->repair->chunks;
     char hex[HEX_SIZE(SHOWN_DIGEST)];
     hex_encode(it->digest.bytes, SHOWN_DIGEST, hex);
@@ -105,37 +105,37 @@ static void say_bad(const struct repair_item *it) {
                  it->group - 1);
 }
 
-bool repair_bad(struct chunks *c, const struct digest *digest) {
+bool repair_report_corrupt(struct chunks *c, const struct digest *digest) {
     struct repair_item *it = suspect(c, digest);
     if (!it) {
         return c->stopped || !repair_group_of(c->repair, chunks_group_of(c, digest))->here;
     }
     if (!it->bad) {
         it->bad = true;
-        it->promised = true; /* it had been stored here */
+        it->acknowledged = true; /* it had been stored here */
         repair_item_recount(it);
-        say_bad(it);
+        log_corrupt(it);
         work(c->repair);
     }
     return true;
 }
 
-bool repair_is_bad(const struct chunks *c, const struct digest *digest) {
+bool repair_is_corrupt(const struct chunks *c, const struct digest *digest) {
     const struct repair_item *it = repair_item_find(c->repair, digest);
     return it && it->bad;
 }
 
-void repair_looked(struct chunks *c, const struct digest *digest, int status, bool promised) {
+void repair_note_read(struct chunks *c, const struct digest *digest, int status, bool acknowledged) {
     /* Replicas that forget lost chunks would remind each other of them for ever, and never become complete. */
-    if (status != 0 && !promised && repair_group_of(c->repair, chunks_group_of(c, digest))->lost_untracked) {
+    if (status != 0 && !acknowledged && repair_group_of(c->repair, chunks_group_of(c, digest))->lost_untracked) {
         return;
     }
     struct repair_item *it = status == ERR_NOT_FOUND ? suspect(c, digest) : NULL;
     if (status == ERR_CORRUPT) {
-        repair_bad(c, digest);
+        repair_report_corrupt(c, digest);
     }
     if (it) {
-        it->promised = it->promised || promised;
+        it->acknowledged = it->acknowledged || acknowledged;
         repair_item_recount(it);
         work(c->repair);
     }
@@ -197,7 +197,7 @@ void chunks_removed(struct chunks *c, uint32_t group) {
     work(r);
 }
 
-bool chunks_hopeless(const struct chunks *c, const struct digest *digest) {
+bool chunks_pull_stalled(const struct chunks *c, const struct digest *digest) {
     const struct repair_item *it;
     HASH_FIND(hh, c->repair->items, digest, sizeof(*digest), it);
     return it && it->missing && it->backoff_ms >= REPAIR_BACKOFF_MAX_MS;
@@ -234,10 +234,10 @@ void chunks_measure(struct chunks *c) {
     c->params.metrics->chunks_lost = r->lost_count;
 }
 
-bool chunks_lacking(const struct chunks *c, uint32_t group) {
+bool chunks_are_missing(const struct chunks *c, uint32_t group) {
     const struct repair *r = c->repair;
     if (group == GROUPS_ROOT) {
-        return r->lacking_count > 0;
+        return r->missing_count > 0;
     }
     return group < r->group_count && (r->groups[group].lacking > 0 || r->groups[group].unverified);
 }

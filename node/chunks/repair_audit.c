@@ -14,11 +14,11 @@ static int audit_read_page(struct chunk_audit *a, const uint8_t *bytes, size_t s
         rows++;
         /* The references of one chunk are adjacent, but may span pages. */
         if (!a->begun || !digest_equal(&row.digest, &a->after_digest) || (a->count == 0 && !row.pending)) {
-            a->promised[a->count] = false;
+            a->acknowledged[a->count] = false;
             a->page[a->count++] = row.digest;
         }
         if (!row.pending) {
-            a->promised[a->count - 1] = true;
+            a->acknowledged[a->count - 1] = true;
         }
         a->begun = true;
         a->after_digest = row.digest;
@@ -95,7 +95,7 @@ void repair_audit_cancel(struct chunk_audit *a) {
     timer_stop(a->repair->chunks->params.timers, &a->timer);
 }
 
-static void audit_add(struct repair *r, uint32_t group, const struct digest *digest, bool promised) {
+static void audit_add(struct repair *r, uint32_t group, const struct digest *digest, bool acknowledged) {
     struct repair_item *it = repair_item_find(r, digest);
     if (sweep_spare(r->chunks, digest)) {
         sweep_soon(r->chunks); /* its last reference may have gone since the page was read */
@@ -106,7 +106,7 @@ static void audit_add(struct repair *r, uint32_t group, const struct digest *dig
         it = repair_item_new(r, group, FOUND_BY_AUDIT, digest);
         repair_item_ready(it);
     }
-    it->promised = it->promised || promised;
+    it->acknowledged = it->acknowledged || acknowledged;
     it->distrusted = it->distrusted || r->distrusted;
     it->unverified = it->unverified || (!it->missing && repair_group_of(r, group)->unverified);
     repair_item_recount(it);
@@ -118,7 +118,7 @@ void repair_audit_work(struct chunk_audit *a) {
         return;
     }
     while (a->next < a->count && r->item_count < repair_audit_items_max(r)) {
-        audit_add(r, a->group, &a->page[a->next], a->promised[a->next]);
+        audit_add(r, a->group, &a->page[a->next], a->acknowledged[a->next]);
         a->next++;
     }
     if (a->next < a->count) {

@@ -109,7 +109,7 @@ static void check_done(struct disk_op *op, int status) {
     r->work(r);
 }
 
-static void chunks_looked(struct disk_op *op, int status) {
+static void check_chunks_read(struct disk_op *op, int status) {
     struct check *c = check_of(op);
     const struct chunks *chunks = CONTAINER(c, struct repair, check)->chunks;
     bool may_be_marked = groups_has_feature(chunks->params.groups, FEATURE_CODED_CHUNKS);
@@ -135,7 +135,7 @@ static void barrier_done(struct disk_op *op, int status) {
     struct repair *r = CONTAINER(c, struct repair, check);
     CHECK((status == 0 || r->chunks->stopped) && c->busy);
     if (!r->chunks->stopped) {
-        c->op = (struct disk_op){.run = check_run, .done = chunks_looked};
+        c->op = (struct disk_op){.run = check_run, .done = check_chunks_read};
         disk_read(r->chunks->params.disk, DISK_CHUNKS, &c->op);
     }
 }

@@ -36,19 +36,19 @@ struct repair_item {
     uint32_t graces;   /* remaining grace periods */
     uint64_t received_at_first, received_at_look; /* see repair_bulk_received */
     enum item_state state;
-    bool missing;    /* a check has not found it */
-    bool unverified; /* not checked yet, and its group is unverified */
-    bool promised;   /* it has a confirmed reference, so its write was acknowledged */
-    bool distrusted; /* it may have been stored here before the chunk store was recreated */
-    bool nowhere;    /* all replicas responded, and none has it */
-    bool counted;    /* in the counts of missing chunks */
-    bool bad;        /* the local copy is corrupt, and counts as missing */
-    bool occupied;   /* the disk holds something else of the chunk, which only a full copy may replace */
-    bool available;  /* the last fetch succeeded */
-    bool lost;       /* see repair_lost.c */
-    bool settled;    /* PULLING: no write of the chunk is in progress */
-    bool again;      /* referenced while CHECKING or PULLING */
-    bool gone;       /* its group left while CHECKING or PULLING */
+    bool missing;      /* a check has not found it */
+    bool unverified;   /* not checked yet, and its group is unverified */
+    bool acknowledged; /* it has a confirmed reference, so its write was acknowledged */
+    bool distrusted;   /* it may have been stored here before the chunk store was recreated */
+    bool nowhere;      /* all replicas responded, and none has it */
+    bool counted;      /* in the counts of missing chunks */
+    bool bad;          /* the local copy is corrupt, and counts as missing */
+    bool occupied;     /* the disk holds something else of the chunk, which only a full copy may replace */
+    bool available;    /* the last fetch succeeded */
+    bool lost;         /* see repair_lost.c */
+    bool settled;      /* PULLING: no write of the chunk is in progress */
+    bool again;        /* referenced while CHECKING or PULLING */
+    bool gone;         /* its group left while CHECKING or PULLING */
 };
 TAILQ_HEAD(item_list, repair_item);
 
@@ -78,7 +78,7 @@ struct chunk_audit {
     struct digest after_digest;
     struct version after_version;
     struct digest page[CHUNKS_PAGE_MAX];
-    bool promised[CHUNKS_PAGE_MAX];
+    bool acknowledged[CHUNKS_PAGE_MAX];
     uint32_t next, count;
 };
 
@@ -137,7 +137,7 @@ struct repair {
     uint32_t lost_count;
     bool lost_untracked; /* of any group */
     struct lost_example examples[CHUNKS_LOST_NAMES];
-    uint32_t lacking_count; /* items that count as missing, and unverified groups */
+    uint32_t missing_count; /* items that count as missing, and unverified groups */
     struct timer pause;     /* until the next pull may begin */
     struct item_list ready, missing;
     struct repair_group *groups; /* NULL until the first replica is known */

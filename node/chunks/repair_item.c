@@ -43,13 +43,13 @@ void repair_item_detach(struct repair_item *it) {
 
 void repair_item_recount(struct repair_item *it) {
     struct repair *r = it->repair;
-    bool counts =
-        (it->missing || it->unverified) && (it->promised || (it->distrusted && !it->nowhere)) && !it->lost && !it->gone;
+    bool counts = (it->missing || it->unverified) && (it->acknowledged || (it->distrusted && !it->nowhere)) &&
+                  !it->lost && !it->gone;
     if (counts != it->counted) {
         struct repair_group *g = repair_group_of(r, it->group);
-        CHECK(counts || (g->lacking > 0 && r->lacking_count > 0));
+        CHECK(counts || (g->lacking > 0 && r->missing_count > 0));
         g->lacking += counts ? 1u : (uint32_t)-1;
-        r->lacking_count += counts ? 1u : (uint32_t)-1;
+        r->missing_count += counts ? 1u : (uint32_t)-1;
         it->counted = counts;
     }
 }
@@ -84,7 +84,7 @@ static void item_set_missing(struct repair_item *it, bool missing) {
 
 void repair_group_set_unverified(struct repair *r, struct repair_group *g, bool unverified) {
     if (g->unverified != unverified) {
-        r->lacking_count += unverified ? 1u : (uint32_t)-1;
+        r->missing_count += unverified ? 1u : (uint32_t)-1;
         g->unverified = unverified;
     }
 }

@@ -181,7 +181,7 @@ static void pull_fetch(struct pull *p) {
     struct repair_item *it = pull_item(p);
     if (!p->used || it->gone) {
         pull_over(p, ERR_NOT_FOUND);
-    } else if (it->available && !store_chunk_room(p->repair->chunks, CHUNK_STORED_MAX)) {
+    } else if (it->available && !store_chunk_fits(p->repair->chunks, CHUNK_STORED_MAX)) {
         pull_over(p, ERR_NO_SPACE); /* A full disk still fetches any other chunk, to learn whether it is lost. */
     } else {
         repair_item_recount(it);
@@ -194,7 +194,7 @@ static void read_references(struct pull *p);
 static bool is_version(const uint8_t *result, size_t size) {
     struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));
     struct name_row row;
-    const bool found = space && machine_name_answer(result, size, space, &row) == 0;
+    const bool found = space && machine_name_response(result, size, space, &row) == 0;
     free(space);
     return found;
 }
@@ -204,7 +204,7 @@ static void version_read(void *ctx, int status, const struct raft_config *config
     struct repair_item *it = pull_item(p);
     (void)config;
     if (status == 0 && is_version(result, size) && !it->gone) {
-        it->promised = true;
+        it->acknowledged = true;
         read_references(p);
     } else {
         it->settled = false;
@@ -239,7 +239,7 @@ static void references_read(void *ctx, int status, const struct raft_config *con
         p->k = row.k;
         p->after = row.version;
         p->name = row.name;
-        it->promised = it->promised || !row.pending;
+        it->acknowledged = it->acknowledged || !row.pending;
         if (row.pending && it->settled) {
             read_version(p);
             return;

@@ -30,15 +30,15 @@
 #define SCRUB_MAGIC 0x53435255u
 #define SCRUB_FORMAT 1
 #define SCRUB_ROW_MAX 1024
-#define SCRUB_LOOK_MS (3600 * 1000) /* longest sleep before a pass, because the wall clock may jump */
-#define SCRUB_RETRY_MS 1000         /* after a read error, or when repair cannot track more chunks */
-#define SCRUB_TRIES 3               /* attempts at a page that cannot be read */
-#define SCRUB_SAVE_MS 60000         /* interval between saves of the position */
-#define SCRUB_SAVES 20              /* saves per period, if that gives a shorter interval */
-#define SCRUB_STEP_MS 20            /* minimum pause between pages */
-#define SCRUB_LATE_MS 50            /* a timer that fires this late indicates a busy loop */
-#define SCRUB_YIELD 8               /* then, or while clients wait, the pause is this multiple of the read time */
-#define SCRUB_RATE_MIN (64 * 1024)  /* bytes per second */
+#define SCRUB_SLEEP_MAX_MS (3600 * 1000) /* longest sleep before a pass, because the wall clock may jump */
+#define SCRUB_RETRY_MS 1000              /* after a read error, or when repair cannot track more chunks */
+#define SCRUB_TRIES 3                    /* attempts at a page that cannot be read */
+#define SCRUB_SAVE_MS 60000              /* interval between saves of the position */
+#define SCRUB_SAVES 20                   /* saves per period, if that gives a shorter interval */
+#define SCRUB_STEP_MS 20                 /* minimum pause between pages */
+#define SCRUB_LATE_MS 50                 /* a timer that fires this late indicates a busy loop */
+#define SCRUB_YIELD 8                    /* then, or while clients wait, the pause is this multiple of the read time */
+#define SCRUB_RATE_MIN (64 * 1024)       /* bytes per second */
 #define SCRUB_RATE_NOW (64 * 1024 * 1024)
 #define SCRUB_CHUNK_PAGES 8 /* per second: higher rates read larger pages, whose chunks are hashed together */
 #define SCRUB_SHORT_ID 8
@@ -58,7 +58,7 @@ struct scrub {
     bool saving, save_again;
     bool asked; /* the pass was requested, so it need not be spread over the period */
     bool stale; /* the page being read belongs to an abandoned pass */
-    struct scrub_place place;
+    struct scrub_position place;
     struct chunks_scrub info; /* as reported to callers */
     uint64_t last_began_ms;   /* wall clock */
     uint64_t saved_ms, submitted_ms;
@@ -105,7 +105,7 @@ void scrub_row_encode(const struct scrub_row *row, struct buf *b) {
 
 int scrub_row_decode(struct slice value, struct scrub_row *out) {
     struct chunks_scrub i = {0};
-    struct scrub_place place = {0};
+    struct scrub_position place = {0};
     struct cbor_reader r;
     cbor_reader_init(&r, value.bytes, value.size);
     cbor_expect_array(&r, 13);
@@ -178,7 +178,7 @@ static void save_done(struct disk_op *op, int status) {
 /* The buffer must not change during a write, so a save that is requested meanwhile follows it. */
 static void save(struct scrub *s) {
     s->save_again = s->saving;
-    if (s->saving || s->chunks->stopped || !disk_has_room(s->chunks->params.disk, DISK_LOG, SCRUB_ROW_MAX)) {
+    if (s->saving || s->chunks->stopped || !disk_has_space(s->chunks->params.disk, DISK_LOG, SCRUB_ROW_MAX)) {
         return;
     }
     s->saving = true;
@@ -209,7 +209,7 @@ static uint64_t rate(const struct scrub *s) {
     return needed > SCRUB_RATE_MIN ? needed : SCRUB_RATE_MIN;
 }
 
-static bool users_wait(const struct chunks *c) {
+static bool clients_wait(const struct chunks *c) {
     return !TAILQ_EMPTY(&c->incoming) || !TAILQ_EMPTY(&c->writes) || c->params.hooks.busy(c->params.hooks.ctx);
 }
 
@@ -219,7 +219,9 @@ static void rest(struct scrub *s) {
     uint64_t per_second = rate(s);
     uint64_t ms = s->page.bytes / per_second * 1000 + s->page.bytes % per_second * 1000 / per_second;
     bool late = s->submitted_ms > s->timer.at_ms + SCRUB_LATE_MS;
-    uint64_t least = users_wait(s->chunks) || late ? SCRUB_STEP_MS + SCRUB_YIELD * took : s->asked ? 1 : SCRUB_STEP_MS;
+    uint64_t least = clients_wait(s->chunks) || late ? SCRUB_STEP_MS + SCRUB_YIELD * took
+                     : s->asked                      ? 1
+                                                     : SCRUB_STEP_MS;
     s->state = SCRUB_PAUSE;
     fire_after(s, ms > least ? ms : least);
 }
@@ -253,7 +255,7 @@ static bool group_of_row(const struct scrub *s, enum scrub_stage stage, const st
 
 /* Every pass finds such corruption again, so it is counted only as far as it exceeds that of the last pass. */
 static void __attribute__((format(printf, 3, 4)))
-report_standing(struct scrub *s, enum damage_kind kind, const char *format, ...) {
+report_standing(struct scrub *s, enum corruption_kind kind, const char *format, ...) {
     char text[SCRUB_REPORT_MAX];
     va_list args;
     va_start(args, format);
@@ -270,7 +272,7 @@ report_standing(struct scrub *s, enum damage_kind kind, const char *format, ...)
 static void settle_standing(struct scrub *s) {
     for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
         for (; s->standing[kind] > s->seen[kind]; s->standing[kind]--) {
-            damage_mended(s->chunks->params.damage, (enum damage_kind)kind,
+            damage_mended(s->chunks->params.damage, (enum corruption_kind)kind,
                           "corruption that an earlier scrub found is gone");
         }
     }
@@ -293,7 +295,7 @@ static void pass_on_row(struct scrub *s, enum scrub_stage stage, const struct sc
             "the file was corrupted before it was stored; put it again",
             key, scrub_table_name(stage));
     } else if (group_of_row(s, stage, f, &group)) {
-        groups_damaged(s->chunks->params.groups, group, "during a scrub");
+        groups_report_corruption(s->chunks->params.groups, group, "during a scrub");
     } else {
         log_event(s->chunks->params.log, LOG_DAMAGE, NULL,
                   "meta: row %s... of table '%s' is corrupt, but belongs to no arc on this node; no action is needed",
@@ -311,7 +313,7 @@ static bool pass_on(struct scrub *s, const struct scrub_find *f) {
     struct digest d;
     CHECK(f->key_size == sizeof(d));
     memcpy(&d, f->key, sizeof(d));
-    return repair_bad(s->chunks, &d);
+    return repair_report_corrupt(s->chunks, &d);
 }
 
 /* ---- a pass ----------------------------------------------------------------------------------------------------- */
@@ -321,11 +323,11 @@ static void idle(struct scrub *s) {
     uint64_t since = wall > s->last_began_ms ? wall - s->last_began_ms : 0;
     uint64_t wait = since < half ? half - since : 0;
     s->state = SCRUB_IDLE;
-    fire_after(s, wait < SCRUB_LOOK_MS ? wait : SCRUB_LOOK_MS);
+    fire_after(s, wait < SCRUB_SLEEP_MAX_MS ? wait : SCRUB_SLEEP_MAX_MS);
 }
 
 static void pass_begin(struct scrub *s) {
-    s->place = (struct scrub_place){0};
+    s->place = (struct scrub_position){0};
     s->last_began_ms = clock_wall_ms(s->chunks->params.clock);
     s->info.running = true;
     s->info.rows = s->info.chunks = s->info.found = 0;
@@ -358,7 +360,7 @@ static void pass_end(struct scrub *s) {
 }
 
 static void next_table(struct scrub *s) {
-    s->place = (struct scrub_place){.stage = s->place.stage + 1};
+    s->place = (struct scrub_position){.stage = s->place.stage + 1};
     s->tries = 0;
 }
 
@@ -462,7 +464,7 @@ static void read_page(struct scrub *s) {
     s->page.from = s->place;
     s->page.judge = s->chunks->params.hooks.judge;
     s->page.room = chunks_page_rows(s->chunks, SCRUB_ROWS);
-    s->page.chunk_bytes = users_wait(s->chunks) ? 0 : rate(s) / SCRUB_CHUNK_PAGES;
+    s->page.chunk_bytes = clients_wait(s->chunks) ? 0 : rate(s) / SCRUB_CHUNK_PAGES;
     s->page.op = (struct disk_op){.run = scrub_page_run, .done = page_done};
     s->submitted_ms = clock_exact_us(s->chunks->params.clock) / 1000;
     disk_read(d, scrub_env(s->place.stage), &s->page.op);
@@ -520,7 +522,7 @@ static void load_done(struct disk_op *op, int status) {
         save(s); /* otherwise a node that restarts every half period would never scrub */
     }
     /* The corruption may have removed later pieces of a chunk and left the first, which is all that an audit checks. */
-    if (!store_report_whole(disk_report(s->chunks->params.disk, DISK_CHUNKS))) {
+    if (!store_report_is_clean(disk_report(s->chunks->params.disk, DISK_CHUNKS))) {
         s->asked = s->settles = true;
         pass_begin(s);
     }
@@ -568,7 +570,7 @@ void scrub_free(struct chunks *c) {
 /* ---- interface --------------------------------------------------------------------------------------------------- */
 
 static uint32_t permille(const struct scrub *s) {
-    const struct scrub_place *p = &s->place;
+    const struct scrub_position *p = &s->place;
     if (!s->info.running) {
         return 0;
     }

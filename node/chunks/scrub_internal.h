@@ -25,7 +25,7 @@ enum scrub_stage {
 };
 
 /* The position of a pass: after this key of this table. */
-struct scrub_place {
+struct scrub_position {
     enum scrub_stage stage;
     uint8_t key[TXN_KEY_MAX];
     size_t key_size; /* 0: before the first key */
@@ -36,7 +36,7 @@ struct scrub_row {
     struct chunks_scrub info;
     uint64_t last_began_ms;
     bool asked;
-    struct scrub_place place;
+    struct scrub_position place;
 };
 void scrub_row_encode(const struct scrub_row *row, struct buf *b);
 int scrub_row_decode(struct slice value, struct scrub_row *out); /* ERR_CORRUPT */
@@ -51,7 +51,7 @@ struct scrub_find {
 struct scrub_page {
     struct disk_op op;
     int (*judge)(enum txn_table table, struct slice value); /* see struct chunks_hooks */
-    struct scrub_place from, to;                            /* `to` is the last key that was read */
+    struct scrub_position from, to;                         /* `to` is the last key that was read */
     bool end;                                               /* the end of the table was reached */
     uint32_t room;                                          /* maximum number of rows */
     uint64_t chunk_bytes; /* a page of chunks ends with the one that reaches this size, or with DIGEST_BATCH */

@@ -37,7 +37,7 @@ const char *scrub_table_name(enum scrub_stage stage) {
     return STAGES[stage].name;
 }
 
-static void to_key(struct scrub_place *p, struct slice key) {
+static void to_key(struct scrub_position *p, struct slice key) {
     CHECK(key.size > 0 && key.size <= sizeof(p->key));
     memmove(p->key, key.bytes, key.size);
     p->key_size = key.size;

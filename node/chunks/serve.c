@@ -57,7 +57,7 @@ static void incoming_free(struct incoming *in) {
 static void stored(void *ctx, int status, bool before) {
     struct incoming *in = ctx;
     struct buf body;
-    if (status == 0 && in->size == 0 && repair_is_bad(in->chunks, &in->digest)) {
+    if (status == 0 && in->size == 0 && repair_is_corrupt(in->chunks, &in->digest)) {
         status = ERR_NOT_FOUND; /* found corrupt after the claim was verified */
     }
     buf_init(&body, PEER_BODY_MAX);
@@ -145,7 +145,7 @@ static void claim_done(struct disk_op *op, int status) {
         in->frame = NULL;
     }
     if (status == ERR_CORRUPT && !in->chunks->stopped) {
-        repair_bad(in->chunks, &in->digest);
+        repair_report_corrupt(in->chunks, &in->digest);
     }
     incoming_done(op, status == ERR_CORRUPT ? ERR_NOT_FOUND : status);
 }
@@ -155,16 +155,16 @@ int serve_chunk_refusal(const struct chunks *c, size_t size) {
     if (disk_waits_for_space(c->params.disk, DISK_CHUNKS)) {
         return ERR_NO_SPACE;
     }
-    if (disk_waits_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS ||
+    if (disk_stalled_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS ||
         c->waiting_bytes + size > CHUNKS_WAITING_MAX) {
         return ERR_BUSY;
     }
-    return size > 0 && !store_chunk_room(c, size) ? ERR_NO_SPACE : 0;
+    return size > 0 && !store_chunk_fits(c, size) ? ERR_NO_SPACE : 0;
 }
 
 /* Only a verified copy can replace one that is known to be wrong. */
 int serve_shard_refusal(const struct chunks *c, const struct digest *digest, size_t size) {
-    return size > 0 && repair_is_bad(c, digest) ? ERR_EXISTS : serve_chunk_refusal(c, size);
+    return size > 0 && repair_is_corrupt(c, digest) ? ERR_EXISTS : serve_chunk_refusal(c, size);
 }
 
 static void serve_put(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
@@ -181,7 +181,7 @@ static void serve_put(struct chunks *c, struct peers_call *call, const uint8_t *
     }
     c->params.metrics->disk_refusals[DISK_CHUNKS] += rc == ERR_NO_SPACE;
     bool claim = !rc && req.size == 0;
-    if (claim && repair_is_bad(c, &req.digest)) {
+    if (claim && repair_is_corrupt(c, &req.digest)) {
         rc = ERR_NOT_FOUND;
     }
     struct incoming *in = rc ? NULL : calloc(1, sizeof(*in));

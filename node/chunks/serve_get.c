@@ -44,13 +44,13 @@ static void shard_compared(void *ctx, int status, uint8_t *stored, size_t size) 
     free(stored);
     c->compares_shard = false;
     if (status == ERR_DAMAGED) {
-        (void)repair_bad(c, &c->compared);
+        (void)repair_report_corrupt(c, &c->compared);
     }
 }
 
 /* One comparison runs at a time (I14). The next read or scrub repeats a report that is dropped. */
 static void compare_shard(struct chunks *c, const struct digest *digest) {
-    if (!c->compares_shard && !repair_is_bad(c, digest)) {
+    if (!c->compares_shard && !repair_is_corrupt(c, digest)) {
         c->compares_shard = true;
         c->compared = *digest;
         (void)fetch_begin(c, digest, FETCH_SCRUB, shard_compared, c);
@@ -69,7 +69,7 @@ static void outgoing_done(struct disk_op *op, int status) {
     struct chunk_reply *o = (struct chunk_reply *)op;
     if (!o->chunks->stopped) {
         reply(o, status);
-        repair_looked(o->chunks, &o->req.digest, status, false);
+        repair_note_read(o->chunks, &o->req.digest, status, false);
         if (status == 0 && o->req.doubt && o->form == CHUNK_SHARD) {
             compare_shard(o->chunks, &o->req.digest);
         }
@@ -81,7 +81,7 @@ static void outgoing_done(struct disk_op *op, int status) {
 void serve_chunk_get(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
     struct chunk_reply *o = calloc(1, sizeof(*o));
     int rc = o ? chunk_get_decode(body, size, &o->req) : ERR_NOMEM;
-    if (disk_waits_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS) {
+    if (disk_stalled_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS) {
         rc = ERR_BUSY; /* The disk hangs, and the client should not wait for a timeout. */
     }
     if (rc) {

@@ -57,7 +57,7 @@ static void lookup_done(struct disk_op *op, int status) {
 
 void serve_chunk_sizes(struct chunks *c, struct peers_call *call, const uint8_t *body, size_t size) {
     int rc = size > 0 && size % ENTRY_SIZE == 0 && size <= CHUNKS_SIZES_MAX * ENTRY_SIZE ? 0 : ERR_PROTOCOL;
-    if (rc == 0 && disk_waits_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS) {
+    if (rc == 0 && disk_stalled_ms(c->params.disk, DISK_CHUNKS) >= CHUNKS_ATTEMPT_MS) {
         rc = ERR_BUSY;
     }
     struct sizes_lookup *l = rc ? NULL : malloc(sizeof(*l) + size);

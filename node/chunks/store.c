@@ -30,7 +30,7 @@
  * space. A swap begins in WRITING, or in REFUSED if the disk is full.
  */
 enum arrival_state {
-    ARRIVAL_LOOKING,
+    ARRIVAL_QUERYING,
     ARRIVAL_BARRIER,
     ARRIVAL_WAITING,
     ARRIVAL_CROWDED,
@@ -101,7 +101,7 @@ static void arrival_finish(struct arrival *a, int status) {
     }
 }
 
-static int look_or_write(struct txn *t, const struct arrival *a) {
+static int claim_or_write(struct txn *t, const struct arrival *a) {
     enum chunk_form held;
     if (!a->bytes) {
         return a->form == CHUNK_SHARD ? chunk_form_of(t, &a->digest, &held) : chunk_has(t, &a->digest);
@@ -113,7 +113,7 @@ static int look_or_write(struct txn *t, const struct arrival *a) {
 static int write_run(struct txn *t, struct disk_op *op) {
     struct arrival *a = CONTAINER(op, struct arrival, op);
     uint64_t written = store_txn_bytes(t);
-    int rc = look_or_write(t, a);
+    int rc = claim_or_write(t, a);
     a->before = rc == 0 && store_txn_bytes(t) == written;
     a->refusal = rc == ERR_NOT_FOUND || rc == ERR_EXISTS ? rc : 0;
     return a->refusal ? 0 : rc;
@@ -135,8 +135,8 @@ static void write_done(struct disk_op *op, int status) {
     }
 }
 
-bool store_chunk_room(const struct chunks *c, uint64_t size) {
-    return disk_has_room(c->params.disk, DISK_CHUNKS, size);
+bool store_chunk_fits(const struct chunks *c, uint64_t size) {
+    return disk_has_space(c->params.disk, DISK_CHUNKS, size);
 }
 
 static void queue_write(struct arrival *a) {
@@ -154,9 +154,9 @@ static void queue_write(struct arrival *a) {
 static void arrival_write(struct arrival *a) {
     struct chunks *c = a->chunks;
     CHECK(a->state != ARRIVAL_WRITING);
-    if (a->bytes && !store_chunk_room(c, c->writing_bytes + a->size)) {
+    if (a->bytes && !store_chunk_fits(c, c->writing_bytes + a->size)) {
         a->state = ARRIVAL_CROWDED;
-        if (c->writing_bytes == 0 || !store_chunk_room(c, a->size)) {
+        if (c->writing_bytes == 0 || !store_chunk_fits(c, a->size)) {
             c->params.metrics->disk_refusals[DISK_CHUNKS]++;
             arrival_finish(a, ERR_NO_SPACE);
         }
@@ -195,7 +195,7 @@ static void looked(void *ctx, int status, const struct raft_config *config, cons
         arrival_write(a);
         return;
     }
-    int rc = status ? status : machine_status_answer(result, size);
+    int rc = status ? status : machine_status_response(result, size);
     if (rc == 0) {
         a->state = ARRIVAL_BARRIER;
         a->looking = true;
@@ -272,7 +272,7 @@ void store_swap(struct chunks *c, const struct digest *digest, enum chunk_form f
     const struct store_request r = {.digest = digest, .form = form, .bytes = bytes, .replaces = true};
     struct arrival *a = arrival_new(c, &r, cb, ctx);
     a->swaps = true;
-    if (form != CHUNK_WHOLE || store_chunk_room(c, c->writing_bytes + a->size)) {
+    if (form != CHUNK_WHOLE || store_chunk_fits(c, c->writing_bytes + a->size)) {
         queue_write(a);
         return;
     }

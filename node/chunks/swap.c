@@ -100,7 +100,7 @@ static void run_end(struct swap_run *run, enum swap_outcome outcome) {
 static bool may_swap(const struct chunks *c, const struct digest *digest, uint8_t k) {
     const struct groups *g = c->params.groups;
     const uint32_t group = chunks_group_of(c, digest);
-    return groups_has_parity(g, group, k) && (disk_scarce(c->params.disk) || !groups_others_lack(g, group));
+    return groups_has_parity(g, group, k) && (disk_space_low(c->params.disk) || !groups_others_miss_chunks(g, group));
 }
 
 static void shard_stored(void *ctx, int status, bool before) {
@@ -155,7 +155,7 @@ static void mark_read(void *ctx, int status, const struct raft_config *config, c
     struct chunks *c = run->swaps->chunks;
     struct chunk_mark mark;
     (void)config;
-    int rc = status ? status : machine_mark_answer(result, size, &mark);
+    int rc = status ? status : machine_mark_response(result, size, &mark);
     if (rc == 0 && mark.k == 0) {
         run_end(run, SWAP_DONE);
     } else if (rc != 0 || c->stopped || !may_swap(c, &run->digest, mark.k)) {
@@ -169,11 +169,11 @@ static void mark_read(void *ctx, int status, const struct raft_config *config, c
     }
 }
 
-static int look_run(struct txn *t, struct disk_op *op) {
+static int attempt_run(struct txn *t, struct disk_op *op) {
     return chunk_has(t, &CONTAINER(op, struct swap_run, op)->digest);
 }
 
-static void look_done(struct disk_op *op, int status) {
+static void attempt_done(struct disk_op *op, int status) {
     struct swap_run *run = run_of(op);
     struct chunks *c = run->swaps->chunks;
     const struct query q = {.kind = QUERY_MARK, .digest = run->digest};
@@ -214,7 +214,7 @@ static void work(struct swaps *s) {
         if (!run->item && (run->item = take_item(s)) != NULL) {
             run->item->restarted = false;
             run->digest = run->item->digest;
-            run->op = (struct disk_op){.run = look_run, .done = look_done};
+            run->op = (struct disk_op){.run = attempt_run, .done = attempt_done};
             disk_read(p->disk, DISK_CHUNKS, &run->op);
         }
     }

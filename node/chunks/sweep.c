@@ -21,7 +21,7 @@
 #define SWEEP_PAUSE_MS 20  /* between pages */
 #define SWEEP_SOON_MS 1000 /* after the first request: several groups are often removed together */
 
-enum sweep_state { SWEEP_IDLE, SWEEP_SCANNING, SWEEP_ASKING, SWEEP_PAUSE };
+enum sweep_state { SWEEP_IDLE, SWEEP_SCANNING, SWEEP_CHECKING, SWEEP_PAUSE };
 
 struct candidate {
     struct digest digest;
@@ -80,7 +80,7 @@ static bool used(struct txn *t, const struct candidate *d) {
     buf_init(&answer, PEER_BODY_MAX);
     query_encode(&q, &query);
     int rc = query.error ? query.error : machine_query(t, &d->arc, query.bytes, query.size, &answer);
-    rc = rc ? rc : machine_status_answer(answer.bytes, answer.size);
+    rc = rc ? rc : machine_status_response(answer.bytes, answer.size);
     buf_release(&query);
     buf_release(&answer);
     return rc != ERR_NOT_FOUND;
@@ -97,7 +97,7 @@ static int ask_run(struct txn *t, struct disk_op *op) {
 
 static void ask_done(struct disk_op *op, int status) {
     struct sweep *s = sweep_of(op);
-    CHECK(s->state == SWEEP_ASKING);
+    CHECK(s->state == SWEEP_CHECKING);
     if (s->chunks->stopped) {
         return;
     }
@@ -137,7 +137,7 @@ static void ask(struct sweep *s) {
             groups_arc(g, group, &d->arc);
         }
     }
-    s->state = SWEEP_ASKING;
+    s->state = SWEEP_CHECKING;
     s->op = (struct disk_op){.run = ask_run, .done = ask_done};
     disk_read_latest(s->chunks->params.disk, DISK_META, &s->op);
 }
@@ -197,7 +197,7 @@ static void sweep_fire(struct timer *t) {
 bool sweep_spare(struct chunks *c, const struct digest *digest) {
     struct sweep *s = c->sweep;
     CHECK(s && s->magic == SWEEP_MAGIC);
-    for (uint32_t i = 0; s->state == SWEEP_ASKING && i < s->count; i++) {
+    for (uint32_t i = 0; s->state == SWEEP_CHECKING && i < s->count; i++) {
         s->page[i].spared = s->page[i].spared || digest_equal(&s->page[i].digest, digest);
     }
     return drops_spare(c, digest);

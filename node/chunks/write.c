@@ -76,7 +76,7 @@ static void write_unref(struct chunk_write *c) {
 
 /*
  * While most of a stream's chunks are on their way to the disks, the next ones can wait to fill a hashing batch at no
- * cost in speed. Each of the former ends in write_over, which decides again.
+ * cost in speed. Each of the former ends in write_finish, which decides again.
  */
 static void hash_unless_busy(struct chunk_writer *w) {
     if (w->unhashed > 0 && (!w->streams || w->over || w->unhashed >= w->hashed)) {
@@ -89,7 +89,7 @@ void chunk_writer_flush(struct chunk_writer *w) {
     hash_unless_busy(w);
 }
 
-static void write_over(struct chunk_write *c, bool durable) {
+static void write_finish(struct chunk_write *c, bool durable) {
     struct chunk_writer *w = c->writer;
     c->writer = NULL;
     if (c->shards) {
@@ -109,12 +109,12 @@ static void write_over(struct chunk_write *c, bool durable) {
 /* Ends the write if it was cancelled or the node has stopped. Returns whether it continues. */
 static bool wanted(struct chunk_write *c) {
     if (c->writer && (c->writer->over || c->chunks->stopped)) {
-        write_over(c, false);
+        write_finish(c, false);
     }
     return c->writer != NULL;
 }
 
-static void ask_again(struct chunk_write *c, uint64_t ms) {
+static void retry_after(struct chunk_write *c, uint64_t ms) {
     timer_start(c->chunks->params.timers, &c->timer, clock_now_ms(c->chunks->params.clock) + ms);
 }
 
@@ -131,7 +131,7 @@ static bool is_repeated(const struct chunk_write *c) {
 static void write_durable(struct chunk_write *c, bool before) {
     *written_at(c) = (struct written){.digest = c->digest, .version = c->writer->reference.u.refs.version};
     c->writer->before = c->chunks->written_before = before;
-    write_over(c, true);
+    write_finish(c, true);
 }
 
 static void check(struct chunk_write *c) {
@@ -170,7 +170,7 @@ static void answered(void *ctx, int status, bool before) {
         check(c);
     }
     if (c->writer && copy->state == COPY_IDLE && (lacks || c->timer.slot == 0)) {
-        ask_again(c, lacks ? 0 : WRITE_RETRY_MS);
+        retry_after(c, lacks ? 0 : WRITE_RETRY_MS);
     }
     write_unref(c);
 }
@@ -198,7 +198,7 @@ static bool keep_copy(struct chunk_write *c, struct copy *copy) {
     if (copy->node != groups_self(chunks->params.groups) || serve_chunk_refusal(chunks, copy_bytes(c)->size) != 0) {
         return false;
     }
-    copy->state = COPY_ASKED;
+    copy->state = COPY_REQUESTED;
     c->refs++;
     const struct store_request request = {.group = c->group,
                                           .digest = &c->digest,
@@ -228,7 +228,7 @@ static void send_copy(struct chunk_write *c, struct copy *copy, struct buf *requ
     if (request->size == 0) {
         encode_request(c, copy->given, request);
     }
-    copy->state = COPY_ASKED;
+    copy->state = COPY_REQUESTED;
     c->refs++;
     peers_request(c->chunks->params.peers, copy->node, LANE_BULK, OP_CHUNK_PUT, request, CHUNKS_ATTEMPT_MS, sent, copy);
 }
@@ -287,7 +287,7 @@ static void write_fire(struct timer *t) {
             commit_reference(c, false, referenced);
         }
         send_all(c);
-        ask_again(c, WRITE_RETRY_MS);
+        retry_after(c, WRITE_RETRY_MS);
     }
     write_unref(c);
 }
@@ -401,7 +401,7 @@ static void reference_and_send(struct chunk_write *c) {
         fall_back(c);
     }
     send_all(c);
-    ask_again(c, WRITE_RETRY_MS);
+    retry_after(c, WRITE_RETRY_MS);
 }
 
 static int compress_run(struct txn *t, struct disk_op *op) {
@@ -432,7 +432,7 @@ static void hash_done(struct hash_job *job, int status) {
         *c->ref = (struct chunk_ref){.digest = c->digest, .size = c->size - CHUNK_HEADER_SIZE};
         if (is_repeated(c)) {
             c->writer->before = true;
-            write_over(c, true);
+            write_finish(c, true);
         } else if (c->writer->policy.compression == COMPRESSION_ZSTD) {
             c->refs++;
             c->compress = (struct disk_op){.run = compress_run, .done = compress_done};

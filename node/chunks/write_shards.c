@@ -9,7 +9,7 @@
 #include "node/groups/slots.h"
 
 #define SHARD_WRITE_MAGIC 0x53485744u
-#define SHARD_LOOK_MS 200  /* between retries, and between looks at whether the voters are reachable */
+#define SHARD_POLL_MS 200  /* between retries, and between looks at whether the voters are reachable */
 #define SHARD_LATE_MS 1000 /* the least time for which k stored shards wait for the others */
 #define SHARD_MARK_MS 20000
 
@@ -107,7 +107,7 @@ static void send_shard(struct shard_target *t);
 static void shard_answered(void *ctx, int status, bool before) {
     struct shard_target *t = ctx;
     struct shard_write *w = t->write;
-    CHECK(w->magic == SHARD_WRITE_MAGIC && t->state == COPY_ASKED);
+    CHECK(w->magic == SHARD_WRITE_MAGIC && t->state == COPY_REQUESTED);
     t->state = COPY_IDLE;
     if (w->params.report && !w->chunks->stopped) {
         if (status == 0) {
@@ -158,7 +158,7 @@ static void send_shard(struct shard_target *t) {
         return;
     }
     struct blob *shard = blob_take(bytes, shard_cut(&p->digest, p->chunk->bytes, p->chunk->size, p->k, t->slot, bytes));
-    t->state = COPY_ASKED;
+    t->state = COPY_REQUESTED;
     t->write->pending++;
     if (t->given && t->node == groups_self(c->params.groups) && serve_shard_refusal(c, &p->digest, shard->size) == 0) {
         const struct store_request request = {.group = p->group,
@@ -181,7 +181,7 @@ static void send_idle(struct shard_write *w) {
             send_shard(&w->targets[i]);
         }
     }
-    timer_start(p->timers, &w->timer, clock_now_ms(p->clock) + SHARD_LOOK_MS);
+    timer_start(p->timers, &w->timer, clock_now_ms(p->clock) + SHARD_POLL_MS);
 }
 
 static void write_fire(struct timer *timer) {

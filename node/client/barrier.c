@@ -110,7 +110,7 @@ static void decide_withdrawal(struct barrier *b) {
 static void decide_passage(struct barrier *b) {
     const struct barrier_group *g = &b->group;
     const struct lock_slot *slot = &b->reader.slot;
-    b->reader.reading.revision = client_keys_answer(b->request)->revision;
+    b->reader.reading.revision = client_keys_response(b->request)->revision;
     if (!g->has_self) {
         client_op_fail(&b->reader.op, ERR_EXPIRED, "%s: the lease has expired, or another client removed the key",
                        slot->space);
@@ -122,7 +122,7 @@ static void decide_passage(struct barrier *b) {
 }
 
 static void swapped(struct barrier *b) {
-    const bool won = client_txn_answer(b->request, NULL)->held;
+    const bool won = client_txn_response(b->request, NULL)->held;
     if (won && (b->withdraws || b->group.last >= b->reader.slot.token)) {
         conclude(b, !b->withdraws);
     } else if (++b->races == RACES_MAX) {

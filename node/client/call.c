@@ -266,7 +266,7 @@ static void send_body(struct client_call *call) {
 
 static bool is_refusal(const struct client_call *call, const struct client_frame *frame) {
     const struct client_message *m = &frame->message;
-    bool expects_result = client_answer(call->kind) == CLIENT_RESULT || call->kind == CLIENT_COMMIT;
+    bool expects_result = client_response_kind(call->kind) == CLIENT_RESULT || call->kind == CLIENT_COMMIT;
     return m->kind == CLIENT_RESULT &&
            (m->u.result.status != 0 || !expects_result || (call->channel.sends_stream && !call->earlier_sent));
 }
@@ -306,10 +306,12 @@ static uint64_t silence_ms(const struct client_call *call) {
     if (p->failover_ms != 0 && nodes > 1) {
         return doubled(p->failover_ms, call->failures / nodes);
     }
-    return p->silence_ms ? p->silence_ms : call->channel.sends_stream ? CLIENT_LONG_SILENCE_MS : CLIENT_SILENCE_MS;
+    return p->silence_ms                ? p->silence_ms
+           : call->channel.sends_stream ? CLIENT_STREAM_TIMEOUT_MS
+                                        : CLIENT_IDLE_TIMEOUT_MS;
 }
 
-static void check_silence(struct client_call *call) {
+static void check_idle_timeout(struct client_call *call) {
     const struct client_channel *ch = &call->channel;
     uint64_t limit_ms = silence_ms(call);
     if (limit_ms == CLIENT_NEVER || !STAILQ_EMPTY(&ch->responses)) {
@@ -348,7 +350,7 @@ static void attempt(struct client_call *call) {
     if (!STAILQ_EMPTY(&ch->responses) || (call->params.streams && client_channel_writable(ch) > 0)) {
         client_op_notify(&call->op);
     }
-    check_silence(call);
+    check_idle_timeout(call);
 }
 
 static void call_step(struct client_op *op) {
@@ -510,7 +512,7 @@ struct client_op *client_call(struct client *c, struct client_op *parent, const 
     call->kind = params->request ? params->request->kind : CLIENT_NOTHING;
     call->has_body = params->body != NULL;
     client_channel_init(&call->channel, &call->op);
-    buf_init(&call->request, FRAME_PREFIX_SIZE + CLIENT_QUESTION_MAX);
+    buf_init(&call->request, FRAME_PREFIX_SIZE + CLIENT_REQUEST_MAX);
     buf_init(&call->body, SIZE_MAX);
     if (needs_key(call, params->request)) {
         call->key = ++c->last_key;

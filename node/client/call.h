@@ -7,8 +7,8 @@
 
 #include "node/client/op.h"
 
-#define CLIENT_SILENCE_MS 120000       /* the default timeout without any progress */
-#define CLIENT_LONG_SILENCE_MS 1800000 /* while a stream is sent: the node may be storing those of many clients */
+#define CLIENT_IDLE_TIMEOUT_MS 120000    /* the default timeout without any progress */
+#define CLIENT_STREAM_TIMEOUT_MS 1800000 /* while a stream is sent: the node may be storing those of many clients */
 
 struct client_frame;
 
@@ -28,7 +28,7 @@ struct client_call_params {
     bool reports_unsure;    /* fails with ERR_UNSURE if the change was sent and its outcome is unknown */
     bool accepts_chunks;    /* a GET whose caller verifies chunks; see multiplex_open */
     uint64_t window;        /* bytes of responses that may wait for the caller; 0: 64 KiB */
-    uint64_t silence_ms;    /* an attempt times out after this long without progress; 0: CLIENT_SILENCE_MS */
+    uint64_t silence_ms;    /* an attempt times out after this long without progress; 0: CLIENT_IDLE_TIMEOUT_MS */
     uint64_t failover_ms;   /* the same if there is another node to try; doubles after each round; 0: as above */
     uint64_t retry_ms;      /* how long it is retried after its first failure; 0: the client's setting */
 };

@@ -15,7 +15,7 @@
 #define NOTE_POLL_MS 100
 
 struct commit_response {
-    struct space_answer answer;
+    struct space_response answer;
     struct rows_reader rows; /* in `bytes` */
     uint8_t *bytes;
 };
@@ -72,7 +72,7 @@ static void fail_as_stored(struct client_commit *t, struct space_bytes value) {
 static void settled(struct client_commit *t) {
     struct rows_reader rows;
     struct space_row row;
-    const struct space_answer *a = client_txn_answer(t->settling, &rows);
+    const struct space_response *a = client_txn_response(t->settling, &rows);
     if (!a) {
         client_op_fail(&t->op, t->settling->status == ERR_FULL ? ERR_FULL : ERR_UNSURE, "%s",
                        client_op_error(t->settling));
@@ -255,8 +255,8 @@ struct client_op *client_commit(struct client *c, struct client_op *parent, cons
 
 /* ---- results ---------------------------------------------------------------------------------------------------- */
 
-const struct space_answer *client_commit_answer(const struct client_op *op, uint32_t index,
-                                                struct rows_reader *ret_rows) {
+const struct space_response *client_commit_response(const struct client_op *op, uint32_t index,
+                                                    struct rows_reader *ret_rows) {
     const struct client_commit *t = (const struct client_commit *)op;
     CHECK(op->status == 0 && index < t->expected);
     if (t->repeated) {

@@ -25,8 +25,8 @@ struct client_commit_params {
  * outcome is unknown. The other functions need a commit that has succeeded. */
 struct client_op *client_commit(struct client *c, struct client_op *parent, const struct client_commit_params *params);
 /* The response of the space with this index. It is NULL if an earlier attempt has committed. */
-const struct space_answer *client_commit_answer(const struct client_op *op, uint32_t index,
-                                                struct rows_reader *ret_rows);
+const struct space_response *client_commit_response(const struct client_op *op, uint32_t index,
+                                                    struct rows_reader *ret_rows);
 /* Whether an earlier attempt with this key has committed. *ret_note is the note that it saved, or is empty. */
 bool client_commit_was_repeated(const struct client_op *op, struct space_bytes *ret_note);
 /* Saves a note for retries. Fails with ERR_INVALID if the commit has no key or was repeated, or if the note begins with

@@ -127,7 +127,7 @@ void client_conn_set_reading(struct client_conn *conn, bool reads) {
 }
 
 static bool may_follow(const struct client_channel *ch, enum client_kind kind) {
-    enum client_kind first = client_answer(ch->request);
+    enum client_kind first = client_response_kind(ch->request);
     if (first == CLIENT_HEAD && ch->has_response) {
         return kind == CLIENT_CHUNK || kind == CLIENT_DATA || kind == CLIENT_END || kind == CLIENT_RESULT;
     }
@@ -135,7 +135,7 @@ static bool may_follow(const struct client_channel *ch, enum client_kind kind) {
 }
 
 static bool is_last(const struct client_channel *ch, enum client_kind kind) {
-    enum client_kind first = client_answer(ch->request);
+    enum client_kind first = client_response_kind(ch->request);
     bool has_several = first == CLIENT_HEAD || first == CLIENT_CHANGES || ch->request == CLIENT_COMMIT;
     return kind == CLIENT_RESULT || kind == CLIENT_END || !has_several;
 }

@@ -23,7 +23,7 @@ static void read_value(struct client_counter *n) {
     char text[NUMBER_SIZE] = "0", canonical[NUMBER_SIZE];
     struct rows_reader rows;
     struct space_row row;
-    if (client_txn_answer(n->txn, &rows) && rows_next(&rows, &row) == 0) {
+    if (client_txn_response(n->txn, &rows) && rows_next(&rows, &row) == 0) {
         (void)snprintf(text, sizeof(text), "%.*s", (int)row.value.size, (const char *)row.value.bytes);
     }
     n->value = strtoll(text, NULL, 10);
@@ -81,6 +81,6 @@ struct client_op *client_counter(struct client *c, struct client_op *parent,
 int64_t client_counter_value(const struct client_op *op, uint64_t *ret_revision) {
     const struct client_counter *n = (const struct client_counter *)op;
     CHECK(op->status == 0);
-    *ret_revision = client_txn_answer(n->txn, NULL)->revision;
+    *ret_revision = client_txn_response(n->txn, NULL)->revision;
     return n->value;
 }

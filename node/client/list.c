@@ -84,7 +84,7 @@ static bool advances(const struct name_stream *s) {
     if (m->u.ls.scope == LISTING_PARTS) {
         return s->entry.part > m->u.ls.after_part;
     }
-    int order = (m->u.ls.past ? name_past_order : name_key_order)(key.bytes, key.size, after.bytes, after.size);
+    int order = (m->u.ls.past ? name_old_version_order : name_key_order)(key.bytes, key.size, after.bytes, after.size);
     bool has_versions = m->u.ls.past || m->u.ls.scope != LISTING_FILES;
     return key.size <= NAME_KEY_MAX &&
            (order > 0 || (order == 0 && has_versions &&

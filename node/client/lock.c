@@ -311,7 +311,7 @@ static void reading_ended(struct client_lock *l) {
 
 /* A listing means that the history since the last reading is gone, so the queue must be read again. */
 static void take_changes(struct client_lock *l) {
-    struct space_answer batch;
+    struct space_response batch;
     struct rows_reader rows;
     struct space_row row;
     bool moved = false;
@@ -432,7 +432,7 @@ static void agreement_ended(struct client_lock *l) {
     const size_t size = (size_t)snprintf(limit, sizeof(limit), "%" PRIu32, l->slot.limit);
     if (l->request->status != 0) {
         entry_failed(l, LOCK_AGREEING);
-    } else if (!client_txn_answer(l->request, &rows)->held && rows_next(&rows, &row) == 0 &&
+    } else if (!client_txn_response(l->request, &rows)->held && rows_next(&rows, &row) == 0 &&
                (row.value.size != size || memcmp(row.value.bytes, limit, size) != 0)) {
         give_up(l, ERR_PRECONDITION,
                 "%s: the limit is already set to %.*s, not %s; reset it with 'shoal kv rm %s " LOCK_LIMIT "'",

@@ -12,7 +12,7 @@
 #define LOCK_NONCES "mine/"       /* the prefix of a second key of the lease, by which a retry finds its slot */
 #define LOCK_MODE_SHARED 's'
 #define LOCK_MODE_EXCLUSIVE 'x'
-#define LOCK_KEY_SIZE (sizeof(LOCK_SLOTS) + LINE_UP_SIZE)
+#define LOCK_KEY_SIZE (sizeof(LOCK_SLOTS) + SEQUENTIAL_SUFFIX_SIZE)
 
 #define LOCK_RESPONSE_MS 10000 /* the timeout of a request, even if the caller does not want to wait for the lock */
 

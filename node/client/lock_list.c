@@ -28,7 +28,7 @@ static void collect_names(struct lock_list *l) {
     const struct space_keys locks = client_prefix(lock_space_prefix(CLIENT_LOCK));
     struct client_space space;
     while (client_spaces_next(l->spaces, &space) == 0) {
-        if (space.name.size > locks.key.size && space_keys_hold(&locks, space.name) &&
+        if (space.name.size > locks.key.size && space_keys_contain(&locks, space.name) &&
             (space.state.leases > 0 || space.state.keys == 0)) {
             buf_append(&l->names, space.name.bytes, space.name.size);
             buf_append(&l->names, "", 1);
@@ -68,7 +68,7 @@ static bool entry_of(struct lock_list *l, const struct space_row *row, struct cl
     struct lock_list_queue *q = &l->queue;
     q->limit = client_row_is(row, LOCK_LIMIT) ? client_row_number(row) : q->limit;
     q->passed = client_row_is(row, LOCK_PASSED) ? client_row_number(row) : q->passed;
-    if (!space_keys_hold(&slots, row->key) || row->created <= q->passed) {
+    if (!space_keys_contain(&slots, row->key) || row->created <= q->passed) {
         return false;
     }
     const bool shared = lock_slot_is_shared(row);

@@ -40,7 +40,7 @@ struct client_op *lock_slot_join(struct client_op *parent, const struct lock_slo
         client_lease_step(SPACE_GRANT, ttl_ms),
         {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = space_text_from(nonce_key), .number = LEASE_NEW},
         {.when = SPACE_THEN,
-         .kind = SPACE_LINE_UP,
+         .kind = SPACE_PUT_SEQUENTIAL,
          .keys.key = space_text_from(LOCK_SLOTS),
          .value = space_bytes_from(value),
          .number = LEASE_NEW},
@@ -58,7 +58,7 @@ struct client_op *lock_slot_join(struct client_op *parent, const struct lock_slo
 bool lock_slot_joined(const struct client_op *join, struct lock_joined *out) {
     struct rows_reader rows;
     struct space_row row;
-    const struct space_answer *a = client_txn_answer(join, &rows);
+    const struct space_response *a = client_txn_response(join, &rows);
     if (rows_next(&rows, &row) != 0) {
         return false;
     }
@@ -107,7 +107,7 @@ static void scan_step(struct client_op *op) {
             (void)lock_slot_key(s->nearest[s->ahead % slot->limit], reading->watch);
             (void)lock_slot_key(slot->token, reading->watch_end);
         }
-        reading->revision = client_keys_answer(s->keys)->revision;
+        reading->revision = client_keys_response(s->keys)->revision;
         reading->granted = s->ahead < slot->limit || !s->conflicts;
         client_op_finish(op);
     }
@@ -147,7 +147,7 @@ static void release_step(struct client_op *op) {
     if (!client_op_await(op, r->txn)) {
         return;
     }
-    const struct space_answer *a = client_txn_answer(r->txn, &rows);
+    const struct space_response *a = client_txn_response(r->txn, &rows);
     const bool existed = rows_next(&rows, &row) == 0 && row.step == 0 && a->changes >= SLOT_KEYS;
     if (!existed && !client_txn_was_repeated(r->txn)) {
         client_op_fail(op, ERR_EXPIRED, "%s: token %" PRIu64 " has expired, was released or was never issued",

@@ -20,14 +20,14 @@ bool queue_position_of(const struct space_row *row, const char *prefix, struct q
     return true;
 }
 
-struct space_step *queue_add_change(struct queue_steps *s, enum space_done kind, const char *prefix) {
+struct space_step *queue_add_change(struct queue_steps *s, enum space_action kind, const char *prefix) {
     CHECK(s->count < QUEUE_STEPS_MAX);
     const size_t size = strlen(prefix);
     char *key = s->keys[s->count];
     memcpy(key, prefix, size + 1);
-    memcpy(key + size, s->position->bytes, LINE_UP_SIZE);
-    s->all[s->count] =
-        (struct space_step){.when = SPACE_THEN, .kind = (uint8_t)kind, .keys.key = {key, size + LINE_UP_SIZE}};
+    memcpy(key + size, s->position->bytes, SEQUENTIAL_SUFFIX_SIZE);
+    s->all[s->count] = (struct space_step){
+        .when = SPACE_THEN, .kind = (uint8_t)kind, .keys.key = {key, size + SEQUENTIAL_SUFFIX_SIZE}};
     return &s->all[s->count++];
 }
 
@@ -47,8 +47,8 @@ struct client_op *client_queue_push(struct client *c, struct client_op *parent, 
     const struct space_step steps[] = {
         {.kind = SPACE_IF_CREATED, .keys.key = key},
         {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = key, .value = {reserve, sizeof(reserve)}},
-        {.when = SPACE_THEN, .kind = SPACE_LINE_UP, .keys.key = items, .value = value},
-        {.when = SPACE_ELSE, .kind = SPACE_LINE_UP, .keys.key = items, .value = value}};
+        {.when = SPACE_THEN, .kind = SPACE_PUT_SEQUENTIAL, .keys.key = items, .value = value},
+        {.when = SPACE_ELSE, .kind = SPACE_PUT_SEQUENTIAL, .keys.key = items, .value = value}};
     struct client_joined_name space = client_join_name(CLIENT_QUEUE_SPACES, name);
     return client_txn(c, parent,
                       &(const struct client_txn_params){.space = space.text, .steps = steps, .count = 4, .id = id});
@@ -169,7 +169,7 @@ static void find_receipt(struct claim_end *e) {
 /* While the lease is certain, only an earlier attempt can have ended the claim. */
 static void end_answered(struct claim_end *e) {
     struct rows_reader rows;
-    const struct space_answer *a = client_txn_answer(e->request, &rows);
+    const struct space_response *a = client_txn_response(e->request, &rows);
     const bool was_claimed = e->only_releases ? rows.left > 0 : a->held;
     const bool was_repeated = client_txn_was_repeated(e->request);
     if (was_claimed || (was_repeated && client_now_ms(e->op.client) < e->claim.expires_ms)) {

@@ -11,11 +11,11 @@
 #define QUEUE_TRIES "tried/"
 #define QUEUE_FAILED "failed/"
 #define QUEUE_RESERVE "reserve" /* a key that only workers may remove, so that a full queue can be emptied */
-#define QUEUE_KEY_SIZE (sizeof(QUEUE_FAILED) + LINE_UP_SIZE)
+#define QUEUE_KEY_SIZE (sizeof(QUEUE_FAILED) + SEQUENTIAL_SUFFIX_SIZE)
 #define QUEUE_STEPS_MAX 8
 
 struct queue_position {
-    char bytes[LINE_UP_SIZE];
+    char bytes[SEQUENTIAL_SUFFIX_SIZE];
 };
 
 /* Returns false for a key that no queue operation wrote. */
@@ -28,7 +28,7 @@ struct queue_steps {
     char keys[QUEUE_STEPS_MAX][QUEUE_KEY_SIZE];
     uint32_t count;
 };
-struct space_step *queue_add_change(struct queue_steps *s, enum space_done kind, const char *prefix);
+struct space_step *queue_add_change(struct queue_steps *s, enum space_action kind, const char *prefix);
 void queue_add_condition(struct queue_steps *s, enum space_compared kind, const char *prefix, uint64_t number);
 
 struct queue_claim {

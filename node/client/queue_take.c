@@ -111,7 +111,7 @@ static void await_change(struct queue_take *t) {
 }
 
 static void take_changes(struct queue_take *t) {
-    struct space_answer batch;
+    struct space_response batch;
     struct rows_reader rows;
     bool changed = now_of(t) >= t->wait_until_ms;
     while (!changed && client_watch_next(t->request, &batch, &rows) == 0) {
@@ -161,7 +161,7 @@ static void collect_claims(struct queue_take *t) {
     if (t->claimed.error) {
         client_op_fail(&t->op, t->claimed.error, "%s: %s", t->claim.space, err_text(t->claimed.error));
     } else if (t->request->status == 0) {
-        t->read_revision = client_keys_answer(t->request)->revision;
+        t->read_revision = client_keys_response(t->request)->revision;
         read_keys(t, TAKE_READING_ITEMS, items_of(t));
     } else if (t->request->status < 0) {
         request_failed(t);
@@ -169,12 +169,12 @@ static void collect_claims(struct queue_take *t) {
 }
 
 static int compare_positions(const void *a, const void *b) {
-    return memcmp(a, b, LINE_UP_SIZE);
+    return memcmp(a, b, SEQUENTIAL_SUFFIX_SIZE);
 }
 
 static bool is_claimed(const struct queue_take *t, const struct queue_position *position) {
-    return t->claimed.size > 0 &&
-           bsearch(position, t->claimed.bytes, t->claimed.size / LINE_UP_SIZE, LINE_UP_SIZE, compare_positions);
+    return t->claimed.size > 0 && bsearch(position, t->claimed.bytes, t->claimed.size / SEQUENTIAL_SUFFIX_SIZE,
+                                          SEQUENTIAL_SUFFIX_SIZE, compare_positions);
 }
 
 static void choose_item(struct queue_take *t, const struct space_row *row) {
@@ -241,7 +241,7 @@ static void claimed(struct queue_take *t, uint64_t revision, struct rows_reader 
 
 static void claim_ended(struct queue_take *t) {
     struct rows_reader rows;
-    const struct space_answer *a = client_txn_answer(t->request, &rows);
+    const struct space_response *a = client_txn_response(t->request, &rows);
     if (a && a->held) {
         claimed(t, a->revision, rows);
     } else if (!a && (t->request->status != ERR_FULL || t->frees_reserve)) {

@@ -6,7 +6,7 @@
 #include "node/client/spaces_internal.h"
 
 #define KNOWN_EXTRA_MS 600000 /* by which the lease of the known key exceeds that of the listed one */
-#define KNOWN_SILENCE_MS 2000 /* a request for that key must not delay the renewal of the listed one for longer */
+#define KNOWN_TIMEOUT_MS 2000 /* a request for that key must not delay the renewal of the listed one for longer */
 #define KNOWN_RETRY_MS 30000
 #define RETRY_MS 250
 #define GRANT_ID_BYTES 16
@@ -155,7 +155,7 @@ static void leave(struct registration_keeper *r) {
 /* ---- responses -------------------------------------------------------------------------------------------------- */
 
 static void key_written(struct registration_keeper *r, struct instance_key *k) {
-    const struct space_answer *a = client_txn_answer(r->request, NULL);
+    const struct space_response *a = client_txn_response(r->request, NULL);
     if (!a->held) {
         k->renewed_ms = 0; /* a renewal finds out why */
         return;
@@ -177,7 +177,7 @@ static void succeeded(struct registration_keeper *r, struct instance_key *k) {
         r->record_checked = false;
     } else if (r->task == TASK_RELEASE) {
         k->lease = 0;
-    } else if (client_txn_answer(r->request, NULL)->held) {
+    } else if (client_txn_response(r->request, NULL)->held) {
         r->record_checked = true;
         r->unverified = false;
     } else {
@@ -247,7 +247,7 @@ static void take_params(struct registration_keeper *r, const struct client_regis
     r->listed.lease = p->lease;
     r->listed.written = p->lease ? r->version : 0;
     r->known.ttl_ms = client_earlier(p->ttl_ms + KNOWN_EXTRA_MS, (uint64_t)LEASE_MOST_MS);
-    r->known.timeouts = (struct client_timeouts){.silence_ms = KNOWN_SILENCE_MS, .retry_ms = 1};
+    r->known.timeouts = (struct client_timeouts){.silence_ms = KNOWN_TIMEOUT_MS, .retry_ms = 1};
     r->known.lease = p->known_lease;
     r->known.written = p->known_lease ? r->version : 0;
 }

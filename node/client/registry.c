@@ -50,7 +50,7 @@ static void deregistration_step(struct client_op *op) {
     if (has_request && !client_op_await(op, d->txn)) {
         return;
     }
-    d->changes += has_request ? client_txn_answer(d->txn, NULL)->changes : 0;
+    d->changes += has_request ? client_txn_response(d->txn, NULL)->changes : 0;
     if (d->started < REMOVALS) {
         const char *key = d->started == REMOVE_RECORD ? d->record_key : d->address;
         const struct space_step step = {.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = space_text_from(key)};
@@ -159,8 +159,8 @@ static bool is_listed(struct service_list *l, struct space_text address) {
     struct rows_reader rest = l->compared;
     struct space_row row;
     while (rows_next(&rest, &row) == 0) {
-        if (!space_keys_hold(&below, row.key)) {
-            return space_keys_hold(&same, row.key);
+        if (!space_keys_contain(&below, row.key)) {
+            return space_keys_contain(&same, row.key);
         }
         l->compared = rest;
     }

@@ -95,7 +95,7 @@ static void removal_step(struct client_op *op) {
         collect_batch(r);
     } else if (succeeded && r->state == REMOVAL_REMOVING) {
         client_op_finish(op);
-    } else if (succeeded && client_txn_answer(r->request, NULL)->held) {
+    } else if (succeeded && client_txn_response(r->request, NULL)->held) {
         read_keys(r, REMOVAL_READING);
     } else if (succeeded) {
         refuse_leased(r);

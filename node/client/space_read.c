@@ -17,7 +17,7 @@ struct client_keys {
     char after[SPACE_KEY_MAX];
     struct client_op *call;
     bool has_page;
-    struct space_answer answer;
+    struct space_response answer;
     struct rows_reader rows;
 };
 
@@ -95,7 +95,7 @@ int client_keys_next(struct client_op *op, struct space_row *out) {
     return op->status == 0 ? CLIENT_DONE : op->status;
 }
 
-const struct space_answer *client_keys_answer(const struct client_op *op) {
+const struct space_response *client_keys_response(const struct client_op *op) {
     return &((const struct client_keys *)op)->answer;
 }
 

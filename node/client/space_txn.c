@@ -16,7 +16,7 @@ struct client_txn {
     struct buf steps;
     struct client_op *call; /* NULL during the pause before a retry */
     bool repeated;
-    const struct space_answer *answer;
+    const struct space_response *answer;
     struct rows_reader rows;
 };
 
@@ -149,7 +149,7 @@ struct client_op *client_txn(struct client *c, struct client_op *parent, const s
     return &t->op;
 }
 
-const struct space_answer *client_txn_answer(const struct client_op *op, struct rows_reader *ret_rows) {
+const struct space_response *client_txn_response(const struct client_op *op, struct rows_reader *ret_rows) {
     const struct client_txn *t = (const struct client_txn *)op;
     if (t->answer && ret_rows) {
         *ret_rows = t->rows;

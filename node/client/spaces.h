@@ -36,7 +36,7 @@ struct client_txn_params {
 /* Fails with ERR_UNSURE if a change was sent and its outcome is unknown. */
 struct client_op *client_txn(struct client *c, struct client_op *parent, const struct client_txn_params *params);
 /* The response, or NULL if there is none. The rows last as long as the operation. `ret_rows` may be NULL. */
-const struct space_answer *client_txn_answer(const struct client_op *op, struct rows_reader *ret_rows);
+const struct space_response *client_txn_response(const struct client_op *op, struct rows_reader *ret_rows);
 /* Whether `persist_until_ms` has repeated an attempt that may have been applied. */
 bool client_txn_was_repeated(const struct client_op *op);
 /* Why the steps are no valid transaction, or NULL. The text may lie in `out`. */
@@ -65,15 +65,15 @@ struct client_op *client_keys(struct client *c, struct client_op *parent, const 
 /* Returns 0, CLIENT_PENDING, CLIENT_DONE or an error. The row is valid until the next call. */
 int client_keys_next(struct client_op *op, struct space_row *out);
 /* The latest page's revision and age. It is zeroed before the first page. */
-const struct space_answer *client_keys_answer(const struct client_op *op);
+const struct space_response *client_keys_response(const struct client_op *op);
 
 /* ---- counters --------------------------------------------------------------------------------------------------- */
 
 struct client_counter_params {
     const char *name;
-    enum space_done kind; /* SPACE_GET, SPACE_ADD or SPACE_PUT */
-    int64_t number;       /* to add or to store */
-    int64_t least, most;  /* ERR_PRECONDITION if the result would lie outside */
+    enum space_action kind; /* SPACE_GET, SPACE_ADD or SPACE_PUT */
+    int64_t number;         /* to add or to store */
+    int64_t least, most;    /* ERR_PRECONDITION if the result would lie outside */
     const char *id;
 };
 

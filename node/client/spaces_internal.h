@@ -42,7 +42,7 @@ static inline struct space_keys client_prefix(const char *prefix) {
 }
 
 /* A step SPACE_GRANT or SPACE_RELEASE. */
-static inline struct space_step client_lease_step(enum space_done kind, uint64_t number) {
+static inline struct space_step client_lease_step(enum space_action kind, uint64_t number) {
     return (struct space_step){.when = SPACE_THEN, .kind = (uint8_t)kind, .keys.span = SPACE_PREFIX, .number = number};
 }
 

@@ -9,7 +9,7 @@
 #include "crypto/check.h"
 #include "node/base/time_span.h"
 
-#define NAMED_MAX 4      /* entries in a list of nodes; in a longer list, the last one counts the rest */
+#define NAMED_MAX 4 /* entries in a list of nodes; in a longer list, the last one counts the rest */
 #define LOST_NAMES_MAX 3
 #define LIST_TAIL_MAX 32 /* bytes of a separator and " and N more" */
 
@@ -29,14 +29,14 @@ static bool serves(const struct client_member *m) {
 static bool serves_now(const struct client_member *m) {
     return m->state == MEMBER_UP && m->alive;
 }
-static bool is_silent(const struct client_member *m) {
+static bool is_unreachable(const struct client_member *m) {
     return (m->state == MEMBER_UP || m->state == MEMBER_DRAINING) && !m->alive;
 }
-static bool is_away(const struct client_member *m) {
+static bool in_maintenance(const struct client_member *m) {
     return m->state == MEMBER_UP && m->away_ms > 0;
 }
-static bool is_missed(const struct client_member *m) {
-    return is_silent(m) && !is_away(m);
+static bool is_unexpectedly_down(const struct client_member *m) {
+    return is_unreachable(m) && !in_maintenance(m);
 }
 static bool is_out(const struct client_member *m) {
     return m->state == MEMBER_OUT;
@@ -59,11 +59,11 @@ static bool disk_is_unfit(const struct client_member *m) {
 static bool clock_is_off(const struct client_member *m) {
     return m->clock_off;
 }
-static bool is_damaged(const struct client_member *m) {
+static bool has_corruption(const struct client_member *m) {
     return m->damage.found > m->damage.mended;
 }
-static bool was_damaged(const struct client_member *m) {
-    return !is_damaged(m) && (m->damage.found > 0 || m->scrub.found > 0);
+static bool had_corruption(const struct client_member *m) {
+    return !has_corruption(m) && (m->damage.found > 0 || m->scrub.found > 0);
 }
 
 static uint32_t count_members(const struct swarm_seen *s, member_is *is) {
@@ -121,9 +121,9 @@ static uint32_t add_nodes(char text[VERDICT_TEXT_MAX], const struct swarm_seen *
 }
 
 static void add_span(char text[VERDICT_TEXT_MAX], uint64_t ms) {
-    char span[CLOCKS_SPAN_MAX];
+    char span[TIME_SPAN_SIZE];
     ms = ms > 1000 ? ms : 1000;
-    clocks_span(ms < INT64_MAX ? (int64_t)ms : INT64_MAX, span);
+    time_span_format(ms < INT64_MAX ? (int64_t)ms : INT64_MAX, span);
     add(text, "%s", span);
 }
 
@@ -175,8 +175,8 @@ static uint64_t largest_value(const struct swarm_seen *s, enum fact_kind kind) {
  */
 static bool is_unavailable(const struct swarm_seen *s) {
     uint32_t leaderless = s->status->u.status_reply.arcs_leaderless;
-    bool lost = count_members(s, is_silent) > 0 && count_below(s, copies_expected(s) / 2 + 1) > 0;
-    bool handover = s->status->u.status_reply.leaderless_ms == 0 && count_members(s, is_silent) == 0;
+    bool lost = count_members(s, is_unreachable) > 0 && count_below(s, copies_expected(s) / 2 + 1) > 0;
+    bool handover = s->status->u.status_reply.leaderless_ms == 0 && count_members(s, is_unreachable) == 0;
     bool most = !handover && leaderless > s->status->u.status_reply.arcs_total / 2;
     if (largest_value(s, FACT_NO_QUORUM) > 0) {
         return true;
@@ -184,14 +184,14 @@ static bool is_unavailable(const struct swarm_seen *s) {
     return leaderless > 0 && (lost || most || s->status->u.status_reply.leaderless_ms >= VERDICT_ELECTION_MS);
 }
 
-static void add_silent(const struct swarm_seen *s, struct verdict_reason *out) {
+static void add_unreachable(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t least_ms = UINT64_MAX;
     for (size_t i = 0; i < s->count; i++) {
         const struct client_member *m = &s->members[i];
-        least_ms = is_silent(m) && m->silent_ms < least_ms ? m->silent_ms : least_ms;
+        least_ms = is_unreachable(m) && m->silent_ms < least_ms ? m->silent_ms : least_ms;
     }
     add(out->what, ", because ");
-    uint32_t count = add_nodes(out->what, s, is_silent);
+    uint32_t count = add_nodes(out->what, s, is_unreachable);
     add(out->what, count == 1 ? " has been unreachable for " : " have been unreachable for ");
     add_span(out->what, least_ms);
     add(out->what, count == 1 ? "" : " or longer");
@@ -203,7 +203,7 @@ static bool is_alone(const struct swarm_seen *s) {
     for (size_t i = 0; i < s->count; i++) {
         heard += s->members[i].alive && s->members[i].node != s->status->u.status_reply.self;
     }
-    return heard == 0 && count_members(s, is_silent) > 1;
+    return heard == 0 && count_members(s, is_unreachable) > 1;
 }
 
 /* ---- causes that the member rows do not show ------------------------------------------------------------------- */
@@ -227,7 +227,7 @@ static struct node_list nodes_down(const struct swarm_seen *s) {
     struct node_list list = {0};
     for (size_t i = 0; i < s->count; i++) {
         uint32_t node = s->members[i].node;
-        if (is_silent(&s->members[i]) && !facts_find(s->facts, FACT_LOST_WRITES, node) &&
+        if (is_unreachable(&s->members[i]) && !facts_find(s->facts, FACT_LOST_WRITES, node) &&
             !facts_find(s->facts, FACT_REFUSES, node)) {
             list_append(&list, node);
         }
@@ -284,7 +284,7 @@ static bool explain_no_relay(const struct swarm_seen *s, const char *lead, struc
 
 static bool explain_no_contact(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
     const struct fact *address = facts_find(s->facts, FACT_NEW_ADDRESS, 0);
-    if (!facts_find(s->facts, FACT_NO_CONTACT, 0) || count_members(s, is_silent) == 0) {
+    if (!facts_find(s->facts, FACT_NO_CONTACT, 0) || count_members(s, is_unreachable) == 0) {
         return false;
     }
     add(out->what, "%sthis node has reached no other node since it started", lead);
@@ -292,8 +292,8 @@ static bool explain_no_contact(const struct swarm_seen *s, const char *lead, str
         add(out->what, " at its new address %s", address->text);
     }
     add(out->remedy, "check that ");
-    add(out->remedy, add_nodes(out->remedy, s, is_silent) == 1 ? " is running; if its address has changed"
-                                                               : " are running; if their addresses have changed");
+    add(out->remedy, add_nodes(out->remedy, s, is_unreachable) == 1 ? " is running; if its address has changed"
+                                                                    : " are running; if their addresses have changed");
     add(out->remedy,
         ", stop this node, run 'shoal rescue --peer NODE=HOST:PORT' with a new address, and start it again");
     return true;
@@ -339,15 +339,15 @@ static bool explain_outage(const struct swarm_seen *s, struct verdict_reason *ou
 
 /* ---- reasons ---------------------------------------------------------------------------------------------------- */
 
-static bool tell_stale(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_stale(const struct swarm_seen *s, struct verdict_reason *out) {
     return !is_unavailable(s) && explain_lost_writes(s, "", out);
 }
 
-static bool tell_unconfirmed(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_unconfirmed(const struct swarm_seen *s, struct verdict_reason *out) {
     return !is_unavailable(s) && explain_unconfirmed(s, "", out);
 }
 
-static bool tell_unreadable(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_unreadable(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *files = facts_find(s->facts, FACT_UNREADABLE_FILES, 0);
     uint64_t named = 0;
     if (!files) {
@@ -376,7 +376,7 @@ static bool is_first_with_text(const struct facts *facts, const struct fact *fac
     return first == fact;
 }
 
-static bool tell_lost_chunks(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_lost_chunks(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t count = largest_value(s, FACT_LOST_CHUNKS), named = 0;
     add(out->what, "data is lost: no replica can supply at least %" PRIu64 " %s, so some files are unreadable", count,
         count == 1 ? "chunk" : "chunks");
@@ -390,7 +390,7 @@ static bool tell_lost_chunks(const struct swarm_seen *s, struct verdict_reason *
     return count > 0;
 }
 
-static bool tell_only_relay(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_only_relay(const struct swarm_seen *s, struct verdict_reason *out) {
     uint32_t behind_nat = count_members(s, is_behind_nat);
     if (behind_nat < 2 || count_members(s, relays_now) != 1) {
         return false;
@@ -401,7 +401,7 @@ static bool tell_only_relay(const struct swarm_seen *s, struct verdict_reason *o
     return true;
 }
 
-static bool tell_leaderless(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_leaderless(const struct swarm_seen *s, struct verdict_reason *out) {
     if (!is_unavailable(s)) {
         return false;
     }
@@ -417,13 +417,13 @@ static bool tell_leaderless(const struct swarm_seen *s, struct verdict_reason *o
         return true;
     }
     if (is_alone(s)) {
-        add(out->what, ", because all %" PRIu32 " other nodes are unreachable", count_members(s, is_silent));
+        add(out->what, ", because all %" PRIu32 " other nodes are unreachable", count_members(s, is_unreachable));
         add(out->remedy,
             "check that they are running and that this machine's network works; they may continue without this node");
-    } else if (count_members(s, is_silent) > 0) {
-        add_silent(s, out);
+    } else if (count_members(s, is_unreachable) > 0) {
+        add_unreachable(s, out);
         add(out->remedy, "check that ");
-        uint32_t silent = add_nodes(out->remedy, s, is_silent);
+        uint32_t silent = add_nodes(out->remedy, s, is_unreachable);
         add(out->remedy, silent == 1 ? " is running and reachable" : " are running and reachable");
         add(out->remedy, "; until then these arcs have no quorum, and their files cannot be read or written");
     } else {
@@ -436,12 +436,12 @@ static bool tell_leaderless(const struct swarm_seen *s, struct verdict_reason *o
  * Writes the remedy for unreachable nodes. Others take over from a node that is marked out only if enough nodes remain
  * for all replicas.
  */
-static void add_way_back(const struct swarm_seen *s, struct verdict_reason *out) {
+static void add_recovery_remedy(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t out_ms = CLIENT_NEVER;
-    bool single = count_members(s, is_silent) == 1;
+    bool single = count_members(s, is_unreachable) == 1;
     for (size_t i = 0; i < s->count; i++) {
         const struct client_member *m = &s->members[i];
-        out_ms = is_silent(m) && m->out_ms < out_ms ? m->out_ms : out_ms;
+        out_ms = is_unreachable(m) && m->out_ms < out_ms ? m->out_ms : out_ms;
     }
     add(out->remedy, single ? "check that it is running and reachable" : "check that they are running and reachable");
     if (out_ms != CLIENT_NEVER && count_members(s, serves_now) >= s->status->u.status_reply.replicas) {
@@ -456,18 +456,18 @@ static void add_way_back(const struct swarm_seen *s, struct verdict_reason *out)
 }
 
 /* Whether announced maintenance explains every missing replica. */
-static bool is_excused(const struct swarm_seen *s) {
+static bool maintenance_explains(const struct swarm_seen *s) {
     uint32_t expected = copies_expected(s), away = 0;
     for (size_t i = 0; i < s->count; i++) {
-        away += is_away(&s->members[i]) && !s->members[i].alive;
+        away += in_maintenance(&s->members[i]) && !s->members[i].alive;
     }
-    return away > 0 && away < expected && count_members(s, is_missed) == 0 && count_below(s, expected - away) == 0 &&
-           !is_unavailable(s);
+    return away > 0 && away < expected && count_members(s, is_unexpectedly_down) == 0 &&
+           count_below(s, expected - away) == 0 && !is_unavailable(s);
 }
 
-static bool tell_copies(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out) {
     uint32_t expected = copies_expected(s);
-    if (count_short(s) == 0 || is_excused(s)) {
+    if (count_short(s) == 0 || maintenance_explains(s)) {
         return false;
     }
     for (uint32_t k = 0, told = 0; k < expected && k < s->status->u.status_reply.copies_count; k++) {
@@ -482,9 +482,9 @@ static bool tell_copies(const struct swarm_seen *s, struct verdict_reason *out) 
     if (is_unavailable(s) || (nodes_down(s).count == 0 && facts_find(s->facts, FACT_LOST_WRITES, 0))) {
         return true; /* Another reason gives the cause. */
     }
-    if (count_members(s, is_silent) > 0) {
-        add_silent(s, out);
-        add_way_back(s, out);
+    if (count_members(s, is_unreachable) > 0) {
+        add_unreachable(s, out);
+        add_recovery_remedy(s, out);
     } else if (count_members(s, disk_is_unfit) == 0) {
         add(out->remedy, "wait: the missing replicas are being rebuilt");
     }
@@ -497,14 +497,14 @@ static uint32_t clamp_arcs(const struct swarm_seen *s, uint64_t count) {
     return count < total ? (uint32_t)count : total;
 }
 
-static bool tell_shards(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_shards(const struct swarm_seen *s, struct verdict_reason *out) {
     struct fact few = facts_sum(s->facts, FACT_FEW_SHARDS);
     if (few.other > 0) {
         add_arcs(s, clamp_arcs(s, few.other), "has", "have", out);
         add(out->what, " too few shards within reach, so some coded files may be unreadable");
         add(out->remedy,
             "start the nodes that are down, and keep their disks: the missing shards may exist only there");
-    } else if (few.value > 0 && !is_excused(s)) {
+    } else if (few.value > 0 && !maintenance_explains(s)) {
         add_arcs(s, clamp_arcs(s, few.value), "has", "have", out);
         add(out->what, " no shard to spare, so one more failure makes coded files unreadable");
         add(out->remedy, "stop no other node until the missing replicas are back");
@@ -512,14 +512,14 @@ static bool tell_shards(const struct swarm_seen *s, struct verdict_reason *out) 
     return out->what[0] != '\0';
 }
 
-static bool tell_decoding(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_decoding(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t count = facts_sum(s->facts, FACT_DECODING).value;
     add(out->what, "%" PRIu64 " coded %s to be decoded, because the number of replicas has changed", count,
         count == 1 ? "chunk waits" : "chunks wait");
     return count > 0;
 }
 
-static bool tell_few(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_few_nodes(const struct swarm_seen *s, struct verdict_reason *out) {
     uint32_t nodes = count_members(s, serves), replicas = s->status->u.status_reply.replicas;
     if (nodes >= replicas) {
         return false;
@@ -530,7 +530,7 @@ static bool tell_few(const struct swarm_seen *s, struct verdict_reason *out) {
     return true;
 }
 
-static bool tell_clocks(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_clocks(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t differ_ms = s->status->u.status_reply.clocks_differ_ms;
     if (differ_ms == 0) {
         return false;
@@ -542,7 +542,7 @@ static bool tell_clocks(const struct swarm_seen *s, struct verdict_reason *out) 
 }
 
 /* Arcs that lack replicas, and failed disks, are reported by earlier reasons. */
-static bool tell_moving(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_moving(const struct swarm_seen *s, struct verdict_reason *out) {
     uint32_t under = s->status->u.status_reply.arcs_under;
     if (under <= count_short(s) || count_members(s, disk_is_unfit) > 0) {
         return false;
@@ -553,25 +553,26 @@ static bool tell_moving(const struct swarm_seen *s, struct verdict_reason *out) 
     return true;
 }
 
-static bool tell_maintenance(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_maintenance(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t least_ms = UINT64_MAX;
     for (size_t i = 0; i < s->count; i++) {
-        least_ms = is_away(&s->members[i]) && s->members[i].away_ms < least_ms ? s->members[i].away_ms : least_ms;
+        least_ms =
+            in_maintenance(&s->members[i]) && s->members[i].away_ms < least_ms ? s->members[i].away_ms : least_ms;
     }
     if (least_ms == UINT64_MAX) {
         return false;
     }
-    uint32_t count = add_nodes(out->what, s, is_away);
+    uint32_t count = add_nodes(out->what, s, in_maintenance);
     add(out->what, count == 1 ? " is in maintenance, " : " are in maintenance, the first with ");
     add_span(out->what, least_ms);
     add(out->what, " left");
-    if (is_excused(s) && facts_sum(s->facts, FACT_FEW_SHARDS).value > 0) {
+    if (maintenance_explains(s) && facts_sum(s->facts, FACT_FEW_SHARDS).value > 0) {
         add(out->what, ", and coded files have no shard to spare meanwhile");
     }
     return true;
 }
 
-static bool tell_electing(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_electing(const struct swarm_seen *s, struct verdict_reason *out) {
     uint32_t leaderless = s->status->u.status_reply.arcs_leaderless;
     if (leaderless == 0 || is_unavailable(s)) {
         return false;
@@ -581,7 +582,7 @@ static bool tell_electing(const struct swarm_seen *s, struct verdict_reason *out
     return true;
 }
 
-static bool tell_replicas(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_replicas(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *changing = facts_find(s->facts, FACT_REPLICAS_CHANGING, 0);
     uint32_t total = s->status->u.status_reply.arcs_total;
     if (!changing || changing->value > total) {
@@ -592,7 +593,7 @@ static bool tell_replicas(const struct swarm_seen *s, struct verdict_reason *out
     return true;
 }
 
-static bool tell_spread(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_spread(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *small = facts_find(s->facts, FACT_HOST_TOO_SMALL, 0);
     if (small) {
         add(out->what, "replicas are not moved to separate hosts yet, because node %" PRIu64 " has too little space",
@@ -601,7 +602,7 @@ static bool tell_spread(const struct swarm_seen *s, struct verdict_reason *out) 
     return small != NULL;
 }
 
-static bool tell_hosts(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_hosts(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *few = facts_find(s->facts, FACT_FEW_HOSTS, 0);
     if (!few) {
         return false;
@@ -620,7 +621,7 @@ static bool tell_hosts(const struct swarm_seen *s, struct verdict_reason *out) {
 }
 
 /* The remedy names the directories of one node, preferably of one that cannot free space by itself. */
-static bool tell_full(const struct swarm_seen *s, struct verdict_reason *out) {
+static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *worst = NULL;
     if (count_members(s, disk_is_full) == 0) {
         return false;
@@ -657,19 +658,19 @@ static const struct verdict_row {
     const char *one, *many;
     const char *remedy; /* NULL if `tell` writes the remedy, or there is none */
 } rows[] = {
-    {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .tell = tell_leaderless},
+    {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .tell = reason_leaderless},
     {.name = "unreadable",
      .state = VERDICT_DEGRADED,
-     .tell = tell_unreadable,
+     .tell = reason_unreadable,
      .remedy = "put each file again, or remove it with 'shoal rm'"},
     {.name = "chunks",
      .state = VERDICT_DEGRADED,
-     .tell = tell_lost_chunks,
+     .tell = reason_lost_chunks,
      .remedy = "list the files with 'shoal lost'; then restore each from a backup, put it again, or remove it"},
-    {.name = "stale", .state = VERDICT_DEGRADED, .tell = tell_stale},
-    {.name = "unconfirmed", .state = VERDICT_DEGRADED, .tell = tell_unconfirmed},
-    {.name = "copies", .state = VERDICT_DEGRADED, .tell = tell_copies},
-    {.name = "shards", .state = VERDICT_DEGRADED, .tell = tell_shards},
+    {.name = "stale", .state = VERDICT_DEGRADED, .tell = reason_stale},
+    {.name = "unconfirmed", .state = VERDICT_DEGRADED, .tell = reason_unconfirmed},
+    {.name = "copies", .state = VERDICT_DEGRADED, .tell = reason_copies},
+    {.name = "shards", .state = VERDICT_DEGRADED, .tell = reason_shards},
     {.name = "lost",
      .state = VERDICT_DEGRADED,
      .is = disk_is_lost,
@@ -682,14 +683,14 @@ static const struct verdict_row {
      .one = " has a disk that does not respond",
      .many = " have disks that do not respond",
      .remedy = "check the disk, and restart the node when the disk works"},
-    {.name = "full", .state = VERDICT_DEGRADED, .tell = tell_full},
+    {.name = "full", .state = VERDICT_DEGRADED, .tell = reason_full},
     {.name = "damage",
      .state = VERDICT_DEGRADED,
-     .is = is_damaged,
+     .is = has_corruption,
      .one = " has corrupt data that is not repaired yet",
      .many = " have corrupt data that is not repaired yet",
      .remedy = "if this persists, check the node's log"},
-    {.name = "few", .state = VERDICT_DEGRADED, .tell = tell_few},
+    {.name = "few", .state = VERDICT_DEGRADED, .tell = reason_few_nodes},
     {.name = "clock",
      .state = VERDICT_DEGRADED,
      .is = clock_is_off,
@@ -698,24 +699,24 @@ static const struct verdict_row {
      .remedy = "set the time there: timedatectl set-ntp true"},
     {.name = "clocks",
      .state = VERDICT_DEGRADED,
-     .tell = tell_clocks,
+     .tell = reason_clocks,
      .remedy = "set the time on all nodes: timedatectl set-ntp true"},
-    {.name = "moving", .state = VERDICT_DEGRADED, .tell = tell_moving, .remedy = "wait: rebalancing is automatic"},
+    {.name = "moving", .state = VERDICT_DEGRADED, .tell = reason_moving, .remedy = "wait: rebalancing is automatic"},
     {.name = "replicas",
      .state = VERDICT_OK,
-     .tell = tell_replicas,
+     .tell = reason_replicas,
      .remedy = "wait: files stay readable and writable meanwhile"},
     {.name = "decoding",
      .state = VERDICT_OK,
-     .tell = tell_decoding,
+     .tell = reason_decoding,
      .remedy = "wait, and watch the free space: decoded chunks take their full size on every replica"},
     {.name = "electing",
      .state = VERDICT_OK,
-     .tell = tell_electing,
+     .tell = reason_electing,
      .remedy = "wait: an election takes a few seconds at most"},
     {.name = "maintenance",
      .state = VERDICT_OK,
-     .tell = tell_maintenance,
+     .tell = reason_maintenance,
      .remedy = "end it with 'shoal maintain NODE --end' when the node is back"},
     {.name = "drain",
      .state = VERDICT_OK,
@@ -731,21 +732,21 @@ static const struct verdict_row {
      .remedy = "start it again, or remove it with 'shoal remove'"},
     {.name = "relay",
      .state = VERDICT_OK,
-     .tell = tell_only_relay,
+     .tell = reason_only_relay,
      .remedy = "add a second node that the others can reach"},
     {.name = "mended",
      .state = VERDICT_OK,
-     .is = was_damaged,
+     .is = had_corruption,
      .one = " found corrupt data earlier, and none is known to remain",
      .many = " found corrupt data earlier, and none is known to remain",
      .remedy = "if it happens again, replace the disk"},
     {.name = "spread",
      .state = VERDICT_OK,
-     .tell = tell_spread,
+     .tell = reason_spread,
      .remedy = "add a node, raise a capacity or remove files"},
     {.name = "hosts",
      .state = VERDICT_OK,
-     .tell = tell_hosts,
+     .tell = reason_hosts,
      .remedy = "add nodes on other machines; if these are separate machines with one machine id, start each node with "
                "--host NAME"},
 };

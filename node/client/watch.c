@@ -69,7 +69,7 @@ static void leave_cut_off_node(struct client_watch *w) {
     }
 }
 
-int client_watch_next(struct client_op *op, struct space_answer *ret_batch, struct rows_reader *ret_rows) {
+int client_watch_next(struct client_op *op, struct space_response *ret_batch, struct rows_reader *ret_rows) {
     struct client_watch *w = (struct client_watch *)op;
     const struct client_message *m;
     if (op->status != CLIENT_PENDING) {

@@ -16,10 +16,10 @@ struct client_watch_params {
 struct client_op *client_watch(struct client *c, struct client_op *parent, const struct client_watch_params *params);
 /* Takes the next batch (CLIENT_CHANGES), whose rows are valid until the next call. Returns 0, CLIENT_PENDING or an
  * error. A listing that a failure interrupts begins again. */
-int client_watch_next(struct client_op *op, struct space_answer *ret_batch, struct rows_reader *ret_rows);
+int client_watch_next(struct client_op *op, struct space_response *ret_batch, struct rows_reader *ret_rows);
 
 /* Whether the batch begins a listing, which replaces all earlier batches. */
-static inline bool client_watch_is_reset(const struct space_answer *batch) {
+static inline bool client_watch_is_reset(const struct space_response *batch) {
     return batch->held && batch->since == 0;
 }
 

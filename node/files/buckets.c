@@ -14,7 +14,7 @@
 #define BUCKETS_WINDOW 64 /* requests in flight */
 #define MIB (UINT64_C(1) << 20)
 
-struct bucket_question {
+struct bucket_request {
     struct bucket_work *work; /* NULL if the slot is free */
     uint32_t group;
     struct query query;
@@ -40,7 +40,7 @@ struct bucket_work {
     files_buckets_cb *listed; /* either this or `done` is set */
     files_done_cb *done;
     void *ctx;
-    struct bucket_question *questions; /* array of `window` slots */
+    struct bucket_request *questions; /* array of `window` slots */
     uint32_t window;
 };
 
@@ -155,7 +155,7 @@ static void add_row(struct bucket_work *w, const struct bucket_row *row) {
 static void ask_on(struct bucket_work *w);
 
 /* Adds the rows of a page, and advances the query past the last one. */
-static int take_page(struct bucket_question *q, const uint8_t *result, size_t size, bool *ret_more) {
+static int take_page(struct bucket_request *q, const uint8_t *result, size_t size, bool *ret_more) {
     struct page_reader page;
     struct bucket_row row;
     int rc = page_open(result, size, &page);
@@ -172,12 +172,12 @@ static int take_page(struct bucket_question *q, const uint8_t *result, size_t si
 
 static void answered(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
 
-static void put_question(struct bucket_question *q) {
+static void put_question(struct bucket_request *q) {
     groups_query(q->work->files->params.groups, q->group, &q->query, q->work->timeout_ms, answered, q);
 }
 
 static void answered(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct bucket_question *q = ctx;
+    struct bucket_request *q = ctx;
     struct bucket_work *w = q->work;
     bool more = false;
     (void)config;
@@ -194,7 +194,7 @@ static void answered(void *ctx, int status, const struct raft_config *config, co
 }
 
 static void set_done(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct bucket_question *q = ctx;
+    struct bucket_request *q = ctx;
     struct bucket_work *w = q->work;
     (void)config;
     (void)r;
@@ -209,7 +209,7 @@ static void set_done(void *ctx, int status, const struct raft_config *config, co
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-static void ask_place(struct bucket_work *w, uint32_t place, struct bucket_question *q) {
+static void ask_place(struct bucket_work *w, uint32_t place, struct bucket_request *q) {
     struct groups *g = w->files->params.groups;
     const struct name *n = &w->bucket;
     q->work = w;
@@ -220,7 +220,7 @@ static void ask_place(struct bucket_work *w, uint32_t place, struct bucket_quest
         put_question(q);
         return;
     }
-    q->group = groups_of(g, name_shard_position(n->bucket, n->bucket_size, place));
+    q->group = groups_of(g, name_partition_position(n->bucket, n->bucket_size, place));
     if (!w->sets) {
         q->query = (struct query){.kind = QUERY_BUCKET, .name = *n, .shard = place};
         put_question(q);
@@ -302,7 +302,7 @@ void files_buckets(struct files *f, const char *after, size_t after_size, uint32
 
 void files_bucket_stat(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx) {
     struct bucket_work *w = work_new(f, "bucket stat", bucket, size, false);
-    w->places = NAME_SHARDS;
+    w->places = NAME_PARTITIONS;
     list_begin(w, 1, done, ctx);
 }
 
@@ -317,13 +317,13 @@ void files_bucket_head(struct files *f, const char *bucket, size_t size, files_b
 void bucket_count(struct files *f, const struct name *in, uint64_t timeout_ms, files_buckets_cb *done, void *ctx) {
     struct bucket_work *w = work_new(f, "bucket stat", in->bucket, in->bucket_size, false);
     w->timeout_ms = timeout_ms;
-    w->places = NAME_SHARDS;
+    w->places = NAME_PARTITIONS;
     list_begin(w, 1, done, ctx);
 }
 
 static void set_begin(struct bucket_work *w, files_done_cb *done, void *ctx) {
     w->sets = true;
-    w->places = NAME_SHARDS;
+    w->places = NAME_PARTITIONS;
     w->done = done;
     w->ctx = ctx;
     work_begin(w);
@@ -410,7 +410,7 @@ static void record_changed(void *ctx, int status, uint32_t which, const struct c
     struct bucket_work *w = ctx;
     bool existed = false;
     (void)which;
-    for (unsigned shard = 0; shard < NAME_SHARDS; shard++) {
+    for (unsigned shard = 0; shard < NAME_PARTITIONS; shard++) {
         existed = existed || results[shard].modified_ms != 0;
     }
     status = status == 0 && w->action == BUCKET_DELETE && !existed ? ERR_NO_BUCKET : status;
@@ -436,12 +436,12 @@ void files_bucket_change(struct files *f, const char *bucket, size_t size, const
         uint64_t now = clock_wall_ms(f->params.clock);
         dated.record.created_ms = now > 0 ? now : 1;
     }
-    struct command *commands = calloc(NAME_SHARDS, sizeof(*commands));
-    for (unsigned shard = 0; commands && shard < NAME_SHARDS; shard++) {
+    struct command *commands = calloc(NAME_PARTITIONS, sizeof(*commands));
+    for (unsigned shard = 0; commands && shard < NAME_PARTITIONS; shard++) {
         commands[shard] = (struct command){.kind = COMMAND_BUCKET_CHANGE,
                                            .u.bucket = {.bucket = w->bucket, .shard = shard, .change = dated}};
     }
-    if (!commands || txns_commit(f->params.txns, commands, NAME_SHARDS, record_changed, w) != 0) {
+    if (!commands || txns_commit(f->params.txns, commands, NAME_PARTITIONS, record_changed, w) != 0) {
         fail_later(w, ERR_NOMEM, NULL);
     }
     free(commands);

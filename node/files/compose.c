@@ -188,7 +188,7 @@ static void state_read(void *ctx, int status, const struct raft_config *config, 
     struct sequence chunks = {0};
     struct upload_state state;
     (void)config;
-    int rc = status ? status : sequence_of_answer(result, size, &chunks, &row);
+    int rc = status ? status : sequence_of_response(result, size, &chunks, &row);
     rc = rc ? rc : upload_state_of(&row, &state);
     if (rc == 0 && upload_is_completed_by(&state, &c->completion.pieces)) {
         c->result = (struct files_result){
@@ -287,7 +287,7 @@ static void part_read(void *ctx, int status, const struct raft_config *config, c
     struct name_row row;
     struct sequence chunks = {0};
     (void)config;
-    int rc = status ? status : sequence_of_answer(result, size, &chunks, &row);
+    int rc = status ? status : sequence_of_response(result, size, &chunks, &row);
     if (rc == 0 && has_version(p) && memcmp(row.version.bytes, p->piece.version, sizeof(p->piece.version)) != 0) {
         rc = ERR_NOT_FOUND; /* the upload part was replaced */
     }
@@ -396,7 +396,7 @@ static void decode(struct composing *c, const struct chunk_ref *chunk) {
  * Whether the chunk's bytes must be read and stored again, because it is cut by the range or is small. A small chunk
  * between large ones is kept, because it would end up alone again.
  */
-static bool is_for_others(const struct composing *c, const struct sequence_place *at) {
+static bool must_rewrite(const struct composing *c, const struct sequence_place *at) {
     const struct composed_part *p = &c->parts[c->taken];
     const uint64_t end = at->start + at->chunk.size;
     if (at->start < c->chunks.at || end > p->end) {
@@ -410,7 +410,7 @@ static bool is_for_others(const struct composing *c, const struct sequence_place
 
 /* Returns false if the composition must wait. */
 static bool take_chunk(struct composing *c, const struct sequence_place *at) {
-    bool few = is_for_others(c, at);
+    bool few = must_rewrite(c, at);
     if ((few || c->gathered.count == COMMAND_CHUNKS_MAX) && reference_gathered(c)) {
         return true;
     }

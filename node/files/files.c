@@ -12,12 +12,12 @@ int files_new(const struct files_params *params, struct files **ret_files) {
     f->params = *params;
     TAILQ_INIT(&f->puts);
     TAILQ_INIT(&f->gets);
-    TAILQ_INIT(&f->gets_in_line);
+    TAILQ_INIT(&f->waiting_gets);
     TAILQ_INIT(&f->smalls);
     TAILQ_INIT(&f->lists);
     TAILQ_INIT(&f->compositions);
     TAILQ_INIT(&f->buckets);
-    TAILQ_INIT(&f->quota_questions);
+    TAILQ_INIT(&f->quota_queries);
     TAILQ_INIT(&f->policy_queries);
     TAILQ_INIT(&f->stored_sizes);
     int rc = outbox_new(f);
@@ -93,7 +93,7 @@ bool files_busy(const struct files *f) {
     return !TAILQ_EMPTY(&f->puts) || !TAILQ_EMPTY(&f->gets);
 }
 
-int files_judge(enum txn_table table, struct slice value) {
+int files_verify_row(enum txn_table table, struct slice value) {
     struct name_row row;
     if (table != TABLE_NAMES && table != TABLE_PAST) {
         return 0;

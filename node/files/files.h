@@ -71,13 +71,13 @@ bool files_allow_name(const struct files *f, const struct name *name);
 /* Builds the command that stores an inline file, for use in a transaction (node/txns). The bytes are not copied. */
 void files_small_put(struct files *f, const struct name *name, const uint8_t *bytes, size_t size, struct command *out);
 /*
- * Returns true if the cached quota of the bucket admits the file, and then charges it. Otherwise call files_ask_room(),
- * which counts the bucket. Its callback gets the reason for a refusal in `full`, or NULL.
+ * Returns true if the cached quota of the bucket admits the file, and then charges it. Otherwise call
+ * files_quota_check(), which counts the bucket. Its callback gets the reason for a refusal in `full`, or NULL.
  */
-bool files_has_room(struct files *f, const struct name *name, uint64_t size);
-void files_ask_room(struct files *f, const struct name *name, uint64_t size, void (*done)(void *ctx, const char *full),
-                    void *ctx);
-void files_room_unasked(struct files *f, const void *ctx); /* cancels the callbacks for `ctx` */
+bool files_quota_allows(struct files *f, const struct name *name, uint64_t size);
+void files_quota_check(struct files *f, const struct name *name, uint64_t size,
+                       void (*done)(void *ctx, const char *full), void *ctx);
+void files_quota_cancel(struct files *f, const void *ctx); /* cancels the callbacks for `ctx` */
 
 /*
  * To put a file, call files_put_begin(), files_put_data() any number of times, and files_put_end(). `done` is called
@@ -325,6 +325,6 @@ enum files_step files_step(const struct files *f);
  * Verifies a NAMES or PAST row that has passed its checksum against the file digest in it. Rows of other tables always
  * pass. Returns 0, ERR_CORRUPT or ERR_NOMEM. Any thread may call it.
  */
-int files_judge(enum txn_table table, struct slice value);
+int files_verify_row(enum txn_table table, struct slice value);
 
 #endif

@@ -22,7 +22,7 @@
 #define GET_PIN_TRIES 3                      /* a name may change faster than it can be pinned */
 
 enum get_state { GET_NAMING, GET_READING, GET_OVER };
-enum get_place { PLACE_NONE, PLACE_IN_LINE, PLACE_TURN }; /* its place in the queue for chunk slots */
+enum get_place { PLACE_NONE, PLACE_QUEUED, PLACE_TURN }; /* its place in the queue for chunk slots */
 enum slot_state { SLOT_EMPTY, SLOT_FETCHING, SLOT_READY, SLOT_FAILED };
 
 struct chunk_slot {
@@ -109,8 +109,8 @@ static bool has_places(const struct files *f) {
 
 static void place_leave(struct files_get *g) {
     struct files *f = g->files;
-    if (g->place == PLACE_IN_LINE) {
-        TAILQ_REMOVE(&f->gets_in_line, g, line_link);
+    if (g->place == PLACE_QUEUED) {
+        TAILQ_REMOVE(&f->waiting_gets, g, line_link);
     } else if (g->place == PLACE_TURN) {
         CHECK(f->get_turns > 0);
         f->get_turns--;
@@ -120,7 +120,7 @@ static void place_leave(struct files_get *g) {
 
 static void let_next(struct files *f) {
     struct files_get *g;
-    while (has_places(f) && (g = TAILQ_FIRST(&f->gets_in_line)) != NULL) {
+    while (has_places(f) && (g = TAILQ_FIRST(&f->waiting_gets)) != NULL) {
         place_leave(g);
         g->place = PLACE_TURN;
         f->get_turns++;
@@ -158,7 +158,7 @@ static void drop_slots(struct files_get *g) {
 
 /* A paused get releases its slots while others are waiting, and fetches those chunks again later. */
 static void give_back(struct files_get *g) {
-    bool waited_for = !TAILQ_EMPTY(&g->files->gets_in_line);
+    bool waited_for = !TAILQ_EMPTY(&g->files->waiting_gets);
     if (waited_for && g->paused && g->state == GET_READING && !g->looking && !g->recheck) {
         pin_version(g);
         drop_slots(g);
@@ -175,13 +175,13 @@ static void all_give_back(struct files *f) {
 /* Whether the get may fetch the chunk that it needs next. If not, it is queued and woken later. */
 static bool place_take(struct files_get *g) {
     struct files *f = g->files;
-    if (g->place == PLACE_NONE && !(has_places(f) && TAILQ_EMPTY(&f->gets_in_line))) {
-        g->place = PLACE_IN_LINE;
+    if (g->place == PLACE_NONE && !(has_places(f) && TAILQ_EMPTY(&f->waiting_gets))) {
+        g->place = PLACE_QUEUED;
         g->lined_ms = clock_now_ms(f->params.clock);
-        TAILQ_INSERT_TAIL(&f->gets_in_line, g, line_link);
+        TAILQ_INSERT_TAIL(&f->waiting_gets, g, line_link);
         all_give_back(f);
     }
-    if (g->place == PLACE_IN_LINE) {
+    if (g->place == PLACE_QUEUED) {
         return false;
     }
     if (g->place == PLACE_TURN) {
@@ -272,7 +272,7 @@ static int ask_ahead(struct files_get *g) {
             continue;
         }
         bool needed = next.start <= g->at && !g->paused;
-        bool ahead = has_places(g->files) && TAILQ_EMPTY(&g->files->gets_in_line);
+        bool ahead = has_places(g->files) && TAILQ_EMPTY(&g->files->waiting_gets);
         if (needed ? place_take(g) : ahead) {
             slot_fetch(g, &g->slots[i], &next);
         }
@@ -530,7 +530,7 @@ static void named(void *ctx, int status, const struct raft_config *config, const
     (void)config;
     CHECK(g->magic == GET_MAGIC && g->looking);
     g->looking = false;
-    int rc = status ? status : sequence_of_answer(result, size, &chunks, &row);
+    int rc = status ? status : sequence_of_response(result, size, &chunks, &row);
     if (g->state != GET_OVER) {
         bool replaced = rc == 0 && memcmp(&row.version, &g->head.version, sizeof(g->head.version)) != 0;
         bool second = g->recheck;

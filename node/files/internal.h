@@ -47,7 +47,7 @@ struct files {
     void *spent_ctx;
     uint32_t get_chunks;                  /* chunks in the windows of all gets */
     uint32_t get_turns;                   /* slots reserved for gets that have left the queue */
-    TAILQ_HEAD(, files_get) gets_in_line; /* gets waiting for a slot for their next chunk */
+    TAILQ_HEAD(, files_get) waiting_gets; /* gets waiting for a slot for their next chunk */
     TAILQ_HEAD(, small) smalls;
     TAILQ_HEAD(, list) lists;
     TAILQ_HEAD(, composing) compositions;
@@ -55,7 +55,7 @@ struct files {
     size_t parts_kept;    /* content bytes that they buffer */
     uint32_t parts_asked; /* sources that they have queried but not processed yet */
     TAILQ_HEAD(, bucket_work) buckets;
-    TAILQ_HEAD(, quota_question) quota_questions;
+    TAILQ_HEAD(, quota_query) quota_queries;
     struct known_quota quotas[QUOTA_SETS][QUOTA_WAYS]; /* set-associative cache, by bucket */
     TAILQ_HEAD(, stored_size) stored_sizes;
     TAILQ_HEAD(, policy_query) policy_queries;
@@ -89,14 +89,14 @@ struct slow_version {
 typedef void slow_version_cb(void *ctx, int status, const struct raft_config *config,
                              const struct command_result *result);
 bool slow_version_due(const struct files *f, const struct slow_version *v);
-void slow_version_keep(struct files *f, struct slow_version *v, slow_version_cb *done,
-                       void *ctx);                              /* ERR_ABORTED: too late */
+void slow_version_keepalive(struct files *f, struct slow_version *v, slow_version_cb *done,
+                            void *ctx);                         /* ERR_ABORTED: too late */
 void slow_version_end(struct files *f, struct slow_version *v); /* the put has failed, so its chunks may be released */
 
 /* A command callback that ignores the result. */
-void files_unheard(void *ctx, int status, const struct raft_config *config, const struct command_result *result);
+void files_ignore_result(void *ctx, int status, const struct raft_config *config, const struct command_result *result);
 
-/* text.c */
+/* errors.c */
 int files_name(const struct files *f, const char *bytes, size_t size, struct name *out, struct files_result *result,
                const char *verb);
 void files_fail(struct files_result *result, int status, const char *verb, const char *name, size_t name_size,
@@ -107,7 +107,7 @@ void files_fail_at(const struct files *f, const struct name *at, struct files_re
 /* The default error text for a status. */
 const char *files_remedy(int status);
 
-/* put.c, get.c, list.c, small.c (stat and remove) */
+/* put.c, get.c, list.c, single_command.c (stat and remove) */
 void put_release(struct files *f);
 void get_release(struct files *f);
 void list_release(struct files *f);
@@ -178,7 +178,7 @@ struct query files_object_query(const struct name *name, const struct version *v
 /* outbox.c: releases the chunks of removed versions */
 int outbox_new(struct files *f);
 
-/* past.c: expires old versions */
+/* old_versions.c: expires old versions */
 int past_new(struct files *f);
 
 /* upload_sweep.c */

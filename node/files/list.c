@@ -1,6 +1,7 @@
 /*
- * Listings. A bucket has NAME_SHARDS partitions, each an ordered stream of names, and a page merges them. Each stream
- * is queried for its likely share of the page. If one runs out before the page is full, the merge waits for more of it.
+ * Listings. A bucket has NAME_PARTITIONS partitions, each an ordered stream of names, and a page merges them. Each
+ * stream is queried for its likely share of the page. If one runs out before the page is full, the merge waits for more
+ * of it.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -27,7 +28,7 @@ struct list {
     struct query query; /* for all streams; the key of its name is the prefix */
     char delimiter[LISTING_DELIMITER_MAX];
     uint32_t limit, open;
-    struct list_stream *streams;  /* NAME_SHARDS of them */
+    struct list_stream *streams;  /* NAME_PARTITIONS of them */
     struct client_entry *entries; /* each owns one block with its name and its summary */
     char **texts;
     uint32_t count;
@@ -40,7 +41,7 @@ struct list {
 static void list_free(struct list *l) {
     TAILQ_REMOVE(&l->files->lists, l, link);
     timer_stop(l->files->params.timers, &l->timer);
-    for (int i = 0; l->streams && i < NAME_SHARDS; i++) {
+    for (int i = 0; l->streams && i < NAME_PARTITIONS; i++) {
         free(l->streams[i].answer);
     }
     free(l->streams);
@@ -89,7 +90,7 @@ static void listed(void *ctx, int status, const struct raft_config *config, cons
 
 /* A stream's share is even at first. It is larger where most entries are folders that every partition has. */
 static uint32_t likely_entries(const struct list *l, const struct list_stream *s) {
-    const uint32_t left = l->limit - l->count, even = left / NAME_SHARDS;
+    const uint32_t left = l->limit - l->count, even = left / NAME_PARTITIONS;
     const uint32_t seen = l->query.kind == QUERY_PARTS ? left : l->count > 0 ? left * s->taken / l->count : 0;
     const uint32_t likely = (seen > even ? seen : even) * 3 / 2 + SPREAD;
     return likely <= left ? likely : left + 1;
@@ -101,7 +102,7 @@ static void query_stream(struct list *l, struct list_stream *s, struct query *q)
     q->limit = likely_entries(l, s);
     s->list = l;
     l->open++;
-    groups_query(g, groups_of(g, name_shard_position(q->name.bucket, q->name.bucket_size, q->shard)), q,
+    groups_query(g, groups_of(g, name_partition_position(q->name.bucket, q->name.bucket_size, q->shard)), q,
                  FILES_TIMEOUT_MS, listed, s);
 }
 
@@ -117,7 +118,7 @@ static void continue_stream(struct list *l, struct list_stream *s) {
 
 /* Queries the exhausted streams that have more rows. Returns true if the merge must wait for them. */
 static bool continue_dry(struct list *l) {
-    for (int i = 0; i < NAME_SHARDS; i++) {
+    for (int i = 0; i < NAME_PARTITIONS; i++) {
         if (is_dry(&l->streams[i])) {
             continue_stream(l, &l->streams[i]);
         }
@@ -129,14 +130,14 @@ static bool continue_dry(struct list *l) {
 
 static int compare(const struct list *l, const struct list_entry *a, const struct list_entry *b) {
     return l->query.kind == QUERY_PAST || l->query.kind == QUERY_PAST_TIMES
-               ? name_past_order(a->key, a->key_size, b->key, b->key_size)
+               ? name_old_version_order(a->key, a->key_size, b->key, b->key_size)
                : name_key_order(a->key, a->key_size, b->key, b->key_size);
 }
 
 /* NULL: all streams have ended. */
 static struct list_stream *smallest(struct list *l) {
     struct list_stream *found = NULL;
-    for (int i = 0; i < NAME_SHARDS; i++) {
+    for (int i = 0; i < NAME_PARTITIONS; i++) {
         struct list_stream *s = &l->streams[i];
         if (s->has_head && (!found || compare(l, &s->head, &found->head) < 0)) {
             found = s;
@@ -173,7 +174,7 @@ static int add_entry(struct list *l, const struct list_entry *from) {
 /* A key lies in one stream, but a folder may be at the head of all of them. */
 static int take_entry(struct list *l, struct list_stream *first) {
     int rc = add_entry(l, &first->head);
-    for (int i = 0; i < NAME_SHARDS && rc == 0 && first->head.kind == ENTRY_FOLDER; i++) {
+    for (int i = 0; i < NAME_PARTITIONS && rc == 0 && first->head.kind == ENTRY_FOLDER; i++) {
         struct list_stream *s = &l->streams[i];
         if (s != first && s->has_head && compare(l, &s->head, &first->head) == 0) {
             s->taken++;
@@ -200,7 +201,7 @@ static void merge(struct list *l) {
         fail(l, rc);
     }
     bool more = false;
-    for (int i = 0; i < NAME_SHARDS; i++) {
+    for (int i = 0; i < NAME_PARTITIONS; i++) {
         more = more || l->streams[i].has_head || l->streams[i].page.more;
     }
     list_report(l, more);
@@ -251,7 +252,7 @@ static struct list *list_new(struct files *f, uint32_t limit, files_list_cb *don
     l->ctx = ctx;
     l->entries = malloc(limit * sizeof(*l->entries));
     l->texts = malloc(limit * sizeof(*l->texts));
-    l->streams = calloc(NAME_SHARDS, sizeof(*l->streams));
+    l->streams = calloc(NAME_PARTITIONS, sizeof(*l->streams));
     TAILQ_INSERT_TAIL(&f->lists, l, link);
     if (!l->entries || !l->texts || !l->streams) {
         fail(l, ERR_NOMEM);
@@ -268,7 +269,7 @@ static void refuse(struct list *l, int status, struct client_text prefix) {
 }
 
 static void query_all(struct list *l, struct query *q) {
-    for (int i = 0; i < NAME_SHARDS; i++) {
+    for (int i = 0; i < NAME_PARTITIONS; i++) {
         query_stream(l, &l->streams[i], q);
     }
 }
@@ -302,7 +303,7 @@ static void list_parts(struct list *l, const struct files_entries_params *params
         return;
     }
     l->query.kind = QUERY_PARTS;
-    query_stream(l, &l->streams[name_shard(name)], &l->query);
+    query_stream(l, &l->streams[name_partition(name)], &l->query);
 }
 
 void files_entries(struct files *f, const struct files_entries_params *params) {

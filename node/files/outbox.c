@@ -87,7 +87,7 @@ static bool next_command(void *ctx, struct duty_item *i, struct command *out, ui
         m->waits = true;
         duty_wait(i);
         return false;
-    case WALK_ANSWERS:
+    case WALK_PENDING:
         return false;
     case WALK_OVER:
         break;

@@ -72,7 +72,7 @@ static void pin_fire(struct timer *t) {
         request(p, FILES_CLEANUP_MS);
         return;
     }
-    send_pin(p, 0, FILES_CLEANUP_MS, files_unheard);
+    send_pin(p, 0, FILES_CLEANUP_MS, files_ignore_result);
     pin_free(p);
 }
 

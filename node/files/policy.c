@@ -17,7 +17,7 @@ struct policy_query {
 };
 
 static struct cached_policy *entry_of(struct files *f, const struct name *n) {
-    return &f->policies[name_shard_position(n->bucket, n->bucket_size, 0) % POLICIES_CACHED];
+    return &f->policies[name_partition_position(n->bucket, n->bucket_size, 0) % POLICIES_CACHED];
 }
 
 bool policy_known(struct files *f, const struct name *n, struct storage_policy *out) {
@@ -69,7 +69,7 @@ static void policy_read(void *ctx, int status, const struct raft_config *config,
 /* Every partition of a bucket has its policy. That of the name is read, because a put needs that group anyway. */
 void policy_ask(struct files *f, const struct name *n, policy_cb *done, void *ctx) {
     struct groups *g = f->params.groups;
-    const struct query shard = {.kind = QUERY_BUCKET, .name = name_without_upload(n), .shard = name_shard(n)};
+    const struct query shard = {.kind = QUERY_BUCKET, .name = name_without_upload(n), .shard = name_partition(n)};
     struct policy_query *q = calloc(1, sizeof(*q));
     CHECK(q);
     *q = (struct policy_query){

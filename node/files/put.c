@@ -138,20 +138,20 @@ static void put_over(struct files_put *p) {
     timer_start(p->files->params.timers, &p->timer, clock_now_ms(p->files->params.clock));
 }
 
-static void take_back_one(struct files_put *p, const struct digest *digest) {
+static void release_reference(struct files_put *p, const struct digest *digest) {
     const struct files_params *f = &p->files->params;
     struct chunk_ref chunk = {.digest = *digest};
     struct command c = {.kind = COMMAND_REF_DEL, .u.refs = {.version = p->version, .chunk_count = 1, .chunks = &chunk}};
-    groups_command(f->groups, chunks_group_of(f->chunks, digest), &c, FILES_CLEANUP_MS, files_unheard, NULL);
+    groups_command(f->groups, chunks_group_of(f->chunks, digest), &c, FILES_CLEANUP_MS, files_ignore_result, NULL);
 }
 
 /*
  * Whether to keep the chunks of an interrupted put for a retry. Not if disk space is low, or while it is referencing
  * existing chunks, for which a retry sends no bytes anyway.
  */
-static bool may_come_back(const struct files_put *p, int status) {
+static bool may_be_retried(const struct files_put *p, int status) {
     return (status == ERR_CLOSED || status == ERR_UNAVAILABLE) && p->stored.level_count == 0 &&
-           !groups_room_scarce(p->files->params.groups);
+           !groups_free_space_low(p->files->params.groups);
 }
 
 /*
@@ -161,7 +161,7 @@ static void leave(struct files_put *p) {
     struct put_chunk *c;
     TAILQ_FOREACH(c, &p->chunks, link) {
         if (c->ref.size > 0 && !c->durable) {
-            take_back_one(p, &c->ref.digest);
+            release_reference(p, &c->ref.digest);
         }
     }
 }
@@ -170,17 +170,17 @@ static void leave(struct files_put *p) {
  * Releases the references of a version that will certainly never commit. This is best effort: settlement releases any
  * that remain, including those of chunks that are already in a stored list.
  */
-static void take_back(struct files_put *p) {
+static void release_references(struct files_put *p) {
     struct put_chunk *c;
     slow_version_end(p->files, &p->slow);
     for (uint32_t level = 0; level < p->sequence.level_count; level++) {
         for (uint32_t i = 0; i < p->sequence.levels[level].count; i++) {
-            take_back_one(p, &p->sequence.levels[level].chunks[i].digest);
+            release_reference(p, &p->sequence.levels[level].chunks[i].digest);
         }
     }
     TAILQ_FOREACH(c, &p->chunks, link) {
         if (c->ref.size > 0) { /* its digest is known */
-            take_back_one(p, &c->ref.digest);
+            release_reference(p, &c->ref.digest);
         }
     }
 }
@@ -195,10 +195,10 @@ void put_fail(struct files_put *p, int status, const char *remedy) {
     if (p->state == PUT_OVER) {
         return;
     }
-    if (p->state != PUT_NAMING && may_come_back(p, status)) {
+    if (p->state != PUT_NAMING && may_be_retried(p, status)) {
         leave(p);
     } else if (p->state != PUT_NAMING) {
-        take_back(p);
+        release_references(p);
     }
     if (p->state != PUT_NAMING && p->params.key.retry && !is_transient(status)) {
         p->lookup = LOOKUP_OUTCOME;
@@ -237,13 +237,13 @@ static void put_answered(struct files_put *p, int status, bool raced, const stru
         /* If the client has the result from another node, the group may have dropped it: this version may be live. */
         bool forgotten = status == ERR_STALE && p->params.key.key != 0;
         if (r->status && status != ERR_UNAVAILABLE && !forgotten) {
-            take_back(p); /* a final refusal: the version will never commit */
+            release_references(p); /* a final refusal: the version will never commit */
         }
         put_fail(p, raced ? ERR_STALE : status, raced ? PUT_RACED : remedy_of(p, r->status));
         p->result.version = r->version;
     } else {
         if (memcmp(&r->version, &p->version, sizeof(p->version)) != 0) {
-            take_back(p); /* another attempt with the same key was applied instead */
+            release_references(p); /* another attempt with the same key was applied instead */
             p->lookup = LOOKUP_SIZE;
         }
         p->result = (struct files_result){.version = r->version,
@@ -666,13 +666,13 @@ void put_describe(struct files_put *p, const struct attributes *attributes) {
 
 /* The old name keeps the moved version, so that undo restores that one and not an older one. */
 void put_moves(struct files_put *p, const struct name *from, const struct version *version) {
-    bool scarce = groups_room_scarce(p->files->params.groups);
+    bool scarce = groups_free_space_low(p->files->params.groups);
     p->moves = true;
     p->from = (struct command){.kind = COMMAND_NAME_RM,
                                .u.rm = {.name = *from,
                                         .condition = CONDITION_MATCH,
                                         .match = *version,
-                                        .removal = scarce ? REMOVAL_NO_ROOM : REMOVAL_KEEPS,
+                                        .removal = scarce ? REMOVAL_LOW_SPACE : REMOVAL_KEEPS,
                                         .fence = p->params.fence}};
 }
 
@@ -714,7 +714,7 @@ static void size_found(void *ctx, int status, const struct raft_config *config, 
     struct name_row row;
     struct sequence chunks = {0};
     (void)config;
-    if (status == 0 && sequence_of_answer(result, size, &chunks, &row) == 0) {
+    if (status == 0 && sequence_of_response(result, size, &chunks, &row) == 0) {
         p->result.size = row.size;
     }
     sequence_release(&chunks);
@@ -782,7 +782,7 @@ static void kept(void *ctx, int status, const struct raft_config *config, const 
 static void keep_on(struct files_put *p) {
     if (p->cut && p->state < PUT_NAMING && slow_version_due(p->files, &p->slow)) {
         p->refs++;
-        slow_version_keep(p->files, &p->slow, kept, p);
+        slow_version_keepalive(p->files, &p->slow, kept, p);
     }
 }
 
@@ -828,7 +828,7 @@ static void put_checked(void *ctx, int status, const struct raft_config *config,
     struct name_row row;
     struct sequence chunks = {0};
     (void)config;
-    int rc = status ? status : sequence_of_answer(result, size, &chunks, &row);
+    int rc = status ? status : sequence_of_response(result, size, &chunks, &row);
     rc = rc == 0 && (row.attributes.system.flags & SYSTEM_MARKER) ? ERR_NOT_FOUND : rc;
     bool absent = rc == ERR_NOT_FOUND;
     bool lost = p->params.condition == CONDITION_ABSENT
@@ -856,7 +856,7 @@ static void upload_checked(void *ctx, int status, const struct raft_config *conf
     struct name_row row;
     struct sequence chunks = {0};
     (void)config;
-    if (status == 0 && sequence_of_answer(result, size, &chunks, &row) == ERR_NOT_FOUND && p->state != PUT_NAMING) {
+    if (status == 0 && sequence_of_response(result, size, &chunks, &row) == ERR_NOT_FOUND && p->state != PUT_NAMING) {
         put_fail(p, ERR_NOT_FOUND, FILES_NO_UPLOAD);
     }
     sequence_release(&chunks);

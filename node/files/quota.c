@@ -15,9 +15,9 @@
 #define QUOTA_COUNT_MS 3000   /* lifetime of a cached count */
 #define QUOTA_TIMEOUT_MS 2000 /* for each query */
 
-struct quota_question {
+struct quota_query {
     struct files *files;
-    TAILQ_ENTRY(quota_question) link;
+    TAILQ_ENTRY(quota_query) link;
     struct name name;
     uint64_t size;
     bool renames;
@@ -26,21 +26,21 @@ struct quota_question {
     void *ctx;
 };
 
-static struct quota_question *question_new(struct files *f, const struct name *n) {
-    struct quota_question *q = calloc(1, sizeof(*q));
+static struct quota_query *question_new(struct files *f, const struct name *n) {
+    struct quota_query *q = calloc(1, sizeof(*q));
     CHECK(q);
     q->files = f;
     q->name = *n;
-    TAILQ_INSERT_TAIL(&f->quota_questions, q, link);
+    TAILQ_INSERT_TAIL(&f->quota_queries, q, link);
     return q;
 }
 
-static void question_free(struct quota_question *q) {
-    TAILQ_REMOVE(&q->files->quota_questions, q, link);
+static void question_free(struct quota_query *q) {
+    TAILQ_REMOVE(&q->files->quota_queries, q, link);
     free(q);
 }
 
-static void answer(struct quota_question *q, const char *full) {
+static void answer(struct quota_query *q, const char *full) {
     q->done(q->ctx, full);
     question_free(q);
 }
@@ -56,7 +56,7 @@ static struct known_quota *remember(struct files *f, const struct name *n, bool 
 /* ---- discovering a quota ----------------------------------------------------------------------------------------- */
 
 static void quota_learned(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct quota_question *q = ctx;
+    struct quota_query *q = ctx;
     struct page_reader page;
     struct bucket_row row = {0};
     (void)config;
@@ -71,7 +71,7 @@ static void quota_learned(void *ctx, int status, const struct raft_config *confi
 /* Every partition of a bucket has its settings, so query that of the name. */
 static void learn(struct files *f, const struct name *n) {
     struct groups *g = f->params.groups;
-    const struct query shard = {.kind = QUERY_BUCKET, .name = *n, .shard = name_shard(n)};
+    const struct query shard = {.kind = QUERY_BUCKET, .name = *n, .shard = name_partition(n)};
     (void)remember(f, n, false, QUOTA_LEARN_MS);
     groups_query(g, groups_of(g, name_position(n)), &shard, QUOTA_TIMEOUT_MS, quota_learned, question_new(f, n));
 }
@@ -105,7 +105,7 @@ static uint64_t left(uint64_t most, uint64_t held) {
     return most == 0 ? UINT64_MAX : most > held ? most - held : 0;
 }
 
-static void refuse(struct quota_question *q, bool one_more) {
+static void refuse(struct quota_query *q, bool one_more) {
     const struct bucket_settings *s = &q->bucket.settings;
     const struct bucket_count *c = &q->bucket.count;
     char text[FILES_MESSAGE_MAX / 2];
@@ -126,18 +126,18 @@ static void refuse(struct quota_question *q, bool one_more) {
 /* A file that replaces another needs quota only for its growth, unless versioning retains the old one. */
 static void quota_replaced(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
                            size_t size) {
-    struct quota_question *q = ctx;
+    struct quota_query *q = ctx;
     struct name_row row = {0};
     struct sequence chunks = {0};
     (void)config;
-    int rc = status ? status : sequence_of_answer(result, size, &chunks, &row);
+    int rc = status ? status : sequence_of_response(result, size, &chunks, &row);
     bool is_retained = adds_file(&q->name) && (q->bucket.record.versioning == VERSIONING_ENABLED ||
                                                (row.attributes.system.flags & SYSTEM_VERSIONED));
     uint64_t old = rc || is_retained ? 0 : row.size;
     bool one_more = rc != 0 && adds_file(&q->name) && !q->renames;
     sequence_release(&chunks);
     if ((rc && rc != ERR_NOT_FOUND) ||
-        bucket_has_room(&q->bucket.settings, &q->bucket.count, one_more, q->size > old ? q->size - old : 0)) {
+        bucket_within_quota(&q->bucket.settings, &q->bucket.count, one_more, q->size > old ? q->size - old : 0)) {
         answer(q, NULL);
     } else {
         refuse(q, one_more);
@@ -146,7 +146,7 @@ static void quota_replaced(void *ctx, int status, const struct raft_config *conf
 
 static void quota_counted(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
                           uint32_t count, bool more) {
-    struct quota_question *q = ctx;
+    struct quota_query *q = ctx;
     struct files *f = q->files;
     struct groups *g = f->params.groups;
     (void)more;
@@ -171,7 +171,7 @@ static void quota_counted(void *ctx, const struct files_result *result, const st
 }
 
 void quota_ask(struct files *f, const struct name *n, uint64_t size, bool renames, quota_cb *done, void *ctx) {
-    struct quota_question *q = question_new(f, n);
+    struct quota_query *q = question_new(f, n);
     q->size = size;
     q->renames = renames;
     q->done = done;
@@ -179,12 +179,12 @@ void quota_ask(struct files *f, const struct name *n, uint64_t size, bool rename
     bucket_count(f, n, QUOTA_TIMEOUT_MS, quota_counted, q);
 }
 
-bool files_has_room(struct files *f, const struct name *name, uint64_t size) {
+bool files_quota_allows(struct files *f, const struct name *name, uint64_t size) {
     return quota_allows(f, name, size, false);
 }
 
-void files_ask_room(struct files *f, const struct name *name, uint64_t size, void (*done)(void *ctx, const char *full),
-                    void *ctx) {
+void files_quota_check(struct files *f, const struct name *name, uint64_t size,
+                       void (*done)(void *ctx, const char *full), void *ctx) {
     quota_ask(f, name, size, false, done, ctx);
 }
 
@@ -193,9 +193,9 @@ static void unasked(void *ctx, const char *full) {
     (void)full;
 }
 
-void files_room_unasked(struct files *f, const void *ctx) {
-    struct quota_question *q;
-    TAILQ_FOREACH(q, &f->quota_questions, link) {
+void files_quota_cancel(struct files *f, const void *ctx) {
+    struct quota_query *q;
+    TAILQ_FOREACH(q, &f->quota_queries, link) {
         if (q->ctx == ctx) {
             q->done = unasked;
         }
@@ -203,7 +203,7 @@ void files_room_unasked(struct files *f, const void *ctx) {
 }
 
 void quota_release(struct files *f) {
-    while (!TAILQ_EMPTY(&f->quota_questions)) {
-        question_free(TAILQ_FIRST(&f->quota_questions));
+    while (!TAILQ_EMPTY(&f->quota_queries)) {
+        question_free(TAILQ_FIRST(&f->quota_queries));
     }
 }

@@ -6,7 +6,8 @@ static bool goes_before(const struct known_quota *a, const struct known_quota *b
 }
 
 struct known_quota *quota_known(struct files *f, const struct name *n) {
-    struct known_quota *set = f->quotas[name_shard_position(n->bucket, n->bucket_size, 0) % QUOTA_SETS], *last = set;
+    struct known_quota *set = f->quotas[name_partition_position(n->bucket, n->bucket_size, 0) % QUOTA_SETS],
+                       *last = set;
     for (struct known_quota *k = set; k < set + QUOTA_WAYS; k++) {
         if (strcmp(k->bucket, n->bucket) == 0) {
             return k;

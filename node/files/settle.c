@@ -21,11 +21,11 @@
 
 #include "node/files/internal.h"
 
-#define SETTLE_GROUPS_MAX 4      /* at once */
-#define SETTLE_PAGE 64           /* references */
-#define SETTLE_WINDOW 32         /* unanswered commands */
-#define SETTLE_PAUSE_MS 20       /* between pages of a group */
-#define SETTLE_HOPELESS_MS 60000 /* age for settling a reference to a chunk that no node has */
+#define SETTLE_GROUPS_MAX 4  /* at once */
+#define SETTLE_PAGE 64       /* references */
+#define SETTLE_WINDOW 32     /* unanswered commands */
+#define SETTLE_PAUSE_MS 20   /* between pages of a group */
+#define SETTLE_LOST_MS 60000 /* age for settling a reference to a chunk that no node has */
 #define VERDICTS_KEPT 1024
 #define SLOW_KEPT_MS 600000 /* least time that a keepalive protects a put, even if space is scarce */
 #define SLOW_PART 4         /* keepalives per such period */
@@ -59,11 +59,11 @@ struct settle {
 /* The age at which a reference is settled. `hopeless` means that no node has its chunk. */
 static uint64_t settled_after_ms(const struct files *f, bool hopeless) {
     uint64_t after_ms = f->params.tuning.settle_ms;
-    uint64_t most_ms = hopeless ? SETTLE_HOPELESS_MS : groups_room_scarce(f->params.groups) ? SLOW_KEPT_MS : after_ms;
+    uint64_t most_ms = hopeless ? SETTLE_LOST_MS : groups_free_space_low(f->params.groups) ? SLOW_KEPT_MS : after_ms;
     return after_ms < most_ms ? after_ms : most_ms;
 }
 
-void files_unheard(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+void files_ignore_result(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
     (void)ctx;
     (void)status;
     (void)config;
@@ -110,7 +110,7 @@ static int read_row(void *ctx, struct duty_page *p) {
         return rc;
     }
     if (row.pending && row.stamp_ms < stamp_before(f, p->group, true) &&
-        (row.stamp_ms < stamp_before(f, p->group, false) || chunks_hopeless(f->params.chunks, &row.digest))) {
+        (row.stamp_ms < stamp_before(f, p->group, false) || chunks_pull_stalled(f->params.chunks, &row.digest))) {
         add_reference(p, &row);
     }
     p->digest = row.digest;
@@ -181,7 +181,7 @@ static void tell_slow(struct files *f, const struct slow_version *v, uint64_t la
     groups_command(g, groups_of(g, name_position(v->name)), &c, FILES_CLEANUP_MS, done, ctx);
 }
 
-void slow_version_keep(struct files *f, struct slow_version *v, slow_version_cb *done, void *ctx) {
+void slow_version_keepalive(struct files *f, struct slow_version *v, slow_version_cb *done, void *ctx) {
     v->kept = true;
     v->told_ms = clock_now_ms(f->params.clock);
     tell_slow(f, v, settled_after_ms(f, false), done, ctx);
@@ -189,7 +189,7 @@ void slow_version_keep(struct files *f, struct slow_version *v, slow_version_cb 
 
 void slow_version_end(struct files *f, struct slow_version *v) {
     if (v->kept) {
-        tell_slow(f, v, 0, files_unheard, NULL);
+        tell_slow(f, v, 0, files_ignore_result, NULL);
     }
     v->kept = false;
 }

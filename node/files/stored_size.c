@@ -85,7 +85,7 @@ static void version_found(void *ctx, int status, const struct raft_config *confi
     struct name_row row;
     struct sequence chunks = {0};
     (void)config;
-    int rc = status ? status : sequence_of_answer(result, size, &chunks, &row);
+    int rc = status ? status : sequence_of_response(result, size, &chunks, &row);
     if (rc == 0 && !row.is_inline) {
         s->batch = calloc(CHUNKS_SIZES_MAX, sizeof(*s->batch));
         rc = s->batch ? 0 : ERR_NOMEM;

@@ -17,7 +17,7 @@ struct swept_upload {
 
 static void ask(void *ctx, const struct duty_page *p, struct query *out) {
     const struct files *f = ctx;
-    out->kind = QUERY_UPLOADS_OVER;
+    out->kind = QUERY_UPLOADS_EXPIRED;
     out->limit = SWEEP_PAGE;
     out->before_ms = groups_stamp_ms(f->params.groups, p->group);
     out->name = p->name;

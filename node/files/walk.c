@@ -61,7 +61,7 @@ static void list_looked_for(void *ctx, int status, const struct raft_config *con
                             size_t size) {
     struct walk *w = ctx;
     (void)config;
-    int rc = status ? status : machine_status_answer(result, size);
+    int rc = status ? status : machine_status_response(result, size);
     if (rc == 0) {
         fetch_list(w);
         return;
@@ -111,7 +111,7 @@ enum walk_step walk_next(struct walk *w, bool open, struct walk_batch *out) {
         struct walk_level *l = lowest(w);
         if (l->next == 0) {
             if (open) {
-                return WALK_ANSWERS;
+                return WALK_PENDING;
             }
             if (list_next(w)) {
                 return WALK_LIST;
@@ -123,7 +123,7 @@ enum walk_step walk_next(struct walk *w, bool open, struct walk_batch *out) {
             return WALK_BATCH;
         }
         if (open) {
-            return WALK_ANSWERS;
+            return WALK_PENDING;
         }
         drop_level(w);
         if (w->level_count > 0) {

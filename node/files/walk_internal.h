@@ -30,7 +30,7 @@ struct walk_batch {
 
 enum walk_step {
     WALK_BATCH,   /* a batch was returned */
-    WALK_ANSWERS, /* call again when all earlier batches are complete */
+    WALK_PENDING, /* call again when all earlier batches are complete */
     WALK_LIST,    /* call again after `ready` */
     WALK_OVER
 };

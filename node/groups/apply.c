@@ -82,7 +82,7 @@ static int give_up(struct txn *t, struct apply_op *a, const struct applied_row *
     a->results.size = a->slots[a->count].result_at;
     a->effects.count = effects;
     a->row = *before;
-    a->row.lack = RAFT_DAMAGED;
+    a->row.lack = RAFT_CORRUPT;
     int put = applied_row_put(t, a->group, &a->row);
     return put && rc == ERR_CORRUPT ? rc : put; /* ERR_CORRUPT may concern the store's structure, not only one row. */
 }
@@ -99,7 +99,7 @@ static int apply_run(struct txn *t, struct disk_op *op) {
         size_t effects = a->effects.count;
         a->slots[i].result_at = a->results.size;
         int rc = apply_entry(t, a, a->slots[i].entry);
-        if (state_is_damage(rc)) {
+        if (state_is_corruption(rc)) {
             return give_up(t, a, &before, effects, rc);
         }
         if (rc || a->results.error) {
@@ -192,12 +192,12 @@ static void apply_ran(struct disk_op *op) {
             compare_applied(r);
         }
         if (!a->damaged) {
-            agenda_apply(r);
+            defer_apply(r);
         }
         membership_applied(r, &before);
     }
     if (ours && !r->dead && a->damaged) {
-        (void)rebuild_begin(r, RAFT_DAMAGED, DAMAGE_STATE, "while applying an entry");
+        (void)rebuild_begin(r, RAFT_CORRUPT, DAMAGE_STATE, "while applying an entry");
     }
     liveness_watch_end(r->groups, WATCH_STATE);
     release_results(a);
@@ -222,7 +222,7 @@ static void apply_done(struct disk_op *op, int status) {
 
 static void apply_start(struct replica *r) {
     struct groups *g = r->groups;
-    uint64_t last = agenda_applicable(r);
+    uint64_t last = replica_applicable_index(r);
     if (last > r->applied + g->params.tuning.apply_max) {
         last = r->applied + g->params.tuning.apply_max;
     }
@@ -256,7 +256,7 @@ static void apply_start(struct replica *r) {
     a->first = r->applied;
     a->compares = compares;
     a->generation = r->generation;
-    a->alone = rebuild_alone(r);
+    a->alone = rebuild_is_last_copy(r);
     r->applying = true;
     r->ops++;
     watch_begin(g, WATCH_STATE);
@@ -266,9 +266,9 @@ static void apply_start(struct replica *r) {
 void apply_flush(struct groups *g) {
     while (!TAILQ_EMPTY(&g->apply)) {
         struct replica *r = TAILQ_FIRST(&g->apply);
-        agenda_apply_drop(r);
-        if (!r->installing && !r->applying && r->lack == RAFT_WHOLE && !r->compare_holds &&
-            agenda_applicable(r) > r->applied) {
+        defer_apply_cancel(r);
+        if (!r->installing && !r->applying && r->lack == RAFT_INTACT && !r->compare_holds &&
+            replica_applicable_index(r) > r->applied) {
             apply_start(r);
         }
     }

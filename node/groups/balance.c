@@ -12,8 +12,8 @@
 #define SCARCE_SAY 2 /* Number of peers that must report a full disk; one report is not trusted. */
 
 /* Returns whether the node should avoid leading. */
-static bool steps_back(const struct groups *g, uint32_t node) {
-    return groups_is_away(g, node) || peers_clock_off(g->params.peers, node);
+static bool avoids_leading(const struct groups *g, uint32_t node) {
+    return groups_in_maintenance(g, node) || peers_clock_off(g->params.peers, node);
 }
 
 static bool is_full(const struct groups *g, uint32_t node) {
@@ -21,18 +21,18 @@ static bool is_full(const struct groups *g, uint32_t node) {
     return ping && ping->disk == DISK_FULL;
 }
 
-bool groups_room_scarce(const struct groups *g) {
+bool groups_free_space_low(const struct groups *g) {
     unsigned full = 0;
     for (size_t i = 0; g->members && i < members_count(g->members); i++) {
         full += is_full(g, members_at(g->members, i)->node);
     }
-    return disk_scarce(g->params.disk) || full >= SCARCE_SAY;
+    return disk_space_low(g->params.disk) || full >= SCARCE_SAY;
 }
 
 /* Returns whether the replica is a voter on another node that is reachable and eligible to lead. */
 static bool able(const struct groups *g, const struct raft_replica *row) {
     return row && (row->flags & RAFT_VOTER) && row->node != g->self && peers_alive(g->params.peers, row->node) &&
-           !steps_back(g, row->node);
+           !avoids_leading(g, row->node);
 }
 
 /* Returns whether an eligible voter has been reachable for long enough, and has caught up. */
@@ -66,7 +66,7 @@ static bool should_go(const struct replica *r, const struct raft_status *st, uin
             return true;
         }
     }
-    bool back = steps_back(g, g->self);
+    bool back = avoids_leading(g, g->self);
     *ret_heir = back ? stand_in(r, st) : 0;
     return back;
 }
@@ -144,7 +144,7 @@ static enum handover balance(struct replica *r, bool may_start) {
     return ev.transfer != 0 && replica_step(r, &ev) == 0 ? GOES : WAITS;
 }
 
-/* Returns the delay until the next review. Most relevant changes call agenda_balance_soon, but clock changes do not. */
+/* Returns the delay until the next review. Most relevant changes call defer_balance_soon, but clock changes do not. */
 static uint64_t pause_ms(const struct groups *g, uint32_t going, uint32_t waiting) {
     if (going > 0) {
         return GROUPS_HANDING_MS;
@@ -163,9 +163,9 @@ void balance_fire(struct timer *t) {
             replica_compact(r);
         }
         if (r && r->leading) {
-            bool lacks = r->lack != RAFT_WHOLE;
+            bool lacks = r->lack != RAFT_INTACT;
             enum handover h = lacks ? STAYS : balance(r, going < GROUPS_TRANSFERS_MAX);
-            going += lacks ? rebuild_tend(r) : h == GOES;
+            going += lacks ? rebuild_transfer_leadership(r) : h == GOES;
             waiting += h == WAITS;
         }
     }

@@ -190,8 +190,8 @@ static void call_reply(void *ctx, int status, const uint8_t *body, size_t size) 
     }
 }
 
-/* Marks the request as a retry, so that the leader does not answer it like a first attempt (machine_known_answer). */
-static void say_again(struct group_call *c) {
+/* Marks the request as a retry, so that the leader does not answer it like a first attempt (machine_known_result). */
+static void mark_as_retry(struct group_call *c) {
     struct group_request req;
     struct buf body;
     int rc = group_request_decode(c->body.bytes, c->body.size, &req);
@@ -219,7 +219,7 @@ static void call_fire(struct timer *t) {
     const struct route *route = routes_get(g->routes, c->group);
     uint32_t node = candidate(c);
     if (c->attempts > 0 && c->op == OP_PROPOSE) {
-        say_again(c);
+        mark_as_retry(c);
     }
     c->attempts++;
     if (!node) {
@@ -403,6 +403,6 @@ void groups_command_once(struct groups *g, uint32_t group, struct command *c, co
     struct group_call *call = command_begin(g, group, c, timeout_ms, cb, ctx);
     call->status = rc ? rc : call->status; /* with other numbers, a retry could be applied twice */
     if (key->retry && call->status == 0) {
-        say_again(call);
+        mark_as_retry(call);
     }
 }

@@ -39,7 +39,7 @@ static void count_group(const struct replica *r, uint32_t node, struct census *o
     out->stuck += stuck(r);
     out->unreadable += !coded_readable_without(r, node);
     out->halting += !reconcile_goes_on(r, node);
-    if (groups_majority_heard(g, c, RAFT_VOTER, node) && groups_majority_heard(g, c, RAFT_VOTER_OLD, node)) {
+    if (groups_majority_reachable(g, c, RAFT_VOTER, node) && groups_majority_reachable(g, c, RAFT_VOTER_OLD, node)) {
         return;
     }
     out->stranded++;
@@ -75,7 +75,7 @@ void groups_census(const struct groups *g, uint32_t node, struct buf *space, str
 
 static bool is_whole(const struct groups *g, uint32_t group, uint32_t node) {
     const struct replica *r = node == g->self ? g->replicas[group] : NULL;
-    return (!r || r->lack == RAFT_WHOLE) && !lacking_at(g, node, group);
+    return (!r || r->lack == RAFT_INTACT) && !missing_chunks_at(g, node, group);
 }
 
 void groups_count_copies(const struct groups *g, struct groups_node *nodes, uint32_t size, uint32_t *copies,

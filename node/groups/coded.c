@@ -45,7 +45,7 @@ static void marks_read(void *ctx, int status, const struct raft_config *config, 
     struct mark_counts counts;
     (void)config;
     CHECK(group != GROUPS_ROOT);
-    if (r && status == 0 && machine_marks_answer(result, size, &counts) == 0) {
+    if (r && status == 0 && machine_marks_response(result, size, &counts) == 0) {
         keep_marks(g, group, &counts);
     } else if (r) {
         r->marks_fresh = false;
@@ -57,7 +57,7 @@ static void read_next(struct groups *g, uint32_t after) {
     g->marks_reading = GROUPS_ROOT;
     for (uint32_t group = after + 1; group < g->count; group++) {
         struct replica *r = g->replicas[group];
-        if (r && !r->marks_fresh && r->lack == RAFT_WHOLE) {
+        if (r && !r->marks_fresh && r->lack == RAFT_INTACT) {
             r->marks_fresh = true;
             g->marks_reading = group;
             groups_query_local(g, group, &(const struct query){.kind = QUERY_MARKS}, marks_read, g);
@@ -92,7 +92,7 @@ static uint32_t count_complete(const struct replica *r, uint32_t without) {
     for (uint32_t i = 0; i < c->count; i++) {
         const struct raft_replica *row = &c->replicas[i];
         count += (row->flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0 && row->node != without &&
-                 is_readable(r->groups, row->node) && !lacking_at(r->groups, row->node, r->group);
+                 is_readable(r->groups, row->node) && !missing_chunks_at(r->groups, row->node, r->group);
     }
     return count;
 }
@@ -175,7 +175,7 @@ bool groups_decoding_fits(const struct groups *g, uint32_t group) {
     CHECK(group < g->count);
     const struct raft_config *c = g->replicas[group] ? raft_config(g->replicas[group]->raft) : NULL;
     const uint64_t growth = decoding_growth(g);
-    bool fits = c && disk_has_room(g->params.disk, DISK_CHUNKS, growth);
+    bool fits = c && disk_has_space(g->params.disk, DISK_CHUNKS, growth);
     for (uint32_t i = 0; fits && i < c->count; i++) {
         fits = !(c->replicas[i].flags & RAFT_VOTER) || growth <= space_of(g, c->replicas[i].node);
     }

@@ -79,10 +79,10 @@ static void comparison_over(struct comparison *c, int status) {
     }
     bool ours = r && r->generation == c->generation;
     keep(g, c->group, c->replica, c->index, ours ? status : ERR_STALE, &c->sum);
-    if (ours && state_is_damage(status)) {
-        (void)rebuild_begin(r, RAFT_DAMAGED, DAMAGE_STATE, "while computing its digest");
+    if (ours && state_is_corruption(status)) {
+        (void)rebuild_begin(r, RAFT_CORRUPT, DAMAGE_STATE, "while computing its digest");
     } else if (ours && status == 0) {
-        rebuild_seen_whole(r);
+        rebuild_note_intact(r);
     }
     free(c);
 }
@@ -124,7 +124,7 @@ static void durable_done(struct disk_op *op, int status) {
     c->view = ours ? disk_view_open(g->params.disk, DISK_META) : NULL;
     if (r) {
         r->compare_holds = false;
-        agenda_apply(r);
+        defer_apply(r);
     }
     if (!c->view) {
         comparison_over(c, ERR_BUSY);
@@ -182,7 +182,7 @@ void serve_replica_digest(struct groups *g, struct peers_call *call, const struc
     const struct compared *c = find(g, req->group, req->replica, req->index);
     if (!r || r->id != req->replica) {
         peers_reply(call, ERR_MOVED, NULL, 0);
-    } else if (r->lack != RAFT_WHOLE) {
+    } else if (r->lack != RAFT_INTACT) {
         peers_reply(call, ERR_DAMAGED, NULL, 0);
     } else if (!c) {
         peers_reply(call, under_way(r, req->index) ? ERR_BUSY : ERR_STALE, NULL, 0);
@@ -207,7 +207,7 @@ void serve_replica_differs(struct groups *g, struct peers_call *call, const stru
         peers_reply(call, ERR_REFUSED, NULL, 0);
         return;
     }
-    (void)rebuild_begin(r, RAFT_DAMAGED, DAMAGE_REPLICA, "while comparing replicas");
+    (void)rebuild_begin(r, RAFT_CORRUPT, DAMAGE_REPLICA, "while comparing replicas");
     peers_reply(call, 0, NULL, 0);
 }
 
@@ -228,7 +228,7 @@ static void asked(void *ctx, int status, const uint8_t *body, size_t size) {
     struct poll_row *row = p->index == a->index && p->group == a->group ? row_of(p, a->target) : NULL;
     if (row && row->state == POLL_ASKED) {
         bool told = status == 0 && size == sizeof(row->digest.bytes);
-        row->state = told ? POLL_TOLD : status == ERR_BUSY ? POLL_WAITING : POLL_SILENT;
+        row->state = told ? POLL_RESPONDED : status == ERR_BUSY ? POLL_WAITING : POLL_FAILED;
         if (told) {
             memcpy(row->digest.bytes, body, size);
         }
@@ -254,7 +254,7 @@ static void ask_digest(struct replica *r, struct poll_row *row, uint64_t index) 
 static uint32_t count_alike(const struct poll *p, const struct digest *d) {
     uint32_t count = 0;
     for (uint32_t i = 0; i < p->count; i++) {
-        count += p->rows[i].state == POLL_TOLD && digest_equal(&p->rows[i].digest, d);
+        count += p->rows[i].state == POLL_RESPONDED && digest_equal(&p->rows[i].digest, d);
     }
     return count;
 }
@@ -266,7 +266,7 @@ static const struct digest *decide(const struct replica *r, const struct poll *p
     *ret_sure = true;
     for (uint32_t i = 0; i < p->count; i++) {
         const struct poll_row *row = &p->rows[i];
-        if (row->state != POLL_TOLD) {
+        if (row->state != POLL_RESPONDED) {
             continue;
         }
         spoke++;
@@ -287,7 +287,7 @@ static void judge(struct replica *r, struct poll *p) {
     g->compared_groups++;
     for (uint32_t i = 0; i < p->count && right; i++) {
         const struct poll_row *row = &p->rows[i];
-        if (row->state != POLL_TOLD || digest_equal(&row->digest, right)) {
+        if (row->state != POLL_RESPONDED || digest_equal(&row->digest, right)) {
             continue;
         }
         log_event(g->params.log, LOG_DAMAGE, LOG_FIELDS({"node", row->node}, {"index", p->index}),
@@ -299,12 +299,12 @@ static void judge(struct replica *r, struct poll *p) {
         if (row->id == r->id) {
             own_differs = true;
         } else {
-            request(r, row, OP_REPLICA_DIFFERS, p->index, ask_told, NULL);
+            request(r, row, OP_REPLICA_DIFFERS, p->index, ignore_response, NULL);
         }
     }
     p->index = 0;
     if (own_differs) {
-        (void)rebuild_begin(r, RAFT_DAMAGED, DAMAGE_REPLICA, "while comparing replicas");
+        (void)rebuild_begin(r, RAFT_CORRUPT, DAMAGE_REPLICA, "while comparing replicas");
     }
 }
 
@@ -312,7 +312,7 @@ static void judge(struct replica *r, struct poll *p) {
 static bool poll_step(struct groups *g) {
     struct poll *p = &g->poll;
     struct replica *r = g->replicas[p->group];
-    if (!r || r->id != p->replica || !r->leading || r->led_term != p->term || r->lack != RAFT_WHOLE) {
+    if (!r || r->id != p->replica || !r->leading || r->led_term != p->term || r->lack != RAFT_INTACT) {
         p->index = 0;
         return false;
     }
@@ -321,7 +321,7 @@ static bool poll_step(struct groups *g) {
         struct poll_row *row = &p->rows[i];
         const struct compared *own = row->id == r->id ? find(g, r->group, r->id, p->index) : NULL;
         if (own && row->state == POLL_WAITING) {
-            row->state = own->status ? POLL_SILENT : POLL_TOLD;
+            row->state = own->status ? POLL_FAILED : POLL_RESPONDED;
             row->digest = own->digest;
         } else if (row->state == POLL_WAITING && row->id != r->id && r->applied >= p->index) {
             ask_digest(r, row, p->index);
@@ -352,8 +352,8 @@ static void poll_begin(struct replica *r, uint64_t index, uint64_t term) {
 
 static bool fit(const struct replica *r) {
     struct raft_status st;
-    if (!r || !r->leading || r->lack != RAFT_WHOLE || r->installing || replica_backpressured(r) ||
-        !disk_has_room(r->groups->params.disk, DISK_LOG, 0)) {
+    if (!r || !r->leading || r->lack != RAFT_INTACT || r->installing || replica_backpressured(r) ||
+        !disk_has_space(r->groups->params.disk, DISK_LOG, 0)) {
         return false;
     }
     raft_status(r->raft, &st);

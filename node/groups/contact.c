@@ -3,8 +3,8 @@
 #include "node/groups/internal.h"
 
 static uint64_t silent_ms(const struct groups *g, uint32_t node) {
-    struct peers_way way;
-    return node == g->self ? 0 : peers_way_to(g->params.peers, node, &way) ? way.silent_ms : UINT64_MAX;
+    struct peers_connection way;
+    return node == g->self ? 0 : peers_connection_to(g->params.peers, node, &way) ? way.silent_ms : UINT64_MAX;
 }
 
 static bool majority_within(const struct groups *g, const struct raft_config *c, uint64_t age_ms) {

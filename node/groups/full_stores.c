@@ -7,7 +7,7 @@
 
 static bool is_full(const struct disk *d, enum disk_env env) {
     bool lost = disk_lost(d, DISK_LOG) || disk_lost(d, DISK_META) || disk_lost(d, env);
-    return !lost && !disk_has_room(d, env, env == DISK_CHUNKS ? CHUNK_STORED_MAX : 0);
+    return !lost && !disk_has_space(d, env, env == DISK_CHUNKS ? CHUNK_STORED_MAX : 0);
 }
 
 struct full_stores full_stores_of(const struct disk *d) {

@@ -18,7 +18,7 @@ static void flush_fire(struct timer *t) {
 
 static void review_chunks(struct timer *t) {
     coded_refresh(CONTAINER(t, struct groups, lacking_look));
-    lacking_fire(t);
+    missing_chunks_fire(t);
 }
 
 int groups_new(const struct groups_params *params, struct groups **ret_groups) {
@@ -30,12 +30,12 @@ int groups_new(const struct groups_params *params, struct groups **ret_groups) {
     g->flush.fire = flush_fire;
     g->reconcile.fire = reconcile_fire;
     g->orphans.fire = membership_fire;
-    g->telling.fire = liveness_tell_fire;
-    g->lapsing.fire = liveness_lapse_fire;
+    g->telling.fire = liveness_led_list_fire;
+    g->lapsing.fire = liveness_suspicion_fire;
     g->lacking_look.fire = review_chunks;
-    g->patience.fire = agenda_patience_fire;
+    g->patience.fire = defer_apply_fire;
     g->balancing.fire = balance_fire;
-    g->grace.fire = silence_grace_fire;
+    g->grace.fire = passive_grace_fire;
     g->compare.fire = compare_fire;
     STAILQ_INIT(&g->gathered);
     TAILQ_INIT(&g->apply);
@@ -89,7 +89,7 @@ void groups_free(struct groups *g) {
         ask_free(TAILQ_FIRST(&g->asks));
     }
     snapshot_send_release(g);
-    lacking_release(g);
+    missing_chunks_release(g);
     free(g->marks);
     compare_release(g);
     outgoing_release(g);
@@ -113,18 +113,18 @@ void groups_free(struct groups *g) {
     free(g);
 }
 
-int groups_promises(struct txn *t, uint64_t *ret_count) {
-    return promises_get(t, ret_count);
+int groups_record_get(struct txn *t, uint64_t *ret_count) {
+    return record_number_get(t, ret_count);
 }
 
-void groups_promised(struct groups *g, uint64_t count) {
+void groups_record_raise(struct groups *g, uint64_t count) {
     g->record = count > g->record && count < UINT64_MAX / 2 ? count : g->record;
 }
 
-int groups_promises_put(struct txn *t, uint64_t count) {
+int groups_record_put(struct txn *t, uint64_t count) {
     uint64_t now;
-    int rc = promises_get(t, &now);
-    return rc || count <= now || count >= UINT64_MAX / 2 ? rc : promises_put(t, count);
+    int rc = record_number_get(t, &now);
+    return rc || count <= now || count >= UINT64_MAX / 2 ? rc : record_number_put(t, count);
 }
 
 void groups_begin_copy(struct groups *g) {
@@ -132,7 +132,7 @@ void groups_begin_copy(struct groups *g) {
     g->copy = true;
 }
 
-void groups_begin_alone(struct groups *g, const struct command *rescue) {
+void groups_force_single_node(struct groups *g, const struct command *rescue) {
     CHECK(!g->running && rescue->kind == COMMAND_ROOT_RESCUE);
     g->alone = true;
     g->rescue = *rescue;
@@ -146,13 +146,13 @@ void groups_set_placement(struct groups *g, const struct members *m, const struc
     g->needs_steps = UINT64_MAX;
     groups_forget_gone(g);
     g->health.calm = false;
-    agenda_balance_soon(g);
+    defer_balance_soon(g);
     for (uint32_t i = 0; g->running && i < g->count; i++) {
         if (g->replicas[i]) {
-            agenda_reconcile(g->replicas[i]);
+            defer_reconcile(g->replicas[i]);
         }
     }
-    silence_review(g);
+    passive_review(g);
 }
 
 /* ---- messages --------------------------------------------------------------------------------------------------- */
@@ -165,7 +165,7 @@ static uint32_t entries_taken(struct replica *r, const struct raft_message *m) {
     if (replica_backpressured(r)) {
         return 0;
     }
-    if (disk_has_room(r->groups->params.disk, DISK_LOG, 0)) {
+    if (disk_has_space(r->groups->params.disk, DISK_LOG, 0)) {
         return m->entry_count;
     }
     while (count < m->entry_count && m->entries[count]->kind == RAFT_ENTRY_NOOP) {
@@ -183,9 +183,9 @@ static void one_message(struct groups *g, uint32_t from, uint32_t group, struct 
         return;
     }
     if (m->kind == RAFT_PREVOTE || m->kind == RAFT_VOTE) {
-        membership_stranger(r, from, m->from);
+        membership_notify_removed(r, from, m->from);
     }
-    if (!hearing_hands_over(r, from, m) && !hearing_allows(r, from, m->from, m->term)) {
+    if (!sender_transfers_leadership(r, from, m) && !sender_is_valid(r, from, m->from, m->term)) {
         return;
     }
     struct raft_message taken = *m;
@@ -252,7 +252,7 @@ void groups_request(struct groups *g, struct peers_call *call, enum peer_op op, 
      * acknowledgements that this node has lost. Even a passive node answers OP_REPLICA_ASK: a committed configuration
      * stays valid. */
     bool ready = g->running && !g->stopped && (!g->silenced || op == OP_REPLICA_ASK) &&
-                 (op != OP_REPLICA_CREATE || peers_noted(g->params.peers, call->from));
+                 (op != OP_REPLICA_CREATE || peers_confirmed(g->params.peers, call->from));
     int rc = ready ? serve(g, call, op, body, size) : ERR_BUSY;
     if (rc) {
         peers_reply(call, rc, NULL, 0);
@@ -293,7 +293,7 @@ void groups_info(const struct groups *g, uint32_t group, struct groups_info *out
         out->term = st.term;
         out->applied = r->applied;
         out->saved = r->saved;
-        out->recovered = r->applied >= r->recovered && r->lack == RAFT_WHOLE;
+        out->recovered = r->applied >= r->recovered && r->lack == RAFT_INTACT;
         out->lack = r->lack;
         out->commit = st.commit;
         out->config = *raft_config(r->raft);
@@ -316,7 +316,7 @@ uint64_t groups_steps(const struct groups *g) {
 /* Returns whether none of the conditions holds that make an arc unhealthy without a Raft step: missing chunks, or a
  * disk problem on any node. */
 static bool is_calm(const struct groups *g) {
-    bool calm = !lacking_any(g) && groups_disk_state(g) == DISK_WORKS;
+    bool calm = !missing_chunks_any(g) && groups_disk_state(g) == DISK_WORKS;
     for (size_t i = 0; calm && g->members && i < members_count(g->members); i++) {
         const struct peer_ping *ping = peers_last_ping(g->params.peers, members_at(g->members, i)->node);
         calm = !ping || ping->disk == DISK_WORKS;

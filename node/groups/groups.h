@@ -6,7 +6,7 @@
 
 #include "dht/placement.h"
 #include "node/base/blob.h"
-#include "node/base/damage.h"
+#include "node/base/corruption.h"
 #include "node/base/disk_state.h"
 #include "node/base/metrics.h"
 #include "node/base/pace.h"
@@ -88,25 +88,25 @@ void groups_stop(struct groups *g);
 /* Makes this node continue alone, because all other nodes are permanently lost. Call it before groups_start. Each local
  * replica becomes the only member of its group, and the root group applies `rescue`, a COMMAND_ROOT_RESCUE. These
  * changes are in the log writer's queue when `started` is called. */
-void groups_begin_alone(struct groups *g, const struct command *rescue);
+void groups_force_single_node(struct groups *g, const struct command *rescue);
 /* Reads the record number: the count of this node's log transactions over all its incarnations. Peers remember this
  * number, and so detect that the node has lost votes or acknowledgements (I9). */
-int groups_promises(struct txn *t, uint64_t *ret_count);
+int groups_record_get(struct txn *t, uint64_t *ret_count);
 /* Returns whether loading found terms, votes or entries corrupt or missing. Valid once the groups have started. */
-bool groups_forgot(const struct groups *g);
-/* Raise the record number to the higher `count` that peers remember: groups_promised in memory, and groups_promises_put
- * on disk. Otherwise peers would detect the same loss at every later start. */
-void groups_promised(struct groups *g, uint64_t count);
-int groups_promises_put(struct txn *t, uint64_t count);
-/* Declares that the data directory is a copy whose original may still run (silence.c). Call it before groups_start. */
+bool groups_lost_raft_state(const struct groups *g);
+/* Raise the record number to the higher `count` that peers remember: groups_record_raise in memory, and
+ * groups_record_put on disk. Otherwise peers would detect the same loss at every later start. */
+void groups_record_raise(struct groups *g, uint64_t count);
+int groups_record_put(struct txn *t, uint64_t count);
+/* Declares that the data directory is a copy whose original may still run (passive.c). Call it before groups_start. */
 void groups_begin_copy(struct groups *g);
 /* Ends that state: an operator has confirmed that the original will never run again. */
 void groups_end_copy(struct groups *g);
-/* Call when the set of peers that have confirmed this node's incarnation changes (peers_noted). */
-void groups_noted(struct groups *g);
+/* Call when the set of peers that have confirmed this node's incarnation changes (peers_confirmed). */
+void groups_incarnation_confirmed(struct groups *g);
 /* While `silenced` is set, all replicas are passive: they serve no requests and exchange no Raft messages. It is set
  * when this node has lost votes or acknowledgements, or a clone runs with its identity. */
-void groups_silence(struct groups *g, bool silenced);
+void groups_set_passive(struct groups *g, bool silenced);
 /* Removes every replica whose group has other voters: tombstones its id and wipes its state. The other voters hold the
  * committed data, and recreate the replica under a new id. Returns the number removed; *ret_kept is the number kept
  * because they are their group's only voter. The tombstones are in the log writer's queue on return. */
@@ -117,9 +117,9 @@ uint32_t groups_retire(struct groups *g, uint32_t *ret_kept);
 bool groups_dispensable(const struct groups *g, uint64_t epoch, bool waited, bool gone);
 /* Call when a peer has confirmed another incarnation of this node. Replicas that needed its confirmation become
  * passive. */
-void groups_doubted(struct groups *g);
+void groups_confirmation_lost(struct groups *g);
 /* Returns the number of passive replicas. *ret_all counts all replicas, and *ret_alone those that are sole voters. */
-uint32_t groups_silent(const struct groups *g, uint32_t *ret_all, uint32_t *ret_alone);
+uint32_t groups_count_passive(const struct groups *g, uint32_t *ret_all, uint32_t *ret_alone);
 /* Counts the arcs that have no quorum because the local replica is passive. An idle leader does not notice this. */
 uint32_t groups_blocked(const struct groups *g);
 /* Sets the member table and the placement. The caller owns both, and keeps them valid until the next call. */
@@ -129,20 +129,20 @@ void groups_set_placement(struct groups *g, const struct members *m, const struc
 void groups_raft(struct groups *g, uint32_t from, const uint8_t *frame, size_t size);
 void groups_routes(struct groups *g, uint32_t from, const uint8_t *frame, size_t size);
 void groups_request(struct groups *g, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
-void groups_led(struct groups *g, uint32_t from, const uint8_t *frame, size_t size);
-void groups_lacks(struct groups *g, uint32_t from, const uint8_t *frame, size_t size);
+void groups_receive_led(struct groups *g, uint32_t from, const uint8_t *frame, size_t size);
+void groups_receive_missing(struct groups *g, uint32_t from, const uint8_t *frame, size_t size);
 void groups_peer_opened(struct groups *g, uint32_t node);
 void groups_peer_lost(struct groups *g, uint32_t node);
 void groups_peer_alive(struct groups *g, uint32_t node);
 void groups_peer_suspected(struct groups *g, uint32_t node, uint64_t heard_ms);
 /* Updates the set of nodes with which node/peers must stay connected, if it may have changed. */
-void groups_tell_needs(struct groups *g);
+void groups_update_required_peers(struct groups *g);
 /* Returns whether the log or state store is lost, or has stopped completing operations. The node must then appear
  * unreachable, and sends no Raft messages. */
 bool groups_disk_stuck(const struct groups *g);
 enum disk_state groups_disk_state(const struct groups *g);
 /* Returns whether local free space is low, or several peers report a full disk. */
-bool groups_room_scarce(const struct groups *g);
+bool groups_free_space_low(const struct groups *g);
 
 /* Completes a proposal or query. It is called exactly once, never from inside the call, and never after groups_free.
  *
@@ -205,12 +205,12 @@ struct groups_info {
     /* The state is intact and includes every entry that was in the log at startup, and so all that was applied before a
      * crash. */
     bool recovered;
-    enum raft_lack lack;       /* Unless RAFT_WHOLE, the state must be rebuilt from another node. */
+    enum raft_missing lack;    /* Unless RAFT_INTACT, the state must be rebuilt from another node. */
     struct raft_config config; /* The effective configuration; count is 0 without a local replica. */
     struct raft_config committed;
 };
 /* Reports that a caller outside this folder found a corrupt row in the group's state. */
-void groups_damaged(struct groups *g, uint32_t group, const char *when);
+void groups_report_corruption(struct groups *g, uint32_t group, const char *when);
 void groups_info(const struct groups *g, uint32_t group, struct groups_info *out);
 /* A cheaper alternative to groups_info, for callers that poll after every event. */
 struct groups_glance {

@@ -27,7 +27,7 @@
  * thousand replicas may be running inquiries at once. */
 #define INQUIRY_AGAIN_MS 100
 #define INQUIRY_NODES_MAX 32
-#define INQUIRY_WORDS 2 /* Number of distinct nodes that must agree. */
+#define INQUIRY_CONFIRMATIONS 2 /* Number of distinct nodes that must agree. */
 /* Highest term accepted from a single node; leaves as many terms again for elections. */
 #define TERM_ALONE_MAX (1ull << 61)
 
@@ -55,7 +55,7 @@ struct inquiry {
     enum inquiry_about about;
     struct raft_config known;     /* The newest configuration that includes the replica; count is 0 if none. */
     uint32_t from;                /* Node that sent the report, or 0. */
-    uint64_t stranger;            /* For INQUIRY_STRANGER: the replica id that `from` claims. */
+    uint64_t stranger;            /* For INQUIRY_UNKNOWN_REPLICA: the replica id that `from` claims. */
     struct removal_claim removal; /* For INQUIRY_BELONGS. */
     uint64_t deadline_ms;
     uint64_t pause_ms; /* Pause before the nodes that have not confirmed are queried again. */
@@ -127,7 +127,7 @@ static uint32_t other_voters(const struct inquiry *q) {
 
 /* Returns whether a majority of the replica's last configuration confirms the removal, or all its other voters if those
  * are fewer. The replica itself is no witness, because a removed replica does not learn of its removal. */
-static bool said_by_known(const struct inquiry *q) {
+static bool confirmed_by_last_config(const struct inquiry *q) {
     uint32_t others = other_voters(q), all = 0, say = 0;
     for (uint32_t i = 0; i < q->known.count; i++) {
         const struct raft_replica *row = &q->known.replicas[i];
@@ -139,15 +139,15 @@ static bool said_by_known(const struct inquiry *q) {
     return say > 0 && say >= (majority < others ? majority : others);
 }
 
-static uint32_t words_needed(const struct inquiry *q) {
+static uint32_t confirmations_needed(const struct inquiry *q) {
     uint32_t others = q->known.count > 0 ? other_voters(q) : groups_other_members(q->replica->groups);
     others = others > 0 ? others : 1;
-    return others < INQUIRY_WORDS ? others : INQUIRY_WORDS;
+    return others < INQUIRY_CONFIRMATIONS ? others : INQUIRY_CONFIRMATIONS;
 }
 
 /* Returns whether a majority of a newer configuration reports that same configuration, without the replica. A sole
  * voter must have committed any such change itself, so its own log must also prove the removal. */
-static bool said_by_newer(const struct inquiry *q) {
+static bool confirmed_by_newer_config(const struct inquiry *q) {
     uint32_t members = groups_other_members(q->replica->groups);
     const struct raft_config *own = raft_config_committed(q->replica->raft);
     if (q->known.count > 0 && other_voters(q) == 0 && !inquiry_proves_removal(own, q->replica->id)) {
@@ -160,14 +160,14 @@ static bool said_by_newer(const struct inquiry *q) {
             const struct inquired *m = &q->nodes[k];
             say += m->gone && m->votes && m->index == n->index && digest_equal(&m->config, &n->config);
         }
-        if (say >= majority && say >= (members < INQUIRY_WORDS ? members : INQUIRY_WORDS) && say > 0) {
+        if (say >= majority && say >= (members < INQUIRY_CONFIRMATIONS ? members : INQUIRY_CONFIRMATIONS) && say > 0) {
             return true;
         }
     }
     return false;
 }
 
-static bool said_to_hold(const struct inquiry *q) {
+static bool any_lists_replica(const struct inquiry *q) {
     for (uint32_t i = 0; i < q->count; i++) {
         if (q->nodes[i].holds) {
             return true;
@@ -176,7 +176,7 @@ static bool said_to_hold(const struct inquiry *q) {
     return false;
 }
 
-static bool said_anything(const struct inquiry *q) {
+static bool any_has_config(const struct inquiry *q) {
     for (uint32_t i = 0; i < q->count; i++) {
         if (q->nodes[i].voters > 0) {
             return true;
@@ -207,7 +207,7 @@ static bool vouched_for(const struct inquiry *q) {
 
 /* Returns whether such a sole source reports the removal. That suffices if the local replica is blank, or if the
  * group's single copy has moved to a node of the placement. */
-static bool said_by_all_there_is(const struct inquiry *q) {
+static bool confirmed_by_sole_voter(const struct inquiry *q) {
     for (uint32_t i = 0; i < q->count; i++) {
         const struct inquired *n = &q->nodes[i];
         bool moved = other_voters(q) > 0 && groups_places(q->replica->groups, q->replica->group, n->node);
@@ -220,7 +220,7 @@ static bool said_by_all_there_is(const struct inquiry *q) {
 
 /* Returns the highest term that enough nodes have reached, or 0 if too few have responded. */
 static uint64_t term_reached(const struct inquiry *q) {
-    uint32_t needed = words_needed(q);
+    uint32_t needed = confirmations_needed(q);
     uint64_t best = 0;
     for (uint32_t i = 0; i < q->count; i++) {
         uint32_t say = 0;
@@ -231,7 +231,7 @@ static uint64_t term_reached(const struct inquiry *q) {
             best = q->nodes[i].term;
         }
     }
-    return needed < INQUIRY_WORDS && best > TERM_ALONE_MAX ? TERM_ALONE_MAX : best;
+    return needed < INQUIRY_CONFIRMATIONS && best > TERM_ALONE_MAX ? TERM_ALONE_MAX : best;
 }
 
 /* ---- conclusion -------------------------------------------------------------------------------------------------- */
@@ -266,9 +266,9 @@ static void conclude(struct inquiry *q, enum inquiry_verdict verdict) {
     removal.judged(r, &removal, verdict);
 }
 
-const struct hearsay *inquiry_heard(const struct replica *r) {
-    const struct hearsay *h;
-    LIST_FOREACH(h, &r->groups->hearsays, link) {
+const struct confirmed_facts *inquiry_facts(const struct replica *r) {
+    const struct confirmed_facts *h;
+    LIST_FOREACH(h, &r->groups->confirmed_facts_list, link) {
         if (h->replica == r) {
             return h;
         }
@@ -276,19 +276,19 @@ const struct hearsay *inquiry_heard(const struct replica *r) {
     return NULL;
 }
 
-static struct hearsay *hearsay_of(struct replica *r) {
-    struct hearsay *h = (struct hearsay *)(uintptr_t)inquiry_heard(r);
+static struct confirmed_facts *facts_of(struct replica *r) {
+    struct confirmed_facts *h = (struct confirmed_facts *)(uintptr_t)inquiry_facts(r);
     if (!h) {
         h = calloc(1, sizeof(*h));
         CHECK(h);
         h->replica = r;
-        LIST_INSERT_HEAD(&r->groups->hearsays, h, link);
+        LIST_INSERT_HEAD(&r->groups->confirmed_facts_list, h, link);
     }
     return h;
 }
 
 void inquiry_forget(struct replica *r) {
-    struct hearsay *h = (struct hearsay *)(uintptr_t)inquiry_heard(r);
+    struct confirmed_facts *h = (struct confirmed_facts *)(uintptr_t)inquiry_facts(r);
     struct inquiry *q;
     LIST_FOREACH(q, &r->groups->inquiries, link) {
         if (q->replica == r) {
@@ -306,15 +306,15 @@ static bool decided(struct inquiry *q) {
     struct replica *r = q->replica;
     switch (q->about) {
     case INQUIRY_BELONGS:
-        if (said_by_known(q) || said_by_newer(q) || said_by_all_there_is(q)) {
+        if (confirmed_by_last_config(q) || confirmed_by_newer_config(q) || confirmed_by_sole_voter(q)) {
             conclude(q, INQUIRY_REMOVED);
             return true;
         }
         return false;
-    case INQUIRY_STRANGER:
+    case INQUIRY_UNKNOWN_REPLICA:
         if (vouched_for(q)) {
-            hearsay_of(r)->voter = q->stranger;
-            hearsay_of(r)->voter_node = q->from;
+            facts_of(r)->voter = q->stranger;
+            facts_of(r)->voter_node = q->from;
             drop(q);
             return true;
         }
@@ -323,7 +323,7 @@ static bool decided(struct inquiry *q) {
         break;
     }
     uint64_t reached = term_reached(q);
-    struct hearsay *h = hearsay_of(r);
+    struct confirmed_facts *h = facts_of(r);
     h->term_reached = reached > h->term_reached ? reached : h->term_reached;
     return false;
 }
@@ -382,16 +382,16 @@ static void ask_node(struct inquired *n) {
 static void ask_all(struct inquiry *q) {
     for (uint32_t i = 0; i < q->count; i++) {
         struct inquired *n = &q->nodes[i];
-        if (!n->asking && !n->answered && peers_can_tell(q->replica->groups->params.peers, n->node)) {
+        if (!n->asking && !n->answered && peers_can_serve_committed(q->replica->groups->params.peers, n->node)) {
             ask_node(n);
         }
     }
 }
 
 /* Logs an unknown replica only when the inquiry fails. Most are new members, and are confirmed in time. */
-static void say_unknown(const struct inquiry *q) {
+static void log_unconfirmed(const struct inquiry *q) {
     char name[GROUP_NAME_SIZE];
-    if (q->about == INQUIRY_STRANGER) {
+    if (q->about == INQUIRY_UNKNOWN_REPLICA) {
         log_event(q->replica->groups->params.log, LOG_CLAIM, LOG_FIELDS({"node", q->from}),
                   "node %" PRIu32 " claims to be replica %" PRIu64 " of %s, but no other node confirms it; refused",
                   q->from, q->stranger, groups_name(q->replica->group, name));
@@ -406,10 +406,10 @@ static void inquiry_fire(struct timer *t) {
     uint64_t now = clock_now_ms(g->params.clock);
     bool again = q->about == INQUIRY_BELONGS && now < q->deadline_ms;
     if (!again && q->about == INQUIRY_BELONGS) {
-        bool unknown = !said_to_hold(q) && (q->from || said_anything(q));
+        bool unknown = !any_lists_replica(q) && (q->from || any_has_config(q));
         conclude(q, unknown ? INQUIRY_UNKNOWN : INQUIRY_STAYS);
     } else if (!again) {
-        say_unknown(q);
+        log_unconfirmed(q);
         drop(q);
     } else {
         for (uint32_t i = 0; i < q->count; i++) {
@@ -493,8 +493,8 @@ static void begin_once(struct replica *r, enum inquiry_about about, uint32_t fro
     }
 }
 
-void inquiry_stranger(struct replica *r, uint32_t node, uint64_t id) {
-    begin_once(r, INQUIRY_STRANGER, node, id);
+void inquiry_unknown_replica(struct replica *r, uint32_t node, uint64_t id) {
+    begin_once(r, INQUIRY_UNKNOWN_REPLICA, node, id);
 }
 
 void inquiry_term(struct replica *r, uint32_t from) {

@@ -20,14 +20,14 @@
 #define GROUPS_ATTEMPT_MS 3000 /* Timeout of one attempt of a request. */
 #define GROUPS_BACKOFF_MIN_MS 20
 #define GROUPS_BACKOFF_MAX_MS 400
-#define GROUPS_PATIENCE_MS 10 /* Batching delay for applying entries that no caller waits for. */
+#define GROUPS_APPLY_DELAY_MS 10 /* Batching delay for applying entries that no caller waits for. */
 /* Limit on the bytes of entries that were answered before being applied. Further responses wait for the apply. */
-#define GROUPS_KNOWN_ANSWERS_MAX (16 * 1024 * 1024)
-#define GROUPS_RECONCILE_MS 250  /* Reconciliation interval while all unsettled groups are waiting. */
-#define GROUPS_MOVING_MS 20      /* Reconciliation interval while a group is moving. */
-#define GROUPS_RESUME_MS 300     /* Delay before resending a snapshot piece after a broken session. */
-#define GROUPS_SNAPSHOT_MS 15000 /* Timeout for one snapshot piece. */
-#define GROUPS_BARREN_MS 5000    /* Delay before retrying a snapshot of a corrupt state that has no other copy. */
+#define GROUPS_EARLY_RESULTS_MAX (16 * 1024 * 1024)
+#define GROUPS_RECONCILE_MS 250      /* Reconciliation interval while all unsettled groups are waiting. */
+#define GROUPS_MOVING_MS 20          /* Reconciliation interval while a group is moving. */
+#define GROUPS_RESUME_MS 300         /* Delay before resending a snapshot piece after a broken session. */
+#define GROUPS_SNAPSHOT_MS 15000     /* Timeout for one snapshot piece. */
+#define GROUPS_CORRUPT_RETRY_MS 5000 /* Delay before retrying a snapshot of a corrupt state that has no other copy. */
 /* Digests computed at once. Together with snapshots_max, this must fit in DISK_VIEWS_MAX. */
 #define GROUPS_COMPARES_MAX 2
 #define GROUPS_REMOVED_MAX 4
@@ -46,7 +46,7 @@
 #define GROUPS_TRANSFERS_MAX 16  /* Leadership transfers at once. */
 #define GROUPS_STEADY_MS 3000    /* A node must be reachable for this long before it is given leadership. */
 #define GROUPS_TAKEOVER_MS 1000  /* Time allowed from a transfer to the followers' first responses. */
-#define GROUPS_TELL_MS 10000     /* Interval between broadcasts of the list of locally led groups. */
+#define GROUPS_LED_LIST_MS 10000 /* Interval between broadcasts of the list of locally led groups. */
 #define GROUPS_STUCK_MS 1000     /* The disk is stalled if it completes no log batch for this long. */
 /* The disk is also stalled if it completes no apply or read of the state for this long. An apply waits for the previous
  * commit, which may write 16 MiB of scattered pages and take a slow disk several seconds. Appearing unreachable during
@@ -74,7 +74,7 @@ struct pending {
     bool told;               /* known_answer was sent. */
 };
 
-/* Each kind of disk operation has its own queue, and is watched separately (watch.c). */
+/* Each kind of disk operation has its own queue, and is watched separately (disk_watchdog.c). */
 enum watch_kind {
     WATCH_LOG,   /* Log batches. */
     WATCH_STATE, /* Work for the state's writer: applies, and reads of uncommitted state. */
@@ -162,8 +162,8 @@ struct move {
 };
 
 /* Facts about a replica's group that other nodes have confirmed (inquiry.c). */
-struct hearsay {
-    LIST_ENTRY(hearsay) link;
+struct confirmed_facts {
+    LIST_ENTRY(confirmed_facts) link;
     const struct replica *replica;
     uint64_t term_reached; /* Highest term that enough nodes have confirmed. */
     uint64_t voter;        /* Replica id that is in no local configuration, but was confirmed as a member. */
@@ -181,14 +181,14 @@ struct replica {
     unsigned ops; /* Outstanding disk operations. The replica is freed only at 0. */
     bool dead;    /* Removed, and waiting for its disk operations. */
     bool leading;
-    bool silent;        /* Passive: it may have lost votes, so it exchanges no Raft messages (silence.c). */
+    bool silent;        /* Passive: it may have lost votes, so it exchanges no Raft messages (passive.c). */
     bool by_table;      /* Activated by the member table's nodes, without a quorum of its own configuration. */
     bool led_elsewhere; /* Since the replica became passive, another node has claimed to lead the group. */
     bool installing;    /* The state is being replaced or put back into service. */
     bool holding;       /* The installed state is not durable yet, so log writes wait in `held`. */
     bool needs_reconcile, announced; /* Membership in the lists of struct groups. */
-    uint8_t lack;    /* An enum raft_lack. Unless RAFT_WHOLE, the state is neither updated nor served. */
-    uint8_t damaged; /* 1 + the enum damage_kind that was reported, or 0. */
+    uint8_t lack;    /* An enum raft_missing. Unless RAFT_INTACT, the state is neither updated nor served. */
+    uint8_t damaged; /* 1 + the enum corruption_kind that was reported, or 0. */
     struct replica_list *apply_list; /* `apply` or `apply_later` of struct groups, or NULL. */
     bool applying;
     bool marks_fresh;         /* The cached counts of marks are current (coded.c). */
@@ -224,7 +224,7 @@ struct replica {
     struct snapshot_in *in;
     struct move move;
     uint64_t led_ms; /* Last sign of a leader that can commit. The Raft core of a learner never times out its leader. */
-    uint64_t stranger_ms; /* Time of the last removal notice to a replica that still requests votes. */
+    uint64_t removal_notice_ms; /* Time of the last removal notice to a replica that still requests votes. */
     TAILQ_ENTRY(replica) apply_link, reconcile_link, announce_link;
 };
 
@@ -271,7 +271,7 @@ struct compared {
 };
 
 /* The comparison that this node leads (compare.c). */
-enum poll_state { POLL_WAITING, POLL_ASKED, POLL_TOLD, POLL_SILENT };
+enum poll_state { POLL_WAITING, POLL_ASKED, POLL_RESPONDED, POLL_FAILED };
 struct poll_row {
     uint64_t id;
     uint32_t node;
@@ -329,9 +329,9 @@ struct groups {
     uint64_t *tombstones;      /* Indexed by group: the highest tombstoned replica id. */
     uint64_t *missed_ms; /* Indexed by group: when membership_missed last handled a message to an absent replica. */
     bool silenced;       /* All replicas are passive, regardless of confirmations. */
-    bool forgot;         /* See groups_forgot. */
+    bool forgot;         /* See groups_lost_raft_state. */
     bool copy;           /* See groups_begin_copy. */
-    bool alone;          /* See groups_begin_alone. */
+    bool alone;          /* See groups_force_single_node. */
     struct command rescue;
     struct timer grace;
     uint64_t record; /* Record number of the last operation submitted to the log writer. */
@@ -386,9 +386,9 @@ struct groups {
     struct snapshot_list snapshots, snapshots_waiting;
     uint32_t snapshots_sending;
     LIST_HEAD(, inquiry) inquiries;
-    LIST_HEAD(, hearsay) hearsays;
+    LIST_HEAD(, confirmed_facts) confirmed_facts_list;
     uint64_t steps;       /* Raft steps of all replicas. */
-    uint64_t needs_steps; /* Value of `steps` at the last groups_tell_needs; UINT64_MAX forces an update. */
+    uint64_t needs_steps; /* Value of `steps` at the last groups_update_required_peers; UINT64_MAX forces an update. */
     uint32_t led;         /* Number of locally led arcs. */
     struct {
         bool calm;      /* All locally led arcs were healthy at the last check. */
@@ -403,40 +403,40 @@ struct groups {
 
 /* The files follow in layer order: each calls only those listed before it. */
 
-/* core.c */
+/* accessors.c */
 #define GROUP_NAME_SIZE 32
 const char *groups_name(uint32_t group, char out[GROUP_NAME_SIZE]);
-bool groups_is_away(const struct groups *g, uint32_t node); /* Whether the node is in maintenance. */
-bool groups_is_gone(const struct groups *g, uint32_t node); /* Whether the node was permanently removed. */
-uint32_t groups_other_members(const struct groups *g);      /* Counts the other members that are not gone. */
+bool groups_in_maintenance(const struct groups *g, uint32_t node); /* Whether the node is in maintenance. */
+bool groups_is_gone(const struct groups *g, uint32_t node);        /* Whether the node was permanently removed. */
+uint32_t groups_other_members(const struct groups *g);             /* Counts the other members that are not gone. */
 /* Returns whether the placement assigns the group to the node. Returns true while no placement is known. */
 bool groups_places(const struct groups *g, uint32_t group, uint32_t node);
 /* Returns whether a majority of the voters with `flag` is reachable. Node `without`, unless 0, counts as
  * unreachable. */
-bool groups_majority_heard(const struct groups *g, const struct raft_config *c, uint8_t flag, uint32_t without);
+bool groups_majority_reachable(const struct groups *g, const struct raft_config *c, uint8_t flag, uint32_t without);
 
-/* agenda.c: deferred work */
+/* defer.c: deferred work */
 /* Schedules the flush of all collected work for the end of this loop iteration. */
-void agenda_flush(struct groups *g);
-void agenda_apply(struct replica *r); /* Call when entries become applicable, or a request starts to wait for them. */
-void agenda_apply_drop(struct replica *r);
-uint64_t agenda_applicable(const struct replica *r); /* The last index that may be applied. */
-void agenda_patience_fire(struct timer *t);
-void agenda_reconcile(struct replica *r); /* Schedules a comparison of its configuration with the placement. */
-void agenda_reconcile_drop(struct replica *r);
-void agenda_reconcile_soon(struct groups *g); /* Rechecks the replicas that are already queued. */
-void agenda_balance(struct groups *g);        /* Reviews the leaderships now. */
-void agenda_balance_soon(struct groups *g);   /* Reviews them within a second. */
+void defer_flush(struct groups *g);
+void defer_apply(struct replica *r); /* Call when entries become applicable, or a request starts to wait for them. */
+void defer_apply_cancel(struct replica *r);
+uint64_t replica_applicable_index(const struct replica *r); /* The last index that may be applied. */
+void defer_apply_fire(struct timer *t);
+void defer_reconcile(struct replica *r); /* Schedules a comparison of its configuration with the placement. */
+void defer_reconcile_cancel(struct replica *r);
+void defer_reconcile_soon(struct groups *g); /* Rechecks the replicas that are already queued. */
+void defer_balance(struct groups *g);        /* Reviews the leaderships now. */
+void defer_balance_soon(struct groups *g);   /* Reviews them within a second. */
 
-/* watch.c */
+/* disk_watchdog.c */
 void watch_begin(struct groups *g, enum watch_kind kind);
 
-/* ask.c. ask_new returns NULL if it is out of memory. */
+/* replica_request.c. ask_new returns NULL if it is out of memory. */
 struct ask *ask_new(struct groups *g, uint32_t group, uint64_t target, enum peer_op op);
 void ask_free(struct ask *a);
 uint64_t ask_send(struct groups *g, uint32_t node, enum peer_op op, const struct replica_request *req,
                   uint64_t timeout_ms, peers_reply_cb *cb, void *ctx);
-peers_reply_cb ask_told; /* Ignores the response. */
+peers_reply_cb ignore_response; /* Ignores the response. */
 
 /* stamps.c */
 bool stamp_guessed(const struct raft_entry *e); /* Whether the time since the previous command is an estimate. */
@@ -450,10 +450,10 @@ struct machine_time stamps_now(const struct replica *r);             /* The time
 /* Returns the time of the next command, and writes the bytes that precede that command in the log. */
 struct machine_time stamps_next(struct replica *r, uint8_t out[STAMP_SIZE]);
 
-/* silence.c: passive replicas */
-void silence_review(struct groups *g);
-bool silence_alone(const struct replica *r); /* Whether its group has no other voter. */
-void silence_grace_fire(struct timer *t);
+/* passive.c: passive replicas */
+void passive_review(struct groups *g);
+bool replica_is_sole_voter(const struct replica *r); /* Whether its group has no other voter. */
+void passive_grace_fire(struct timer *t);
 
 /* routing.c. `from` is the node that reported the route; it is this node if the source is a local replica. */
 void groups_learn_route(struct groups *g, uint32_t group, const struct route *heard, uint32_t from);
@@ -511,24 +511,24 @@ void replica_learn_route(struct replica *r);
 void replica_leads(struct replica *r, bool leading);
 
 /* state.c */
-bool state_is_damage(int status);            /* Whether a read's status means corruption. */
-void state_replace(struct replica *r);       /* Installs the staged snapshot that the core has accepted. */
-void state_tell_replaced(struct replica *r); /* Calls the `installed` and `root_changed` hooks. */
-void state_mark(struct replica *r);          /* Stores r->lack in the APPLIED row. */
-void state_settle_for(struct replica *r);    /* Puts a corrupt state back into service, and clears the stored mark. */
+bool state_is_corruption(int status);          /* Whether a read's status means corruption. */
+void state_replace(struct replica *r);         /* Installs the staged snapshot that the core has accepted. */
+void state_report_replaced(struct replica *r); /* Calls the `installed` and `root_changed` hooks. */
+void state_mark(struct replica *r);            /* Stores r->lack in the APPLIED row. */
+void state_resume_corrupt(struct replica *r);  /* Puts a corrupt state back into service, and clears the stored mark. */
 void state_wipe(struct replica *r);
 void state_wipe_leftovers(struct groups *g, uint32_t group, uint64_t id);
 
 /* rebuild.c */
 /* Takes a corrupt state out of service until it is rebuilt from another node. Returns false if no other replica has the
  * state, which then stays in use. `when` describes the failed operation, for the log event. */
-bool rebuild_begin(struct replica *r, enum raft_lack lack, enum damage_kind kind, const char *when);
+bool rebuild_begin(struct replica *r, enum raft_missing lack, enum corruption_kind kind, const char *when);
 void rebuild_loaded(struct replica *r); /* Reports a state that was corrupt or missing at startup. */
 /* Returns whether the replica leads, and every other replica lacks an intact state or is on a node that is gone. */
-bool rebuild_alone(const struct replica *r);
+bool rebuild_is_last_copy(const struct replica *r);
 /* Tries to transfer the leadership of a replica with a corrupt state. Always returns true. */
-bool rebuild_tend(struct replica *r);
-void rebuild_seen_whole(struct replica *r); /* Call when every row was read without an error. */
+bool rebuild_transfer_leadership(struct replica *r);
+void rebuild_note_intact(struct replica *r); /* Call when every row was read without an error. */
 
 /* coded.c */
 void coded_note_effects(struct replica *r, const struct machine_effects *effects);
@@ -536,13 +536,13 @@ void coded_refresh(struct groups *g);
 /* Whether the reachable voters other than `node` have enough copies or shards of every chunk. */
 bool coded_readable_without(const struct replica *r, uint32_t node);
 
-/* lacking.c */
-void lacking_fire(struct timer *t);
-void lacking_tell(struct groups *g, uint32_t node);
+/* missing_chunks.c */
+void missing_chunks_fire(struct timer *t);
+void missing_chunks_send(struct groups *g, uint32_t node);
 /* Whether the node's replica is missing chunks. `node` may be this node. */
-bool lacking_at(const struct groups *g, uint32_t node, uint32_t group);
-bool lacking_any(const struct groups *g); /* Whether any replica is known to be missing chunks. */
-void lacking_release(struct groups *g);
+bool missing_chunks_at(const struct groups *g, uint32_t node, uint32_t group);
+bool missing_chunks_any(const struct groups *g); /* Whether any replica is known to be missing chunks. */
+void missing_chunks_release(struct groups *g);
 
 /* calls.c */
 void calls_peer_suspected(struct groups *g, uint32_t node);
@@ -551,8 +551,8 @@ void calls_release(struct groups *g);
 
 /* liveness.c */
 void liveness_watch_end(struct groups *g, enum watch_kind kind);
-void liveness_tell_fire(struct timer *t);
-void liveness_lapse_fire(struct timer *t);
+void liveness_led_list_fire(struct timer *t);
+void liveness_suspicion_fire(struct timer *t);
 /* Call when a request reaches a replica that does not lead. If the leader's node is suspected, the replica is notified
  * at once instead of in its turn. */
 void liveness_wanted(struct replica *r);
@@ -562,7 +562,7 @@ void log_writer_flush(struct groups *g);
 
 /* inquiry.c: confirms one node's report with other nodes. A replica runs one inquiry at a time. A report that arrives
  * meanwhile gets ERR_BUSY or is ignored, and its sender repeats it. */
-enum inquiry_about { INQUIRY_BELONGS, INQUIRY_STRANGER, INQUIRY_TERM };
+enum inquiry_about { INQUIRY_BELONGS, INQUIRY_UNKNOWN_REPLICA, INQUIRY_TERM };
 enum inquiry_verdict {
     INQUIRY_REMOVED, /* Enough nodes confirm the removal. */
     INQUIRY_UNKNOWN, /* No node lists the replica as a member. */
@@ -579,16 +579,16 @@ struct removal_claim {
 void inquiry_belongs(struct replica *r, const struct raft_config *known, const struct removal_claim *removal);
 /* Returns whether `c`, which must be committed, is newer than the id and excludes it. */
 bool inquiry_proves_removal(const struct raft_config *c, uint64_t id);
-/* Checks an unknown replica; see inquiry_heard. */
-void inquiry_stranger(struct replica *r, uint32_t node, uint64_t id);
-void inquiry_term(struct replica *r, uint32_t from);          /* Checks an implausibly high term; see inquiry_heard. */
-const struct hearsay *inquiry_heard(const struct replica *r); /* Returns the confirmed facts, or NULL. */
-void inquiry_forget(struct replica *r);                       /* Call before the replica is removed. */
+/* Checks an unknown replica; see inquiry_facts. */
+void inquiry_unknown_replica(struct replica *r, uint32_t node, uint64_t id);
+void inquiry_term(struct replica *r, uint32_t from); /* Checks an implausibly high term; see inquiry_facts. */
+const struct confirmed_facts *inquiry_facts(const struct replica *r); /* Returns the confirmed facts, or NULL. */
+void inquiry_forget(struct replica *r);                               /* Call before the replica is removed. */
 
-/* hearing.c: returns whether to accept a message that `node` sends as replica `id` in `term`. */
-bool hearing_allows(struct replica *r, uint32_t node, uint64_t id, uint64_t term);
+/* validate.c: returns whether to accept a message that `node` sends as replica `id` in `term`. */
+bool sender_is_valid(struct replica *r, uint32_t node, uint64_t id, uint64_t term);
 /* Whether `m` is a leadership transfer from the current leader. */
-bool hearing_hands_over(const struct replica *r, uint32_t node, const struct raft_message *m);
+bool sender_transfers_leadership(const struct replica *r, uint32_t node, const struct raft_message *m);
 
 /* snapshot_send.c, snapshot_receive.c */
 /* Returns the lowest index of a snapshot in transfer, after which entries should be retained; UINT64_MAX if none. */
@@ -604,7 +604,7 @@ void serve_replica_create(struct groups *g, struct peers_call *call, const struc
 void serve_replica_remove(struct groups *g, struct peers_call *call, const struct replica_request *req);
 void serve_replica_chunks(struct groups *g, struct peers_call *call, const struct replica_request *req);
 void serve_replica_ask(struct groups *g, struct peers_call *call, const struct replica_request *req);
-void membership_stranger(struct replica *r, uint32_t node, uint64_t id);
+void membership_notify_removed(struct replica *r, uint32_t node, uint64_t id);
 /* Call when a message arrives for an absent replica. */
 void membership_missed(struct groups *g, uint32_t from, uint32_t group, uint64_t id);
 void serve_replica_dead(struct groups *g, struct peers_call *call, const struct replica_request *req);
@@ -629,7 +629,7 @@ void compare_release(struct groups *g);
 void serve_replica_digest(struct groups *g, struct peers_call *call, const struct replica_request *req);
 void serve_replica_differs(struct groups *g, struct peers_call *call, const struct replica_request *req);
 
-/* watch.c */
+/* disk_watchdog.c */
 bool groups_is_unfit(const struct groups *g, uint32_t node); /* Whether the node's disk is full, hung or lost. */
 
 /* substitute.c: replicas of draining nodes whose assigned successors are unreachable */

@@ -1,10 +1,10 @@
 /* Passes the reachability of nodes on to the groups. The pings between two nodes replace the heartbeats of all groups
  * that they share.
  *
- * A node that misses its pings while its sessions stay open (peers_stayed) has lost no messages and no state. It is
- * often just short of CPU, and returns soon. A thousand simultaneous elections would overload the other nodes and cause
- * further suspected failures. The groups are therefore notified a few at a time. Leaders check whether they still have
- * a quorum. Followers keep waiting for a while, unless they receive a client's request (liveness_wanted) or a vote
+ * A node that misses its pings while its sessions stay open (peers_only_timed_out) has lost no messages and no state.
+ * It is often just short of CPU, and returns soon. A thousand simultaneous elections would overload the other nodes and
+ * cause further suspected failures. The groups are therefore notified a few at a time. Leaders check whether they still
+ * have a quorum. Followers keep waiting for a while, unless they receive a client's request (liveness_wanted) or a vote
  * request. When the node returns, groups that did not change exchange nothing. If a session breaks, in contrast, all
  * groups are notified at once.
  *
@@ -40,7 +40,7 @@ static void tell_leaders(struct groups *g, uint32_t node, bool stayed) {
 
 /* ---- suspected failures ------------------------------------------------------------------------------------------ */
 
-static bool leader_lapsed(const struct replica *r) {
+static bool leader_is_suspected(const struct replica *r) {
     struct raft_status st;
     raft_status(r->raft, &st);
     return st.leader_node != 0 && st.leader_node != r->groups->self &&
@@ -50,7 +50,7 @@ static bool leader_lapsed(const struct replica *r) {
 /* Returns whether followers should still wait for a suspected node. One whose sessions are open usually returns
  * soon. */
 static bool may_return(const struct groups *g, uint32_t node) {
-    return peers_stayed(g->params.peers, node) &&
+    return peers_only_timed_out(g->params.peers, node) &&
            clock_now_ms(g->params.clock) < raft_nodes_since_ms(g->nodes, node) + LAPSE_SILENT_MS;
 }
 
@@ -60,12 +60,12 @@ static void tell_follower(struct replica *r) {
     tell_replica(r, st.leader_node, false, false);
 }
 
-static void tell_lapses(struct replica *r) {
+static void notify_suspicions(struct replica *r) {
     struct groups *g = r->groups;
     struct raft_status st;
     raft_status(r->raft, &st);
     if (!r->leading) {
-        bool lapsed = leader_lapsed(r), waits = lapsed && may_return(g, st.leader_node);
+        bool lapsed = leader_is_suspected(r), waits = lapsed && may_return(g, st.leader_node);
         g->lapse_again = g->lapse_again || waits;
         if (lapsed && !waits) {
             tell_follower(r);
@@ -74,18 +74,18 @@ static void tell_lapses(struct replica *r) {
     }
     for (uint32_t i = 0; i < st.progress_count && r->leading; i++) {
         if (!raft_nodes_alive(g->nodes, st.progress[i].node)) {
-            tell_replica(r, st.progress[i].node, false, peers_stayed(g->params.peers, st.progress[i].node));
+            tell_replica(r, st.progress[i].node, false, peers_only_timed_out(g->params.peers, st.progress[i].node));
         }
     }
 }
 
 void liveness_wanted(struct replica *r) {
-    if (leader_lapsed(r)) {
+    if (leader_is_suspected(r)) {
         tell_follower(r);
     }
 }
 
-static void lapse_begin(struct groups *g, uint64_t at_ms) {
+static void suspicion_scan_begin(struct groups *g, uint64_t at_ms) {
     bool under_way = g->lapsing.slot != 0 && g->lapsing.at_ms <= at_ms;
     g->lapse_left = g->count;
     g->lapse_again = false;
@@ -94,7 +94,7 @@ static void lapse_begin(struct groups *g, uint64_t at_ms) {
     }
 }
 
-void liveness_lapse_fire(struct timer *t) {
+void liveness_suspicion_fire(struct timer *t) {
     struct groups *g = CONTAINER(t, struct groups, lapsing);
     uint64_t now = clock_now_ms(g->params.clock), late_ms = now - t->at_ms;
     late_ms = late_ms < LAPSE_LATE_MAX_MS ? late_ms : LAPSE_LATE_MAX_MS;
@@ -102,14 +102,14 @@ void liveness_lapse_fire(struct timer *t) {
         struct replica *r = g->replicas[g->lapse_group];
         g->lapse_group = (g->lapse_group + 1) % g->count;
         if (r) {
-            tell_lapses(r);
+            notify_suspicions(r);
             told++;
         }
     }
     if (g->lapse_left > 0) {
         timer_start(g->params.timers, &g->lapsing, now + LAPSE_PACE_MS + LAPSE_LATE_FACTOR * late_ms);
     } else if (g->lapse_again) {
-        lapse_begin(g, now + LAPSE_AGAIN_MS);
+        suspicion_scan_begin(g, now + LAPSE_AGAIN_MS);
     }
 }
 
@@ -117,9 +117,9 @@ void groups_peer_alive(struct groups *g, uint32_t node) {
     g->health.calm = false;
     int rc = raft_nodes_set(g->nodes, node, true, clock_now_ms(g->params.clock));
     CHECK(rc == 0); /* The table is bounded by MEMBERS_MAX. */
-    tell_leaders(g, node, peers_stayed(g->params.peers, node));
-    agenda_reconcile_soon(g);
-    agenda_balance_soon(g);
+    tell_leaders(g, node, peers_only_timed_out(g->params.peers, node));
+    defer_reconcile_soon(g);
+    defer_balance_soon(g);
 }
 
 /* Notifies every group of a broken session. Messages may be lost, and the node may return at once without its
@@ -136,8 +136,8 @@ void groups_peer_suspected(struct groups *g, uint32_t node, uint64_t heard_ms) {
     g->health.calm = false;
     int rc = raft_nodes_set(g->nodes, node, false, heard_ms);
     CHECK(rc == 0);
-    if (peers_stayed(g->params.peers, node)) {
-        lapse_begin(g, clock_now_ms(g->params.clock));
+    if (peers_only_timed_out(g->params.peers, node)) {
+        suspicion_scan_begin(g, clock_now_ms(g->params.clock));
     } else {
         tell_broken(g, node);
     }
@@ -152,9 +152,9 @@ void groups_peer_opened(struct groups *g, uint32_t node) {
     if (raft_nodes_alive(g->nodes, node)) {
         tell_leaders(g, node, false); /* Makes leaders resend messages that were dropped without a session. */
     }
-    lacking_tell(g, node);
-    agenda_reconcile_soon(g);
-    agenda_balance_soon(g);
+    missing_chunks_send(g, node);
+    defer_reconcile_soon(g);
+    defer_balance_soon(g);
 }
 
 void groups_peer_lost(struct groups *g, uint32_t node) {
@@ -183,7 +183,7 @@ static void need_group(const struct groups *g, uint32_t group) {
 
 /* A node needs the nodes of every group that it serves or should serve. The root group monitors all members, so its
  * nodes need every member, and every member needs them. */
-void groups_tell_needs(struct groups *g) {
+void groups_update_required_peers(struct groups *g) {
     bool root = g->running && (g->replicas[GROUPS_ROOT] || groups_places(g, GROUPS_ROOT, g->self));
     if (!g->running || g->needs_steps == g->steps) {
         return;
@@ -204,7 +204,7 @@ void groups_tell_needs(struct groups *g) {
 /* ---- the local disk ---------------------------------------------------------------------------------------------- */
 
 /* Records the completion of a disk operation. If that ends a stall, resends the messages that were suppressed during it
- * (see outgoing_message and lacking_tell). */
+ * (see outgoing_message and missing_chunks_send). */
 void liveness_watch_end(struct groups *g, enum watch_kind kind) {
     struct watch *w = &g->watches[kind];
     bool was_stuck = groups_disk_stuck(g);
@@ -217,7 +217,7 @@ void liveness_watch_end(struct groups *g, enum watch_kind kind) {
         if (raft_nodes_alive(g->nodes, node)) {
             tell_leaders(g, node, false);
         }
-        lacking_tell(g, node);
+        missing_chunks_send(g, node);
     }
 }
 
@@ -242,7 +242,7 @@ static void tell_led(struct groups *g, uint32_t node, struct buf *out) {
     peer_led_end(&batch, g->count - 1);
 }
 
-void liveness_tell_fire(struct timer *t) {
+void liveness_led_list_fire(struct timer *t) {
     struct groups *g = CONTAINER(t, struct groups, telling);
     bool stuck = groups_disk_stuck(g);
     for (size_t i = 0; g->members && !stuck && i < members_count(g->members); i++) {
@@ -252,7 +252,7 @@ void liveness_tell_fire(struct timer *t) {
             tell_led(g, node, out);
         }
     }
-    timer_start(g->params.timers, &g->telling, clock_now_ms(g->params.clock) + GROUPS_TELL_MS);
+    timer_start(g->params.timers, &g->telling, clock_now_ms(g->params.clock) + GROUPS_LED_LIST_MS);
 }
 
 /* Wakes a follower that trusts `from` as its leader, if the list from that node lacks the group or has an older term. A
@@ -264,7 +264,7 @@ static void compare(struct replica *r, uint32_t from, uint64_t term_told) {
     }
 }
 
-void groups_led(struct groups *g, uint32_t from, const uint8_t *frame, size_t size) {
+void groups_receive_led(struct groups *g, uint32_t from, const uint8_t *frame, size_t size) {
     struct led_reader rows;
     uint32_t group = 0;
     uint64_t term = 0;

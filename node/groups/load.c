@@ -114,13 +114,13 @@ static void guess_hard(struct load_row *row) {
 static int log_run(struct txn *t, struct disk_op *op) {
     struct groups_load *l = (struct groups_load *)op;
     const struct journal_visitor visitor = {.run = on_run, .entry = on_entry, .ctx = l};
-    int rc = promises_get(t, &l->record);
+    int rc = record_number_get(t, &l->record);
     if (rc) {
         return rc;
     }
     for (uint32_t i = 0; i < l->count; i++) {
         rc = hard_row_get(t, i, &l->rows[i].hard);
-        if (state_is_damage(rc) || (rc == ERR_NOT_FOUND && l->lossy)) {
+        if (state_is_corruption(rc) || (rc == ERR_NOT_FOUND && l->lossy)) {
             l->journal.lost = true;
             guess_hard(&l->rows[i]);
         } else if (rc && rc != ERR_NOT_FOUND) {
@@ -135,7 +135,7 @@ static int state_run(struct txn *t, struct disk_op *op) {
     for (uint32_t i = 0; i < l->count; i++) {
         int rc = applied_row_get(t, i, &l->rows[i].applied);
         l->rows[i].has_state = rc == 0;
-        l->rows[i].unreadable = state_is_damage(rc);
+        l->rows[i].unreadable = state_is_corruption(rc);
         if (rc && rc != ERR_NOT_FOUND && !l->rows[i].unreadable) {
             return rc;
         }
@@ -239,7 +239,7 @@ enum load_verdict { LOAD_NOTHING, LOAD_REPLICA, LOAD_REBASED, LOAD_DAMAGED, LOAD
  *   r, up to n      r, applied a > n,    a snapshot was installed, but the   restart the log at a
  *                   or another term      log was not yet restarted
  *   r, with gaps    r, applied a         journal records are lost            keep the valid entries after a;
- *   or unreadable                                                            r is retired (swarm/lives.c) */
+ *   or unreadable                                                            r is retired (swarm/incarnations.c) */
 static enum load_verdict resolve(struct load_row *row, bool lossy) {
     const struct applied_row *a = &row->applied;
     bool wiped = !row->has_state || a->index == 0;
@@ -290,9 +290,9 @@ static int begin_replica(struct groups *g, uint32_t group, struct load_row *row)
         return rc;
     }
     g->replicas[group] = r;
-    r->silent = true; /* Passive until silence_review activates it. */
+    r->silent = true; /* Passive until passive_review activates it. */
     timer_stop(g->params.timers, &r->timer);
-    if (r->lack != RAFT_WHOLE) {
+    if (r->lack != RAFT_INTACT) {
         rebuild_loaded(r);
     }
     replica_learn_route(r);
@@ -485,13 +485,13 @@ static void log_done(struct disk_op *op, int status) {
         if (!rc) {
             snapshot_clear(g, 0, g->count);
             timer_start(g->params.timers, &g->grace, clock_now_ms(g->params.clock) + GROUPS_GRACE_MS);
-            silence_review(g);
+            passive_review(g);
             campaign_alone(g);
             if (g->alone) {
                 log_writer_flush(g);
             }
             timer_start(g->params.timers, &g->orphans, clock_now_ms(g->params.clock) + GROUPS_ORPHAN_MS);
-            timer_start(g->params.timers, &g->telling, clock_now_ms(g->params.clock) + GROUPS_TELL_MS);
+            timer_start(g->params.timers, &g->telling, clock_now_ms(g->params.clock) + GROUPS_LED_LIST_MS);
             timer_start(g->params.timers, &g->lacking_look, clock_now_ms(g->params.clock));
             compare_start(g);
             timer_start(g->params.timers, &g->balancing, clock_now_ms(g->params.clock) + GROUPS_STEADY_MS);

@@ -36,7 +36,7 @@ static bool lacks_most(const struct raft_status *st, uint64_t match) {
 }
 
 /* Returns whether the follower's match index has advanced within `within_ms`, or tracking began that recently. */
-static bool gets_on(struct replica *r, const struct raft_progress *p, uint64_t within_ms) {
+static bool makes_progress(struct replica *r, const struct raft_progress *p, uint64_t within_ms) {
     uint64_t now = clock_now_ms(r->groups->params.clock);
     if (p->id != r->slow.replica || p->match != r->slow.match) {
         r->slow.replica = p->id;
@@ -59,7 +59,7 @@ bool replica_held_up(struct replica *r) {
     }
     raft_status(r->raft, &st);
     const struct raft_progress *p = slowest_voter(r, &st);
-    return p && lacks_most(&st, p->match) && gets_on(r, p, GROUPS_CATCH_UP_MS);
+    return p && lacks_most(&st, p->match) && makes_progress(r, p, GROUPS_CATCH_UP_MS);
 }
 
 /* Once the log is long enough, drops the applied entries that every active follower has. A follower that lags by more
@@ -71,12 +71,12 @@ void replica_compact(struct replica *r) {
     struct raft_status st;
     raft_status(r->raft, &st);
     uint64_t base = st.first - 1, upto = r->saved;
-    if (r->lack != RAFT_WHOLE || upto <= base ||
+    if (r->lack != RAFT_INTACT || upto <= base ||
         (st.last - base < tuning->compact_entries && st.log_bytes < r->groups->compact_bytes)) {
         return;
     }
     const struct raft_progress *slowest = r->leading ? slowest_voter(r, &st) : NULL;
-    uint64_t stretch = slowest && gets_on(r, slowest, GROUPS_KEEP_MS) ? GROUPS_LOG_STRETCH : 1;
+    uint64_t stretch = slowest && makes_progress(r, slowest, GROUPS_KEEP_MS) ? GROUPS_LOG_STRETCH : 1;
     bool roomy = st.log_bytes / stretch < tuning->log_bytes_max && r->groups->log_excess < tuning->logs_bytes_max;
     for (uint32_t i = 0; i < st.progress_count && roomy; i++) {
         const struct raft_progress *p = &st.progress[i];

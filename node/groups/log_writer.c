@@ -35,7 +35,7 @@ static int write_batch(struct txn *t, const struct log_op *p) {
 static int log_op_run(struct txn *t, struct disk_op *op) {
     struct log_op *p = (struct log_op *)op;
     const struct persist_item *it;
-    int rc = promises_put(t, p->record);
+    int rc = record_number_put(t, p->record);
     STAILQ_FOREACH(it, &p->items, link) {
         if (!rc && it->write_hard) {
             rc = hard_row_put(t, it->group, &it->hard);
@@ -67,7 +67,7 @@ static void item_done(struct groups *g, struct persist_item *it) {
     if (it->install) {
         r->installing = false;
         CHECK(r->applied == it->hard.base_index);
-        state_tell_replaced(r);
+        state_report_replaced(r);
     }
     if (it->seq) {
         struct raft_event ev = {.kind = RAFT_EV_PERSISTED, .seq = it->seq};

@@ -7,7 +7,7 @@
 #include "node/groups/internal.h"
 
 /* Stops the replica's activity, and fails all requests that wait for it. */
-static void take_leave(struct replica *r) {
+static void stop_replica(struct replica *r) {
     struct groups *g = r->groups;
     replica_leads(r, false);
     inquiry_forget(r);
@@ -15,23 +15,23 @@ static void take_leave(struct replica *r) {
     while (!TAILQ_EMPTY(&r->reads)) {
         read_fail(r, TAILQ_FIRST(&r->reads), ERR_MOVED);
     }
-    agenda_apply_drop(r);
+    defer_apply_cancel(r);
     if (r->announced) {
         TAILQ_REMOVE(&g->announce, r, announce_link);
     }
-    agenda_reconcile_drop(r);
+    defer_reconcile_cancel(r);
     timer_stop(g->params.timers, &r->timer);
     routes_forget_leader(g->routes, r->group, g->self);
 }
 
 /* Unregisters the replica. It is freed later, because disk operations may still refer to it. */
-static void bow_out(struct replica *r, bool led) {
+static void unregister_replica(struct replica *r, bool led) {
     struct groups *g = r->groups;
     const struct groups_hooks *hooks = &g->params.hooks;
     char name[GROUP_NAME_SIZE];
     if (r->damaged != 0) {
-        damage_mended(g->params.damage, (enum damage_kind)(r->damaged - 1), "%s: discarded the corrupt local replica",
-                      groups_name(r->group, name));
+        damage_mended(g->params.damage, (enum corruption_kind)(r->damaged - 1),
+                      "%s: discarded the corrupt local replica", groups_name(r->group, name));
     }
     r->dead = true;
     g->replicas[r->group] = NULL;
@@ -47,10 +47,10 @@ static void destroy(struct replica *r, struct peers_call *call) {
     if (g->tombstones[r->group] < r->id) {
         g->tombstones[r->group] = r->id;
     }
-    take_leave(r);
+    stop_replica(r);
     persist_remove(r, call);
     state_wipe(r);
-    bow_out(r, led);
+    unregister_replica(r, led);
 }
 
 /* Removes a blank replica. A learner is promoted only after catching up, so this replica was never a voter, and none of
@@ -58,9 +58,9 @@ static void destroy(struct replica *r, struct peers_call *call) {
  * later replica of the group off this node. */
 static void discard(struct replica *r, struct peers_call *call) {
     CHECK(replica_is_blank(r) && !r->leading);
-    take_leave(r);
+    stop_replica(r);
     persist_remove(r, call);
-    bow_out(r, false);
+    unregister_replica(r, false);
 }
 
 static void create(struct groups *g, struct peers_call *call, uint32_t group, uint64_t id) {
@@ -168,7 +168,8 @@ void serve_replica_chunks(struct groups *g, struct peers_call *call, const struc
     struct replica *r = req->group < g->count ? g->replicas[req->group] : NULL;
     if (!r || r->id != req->replica) {
         peers_reply(call, ERR_MOVED, NULL, 0);
-    } else if (r->lack != RAFT_WHOLE || r->applied < req->index || !hooks->complete(hooks->ctx, r->group, req->index)) {
+    } else if (r->lack != RAFT_INTACT || r->applied < req->index ||
+               !hooks->complete(hooks->ctx, r->group, req->index)) {
         peers_reply(call, ERR_BUSY, NULL, 0);
     } else {
         peers_reply(call, 0, NULL, 0);
@@ -187,7 +188,7 @@ void membership_applied(struct replica *r, const struct raft_config *before) {
 
 /* Returns whether the group is making progress. The other replicas ignore a leader that a newer leader has removed, so
  * it notices only that its entries are never committed. */
-static bool gets_on(const struct replica *r) {
+static bool makes_progress(const struct replica *r) {
     struct raft_status st;
     if (!r->leading) {
         return raft_trusted(r->raft) != 0;
@@ -208,7 +209,7 @@ void membership_fire(struct timer *t) {
         if (!r || r->asking) {
             continue;
         }
-        if (gets_on(r)) {
+        if (makes_progress(r)) {
             r->led_ms = now;
         } else if (now > r->led_ms + GROUPS_ORPHAN_MS) {
             r->led_ms = now;
@@ -248,7 +249,7 @@ static uint64_t tombstone_for(const struct groups *g, uint32_t group, uint64_t i
     return r && r->id > id && !replica_is_blank(r) ? r->id - 1 : g->tombstones[group];
 }
 
-static void bury_forgotten(struct groups *g, uint32_t group, uint64_t id) {
+static void tombstone_lost_replica(struct groups *g, uint32_t group, uint64_t id) {
     struct replica *r = g->replicas[group];
     if (tombstone_for(g, group, id) >= id || (r && r->id == id)) {
         return;
@@ -310,7 +311,7 @@ static void missed_answer(void *ctx, int status, const uint8_t *body, size_t siz
         sure = !a->contested && (!g->replicas[a->group] || groups_other_members(g) < 2);
     }
     if (sure) {
-        bury_forgotten(g, a->group, a->target);
+        tombstone_lost_replica(g, a->group, a->target);
     }
     ask_free(a);
 }
@@ -353,10 +354,10 @@ void serve_replica_dead(struct groups *g, struct peers_call *call, const struct 
     if (row && row->node == call->from && row->id != r->id) {
         bool votes = (row->flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0 && c == raft_config_committed(r->raft);
         if (req->index >= req->replica) {
-            struct raft_event ev = {.kind = RAFT_EV_BURIED, .buried = req->replica};
+            struct raft_event ev = {.kind = RAFT_EV_TOMBSTONED, .buried = req->replica};
             (void)replica_step(r, &ev);
             r->move.dead = req->replica;
-            agenda_reconcile(r);
+            defer_reconcile(r);
         } else if (votes) {
             rc = ERR_STALE; /* A voter was created earlier, so the sender has lost it. */
         }
@@ -374,7 +375,8 @@ static bool is_placed_with_one(const struct replica *r) {
         return false;
     }
     uint32_t other = nodes[0] == g->self ? nodes[1] : nodes[0];
-    return peers_heard(g->params.peers, other, GROUPS_TELL_MS) && !peers_behind(g->params.peers, other);
+    return peers_contacted_within(g->params.peers, other, GROUPS_LED_LIST_MS) &&
+           !peers_lost_writes(g->params.peers, other);
 }
 
 /* Returns whether the group can continue without this replica. A node that reports lost writes here may have lost
@@ -394,12 +396,12 @@ static bool is_dispensable(const struct replica *r, bool waited, bool gone, bool
         if (row->id == r->id || !(row->flags & (RAFT_VOTER | RAFT_VOTER_OLD))) {
             continue;
         }
-        if (peers_behind(g->params.peers, row->node)) {
+        if (peers_lost_writes(g->params.peers, row->node)) {
             return r->led_elsewhere;
         }
         others++;
         /* Tolerates sessions that break repeatedly. */
-        away += !peers_heard(g->params.peers, row->node, GROUPS_TELL_MS);
+        away += !peers_contacted_within(g->params.peers, row->node, GROUPS_LED_LIST_MS);
     }
     bool pair = others == 1 || is_placed_with_one(r);
     return others == 0 || r->led_elsewhere || ahead || (away > 0 ? gone : waited && pair);
@@ -407,7 +409,7 @@ static bool is_dispensable(const struct replica *r, bool waited, bool gone, bool
 
 /* Returns whether peers have a newer member table than `epoch`. Two must report it, if there are two. */
 static bool others_ahead(const struct groups *g, uint64_t epoch) {
-    uint32_t others = groups_other_members(g), ahead = peers_ahead(g->params.peers, epoch, GROUPS_TELL_MS);
+    uint32_t others = groups_other_members(g), ahead = peers_ahead(g->params.peers, epoch, GROUPS_LED_LIST_MS);
     return ahead > 0 && ahead >= (others < 2 ? others : 2);
 }
 
@@ -436,7 +438,7 @@ uint32_t groups_retire(struct groups *g, uint32_t *ret_kept) {
     *ret_kept = 0;
     for (uint32_t i = 0; g->running && i < g->count; i++) {
         struct replica *r = g->replicas[i];
-        if (r && silence_alone(r)) {
+        if (r && replica_is_sole_voter(r)) {
             (*ret_kept)++;
         } else if (r) {
             retire(r);
@@ -448,15 +450,15 @@ uint32_t groups_retire(struct groups *g, uint32_t *ret_kept) {
 }
 
 /* Sends a removal notice to a replica that requests votes although it was removed from the configuration. */
-void membership_stranger(struct replica *r, uint32_t node, uint64_t id) {
+void membership_notify_removed(struct replica *r, uint32_t node, uint64_t id) {
     struct groups *g = r->groups;
     const struct raft_config *c = raft_config_committed(r->raft);
     uint64_t now = clock_now_ms(g->params.clock);
     if (!inquiry_proves_removal(c, id) || raft_config_find(raft_config(r->raft), id) ||
-        (r->stranger_ms && now < r->stranger_ms + GROUPS_RETRY_MS)) {
+        (r->removal_notice_ms && now < r->removal_notice_ms + GROUPS_RETRY_MS)) {
         return;
     }
     struct replica_request req = {.group = r->group, .replica = id, .index = c->index};
-    r->stranger_ms = now;
-    ask_send(g, node, OP_REPLICA_REMOVE, &req, GROUPS_ATTEMPT_MS, ask_told, NULL);
+    r->removal_notice_ms = now;
+    ask_send(g, node, OP_REPLICA_REMOVE, &req, GROUPS_ATTEMPT_MS, ignore_response, NULL);
 }

@@ -42,14 +42,14 @@ void outgoing_message(struct groups *g, uint32_t group, const struct raft_messag
         peer_raft_end(&o->batch);
         o->open = false;
     }
-    agenda_flush(g);
+    defer_flush(g);
 }
 
 void outgoing_announce(struct replica *r) {
     if (!r->announced && !r->dead) {
         r->announced = true;
         TAILQ_INSERT_TAIL(&r->groups->announce, r, announce_link);
-        agenda_flush(r->groups);
+        defer_flush(r->groups);
     }
 }
 
@@ -184,5 +184,5 @@ void outgoing_snapshot(struct replica *r, uint64_t to) {
     machine_cursor_init(&s->cursor);
     buf_init(&s->piece, PEER_BODY_MAX);
     TAILQ_INSERT_TAIL(&g->snapshots_waiting, s, link);
-    agenda_flush(g);
+    defer_flush(g);
 }

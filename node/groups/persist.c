@@ -28,7 +28,7 @@ static struct persist_item *item_new(struct replica *r, uint32_t count) {
 
 static void submit(struct groups *g, struct persist_item *it) {
     STAILQ_INSERT_TAIL(&g->gathered, it, link);
-    agenda_flush(g);
+    defer_flush(g);
 }
 
 /* Holds the item back while a snapshot is being installed: entries that follow it must not be durable before it. */

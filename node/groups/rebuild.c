@@ -2,7 +2,7 @@
  * if it differs from the other replicas. The log and the vote are intact, so the replica continues to vote and
  * acknowledge, but it serves and applies nothing.
  *
- *   RAFT_WHOLE ──corruption found──▶ RAFT_DAMAGED ──snapshot──▶ RAFT_WHOLE
+ *   RAFT_INTACT ──corruption found──▶ RAFT_CORRUPT ──snapshot──▶ RAFT_INTACT
  *
  * A leader with a corrupt state transfers leadership as soon as a better voter has caught up. If no other replica has
  * an intact state, the leader keeps or resumes using its own, and only the corrupt rows are unavailable.
@@ -12,7 +12,7 @@
 
 #include "node/groups/internal.h"
 
-bool rebuild_alone(const struct replica *r) {
+bool rebuild_is_last_copy(const struct replica *r) {
     struct raft_status st;
     if (!r->leading) {
         return false;
@@ -20,12 +20,12 @@ bool rebuild_alone(const struct replica *r) {
     raft_status(r->raft, &st);
     bool alone = st.role == RAFT_LEADER;
     for (uint32_t i = 0; i < st.progress_count && alone; i++) {
-        alone = st.progress[i].lack != RAFT_WHOLE || groups_is_gone(r->groups, st.progress[i].node);
+        alone = st.progress[i].lack != RAFT_INTACT || groups_is_gone(r->groups, st.progress[i].node);
     }
     return alone;
 }
 
-static void say_found(struct replica *r, enum damage_kind kind, const char *when, bool alone) {
+static void log_corruption(struct replica *r, enum corruption_kind kind, const char *when, bool alone) {
     struct groups *g = r->groups;
     char name[GROUP_NAME_SIZE];
     groups_name(r->group, name);
@@ -47,54 +47,54 @@ static void say_found(struct replica *r, enum damage_kind kind, const char *when
 }
 
 /* Fails the requests that wait for this replica, so that they are retried elsewhere. */
-static void turn_away(struct replica *r) {
-    agenda_apply_drop(r);
+static void fail_waiting(struct replica *r) {
+    defer_apply_cancel(r);
     pending_fail(r, ERR_NOT_LEADER);
     read_ready(r);
 }
 
-bool rebuild_begin(struct replica *r, enum raft_lack lack, enum damage_kind kind, const char *when) {
+bool rebuild_begin(struct replica *r, enum raft_missing lack, enum corruption_kind kind, const char *when) {
     if (r->dead || r->groups->stopped || r->lack >= lack || r->installing) {
         return true; /* Nothing to do, also if the state is about to be replaced. */
     }
-    bool alone = lack == RAFT_DAMAGED && r->lack == RAFT_WHOLE && rebuild_alone(r);
+    bool alone = lack == RAFT_CORRUPT && r->lack == RAFT_INTACT && rebuild_is_last_copy(r);
     if (r->damaged == 0) {
         r->damaged = (uint8_t)(1 + kind);
-        say_found(r, kind, when, alone);
+        log_corruption(r, kind, when, alone);
     }
     if (alone) {
         return false;
     }
-    struct raft_event ev = {.kind = RAFT_EV_LACK, .lack = {.lack = lack}};
+    struct raft_event ev = {.kind = RAFT_EV_MISSING, .lack = {.lack = lack}};
     r->lack = lack;
     r->generation++;
     state_mark(r);
-    turn_away(r);
+    fail_waiting(r);
     (void)replica_step(r, &ev);
-    agenda_balance(r->groups);
+    defer_balance(r->groups);
     return true;
 }
 
 /* If the state was replaced after the caller read the row, it is needlessly but harmlessly rebuilt again. */
-void groups_damaged(struct groups *g, uint32_t group, const char *when) {
+void groups_report_corruption(struct groups *g, uint32_t group, const char *when) {
     CHECK(group < g->count);
     if (g->replicas[group]) {
-        (void)rebuild_begin(g->replicas[group], RAFT_DAMAGED, DAMAGE_STATE, when);
+        (void)rebuild_begin(g->replicas[group], RAFT_CORRUPT, DAMAGE_STATE, when);
     }
 }
 
 void rebuild_loaded(struct replica *r) {
-    CHECK(r->lack != RAFT_WHOLE);
+    CHECK(r->lack != RAFT_INTACT);
     r->damaged = 1 + DAMAGE_STATE;
-    say_found(r, DAMAGE_STATE, "at startup", false);
+    log_corruption(r, DAMAGE_STATE, "at startup", false);
 }
 
 /* The corrupt rows have been overwritten or removed. */
-void rebuild_seen_whole(struct replica *r) {
+void rebuild_note_intact(struct replica *r) {
     struct groups *g = r->groups;
     char name[GROUP_NAME_SIZE];
-    if (r->damaged != 0 && r->lack == RAFT_WHOLE) {
-        damage_mended(g->params.damage, (enum damage_kind)(r->damaged - 1), "%s: all rows are readable again",
+    if (r->damaged != 0 && r->lack == RAFT_INTACT) {
+        damage_mended(g->params.damage, (enum corruption_kind)(r->damaged - 1), "%s: all rows are readable again",
                       groups_name(r->group, name));
         r->damaged = 0;
     }
@@ -116,15 +116,15 @@ static uint64_t heir(const struct replica *r, const struct raft_status *st) {
     return best ? best->id : 0;
 }
 
-bool rebuild_tend(struct replica *r) {
+bool rebuild_transfer_leadership(struct replica *r) {
     struct raft_status st;
-    CHECK(r->leading && r->lack != RAFT_WHOLE);
+    CHECK(r->leading && r->lack != RAFT_INTACT);
     raft_status(r->raft, &st);
     if (r->installing || st.handing_over) {
         return true;
     }
-    if (r->lack == RAFT_DAMAGED && rebuild_alone(r)) {
-        state_settle_for(r);
+    if (r->lack == RAFT_CORRUPT && rebuild_is_last_copy(r)) {
+        state_resume_corrupt(r);
         return true;
     }
     struct raft_event ev = {.kind = RAFT_EV_TRANSFER, .transfer = heir(r, &st)};

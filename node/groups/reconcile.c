@@ -137,7 +137,7 @@ static void asked(void *ctx, int status, const uint8_t *body, size_t size) {
         }
         if (status == 0) {
             r->move.asked_ms = 0;
-            agenda_reconcile(r);
+            defer_reconcile(r);
         }
     }
     ask_free(a);
@@ -164,8 +164,8 @@ static void ask(struct replica *r, uint32_t node, enum peer_op op, uint64_t targ
 }
 
 static bool propose(struct replica *r, const struct raft_config *c) {
-    if (!groups_majority_heard(r->groups, c, RAFT_VOTER, 0) ||
-        !groups_majority_heard(r->groups, c, RAFT_VOTER_OLD, 0)) {
+    if (!groups_majority_reachable(r->groups, c, RAFT_VOTER, 0) ||
+        !groups_majority_reachable(r->groups, c, RAFT_VOTER_OLD, 0)) {
         return false;
     }
     CHECK(raft_config_check(c) == 0);
@@ -268,7 +268,7 @@ static const struct raft_progress *progress_of(const struct raft_status *st, uin
 }
 
 static bool is_near(const struct raft_status *st, const struct raft_progress *p) {
-    return p && !p->snapshot && p->lack == RAFT_WHOLE && p->match + GROUPS_SLACK >= st->commit && p->match > 0;
+    return p && !p->snapshot && p->lack == RAFT_INTACT && p->match + GROUPS_SLACK >= st->commit && p->match > 0;
 }
 
 bool replica_caught_up(const struct raft_status *st, uint64_t id) {
@@ -316,11 +316,11 @@ static void with_joint(struct replica *r, const struct raft_config *c) {
         return;
     }
     const uint64_t index = r->move.whole_at;
-    if (r->lack == RAFT_WHOLE && r->applied >= index && hooks->complete(hooks->ctx, r->group, index)) {
+    if (r->lack == RAFT_INTACT && r->applied >= index && hooks->complete(hooks->ctx, r->group, index)) {
         joint_whole(r, r->id);
     }
     raft_config_leave(c, &final);
-    if (raft_config_quorum_left(&final, r->move.dead, is_whole, r) && shard_guard_may_leave(r, is_whole, r)) {
+    if (raft_config_quorum_without(&final, r->move.dead, is_whole, r) && shard_guard_may_leave(r, is_whole, r)) {
         struct raft_event ev = {.kind = RAFT_EV_LEAVE, .index = c->index};
         (void)replica_step(r, &ev);
         return;
@@ -403,7 +403,7 @@ static enum replica_progress step(struct replica *r, bool may_start) {
 }
 
 /* Counts the reachable voters, which is how many failures would leave no replica reachable. */
-static uint8_t voters_heard(const struct replica *r) {
+static uint8_t voters_reachable(const struct replica *r) {
     const struct raft_config *c = raft_config(r->raft);
     uint8_t heard = 0;
     for (uint32_t i = 0; i < c->count; i++) {
@@ -454,9 +454,9 @@ void reconcile_fire(struct timer *t) {
         enum replica_progress p = r->leading ? step(r, false) : SETTLED;
         moving += p == MOVING;
         ready += p == READY;
-        r->move.heard = p == READY ? voters_heard(r) : 0;
+        r->move.heard = p == READY ? voters_reachable(r) : 0;
         if (p == SETTLED) {
-            agenda_reconcile_drop(r);
+            defer_reconcile_cancel(r);
         }
     }
     g->reconciled_ms = again ? now : g->reconciled_ms;
@@ -498,7 +498,7 @@ bool reconcile_goes_on(const struct replica *r, uint32_t without) {
 /* A new leader knows nothing of a follower's log before its first response. */
 static bool is_unasked(const struct replica *r, const struct raft_status *st, const struct raft_replica *row) {
     const struct raft_progress *p = progress_of(st, row->id);
-    return p && p->match == 0 && !p->snapshot && p->lack == RAFT_WHOLE &&
+    return p && p->match == 0 && !p->snapshot && p->lack == RAFT_INTACT &&
            peers_alive(r->groups->params.peers, row->node);
 }
 
@@ -507,7 +507,7 @@ static bool is_healthy(const struct replica *r, bool taking_over) {
     const struct raft_config *c = raft_config(r->raft);
     struct goal goal = goal_of(r);
     raft_status(r->raft, &st);
-    if (st.role != RAFT_LEADER || r->lack != RAFT_WHOLE || (!st.own_term_committed && !taking_over) ||
+    if (st.role != RAFT_LEADER || r->lack != RAFT_INTACT || (!st.own_term_committed && !taking_over) ||
         c->index > st.commit || c->count != goal.count || raft_config_joint(c)) {
         return false;
     }
@@ -515,7 +515,7 @@ static bool is_healthy(const struct replica *r, bool taking_over) {
         const struct raft_replica *row = &c->replicas[i];
         bool current = row->id == r->id || keeps_up(r, &st, row) || (taking_over && is_unasked(r, &st, row));
         if (!(row->flags & RAFT_VOTER) || !goal_has(&goal, row->node) || groups_is_unfit(r->groups, row->node) ||
-            lacking_at(r->groups, row->node, r->group) || !current) {
+            missing_chunks_at(r->groups, row->node, r->group) || !current) {
             return false;
         }
     }

@@ -22,7 +22,7 @@ static void count_log(struct replica *r, uint64_t bytes) {
     g->log_excess += excess(g, bytes) - excess(g, r->log_bytes);
     r->log_bytes = bytes;
     if (g->log_excess > 0) {
-        agenda_balance_soon(g);
+        defer_balance_soon(g);
     }
 }
 
@@ -34,7 +34,7 @@ void replica_leads(struct replica *r, bool leading) {
     }
     r->leading = leading;
     g->health.calm = false;
-    agenda_balance_soon(g);
+    defer_balance_soon(g);
 }
 
 struct replica *replica_new(struct groups *g, uint32_t group, const struct hard_row *hard,
@@ -143,8 +143,8 @@ static void role_changed(struct replica *r) {
     replica_leads(r, leading);
     r->holds_index = st.last;
     r->groups->params.metrics->raft_elections_won += leading;
-    if (leading && r->lack != RAFT_WHOLE) {
-        agenda_balance(r->groups);
+    if (leading && r->lack != RAFT_INTACT) {
+        defer_balance(r->groups);
     }
     if (!leading) {
         r->handed_over = false;
@@ -183,10 +183,10 @@ static void do_update(struct replica *r, const struct raft_update *u) {
         r->led_ms = clock_now_ms(g->params.clock);
         pending_answer_known(r);
     }
-    agenda_apply(r);
+    defer_apply(r);
     if (u->config_changed || u->role_changed) {
         role_changed(r);
-        agenda_reconcile(r);
+        defer_reconcile(r);
     }
     if (u->config_changed) {
         outgoing_announce(r);
@@ -205,7 +205,7 @@ int replica_step(struct replica *r, struct raft_event *event) {
     if (r->dead || g->stopped) {
         return ERR_CLOSED;
     }
-    if (r->silent && !raft_event_tells(event->kind)) {
+    if (r->silent && !raft_event_is_report(event->kind)) {
         return ERR_BUSY;
     }
     /* Read the clock afresh. The process may have been paused, and leases and vote timeouts must not use a stale

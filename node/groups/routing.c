@@ -6,7 +6,7 @@
  * plausible but wrong route is dropped when its reporter contradicts it, or a local replica knows better. */
 #include "node/groups/internal.h"
 
-static bool speaks_of(const struct groups *g, uint32_t group, uint32_t node) {
+static bool may_report_route(const struct groups *g, uint32_t group, uint32_t node) {
     const struct route *route = routes_get(g->routes, group);
     bool serves = node == g->self || groups_places(g, group, node);
     for (unsigned i = 0; i < route->count; i++) {
@@ -21,7 +21,7 @@ static bool leads_here(const struct groups *g, const struct route *heard) {
 
 void groups_learn_route(struct groups *g, uint32_t group, const struct route *heard, uint32_t from) {
     const struct route *own = routes_get(g->routes, group);
-    if (!speaks_of(g, group, from) || heard->term > ROUTE_TERM_MAX || heard->config > ROUTE_CONFIG_MAX) {
+    if (!may_report_route(g, group, from) || heard->term > ROUTE_TERM_MAX || heard->config > ROUTE_CONFIG_MAX) {
         return;
     }
     if (from == g->self && g->route_from[group] != g->self && leads_here(g, heard) &&
@@ -31,14 +31,14 @@ void groups_learn_route(struct groups *g, uint32_t group, const struct route *he
     if (routes_learn(g->routes, group, heard)) {
         g->route_from[group] = from;
         g->routes_changed = true;
-        agenda_flush(g);
+        defer_flush(g);
     }
 }
 
 void groups_deny_route(struct groups *g, uint32_t group, const struct route *heard, uint32_t from) {
     const struct route *own = routes_get(g->routes, group);
     bool older = heard->term < own->term || heard->config < own->config;
-    if (older && g->route_from[group] == from && speaks_of(g, group, from)) {
+    if (older && g->route_from[group] == from && may_report_route(g, group, from)) {
         routes_forget(g->routes, group); /* The route's own source contradicts it. */
         g->route_from[group] = 0;
     }

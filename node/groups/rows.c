@@ -96,17 +96,17 @@ int hard_row_get(struct txn *t, uint32_t group, struct hard_row *out) {
     return 0;
 }
 
-static const struct slice PROMISES_KEY = {.bytes = (const uint8_t *)"promises", .size = 8};
+static const struct slice RECORD_NUMBER_KEY = {.bytes = (const uint8_t *)"promises", .size = 8};
 
-int promises_put(struct txn *t, uint64_t count) {
+int record_number_put(struct txn *t, uint64_t count) {
     uint8_t value[8];
     put_u64(value, count);
-    return txn_put(t, TABLE_LOCAL, PROMISES_KEY, slice_of(value, sizeof(value)));
+    return txn_put(t, TABLE_LOCAL, RECORD_NUMBER_KEY, slice_of(value, sizeof(value)));
 }
 
-int promises_get(struct txn *t, uint64_t *ret_count) {
+int record_number_get(struct txn *t, uint64_t *ret_count) {
     struct slice value;
-    int rc = txn_get(t, TABLE_LOCAL, PROMISES_KEY, &value);
+    int rc = txn_get(t, TABLE_LOCAL, RECORD_NUMBER_KEY, &value);
     bool known = rc == 0 && value.size == 8;
     *ret_count = known ? get_u64(value.bytes) : 0; /* If the row is corrupt, peers will report a higher number. */
     return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
@@ -140,7 +140,7 @@ int applied_row_get(struct txn *t, uint32_t group, struct applied_row *out) {
     row.stamp_ms = cbor_get_uint(&r, UINT64_MAX);
     row.wall_ms = cbor_get_uint(&r, UINT64_MAX);
     rc = get_config(&r, &row.config);
-    row.lack = (enum raft_lack)cbor_get_uint(&r, RAFT_EMPTY);
+    row.lack = (enum raft_missing)cbor_get_uint(&r, RAFT_EMPTY);
     if (rc || cbor_finish(&r)) {
         return ERR_CORRUPT;
     }

@@ -3,7 +3,7 @@
  *   HARD     group (4)   ->  replica id, tombstone, term, vote, log base, configuration at the base
  *   LOCAL    "promises"  ->  record number (8): the count of log transactions over all incarnations of this node
  *   APPLIED  group (4)   ->  replica id, applied index, its term, last stamp and wall time, configuration at that
- *                            index, enum raft_lack
+ *                            index, enum raft_missing
  *
  * HARD and the journal are in the log's environment, which is synced before any vote or acknowledgement is sent.
  * APPLIED changes in the same transaction as the state. Their environment may lag, and catches up by replaying the
@@ -26,13 +26,13 @@ struct applied_row {
     uint64_t index; /* 0 if the replica was removed and its state wiped. */
     uint64_t term, stamp_ms, wall_ms;
     struct raft_config config;
-    enum raft_lack lack; /* Unless RAFT_WHOLE, the stored state is unusable and must be rebuilt. */
+    enum raft_missing lack; /* Unless RAFT_INTACT, the stored state is unusable and must be rebuilt. */
 };
 
 int hard_row_put(struct txn *t, uint32_t group, const struct hard_row *row);
 int hard_row_get(struct txn *t, uint32_t group, struct hard_row *out); /* ERR_NOT_FOUND, ERR_CORRUPT */
-int promises_put(struct txn *t, uint64_t count);
-int promises_get(struct txn *t, uint64_t *ret_count); /* The count is 0 if the row is missing or corrupt. */
+int record_number_put(struct txn *t, uint64_t count);
+int record_number_get(struct txn *t, uint64_t *ret_count); /* The count is 0 if the row is missing or corrupt. */
 int applied_row_put(struct txn *t, uint32_t group, const struct applied_row *row);
 int applied_row_get(struct txn *t, uint32_t group, struct applied_row *out);
 

@@ -12,9 +12,9 @@
  * response is ERR_DAMAGED for a state that is entirely lost, and ERR_BUSY for one that is about to return to
  * service. */
 static void lacking(struct replica *r, struct peers_call *call) {
-    int rc = !rebuild_alone(r) ? ERR_NOT_LEADER : r->lack == RAFT_EMPTY ? ERR_DAMAGED : ERR_BUSY;
+    int rc = !rebuild_is_last_copy(r) ? ERR_NOT_LEADER : r->lack == RAFT_EMPTY ? ERR_DAMAGED : ERR_BUSY;
     groups_reply_route(r->groups, call, rc, r->group);
-    agenda_balance(r->groups);
+    defer_balance(r->groups);
 }
 
 /* Returns the replica that may serve the request. Otherwise responds with an error or a redirect, and returns NULL. */
@@ -31,7 +31,7 @@ static struct replica *serving(struct groups *g, struct peers_call *call, uint32
         groups_reply_route(g, call, r ? ERR_NOT_LEADER : ERR_MOVED, group);
         return NULL;
     }
-    if (r->lack != RAFT_WHOLE) {
+    if (r->lack != RAFT_INTACT) {
         lacking(r, call);
         return NULL;
     }
@@ -44,10 +44,10 @@ static enum disk_env full_env(const struct groups *g, const struct group_request
     struct disk *d = g->params.disk;
     uint64_t space = SPACE_OF_ENTRY * (uint64_t)req->size;
     bool adds = command_traits(req->bytes, req->size) & COMMAND_ADDS_BYTES;
-    if (!disk_has_room(d, DISK_LOG, space)) {
+    if (!disk_has_space(d, DISK_LOG, space)) {
         return DISK_LOG;
     }
-    return adds && !disk_has_room(d, DISK_META, space + SPACE_OF_STATE * g->log_excess) ? DISK_META : DISK_ENVS;
+    return adds && !disk_has_space(d, DISK_META, space + SPACE_OF_STATE * g->log_excess) ? DISK_META : DISK_ENVS;
 }
 
 static void refuse(struct groups *g, struct peers_call *call, int status, uint32_t group) {
@@ -64,7 +64,7 @@ static bool find_known_answer(struct replica *r, struct pending *p, const struct
     bool waits = r->applied < r->holds_index; /* A transaction or fence may block the command (machine_has_holds). */
     buf_init(&p->known_answer, PEER_BODY_MAX);
     groups_arc(r->groups, r->group, &arc);
-    bool known = machine_known_answer(&arc, at, req->bytes, req->size, &p->known_answer);
+    bool known = machine_known_result(&arc, at, req->bytes, req->size, &p->known_answer);
     if (req->again || waits || !known) {
         buf_release(&p->known_answer);
     }
@@ -148,10 +148,10 @@ static bool still_here(const struct read *rd) {
  * queries that were already running and succeeded. */
 static int judge(const struct read *rd, int status) {
     struct replica *r = rd->groups->replicas[rd->group];
-    if (r && state_is_damage(status) && !rebuild_begin(r, RAFT_DAMAGED, DAMAGE_STATE, "while serving a query")) {
+    if (r && state_is_corruption(status) && !rebuild_begin(r, RAFT_CORRUPT, DAMAGE_STATE, "while serving a query")) {
         return ERR_DAMAGED; /* No other replica is intact. */
     }
-    if (r && r->lack != RAFT_WHOLE) {
+    if (r && r->lack != RAFT_INTACT) {
         return rd->call ? ERR_NOT_LEADER : ERR_DAMAGED;
     }
     return status;

@@ -43,9 +43,9 @@ static void marks_read_done(struct disk_op *op, int status) {
     if (r && r->id == read->replica && r->leading) {
         r->move.marks_reading = false;
         if (raft_config(r->raft)->index == read->config_index) {
-            note_marks(r, status == 0 && r->lack == RAFT_WHOLE ? mark_counts_k_max(&read->counts) : SHARD_K_MAX);
+            note_marks(r, status == 0 && r->lack == RAFT_INTACT ? mark_counts_k_max(&read->counts) : SHARD_K_MAX);
         }
-        agenda_reconcile(r);
+        defer_reconcile(r);
     }
     free(read);
 }
@@ -71,7 +71,7 @@ bool shard_guard_ready(struct replica *r) {
     const uint8_t second = (uint8_t)(clock_now_ms(g->params.clock) / 1000);
     if (r->group == GROUPS_ROOT) {
         note_marks(r, 0);
-    } else if (r->lack != RAFT_WHOLE) {
+    } else if (r->lack != RAFT_INTACT) {
         note_marks(r, SHARD_K_MAX); /* The corrupt state cannot be read, so assume the worst. */
     } else if (r->applied >= config_index && !m->marks_reading &&
                (m->marks_for != config_index || m->marks_second != second)) {
@@ -145,7 +145,7 @@ bool shard_guard_may_drop(struct replica *r, const struct raft_replica *leaving)
     }
     for (uint32_t i = 0; r->decoding && i < c->count; i++) {
         const struct raft_replica *row = &c->replicas[i];
-        if (row->id != leaving->id && !is_given_up(r, row) && lacking_at(r->groups, row->node, r->group)) {
+        if (row->id != leaving->id && !is_given_up(r, row) && missing_chunks_at(r->groups, row->node, r->group)) {
             return false;
         }
     }

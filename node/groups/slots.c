@@ -57,12 +57,12 @@ bool groups_has_parity(const struct groups *g, uint32_t group, uint8_t k) {
     return voters > k && reachable == voters && groups_code_k(c) > 0;
 }
 
-bool groups_others_lack(const struct groups *g, uint32_t group) {
+bool groups_others_miss_chunks(const struct groups *g, uint32_t group) {
     CHECK(group < g->count && g->replicas[group]);
     const struct raft_config *c = raft_config(g->replicas[group]->raft);
     for (uint32_t i = 0; i < c->count; i++) {
         const struct raft_replica *row = &c->replicas[i];
-        if ((row->flags & RAFT_VOTER) && row->node != g->self && lacking_at(g, row->node, group)) {
+        if ((row->flags & RAFT_VOTER) && row->node != g->self && missing_chunks_at(g, row->node, group)) {
             return true;
         }
     }

@@ -24,6 +24,6 @@ uint8_t groups_placed_k(const struct groups *g, uint32_t group);
 /* Whether the local replica's group is not joint, and has more than k voters, which are all reachable. */
 bool groups_has_parity(const struct groups *g, uint32_t group, uint8_t k);
 /* Whether a voter on another node reports missing chunks. The group must have a local replica. */
-bool groups_others_lack(const struct groups *g, uint32_t group);
+bool groups_others_miss_chunks(const struct groups *g, uint32_t group);
 
 #endif

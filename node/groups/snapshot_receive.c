@@ -169,7 +169,7 @@ void snapshot_receive(struct groups *g, struct peers_call *call, const struct sn
         peers_reply(call, ERR_INVALID, NULL, 0);
         return;
     }
-    if (!hearing_allows(r, call->from, piece->from, piece->term)) {
+    if (!sender_is_valid(r, call->from, piece->from, piece->term)) {
         peers_reply(call, ERR_BUSY, NULL, 0); /* An inquiry may confirm the sender soon. */
         return;
     }

@@ -21,14 +21,14 @@ static void out_finish(struct snapshot_out *s, bool ok) {
     }
     buf_release(&s->piece);
     free(s);
-    agenda_flush(g);
+    defer_flush(g);
 }
 
 static int out_run(struct txn *t, struct disk_op *op) {
     struct snapshot_out *s = CONTAINER(op, struct snapshot_out, op);
     buf_clear(&s->piece);
     int rc = s->number == 0 ? applied_row_get(t, s->group, &s->row) : 0;
-    if (rc == 0 && s->row.lack != RAFT_WHOLE) {
+    if (rc == 0 && s->row.lack != RAFT_INTACT) {
         return ERR_DAMAGED;
     }
     return rc ? rc : machine_export(t, &s->arc, &s->cursor, s->piece_bytes, &s->piece);
@@ -81,7 +81,7 @@ static void out_acknowledged(void *ctx, int status, const uint8_t *body, size_t 
 static void out_send(struct snapshot_out *s) {
     struct groups *g = s->groups;
     struct replica *r = g->replicas[s->group];
-    if (s->piece.error || s->overtaken || !r || r->id != s->from || !r->leading || r->lack != RAFT_WHOLE ||
+    if (s->piece.error || s->overtaken || !r || r->id != s->from || !r->leading || r->lack != RAFT_INTACT ||
         s->row.replica != s->from) {
         out_finish(s, false);
         return;
@@ -117,9 +117,9 @@ static void out_give_up_fire(struct timer *t) {
 static void out_damaged(struct snapshot_out *s) {
     struct groups *g = s->groups;
     struct replica *r = g->replicas[s->group];
-    if (r && r->id == s->from && !rebuild_begin(r, RAFT_DAMAGED, DAMAGE_STATE, "while reading a snapshot")) {
+    if (r && r->id == s->from && !rebuild_begin(r, RAFT_CORRUPT, DAMAGE_STATE, "while reading a snapshot")) {
         s->again.fire = out_give_up_fire;
-        timer_start(g->params.timers, &s->again, clock_now_ms(g->params.clock) + GROUPS_BARREN_MS);
+        timer_start(g->params.timers, &s->again, clock_now_ms(g->params.clock) + GROUPS_CORRUPT_RETRY_MS);
         return;
     }
     out_finish(s, false);
@@ -130,7 +130,7 @@ static void out_read(struct disk_op *op, int status) {
     if (s->groups->stopped) {
         return;
     }
-    if (state_is_damage(status)) {
+    if (state_is_corruption(status)) {
         out_damaged(s);
     } else if (status) {
         out_finish(s, false);

@@ -16,7 +16,7 @@ struct state_op {
     bool failed;    /* The operation found corruption, and no usable state is left. */
 };
 
-bool state_is_damage(int status) {
+bool state_is_corruption(int status) {
     return status == ERR_DAMAGED || status == ERR_CORRUPT;
 }
 
@@ -41,7 +41,7 @@ static void ran(struct disk_op *op) {
 /* Replacing or wiping a state need not be durable at once. A crash leaves the old state, which the log or another node
  * brings up to date. Moves therefore share the commits of applied entries, and add no syncs that would delay
  * clients. */
-static void write_patiently(struct state_op *s) {
+static void write_lazily(struct state_op *s) {
     s->op.ran = ran;
     disk_write_lazy(s->groups->params.disk, DISK_META, &s->op);
 }
@@ -52,7 +52,7 @@ static void write_patiently(struct state_op *s) {
 static int install_run(struct txn *t, struct disk_op *op) {
     struct state_op *s = (struct state_op *)op;
     int rc = machine_install(t, s->group, &s->arc);
-    s->failed = state_is_damage(rc);
+    s->failed = state_is_corruption(rc);
     if (s->failed) {
         s->row.lack = RAFT_EMPTY;
         rc = machine_wipe(t, &s->arc);
@@ -71,8 +71,8 @@ static void take_row(struct replica *r, const struct applied_row *row) {
     r->applied_config = row->config;
 }
 
-static void tell_lack(struct replica *r, enum raft_lack lack) {
-    struct raft_event ev = {.kind = RAFT_EV_LACK, .lack = {.lack = lack, .index = r->applied}};
+static void tell_lack(struct replica *r, enum raft_missing lack) {
+    struct raft_event ev = {.kind = RAFT_EV_MISSING, .lack = {.lack = lack, .index = r->applied}};
     r->lack = lack;
     (void)replica_step(r, &ev);
 }
@@ -82,10 +82,10 @@ static void rebuilt(struct replica *r, uint32_t node) {
     struct groups *g = r->groups;
     char name[GROUP_NAME_SIZE];
     if (r->damaged != 0) {
-        damage_mended(g->params.damage, (enum damage_kind)(r->damaged - 1),
+        damage_mended(g->params.damage, (enum corruption_kind)(r->damaged - 1),
                       "%s: rebuilt the local replica from node %" PRIu32, groups_name(r->group, name), node);
     }
-    r->lack = RAFT_WHOLE;
+    r->lack = RAFT_INTACT;
     r->damaged = 0;
     g->params.metrics->snapshots_installed++;
 }
@@ -112,7 +112,7 @@ static void install_done(struct disk_op *op, int status) {
     free(s);
 }
 
-void state_tell_replaced(struct replica *r) {
+void state_report_replaced(struct replica *r) {
     const struct groups_hooks *hooks = &r->groups->params.hooks;
     r->marks_fresh = false;
     hooks->installed(hooks->ctx, r->group, r->applied);
@@ -124,9 +124,9 @@ void state_tell_replaced(struct replica *r) {
 static void restored(struct replica *r) {
     struct raft_event ev = {.kind = RAFT_EV_APPLIED, .index = r->saved};
     (void)replica_step(r, &ev);
-    state_tell_replaced(r);
+    state_report_replaced(r);
     read_ready(r);
-    agenda_apply(r);
+    defer_apply(r);
 }
 
 /* Completes a snapshot that replaces only the state. The existing log continues it. */
@@ -165,7 +165,7 @@ void state_replace(struct replica *r) {
                                   .stamp_ms = in->time.stamp_ms,
                                   .wall_ms = in->time.wall_ms,
                                   .config = in->config};
-    write_patiently(s);
+    write_lazily(s);
 }
 
 /* ---- marking a state as corrupt, so that the mark survives a crash ----------------------------------------------- */
@@ -176,7 +176,7 @@ static int mark_run(struct txn *t, struct disk_op *op) {
     struct state_op *s = (struct state_op *)op;
     struct applied_row row;
     int rc = applied_row_get(t, s->group, &row);
-    if (rc == ERR_NOT_FOUND || state_is_damage(rc)) {
+    if (rc == ERR_NOT_FOUND || state_is_corruption(rc)) {
         s->row.lack = RAFT_EMPTY;
         return applied_row_put(t, s->group, &s->row);
     }
@@ -194,7 +194,7 @@ static void mark_done(struct disk_op *op, int status) {
     bool dead = r->dead;
     CHECK(status == 0);
     replica_op_done(r);
-    if (!dead && !s->groups->stopped && !r->installing && r->lack != RAFT_WHOLE && s->row.lack > r->lack) {
+    if (!dead && !s->groups->stopped && !r->installing && r->lack != RAFT_INTACT && s->row.lack > r->lack) {
         tell_lack(r, s->row.lack);
     }
     free(s);
@@ -215,11 +215,11 @@ void state_mark(struct replica *r) {
 static int settle_run(struct txn *t, struct disk_op *op) {
     struct state_op *s = (struct state_op *)op;
     int rc = applied_row_get(t, s->group, &s->row);
-    s->failed = state_is_damage(rc) || (rc == 0 && s->row.lack == RAFT_EMPTY);
+    s->failed = state_is_corruption(rc) || (rc == 0 && s->row.lack == RAFT_EMPTY);
     if (rc || s->failed) {
         return s->failed ? 0 : rc;
     }
-    s->row.lack = RAFT_WHOLE;
+    s->row.lack = RAFT_INTACT;
     return applied_row_put(t, s->group, &s->row);
 }
 
@@ -237,16 +237,16 @@ static void settle_done(struct disk_op *op, int status) {
             state_mark(r);
         } else {
             take_row(r, &s->row);
-            tell_lack(r, RAFT_WHOLE);
+            tell_lack(r, RAFT_INTACT);
             restored(r);
         }
     }
     free(s);
 }
 
-void state_settle_for(struct replica *r) {
+void state_resume_corrupt(struct replica *r) {
     struct state_op *s = state_op_new(r->groups, r->group, r);
-    CHECK(r->lack == RAFT_DAMAGED && !r->installing);
+    CHECK(r->lack == RAFT_CORRUPT && !r->installing);
     r->installing = true;
     s->op.run = settle_run;
     s->op.done = settle_done;
@@ -278,7 +278,7 @@ static void wipe(struct groups *g, uint32_t group, struct replica *r, uint64_t i
     s->op.run = wipe_run;
     s->op.done = wipe_done;
     s->row = (struct applied_row){.replica = id};
-    write_patiently(s);
+    write_lazily(s);
 }
 
 void state_wipe(struct replica *r) {

@@ -44,7 +44,7 @@ void pending_answer_known(struct replica *r) {
         if (p->index > r->commit || !is_logged(r, p)) {
             return;
         }
-        if (p->call && p->known_answer.size > 0 && g->known_answer_bytes + p->size <= GROUPS_KNOWN_ANSWERS_MAX) {
+        if (p->call && p->known_answer.size > 0 && g->known_answer_bytes + p->size <= GROUPS_EARLY_RESULTS_MAX) {
             CHECK(p->index > r->applied);
             g->known_answer_bytes += p->size;
             p->told = true;
@@ -104,11 +104,11 @@ void read_indexed(struct replica *r, const struct raft_read *read) {
     struct read *rd = (struct read *)(uintptr_t)read->handle;
     CHECK(rd->replica == r->id);
     rd->index = read->index;
-    int rc = read->status ? read->status : r->lack != RAFT_WHOLE ? ERR_NOT_LEADER : 0;
+    int rc = read->status ? read->status : r->lack != RAFT_INTACT ? ERR_NOT_LEADER : 0;
     if (rc) {
         read_fail(r, rd, rc);
     } else if (read->index > r->applied) {
-        agenda_apply(r); /* read_ready resumes the query. */
+        defer_apply(r); /* read_ready resumes the query. */
     } else {
         TAILQ_REMOVE(&r->reads, rd, link);
         read_submit(rd);
@@ -119,7 +119,7 @@ void read_ready(struct replica *r) {
     struct read *rd, *next;
     for (rd = TAILQ_FIRST(&r->reads); rd; rd = next) {
         next = TAILQ_NEXT(rd, link);
-        if (rd->index != 0 && (rd->index <= r->applied || r->lack != RAFT_WHOLE)) {
+        if (rd->index != 0 && (rd->index <= r->applied || r->lack != RAFT_INTACT)) {
             struct raft_read ready = {.handle = (uint64_t)(uintptr_t)rd, .index = rd->index};
             read_indexed(r, &ready);
         }

@@ -64,7 +64,7 @@ bool jobs_slot_is_free(struct jobs_agent *a, struct jobs_slot *slot) {
             jobs_report_failure(a, slot->op);
             slot->retry_at_ms = a->now_ms + JOBS_RETRY_MS;
         } else if (slot->is_txn) {
-            slot->revision = client_txn_answer(slot->op, NULL)->revision;
+            slot->revision = client_txn_response(slot->op, NULL)->revision;
         }
         client_op_free(slot->op);
         slot->op = NULL;

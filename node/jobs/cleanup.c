@@ -101,7 +101,7 @@ static void erase_step(struct client_op *op) {
     if (!jobs_await(op, e->request)) {
         return;
     }
-    if (e->state == ERASE_SPEC && !client_txn_answer(e->request, NULL)->held) {
+    if (e->state == ERASE_SPEC && !client_txn_response(e->request, NULL)->held) {
         client_op_fail(op, ERR_PRECONDITION, "job %s was changed during its removal; retry", e->name);
     } else if (e->state == ERASE_SPEC) {
         e->state = ERASE_FILES;

@@ -128,11 +128,11 @@ static void control_step(struct client_op *op) {
         k->revision++;
     } else if (k->request && !jobs_await(op, k->request)) {
         return;
-    } else if (k->request && (k->erases || (k->action != JOBS_REMOVE && client_txn_answer(k->request, NULL)->held))) {
+    } else if (k->request && (k->erases || (k->action != JOBS_REMOVE && client_txn_response(k->request, NULL)->held))) {
         client_op_finish(op);
         return;
     } else if (k->request) {
-        k->revision = client_txn_answer(k->request, NULL)->revision;
+        k->revision = client_txn_response(k->request, NULL)->revision;
     }
     client_op_free(k->request);
     k->request = NULL;

@@ -235,7 +235,7 @@ void jobs_pool_release(struct jobs_pool *pool) {
 }
 
 /* A new listing may come from a replica that is behind. An agent that acted on it would repeat finished attempts. */
-static int apply_batch(struct jobs_pool *pool, const struct space_answer *batch, struct rows_reader *rows,
+static int apply_batch(struct jobs_pool *pool, const struct space_response *batch, struct rows_reader *rows,
                        uint64_t now_ms) {
     struct space_row row;
     if (client_watch_is_reset(batch)) {
@@ -258,7 +258,7 @@ static int apply_batch(struct jobs_pool *pool, const struct space_answer *batch,
 
 int jobs_pool_update(struct jobs_pool *pool, struct client_op *op) {
     const struct client_watch_params p = {.space = pool->space.text, .keys.span = SPACE_PREFIX};
-    struct space_answer batch;
+    struct space_response batch;
     struct rows_reader rows;
     bool changed = false;
     pool->watch = pool->watch ? pool->watch : client_watch(op->client, op, &p);

@@ -349,5 +349,5 @@ int jobs_signed_decode(struct space_bytes record, struct jobs_signed *out) {
 bool jobs_signature_is_valid(const struct jobs_signed *job) {
     uint8_t message[JOBS_SIGNED_SIZE];
     spec_message(job->body, message);
-    return identity_signed(job->key, message, sizeof(message), job->signature);
+    return identity_verify(job->key, message, sizeof(message), job->signature);
 }

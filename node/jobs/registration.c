@@ -84,8 +84,8 @@ static void leave(struct jobs_agent *a, bool is_free) {
 void jobs_step_registration(struct jobs_agent *a) {
     const struct client_op *request = a->registration.op;
     if (a->lease == 0 && !a->record.leaving && request && request->status == 0 &&
-        client_txn_answer(request, NULL)->held) {
-        a->lease = client_txn_answer(request, NULL)->revision;
+        client_txn_response(request, NULL)->held) {
+        a->lease = client_txn_response(request, NULL)->revision;
     }
     const bool is_free = jobs_slot_is_free(a, &a->registration);
     struct jobs_member *m = jobs_find_member(&a->pool, a->name);

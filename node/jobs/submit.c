@@ -125,7 +125,7 @@ static void job_read(struct jobs_submit *s) {
     struct rows_reader rows;
     struct space_row row;
     struct jobs_txn t;
-    const struct space_answer *answer = client_txn_answer(s->request, &rows);
+    const struct space_response *answer = client_txn_response(s->request, &rows);
     if (!answer || answer->revision == 0) {
         jobs_txn_init(&t);
         jobs_txn_put(&t, jobs_path("turn"), NULL, NULL, 0);
@@ -150,7 +150,7 @@ static void job_read(struct jobs_submit *s) {
 /* ---- the operation ---------------------------------------------------------------------------------------------- */
 
 static void job_written(struct jobs_submit *s) {
-    const struct space_answer *answer = client_txn_answer(s->request, NULL);
+    const struct space_response *answer = client_txn_response(s->request, NULL);
     const struct client_keep_alive_params p = {
         .space = s->pool.space.text, .lease = answer->revision, .ttl_ms = JOBS_OWNER_TTL_MS};
     if (!answer->held) {

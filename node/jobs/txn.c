@@ -52,7 +52,7 @@ void jobs_txn_put(struct jobs_txn *t, struct jobs_path key, const struct schema 
     step->number = lease;
 }
 
-void jobs_txn_keys(struct jobs_txn *t, enum space_done kind, enum space_span span, struct jobs_path key,
+void jobs_txn_keys(struct jobs_txn *t, enum space_action kind, enum space_span span, struct jobs_path key,
                    const char *last) {
     struct space_step *step = add_step(t, SPACE_THEN, kind, key.text);
     step->keys.span = (uint8_t)span;
@@ -62,7 +62,7 @@ void jobs_txn_keys(struct jobs_txn *t, enum space_done kind, enum space_span spa
     }
 }
 
-void jobs_txn_lease(struct jobs_txn *t, enum space_done kind, uint64_t number) {
+void jobs_txn_lease(struct jobs_txn *t, enum space_action kind, uint64_t number) {
     struct space_step *step = add_step(t, SPACE_THEN, kind, "");
     step->keys.span = SPACE_PREFIX;
     step->number = number;

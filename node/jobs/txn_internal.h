@@ -25,9 +25,9 @@ void jobs_txn_if_job(struct jobs_txn *t, const struct jobs_job *job);
 void jobs_txn_put(struct jobs_txn *t, struct jobs_path key, const struct schema *schema, const void *record,
                   uint64_t lease);
 /* Adds a step without a value. `last` is NULL unless the span is SPACE_UNTIL. */
-void jobs_txn_keys(struct jobs_txn *t, enum space_done kind, enum space_span span, struct jobs_path key,
+void jobs_txn_keys(struct jobs_txn *t, enum space_action kind, enum space_span span, struct jobs_path key,
                    const char *last);
-void jobs_txn_lease(struct jobs_txn *t, enum space_done kind, uint64_t number);
+void jobs_txn_lease(struct jobs_txn *t, enum space_action kind, uint64_t number);
 /* Creates the records of the next tasks, and writes the progress. `members` is needed for a job with targets. */
 void jobs_txn_open_tasks(struct jobs_txn *t, const struct jobs_spec *spec, struct jobs_progress progress,
                          const struct jobs_pool *members);

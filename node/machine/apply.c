@@ -13,7 +13,8 @@ static bool belongs(const struct machine_arc *arc, const struct command *c) {
 }
 
 /* Checks for a conflict with a prepared transaction. Most arcs have none, so that is tested first. */
-static int claim(struct applying *a, const struct command_row *row, const struct command *c, struct command_result *r) {
+static int claim(struct apply_context *a, const struct command_row *row, const struct command *c,
+                 struct command_result *r) {
     struct claims mine;
     bool has = false;
     int rc = machine_has_txns(a->t, a->arc, &has);
@@ -25,12 +26,12 @@ static int claim(struct applying *a, const struct command_row *row, const struct
 }
 
 /* Sets *ret_waits if a transaction blocked the command. Its result is then not stored, because it will be retried. */
-static int apply_command(struct applying *a, const struct command *c, struct buf *result, bool *ret_waits) {
+static int apply_command(struct apply_context *a, const struct command *c, struct buf *result, bool *ret_waits) {
     const struct command_row *row = command_row(c->kind);
     struct command_result r = {0};
     int rc = row->claims ? claim(a, row, c, &r) : 0;
     if (rc == 0 && r.status == 0) {
-        rc = row->apply ? row->apply(a, c, &r) : machine_joint(a, c, &r);
+        rc = row->apply ? row->apply(a, c, &r) : machine_two_phase(a, c, &r);
     }
     *ret_waits = r.status == ERR_BUSY;
     if (rc == 0) {
@@ -41,7 +42,7 @@ static int apply_command(struct applying *a, const struct command *c, struct buf
     return rc;
 }
 
-static int apply_once(struct applying *a, const struct command *c, struct buf *result) {
+static int apply_once(struct apply_context *a, const struct command *c, struct buf *result) {
     bool known = false, waits = false;
     size_t mark = result->size;
     int rc = machine_client_recall(a, c, result, &known);
@@ -58,14 +59,14 @@ static int apply_once(struct applying *a, const struct command *c, struct buf *r
 
 int machine_apply(struct txn *t, const struct machine_arc *arc, struct machine_time at, struct machine_place in,
                   const uint8_t *command, size_t size, struct buf *result, struct machine_effects *effects) {
-    struct applying a = {.t = t,
-                         .arc = arc,
-                         .stamp_ms = at.stamp_ms,
-                         .wall_ms = at.wall_ms,
-                         .index = in.index,
-                         .term = in.term,
-                         .config_index = in.config_index,
-                         .effects = effects};
+    struct apply_context a = {.t = t,
+                              .arc = arc,
+                              .stamp_ms = at.stamp_ms,
+                              .wall_ms = at.wall_ms,
+                              .index = in.index,
+                              .term = in.term,
+                              .config_index = in.config_index,
+                              .effects = effects};
     struct command c;
     struct chunk_ref space[COMMAND_CHUNKS_MAX];
     CHECK(arc->root || arc->first <= arc->last);
@@ -78,7 +79,7 @@ int machine_apply(struct txn *t, const struct machine_arc *arc, struct machine_t
     bool waits = false;
     int rc = c.client != 0 ? apply_once(&a, &c, result) : apply_command(&a, &c, result, &waits);
     buf_release(&a.row);
-    if (applying_alone(&a, rc)) {
+    if (apply_tolerates_corruption(&a, rc)) {
         result->size = mark;
         command_result_encode(&(struct command_result){.status = ERR_DAMAGED}, result);
         rc = result->error;
@@ -86,7 +87,7 @@ int machine_apply(struct txn *t, const struct machine_arc *arc, struct machine_t
     return rc;
 }
 
-bool machine_known_answer(const struct machine_arc *arc, struct machine_time at, const uint8_t *command, size_t size,
+bool machine_known_result(const struct machine_arc *arc, struct machine_time at, const uint8_t *command, size_t size,
                           struct buf *result) {
     struct command c;
     struct chunk_ref space[COMMAND_CHUNKS_MAX];

@@ -7,7 +7,7 @@
 
 #include "node/machine/rows_internal.h"
 
-struct applying {
+struct apply_context {
     struct txn *t;
     const struct machine_arc *arc;
     uint64_t stamp_ms, wall_ms; /* See struct machine_time. */
@@ -25,108 +25,112 @@ struct applying {
 };
 
 /* Reads a row. ERR_NOT_FOUND is a normal result here, not a storage error. */
-int applying_get(struct applying *a, enum txn_table table, const struct row_key *key, struct slice *ret_value);
+int apply_get_row(struct apply_context *a, enum txn_table table, const struct row_key *key, struct slice *ret_value);
 /* Returns whether `status` means a corrupt row of which no other replica has a copy. The command then continues without
  * that row's content. */
-bool applying_alone(const struct applying *a, int status);
+bool apply_tolerates_corruption(const struct apply_context *a, int status);
 /* Writes a->row as the row's value, and clears the buffer. */
-int applying_put_row(struct applying *a, enum txn_table table, const struct row_key *key);
+int apply_put_row(struct apply_context *a, enum txn_table table, const struct row_key *key);
 /* Deletes a row that may be absent. */
-int applying_del(struct applying *a, enum txn_table table, const struct row_key *key);
-int applying_effect(struct applying *a, enum machine_effect_kind kind, const struct digest *d, const struct version *v);
+int apply_del_row(struct apply_context *a, enum txn_table table, const struct row_key *key);
+int apply_add_effect(struct apply_context *a, enum machine_effect_kind kind, const struct digest *d,
+                     const struct version *v);
 
-typedef int machine_handler(struct applying *a, const struct command *c, struct command_result *r);
+typedef int machine_handler(struct apply_context *a, const struct command *c, struct command_result *r);
 
 /* root.c: the admission stamp of a joining member. The row is deleted when the member leaves that state. */
-int machine_joined_put(struct applying *a, uint32_t node);
-int machine_joined_get(struct applying *a, uint32_t node, uint64_t *ret_stamp_ms);
+int machine_joined_put(struct apply_context *a, uint32_t node);
+int machine_joined_get(struct apply_context *a, uint32_t node, uint64_t *ret_stamp_ms);
 
 /* root_settings.c: checks whether a member other than `except`, and not gone, has the name. */
-int machine_name_taken(struct applying *a, const char *name, uint32_t except, bool *ret_taken);
+int machine_name_taken(struct apply_context *a, const char *name, uint32_t except, bool *ret_taken);
 /* Copies the settings of the stored row `now` into `row`, which the member itself sent. On the member's first report,
  * the name and the space allowance come from `row` if they are not set yet. */
-int machine_settings_keep(struct applying *a, const struct member *now, struct member *row);
+int machine_settings_keep(struct apply_context *a, const struct member *now, struct member *row);
 
 /* tickets.c: these delete the tickets that a member or a remote client created. */
-int machine_tickets_revoke(struct applying *a, uint32_t by);
-int machine_tickets_revoke_of_client(struct applying *a, const uint8_t creator[ACCESS_KEY_SIZE]);
-int machine_tickets_clear(struct applying *a); /* Deletes all tickets. */
+int machine_tickets_revoke(struct apply_context *a, uint32_t by);
+int machine_tickets_revoke_of_client(struct apply_context *a, const uint8_t creator[ACCESS_KEY_SIZE]);
+int machine_tickets_clear(struct apply_context *a); /* Deletes all tickets. */
 
 /* fence.c: machine_fence_check sets *ret_status to 0 if a writer with this token may change the name. Otherwise it is
  * ERR_STALE (the name has seen a higher token), ERR_IN_USE (another lock guards it) or ERR_REFUSED (the name is fenced
  * and the writer has no token). machine_fence_see records the token after the write. */
-int machine_fence_check(struct applying *a, const struct name *n, const struct fence *f, int *ret_status);
-int machine_fence_see(struct applying *a, const struct name *n, const struct fence *f);
+int machine_fence_check(struct apply_context *a, const struct name *n, const struct fence *f, int *ret_status);
+int machine_fence_see(struct apply_context *a, const struct name *n, const struct fence *f);
 int fence_row_check(struct slice value);
 
-/* joint.c: applies TXN_PREPARE, TXN_DECIDE and TXN_RESOLVE, which run an embedded command. */
-int machine_joint(struct applying *a, const struct command *c, struct command_result *r);
+/* participant.c: applies TXN_PREPARE, TXN_DECIDE and TXN_RESOLVE, which run an embedded command. */
+int machine_two_phase(struct apply_context *a, const struct command *c, struct command_result *r);
 
 /* claims.c: machine_claim sets r->status to ERR_BUSY if a prepared cross-group transaction conflicts with the claims.
  * r->answer then holds that transaction's intent. */
 struct claims;
 /* Whether the arc has any row in TXNS. */
 int machine_has_txns(struct txn *t, const struct machine_arc *arc, bool *ret_has);
-int machine_claim(struct applying *a, const struct claims *mine, struct command_result *r);
+int machine_claim(struct apply_context *a, const struct claims *mine, struct command_result *r);
 /* Checks whether a prepared transaction conflicts with ending a lease and deleting its keys. */
-int machine_claim_lease(struct applying *a, const struct digest *space, uint64_t lease, bool *ret_held);
+int machine_claim_lease(struct apply_context *a, const struct digest *space, uint64_t lease, bool *ret_held);
 
 /* outbox.c: queues the release of the chunks of a version that is no longer stored. */
-int machine_outbox_add(struct applying *a, const struct name *n, const struct version *v, struct slice chunks);
+int machine_outbox_add(struct apply_context *a, const struct name *n, const struct version *v, struct slice chunks);
 
 /* pins.c */
-int machine_pins_clear(struct applying *a, uint64_t position, const struct version *v);
+int machine_pins_clear(struct apply_context *a, uint64_t position, const struct version *v);
 
 /* bucket.c: the settings and counts of one bucket partition, selected by number or by a name in it. Commands update the
  * counts incrementally. A partition without a row is counted from its files. */
-struct shard_bucket {
+struct bucket_partition {
     struct row_key key;
     struct bucket_value value;
-    bool unsure; /* A row of unknown size was removed, so machine_shard_put must recount. */
+    bool unsure; /* A row of unknown size was removed, so machine_partition_put must recount. */
 };
-int machine_shard_get(struct applying *a, const char *bucket, size_t size, unsigned shard, struct shard_bucket *out);
-int machine_shard_of(struct applying *a, const struct name *n, struct shard_bucket *out);
-int machine_shard_put(struct applying *a, struct shard_bucket *s);
+int machine_partition_get(struct apply_context *a, const char *bucket, size_t size, unsigned shard,
+                          struct bucket_partition *out);
+int machine_partition_of(struct apply_context *a, const struct name *n, struct bucket_partition *out);
+int machine_partition_put(struct apply_context *a, struct bucket_partition *s);
 /* Subtracts without going below 0, because corruption may have left the count too low. */
-void machine_count_less(uint64_t *count, uint64_t by);
+void machine_count_subtract(uint64_t *count, uint64_t by);
 
-/* past.c: keeps a version for undo. `row` is its value in NAMES, and `head` points into it. */
-int machine_past_add(struct applying *a, const struct name *n, struct slice row, const struct name_head *head,
-                     struct shard_bucket *s);
+/* undo.c: keeps a version for undo. `row` is its value in NAMES, and `head` points into it. */
+int machine_past_add(struct apply_context *a, const struct name *n, struct slice row, const struct name_head *head,
+                     struct bucket_partition *s);
 /* Checks whether the name has an undo version that has not expired. */
-int machine_past_holds(struct applying *a, const struct name *n, const struct shard_bucket *s, bool *ret_holds);
+int machine_past_holds(struct apply_context *a, const struct name *n, const struct bucket_partition *s,
+                       bool *ret_holds);
 /* These delete an undo version. The first releases its chunks; the second passes the row and its chunks to the
  * caller. */
-int machine_past_forget(struct applying *a, const struct name *n, const struct row_key *key, struct shard_bucket *s);
-int machine_past_take(struct applying *a, const struct name *n, const struct row_key *key, struct shard_bucket *s,
-                      struct buf *ret_row);
+int machine_past_forget(struct apply_context *a, const struct name *n, const struct row_key *key,
+                        struct bucket_partition *s);
+int machine_past_take(struct apply_context *a, const struct name *n, const struct row_key *key,
+                      struct bucket_partition *s, struct buf *ret_row);
 /* machine_past_clear deletes all undo versions of a name. Call machine_past_look before the command's first write, to
  * find corrupt rows in time. */
-int machine_past_look(struct applying *a, const struct name *n, struct shard_bucket *s);
-int machine_past_clear(struct applying *a, const struct name *n, struct shard_bucket *s);
+int machine_past_look(struct apply_context *a, const struct name *n, struct bucket_partition *s);
+int machine_past_clear(struct apply_context *a, const struct name *n, struct bucket_partition *s);
 
 /* version_remove.c: NAME_RM with a version. */
-int machine_remove_version(struct applying *a, const struct command *c, struct command_result *r);
+int machine_remove_version(struct apply_context *a, const struct command *c, struct command_result *r);
 
 /* clients.c: exactly-once execution, after Lee et al., "Implementing Linearizability at Large Scale and Low Latency"
  * (RIFL), SOSP 2015, §3. If *ret_known is set, the command is a repeat, and its result was appended to `result`. */
-int machine_client_recall(struct applying *a, const struct command *c, struct buf *result, bool *ret_known);
-int machine_client_record(struct applying *a, const struct command *c, struct slice answer);
+int machine_client_recall(struct apply_context *a, const struct command *c, struct buf *result, bool *ret_known);
+int machine_client_record(struct apply_context *a, const struct command *c, struct slice answer);
 
 /* root.c: machine_root_get returns ERR_NOT_FOUND before ROOT_INIT. */
-int machine_root_get(struct applying *a, struct root_value *out);
+int machine_root_get(struct apply_context *a, struct root_value *out);
 /* Begins a command that needs a founded swarm. Reads the root row and sets r->epoch, or refuses the command with
  * ERR_NOT_FOUND in r->status. */
-int machine_root_begin(struct applying *a, struct root_value *out, struct command_result *r);
-int machine_root_put(struct applying *a, const struct root_value *v);
-int machine_member_get(struct applying *a, uint32_t node, struct member *out);
+int machine_root_begin(struct apply_context *a, struct root_value *out, struct command_result *r);
+int machine_root_put(struct apply_context *a, const struct root_value *v);
+int machine_member_get(struct apply_context *a, uint32_t node, struct member *out);
 /* Raises the epoch, and writes both the member's row and `root`. */
-int machine_member_put(struct applying *a, struct root_value *root, struct member *row);
+int machine_member_put(struct apply_context *a, struct root_value *root, struct member *row);
 /* Visits the members until `goes_on` returns false. The table is bounded and searches are rare, so a scan is preferable
  * to indexes that could become inconsistent. */
-int machine_members_walk(struct applying *a, bool (*goes_on)(void *ctx, const struct member *row), void *ctx);
+int machine_members_walk(struct apply_context *a, bool (*goes_on)(void *ctx, const struct member *row), void *ctx);
 /* tickets.c */
-int machine_ticket_get(struct applying *a, const uint8_t id[TICKET_ID_SIZE], struct ticket_value *out);
-int machine_ticket_put(struct applying *a, const uint8_t id[TICKET_ID_SIZE], const struct ticket_value *v);
+int machine_ticket_get(struct apply_context *a, const uint8_t id[TICKET_ID_SIZE], struct ticket_value *out);
+int machine_ticket_put(struct apply_context *a, const uint8_t id[TICKET_ID_SIZE], const struct ticket_value *v);
 
 #endif

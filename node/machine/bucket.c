@@ -7,7 +7,7 @@
 #include "node/machine/command_row_internal.h"
 #include "node/machine/past_internal.h"
 
-void machine_count_less(uint64_t *count, uint64_t by) {
+void machine_count_subtract(uint64_t *count, uint64_t by) {
     *count -= by < *count ? by : *count;
 }
 
@@ -29,7 +29,8 @@ static void count_row(struct bucket_count *c, enum txn_table table, struct slice
     }
 }
 
-static int count_rows(struct applying *a, enum txn_table table, const struct row_key *shard, struct bucket_count *c) {
+static int count_rows(struct apply_context *a, enum txn_table table, const struct row_key *shard,
+                      struct bucket_count *c) {
     struct slice key, value;
     int rc = txn_seek(a->t, table, row_key_slice(shard), &key, &value);
     while ((rc == 0 || rc == ERR_DAMAGED) && slice_starts(key, row_key_slice(shard))) {
@@ -37,7 +38,7 @@ static int count_rows(struct applying *a, enum txn_table table, const struct row
         if (rc == 0 && name_head_decode(value, &head) != 0) {
             rc = ERR_CORRUPT;
         }
-        if (rc != 0 && !applying_alone(a, rc)) {
+        if (rc != 0 && !apply_tolerates_corruption(a, rc)) {
             return rc;
         }
         count_row(c, table, key, head.size);
@@ -47,7 +48,7 @@ static int count_rows(struct applying *a, enum txn_table table, const struct row
     return rc == ERR_DAMAGED || rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-static int count_anew(struct applying *a, struct shard_bucket *s) {
+static int count_anew(struct apply_context *a, struct bucket_partition *s) {
     struct bucket_count *c = &s->value.count;
     *c = (struct bucket_count){0};
     struct row_key parts = s->key;
@@ -57,27 +58,28 @@ static int count_anew(struct applying *a, struct shard_bucket *s) {
     return rc == 0 ? count_rows(a, TABLE_PAST, &s->key, c) : rc;
 }
 
-int machine_shard_get(struct applying *a, const char *bucket, size_t size, unsigned shard, struct shard_bucket *out) {
+int machine_partition_get(struct apply_context *a, const char *bucket, size_t size, unsigned shard,
+                          struct bucket_partition *out) {
     struct slice value;
-    *out = (struct shard_bucket){0};
+    *out = (struct bucket_partition){0};
     row_key_bucket(bucket, size, shard, &out->key);
-    int rc = applying_get(a, TABLE_BUCKETS, &out->key, &value);
+    int rc = apply_get_row(a, TABLE_BUCKETS, &out->key, &value);
     if (rc == 0 && bucket_value_decode(value, &out->value) != 0) {
         rc = ERR_CORRUPT;
     }
-    if (rc == ERR_NOT_FOUND || applying_alone(a, rc)) {
+    if (rc == ERR_NOT_FOUND || apply_tolerates_corruption(a, rc)) {
         out->value = (struct bucket_value){.shard = shard, .settings = BUCKET_SETTINGS_DEFAULT};
-        out->value.settings = rc == ERR_NOT_FOUND ? out->value.settings : past_kept_in_doubt;
+        out->value.settings = rc == ERR_NOT_FOUND ? out->value.settings : undo_settings_if_corrupt;
         rc = count_anew(a, out);
     }
     return rc;
 }
 
-int machine_shard_of(struct applying *a, const struct name *n, struct shard_bucket *out) {
-    return machine_shard_get(a, n->bucket, n->bucket_size, name_shard(n), out);
+int machine_partition_of(struct apply_context *a, const struct name *n, struct bucket_partition *out) {
+    return machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), out);
 }
 
-int machine_shard_put(struct applying *a, struct shard_bucket *s) {
+int machine_partition_put(struct apply_context *a, struct bucket_partition *s) {
     const struct bucket_value *v = &s->value;
     int rc = s->unsure ? count_anew(a, s) : 0;
     if (rc != 0) {
@@ -85,18 +87,18 @@ int machine_shard_put(struct applying *a, struct shard_bucket *s) {
     }
     if (v->settings.changed_ms == 0 && v->storage.changed_ms == 0 && v->record.created_ms == 0 && v->count.names == 0 &&
         v->count.bytes == 0 && v->count.past == 0) {
-        return applying_del(a, TABLE_BUCKETS, &s->key);
+        return apply_del_row(a, TABLE_BUCKETS, &s->key);
     }
     bucket_value_encode(v, &a->row);
-    return applying_put_row(a, TABLE_BUCKETS, &s->key);
+    return apply_put_row(a, TABLE_BUCKETS, &s->key);
 }
 
-static int bucket_set(struct applying *a, const struct command *c, struct command_result *r) {
+static int bucket_set(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.bucket.bucket;
     const struct bucket_settings *to = &c->u.bucket.settings;
-    struct shard_bucket s;
+    struct bucket_partition s;
     CHECK(c->kind == COMMAND_BUCKET_SET);
-    int rc = machine_shard_get(a, n->bucket, n->bucket_size, c->u.bucket.shard, &s);
+    int rc = machine_partition_get(a, n->bucket, n->bucket_size, c->u.bucket.shard, &s);
     if (rc != 0) {
         return rc;
     }
@@ -107,14 +109,14 @@ static int bucket_set(struct applying *a, const struct command *c, struct comman
     }
     s.value.settings = forgets ? BUCKET_SETTINGS_DEFAULT : *to;
     s.value.storage = forgets ? (struct storage_policy){0} : s.value.storage;
-    return machine_shard_put(a, &s);
+    return machine_partition_put(a, &s);
 }
 
-static int bucket_storage(struct applying *a, const struct command *c, struct command_result *r) {
+static int bucket_storage(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.bucket.bucket;
-    struct shard_bucket s;
+    struct bucket_partition s;
     CHECK(c->kind == COMMAND_BUCKET_STORAGE);
-    int rc = machine_shard_get(a, n->bucket, n->bucket_size, c->u.bucket.shard, &s);
+    int rc = machine_partition_get(a, n->bucket, n->bucket_size, c->u.bucket.shard, &s);
     if (rc != 0) {
         return rc;
     }
@@ -123,7 +125,7 @@ static int bucket_storage(struct applying *a, const struct command *c, struct co
         return 0;
     }
     s.value.storage = c->u.bucket.storage;
-    return machine_shard_put(a, &s);
+    return machine_partition_put(a, &s);
 }
 
 /* ---- the record ---- */
@@ -166,20 +168,21 @@ static int change_record(const struct bucket_change *change, struct bucket_value
 }
 
 /* The claim keeps the partition unchanged between the two phases, so a prepared change cannot be refused later. */
-static int bucket_change(struct applying *a, const struct command *c, struct command_result *r) {
+static int bucket_change(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.bucket.bucket;
-    struct shard_bucket s;
+    struct bucket_partition s;
     CHECK(c->kind == COMMAND_BUCKET_CHANGE);
-    int rc = machine_shard_get(a, n->bucket, n->bucket_size, c->u.bucket.shard, &s);
+    int rc = machine_partition_get(a, n->bucket, n->bucket_size, c->u.bucket.shard, &s);
     if (rc != 0) {
         return rc;
     }
     r->modified_ms = s.value.record.created_ms;
     r->status = change_record(&c->u.bucket.change, &s.value);
-    return r->status != 0 || a->prepares ? 0 : machine_shard_put(a, &s);
+    return r->status != 0 || a->prepares ? 0 : machine_partition_put(a, &s);
 }
 
-bool bucket_has_room(const struct bucket_settings *s, const struct bucket_count *held, bool one_more, uint64_t bytes) {
+bool bucket_within_quota(const struct bucket_settings *s, const struct bucket_count *held, bool one_more,
+                         uint64_t bytes) {
     bool names = !one_more || s->names_max == 0 || held->names < s->names_max;
     return names &&
            (bytes == 0 || s->bytes_max == 0 || (held->bytes < s->bytes_max && bytes <= s->bytes_max - held->bytes));
@@ -201,7 +204,7 @@ int machine_bucket(struct txn *t, const struct query *q, struct page *page) {
     struct slice value;
     row_key_bucket(q->name.bucket, q->name.bucket_size, q->shard, &key);
     int rc = txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &value);
-    return rc == 0 && page_room(page) ? add_bucket(page, row_key_slice(&key), value) : rc;
+    return rc == 0 && page_has_space(page) ? add_bucket(page, row_key_slice(&key), value) : rc;
 }
 
 int machine_buckets(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
@@ -213,7 +216,8 @@ int machine_buckets(struct txn *t, const struct machine_arc *arc, const struct q
     }
     int rc = q->from_start ? txn_seek(t, TABLE_BUCKETS, row_key_slice(&at), &key, &value)
                            : txn_next(t, TABLE_BUCKETS, row_key_slice(&at), &key, &value);
-    while (rc == 0 && key.size > sizeof(uint64_t) && machine_arc_holds(arc, get_u64(key.bytes)) && page_room(page)) {
+    while (rc == 0 && key.size > sizeof(uint64_t) && machine_arc_holds(arc, get_u64(key.bytes)) &&
+           page_has_space(page)) {
         rc = add_bucket(page, key, value);
         rc = rc ? rc : txn_next(t, TABLE_BUCKETS, key, &key, &value);
     }
@@ -224,13 +228,13 @@ int machine_buckets(struct txn *t, const struct machine_arc *arc, const struct q
 /* ---- encodings and command rows ---- */
 
 static const struct field set_fields[] = {F_OWN(struct command, u.bucket.bucket, field_bucket),
-                                          F_RANGE(struct command, u.bucket.shard, 0, NAME_SHARDS - 1),
+                                          F_RANGE(struct command, u.bucket.shard, 0, NAME_PARTITIONS - 1),
                                           F_STRUCT(struct command, u.bucket.settings, bucket_settings_schema)};
 static const struct field storage_fields[] = {F_OWN(struct command, u.bucket.bucket, field_bucket),
-                                              F_RANGE(struct command, u.bucket.shard, 0, NAME_SHARDS - 1),
+                                              F_RANGE(struct command, u.bucket.shard, 0, NAME_PARTITIONS - 1),
                                               F_STRUCT(struct command, u.bucket.storage, storage_policy_schema)};
 static const struct field change_fields[] = {F_OWN(struct command, u.bucket.bucket, field_bucket),
-                                             F_RANGE(struct command, u.bucket.shard, 0, NAME_SHARDS - 1),
+                                             F_RANGE(struct command, u.bucket.shard, 0, NAME_PARTITIONS - 1),
                                              F_STRUCT(struct command, u.bucket.change, bucket_change_schema)};
 
 static bool storage_valid(const struct command *c) {
@@ -251,7 +255,7 @@ static bool change_adds_bytes(const struct command *c) {
 
 static bool set_belongs(const struct machine_arc *arc, const struct command *c) {
     const struct name *n = &c->u.bucket.bucket;
-    return machine_arc_holds(arc, name_shard_position(n->bucket, n->bucket_size, c->u.bucket.shard));
+    return machine_arc_holds(arc, name_partition_position(n->bucket, n->bucket_size, c->u.bucket.shard));
 }
 
 const struct command_row command_bucket_set = {COMMAND_FIELDS(set_fields), .belongs = set_belongs, .apply = bucket_set};

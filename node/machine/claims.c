@@ -13,7 +13,7 @@ void claims_name(const struct name *n, bool changes, struct claims *out) {
 }
 
 void claims_bucket(const struct name *bucket, unsigned shard, bool changes, struct claims *out) {
-    out->position = name_shard_position(bucket->bucket, bucket->bucket_size, shard);
+    out->position = name_partition_position(bucket->bucket, bucket->bucket_size, shard);
     out->count = 1;
     out->of[0] =
         (struct claim){.keys = {.span = changes ? SPACE_PREFIX : SPACE_ONE, .key = {"", 0}}, .changes = changes};
@@ -22,7 +22,7 @@ void claims_bucket(const struct name *bucket, unsigned shard, bool changes, stru
 static bool conflict(const struct claims *a, const struct claims *b) {
     for (uint32_t i = 0; i < a->count; i++) {
         for (uint32_t j = 0; j < b->count; j++) {
-            if ((a->of[i].changes || b->of[j].changes) && space_keys_meet(&a->of[i].keys, &b->of[j].keys)) {
+            if ((a->of[i].changes || b->of[j].changes) && space_keys_overlap(&a->of[i].keys, &b->of[j].keys)) {
                 return true;
             }
         }
@@ -89,7 +89,7 @@ int machine_has_holds(struct txn *t, const struct machine_arc *arc, bool *ret_ha
     return rc || *ret_has ? rc : has_rows(t, arc, TABLE_FENCES, ret_has);
 }
 
-int machine_claim(struct applying *a, const struct claims *mine, struct command_result *r) {
+int machine_claim(struct apply_context *a, const struct claims *mine, struct command_result *r) {
     struct txn_intent holder;
     bool held = false;
     int rc = machine_find_holder(a->t, mine, &holder, &held);
@@ -103,7 +103,7 @@ int machine_claim(struct applying *a, const struct claims *mine, struct command_
     return rc;
 }
 
-int machine_claim_lease(struct applying *a, const struct digest *space, uint64_t lease, bool *ret_held) {
+int machine_claim_lease(struct apply_context *a, const struct digest *space, uint64_t lease, bool *ret_held) {
     struct txn_intent holder;
     struct row_key all;
     struct slice row;

@@ -16,14 +16,14 @@ int access_row_decode(struct slice key, struct slice value, struct access_record
 }
 
 /* The log index never repeats, so a node can detect from it whether any record was deleted since its last check. */
-int machine_note_revocation(struct applying *a) {
+int machine_note_revocation(struct apply_context *a) {
     struct row_key key;
     row_key_root(ROOT_REVOCATION, NULL, 0, &key);
     stamp_value_encode(a->index, &a->row);
-    return applying_put_row(a, TABLE_ROOT, &key);
+    return apply_put_row(a, TABLE_ROOT, &key);
 }
 
-static bool is_expired(const struct applying *a, const struct access_record *record) {
+static bool is_expired(const struct apply_context *a, const struct access_record *record) {
     return record->expires_stamp_ms != 0 && record->expires_stamp_ms <= a->stamp_ms;
 }
 
@@ -32,14 +32,14 @@ static bool matches(const struct record_search *s, const struct access_record *r
                    : s->key && memcmp(s->key, record->key, ACCESS_KEY_SIZE) == 0;
 }
 
-int machine_client_search(struct applying *a, struct record_search *s) {
+int machine_client_search(struct apply_context *a, struct record_search *s) {
     struct row_key at, tag;
     struct slice key = {0}, value;
     row_key_root(ROOT_ACCESS, NULL, 0, &tag);
     int rc = txn_seek(a->t, TABLE_ROOT, row_key_slice(&tag), &key, &value);
     while ((rc == 0 || rc == ERR_DAMAGED) && slice_starts(key, row_key_slice(&tag))) {
         struct access_record record;
-        bool corrupt = applying_alone(a, rc);
+        bool corrupt = apply_tolerates_corruption(a, rc);
         if (rc != 0 && !corrupt) {
             return rc;
         }
@@ -48,7 +48,7 @@ int machine_client_search(struct applying *a, struct record_search *s) {
         }
         row_key_set(&at, key);
         if (corrupt || s->clears || is_expired(a, &record)) {
-            rc = applying_del(a, TABLE_ROOT, &at);
+            rc = apply_del_row(a, TABLE_ROOT, &at);
             rc = rc ? rc : machine_note_revocation(a);
         } else {
             s->count++;
@@ -62,11 +62,11 @@ int machine_client_search(struct applying *a, struct record_search *s) {
     return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* Here, a corrupt row is beyond the records. */
 }
 
-int machine_clients_clear(struct applying *a) {
+int machine_clients_clear(struct apply_context *a) {
     return machine_client_search(a, &(struct record_search){.clears = true});
 }
 
-int machine_client_name_taken(struct applying *a, const char *name, bool *ret_taken) {
+int machine_client_name_taken(struct apply_context *a, const char *name, bool *ret_taken) {
     struct record_search s = {.name = name};
     int rc = machine_client_search(a, &s);
     *ret_taken = s.found;

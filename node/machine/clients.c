@@ -11,12 +11,12 @@
 #define SWEEP_ONCE 4          /* Number of clients that each command of a short-lived client checks. */
 
 /* An unknown client has acknowledged nothing. */
-static int client_get(struct applying *a, uint64_t client, struct client_value *out) {
+static int client_get(struct apply_context *a, uint64_t client, struct client_value *out) {
     struct row_key key;
     struct slice value;
     *out = (struct client_value){0};
     row_key_client(a->arc, client, &key);
-    int rc = applying_get(a, row_client_table(a->arc), &key, &value);
+    int rc = apply_get_row(a, row_client_table(a->arc), &key, &value);
     if (rc == ERR_NOT_FOUND) {
         return 0;
     }
@@ -31,7 +31,7 @@ static int answer_stale(struct buf *result) {
     return result->error;
 }
 
-int machine_client_recall(struct applying *a, const struct command *c, struct buf *result, bool *ret_known) {
+int machine_client_recall(struct apply_context *a, const struct command *c, struct buf *result, bool *ret_known) {
     struct row_key key;
     struct slice answer;
     CHECK(c->client != 0);
@@ -43,8 +43,8 @@ int machine_client_recall(struct applying *a, const struct command *c, struct bu
     if (c->seq < a->client.ack_below) {
         return answer_stale(result);
     }
-    row_key_answer(a->arc, c->client, c->seq, &key);
-    rc = applying_get(a, row_client_table(a->arc), &key, &answer);
+    row_key_result(a->arc, c->client, c->seq, &key);
+    rc = apply_get_row(a, row_client_table(a->arc), &key, &answer);
     if (rc == ERR_NOT_FOUND) {
         *ret_known = false;
         return 0;
@@ -57,11 +57,11 @@ int machine_client_recall(struct applying *a, const struct command *c, struct bu
 }
 
 /* Deletes a batch of the client's results with a seq in [0, last]. Sets *ret_left if some may remain. */
-static int answers_drop(struct applying *a, uint64_t client, uint64_t last, bool *ret_left) {
+static int answers_drop(struct apply_context *a, uint64_t client, uint64_t last, bool *ret_left) {
     struct row_key from, to;
     size_t deleted = 0;
-    row_key_answer(a->arc, client, 0, &from);
-    row_key_answer(a->arc, client, last, &to);
+    row_key_result(a->arc, client, 0, &from);
+    row_key_result(a->arc, client, last, &to);
     int rc = txn_del_range(a->t, row_client_table(a->arc), row_key_slice(&from), row_key_slice(&to), ANSWERS_DROP_MAX,
                            &deleted);
     CHECK(rc != 0 || deleted <= ANSWERS_DROP_MAX);
@@ -70,12 +70,12 @@ static int answers_drop(struct applying *a, uint64_t client, uint64_t last, bool
 }
 
 /* Finds the client after `client`, wrapping around at the end of the table. It may be the same one. */
-static int client_after(struct applying *a, uint64_t client, uint64_t *ret_client) {
+static int client_after(struct apply_context *a, uint64_t client, uint64_t *ret_client) {
     struct row_key all, last;
     struct slice key;
     enum txn_table table = row_client_table(a->arc);
     row_key_clients(a->arc, &all);
-    row_key_answer(a->arc, client, UINT64_MAX, &last);
+    row_key_result(a->arc, client, UINT64_MAX, &last);
     int rc = txn_next(a->t, table, row_key_slice(&last), &key, NULL);
     if (rc == ERR_NOT_FOUND || (rc == 0 && !slice_starts(key, row_key_slice(&all)))) {
         rc = txn_seek(a->t, table, row_key_slice(&all), &key, NULL);
@@ -92,7 +92,7 @@ static int client_after(struct applying *a, uint64_t client, uint64_t *ret_clien
 
 /* Deletes the next client in the table if it is idle; the next sweep then sees the one after it. Idle clients thus
  * disappear without a full scan, and at the same entry on every replica. */
-static int client_sweep(struct applying *a, uint64_t client, uint64_t *ret_neighbour) {
+static int client_sweep(struct apply_context *a, uint64_t client, uint64_t *ret_neighbour) {
     uint64_t neighbour = 0;
     struct client_value value;
     bool left = true;
@@ -109,14 +109,14 @@ static int client_sweep(struct applying *a, uint64_t client, uint64_t *ret_neigh
     if (rc == 0 && !left) {
         struct row_key key;
         row_key_client(a->arc, neighbour, &key);
-        rc = applying_del(a, row_client_table(a->arc), &key);
+        rc = apply_del_row(a, row_client_table(a->arc), &key);
     }
     return rc;
 }
 
 /* Short-lived clients never return to sweep, so each of their commands checks several neighbours. That keeps the idle
  * clients from outnumbering the others. Their ids are digests, so the sweeps cover the whole table. */
-static int client_sweep_some(struct applying *a, uint64_t client, int count) {
+static int client_sweep_some(struct apply_context *a, uint64_t client, int count) {
     uint64_t at = client;
     int rc = 0;
     for (int i = 0; i < count && rc == 0; i++) {
@@ -125,13 +125,13 @@ static int client_sweep_some(struct applying *a, uint64_t client, int count) {
     return rc;
 }
 
-int machine_client_record(struct applying *a, const struct command *c, struct slice answer) {
+int machine_client_record(struct apply_context *a, const struct command *c, struct slice answer) {
     struct client_value client = a->client;
     uint64_t before = client.ack_below;
     struct row_key key;
     bool left = false;
     CHECK(c->ack_below <= c->seq);
-    row_key_answer(a->arc, c->client, c->seq, &key);
+    row_key_result(a->arc, c->client, c->seq, &key);
     int rc = txn_put(a->t, row_client_table(a->arc), row_key_slice(&key), answer);
     if (rc != 0) {
         return rc;
@@ -140,7 +140,7 @@ int machine_client_record(struct applying *a, const struct command *c, struct sl
     client.stamp_ms = a->stamp_ms;
     client_value_encode(&client, &a->row);
     row_key_client(a->arc, c->client, &key);
-    rc = applying_put_row(a, row_client_table(a->arc), &key);
+    rc = apply_put_row(a, row_client_table(a->arc), &key);
     if (rc == 0 && client.ack_below / ANSWERS_DROP_EVERY > before / ANSWERS_DROP_EVERY) {
         rc = answers_drop(a, c->client, client.ack_below - 1, &left);
     }

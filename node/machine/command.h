@@ -62,10 +62,10 @@ struct upload_completion {
 enum name_condition { CONDITION_ANY, CONDITION_ABSENT, CONDITION_MATCH };
 
 enum name_removal {
-    REMOVAL_KEEPS,   /* Keep the version for undo, as the bucket's settings allow. */
-    REMOVAL_NOW,     /* Purge the version, and all old versions of the name. */
-    REMOVAL_NO_ROOM, /* Space is low: keep undo versions only if the bucket's settings request them. */
-    REMOVAL_MOVED    /* Keep only the older versions; release 0.1.0 sends this for a move. */
+    REMOVAL_KEEPS,     /* Keep the version for undo, as the bucket's settings allow. */
+    REMOVAL_NOW,       /* Purge the version, and all old versions of the name. */
+    REMOVAL_LOW_SPACE, /* Space is low: keep undo versions only if the bucket's settings request them. */
+    REMOVAL_MOVED      /* Keep only the older versions; release 0.1.0 sends this for a move. */
 };
 
 /* The commands, in the order of their numbers. Numbers are sent to peers and stored in logs, so add new commands at the
@@ -364,7 +364,7 @@ struct command_result {
      *   TXN_RESOLVE     the intent still existed, and was applied
      *   UPLOAD_END      parts remain to be released */
     bool live;
-    struct space_bytes answer; /* SPACE_TXN: for space_answer_decode. Points into the input. */
+    struct space_bytes answer; /* SPACE_TXN: for space_response_decode. Points into the input. */
     uint8_t flags;             /* With as_object: the flags of the version's system part. */
 };
 void command_result_encode(const struct command_result *r, struct buf *out);
@@ -391,11 +391,11 @@ enum query_kind {
     QUERY_PAST,    /* -> page_list_next: the old versions in one bucket partition, each name's newest first */
     /* -> page_past_next: names with expired versions. A page that hits the scan limit ends with an arbitrary name as
      * the place to resume, so check each row's `over`. */
-    QUERY_OVER,
+    QUERY_EXPIRED,
     QUERY_BUCKET,     /* -> page_bucket_next: one bucket partition, or nothing */
     QUERY_BUCKETS,    /* -> page_bucket_next: all bucket partitions in the arc */
-    QUERY_SPACE,      /* -> space_answer_decode: keys of a space */
-    QUERY_CHANGES,    /* -> space_answer_decode: a space's changes since a revision, in whole revisions */
+    QUERY_SPACE,      /* -> space_response_decode: keys of a space */
+    QUERY_CHANGES,    /* -> space_response_decode: a space's changes since a revision, in whole revisions */
     QUERY_SPACES,     /* -> page_space_next: the spaces of the arc, in the order of their digests */
     QUERY_LEASES,     /* -> page_lease_next: all leases of the arc */
     QUERY_RENEW,      /* -> leases_decode: those of the given leases that exist. The leader also renews them. */
@@ -407,11 +407,11 @@ enum query_kind {
     QUERY_ERA,     /* -> page_number_next: the era of the arc (FEATURE_BACKUP) */
     /* Like QUERY_NAME or QUERY_VERSION in the object view, which adds markers and ERR_NO_BUCKET (FEATURE_OBJECTS). */
     QUERY_OBJECT,
-    QUERY_ENTRIES,      /* -> page_entry_next: a listing of one bucket partition (FEATURE_DELIMITERS) */
-    QUERY_PARTS,        /* -> page_entry_next: the parts of an open upload after name.part (FEATURE_UPLOADS) */
-    QUERY_UPLOADS_OVER, /* Like QUERY_OVER, for uploads that need an UPLOAD_END. Only for a local replica. */
-    QUERY_MARK,         /* -> machine_mark_answer: the mark of one chunk (FEATURE_CODED_CHUNKS) */
-    QUERY_MARKS,        /* -> machine_marks_answer: the counts of the arc's marks (FEATURE_CODED_CHUNKS) */
+    QUERY_ENTRIES,         /* -> page_entry_next: a listing of one bucket partition (FEATURE_DELIMITERS) */
+    QUERY_PARTS,           /* -> page_entry_next: the parts of an open upload after name.part (FEATURE_UPLOADS) */
+    QUERY_UPLOADS_EXPIRED, /* Like QUERY_EXPIRED, for uploads that need an UPLOAD_END. Only for a local replica. */
+    QUERY_MARK,            /* -> machine_mark_response: the mark of one chunk (FEATURE_CODED_CHUNKS) */
+    QUERY_MARKS,           /* -> machine_marks_response: the counts of the arc's marks (FEATURE_CODED_CHUNKS) */
     QUERY_KINDS
 };
 
@@ -545,7 +545,8 @@ struct bucket_count {
     uint64_t retained, retained_bytes; /* The subset that versioning retains, including markers. */
 };
 /* Returns whether the quota allows `bytes` more, and another name if `one_more` is set. */
-bool bucket_has_room(const struct bucket_settings *s, const struct bucket_count *held, bool one_more, uint64_t bytes);
+bool bucket_within_quota(const struct bucket_settings *s, const struct bucket_count *held, bool one_more,
+                         uint64_t bytes);
 struct bucket_row {
     char bucket[NAME_BUCKET_MAX + 1];
     size_t bucket_size;

@@ -22,11 +22,11 @@ static unsigned laters_of(const struct command_row *row) {
     return count;
 }
 
-static struct schema later_schema(const struct command_later *later) {
+static struct schema later_schema(const struct command_optional *later) {
     return (struct schema){.fields = &later->field, .count = 1};
 }
 
-static bool later_is_set(const struct command_later *later, const struct command *c) {
+static bool later_is_set(const struct command_optional *later, const struct command *c) {
     const struct schema schema = later_schema(later);
     return later->is_set ? later->is_set(c) : !schema_is_blank(&schema, c);
 }

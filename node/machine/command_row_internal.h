@@ -7,7 +7,7 @@
 
 /* An optional item that a later release added. Such items follow the fixed ones, and trailing items that are not set
  * are omitted. An older command therefore still decodes, and encodes to the same bytes. */
-struct command_later {
+struct command_optional {
     struct field field;
     bool (*is_set)(const struct command *c); /* If NULL, the item is set unless its field is blank. */
 };
@@ -34,7 +34,7 @@ struct command_row {
     uint8_t items;
     void (*put)(const struct command *c, struct buf *out);
     void (*get)(struct cbor_reader *r, struct chunk_ref *space, struct command *out);
-    const struct command_later *later; /* Optional items, up to COMMAND_LATER_END; may be NULL. */
+    const struct command_optional *later; /* Optional items, up to COMMAND_LATER_END; may be NULL. */
     /* Further conditions, which only the decoder checks; may be NULL. Limit a number from a client, a peer or the disk
      * here, because the encoder asserts the ranges in the schema. */
     bool (*valid)(const struct command *c);

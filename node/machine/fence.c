@@ -25,14 +25,14 @@ static int decode(struct slice value, struct fence_value *out) {
     return schema_decode(&value_schema, value.bytes, value.size, out) == 0 ? 0 : ERR_CORRUPT;
 }
 
-static int check_row(struct applying *a, const struct row_key *key, const struct fence *f, int *ret_status) {
+static int check_row(struct apply_context *a, const struct row_key *key, const struct fence *f, int *ret_status) {
     struct slice value;
     struct fence_value seen;
     *ret_status = 0;
     if (f->token == FENCE_NONE) {
         return 0;
     }
-    int rc = applying_get(a, TABLE_FENCES, key, &value);
+    int rc = apply_get_row(a, TABLE_FENCES, key, &value);
     if (rc != 0) {
         return rc == ERR_NOT_FOUND ? 0 : rc;
     }
@@ -49,24 +49,24 @@ static int check_row(struct applying *a, const struct row_key *key, const struct
     return 0;
 }
 
-int machine_fence_check(struct applying *a, const struct name *n, const struct fence *f, int *ret_status) {
+int machine_fence_check(struct apply_context *a, const struct name *n, const struct fence *f, int *ret_status) {
     struct row_key key;
     row_key_name(n, &key);
     return check_row(a, &key, f, ret_status);
 }
 
-static int put_row(struct applying *a, const struct row_key *key, const struct fence *f) {
+static int put_row(struct apply_context *a, const struct row_key *key, const struct fence *f) {
     schema_encode(&value_schema, &(const struct fence_value){.fence = *f, .stamp_ms = a->stamp_ms}, &a->row);
-    return applying_put_row(a, TABLE_FENCES, key);
+    return apply_put_row(a, TABLE_FENCES, key);
 }
 
-int machine_fence_see(struct applying *a, const struct name *n, const struct fence *f) {
+int machine_fence_see(struct apply_context *a, const struct name *n, const struct fence *f) {
     struct row_key key;
     if (f->token == 0) {
         return 0;
     }
     row_key_name(n, &key);
-    return f->token == FENCE_NONE ? applying_del(a, TABLE_FENCES, &key) : put_row(a, &key, f);
+    return f->token == FENCE_NONE ? apply_del_row(a, TABLE_FENCES, &key) : put_row(a, &key, f);
 }
 
 int fence_row_check(struct slice value) {
@@ -76,7 +76,7 @@ int fence_row_check(struct slice value) {
 
 /* ---- the command ---- */
 
-static int name_fence(struct applying *a, const struct command *c, struct command_result *r) {
+static int name_fence(struct apply_context *a, const struct command *c, struct command_result *r) {
     int rc = machine_fence_check(a, &c->u.fence.name, &c->u.fence.fence, &r->status);
     return rc == 0 && r->status == 0 ? machine_fence_see(a, &c->u.fence.name, &c->u.fence.fence) : rc;
 }
@@ -115,7 +115,7 @@ int machine_fences(struct txn *t, const struct machine_arc *arc, const struct qu
         if (key.size >= FENCE_ID_MIN && !machine_arc_holds(arc, get_u64(key.bytes))) {
             return 0;
         }
-        if (rc != 0 || !page_room(page)) {
+        if (rc != 0 || !page_has_space(page)) {
             return rc;
         }
         if (key.size < FENCE_ID_MIN || key.size > FENCE_ID_MAX || decode(value, &seen) != 0) {
@@ -127,7 +127,7 @@ int machine_fences(struct txn *t, const struct machine_arc *arc, const struct qu
     return rc;
 }
 
-static int fence_load(struct applying *a, const struct command *c, struct command_result *r) {
+static int fence_load(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct fence_entry *e = &c->u.loaded;
     struct row_key key;
     row_key_set(&key, (struct slice){e->id.bytes, e->id.size});

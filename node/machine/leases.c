@@ -30,7 +30,7 @@ int machine_leases(struct txn *t, const struct machine_arc *arc, const struct qu
         behind_keys(&q->after_lease, &at);
     }
     int rc = txn_seek(t, TABLE_LEASES, row_key_slice(&at), &row, &value);
-    while (rc == 0 && machine_arc_holds(arc, get_u64(row.bytes)) && page_room(page)) {
+    while (rc == 0 && machine_arc_holds(arc, get_u64(row.bytes)) && page_has_space(page)) {
         struct lease_name name;
         if (row.size != sizeof(name.space) + sizeof(name.lease)) {
             return ERR_CORRUPT;
@@ -106,16 +106,16 @@ int machine_restamp(struct txn *t, const struct machine_arc *arc, uint64_t stamp
 
 /* ---- the command ---- */
 
-static int doubt(struct applying *a, const struct lease_name *l, struct lease_value *v, bool doubted) {
+static int doubt(struct apply_context *a, const struct lease_name *l, struct lease_value *v, bool doubted) {
     if ((v->doubted_ms != 0) == doubted) {
         return 0; /* Keep the stamp of the first doubt. */
     }
     v->doubted_ms = doubted ? a->stamp_ms : 0;
     int rc = lease_put(a, &l->space, l->lease, v);
-    return rc ? rc : lease_tell(a, &l->space, l->lease, v);
+    return rc ? rc : lease_add_effect(a, &l->space, l->lease, v);
 }
 
-static int leases(struct applying *a, const struct command *c, struct command_result *r) {
+static int leases(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct lease_name all[LEASES_MAX];
     uint32_t count = 0;
     uint64_t removed_bytes = 0;
@@ -143,9 +143,9 @@ static int leases(struct applying *a, const struct command *c, struct command_re
             continue;
         }
         if (rc == ERR_NOT_FOUND) {
-            rc = ends ? lease_tell(a, &all[i].space, all[i].lease, NULL) : 0;
+            rc = ends ? lease_add_effect(a, &all[i].space, all[i].lease, NULL) : 0;
         } else if (rc == 0) {
-            rc = ends ? machine_lease_over(a, &all[i].space, all[i].lease, late)
+            rc = ends ? machine_lease_expire(a, &all[i].space, all[i].lease, late)
                       : doubt(a, &all[i], &v, c->u.leases.verdict == LEASES_DOUBTED);
         }
     }

@@ -7,7 +7,8 @@
 #include "node/machine/key_cursor_internal.h"
 #include "node/machine/past_internal.h"
 
-#define RUN_KEYS_MAX (PAGE_BYTES_MAX / NAME_PAST_KEY + 2) /* More than the keys of one run that fit in a page. */
+/* More than the keys of one run that fit in a page. */
+#define RUN_KEYS_MAX (PAGE_BYTES_MAX / NAME_OLD_VERSION_KEY + 2)
 #define CURSORS_MAX 2
 
 struct listing {
@@ -57,7 +58,7 @@ static void end_page(struct listing *l) {
 /* The last row of a page of QUERY_ENTRIES is reserved for its ENTRY_RESUME. */
 static bool has_room(struct listing *l) {
     if (l->q->kind == QUERY_LIST) {
-        return page_room(l->page);
+        return page_has_space(l->page);
     }
     if (!l->page->more && page_is_nearly_full(l->page)) {
         end_page(l);
@@ -234,7 +235,7 @@ int machine_entries(struct txn *t, const struct query *q, struct page *page) {
     struct key_bound bound;
     if (q->scope == LISTING_UPLOADS) {
         row_key_uploads(q->name.bucket, q->name.bucket_size, q->shard, &l.base);
-        (void)add_cursor(&l, TABLE_NAMES, NAME_PAST_KEY, UPLOAD_ID_SIZE);
+        (void)add_cursor(&l, TABLE_NAMES, NAME_OLD_VERSION_KEY, UPLOAD_ID_SIZE);
         l.list_key = list_uploads;
     } else {
         row_key_bucket(q->name.bucket, q->name.bucket_size, q->shard, &l.base);
@@ -242,7 +243,7 @@ int machine_entries(struct txn *t, const struct query *q, struct page *page) {
         l.list_key = q->scope == LISTING_VERSIONS ? list_versions : list_file;
     }
     if (q->scope == LISTING_VERSIONS) {
-        add_cursor(&l, TABLE_PAST, NAME_PAST_KEY, PAST_TAIL)->is_listed = past_key_is_retained;
+        add_cursor(&l, TABLE_PAST, NAME_OLD_VERSION_KEY, PAST_TAIL)->is_listed = past_key_is_retained;
     }
     key_bound_at(q->from, &bound);
     return list_from(&l, bound, &q->version);

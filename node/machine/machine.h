@@ -89,7 +89,7 @@ int machine_apply(struct txn *t, const struct machine_arc *arc, struct machine_t
 int machine_restamp(struct txn *t, const struct machine_arc *arc, uint64_t stamp_ms, bool alone);
 /* Returns whether the command's result is independent of the state, and if so appends it to `result`. This is valid
  * only for a first attempt, because a retry must get the stored result. */
-bool machine_known_answer(const struct machine_arc *arc, struct machine_time at, const uint8_t *command, size_t size,
+bool machine_known_result(const struct machine_arc *arc, struct machine_time at, const uint8_t *command, size_t size,
                           struct buf *result);
 /* Runs a query, and appends the response to `out`. Returns ERR_INVALID if the query is malformed or outside the arc, or
  * a storage error. Outcomes such as ERR_NOT_FOUND are inside the response, as its status. */
@@ -99,15 +99,15 @@ int machine_query(struct txn *t, const struct machine_arc *arc, const uint8_t *q
 int machine_query_at(struct txn *t, const struct machine_arc *arc, struct machine_time applied, const uint8_t *query,
                      size_t size, struct buf *out);
 /* Checks whether the arc has a hold: a cross-group transaction or a fence, either of which can block a command that
- * would otherwise succeed. machine_known_answer must not be used then. Returns storage errors. */
+ * would otherwise succeed. machine_known_result must not be used then. Returns storage errors. */
 int machine_has_holds(struct txn *t, const struct machine_arc *arc, bool *ret_has);
 /* Returns ERR_BUSY if a prepared transaction writes data that the query reads. That transaction may already have
  * committed, so the current data would not be a linearizable response. */
 int machine_query_waits(struct txn *t, const struct machine_arc *arc, const uint8_t *query, size_t size);
 /* Decodes the [status, row?] of QUERY_NAME. Returns the status, and fills `out` if that is 0. */
-int machine_name_answer(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct name_row *out);
+int machine_name_response(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct name_row *out);
 /* Decodes the [status] of QUERY_REF and QUERY_USED. Returns that status, or ERR_PROTOCOL. */
-int machine_status_answer(const uint8_t *bytes, size_t size);
+int machine_status_response(const uint8_t *bytes, size_t size);
 
 /* ---- snapshots: an arc's rows, in pieces ------------------------------------------------------------------------- */
 

@@ -165,7 +165,7 @@ int mark_fill_page(struct txn *t, const struct digest *digest, struct page *page
     return rc;
 }
 
-int machine_mark_answer(const uint8_t *bytes, size_t size, struct chunk_mark *out) {
+int machine_mark_response(const uint8_t *bytes, size_t size, struct chunk_mark *out) {
     struct page_reader page;
     uint64_t k = 0, since = 0;
     if (page_open(bytes, size, &page) || page_number_next(&page, &k) || page_number_next(&page, &since) ||
@@ -186,7 +186,7 @@ int mark_counts_fill_page(struct txn *t, const struct machine_arc *arc, struct p
     return rc;
 }
 
-int machine_marks_answer(const uint8_t *bytes, size_t size, struct mark_counts *out) {
+int machine_marks_response(const uint8_t *bytes, size_t size, struct mark_counts *out) {
     struct page_reader page;
     struct mark_counts counts;
     int rc = page_open(bytes, size, &page);
@@ -203,44 +203,44 @@ int machine_marks_answer(const uint8_t *bytes, size_t size, struct mark_counts *
 
 /* ---- changing ---- */
 
-static int count_mark(struct applying *a, const struct mark_value *mark, bool added) {
+static int count_mark(struct apply_context *a, const struct mark_value *mark, bool added) {
     struct mark_counts counts = {0};
     struct row_key key;
     int rc = machine_marks(a->t, a->arc, &counts);
-    if (rc != 0 && !applying_alone(a, rc)) {
+    if (rc != 0 && !apply_tolerates_corruption(a, rc)) {
         return rc;
     }
     if (added) {
         counts.chunks[mark->k]++;
         counts.bytes[mark->k] += mark->size;
     } else {
-        machine_count_less(&counts.chunks[mark->k], 1);
-        machine_count_less(&counts.bytes[mark->k], mark->size);
+        machine_count_subtract(&counts.chunks[mark->k], 1);
+        machine_count_subtract(&counts.bytes[mark->k], mark->size);
     }
     counts_key(a->arc, &key);
     if (mark_counts_k_max(&counts) == 0) {
-        return applying_del(a, TABLE_ABORTED, &key);
+        return apply_del_row(a, TABLE_ABORTED, &key);
     }
     counts_encode(&counts, &a->row);
-    return applying_put_row(a, TABLE_ABORTED, &key);
+    return apply_put_row(a, TABLE_ABORTED, &key);
 }
 
-int mark_remove(struct applying *a, const struct digest *digest, bool still_used) {
+int mark_remove(struct apply_context *a, const struct digest *digest, bool still_used) {
     struct mark_value mark;
     struct row_key key;
     int rc = mark_get(a->t, digest, &mark);
-    if (mark.k == 0 && !applying_alone(a, rc)) {
+    if (mark.k == 0 && !apply_tolerates_corruption(a, rc)) {
         return rc;
     }
     mark_key(digest, &key);
     rc = mark.k ? count_mark(a, &mark, false) : 0;
-    rc = rc ? rc : applying_del(a, TABLE_ABORTED, &key);
-    return rc || !still_used ? rc : applying_effect(a, EFFECT_CHUNK_UNMARKED, digest, NULL);
+    rc = rc ? rc : apply_del_row(a, TABLE_ABORTED, &key);
+    return rc || !still_used ? rc : apply_add_effect(a, EFFECT_CHUNK_UNMARKED, digest, NULL);
 }
 
 /* The proposer has seen that every voter of one configuration holds the chunk. That proves nothing about another
  * configuration, nor about a newer reference: replicas may have deleted the chunk before that one was added. */
-static int chunk_mark(struct applying *a, const struct command *c, struct command_result *r) {
+static int chunk_mark(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct digest *digest = &c->u.mark.digest;
     struct mark_value mark;
     struct row_key key;
@@ -261,9 +261,9 @@ static int chunk_mark(struct applying *a, const struct command *c, struct comman
     if (rc == 0) {
         mark_key(digest, &key);
         schema_encode(&mark_schema, &mark, &a->row);
-        rc = applying_put_row(a, TABLE_ABORTED, &key);
+        rc = apply_put_row(a, TABLE_ABORTED, &key);
     }
-    return rc ? rc : applying_effect(a, EFFECT_CHUNK_MARKED, digest, NULL);
+    return rc ? rc : apply_add_effect(a, EFFECT_CHUNK_MARKED, digest, NULL);
 }
 
 static const struct field command_fields[] = {

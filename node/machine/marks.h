@@ -22,8 +22,8 @@ int machine_chunk_mark(struct txn *t, const struct digest *digest, uint8_t *ret_
 int machine_marks(struct txn *t, const struct machine_arc *arc, struct mark_counts *out);
 
 /* These decode the responses to QUERY_MARK and QUERY_MARKS: 0 or ERR_PROTOCOL. */
-int machine_mark_answer(const uint8_t *bytes, size_t size, struct chunk_mark *out);
-int machine_marks_answer(const uint8_t *bytes, size_t size, struct mark_counts *out);
+int machine_mark_response(const uint8_t *bytes, size_t size, struct chunk_mark *out);
+int machine_marks_response(const uint8_t *bytes, size_t size, struct mark_counts *out);
 
 /* Returns the highest k of any mark, or 0 if the arc has none. */
 uint8_t mark_counts_k_max(const struct mark_counts *counts);

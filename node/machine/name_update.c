@@ -9,7 +9,7 @@ struct updated_row {
     struct name_head head;
 };
 
-static int find_row(struct applying *a, const struct name *n, const struct version *v, struct updated_row *out) {
+static int find_row(struct apply_context *a, const struct name *n, const struct version *v, struct updated_row *out) {
     struct current now;
     struct slice value;
     int rc = current_get(a, n, &out->key, &now);
@@ -26,7 +26,7 @@ static int find_row(struct applying *a, const struct name *n, const struct versi
     if (rc != 0) {
         return rc;
     }
-    rc = applying_get(a, TABLE_PAST, &out->key, &value);
+    rc = apply_get_row(a, TABLE_PAST, &out->key, &value);
     if (rc != 0) {
         return rc;
     }
@@ -36,7 +36,7 @@ static int find_row(struct applying *a, const struct name *n, const struct versi
     return out->head.attributes.system.flags & SYSTEM_MARKER ? ERR_NOT_FOUND : 0;
 }
 
-static int refusal(const struct applying *a, const struct attributes_update *u, const struct system_part *has,
+static int refusal(const struct apply_context *a, const struct attributes_update *u, const struct system_part *has,
                    const struct bucket_record *record) {
     if (u->if_revision && has->revision != u->to.system.revision) {
         return ERR_PRECONDITION;
@@ -71,12 +71,12 @@ static void merge(const struct attributes_update *u, struct attributes *attribut
     attributes->system = system;
 }
 
-static int name_update(struct applying *a, const struct command *c, struct command_result *r) {
+static int name_update(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.update.name;
-    struct shard_bucket s;
+    struct bucket_partition s;
     struct updated_row row;
     CHECK(c->kind == COMMAND_NAME_UPDATE);
-    int rc = machine_shard_of(a, n, &s);
+    int rc = machine_partition_of(a, n, &s);
     if (rc == 0 && c->u.update.as_object && s.value.record.created_ms == 0) {
         rc = ERR_NO_BUCKET;
     }
@@ -97,7 +97,7 @@ static int name_update(struct applying *a, const struct command *c, struct comma
     }
     merge(&c->u.update.change, &row.head.attributes);
     name_head_encode(&row.head, &a->row);
-    return applying_put_row(a, row.table, &row.key);
+    return apply_put_row(a, row.table, &row.key);
 }
 
 /* ---- the command's row ---- */

@@ -11,20 +11,20 @@
 #define ABORTED_LOOKS 2
 
 /* Reads the ABORTED row of a version that is not under its name. */
-static int version_get(struct applying *a, const struct name *n, const struct version *v, struct row_key *ret_key,
+static int version_get(struct apply_context *a, const struct name *n, const struct version *v, struct row_key *ret_key,
                        struct version_value *out) {
     struct slice value;
     row_key_version(name_position(n), v, ret_key);
-    int rc = applying_get(a, TABLE_ABORTED, ret_key, &value);
+    int rc = apply_get_row(a, TABLE_ABORTED, ret_key, &value);
     return rc == 0 && version_value_decode(value, out) != 0 ? ERR_CORRUPT : rc;
 }
 
-static int version_record(struct applying *a, const struct row_key *key, const struct version_value *v) {
+static int version_record(struct apply_context *a, const struct row_key *key, const struct version_value *v) {
     version_value_encode(v, &a->row);
-    return applying_put_row(a, TABLE_ABORTED, key);
+    return apply_put_row(a, TABLE_ABORTED, key);
 }
 
-static int is_past(struct applying *a, const struct name *n, const struct version *v, bool *ret_past) {
+static int is_past(struct apply_context *a, const struct name *n, const struct version *v, bool *ret_past) {
     struct row_key key;
     int rc = machine_undo_find(a->t, n, v, &key);
     rc = rc == ERR_NOT_FOUND ? machine_retained_find(a->t, n, v, &key) : rc;
@@ -35,24 +35,24 @@ static int is_past(struct applying *a, const struct name *n, const struct versio
 /* Sets *ret_closed if the version may no longer be put (I7): it was aborted, or was stored earlier. Its references may
  * then be released already, or belong to an old version. If the version is marked as being written, clears that
  * mark. */
-static int version_close(struct applying *a, const struct name *n, const struct version *v, bool *ret_closed) {
+static int version_close(struct apply_context *a, const struct name *n, const struct version *v, bool *ret_closed) {
     struct row_key key;
     struct slice value;
     struct version_value known;
     int rc = version_get(a, n, v, &key, &known);
     if (rc == 0 && known.kept) {
         *ret_closed = false;
-        return applying_del(a, TABLE_ABORTED, &key);
+        return apply_del_row(a, TABLE_ABORTED, &key);
     }
     if (rc == ERR_NOT_FOUND) {
-        rc = applying_get(a, TABLE_OUTBOX, &key, &value);
+        rc = apply_get_row(a, TABLE_OUTBOX, &key, &value);
     }
     *ret_closed = rc == 0;
     return rc == ERR_NOT_FOUND ? is_past(a, n, v, ret_closed) : rc;
 }
 
 /* The system part of a new version. */
-static struct system_part system_of(const struct applying *a, const struct command *c,
+static struct system_part system_of(const struct apply_context *a, const struct command *c,
                                     const struct bucket_record *record) {
     struct system_part system = c->u.put.attributes.system;
     system.flags = record->versioning == VERSIONING_ENABLED ? SYSTEM_VERSIONED : 0;
@@ -65,7 +65,7 @@ static struct system_part system_of(const struct applying *a, const struct comma
 }
 
 /* While versioning is suspended, a new version or marker is the `null` version, and replaces a retained one. */
-static int find_replaced_null(struct applying *a, const struct name *n, const struct shard_bucket *s,
+static int find_replaced_null(struct apply_context *a, const struct name *n, const struct bucket_partition *s,
                               struct retained *out) {
     *out = (struct retained){0};
     int rc = s->value.record.versioning == VERSIONING_SUSPENDED ? retained_get(a, n, &VERSION_NULL, out) : 0;
@@ -73,7 +73,7 @@ static int find_replaced_null(struct applying *a, const struct name *n, const st
     return rc;
 }
 
-static int write_name(struct applying *a, const struct command *c, const struct system_part *system,
+static int write_name(struct apply_context *a, const struct command *c, const struct system_part *system,
                       const struct row_key *key) {
     const struct name *n = &c->u.put.name;
     struct name_row row = {
@@ -91,17 +91,17 @@ static int write_name(struct applying *a, const struct command *c, const struct 
     row.attributes.system = *system;
     memcpy(row.key, n->key, n->key_size);
     name_row_encode(&row, &a->row);
-    return applying_put_row(a, TABLE_NAMES, key);
+    return apply_put_row(a, TABLE_NAMES, key);
 }
 
 /* After such a long pause the version may have been aborted, and the record of that may have expired. */
-static bool is_late(const struct applying *a, const struct command *c) {
+static bool is_late(const struct apply_context *a, const struct command *c) {
     return c->u.put.since_ms > 0 && a->wall_ms > c->u.put.since_ms && a->wall_ms - c->u.put.since_ms > VERSION_LATE_MS;
 }
 
 /* Deletes expired rows among the next few in ABORTED. Commands that settle or store a version call this, so old rows
  * disappear without a full scan, and at the same entry on every replica. */
-static int forget_aborted(struct applying *a, const struct row_key *from) {
+static int forget_aborted(struct apply_context *a, const struct row_key *from) {
     struct row_key at = *from;
     for (int i = 0; i < ABORTED_LOOKS; i++) {
         struct slice key, value;
@@ -119,11 +119,11 @@ static int forget_aborted(struct applying *a, const struct row_key *from) {
         }
         rc = rc == 0 && version_value_decode(value, &v) != 0 ? ERR_CORRUPT : rc;
         if (rc != 0) {
-            return rc == ERR_NOT_FOUND || applying_alone(a, rc) ? 0 : rc;
+            return rc == ERR_NOT_FOUND || apply_tolerates_corruption(a, rc) ? 0 : rc;
         }
         row_key_set(&at, key);
         rc = a->stamp_ms > v.stamp_ms && a->stamp_ms - v.stamp_ms > VERSION_ABORTED_MS
-                 ? applying_del(a, TABLE_ABORTED, &at)
+                 ? apply_del_row(a, TABLE_ABORTED, &at)
                  : 0;
         if (rc != 0) {
             return rc;
@@ -133,7 +133,7 @@ static int forget_aborted(struct applying *a, const struct row_key *from) {
 }
 
 /* Sets *ret_status to the reason for refusing the put, or leaves it 0. */
-static int refuse_put(struct applying *a, const struct command *c, const struct current *now,
+static int refuse_put(struct apply_context *a, const struct command *c, const struct current *now,
                       const struct bucket_record *record, int *ret_status) {
     bool closed = false;
     int rc = 0;
@@ -159,23 +159,23 @@ static bool completes_upload(const struct command *c) {
 }
 
 /* The record or a part of an upload has no old versions, and its lock has no effect. */
-static int put_upload_row(struct applying *a, const struct command *c, const struct row_key *key,
-                          struct shard_bucket *s) {
+static int put_upload_row(struct apply_context *a, const struct command *c, const struct row_key *key,
+                          struct bucket_partition *s) {
     struct system_part system = c->u.put.attributes.system;
     system.flags = 0;
     system.revision = 0;
     int rc = machine_upload_add(a, c, s);
     rc = rc ? rc : write_name(a, c, &system, key);
-    return rc ? rc : machine_shard_put(a, s);
+    return rc ? rc : machine_partition_put(a, s);
 }
 
-static int name_put(struct applying *a, const struct command *c, struct command_result *r) {
+static int name_put(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct row_key key;
     struct current now;
-    struct shard_bucket s;
+    struct bucket_partition s;
     struct retained null;
     CHECK(c->kind == COMMAND_NAME_PUT);
-    int rc = machine_shard_of(a, &c->u.put.name, &s);
+    int rc = machine_partition_of(a, &c->u.put.name, &s);
     rc = rc ? rc : current_get(a, &c->u.put.name, &key, &now);
     if (rc != 0) {
         return rc;
@@ -212,13 +212,13 @@ static int name_put(struct applying *a, const struct command *c, struct command_
     s.value.count.names++;
     s.value.count.bytes += c->u.put.size;
     rc = rc == 0 && completes_upload(c) ? machine_upload_complete(a, c, r, &s) : rc;
-    rc = rc ? rc : machine_shard_put(a, &s);
+    rc = rc ? rc : machine_partition_put(a, &s);
     rc = rc ? rc : machine_fence_see(a, &c->u.put.name, &c->u.put.fence);
     row_key_version(name_position(&c->u.put.name), &c->u.put.version, &key);
     return rc || c->u.put.is_inline ? rc : forget_aborted(a, &key);
 }
 
-static int has_old_versions(struct applying *a, const struct name *n, bool *ret_has) {
+static int has_old_versions(struct apply_context *a, const struct name *n, bool *ret_has) {
     struct row_key key;
     int rc = machine_retained_next(a->t, n, NULL, &key);
     rc = rc == ERR_NOT_FOUND ? machine_undo_find(a->t, n, &(const struct version){0}, &key) : rc;
@@ -226,13 +226,13 @@ static int has_old_versions(struct applying *a, const struct name *n, bool *ret_
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-static bool adds_marker(const struct command *c, const struct current *now, const struct shard_bucket *s) {
+static bool adds_marker(const struct command *c, const struct current *now, const struct bucket_partition *s) {
     return c->u.rm.removal != REMOVAL_NOW &&
            (s->value.record.versioning != VERSIONING_OFF || current_is_retained(now, s));
 }
 
-static int refuse_purge(struct applying *a, const struct command *c, const struct current *now,
-                        const struct shard_bucket *s, int *ret_status) {
+static int refuse_purge(struct apply_context *a, const struct command *c, const struct current *now,
+                        const struct bucket_partition *s, int *ret_status) {
     bool bypass = c->u.rm.bypass_governance;
     if (object_lock_protects(&now->head.attributes.system.lock, a->wall_ms, bypass)) {
         *ret_status = ERR_LOCKED;
@@ -241,8 +241,8 @@ static int refuse_purge(struct applying *a, const struct command *c, const struc
     return retained_check_all(a, &c->u.rm.name, s, bypass, ret_status);
 }
 
-static int refuse_rm(struct applying *a, const struct command *c, const struct current *now,
-                     const struct shard_bucket *s, int *ret_status) {
+static int refuse_rm(struct apply_context *a, const struct command *c, const struct current *now,
+                     const struct bucket_partition *s, int *ret_status) {
     bool purges = c->u.rm.removal == REMOVAL_NOW;
     bool found = now->exists || (c->u.rm.as_object && adds_marker(c, now, s));
     int rc = !found && purges ? has_old_versions(a, &c->u.rm.name, &found) : 0;
@@ -255,20 +255,20 @@ static int refuse_rm(struct applying *a, const struct command *c, const struct c
     return rc || *ret_status || !purges ? rc : refuse_purge(a, c, now, s, ret_status);
 }
 
-static int purge(struct applying *a, const struct name *n, const struct current *now, struct shard_bucket *s) {
+static int purge(struct apply_context *a, const struct name *n, const struct current *now, struct bucket_partition *s) {
     int rc = machine_past_look(a, n, s);
     rc = rc ? rc : current_discard(a, n, now, s);
     rc = rc ? rc : retained_drop_all(a, n, s);
     return rc ? rc : machine_past_clear(a, n, s);
 }
 
-static int remove_current(struct applying *a, const struct command *c, const struct current *now,
-                          struct shard_bucket *s, struct command_result *r) {
+static int remove_current(struct apply_context *a, const struct command *c, const struct current *now,
+                          struct bucket_partition *s, struct command_result *r) {
     const struct name *n = &c->u.rm.name;
     struct retained null;
     struct version marker;
     bool marks = adds_marker(c, now, s);
-    bool all = c->u.rm.removal == REMOVAL_NO_ROOM && !past_is_asked_for(&s->value.settings);
+    bool all = c->u.rm.removal == REMOVAL_LOW_SPACE && !undo_is_configured(&s->value.settings);
     int rc = find_replaced_null(a, n, s, &null);
     if (rc == 0) {
         rc = all || c->u.rm.removal == REMOVAL_MOVED ? current_drop(a, n, now, all, s) : current_retire(a, n, now, s);
@@ -283,16 +283,16 @@ static int remove_current(struct applying *a, const struct command *c, const str
     return rc;
 }
 
-static int name_rm(struct applying *a, const struct command *c, struct command_result *r) {
+static int name_rm(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct row_key key;
     struct current now;
-    struct shard_bucket s;
+    struct bucket_partition s;
     const struct name *n = &c->u.rm.name;
     CHECK(c->kind == COMMAND_NAME_RM);
     if (!version_is_zero(&c->u.rm.version)) {
         return machine_remove_version(a, c, r);
     }
-    int rc = machine_shard_of(a, n, &s);
+    int rc = machine_partition_of(a, n, &s);
     rc = rc ? rc : current_get(a, n, &key, &now);
     if (rc != 0) {
         return rc;
@@ -303,12 +303,12 @@ static int name_rm(struct applying *a, const struct command *c, struct command_r
         return rc;
     }
     rc = c->u.rm.removal == REMOVAL_NOW ? purge(a, n, &now, &s) : remove_current(a, c, &now, &s, r);
-    rc = rc ? rc : applying_del(a, TABLE_NAMES, &key);
+    rc = rc ? rc : apply_del_row(a, TABLE_NAMES, &key);
     rc = rc ? rc : machine_fence_see(a, n, &c->u.rm.fence);
-    return rc ? rc : machine_shard_put(a, &s);
+    return rc ? rc : machine_partition_put(a, &s);
 }
 
-static int name_check(struct applying *a, const struct command *c, struct command_result *r) {
+static int name_check(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct row_key key;
     struct current now;
     int rc = current_get(a, &c->u.rm.name, &key, &now);
@@ -321,16 +321,16 @@ static int name_check(struct applying *a, const struct command *c, struct comman
 
 /* The old version is taken out before the current one replaces it, because the number of undo versions is limited. It
  * counts as a new version for versioning, so a name never has two `null` versions. */
-static int restore_undo(struct applying *a, const struct command *c, const struct row_key *past,
+static int restore_undo(struct apply_context *a, const struct command *c, const struct row_key *past,
                         struct command_result *r) {
     const struct name *n = &c->u.version.name;
     struct row_key key;
     struct current now;
-    struct shard_bucket s;
+    struct bucket_partition s;
     struct retained null;
     struct buf row;
     buf_init(&row, MACHINE_ROW_MAX);
-    int rc = machine_shard_of(a, n, &s);
+    int rc = machine_partition_of(a, n, &s);
     rc = rc ? rc : find_replaced_null(a, n, &s, &null);
     rc = rc ? rc : machine_past_take(a, n, past, &s, &row);
     rc = rc ? rc : current_get(a, n, &key, &now);
@@ -339,29 +339,30 @@ static int restore_undo(struct applying *a, const struct command *c, const struc
     rc = rc ? rc
             : current_set(a, c, n, &row, s.value.record.versioning == VERSIONING_ENABLED ? SYSTEM_VERSIONED : 0, &s, r);
     buf_release(&row);
-    return rc ? rc : machine_shard_put(a, &s);
+    return rc ? rc : machine_partition_put(a, &s);
 }
 
 /* Only the order of the versions changes. */
-static int restore_retained(struct applying *a, const struct command *c, const struct retained *old,
+static int restore_retained(struct apply_context *a, const struct command *c, const struct retained *old,
                             struct command_result *r) {
     const struct name *n = &c->u.version.name;
     struct row_key key;
     struct current now;
-    struct shard_bucket s;
+    struct bucket_partition s;
     struct buf row;
     buf_init(&row, MACHINE_ROW_MAX);
-    int rc = machine_shard_of(a, n, &s);
+    int rc = machine_partition_of(a, n, &s);
     rc = rc ? rc : retained_take(a, n, old, &s, &row);
     rc = rc ? rc : current_get(a, n, &key, &now);
     rc = rc ? rc : current_retain(a, n, &now, &s);
     rc = rc ? rc : current_set(a, c, n, &row, 0, &s, r);
     buf_release(&row);
-    return rc ? rc : machine_shard_put(a, &s);
+    return rc ? rc : machine_partition_put(a, &s);
 }
 
 /* For a version of zeros, the newest one that is not a marker. */
-static int find_restorable(struct applying *a, const struct name *n, const struct version *v, struct retained *out) {
+static int find_restorable(struct apply_context *a, const struct name *n, const struct version *v,
+                           struct retained *out) {
     bool newest = version_is_zero(v);
     int rc = newest ? retained_next(a, n, NULL, out) : retained_get(a, n, v, out);
     for (uint32_t i = 0; rc == 0 && newest && (out->flags & SYSTEM_MARKER) && i < PAST_SCAN_MAX; i++) {
@@ -376,7 +377,7 @@ static bool ended_later(const struct row_key *undo, const struct retained *other
     return !other->exists || past_key_ended(row_key_slice(undo)) > past_key_ended(row_key_slice(&other->key));
 }
 
-static int name_restore(struct applying *a, const struct command *c, struct command_result *r) {
+static int name_restore(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.version.name;
     struct row_key key, past;
     struct current now;
@@ -408,7 +409,7 @@ static int name_restore(struct applying *a, const struct command *c, struct comm
 
 /* Sets *ret_used if the version's references are still needed: by a running put, or by the outbox, which finds list
  * chunks through them. *ret_key is the version's key in ABORTED, and *ret_known is set if it is already aborted. */
-static int version_in_use(struct applying *a, const struct command *c, struct row_key *ret_key, bool *ret_known,
+static int version_in_use(struct apply_context *a, const struct command *c, struct row_key *ret_key, bool *ret_known,
                           bool *ret_used) {
     struct version_value known = {0};
     struct slice value;
@@ -416,13 +417,13 @@ static int version_in_use(struct applying *a, const struct command *c, struct ro
     *ret_known = rc == 0 && !known.kept;
     *ret_used = rc == 0 && known.kept && known.stamp_ms > a->stamp_ms;
     if (rc == ERR_NOT_FOUND) {
-        rc = applying_get(a, TABLE_OUTBOX, ret_key, &value);
+        rc = apply_get_row(a, TABLE_OUTBOX, ret_key, &value);
         *ret_used = rc == 0;
     }
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-static int version_settle(struct applying *a, const struct command *c, struct command_result *r) {
+static int version_settle(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct row_key key;
     struct current now;
     bool known = false, used = false;
@@ -450,7 +451,7 @@ static int version_settle(struct applying *a, const struct command *c, struct co
     return rc ? rc : forget_aborted(a, &key);
 }
 
-static int version_keep(struct applying *a, const struct command *c, struct command_result *r) {
+static int version_keep(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.version.name;
     uint64_t lasts_ms = c->u.version.lasts_ms;
     const struct version_value kept = {.kept = true, .stamp_ms = a->stamp_ms + lasts_ms};
@@ -587,7 +588,7 @@ static bool put_is_blind(const struct command *c, struct version *ret_version) {
            !object_lock_is_set(&c->u.put.attributes.system.lock);
 }
 
-static const struct command_later put_laters[] = {
+static const struct command_optional put_laters[] = {
     {F_STRUCT(struct command, u.put.attributes, attributes_schema), NULL},
     {F_UINT(struct command, u.put.since_ms), NULL},
     {F_STRUCT(struct command, u.put.fence, fence_schema), has_fence},
@@ -608,13 +609,14 @@ const struct command_row command_name_put = {
     .is_blind = put_is_blind,
     .claims = claim_put,
 };
-static const struct command_later removal_laters[] = {
+static const struct command_optional removal_laters[] = {
     {F_RANGE(struct command, u.rm.removal, 0, REMOVAL_MOVED), NULL},
     {F_STRUCT(struct command, u.rm.fence, fence_schema), has_removal_fence},
     {{.name = "object", .type = FIELD_STRUCT, .schema = &object_removal_schema}, NULL},
     {F_BOOL(struct command, counts_return), NULL},
     COMMAND_LATER_END};
-static const struct command_later restore_laters[] = {{F_BOOL(struct command, counts_return), NULL}, COMMAND_LATER_END};
+static const struct command_optional restore_laters[] = {{F_BOOL(struct command, counts_return), NULL},
+                                                         COMMAND_LATER_END};
 
 const struct command_row command_name_rm = {
     COMMAND_FIELDS(rm_fields), .later = removal_laters,    .valid = rm_valid, .belongs = rm_belongs,

@@ -74,7 +74,7 @@ void page_release(struct page *p) {
     buf_release(&p->rows);
 }
 
-bool page_room(struct page *p) {
+bool page_has_space(struct page *p) {
     CHECK(p->count <= p->count_max);
     if (p->count == p->count_max || p->rows.size >= p->bytes_max) {
         p->more = true;

@@ -18,13 +18,13 @@ struct page {
 void page_init(struct page *p, uint64_t count_max, size_t bytes_max);
 void page_release(struct page *p);
 /* Returns whether another row fits. If not, sets the page's `more` flag. */
-bool page_room(struct page *p);
+bool page_has_space(struct page *p);
 /* Returns whether the page has space only for a final row. */
 bool page_is_nearly_full(const struct page *p);
 /* Appends the whole page to `out`. Returns any error from encoding the rows. */
 int page_finish(struct page *p, int status, struct buf *out);
 
-/* Each of these adds a row. Call page_room first. */
+/* Each of these adds a row. Call page_has_space first. */
 void page_put_list(struct page *p, const struct list_entry *e);
 void page_put_entry(struct page *p, const struct list_entry *e);
 void page_put_upload(struct page *p, const struct past_row *row);

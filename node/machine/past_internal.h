@@ -5,17 +5,17 @@
 #include "node/machine/page_internal.h"
 
 /* Settings for a bucket whose row is corrupt. They keep as much as possible until an operator sets them again. */
-extern const struct bucket_settings past_kept_in_doubt;
+extern const struct bucket_settings undo_settings_if_corrupt;
 /* Returns whether the bucket's undo settings differ from the defaults. */
-bool past_is_asked_for(const struct bucket_settings *s);
+bool undo_is_configured(const struct bucket_settings *s);
 
-struct past_judgement {
+struct expiry_rules {
     struct bucket_settings settings;
     uint64_t now_ms;
     bool no_room;
 };
 /* Returns whether an undo version has expired. `nth` is the number of newer undo versions of its name. */
-bool past_is_over(const struct past_judgement *j, uint32_t nth, uint64_t ended_ms);
+bool old_version_is_expired(const struct expiry_rules *j, uint32_t nth, uint64_t ended_ms);
 
 /* Recovers the full name from a row. Returns 0 or ERR_CORRUPT. */
 int past_name_of(struct slice key, struct slice value, struct name *out);
@@ -26,7 +26,7 @@ struct past_walk {
     const struct machine_arc *arc;
     uint64_t now_ms;
     bool no_room;
-    bool lenient;       /* Use past_kept_in_doubt if a bucket's row is corrupt. */
+    bool lenient;       /* Use undo_settings_if_corrupt if a bucket's row is corrupt. */
     struct row_key key; /* The current row. */
     bool over;
     uint32_t nth;
@@ -39,9 +39,9 @@ int past_walk_from(struct past_walk *w, const struct name *n);   /* Starts at th
 int past_walk_behind(struct past_walk *w, const struct name *n); /* Starts after all rows of the name. */
 int past_walk_next(struct past_walk *w);
 
-/* QUERY_PAST, QUERY_OVER */
+/* QUERY_PAST, QUERY_EXPIRED */
 int machine_past_list(struct txn *t, struct machine_time applied, const struct query *q, struct page *page);
-int machine_past_over(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);
+int machine_past_expired(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);
 
 /* version_find.c. Each returns ERR_NOT_FOUND if the name has no such version. */
 /* Finds the key in PAST of a retained version or marker. `v` may be VERSION_NULL. */

@@ -24,7 +24,7 @@ static int behind(const struct past_listing *l, const struct query *q, struct sl
     struct name after = q->name;
     row_key_past_in((struct slice){(const uint8_t *)q->after, q->after_size}, &start);
     if (version_is_zero(&q->version) || name_set_key(&after, q->after, q->after_size) != 0 ||
-        name_shard(&after) != q->shard) {
+        name_partition(&after) != q->shard) {
         start.bytes[start.size - 1] = 1;
         return txn_seek(l->t, TABLE_PAST, row_key_slice(&start), ret_key, NULL);
     }
@@ -72,13 +72,13 @@ int machine_past_list(struct txn *t, struct machine_time applied, const struct q
                              .page = page,
                              .prefix = {(const uint8_t *)q->name.key, q->name.key_size}};
     struct slice key = {0};
-    size_t indexed = l.prefix.size < NAME_PAST_KEY ? l.prefix.size : NAME_PAST_KEY;
+    size_t indexed = l.prefix.size < NAME_OLD_VERSION_KEY ? l.prefix.size : NAME_OLD_VERSION_KEY;
     row_key_bucket(q->name.bucket, q->name.bucket_size, q->shard, &l.shard);
     l.range = l.shard;
     memcpy(l.range.bytes + l.range.size, l.prefix.bytes, indexed);
     l.range.size += indexed;
     int rc = first_listed(&l, q, &key);
-    while (rc == 0 && slice_starts(key, row_key_slice(&l.range)) && page_room(page)) {
+    while (rc == 0 && slice_starts(key, row_key_slice(&l.range)) && page_has_space(page)) {
         rc = list_row(&l, key);
         txn_forget(t);
         rc = rc ? rc : txn_next(t, TABLE_PAST, key, &key, NULL);
@@ -100,11 +100,11 @@ static bool put_name(const struct past_walk *w, const struct row_key *key, bool 
     return true;
 }
 
-int machine_past_over(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
+int machine_past_expired(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
     struct past_walk w = {.t = t, .arc = arc, .now_ms = q->before_ms, .no_room = q->no_room, .lenient = true};
     uint32_t seen = 0;
     int rc = q->from_start ? past_walk_first(&w) : past_walk_behind(&w, &q->name);
-    while (rc == 0 && page_room(page)) {
+    while (rc == 0 && page_has_space(page)) {
         const struct row_key first = w.key;
         bool over = false;
         do {

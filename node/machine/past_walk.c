@@ -6,26 +6,26 @@
 #include "node/wire/name.h"
 #include "node/machine/past_internal.h"
 
-const struct bucket_settings past_kept_in_doubt = {.versions = BUCKET_VERSIONS_MAX};
+const struct bucket_settings undo_settings_if_corrupt = {.versions = BUCKET_VERSIONS_MAX};
 
-bool past_is_asked_for(const struct bucket_settings *s) {
+bool undo_is_configured(const struct bucket_settings *s) {
     const struct bucket_settings usual = BUCKET_SETTINGS_DEFAULT;
     return s->versions != usual.versions || s->lasts_ms != usual.lasts_ms;
 }
 
-bool past_is_over(const struct past_judgement *j, uint32_t nth, uint64_t ended_ms) {
+bool old_version_is_expired(const struct expiry_rules *j, uint32_t nth, uint64_t ended_ms) {
     const struct bucket_settings *s = &j->settings;
     bool late = s->lasts_ms > 0 && j->now_ms > ended_ms && j->now_ms - ended_ms >= s->lasts_ms;
-    return late || nth >= s->versions || (j->no_room && !past_is_asked_for(s));
+    return late || nth >= s->versions || (j->no_room && !undo_is_configured(s));
 }
 
-static size_t shard_size(struct slice key) {
+static size_t partition_prefix_size(struct slice key) {
     return sizeof(uint64_t) + 1 + (key.size > sizeof(uint64_t) ? key.bytes[sizeof(uint64_t)] : 0);
 }
 
 int past_name_of(struct slice key, struct slice value, struct name *out) {
     struct name_head head;
-    size_t size = shard_size(key);
+    size_t size = partition_prefix_size(key);
     *out = (struct name){0};
     if (key.size <= size + PAST_TAIL || name_head_decode(value, &head) != 0) {
         return ERR_CORRUPT;
@@ -48,7 +48,7 @@ static int read_settings(struct past_walk *w, struct slice shard) {
     }
     bool doubt = w->lenient && (rc == ERR_DAMAGED || rc == ERR_CORRUPT);
     row_key_set(&w->shard, shard);
-    w->settings = doubt ? past_kept_in_doubt : bucket.settings;
+    w->settings = doubt ? undo_settings_if_corrupt : bucket.settings;
     return rc == ERR_NOT_FOUND || doubt ? 0 : rc;
 }
 
@@ -73,7 +73,7 @@ static int stand_at(struct past_walk *w, int rc, struct slice key) {
     if (rc != 0) {
         return rc;
     }
-    size_t shard = shard_size(key);
+    size_t shard = partition_prefix_size(key);
     if (key.size <= shard + PAST_TAIL) {
         return ERR_CORRUPT;
     }
@@ -85,9 +85,9 @@ static int stand_at(struct past_walk *w, int rc, struct slice key) {
     w->nth = same ? w->nth + 1 : 0;
     row_key_set(&w->key, key);
     rc = read_settings(w, (struct slice){w->key.bytes, shard});
-    const struct past_judgement j = {.settings = w->settings, .now_ms = w->now_ms, .no_room = w->no_room};
+    const struct expiry_rules j = {.settings = w->settings, .now_ms = w->now_ms, .no_room = w->no_room};
     w->over = !past_key_is_retained(row_key_slice(&w->key)) &&
-              past_is_over(&j, w->nth, past_key_ended(row_key_slice(&w->key)));
+              old_version_is_expired(&j, w->nth, past_key_ended(row_key_slice(&w->key)));
     return rc;
 }
 

@@ -31,7 +31,7 @@ int machine_pinned_until(struct txn *t, uint64_t position, const struct version 
     return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
 }
 
-int machine_pins_clear(struct applying *a, uint64_t position, const struct version *v) {
+int machine_pins_clear(struct apply_context *a, uint64_t position, const struct version *v) {
     struct row_key first, last;
     size_t deleted = 0;
     pin_key(position, v, 0, &first);
@@ -40,10 +40,10 @@ int machine_pins_clear(struct applying *a, uint64_t position, const struct versi
 }
 
 /* The outbox has not touched a version that is stored, or that has a pin which has not expired. */
-static int is_intact(struct applying *a, const struct command *c, const struct row_key *key, bool *ret_intact) {
+static int is_intact(struct apply_context *a, const struct command *c, const struct row_key *key, bool *ret_intact) {
     struct slice value;
     struct version_value pin;
-    int rc = applying_get(a, TABLE_ABORTED, key, &value);
+    int rc = apply_get_row(a, TABLE_ABORTED, key, &value);
     if (rc == 0 && version_value_decode(value, &pin) != 0) {
         return ERR_CORRUPT;
     }
@@ -54,13 +54,13 @@ static int is_intact(struct applying *a, const struct command *c, const struct r
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-static int version_pin(struct applying *a, const struct command *c, struct command_result *r) {
+static int version_pin(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct row_key key;
     bool intact = false;
     CHECK(c->kind == COMMAND_VERSION_PIN);
     pin_key(name_position(&c->u.pin.name), &c->u.pin.version, c->u.pin.reader, &key);
     if (c->u.pin.lasts_ms == 0) {
-        return applying_del(a, TABLE_ABORTED, &key);
+        return apply_del_row(a, TABLE_ABORTED, &key);
     }
     int rc = is_intact(a, c, &key, &intact);
     if (rc != 0 || !intact) {
@@ -69,7 +69,7 @@ static int version_pin(struct applying *a, const struct command *c, struct comma
     }
     version_value_encode(&(const struct version_value){.kept = true, .stamp_ms = a->stamp_ms + c->u.pin.lasts_ms},
                          &a->row);
-    return applying_put_row(a, TABLE_ABORTED, &key);
+    return apply_put_row(a, TABLE_ABORTED, &key);
 }
 
 static const struct field pin_fields[] = {F_OWN(struct command, u.pin.name, field_name),

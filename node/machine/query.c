@@ -15,7 +15,7 @@
 #define STATUS_ANSWER_FIELDS 1
 #define NAME_ANSWER_FIELDS 2 /* status, row */
 
-struct asking {
+struct query_context {
     struct txn *t;
     const struct machine_arc *arc;
     struct machine_time applied;
@@ -27,18 +27,18 @@ struct query_row {
     struct schema schema;                 /* The items after the kind. */
     bool (*valid)(const struct query *q); /* Further conditions for the decoder only; may be NULL. */
     bool (*belongs)(const struct machine_arc *arc, const struct query *q); /* NULL for a query of the root group. */
-    int (*answer)(const struct asking *a);
+    int (*answer)(const struct query_context *a);
 };
 
 /* ---- one row ---- */
 
-static int answer_status(const struct asking *a, int status) {
+static int answer_status(const struct query_context *a, int status) {
     cbor_put_array(a->out, STATUS_ANSWER_FIELDS);
     cbor_put_int(a->out, status);
     return a->out->error;
 }
 
-static int answer_row(const struct asking *a, int rc, struct slice value) {
+static int answer_row(const struct query_context *a, int rc, struct slice value) {
     if (rc == ERR_NOT_FOUND || rc == ERR_NO_BUCKET) {
         return answer_status(a, rc);
     }
@@ -51,7 +51,7 @@ static int answer_row(const struct asking *a, int rc, struct slice value) {
     return rc;
 }
 
-static int query_name(const struct asking *a) {
+static int query_name(const struct query_context *a) {
     struct row_key key;
     struct slice value = {0};
     row_key_name(&a->q->name, &key);
@@ -59,19 +59,19 @@ static int query_name(const struct asking *a) {
     return answer_row(a, rc, value);
 }
 
-static int query_version(const struct asking *a) {
+static int query_version(const struct query_context *a) {
     struct slice value = {0};
     int rc = machine_version_find(a->t, &a->q->name, &a->q->version, &value);
     return answer_row(a, rc, value);
 }
 
-static int query_object(const struct asking *a) {
+static int query_object(const struct query_context *a) {
     struct slice value = {0};
     int rc = machine_object_find(a->t, &a->q->name, &a->q->version, &value);
     return answer_row(a, rc, value);
 }
 
-int machine_name_answer(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct name_row *out) {
+int machine_name_response(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct name_row *out) {
     struct cbor_reader r;
     cbor_reader_init(&r, bytes, size);
     uint64_t fields = cbor_get_array(&r, NAME_ANSWER_FIELDS);
@@ -87,7 +87,7 @@ int machine_name_answer(const uint8_t *bytes, size_t size, struct chunk_ref *spa
     return name_row_decode(bytes + r.offset, size - r.offset, space, out);
 }
 
-int machine_status_answer(const uint8_t *bytes, size_t size) {
+int machine_status_response(const uint8_t *bytes, size_t size) {
     struct cbor_reader r;
     cbor_reader_init(&r, bytes, size);
     cbor_expect_array(&r, STATUS_ANSWER_FIELDS);
@@ -96,7 +96,7 @@ int machine_status_answer(const uint8_t *bytes, size_t size) {
     return rc == 0 ? status : rc;
 }
 
-static int query_ref(const struct asking *a) {
+static int query_ref(const struct query_context *a) {
     struct row_key key;
     struct slice value;
     row_key_ref(&a->q->digest, &a->q->version, &key);
@@ -104,7 +104,7 @@ static int query_ref(const struct asking *a) {
     return rc == 0 || rc == ERR_NOT_FOUND ? answer_status(a, rc) : rc;
 }
 
-static int query_used(const struct asking *a) {
+static int query_used(const struct query_context *a) {
     struct row_key at;
     struct slice key = {0}, value;
     row_key_digest(&a->q->digest, &at);
@@ -125,8 +125,8 @@ static int of_arc(const struct machine_arc *arc, int rc, const struct slice *key
 }
 
 /* The first row of the page: the first of the arc, or the one strictly after `after`. */
-static int first_row(const struct asking *a, enum txn_table table, const struct row_key *after, struct slice *key,
-                     struct slice *value) {
+static int first_row(const struct query_context *a, enum txn_table table, const struct row_key *after,
+                     struct slice *key, struct slice *value) {
     struct row_key first, last;
     if (!a->q->from_start) {
         int rc = txn_next(a->t, table, row_key_slice(after), key, value);
@@ -141,7 +141,7 @@ static uint64_t page_limit(const struct query *q, uint64_t max) {
     return q->limit > 0 && q->limit < max ? q->limit : max;
 }
 
-static int add_ref(const struct asking *a, struct page *page, struct slice key, const struct ref_value *v) {
+static int add_ref(const struct query_context *a, struct page *page, struct slice key, const struct ref_value *v) {
     struct digest d;
     struct version version;
     CHECK(a->q->kind == QUERY_REFS || a->q->kind == QUERY_PENDING);
@@ -158,7 +158,7 @@ static int add_ref(const struct asking *a, struct page *page, struct slice key, 
 
 /* A page scans at most REFS_SCAN_MAX rows. The last of them is returned even if it does not match, as the place to
  * resume. */
-static int fill_refs(const struct asking *a, struct page *page) {
+static int fill_refs(const struct query_context *a, struct page *page) {
     struct row_key after;
     struct slice key = {0}, value;
     uint32_t seen = 0;
@@ -172,7 +172,7 @@ static int fill_refs(const struct asking *a, struct page *page) {
         seen++;
         bool wanted = a->q->kind == QUERY_REFS || (v.pending && v.stamp_ms < a->q->before_ms);
         if (wanted || seen == REFS_SCAN_MAX) {
-            if (!page_room(page)) {
+            if (!page_has_space(page)) {
                 return 0;
             }
             rc = add_ref(a, page, key, &v);
@@ -188,12 +188,12 @@ static int fill_refs(const struct asking *a, struct page *page) {
     return rc;
 }
 
-static int fill_outbox(const struct asking *a, struct page *page) {
+static int fill_outbox(const struct query_context *a, struct page *page) {
     struct row_key after;
     struct slice key = {0}, value;
     row_key_version(a->q->position, &a->q->version, &after);
     int rc = first_row(a, TABLE_OUTBOX, &after, &key, &value);
-    while (rc == 0 && page_room(page)) {
+    while (rc == 0 && page_has_space(page)) {
         struct version version;
         if (key.size != sizeof(uint64_t) + sizeof(version.bytes) || value.size == 0) {
             return ERR_CORRUPT;
@@ -207,11 +207,11 @@ static int fill_outbox(const struct asking *a, struct page *page) {
     return rc;
 }
 
-static int fill_list(const struct asking *a, struct page *page) {
+static int fill_list(const struct query_context *a, struct page *page) {
     return machine_list(a->t, a->q, page);
 }
 
-static int fill_root(const struct asking *a, struct page *page) {
+static int fill_root(const struct query_context *a, struct page *page) {
     struct row_key at;
     struct slice key = {0}, value;
     struct root_value root;
@@ -226,7 +226,7 @@ static int fill_root(const struct asking *a, struct page *page) {
     page_put_settings(page, &root);
     row_key_root(ROOT_MEMBER, NULL, 0, &at);
     rc = txn_seek(a->t, TABLE_ROOT, row_key_slice(&at), &key, &value);
-    while (rc == 0 && slice_starts(key, row_key_slice(&at)) && page_room(page)) {
+    while (rc == 0 && slice_starts(key, row_key_slice(&at)) && page_has_space(page)) {
         page_put_member(page, value);
         rc = txn_next(a->t, TABLE_ROOT, key, &key, &value);
     }
@@ -234,7 +234,7 @@ static int fill_root(const struct asking *a, struct page *page) {
 }
 
 /* Returns the given ticket, or a page of the tickets after it. */
-static int fill_tickets(const struct asking *a, struct page *page) {
+static int fill_tickets(const struct query_context *a, struct page *page) {
     struct row_key at, tag;
     struct slice key, value;
     struct ticket_value ticket;
@@ -243,7 +243,7 @@ static int fill_tickets(const struct asking *a, struct page *page) {
     row_key_root(ROOT_TICKET, a->q->ticket, a->q->from_start ? 0 : TICKET_ID_SIZE, &at);
     int rc = one || a->q->from_start ? txn_seek(a->t, TABLE_ROOT, row_key_slice(&at), &key, &value)
                                      : txn_next(a->t, TABLE_ROOT, row_key_slice(&at), &key, &value);
-    while (rc == 0 && slice_starts(key, row_key_slice(one ? &at : &tag)) && page_room(page)) {
+    while (rc == 0 && slice_starts(key, row_key_slice(one ? &at : &tag)) && page_has_space(page)) {
         if (key.size != 1 + TICKET_ID_SIZE || ticket_value_decode(value, &ticket) != 0) {
             return ERR_CORRUPT;
         }
@@ -253,25 +253,25 @@ static int fill_tickets(const struct asking *a, struct page *page) {
     return rc;
 }
 
-static int fill_clients(const struct asking *a, struct page *page) {
+static int fill_clients(const struct query_context *a, struct page *page) {
     return machine_client_records(a->t, a->q, page);
 }
 
-static int fill_past(const struct asking *a, struct page *page) {
+static int fill_past(const struct query_context *a, struct page *page) {
     return machine_past_list(a->t, a->applied, a->q, page);
 }
 
-static int fill_over(const struct asking *a, struct page *page) {
-    return machine_past_over(a->t, a->arc, a->q, page);
+static int fill_over(const struct query_context *a, struct page *page) {
+    return machine_past_expired(a->t, a->arc, a->q, page);
 }
 
-static int fill_buckets(const struct asking *a, struct page *page) {
+static int fill_buckets(const struct query_context *a, struct page *page) {
     return a->q->kind == QUERY_BUCKET ? machine_bucket(a->t, a->q, page) : machine_buckets(a->t, a->arc, a->q, page);
 }
 
-typedef int fill_page(const struct asking *a, struct page *page);
+typedef int fill_page(const struct query_context *a, struct page *page);
 
-static int answer_page(const struct asking *a, fill_page *fill, uint64_t count_max, size_t bytes_max) {
+static int answer_page(const struct query_context *a, fill_page *fill, uint64_t count_max, size_t bytes_max) {
     struct page page;
     page_init(&page, count_max, bytes_max);
     int rc = fill(a, &page);
@@ -286,79 +286,79 @@ static int answer_page(const struct asking *a, fill_page *fill, uint64_t count_m
 
 /* ---- handlers and arc checks ---- */
 
-static int page_of_names(const struct asking *a) {
+static int page_of_names(const struct query_context *a) {
     return answer_page(a, fill_list, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
 }
 
-static int page_of_refs(const struct asking *a) {
+static int page_of_refs(const struct query_context *a) {
     return answer_page(a, fill_refs, page_limit(a->q, REFS_PAGE_MAX), PAGE_BYTES_MAX);
 }
 
-static int page_of_outbox(const struct asking *a) {
+static int page_of_outbox(const struct query_context *a) {
     return answer_page(a, fill_outbox, page_limit(a->q, OUTBOX_PAGE_MAX), PAGE_OUTBOX_BYTES_MAX);
 }
 
-static int page_of_root(const struct asking *a) {
+static int page_of_root(const struct query_context *a) {
     return answer_page(a, fill_root, 1 + MEMBERS_MAX, SIZE_MAX);
 }
 
-static int page_of_ticket(const struct asking *a) {
+static int page_of_ticket(const struct query_context *a) {
     return answer_page(a, fill_tickets, 1, PAGE_BYTES_MAX);
 }
 
-static int page_of_tickets(const struct asking *a) {
+static int page_of_tickets(const struct query_context *a) {
     return answer_page(a, fill_tickets, page_limit(a->q, TICKETS_PAGE_MAX), PAGE_BYTES_MAX);
 }
 
-static int page_of_clients(const struct asking *a) {
+static int page_of_clients(const struct query_context *a) {
     return answer_page(a, fill_clients, 1 + ACCESS_PAGE_MAX, PAGE_BYTES_MAX);
 }
 
-static int page_of_past(const struct asking *a) {
+static int page_of_past(const struct query_context *a) {
     return answer_page(a, fill_past, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
 }
 
-static int page_of_over(const struct asking *a) {
+static int page_of_over(const struct query_context *a) {
     return answer_page(a, fill_over, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
 }
 
-static int page_of_buckets(const struct asking *a) {
+static int page_of_buckets(const struct query_context *a) {
     return answer_page(a, fill_buckets, page_limit(a->q, BUCKETS_PAGE_MAX), PAGE_BYTES_MAX);
 }
 
-static int fill_spaces(const struct asking *a, struct page *page) {
+static int fill_spaces(const struct query_context *a, struct page *page) {
     return machine_spaces(a->t, a->arc, a->q, page);
 }
 
-static int page_of_spaces(const struct asking *a) {
+static int page_of_spaces(const struct query_context *a) {
     return answer_page(a, fill_spaces, page_limit(a->q, SPACES_PAGE_MAX), PAGE_BYTES_MAX);
 }
 
-static int fill_leases(const struct asking *a, struct page *page) {
+static int fill_leases(const struct query_context *a, struct page *page) {
     return machine_leases(a->t, a->arc, a->q, page);
 }
 
-static int page_of_leases(const struct asking *a) {
+static int page_of_leases(const struct query_context *a) {
     return answer_page(a, fill_leases, page_limit(a->q, LEASES_PAGE_MAX), PAGE_BYTES_MAX);
 }
 
-static int fill_txns(const struct asking *a, struct page *page) {
+static int fill_txns(const struct query_context *a, struct page *page) {
     return machine_txns(a->t, a->arc, a->q, page);
 }
 
-static int page_of_txns(const struct asking *a) {
+static int page_of_txns(const struct query_context *a) {
     return answer_page(a, fill_txns, page_limit(a->q, TXNS_PAGE_MAX), PAGE_BYTES_MAX);
 }
 
-static int leases_left(const struct asking *a) {
+static int leases_left(const struct query_context *a) {
     return machine_leases_left(a->t, a->q, a->out);
 }
 
-static int keys_of_space(const struct asking *a) {
+static int keys_of_space(const struct query_context *a) {
     return machine_space_keys(a->t, a->q, a->out);
 }
 
-static int changes_of_space(const struct asking *a) {
+static int changes_of_space(const struct query_context *a) {
     return machine_space_changes(a->t, a->q, a->out);
 }
 
@@ -366,8 +366,8 @@ static bool name_belongs(const struct machine_arc *arc, const struct query *q) {
     return machine_arc_holds(arc, name_position(&q->name));
 }
 
-static bool shard_belongs(const struct machine_arc *arc, const struct query *q) {
-    return machine_arc_holds(arc, name_shard_position(q->name.bucket, q->name.bucket_size, q->shard));
+static bool partition_belongs(const struct machine_arc *arc, const struct query *q) {
+    return machine_arc_holds(arc, name_partition_position(q->name.bucket, q->name.bucket_size, q->shard));
 }
 
 static bool digest_belongs(const struct machine_arc *arc, const struct query *q) {
@@ -411,7 +411,7 @@ static bool spaces_belong(const struct machine_arc *arc, const struct query *q) 
 }
 
 static bool buckets_belong(const struct machine_arc *arc, const struct query *q) {
-    return !arc->root && (q->from_start || shard_belongs(arc, q));
+    return !arc->root && (q->from_start || partition_belongs(arc, q));
 }
 
 /* ---- for backups ---- */
@@ -421,11 +421,11 @@ static bool fences_belong(const struct machine_arc *arc, const struct query *q) 
     return after.size == 0 ? !arc->root : after.size >= FENCE_ID_MIN && machine_arc_holds(arc, get_u64(after.bytes));
 }
 
-static int fill_fences(const struct asking *a, struct page *page) {
+static int fill_fences(const struct query_context *a, struct page *page) {
     return machine_fences(a->t, a->arc, a->q, page);
 }
 
-static int page_of_fences(const struct asking *a) {
+static int page_of_fences(const struct query_context *a) {
     return answer_page(a, fill_fences, FENCES_PAGE_MAX, PAGE_BYTES_MAX);
 }
 
@@ -434,43 +434,43 @@ static bool any_arc(const struct machine_arc *arc, const struct query *q) {
     return !arc->root;
 }
 
-static int fill_era(const struct asking *a, struct page *page) {
+static int fill_era(const struct query_context *a, struct page *page) {
     uint64_t era = 0;
     int rc = space_era_get(a->t, a->arc, &era);
     page_put_number(page, era);
     return rc;
 }
 
-static int page_of_era(const struct asking *a) {
+static int page_of_era(const struct query_context *a) {
     return answer_page(a, fill_era, 1, PAGE_BYTES_MAX);
 }
 
 /* ---- listings and uploads ---- */
 
-static int fill_entries(const struct asking *a, struct page *page) {
+static int fill_entries(const struct query_context *a, struct page *page) {
     return (a->q->kind == QUERY_PARTS ? machine_parts : machine_entries)(a->t, a->q, page);
 }
 
-static int page_of_entries(const struct asking *a) {
+static int page_of_entries(const struct query_context *a) {
     return answer_page(a, fill_entries, page_limit(a->q, LISTING_PAGE_MAX) + 1, PAGE_BYTES_MAX);
 }
 
-static int fill_uploads_over(const struct asking *a, struct page *page) {
-    return machine_uploads_over(a->t, a->arc, a->q, page);
+static int fill_uploads_over(const struct query_context *a, struct page *page) {
+    return machine_uploads_expired(a->t, a->arc, a->q, page);
 }
 
-static int page_of_uploads_over(const struct asking *a) {
+static int page_of_uploads_over(const struct query_context *a) {
     return answer_page(a, fill_uploads_over, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
 }
 
 /* ---- coded chunks ---- */
 
-static int fill_mark(const struct asking *a, struct page *page) {
+static int fill_mark(const struct query_context *a, struct page *page) {
     return a->q->kind == QUERY_MARK ? mark_fill_page(a->t, &a->q->digest, page)
                                     : mark_counts_fill_page(a->t, a->arc, page);
 }
 
-static int page_of_mark(const struct asking *a) {
+static int page_of_mark(const struct query_context *a) {
     return answer_page(a, fill_mark, MARK_PAGE_ROWS, PAGE_BYTES_MAX);
 }
 
@@ -523,7 +523,7 @@ static void get_last_bucket(struct cbor_reader *r, void *value) {
     } else {
         fields_get_bucket(r, &q->name);
     }
-    q->shard = (unsigned)cbor_get_uint(r, q->from_start ? 0 : NAME_SHARDS - 1);
+    q->shard = (unsigned)cbor_get_uint(r, q->from_start ? 0 : NAME_PARTITIONS - 1);
 }
 
 static const struct field_codec after_codec = {"key", 1, put_after, get_after};
@@ -578,7 +578,7 @@ static const struct field entries_fields[] = {F_OWN(struct query, name, field_bu
 static const struct field parts_fields[] = {F_OWN(struct query, name, field_any_name), F_UINT(struct query, limit)};
 
 static bool shard_valid(const struct query *q) {
-    return q->shard < NAME_SHARDS;
+    return q->shard < NAME_PARTITIONS;
 }
 
 static bool space_valid(const struct query *q) {
@@ -602,7 +602,7 @@ static bool parts_valid(const struct query *q) {
 
 static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_NAME] = {FIELDS(name_fields), NULL, name_belongs, query_name},
-    [QUERY_LIST] = {FIELDS(list_fields), shard_valid, shard_belongs, page_of_names},
+    [QUERY_LIST] = {FIELDS(list_fields), shard_valid, partition_belongs, page_of_names},
     [QUERY_PENDING] = {FIELDS(refs_fields), NULL, refs_belong, page_of_refs},
     [QUERY_REFS] = {FIELDS(refs_fields), NULL, refs_belong, page_of_refs},
     [QUERY_REF] = {FIELDS(ref_fields), NULL, digest_belongs, query_ref},
@@ -612,13 +612,13 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_TICKET] = {FIELDS(ticket_fields), NULL, NULL, page_of_ticket},
     [QUERY_TICKETS] = {FIELDS(tickets_fields), NULL, NULL, page_of_tickets},
     [QUERY_VERSION] = {FIELDS(version_fields), NULL, name_belongs, query_version},
-    [QUERY_ENTRIES] = {FIELDS(entries_fields), entries_valid, shard_belongs, page_of_entries},
+    [QUERY_ENTRIES] = {FIELDS(entries_fields), entries_valid, partition_belongs, page_of_entries},
     [QUERY_PARTS] = {FIELDS(parts_fields), parts_valid, name_belongs, page_of_entries},
-    [QUERY_UPLOADS_OVER] = {FIELDS(over_fields), NULL, over_belongs, page_of_uploads_over},
+    [QUERY_UPLOADS_EXPIRED] = {FIELDS(over_fields), NULL, over_belongs, page_of_uploads_over},
     [QUERY_OBJECT] = {FIELDS(version_fields), NULL, name_belongs, query_object},
-    [QUERY_PAST] = {FIELDS(past_fields), shard_valid, shard_belongs, page_of_past},
-    [QUERY_OVER] = {FIELDS(over_fields), NULL, over_belongs, page_of_over},
-    [QUERY_BUCKET] = {FIELDS(bucket_fields), shard_valid, shard_belongs, page_of_buckets},
+    [QUERY_PAST] = {FIELDS(past_fields), shard_valid, partition_belongs, page_of_past},
+    [QUERY_EXPIRED] = {FIELDS(over_fields), NULL, over_belongs, page_of_over},
+    [QUERY_BUCKET] = {FIELDS(bucket_fields), shard_valid, partition_belongs, page_of_buckets},
     [QUERY_BUCKETS] = {FIELDS(buckets_fields), NULL, buckets_belong, page_of_buckets},
     [QUERY_SPACE] = {FIELDS(space_fields), space_valid, space_belongs, keys_of_space},
     [QUERY_CHANGES] = {FIELDS(space_fields), space_valid, space_belongs, changes_of_space},
@@ -632,7 +632,7 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_ERA] = {{0}, NULL, any_arc, page_of_era},
     [QUERY_MARK] = {FIELDS(digest_fields), NULL, digest_belongs, page_of_mark},
     [QUERY_MARKS] = {{0}, NULL, any_arc, page_of_mark},
-    [QUERY_PAST_TIMES] = {FIELDS(past_fields), shard_valid, shard_belongs, page_of_past},
+    [QUERY_PAST_TIMES] = {FIELDS(past_fields), shard_valid, partition_belongs, page_of_past},
 };
 
 /* ---- public functions ---- */
@@ -694,7 +694,7 @@ int machine_query_at(struct txn *t, const struct machine_arc *arc, struct machin
     if (row->belongs ? !row->belongs(arc, &q) : !arc->root) {
         return ERR_INVALID;
     }
-    const struct asking a = {.t = t, .arc = arc, .applied = applied, .q = &q, .out = out};
+    const struct query_context a = {.t = t, .arc = arc, .applied = applied, .q = &q, .out = out};
     int rc = row->answer(&a);
     CHECK(rc != ERR_NOT_FOUND);
     return rc;

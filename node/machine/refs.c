@@ -7,18 +7,18 @@
 #include "node/machine/marks_internal.h"
 #include "node/store/chunks.h"
 
-static int ref_put(struct applying *a, const struct row_key *key, const struct ref_value *v) {
+static int ref_put(struct apply_context *a, const struct row_key *key, const struct ref_value *v) {
     ref_value_encode(v, &a->row);
-    return applying_put_row(a, TABLE_REFS, key);
+    return apply_put_row(a, TABLE_REFS, key);
 }
 
-static int ref_get(struct applying *a, const struct row_key *key, struct ref_value *out) {
+static int ref_get(struct apply_context *a, const struct row_key *key, struct ref_value *out) {
     struct slice value;
-    int rc = applying_get(a, TABLE_REFS, key, &value);
+    int rc = apply_get_row(a, TABLE_REFS, key, &value);
     return rc == 0 && ref_value_decode(value, out) != 0 ? ERR_CORRUPT : rc;
 }
 
-static int report_coded(struct applying *a, const struct digest *d, const struct ref_value *v,
+static int report_coded(struct apply_context *a, const struct digest *d, const struct ref_value *v,
                         struct command_result *r) {
     uint8_t k = 0;
     int rc = machine_chunk_mark(a->t, d, &k);
@@ -30,14 +30,14 @@ static int report_coded(struct applying *a, const struct digest *d, const struct
 /* An existing reference does not become pending again, unless its row is corrupt: the name's group then decides whether
  * its version lives. Nor does it become coded, because this command may be a late copy of one that the writer has
  * replaced with a demand for whole copies. */
-static int ref_add(struct applying *a, const struct command *c, const struct chunk_ref *chunk,
+static int ref_add(struct apply_context *a, const struct command *c, const struct chunk_ref *chunk,
                    struct command_result *r) {
     const bool coded = c->u.refs.coded;
     struct row_key key;
     struct ref_value v;
     row_key_ref(&chunk->digest, &c->u.refs.version, &key);
     int rc = ref_get(a, &key, &v);
-    if (rc == ERR_NOT_FOUND || applying_alone(a, rc)) {
+    if (rc == ERR_NOT_FOUND || apply_tolerates_corruption(a, rc)) {
         v = (struct ref_value){.size = (uint32_t)chunk->size,
                                .pending = true,
                                .stamp_ms = a->stamp_ms,
@@ -51,10 +51,10 @@ static int ref_add(struct applying *a, const struct command *c, const struct chu
     if (rc == 0) {
         rc = v.coded_index > 0 ? report_coded(a, &chunk->digest, &v, r) : mark_remove(a, &chunk->digest, true);
     }
-    return rc == 0 ? applying_effect(a, EFFECT_REF_ADDED, &chunk->digest, &c->u.refs.version) : rc;
+    return rc == 0 ? apply_add_effect(a, EFFECT_REF_ADDED, &chunk->digest, &c->u.refs.version) : rc;
 }
 
-static int refs_add(struct applying *a, const struct command *c, struct command_result *r) {
+static int refs_add(struct apply_context *a, const struct command *c, struct command_result *r) {
     CHECK(c->kind == COMMAND_REF_ADD);
     CHECK(r->status == 0);
     int rc = 0;
@@ -65,11 +65,11 @@ static int refs_add(struct applying *a, const struct command *c, struct command_
     return rc;
 }
 
-static int ref_del(struct applying *a, const struct command *c, const struct digest *d) {
+static int ref_del(struct apply_context *a, const struct command *c, const struct digest *d) {
     struct row_key key;
     struct slice found;
     row_key_ref(d, &c->u.refs.version, &key);
-    int rc = applying_del(a, TABLE_REFS, &key);
+    int rc = apply_del_row(a, TABLE_REFS, &key);
     if (rc != 0) {
         return rc;
     }
@@ -77,12 +77,12 @@ static int ref_del(struct applying *a, const struct command *c, const struct dig
     rc = txn_seek(a->t, TABLE_REFS, row_key_slice(&key), &found, NULL);
     if (rc == ERR_NOT_FOUND || (rc == 0 && !slice_starts(found, row_key_slice(&key)))) {
         rc = mark_remove(a, d, false);
-        rc = rc ? rc : applying_effect(a, EFFECT_CHUNK_DROPPED, d, NULL);
+        rc = rc ? rc : apply_add_effect(a, EFFECT_CHUNK_DROPPED, d, NULL);
     }
     return rc;
 }
 
-static int refs_del(struct applying *a, const struct command *c, struct command_result *r) {
+static int refs_del(struct apply_context *a, const struct command *c, struct command_result *r) {
     CHECK(c->kind == COMMAND_REF_DEL);
     CHECK(r->status == 0);
     int rc = 0;
@@ -92,7 +92,7 @@ static int refs_del(struct applying *a, const struct command *c, struct command_
     return rc;
 }
 
-static int ref_confirm(struct applying *a, const struct command *c, const struct digest *d) {
+static int ref_confirm(struct apply_context *a, const struct command *c, const struct digest *d) {
     struct row_key key;
     struct ref_value v;
     row_key_ref(d, &c->u.refs.version, &key);
@@ -107,7 +107,7 @@ static int ref_confirm(struct applying *a, const struct command *c, const struct
     return ref_put(a, &key, &v);
 }
 
-static int refs_confirm(struct applying *a, const struct command *c, struct command_result *r) {
+static int refs_confirm(struct apply_context *a, const struct command *c, struct command_result *r) {
     CHECK(c->kind == COMMAND_REF_CONFIRM);
     CHECK(r->status == 0);
     int rc = 0;
@@ -117,7 +117,7 @@ static int refs_confirm(struct applying *a, const struct command *c, struct comm
     return rc;
 }
 
-static int ref_class(struct applying *a, const struct command *c, const struct digest *d) {
+static int ref_class(struct apply_context *a, const struct command *c, const struct digest *d) {
     struct row_key key;
     struct ref_value v;
     row_key_ref(d, &c->u.refs.version, &key);
@@ -130,7 +130,7 @@ static int ref_class(struct applying *a, const struct command *c, const struct d
     return rc || c->u.refs.coded ? rc : mark_remove(a, d, true);
 }
 
-static int refs_class(struct applying *a, const struct command *c, struct command_result *r) {
+static int refs_class(struct apply_context *a, const struct command *c, struct command_result *r) {
     CHECK(c->kind == COMMAND_REF_CLASS);
     CHECK(r->status == 0);
     int rc = 0;
@@ -164,7 +164,7 @@ static void get_refs(struct cbor_reader *r, struct chunk_ref *space, struct comm
     }
 }
 
-static const struct command_later coded_laters[] = {{F_BOOL(struct command, u.refs.coded), NULL}, COMMAND_LATER_END};
+static const struct command_optional coded_laters[] = {{F_BOOL(struct command, u.refs.coded), NULL}, COMMAND_LATER_END};
 
 static bool refs_belong(const struct machine_arc *arc, const struct command *c) {
     for (uint32_t i = 0; i < c->u.refs.chunk_count; i++) {

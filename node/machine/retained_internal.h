@@ -18,24 +18,28 @@ struct retained {
 };
 
 /* Reading. A missing row is no error. `v` may be VERSION_NULL. */
-int retained_get(struct applying *a, const struct name *n, const struct version *v, struct retained *out);
+int retained_get(struct apply_context *a, const struct name *n, const struct version *v, struct retained *out);
 /* The newest row, or with `after` the next older one. `after` may be `out`. */
-int retained_next(struct applying *a, const struct name *n, const struct retained *after, struct retained *out);
+int retained_next(struct apply_context *a, const struct name *n, const struct retained *after, struct retained *out);
 /* 0, or why the row may not be removed: ERR_LOCKED, or ERR_DAMAGED if its lock is unreadable. */
-int retained_refusal(const struct applying *a, const struct retained *row, const struct shard_bucket *s, bool bypass);
+int retained_refusal(const struct apply_context *a, const struct retained *row, const struct bucket_partition *s,
+                     bool bypass);
 /* The same for all rows of the name, or ERR_TOO_LARGE if there are more than PURGE_VERSIONS_MAX. */
-int retained_check_all(struct applying *a, const struct name *n, const struct shard_bucket *s, bool bypass,
+int retained_check_all(struct apply_context *a, const struct name *n, const struct bucket_partition *s, bool bypass,
                        int *ret_status);
 
 /* Writing. These update the counts in `s`. */
-int retained_add(struct applying *a, const struct name *n, const struct name_head *head, struct shard_bucket *s);
+int retained_add(struct apply_context *a, const struct name *n, const struct name_head *head,
+                 struct bucket_partition *s);
 /* The marker is the `null` version unless versioning is enabled. */
-int retained_add_marker(struct applying *a, const struct name *n, struct shard_bucket *s, struct version *ret_version);
+int retained_add_marker(struct apply_context *a, const struct name *n, struct bucket_partition *s,
+                        struct version *ret_version);
 /* Removes a row, and releases its chunks. */
-int retained_drop(struct applying *a, const struct name *n, const struct retained *row, struct shard_bucket *s);
-int retained_drop_all(struct applying *a, const struct name *n, struct shard_bucket *s);
+int retained_drop(struct apply_context *a, const struct name *n, const struct retained *row,
+                  struct bucket_partition *s);
+int retained_drop_all(struct apply_context *a, const struct name *n, struct bucket_partition *s);
 /* Removes a row, and appends its value to ret_value. The caller takes over its chunks. */
-int retained_take(struct applying *a, const struct name *n, const struct retained *row, struct shard_bucket *s,
+int retained_take(struct apply_context *a, const struct name *n, const struct retained *row, struct bucket_partition *s,
                   struct buf *ret_value);
 
 #endif

@@ -6,19 +6,19 @@
 
 #define FOUNDER 1 /* The first member number. */
 
-int machine_root_get(struct applying *a, struct root_value *out) {
+int machine_root_get(struct apply_context *a, struct root_value *out) {
     struct row_key key;
     struct slice value;
     CHECK(a->arc->root);
     row_key_root(ROOT_SETTINGS, NULL, 0, &key);
-    int rc = applying_get(a, TABLE_ROOT, &key, &value);
+    int rc = apply_get_row(a, TABLE_ROOT, &key, &value);
     if (rc == 0 && root_value_decode(value, out) != 0) {
         rc = ERR_CORRUPT;
     }
     return rc;
 }
 
-int machine_root_begin(struct applying *a, struct root_value *out, struct command_result *r) {
+int machine_root_begin(struct apply_context *a, struct root_value *out, struct command_result *r) {
     CHECK(r->status == 0);
     int rc = machine_root_get(a, out);
     if (rc == ERR_NOT_FOUND) {
@@ -31,28 +31,28 @@ int machine_root_begin(struct applying *a, struct root_value *out, struct comman
     return rc;
 }
 
-int machine_root_put(struct applying *a, const struct root_value *v) {
+int machine_root_put(struct apply_context *a, const struct root_value *v) {
     struct row_key key;
     CHECK(a->arc->root);
     row_key_root(ROOT_SETTINGS, NULL, 0, &key);
     root_value_encode(v, &a->row);
-    return applying_put_row(a, TABLE_ROOT, &key);
+    return apply_put_row(a, TABLE_ROOT, &key);
 }
 
-int machine_member_get(struct applying *a, uint32_t node, struct member *out) {
+int machine_member_get(struct apply_context *a, uint32_t node, struct member *out) {
     struct row_key key;
     struct slice value;
     uint8_t number[4];
     put_u32(number, node);
     row_key_root(ROOT_MEMBER, number, sizeof(number), &key);
-    int rc = applying_get(a, TABLE_ROOT, &key, &value);
+    int rc = apply_get_row(a, TABLE_ROOT, &key, &value);
     if (rc == 0 && member_row_decode(value.bytes, value.size, out) != 0) {
         rc = ERR_CORRUPT;
     }
     return rc;
 }
 
-int machine_members_walk(struct applying *a, bool (*goes_on)(void *ctx, const struct member *row), void *ctx) {
+int machine_members_walk(struct apply_context *a, bool (*goes_on)(void *ctx, const struct member *row), void *ctx) {
     struct row_key tag;
     struct slice key, value;
     struct member row;
@@ -69,7 +69,7 @@ int machine_members_walk(struct applying *a, bool (*goes_on)(void *ctx, const st
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-int machine_member_put(struct applying *a, struct root_value *root, struct member *row) {
+int machine_member_put(struct apply_context *a, struct root_value *root, struct member *row) {
     struct row_key key;
     uint8_t number[4];
     CHECK(row->node > 0 && row->node < root->next_node);
@@ -78,40 +78,40 @@ int machine_member_put(struct applying *a, struct root_value *root, struct membe
     put_u32(number, row->node);
     row_key_root(ROOT_MEMBER, number, sizeof(number), &key);
     member_row_encode(row, &a->row);
-    int rc = applying_put_row(a, TABLE_ROOT, &key);
+    int rc = apply_put_row(a, TABLE_ROOT, &key);
     if (rc == 0) {
         rc = machine_root_put(a, root);
     }
     if (rc == 0 && row->state != MEMBER_JOINING) {
         row_key_root(ROOT_JOINED, number, sizeof(number), &key);
-        rc = applying_del(a, TABLE_ROOT, &key);
+        rc = apply_del_row(a, TABLE_ROOT, &key);
     }
-    return rc == 0 ? applying_effect(a, EFFECT_ROOT, NULL, NULL) : rc;
+    return rc == 0 ? apply_add_effect(a, EFFECT_ROOT, NULL, NULL) : rc;
 }
 
-int machine_joined_put(struct applying *a, uint32_t node) {
+int machine_joined_put(struct apply_context *a, uint32_t node) {
     struct row_key key;
     uint8_t number[4];
     put_u32(number, node);
     row_key_root(ROOT_JOINED, number, sizeof(number), &key);
     stamp_value_encode(a->stamp_ms, &a->row);
-    return applying_put_row(a, TABLE_ROOT, &key);
+    return apply_put_row(a, TABLE_ROOT, &key);
 }
 
-int machine_joined_get(struct applying *a, uint32_t node, uint64_t *ret_stamp_ms) {
+int machine_joined_get(struct apply_context *a, uint32_t node, uint64_t *ret_stamp_ms) {
     struct row_key key;
     struct slice value;
     uint8_t number[4];
     put_u32(number, node);
     row_key_root(ROOT_JOINED, number, sizeof(number), &key);
-    int rc = applying_get(a, TABLE_ROOT, &key, &value);
+    int rc = apply_get_row(a, TABLE_ROOT, &key, &value);
     if (rc == 0 && stamp_value_decode(value, ret_stamp_ms) != 0) {
         rc = ERR_CORRUPT;
     }
     return rc;
 }
 
-static int root_init(struct applying *a, const struct command *c, struct command_result *r) {
+static int root_init(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct root_value root;
     struct member founder = c->u.init.founder;
     CHECK(c->kind == COMMAND_ROOT_INIT);
@@ -140,7 +140,7 @@ static int root_init(struct applying *a, const struct command *c, struct command
 static const struct field init_fields[] = {F_PART(struct command, u.init.settings, swarm_settings_schema),
                                            F_STRUCT(struct command, u.init.founder, member_row_schema)};
 
-static const struct command_later init_later[] = {{F_PROTOCOL(struct command, u.init.settings.protocol), NULL},
-                                                  COMMAND_LATER_END};
+static const struct command_optional init_later[] = {{F_PROTOCOL(struct command, u.init.settings.protocol), NULL},
+                                                     COMMAND_LATER_END};
 
 const struct command_row command_root_init = {COMMAND_FIELDS(init_fields), .later = init_later, .apply = root_init};

@@ -15,7 +15,7 @@ _Static_assert(ACCESS_NAME_MAX + 1 + HEX_SIZE(SUFFIX_SIZE) <= ACCESS_NAME_SIZE, 
 /* ---- login ------------------------------------------------------------------------------------------------------ */
 
 /* Appends a suffix if the name is taken, as happens with a multi-use ticket or two machines with one host name. */
-static int choose_name(struct applying *a, const char *requested, struct access_record *record, int *ret_status) {
+static int choose_name(struct apply_context *a, const char *requested, struct access_record *record, int *ret_status) {
     char wanted[ACCESS_NAME_SIZE], suffix[HEX_SIZE(SUFFIX_SIZE)];
     bool taken = true;
     int rc = 0;
@@ -34,7 +34,7 @@ static int choose_name(struct applying *a, const char *requested, struct access_
     return rc;
 }
 
-static int add_record(struct applying *a, const struct access_hello *hello, struct ticket_value *ticket,
+static int add_record(struct apply_context *a, const struct access_hello *hello, struct ticket_value *ticket,
                       int *ret_status) {
     struct access_record record = {.grant = ticket->grant, .created_ms = a->wall_ms};
     struct row_key key;
@@ -51,7 +51,7 @@ static int add_record(struct applying *a, const struct access_hello *hello, stru
     if (rc == 0) {
         machine_client_key(record.key, &key);
         schema_encode(&access_record_schema, &record, &a->row);
-        rc = applying_put_row(a, TABLE_ROOT, &key);
+        rc = apply_put_row(a, TABLE_ROOT, &key);
     }
     return rc;
 }
@@ -61,7 +61,7 @@ bool ticket_admits_client(const struct ticket_value *ticket, const struct access
 }
 
 /* A key that is already registered with this ticket belongs to a retry, which succeeds without another use. */
-static int client_login(struct applying *a, const struct command *c, struct command_result *r) {
+static int client_login(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct access_hello *hello = &c->u.login;
     struct record_search known = {.key = hello->key};
     struct ticket_value ticket;
@@ -92,7 +92,7 @@ static int client_login(struct applying *a, const struct command *c, struct comm
 
 /* A revoked client may still have its own ticket and those that it created, so they are revoked too. A logout leaves
  * its own ticket, which other machines may share. */
-static int client_revoke(struct applying *a, const struct command *c, struct command_result *r) {
+static int client_revoke(struct apply_context *a, const struct command *c, struct command_result *r) {
     bool logs_out = c->u.revoke.name[0] == '\0';
     struct record_search s = {.name = logs_out ? NULL : c->u.revoke.name, .key = c->u.revoke.key};
     struct row_key key;
@@ -102,12 +102,12 @@ static int client_revoke(struct applying *a, const struct command *c, struct com
         return rc;
     }
     machine_client_key(s.record.key, &key);
-    rc = applying_del(a, TABLE_ROOT, &key);
+    rc = apply_del_row(a, TABLE_ROOT, &key);
     rc = rc ? rc : machine_note_revocation(a);
     rc = rc ? rc : machine_tickets_revoke_of_client(a, s.record.key);
     if (rc == 0 && !logs_out) {
         row_key_root(ROOT_TICKET, s.record.ticket, TICKET_ID_SIZE, &key);
-        rc = applying_del(a, TABLE_ROOT, &key);
+        rc = apply_del_row(a, TABLE_ROOT, &key);
     }
     return rc;
 }
@@ -140,7 +140,7 @@ int machine_client_records(struct txn *t, const struct query *q, struct page *pa
     } else if (rc == 0) {
         rc = txn_next(t, TABLE_ROOT, row_key_slice(q->from_start ? &tag : &at), &key, &value);
     }
-    while (rc == 0 && slice_starts(key, row_key_slice(&tag)) && page_room(page)) {
+    while (rc == 0 && slice_starts(key, row_key_slice(&tag)) && page_has_space(page)) {
         if (access_row_decode(key, value, &record) != 0) {
             return ERR_CORRUPT;
         }

@@ -28,14 +28,14 @@ static bool join_proved(const struct command *c, const struct ticket_value *tick
     return !ticket->for_client && ticket_proves(ticket->key, c->u.join.handshake, c->u.join.proof);
 }
 
-static int join_usable(struct applying *a, const struct ticket_value *ticket) {
+static int join_usable(struct apply_context *a, const struct ticket_value *ticket) {
     if (ticket->expires_ms <= a->stamp_ms) {
         return ERR_EXPIRED;
     }
     return ticket->uses == 0 ? ERR_USED_UP : 0;
 }
 
-static int admit(struct applying *a, const struct command *c, struct root_value *root, struct ticket_value *ticket,
+static int admit(struct apply_context *a, const struct command *c, struct root_value *root, struct ticket_value *ticket,
                  struct command_result *r) {
     struct member row = c->u.join.row;
     CHECK(ticket->uses > 0);
@@ -66,7 +66,8 @@ static int admit(struct applying *a, const struct command *c, struct root_value 
 
 /* The proof is checked first, so an unauthenticated node learns nothing about tickets or members. A known node with a
  * valid proof is retrying after a lost response. It gets the same result, without another use of the ticket. */
-static int join_decide(struct applying *a, const struct command *c, struct root_value *root, struct command_result *r) {
+static int join_decide(struct apply_context *a, const struct command *c, struct root_value *root,
+                       struct command_result *r) {
     struct ticket_value ticket;
     struct known known = {.joiner = &c->u.join.row};
     int rc = machine_ticket_get(a, c->u.join.ticket, &ticket);
@@ -99,7 +100,7 @@ static int join_decide(struct applying *a, const struct command *c, struct root_
     return rc == 0 && r->status == 0 ? admit(a, c, root, &ticket, r) : rc;
 }
 
-static int member_join(struct applying *a, const struct command *c, struct command_result *r) {
+static int member_join(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct root_value root;
     CHECK(c->kind == COMMAND_MEMBER_JOIN);
     int rc = machine_root_get(a, &root);
@@ -126,7 +127,8 @@ static bool may_set(const struct member *now, const struct member *row) {
     return identity && now->state != MEMBER_GONE;
 }
 
-static int set_known(struct applying *a, const struct command *c, struct root_value *root, struct command_result *r) {
+static int set_known(struct apply_context *a, const struct command *c, struct root_value *root,
+                     struct command_result *r) {
     struct member now;
     struct member row = c->u.member;
     int rc = machine_member_get(a, row.node, &now);
@@ -144,14 +146,14 @@ static int set_known(struct applying *a, const struct command *c, struct root_va
     }
     row.state = set_state(now.state, row.state);
     rc = machine_settings_keep(a, &now, &row);
-    if (rc == 0 && !member_says_same(&now, &row)) {
+    if (rc == 0 && !member_fields_equal(&now, &row)) {
         rc = machine_member_put(a, root, &row);
         r->epoch = root->epoch;
     }
     return rc;
 }
 
-static int member_set(struct applying *a, const struct command *c, struct command_result *r) {
+static int member_set(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct root_value root;
     CHECK(c->kind == COMMAND_MEMBER_SET);
     int rc = machine_root_begin(a, &root, r);
@@ -187,8 +189,8 @@ static const struct field join_fields[] = {
     F_FIXED(struct command, u.join.ticket), F_FIXED(struct command, u.join.handshake),
     F_FIXED(struct command, u.join.proof), F_OWN(struct command, u.join.row, joiner_codec)};
 
-static const struct command_later join_later[] = {{F_PROTOCOL(struct command, u.join.protocol_newest), NULL},
-                                                  COMMAND_LATER_END};
+static const struct command_optional join_later[] = {{F_PROTOCOL(struct command, u.join.protocol_newest), NULL},
+                                                     COMMAND_LATER_END};
 static const struct field set_fields[] = {F_STRUCT(struct command, u.member, member_row_schema)};
 
 const struct command_row command_member_join = {COMMAND_FIELDS(join_fields), .later = join_later, .apply = member_join};

@@ -5,7 +5,7 @@
 #include "dht/placement.h"
 #include "node/machine/command_row_internal.h"
 
-static int root_replicas(struct applying *a, const struct command *c, struct command_result *r) {
+static int root_replicas(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct root_value root;
     struct member row;
     CHECK(c->kind == COMMAND_ROOT_REPLICAS);

@@ -10,11 +10,11 @@
 
 /* Marks the member at `at` as gone. The row gets a new epoch even if it was gone before, because this node's stored
  * copy of the table starts afresh. A corrupt row, passed without a value, is deleted, since no other copy exists. */
-static int dismiss(struct applying *a, struct root_value *root, const struct row_key *at, struct slice value,
+static int dismiss(struct apply_context *a, struct root_value *root, const struct row_key *at, struct slice value,
                    uint32_t except) {
     struct member row;
     if (!value.bytes) {
-        return applying_del(a, TABLE_ROOT, at);
+        return apply_del_row(a, TABLE_ROOT, at);
     }
     if (member_row_decode(value.bytes, value.size, &row) != 0 || row.node > MEMBERS_MAX) {
         return ERR_CORRUPT;
@@ -27,12 +27,12 @@ static int dismiss(struct applying *a, struct root_value *root, const struct row
     return machine_member_put(a, root, &row);
 }
 
-static int dismiss_others(struct applying *a, struct root_value *root, uint32_t except) {
+static int dismiss_others(struct apply_context *a, struct root_value *root, uint32_t except) {
     struct row_key at, tag;
     struct slice key = {0}, value;
     row_key_root(ROOT_MEMBER, NULL, 0, &tag);
     int rc = txn_seek(a->t, TABLE_ROOT, row_key_slice(&tag), &key, &value);
-    while ((rc == 0 || applying_alone(a, rc)) && slice_starts(key, row_key_slice(&tag))) {
+    while ((rc == 0 || apply_tolerates_corruption(a, rc)) && slice_starts(key, row_key_slice(&tag))) {
         at = tag;
         CHECK(key.size <= sizeof(at.bytes));
         memcpy(at.bytes, key.bytes, key.size);
@@ -45,7 +45,7 @@ static int dismiss_others(struct applying *a, struct root_value *root, uint32_t 
 
 /* Starts a new table if the old one is lost. A repeat after an interrupted startup finds the new swarm id, and does
  * nothing. */
-static int root_rescue(struct applying *a, const struct command *c, struct command_result *r) {
+static int root_rescue(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct root_value root = {.next_node = 1};
     struct member self = c->u.rescue.self;
     CHECK(c->kind == COMMAND_ROOT_RESCUE);
@@ -53,7 +53,7 @@ static int root_rescue(struct applying *a, const struct command *c, struct comma
     bool done = rc == 0 && memcmp(root.settings.swarm, c->u.rescue.settings.swarm, sizeof(root.settings.swarm)) == 0;
     r->node = self.node;
     r->epoch = root.epoch;
-    if (done || (rc != 0 && rc != ERR_NOT_FOUND && !applying_alone(a, rc))) {
+    if (done || (rc != 0 && rc != ERR_NOT_FOUND && !apply_tolerates_corruption(a, rc))) {
         return rc;
     }
     if (member_check(&self) != 0 || self.node >= c->u.rescue.next_node || c->u.rescue.next_node > MEMBERS_MAX + 1) {
@@ -81,8 +81,8 @@ static const struct field rescue_fields[] = {
     F_UINT(struct command, u.rescue.next_node), F_STRUCT(struct command, u.rescue.self, member_row_schema)};
 
 /* The protocol version that the rescued directory requires. As the only member, it determines the swarm's version. */
-static const struct command_later rescue_later[] = {{F_PROTOCOL(struct command, u.rescue.settings.protocol), NULL},
-                                                    COMMAND_LATER_END};
+static const struct command_optional rescue_later[] = {{F_PROTOCOL(struct command, u.rescue.settings.protocol), NULL},
+                                                       COMMAND_LATER_END};
 
 const struct command_row command_root_rescue = {COMMAND_FIELDS(rescue_fields), .later = rescue_later,
                                                 .apply = root_rescue, .traits = COMMAND_OFFLINE};

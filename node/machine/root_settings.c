@@ -21,7 +21,7 @@ static bool is_free(void *ctx, const struct member *row) {
     return !n->taken;
 }
 
-int machine_name_taken(struct applying *a, const char *name, uint32_t except, bool *ret_taken) {
+int machine_name_taken(struct apply_context *a, const char *name, uint32_t except, bool *ret_taken) {
     struct name_search n = {.name = name, .except = except};
     int rc = machine_members_walk(a, is_free, &n);
     *ret_taken = n.taken;
@@ -30,7 +30,7 @@ int machine_name_taken(struct applying *a, const char *name, uint32_t except, bo
 
 /* Makes a member's first name unique. Nodes may share a host name, so the member's number is appended if needed. If
  * that is too long or also taken, the member has no name, only its number. */
-static int name_first(struct applying *a, struct member *row) {
+static int name_first(struct apply_context *a, struct member *row) {
     char numbered[2 * MEMBER_NAME_SIZE];
     bool taken = false;
     int rc = machine_name_taken(a, row->name, row->node, &taken);
@@ -55,7 +55,7 @@ static void allow(uint64_t allowed, struct member *row) {
     row->capacity = row->allowed > 0 && row->capacity > row->allowed ? row->allowed : row->capacity;
 }
 
-int machine_settings_keep(struct applying *a, const struct member *now, struct member *row) {
+int machine_settings_keep(struct apply_context *a, const struct member *now, struct member *row) {
     bool first = now->name[0] == '\0';
     memcpy(row->zone, now->zone, sizeof(row->zone));
     allow(first && now->allowed == 0 ? row->allowed : now->allowed, row);
@@ -102,7 +102,7 @@ static int judge(const struct member *now, const struct command *c, bool taken) 
     return taken ? ERR_EXISTS : 0;
 }
 
-static int settings_apply(struct applying *a, const struct command *c, struct root_value *root,
+static int settings_apply(struct apply_context *a, const struct command *c, struct root_value *root,
                           struct command_result *r) {
     struct member now, row;
     bool taken = false;
@@ -118,7 +118,7 @@ static int settings_apply(struct applying *a, const struct command *c, struct ro
     r->status = judge(&now, c, taken);
     if (r->status == 0) {
         change(&c->u.settings.change, a->stamp_ms, &row);
-        if (!member_says_same(&now, &row)) {
+        if (!member_fields_equal(&now, &row)) {
             rc = machine_member_put(a, root, &row);
         }
         r->epoch = root->epoch;
@@ -126,7 +126,7 @@ static int settings_apply(struct applying *a, const struct command *c, struct ro
     return rc;
 }
 
-static int member_settings(struct applying *a, const struct command *c, struct command_result *r) {
+static int member_settings(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct root_value root;
     CHECK(c->kind == COMMAND_MEMBER_SETTINGS);
     int rc = machine_root_get(a, &root);

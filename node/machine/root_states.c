@@ -42,7 +42,7 @@ static int step_decide(const struct member *now, const struct command *c, const 
     return 0;
 }
 
-static int step(struct applying *a, const struct command *c, struct root_value *root, struct command_result *r) {
+static int step(struct apply_context *a, const struct command *c, struct root_value *root, struct command_result *r) {
     struct member row;
     struct others others = {.except = c->u.state.node};
     int rc = machine_member_get(a, c->u.state.node, &row);
@@ -73,7 +73,7 @@ static int step(struct applying *a, const struct command *c, struct root_value *
 
 /* Removes a member that did not come up in time; it can join again with a new ticket. It has never served data, so
  * nothing depends on it. */
-static int join_expire(struct applying *a, const struct command *c, struct command_result *r) {
+static int join_expire(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct root_value root;
     struct member row;
     uint64_t joined_ms = 0;
@@ -100,7 +100,7 @@ static int join_expire(struct applying *a, const struct command *c, struct comma
     return rc;
 }
 
-static int member_state(struct applying *a, const struct command *c, struct command_result *r) {
+static int member_state(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct root_value root;
     CHECK(c->kind == COMMAND_MEMBER_STATE);
     int rc = machine_root_begin(a, &root, r);

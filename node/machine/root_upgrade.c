@@ -4,7 +4,7 @@
 #include "node/machine/command_row_internal.h"
 
 /* A member that joined after the proposer's poll may run an older program, so the member table must be unchanged. */
-static int root_upgrade(struct applying *a, const struct command *c, struct command_result *r) {
+static int root_upgrade(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct root_value root;
     CHECK(c->kind == COMMAND_ROOT_UPGRADE);
     int rc = machine_root_begin(a, &root, r);
@@ -20,7 +20,7 @@ static int root_upgrade(struct applying *a, const struct command *c, struct comm
     }
     root.settings.protocol = c->u.upgrade.protocol;
     rc = machine_root_put(a, &root);
-    return rc == 0 ? applying_effect(a, EFFECT_ROOT, NULL, NULL) : rc;
+    return rc == 0 ? apply_add_effect(a, EFFECT_ROOT, NULL, NULL) : rc;
 }
 
 static const struct field upgrade_fields[] = {F_UINT(struct command, u.upgrade.protocol),

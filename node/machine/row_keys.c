@@ -9,7 +9,8 @@
 
 _Static_assert(POSITION_SIZE + 1 + NAME_BUCKET_MAX + NAME_INDEX_KEY + DIGEST_SIZE + 5 <= TXN_KEY_MAX,
                "the longest key fits, also behind group and table in STAGE");
-_Static_assert(POSITION_SIZE + 1 + NAME_BUCKET_MAX + NAME_PAST_KEY + DIGEST_SIZE + 1 + PAST_TAIL + 5 <= TXN_KEY_MAX,
+_Static_assert(POSITION_SIZE + 1 + NAME_BUCKET_MAX + NAME_OLD_VERSION_KEY + DIGEST_SIZE + 1 + PAST_TAIL + 5 <=
+                   TXN_KEY_MAX,
                "likewise");
 
 bool slice_equal(struct slice a, struct slice b) {
@@ -66,7 +67,7 @@ static void key_bucket(uint64_t position, const char *bucket, size_t bucket_size
 }
 
 void row_key_bucket(const char *bucket, size_t bucket_size, unsigned shard, struct row_key *out) {
-    key_bucket(name_shard_position(bucket, bucket_size, shard), bucket, bucket_size, out);
+    key_bucket(name_partition_position(bucket, bucket_size, shard), bucket, bucket_size, out);
 }
 
 void row_key_name_in(struct slice key, struct row_key *out) {
@@ -126,8 +127,8 @@ void row_key_part(const struct name *upload, uint32_t part, struct row_key *out)
 /* No name contains a zero byte, so the terminator keeps one name's prefix from matching another name's rows. */
 void row_key_past_in(struct slice key, struct row_key *out) {
     CHECK(key.size > 0 && key.size <= NAME_KEY_MAX);
-    bool whole = key.size < NAME_PAST_KEY;
-    add_bytes(out, key.bytes, whole ? key.size : NAME_PAST_KEY);
+    bool whole = key.size < NAME_OLD_VERSION_KEY;
+    add_bytes(out, key.bytes, whole ? key.size : NAME_OLD_VERSION_KEY);
     if (!whole) {
         struct digest d;
         digest_of(key.bytes, key.size, &d);
@@ -210,7 +211,7 @@ void row_key_client(const struct machine_arc *arc, uint64_t client, struct row_k
     add_u64(out, client);
 }
 
-void row_key_answer(const struct machine_arc *arc, uint64_t client, uint64_t seq, struct row_key *out) {
+void row_key_result(const struct machine_arc *arc, uint64_t client, uint64_t seq, struct row_key *out) {
     row_key_client(arc, client, out);
     add_u64(out, seq);
 }

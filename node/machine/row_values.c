@@ -253,7 +253,7 @@ void bucket_value_encode(const struct bucket_value *v, struct buf *out) {
 void bucket_value_read(struct cbor_reader *r, struct bucket_value *out) {
     uint64_t fields = cbor_get_array(r, BUCKET_STORAGE_FIELDS);
     *out = (struct bucket_value){0};
-    out->shard = (unsigned)cbor_get_uint(r, NAME_SHARDS - 1);
+    out->shard = (unsigned)cbor_get_uint(r, NAME_PARTITIONS - 1);
     schema_get_array(&bucket_settings_schema, r, &out->settings);
     out->count.names = cbor_get_uint(r, UINT64_MAX);
     out->count.bytes = cbor_get_uint(r, UINT64_MAX);

@@ -37,7 +37,7 @@ void row_key_uploads(const char *bucket, size_t bucket_size, unsigned shard, str
 void row_key_upload_in(struct slice key, const uint8_t id[UPLOAD_ID_SIZE], struct row_key *out);
 void row_key_part(const struct name *upload, uint32_t part, struct row_key *out);
 /* PAST. A key ends with a tail: the end time and the version. The time is inverted, so the newest version sorts first.
- * A file's key of NAME_PAST_KEY bytes or more is cut there, and followed by its digest. */
+ * A file's key of NAME_OLD_VERSION_KEY bytes or more is cut there, and followed by its digest. */
 #define PAST_TAIL (8 + VERSION_SIZE)
 #define PAST_ENDED_MAX (UINT64_MAX / 2) /* Beyond the reach of any clock. */
 void row_key_past_name(const struct name *n, struct row_key *out);
@@ -66,7 +66,7 @@ void row_key_version(uint64_t position, const struct version *v, struct row_key 
 enum txn_table row_client_table(const struct machine_arc *arc);
 void row_key_clients(const struct machine_arc *arc, struct row_key *out); /* The common prefix of all clients. */
 void row_key_client(const struct machine_arc *arc, uint64_t client, struct row_key *out);
-void row_key_answer(const struct machine_arc *arc, uint64_t client, uint64_t seq, struct row_key *out);
+void row_key_result(const struct machine_arc *arc, uint64_t client, uint64_t seq, struct row_key *out);
 
 /* ROOT: the first byte of a key gives the row's kind. */
 enum root_tag {

@@ -19,12 +19,12 @@ int space_era_decode(struct slice value, uint64_t *ret_era) {
     return cbor_finish(&r);
 }
 
-int space_revision_load(struct applying *a) {
+int space_revision_load(struct apply_context *a) {
     struct row_key key, last;
     struct slice value;
     uint64_t era = 0;
     machine_range(a->arc, &key, &last);
-    int rc = applying_get(a, TABLE_SPACES, &key, &value);
+    int rc = apply_get_row(a, TABLE_SPACES, &key, &value);
     if (rc == 0 && space_era_decode(value, &era) != 0) {
         return ERR_CORRUPT;
     }
@@ -45,28 +45,28 @@ int space_era_get(struct txn *t, const struct machine_arc *arc, uint64_t *ret_er
 }
 
 /* A corrupt head is left unchanged: no other copy exists, and its space stays unreadable. */
-static int reincarnate(struct applying *a, const struct digest *id) {
+static int reincarnate(struct apply_context *a, const struct digest *id) {
     struct space_head head;
     struct row_key key;
     int rc = space_head_get(a->t, id, &head);
     if (rc != 0) {
-        return rc == ERR_NOT_FOUND || applying_alone(a, rc) ? 0 : rc;
+        return rc == ERR_NOT_FOUND || apply_tolerates_corruption(a, rc) ? 0 : rc;
     }
     head.state.incarnation = head.state.revision = a->revision;
     schema_encode(&space_head_schema, &head, &a->row);
     space_key_of(id, SPACE_TAG_HEAD, &key);
-    return applying_put_row(a, TABLE_SPACES, &key);
+    return apply_put_row(a, TABLE_SPACES, &key);
 }
 
 /* A repeat after an interrupted startup assigns new incarnations again. */
-static int space_era(struct applying *a, const struct command *c, struct command_result *r) {
+static int space_era(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct row_key at, last;
     struct slice row;
     struct digest id;
     (void)r;
     machine_range(a->arc, &at, &last);
     cbor_put_uint(&a->row, c->u.era);
-    int rc = applying_put_row(a, TABLE_SPACES, &at);
+    int rc = apply_put_row(a, TABLE_SPACES, &at);
     rc = rc ? rc : space_revision_load(a);
     rc = rc ? rc : txn_next(a->t, TABLE_SPACES, row_key_slice(&at), &row, NULL);
     while (rc == 0 && row.size > sizeof(id.bytes) && machine_arc_holds(a->arc, get_u64(row.bytes))) {
@@ -78,7 +78,7 @@ static int space_era(struct applying *a, const struct command *c, struct command
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-static int era_raise(struct applying *a, const struct command *c, struct command_result *r) {
+static int era_raise(struct apply_context *a, const struct command *c, struct command_result *r) {
     int rc = space_revision_load(a);
     return rc == 0 && c->u.era > (a->revision - a->index) >> ERA_SHIFT ? space_era(a, c, r) : rc;
 }

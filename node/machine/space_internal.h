@@ -31,7 +31,7 @@ extern const struct schema space_head_schema;
 /* space_era.c. A rescued or restored arc has one more row in SPACES, under its first position, which holds its era. */
 int space_era_get(struct txn *t, const struct machine_arc *arc, uint64_t *ret_era); /* The era is 0 without that row. */
 int space_era_decode(struct slice value, uint64_t *ret_era);                        /* ERR_PROTOCOL */
-int space_revision_load(struct applying *a); /* Sets a->revision from the era and the entry's index. */
+int space_revision_load(struct apply_context *a); /* Sets a->revision from the era and the entry's index. */
 
 struct space_item {
     struct space_bytes value;
@@ -87,20 +87,20 @@ extern const struct schema lease_value_schema;
 
 int lease_row_check(struct slice key, struct slice value);
 void lease_key_of(const struct digest *space, uint64_t lease, struct row_key *out);
-int lease_get(struct applying *a, const struct digest *space, uint64_t lease, struct lease_value *out);
-int lease_put(struct applying *a, const struct digest *space, uint64_t lease, const struct lease_value *v);
-int lease_grant(struct applying *a, const struct digest *space, uint64_t lasts_ms);
+int lease_get(struct apply_context *a, const struct digest *space, uint64_t lease, struct lease_value *out);
+int lease_put(struct apply_context *a, const struct digest *space, uint64_t lease, const struct lease_value *v);
+int lease_grant(struct apply_context *a, const struct digest *space, uint64_t lasts_ms);
 /* Emits EFFECT_LEASE, so that the leader tracks the lease. `v` is NULL if it has ended. */
-int lease_tell(struct applying *a, const struct digest *space, uint64_t lease, const struct lease_value *v);
+int lease_add_effect(struct apply_context *a, const struct digest *space, uint64_t lease, const struct lease_value *v);
 /* Attaches a key to the lease, or detaches it. */
-int lease_hold(struct applying *a, const struct digest *space, uint64_t lease, struct space_text key, bool held);
+int lease_hold(struct apply_context *a, const struct digest *space, uint64_t lease, struct space_text key, bool held);
 /* Finds the first attached key, or returns ERR_NOT_FOUND. *ret_key points into `at`. */
-int lease_first_key(struct applying *a, const struct digest *space, uint64_t lease, struct row_key *at,
+int lease_first_key(struct apply_context *a, const struct digest *space, uint64_t lease, struct row_key *at,
                     struct space_text *ret_key);
 /* Deletes a lease that has no keys left. */
-int lease_end(struct applying *a, const struct digest *space, uint64_t lease);
+int lease_end(struct apply_context *a, const struct digest *space, uint64_t lease);
 /* space_txn.c: ends a lease, and deletes its keys. */
-int machine_lease_over(struct applying *a, const struct digest *space, uint64_t lease, bool late);
+int machine_lease_expire(struct apply_context *a, const struct digest *space, uint64_t lease, bool late);
 
 /* space_query.c */
 int machine_space_keys(struct txn *t, const struct query *q, struct buf *out);

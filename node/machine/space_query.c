@@ -11,7 +11,7 @@ struct space_reading {
     struct txn *t;
     const struct query *q;
     struct digest id;
-    struct space_answer answer;
+    struct space_response answer;
     struct buf rows;
     uint32_t count, count_max;
     bool past; /* The read is as of an old revision. */
@@ -42,7 +42,7 @@ static int past_next(struct space_reading *x, struct row_key *at, struct space_i
     for (;;) {
         int rc = txn_next(x->t, TABLE_SPACES, row_key_slice(at), &row, &value);
         if (rc != 0 || !slice_starts(row, row_key_slice(&all)) ||
-            !space_keys_hold(&x->q->keys, space_key_text(SPACE_TAG_PAST, row))) {
+            !space_keys_contain(&x->q->keys, space_key_text(SPACE_TAG_PAST, row))) {
             return rc ? rc : ERR_NOT_FOUND;
         }
         row_key_set(at, row);
@@ -148,7 +148,7 @@ static int add_change(struct space_reading *x, uint64_t revision, struct slice v
     if (schema_decode(&space_change_schema, value.bytes, value.size, &c) != 0) {
         return ERR_CORRUPT;
     }
-    int rc = space_keys_hold(&x->q->keys, c.key) ? changed_item(x, &c, revision, &item) : ERR_NOT_FOUND;
+    int rc = space_keys_contain(&x->q->keys, c.key) ? changed_item(x, &c, revision, &item) : ERR_NOT_FOUND;
     if (rc == 0) {
         add_row(x, c.key, &item);
     }
@@ -225,7 +225,7 @@ static int answer(struct txn *t, const struct query *q, int (*fill)(struct space
     }
     rc = rc ? rc : x.rows.error;
     if (rc == 0) {
-        space_answer_encode(&x.answer, (struct space_bytes){x.rows.bytes, x.rows.size}, x.count, out);
+        space_response_encode(&x.answer, (struct space_bytes){x.rows.bytes, x.rows.size}, x.count, out);
         rc = out->error;
     }
     buf_release(&x.rows);
@@ -248,7 +248,7 @@ int machine_spaces(struct txn *t, const struct machine_arc *arc, const struct qu
         space_key_of(&q->after_digest, SPACE_TAG_END, &at);
     }
     int rc = txn_next(t, TABLE_SPACES, row_key_slice(&at), &row, &value); /* Starts after the era's row. */
-    while (rc == 0 && machine_arc_holds(arc, get_u64(row.bytes)) && page_room(page)) {
+    while (rc == 0 && machine_arc_holds(arc, get_u64(row.bytes)) && page_has_space(page)) {
         struct digest id;
         CHECK(row.size > sizeof(id.bytes));
         if (row.size != sizeof(id.bytes) + 1 || row.bytes[sizeof(id.bytes)] != SPACE_TAG_HEAD) {

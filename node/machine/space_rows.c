@@ -128,7 +128,7 @@ int space_walk_next(struct space_walk *w, struct space_text *ret_key, struct spa
                       : txn_seek(w->t, TABLE_SPACES, row_key_slice(&w->at), &row, out ? &value : NULL);
     space_key_of(w->id, SPACE_TAG_KEY, &all);
     bool is_key = (rc == 0 || rc == ERR_DAMAGED) && row.size > KEY_AT && slice_starts(row, row_key_slice(&all));
-    if (!is_key || !space_keys_hold(w->keys, space_key_text(SPACE_TAG_KEY, row))) {
+    if (!is_key || !space_keys_contain(w->keys, space_key_text(SPACE_TAG_KEY, row))) {
         return rc == 0 || rc == ERR_DAMAGED ? ERR_NOT_FOUND : rc;
     }
     w->begun = true;

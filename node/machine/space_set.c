@@ -7,16 +7,16 @@
 
 #define ROWS_AT_ONCE 4096
 
-static int write_head(struct applying *a, const struct digest *id, const struct space_head *head) {
+static int write_head(struct apply_context *a, const struct digest *id, const struct space_head *head) {
     struct row_key key;
     space_key_of(id, SPACE_TAG_HEAD, &key);
     schema_encode(&space_head_schema, head, &a->row);
-    int rc = applying_put_row(a, TABLE_SPACES, &key);
-    return rc ? rc : applying_effect(a, EFFECT_SPACE, id, NULL);
+    int rc = apply_put_row(a, TABLE_SPACES, &key);
+    return rc ? rc : apply_add_effect(a, EFFECT_SPACE, id, NULL);
 }
 
 /* Deletes the history in batches, and then the head. Sets r->live if the command must be repeated to finish. */
-static int remove_space(struct applying *a, const struct digest *id, struct space_text name,
+static int remove_space(struct apply_context *a, const struct digest *id, struct space_text name,
                         const struct space_head *head, struct command_result *r) {
     struct row_key all;
     size_t deleted = 0;
@@ -36,8 +36,8 @@ static int remove_space(struct applying *a, const struct digest *id, struct spac
     }
     if (!r->live) {
         space_key_of(id, SPACE_TAG_HEAD, &all);
-        rc = applying_del(a, TABLE_SPACES, &all);
-        return rc ? rc : applying_effect(a, EFFECT_SPACE, id, NULL);
+        rc = apply_del_row(a, TABLE_SPACES, &all);
+        return rc ? rc : apply_add_effect(a, EFFECT_SPACE, id, NULL);
     }
     struct space_head left = *head; /* The space must stay usable until the removal finishes. */
     left.name = name;
@@ -46,7 +46,7 @@ static int remove_space(struct applying *a, const struct digest *id, struct spac
     return write_head(a, id, &left);
 }
 
-static int space_set(struct applying *a, const struct command *c, struct command_result *r) {
+static int space_set(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct digest id;
     struct space_head head;
     space_id_of(c->u.space_set.name, &id);

@@ -17,11 +17,11 @@
 #define ROWS_BYTES_MAX (2 * SPACE_TXN_MAX)
 
 struct transacting {
-    struct applying *a;
+    struct apply_context *a;
     const struct digest *id;
     struct space_text name;
     struct space_state state;
-    struct space_answer answer;
+    struct space_response answer;
     struct buf rows; /* The rows of the response. */
     uint32_t row_count;
     uint64_t removals, removed_bytes; /* Number and total length of the keys to remove. */
@@ -122,7 +122,7 @@ static int plan_get(struct transacting *x, uint32_t step, const struct space_ste
     for (uint64_t count = 0; rc == 0; count++) {
         bool most = s->number > 0 && count == s->number;
         if (most || x->row_count >= SPACE_ROWS_MAX - SPACE_STEPS_MAX ||
-            x->rows.size + space_cost(key, item.value.size) > SPACE_ANSWER_MAX) {
+            x->rows.size + space_cost(key, item.value.size) > SPACE_READ_BYTES_MAX) {
             x->answer.more = true;
             break;
         }
@@ -174,7 +174,7 @@ struct writing {
 static int write_of(const struct transacting *x, const struct space_step *s, struct writing *w) {
     int64_t sum = 0;
     w->key = s->keys.key;
-    if (s->kind == SPACE_LINE_UP) {
+    if (s->kind == SPACE_PUT_SEQUENTIAL) {
         int size = snprintf(w->line_key, sizeof(w->line_key), "%.*s%016" PRIx64, (int)w->key.size, w->key.bytes,
                             x->a->revision);
         w->key = (struct space_text){w->line_key, (size_t)size};
@@ -254,7 +254,7 @@ static int plan_lease(struct transacting *x, uint32_t step, const struct space_s
 }
 
 static int plan_step(struct transacting *x, uint32_t step, const struct space_step *s) {
-    switch ((enum space_done)s->kind) {
+    switch ((enum space_action)s->kind) {
     case SPACE_GET:
         return plan_get(x, step, s);
     case SPACE_REMOVE:
@@ -291,7 +291,7 @@ static int plan(struct transacting *x, const struct space_step *steps, uint32_t 
 
 static int put_row(struct transacting *x, const struct schema *s, const void *value, const struct row_key *key) {
     schema_encode(s, value, &x->a->row);
-    return applying_put_row(x->a, TABLE_SPACES, key);
+    return apply_put_row(x->a, TABLE_SPACES, key);
 }
 
 /* Writes a key, or removes it if `next` is NULL. Keeps the previous item as an old item, and records the change. */
@@ -306,8 +306,8 @@ static int change(struct transacting *x, struct space_text key, const struct spa
         c.before = now.changed;
         space_key_past(x->id, key, now.changed, &at);
         rc = put_row(x, &space_item_schema, &now, &at);
-        machine_count_less(&x->state.bytes, space_cost(key, value));
-        machine_count_less(&x->state.keys, 1);
+        machine_count_subtract(&x->state.bytes, space_cost(key, value));
+        machine_count_subtract(&x->state.keys, 1);
     }
     rc = rc == 0 && now.lease != 0 ? lease_hold(x->a, x->id, now.lease, key, false) : rc;
     rc = rc == 0 && next && next->lease != 0 ? lease_hold(x->a, x->id, next->lease, key, true) : rc;
@@ -321,7 +321,7 @@ static int change(struct transacting *x, struct space_text key, const struct spa
         x->state.bytes += space_cost(key, next->value.size);
         x->state.keys++;
     } else if (rc == 0) {
-        rc = applying_del(x->a, TABLE_SPACES, &at);
+        rc = apply_del_row(x->a, TABLE_SPACES, &at);
     }
     x->state.changes++;
     x->state.past_bytes += c.bytes;
@@ -356,15 +356,15 @@ static int release(struct transacting *x, uint64_t lease) {
     while (rc == 0 && (rc = lease_first_key(x->a, x->id, lease, &at, &key)) == 0) {
         rc = change(x, key, NULL);
         /* Normally already deleted. This removes a dangling attachment. */
-        rc = rc ? rc : applying_del(x->a, TABLE_LEASES, &at);
+        rc = rc ? rc : apply_del_row(x->a, TABLE_LEASES, &at);
     }
     x->leases = true;
-    machine_count_less(&x->state.leases, 1);
+    machine_count_subtract(&x->state.leases, 1);
     return rc == ERR_NOT_FOUND ? lease_end(x->a, x->id, lease) : rc;
 }
 
 static int perform_step(struct transacting *x, const struct space_step *s) {
-    switch ((enum space_done)s->kind) {
+    switch ((enum space_action)s->kind) {
     case SPACE_GET:
         return 0;
     case SPACE_REMOVE:
@@ -416,11 +416,11 @@ static int forget_one(struct transacting *x) {
     if (rc == 0 && schema_decode(&space_change_schema, value.bytes, value.size, &c) != 0) {
         rc = ERR_CORRUPT;
     }
-    if (applying_alone(x->a, rc) && slice_starts(row, row_key_slice(&all))) {
+    if (apply_tolerates_corruption(x->a, rc) && slice_starts(row, row_key_slice(&all))) {
         row_key_set(&at, row); /* The only copy is corrupt, so its old item cannot be found. */
         x->state.trimmed = get_u64(row.bytes + all.size);
-        machine_count_less(&x->state.changes, 1);
-        return applying_del(x->a, TABLE_SPACES, &at);
+        machine_count_subtract(&x->state.changes, 1);
+        return apply_del_row(x->a, TABLE_SPACES, &at);
     }
     if (rc == 0 && !is_too_much(x, &c)) {
         rc = ERR_NOT_FOUND;
@@ -431,10 +431,10 @@ static int forget_one(struct transacting *x) {
     row_key_set(&at, row);
     space_key_past(x->id, c.key, c.before, &past);
     x->state.trimmed = get_u64(row.bytes + all.size);
-    machine_count_less(&x->state.changes, 1);
-    machine_count_less(&x->state.past_bytes, c.bytes);
-    rc = c.before > 0 ? applying_del(x->a, TABLE_SPACES, &past) : 0;
-    return rc ? rc : applying_del(x->a, TABLE_SPACES, &at);
+    machine_count_subtract(&x->state.changes, 1);
+    machine_count_subtract(&x->state.past_bytes, c.bytes);
+    rc = c.before > 0 ? apply_del_row(x->a, TABLE_SPACES, &past) : 0;
+    return rc ? rc : apply_del_row(x->a, TABLE_SPACES, &at);
 }
 
 static int forget(struct transacting *x) {
@@ -457,7 +457,7 @@ static int write_state(struct transacting *x) {
     struct row_key at;
     space_key_of(x->id, SPACE_TAG_HEAD, &at);
     rc = rc ? rc : put_row(x, &space_head_schema, &head, &at);
-    return rc ? rc : applying_effect(x->a, EFFECT_SPACE, x->id, NULL);
+    return rc ? rc : apply_add_effect(x->a, EFFECT_SPACE, x->id, NULL);
 }
 
 static int transact(struct transacting *x, const struct space_step *steps, uint32_t count) {
@@ -478,7 +478,7 @@ static int transact(struct transacting *x, const struct space_step *steps, uint3
     return rc;
 }
 
-int machine_lease_over(struct applying *a, const struct digest *space, uint64_t lease, bool late) {
+int machine_lease_expire(struct apply_context *a, const struct digest *space, uint64_t lease, bool late) {
     struct space_head head;
     char name[SPACE_NAME_MAX];
     int rc = space_revision_load(a);
@@ -493,7 +493,7 @@ int machine_lease_over(struct applying *a, const struct digest *space, uint64_t 
     return rc ? rc : write_state(&x);
 }
 
-static int space_txn(struct applying *a, const struct command *c, struct command_result *r) {
+static int space_txn(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct space_step steps[SPACE_STEPS_MAX];
     struct digest id;
     uint32_t count = 0;
@@ -514,7 +514,7 @@ static int space_txn(struct applying *a, const struct command *c, struct command
     rc = rc ? rc : x.rows.error;
     if (rc == 0) {
         buf_clear(&a->row);
-        space_answer_encode(&x.answer, (struct space_bytes){x.rows.bytes, x.rows.size}, x.row_count, &a->row);
+        space_response_encode(&x.answer, (struct space_bytes){x.rows.bytes, x.rows.size}, x.row_count, &a->row);
         rc = a->row.error;
         /* The caller encodes it before a->row is reused. */
         r->answer = (struct space_bytes){a->row.bytes, a->row.size};

@@ -14,46 +14,46 @@ static void ticket_row_key(const uint8_t id[TICKET_ID_SIZE], struct row_key *out
     row_key_root(ROOT_TICKET, id, TICKET_ID_SIZE, out);
 }
 
-int machine_ticket_get(struct applying *a, const uint8_t id[TICKET_ID_SIZE], struct ticket_value *out) {
+int machine_ticket_get(struct apply_context *a, const uint8_t id[TICKET_ID_SIZE], struct ticket_value *out) {
     struct row_key key;
     struct slice value;
     CHECK(a->arc->root);
     ticket_row_key(id, &key);
-    int rc = applying_get(a, TABLE_ROOT, &key, &value);
+    int rc = apply_get_row(a, TABLE_ROOT, &key, &value);
     if (rc == 0 && ticket_value_decode(value, out) != 0) {
         rc = ERR_CORRUPT;
     }
     return rc;
 }
 
-int machine_ticket_put(struct applying *a, const uint8_t id[TICKET_ID_SIZE], const struct ticket_value *v) {
+int machine_ticket_put(struct apply_context *a, const uint8_t id[TICKET_ID_SIZE], const struct ticket_value *v) {
     struct row_key key;
     CHECK(a->arc->root);
     ticket_row_key(id, &key);
     ticket_value_encode(v, &a->row);
-    return applying_put_row(a, TABLE_ROOT, &key);
+    return apply_put_row(a, TABLE_ROOT, &key);
 }
 
-typedef bool unwanted(const struct applying *a, const struct ticket_value *v, const void *by);
+typedef bool unwanted(const struct apply_context *a, const struct ticket_value *v, const void *by);
 
-static bool is_expired(const struct applying *a, const struct ticket_value *v, const void *by) {
+static bool is_expired(const struct apply_context *a, const struct ticket_value *v, const void *by) {
     (void)by;
     return v->expires_ms <= a->stamp_ms;
 }
 
-static bool is_made_by(const struct applying *a, const struct ticket_value *v, const void *by) {
+static bool is_made_by(const struct apply_context *a, const struct ticket_value *v, const void *by) {
     (void)a;
     return v->by == *(const uint32_t *)by;
 }
 
-static bool is_made_by_client(const struct applying *a, const struct ticket_value *v, const void *by) {
+static bool is_made_by_client(const struct apply_context *a, const struct ticket_value *v, const void *by) {
     (void)a;
     return memcmp(v->creator, by, sizeof(v->creator)) == 0;
 }
 
 /* Deletes the tickets that match `drop`, and counts the others; there are at most TICKETS_MAX. A corrupt ticket without
  * another copy is deleted too. It admits nobody, and would otherwise block the creation of new tickets. */
-static int tickets_drop(struct applying *a, unwanted *drop, const void *by, size_t *ret_count) {
+static int tickets_drop(struct apply_context *a, unwanted *drop, const void *by, size_t *ret_count) {
     struct row_key at, tag;
     struct slice key = {0}, value;
     row_key_root(ROOT_TICKET, NULL, 0, &tag);
@@ -62,7 +62,7 @@ static int tickets_drop(struct applying *a, unwanted *drop, const void *by, size
     int rc = txn_seek(a->t, TABLE_ROOT, row_key_slice(&tag), &key, &value);
     while ((rc == 0 || rc == ERR_DAMAGED) && slice_starts(key, row_key_slice(&tag))) {
         struct ticket_value ticket;
-        bool damaged = applying_alone(a, rc);
+        bool damaged = apply_tolerates_corruption(a, rc);
         if (rc != 0 && !damaged) {
             return rc;
         }
@@ -73,7 +73,7 @@ static int tickets_drop(struct applying *a, unwanted *drop, const void *by, size
         at.size = key.size;
         bool drops = damaged || drop(a, &ticket, by);
         *ret_count += !drops;
-        rc = drops ? applying_del(a, TABLE_ROOT, &at) : 0;
+        rc = drops ? apply_del_row(a, TABLE_ROOT, &at) : 0;
         if (rc != 0) {
             return rc;
         }
@@ -82,29 +82,29 @@ static int tickets_drop(struct applying *a, unwanted *drop, const void *by, size
     return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc; /* Here, a corrupt row is beyond the tickets. */
 }
 
-int machine_tickets_revoke(struct applying *a, uint32_t by) {
+int machine_tickets_revoke(struct apply_context *a, uint32_t by) {
     size_t left;
     return tickets_drop(a, is_made_by, &by, &left);
 }
 
-int machine_tickets_revoke_of_client(struct applying *a, const uint8_t creator[ACCESS_KEY_SIZE]) {
+int machine_tickets_revoke_of_client(struct apply_context *a, const uint8_t creator[ACCESS_KEY_SIZE]) {
     size_t left;
     return tickets_drop(a, is_made_by_client, creator, &left);
 }
 
-static bool is_any(const struct applying *a, const struct ticket_value *v, const void *by) {
+static bool is_any(const struct apply_context *a, const struct ticket_value *v, const void *by) {
     (void)a;
     (void)v;
     (void)by;
     return true;
 }
 
-int machine_tickets_clear(struct applying *a) {
+int machine_tickets_clear(struct apply_context *a) {
     size_t left;
     return tickets_drop(a, is_any, NULL, &left);
 }
 
-static int grant_decide(struct applying *a, const struct access_grant *grant, int *ret_status) {
+static int grant_decide(struct apply_context *a, const struct access_grant *grant, int *ret_status) {
     bool named = grant->name[0] != '\0', taken = false;
     if (!access_rights_valid(&grant->rights) || (named && !access_name_valid(grant->name))) {
         *ret_status = ERR_INVALID;
@@ -115,7 +115,7 @@ static int grant_decide(struct applying *a, const struct access_grant *grant, in
     return rc;
 }
 
-static int ticket_decide(struct applying *a, const struct command *c, int *ret_status) {
+static int ticket_decide(struct apply_context *a, const struct command *c, int *ret_status) {
     struct ticket_value known;
     size_t count = 0;
     int rc = machine_ticket_get(a, c->u.ticket.id, &known);
@@ -138,7 +138,7 @@ static int ticket_decide(struct applying *a, const struct command *c, int *ret_s
     return rc;
 }
 
-static int ticket_add(struct applying *a, const struct command *c, struct command_result *r) {
+static int ticket_add(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct root_value root;
     CHECK(c->kind == COMMAND_TICKET_ADD);
     int rc = machine_root_begin(a, &root, r);
@@ -161,7 +161,7 @@ static int ticket_add(struct applying *a, const struct command *c, struct comman
     return machine_ticket_put(a, c->u.ticket.id, &v);
 }
 
-static int ticket_del(struct applying *a, const struct command *c, struct command_result *r) {
+static int ticket_del(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct ticket_value known;
     struct row_key key;
     CHECK(c->kind == COMMAND_TICKET_DEL);
@@ -171,7 +171,7 @@ static int ticket_del(struct applying *a, const struct command *c, struct comman
         return 0;
     }
     ticket_row_key(c->u.ticket.id, &key);
-    return rc == 0 || applying_alone(a, rc) ? applying_del(a, TABLE_ROOT, &key) : rc;
+    return rc == 0 || apply_tolerates_corruption(a, rc) ? apply_del_row(a, TABLE_ROOT, &key) : rc;
 }
 
 /* ---- encodings and command rows ---- */
@@ -195,7 +195,7 @@ static const struct field_codec grant_codec = {"grant", 1, put_grant, get_grant}
 static const struct field add_fields[] = {
     F_FIXED(struct command, u.ticket.id), F_FIXED(struct command, u.ticket.key), F_UINT(struct command, u.ticket.by),
     F_UINT(struct command, u.ticket.lasts_ms), F_UINT(struct command, u.ticket.uses)};
-static const struct command_later ticket_later[] = {
+static const struct command_optional ticket_later[] = {
     {F_FIXED(struct command, u.ticket.creator), NULL}, {F_WHOLE(grant_codec), has_grant}, COMMAND_LATER_END};
 static const struct field del_fields[] = {F_FIXED(struct command, u.ticket.id)};
 

@@ -26,7 +26,7 @@ int machine_txns(struct txn *t, const struct machine_arc *arc, const struct quer
     }
     int rc = q->from_start ? txn_seek(t, TABLE_TXNS, row_key_slice(&at), &key, &value)
                            : txn_next(t, TABLE_TXNS, row_key_slice(&at), &key, &value);
-    while (rc == 0 && machine_arc_holds(arc, get_u64(key.bytes)) && page_room(page)) {
+    while (rc == 0 && machine_arc_holds(arc, get_u64(key.bytes)) && page_has_space(page)) {
         rc = txn_row_get(value, &row);
         row.command.size = row.claims.size = 0;
         if (rc == 0) {
@@ -39,7 +39,7 @@ int machine_txns(struct txn *t, const struct machine_arc *arc, const struct quer
 
 /* ---- TXN_PUSH and TXN_FORGET ---- */
 
-static int txn_push(struct applying *a, const struct command *c, struct command_result *r) {
+static int txn_push(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct txn_id *id = &c->u.txn.intent.id;
     const struct command decides = {.client = id->client, .seq = id->seq};
     struct row_key key;
@@ -47,7 +47,7 @@ static int txn_push(struct applying *a, const struct command *c, struct command_
     struct buf answer;
     bool known = false;
     txn_key_decision(&c->u.txn.intent, &key);
-    int rc = applying_get(a, TABLE_TXNS, &key, &value);
+    int rc = apply_get_row(a, TABLE_TXNS, &key, &value);
     if (rc != ERR_NOT_FOUND) {
         r->live = rc == 0;
         return rc;
@@ -66,11 +66,11 @@ static int txn_push(struct applying *a, const struct command *c, struct command_
     return rc;
 }
 
-static int txn_forget_decision(struct applying *a, const struct command *c, struct command_result *r) {
+static int txn_forget_decision(struct apply_context *a, const struct command *c, struct command_result *r) {
     struct row_key key;
     (void)r;
     txn_key_decision(&c->u.txn.intent, &key);
-    return applying_del(a, TABLE_TXNS, &key);
+    return apply_del_row(a, TABLE_TXNS, &key);
 }
 
 /* ---- encodings and command rows ---- */

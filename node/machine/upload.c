@@ -17,16 +17,16 @@ static struct name upload_of(const struct command *c) {
     return n;
 }
 
-static int put_state(struct applying *a, const struct name *n, const struct upload_state *state) {
+static int put_state(struct apply_context *a, const struct name *n, const struct upload_state *state) {
     struct row_key key;
     upload_state_row(n, state, &key, &a->row);
-    return applying_put_row(a, TABLE_NAMES, &key);
+    return apply_put_row(a, TABLE_NAMES, &key);
 }
 
 /* An upload whose state is corrupt on its only replica counts as aborted. */
-static int get_state(struct applying *a, const struct name *n, struct upload_state *out) {
+static int get_state(struct apply_context *a, const struct name *n, struct upload_state *out) {
     int rc = upload_state_get(a->t, n, out);
-    if (rc == ERR_NOT_FOUND || applying_alone(a, rc)) {
+    if (rc == ERR_NOT_FOUND || apply_tolerates_corruption(a, rc)) {
         *out = (struct upload_state){.phase = UPLOAD_ABORTED};
         return 0;
     }
@@ -36,28 +36,28 @@ static int get_state(struct applying *a, const struct name *n, struct upload_sta
 /* ---- parts ---- */
 
 /* Queues the chunks of the part with this row key for release, and deletes its row. */
-static int drop_part(struct applying *a, const struct name *n, const struct row_key *key, struct shard_bucket *s,
-                     size_t *row_bytes) {
+static int drop_part(struct apply_context *a, const struct name *n, const struct row_key *key,
+                     struct bucket_partition *s, size_t *row_bytes) {
     struct slice value = {0};
     struct name_head head = {0};
-    int rc = applying_get(a, TABLE_NAMES, key, &value);
+    int rc = apply_get_row(a, TABLE_NAMES, key, &value);
     if (rc == 0 && name_head_decode(value, &head) != 0) {
         rc = ERR_CORRUPT;
     }
-    if (applying_alone(a, rc)) {
+    if (apply_tolerates_corruption(a, rc)) {
         s->unsure = true;
-        return applying_del(a, TABLE_NAMES, key);
+        return apply_del_row(a, TABLE_NAMES, key);
     }
     if (rc != 0) {
         return rc == ERR_NOT_FOUND ? 0 : rc;
     }
     *row_bytes += value.size;
-    machine_count_less(&s->value.count.bytes, head.size);
+    machine_count_subtract(&s->value.count.bytes, head.size);
     rc = head.is_inline ? 0 : machine_outbox_add(a, n, &head.version, head.chunks);
-    return rc ? rc : applying_del(a, TABLE_NAMES, key);
+    return rc ? rc : apply_del_row(a, TABLE_NAMES, key);
 }
 
-static int drop_parts(struct applying *a, const struct name *n, struct shard_bucket *s, bool *ret_more) {
+static int drop_parts(struct apply_context *a, const struct name *n, struct bucket_partition *s, bool *ret_more) {
     struct row_key at, state;
     size_t bytes = 0;
     row_key_part(n, 0, &at);
@@ -78,12 +78,12 @@ static int drop_parts(struct applying *a, const struct name *n, struct shard_buc
 }
 
 /* Leaves the upload in a closed state, and releases as much of it as one command may. */
-static int close_upload(struct applying *a, const struct name *n, const struct upload_state *state,
-                        struct shard_bucket *s, bool *ret_more) {
+static int close_upload(struct apply_context *a, const struct name *n, const struct upload_state *state,
+                        struct bucket_partition *s, bool *ret_more) {
     struct row_key key;
     CHECK(state->phase != UPLOAD_OPEN && n->part == 0);
     row_key_name(n, &key);
-    int rc = applying_del(a, TABLE_NAMES, &key);
+    int rc = apply_del_row(a, TABLE_NAMES, &key);
     rc = rc ? rc : drop_parts(a, n, s, ret_more);
     if (rc != 0) {
         return rc;
@@ -92,12 +92,13 @@ static int close_upload(struct applying *a, const struct name *n, const struct u
         return put_state(a, n, state);
     }
     row_key_part(n, UPLOAD_STATE_PART, &key);
-    return applying_del(a, TABLE_NAMES, &key);
+    return apply_del_row(a, TABLE_NAMES, &key);
 }
 
 /* ---- NAME_PUT ---- */
 
-int machine_upload_check(struct applying *a, const struct command *c, struct command_result *r, bool *ret_repeats) {
+int machine_upload_check(struct apply_context *a, const struct command *c, struct command_result *r,
+                         bool *ret_repeats) {
     const bool completes = !name_is_upload(&c->u.put.name);
     const struct name n = upload_of(c);
     struct upload_state state;
@@ -121,7 +122,7 @@ int machine_upload_check(struct applying *a, const struct command *c, struct com
     return 0;
 }
 
-int machine_upload_add(struct applying *a, const struct command *c, struct shard_bucket *s) {
+int machine_upload_add(struct apply_context *a, const struct command *c, struct bucket_partition *s) {
     const struct name *n = &c->u.put.name;
     struct row_key key;
     size_t bytes = 0;
@@ -132,8 +133,8 @@ int machine_upload_add(struct applying *a, const struct command *c, struct shard
     return rc ? rc : put_state(a, n, &state);
 }
 
-int machine_upload_complete(struct applying *a, const struct command *c, const struct command_result *r,
-                            struct shard_bucket *s) {
+int machine_upload_complete(struct apply_context *a, const struct command *c, const struct command_result *r,
+                            struct bucket_partition *s) {
     const struct name n = upload_of(c);
     const struct upload_state state = {.phase = UPLOAD_COMPLETED,
                                        .deadline_ms = a->stamp_ms + UPLOAD_RESULT_MS,
@@ -148,10 +149,10 @@ int machine_upload_complete(struct applying *a, const struct command *c, const s
 
 /* ---- UPLOAD_END ---- */
 
-static int upload_end(struct applying *a, const struct command *c, struct command_result *r) {
+static int upload_end(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.upload.name;
     struct upload_state state;
-    struct shard_bucket s;
+    struct bucket_partition s;
     CHECK(c->kind == COMMAND_UPLOAD_END);
     int rc = get_state(a, n, &state);
     if (rc != 0) {
@@ -167,9 +168,9 @@ static int upload_end(struct applying *a, const struct command *c, struct comman
     if (state.phase == UPLOAD_OPEN) {
         state = (struct upload_state){.phase = UPLOAD_ABORTED, .deadline_ms = a->stamp_ms};
     }
-    rc = machine_shard_get(a, n->bucket, n->bucket_size, name_shard(n), &s);
+    rc = machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), &s);
     rc = rc ? rc : close_upload(a, n, &state, &s, &r->live);
-    return rc ? rc : machine_shard_put(a, &s);
+    return rc ? rc : machine_partition_put(a, &s);
 }
 
 static const struct field end_fields[] = {F_OWN(struct command, u.upload.name, field_any_name),

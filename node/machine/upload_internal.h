@@ -27,17 +27,17 @@ int upload_seek(struct txn *t, const struct machine_arc *arc, struct row_key fro
 
 /* QUERY_PARTS returns ERR_NOT_FOUND unless the upload is open. */
 int machine_parts(struct txn *t, const struct query *q, struct page *page);
-int machine_uploads_over(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);
+int machine_uploads_expired(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);
 
 /* ---- upload.c: the steps of NAME_PUT that concern uploads ---- */
 
 /* Sets r->status if the command's upload is not open. Sets *ret_repeats if the same request has already completed it;
  * `r` then holds that result. Writes nothing. */
-int machine_upload_check(struct applying *a, const struct command *c, struct command_result *r, bool *ret_repeats);
+int machine_upload_check(struct apply_context *a, const struct command *c, struct command_result *r, bool *ret_repeats);
 /* For a record or a part, before its row is written: releases the part that it replaces, and counts it. */
-int machine_upload_add(struct applying *a, const struct command *c, struct shard_bucket *s);
+int machine_upload_add(struct apply_context *a, const struct command *c, struct bucket_partition *s);
 /* `r` is the result of the put. */
-int machine_upload_complete(struct applying *a, const struct command *c, const struct command_result *r,
-                            struct shard_bucket *s);
+int machine_upload_complete(struct apply_context *a, const struct command *c, const struct command_result *r,
+                            struct bucket_partition *s);
 
 #endif

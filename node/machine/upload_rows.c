@@ -157,7 +157,7 @@ static bool judge_upload(struct txn *t, const struct row_key *key, uint64_t now_
     return true;
 }
 
-int machine_uploads_over(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
+int machine_uploads_expired(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
     struct row_key at, last;
     struct past_row row;
     machine_range(arc, &at, &last);
@@ -166,7 +166,7 @@ int machine_uploads_over(struct txn *t, const struct machine_arc *arc, const str
     }
     for (uint32_t seen = 1;; seen++) {
         int rc = upload_seek(t, arc, at, &at);
-        if (rc != 0 || !page_room(page)) {
+        if (rc != 0 || !page_has_space(page)) {
             return rc;
         }
         if (!judge_upload(t, &at, q->before_ms, &row)) {

@@ -96,7 +96,7 @@ int machine_object_find(struct txn *t, const struct name *n, const struct versio
     if (rc != ERR_NOT_FOUND) {
         return rc;
     }
-    row_key_bucket(n->bucket, n->bucket_size, name_shard(n), &key);
+    row_key_bucket(n->bucket, n->bucket_size, name_partition(n), &key);
     rc = txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &value);
     rc = rc == 0 && bucket_value_decode(value, &bucket) != 0 ? ERR_CORRUPT : rc;
     if (rc != 0 && rc != ERR_NOT_FOUND) {

@@ -4,7 +4,7 @@
 #include "node/machine/current_internal.h"
 
 struct version_removal {
-    struct shard_bucket shard;
+    struct bucket_partition shard;
     struct row_key key; /* The name's key in NAMES. */
     struct current now;
     bool is_current;
@@ -12,7 +12,7 @@ struct version_removal {
     struct retained successor; /* The version that becomes current, if it exists. */
 };
 
-static int find_successor(struct applying *a, const struct name *n, struct version_removal *x) {
+static int find_successor(struct apply_context *a, const struct name *n, struct version_removal *x) {
     struct retained *next = &x->successor;
     if (!x->is_current && (x->now.exists || !x->target.exists)) {
         return 0;
@@ -25,9 +25,9 @@ static int find_successor(struct applying *a, const struct name *n, struct versi
     return rc;
 }
 
-static int plan(struct applying *a, const struct name *n, const struct version *v, struct version_removal *x) {
+static int plan(struct apply_context *a, const struct name *n, const struct version *v, struct version_removal *x) {
     *x = (struct version_removal){0};
-    int rc = machine_shard_of(a, n, &x->shard);
+    int rc = machine_partition_of(a, n, &x->shard);
     if (rc != 0) {
         return rc;
     }
@@ -40,7 +40,7 @@ static int plan(struct applying *a, const struct name *n, const struct version *
     return rc ? rc : find_successor(a, n, x);
 }
 
-static int refusal(const struct applying *a, const struct command *c, const struct version_removal *x) {
+static int refusal(const struct apply_context *a, const struct command *c, const struct version_removal *x) {
     bool bypass = c->u.rm.bypass_governance;
     if (c->u.rm.as_object && x->shard.value.record.created_ms == 0) {
         return ERR_NO_BUCKET;
@@ -55,7 +55,7 @@ static int refusal(const struct applying *a, const struct command *c, const stru
     return object_lock_protects(&x->now.head.attributes.system.lock, a->wall_ms, bypass) ? ERR_LOCKED : 0;
 }
 
-static int promote(struct applying *a, const struct command *c, struct version_removal *x) {
+static int promote(struct apply_context *a, const struct command *c, struct version_removal *x) {
     const struct name *n = &c->u.rm.name;
     struct buf row;
     buf_init(&row, MACHINE_ROW_MAX);
@@ -66,14 +66,14 @@ static int promote(struct applying *a, const struct command *c, struct version_r
 }
 
 /* Without versioning, the version can be undone like any other removal. */
-static int remove_current(struct applying *a, const struct command *c, struct version_removal *x) {
+static int remove_current(struct apply_context *a, const struct command *c, struct version_removal *x) {
     const struct name *n = &c->u.rm.name;
     bool keeps = c->u.rm.removal == REMOVAL_KEEPS && !current_is_retained(&x->now, &x->shard);
     int rc = keeps ? current_retire(a, n, &x->now, &x->shard) : current_discard(a, n, &x->now, &x->shard);
-    return rc ? rc : applying_del(a, TABLE_NAMES, &x->key);
+    return rc ? rc : apply_del_row(a, TABLE_NAMES, &x->key);
 }
 
-static int remove_undo(struct applying *a, const struct command *c, struct version_removal *x,
+static int remove_undo(struct apply_context *a, const struct command *c, struct version_removal *x,
                        struct command_result *r) {
     const struct name *n = &c->u.rm.name;
     struct row_key key;
@@ -87,10 +87,10 @@ static int remove_undo(struct applying *a, const struct command *c, struct versi
     }
     r->version = c->u.rm.version;
     rc = machine_past_forget(a, n, &key, &x->shard);
-    return rc ? rc : machine_shard_put(a, &x->shard);
+    return rc ? rc : machine_partition_put(a, &x->shard);
 }
 
-int machine_remove_version(struct applying *a, const struct command *c, struct command_result *r) {
+int machine_remove_version(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.rm.name;
     struct version_removal x;
     int rc = plan(a, n, &c->u.rm.version, &x);
@@ -115,11 +115,11 @@ int machine_remove_version(struct applying *a, const struct command *c, struct c
     rc = x.is_current ? remove_current(a, c, &x) : retained_drop(a, n, &x.target, &x.shard);
     rc = rc == 0 && x.successor.exists ? promote(a, c, &x) : rc;
     rc = rc == 0 && changes_current ? machine_fence_see(a, n, &c->u.rm.fence) : rc;
-    return rc ? rc : machine_shard_put(a, &x.shard);
+    return rc ? rc : machine_partition_put(a, &x.shard);
 }
 
 /* PAST_DROP has no claims of its own, but removing a marker can change the current version. */
-static int drop_retained(struct applying *a, const struct command *drop, struct command_result *r) {
+static int drop_retained(struct apply_context *a, const struct command *drop, struct command_result *r) {
     const struct name *n = &drop->u.version.name;
     const struct version *v = &drop->u.version.version;
     const struct command c = {
@@ -139,18 +139,18 @@ static int drop_retained(struct applying *a, const struct command *drop, struct 
     return rc || r->status ? rc : machine_remove_version(a, &c, r);
 }
 
-static int past_drop(struct applying *a, const struct command *c, struct command_result *r) {
+static int past_drop(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.version.name;
-    struct shard_bucket s;
+    struct bucket_partition s;
     struct row_key key;
     CHECK(c->kind == COMMAND_PAST_DROP);
     int rc = machine_undo_find(a->t, n, &c->u.version.version, &key);
     if (rc == ERR_NOT_FOUND) {
         return drop_retained(a, c, r);
     }
-    rc = rc ? rc : machine_shard_get(a, n->bucket, n->bucket_size, name_shard(n), &s);
+    rc = rc ? rc : machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), &s);
     rc = rc ? rc : machine_past_forget(a, n, &key, &s);
-    return rc ? rc : machine_shard_put(a, &s);
+    return rc ? rc : machine_partition_put(a, &s);
 }
 
 static bool drop_belongs(const struct machine_arc *arc, const struct command *c) {
@@ -159,7 +159,7 @@ static bool drop_belongs(const struct machine_arc *arc, const struct command *c)
 
 static const struct field drop_fields[] = {F_OWN(struct command, u.version.name, field_any_name),
                                            F_FIXED(struct command, u.version.version)};
-static const struct command_later drop_laters[] = {{F_BOOL(struct command, counts_return), NULL}, COMMAND_LATER_END};
+static const struct command_optional drop_laters[] = {{F_BOOL(struct command, counts_return), NULL}, COMMAND_LATER_END};
 
 const struct command_row command_past_drop = {COMMAND_FIELDS(drop_fields), .later = drop_laters,
                                               .valid = command_has_version, .belongs = drop_belongs,

@@ -19,8 +19,8 @@
 #include "node/peers/internal.h"
 
 #define ADDRESS_CONTEXT "shoal address 1"
-#define ADDRESS_TOLD_MAX 10  /* announcements per second from a member about itself */
-#define ADDRESS_PASS_MS 1000 /* minimum interval between forwarded announcements of one member */
+#define ADDRESS_ANNOUNCEMENTS_MAX 10 /* announcements per second from a member about itself */
+#define ADDRESS_PASS_MS 1000         /* minimum interval between forwarded announcements of one member */
 
 /*
  * The signed bytes. They include the swarm id, so that an announcement cannot be replayed in a swarm that the node
@@ -63,7 +63,7 @@ bool address_own(struct peers *p, struct buf *out) {
     return true;
 }
 
-void address_say(struct link *l) {
+void address_announce(struct link *l) {
     if (address_own(l->peers, &l->out)) {
         link_queue(l);
     }
@@ -73,7 +73,7 @@ void address_say(struct link *l) {
  * Closes the connections dialled from this node's old address. They are dead, and the kernel would take seconds to
  * notice.
  */
-static void leave_behind(struct peer *peer) {
+static void close_dialled_links(struct peer *peer) {
     for (int lane = 0; lane < LANES; lane++) {
         struct link *l = peer->out[lane];
         peer->redial[lane].backoff_ms = PEERS_REDIAL_MIN_MS;
@@ -96,9 +96,9 @@ static void announce(struct peers *p, const char *addr, bool moved) {
     for (peer = p->peers; peer; peer = peer->hh.next) {
         struct link *l = peer->out[LANE_CONTROL];
         if (moved) {
-            leave_behind(peer);
+            close_dialled_links(peer);
         } else if (l && l->state == LINK_OPEN) {
-            address_say(l);
+            address_announce(l);
         }
     }
 }
@@ -169,11 +169,11 @@ struct located *located_of(struct peers *p, uint32_t node) {
     return at;
 }
 
-void peers_set_whereabouts(struct peers *p, uint32_t node, const struct whereabouts *w) {
+void peers_set_addresses(struct peers *p, uint32_t node, const struct whereabouts *w) {
     located_of(p, node)->is = *w;
 }
 
-bool peers_take_whereabouts(struct peers *p, uint32_t *ret_node, struct whereabouts *ret_whereabouts) {
+bool peers_take_addresses(struct peers *p, uint32_t *ret_node, struct whereabouts *ret_whereabouts) {
     struct located *at, *next;
     if (!p->located_dirty) {
         return false;
@@ -204,7 +204,7 @@ static void mark_dirty(struct peers *p, struct located *at) {
 }
 
 static void put_first(struct peers *p, struct located *at, const char *addr) {
-    if (whereabouts_lead(&at->is, addr)) {
+    if (address_list_promote(&at->is, addr)) {
         mark_dirty(p, at);
     }
 }
@@ -228,7 +228,7 @@ void address_listed(struct peer *peer, const char *addr) {
     memcpy(peer->addr, addr, strlen(addr) + 1);
     peer->mistaken = false;
     peer->redial[LANE_CONTROL].backoff_ms = PEERS_REDIAL_MIN_MS;
-    if (whereabouts_find(w, addr) < PEERS_ADDRS) {
+    if (address_list_find(w, addr) < PEERS_ADDRS) {
         return;
     }
     if (changed || count == 0) {
@@ -245,7 +245,7 @@ void address_found(struct peer *peer, const char *addr) {
     put_first(peer->peers, peer->at, addr);
 }
 
-void address_met(struct peer *peer) {
+void address_reached(struct peer *peer) {
     address_found(peer, peer->redial[LANE_CONTROL].addr);
 }
 
@@ -308,22 +308,22 @@ static void take(struct peer *peer, const struct peer_address *a) {
 }
 
 /* Limits the rate of announcements: each costs a signature verification and may close sessions. */
-static bool tells_too_much(struct peer *peer) {
+static bool exceeds_announce_rate(struct peer *peer) {
     struct located *at = peer->at;
     uint64_t now = clock_now_ms(peer->peers->params.clock);
     if (now >= at->second_ms + 1000) {
         at->second_ms = now;
         at->told = 0;
     }
-    return ++at->told > ADDRESS_TOLD_MAX;
+    return ++at->told > ADDRESS_ANNOUNCEMENTS_MAX;
 }
 
 /*
  * Accepts an announcement from the member itself regardless of its number, because a restored copy counts from an older
  * state. Accepts a forwarded one only if it is newer. If two incarnations of one identity run, the reachable one
- * determines the address (lives.c), and the other's is kept in peer->other.
+ * determines the address (incarnations.c), and the other's is kept in peer->other.
  */
-int address_heard(struct peers *p, const struct link *l, const uint8_t *frame, size_t size) {
+int address_receive(struct peers *p, const struct link *l, const uint8_t *frame, size_t size) {
     struct peer_address a;
     struct address_proof proof;
     if (peer_address_decode(frame, size, &a) || a.addr[0] == '\0') {
@@ -335,19 +335,19 @@ int address_heard(struct peers *p, const struct link *l, const uint8_t *frame, s
         return 0; /* this node itself, a removed member, or one that is not known yet */
     }
     bool itself = l && a.node == l->node;
-    bool beside = peer->alive && (itself ? l->role == LINK_REFUSED : a.life != lives_counted(peer));
+    bool beside = peer->alive && (itself ? l->role == LINK_REFUSED : a.life != incarnation_accepted(peer));
     bool newer = is_newer(&a, &peer->at->is.told);
     bool same = strcmp(a.addr, peer->at->is.told.addr) == 0 && !is_findable(peer, &a);
-    bool other = (beside || !newer) && !itself && !same && peer->alive && a.life >= lives_counted(peer) &&
+    bool other = (beside || !newer) && !itself && !same && peer->alive && a.life >= incarnation_accepted(peer) &&
                  is_newer(&a, &peer->other); /* a clone's incarnation may have the same number */
     if (!other && (beside || (!newer && (!itself || same)))) {
         return 0;
     }
-    if (itself && tells_too_much(peer)) {
+    if (itself && exceeds_announce_rate(peer)) {
         return ERR_PROTOCOL;
     }
     prove(p, &a, &proof);
-    if (!identity_signed(row->id, &proof, sizeof(proof), a.signature)) {
+    if (!identity_verify(row->id, &proof, sizeof(proof), a.signature)) {
         return ERR_PROTOCOL;
     }
     if (other) {
@@ -364,10 +364,10 @@ int address_heard(struct peers *p, const struct link *l, const uint8_t *frame, s
  * A peer that is refused for lost writes gets all addresses: its table may be as old as its data, and it must find the
  * other members.
  */
-void addresses_say(struct peer *to) {
+void addresses_forward(struct peer *to) {
     struct peers *p = to->peers;
     struct link *l = to->out[LANE_CONTROL];
-    bool behind = !to->alive && peers_behind(p, to->node);
+    bool behind = !to->alive && peers_lost_writes(p, to->node);
     if (!l || l->state != LINK_OPEN || (!to->alive && !behind)) {
         return;
     }
@@ -382,7 +382,7 @@ void addresses_say(struct peer *to) {
     link_queue(l);
 }
 
-const struct peer_address *address_news(struct peers *p) {
+const struct peer_address *address_next_to_forward(struct peers *p) {
     uint64_t now = clock_now_ms(p->params.clock);
     for (struct located *at = p->located; at; at = at->hh.next) {
         if (at->news && now >= at->passed_ms + ADDRESS_PASS_MS) {
@@ -425,7 +425,7 @@ bool address_majority(const struct peers *p) {
 }
 
 /* Returns member k / 2's address from the table (even k) or from its announcement (odd k), or "" if it has none. */
-static const char *somebodys(const struct peers *p, size_t k) {
+static const char *member_address_at(const struct peers *p, size_t k) {
     const struct member *row = members_at(p->members, k / 2);
     const struct peer *peer = k % 2 ? peer_find(p, row->node) : NULL;
     return row->state == MEMBER_GONE ? "" : peer ? peer->at->is.told.addr : row->addr;
@@ -469,8 +469,8 @@ static const char *stray(struct peer *peer) {
         size_t k = peer->strays++ % count;
         const char *addr = k < PEERS_ADDRS ? seeds->is.addrs[k]
                            : k < given     ? p->named[k - PEERS_ADDRS]
-                                           : somebodys(p, k - given);
-        if (strchr(addr, ':') != NULL && whereabouts_find(&peer->at->is, addr) == PEERS_ADDRS) {
+                                           : member_address_at(p, k - given);
+        if (strchr(addr, ':') != NULL && address_list_find(&peer->at->is, addr) == PEERS_ADDRS) {
             return addr;
         }
     }
@@ -516,22 +516,22 @@ bool address_choose(struct peer *peer, enum lane lane) {
     return address_guess(peer, out);
 }
 
-bool peers_way_to(const struct peers *p, uint32_t node, struct peers_way *out) {
+bool peers_connection_to(const struct peers *p, uint32_t node, struct peers_connection *out) {
     const struct peer *peer = peer_find(p, node);
     if (!peer) {
         return false;
     }
     const struct link *l = peer->out[LANE_CONTROL];
-    *out = (struct peers_way){.is = &peer->at->is,
-                              .tried = peer->redial[LANE_CONTROL].addr,
-                              .dialling = l && l->state != LINK_OPEN,
-                              .open = l && l->state == LINK_OPEN,
-                              .path = l ? l->path : PATH_DIRECT,
-                              .relay = l ? l->relay : 0,
-                              .apart = peer->distant,
-                              .heard = peer->alive,
-                              .silent_ms =
-                                  peer->heard_ms == 0 ? UINT64_MAX : clock_now_ms(p->params.clock) - peer->heard_ms};
+    *out = (struct peers_connection){.is = &peer->at->is,
+                                     .tried = peer->redial[LANE_CONTROL].addr,
+                                     .dialling = l && l->state != LINK_OPEN,
+                                     .open = l && l->state == LINK_OPEN,
+                                     .path = l ? l->path : PATH_DIRECT,
+                                     .relay = l ? l->relay : 0,
+                                     .apart = peer->distant,
+                                     .heard = peer->alive,
+                                     .silent_ms = peer->heard_ms == 0 ? UINT64_MAX
+                                                                      : clock_now_ms(p->params.clock) - peer->heard_ms};
     return true;
 }
 

@@ -61,23 +61,23 @@ static bool is_stale(const struct peer *peer, const struct link *in, uint64_t no
  * nodes that reach the original. The address is one that was signed by an incarnation at least as new as the accepted
  * one, or the member table's if that differs from the announced one.
  */
-static const char *place_of_other(const struct peer *peer, int lane) {
+static const char *clone_address(const struct peer *peer, int lane) {
     const struct members *m = peer->peers->members;
     const struct member *row = m ? members_find(m, peer->node) : NULL;
     const struct whereabouts *w = &peer->at->is;
     if (lane != LANE_CONTROL || !peer->alive) {
         return NULL;
     }
-    if (peer->other.life >= lives_counted(peer) && strcmp(peer->other.addr, w->told.addr) != 0) {
+    if (peer->other.life >= incarnation_accepted(peer) && strcmp(peer->other.addr, w->told.addr) != 0) {
         return peer->other.addr;
     }
     bool listed = row && w->told.life != 0 && strcmp(row->addr, w->told.addr) != 0;
     return listed && strcmp(row->addr, w->addrs[0]) == 0 ? w->addrs[0] : NULL;
 }
 
-static void offer_beside(struct peer *peer, enum lane lane, uint64_t now) {
+static void offer_to_clone(struct peer *peer, enum lane lane, uint64_t now) {
     struct offer *o = &peer->offers[lane];
-    const char *place = place_of_other(peer, lane);
+    const char *place = clone_address(peer, lane);
     if (place && !o->link && now >= o->beside_ms) {
         o->again = !o->again;
         o->beside_ms = now + (o->again ? BESIDE_AGAIN_MS : BESIDE_PAUSE_MS);
@@ -139,7 +139,7 @@ void callback_offer(struct peer *peer) {
             link_close(peer->in[lane], NULL);
         } else if (peer->in[lane] && peer->in[lane]->path != PATH_RELAYED) {
             o->pause_ms = PEERS_REDIAL_MIN_MS;
-            offer_beside(peer, (enum lane)lane, now);
+            offer_to_clone(peer, (enum lane)lane, now);
         } else if (o->link && o->beside) {
             link_close(o->link, NULL); /* it goes to a suspected clone, but the peer itself needs one now */
         } else if (!peer->gone && !o->link && now >= o->next_ms) {

@@ -11,7 +11,8 @@
 
 #include "node/peers/internal.h"
 
-#define ANSWERS_MAX (PEERS_STRANGERS_MAX / 2) /* invitations from one relay whose caller is not authenticated yet */
+#define ANSWERS_MAX \
+    (PEERS_UNAUTHENTICATED_MAX / 2) /* invitations from one relay whose caller is not authenticated yet */
 
 /* Backpressure from a slow callee closes the caller's TCP window for seconds at a time, and the kernel counts that as a
  * stall. A failed relay or callee is still noticed quickly, on the control lane. */

@@ -16,7 +16,7 @@ static bool is_near(int64_t a_ms, int64_t b_ms) {
     return a_ms - b_ms <= CLOCKS_NEAR_MS && b_ms - a_ms <= CLOCKS_NEAR_MS;
 }
 
-void clocks_look(struct clocks *c, int64_t own_ms, int64_t *clocks_ms, uint32_t count, uint32_t members) {
+void clocks_update(struct clocks *c, int64_t own_ms, int64_t *clocks_ms, uint32_t count, uint32_t members) {
     CHECK(count > 0);
     qsort(clocks_ms, count, sizeof(clocks_ms[0]), by_size);
     int64_t median_ms = clocks_ms[(count - 1) / 2];

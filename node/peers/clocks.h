@@ -24,7 +24,7 @@ struct clocks {
     int64_t own_ms;    /* this node's wall clock */
     int64_t agreed_ms; /* the agreed time */
     int64_t spread_ms; /* difference between the earliest and the latest known clock */
-    uint32_t count;    /* known clocks, including the local one; 0 before the first clocks_look */
+    uint32_t count;    /* known clocks, including the local one; 0 before the first clocks_update */
     uint32_t near;     /* known clocks within CLOCKS_NEAR_MS of the median */
     uint32_t members;  /* members whose clocks are expected */
     bool sure;
@@ -32,7 +32,7 @@ struct clocks {
 };
 
 /* Updates `c` from `count` known clocks, including the local one, of `members` in total. Sorts clocks_ms in place. */
-void clocks_look(struct clocks *c, int64_t own_ms, int64_t *clocks_ms, uint32_t count, uint32_t members);
+void clocks_update(struct clocks *c, int64_t own_ms, int64_t *clocks_ms, uint32_t count, uint32_t members);
 /* Returns true if the agreed time is sure and the clock is too far from it to be used. */
 bool clocks_off(const struct clocks *c, int64_t clock_ms);
 

@@ -12,7 +12,7 @@
 #include "crypto/errors.h"
 #include "crypto/knock.h"
 #include "crypto/session.h"
-#include "crypto/whisper.h"
+#include "crypto/datagram.h"
 #include "node/peers/peers.h"
 
 #define LINK_MAGIC 0x50454552u /* "PEER" */
@@ -30,14 +30,14 @@
  *   GUEST     accepted from a node that requests a join or a proof of the member table
  *   JOINING   dialled to the inviter (join.c)
  *   GONE      accepted from a removed or outdated member, which only receives a notice
- *   REFUSED   accepted from a member whose incarnation is refused; it receives the reason (lives.c)
+ *   REFUSED   accepted from a member whose incarnation is refused; it receives the reason (incarnations.c)
  *   PROBING   dialled to verify a node's address (probe.c)
  *   OFFERED   dialled so that the other end can call back on it (callback.c)
  *   CIRCUIT   between a relay and one end of a circuit
  *   TRIAL     dialled to find a direct path (path.c)
  */
 enum link_role {
-    LINK_STRANGER,
+    LINK_UNAUTHENTICATED,
     LINK_KNOCKED,
     LINK_MEMBER,
     LINK_GUEST,
@@ -87,7 +87,7 @@ struct link {
     enum lane lane;
     uint32_t node; /* the other end; 0 on an accepted link until it is authenticated */
     uint8_t guest_id[32];
-    uint64_t record_told; /* dialled control link: the journal counter last sent */
+    uint64_t record_sent; /* dialled control link: the journal counter last sent */
     uint8_t *knock;       /* dialled: space reserved for the knock while the first message is written */
     uint8_t first[KNOCK_SIZE + SESSION_FIRST_SIZE]; /* accepted: the knock and first message received so far */
     size_t first_size;
@@ -185,7 +185,7 @@ struct peer {
     struct peer_address other; /* address signed by a suspected clone of the peer; life is 0 if there is none */
     uint64_t needs;            /* equals peers.needs if this node needs a session with the peer (peers_need) */
     uint64_t used_ms;          /* time of the last traffic other than pings */
-    bool apart;                /* this node's last ping proposed to disconnect (distance.c) */
+    bool apart;                /* this node's last ping proposed to disconnect (pruning.c) */
     bool distant;              /* both agreed to disconnect; the peer counts as reachable without a session */
     uint64_t met_ms;           /* when the peer last ceased to be distant */
     struct peer_ping knows;    /* distant: the last ping that it was sent */
@@ -210,7 +210,7 @@ struct peer {
 /* The latest known incarnation and journal counter of a node. It is kept after the node's removal. */
 struct heard {
     uint32_t node;
-    struct life_mark mark;
+    struct incarnation_mark mark;
     bool noted;  /* the incarnation is durable on the local disk */
     bool copy;   /* the incarnation started on a copied directory; not stored across restarts */
     bool behind; /* its last claim was behind `mark`, or it reports lost writes itself */
@@ -231,7 +231,7 @@ struct located {
 };
 
 /* An incoming request that awaits its response. */
-struct sent_call {
+struct incoming_request {
     struct peers_call pub;
     struct peer *peer; /* the sender; NULL for this node or a guest */
     uint64_t id;       /* the sender's request id */
@@ -239,7 +239,7 @@ struct sent_call {
     size_t relayed;    /* bytes charged for a forwarded request */
     /* the reader that delivered it, valid during the `request` event; NULL for a local request */
     struct frame_reader *frames;
-    TAILQ_ENTRY(sent_call) link;
+    TAILQ_ENTRY(incoming_request) link;
 };
 
 struct joining {
@@ -264,18 +264,18 @@ struct peers {
     uint8_t swarm[SWARM_ID_SIZE];
     uint32_t self;
     uint32_t protocol_active;
-    struct life_claim claim;
+    struct incarnation_claim claim;
     uint64_t record;     /* counter of this node's newest durable journal record */
     struct heard *heard; /* by node */
     struct located *located;
     bool located_dirty;
-    uint8_t around_key[WHISPER_KEY_SIZE];
-    uint64_t around_ms;                        /* time of the last announcement on the local network */
+    uint8_t discovery_key[DATAGRAM_KEY_SIZE];
+    uint64_t discovery_ms;                     /* time of the last announcement on the local network */
     uint64_t asked_ms;                         /* time of the last DNS lookup of the seed domains */
     char named[PEERS_NAMED][MEMBER_ADDR_SIZE]; /* ring of addresses from those lookups */
     uint32_t named_next;                       /* next slot to overwrite in `named` */
-    uint32_t around_heard;                     /* discovery datagrams accepted since around_second_ms */
-    uint64_t around_second_ms;
+    uint32_t discovery_received;               /* discovery datagrams accepted since discovery_second_ms */
+    uint64_t discovery_second_ms;
     struct peer_address own;          /* this node's announcement; addr is "" if unknown, life is 0 until signed */
     bool reached;                     /* a member outside NAT has reached this node at its announced address */
     char concealed[MEMBER_ADDR_SIZE]; /* the local address while this node announces none instead; else "" */
@@ -291,14 +291,14 @@ struct peers {
     uint64_t next_serial;
     struct request *requests; /* by id */
     uint64_t next_request;
-    TAILQ_HEAD(, sent_call) calls;
+    TAILQ_HEAD(, incoming_request) calls;
     uint32_t call_count;
     size_t relayed;           /* bytes charged for forwarded requests that await a response */
     struct circuit *circuits; /* circuits that this node relays, by id */
     uint32_t relay_loans;     /* buffers taken from the relay's pool */
     struct timer flush, pinging;
     uint64_t needs;        /* generation of the set of needed peers; see peers_need_none */
-    uint64_t used_ms;      /* time of the last traffic other than pings, or other activity (peers_stir) */
+    uint64_t used_ms;      /* time of the last traffic other than pings, or other activity (peers_note_activity) */
     uint32_t pause_ms;     /* the current ping interval */
     struct peer_ping said; /* the last ping sent */
     uint32_t news_left;    /* distant members that may still be dialled for an update in this round of pings */
@@ -318,38 +318,38 @@ struct peers {
     uint64_t clocks_ms;  /* when `clocks` was last updated */
     int64_t *clock_list; /* scratch array of clock_room elements for that update */
     uint32_t clock_room;
-    enum clock_word { CLOCK_FINE, CLOCK_WRONG, CLOCKS_DIFFER } clock_word; /* the state last logged */
-    uint64_t clock_fine_ms;                                                /* when the clocks last matched clock_word */
+    enum clock_state { CLOCK_FINE, CLOCK_WRONG, CLOCKS_DIFFER } clock_state; /* the state last logged */
+    uint64_t clock_fine_ms; /* when the clocks last matched clock_state */
 };
 
 /* Each file calls only the files listed before it. */
 
 /* peer.c */
 struct peer *peer_find(const struct peers *p, uint32_t node);
-uint64_t peer_patience_ms(const struct peer *peer); /* the liveness timeout */
-uint32_t peer_extra_ms(const struct peer *peer);    /* the part of that timeout that is due to recent delays */
+uint64_t peer_timeout_ms(const struct peer *peer); /* the liveness timeout */
+uint32_t peer_extra_ms(const struct peer *peer);   /* the part of that timeout that is due to recent delays */
 void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms); /* updates the delay estimate */
-void peers_stir(struct peers *p);  /* notes activity, which restores the fast ping interval */
-void peer_used(struct peer *peer); /* notes traffic with this peer */
+void peers_note_activity(struct peers *p); /* notes activity, which restores the fast ping interval */
+void peer_used(struct peer *peer);         /* notes traffic with this peer */
 /* Returns true if a member that holds `own` of the shared limit `most`, of which `all` is in use, may take `more`. */
 bool peer_has_share(size_t own, size_t all, size_t more, size_t most);
-void peer_heard(struct peer *peer);
+void peer_note_contact(struct peer *peer);
 void peer_pinged(struct peer *peer, const struct peer_ping *ping);
 void peer_suspected(struct peer *peer);
-void peer_silence_fire(struct timer *t);
+void peer_timeout_fire(struct timer *t);
 
 /* reach.c */
 void reach_note(const struct peers *p, struct peer_ping *out); /* lists the unreachable peers in the ping */
-bool reach_deaf(const struct peer *peer);                      /* its pings show that it does not receive this node's */
+bool reach_one_way(const struct peer *peer);                   /* its pings show that it does not receive this node's */
 bool reach_missed(const struct peers *p, uint32_t node);       /* a connected peer reports the node as unreachable */
 bool reach_misses(const struct peer *peer, uint32_t node);     /* its last ping lists the node as unreachable */
 bool reach_may_pass(enum peer_op op);
 uint32_t reach_through(const struct peers *p, uint32_t node); /* a member that can forward a request, or 0 */
 
-/* watch.c */
-bool watch_ping(struct peers *p, struct peer_ping *out); /* builds a ping; false: send none */
-int64_t watch_own_ms(const struct peers *p);             /* the local clock offset, as in struct clocks */
-void watch_tick(struct peers *p);
+/* clock_monitor.c */
+bool clock_monitor_ping(struct peers *p, struct peer_ping *out); /* builds a ping; false: send none */
+int64_t clock_monitor_own_ms(const struct peers *p);             /* the local clock offset, as in struct clocks */
+void clock_monitor_tick(struct peers *p);
 
 /* versions.c */
 void versions_fill_hello(const struct link *l, struct hello *hello);
@@ -381,49 +381,50 @@ int link_dial_again(struct link *l, const struct link_events *events);
 void link_flush_fire(struct timer *t);
 void link_free(struct link *l);
 
-/* lives.c */
+/* incarnations.c */
 /*
  * Checks the incarnation that a member claims on an accepted session. Returns true if it is accepted; the sessions of
  * an older incarnation are then closed. Otherwise the caller must refuse the member and send it *ret_why.
  */
-bool lives_accept(struct peer *peer, const struct life_claim *claim, struct peer_life *ret_why);
+bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim, struct peer_life *ret_why);
 /* Returns true if the claim must be refused for as long as another incarnation of the peer is reachable. */
-bool lives_may_be_twin(struct peer *peer, const struct life_claim *claim);
-void lives_opened(struct peer *peer); /* confirms its incarnation on the accepted control session, once durable */
-int life_frame(struct link *l, const uint8_t *frame, size_t size);
+bool incarnation_may_be_clone(struct peer *peer, const struct incarnation_claim *claim);
+void incarnation_confirm(
+    struct peer *peer); /* confirms its incarnation on the accepted control session, once durable */
+int incarnation_frame(struct link *l, const uint8_t *frame, size_t size);
 int record_frame(struct link *l, const uint8_t *frame, size_t size);
-uint64_t lives_counted(const struct peer *peer); /* the number of its accepted incarnation */
-void lives_release(struct peers *p);
+uint64_t incarnation_accepted(const struct peer *peer); /* the number of its accepted incarnation */
+void incarnations_release(struct peers *p);
 
-/* whereabouts.c. Returns the index of addr, or PEERS_ADDRS if it is absent. */
-unsigned whereabouts_find(const struct whereabouts *w, const char *addr);
+/* address_list.c. Returns the index of addr, or PEERS_ADDRS if it is absent. */
+unsigned address_list_find(const struct whereabouts *w, const char *addr);
 
 /* addresses.c */
 struct located *located_of(struct peers *p, uint32_t node);
 void address_listed(struct peer *peer, const char *addr);          /* the member table lists the peer at addr */
 bool address_choose(struct peer *peer, enum lane lane);            /* sets redial[lane].addr; false: no address */
-void address_met(struct peer *peer);                               /* the control lane's last dial reached the peer */
+void address_reached(struct peer *peer);                           /* the control lane's last dial reached the peer */
 bool address_guess(struct peer *peer, char out[MEMBER_ADDR_SIZE]); /* the next one to probe; false: none now */
 void address_found(struct peer *peer, const char *addr);           /* a probe has reached the peer at addr */
 void address_conceal(struct peers *p, bool conceal); /* starts or stops announcing none instead of the local address */
 bool address_behind_nat(const struct peer *peer);    /* by the member table, or by its own announcement */
 bool address_none(const struct peers *p);            /* this node announces that it cannot be dialled */
 bool address_unlisted(const struct peers *p);        /* the member table has no address for this node */
-void address_say(struct link *l);                    /* announces this node's address on a dialled control session */
-void addresses_say(struct peer *to);                 /* sends the other members' addresses that the peer may not know */
+void address_announce(struct link *l);               /* announces this node's address on a dialled control session */
+void addresses_forward(struct peer *to);             /* sends the other members' addresses that the peer may not know */
 /* Handles an address announcement. `l` is the link that carried it, or NULL for a discovery datagram. */
-int address_heard(struct peers *p, const struct link *l, const uint8_t *frame, size_t size);
+int address_receive(struct peers *p, const struct link *l, const uint8_t *frame, size_t size);
 const char *address_domain(struct peers *p, size_t *at); /* the next seed domain from index *at on, or NULL */
 void address_named(struct peers *p, const char *addr);   /* remembers an address from a seed domain's lookup */
 bool address_majority(const struct peers *p);            /* a majority of the members is reachable */
 bool address_own(struct peers *p, struct buf *out);      /* appends this node's announcement; false: address unknown */
 int met_frame(struct link *l, const uint8_t *frame, size_t size);
-const struct peer_address *address_news(struct peers *p); /* the next announcement to forward, or NULL */
+const struct peer_address *address_next_to_forward(struct peers *p); /* the next announcement to forward, or NULL */
 void addresses_release(struct peers *p);
 
-/* around.c */
-void around_begin(struct peers *p);
-void around_look(struct peers *p); /* called with every round of pings */
+/* discovery.c */
+void discovery_start(struct peers *p);
+void discovery_tick(struct peers *p); /* called with every round of pings */
 
 /* callback.c */
 void callback_offer(struct peer *peer); /* offers a connection for each lane that the peer cannot dial */
@@ -455,15 +456,15 @@ void dial_later(struct peer *peer, enum lane lane);
 void redial_fire(struct timer *t);
 void dial_rest(struct peer *peer); /* closes the bulk lane if it has been idle for params.unused_ms */
 
-/* distance.c */
-bool distance_fair(struct peers *p); /* call before each round of pings; true if most needed peers are reachable */
+/* pruning.c */
+bool pruning_allowed(struct peers *p); /* call before each round of pings; true if most needed peers are reachable */
 /*
  * Called for each peer with every round of pings. `own` is the ping to send; a peer that is distant afterwards gets
  * none.
  */
-void distance_look(struct peer *peer, bool fair, const struct peer_ping *own);
-void distance_hung_up(struct peer *peer); /* the peer's control session has ended */
-void distance_end(struct peer *peer);     /* reconnects if the peer is distant */
+void pruning_tick(struct peer *peer, bool fair, const struct peer_ping *own);
+void pruning_session_closed(struct peer *peer); /* the peer's control session has ended */
+void pruning_reconnect(struct peer *peer);      /* reconnects if the peer is distant */
 
 /* request.c */
 int request_frame(struct link *l, const uint8_t *frame, size_t size); /* PEER_REQUEST on l */

@@ -29,7 +29,7 @@ static struct link *link_new(struct peers *p, struct net_conn *c, bool dialled, 
     l->state = dialled ? LINK_CONNECTING : LINK_HANDSHAKE;
     l->timer.fire = link_fire;
     buf_init(&l->out, LINK_OUT_MAX);
-    frame_reader_init(&l->frames, FRAME_GUEST_MAX);
+    frame_reader_init(&l->frames, FRAME_UNAUTHENTICATED_MAX);
     TAILQ_INSERT_TAIL(&p->links, l, link);
     net_set_owner(c, &link_handler, l);
     timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_HANDSHAKE_MS);
@@ -41,7 +41,7 @@ static uint32_t *place_of(struct link *l) {
     if (l->dialled || l->role == LINK_MEMBER || l->role == LINK_CIRCUIT) {
         return NULL;
     }
-    return l->role == LINK_STRANGER ? &l->peers->strangers : &l->peers->knocked;
+    return l->role == LINK_UNAUTHENTICATED ? &l->peers->strangers : &l->peers->knocked;
 }
 
 static void play(struct link *l, enum link_role role) {
@@ -103,7 +103,7 @@ void link_close(struct link *l, const char *why) {
 
 /* ---- sending ---------------------------------------------------------------------------------------------------- */
 
-static int link_room(void *ctx, size_t size, uint8_t **ret_room) {
+static int link_reserve(void *ctx, size_t size, uint8_t **ret_room) {
     struct link *l = ctx;
     l->peers->params.metrics->peer_sent_bytes[l->lane] += size;
     return net_extend(l->conn, size, ret_room);
@@ -133,8 +133,8 @@ struct buf *peers_control(struct peers *p, uint32_t node) {
         link_close(l, NULL);
         return NULL;
     }
-    if (l->record_told < p->record) {
-        l->record_told = p->record;
+    if (l->record_sent < p->record) {
+        l->record_sent = p->record;
         peer_record_frame(&(const struct peer_record){p->record}, &l->out);
     }
     link_queue(l);
@@ -156,7 +156,7 @@ static void clear_out(struct link *l) {
 
 static int seal_out(struct link *l) {
     l->sent_ms = clock_now_ms(l->peers->params.clock);
-    return l->out.error ? l->out.error : session_send(l->session, l->out.bytes, l->out.size, link_room, l);
+    return l->out.error ? l->out.error : session_send(l->session, l->out.bytes, l->out.size, link_reserve, l);
 }
 
 bool link_seals_apart(const struct link *l, size_t body_size) {
@@ -166,7 +166,7 @@ bool link_seals_apart(const struct link *l, size_t body_size) {
 void link_send_body(struct link *l, size_t mark, const uint8_t *body, size_t size) {
     CHECK(link_seals_apart(l, size));
     peer_frame_announce(&l->out, mark, size);
-    if (seal_out(l) || session_send(l->session, body, size, link_room, l)) {
+    if (seal_out(l) || session_send(l->session, body, size, link_reserve, l)) {
         link_close(l, NULL);
     }
     clear_out(l);
@@ -211,7 +211,7 @@ static enum hello_role hello_role_of(const struct link *l) {
     switch (l->role) {
     case LINK_JOINING:
     case LINK_PROOF:
-        return HELLO_GUEST;
+        return HELLO_JOINING;
     case LINK_OFFERED:
         return HELLO_OFFER;
     case LINK_CIRCUIT:
@@ -253,7 +253,7 @@ static int new_session(struct link *l) {
 }
 
 /* Allocates the first handshake message, with space for the knock in front of it. */
-static int knock_room(void *ctx, size_t size, uint8_t **ret_room) {
+static int knock_reserve(void *ctx, size_t size, uint8_t **ret_room) {
     struct link *l = ctx;
     uint8_t *room;
     CHECK(size == SESSION_FIRST_SIZE);
@@ -272,7 +272,7 @@ static int knock_room(void *ctx, size_t size, uint8_t **ret_room) {
 static int dial_session(struct link *l) {
     uint8_t key[KNOCK_KEY_SIZE];
     int rc = new_session(l);
-    rc = rc ? rc : session_start(l->session, knock_room, l);
+    rc = rc ? rc : session_start(l->session, knock_reserve, l);
     if (!rc) {
         link_knock_key(swarm_of(l), l->called, key);
         knock_make(key, l->knock + KNOCK_SIZE, SESSION_FIRST_SIZE, l->knock);
@@ -331,7 +331,7 @@ static int turn(struct link *l) {
         return dial_session(l);
     }
     l->node = 0;
-    play(l, LINK_STRANGER);
+    play(l, LINK_UNAUTHENTICATED);
     return 0;
 }
 
@@ -377,7 +377,7 @@ static bool knocks_for_any(const struct link *l) {
     uint8_t key[KNOCK_KEY_SIZE];
     link_knock_key(l->peers->swarm, any, key);
     return peers_has_feature(l->peers, FEATURE_TABLE_PROOFS) &&
-           knock_fits(key, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, l->first);
+           knock_verify(key, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, l->first);
 }
 
 /*
@@ -388,9 +388,9 @@ static bool knocks_for_any(const struct link *l) {
  * only a hash, no session has been set up yet, and the client learns only that the port is open. Leaving it waiting
  * would occupy a slot.
  */
-static int stranger_knocks(struct link *l, const uint8_t *bytes, size_t size, size_t *ret_taken) {
+static int receive_knock(struct link *l, const uint8_t *bytes, size_t size, size_t *ret_taken) {
     struct peers *p = l->peers;
-    const struct session_callbacks cb = {.room = link_room, .plain = link_plain, .opened = link_opened, .ctx = l};
+    const struct session_callbacks cb = {.room = link_reserve, .plain = link_plain, .opened = link_opened, .ctx = l};
     size_t wanted = sizeof(l->first) - l->first_size;
     *ret_taken = wanted < size ? wanted : size;
     memcpy(l->first + l->first_size, bytes, *ret_taken);
@@ -398,7 +398,7 @@ static int stranger_knocks(struct link *l, const uint8_t *bytes, size_t size, si
     if (l->first_size < sizeof(l->first)) {
         return 0;
     }
-    if (!knock_fits(p->knock_key, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, l->first) && !knocks_for_any(l)) {
+    if (!knock_verify(p->knock_key, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, l->first) && !knocks_for_any(l)) {
         return ERR_AUTH;
     }
     if (p->knocked >= p->params.strangers_max && !evict_knocked(p)) {
@@ -406,7 +406,7 @@ static int stranger_knocks(struct link *l, const uint8_t *bytes, size_t size, si
     }
     play(l, LINK_KNOCKED);
     int rc = new_session(l);
-    rc = rc ? rc : session_start(l->session, link_room, l);
+    rc = rc ? rc : session_start(l->session, link_reserve, l);
     return rc ? rc : session_receive(l->session, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, &cb);
 }
 
@@ -444,9 +444,9 @@ static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes,
     }
     l->peers->params.metrics->peer_received_bytes[l->lane] += size;
     struct session_callbacks cb = {
-        .room = link_room, .plain = link_plain, .opened = link_opened, .ctx = l, .place = link_place};
+        .room = link_reserve, .plain = link_plain, .opened = link_opened, .ctx = l, .place = link_place};
     size_t taken = 0;
-    int rc = l->session ? 0 : stranger_knocks(l, bytes, size, &taken);
+    int rc = l->session ? 0 : receive_knock(l, bytes, size, &taken);
     const struct peers_events *ev = &l->peers->params.events;
     if (rc == ERR_AUTH && !l->session && taken == size && ev->other_knock && ev->other_knock(ev->ctx, c, l->first)) {
         link_free(l);
@@ -505,7 +505,7 @@ void peers_accepted(struct peers *p, struct net_conn *c) {
         return;
     }
     if (p->strangers >= most) {
-        (void)evict_oldest(p, LINK_STRANGER);
+        (void)evict_oldest(p, LINK_UNAUTHENTICATED);
     }
     bool room = p->strangers < 2 * most && p->strangers + p->knocked < 2 * places;
     struct link *l = (p->known || p->joining.active) && room ? link_new(p, c, false, p->session_events) : NULL;

@@ -32,7 +32,7 @@ static bool direct_is_given_up(const struct peer *peer) {
  * Such a node needs responses from other members to recover. */
 static bool relay_reaches(const struct peer *relay, const struct peer *to) {
     const struct link *in = to->in[LANE_CONTROL];
-    return !reach_misses(relay, to->node) || peers_behind(to->peers, to->node) ||
+    return !reach_misses(relay, to->node) || peers_lost_writes(to->peers, to->node) ||
            (in && in->relay == relay->node && !to->alive);
 }
 
@@ -41,7 +41,7 @@ static bool relay_reaches(const struct peer *relay, const struct peer *to) {
  * reaches. */
 static bool can_relay(const struct peer *relay, const struct peer *to) {
     bool useful =
-        relay->alive ? relay_reaches(relay, to) : peers_behind(to->peers, relay->node) && address_behind_nat(to);
+        relay->alive ? relay_reaches(relay, to) : peers_lost_writes(to->peers, relay->node) && address_behind_nat(to);
     return relay != to && !relay->distant && relay->path.direct_works && useful;
 }
 

@@ -32,7 +32,7 @@ static void lapse(struct peer *peer, bool stayed) {
     timer_stop(p->params.timers, &peer->silence);
     if (news) {
         peer->alive = false;
-        peers_stir(p);
+        peers_note_activity(p);
         p->params.events.suspected(p->params.events.ctx, peer->node, peer->heard_ms);
     }
 }
@@ -51,8 +51,8 @@ uint32_t peer_extra_ms(const struct peer *peer) {
     return ms < most_ms ? (uint32_t)ms : most_ms;
 }
 
-uint64_t peer_patience_ms(const struct peer *peer) {
-    uint32_t pause_ms = peer->ping.pause_ms < PEERS_REST_PING_MS ? peer->ping.pause_ms : PEERS_REST_PING_MS;
+uint64_t peer_timeout_ms(const struct peer *peer) {
+    uint32_t pause_ms = peer->ping.pause_ms < PEERS_IDLE_PING_MS ? peer->ping.pause_ms : PEERS_IDLE_PING_MS;
     uint64_t ms = PEERS_DEAD_MS + peer_extra_ms(peer) + (pause_ms > PEERS_PING_MS ? pause_ms - PEERS_PING_MS : 0);
     return ms < PEERS_DEAD_MAX_MS ? ms : PEERS_DEAD_MAX_MS;
 }
@@ -71,11 +71,11 @@ void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms) {
     }
 }
 
-void peer_heard(struct peer *peer) {
+void peer_note_contact(struct peer *peer) {
     peer->heard_ms = clock_now_ms(peer->peers->params.clock);
 }
 
-void peers_stir(struct peers *p) {
+void peers_note_activity(struct peers *p) {
     uint64_t now = clock_now_ms(p->params.clock);
     p->used_ms = now;
     if (p->pause_ms > PEERS_PING_MS && p->pinging.slot != 0 && p->pinging.at_ms > now) {
@@ -84,7 +84,7 @@ void peers_stir(struct peers *p) {
 }
 
 void peer_used(struct peer *peer) {
-    peers_stir(peer->peers);
+    peers_note_activity(peer->peers);
     peer->used_ms = peer->peers->used_ms;
     peer->apart = false; /* the peer may still disconnect on the last ping, and is then redialled */
 }
@@ -94,7 +94,7 @@ void peer_pinged(struct peer *peer, const struct peer_ping *ping) {
     if (peer->ping.incarnation != ping->incarnation) {
         peer_suspected(peer); /* it has restarted and lost its volatile state */
     }
-    peer_heard(peer);
+    peer_note_contact(peer);
     if (peer->ping.incarnation == ping->incarnation && ping->wall_ms >= peer->ping.wall_ms) {
         /* The peer's own clock measures the pause, which excludes network delay. */
         peer_note_pause(&peer->late_ms, ping->wall_ms - peer->ping.wall_ms, peer->ping.pause_ms);
@@ -103,8 +103,8 @@ void peer_pinged(struct peer *peer, const struct peer_ping *ping) {
     peer->clock_ms = (int64_t)ping->wall_ms - (int64_t)peer->heard_ms;
     if (!peer->alive) {
         peer->alive = true;
-        peers_stir(p);
-        timer_start(p->params.timers, &peer->silence, peer->heard_ms + peer_patience_ms(peer));
+        peers_note_activity(p);
+        timer_start(p->params.timers, &peer->silence, peer->heard_ms + peer_timeout_ms(peer));
         p->params.events.alive(p->params.events.ctx, peer->node);
     }
 }
@@ -113,12 +113,12 @@ void peer_pinged(struct peer *peer, const struct peer_ping *ping) {
  * A late timer means that this node was stalled. The peer's messages may be waiting in the socket, so read them before
  * suspecting it.
  */
-void peer_silence_fire(struct timer *t) {
+void peer_timeout_fire(struct timer *t) {
     struct peer *peer = CONTAINER(t, struct peer, silence);
     struct peers *p = peer->peers;
     uint64_t now = clock_now_ms(p->params.clock);
     bool held_up = now >= peer->silence.at_ms + LATE_MS;
-    uint64_t next = peer->heard_ms + peer_patience_ms(peer);
+    uint64_t next = peer->heard_ms + peer_timeout_ms(peer);
     if (now >= next && !held_up) {
         lapse(peer, true);
         return;

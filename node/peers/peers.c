@@ -5,7 +5,7 @@
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
-#define NEWS_TOLD 8 /* expected fan-out of an address announcement; each new receiver forwards it too */
+#define NEWS_FANOUT 8 /* expected fan-out of an address announcement; each new receiver forwards it too */
 
 /*
  * Closes the dialled control session if the peer has sent nothing, or has reported this node as unreachable, for
@@ -14,7 +14,7 @@
 static void renew_dead(struct peer *peer) {
     struct link *l = peer->out[LANE_CONTROL];
     uint64_t now = clock_now_ms(peer->peers->params.clock);
-    peer->deaf_ms = !reach_deaf(peer) ? 0 : peer->deaf_ms ? peer->deaf_ms : now;
+    peer->deaf_ms = !reach_one_way(peer) ? 0 : peer->deaf_ms ? peer->deaf_ms : now;
     uint64_t since_ms = peer->deaf_ms ? peer->deaf_ms : peer->heard_ms;
     if (l && l->state == LINK_OPEN && now >= since_ms + PEERS_STALE_MS && now >= l->opened_ms + PEERS_STALE_MS) {
         link_close(l, NULL);
@@ -25,9 +25,9 @@ static void renew_dead(struct peer *peer) {
 static void pass_on(struct peers *p) {
     const struct peer_address *news;
     uint32_t count = HASH_COUNT(p->peers);
-    while ((news = address_news(p)) != NULL) {
+    while ((news = address_next_to_forward(p)) != NULL) {
         for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
-            bool chosen = count <= NEWS_TOLD || random_u64(p->params.random) % count < NEWS_TOLD;
+            bool chosen = count <= NEWS_FANOUT || random_u64(p->params.random) % count < NEWS_FANOUT;
             struct buf *b = chosen && peer->node != news->node ? peers_control(p, peer->node) : NULL;
             if (b) {
                 peer_address_frame(news, b);
@@ -42,14 +42,14 @@ static void ping_fire(struct timer *t) {
     struct peer *peer, *next;
     uint64_t now = clock_now_ms(p->params.clock);
     uint32_t usual_ms = p->pause_ms;
-    p->pause_ms = now >= p->used_ms + PEERS_REST_MS && address_majority(p) ? PEERS_REST_PING_MS : PEERS_PING_MS;
-    bool fit = watch_ping(p, &ping), fair = fit && distance_fair(p);
+    p->pause_ms = now >= p->used_ms + PEERS_IDLE_MS && address_majority(p) ? PEERS_IDLE_PING_MS : PEERS_PING_MS;
+    bool fit = clock_monitor_ping(p, &ping), fair = fit && pruning_allowed(p);
     p->unfit_ms = fit ? p->unfit_ms : now;
     peer_note_pause(&p->late_ms, p->pinged_ms != 0 ? now - p->pinged_ms : 0, usual_ms);
     p->pinged_ms = now;
     p->extra_ms = 0;
     HASH_ITER(hh, p->peers, peer, next) {
-        distance_look(peer, fair, &ping);
+        pruning_tick(peer, fair, &ping);
         struct buf *b = fit ? peers_control(p, peer->node) : NULL;
         if (b) {
             ping.apart = peer->apart;
@@ -66,8 +66,8 @@ static void ping_fire(struct timer *t) {
     }
     pass_on(p);
     relay_tick(p);
-    around_look(p);
-    watch_tick(p);
+    discovery_tick(p);
+    clock_monitor_tick(p);
     p->said = ping;
     timer_start(p->params.timers, &p->pinging, now + p->pause_ms);
 }
@@ -78,8 +78,8 @@ int peers_new(const struct peers_params *params, struct peers **ret_peers) {
         return ERR_NOMEM;
     }
     p->params = *params;
-    if (p->params.strangers_max == 0 || p->params.strangers_max > PEERS_STRANGERS_MAX) {
-        p->params.strangers_max = PEERS_STRANGERS_MAX;
+    if (p->params.strangers_max == 0 || p->params.strangers_max > PEERS_UNAUTHENTICATED_MAX) {
+        p->params.strangers_max = PEERS_UNAUTHENTICATED_MAX;
     }
     p->params.unused_ms = params->unused_ms ? params->unused_ms : PEERS_UNUSED_MS;
     p->params.detour_ms = params->detour_ms ? params->detour_ms : PEERS_DETOUR_MS;
@@ -125,7 +125,7 @@ void peers_free(struct peers *p) {
     HASH_ITER(hh, p->peers, peer, next) {
         peer_free(p, peer);
     }
-    lives_release(p);
+    incarnations_release(p);
     addresses_release(p);
     timer_stop(p->params.timers, &p->flush);
     timer_stop(p->params.timers, &p->pinging);
@@ -139,7 +139,7 @@ void peers_set_swarm(struct peers *p, const uint8_t swarm[32], uint32_t self) {
     p->self = self;
     p->known = true;
     link_knock_key(swarm, p->params.identity->dh_public, p->knock_key);
-    around_begin(p);
+    discovery_start(p);
     timer_start(p->params.timers, &p->pinging, clock_now_ms(p->params.clock));
 }
 
@@ -164,7 +164,7 @@ static struct peer *peer_new(struct peers *p, const struct member *m) {
     peer->node = m->node;
     peer->at = located_of(p, m->node);
     memcpy(peer->dh, m->dh, sizeof(peer->dh));
-    peer->silence.fire = peer_silence_fire;
+    peer->silence.fire = peer_timeout_fire;
     peer->needs = p->needs; /* needed until the next peers_need_none */
     peer->used_ms = clock_now_ms(p->params.clock);
     TAILQ_INIT(&peer->requests);
@@ -182,7 +182,7 @@ static struct peer *peer_new(struct peers *p, const struct member *m) {
 void peers_set_members(struct peers *p, const struct members *m) {
     CHECK(p->known);
     p->members = m;
-    peers_stir(p);
+    peers_note_activity(p);
     for (size_t i = 0; i < members_count(m); i++) {
         const struct member *row = members_at(m, i);
         struct peer *peer = row->node == p->self ? NULL : peer_find(p, row->node);
@@ -209,8 +209,8 @@ void peers_break(struct peers *p, uint32_t node) {
     }
 }
 
-bool peers_can_tell(const struct peers *p, uint32_t node) {
-    return peers_alive(p, node) || peers_behind(p, node);
+bool peers_can_serve_committed(const struct peers *p, uint32_t node) {
+    return peers_alive(p, node) || peers_lost_writes(p, node);
 }
 
 void peers_measure(struct peers *p) {
@@ -233,12 +233,12 @@ bool peers_suspected(const struct peers *p, uint32_t node) {
     return node != p->self && !(peer && peer->alive);
 }
 
-bool peers_heard(const struct peers *p, uint32_t node, uint64_t ms) {
+bool peers_contacted_within(const struct peers *p, uint32_t node, uint64_t ms) {
     const struct peer *peer = peer_find(p, node);
     return peer && peer->heard_ms != 0 && clock_now_ms(p->params.clock) - peer->heard_ms <= ms;
 }
 
-bool peers_stayed(const struct peers *p, uint32_t node) {
+bool peers_only_timed_out(const struct peers *p, uint32_t node) {
     const struct peer *peer = peer_find(p, node);
     return peer && peer->stayed;
 }
@@ -250,7 +250,8 @@ uint32_t peers_late_ms(const struct peers *p) {
 uint32_t peers_ahead(const struct peers *p, uint64_t epoch, uint64_t ms) {
     uint32_t count = 0;
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
-        count += peer->ping.epoch > epoch && peers_heard(p, peer->node, ms) && !peers_behind(p, peer->node);
+        count +=
+            peer->ping.epoch > epoch && peers_contacted_within(p, peer->node, ms) && !peers_lost_writes(p, peer->node);
     }
     return count;
 }

@@ -26,16 +26,16 @@
 #include "node/wire/peer.h"
 
 #define PEERS_PING_MS 250
-#define PEERS_REST_MS 10000     /* time without other traffic after which the node is idle */
-#define PEERS_REST_PING_MS 1000 /* ping interval of an idle node; its peers extend their timeout to match */
-#define PEERS_DEAD_MS 600       /* a peer is suspected after this long without a ping or Raft message */
-#define PEERS_DEAD_MAX_MS 4000  /* upper limit of that timeout, which grows after scheduling delays */
-#define PEERS_SETTLED_MS 2000   /* a session that lasted this long was accepted by the other end */
-#define PEERS_STALE_MS 5000     /* a session is redialled after this long without a ping */
-#define PEERS_HANDSHAKE_MS 5000 /* deadline for the handshake and a guest's request */
-#define PEERS_GUEST_MS 30000    /* deadline for the response to a join: as long as the inviter keeps trying */
-#define PEERS_STRANGERS_MAX 64  /* connections of non-members: unfinished handshakes and guests */
-#define PEERS_ADDRS 4           /* addresses remembered for each member */
+#define PEERS_IDLE_MS 10000          /* time without other traffic after which the node is idle */
+#define PEERS_IDLE_PING_MS 1000      /* ping interval of an idle node; its peers extend their timeout to match */
+#define PEERS_DEAD_MS 600            /* a peer is suspected after this long without a ping or Raft message */
+#define PEERS_DEAD_MAX_MS 4000       /* upper limit of that timeout, which grows after scheduling delays */
+#define PEERS_SETTLED_MS 2000        /* a session that lasted this long was accepted by the other end */
+#define PEERS_STALE_MS 5000          /* a session is redialled after this long without a ping */
+#define PEERS_HANDSHAKE_MS 5000      /* deadline for the handshake and a guest's request */
+#define PEERS_GUEST_MS 30000         /* deadline for the response to a join: as long as the inviter keeps trying */
+#define PEERS_UNAUTHENTICATED_MAX 64 /* connections of non-members: unfinished handshakes and guests */
+#define PEERS_ADDRS 4                /* addresses remembered for each member */
 #define PEERS_UNUSED_MS 60000
 #define PEERS_REDIAL_MIN_MS 100
 #define PEERS_REDIAL_MAX_MS 2000
@@ -80,18 +80,18 @@ struct peers_events {
     /* The peer has become reachable, and stays so until `suspected`. */
     void (*alive)(void *ctx, uint32_t node);
     /*
-     * The peer has timed out (see peers_stayed), its session has broken, or it has restarted. heard_ms is the time of
-     * its last ping or Raft message. A broken session or restart after a timeout is reported by a second call.
+     * The peer has timed out (see peers_only_timed_out), its session has broken, or it has restarted. heard_ms is the
+     * time of its last ping or Raft message. A broken session or restart after a timeout is reported by a second call.
      */
     void (*suspected)(void *ctx, uint32_t node, uint64_t heard_ms);
     /* A member has confirmed this node's incarnation, and knows of no write that it has lost. */
     void (*noted)(void *ctx, uint32_t node);
     /* A member has refused this node's incarnation. All of this node's votes and acknowledgements are now in doubt. */
     void (*doubted)(void *ctx, uint32_t node, const struct peer_life *why);
-    /* A peer has started this incarnation. Store it durably, then call peers_note_durable. */
+    /* A peer has started this incarnation. Store it durably, then call peers_incarnation_durable. */
     void (*reborn)(void *ctx, uint32_t node, const struct life *life);
     /*
-     * The node's addresses have changed. Collect them with peers_take_whereabouts, but not from within this callback.
+     * The node's addresses have changed. Collect them with peers_take_addresses, but not from within this callback.
      */
     void (*located)(void *ctx, uint32_t node);
     /* A member reports that this node was removed. `row` is this node's row in that member's table. */
@@ -120,7 +120,7 @@ struct peers_params {
     struct log *log;
     const struct identity *identity;
     bool aesgcm;              /* the processor supports AES-GCM; a session uses it if both ends do */
-    uint32_t strangers_max;   /* at most PEERS_STRANGERS_MAX; 0 selects that */
+    uint32_t strangers_max;   /* at most PEERS_UNAUTHENTICATED_MAX; 0 selects that */
     uint32_t unused_ms;       /* idle time after which an unneeded connection closes; 0: PEERS_UNUSED_MS */
     uint32_t detour_ms;       /* 0: PEERS_DETOUR_MS */
     uint32_t protocol_newest; /* 0: PROTOCOL_NEWEST */
@@ -157,13 +157,13 @@ struct whereabouts {
 /*
  * Moves or inserts addr at the front, dropping the last address of a full list. Returns false if it was first already.
  */
-bool whereabouts_lead(struct whereabouts *w, const char *addr);
+bool address_list_promote(struct whereabouts *w, const char *addr);
 /* Sets this node's address. Call it after peers_set_swarm, and again on every change. */
 void peers_set_addr(struct peers *p, const char *addr);
 /* Restores a node's addresses from disk. Call it before peers_set_members. */
-void peers_set_whereabouts(struct peers *p, uint32_t node, const struct whereabouts *w);
+void peers_set_addresses(struct peers *p, uint32_t node, const struct whereabouts *w);
 /* Returns the next node whose addresses have changed and need storing, or false if there is none. */
-bool peers_take_whereabouts(struct peers *p, uint32_t *ret_node, struct whereabouts *ret_whereabouts);
+bool peers_take_addresses(struct peers *p, uint32_t *ret_node, struct whereabouts *ret_whereabouts);
 
 /*
  * Adds a seed: an address that is tried for every member while no majority is reachable, or a domain that is then
@@ -174,7 +174,7 @@ void peers_add_seed(struct peers *p, const char *addr);
 /* How a session is connected; see path.c. */
 enum peers_path { PATH_DIRECT, PATH_CALLBACK, PATH_RELAYED };
 /* The state of the connection to a peer, for diagnostics. */
-struct peers_way {
+struct peers_connection {
     const struct whereabouts *is;
     const char *tried; /* the address last dialled, or "" */
     bool dialling, open;
@@ -184,7 +184,7 @@ struct peers_way {
     bool heard;
     uint64_t silent_ms; /* time since its last ping or Raft message; UINT64_MAX: never */
 };
-bool peers_way_to(const struct peers *p, uint32_t node, struct peers_way *out); /* false: unknown node */
+bool peers_connection_to(const struct peers *p, uint32_t node, struct peers_connection *out); /* false: unknown node */
 /*
  * Returns true if a peer has reached this node at its announced address. Also true if there is no peer, or if the node
  * has no address to verify.
@@ -214,27 +214,27 @@ void peers_seek_proof(struct peers *p);
 bool peers_unlisted(const struct peers *p);
 bool peers_majority(const struct peers *p); /* a majority of the members is reachable, counting this node */
 
-/* ---- incarnations (see lives.c) ---- */
+/* ---- incarnations (see incarnations.c) ---- */
 
 /*
  * Sets the incarnation that this node claims in handshakes. Call it before peers_set_swarm, and again when the node
  * starts another incarnation: that resets all confirmations and redials all sessions.
  */
-void peers_set_claim(struct peers *p, const struct life_claim *claim);
+void peers_set_claim(struct peers *p, const struct incarnation_claim *claim);
 /*
  * Sets the counter of the newest durable journal record that holds a vote or acknowledgement. Each peer receives the
  * counter before anything that is written through peers_control after this call.
  */
 void peers_set_record(struct peers *p, uint64_t record);
 /* Returns true if the node has confirmed this node's incarnation. True for this node itself. */
-bool peers_noted(const struct peers *p, uint32_t node);
+bool peers_confirmed(const struct peers *p, uint32_t node);
 /* Returns true if the node has lost writes: it claims less than is known of it, or reports the loss itself. */
-bool peers_behind(const struct peers *p, uint32_t node);
+bool peers_lost_writes(const struct peers *p, uint32_t node);
 /* Restores a node's latest known incarnation and journal counter from disk. */
-void peers_set_heard(struct peers *p, uint32_t node, const struct life_mark *mark);
+void peers_set_incarnation_mark(struct peers *p, uint32_t node, const struct incarnation_mark *mark);
 /* Returns the next node whose mark has changed and needs storing, or false if there is none. */
-bool peers_take_heard(struct peers *p, uint32_t *ret_node, struct life_mark *ret_mark);
-void peers_note_durable(struct peers *p, uint32_t node, const struct life *life);
+bool peers_take_incarnation_mark(struct peers *p, uint32_t *ret_node, struct incarnation_mark *ret_mark);
+void peers_incarnation_durable(struct peers *p, uint32_t node, const struct life *life);
 
 /*
  * Returns the output buffer of the control session to a peer, which is sent at the end of the loop iteration. Write
@@ -243,7 +243,7 @@ void peers_note_durable(struct peers *p, uint32_t node, const struct life *life)
  */
 struct buf *peers_control(struct peers *p, uint32_t node);
 /*
- * Sets the peers to which this node must stay connected (distance.c): call peers_need_none, then peers_need for each.
+ * Sets the peers to which this node must stay connected (pruning.c): call peers_need_none, then peers_need for each.
  * Initially all peers are needed.
  */
 void peers_need_none(struct peers *p);
@@ -272,7 +272,7 @@ void peers_reply(struct peers_call *call, int status, const void *body, size_t s
  * possible. The body is not valid after the blob is released. NULL if there is no memory. */
 struct blob *peers_keep(struct peers_call *call, const uint8_t *bytes, size_t size);
 
-/* Returns true if messages flow in both directions, or the peer is distant (distance.c). True for this node itself. */
+/* Returns true if messages flow in both directions, or the peer is distant (pruning.c). True for this node itself. */
 bool peers_alive(const struct peers *p, uint32_t node);
 /*
  * Like peers_alive, but also true if another member can forward requests to it. Only requests to a group's leader and
@@ -283,13 +283,13 @@ bool peers_reaches(const struct peers *p, uint32_t node);
  * Returns true if the node can be queried for committed state. That includes a member that is refused for lost writes,
  * because committed state stays true.
  */
-bool peers_can_tell(const struct peers *p, uint32_t node);
+bool peers_can_serve_committed(const struct peers *p, uint32_t node);
 /* Returns true initially, and from the event `suspected` until `alive`. Only the direction from the peer counts. */
 bool peers_suspected(const struct peers *p, uint32_t node);
 /* a ping or Raft message arrived within the last `ms` */
-bool peers_heard(const struct peers *p, uint32_t node, uint64_t ms);
+bool peers_contacted_within(const struct peers *p, uint32_t node, uint64_t ms);
 /* Returns true if the peer's last suspicion was only a timeout: its sessions stayed open and it did not restart. */
-bool peers_stayed(const struct peers *p, uint32_t node);
+bool peers_only_timed_out(const struct peers *p, uint32_t node);
 /* Returns the largest current extension of a peer's timeout beyond PEERS_DEAD_MS that is due to scheduling delays. */
 uint32_t peers_late_ms(const struct peers *p);
 /*

@@ -32,7 +32,7 @@ static int probe_opened(struct link *l, const struct hello *hello, const uint8_t
         return ERR_AUTH;
     }
     probe->met = true;
-    link_open_as(l, LINK_PROBING, FRAME_GUEST_MAX);
+    link_open_as(l, LINK_PROBING, FRAME_UNAUTHENTICATED_MAX);
     link_close(l, NULL);
     return 0;
 }

@@ -9,8 +9,8 @@
 
 #include "node/peers/internal.h"
 
-#define PROOF_PATIENCE_MS 2000 /* a new member usually appears in the table sooner */
-#define PROOF_PAUSE_MS 1000    /* with the handshake timeout, this limits the connections that may send a large frame */
+#define PROOF_DELAY_MS 2000 /* a new member usually appears in the table sooner */
+#define PROOF_PAUSE_MS 1000 /* with the handshake timeout, this limits the connections that may send a large frame */
 #define PROOF_REQUEST_ID 1
 
 /* ---- the client -------------------------------------------------------------------------------------------------- */
@@ -22,7 +22,7 @@ static int send_request(struct link *l) {
                                           .after = count > 0 ? members_at(table, count - 1)->node : 0};
     struct buf body;
     link_open_as(l, LINK_PROOF, FRAME_MAX);
-    buf_init(&body, FRAME_GUEST_MAX);
+    buf_init(&body, FRAME_UNAUTHENTICATED_MAX);
     proof_request_encode(&request, &body);
     const struct peer_request frame = {
         .id = PROOF_REQUEST_ID, .op = OP_TABLE_PROOF, .body = body.bytes, .body_size = body.size};
@@ -91,7 +91,7 @@ int proofs_accept_unlisted(struct link *l, const struct hello *hello) {
     uint32_t version = feature_version(FEATURE_TABLE_PROOFS);
     /* This node may have missed the end of an upgrade, so the dialler's version counts. */
     bool supported = hello->protocol_active >= version && p->params.protocol_newest >= version;
-    if (supported && p->members && hello->role == HELLO_MEMBER && lasted_ms >= PROOF_PATIENCE_MS &&
+    if (supported && p->members && hello->role == HELLO_MEMBER && lasted_ms >= PROOF_DELAY_MS &&
         now >= p->proofs.accept_ms) {
         p->proofs.accept_ms = now + PROOF_PAUSE_MS;
         l->events = &client_events;

@@ -17,8 +17,8 @@ static bool is_out(const struct peers *p, uint32_t node) {
     return row && row->state != MEMBER_UP && row->state != MEMBER_DRAINING;
 }
 
-static void note_unheard(const struct peers *p, bool out_too, struct peer_ping *out) {
-    for (const struct peer *peer = p->peers; peer && out->unheard_count < PEER_UNHEARD_MAX; peer = peer->hh.next) {
+static void list_unreachable(const struct peers *p, bool out_too, struct peer_ping *out) {
+    for (const struct peer *peer = p->peers; peer && out->unheard_count < PEER_UNREACHABLE_MAX; peer = peer->hh.next) {
         if (!peer->alive && !peer->gone && is_out(p, peer->node) == out_too) {
             out->unheard[out->unheard_count++] = peer->node;
         }
@@ -28,8 +28,8 @@ static void note_unheard(const struct peers *p, bool out_too, struct peer_ping *
 /* The list is limited, so UP and DRAINING members come first. */
 void reach_note(const struct peers *p, struct peer_ping *out) {
     out->unheard_count = 0;
-    note_unheard(p, false, out);
-    note_unheard(p, true, out);
+    list_unreachable(p, false, out);
+    list_unreachable(p, true, out);
 }
 
 static bool names(const struct peer_ping *ping, uint32_t node) {
@@ -47,19 +47,19 @@ bool reach_misses(const struct peer *peer, uint32_t node) {
 
 /* A full list may have omitted the node. */
 static bool hears(const struct peer *peer, uint32_t node) {
-    return !names(&peer->ping, node) && peer->ping.unheard_count < PEER_UNHEARD_MAX;
+    return !names(&peer->ping, node) && peer->ping.unheard_count < PEER_UNREACHABLE_MAX;
 }
 
 /*
  * The peer's pings list this node as unreachable although the session has been open for a while. A peer that has not
  * confirmed this node's incarnation is exempt: it ignores the pings for that reason, and still responds.
  */
-bool reach_deaf(const struct peer *peer) {
+bool reach_one_way(const struct peer *peer) {
     const struct peers *p = peer->peers;
     const struct link *l = peer->out[LANE_CONTROL];
     uint64_t now = clock_now_ms(p->params.clock);
     return l && l->state == LINK_OPEN && now >= l->opened_ms + DEAF_MS && now >= p->unfit_ms + DEAF_MS && peer->noted &&
-           !hears(peer, p->self) && peer->ping.unheard_count < PEER_UNHEARD_MAX;
+           !hears(peer, p->self) && peer->ping.unheard_count < PEER_UNREACHABLE_MAX;
 }
 
 /* The peer was distant a moment ago, and the session is being dialled. */
@@ -70,7 +70,7 @@ static bool is_met(const struct peer *peer) {
 bool peers_alive(const struct peers *p, uint32_t node) {
     const struct peer *peer = node == p->self ? NULL : peer_find(p, node);
     const struct link *l = peer ? peer->out[LANE_CONTROL] : NULL;
-    bool told = l && l->state == LINK_OPEN && !reach_deaf(peer);
+    bool told = l && l->state == LINK_OPEN && !reach_one_way(peer);
     return node == p->self || (peer && peer->alive && (told || peer->distant || is_met(peer)));
 }
 
@@ -78,7 +78,7 @@ bool peers_alive(const struct peers *p, uint32_t node) {
 bool reach_missed(const struct peers *p, uint32_t node) {
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         const struct peer_ping *ping = &peer->ping;
-        bool full = ping->unheard_count == PEER_UNHEARD_MAX && !is_out(p, ping->unheard[PEER_UNHEARD_MAX - 1]);
+        bool full = ping->unheard_count == PEER_UNREACHABLE_MAX && !is_out(p, ping->unheard[PEER_UNREACHABLE_MAX - 1]);
         if (peer->node != node && peer->alive && !peer->distant && (full || names(ping, node))) {
             return true;
         }

@@ -74,7 +74,7 @@ static void meter(struct circuit *c, struct circuit_end *to) {
     if (queued >= capacity) {
         net_pause(from->link->conn);
     } else {
-        net_read_most(from->link->conn, capacity - queued);
+        net_set_read_limit(from->link->conn, capacity - queued);
         net_resume(from->link->conn);
     }
 }
@@ -130,7 +130,7 @@ static bool can_invite(const struct peer *callee) {
  * at the start of a session. A circuit then waits for the next session, until the caller's handshake times out. */
 static bool invites_between_refusals(const struct peer *callee) {
     const struct link *in = callee->in[LANE_CONTROL];
-    return (callee->peers->claim.flags & LIFE_FORGOT) != 0 && in && in->path == PATH_DIRECT;
+    return (callee->peers->claim.flags & INCARNATION_LOST_WRITES) != 0 && in && in->path == PATH_DIRECT;
 }
 
 static void invite(struct circuit *c) {

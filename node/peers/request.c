@@ -54,10 +54,10 @@ static int send_on(struct link *l, struct request *r, const struct buf *body) {
     return l->out.error;
 }
 
-static struct sent_call *call_new(struct peers *p, uint32_t from, enum lane lane, uint64_t id) {
+static struct incoming_request *call_new(struct peers *p, uint32_t from, enum lane lane, uint64_t id) {
     struct peer *peer = peer_find(p, from); /* NULL for this node and for guests, which are few */
     bool room = peer_has_share(peer ? peer->call_count : 0, p->call_count, 1, PEERS_CALLS_MAX);
-    struct sent_call *c = room ? calloc(1, sizeof(*c)) : NULL;
+    struct incoming_request *c = room ? calloc(1, sizeof(*c)) : NULL;
     if (c) {
         c->peer = peer;
         c->pub.from = from;
@@ -78,7 +78,7 @@ static struct sent_call *call_new(struct peers *p, uint32_t from, enum lane lane
 static void deliver_loop(struct request *r) {
     struct peers *p = r->peers;
     const struct peers_events *ev = &p->params.events;
-    struct sent_call *c = r->body.error ? NULL : call_new(p, p->self, r->lane, r->id);
+    struct incoming_request *c = r->body.error ? NULL : call_new(p, p->self, r->lane, r->id);
     if (!c) {
         request_finish(r, r->body.error ? r->body.error : ERR_BUSY, NULL, 0);
         return;
@@ -111,7 +111,7 @@ static void request_fire(struct timer *t) {
 }
 
 static void request_route(struct request *r, struct peer *peer, const struct buf *body) {
-    distance_end(peer);
+    pruning_reconnect(peer);
     peer_used(peer);
     struct link *l = peer->out[r->lane];
     if (l && l->state == LINK_OPEN) {
@@ -262,7 +262,7 @@ static struct link *open_link(struct peer *peer, enum lane lane) {
  * dialled, a short response may use the control lane. Any other waits in the link that is being dialled, because
  * dropping it would cost the client its whole timeout.
  */
-static struct link *reply_link(struct peers *p, const struct sent_call *c, size_t size) {
+static struct link *reply_link(struct peers *p, const struct incoming_request *c, size_t size) {
     struct link *l;
     if (c->pub.from) {
         struct peer *peer = peer_find(p, c->pub.from);
@@ -299,7 +299,7 @@ static void send_reply(struct link *l, uint64_t id, int status, const void *body
     }
 }
 
-static void reply_loop(struct peers *p, const struct sent_call *c, int status, const void *body, size_t size) {
+static void reply_loop(struct peers *p, const struct incoming_request *c, int status, const void *body, size_t size) {
     struct request *r;
     HASH_FIND(hh, p->requests, &c->id, sizeof(c->id), r);
     if (r && r->state == REQUEST_WAITING) {
@@ -309,7 +309,7 @@ static void reply_loop(struct peers *p, const struct sent_call *c, int status, c
 }
 
 void peers_reply(struct peers_call *call, int status, const void *body, size_t size) {
-    struct sent_call *c = (struct sent_call *)call;
+    struct incoming_request *c = (struct incoming_request *)call;
     struct peers *p = call->peers;
     bool to_self = call->from && call->from == p->self;
     struct link *l = to_self ? NULL : reply_link(p, c, size);
@@ -328,18 +328,18 @@ void peers_reply(struct peers_call *call, int status, const void *body, size_t s
 }
 
 struct blob *peers_keep(struct peers_call *call, const uint8_t *bytes, size_t size) {
-    return frame_reader_keep(((struct sent_call *)call)->frames, bytes, size);
+    return frame_reader_keep(((struct incoming_request *)call)->frames, bytes, size);
 }
 
 static void relayed(void *ctx, int status, const uint8_t *body, size_t size) {
-    const struct sent_call *c = ctx;
+    const struct incoming_request *c = ctx;
     c->pub.peers->relayed -= c->relayed;
     c->peer->relayed -= c->relayed;
     peers_reply(ctx, status, body, size);
 }
 
 /* Forwards a request. The destination sees this node as its sender. */
-static void relay(struct peers *p, struct sent_call *c, const uint8_t *body, size_t size) {
+static void relay(struct peers *p, struct incoming_request *c, const uint8_t *body, size_t size) {
     struct peers_call *call = &c->pub;
     struct relay_request relay;
     if (relay_decode(body, size, &relay) || !reach_may_pass(relay.op)) {
@@ -383,9 +383,9 @@ int request_frame(struct link *l, const uint8_t *frame, size_t size) {
         l->asked = true;
         timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_GUEST_MS);
     }
-    struct sent_call *c = call_new(p, l->role == LINK_GUEST ? 0 : l->node, l->lane, req.id);
+    struct incoming_request *c = call_new(p, l->role == LINK_GUEST ? 0 : l->node, l->lane, req.id);
     if (!c) {
-        struct sent_call refused = {.pub = {.from = l->node, .lane = l->lane}, .serial = l->serial};
+        struct incoming_request refused = {.pub = {.from = l->node, .lane = l->lane}, .serial = l->serial};
         struct link *back = reply_link(p, &refused, 0);
         if (back) {
             send_reply(back, req.id, ERR_BUSY, NULL, 0);
@@ -418,7 +418,7 @@ void requests_release(struct peers *p) {
         free(r);
     }
     while (!TAILQ_EMPTY(&p->calls)) {
-        struct sent_call *c = TAILQ_FIRST(&p->calls);
+        struct incoming_request *c = TAILQ_FIRST(&p->calls);
         TAILQ_REMOVE(&p->calls, c, link);
         free(c);
     }

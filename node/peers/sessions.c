@@ -28,19 +28,19 @@ static int accept_member(struct link *l, const struct member *m, const struct he
     if (!peer || peer->gone || hello->claim.life.number == 0) {
         return ERR_AUTH;
     }
-    distance_end(peer);
-    if (peer->alive && !peer->in[LANE_CONTROL] && lives_may_be_twin(peer, &hello->claim)) {
+    pruning_reconnect(peer);
+    if (peer->alive && !peer->in[LANE_CONTROL] && incarnation_may_be_clone(peer, &hello->claim)) {
         return ERR_BUSY; /* the distant peer may be another incarnation; give it time to reconnect */
     }
-    if (peer->alive && clock_now_ms(l->peers->params.clock) > peer->heard_ms + peer_patience_ms(peer)) {
+    if (peer->alive && clock_now_ms(l->peers->params.clock) > peer->heard_ms + peer_timeout_ms(peer)) {
         /* This node was stalled. The previous incarnation has either ended or has messages waiting in its socket. */
         link_close(l, NULL);
         return ERR_BUSY;
     }
-    bool behind = peers_behind(l->peers, m->node);
-    if (!lives_accept(peer, &hello->claim, &why)) {
-        if (why.verdict == LIFE_BEHIND && !behind) {
-            addresses_say(peer); /* the dialled session may predate the refusal */
+    bool behind = peers_lost_writes(l->peers, m->node);
+    if (!incarnation_accept(peer, &hello->claim, &why)) {
+        if (why.verdict == INCARNATION_BEHIND && !behind) {
+            addresses_forward(peer); /* the dialled session may predate the refusal */
         }
         return accept_refused(l, m->node, &why);
     }
@@ -59,8 +59,8 @@ static int accept_member(struct link *l, const struct member *m, const struct he
     peer->in[lane] = l;
     if (lane == LANE_CONTROL) {
         peer->ping.wall_ms = 0; /* the gap since its last ping is not a scheduling delay */
-        peers_stir(l->peers);
-        lives_opened(peer);
+        peers_note_activity(l->peers);
+        incarnation_confirm(peer);
     }
     dial(peer, lane); /* responses need a session in the other direction */
     return 0;
@@ -94,7 +94,7 @@ static int dialled_opened(struct link *l, const uint8_t *key) {
         return ERR_AUTH;
     }
     timer_stop(p->params.timers, &l->timer);
-    link_open_as(l, LINK_MEMBER, FRAME_GUEST_MAX);
+    link_open_as(l, LINK_MEMBER, FRAME_UNAUTHENTICATED_MAX);
     peer->mistaken = false;
     if (l->lane == LANE_CONTROL) {
         /* Send this node's address and a ping at once, without waiting for the next round. */
@@ -104,12 +104,12 @@ static int dialled_opened(struct link *l, const uint8_t *key) {
         if (l->path == PATH_DIRECT) {
             memcpy(met.addr, peer->redial[LANE_CONTROL].addr, strlen(peer->redial[LANE_CONTROL].addr));
             peer_met_frame(&met, &l->out);
-            address_met(peer);
+            address_reached(peer);
         }
-        address_say(l);
-        addresses_say(peer);
+        address_announce(l);
+        addresses_forward(peer);
         relay_session_opened(peer);
-        if (watch_ping(p, &ping)) {
+        if (clock_monitor_ping(p, &ping)) {
             peer_ping_frame(&ping, &l->out);
             link_queue(l);
         }
@@ -128,9 +128,9 @@ static int session_opened(struct link *l, const struct hello *hello, const uint8
     if (l->dialled) {
         return dialled_opened(l, key);
     }
-    if (hello->role == HELLO_GUEST) {
+    if (hello->role == HELLO_JOINING) {
         memcpy(l->guest_id, hello->id, sizeof(l->guest_id));
-        link_open_as(l, LINK_GUEST, FRAME_GUEST_MAX);
+        link_open_as(l, LINK_GUEST, FRAME_UNAUTHENTICATED_MAX);
         return 0;
     }
     const struct member *m = members ? members_find_dh(members, key) : NULL;
@@ -166,10 +166,10 @@ static int ping_frame(struct link *l, const uint8_t *frame, size_t size) {
     bool heard = peer->alive;
     peer_pinged(peer, &ping);
     if (!heard) {
-        addresses_say(peer);
+        addresses_forward(peer);
     }
     if (!ping.apart) {
-        distance_end(peer);
+        pruning_reconnect(peer);
     }
     ev->ping(ev->ctx, l->node, &ping);
     return 0;
@@ -178,7 +178,7 @@ static int ping_frame(struct link *l, const uint8_t *frame, size_t size) {
 static int raft_frame(struct link *l, const uint8_t *frame, size_t size) {
     const struct peers_events *ev = &l->peers->params.events;
     struct peer *peer = peer_find(l->peers, l->node);
-    peer_heard(peer);
+    peer_note_contact(peer);
     peer_used(peer);
     ev->raft(ev->ctx, l->node, frame, size);
     return 0;
@@ -203,7 +203,7 @@ static int lacks_frame(struct link *l, const uint8_t *frame, size_t size) {
 }
 
 static int address_frame(struct link *l, const uint8_t *frame, size_t size) {
-    return address_heard(l->peers, l, frame, size);
+    return address_receive(l->peers, l, frame, size);
 }
 
 /* Handles the notice that this node was removed, which arrives on a session that it dialled. */
@@ -246,7 +246,7 @@ static const struct {
     [PEER_REPLY] = {.member = reply_frame, .refused = reply_frame},
     [PEER_FAREWELL] = {.called = farewell_frame},
     [PEER_LED] = {.member = led_frame},
-    [PEER_LIFE] = {.called = life_frame},
+    [PEER_LIFE] = {.called = incarnation_frame},
     [PEER_RECORD] = {.member = record_frame},
     [PEER_LACKS] = {.member = lacks_frame},
     [PEER_ADDRESS] = {.member = address_frame, .refused = address_frame},
@@ -277,7 +277,7 @@ static void session_closed(struct link *l, int status) {
         if (peer->in[l->lane] == l) {
             peer->in[l->lane] = NULL;
             if (l->lane == LANE_CONTROL) {
-                distance_hung_up(peer);
+                pruning_session_closed(peer);
             }
         }
         return;

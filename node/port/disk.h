@@ -111,27 +111,27 @@ uint64_t disk_used_bytes(const struct disk *d);
  * system must be refused before it is queued. DISK_META has a reserve that chunks may not use, and DISK_LOG has one
  * that neither may use, so that entries that delete data are accepted longest.
  */
-int disk_has_room(const struct disk *d, enum disk_env env, uint64_t size);
+int disk_has_space(const struct disk *d, enum disk_env env, uint64_t size);
 /*
  * Limits the disk usage to `allowed_bytes`, or to the whole file system if 0. Returns the resulting capacity. An
  * increase over the limit at opening may not take full effect until the disk is opened again.
  */
-uint64_t disk_allow(struct disk *d, uint64_t allowed_bytes);
+uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes);
 /* Lets DISK_CHUNKS grow beyond the file size limit, in a layout that needs FEATURE_CHUNK_FILES. */
 void disk_allow_chunk_files(struct disk *d);
 /* Returns 1 if there is no space for another chunk. */
 int disk_full(const struct disk *d);
-int disk_scarce(const struct disk *d); /* 1 if little space is left for chunks; see room_scarce() */
+int disk_space_low(const struct disk *d); /* 1 if little space is left for chunks; see free_space_low() */
 /*
  * Returns 1 if the writer has paused because an accepted write does not fit into the file system. Meanwhile
- * disk_has_room() returns 0 for the environment, and only disk_read() and views complete.
+ * disk_has_space() returns 0 for the environment, and only disk_read() and views complete.
  */
 int disk_waits_for_space(const struct disk *d, enum disk_env env);
 /*
  * The time for which no pending operation of the environment has completed. Returns 0 if none is pending, or if the
  * writer is waiting for space.
  */
-uint64_t disk_waits_ms(const struct disk *d, enum disk_env env);
+uint64_t disk_stalled_ms(const struct disk *d, enum disk_env env);
 #define DISK_HUNG_MS 10000 /* an environment that stalls this long counts as hung */
 /*
  * Returns 1 if files of the environment were deleted or replaced while open. Writes to them are lost when the process
@@ -141,7 +141,7 @@ int disk_lost(const struct disk *d, enum disk_env env);
 
 /*
  * Fills in the disk_* metrics: sizes, pending operations, and the cost of the transactions since the opening.
- * disk_refusals is not set here; the callers of disk_has_room() count it.
+ * disk_refusals is not set here; the callers of disk_has_space() count it.
  */
 struct metrics; /* node/base/metrics.h */
 void disk_measure(struct disk *d, struct metrics *out);
@@ -150,8 +150,8 @@ void disk_measure(struct disk *d, struct metrics *out);
  * A fingerprint of the directory of DISK_LOG. A copy of the node's directory has a different fingerprint than the
  * original. All zeros means that it cannot be determined.
  */
-#define DISK_BIRTHMARK_SIZE 16
-void disk_birthmark(const struct disk *d, uint8_t out[DISK_BIRTHMARK_SIZE]);
+#define DISK_FINGERPRINT_SIZE 16
+void disk_fingerprint(const struct disk *d, uint8_t out[DISK_FINGERPRINT_SIZE]);
 /* Sets the callback that is called once, on the loop, when a commit fails. Call this before the first operation. */
 void disk_on_failed(struct disk *d, void (*failed)(void *ctx, int status), void *ctx);
 

@@ -22,7 +22,7 @@ struct net_conn;
 enum net_kind { NET_PEER, NET_LOCAL };
 
 #define NET_EXTEND_MAX (128 * 1024)
-#define NET_AROUND_MAX 1024
+#define NET_DISCOVERY_MAX 1024
 /*
  * A peer connection fails if the remote machine sends nothing for this long, not even a TCP acknowledgement, or if its
  * receive window stays closed. The peer is then down or hung, or a router has dropped the connection's state.
@@ -68,12 +68,12 @@ void net_find(struct net *n, const char *domain, net_found_cb *found, net_not_fo
 /*
  * LAN discovery datagrams, for nodes that have lost contact with each other. Datagrams may be lost, a node receives its
  * own, and any host can send one. Without a suitable network, none are received. Only the network of the PEER listener
- * is used, so that listener must exist first. Call net_hear_around() before net_tell_around(); a later call replaces
- * the callback.
+ * is used, so that listener must exist first. Call net_discovery_listen() before net_discovery_send(); a later call
+ * replaces the callback.
  */
-typedef void net_around_cb(void *ctx, const uint8_t *bytes, size_t size);
-void net_hear_around(struct net *n, net_around_cb *heard, void *ctx);
-void net_tell_around(struct net *n, const uint8_t *bytes, size_t size); /* at most NET_AROUND_MAX */
+typedef void net_discovery_cb(void *ctx, const uint8_t *bytes, size_t size);
+void net_discovery_listen(struct net *n, net_discovery_cb *heard, void *ctx);
+void net_discovery_send(struct net *n, const uint8_t *bytes, size_t size); /* at most NET_DISCOVERY_MAX */
 /*
  * Queues a copy of the bytes, all or none. Returns ERR_CLOSED if the connection is closing or closed, or ERR_NOMEM. The
  * caller must limit the queue, using net_unsent().
@@ -94,7 +94,7 @@ void net_resume(struct net_conn *c);
  * Limits each later `received` call to `most` bytes, so that the owner can pause the connection before much data has
  * been read. SIZE_MAX restores the default.
  */
-void net_read_most(struct net_conn *c, size_t most);
+void net_set_read_limit(struct net_conn *c, size_t most);
 /* Replaces NET_STALL_MS on a connected PEER connection whose other end may stop reading for longer than that. */
 void net_set_stall_ms(struct net_conn *c, uint32_t stall_ms);
 /* Sends the queued bytes and then closes. It stops sending after one second without progress, or ten in total. */

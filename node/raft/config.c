@@ -84,7 +84,7 @@ int raft_config_check(const struct raft_config *c) {
     return voter ? 0 : ERR_INVALID;
 }
 
-bool raft_config_left_alone(const struct raft_config *c, unsigned flag, uint64_t buried) {
+bool raft_config_sole_survivor(const struct raft_config *c, unsigned flag, uint64_t buried) {
     unsigned voters = 0;
     bool found = false;
     for (uint32_t i = 0; i < c->count; i++) {
@@ -98,7 +98,7 @@ bool raft_config_left_alone(const struct raft_config *c, unsigned flag, uint64_t
 
 static bool half_quorum(const struct raft_config *c, unsigned flag, uint64_t buried,
                         bool (*has)(void *ctx, uint64_t id), void *ctx) {
-    bool alone = raft_config_left_alone(c, flag, buried);
+    bool alone = raft_config_sole_survivor(c, flag, buried);
     unsigned voters = 0;
     unsigned held = 0;
     for (uint32_t i = 0; i < c->count; i++) {
@@ -110,15 +110,15 @@ static bool half_quorum(const struct raft_config *c, unsigned flag, uint64_t bur
     return held > voters / 2;
 }
 
-bool raft_config_quorum_left(const struct raft_config *c, uint64_t buried, bool (*has)(void *ctx, uint64_t id),
-                             void *ctx) {
+bool raft_config_quorum_without(const struct raft_config *c, uint64_t buried, bool (*has)(void *ctx, uint64_t id),
+                                void *ctx) {
     CHECK(c->count <= RAFT_REPLICAS_MAX);
     return half_quorum(c, RAFT_VOTER, buried, has, ctx) &&
            (!raft_config_joint(c) || half_quorum(c, RAFT_VOTER_OLD, buried, has, ctx));
 }
 
 bool raft_config_quorum(const struct raft_config *c, bool (*has)(void *ctx, uint64_t id), void *ctx) {
-    return raft_config_quorum_left(c, 0, has, ctx);
+    return raft_config_quorum_without(c, 0, has, ctx);
 }
 
 void raft_config_encode(const struct raft_config *c, struct buf *out) {

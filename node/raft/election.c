@@ -17,23 +17,24 @@ uint64_t raft_ms_since(const struct raft *r, uint64_t then_ms) {
 
 /*
  * Returns the earliest time at which this replica may grant a vote: an election timeout after the leader's last message
- * (thesis §4.2.3). If the leader's node is unreachable, only promise_ms applies, on which its lease depends (§6.4.1).
+ * (thesis §4.2.3). If the leader's node is unreachable, only vote_embargo_ms applies, on which its lease depends
+ * (§6.4.1).
  */
-static uint64_t when_free(const struct raft *r) {
+static uint64_t vote_allowed_ms(const struct raft *r) {
     bool lost = r->nodes && !raft_nodes_alive(r->nodes, r->leader_node);
-    uint64_t free_ms = r->heard_ms + (lost ? r->timing.promise_ms : r->timing.election_min_ms);
+    uint64_t free_ms = r->heard_ms + (lost ? r->timing.vote_embargo_ms : r->timing.election_min_ms);
     return r->heard_ms > 0 && free_ms > r->now_ms ? free_ms : r->now_ms;
 }
 
-/* A sole voter campaigns as soon as when_free permits. Any other replica draws a random timeout. */
+/* A sole voter campaigns as soon as vote_allowed_ms permits. Any other replica draws a random timeout. */
 void raft_draw_timeout(struct raft *r) {
     if (r->role == RAFT_FOLLOWER && raft_config_only_voter(raft_chain_effective(&r->chain), r->self)) {
-        r->election_ms = when_free(r);
+        r->election_ms = vote_allowed_ms(r);
         return;
     }
     uint64_t span = r->timing.election_max_ms - r->timing.election_min_ms;
     CHECK(span > 0);
-    uint64_t last = r->lack != RAFT_WHOLE ? span : 0; /* replicas with intact state campaign first */
+    uint64_t last = r->lack != RAFT_INTACT ? span : 0; /* replicas with intact state campaign first */
     uint64_t late = r->nodes ? raft_nodes_late_ms(r->nodes) : 0;
     r->election_ms = r->now_ms + r->timing.election_min_ms + last + late + r->random % span;
 }
@@ -45,7 +46,7 @@ void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader, uint32
         r->hard = (struct raft_hard){.term = term};
         r->change.hard = true;
         r->verified = 0;
-        r->promises = (struct raft_promises){0};
+        r->promises = (struct raft_pending_replies){0};
     }
     if (r->role == RAFT_LEADER) {
         raft_reads_fail(r);
@@ -66,7 +67,7 @@ void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader, uint32
 /* Counts the reachable voters that campaign before this one. A replica with missing state ranks after all others. */
 static uint64_t rank_of(const struct raft *r) {
     const struct raft_config *config = raft_chain_effective(&r->chain);
-    uint64_t rank = r->lack != RAFT_WHOLE ? config->count : 0;
+    uint64_t rank = r->lack != RAFT_INTACT ? config->count : 0;
     for (uint32_t i = 0; i < config->count && config->replicas[i].id != r->self; i++) {
         const struct raft_replica *row = &config->replicas[i];
         rank += raft_config_voter(config, row->id) && raft_nodes_alive(r->nodes, row->node) ? 1 : 0;
@@ -84,12 +85,12 @@ void raft_wake_soon(struct raft *r) {
     uint64_t step = r->timing.election_min_ms / RANKS_PER_TIMEOUT + 1;
     r->trust = false;
     r->hurry_ms = r->timing.election_min_ms / HURRY_PER_TIMEOUT + 1;
-    r->election_ms = when_free(r) + rank_of(r) * step + r->random % step;
+    r->election_ms = vote_allowed_ms(r) + rank_of(r) * step + r->random % step;
 }
 
 bool raft_follower_trusts(const struct raft *r) {
     return r->role == RAFT_FOLLOWER && r->leader != 0 && r->trust && r->commit == raft_log_last(&r->log) &&
-           r->lack == RAFT_WHOLE;
+           r->lack == RAFT_INTACT;
 }
 
 /*
@@ -118,17 +119,17 @@ static bool count_vote(struct raft *r, uint64_t from) {
     if (row >= 0) {
         r->granted |= UINT32_C(1) << row;
     }
-    return raft_config_quorum_left(config, r->buried, granted_by, r);
+    return raft_config_quorum_without(config, r->buried, granted_by, r);
 }
 
-static void ask_for_votes(struct raft *r, enum raft_message_kind kind, uint64_t term, struct raft_update *out) {
+static void request_votes(struct raft *r, enum raft_message_kind kind, uint64_t term, struct raft_update *out) {
     const struct raft_config *config = raft_chain_effective(&r->chain);
     for (uint32_t i = 0; i < config->count; i++) {
         const struct raft_replica *row = &config->replicas[i];
         if (row->id == r->self || !raft_config_voter(config, row->id)) {
             continue;
         }
-        struct raft_message *m = raft_say(r, out, kind, row->id, row->node);
+        struct raft_message *m = raft_send(r, out, kind, row->id, row->node);
         m->term = term;
         m->index = raft_log_last(&r->log);
         m->log_term = raft_log_last_term(&r->log);
@@ -142,7 +143,7 @@ static void become_candidate(struct raft *r) {
     r->hard.vote = r->self;
     r->change.hard = true;
     r->verified = 0;
-    r->promises = (struct raft_promises){0};
+    r->promises = (struct raft_pending_replies){0};
     r->granted = 0;
     r->votes_asked = false;
     raft_draw_timeout(r);
@@ -176,7 +177,7 @@ int raft_campaign(struct raft *r, struct raft_update *out) {
     if (count_vote(r, r->self)) {
         become_candidate(r);
     } else {
-        ask_for_votes(r, RAFT_PREVOTE, r->hard.term + 1, out);
+        request_votes(r, RAFT_PREVOTE, r->hard.term + 1, out);
     }
     return 0;
 }
@@ -192,7 +193,7 @@ static int become_leader(struct raft *r) {
     r->heartbeat_due_ms = r->now_ms + r->timing.heartbeat_ms;
     r->granted = 0;
     CHECK(r->promises.vote_to == 0);
-    r->promises = (struct raft_promises){0};
+    r->promises = (struct raft_pending_replies){0};
     r->verified = 0;
     r->pending_bytes = 0;
     for (uint64_t i = r->commit + 1; i <= raft_log_last(&r->log); i++) {
@@ -211,13 +212,13 @@ int raft_election_persisted(struct raft *r, struct raft_update *out) {
     }
     CHECK(r->hard.vote == r->self);
     r->votes_asked = true;
-    ask_for_votes(r, RAFT_VOTE, r->hard.term, out);
+    request_votes(r, RAFT_VOTE, r->hard.term, out);
     return count_vote(r, r->self) ? become_leader(r) : 0;
 }
 
 /* Thesis §4.2.3: a replica with a live leader does not help to depose it, whatever the request's term. */
 static bool leader_alive(const struct raft *r) {
-    return r->role == RAFT_LEADER || r->now_ms < when_free(r) ||
+    return r->role == RAFT_LEADER || r->now_ms < vote_allowed_ms(r) ||
            (raft_follower_trusts(r) && raft_nodes_alive(r->nodes, r->leader_node));
 }
 
@@ -264,7 +265,7 @@ int raft_on_prevote(struct raft *r, const struct raft_message *m, struct raft_up
         return 0;
     }
     bool grant = !promised && m->term > r->hard.term && up_to_date(r, m);
-    struct raft_message *reply = raft_say(r, out, RAFT_PREVOTE_REPLY, m->from, raft_node_of(r, m->from, m->from_node));
+    struct raft_message *reply = raft_send(r, out, RAFT_PREVOTE_REPLY, m->from, raft_node_of(r, m->from, m->from_node));
     reply->reject = !grant;
     if (grant) {
         reply->term = m->term;
@@ -304,7 +305,7 @@ int raft_on_vote(struct raft *r, const struct raft_message *m, struct raft_updat
     uint32_t node = raft_node_of(r, m->from, m->from_node);
     bool free_to_vote = r->hard.vote == 0 || r->hard.vote == m->from;
     if (m->term < r->hard.term || !free_to_vote || !up_to_date(r, m)) {
-        raft_say(r, out, RAFT_VOTE_REPLY, m->from, node)->reject = true;
+        raft_send(r, out, RAFT_VOTE_REPLY, m->from, node)->reject = true;
         return 0;
     }
     if (r->hard.vote == 0) {

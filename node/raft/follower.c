@@ -60,7 +60,7 @@ static bool rival_leader(const struct raft *r, const struct raft_message *m) {
     return m->term == r->hard.term && r->leader != 0 && r->leader != m->from;
 }
 
-static void heed_leader(struct raft *r, const struct raft_message *m) {
+static void follow_leader(struct raft *r, const struct raft_message *m) {
     CHECK(m->term >= r->hard.term);
     uint32_t node = raft_node_of(r, m->from, m->from_node);
     raft_become_follower(r, m->term, m->from, node);
@@ -82,12 +82,12 @@ static void reject_append(struct raft *r, const struct raft_message *m, struct r
     if (hint < r->commit) {
         hint = r->commit;
     }
-    struct raft_message *reply = raft_say(r, out, RAFT_APPEND_REPLY, m->from, r->leader_node);
+    struct raft_message *reply = raft_send(r, out, RAFT_APPEND_REPLY, m->from, r->leader_node);
     reply->reject = true;
     reply->index = hint;
     reply->log_term = raft_log_term(&r->log, hint);
     reply->context = m->context;
-    reply->lack = (uint8_t)raft_lack_told(r);
+    reply->lack = (uint8_t)raft_missing_reported(r);
 }
 
 static void truncate_log(struct raft *r, uint64_t from) {
@@ -124,7 +124,7 @@ static int take_entries(struct raft *r, const struct raft_message *m) {
     return 0;
 }
 
-static void believe_commit(struct raft *r, uint64_t commit) {
+static void accept_commit(struct raft *r, uint64_t commit) {
     uint64_t believed = commit < r->verified ? commit : r->verified;
     if (believed > r->commit) {
         raft_set_commit(r, believed);
@@ -132,7 +132,7 @@ static void believe_commit(struct raft *r, uint64_t commit) {
 }
 
 static void owe_ack(struct raft *r, uint64_t to, uint32_t node, uint64_t need, uint64_t context) {
-    struct raft_promises *p = &r->promises;
+    struct raft_pending_replies *p = &r->promises;
     bool more = p->ack_to == to && p->ack_need > need;
     p->ack_to = to;
     p->ack_node = node;
@@ -146,10 +146,10 @@ int raft_on_append(struct raft *r, const struct raft_message *m, struct raft_upd
         return ERR_PROTOCOL;
     }
     if (m->term < r->hard.term) { /* the reply's term informs a deposed leader */
-        raft_say(r, out, RAFT_APPEND_REPLY, m->from, raft_node_of(r, m->from, m->from_node))->reject = true;
+        raft_send(r, out, RAFT_APPEND_REPLY, m->from, raft_node_of(r, m->from, m->from_node))->reject = true;
         return 0;
     }
-    heed_leader(r, m);
+    follow_leader(r, m);
     if (m->index > r->verified && !raft_log_matches(&r->log, m->index, m->log_term)) {
         reject_append(r, m, out);
         return 0;
@@ -162,7 +162,7 @@ int raft_on_append(struct raft *r, const struct raft_message *m, struct raft_upd
     if (matched > r->verified) {
         r->verified = matched;
     }
-    believe_commit(r, m->commit);
+    accept_commit(r, m->commit);
     owe_ack(r, m->from, r->leader_node, matched, m->context);
     return 0;
 }
@@ -172,16 +172,16 @@ int raft_on_heartbeat(struct raft *r, const struct raft_message *m, struct raft_
         return ERR_PROTOCOL;
     }
     if (m->term >= r->hard.term) {
-        heed_leader(r, m);
-        believe_commit(r, m->commit);
+        follow_leader(r, m);
+        accept_commit(r, m->commit);
     }
     struct raft_message *reply =
-        raft_say(r, out, RAFT_HEARTBEAT_REPLY, m->from, raft_node_of(r, m->from, m->from_node));
+        raft_send(r, out, RAFT_HEARTBEAT_REPLY, m->from, raft_node_of(r, m->from, m->from_node));
     if (m->term == r->hard.term) {
         reply->context = m->context;
         reply->index = r->verified;
         reply->commit = r->commit;
-        reply->lack = (uint8_t)raft_lack_told(r);
+        reply->lack = (uint8_t)raft_missing_reported(r);
     }
     return 0;
 }
@@ -189,25 +189,25 @@ int raft_on_heartbeat(struct raft *r, const struct raft_message *m, struct raft_
 /* ---- missing state ----------------------------------------------------------------------------------------------- */
 
 /* A replica whose snapshot is about to become its state needs no further one. */
-enum raft_lack raft_lack_told(const struct raft *r) {
+enum raft_missing raft_missing_reported(const struct raft *r) {
     if (r->install_index != 0 || r->restore_index != 0) {
-        return RAFT_WHOLE;
+        return RAFT_INTACT;
     }
-    return raft_chain_base(&r->chain)->count == 0 ? RAFT_EMPTY : (enum raft_lack)r->lack;
+    return raft_chain_base(&r->chain)->count == 0 ? RAFT_EMPTY : (enum raft_missing)r->lack;
 }
 
 /*
  * Reports missing state to the leader at once. If that message is lost, the next heartbeat reply repeats it. The
  * replica keeps its election timer running, so the group does not stay idle.
  */
-int raft_on_lack(struct raft *r, enum raft_lack lack, uint64_t index, struct raft_update *out) {
+int raft_on_missing(struct raft *r, enum raft_missing lack, uint64_t index, struct raft_update *out) {
     CHECK(lack <= RAFT_EMPTY);
-    CHECK(lack != RAFT_WHOLE || (index >= r->log.base_index && index <= r->commit));
+    CHECK(lack != RAFT_INTACT || (index >= r->log.base_index && index <= r->commit));
     r->lack = (uint8_t)lack;
     r->restore_index = 0;
-    r->applied = lack == RAFT_WHOLE ? index : r->log.base_index;
-    if (lack != RAFT_WHOLE && r->role == RAFT_FOLLOWER && r->leader != 0) {
-        struct raft_message *m = raft_say(r, out, RAFT_HEARTBEAT_REPLY, r->leader, r->leader_node);
+    r->applied = lack == RAFT_INTACT ? index : r->log.base_index;
+    if (lack != RAFT_INTACT && r->role == RAFT_FOLLOWER && r->leader != 0) {
+        struct raft_message *m = raft_send(r, out, RAFT_HEARTBEAT_REPLY, r->leader, r->leader_node);
         m->index = r->verified;
         m->commit = r->commit;
         m->lack = (uint8_t)lack;
@@ -234,7 +234,7 @@ static int install(struct raft *r, uint64_t index, uint64_t term, const struct r
     raft_log_reset(&r->log, index, term);
     raft_durable_reset(&r->durable);
     r->commit = index;
-    r->lack = RAFT_WHOLE;
+    r->lack = RAFT_INTACT;
     r->restore_index = 0;
     r->install_index = index;
     r->verified = index;
@@ -274,7 +274,7 @@ int raft_on_snapshot(struct raft *r, const struct raft_event *event) {
     if (leader_term > r->hard.term) {
         raft_become_follower(r, leader_term, 0, 0);
     }
-    if (r->lack != RAFT_WHOLE && r->restore_index == 0 && raft_log_matches(&r->log, index, term) &&
+    if (r->lack != RAFT_INTACT && r->restore_index == 0 && raft_log_matches(&r->log, index, term) &&
         (index <= r->commit || r->role != RAFT_LEADER)) {
         r->restore_index = index;
         r->change.restore = true;
@@ -301,14 +301,14 @@ int raft_on_snapshot(struct raft *r, const struct raft_event *event) {
  * Sends the vote and the acknowledgement that have become durable. Partial progress is acknowledged too, and the
  * acknowledgement stays pending until all of it is durable.
  */
-void raft_keep_promises(struct raft *r, struct raft_update *out) {
-    struct raft_promises *p = &r->promises;
+void raft_send_durable_replies(struct raft *r, struct raft_update *out) {
+    struct raft_pending_replies *p = &r->promises;
     if (!raft_durable_hard(&r->durable)) {
         return;
     }
     if (p->vote_to != 0) {
         CHECK(r->hard.vote == p->vote_to);
-        (void)raft_say(r, out, RAFT_VOTE_REPLY, p->vote_to, p->vote_node);
+        (void)raft_send(r, out, RAFT_VOTE_REPLY, p->vote_to, p->vote_node);
         p->vote_to = 0;
     }
     if (p->ack_to == 0) {
@@ -316,11 +316,11 @@ void raft_keep_promises(struct raft *r, struct raft_update *out) {
     }
     uint64_t match = r->verified < r->durable.index ? r->verified : r->durable.index;
     if (match >= p->ack_need || match > p->ack_sent) {
-        struct raft_message *reply = raft_say(r, out, RAFT_APPEND_REPLY, p->ack_to, p->ack_node);
+        struct raft_message *reply = raft_send(r, out, RAFT_APPEND_REPLY, p->ack_to, p->ack_node);
         reply->index = match;
         reply->context = p->ack_context;
         reply->commit = r->commit;
-        reply->lack = (uint8_t)raft_lack_told(r);
+        reply->lack = (uint8_t)raft_missing_reported(r);
         p->ack_sent = match;
         if (match >= p->ack_need) {
             p->ack_to = 0;

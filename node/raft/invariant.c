@@ -19,7 +19,7 @@ static void check_log(const struct raft *r) {
     CHECK(r->applied >= log->base_index || r->install_index != 0);
     CHECK(r->verified <= last);
     CHECK(r->restore_index <= r->commit);
-    CHECK(r->restore_index == 0 || (r->lack != RAFT_WHOLE && r->restore_index >= log->base_index));
+    CHECK(r->restore_index == 0 || (r->lack != RAFT_INTACT && r->restore_index >= log->base_index));
 }
 
 static void check_durable(const struct raft *r) {
@@ -69,7 +69,7 @@ static void check_peer(const struct raft *r, const struct raft_peer *p) {
     CHECK(p->round <= r->round);
     CHECK(p->mark_round <= r->round);
     CHECK(p->commit_known <= last);
-    const struct raft_flights *f = p->flights;
+    const struct raft_inflight *f = p->flights;
     CHECK(!f || f->count == 0 || p->state == RAFT_PEER_REPLICATE);
     uint64_t before = p->match;
     uint64_t bytes = 0;

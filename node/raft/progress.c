@@ -3,7 +3,7 @@
 
 #include "node/raft/raft_internal.h"
 
-static void flights_clear(struct raft_peer *p) {
+static void inflight_clear(struct raft_peer *p) {
     if (p->flights) {
         p->flights->head = p->flights->count = 0;
         p->flights->bytes = 0;
@@ -25,7 +25,7 @@ void raft_peer_probe(struct raft_peer *p, uint64_t next) {
     p->beat_ms = 0;
     p->mark_round = 0;
     p->commit_known = 0; /* the replica may have restarted and lost its commit index */
-    flights_clear(p);
+    inflight_clear(p);
 }
 
 void raft_peer_replicate(struct raft_peer *p) {
@@ -33,7 +33,7 @@ void raft_peer_replicate(struct raft_peer *p) {
     p->next = p->match + 1;
     p->poke = false;
     p->mark_round = 0;
-    flights_clear(p);
+    inflight_clear(p);
 }
 
 void raft_peer_snapshot(struct raft_peer *p) {
@@ -41,19 +41,19 @@ void raft_peer_snapshot(struct raft_peer *p) {
     p->state = RAFT_PEER_SNAPSHOT;
     p->poke = false;
     p->mark_round = 0;
-    flights_clear(p);
+    inflight_clear(p);
 }
 
-bool raft_peer_may_fly(struct raft_peer *p) {
+bool raft_peer_window_open(struct raft_peer *p) {
     if (!p->flights) {
         p->flights = calloc(1, sizeof(*p->flights));
     }
-    const struct raft_flights *f = p->flights;
+    const struct raft_inflight *f = p->flights;
     return f && f->count < RAFT_INFLIGHT_MAX && f->bytes < RAFT_INFLIGHT_BYTES_MAX;
 }
 
-void raft_peer_flies(struct raft_peer *p, uint64_t last, size_t bytes) {
-    struct raft_flights *f = p->flights;
+void raft_peer_sent(struct raft_peer *p, uint64_t last, size_t bytes) {
+    struct raft_inflight *f = p->flights;
     CHECK(f && f->count < RAFT_INFLIGHT_MAX);
     CHECK(bytes <= UINT32_MAX);
     uint32_t at = (f->head + f->count) % RAFT_INFLIGHT_MAX;
@@ -63,8 +63,8 @@ void raft_peer_flies(struct raft_peer *p, uint64_t last, size_t bytes) {
     f->bytes += bytes;
 }
 
-static void flights_land(struct raft_peer *p, uint64_t match) {
-    struct raft_flights *f = p->flights;
+static void inflight_acknowledge(struct raft_peer *p, uint64_t match) {
+    struct raft_inflight *f = p->flights;
     while (f && f->count > 0 && f->slots[f->head].last <= match) {
         CHECK(f->bytes >= f->slots[f->head].bytes);
         f->bytes -= f->slots[f->head].bytes;
@@ -78,7 +78,7 @@ void raft_peer_accepted(struct raft_peer *p, uint64_t match, uint64_t base) {
         return; /* superseded by a later acknowledgement */
     }
     p->match = match;
-    flights_land(p, match);
+    inflight_acknowledge(p, match);
     bool fed_by_log = p->state == RAFT_PEER_SNAPSHOT && match >= base;
     if (p->state == RAFT_PEER_PROBE || fed_by_log) {
         raft_peer_replicate(p);
@@ -128,7 +128,7 @@ int raft_peers_rebuild(struct raft *r) {
     return 0;
 }
 
-void raft_peers_land(struct raft *r) {
+void raft_peers_free_windows(struct raft *r) {
     for (size_t i = 0; i < r->peer_count; i++) {
         struct raft_peer *p = &r->peers[i];
         if (p->flights && p->flights->count == 0) {

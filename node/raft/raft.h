@@ -62,9 +62,9 @@ const struct raft_replica *raft_config_find_node(const struct raft_config *c, ui
 int raft_config_check(const struct raft_config *c);
 /* Returns true if the replicas that satisfy `has(ctx, id)` are a quorum; in a joint configuration, of both halves. */
 bool raft_config_quorum(const struct raft_config *c, bool (*has)(void *ctx, uint64_t id), void *ctx);
-/* The same, given that the replica `buried` (0: none) is tombstoned; see RAFT_EV_BURIED. */
-bool raft_config_quorum_left(const struct raft_config *c, uint64_t buried, bool (*has)(void *ctx, uint64_t id),
-                             void *ctx);
+/* The same, given that the replica `buried` (0: none) is tombstoned; see RAFT_EV_TOMBSTONED. */
+bool raft_config_quorum_without(const struct raft_config *c, uint64_t buried, bool (*has)(void *ctx, uint64_t id),
+                                void *ctx);
 /* Builds the configuration that follows a joint one: its new half and its learners. */
 void raft_config_leave(const struct raft_config *joint, struct raft_config *out);
 /* Encodes as deterministic CBOR. The index is omitted, because it is that of the entry. */
@@ -100,9 +100,9 @@ void raft_entry_unref(struct raft_entry *e);
  * acknowledge. The leader sends it a snapshot alongside the log, and the log continues from that snapshot. Such a
  * replica can become leader if no other log is up to date, and should then transfer leadership as soon as it can.
  */
-enum raft_lack {
-    RAFT_WHOLE,   /* nothing is missing */
-    RAFT_DAMAGED, /* part of the state is corrupt */
+enum raft_missing {
+    RAFT_INTACT,  /* nothing is missing */
+    RAFT_CORRUPT, /* part of the state is corrupt */
     RAFT_EMPTY    /* all of it is missing; also true before the first snapshot */
 };
 
@@ -134,7 +134,7 @@ enum raft_message_kind {
 struct raft_message {
     enum raft_message_kind kind;
     bool reject;
-    uint8_t lack;      /* enum raft_lack: the sender's missing state */
+    uint8_t lack;      /* enum raft_missing: the sender's missing state */
     uint64_t from, to; /* replica ids */
     uint32_t to_node;  /* set by the core for the sender's host; not sent */
     /* Set by the receiver's host, so that the core can reply to a replica outside its configuration; not sent. */
@@ -164,8 +164,8 @@ enum raft_event_kind {
     RAFT_EV_SNAPSHOT_SENT, /* the host has finished (ok) or abandoned (!ok) sending one to a replica */
     RAFT_EV_UNREACHABLE,   /* messages to a node may have been lost; the leader resumes probing */
     RAFT_EV_NODE,          /* a node's liveness has changed or is in doubt; see struct raft_nodes */
-    RAFT_EV_BURIED,        /* a replica's node reports that the replica is tombstoned; see below */
-    RAFT_EV_LACK,          /* this replica's missing state has changed; see below */
+    RAFT_EV_TOMBSTONED,    /* a replica's node reports that the replica is tombstoned; see below */
+    RAFT_EV_MISSING,       /* this replica's missing state has changed; see below */
     RAFT_EV_TRANSFER,      /* transfers leadership to a replica (thesis §3.10); see below */
     RAFT_EV_CAMPAIGN       /* starts an election at once; for a new single-voter group, and tests */
 };
@@ -178,15 +178,15 @@ enum raft_event_kind {
  * With `stays_joint`, it waits for RAFT_EV_LEAVE first. A leader that is not a voter in a committed final configuration
  * transfers leadership and steps down.
  *
- * RAFT_EV_BURIED: the replica has a durable tombstone, and will never vote or acknowledge again. If it is one of two
- * voters in a configuration, or in one half of a joint one, the other voter alone is the quorum from then on. That is
- * safe because every earlier quorum needed both: the survivor has all committed entries, and no leader was or will be
- * elected without it. With more voters the event changes nothing: either a majority remains, or another missing voter
- * may hold entries that this one lacks. The core does not persist this knowledge, so the host repeats the event after a
- * restart.
+ * RAFT_EV_TOMBSTONED: the replica has a durable tombstone, and will never vote or acknowledge again. If it is one of
+ * two voters in a configuration, or in one half of a joint one, the other voter alone is the quorum from then on. That
+ * is safe because every earlier quorum needed both: the survivor has all committed entries, and no leader was or will
+ * be elected without it. With more voters the event changes nothing: either a majority remains, or another missing
+ * voter may hold entries that this one lacks. The core does not persist this knowledge, so the host repeats the event
+ * after a restart.
  *
- * RAFT_EV_LACK: the host has found its state corrupt or missing, and has stopped applying entries. With RAFT_WHOLE, it
- * reports instead that no replica has a better state, and resumes with its own as of lack.index. Otherwise the
+ * RAFT_EV_MISSING: the host has found its state corrupt or missing, and has stopped applying entries. With RAFT_INTACT,
+ * it reports instead that no replica has a better state, and resumes with its own as of lack.index. Otherwise the
  * condition ends with a snapshot. If the log continues from that snapshot, the log is kept (update.restore), and
  * RAFT_EV_APPLIED reports when the snapshot has become the state.
  *
@@ -225,8 +225,8 @@ struct raft_event {
             bool ok;
         } sent;
         struct {
-            enum raft_lack lack;
-            uint64_t index; /* RAFT_WHOLE: in [base, commit] */
+            enum raft_missing lack;
+            uint64_t index; /* RAFT_INTACT: in [base, commit] */
         } lack;
         uint32_t node;
         struct {
@@ -327,10 +327,10 @@ struct raft_timing {
      * After a leader's message, a follower grants no vote for this long, even if the leader's node fails. It must be
      * the same on all replicas, and at most election_min_ms.
      */
-    uint32_t promise_ms;
+    uint32_t vote_embargo_ms;
     /*
      * A leader serves reads locally for this long after a round that a quorum has confirmed. It must be below
-     * promise_ms by more than clocks can drift apart in that time. 0: every read needs a quorum.
+     * vote_embargo_ms by more than clocks can drift apart in that time. 0: every read needs a quorum.
      */
     uint32_t lease_ms;
 };
@@ -353,7 +353,7 @@ struct raft_start {
      */
     const struct raft_config *base_config;
     uint64_t applied;            /* >= base_index */
-    enum raft_lack lack;         /* of the state at `applied` */
+    enum raft_missing lack;      /* of the state at `applied` */
     struct raft_entry **entries; /* base_index+1 ..., references are taken */
     size_t entry_count;
     uint64_t now_ms;
@@ -375,7 +375,7 @@ void raft_free(struct raft *r);
  */
 int raft_step(struct raft *r, const struct raft_event *event, struct raft_update *out);
 /* Returns true for events that report an outcome. The host must deliver these even to a passive replica. */
-bool raft_event_tells(enum raft_event_kind kind);
+bool raft_event_is_report(enum raft_event_kind kind);
 /* Returns the monotonic time at which the next RAFT_EV_TICK is due, or UINT64_MAX if none is. */
 uint64_t raft_wake_ms(const struct raft *r);
 
@@ -396,16 +396,16 @@ struct raft_progress {
     uint32_t node;
     uint8_t flags;
     uint64_t match;
-    enum raft_lack lack; /* as the replica reported it */
-    bool active;         /* responded within an election timeout, or is up to date on a reachable node */
-    bool snapshot;       /* receiving one, because the entries that it needs are compacted */
+    enum raft_missing lack; /* as the replica reported it */
+    bool active;            /* responded within an election timeout, or is up to date on a reachable node */
+    bool snapshot;          /* receiving one, because the entries that it needs are compacted */
 };
 
 struct raft_status {
     enum raft_role role;
     uint64_t self, term, leader; /* leader: replica id, 0 unknown */
     uint32_t leader_node;        /* 0 unknown */
-    enum raft_lack lack;
+    enum raft_missing lack;
     uint64_t commit, applied, first, last; /* first: base + 1 */
     uint64_t log_bytes;                    /* memory of the retained entries */
     bool own_term_committed;

@@ -13,8 +13,8 @@
  * for each replica and the step's own replies, they fit in RAFT_MESSAGES_MAX.
  */
 #define RAFT_SENDS_MAX 3
-#define RAFT_ANSWERS_MAX 4
-_Static_assert((RAFT_REPLICAS_MAX - 1) * (RAFT_SENDS_MAX + 1) + RAFT_ANSWERS_MAX <= RAFT_MESSAGES_MAX,
+#define RAFT_REPLIES_MAX 4
+_Static_assert((RAFT_REPLICAS_MAX - 1) * (RAFT_SENDS_MAX + 1) + RAFT_REPLIES_MAX <= RAFT_MESSAGES_MAX,
                "one update must hold everything one step can say");
 
 #define RAFT_RUNS_MAX 1024             /* pending disk batches that are tracked separately */
@@ -92,7 +92,7 @@ const struct raft_config *raft_chain_effective(const struct raft_chain *chain);
 /* ---- config.c --------------------------------------------------------------------------------------------------- */
 
 /* Returns true if the half selected by `flag` has exactly two voters, and one is the tombstoned replica `buried`. */
-bool raft_config_left_alone(const struct raft_config *c, unsigned flag, uint64_t buried);
+bool raft_config_sole_survivor(const struct raft_config *c, unsigned flag, uint64_t buried);
 bool raft_config_voter(const struct raft_config *c, uint64_t id); /* in either half */
 bool raft_config_only_voter(const struct raft_config *c, uint64_t id);
 int raft_config_row(const struct raft_config *c, uint64_t id); /* -1: none */
@@ -120,7 +120,7 @@ struct raft_peer {
     bool probe_sent;     /* PROBE: wait for the reply or the next heartbeat */
     bool probe_bare;     /* PROBE: there was no reply, so repeat it without entries */
     bool want_heartbeat; /* send one at the end of this step */
-    uint8_t lack;        /* enum raft_lack, as the replica reported it */
+    uint8_t lack;        /* enum raft_missing, as the replica reported it */
     bool fed;            /* a snapshot is being sent alongside the log */
     bool poke;           /* send an append even without entries, to learn its match index */
     uint8_t beats;       /* unanswered heartbeats; each has doubled the interval */
@@ -132,12 +132,12 @@ struct raft_peer {
     uint64_t commit_sent; /* the commit index that it knows, unless a message was lost */
     uint64_t mark;        /* last entry sent before round mark_round; unset if mark_round is 0 */
     uint64_t mark_round;
-    uint64_t commit_known;        /* the commit index that it has reported */
-    uint64_t lack_round;          /* `lack` is taken only from replies to this round or later */
-    struct raft_flights *flights; /* unacknowledged appends, or NULL */
+    uint64_t commit_known;         /* the commit index that it has reported */
+    uint64_t lack_round;           /* `lack` is taken only from replies to this round or later */
+    struct raft_inflight *flights; /* unacknowledged appends, or NULL */
 };
 
-struct raft_flights {
+struct raft_inflight {
     uint32_t head, count;
     uint64_t bytes;
     struct {
@@ -150,14 +150,14 @@ void raft_peer_init(struct raft_peer *p, const struct raft_replica *row, uint64_
 void raft_peer_probe(struct raft_peer *p, uint64_t next);
 void raft_peer_replicate(struct raft_peer *p);
 void raft_peer_snapshot(struct raft_peer *p);
-/* raft_peer_may_fly returns true if the window and memory allow another append; raft_peer_flies records it. */
-bool raft_peer_may_fly(struct raft_peer *p);
-void raft_peer_flies(struct raft_peer *p, uint64_t last, size_t bytes);
+/* raft_peer_window_open returns true if the window and memory allow another append; raft_peer_sent records it. */
+bool raft_peer_window_open(struct raft_peer *p);
+void raft_peer_sent(struct raft_peer *p, uint64_t last, size_t bytes);
 void raft_peer_accepted(struct raft_peer *p, uint64_t match, uint64_t base);
 struct raft_peer *raft_peer_find(const struct raft *r, uint64_t id);
 int raft_peers_rebuild(struct raft *r); /* one for each other replica of the effective configuration */
 void raft_peers_release(struct raft *r);
-void raft_peers_land(struct raft *r); /* frees the empty windows */
+void raft_peers_free_windows(struct raft *r); /* frees the empty windows */
 
 /* ---- the core --------------------------------------------------------------------------------------------------- */
 
@@ -170,7 +170,7 @@ struct raft_reads {
 };
 
 /* A follower's vote and acknowledgement that wait for the disk. A new term cancels them. */
-struct raft_promises {
+struct raft_pending_replies {
     uint64_t vote_to; /* candidate that awaits the granted vote, or 0 */
     uint32_t vote_node;
     uint64_t ack_to; /* leader that awaits an acknowledgement, or 0 */
@@ -185,7 +185,7 @@ struct raft {
     struct raft_timing timing;
     const struct raft_nodes *nodes;
     bool stays_joint;
-    uint8_t lack;         /* of enum raft_lack */
+    uint8_t lack;         /* of enum raft_missing */
     uint64_t leave_index; /* of the joint configuration that may be left */
     uint64_t buried;      /* id of a tombstoned replica, or 0 */
     enum raft_role role;
@@ -217,7 +217,7 @@ struct raft {
     uint32_t granted;  /* votes or pre-votes, one bit for each row of the effective configuration */
     bool votes_asked;  /* CANDIDATE: its own vote is durable, and the requests are sent */
     uint64_t verified; /* the log matches that of this term's leader up to here */
-    struct raft_promises promises;
+    struct raft_pending_replies promises;
 
     /* on a leader */
     struct raft_peer *peers;
@@ -248,8 +248,8 @@ struct raft {
 /* step.c */
 void raft_set_role(struct raft *r, enum raft_role role);
 /* Adds a message to the update, with the addresses and the current term filled in. */
-struct raft_message *raft_say(struct raft *r, struct raft_update *out, enum raft_message_kind kind, uint64_t to,
-                              uint32_t node);
+struct raft_message *raft_send(struct raft *r, struct raft_update *out, enum raft_message_kind kind, uint64_t to,
+                               uint32_t node);
 uint32_t raft_node_of(const struct raft *r, uint64_t id, uint32_t fallback);
 int raft_append(struct raft *r, struct raft_entry *e, const struct raft_config *config); /* takes the reference */
 int raft_append_own(struct raft *r, enum raft_entry_kind kind, const void *data, size_t size);
@@ -274,9 +274,9 @@ int raft_on_timeout_now(struct raft *r, const struct raft_message *m);
 int raft_on_append(struct raft *r, const struct raft_message *m, struct raft_update *out);
 int raft_on_heartbeat(struct raft *r, const struct raft_message *m, struct raft_update *out);
 int raft_on_snapshot(struct raft *r, const struct raft_event *event);
-int raft_on_lack(struct raft *r, enum raft_lack lack, uint64_t index, struct raft_update *out);
-enum raft_lack raft_lack_told(const struct raft *r); /* the missing state to report to the leader */
-void raft_keep_promises(struct raft *r, struct raft_update *out);
+int raft_on_missing(struct raft *r, enum raft_missing lack, uint64_t index, struct raft_update *out);
+enum raft_missing raft_missing_reported(const struct raft *r); /* the missing state to report to the leader */
+void raft_send_durable_replies(struct raft *r, struct raft_update *out);
 
 /* replication.c */
 int raft_on_append_reply(struct raft *r, const struct raft_message *m);

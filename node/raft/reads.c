@@ -63,7 +63,7 @@ static bool answered_round(void *ctx, uint64_t id) {
 
 static bool finish_round(struct raft *r) {
     struct raft_reads *reads = &r->reads;
-    if (!raft_config_quorum_left(raft_chain_effective(&r->chain), r->buried, answered_round, r)) {
+    if (!raft_config_quorum_without(raft_chain_effective(&r->chain), r->buried, answered_round, r)) {
         return false;
     }
     reads->answered += reads->asked;
@@ -87,12 +87,13 @@ static bool answered_lease(void *ctx, uint64_t id) {
 }
 
 /*
- * Each replica of the quorum that replied to a round grants no vote for promise_ms after receiving it, even across a
- * restart. No other leader can therefore exist until timing.lease_ms, which is shorter, after the round began (thesis
+ * Each replica of the quorum that replied to a round grants no vote for vote_embargo_ms after receiving it, even across
+ * a restart. No other leader can therefore exist until timing.lease_ms, which is shorter, after the round began (thesis
  * §6.4.1). This assumes that clocks drift apart by less than the difference in that time.
  */
 static void renew_lease(struct raft *r) {
-    if (r->lease_round != 0 && raft_config_quorum_left(raft_chain_effective(&r->chain), r->buried, answered_lease, r)) {
+    if (r->lease_round != 0 &&
+        raft_config_quorum_without(raft_chain_effective(&r->chain), r->buried, answered_lease, r)) {
         r->lease_ms = r->lease_round_ms + r->timing.lease_ms;
         r->lease_round = 0;
     }

@@ -16,7 +16,7 @@ bool raft_own_term_committed(const struct raft *r) {
  * Returns the sender of a reply to this leader, or NULL if the reply is stale or the sender unknown. A higher term
  * makes this replica a follower.
  */
-static struct raft_peer *answering_peer(struct raft *r, const struct raft_message *m) {
+static struct raft_peer *replying_peer(struct raft *r, const struct raft_message *m) {
     if (!raft_config_find(raft_chain_effective(&r->chain), m->from)) {
         return NULL; /* a removed replica's term must not depose the leader either */
     }
@@ -32,7 +32,7 @@ static struct raft_peer *answering_peer(struct raft *r, const struct raft_messag
     return p;
 }
 
-static bool plausible_answer(const struct raft *r, const struct raft_message *m) {
+static bool plausible_reply(const struct raft *r, const struct raft_message *m) {
     uint64_t last = raft_log_last(&r->log);
     return m->context <= r->round && m->index <= last && m->commit <= last;
 }
@@ -67,11 +67,11 @@ static void peer_rejected(struct raft *r, struct raft_peer *p, const struct raft
 }
 
 int raft_on_append_reply(struct raft *r, const struct raft_message *m) {
-    struct raft_peer *p = answering_peer(r, m);
+    struct raft_peer *p = replying_peer(r, m);
     if (!p) {
         return 0;
     }
-    if (!plausible_answer(r, m)) {
+    if (!plausible_reply(r, m)) {
         return ERR_PROTOCOL;
     }
     heard_from(r, p, m);
@@ -89,11 +89,11 @@ int raft_on_append_reply(struct raft *r, const struct raft_message *m) {
  * has restarted and must verify its log again.
  */
 int raft_on_heartbeat_reply(struct raft *r, const struct raft_message *m) {
-    struct raft_peer *p = answering_peer(r, m);
+    struct raft_peer *p = replying_peer(r, m);
     if (!p) {
         return 0;
     }
-    if (!plausible_answer(r, m)) {
+    if (!plausible_reply(r, m)) {
         return ERR_PROTOCOL;
     }
     heard_from(r, p, m);
@@ -117,10 +117,10 @@ int raft_on_heartbeat_reply(struct raft *r, const struct raft_message *m) {
  * Replies in flight still report the missing state from before the snapshot, so a new round is started to exclude them.
  * Resetting commit_known keeps the group active until the replica replies.
  */
-static void ask_again_what_it_lacks(struct raft *r, struct raft_peer *p) {
+static void refresh_missing_state(struct raft *r, struct raft_peer *p) {
     raft_round_begin(r);
     p->lack_round = r->round;
-    p->lack = RAFT_WHOLE;
+    p->lack = RAFT_INTACT;
     p->fed = false;
     p->commit_known = 0;
 }
@@ -131,7 +131,7 @@ void raft_on_snapshot_sent(struct raft *r, uint64_t replica, uint64_t index, boo
         return;
     }
     CHECK(index <= r->commit);
-    ask_again_what_it_lacks(r, p);
+    refresh_missing_state(r, p);
     if (p->state != RAFT_PEER_SNAPSHOT) {
         return;
     }
@@ -159,7 +159,7 @@ static bool living(const struct raft *r, const struct raft_peer *p) {
 /* The replica has the whole log and intact state, and has confirmed that all entries are committed. */
 static bool at_rest(const struct raft *r, const struct raft_peer *p) {
     uint64_t last = raft_log_last(&r->log);
-    return p->state == RAFT_PEER_REPLICATE && p->match == last && p->commit_known == last && p->lack == RAFT_WHOLE;
+    return p->state == RAFT_PEER_REPLICATE && p->match == last && p->commit_known == last && p->lack == RAFT_INTACT;
 }
 
 bool raft_peer_active(const struct raft *r, const struct raft_peer *p) {
@@ -193,7 +193,7 @@ static bool heard_lately(void *ctx, uint64_t id) {
 
 /* Check-quorum (thesis §6.2). Followers that trust this node run no timer, so a pre-vote informs them at once. */
 static int check_quorum(struct raft *r, struct raft_update *out) {
-    if (raft_config_quorum_left(raft_chain_effective(&r->chain), r->buried, heard_lately, r)) {
+    if (raft_config_quorum_without(raft_chain_effective(&r->chain), r->buried, heard_lately, r)) {
         return 0;
     }
     raft_become_follower(r, r->hard.term, 0, 0);
@@ -293,13 +293,13 @@ static bool quiescent(struct raft *r) {
             return false;
         }
     }
-    return raft_config_quorum_left(raft_chain_effective(&r->chain), r->buried, heard, r);
+    return raft_config_quorum_without(raft_chain_effective(&r->chain), r->buried, heard, r);
 }
 
 void raft_leader_rest(struct raft *r) {
     if (quiescent(r)) {
         r->heartbeat_due_ms = UINT64_MAX;
-        raft_peers_land(r);
+        raft_peers_free_windows(r);
     } else if (r->heartbeat_due_ms == UINT64_MAX) {
         r->heartbeat_due_ms = r->now_ms + r->timing.heartbeat_ms;
     }
@@ -317,7 +317,7 @@ int raft_on_transfer(struct raft *r, uint64_t to) {
     if (r->role != RAFT_LEADER) {
         return ERR_NOT_LEADER;
     }
-    bool may = r->lack == RAFT_WHOLE ? raft_leader_settled(r) : r->transfer_to == 0 && raft_own_term_committed(r);
+    bool may = r->lack == RAFT_INTACT ? raft_leader_settled(r) : r->transfer_to == 0 && raft_own_term_committed(r);
     if (!may) {
         return ERR_BUSY;
     }
@@ -331,7 +331,7 @@ int raft_on_transfer(struct raft *r, uint64_t to) {
 }
 
 static void send_timeout_now(struct raft *r, const struct raft_peer *p, struct raft_update *out) {
-    (void)raft_say(r, out, RAFT_TIMEOUT_NOW, p->id, p->node);
+    (void)raft_send(r, out, RAFT_TIMEOUT_NOW, p->id, p->node);
     r->transfer_sent = true;
     r->lease_void = true; /* this message overrides leader stickiness, however late it arrives */
 }
@@ -371,7 +371,7 @@ static uint64_t match_of(const struct raft *r, uint64_t id) {
 static uint64_t half_match(const struct raft *r, const struct raft_config *config, unsigned flag) {
     uint64_t sorted[RAFT_REPLICAS_MAX]; /* descending */
     unsigned count = 0;
-    bool alone = raft_config_left_alone(config, flag, r->buried);
+    bool alone = raft_config_sole_survivor(config, flag, r->buried);
     for (uint32_t i = 0; i < config->count; i++) {
         if (!(config->replicas[i].flags & flag)) {
             continue;
@@ -429,12 +429,12 @@ int raft_leader_settle(struct raft *r) {
  * An active replica gets one snapshot at a time, from a leader with intact state. RAFT_EV_SNAPSHOT_SENT permits the
  * next.
  */
-static bool may_be_fed(const struct raft *r, const struct raft_peer *p) {
-    return r->lack == RAFT_WHOLE && !p->fed && raft_peer_active(r, p);
+static bool may_get_snapshot(const struct raft *r, const struct raft_peer *p) {
+    return r->lack == RAFT_INTACT && !p->fed && raft_peer_active(r, p);
 }
 
-static void ask_for_snapshot(const struct raft *r, struct raft_peer *p, struct raft_update *out) {
-    if (may_be_fed(r, p)) {
+static void request_snapshot(const struct raft *r, struct raft_peer *p, struct raft_update *out) {
+    if (may_get_snapshot(r, p)) {
         raft_peer_snapshot(p);
         CHECK(out->snapshot_count < RAFT_REPLICAS_MAX);
         out->snapshot_to[out->snapshot_count++] = p->id;
@@ -442,8 +442,8 @@ static void ask_for_snapshot(const struct raft *r, struct raft_peer *p, struct r
 }
 
 /* The replica has the log but not the state. It gets a snapshot while its appends continue. */
-static void feed_beside_the_log(const struct raft *r, struct raft_peer *p, struct raft_update *out) {
-    if (p->lack != RAFT_WHOLE && p->state == RAFT_PEER_REPLICATE && may_be_fed(r, p)) {
+static void send_snapshot_beside_log(const struct raft *r, struct raft_peer *p, struct raft_update *out) {
+    if (p->lack != RAFT_INTACT && p->state == RAFT_PEER_REPLICATE && may_get_snapshot(r, p)) {
         p->fed = true;
         CHECK(out->snapshot_count < RAFT_REPLICAS_MAX);
         out->snapshot_to[out->snapshot_count++] = p->id;
@@ -468,7 +468,7 @@ static uint32_t slice(const struct raft *r, uint64_t from, size_t *ret_bytes) {
 static void send_append(struct raft *r, struct raft_peer *p, bool bare, struct raft_update *out) {
     uint64_t previous = p->next - 1;
     CHECK(previous >= r->log.base_index);
-    struct raft_message *m = raft_say(r, out, RAFT_APPEND, p->id, p->node);
+    struct raft_message *m = raft_send(r, out, RAFT_APPEND, p->id, p->node);
     m->index = previous;
     m->log_term = raft_log_term(&r->log, previous);
     m->commit = r->commit;
@@ -488,13 +488,13 @@ static void send_append(struct raft *r, struct raft_peer *p, bool bare, struct r
         p->probe_sent = true;
     } else if (m->entry_count > 0) {
         p->next = last + 1;
-        raft_peer_flies(p, last, bytes);
+        raft_peer_sent(p, last, bytes);
     }
 }
 
 static void send_heartbeat(struct raft *r, struct raft_peer *p, uint64_t visible, struct raft_update *out) {
     CHECK(visible <= p->match && visible <= r->commit);
-    struct raft_message *m = raft_say(r, out, RAFT_HEARTBEAT, p->id, p->node);
+    struct raft_message *m = raft_send(r, out, RAFT_HEARTBEAT, p->id, p->node);
     m->commit = visible;
     m->context = r->round;
     if (visible > p->commit_sent) {
@@ -509,7 +509,7 @@ static unsigned send_entries(struct raft *r, struct raft_peer *p, struct raft_up
         return 0;
     }
     if (p->next - 1 < r->log.base_index) {
-        ask_for_snapshot(r, p, out);
+        request_snapshot(r, p, out);
         return 0;
     }
     if (p->state == RAFT_PEER_PROBE) {
@@ -517,7 +517,7 @@ static unsigned send_entries(struct raft *r, struct raft_peer *p, struct raft_up
         return 1;
     }
     unsigned sent = 0;
-    while (sent < RAFT_SENDS_MAX && p->next <= raft_log_last(&r->log) && raft_peer_may_fly(p)) {
+    while (sent < RAFT_SENDS_MAX && p->next <= raft_log_last(&r->log) && raft_peer_window_open(p)) {
         send_append(r, p, false, out);
         sent++;
     }
@@ -533,7 +533,7 @@ void raft_leader_send(struct raft *r, struct raft_update *out) {
     for (size_t i = 0; i < r->peer_count; i++) {
         struct raft_peer *p = &r->peers[i];
         unsigned sent = send_entries(r, p, out);
-        feed_beside_the_log(r, p, out);
+        send_snapshot_beside_log(r, p, out);
         uint64_t visible = p->match < r->commit ? p->match : r->commit;
         bool news = sent == 0 && visible > p->commit_sent; /* send a new commit index without delay */
         if (p->want_heartbeat || news) {

@@ -24,8 +24,8 @@ uint32_t raft_node_of(const struct raft *r, uint64_t id, uint32_t fallback) {
     return row ? row->node : fallback;
 }
 
-struct raft_message *raft_say(struct raft *r, struct raft_update *out, enum raft_message_kind kind, uint64_t to,
-                              uint32_t node) {
+struct raft_message *raft_send(struct raft *r, struct raft_update *out, enum raft_message_kind kind, uint64_t to,
+                               uint32_t node) {
     CHECK(out->message_count < RAFT_MESSAGES_MAX);
     CHECK(to != r->self);
     struct raft_message *m = &out->messages[out->message_count++];
@@ -191,7 +191,7 @@ static void on_applied(struct raft *r, uint64_t index) {
     r->applied = index > r->applied ? index : r->applied;
     if (r->restore_index != 0 && index >= r->restore_index) {
         r->restore_index = 0;
-        r->lack = RAFT_WHOLE;
+        r->lack = RAFT_INTACT;
     }
 }
 
@@ -207,7 +207,7 @@ static void on_compact(struct raft *r, uint64_t index) {
     }
 }
 
-static void on_buried(struct raft *r, uint64_t id) {
+static void on_tombstoned(struct raft *r, uint64_t id) {
     if (id != r->self && raft_config_find(raft_chain_effective(&r->chain), id)) {
         r->buried = id;
     }
@@ -246,11 +246,11 @@ static int dispatch(struct raft *r, const struct raft_event *event, struct raft_
         return 0;
     case RAFT_EV_NODE:
         return raft_on_node(r, event, out);
-    case RAFT_EV_BURIED:
-        on_buried(r, event->buried);
+    case RAFT_EV_TOMBSTONED:
+        on_tombstoned(r, event->buried);
         return 0;
-    case RAFT_EV_LACK:
-        return raft_on_lack(r, event->lack.lack, event->lack.index, out);
+    case RAFT_EV_MISSING:
+        return raft_on_missing(r, event->lack.lack, event->lack.index, out);
     case RAFT_EV_TRANSFER:
         return raft_on_transfer(r, event->transfer);
     case RAFT_EV_CAMPAIGN:
@@ -260,7 +260,7 @@ static int dispatch(struct raft *r, const struct raft_event *event, struct raft_
     return ERR_INVALID;
 }
 
-bool raft_event_tells(enum raft_event_kind kind) {
+bool raft_event_is_report(enum raft_event_kind kind) {
     switch (kind) {
     case RAFT_EV_PERSISTED:
     case RAFT_EV_APPLIED:
@@ -269,7 +269,7 @@ bool raft_event_tells(enum raft_event_kind kind) {
     case RAFT_EV_SNAPSHOT_SENT:
     case RAFT_EV_UNREACHABLE:
         return true;
-    case RAFT_EV_LACK:
+    case RAFT_EV_MISSING:
         return true; /* the host reports it only once */
     default:
         return false;
@@ -279,7 +279,7 @@ bool raft_event_tells(enum raft_event_kind kind) {
 /* ---- the update ------------------------------------------------------------------------------------------------- */
 
 static void begin(struct raft *r, const struct raft_event *event, struct raft_update *out) {
-    /* The messages are the bulk of an update, and each is written whole by raft_say. */
+    /* The messages are the bulk of an update, and each is written whole by raft_send. */
     memset(out, 0, offsetof(struct raft_update, messages));
     memset((char *)out + offsetof(struct raft_update, read_count), 0,
            sizeof(*out) - offsetof(struct raft_update, read_count));
@@ -326,7 +326,7 @@ static int finish(struct raft *r, struct raft_update *out) {
     if (r->role == RAFT_LEADER) {
         raft_leader_send(r, out);
     }
-    raft_keep_promises(r, out);
+    raft_send_durable_replies(r, out);
     if (raft_leader_must_resign(r)) {
         raft_leader_resign(r, out);
     } else if (r->role == RAFT_LEADER) {

@@ -1,4 +1,4 @@
-/* Startup: loads and checks the disk, and then joins a swarm or starts serving. found.c creates a new swarm. */
+/* Startup: loads and checks the disk, and then joins a swarm or starts serving. bootstrap.c creates a new swarm. */
 #include <stdio.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -46,7 +46,7 @@ static void find_address(struct node *n, const char *bound, const struct member 
     }
 }
 
-static int open_doors(struct node *n, const struct member *self) {
+static int open_listeners(struct node *n, const struct member *self) {
     char bound[MEMBER_ADDR_SIZE];
     int rc = net_listen(n->params.net, NET_PEER, n->listen, accept_peer, n, bound, sizeof(bound));
     if (rc) {
@@ -91,7 +91,7 @@ static void on_started(void *ctx, int status) {
         report_failed(&n->report, status, "cannot load the groups: %s", err_text(status));
         return;
     }
-    alone_started(n);
+    rescue_start_done(n);
     const struct service_params params = {.clock = n->params.clock,
                                           .timers = &n->timers,
                                           .tuning = n->params.tuning.service,
@@ -124,7 +124,7 @@ static void on_started(void *ctx, int status) {
     n->state = NODE_RUNNING;
     chunks_start(n->chunks);
     roster_run(n->roster);
-    look_start(n);
+    periodic_check_start(n);
     boot_check_ready(n);
 }
 
@@ -170,7 +170,7 @@ void boot_start(void *node) {
         peers_add_seed(n->peers, n->seeds[i]);
     }
     n->state = NODE_STARTING;
-    alone_begin(n);
+    rescue_start_begin(n);
     groups_start(n->groups, n->swarm.settings.bits, n->swarm.self, on_started, n);
 }
 
@@ -233,7 +233,7 @@ static bool boot_fits(struct node *n, const struct boot_load *l) {
                   l->parts[DISK_CHUNKS].found ? "is from another copy of this directory"
                                               : "was missing and has been recreated");
         chunks_distrust(n->chunks);
-        n->unvouched = true;
+        n->chunks_unverified = true;
     }
     return true;
 }
@@ -251,7 +251,7 @@ static void boot_decided(struct node *n, const struct boot_load *l) {
         report_failed(&n->report, ERR_EXISTS,
                       "this directory and the ticket belong to different swarms; start without the ticket, or join "
                       "with an empty directory");
-    } else if ((row && !boot_fits(n, l)) || open_doors(n, self)) {
+    } else if ((row && !boot_fits(n, l)) || open_listeners(n, self)) {
         return;
     } else if (!row) {
         struct member guest = n->own;
@@ -265,13 +265,13 @@ static void boot_decided(struct node *n, const struct boot_load *l) {
         if (n->params.join) {
             roster_offer_ticket(n->roster, &n->ticket);
         }
-        generation_turn(n, &l->parts[DISK_LOG], boot_whole);
+        generation_advance(n, &l->parts[DISK_LOG], boot_whole);
     }
 }
 
 /*
  * If corruption has destroyed an environment's part row, take it from `witness` instead of treating the environment as
- * foreign. The remaining rows are this node's, and the missing ones are fetched (node/swarm/lives.c).
+ * foreign. The remaining rows are this node's, and the missing ones are fetched (node/swarm/incarnations.c).
  */
 static void vouch_for_damaged(struct boot_load *l, enum disk_env env, enum disk_env witness) {
     const struct store_report *r = disk_report(l->node->params.disk, env);

@@ -43,7 +43,7 @@ void disks_note_wait(struct node *n) {
 }
 
 static void note_hung(struct node *n, enum disk_env env) {
-    uint64_t waits_ms = disk_waits_ms(n->params.disk, env);
+    uint64_t waits_ms = disk_stalled_ms(n->params.disk, env);
     uint32_t *looks = &n->disks.hung[env];
     if (waits_ms < DISK_HUNG_MS) {
         if (*looks >= DISKS_HUNG_LOOKS) {
@@ -99,7 +99,7 @@ static void note_slow(struct node *n) {
     }
 }
 
-void disks_look(struct node *n) {
+void disks_check(struct node *n) {
     if (groups_has_feature(n->groups, FEATURE_CHUNK_FILES)) {
         disk_allow_chunk_files(n->params.disk);
     }

@@ -181,7 +181,7 @@ static void chunks_durable(struct file_audit *a, int status) {
 static void flush(struct file_audit *a) {
     if (a->batch_bytes == 0) {
         chunks_durable(a, 0);
-    } else if (disk_has_room(a->params.disk, DISK_CHUNKS, a->batch_bytes)) {
+    } else if (disk_has_space(a->params.disk, DISK_CHUNKS, a->batch_bytes)) {
         disk_write(a->params.disk, DISK_CHUNKS, prepare(a, write_chunks, chunks_durable));
     } else {
         finish(a, ERR_NO_SPACE);

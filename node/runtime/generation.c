@@ -90,9 +90,9 @@ static void part_stamped(struct disk_op *op, int status) {
 }
 
 static void stamp_others(struct parts_turn *turn) {
-    turn->under_way = turn->node->unvouched ? 1 : 2;
+    turn->under_way = turn->node->chunks_unverified ? 1 : 2;
     part_write(turn, DISK_META, turn->to, turn->from, part_stamped);
-    if (!turn->node->unvouched) {
+    if (!turn->node->chunks_unverified) {
         part_write(turn, DISK_CHUNKS, turn->to, turn->from, part_stamped);
     }
 }
@@ -133,7 +133,7 @@ static void turn_begin(struct parts_turn *turn, uint64_t from) {
     part_write(turn, DISK_LOG, turn->from, turn->to, log_warned);
 }
 
-void generation_turn(struct node *n, const struct part_row *log, void (*then)(struct node *n)) {
+void generation_advance(struct node *n, const struct part_row *log, void (*then)(struct node *n)) {
     struct parts_turn *turn = turn_new(n, then);
     if (log->turn == 0) {
         turn_begin(turn, log->generation);
@@ -145,9 +145,9 @@ void generation_turn(struct node *n, const struct part_row *log, void (*then)(st
     stamp_others(turn);
 }
 
-void generation_vouch(struct node *n) {
-    CHECK(n->unvouched && n->generation != 0);
-    n->unvouched = false;
+void generation_stamp_chunks(struct node *n) {
+    CHECK(n->chunks_unverified && n->generation != 0);
+    n->chunks_unverified = false;
     part_write(turn_new(n, NULL), DISK_CHUNKS, n->generation, 0, turned);
     log_event_as(n->params.log, LOG_DISK, LOG_INFO, NULL,
                  "chunks/ is restored: all chunks that other nodes had for it are fetched");

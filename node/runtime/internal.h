@@ -9,7 +9,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/codec.h"
-#include "node/base/damage.h"
+#include "node/base/corruption.h"
 #include "node/base/metrics.h"
 #include "node/runtime/monitor_internal.h"
 #include "node/runtime/node.h"
@@ -46,7 +46,7 @@ struct node {
     struct swarm_row swarm;
     struct rescue_row rescued; /* found if a rescue preceded this start */
     uint64_t generation;       /* given to the environments at this start (generation.c) */
-    bool unvouched;            /* the chunk store lacks this generation, so the next start also checks all chunks */
+    bool chunks_unverified;    /* the chunk store lacks this generation, so the next start also checks all chunks */
     struct peer_ping ping;     /* the last ping built */
     uint64_t looked_ms;        /* when the ping's arc counts were computed; 0: never */
     struct {
@@ -90,8 +90,8 @@ const struct groups_row *rescue_group(const struct rescue *r, uint32_t group);
 uint32_t rescue_last_node(const struct rescue *r); /* the highest member number that it knows of */
 
 /* rescue_start.c: the first start after a rescue */
-void alone_begin(struct node *n);   /* call before groups_start() */
-void alone_started(struct node *n); /* call when groups_start() has completed */
+void rescue_start_begin(struct node *n); /* call before groups_start() */
+void rescue_start_done(struct node *n);  /* call when groups_start() has completed */
 
 /* generation.c: every start gives the environments a new generation number. */
 uint64_t generation_draw(struct random *r);
@@ -104,8 +104,9 @@ void generation_first(struct node *n, void (*then)(struct node *n));
  * Starts a new generation, once parts_belong() has accepted the directory. Calls `then` as soon as the log has durably
  * announced it, so that later writes cannot be mistaken for an earlier start's. The rest continues in the background.
  */
-void generation_turn(struct node *n, const struct part_row *log, void (*then)(struct node *n));
-void generation_vouch(struct node *n); /* stamps the chunk store that generation_turn() skipped, once it is complete */
+void generation_advance(struct node *n, const struct part_row *log, void (*then)(struct node *n));
+void generation_stamp_chunks(
+    struct node *n); /* stamps the chunk store that generation_advance() skipped, once it is complete */
 
 /* boot.c */
 void boot_load(struct node *n);
@@ -118,17 +119,18 @@ void boot_check_ready(void *node);
 void measure(void *node); /* refreshes the metrics that are collected on request */
 
 /* disk_check.c */
-void disks_look(struct node *n);
+void disks_check(struct node *n);
 void disks_note_wait(struct node *n); /* only whether a write waits for free space */
 
 /* handover.c */
 void handover_init(struct node *n);
 
 /* periodic_check.c */
-void look_init(struct node *n);
-void look_while_booting(struct node *n);
-void look_start(struct node *n);
-void look_at_members(struct node *n); /* call when the member table has changed */
-void look_at_silent(struct node *n, uint32_t node, uint64_t since_ms, bool closed); /* see monitor_silent() */
+void periodic_check_init(struct node *n);
+void periodic_check_while_booting(struct node *n);
+void periodic_check_start(struct node *n);
+void periodic_check_members(struct node *n); /* call when the member table has changed */
+void periodic_check_unreachable(struct node *n, uint32_t node, uint64_t since_ms,
+                                bool closed); /* see monitor_unreachable() */
 
 #endif

@@ -15,7 +15,7 @@
 #define COPIES_TEXT_MAX 256
 #define COPIES_SHOWN 4 /* replica counts listed in one log line */
 
-struct silent_member {
+struct unreachable_member {
     uint32_t node;
     uint64_t since_ms;
     bool said, excused, closed;
@@ -34,7 +34,7 @@ void monitor_init(struct monitor *m, struct log *log, void (*count_copies)(void 
  * Formats ": 2 arcs have 1 of 3 replicas, 614 arcs have 2 of 3 replicas", or "" if all replicas are reachable. Returns
  * the number of arcs with unreachable replicas.
  */
-static uint32_t tell_copies(const struct monitor *m, char out[COPIES_TEXT_MAX]) {
+static uint32_t format_replica_counts(const struct monitor *m, char out[COPIES_TEXT_MAX]) {
     struct monitor_copies copies = {0};
     uint32_t lacking = 0, shown = 0;
     size_t used = 0;
@@ -55,14 +55,14 @@ static uint32_t tell_copies(const struct monitor *m, char out[COPIES_TEXT_MAX]) 
     return lacking;
 }
 
-static struct silent_member *find_silent(const struct monitor *m, uint32_t node) {
-    struct silent_member *s;
+static struct unreachable_member *find_silent(const struct monitor *m, uint32_t node) {
+    struct unreachable_member *s;
     HASH_FIND(hh, m->silent, &node, sizeof(node), s);
     return s;
 }
 
 void monitor_forget(struct monitor *m, uint32_t node) {
-    struct silent_member *s = find_silent(m, node);
+    struct unreachable_member *s = find_silent(m, node);
     if (s) {
         HASH_DEL(m->silent, s);
         free(s);
@@ -70,11 +70,11 @@ void monitor_forget(struct monitor *m, uint32_t node) {
     }
 }
 
-void monitor_silent(struct monitor *m, uint32_t node, uint64_t since_ms, bool closed) {
+void monitor_unreachable(struct monitor *m, uint32_t node, uint64_t since_ms, bool closed) {
     if (find_silent(m, node)) {
         return;
     }
-    struct silent_member *s = calloc(1, sizeof(*s));
+    struct unreachable_member *s = calloc(1, sizeof(*s));
     CHECK(s);
     s->node = node;
     s->since_ms = since_ms;
@@ -82,21 +82,21 @@ void monitor_silent(struct monitor *m, uint32_t node, uint64_t since_ms, bool cl
     HASH_ADD(hh, m->silent, node, sizeof(s->node), s);
 }
 
-void monitor_excuse(struct monitor *m, uint32_t node, bool excused) {
-    struct silent_member *s = find_silent(m, node);
+void monitor_set_maintenance(struct monitor *m, uint32_t node, bool excused) {
+    struct unreachable_member *s = find_silent(m, node);
     if (s && s->excused != excused) {
         s->excused = excused;
         s->said = false;
     }
 }
 
-void monitor_heard(struct monitor *m, uint32_t node, uint64_t now_ms) {
-    const struct silent_member *s = find_silent(m, node);
-    char copies[COPIES_TEXT_MAX], span[CLOCKS_SPAN_MAX];
+void monitor_reachable(struct monitor *m, uint32_t node, uint64_t now_ms) {
+    const struct unreachable_member *s = find_silent(m, node);
+    char copies[COPIES_TEXT_MAX], span[TIME_SPAN_SIZE];
     if (s && s->said) {
         uint64_t silent_ms = now_ms - s->since_ms;
-        uint32_t arcs = tell_copies(m, copies);
-        clocks_span((int64_t)silent_ms, span);
+        uint32_t arcs = format_replica_counts(m, copies);
+        time_span_format((int64_t)silent_ms, span);
         log_event_as(m->log, LOG_HEARD, LOG_INFO,
                      LOG_FIELDS({"node", node}, {"silent_ms", silent_ms}, {"arcs_lacking", arcs}),
                      "node %" PRIu32 " is reachable again after %s%s", node, span, copies);
@@ -104,12 +104,12 @@ void monitor_heard(struct monitor *m, uint32_t node, uint64_t now_ms) {
     monitor_forget(m, node);
 }
 
-static void look_for_silent(struct monitor *m, uint64_t now_ms) {
-    struct silent_member *s, *next;
+static void check_unreachable(struct monitor *m, uint64_t now_ms) {
+    struct unreachable_member *s, *next;
     char copies[COPIES_TEXT_MAX];
     HASH_ITER(hh, m->silent, s, next) {
-        if (!s->said && now_ms >= s->since_ms + MONITOR_SILENT_MS) {
-            uint32_t arcs = tell_copies(m, copies);
+        if (!s->said && now_ms >= s->since_ms + MONITOR_UNREACHABLE_MS) {
+            uint32_t arcs = format_replica_counts(m, copies);
             s->said = true;
             m->changed = true;
             log_event_as(m->log, LOG_HEARD, s->excused ? LOG_INFO : LOG_WARNING,
@@ -124,8 +124,8 @@ static void look_for_silent(struct monitor *m, uint64_t now_ms) {
 }
 
 /* If all other members are unreachable, they probably share one cause, so log one line instead of one for each. */
-static void look_for_company(struct monitor *m, const struct monitor_view *v) {
-    struct silent_member *s, *next;
+static void check_isolation(struct monitor *m, const struct monitor_view *v) {
+    struct unreachable_member *s, *next;
     if (v->others < 2 || v->heard > 0 || v->leaves || m->company_ms == 0) {
         m->company_ms = v->now_ms;
         m->alone = false;
@@ -144,7 +144,7 @@ static void look_for_company(struct monitor *m, const struct monitor_view *v) {
 /* While a quorum is lost, recount at every check, because a configuration change can restore it too. */
 static void look_for_quorums(struct monitor *m, const struct monitor_view *v) {
     struct monitor_copies copies = {0};
-    char span[CLOCKS_SPAN_MAX];
+    char span[TIME_SPAN_SIZE];
     if (v->leaves || (!m->changed && m->unled_ms == 0)) {
         return;
     }
@@ -158,7 +158,7 @@ static void look_for_quorums(struct monitor *m, const struct monitor_view *v) {
                   "here until more of their nodes return",
                   copies.unled, copies.root_unled ? " and the member table" : "");
     } else if (!unled && m->unled_ms != 0) {
-        clocks_span((int64_t)(v->now_ms - m->unled_ms), span);
+        time_span_format((int64_t)(v->now_ms - m->unled_ms), span);
         log_event_as(m->log, LOG_QUORUM, LOG_INFO, LOG_FIELDS({"lasted_ms", v->now_ms - m->unled_ms}),
                      "quorum is restored everywhere after %s", span);
         m->unled_ms = 0;
@@ -178,8 +178,8 @@ static void look_at_repair(struct monitor *m, const struct monitor_view *v) {
     uint64_t chunks = v->chunks - m->repair.chunks, bytes = v->chunks_bytes - m->repair.bytes;
     uint64_t ms = v->now_ms - m->repair.since_ms;
     const struct log_field *fields = LOG_FIELDS({"chunks", chunks}, {"bytes", bytes}, {"took_ms", ms});
-    char span[CLOCKS_SPAN_MAX];
-    clocks_span((int64_t)ms, span);
+    char span[TIME_SPAN_SIZE];
+    time_span_format((int64_t)ms, span);
     if (chunks > 0 && whole) {
         log_event(m->log, LOG_REPAIR, fields,
                   "finished: this node has all its chunks; fetched %" PRIu64 " chunks, %" PRIu64 " MiB in %s", chunks,
@@ -259,9 +259,9 @@ static void look_at_failures(struct monitor *m, const struct monitor_view *v) {
     }
 }
 
-void monitor_look(struct monitor *m, const struct monitor_view *v) {
-    look_for_company(m, v);
-    look_for_silent(m, v->now_ms);
+void monitor_check(struct monitor *m, const struct monitor_view *v) {
+    check_isolation(m, v);
+    check_unreachable(m, v->now_ms);
     look_for_quorums(m, v);
     look_at_repair(m, v);
     look_at_leaders(m, v->now_ms);
@@ -270,7 +270,7 @@ void monitor_look(struct monitor *m, const struct monitor_view *v) {
 }
 
 void monitor_release(struct monitor *m) {
-    struct silent_member *s, *next;
+    struct unreachable_member *s, *next;
     HASH_ITER(hh, m->silent, s, next) {
         HASH_DEL(m->silent, s);
         free(s);

@@ -1,7 +1,7 @@
 /*
  * Logs the health of the swarm as this node sees it: unreachable members and their effect on the arcs, and the progress
  * of repair. Frequent events, such as leadership changes and snapshots, are summarized in one line. Brief conditions
- * are not logged. The monitor does no I/O: the node feeds it events, and calls monitor_look() once a second.
+ * are not logged. The monitor does no I/O: the node feeds it events, and calls monitor_check() once a second.
  */
 #ifndef SHOAL_MONITOR_INTERNAL_H
 #define SHOAL_MONITOR_INTERNAL_H
@@ -13,10 +13,10 @@
 #include "node/base/log.h"
 #include "node/base/metrics.h"
 
-#define MONITOR_SILENT_MS 3000 /* a member is logged as unreachable after this time */
-#define MONITOR_ALONE_MS 1000  /* the same for all other members at once */
-#define MONITOR_GATHER_MS 5000 /* from the first counted event to its summary line */
-#define MONITOR_PAUSE_MS 60000 /* minimum time between two summary lines of a kind */
+#define MONITOR_UNREACHABLE_MS 3000 /* a member is logged as unreachable after this time */
+#define MONITOR_ALONE_MS 1000       /* the same for all other members at once */
+#define MONITOR_GATHER_MS 5000      /* from the first counted event to its summary line */
+#define MONITOR_PAUSE_MS 60000      /* minimum time between two summary lines of a kind */
 
 /* Counts the arcs that have replicas on unreachable nodes. */
 struct monitor_copies {
@@ -25,7 +25,7 @@ struct monitor_copies {
     bool root_unled;                                         /* the root group has no reachable majority */
 };
 
-/* The input of monitor_look(). Counters are totals since the start. */
+/* The input of monitor_check(). Counters are totals since the start. */
 struct monitor_view {
     uint64_t now_ms;
     uint32_t others, heard;          /* other members that should be running, and the reachable ones */
@@ -40,11 +40,11 @@ struct monitor {
     struct log *log;
     void (*count_copies)(void *ctx, struct monitor_copies *out); /* called only when needed */
     void *ctx;
-    struct silent_member *silent; /* unreachable members, by node */
-    bool changed;                 /* reachability has changed since the last check */
-    uint64_t company_ms;          /* when a peer was last reachable or none was needed; 0 at first */
-    bool alone;                   /* it was logged that all other members are unreachable */
-    uint64_t unled_ms;            /* when a loss of quorum was logged; 0: all groups have one */
+    struct unreachable_member *silent; /* unreachable members, by node */
+    bool changed;                      /* reachability has changed since the last check */
+    uint64_t company_ms;               /* when a peer was last reachable or none was needed; 0 at first */
+    bool alone;                        /* it was logged that all other members are unreachable */
+    uint64_t unled_ms;                 /* when a loss of quorum was logged; 0: all groups have one */
     struct {
         uint64_t since_ms, said_ms; /* when no chunk was last missing; when progress was last logged, or 0 */
         uint64_t chunks, bytes;     /* as of since_ms */
@@ -66,12 +66,12 @@ void monitor_release(struct monitor *m);
  * Records that a member has been unreachable since since_ms, unless that is already known. `closed` means that it
  * closed its connections, as when its process exits.
  */
-void monitor_silent(struct monitor *m, uint32_t node, uint64_t since_ms, bool closed);
+void monitor_unreachable(struct monitor *m, uint32_t node, uint64_t since_ms, bool closed);
 /* Sets whether an unreachable member is in maintenance, which lowers the level of its log line. */
-void monitor_excuse(struct monitor *m, uint32_t node, bool excused);
-void monitor_heard(struct monitor *m, uint32_t node, uint64_t now_ms);
+void monitor_set_maintenance(struct monitor *m, uint32_t node, bool excused);
+void monitor_reachable(struct monitor *m, uint32_t node, uint64_t now_ms);
 void monitor_forget(struct monitor *m, uint32_t node); /* the member was removed */
 void monitor_leader(struct monitor *m, bool leading);  /* this node gained or lost a leadership */
-void monitor_look(struct monitor *m, const struct monitor_view *v);
+void monitor_check(struct monitor *m, const struct monitor_view *v);
 
 #endif

@@ -8,50 +8,52 @@
 
 #include "node/groups/full_stores.h"
 #include "node/runtime/internal.h"
-#include "node/store/room.h"
+#include "node/store/disk_budget.h"
 
 void node_tuning_default(struct node_tuning *out) {
-    *out = (struct node_tuning){
-        .groups = {.timing = {.heartbeat_ms = 150, .election_min_ms = 500, .election_max_ms = 1000, .promise_ms = 150},
-                   .compact_entries = 256,
-                   .compact_bytes = 64 * 1024,
-                   .log_bytes_max = 4 * 1024 * 1024,
-                   .logs_bytes_max = 64 * 1024 * 1024,
-                   .moves_max = 256,
-                   .snapshots_max = 6,
-                   .piece_bytes = MACHINE_PIECE_MAX,
-                   .apply_max = 512,
-                   .compare_ms = 24 * 3600 * 1000},
-        .chunks = {.sweep_every_ms = 600 * 1000,
-                   .grace_ms = 2000,
-                   .repair_items = 16384,
-                   .scrub_period_ms = (uint64_t)30 * 24 * 3600 * 1000,
-                   .page_rows = CHUNKS_PAGE_MAX,
-                   .hash_lanes = 4,
-                   .code_min_bytes = 128 * 1024},
-        .files = {.settle_ms = 3600 * 1000,
-                  .settle_every_ms = 60 * 1000,
-                  .past_every_ms = 60 * 1000,
-                  .convert_every_ms = 60 * 1000,
-                  .put_window = 16,
-                  .list_chunks = COMMAND_CHUNKS_MAX,
-                  .gets_chunks = 24,
-                  .ref_dels = 64},
-        .spaces = {.page_rows = 500},
-        .members = {.out_after_ms = 10 * 60 * 1000,
-                    .join_after_ms = 3600 * 1000,
-                    .look_every_ms = 1000,
-                    .protocol_newest = PROTOCOL_NEWEST,
-                    .finalize_after_ms = 10 * 1000},
-        .service = {.intake_bytes = 16 * 1024 * 1024},
-        .detour_ms = PEERS_DETOUR_MS,
-        .unused_ms = PEERS_UNUSED_MS};
+    *out = (struct node_tuning){.groups = {.timing = {.heartbeat_ms = 150,
+                                                      .election_min_ms = 500,
+                                                      .election_max_ms = 1000,
+                                                      .vote_embargo_ms = 150},
+                                           .compact_entries = 256,
+                                           .compact_bytes = 64 * 1024,
+                                           .log_bytes_max = 4 * 1024 * 1024,
+                                           .logs_bytes_max = 64 * 1024 * 1024,
+                                           .moves_max = 256,
+                                           .snapshots_max = 6,
+                                           .piece_bytes = MACHINE_PIECE_MAX,
+                                           .apply_max = 512,
+                                           .compare_ms = 24 * 3600 * 1000},
+                                .chunks = {.sweep_every_ms = 600 * 1000,
+                                           .grace_ms = 2000,
+                                           .repair_items = 16384,
+                                           .scrub_period_ms = (uint64_t)30 * 24 * 3600 * 1000,
+                                           .page_rows = CHUNKS_PAGE_MAX,
+                                           .hash_lanes = 4,
+                                           .code_min_bytes = 128 * 1024},
+                                .files = {.settle_ms = 3600 * 1000,
+                                          .settle_every_ms = 60 * 1000,
+                                          .past_every_ms = 60 * 1000,
+                                          .convert_every_ms = 60 * 1000,
+                                          .put_window = 16,
+                                          .list_chunks = COMMAND_CHUNKS_MAX,
+                                          .gets_chunks = 24,
+                                          .ref_dels = 64},
+                                .spaces = {.page_rows = 500},
+                                .members = {.out_after_ms = 10 * 60 * 1000,
+                                            .join_after_ms = 3600 * 1000,
+                                            .look_every_ms = 1000,
+                                            .protocol_newest = PROTOCOL_NEWEST,
+                                            .finalize_after_ms = 10 * 1000},
+                                .service = {.intake_bytes = 16 * 1024 * 1024},
+                                .detour_ms = PEERS_DETOUR_MS,
+                                .unused_ms = PEERS_UNUSED_MS};
 }
 
-#define LEASE_PERCENT 80 /* of promise_ms, the time for which a follower refuses to vote */
+#define LEASE_PERCENT 80 /* of vote_embargo_ms, the time for which a follower refuses to vote */
 
 void node_tuning_lease(struct node_tuning *t) {
-    t->groups.timing.lease_ms = t->groups.timing.promise_ms * LEASE_PERCENT / 100;
+    t->groups.timing.lease_ms = t->groups.timing.vote_embargo_ms * LEASE_PERCENT / 100;
 }
 
 /* ---- the ports' events ------------------------------------------------------------------------------------------ */
@@ -118,12 +120,12 @@ static void on_routes(void *ctx, uint32_t from, const uint8_t *frame, size_t siz
 
 static void on_led(void *ctx, uint32_t from, const uint8_t *frame, size_t size) {
     struct node *n = ctx;
-    groups_led(n->groups, from, frame, size);
+    groups_receive_led(n->groups, from, frame, size);
 }
 
 static void on_lacks(void *ctx, uint32_t from, const uint8_t *frame, size_t size) {
     struct node *n = ctx;
-    groups_lacks(n->groups, from, frame, size);
+    groups_receive_missing(n->groups, from, frame, size);
 }
 
 static void on_request(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
@@ -153,37 +155,37 @@ static void on_lost(void *ctx, uint32_t node) {
 
 static void on_alive(void *ctx, uint32_t node) {
     struct node *n = ctx;
-    monitor_heard(&n->monitor, node, clock_now_ms(n->params.clock));
+    monitor_reachable(&n->monitor, node, clock_now_ms(n->params.clock));
     groups_peer_alive(n->groups, node);
 }
 
 static void on_suspected(void *ctx, uint32_t node, uint64_t heard_ms) {
     struct node *n = ctx;
-    look_at_silent(n, node, heard_ms, !peers_stayed(n->peers, node));
+    periodic_check_unreachable(n, node, heard_ms, !peers_only_timed_out(n->peers, node));
     groups_peer_suspected(n->groups, node, heard_ms);
 }
 
 static void on_noted(void *ctx, uint32_t node) {
     struct node *n = ctx;
-    roster_noted(n->roster, node);
+    roster_confirmed(n->roster, node);
 }
 
 static void on_doubted(void *ctx, uint32_t node, const struct peer_life *why) {
     struct node *n = ctx;
-    roster_doubted(n->roster, node, why);
+    roster_refused(n->roster, node, why);
 }
 
 static void on_reborn(void *ctx, uint32_t node, const struct life *life) {
     struct node *n = ctx;
     (void)node;
     (void)life;
-    roster_reborn(n->roster);
+    roster_peer_restarted(n->roster);
 }
 
 static void on_located(void *ctx, uint32_t node) {
     struct node *n = ctx;
     (void)node;
-    roster_located(n->roster);
+    roster_addresses_changed(n->roster);
 }
 
 static void on_retired(void *ctx, uint32_t group, uint64_t replica) {
@@ -196,7 +198,7 @@ static void on_retired(void *ctx, uint32_t group, uint64_t replica) {
 
 static void on_farewell(void *ctx, uint32_t from, uint64_t epoch, const struct member *row) {
     struct node *n = ctx;
-    roster_farewell(n->roster, from, epoch, row);
+    roster_removal_notice(n->roster, from, epoch, row);
 }
 
 static bool on_other_knock(void *ctx, struct net_conn *c, const uint8_t *first) {
@@ -220,9 +222,9 @@ static bool on_make_ping(void *ctx, struct peer_ping *out) {
     roster_describe(n->roster, &n->ping);
     if (n->looked_ms == 0 || now - n->looked_ms >= NODE_HEALTH_MS || n->ping.epoch != looked_epoch) {
         groups_health(n->groups, &n->ping.led, &n->ping.healthy, &n->ping.under);
-        groups_tell_needs(n->groups);
-        if (n->unvouched && n->state == NODE_RUNNING && !chunks_lacking(n->chunks, GROUPS_ROOT)) {
-            generation_vouch(n);
+        groups_update_required_peers(n->groups);
+        if (n->chunks_unverified && n->state == NODE_RUNNING && !chunks_are_missing(n->chunks, GROUPS_ROOT)) {
+            generation_stamp_chunks(n);
         }
         n->looked_ms = now;
     }
@@ -275,7 +277,7 @@ static bool on_complete(void *ctx, uint32_t group, uint64_t index) {
 
 static bool on_lacking(void *ctx, uint32_t group) {
     struct node *n = ctx;
-    return chunks_lacking(n->chunks, group);
+    return chunks_are_missing(n->chunks, group);
 }
 
 static bool on_has_lost(void *ctx, uint32_t group) {
@@ -296,7 +298,7 @@ static void on_root_changed(void *ctx) {
 static void on_table(void *ctx) {
     struct node *n = ctx;
     boot_check_ready(n);
-    look_at_members(n);
+    periodic_check_members(n);
     if (n->remote_server) {
         remote_server_members_changed(n->remote_server);
     }
@@ -365,7 +367,7 @@ static int copy_params(struct node *n, const struct node_params *params) {
 
 /* A small node keeps short logs. */
 static void fit_logs(struct groups_tuning *t, uint64_t capacity) {
-    uint32_t logs = (uint32_t)room_logs(capacity);
+    uint32_t logs = (uint32_t)disk_budget_logs(capacity);
     t->logs_bytes_max = t->logs_bytes_max < logs ? t->logs_bytes_max : logs;
     t->log_bytes_max = t->log_bytes_max < logs ? t->log_bytes_max : logs;
 }
@@ -470,7 +472,7 @@ static int make_parts(struct node *n) {
                                .damage = &n->damage,
                                .metrics = &n->metrics,
                                .tuning = np->tuning.chunks,
-                               .hooks = {.busy = on_busy, .judge = files_judge, .ctx = n}};
+                               .hooks = {.busy = on_busy, .judge = files_verify_row, .ctx = n}};
     rc = rc ? rc : chunks_new(&cp, &n->chunks);
     const struct txns_params tp = {
         .clock = np->clock, .random = np->random, .timers = &n->timers, .groups = n->groups, .metrics = &n->metrics};
@@ -502,9 +504,9 @@ int node_new(const struct node_params *params, struct node **ret_node) {
         return ERR_NOMEM;
     }
     timers_init(&n->timers, on_arm, n);
-    damage_init(&n->damage, params->log);
+    corruption_init(&n->damage, params->log);
     int rc = copy_params(n, params);
-    look_init(n);
+    periodic_check_init(n);
     handover_init(n);
     rc = rc ? rc : make_parts(n);
     if (rc) {
@@ -513,7 +515,7 @@ int node_new(const struct node_params *params, struct node **ret_node) {
     }
     n->ping.incarnation = random_u64(params->random);
     listen_to_ports(n);
-    look_while_booting(n);
+    periodic_check_while_booting(n);
     boot_load(n);
     *ret_node = n;
     return 0;
@@ -591,8 +593,8 @@ struct peers *node_peers(struct node *n) {
     return n->peers;
 }
 
-struct damage_count node_damage(const struct node *n) {
-    return damage_total(&n->damage);
+struct corruption_tally node_damage(const struct node *n) {
+    return corruption_total(&n->damage);
 }
 
 const struct metrics *node_metrics(struct node *n) {

@@ -32,7 +32,7 @@ struct node_ready {
     uint32_t arcs, replicas;
 };
 
-/* How to start. The operator chooses this; it is never inferred from the disk. To found a swarm, see found.h. */
+/* How to start. The operator chooses this; it is never inferred from the disk. To found a swarm, see bootstrap.h. */
 enum node_begin {
     NODE_START, /* start the node on the disk; ERR_NOT_FOUND if there is none */
     NODE_JOIN   /* join a swarm, unless the node on the disk has already joined */
@@ -108,10 +108,10 @@ const struct files *node_files(const struct node *n);
 const struct node_versions *node_versions(const struct node *n);
 uint32_t node_protocol_required(const struct node *n); /* including a write that is not durable yet */
 const struct members *node_members(const struct node *n);
-struct damage_count node_damage(const struct node *n); /* corruption found and repaired, of all kinds */
-const struct metrics *node_metrics(struct node *n);    /* refreshed by this call; valid as long as the node */
-uint32_t node_self(const struct node *n);              /* 0: not yet known */
-struct peers *node_peers(struct node *n);              /* lets a test send forged messages */
+struct corruption_tally node_damage(const struct node *n); /* corruption found and repaired, of all kinds */
+const struct metrics *node_metrics(struct node *n);        /* refreshed by this call; valid as long as the node */
+uint32_t node_self(const struct node *n);                  /* 0: not yet known */
+struct peers *node_peers(struct node *n);                  /* lets a test send forged messages */
 void node_invariant(const struct node *n);
 
 #endif

@@ -63,28 +63,28 @@ static void count_failures(const struct node *n, uint64_t out[METRIC_RESULTS]) {
 static void look_fire(struct timer *t) {
     struct node *n = CONTAINER(t, struct node, look);
     struct monitor_view view = {.now_ms = clock_now_ms(n->params.clock),
-                                .lacking = chunks_lacking(n->chunks, GROUPS_ROOT),
+                                .lacking = chunks_are_missing(n->chunks, GROUPS_ROOT),
                                 .chunks = n->metrics.chunks_repaired,
                                 .chunks_bytes = n->metrics.chunks_repaired_bytes,
                                 .given = n->metrics.snapshots_sent,
                                 .taken = n->metrics.snapshots_installed};
     count_others(n, &view);
     count_failures(n, view.failed);
-    log_look(n->params.log);
-    disks_look(n);
+    log_flush_suppressed(n->params.log);
+    disks_check(n);
     look_for_address(n);
-    monitor_look(&n->monitor, &view);
+    monitor_check(&n->monitor, &view);
     timer_start(&n->timers, &n->look, view.now_ms + LOOK_MS);
 }
 
-void look_at_silent(struct node *n, uint32_t node, uint64_t since_ms, bool closed) {
+void periodic_check_unreachable(struct node *n, uint32_t node, uint64_t since_ms, bool closed) {
     const struct member *row = members_find(roster_members(n->roster), node);
-    monitor_silent(&n->monitor, node, since_ms, closed);
-    monitor_excuse(&n->monitor, node, row && row->away_until_ms > 0);
+    monitor_unreachable(&n->monitor, node, since_ms, closed);
+    monitor_set_maintenance(&n->monitor, node, row && row->away_until_ms > 0);
 }
 
 /* Starts the monitor's timeout for each member that should be running but is unreachable, and drops removed members. */
-void look_at_members(struct node *n) {
+void periodic_check_members(struct node *n) {
     const struct members *table = roster_members(n->roster);
     uint64_t now = clock_now_ms(n->params.clock);
     for (size_t i = 0; n->state == NODE_RUNNING && i < members_count(table); i++) {
@@ -93,12 +93,12 @@ void look_at_members(struct node *n) {
         if (row->state == MEMBER_GONE) {
             monitor_forget(&n->monitor, row->node);
         } else if (awaited && peers_suspected(n->peers, row->node)) {
-            look_at_silent(n, row->node, now, false);
+            periodic_check_unreachable(n, row->node, now, false);
         }
     }
 }
 
-void look_init(struct node *n) {
+void periodic_check_init(struct node *n) {
     n->metrics.start_time_seconds = clock_wall_ms(n->params.clock) / 1000;
     monitor_init(&n->monitor, n->params.log, count_copies, n);
 }
@@ -107,16 +107,16 @@ void look_init(struct node *n) {
 static void booting_fire(struct timer *t) {
     struct node *n = CONTAINER(t, struct node, look);
     disks_note_wait(n);
-    look_while_booting(n);
+    periodic_check_while_booting(n);
 }
 
-void look_while_booting(struct node *n) {
+void periodic_check_while_booting(struct node *n) {
     n->look.fire = booting_fire;
     timer_start(&n->timers, &n->look, clock_now_ms(n->params.clock) + LOOK_MS);
 }
 
-void look_start(struct node *n) {
+void periodic_check_start(struct node *n) {
     n->look.fire = look_fire;
-    look_at_members(n);
+    periodic_check_members(n);
     look_fire(&n->look);
 }

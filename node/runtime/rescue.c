@@ -137,7 +137,7 @@ const struct groups_row *rescue_group(const struct rescue *r, uint32_t group) {
     return &r->groups[group];
 }
 
-const struct whereabouts *rescue_place(const struct rescue *r, uint32_t node) {
+const struct whereabouts *rescue_addresses(const struct rescue *r, uint32_t node) {
     return stored_place(r->stored, node);
 }
 
@@ -148,7 +148,7 @@ bool rescue_votes(const struct rescue *r, uint32_t node) {
 
 /* ---- changing addresses ------------------------------------------------------------------------------------------ */
 
-int rescue_seek(struct rescue *r, uint32_t node, const char *addr) {
+int rescue_set_address(struct rescue *r, uint32_t node, const char *addr) {
     const struct member *row = members_find(rescue_members(r), node);
     if ((row && row->state == MEMBER_GONE) || node == r->row.self) {
         return ERR_NOT_FOUND;

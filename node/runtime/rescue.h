@@ -37,7 +37,7 @@ struct rescue_swarm {
 void rescue_swarm(const struct rescue *r, struct rescue_swarm *out);
 const struct members *rescue_members(const struct rescue *r);
 /* The member's stored addresses, or NULL if only that of the member table is known. */
-const struct whereabouts *rescue_place(const struct rescue *r, uint32_t node);
+const struct whereabouts *rescue_addresses(const struct rescue *r, uint32_t node);
 /* Whether the member is a voter in this node's configuration of the root group. */
 bool rescue_votes(const struct rescue *r, uint32_t node);
 
@@ -47,8 +47,8 @@ bool rescue_votes(const struct rescue *r, uint32_t node);
  * Makes `addr` the first address to dial for the member, from the next start on. For a node that is not in the member
  * table, it is stored as a seed. ERR_NOT_FOUND: the member is gone, or is this node.
  */
-int rescue_seek(struct rescue *r, uint32_t node, const char *addr);
-void rescue_write(struct rescue *r); /* stores the changes of rescue_seek() */
+int rescue_set_address(struct rescue *r, uint32_t node, const char *addr);
+void rescue_write(struct rescue *r); /* stores the changes of rescue_set_address() */
 
 /* ---- continuing alone -------------------------------------------------------------------------------------------- */
 

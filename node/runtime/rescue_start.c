@@ -9,7 +9,7 @@
 
 #define SWARM_SHOWN 6 /* bytes of a swarm id to show in the log */
 
-void alone_begin(struct node *n) {
+void rescue_start_begin(struct node *n) {
     const struct members *table = roster_members(n->roster);
     const struct member *self = members_find(table, n->swarm.self);
     struct command c = {.kind = COMMAND_ROOT_RESCUE};
@@ -21,7 +21,7 @@ void alone_begin(struct node *n) {
     c.u.rescue.epoch = members_epoch(table);
     c.u.rescue.next_node = n->rescued.next_node;
     c.u.rescue.self = *self;
-    groups_begin_alone(n->groups, &c);
+    groups_force_single_node(n->groups, &c);
 }
 
 static int forget_run(struct txn *t, struct disk_op *op) {
@@ -39,7 +39,7 @@ static void forget_done(struct disk_op *op, int status) {
  * Deletes the rescue row. Log writes are ordered, so this becomes durable after the groups' writes, and before another
  * node can join the groups.
  */
-void alone_started(struct node *n) {
+void rescue_start_done(struct node *n) {
     char was[HEX_SIZE(SWARM_SHOWN)], is[HEX_SIZE(SWARM_SHOWN)];
     if (!n->rescued.found) {
         return;

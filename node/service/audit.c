@@ -67,7 +67,7 @@ bool audit_covers_space(struct space_text name) {
 static bool requires_absence(const struct space_step *steps, uint32_t count, struct space_text key) {
     for (const struct space_step *s = steps; s < steps + count; s++) {
         if (s->when == SPACE_IF && (s->kind == SPACE_IF_CREATED || s->kind == SPACE_IF_CHANGED) &&
-            s->relation == SPACE_EQUAL && s->number == 0 && space_keys_hold(&s->keys, key)) {
+            s->relation == SPACE_EQUAL && s->number == 0 && space_keys_contain(&s->keys, key)) {
             return true;
         }
     }
@@ -114,7 +114,7 @@ void audit_steps(struct service_request *r, struct space_bytes body) {
     }
     for (const struct space_step *s = steps; s < steps + count; s++) {
         const bool writes = s->kind != SPACE_GET && s->kind != SPACE_GRANT && s->kind != SPACE_RELEASE;
-        if (s->when != SPACE_IF && writes && space_keys_meet(&s->keys, &all)) {
+        if (s->when != SPACE_IF && writes && space_keys_overlap(&s->keys, &all)) {
             describe_key_change(steps, count, s, change);
             log_change(r, change);
         }

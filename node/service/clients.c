@@ -14,7 +14,7 @@ static struct channel *channel_of(struct intake_source *s) {
  */
 void clients_flow(struct channel *a) {
     bool taken = a->source.state != INTAKE_NONE;
-    size_t most = taken ? intake_most(&a->source) : a->streams ? SIZE_MAX : INTAKE_SMALL;
+    size_t most = taken ? intake_read_limit(&a->source) : a->streams ? SIZE_MAX : INTAKE_SMALL;
     if (a->most != most) {
         a->most = most;
         a->events->read(a, most);
@@ -34,14 +34,14 @@ void clients_serve(struct clients *c) {
 
 static void look_later(struct clients *c) {
     if (c->timer.slot == 0 && c->intake.count > 0) {
-        timer_start(c->node->timers, &c->timer, clock_now_ms(c->node->clock) + INTAKE_LOOK_MS);
+        timer_start(c->node->timers, &c->timer, clock_now_ms(c->node->clock) + INTAKE_TICK_MS);
     }
 }
 
 static void clients_fire(struct timer *t) {
     struct clients *c = CONTAINER(t, struct clients, timer);
     struct intake_source *s;
-    intake_look(&c->intake);
+    intake_tick(&c->intake);
     while ((s = intake_unused(&c->intake)) != NULL) {
         clients_flow(channel_of(s));
     }
@@ -66,16 +66,16 @@ void clients_leave(struct channel *a) {
     clients_flow(a);
 }
 
-void clients_heard(struct channel *a, size_t held) {
+void clients_received(struct channel *a, size_t held) {
     if (a->source.state != INTAKE_NONE) {
-        intake_heard(&a->clients->intake, &a->source, held);
+        intake_received(&a->clients->intake, &a->source, held);
         clients_serve(a->clients);
     }
     clients_flow(a);
 }
 
-void clients_rest(struct channel *a, bool rests) {
-    intake_rest(&a->clients->intake, &a->source, rests);
+void clients_pause(struct channel *a, bool rests) {
+    intake_pause(&a->clients->intake, &a->source, rests);
     clients_serve(a->clients);
     clients_flow(a);
 }

@@ -66,7 +66,7 @@ static const char *reason_of(int status) {
 static bool answer_space(struct service_request *r, const struct command_result *result) {
     struct client_message m = {.kind = CLIENT_SPACE_REPLY};
     struct rows_reader rows;
-    if (space_answer_decode(result->answer, &m.u.answer, &rows) != 0) {
+    if (space_response_decode(result->answer, &m.u.answer, &rows) != 0) {
         return true;
     }
     struct space_row *all = calloc(rows.left + 1, sizeof(*all));
@@ -77,7 +77,7 @@ static bool answer_space(struct service_request *r, const struct command_result 
     while (rows_next(&rows, &all[count]) == 0) {
         count++;
     }
-    request_answer_rows(r, &m, all, count);
+    request_respond_rows(r, &m, all, count);
     free(all);
     return true;
 }
@@ -90,11 +90,12 @@ static void committed(void *ctx, int status, uint32_t which, const struct comman
         return;
     }
     if (status) {
-        struct space_answer a;
+        struct space_response a;
         struct rows_reader rows;
         char reason[SPACE_REASON_SIZE];
         bool limited = (status == ERR_FULL || status == ERR_TOO_LARGE) && results[which].answer.size > 0 &&
-                       space_answer_decode(results[which].answer, &a, &rows) == 0 && space_excess_reason(rows, reason);
+                       space_response_decode(results[which].answer, &a, &rows) == 0 &&
+                       space_excess_reason(rows, reason);
         refuse(c, status, &c->parts[which], limited ? reason : reason_of(status));
         return;
     }
@@ -131,8 +132,8 @@ static bool grants(const struct client_part *p) {
     bool any = false;
     if (p->kind == CLIENT_PART_SPACE && space_steps_decode(p->bytes, steps, &count) == 0) {
         for (uint32_t i = 0; i < count; i++) {
-            any = any ||
-                  (steps[i].when == SPACE_THEN && (steps[i].kind == SPACE_GRANT || steps[i].kind == SPACE_LINE_UP));
+            any = any || (steps[i].when == SPACE_THEN &&
+                          (steps[i].kind == SPACE_GRANT || steps[i].kind == SPACE_PUT_SEQUENTIAL));
         }
     }
     return any;
@@ -204,7 +205,7 @@ static void has_room(void *ctx, const char *full) {
 static bool needs_to_ask(const struct commit *c) {
     const struct command *m = &c->commands[c->asked];
     return c->parts[c->asked].kind == CLIENT_PART_PUT &&
-           !files_has_room(c->request->node->files, &m->u.put.name, m->u.put.size);
+           !files_quota_allows(c->request->node->files, &m->u.put.name, m->u.put.size);
 }
 
 static void go_on(struct commit *c) {
@@ -213,7 +214,7 @@ static void go_on(struct commit *c) {
     }
     if (c->asked < c->count) {
         const struct command *put = &c->commands[c->asked];
-        files_ask_room(c->request->node->files, &put->u.put.name, put->u.put.size, has_room, c);
+        files_quota_check(c->request->node->files, &put->u.put.name, put->u.put.size, has_room, c);
     } else if (txns_commit(c->request->node->txns, c->commands, c->count, committed, c) != 0) {
         refuse(c, ERR_NOMEM, NULL, err_text(ERR_NOMEM));
     }
@@ -272,8 +273,8 @@ static size_t commit_held(const struct service_request *r) {
 
 /* A transaction that has started still runs to completion. */
 static void commit_abandon(struct service_request *r) {
-    files_room_unasked(r->node->files, r->work);
-    txns_unheard(r->node->txns, r->work);
+    files_quota_cancel(r->node->files, r->work);
+    txns_cancel_callbacks(r->node->txns, r->work);
     commit_free(r->work);
 }
 

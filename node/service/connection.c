@@ -140,7 +140,7 @@ static int connection_message(void *ctx, const struct client_message *m) {
 
 /* Long requests that have arrived in part count as bodies, so that their sum is limited too. */
 static bool charge_partial_frame(struct connection *c) {
-    size_t size = c->reader.frames.partial.size > CLIENT_QUESTION_SHORT ? c->reader.frames.partial.size : 0;
+    size_t size = c->reader.frames.partial.size > CLIENT_REQUEST_SHORT ? c->reader.frames.partial.size : 0;
     account_charge(&c->account, RESOURCE_BODY_BYTES, &c->partial_frame, size);
     return size == 0 || c->account.node->used[RESOURCE_BODY_BYTES] <= PARTIAL_FRAMES_CLOSE;
 }

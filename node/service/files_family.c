@@ -108,14 +108,14 @@ static void get_head(void *ctx, const struct files_head *head) {
     memcpy(m.u.head.digest, head->digest.bytes, sizeof(m.u.head.digest));
     m.u.head.composed = head->composed;
     m.u.head.attributes = head->attributes;
-    request_answer(ctx, &m);
+    request_respond(ctx, &m);
 }
 
 static void get_data(void *ctx, const uint8_t *bytes, size_t size) {
     struct service_request *r = ctx;
     while (size > 0) {
         size_t take = size < CLIENT_DATA_MAX ? size : CLIENT_DATA_MAX;
-        request_answer(r, &(struct client_message){.kind = CLIENT_DATA, .u.data = {.bytes = bytes, .size = take}});
+        request_respond(r, &(struct client_message){.kind = CLIENT_DATA, .u.data = {.bytes = bytes, .size = take}});
         bytes += take;
         size -= take;
     }
@@ -140,7 +140,7 @@ static bool get_take(void *ctx, uint8_t *buffer, const uint8_t *bytes, size_t si
 static void get_unverified(void *ctx, const struct chunk_ref *chunk) {
     struct client_message m = {.kind = CLIENT_CHUNK, .u.chunk.size = (uint32_t)chunk->size};
     memcpy(m.u.chunk.digest, chunk->digest.bytes, sizeof(m.u.chunk.digest));
-    request_answer(ctx, &m);
+    request_respond(ctx, &m);
 }
 
 static void get_read(void *ctx, const struct files_result *result) {

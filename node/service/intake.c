@@ -19,7 +19,7 @@ static struct intake_list *list_of(struct intake *i, enum intake_state state) {
         return &i->waiting;
     case INTAKE_SENDING:
         return &i->sending;
-    case INTAKE_RESTING:
+    case INTAKE_PAUSED:
         return &i->resting;
     case INTAKE_NONE:
         break;
@@ -61,13 +61,13 @@ void intake_leave(struct intake *i, struct intake_source *s) {
     }
 }
 
-void intake_heard(struct intake *i, struct intake_source *s, size_t held) {
+void intake_received(struct intake *i, struct intake_source *s, size_t held) {
     CHECK(s->state != INTAKE_NONE && i->held >= s->held);
     bool goes_on = s->state == INTAKE_SENDING && held >= s->held && held < i->piece;
     i->held = i->held - s->held + held;
     s->held = held;
     s->look = i->looks;
-    if (s->state != INTAKE_RESTING) {
+    if (s->state != INTAKE_PAUSED) {
         move(i, s, goes_on ? INTAKE_SENDING : INTAKE_WAITING);
     }
 }
@@ -76,13 +76,13 @@ void intake_touch(const struct intake *i, struct intake_source *s) {
     s->look = i->looks;
 }
 
-void intake_rest(struct intake *i, struct intake_source *s, bool rests) {
-    if (s->state != INTAKE_NONE && rests != (s->state == INTAKE_RESTING)) {
-        move(i, s, rests ? INTAKE_RESTING : INTAKE_WAITING);
+void intake_pause(struct intake *i, struct intake_source *s, bool rests) {
+    if (s->state != INTAKE_NONE && rests != (s->state == INTAKE_PAUSED)) {
+        move(i, s, rests ? INTAKE_PAUSED : INTAKE_WAITING);
     }
 }
 
-size_t intake_most(const struct intake_source *s) {
+size_t intake_read_limit(const struct intake_source *s) {
     return s->state == INTAKE_SENDING ? s->promised + INTAKE_SLACK : s->state == INTAKE_QUIET ? INTAKE_SMALL : 0;
 }
 
@@ -141,14 +141,14 @@ struct intake_source *intake_next(struct intake *i) {
     return s;
 }
 
-void intake_look(struct intake *i) {
+void intake_tick(struct intake *i) {
     i->looks++;
 }
 
 struct intake_source *intake_unused(struct intake *i) {
     struct intake_source *s;
     TAILQ_FOREACH(s, &i->sending, link) {
-        bool over = i->looks - s->look >= INTAKE_TURN_LOOKS || i->looks - s->turn >= INTAKE_SLOW_LOOKS;
+        bool over = i->looks - s->look >= INTAKE_TURN_TICKS || i->looks - s->turn >= INTAKE_SLOW_TICKS;
         if (over && !TAILQ_EMPTY(&i->waiting)) {
             move(i, s, INTAKE_QUIET);
             return s;
@@ -166,10 +166,10 @@ static bool is_short(const struct intake *i) {
 struct intake_source *intake_overdue(const struct intake *i) {
     struct intake_source *s, *longest = TAILQ_FIRST(&i->sending);
     bool crowded = is_short(i);
-    longest = longest && i->looks - longest->look >= INTAKE_STILL_LOOKS ? longest : NULL;
+    longest = longest && i->looks - longest->look >= INTAKE_IDLE_TICKS ? longest : NULL;
     TAILQ_FOREACH(s, &i->quiet, link) {
         bool keeps = crowded && s->held > INTAKE_SMALL;
-        bool overdue = i->looks - s->look >= (keeps ? INTAKE_SHORT_LOOKS : INTAKE_STILL_LOOKS);
+        bool overdue = i->looks - s->look >= (keeps ? INTAKE_SHORT_TICKS : INTAKE_IDLE_TICKS);
         longest = overdue && (!longest || s->look < longest->look) ? s : longest;
     }
     return longest;

@@ -13,7 +13,7 @@
  * the budget, a spare budget lets one source at a time continue, preferring the one closest to a full piece. When
  * others are waiting for memory, the source that has been silent for longest becomes overdue and is aborted.
  *
- * Time is counted in ticks ("looks") of INTAKE_LOOK_MS, so that a stall of the node itself does not time out clients.
+ * Time is counted in ticks ("looks") of INTAKE_TICK_MS, so that a stall of the node itself does not time out clients.
  */
 #ifndef SHOAL_INTAKE_H
 #define SHOAL_INTAKE_H
@@ -25,13 +25,13 @@
 
 #define INTAKE_SMALL ((size_t)8 * 1024) /* read from a source without a turn, to see whether it needs one */
 #define INTAKE_SLACK 64                 /* allowance for the framing of a piece */
-#define INTAKE_LOOK_MS 250
-#define INTAKE_TURN_LOOKS 2     /* a turn ends after this much silence, if others wait */
-#define INTAKE_SLOW_LOOKS 8     /* or after this long in total; the source must then queue again */
-#define INTAKE_SHORT_LOOKS 20   /* silence that aborts a source whose memory others need */
-#define INTAKE_STILL_LOOKS 2400 /* silence that aborts any source: ten minutes */
+#define INTAKE_TICK_MS 250
+#define INTAKE_TURN_TICKS 2    /* a turn ends after this much silence, if others wait */
+#define INTAKE_SLOW_TICKS 8    /* or after this long in total; the source must then queue again */
+#define INTAKE_SHORT_TICKS 20  /* silence that aborts a source whose memory others need */
+#define INTAKE_IDLE_TICKS 2400 /* silence that aborts any source: ten minutes */
 
-enum intake_state { INTAKE_NONE, INTAKE_QUIET, INTAKE_WAITING, INTAKE_SENDING, INTAKE_RESTING };
+enum intake_state { INTAKE_NONE, INTAKE_QUIET, INTAKE_WAITING, INTAKE_SENDING, INTAKE_PAUSED };
 
 struct intake_source { /* all zero: NONE */
     enum intake_state state;
@@ -63,22 +63,22 @@ void intake_init(struct intake *i, size_t room, size_t spare, size_t piece);
 void intake_enter(struct intake *i, struct intake_source *s);
 void intake_leave(struct intake *i, struct intake_source *s); /* safe in state NONE */
 /* The source has sent data, and now has `held` bytes buffered. */
-void intake_heard(struct intake *i, struct intake_source *s, size_t held);
+void intake_received(struct intake *i, struct intake_source *s, size_t held);
 /* The source has sent data that is accounted for elsewhere. Resets its silence. */
 void intake_touch(const struct intake *i, struct intake_source *s);
-void intake_rest(struct intake *i, struct intake_source *s, bool rests);
+void intake_pause(struct intake *i, struct intake_source *s, bool rests);
 /* The bytes that may be read from the source at once, or 0. */
-size_t intake_most(const struct intake_source *s);
+size_t intake_read_limit(const struct intake_source *s);
 /*
  * Starts a turn and returns its source, or NULL. Call it until it returns NULL after each of the functions above, and
  * when passed_on has decreased. Turns alternate between the longest waiting and the newest source, so that a long queue
  * of sources that waste their turns does not block all later ones.
  */
 struct intake_source *intake_next(struct intake *i);
-/* Advances the time by one tick. Call it every INTAKE_LOOK_MS. */
-void intake_look(struct intake *i);
+/* Advances the time by one tick. Call it every INTAKE_TICK_MS. */
+void intake_tick(struct intake *i);
 /*
- * If others wait, ends a turn that is idle or too slow, and returns its source. After intake_look(), call it until it
+ * If others wait, ends a turn that is idle or too slow, and returns its source. After intake_tick(), call it until it
  * returns NULL.
  */
 struct intake_source *intake_unused(struct intake *i);

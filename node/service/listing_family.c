@@ -16,8 +16,9 @@ static void listed(void *ctx, const struct files_result *result, const struct cl
     if (result->status) {
         request_result(r, result);
     } else {
-        request_reply_rows(r, &(struct client_message){.kind = client_answer(r->operation->asked), .u.list.more = more},
-                           entries, count);
+        request_reply_rows(
+            r, &(struct client_message){.kind = client_response_kind(r->operation->asked), .u.list.more = more},
+            entries, count);
     }
 }
 

@@ -71,7 +71,7 @@ static void conn_read(void *ctx, size_t most) {
         net_pause(c->net);
         return;
     }
-    net_read_most(c->net, most);
+    net_set_read_limit(c->net, most);
     if (was_paused) {
         net_resume(c->net);
     }

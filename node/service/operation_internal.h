@@ -91,8 +91,8 @@ struct service_request {
 int request_new(struct requests *all, const struct service_params *node, const struct operation *operation,
                 struct channel *a, struct service_request **ret_request);
 /* Sends a response that is not the last. The request must still be ended later. */
-void request_answer(struct service_request *r, const struct client_message *m);
-void request_answer_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count);
+void request_respond(struct service_request *r, const struct client_message *m);
+void request_respond_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count);
 bool request_is_full(const struct service_request *r);
 void request_hold(struct service_request *r, bool held); /* pauses or resumes reading its body */
 /* Ends and frees the request. */

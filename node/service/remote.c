@@ -82,7 +82,7 @@ static void conn_read(void *ctx, size_t most) {
         net_pause(c->net);
         return;
     }
-    net_read_most(c->net, most);
+    net_set_read_limit(c->net, most);
     if (was_paused) {
         net_resume(c->net);
     }
@@ -323,7 +323,7 @@ bool remote_server_take(struct remote_server *s, struct net_conn *net, const uin
     static const struct net_handler handler = {
         .received = conn_received, .drained = conn_drained, .closed = conn_closed};
     uint64_t now_ms = clock_now_ms(s->node->clock);
-    if (s->stopped || !knock_fits(s->knock_key, first + KNOCK_SIZE, SESSION_FIRST_SIZE, first)) {
+    if (s->stopped || !knock_verify(s->knock_key, first + KNOCK_SIZE, SESSION_FIRST_SIZE, first)) {
         return false;
     }
     struct remote_conn *c = calloc(1, sizeof(*c));

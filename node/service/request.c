@@ -43,14 +43,14 @@ int request_new(struct requests *all, const struct service_params *node, const s
     return 0;
 }
 
-void request_answer_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count) {
+void request_respond_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count) {
     CHECK(r->magic == REQUEST_MAGIC);
     r->node->metrics->client_sent_bytes += m->kind == CLIENT_DATA ? m->u.data.size : 0;
     answer(r->channel, m, rows, count);
 }
 
-void request_answer(struct service_request *r, const struct client_message *m) {
-    request_answer_rows(r, m, NULL, 0);
+void request_respond(struct service_request *r, const struct client_message *m) {
+    request_respond_rows(r, m, NULL, 0);
 }
 
 bool request_is_full(const struct service_request *r) {
@@ -60,7 +60,7 @@ bool request_is_full(const struct service_request *r) {
 void request_hold(struct service_request *r, bool held) {
     CHECK(r->magic == REQUEST_MAGIC);
     if (r->channel) {
-        clients_rest(r->channel, held);
+        clients_pause(r->channel, held);
     }
 }
 

@@ -135,7 +135,7 @@ int channel_receive(struct channel *a, const struct client_message *m) {
 
 void channel_read_done(struct channel *a, size_t kept) {
     const struct service_request *r = a->request;
-    clients_heard(a, kept + (a->streams && r ? r->body.size + r->operation->held(r) : 0));
+    clients_received(a, kept + (a->streams && r ? r->body.size + r->operation->held(r) : 0));
 }
 
 void channel_init(struct channel *a, struct service *s, const struct channel_events *events,

@@ -36,7 +36,7 @@ static void refuse(struct service_request *r, int status) {
  * Validates the name and the key range, or refuses the request. Spaces follow the naming rules of files, so that one
  * prefix right covers both.
  */
-static bool makes_sense(struct service_request *r, const struct client_message *m) {
+static bool validate_request(struct service_request *r, const struct client_message *m) {
     struct name name;
     bool valid = name_parse(m->u.space.name.bytes, m->u.space.name.size, &name) == 0 && !name_has_controls(&name);
     bool asks = m->kind == CLIENT_KEYS || m->kind == CLIENT_WATCH;
@@ -52,7 +52,7 @@ static bool makes_sense(struct service_request *r, const struct client_message *
 
 /* ---- single requests --------------------------------------------------------------------------------------------- */
 
-static void answer(struct service_request *r, enum client_kind kind, const struct space_answer *a,
+static void answer(struct service_request *r, enum client_kind kind, const struct space_response *a,
                    struct rows_reader *rows, bool last) {
     struct space_row *all = calloc(rows->left + 1, sizeof(*all));
     uint32_t count = 0;
@@ -64,12 +64,12 @@ static void answer(struct service_request *r, enum client_kind kind, const struc
     if (last) {
         request_reply_rows(r, &m, all, count);
     } else {
-        request_answer_rows(r, &m, all, count);
+        request_respond_rows(r, &m, all, count);
     }
     free(all);
 }
 
-static void answered(void *ctx, int status, const struct space_answer *a, struct rows_reader *rows) {
+static void answered(void *ctx, int status, const struct space_response *a, struct rows_reader *rows) {
     char reason[SPACE_REASON_SIZE];
     if (a && status == ERR_INVALID) {
         (void)snprintf(reason, sizeof(reason), "that revision does not exist yet: the space is at revision %" PRIu64,
@@ -90,7 +90,7 @@ static void keys_begin(struct service_request *r, const struct client_message *m
                             .after_key = m->u.space.after,
                             .revision = m->u.space.revision,
                             .limit = m->u.space.limit};
-    if (makes_sense(r, m)) {
+    if (validate_request(r, m)) {
         spaces_read(r->node->spaces, &q, m->u.space.stale ? SPACES_STALE : SPACES_NOW, answered, r);
     }
 }
@@ -105,7 +105,7 @@ static void answer_status(void *ctx, int status) {
 }
 
 static void renew_begin(struct service_request *r, const struct client_message *m) {
-    if (makes_sense(r, m)) {
+    if (validate_request(r, m)) {
         spaces_renew(r->node->spaces, m->u.space.name, m->u.space.lease, answer_status, r);
     }
 }
@@ -120,14 +120,14 @@ static void have_set(void *ctx, int status) {
 }
 
 static void set_begin(struct service_request *r, const struct client_message *m) {
-    if (makes_sense(r, m)) {
+    if (validate_request(r, m)) {
         spaces_set(r->node->spaces, m->u.space.name, m->u.space.bytes_max, m->u.space.removes, have_set, r);
     }
 }
 
 /* ---- transactions ------------------------------------------------------------------------------------------------ */
 
-static void transacted(void *ctx, int status, const struct space_answer *a, struct rows_reader *rows) {
+static void transacted(void *ctx, int status, const struct space_response *a, struct rows_reader *rows) {
     if (status == 0 && !a->held) {
         audit_unmet(ctx);
     }
@@ -143,7 +143,7 @@ static void transacted(void *ctx, int status, const struct space_answer *a, stru
 static void transact_begin(struct service_request *r, const struct client_message *m) {
     static const struct idempotency_key no_key;
     const bool writes = r->channel->principal->rights.access != ACCESS_READ;
-    if (makes_sense(r, m)) {
+    if (validate_request(r, m)) {
         r->work = spaces_transact(r->node->spaces, m->u.space.name, writes ? m->u.space.once : 0,
                                   writes ? &r->channel->key : &no_key, transacted, r);
     }
@@ -174,7 +174,7 @@ static void transact_abandon(struct service_request *r) {
 
 /* ---- watches ----------------------------------------------------------------------------------------------------- */
 
-static void changed(void *ctx, int status, const struct space_answer *a, struct rows_reader *rows) {
+static void changed(void *ctx, int status, const struct space_response *a, struct rows_reader *rows) {
     struct service_request *r = ctx;
     (void)status; /* it is also in `a` */
     answer(r, CLIENT_CHANGES, a, rows, false);
@@ -184,7 +184,7 @@ static void changed(void *ctx, int status, const struct space_answer *a, struct 
 }
 
 static void watch_begin(struct service_request *r, const struct client_message *m) {
-    if (makes_sense(r, m)) {
+    if (validate_request(r, m)) {
         r->work =
             spaces_watch(r->node->spaces, &(const struct spaces_watch_params){.space = m->u.space.name,
                                                                               .keys = m->u.space.keys,

@@ -214,7 +214,7 @@ static uint32_t read_weight(const struct operation *op, const struct client_mess
     if (m->kind == CLIENT_GET || (m->kind == CLIENT_KEYS && m->u.space.keys.span == SPACE_ONE)) {
         return 1;
     }
-    enum client_kind response = client_answer(m->kind);
+    enum client_kind response = client_response_kind(m->kind);
     return client_schema(response)->rows || response == CLIENT_TEXT ? PAGE_WEIGHT : 0;
 }
 

@@ -59,7 +59,7 @@ static void vouch_begin(struct service_request *r, const struct client_message *
 
 static void peers_begin(struct service_request *r, const struct client_message *question) {
     struct client_peer *rows = calloc(CLIENT_LIST_MAX, sizeof(*rows));
-    struct client_message m = {.kind = client_answer(question->kind)};
+    struct client_message m = {.kind = client_response_kind(question->kind)};
     uint32_t count = 0;
     if (!rows) {
         request_refuse(r, ERR_NOMEM, err_text(ERR_NOMEM));
@@ -110,9 +110,9 @@ static void tickets_listed(void *ctx, int status, const struct client_ticket *ti
         request_refuse_root(ctx, status);
     } else {
         const struct service_request *r = ctx;
-        request_reply_rows(ctx,
-                           &(struct client_message){.kind = client_answer(r->operation->asked), .u.list.more = more},
-                           tickets, count);
+        request_reply_rows(
+            ctx, &(struct client_message){.kind = client_response_kind(r->operation->asked), .u.list.more = more},
+            tickets, count);
     }
 }
 

@@ -15,8 +15,8 @@
 #include "node/base/container.h"
 #include "node/spaces/internal.h"
 
-#define LEASES_PATIENCE_MS 300 /* Grace period between a lease's deadline and its expiry. */
-#define LEASES_TRIES 20        /* Limit on grace periods, for a leader whose timers are always late. */
+#define LEASES_GRACE_MS 300 /* Grace period between a lease's deadline and its expiry. */
+#define LEASES_TRIES 20     /* Limit on grace periods, for a leader whose timers are always late. */
 #define LEASES_RETRY_MS 200
 #define LEASES_DRIFT 500 /* Allows for a clock drift of 1 in 500, twice the limit of the kernel's clock discipline. */
 
@@ -33,7 +33,7 @@ struct lease {
     uint64_t late_ms; /* An expiry that is proposed after this time counts as late. */
     uint32_t due;     /* Number of grace periods since the deadline. */
     bool doubted;     /* It is doubted in the state, or a command that doubts it may still commit. */
-    bool saying;      /* Its verdict is in the current command. */
+    bool proposing;   /* Its verdict is in the current command. */
     enum lease_need need;
 };
 
@@ -51,7 +51,7 @@ struct lease_group {
     bool guesses;
     bool reading, read;
     bool some; /* The local replica has leases, so they are read with a linearizable query. */
-    bool saying;
+    bool proposing;
     bool over;               /* No longer tracked. It is freed when no response is outstanding. */
     struct lease_name after; /* The last lease read. */
 };
@@ -82,7 +82,7 @@ static void lease_free(struct lease *l) {
     free(l);
 }
 
-static void say(struct lease_group *g);
+static void propose_verdicts(struct lease_group *g);
 
 static void lease_needs(struct lease *l, enum lease_need need) {
     struct lease_group *g = l->group;
@@ -92,7 +92,7 @@ static void lease_needs(struct lease *l, enum lease_need need) {
     l->need = need;
     if (need != LEASE_NOTHING) {
         TAILQ_INSERT_TAIL(&g->needy, l, link);
-        say(g);
+        propose_verdicts(g);
     }
 }
 
@@ -109,12 +109,12 @@ static void lease_until(struct lease *l, uint64_t until_ms) {
 static void lease_fire(struct timer *t) {
     struct lease *l = CONTAINER(t, struct lease, timer);
     uint64_t now = now_of(l->group);
-    if (l->due > 0 && (now < l->until_ms + LEASES_PATIENCE_MS || l->due == LEASES_TRIES)) {
+    if (l->due > 0 && (now < l->until_ms + LEASES_GRACE_MS || l->due == LEASES_TRIES)) {
         lease_needs(l, LEASE_END);
         return;
     }
     l->due++;
-    l->until_ms = now + LEASES_PATIENCE_MS;
+    l->until_ms = now + LEASES_GRACE_MS;
     timer_start(timers_of(l->group), &l->timer, l->until_ms);
 }
 
@@ -178,33 +178,34 @@ static void group_over(struct lease_group *g) {
     HASH_DEL(g->all->groups, g);
     TAILQ_INSERT_TAIL(&g->all->gone, g, link);
     g->over = true;
-    if (!g->saying && !g->reading) {
+    if (!g->proposing && !g->reading) {
         group_free(g);
     }
 }
 
 static void group_answered(struct lease_group *g) {
-    if (g->over && !g->saying && !g->reading) {
+    if (g->over && !g->proposing && !g->reading) {
         group_free(g);
-    } else if (!g->over && g->read && !g->leases && !g->saying) {
+    } else if (!g->over && g->read && !g->leases && !g->proposing) {
         group_over(g); /* No leases are left. */
     } else if (!g->over) {
-        say(g);
+        propose_verdicts(g);
     }
 }
 
 /* ---- proposing verdicts ------------------------------------------------------------------------------------------ */
 
-static void said(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+static void verdicts_committed(void *ctx, int status, const struct raft_config *config,
+                               const struct command_result *result) {
     struct lease_group *g = ctx;
     struct lease *l, *next;
     (void)config;
     (void)result;
-    g->saying = false;
+    g->proposing = false;
     for (l = TAILQ_FIRST(&g->needy); l && !g->over; l = next) {
         next = TAILQ_NEXT(l, link);
-        if (l->saying) {
-            l->saying = false;
+        if (l->proposing) {
+            l->proposing = false;
             if (status == 0 && l->need != LEASE_END) { /* An ended lease is freed when the command is applied. */
                 l->doubted = l->need == LEASE_DOUBT;
                 lease_needs(l, LEASE_NOTHING);
@@ -229,18 +230,18 @@ static enum leases_verdict verdict_of(const struct lease *l) {
 }
 
 /* Proposes one command for the first waiting lease and all others with the same verdict. */
-static void say(struct lease_group *g) {
+static void propose_verdicts(struct lease_group *g) {
     struct lease_name names[LEASES_MAX];
     uint32_t count = 0;
     struct lease *l = TAILQ_FIRST(&g->needy);
-    if (g->saying || g->over || !l || g->timer.slot != 0 || g->all->spaces->stopped) {
+    if (g->proposing || g->over || !l || g->timer.slot != 0 || g->all->spaces->stopped) {
         return;
     }
     enum leases_verdict verdict = verdict_of(l);
     for (; l && count < LEASES_MAX; l = TAILQ_NEXT(l, link)) {
         if (verdict_of(l) == verdict) {
             l->doubted = l->doubted || verdict == LEASES_DOUBTED; /* A command that times out may still commit. */
-            l->saying = true;
+            l->proposing = true;
             names[count++] = l->name;
         }
     }
@@ -249,8 +250,8 @@ static void say(struct lease_group *g) {
     leases_encode(names, count, &b);
     const struct command c = {.kind = COMMAND_LEASES,
                               .u.leases = {.verdict = verdict, .term = g->term, .leases = {b.bytes, b.size}}};
-    g->saying = true;
-    groups_command(g->all->spaces->params.groups, g->group, &c, SPACES_TIMEOUT_MS, said, g);
+    g->proposing = true;
+    groups_command(g->all->spaces->params.groups, g->group, &c, SPACES_TIMEOUT_MS, verdicts_committed, g);
     buf_release(&b);
 }
 
@@ -310,7 +311,7 @@ static void have_leases(void *ctx, int status, const struct raft_config *config,
 static void group_fire(struct timer *t) {
     struct lease_group *g = CONTAINER(t, struct lease_group, timer);
     if (g->read) {
-        say(g);
+        propose_verdicts(g);
     } else if (!g->reading) {
         struct groups *groups = g->all->spaces->params.groups;
         struct query q = {.kind = QUERY_LEASES, .from_start = g->after.lease == 0, .after_lease = g->after};
@@ -380,7 +381,7 @@ int spaces_renewed(struct spaces *s, uint32_t group, struct space_bytes leases) 
             continue;
         }
         lease_until(l, now_of(g) + l->lasts_ms);
-        if (l->need == LEASE_DOUBT && !l->saying) {
+        if (l->need == LEASE_DOUBT && !l->proposing) {
             lease_needs(l, LEASE_NOTHING);
         }
         if (l->doubted || l->need != LEASE_NOTHING) {

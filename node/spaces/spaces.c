@@ -100,9 +100,9 @@ void space_calls_release(struct spaces *s) {
 }
 
 static void answer(struct space_call *c, int status, struct space_bytes encoded) {
-    struct space_answer a = {0};
+    struct space_response a = {0};
     struct rows_reader rows = {0};
-    int rc = status ? status : space_answer_decode(encoded, &a, &rows);
+    int rc = status ? status : space_response_decode(encoded, &a, &rows);
     a.age_ms = c->age_ms;
     if (c->cb) {
         c->cb(c->ctx, rc ? rc : a.status, rc ? NULL : &a, &rows);

@@ -29,13 +29,13 @@ struct watched {
     uint32_t group;
     TAILQ_HEAD(, space_watch) watches;
     struct timer timer;
-    uint32_t count;    /* Number of watches. */
-    uint64_t asked_ms; /* Time of the last shared query to the leader. */
-    bool asking;       /* That query is outstanding. */
-    bool feeding;      /* A shared local read of the changes is outstanding. */
-    bool hungry;       /* More changes were applied since that read began. */
-    uint64_t revision; /* The revision that the shared reads have reached; 0 if unknown. */
-    uint64_t tell_ms;  /* Time of the watches' next progress report. */
+    uint32_t count;        /* Number of watches. */
+    uint64_t asked_ms;     /* Time of the last shared query to the leader. */
+    bool asking;           /* That query is outstanding. */
+    bool feeding;          /* A shared local read of the changes is outstanding. */
+    bool has_more_changes; /* More changes were applied since that read began. */
+    uint64_t revision;     /* The revision that the shared reads have reached; 0 if unknown. */
+    uint64_t tell_ms;      /* Time of the watches' next progress report. */
 };
 
 struct space_watch {
@@ -99,7 +99,7 @@ static uint64_t now_of(const struct watched *d) {
 }
 
 /* Sends a response. It begins where the last one ended, even if the revisions in between had nothing for this watch. */
-static void tell(struct space_watch *w, struct space_answer a, struct rows_reader *rows) {
+static void send_response(struct space_watch *w, struct space_response a, struct rows_reader *rows) {
     struct rows_reader none = {.row = &space_row_schema};
     a.incarnation = w->incarnation;
     a.since = w->told;
@@ -123,7 +123,7 @@ static void begin_anew(struct space_watch *w) {
 }
 
 /* All pages of a listing are read at one revision, so each key is sent once. */
-static void have_keys(struct space_watch *w, const struct space_answer *a, struct rows_reader *rows) {
+static void have_keys(struct space_watch *w, const struct space_response *a, struct rows_reader *rows) {
     struct rows_reader walk = *rows;
     struct space_row row;
     if (w->after_size > 0 && (a->status != 0 || a->incarnation != w->incarnation)) {
@@ -142,19 +142,20 @@ static void have_keys(struct space_watch *w, const struct space_answer *a, struc
     w->revision = a->revision;
     w->incarnation = a->incarnation;
     w->again = true;
-    tell(w, (struct space_answer){.held = true, .more = a->more}, rows); /* A missing space is listed as empty. */
+    send_response(w, (struct space_response){.held = true, .more = a->more},
+                  rows); /* A missing space is listed as empty. */
 }
 
 /* Returns whether the space was recreated. If the watch knows no incarnation, its revision decides: a removal needs an
  * entry between that revision and the new space's first one. */
-static bool is_other_space(const struct space_watch *w, const struct space_answer *a) {
+static bool is_other_space(const struct space_watch *w, const struct space_response *a) {
     if (w->incarnation != 0) {
         return a->incarnation != w->incarnation;
     }
     return w->revision > WATCH_ORIGIN && w->revision + 1 < a->incarnation;
 }
 
-static void have_changes(struct space_watch *w, const struct space_answer *a, struct rows_reader *rows) {
+static void have_changes(struct space_watch *w, const struct space_response *a, struct rows_reader *rows) {
     bool ahead = w->revision > WATCH_ORIGIN && w->revision > a->revision;
     if (a->status == ERR_STALE || ahead || is_other_space(w, a)) {
         if (w->by_leader) {
@@ -171,21 +172,21 @@ static void have_changes(struct space_watch *w, const struct space_answer *a, st
         w->of->revision = a->revision;
     }
     if (rows->left > 0) {
-        tell(w, *a, rows);
+        send_response(w, *a, rows);
     }
 }
 
 static void answered(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct space_watch *w = ctx;
-    struct space_answer a;
+    struct space_response a;
     struct rows_reader rows;
     (void)config;
-    int rc = status ? status : space_answer_decode((struct space_bytes){result, size}, &a, &rows);
+    int rc = status ? status : space_response_decode((struct space_bytes){result, size}, &a, &rows);
     if (w->held) { /* Held since the query began. The client has no space, so read the page again later. */
         w->elsewhere = w->by_leader;
         w->again = true;
     } else if (rc != 0) {
-        tell(w, (struct space_answer){.status = ERR_UNAVAILABLE}, NULL);
+        send_response(w, (struct space_response){.status = ERR_UNAVAILABLE}, NULL);
         look_again(w->of, WATCH_RETRY_MS); /* That check finds that the watch is behind, and resumes it. */
     } else if (w->state == WATCH_LISTING) {
         have_keys(w, &a, &rows);
@@ -227,13 +228,13 @@ static void ask(struct space_watch *w) {
 
 /* Sends the rows of a shared page that match the watch's keys and are newer than its revision. Returns false if
  * memory runs out. */
-static bool pick(struct space_watch *w, const struct space_answer *page, struct rows_reader rows) {
+static bool pick(struct space_watch *w, const struct space_response *page, struct rows_reader rows) {
     struct space_row row;
     struct buf picked;
     uint32_t count = 0;
     buf_init(&picked, PEER_BODY_MAX);
     while (rows_next(&rows, &row) == 0) {
-        if (row.changed > w->revision && space_keys_hold(&w->params.keys, row.key)) {
+        if (row.changed > w->revision && space_keys_contain(&w->params.keys, row.key)) {
             space_row_encode(&row, &picked);
             count++;
         }
@@ -245,7 +246,7 @@ static bool pick(struct space_watch *w, const struct space_answer *page, struct 
     w->revision = page->revision;
     if (count > 0) {
         struct rows_reader left = {&space_row_schema, picked.bytes, picked.size, 0, count};
-        tell(w, *page, &left);
+        send_response(w, *page, &left);
     }
     buf_release(&picked);
     return true;
@@ -253,7 +254,7 @@ static bool pick(struct space_watch *w, const struct space_answer *page, struct 
 
 /* Offers a shared page to a watch, which the caller has marked busy. Returns false if the watch cannot use it, and must
  * run its own query. */
-static bool share(struct space_watch *w, const struct space_answer *page, const struct rows_reader *rows) {
+static bool share(struct space_watch *w, const struct space_response *page, const struct rows_reader *rows) {
     bool idle = w->busy == 1 && !w->held && !w->ended && w->state == WATCH_FOLLOWING;
     bool same = page->incarnation == w->incarnation && (page->status == 0 || w->revision <= WATCH_ORIGIN);
     bool behind = w->revision < page->since && w->revision < page->revision;
@@ -276,11 +277,11 @@ static void feed(struct watched *d);
 
 static void have_page(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct watched *d = ctx;
-    struct space_answer a = {0};
+    struct space_response a = {0};
     struct rows_reader rows;
     struct space_watch *w, *next;
     (void)config;
-    int rc = status ? status : space_answer_decode((struct space_bytes){result, size}, &a, &rows);
+    int rc = status ? status : space_response_decode((struct space_bytes){result, size}, &a, &rows);
     for (w = TAILQ_FIRST(&d->watches); w; w = next) {
         next = TAILQ_NEXT(w, link);
         w->busy++;
@@ -293,7 +294,7 @@ static void have_page(void *ctx, int status, const struct raft_config *config, c
     d->revision = a.revision > d->revision ? a.revision : d->revision;
     if (TAILQ_EMPTY(&d->watches)) {
         watched_over(d);
-    } else if (d->hungry || a.more) {
+    } else if (d->has_more_changes || a.more) {
         feed(d);
     }
 }
@@ -301,12 +302,12 @@ static void have_page(void *ctx, int status, const struct raft_config *config, c
 /* Reads the local changes once for all watches of the space that are up to date. */
 static void feed(struct watched *d) {
     struct spaces *s = d->spaces;
-    d->hungry = true;
+    d->has_more_changes = true;
     if (d->feeding || s->stopped) {
         return;
     }
     const struct query q = next_page(d);
-    d->hungry = false;
+    d->has_more_changes = false;
     d->feeding = true;
     groups_query_local(s->params.groups, d->group, &q, have_page, d);
 }
@@ -319,7 +320,7 @@ void space_changed(struct spaces *s, const struct digest *space) {
     }
 }
 
-static void confirm(struct space_watch *w, const struct space_answer *page, const struct rows_reader *rows) {
+static void confirm(struct space_watch *w, const struct space_response *page, const struct rows_reader *rows) {
     if ((w->current_ms == WATCH_NEVER && w->revision > page->revision) || !share(w, page, rows)) {
         w->elsewhere = w->again = true;
     } else if (!page->more) {
@@ -330,11 +331,11 @@ static void confirm(struct space_watch *w, const struct space_answer *page, cons
 static void have_leaders_page(void *ctx, int status, const struct raft_config *config, const uint8_t *result,
                               size_t size) {
     struct watched *d = ctx;
-    struct space_answer a = {0};
+    struct space_response a = {0};
     struct rows_reader rows;
     struct space_watch *w, *next;
     (void)config;
-    int rc = status ? status : space_answer_decode((struct space_bytes){result, size}, &a, &rows);
+    int rc = status ? status : space_response_decode((struct space_bytes){result, size}, &a, &rows);
     bool tells = rc != 0 || now_of(d) >= d->tell_ms;
     d->tell_ms = rc ? 0 : tells ? now_of(d) + WATCH_FRESH_MS : d->tell_ms;
     for (w = TAILQ_FIRST(&d->watches); w; w = next) {
@@ -344,7 +345,7 @@ static void have_leaders_page(void *ctx, int status, const struct raft_config *c
             confirm(w, &a, &rows);
         }
         if (tells && !w->held && (rc != 0 || w->state == WATCH_FOLLOWING)) {
-            tell(w, (struct space_answer){.status = rc ? ERR_UNAVAILABLE : 0}, NULL);
+            send_response(w, (struct space_response){.status = rc ? ERR_UNAVAILABLE : 0}, NULL);
         }
         go_on(w);
     }

@@ -36,7 +36,7 @@ uint64_t headroom_bytes(const struct headroom *h, uint64_t file_bytes) {
 }
 
 /* Returns the free space that is left; 0 if a quota has refused the blocks. A refill leaves more space free than the
- * headroom takes, so that on a small disk it does not stop removals (room.h). */
+ * headroom takes, so that on a small disk it does not stop removals (disk_budget.h). */
 static uint64_t refill(struct headroom *h, uint64_t file_bytes) {
     uint64_t free_bytes = free_bytes_of(h), missing = excess(h->wanted_bytes, headroom_bytes(h, file_bytes));
     if (!h->in_place || missing <= h->wanted_bytes / REFILL_SHARE || free_bytes < missing + h->wanted_bytes / 2 * 3) {

@@ -265,13 +265,13 @@ static int read_pointer(enum txn_table table, const MDB_val *key, const MDB_val 
                         struct pointer *out) {
     const uint8_t *bytes = stored->mv_data;
     if (stored->mv_size == 0 || bytes[0] > HEAP_POINTER) {
-        return HEAP_DAMAGED;
+        return HEAP_ROW_CORRUPT;
     }
     *ret_is = bytes[0] == HEAP_POINTER;
     if (*ret_is &&
         (stored->mv_size != POINTER_SIZE + TXN_SUM_SIZE ||
          get_u64(bytes + POINTER_SIZE) != store_row_sum(table, slice_of(key), (struct slice){bytes, POINTER_SIZE}))) {
-        return HEAP_DAMAGED;
+        return HEAP_ROW_CORRUPT;
     }
     if (*ret_is) {
         *out =
@@ -288,7 +288,7 @@ static int segment_bytes(const struct heap_txn *t, uint64_t segment, MDB_val *ou
         return 0;
     }
     int rc = mdb_get(t->txn, t->heap->segments, &k, out);
-    return rc == MDB_NOTFOUND ? HEAP_DAMAGED : rc;
+    return rc == MDB_NOTFOUND ? HEAP_ROW_CORRUPT : rc;
 }
 
 static bool is_record_of(const uint8_t *record, enum txn_table table, const MDB_val *key, uint32_t size) {
@@ -312,7 +312,7 @@ int heap_follow(struct heap_txn *t, enum txn_table table, const MDB_val *key, co
     }
     uint64_t size = (uint64_t)RECORD_HEAD + key->mv_size + p.size;
     if (p.offset + size > segment.mv_size) {
-        return HEAP_DAMAGED;
+        return HEAP_ROW_CORRUPT;
     }
     const uint8_t *record;
     rc = map_read(t->read, (const uint8_t *)segment.mv_data + p.offset, (size_t)size, &record);
@@ -320,7 +320,7 @@ int heap_follow(struct heap_txn *t, enum txn_table table, const MDB_val *key, co
         return rc;
     }
     if (!is_record_of(record, table, key, p.size)) {
-        return HEAP_DAMAGED;
+        return HEAP_ROW_CORRUPT;
     }
     *ret_value = (struct slice){record + RECORD_HEAD + key->mv_size, p.size};
     return 0;
@@ -338,7 +338,7 @@ int heap_forget(struct heap_txn *t, enum txn_table table, const MDB_val *key, co
         rc = rc ? rc : note(t, p.segment, -(int64_t)record_size(key->mv_size, p.size), 0);
         t->dropped += p.size;
     }
-    return rc == HEAP_DAMAGED ? 0 : rc; /* a row with a bad pointer or a missing segment can be deleted too */
+    return rc == HEAP_ROW_CORRUPT ? 0 : rc; /* a row with a bad pointer or a missing segment can be deleted too */
 }
 
 int heap_put(struct heap_txn *t, enum txn_table table, MDB_cursor *cursor, MDB_val *key, struct slice value,
@@ -377,7 +377,7 @@ static int points_here(MDB_cursor *cursor, enum txn_table table, MDB_val *key, u
     }
     rc = rc ? rc : read_pointer(table, key, &stored, &is_pointer, &p);
     *ret_yes = rc == 0 && is_pointer && p.segment == segment && p.offset == offset;
-    return rc == HEAP_DAMAGED ? 0 : rc;
+    return rc == HEAP_ROW_CORRUPT ? 0 : rc;
 }
 
 /* Parses the record at offset `at`. Returns false if it is malformed or truncated. */
@@ -432,7 +432,7 @@ static int move_segment(struct heap_txn *t, MDB_cursor *const *cursors, uint64_t
         at += size;
     }
     map_read_end(t->read);
-    return rc == HEAP_DAMAGED ? 0 : rc; /* reads of the affected rows report the corruption */
+    return rc == HEAP_ROW_CORRUPT ? 0 : rc; /* reads of the affected rows report the corruption */
 }
 
 /* Whether at most 5/8 of a segment from an earlier transaction is live, after this transaction's changes. */
@@ -554,7 +554,7 @@ static int recount_row(struct heap_txn *t, enum txn_table table, MDB_cursor *cur
     bool is_pointer;
     int rc = read_pointer(table, key, stored, &is_pointer, &p);
     if (rc != 0 || !is_pointer || p.segment == NO_SEGMENT) {
-        return rc == HEAP_DAMAGED ? 0 : rc;
+        return rc == HEAP_ROW_CORRUPT ? 0 : rc;
     }
     if (lies_there(t, table, key, &p)) {
         return note(t, p.segment, record_size(key->mv_size, p.size), 0);

@@ -15,7 +15,7 @@
  *   usage      number (8) -> live bytes (4), total bytes (4), checksum (8)
  *
  * A value ends with its own checksum, which txn.c verifies. A pointer that does not lead to the row's record yields
- * HEAP_DAMAGED, and affects no other row.
+ * HEAP_ROW_CORRUPT, and affects no other row.
  *
  * A segment is deleted when no row points into it. When more than about half of all bytes are garbage, the live records
  * of sparse segments are appended again. A transaction moves about as many bytes as it wrote or, up to
@@ -37,7 +37,7 @@
 #define HEAP_DBS 2
 #define HEAP_PLAIN 0
 #define HEAP_POINTER 1
-#define HEAP_DAMAGED (-30000) /* does not collide with LMDB's error codes */
+#define HEAP_ROW_CORRUPT (-30000) /* does not collide with LMDB's error codes */
 
 struct heap {
     MDB_dbi segments, usage;
@@ -71,7 +71,7 @@ bool heap_serves(enum txn_table table);
  */
 int heap_open(struct heap *h, MDB_txn *txn, struct map_read *read, const MDB_dbi *tables, bool again);
 void heap_begin(struct heap_txn *t, struct heap *h, MDB_txn *txn, struct map_read *read, bool write);
-/* Resolves a row's stored bytes to its value. Returns HEAP_DAMAGED or LMDB's codes. */
+/* Resolves a row's stored bytes to its value. Returns HEAP_ROW_CORRUPT or LMDB's codes. */
 int heap_follow(struct heap_txn *t, enum txn_table table, const MDB_val *key, const MDB_val *stored,
                 struct slice *ret_value);
 /* Stores `value` followed by `sum`. `cursor` is any cursor of the table, and is left at the row. */

@@ -16,7 +16,7 @@
 #include "node/store/format.h"
 #include "node/store/heap_internal.h"
 #include "node/store/pages_internal.h"
-#include "node/store/patience_internal.h"
+#include "node/store/open_retry_internal.h"
 #include "node/store/store_impl.h"
 
 #define PATH_SIZE 4096
@@ -30,7 +30,7 @@
 #define OPENINGS_NAME "openings"
 #define OPENINGS_APART_S 600 /* the count restarts if openings are further apart */
 #define OPENINGS_MAX 6       /* after this many unclosed openings, the check has no time limit */
-#define PATIENCE_FACTOR 16
+#define CHECK_TIME_FACTOR 16
 #define COPY_BYTES ((uint64_t)16 << 20) /* per transaction when copying rows */
 #define NAME_MAX_BYTES 32
 
@@ -45,7 +45,7 @@ int lmdb_env_error(int rc) {
         {ENOSPC, ERR_NO_SPACE},
         {EDQUOT, ERR_NO_SPACE},
         {EFBIG, ERR_NO_SPACE},
-        {HEAP_DAMAGED, ERR_DAMAGED},
+        {HEAP_ROW_CORRUPT, ERR_DAMAGED},
         {MDB_CORRUPTED, ERR_CORRUPT},
         {MDB_PAGE_NOTFOUND, ERR_CORRUPT},
         {MDB_CURSOR_FULL, ERR_CORRUPT},
@@ -108,7 +108,7 @@ static int join(char out[PATH_SIZE], const char *path, const char *name) {
 }
 
 int lmdb_env_sync_directory(const char *path) {
-    int fd = open_patiently(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = open_retrying(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
         return lmdb_env_error(errno);
     }
@@ -135,7 +135,7 @@ static int remove_aside(const char *path) {
 static int note(const char *path, const char *file) {
     char name[PATH_SIZE];
     int rc = join(name, path, file);
-    int fd = rc ? -1 : open_patiently(name, O_WRONLY | O_CREAT | O_CLOEXEC);
+    int fd = rc ? -1 : open_retrying(name, O_WRONLY | O_CREAT | O_CLOEXEC);
     if (fd < 0) {
         return rc ? rc : lmdb_env_error(errno);
     }
@@ -176,7 +176,7 @@ static off_t unclosed_openings(const char *path) {
 void lmdb_env_count_opening(const char *path) {
     char name[PATH_SIZE];
     off_t before = is_noted(path, STORE_SUSPECT_NAME) ? 0 : unclosed_openings(path);
-    int fd = join(name, path, OPENINGS_NAME) ? -1 : open_patiently(name, O_WRONLY | O_CREAT | O_CLOEXEC);
+    int fd = join(name, path, OPENINGS_NAME) ? -1 : open_retrying(name, O_WRONLY | O_CREAT | O_CLOEXEC);
     if (fd >= 0) {
         int rc = ftruncate(fd, before % OPENINGS_MAX + 1);
         (void)rc;
@@ -188,14 +188,14 @@ void lmdb_env_count_opening(const char *path) {
  * Returns the time limit of the page check, or 0 for none. A corrupt page that the check did not reach may crash or
  * hang LMDB, which leaves no marker. One unclean exit may be a kill, but each further one multiplies the limit.
  */
-static uint64_t patience_ns(const struct lmdb_env_options *o) {
+static uint64_t timeout_ns(const struct lmdb_env_options *o) {
     off_t unclosed = unclosed_openings(o->path);
     if (is_noted(o->path, STORE_SUSPECT_NAME) || unclosed >= OPENINGS_MAX) {
         return 0;
     }
-    uint64_t ns = o->rested_ns > 0 && is_noted(o->path, RESTED_NAME) ? o->rested_ns : o->patience_ns;
+    uint64_t ns = o->rested_ns > 0 && is_noted(o->path, RESTED_NAME) ? o->rested_ns : o->timeout_ns;
     for (; unclosed > 1; unclosed--) {
-        ns *= PATIENCE_FACTOR;
+        ns *= CHECK_TIME_FACTOR;
     }
     return ns;
 }
@@ -323,8 +323,8 @@ static void survey_lost(void *ctx, const struct slice *name, struct slice first,
 static int look(const struct lmdb_env_options *o, const char *data, struct store_report *report, bool *ret_readable) {
     struct survey s = {.file = data, .report = report};
     const struct pages_visit visit = {.ctx = &s, .row = survey_row, .lost = survey_lost};
-    const struct pages_options options = {.visit = &visit, .patience_ns = patience_ns(o), .exact_runs = o->exact_runs};
-    int rc = pages_look(data, &options, report);
+    const struct pages_options options = {.visit = &visit, .timeout_ns = timeout_ns(o), .exact_runs = o->exact_runs};
+    int rc = pages_check(data, &options, report);
     *ret_readable = s.rows > 0;
     return rc;
 }
@@ -389,7 +389,7 @@ static int copy_all(const char *file, bool exact_runs, MDB_env *to) {
     if (c.fd < 0) {
         return lmdb_env_error(errno);
     }
-    int rc = pages_look(file, &options, NULL);
+    int rc = pages_check(file, &options, NULL);
     rc = rc == ERR_CORRUPT ? 0 : rc; /* expected: that is why the file is being copied */
     if (rc == 0) {
         rc = copy_commit(&c);
@@ -424,14 +424,14 @@ void lmdb_env_trust(const char *path) {
 }
 
 /* The marker must be removed durably, or a crash during this use could pass for a clean close. */
-int lmdb_env_use(const char *path) {
+int lmdb_env_mark_in_use(const char *path) {
     char name[PATH_SIZE];
     int rc = join(name, path, RESTED_NAME);
     rc = rc ? rc : remove_file(name);
     return rc ? rc : lmdb_env_sync_directory(path);
 }
 
-void lmdb_env_rest(const char *path) {
+void lmdb_env_mark_clean(const char *path) {
     note_no_more(path, OPENINGS_NAME);
     (void)note(path, RESTED_NAME);
 }
@@ -478,7 +478,7 @@ static int begin_empty(const struct lmdb_env_options *o, const char *data, struc
     return rc;
 }
 
-static int mend(const struct lmdb_env_options *o, const char *data, struct store_report *report, bool readable) {
+static int salvage(const struct lmdb_env_options *o, const char *data, struct store_report *report, bool readable) {
     /* Write the markers before the copy replaces the corrupt file, because the copy shows no trace of the loss. */
     int status = report->range_count > 0 || !readable ? note(o->path, STORE_LOST_NAME) : 0;
     status = status ? status : note(o->path, STORE_SUSPECT_NAME);
@@ -518,7 +518,7 @@ int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report
     if (rc == ERR_NOT_FOUND) {
         rc = make_missing(options, data, report);
     } else if (rc == ERR_CORRUPT) {
-        rc = mend(options, data, report, readable);
+        rc = salvage(options, data, report, readable);
     }
     *ret_suspect = is_noted(options->path, STORE_SUSPECT_NAME);
     if (rc == 0 && !report->copied && !report->emptied) {
@@ -530,7 +530,7 @@ int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report
 int lmdb_env_inspect(const struct lmdb_env_options *options, struct store_report *report) {
     char data[PATH_SIZE];
     bool readable = false;
-    CHECK(options->patience_ns == 0 && options->rested_ns == 0);
+    CHECK(options->timeout_ns == 0 && options->rested_ns == 0);
     int rc = join(data, options->path, STORE_DATA_NAME);
     rc = rc ? rc : look(options, data, report, &readable);
     if (rc == 0) {

@@ -26,8 +26,8 @@
 struct lmdb_env_options {
     const char *path; /* the directory */
     uint64_t map_size;
-    uint64_t patience_ns; /* time limit of the page check; 0: none */
-    uint64_t rested_ns;   /* time limit after a clean close; 0: use patience_ns */
+    uint64_t timeout_ns; /* time limit of the page check; 0: none */
+    uint64_t rested_ns;  /* time limit after a clean close; 0: use timeout_ns */
     /* No other node has this data. If any row is readable, fail with ERR_NO_SPACE instead of starting empty. */
     bool irreplaceable;
     bool exact_runs; /* see pages_options */
@@ -45,9 +45,10 @@ void lmdb_env_settle(const char *path);
 void lmdb_env_suspect(const char *path);
 /* Removes the "suspect" marker. Call it once the heap's counts agree with the rows again. */
 void lmdb_env_trust(const char *path);
-/* Call lmdb_env_use() before opening and lmdb_env_rest() after a clean close. They maintain the "rested" marker. */
-int lmdb_env_use(const char *path);
-void lmdb_env_rest(const char *path);
+/* Call lmdb_env_mark_in_use() before opening and lmdb_env_mark_clean() after a clean close. They maintain the "rested"
+ * marker. */
+int lmdb_env_mark_in_use(const char *path);
+void lmdb_env_mark_clean(const char *path);
 /* Counts an opening whose check had a time limit, in the file "openings". */
 void lmdb_env_count_opening(const char *path);
 int lmdb_env_sync_directory(const char *path);

@@ -61,9 +61,9 @@ const uint8_t *map_base(MDB_env *env) {
 static int read_file(const struct map_read *r, uint64_t offset, size_t size, uint8_t *out) {
     mdb_filehandle_t fd;
     if (mdb_env_get_fd(r->env, &fd) != 0) {
-        return HEAP_DAMAGED;
+        return HEAP_ROW_CORRUPT;
     }
-    return file_read(fd, out, size, offset) ? 0 : HEAP_DAMAGED;
+    return file_read(fd, out, size, offset) ? 0 : HEAP_ROW_CORRUPT;
 }
 
 static struct map_loan *loan_take(struct map_read *r, size_t size) {

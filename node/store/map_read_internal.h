@@ -29,7 +29,7 @@ struct map_read {
 
 /*
  * Returns the `size` bytes at `at`, valid until map_read_end(). Bytes in the map are read from the file, and those in a
- * page that this transaction has modified are returned in place. Errors: HEAP_DAMAGED (read error), ENOMEM.
+ * page that this transaction has modified are returned in place. Errors: HEAP_ROW_CORRUPT (read error), ENOMEM.
  */
 int map_read(struct map_read *r, const void *at, size_t size, const uint8_t **ret_bytes);
 void map_read_end(struct map_read *r);

@@ -281,7 +281,7 @@ static const char *nodes_fault(const struct tree *t, const uint8_t *page, bool l
 
 /* ---- trees ------------------------------------------------------------------------------------------------------- */
 
-static void look_at_tree(struct look *l, const struct tree_head *head, const struct slice *name, bool is_free);
+static void check_tree(struct look *l, const struct tree_head *head, const struct slice *name, bool is_free);
 
 /*
  * Queues a corrupt overflow header for rewriting. That removes the time limit, because only a complete check shows that
@@ -305,7 +305,7 @@ static void look_at_exact_head(struct look *l, uint64_t first, uint64_t count) {
  * Checks the overflow run of a large value, and returns false if the value is lost. A run may be longer than its value
  * needs, because LMDB keeps the pages when a smaller value overwrites a larger one.
  */
-static bool look_at_run(struct tree *t, uint64_t leaf, const struct page_node *n, uint64_t *ret_offset) {
+static bool check_overflow_run(struct tree *t, uint64_t leaf, const struct page_node *n, uint64_t *ret_offset) {
     struct look *l = t->look;
     struct page_head h;
     uint64_t first = u64_at(n->data), count = ((uint64_t)PAGE_HEAD - 1 + n->size) / l->page_size + 1;
@@ -339,7 +339,7 @@ static bool look_at_run(struct tree *t, uint64_t leaf, const struct page_node *n
 }
 
 /* Checks a free list record: a count, followed by page numbers. */
-static void look_at_free(struct tree *t, uint64_t leaf, const uint8_t *data, size_t size) {
+static void check_free_list(struct tree *t, uint64_t leaf, const uint8_t *data, size_t size) {
     struct look *l = t->look;
     uint64_t count = size >= sizeof(uint64_t) ? u64_at(data) : 0;
     if (size % sizeof(uint64_t) != 0 || size < sizeof(uint64_t) || count > size / sizeof(uint64_t) - 1) {
@@ -362,7 +362,7 @@ static void look_at_free_run(struct tree *t, uint64_t leaf, uint64_t offset, uin
     } else if (!file_read(t->look->fd, data, size, offset)) {
         damaged(t->look, offset, "the disk returned a read error");
     } else {
-        look_at_free(t, leaf, data, size);
+        check_free_list(t, leaf, data, size);
     }
     free(data);
 }
@@ -404,14 +404,14 @@ static void visit_row(struct look *l, struct pages_row *row) {
     free(value);
 }
 
-static void look_at_entry(struct tree *t, const uint8_t *page, uint64_t number, const struct page_node *n) {
+static void check_entry(struct tree *t, const uint8_t *page, uint64_t number, const struct page_node *n) {
     struct look *l = t->look;
     const struct pages_visit *v = l->options->visit;
     struct pages_row row = {.table = t->name, .key = n->key, .stored = {n->data, n->size}};
     t->entries++;
     row.offset = number * l->page_size + (uint64_t)(n->data - page);
     if (n->flags & NODE_BIG) {
-        if (!look_at_run(t, number, n, &row.offset)) {
+        if (!check_overflow_run(t, number, n, &row.offset)) {
             lost(t, (struct key_range){n->key, {0}});
             return;
         }
@@ -421,7 +421,7 @@ static void look_at_entry(struct tree *t, const uint8_t *page, uint64_t number, 
         if (n->flags & NODE_BIG) {
             look_at_free_run(t, number, row.offset, n->size);
         } else {
-            look_at_free(t, number, n->data, n->size);
+            check_free_list(t, number, n->data, n->size);
         }
     } else if (!t->named) {
         struct tree_head head;
@@ -431,7 +431,7 @@ static void look_at_entry(struct tree *t, const uint8_t *page, uint64_t number, 
             return;
         }
         memcpy(&head, n->data, sizeof(head));
-        look_at_tree(l, &head, &n->key, false);
+        check_tree(l, &head, &n->key, false);
     } else if (v && v->row) {
         visit_row(l, &row);
     }
@@ -452,7 +452,7 @@ static struct key_range bounds_of(const struct look *l, const uint8_t *page, siz
     return b;
 }
 
-static void look_at_page(struct tree *t, uint64_t number, unsigned depth, struct key_range b);
+static void check_page(struct tree *t, uint64_t number, unsigned depth, struct key_range b);
 
 static void look_below(struct tree *t, const uint8_t *page, uint64_t number, unsigned depth, struct key_range b) {
     const struct page_head h = head_of(page);
@@ -467,14 +467,14 @@ static void look_below(struct tree *t, const uint8_t *page, uint64_t number, uns
             continue;
         }
         if (leaf) {
-            look_at_entry(t, page, number, &n);
+            check_entry(t, page, number, &n);
         } else if (!over(t->look)) {
-            look_at_page(t, n.child, depth + 1, keys);
+            check_page(t, n.child, depth + 1, keys);
         }
     }
 }
 
-static void look_at_page(struct tree *t, uint64_t number, unsigned depth, struct key_range b) {
+static void check_page(struct tree *t, uint64_t number, unsigned depth, struct key_range b) {
     struct look *l = t->look;
     bool leaf = depth == t->head.depth;
     const char *fault = claim(l, number, 1) ? NULL : "the page is out of range or referenced twice";
@@ -500,7 +500,7 @@ static void look_at_page(struct tree *t, uint64_t number, unsigned depth, struct
     free(page);
 }
 
-static void look_at_tree(struct look *l, const struct tree_head *head, const struct slice *name, bool is_free) {
+static void check_tree(struct look *l, const struct tree_head *head, const struct slice *name, bool is_free) {
     struct tree t = {.look = l, .head = *head, .named = name != NULL, .is_free = is_free};
     bool before = l->damaged;
     t.name = name ? *name : (struct slice){0};
@@ -511,7 +511,7 @@ static void look_at_tree(struct look *l, const struct tree_head *head, const str
         return;
     }
     if (head->root != NO_PAGE) {
-        look_at_page(&t, head->root, 1, (struct key_range){{0}, {0}});
+        check_page(&t, head->root, 1, (struct key_range){{0}, {0}});
     }
     bool counted = t.branches == head->branches && t.leaves == head->leaves && t.entries == head->entries;
     if ((!counted || t.overflows != head->overflows) && !l->range && !over(l) && l->damaged == before) {
@@ -620,7 +620,7 @@ static void look_at_all(struct look *l) {
         l->last_page = pages + numbers;
     }
     if (l->range) {
-        look_at_tree(l, &meta.trees[MAIN_TREE], NULL, false);
+        check_tree(l, &meta.trees[MAIN_TREE], NULL, false);
         return;
     }
     l->used = calloc(1, l->last_page / 8 + 1);
@@ -629,9 +629,9 @@ static void look_at_all(struct look *l) {
         l->error = ERR_NOMEM;
         return;
     }
-    look_at_tree(l, &meta.trees[MAIN_TREE], NULL, false);
+    check_tree(l, &meta.trees[MAIN_TREE], NULL, false);
     if (!over(l)) {
-        look_at_tree(l, &meta.trees[FREE_TREE], NULL, true);
+        check_tree(l, &meta.trees[FREE_TREE], NULL, true);
     }
 }
 
@@ -668,8 +668,8 @@ static void rewrite_heads(struct look *l) {
     }
 }
 
-static int look_at_file(const char *file, const struct pages_options *options, const struct pages_range *range,
-                        struct store_report *report) {
+static int check_file(const char *file, const struct pages_options *options, const struct pages_range *range,
+                      struct store_report *report) {
     struct look l = {.file = file, .options = options, .range = range, .report = report};
     struct stat st;
     buf_init(&l.heads, HEADS_MAX * PAGE_HEAD);
@@ -681,7 +681,7 @@ static int look_at_file(const char *file, const struct pages_options *options, c
         l.error = ERR_IO;
     } else {
         l.file_bytes = (uint64_t)st.st_size;
-        l.until_ns = options->patience_ns > 0 ? now_ns() + options->patience_ns : 0;
+        l.until_ns = options->timeout_ns > 0 ? now_ns() + options->timeout_ns : 0;
         look_at_all(&l);
     }
     if (l.heads.size > 0 && !l.damaged && !l.given_up && l.error == 0) {
@@ -694,14 +694,14 @@ static int look_at_file(const char *file, const struct pages_options *options, c
     return l.error ? l.error : l.damaged ? ERR_CORRUPT : 0;
 }
 
-int pages_look(const char *file, const struct pages_options *options, struct store_report *report) {
-    return look_at_file(file, options, NULL, report);
+int pages_check(const char *file, const struct pages_options *options, struct store_report *report) {
+    return check_file(file, options, NULL, report);
 }
 
 int pages_scan(const char *file, const struct pages_range *range, pages_row_cb *row, void *ctx) {
     const struct pages_visit visit = {.ctx = ctx, .row = row};
     CHECK(range->table && row);
-    return look_at_file(file, &(const struct pages_options){.visit = &visit}, range, NULL);
+    return check_file(file, &(const struct pages_options){.visit = &visit}, range, NULL);
 }
 
 /* In an LMDB 0.9 file that offset holds a map address, which is 0. One corrupt version number does not count. */

@@ -10,7 +10,7 @@
 /* A row of a leaf page. The slices are valid during the callback. */
 struct pages_row {
     struct slice table, key;
-    struct slice stored; /* pages_look() does not read overflow pages: bytes is NULL for such a value */
+    struct slice stored; /* pages_check() does not read overflow pages: bytes is NULL for such a value */
     uint64_t offset;     /* of the stored value in the file */
 };
 

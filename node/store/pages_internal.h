@@ -34,7 +34,7 @@ struct pages_visit {
 
 struct pages_options {
     const struct pages_visit *visit; /* may be NULL */
-    uint64_t patience_ns;            /* time limit, after which unchecked pages count as intact; 0: none */
+    uint64_t timeout_ns;             /* time limit, after which unchecked pages count as intact; 0: none */
     /*
      * Every overflow run of a table has exactly the pages that its value needs, so its header is redundant. A corrupt
      * header then loses no row, and is rewritten in place if the rest of the file is intact.
@@ -47,6 +47,6 @@ struct pages_options {
  * first fault in *report, which may be NULL. A repaired overflow header is described there too, without an error. Other
  * results: ERR_NOT_FOUND (no such file), ERR_IO, ERR_NOMEM, or the error of a callback.
  */
-int pages_look(const char *file, const struct pages_options *options, struct store_report *report);
+int pages_check(const char *file, const struct pages_options *options, struct store_report *report);
 
 #endif

@@ -47,7 +47,7 @@ uint64_t store_spare_bytes(const struct store *s) {
     return s->ops->spare_bytes ? s->ops->spare_bytes(s) : 0;
 }
 
-bool store_give_back(struct store *s, bool all) {
+bool store_return_space(struct store *s, bool all) {
     return s->ops->give_back && s->ops->give_back(s, all);
 }
 

@@ -104,7 +104,7 @@ uint64_t store_map_bytes(const struct store *s);   /* maximum size of the store 
  * Returns some spare space to the file system, if there is a lot of it or if `all` is set. Only the writer thread may
  * call this, between write transactions. Returns true if there is more to return.
  */
-bool store_give_back(struct store *s, bool all);
+bool store_return_space(struct store *s, bool all);
 /*
  * For a store with a log: the number of the last record that is durable or known to be lost. It never decreases, unless
  * the files are replaced by older ones.

@@ -57,7 +57,8 @@ struct store {
  * Like store_open_lmdb(), without LMDB's locking. Only one thread at a time may use the store, though not always the
  * same one, and no transaction may begin while a write transaction is open.
  */
-int store_open_lmdb_alone(const struct store_options *options, struct store_report *report, struct store **ret_store);
+int store_open_lmdb_unlocked(const struct store_options *options, struct store_report *report,
+                             struct store **ret_store);
 
 /* store_open_lmdb for one file of a store that may span several. */
 int store_open_lmdb_file(const struct store_options *options, struct store_report *report, struct store **ret_store);

@@ -22,8 +22,8 @@
 #include "node/store/in_place_internal.h"
 #include "node/store/lmdb_env_internal.h"
 #include "node/store/map_read_internal.h"
-#include "node/store/patience_internal.h"
-#include "node/store/room.h"
+#include "node/store/open_retry_internal.h"
+#include "node/store/disk_budget.h"
 #include "node/store/store_impl.h"
 
 #define PATH_SIZE 4096
@@ -418,7 +418,7 @@ static bool lmdb_store_give_back(struct store *base, bool all) {
     if (!look_at_used(s, &used)) {
         return false;
     }
-    uint64_t bytes = room_to_return(used, spare, all);
+    uint64_t bytes = disk_budget_to_return(used, spare, all);
     if (all) {
         s->holes.rests = 0;
     }
@@ -446,7 +446,7 @@ static void lmdb_store_close(struct store *base) {
     }
     holes_release(&s->holes);
     if (s->rests) {
-        lmdb_env_rest(s->path);
+        lmdb_env_mark_clean(s->path);
     }
     if (s->lock_fd >= 0) {
         close(s->lock_fd);
@@ -500,7 +500,7 @@ static int lock_directory(const char *path, int *ret_fd) {
     if (length < 0 || (size_t)length >= sizeof(name)) {
         return ERR_INVALID;
     }
-    int fd = open_patiently(name, O_RDWR | O_CREAT | O_CLOEXEC);
+    int fd = open_retrying(name, O_RDWR | O_CREAT | O_CLOEXEC);
     if (fd < 0) {
         return lmdb_env_error(errno);
     }
@@ -644,13 +644,13 @@ static int open_store(const struct lmdb_env_options *options, unsigned flags, bo
     rc = length < 0 || (size_t)length >= sizeof(s->path) ? ERR_INVALID : 0;
     rc = rc ? rc : lock_directory(options->path, &s->lock_fd);
     rc = rc ? rc : lmdb_env_prepare(options, report, &suspect);
-    rc = rc ? rc : lmdb_env_use(options->path);
+    rc = rc ? rc : lmdb_env_mark_in_use(options->path);
     rc = rc ? rc : lmdb_env_open(options->path, options->map_size, flags, &s->env);
     rc = rc ? rc : lmdb_env_error(mdb_env_set_assert(s->env, on_assertion));
     s->holes.kind = rc ? HOLES_PLAIN : holes_kind(s->env);
     s->map = rc ? NULL : map_base(s->env);
     rc = rc ? rc : open_tables(s, suspect);
-    if (rc == 0 && options->patience_ns > 0) {
+    if (rc == 0 && options->timeout_ns > 0) {
         lmdb_env_count_opening(options->path);
     }
     if (rc == 0 && suspect) {
@@ -661,7 +661,7 @@ static int open_store(const struct lmdb_env_options *options, unsigned flags, bo
         lmdb_store_close(&s->base);
         return rc;
     }
-    s->rests = options->rested_ns > 0 || options->patience_ns > 0;
+    s->rests = options->rested_ns > 0 || options->timeout_ns > 0;
     *ret_store = &s->base;
     return 0;
 }
@@ -718,7 +718,7 @@ static int open_shared(const struct store_options *options, bool may_span, struc
     }
     const struct lmdb_env_options env = {.path = options->path,
                                          .map_size = options->map_size,
-                                         .patience_ns = options->patience_ms * UINT64_C(1000000),
+                                         .timeout_ns = options->patience_ms * UINT64_C(1000000),
                                          .rested_ns = options->rested_ms * UINT64_C(1000000),
                                          .exact_runs = options->bulk,
                                          .fill = fill};
@@ -748,7 +748,8 @@ int store_open_lmdb_file(const struct store_options *options, struct store_repor
  * needed because a killed process may have left data only in the page cache, and the caller treats all that it reads as
  * durable.
  */
-int store_open_lmdb_alone(const struct store_options *options, struct store_report *report, struct store **ret_store) {
+int store_open_lmdb_unlocked(const struct store_options *options, struct store_report *report,
+                             struct store **ret_store) {
     const struct lmdb_env_options env = {
         .path = options->path, .map_size = options->map_size, .irreplaceable = true, .fill = fill};
     int rc = open_store(&env, MDB_NOLOCK, false, report, ret_store);

@@ -217,9 +217,9 @@ static int index_del(struct log_txn *t, struct slice key) {
 
 static void index_settle(const struct log_txn *t, uint64_t segment) {
     struct wal *w = t->store->wal;
-    wal_need(w, segment, t->added);
+    wal_add_live(w, segment, t->added);
     for (size_t i = 0; i < t->left_count; i++) {
-        wal_need_not(w, t->left[i].segment, VALUE_BYTES(t->left[i].size));
+        wal_remove_live(w, t->left[i].segment, VALUE_BYTES(t->left[i].size));
     }
     wal_trim(w);
 }
@@ -286,7 +286,7 @@ static int carry_oldest(struct log_store *s) {
 
 static bool carry_due(const struct log_store *s) {
     uint64_t segments = wal_segment(s->wal) - wal_oldest(s->wal);
-    return segments > CARRY_SEGMENTS && wal_needed_bytes(s->wal) < wal_used_bytes(s->wal) / CARRY_SHARE;
+    return segments > CARRY_SEGMENTS && wal_live_bytes(s->wal) < wal_used_bytes(s->wal) / CARRY_SHARE;
 }
 
 /* ---- transactions ---- */
@@ -440,7 +440,7 @@ static int turn(struct log_store *s) {
     uint8_t value[MARK_SIZE];
     const struct slice key = {(const uint8_t *)MARK_KEY, strlen(MARK_KEY)};
     bool settles = settle_due(s);
-    int rc = wal_turn(s->wal);
+    int rc = wal_rotate(s->wal);
     rc = rc ? rc : rows_writable(s);
     if (rc != 0) {
         return rc;
@@ -477,7 +477,7 @@ static int turn(struct log_store *s) {
 
 static int begin_write(struct log_store *s) {
     int rc = s->error;
-    if (rc == 0 && (wal_turn_due(s->wal) || settle_due(s))) {
+    if (rc == 0 && (wal_rotation_due(s->wal) || settle_due(s))) {
         rc = turn(s);
         s->error = rc;
     }
@@ -576,7 +576,7 @@ static int record_index(void *ctx, const struct wal_record *r) {
         }
         rc = op.what == OP_PUT ? index_put(&rec->txn, op.key, &p) : index_del(&rec->txn, op.key);
         if (rc == 0 && op.what == OP_PUT) {
-            wal_need(rec->store->wal, r->segment, VALUE_BYTES(p.size));
+            wal_add_live(rec->store->wal, r->segment, VALUE_BYTES(p.size));
         }
         /* A deleted key may be absent because its put was in a segment that has been released. */
         if (rc != 0 && rc != ERR_NOT_FOUND) {
@@ -596,7 +596,7 @@ static int recover_index(struct log_store *s) {
     int rc = store_commit(rec.txn.index);
     status = status ? status : rc;
     for (size_t i = 0; i < rec.txn.left_count && status == 0; i++) {
-        wal_need_not(s->wal, rec.txn.left[i].segment, VALUE_BYTES(rec.txn.left[i].size));
+        wal_remove_live(s->wal, rec.txn.left[i].segment, VALUE_BYTES(rec.txn.left[i].size));
     }
     free(rec.txn.left);
     return status;
@@ -672,8 +672,8 @@ int store_open_log(const struct store_options *options, struct store_report *rep
         return ERR_NOMEM;
     }
     s->base.ops = &log_store_ops;
-    int rc = store_open_lmdb_alone(options, r, &s->rows);
-    bool rows_whole = store_report_whole(r);
+    int rc = store_open_lmdb_unlocked(options, r, &s->rows);
+    bool rows_whole = store_report_is_clean(r);
     rc = rc ? rc : store_open_mem(&s->index);
     rc = rc ? rc : read_mark(s);
     rc = rc ? rc : wal_open(options->path, options->segment_bytes, &s->mark, r, &s->wal);

@@ -58,7 +58,7 @@ void store_report_noted(struct store_report *r) {
     }
 }
 
-bool store_report_whole(const struct store_report *r) {
+bool store_report_is_clean(const struct store_report *r) {
     return r->text[0] == '\0' && r->rows == 0 && r->last_record == 0 && r->range_count == 0 && !r->more && !r->copied &&
            !r->emptied;
 }

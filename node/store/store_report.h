@@ -48,7 +48,7 @@ void store_report_records(struct store_report *r, uint64_t first, uint64_t last)
 void store_report_noted(struct store_report *r);
 /* Sets the upper bound of the range that was added last. */
 void store_report_until(struct store_report *r, struct slice last);
-bool store_report_whole(const struct store_report *r);
+bool store_report_is_clean(const struct store_report *r);
 /* Describes the consequence, as a clause to append to the text. */
 const char *store_report_outcome(const struct store_report *r);
 

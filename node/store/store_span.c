@@ -20,7 +20,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/store/room.h"
+#include "node/store/disk_budget.h"
 #include "node/store/prefetch_internal.h"
 #include "node/store/store_impl.h"
 
@@ -85,7 +85,7 @@ static int open_next(struct span_store *s, struct store_report *report) {
     uint64_t map_bytes = map_bytes_of(s, index);
     options.path = path;
     options.map_size = map_bytes > MAP_LEAST ? map_bytes : MAP_LEAST;
-    s->files[index].usable_bytes = room_file_holds(map_bytes);
+    s->files[index].usable_bytes = disk_budget_file_holds(map_bytes);
     int rc = path_of(s, index, "", path);
     return rc ? rc : store_open_lmdb_file(&options, report, &s->files[index].store);
 }
@@ -360,7 +360,7 @@ static bool span_give_back(struct store *base, bool all) {
     struct span_store *s = (struct span_store *)base;
     bool more = false;
     for (unsigned i = 0; i < atomic_load(&s->count); i++) {
-        more = store_give_back(s->files[i].store, all) || more;
+        more = store_return_space(s->files[i].store, all) || more;
     }
     return more;
 }
@@ -411,7 +411,7 @@ uint64_t store_span_limit_bytes(const struct store *base) {
     CHECK(base->ops == &span_ops);
     for (unsigned i = 0, allowed = files_allowed(s); i < allowed; i++) {
         uint64_t refused_at = atomic_load(&s->files[i].refused_at_bytes);
-        sum += refused_at > 0 ? refused_at - refused_at / REUSE_SHARE : room_file_holds(map_bytes_of(s, i));
+        sum += refused_at > 0 ? refused_at - refused_at / REUSE_SHARE : disk_budget_file_holds(map_bytes_of(s, i));
     }
     return s->options.file_limit < s->options.map_size ? sum : 0;
 }

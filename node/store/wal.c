@@ -17,7 +17,7 @@
 #include "node/store/file_read_internal.h"
 #include "node/store/format.h"
 #include "node/store/in_place_internal.h"
-#include "node/store/patience_internal.h"
+#include "node/store/open_retry_internal.h"
 
 #define PATH_SIZE 4096
 #define BLOCK 4096u /* records never share a block, so a torn write corrupts only its own record */
@@ -187,7 +187,7 @@ static int load(struct wal *w, uint32_t slot, bool whole) {
     char path[PATH_SIZE];
     struct stat st;
     int rc = path_of(w, slot, path);
-    int fd = rc ? -1 : open_patiently(path, O_RDONLY | O_CLOEXEC);
+    int fd = rc ? -1 : open_retrying(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         return rc ? rc : io_error();
     }
@@ -339,7 +339,7 @@ static int lend(struct wal *w, const struct log_segment *s, uint32_t offset, uin
     char path[PATH_SIZE];
     struct loan *loan = malloc(sizeof(*loan) + size);
     int rc = loan ? path_of(w, s->slot, path) : ERR_NOMEM;
-    int fd = rc ? -1 : open_patiently(path, O_RDONLY | O_CLOEXEC);
+    int fd = rc ? -1 : open_retrying(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0 || !file_read(fd, loan->bytes, size, offset)) {
         rc = rc ? rc : ERR_IO;
     }
@@ -379,7 +379,7 @@ void wal_forget(struct wal *w) {
         free(loan);
     }
     /* Keep the files cached at opening for the first reader, which loads the whole log. */
-    if (w->was_lent || wal_needed_bytes(w) == 0) {
+    if (w->was_lent || wal_live_bytes(w) == 0) {
         forget_files(w);
     }
     free(w->loaded.bytes);
@@ -500,7 +500,7 @@ static void acknowledge(const struct wal *w) {
 
 int wal_write(struct wal *w) {
     struct log_segment *s = newest(w);
-    CHECK(!wal_turn_due(w) || s->end >= w->segment_bytes);
+    CHECK(!wal_rotation_due(w) || s->end >= w->segment_bytes);
     int rc = w->error ? w->error : w->buffer_error;
     uint32_t size = blocks_up(w->size);
     rc = rc ? rc : buffer_reserve(w, size);
@@ -551,7 +551,7 @@ static void segments_drop_first(struct wal *w) {
 }
 
 static int sync_directory(const char *path) {
-    int fd = open_patiently(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int fd = open_retrying(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
         return io_error();
     }
@@ -568,7 +568,7 @@ static int slot_open(struct wal *w, uint32_t slot, int flags) {
         return status;
     }
     do {
-        w->fd = open_patiently(path, O_WRONLY | O_CLOEXEC | flags);
+        w->fd = open_retrying(path, O_WRONLY | O_CLOEXEC | flags);
     } while (w->fd < 0 && waited_for_space(w));
     if (w->fd < 0) {
         return io_error();
@@ -639,7 +639,7 @@ static int write_head(struct wal *w, struct log_segment *s) {
     return rc;
 }
 
-bool wal_turn_due(const struct wal *w) {
+bool wal_rotation_due(const struct wal *w) {
     return w->fd < 0 || newest(w)->number != w->marked_segment || newest(w)->end >= w->segment_bytes;
 }
 
@@ -658,7 +658,7 @@ static int segment_begin(struct wal *w) {
     return rc ? rc : segment_add(w, &s);
 }
 
-int wal_turn(struct wal *w) {
+int wal_rotate(struct wal *w) {
     if (w->error) {
         return w->error;
     }
@@ -692,11 +692,11 @@ void wal_marked(struct wal *w, const struct wal_mark *mark) {
     }
 }
 
-void wal_need(struct wal *w, uint64_t segment, uint64_t bytes) {
+void wal_add_live(struct wal *w, uint64_t segment, uint64_t bytes) {
     find(w, segment)->needed += bytes;
 }
 
-void wal_need_not(struct wal *w, uint64_t segment, uint64_t bytes) {
+void wal_remove_live(struct wal *w, uint64_t segment, uint64_t bytes) {
     struct log_segment *s = find(w, segment);
     CHECK(s->needed >= bytes);
     s->needed -= bytes;
@@ -734,7 +734,7 @@ uint64_t wal_used_bytes(const struct wal *w) {
     return used;
 }
 
-uint64_t wal_needed_bytes(const struct wal *w) {
+uint64_t wal_live_bytes(const struct wal *w) {
     uint64_t needed = 0;
     for (size_t i = w->gone; i < w->count; i++) {
         needed += w->segments[i].needed;
@@ -824,7 +824,7 @@ static void drop_older(struct wal *w, uint64_t oldest) {
 }
 
 /* If two files have the same segment number, there is no telling which is right. Keeps one and reports a loss. */
-static void drop_twins(struct wal *w) {
+static void drop_duplicate_segments(struct wal *w) {
     size_t kept = 0;
     for (size_t i = 0; i < w->count; i++) {
         if (kept > 0 && w->segments[kept - 1].number == w->segments[i].number) {
@@ -941,7 +941,7 @@ static int open_log(struct wal *w, const struct wal_mark *mark) {
         return rc;
     }
     drop_older(w, mark->oldest);
-    drop_twins(w);
+    drop_duplicate_segments(w);
     for (size_t i = 0; i < w->count && rc == 0; i++) {
         rc = check_segment(w, &w->segments[i]);
     }

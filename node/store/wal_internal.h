@@ -72,12 +72,12 @@ int wal_scan(struct wal *w, uint64_t after, wal_visit *visit, void *ctx);
 int wal_scan_oldest(struct wal *w, wal_visit *visit, void *ctx);
 
 /*
- * A turn starts the next segment. It is due when the current segment is full, or there is none. After wal_turn(), the
+ * A turn starts the next segment. It is due when the current segment is full, or there is none. After wal_rotate(), the
  * owner makes a new mark durable and calls wal_marked(). Only then may records be written, and the files of segments
  * before mark->oldest be reused. ERR_NO_SPACE, ERR_IO, ERR_NOMEM.
  */
-bool wal_turn_due(const struct wal *w);
-int wal_turn(struct wal *w);
+bool wal_rotation_due(const struct wal *w);
+int wal_rotate(struct wal *w);
 void wal_marked(struct wal *w, const struct wal_mark *mark);
 
 /*
@@ -98,8 +98,8 @@ int wal_bytes(struct wal *w, uint64_t segment, uint32_t offset, uint32_t size, c
 void wal_forget(struct wal *w); /* frees the buffers of earlier reads */
 
 /* The owner counts the live bytes of each segment. wal_trim() releases the oldest segments that have none. */
-void wal_need(struct wal *w, uint64_t segment, uint64_t bytes);
-void wal_need_not(struct wal *w, uint64_t segment, uint64_t bytes);
+void wal_add_live(struct wal *w, uint64_t segment, uint64_t bytes);
+void wal_remove_live(struct wal *w, uint64_t segment, uint64_t bytes);
 void wal_trim(struct wal *w);
 
 /* Returns false if the current segment's file was deleted or replaced. */
@@ -107,8 +107,8 @@ bool wal_in_place(const struct wal *w);
 
 uint64_t wal_segment(const struct wal *w); /* the current segment */
 uint64_t wal_oldest(const struct wal *w);
-uint64_t wal_last(const struct wal *w);         /* number of the last record, even if it is lost */
-uint64_t wal_used_bytes(const struct wal *w);   /* size of all files */
-uint64_t wal_needed_bytes(const struct wal *w); /* live bytes, as counted by wal_need() */
+uint64_t wal_last(const struct wal *w);       /* number of the last record, even if it is lost */
+uint64_t wal_used_bytes(const struct wal *w); /* size of all files */
+uint64_t wal_live_bytes(const struct wal *w); /* live bytes, as counted by wal_add_live() */
 
 #endif

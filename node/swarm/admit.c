@@ -75,7 +75,7 @@ static void admission_table(void *ctx, int status, const struct raft_config *con
                                    .protocol_active = protocol_to_field(r->upgrade.own.active)};
         join_reply_encode(&reply, &body);
         rc = rows.error ? rows.error : body.error;
-        words_of_root(r, table);
+        gossip_from_root(r, table);
     }
     admission_finish(a, rc, rc ? NULL : &body);
     buf_release(&rows);

@@ -178,7 +178,7 @@ void census_stop_remedy(const struct roster *r, uint32_t node, char *out, size_t
 
 /* The leaders of idle groups still count this node's passive replicas, so it reports those groups itself. */
 static uint32_t count_silent_shared(struct roster *r, uint32_t about) {
-    const bool is_silent = about != r->swarm.self && lives_await_rebuild(r->lives);
+    const bool is_silent = about != r->swarm.self && incarnations_await_rebuild(r->lives);
     uint32_t count = 0;
     for (uint32_t group = 0; is_silent && group < groups_count(r->params.groups); group++) {
         count += may_hold(r, group, r->swarm.self) && may_hold(r, group, about);

@@ -431,7 +431,7 @@ static void table_read(void *ctx, int status, const struct raft_config *config, 
     int rc = status ? status : table_take_root(result, size, &table);
     if (!rc) {
         epoch = members_epoch(table);
-        words_of_root(r, table);
+        gossip_from_root(r, table);
     }
     if (rc && !c->decided) {
         finish_plain(c, rc);

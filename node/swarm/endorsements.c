@@ -60,7 +60,7 @@ static struct statement statement_of(const struct roster *r, uint32_t subject, c
 bool endorsement_valid(const struct roster *r, const uint8_t *record, const uint8_t signer_id[32],
                        const uint8_t value[32]) {
     const struct statement s = statement_of(r, record_subject(record), value);
-    return identity_signed(signer_id, &s, sizeof(s), record + PROOF_SIGNATURE_SIZE - IDENTITY_SIGNATURE_SIZE);
+    return identity_verify(signer_id, &s, sizeof(s), record + PROOF_SIGNATURE_SIZE - IDENTITY_SIGNATURE_SIZE);
 }
 
 static struct signatures *signatures_of(struct endorsements *e, uint32_t subject) {
@@ -365,7 +365,7 @@ static void fetch_fire(struct timer *t) {
     uint32_t after = last > FETCH_RECENT ? last - FETCH_RECENT : 0;
     after = incomplete != 0 && incomplete <= after ? incomplete - 1 : after;
     after = e->fetched < after ? e->fetched : after;
-    buf_init(&body, FRAME_GUEST_MAX);
+    buf_init(&body, FRAME_UNAUTHENTICATED_MAX);
     proof_request_encode(&(const struct proof_request){.epoch = UINT64_MAX /* no table */, .after = after}, &body);
     e->fetching = true;
     peers_request(r->params.peers, peer, LANE_CONTROL, OP_TABLE_PROOF, &body, FETCH_TIMEOUT_MS, proof_fetched, e);

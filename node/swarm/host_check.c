@@ -14,8 +14,8 @@
 static bool all_responded(const struct roster *r, const struct facts *facts) {
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *m = members_at(r->members, i);
-        struct peers_way way;
-        bool is_apart = peers_way_to(r->params.peers, m->node, &way) && way.apart;
+        struct peers_connection way;
+        bool is_apart = peers_connection_to(r->params.peers, m->node, &way) && way.apart;
         if (member_serves(m) && !is_apart && !facts_find(facts, FACT_UNPUBLISHED_HOST, m->node)) {
             return false;
         }

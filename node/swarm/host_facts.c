@@ -11,7 +11,7 @@ static bool table_has_hosts(const struct roster *r) {
 }
 
 bool host_check_passed(const struct roster *r) {
-    bool alone = members_count(r->members) <= 1 && r->table_damaged == 0;
+    bool alone = members_count(r->members) <= 1 && r->table_corrupt == 0;
     return r->host_check.fits || alone || table_has_hosts(r);
 }
 

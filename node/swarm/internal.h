@@ -35,21 +35,21 @@ struct unreadable;
 struct upkeep;
 
 #define TABLE_PULLS 3 /* concurrent fetches, so that one unresponsive peer does not block the others */
-#define TABLE_WORDS 8
+#define TABLE_REPORTS 8
 #define TABLE_SOLE_ASKED 15 /* a larger swarm has its root group on more than one node */
 
-/* The peers' recent reports about the member table (words.c). */
-struct table_words {
+/* The peers' recent reports about the member table (gossip.c). */
+struct table_gossip {
     struct table_pull {
         struct roster *roster;
         uint32_t from; /* the node from which a delta is being fetched, or 0 */
     } pulls[TABLE_PULLS];
-    struct words_said {
-        struct table_word {
+    struct table_reports {
+        struct table_report {
             uint32_t node; /* the reporter; 0: an empty slot */
             uint64_t since, epoch;
             struct digest news; /* digest of the rows that changed after `since` */
-        } words[TABLE_WORDS];
+        } words[TABLE_REPORTS];
         uint32_t next;
     } table, farewells; /* in a removal notice, `epoch` is that of the removal */
     struct sole_root {
@@ -112,10 +112,10 @@ struct roster {
     struct placement *placement;
     uint64_t placed_epoch;  /* epoch of the last change of the placement; older counts do not apply */
     bool table_trusted;     /* see roster_trust_table */
-    uint32_t table_damaged; /* missing or corrupt rows of the local copy, which must be fetched again */
+    uint32_t table_corrupt; /* missing or corrupt rows of the local copy, which must be fetched again */
     uint64_t table_epoch;   /* the epoch of the copy on disk */
     void (*adopted)(struct roster *r);
-    struct table_words words;
+    struct table_gossip words;
     struct endorsements *endorsements;
     struct rejoin rejoin;
     bool root_reading; /* a read of the local root replica is in progress */
@@ -204,13 +204,13 @@ void table_save(struct roster *r, const struct members *table, uint64_t since);
 /* Replaces `table` on disk by a table with the single row `only`. */
 int table_replace(struct txn *t, const struct members *table, const struct member *only, uint64_t epoch);
 
-/* whereabouts.c: the peers' addresses on disk */
-int whereabouts_load(struct txn *t, struct roster *r); /* runs on the journal's reader thread */
-void whereabouts_hand_over(struct roster *r); /* to node/peers, between peers_set_swarm and peers_set_members */
+/* peer_addresses.c: the peers' addresses on disk */
+int peer_addresses_load(struct txn *t, struct roster *r); /* runs on the journal's reader thread */
+void peer_addresses_hand_over(struct roster *r); /* to node/peers, between peers_set_swarm and peers_set_members */
 /* Returns a node's loaded addresses, until they are handed over. NULL if only the table's address is known. */
-const struct whereabouts *whereabouts_loaded(const struct roster *r, uint32_t node);
-void whereabouts_set(struct roster *r, uint32_t node, const char *addr); /* makes addr the first loaded address */
-int whereabouts_put(struct txn *t, const struct roster *r);              /* writes all loaded addresses */
+const struct whereabouts *peer_addresses_loaded(const struct roster *r, uint32_t node);
+void peer_addresses_set(struct roster *r, uint32_t node, const char *addr); /* makes addr the first loaded address */
+int peer_addresses_put(struct txn *t, const struct roster *r);              /* writes all loaded addresses */
 
 /* table.c: the table in memory */
 int table_adopt(struct roster *r, struct members *table); /* takes ownership; frees the table unless it is newer */
@@ -251,13 +251,13 @@ const char *join_remedy(int status);
 /* rejoin.c */
 void rejoin_table(struct roster *r); /* at the start, and for a new table */
 
-/* words.c: the peers' reports about the table, which is adopted when enough of them agree */
-uint32_t words_needed(const struct roster *r); /* UINT32_MAX: only the local root replica counts */
+/* gossip.c: the peers' reports about the table, which is adopted when enough of them agree */
+uint32_t gossip_reports_needed(const struct roster *r); /* UINT32_MAX: only the local root replica counts */
 /* Applies a members_delta to a copy of the local table. *ret_table is NULL if the delta is not newer. */
-int words_decode_table(const struct roster *r, const uint8_t *bytes, size_t size, struct members **ret_table);
-int words_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, size_t size); /* from is 0 during a join */
+int gossip_decode_table(const struct roster *r, const uint8_t *bytes, size_t size, struct members **ret_table);
+int gossip_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, size_t size); /* from is 0 during a join */
 /* Fetches reports if `table`, the response to a root query, is newer than the local one. Frees `table`. */
-void words_of_root(struct roster *r, struct members *table);
+void gossip_from_root(struct roster *r, struct members *table);
 
 /* forecast.c: the disk space that another placement would need */
 struct forecast {
@@ -318,23 +318,23 @@ struct command upkeep_step(const struct member *row, enum member_state to);
 /* admit.c: serves join requests */
 void admit_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
 
-/* lives.c: this node's incarnations, and the stored incarnations of its peers */
-struct heard_row {
+/* incarnations.c: this node's incarnations, and the stored incarnations of its peers */
+struct incarnation_row {
     uint32_t node;
-    struct life_mark mark;
+    struct incarnation_mark mark;
 };
-int life_put(struct txn *t, const struct life *life);
-int life_get(struct txn *t, struct life *out); /* zero if the row is missing or corrupt */
-int home_put(struct txn *t, const uint8_t home[DISK_BIRTHMARK_SIZE]);
-int home_get(struct txn *t, uint8_t out[DISK_BIRTHMARK_SIZE], bool *ret_found);
-int heard_put(struct txn *t, const struct heard_row *row);
-int heard_decode(struct slice key, struct slice value, struct heard_row *out);
-int lives_new(struct roster *r, struct lives **ret_lives);
-void lives_free(struct lives *l);
-bool lives_await_rebuild(const struct lives *l); /* this node has lost writes, and its replicas are passive */
-void lives_add_facts(const struct roster *r, struct facts *out);
-int lives_load(struct txn *t, struct lives *l); /* runs on the journal's reader thread */
-void lives_started(struct lives *l);            /* the groups are loaded */
-void lives_table(struct lives *l);              /* a newer member table was adopted */
+int incarnation_put(struct txn *t, const struct life *life);
+int incarnation_get(struct txn *t, struct life *out); /* zero if the row is missing or corrupt */
+int home_put(struct txn *t, const uint8_t home[DISK_FINGERPRINT_SIZE]);
+int home_get(struct txn *t, uint8_t out[DISK_FINGERPRINT_SIZE], bool *ret_found);
+int incarnation_row_put(struct txn *t, const struct incarnation_row *row);
+int incarnation_row_decode(struct slice key, struct slice value, struct incarnation_row *out);
+int incarnations_new(struct roster *r, struct lives **ret_lives);
+void incarnations_free(struct lives *l);
+bool incarnations_await_rebuild(const struct lives *l); /* this node has lost writes, and its replicas are passive */
+void incarnations_add_facts(const struct roster *r, struct facts *out);
+int incarnations_load(struct txn *t, struct lives *l); /* runs on the journal's reader thread */
+void incarnations_started(struct lives *l);            /* the groups are loaded */
+void incarnations_table(struct lives *l);              /* a newer member table was adopted */
 
 #endif

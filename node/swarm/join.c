@@ -48,12 +48,12 @@ const char *join_remedy(int status) {
  */
 static void join_expired(struct roster *r) {
     uint64_t now = clock_wall_ms(r->params.clock);
-    char span[CLOCKS_SPAN_MAX];
+    char span[TIME_SPAN_SIZE];
     if (now >= r->joining.ticket->expires_ms) {
         report_failed(r->params.report, ERR_EXPIRED, "%s", join_remedy(ERR_EXPIRED));
         return;
     }
-    clocks_span((int64_t)(r->joining.ticket->expires_ms - now), span);
+    time_span_format((int64_t)(r->joining.ticket->expires_ms - now), span);
     report_failed(r->params.report, ERR_EXPIRED,
                   "%s. By this machine's clock it is valid for another %s, so check that clock too",
                   join_remedy(ERR_EXPIRED), span);
@@ -84,7 +84,7 @@ static int take_reply(struct roster *r, const struct join_reply *reply) {
     r->swarm.settings.protocol = protocol_to_field(active);
     r->swarm.self = reply->node;
     r->joining.active = active;
-    return words_take_delta(r, 0, reply->members, reply->members_size);
+    return gossip_take_delta(r, 0, reply->members, reply->members_size);
 }
 
 /* The node keeps announcing its local address, so that peers find a direct path if one appears. */

@@ -1,5 +1,5 @@
 /* Brings back a member that was away while the members that it knows were replaced, so that no two of them can confirm
- * a newer table (words.c). It takes the table from one of two sources:
+ * a newer table (gossip.c). It takes the table from one of two sources:
  *
  *   a proof    The table has the signatures of two trusted members. A member is trusted if the local table lists it,
  *              or if two trusted members have endorsed it (endorsements.c). The sender needs no trust.
@@ -63,7 +63,7 @@ static int verify_record(struct verification *v, const uint8_t *record) {
 
 static bool proves(const struct roster *r, const struct table_proof *proof, const struct members *table) {
     /* As for reports, one signer is enough if the local table is intact and lists only one other member. */
-    bool one_suffices = r->table_damaged == 0 && words_needed(r) == 1;
+    bool one_suffices = r->table_corrupt == 0 && gossip_reports_needed(r) == 1;
     struct verification v = {.roster = r, .table = table, .needed = one_suffices ? 1 : PROOF_SIGNERS};
     int rc = 0;
     v.endorsed = calloc(MEMBERS_MAX + 1, sizeof(*v.endorsed));
@@ -81,7 +81,7 @@ static bool proves(const struct roster *r, const struct table_proof *proof, cons
 
 void roster_table_proof(struct roster *r, const struct table_proof *proof) {
     struct members *table = NULL;
-    if (r->state != ROSTER_RUNNING || r->gone || words_decode_table(r, proof->table, proof->table_size, &table) ||
+    if (r->state != ROSTER_RUNNING || r->gone || gossip_decode_table(r, proof->table, proof->table_size, &table) ||
         !table) {
         return;
     }
@@ -117,7 +117,7 @@ static void request_proof(struct roster *r) {
         if (ping && ping->epoch > members_epoch(table)) {
             const struct proof_request request = {members_epoch(table), members_at(table, count - 1)->node};
             struct buf body;
-            buf_init(&body, FRAME_GUEST_MAX);
+            buf_init(&body, FRAME_UNAUTHENTICATED_MAX);
             proof_request_encode(&request, &body);
             r->rejoin.requesting = true;
             peers_request(r->params.peers, node, LANE_CONTROL, OP_TABLE_PROOF, &body, PEERS_HANDSHAKE_MS,
@@ -147,7 +147,7 @@ static int adopt_reply(struct roster *r, const uint8_t *body, size_t size) {
     struct members *table = NULL;
     int rc = join_reply_decode(body, size, &reply);
     rc = rc ? rc : reply.node != r->swarm.self ? ERR_AUTH : 0;
-    rc = rc ? rc : words_decode_table(r, reply.members, reply.members_size, &table);
+    rc = rc ? rc : gossip_decode_table(r, reply.members, reply.members_size, &table);
     if (rc || !table) {
         return rc;
     }
@@ -211,7 +211,7 @@ void roster_offer_ticket(struct roster *r, const struct ticket *ticket) {
 /* ---- detection --------------------------------------------------------------------------------------------------- */
 
 static bool table_lost(const struct roster *r) {
-    return r->table_damaged > 0 && members_count(r->members) == 1;
+    return r->table_corrupt > 0 && members_count(r->members) == 1;
 }
 
 static void advise(struct roster *r, bool outdated) {

@@ -13,7 +13,7 @@
 
 static bool announced(const struct roster *r, const struct member *want) {
     const struct member *row = members_find(r->members, r->swarm.self);
-    return row && member_says_same(row, want);
+    return row && member_fields_equal(row, want);
 }
 
 static void announce_again(struct roster *r) {
@@ -82,7 +82,7 @@ static void adopted(struct roster *r) {
     if (r->state == ROSTER_RUNNING) {
         poll_if_upgrading(r);
         settings_take(r);
-        lives_table(r->lives);
+        incarnations_table(r->lives);
         endorsements_table(r->endorsements);
         rejoin_table(r);
         upkeep_table(r->upkeep);
@@ -114,19 +114,19 @@ void roster_trust_table(struct roster *r) {
 }
 
 int roster_load(struct txn *t, struct roster *r) {
-    int rc = lives_load(t, r->lives);
+    int rc = incarnations_load(t, r->lives);
     rc = rc ? rc : upgrade_load(t, r);
-    rc = rc ? rc : whereabouts_load(t, r);
+    rc = rc ? rc : peer_addresses_load(t, r);
     rc = rc ? rc : endorsements_load(t, r->endorsements);
     return rc ? rc : table_load(t, r);
 }
 
 void roster_loaded(struct roster *r) {
-    if (r->table_damaged > 0) {
+    if (r->table_corrupt > 0) {
         damage_found(r->params.damage, DAMAGE_LOCAL,
                      "%" PRIu32
                      " rows of the local member table are missing or corrupt; fetching the table from other members",
-                     r->table_damaged);
+                     r->table_corrupt);
     }
 }
 
@@ -137,7 +137,7 @@ int roster_start(struct roster *r, const struct swarm_row *swarm, const struct m
     r->own.node = swarm->self;
     placement_free(r->placement); /* built from the table in the join response */
     r->placement = NULL;
-    if (r->table_damaged > 0 && !members_find(r->members, swarm->self)) {
+    if (r->table_corrupt > 0 && !members_find(r->members, swarm->self)) {
         /* A placement needs at least one member. */
         rc = members_apply(r->members, &r->own, members_epoch(r->members));
     }
@@ -152,7 +152,7 @@ int roster_start(struct roster *r, const struct swarm_row *swarm, const struct m
     }
     peers_set_swarm(r->params.peers, swarm->settings.swarm, swarm->self);
     peers_set_addr(r->params.peers, r->own.addr);
-    whereabouts_hand_over(r);
+    peer_addresses_hand_over(r);
     peers_set_members(r->params.peers, r->members);
     return 0;
 }
@@ -171,7 +171,7 @@ void roster_run(struct roster *r) {
     r->state = ROSTER_RUNNING;
     groups_set_placement(r->params.groups, r->members, r->placement);
     settings_take(r);
-    lives_started(r->lives);
+    incarnations_started(r->lives);
     roster_root_changed(r); /* the table on disk may be older than the root replica's */
     timer_start(r->params.timers, &r->announce, clock_now_ms(r->params.clock));
     upkeep_start(r->upkeep);
@@ -194,7 +194,7 @@ int roster_new(const struct roster_params *params, struct roster **ret_roster) {
     upgrade_init(r);
     r->upgrade.polled = upgrade_requests_advance;
     int rc = members_new(&r->members);
-    rc = rc ? rc : lives_new(r, &r->lives);
+    rc = rc ? rc : incarnations_new(r, &r->lives);
     rc = rc ? rc : endorsements_new(r, &r->endorsements);
     rc = rc ? rc : upkeep_new(r, &r->upkeep);
     if (rc) {
@@ -220,7 +220,7 @@ void roster_free(struct roster *r) {
     free(r->upgrade.last.members);
     unreadable_free(r->unreadable);
     upkeep_free(r->upkeep);
-    lives_free(r->lives);
+    incarnations_free(r->lives);
     endorsements_free(r->endorsements);
     ticket_release(&r->rejoin.ticket);
     placement_free(r->placement);

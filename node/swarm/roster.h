@@ -1,7 +1,7 @@
 /*
  * This node's membership in its swarm. The roster keeps the local copy of the member table current and on disk. It also
  * carries out all changes to the table: joins, tickets, drains, removals, and the automatic changes by the root group's
- * leader. Finally it manages this node's incarnations ("lives"), by which peers detect lost writes (lives.c).
+ * leader. Finally it manages this node's incarnations ("lives"), by which peers detect lost writes (incarnations.c).
  */
 #ifndef SHOAL_ROSTER_H
 #define SHOAL_ROSTER_H
@@ -106,11 +106,12 @@ bool roster_request(struct roster *r, struct peers_call *call, enum peer_op op, 
 int roster_prove_table(struct roster *r, const uint8_t *body, size_t size, struct buf *out);
 void roster_table_proof(struct roster *r, const struct table_proof *proof);
 void roster_ping(struct roster *r, uint32_t from, uint64_t epoch);
-void roster_farewell(struct roster *r, uint32_t from, uint64_t epoch, const struct member *row);
-void roster_noted(struct roster *r, uint32_t node);
-void roster_doubted(struct roster *r, uint32_t node, const struct peer_life *why);
-void roster_reborn(struct roster *r);  /* a peer has a new incarnation, which must be stored before it is confirmed */
-void roster_located(struct roster *r); /* a peer's addresses have changed */
+void roster_removal_notice(struct roster *r, uint32_t from, uint64_t epoch, const struct member *row);
+void roster_confirmed(struct roster *r, uint32_t node);
+void roster_refused(struct roster *r, uint32_t node, const struct peer_life *why);
+void roster_peer_restarted(
+    struct roster *r); /* a peer has a new incarnation, which must be stored before it is confirmed */
+void roster_addresses_changed(struct roster *r); /* a peer's addresses have changed */
 void roster_root_changed(struct roster *r);
 
 /* Fills in this node's part of a ping, except for the number of arcs that it leads. */

@@ -42,7 +42,7 @@ void settings_take(struct roster *r) {
     }
     if (row->allowed != r->own.allowed) {
         r->own.allowed = row->allowed;
-        r->own.capacity = disk_allow(r->params.disk, row->allowed);
+        r->own.capacity = disk_set_limit(r->params.disk, row->allowed);
     }
     r->params.settled(r->params.ctx, row);
 }

@@ -6,7 +6,7 @@
 
 void roster_describe(const struct roster *r, struct peer_ping *out) {
     struct chunks_scrub s;
-    struct damage_count damage = damage_total(r->params.damage);
+    struct corruption_tally damage = corruption_total(r->params.damage);
     chunks_scrub_info(r->params.chunks, &s);
     out->epoch = members_epoch(r->members);
     out->used = disk_used_bytes(r->params.disk);
@@ -43,7 +43,7 @@ static void fill_row(const struct roster *r, size_t place, const struct peer_pin
     row->used = ping->used;
     row->disk = ping->disk;
     row->leaders = ping->led;
-    row->damage = (struct damage_count){ping->damage_found, ping->damage_mended};
+    row->damage = (struct corruption_tally){ping->damage_found, ping->damage_mended};
     row->scrub = ping->scrub;
 }
 
@@ -150,7 +150,7 @@ uint32_t roster_self(const struct roster *r) {
     return r->swarm.self;
 }
 
-static void fill_way(const struct member *m, const struct peers_way *way, struct client_peer *row) {
+static void fill_peer_row(const struct member *m, const struct peers_connection *way, struct client_peer *row) {
     static const uint8_t paths[] = {[PATH_DIRECT] = CLIENT_PATH_DIRECT,
                                     [PATH_CALLBACK] = CLIENT_PATH_CALLBACK,
                                     [PATH_RELAYED] = CLIENT_PATH_RELAYED};
@@ -177,15 +177,15 @@ void roster_peers(const struct roster *r, uint32_t after, struct client_peer *ro
     *ret_more = false;
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *m = members_at(r->members, i);
-        struct peers_way way;
-        if (m->node <= after || m->state == MEMBER_GONE || !peers_way_to(r->params.peers, m->node, &way)) {
+        struct peers_connection way;
+        if (m->node <= after || m->state == MEMBER_GONE || !peers_connection_to(r->params.peers, m->node, &way)) {
             continue;
         }
         if (count == max) {
             *ret_more = true;
             break;
         }
-        fill_way(m, &way, &rows[count++]);
+        fill_peer_row(m, &way, &rows[count++]);
     }
     *ret_count = count;
 }

@@ -19,10 +19,10 @@ static void add_contact(const struct roster *r, struct facts *out) {
     uint32_t others = 0, contacted = 0;
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *m = members_at(r->members, i);
-        struct peers_way way;
-        if (m->state != MEMBER_GONE && m != own && peers_way_to(r->params.peers, m->node, &way)) {
+        struct peers_connection way;
+        if (m->state != MEMBER_GONE && m != own && peers_connection_to(r->params.peers, m->node, &way)) {
             others++;
-            contacted += way.open || way.silent_ms != UINT64_MAX || peers_behind(r->params.peers, m->node);
+            contacted += way.open || way.silent_ms != UINT64_MAX || peers_lost_writes(r->params.peers, m->node);
         }
     }
     if (others > 0 && contacted == 0) {
@@ -39,9 +39,9 @@ static void add_contact(const struct roster *r, struct facts *out) {
 static void add_refused_peers(const struct roster *r, struct facts *out) {
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *m = members_at(r->members, i);
-        struct peers_way way;
-        if (m->state != MEMBER_GONE && peers_behind(r->params.peers, m->node) &&
-            peers_way_to(r->params.peers, m->node, &way) && (way.open || way.heard)) {
+        struct peers_connection way;
+        if (m->state != MEMBER_GONE && peers_lost_writes(r->params.peers, m->node) &&
+            peers_connection_to(r->params.peers, m->node, &way) && (way.open || way.heard)) {
             facts_add(out, &(struct fact){.kind = FACT_LOST_WRITES, .node = m->node});
         }
     }
@@ -66,8 +66,8 @@ static void add_refusing_peers(const struct roster *r, struct facts *out) {
     bool is_refused = facts_find(out, FACT_LOST_WRITES, r->swarm.self) != NULL;
     for (size_t i = 0; is_refused && i < members_count(r->members); i++) {
         const struct member *m = members_at(r->members, i);
-        struct peers_way way;
-        if (m->state != MEMBER_GONE && peers_way_to(r->params.peers, m->node, &way) && way.heard && !way.open) {
+        struct peers_connection way;
+        if (m->state != MEMBER_GONE && peers_connection_to(r->params.peers, m->node, &way) && way.heard && !way.open) {
             facts_add(out, &(struct fact){.kind = FACT_REFUSES, .node = m->node});
         }
     }
@@ -110,8 +110,8 @@ static void add_coded(const struct roster *r, struct facts *out) {
 }
 
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
-static fact_source *const own_sources[] = {host_check_add_facts, lives_add_facts, add_coded,
-                                           unreadable_add_facts, add_lost_chunks, add_full_stores};
+static fact_source *const own_sources[] = {host_check_add_facts, incarnations_add_facts, add_coded,
+                                           unreadable_add_facts, add_lost_chunks,        add_full_stores};
 /* This node's view of the swarm and its members. Only its own clients get these. */
 static fact_source *const view_sources[] = {add_contact, add_refused_peers, add_refusing_peers, replica_count_add_facts,
                                             add_hosts};
@@ -190,8 +190,8 @@ static void poll_response(void *ctx, int status, const uint8_t *body, size_t siz
 }
 
 static bool is_connected(const struct roster *r, const struct member *m) {
-    struct peers_way way;
-    return m->state != MEMBER_GONE && m->node != r->swarm.self && peers_way_to(r->params.peers, m->node, &way) &&
+    struct peers_connection way;
+    return m->state != MEMBER_GONE && m->node != r->swarm.self && peers_connection_to(r->params.peers, m->node, &way) &&
            way.open && way.heard;
 }
 

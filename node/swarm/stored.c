@@ -34,7 +34,7 @@ void stored_free(struct stored *s) {
 }
 
 int stored_load(struct txn *t, struct stored *s) {
-    int rc = whereabouts_load(t, &s->roster);
+    int rc = peer_addresses_load(t, &s->roster);
     return rc ? rc : table_load(t, &s->roster);
 }
 
@@ -43,15 +43,15 @@ const struct members *stored_members(const struct stored *s) {
 }
 
 const struct whereabouts *stored_place(const struct stored *s, uint32_t node) {
-    return whereabouts_loaded(&s->roster, node);
+    return peer_addresses_loaded(&s->roster, node);
 }
 
 void stored_set_place(struct stored *s, uint32_t node, const char *addr) {
-    whereabouts_set(&s->roster, node, addr);
+    peer_addresses_set(&s->roster, node, addr);
 }
 
 int stored_put_places(struct txn *t, const struct stored *s) {
-    return whereabouts_put(t, &s->roster);
+    return peer_addresses_put(t, &s->roster);
 }
 
 int stored_put_only(struct txn *t, const struct stored *s, uint32_t node) {

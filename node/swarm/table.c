@@ -1,6 +1,6 @@
 /*
  * The local copy of the member table. It is read from the local root replica if there is one, and otherwise fetched
- * from peers with a newer epoch (words.c). It is kept on disk so that a restarted node knows its peers.
+ * from peers with a newer epoch (gossip.c). It is kept on disk so that a restarted node knows its peers.
  */
 #include <inttypes.h>
 #include <stdlib.h>
@@ -37,7 +37,7 @@ void table_leave(struct roster *r) {
 
 /* ---- logging changes --------------------------------------------------------------------------------------------- */
 
-static const char *what_became(enum member_state from, enum member_state to) {
+static const char *transition_text(enum member_state from, enum member_state to) {
     switch (to) {
     case MEMBER_UP:
         return from == MEMBER_OUT        ? "is back and receives its share of the data again"
@@ -57,12 +57,12 @@ static const char *what_became(enum member_state from, enum member_state to) {
     }
 }
 
-static void tell_maintenance(const struct roster *r, const struct member *was, const struct member *row) {
-    char span[CLOCKS_SPAN_MAX];
+static void log_maintenance(const struct roster *r, const struct member *was, const struct member *row) {
+    char span[TIME_SPAN_SIZE];
     if (was->away_until_ms == row->away_until_ms || row->state != MEMBER_UP) {
         return;
     }
-    clocks_span((int64_t)row->away_for_ms, span);
+    time_span_format((int64_t)row->away_for_ms, span);
     if (row->away_until_ms > 0) {
         log_event(r->params.log, LOG_MEMBER, LOG_FIELDS({"node", row->node}, {"lasts_ms", row->away_for_ms}),
                   "node %" PRIu32 " is in maintenance for %s: it will not be marked out in that time", row->node, span);
@@ -72,16 +72,16 @@ static void tell_maintenance(const struct roster *r, const struct member *was, c
     }
 }
 
-static void tell_change(const struct roster *r, const struct member *was, const struct member *row) {
+static void log_change(const struct roster *r, const struct member *was, const struct member *row) {
     enum member_state from = was ? was->state : MEMBER_JOINING;
-    const char *became = from == row->state ? NULL : what_became(from, row->state);
+    const char *became = from == row->state ? NULL : transition_text(from, row->state);
     bool moved = was && from != MEMBER_JOINING && row->state != MEMBER_GONE && strcmp(was->addr, row->addr) != 0;
     if (became) {
         log_event(r->params.log, LOG_MEMBER, LOG_FIELDS({"node", row->node}, {"epoch", row->changed}),
                   "node %" PRIu32 " (%s) %s", row->node, row->addr, became);
     }
     if (was) {
-        tell_maintenance(r, was, row);
+        log_maintenance(r, was, row);
     }
     if (moved) {
         log_event(r->params.log, LOG_MEMBER, LOG_FIELDS({"node", row->node}, {"epoch", row->changed}),
@@ -90,7 +90,7 @@ static void tell_change(const struct roster *r, const struct member *was, const 
 }
 
 /* Nothing is logged for the first table, in which every row is new. */
-static void tell_changes(const struct roster *r, const struct members *old) {
+static void log_changes(const struct roster *r, const struct members *old) {
     uint64_t since = members_epoch(old);
     uint32_t replicas = table_replicas(r).count, before = members_replicas(old, r->swarm.settings.replicas).count;
     if (since > 0 && replicas != before) {
@@ -101,7 +101,7 @@ static void tell_changes(const struct roster *r, const struct members *old) {
         const struct member *row = members_at(r->members, i);
         const struct member *was = row->changed > since ? members_find(old, row->node) : row;
         if (was != row && (was || row->state != MEMBER_GONE)) {
-            tell_change(r, was, row);
+            log_change(r, was, row);
         }
     }
 }
@@ -131,12 +131,12 @@ int table_adopt(struct roster *r, struct members *table) {
         peers_set_members(r->params.peers, table);
         groups_set_placement(r->params.groups, table, placed);
     }
-    tell_changes(r, old);
+    log_changes(r, old);
     members_free(old);
     placement_free(before);
     table_save(r, table, since);
-    if (r->table_damaged) {
-        r->table_damaged = 0;
+    if (r->table_corrupt) {
+        r->table_corrupt = 0;
         damage_mended(r->params.damage, DAMAGE_LOCAL, "the local member table is repaired");
     }
     const struct member *self = members_find(table, r->swarm.self);
@@ -202,7 +202,7 @@ static void root_read(void *ctx, int status, const struct raft_config *config, c
          * The root replica may be older than a corrupt local table. That table has no valid epoch, but may list members
          * that joined later, so keep those.
          */
-        if (r->table_damaged && table_add_missing(table, r->members, members_epoch(table))) {
+        if (r->table_corrupt && table_add_missing(table, r->members, members_epoch(table))) {
             members_free(table);
         } else {
             (void)table_adopt(r, table);

@@ -64,14 +64,14 @@ int table_load(struct txn *t, struct roster *r) {
     }
     r->table_epoch = rc ? 0 : get_u64(v.bytes);
     if (lost || rc == ERR_DAMAGED) {
-        r->table_damaged = 1;
-        return load_rows(t, r->members, 0, &r->table_damaged, &r->table_epoch);
+        r->table_corrupt = 1;
+        return load_rows(t, r->members, 0, &r->table_corrupt, &r->table_epoch);
     }
     if (rc) {
         return rc == ERR_NOT_FOUND ? 0 : rc;
     }
-    rc = load_rows(t, r->members, r->table_epoch, &r->table_damaged, &r->table_epoch);
-    if (rc || r->table_damaged == 0) {
+    rc = load_rows(t, r->members, r->table_epoch, &r->table_corrupt, &r->table_epoch);
+    if (rc || r->table_corrupt == 0) {
         return rc;
     }
     rc = members_new(&again);
@@ -88,7 +88,7 @@ int roster_load_spare(struct txn *t, struct roster *r) {
     struct members *spare = NULL;
     uint32_t damaged = 0;
     uint64_t newest = 0;
-    if (r->table_damaged == 0) {
+    if (r->table_corrupt == 0) {
         return 0;
     }
     int rc = members_new(&spare);

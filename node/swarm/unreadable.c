@@ -125,7 +125,7 @@ static void name_read(void *ctx, int status, const struct raft_config *config, c
     struct name_row row;
     (void)config;
     CHECK(u->pending > 0);
-    int rc = status != 0 || !space ? ERR_UNAVAILABLE : machine_name_answer(result, size, space, &row);
+    int rc = status != 0 || !space ? ERR_UNAVAILABLE : machine_name_response(result, size, space, &row);
     file->is_resolved =
         rc == ERR_NOT_FOUND || (rc == 0 && memcmp(row.version.bytes, file->key + PREFIX_SIZE, VERSION_SIZE) != 0);
     free(space);

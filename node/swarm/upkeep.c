@@ -24,7 +24,7 @@
 #define UPKEEP_PAUSE_PARTS 4 /* two members are marked out at least a quarter of the grace period apart */
 #define UPKEEP_LED_LOOKS 3   /* ticks that outlast the gap in the leaders' counts when an arc changes leader */
 
-struct address_heard {
+struct member_contact {
     uint32_t node;
     uint32_t led[UPKEEP_LED_LOOKS]; /* arcs that it led at the most recent ticks */
     uint64_t ms;                    /* when it was last reachable, or when tracking began */
@@ -37,7 +37,7 @@ struct address_heard {
 struct upkeep {
     struct roster *roster;
     struct timer timer;
-    struct address_heard *heard; /* parallel to the table's rows, which only grow */
+    struct member_contact *heard; /* parallel to the table's rows, which only grow */
     size_t count;
     uint64_t looked_ms;
     uint64_t led_ms;    /* when every arc last had a leader, or when tracking began */
@@ -60,7 +60,7 @@ struct care {
 /* ---- tracking reachability --------------------------------------------------------------------------------------- */
 
 /* Records the number of arcs that the member leads, and returns its recent maximum. */
-static uint32_t note_led(const struct roster *r, struct address_heard *h) {
+static uint32_t note_led(const struct roster *r, struct member_contact *h) {
     const struct peer_ping *ping = peers_last_ping(r->params.peers, h->node);
     memmove(&h->led[1], &h->led[0], sizeof(h->led) - sizeof(h->led[0]));
     h->led[0] = h->node == r->swarm.self ? groups_leading(r->params.groups) : ping ? ping->led : 0;
@@ -103,14 +103,14 @@ void upkeep_table(struct upkeep *u) {
     uint32_t out = 0;
     CHECK(count >= u->count);
     if (count > u->count) {
-        struct address_heard *larger = realloc(u->heard, count * sizeof(*larger));
+        struct member_contact *larger = realloc(u->heard, count * sizeof(*larger));
         CHECK(larger); /* bounded by MEMBERS_MAX */
         u->heard = larger;
     }
     for (size_t i = 0; i < count; i++) {
         const struct member *row = members_at(r->members, i);
         if (i >= u->count || u->heard[i].node != row->node) {
-            u->heard[i] = (struct address_heard){.node = row->node, .ms = now};
+            u->heard[i] = (struct member_contact){.node = row->node, .ms = now};
         }
         if (u->heard[i].away_until_ms != row->away_until_ms) {
             u->heard[i].away_until_ms = row->away_until_ms;
@@ -125,7 +125,7 @@ void upkeep_table(struct upkeep *u) {
     u->out_count = out;
 }
 
-static struct address_heard *heard_of(struct upkeep *u, uint32_t node) {
+static struct member_contact *contact_of(struct upkeep *u, uint32_t node) {
     for (size_t i = 0; i < u->count; i++) {
         if (u->heard[i].node == node) {
             return &u->heard[i];
@@ -135,7 +135,7 @@ static struct address_heard *heard_of(struct upkeep *u, uint32_t node) {
 }
 
 /* Returns the start of the member's grace period. */
-static uint64_t missed_ms(const struct address_heard *h) {
+static uint64_t missed_ms(const struct member_contact *h) {
     return h->ms > h->excused_ms ? h->ms : h->excused_ms;
 }
 
@@ -171,7 +171,7 @@ static bool look_at_out(struct upkeep *u, size_t place, struct care *out) {
 
 /* A member that any other node reaches counts as reachable, because it may still serve that node. */
 static bool unheard(struct care *c, const struct census_sum *sum) {
-    struct address_heard *h = heard_of(c->upkeep, c->about);
+    struct member_contact *h = contact_of(c->upkeep, c->about);
     if (sum->heard && h) {
         h->ms = clock_now_ms(c->upkeep->roster->params.clock);
     }
@@ -183,7 +183,7 @@ static bool unheard(struct care *c, const struct census_sum *sum) {
  * member are excluded: they cannot recover until that one is marked out too.
  */
 static bool moved_away(struct care *c, const struct census_sum *sum) {
-    struct address_heard *h = heard_of(c->upkeep, c->about);
+    struct member_contact *h = contact_of(c->upkeep, c->about);
     if (h && sum->named == sum->stuck && sum->epoch >= c->command.u.state.seen) {
         h->moved_away = sum->epoch;
     }
@@ -266,7 +266,7 @@ uint64_t upkeep_away_ms(const struct upkeep *u, size_t place) {
     if (place >= u->count || u->heard[place].away_until_ms == 0) {
         return 0;
     }
-    const struct address_heard *h = &u->heard[place];
+    const struct member_contact *h = &u->heard[place];
     uint64_t now = clock_now_ms(r->params.clock), end = h->away_end_ms;
     uint64_t stamp = groups_stamp_ms(r->params.groups, GROUPS_ROOT);
     if (stamp > 0) { /* this node has a root replica */
@@ -319,7 +319,7 @@ uint64_t upkeep_leaderless_ms(const struct upkeep *u) {
  */
 static bool look_at_joining(struct upkeep *u, size_t place, struct care *out) {
     uint64_t grace = u->roster->params.tuning.join_after_ms, now = clock_now_ms(u->roster->params.clock);
-    struct address_heard *h = &u->heard[place];
+    struct member_contact *h = &u->heard[place];
     if (grace == 0 || now < h->ms + grace) {
         return false;
     }

@@ -1,4 +1,4 @@
-/* Definitions that the coordinator (txns.c) and transaction recovery (late.c) share. */
+/* Definitions that the coordinator (txns.c) and transaction recovery (recovery.c) share. */
 #ifndef SHOAL_TXNS_INTERNAL_H
 #define SHOAL_TXNS_INTERNAL_H
 
@@ -10,17 +10,17 @@
 #include "node/txns/txns.h"
 
 #define TXNS_TIMEOUT_MS 20000
-/* Longest wait for an undecided transaction before pushing it. late.c ends it slightly sooner. */
-#define TXNS_PATIENCE_MS 2000
+/* Longest wait for an undecided transaction before pushing it. recovery.c ends it slightly sooner. */
+#define TXNS_WAIT_MAX_MS 2000
 
 struct txns {
     struct txns_params params;
     bool stopped;
     size_t held; /* Total size of the commands of running transactions. */
-    TAILQ_HEAD(, joint) joints;
-    struct duty *late;
+    TAILQ_HEAD(, transaction) transactions;
+    struct duty *txn_recovery;
 };
 
-int late_new(struct txns *t); /* ERR_NOMEM */
+int recovery_new(struct txns *t); /* ERR_NOMEM */
 
 #endif

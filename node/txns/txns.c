@@ -17,11 +17,11 @@
 #define LOOK_AGAIN_MS 4             /* First pause before retrying a blocked part. It doubles with each retry. */
 #define LOOK_AGAIN_MAX_MS 64
 
-enum joint_state { JOINT_PREPARING, JOINT_DECIDING, JOINT_ENDING };
+enum transaction_state { TRANSACTION_PREPARING, TRANSACTION_DECIDING, TRANSACTION_ENDING };
 enum part_state { PART_NEW, PART_ASKED, PART_BLOCKED, PART_PUSHES, PART_READY, PART_REFUSED, PART_UNKNOWN };
 
-struct joint_part {
-    struct joint *joint;
+struct transaction_part {
+    struct transaction *transaction;
     enum part_state state;
     struct buf command;
     struct txn_part at;
@@ -33,11 +33,11 @@ struct joint_part {
     struct buf answer; /* Owns the bytes of result.answer. */
 };
 
-struct joint {
+struct transaction {
     struct txns *txns;
-    TAILQ_ENTRY(joint) link;
+    TAILQ_ENTRY(transaction) link;
     struct timer timer;
-    enum joint_state state;
+    enum transaction_state state;
     struct txn_id id;
     uint64_t age_ms; /* Wall time of the first attempt. */
     uint64_t deadline_ms;
@@ -52,18 +52,18 @@ struct joint {
     void *ctx;
     struct command_result *results; /* for `done`; allocated first, so that reporting cannot fail */
     uint32_t count;
-    struct joint_part parts[];
+    struct transaction_part parts[];
 };
 
-static void advance(struct joint *j);
-static void begin(struct joint *j);
+static void advance(struct transaction *j);
+static void begin(struct transaction *j);
 
-static uint64_t now_of(const struct joint *j) {
+static uint64_t now_of(const struct transaction *j) {
     return clock_now_ms(j->txns->params.clock);
 }
 
-static void joint_free(struct joint *j) {
-    TAILQ_REMOVE(&j->txns->joints, j, link);
+static void transaction_free(struct transaction *j) {
+    TAILQ_REMOVE(&j->txns->transactions, j, link);
     timer_stop(j->txns->params.timers, &j->timer);
     for (uint32_t i = 0; i < j->count; i++) {
         j->txns->held -= j->parts[i].command.size;
@@ -74,7 +74,7 @@ static void joint_free(struct joint *j) {
     free(j);
 }
 
-static void tell(struct joint *j) {
+static void tell(struct transaction *j) {
     struct command_result *results = j->results;
     txns_cb *done = j->done;
     int status = j->status;
@@ -89,20 +89,21 @@ static void tell(struct joint *j) {
     }
 }
 
-static void refuse(struct joint *j, uint32_t which, int status) {
+static void refuse(struct transaction *j, uint32_t which, int status) {
     if (j->status == 0) {
         j->status = status;
         j->which = which;
     }
 }
 
-static void keep_result(struct joint_part *p, const struct command_result *r) {
+static void keep_result(struct transaction_part *p, const struct command_result *r) {
     p->result = *r;
     buf_clear(&p->answer);
     buf_append(&p->answer, r->answer.bytes, r->answer.size);
 }
 
-static void ask_group(struct joint *j, uint64_t position, const struct command *c, groups_command_cb *cb, void *ctx) {
+static void ask_group(struct transaction *j, uint64_t position, const struct command *c, groups_command_cb *cb,
+                      void *ctx) {
     struct groups *g = j->txns->params.groups;
     j->waiting++;
     groups_command(g, groups_of(g, position), c, TXNS_TIMEOUT_MS, cb, ctx);
@@ -110,7 +111,7 @@ static void ask_group(struct joint *j, uint64_t position, const struct command *
 
 /* ---- conflicts --------------------------------------------------------------------------------------------------- */
 
-static bool is_older(const struct joint *j, const struct txn_intent *other) {
+static bool is_older(const struct transaction *j, const struct txn_intent *other) {
     if (j->age_ms != other->age_ms) {
         return j->age_ms < other->age_ms;
     }
@@ -118,18 +119,18 @@ static bool is_older(const struct joint *j, const struct txn_intent *other) {
 }
 
 static void unblocked(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct joint_part *p = ctx;
+    struct transaction_part *p = ctx;
     (void)config;
     (void)status;
     (void)r;
-    p->joint->waiting--;
+    p->transaction->waiting--;
     p->state = PART_NEW;
-    advance(p->joint);
+    advance(p->transaction);
 }
 
 static void pushed(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct joint_part *p = ctx;
-    struct joint *j = p->joint;
+    struct transaction_part *p = ctx;
+    struct transaction *j = p->transaction;
     const struct command resolve = {.kind = COMMAND_TXN_RESOLVE, .u.txn = {.intent = p->holder, .commits = r->live}};
     (void)config;
     j->waiting--;
@@ -141,21 +142,21 @@ static void pushed(void *ctx, int status, const struct raft_config *config, cons
     }
 }
 
-static void push(struct joint_part *p) {
+static void push(struct transaction_part *p) {
     const struct command c = {.kind = COMMAND_TXN_PUSH, .u.txn.intent = p->holder};
-    p->joint->txns->params.metrics->txns_pushed++;
+    p->transaction->txns->params.metrics->txns_pushed++;
     p->state = PART_PUSHES; /* This keeps p->holder unchanged until the push and the resolve have completed. */
-    ask_group(p->joint, p->holder.home, &c, pushed, p);
+    ask_group(p->transaction, p->holder.home, &c, pushed, p);
 }
 
-static void look_again(struct joint *j) {
+static void look_again(struct transaction *j) {
     uint64_t jitter = random_u64(j->txns->params.random) % j->pause_ms;
     timer_start(j->txns->params.timers, &j->timer, now_of(j) + j->pause_ms + jitter);
     j->pause_ms = 2 * j->pause_ms < LOOK_AGAIN_MAX_MS ? 2 * j->pause_ms : LOOK_AGAIN_MAX_MS;
 }
 
-static void joint_fire(struct timer *t) {
-    struct joint *j = CONTAINER(t, struct joint, timer);
+static void transaction_fire(struct timer *t) {
+    struct transaction *j = CONTAINER(t, struct transaction, timer);
     if (j->txns->stopped) {
         return;
     }
@@ -171,8 +172,8 @@ static void joint_fire(struct timer *t) {
     advance(j);
 }
 
-static void blocked(struct joint_part *p, const struct command_result *r) {
-    struct joint *j = p->joint;
+static void blocked(struct transaction_part *p, const struct command_result *r) {
+    struct transaction *j = p->transaction;
     uint32_t which = (uint32_t)(p - j->parts);
     uint64_t now = now_of(j);
     j->blocked_ms = j->blocked_ms ? j->blocked_ms : now;
@@ -183,7 +184,7 @@ static void blocked(struct joint_part *p, const struct command_result *r) {
         refuse(j, which, ERR_INVALID);
     } else if (now >= j->deadline_ms) {
         refuse(j, which, ERR_BUSY);
-    } else if (is_older(j, &p->holder) || now >= j->blocked_ms + TXNS_PATIENCE_MS) {
+    } else if (is_older(j, &p->holder) || now >= j->blocked_ms + TXNS_WAIT_MAX_MS) {
         push(p);
     } else if (j->timer.slot == 0) {
         look_again(j);
@@ -193,8 +194,8 @@ static void blocked(struct joint_part *p, const struct command_result *r) {
 /* ---- preparing and deciding -------------------------------------------------------------------------------------- */
 
 static void answered(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct joint_part *p = ctx;
-    struct joint *j = p->joint;
+    struct transaction_part *p = ctx;
+    struct transaction *j = p->transaction;
     uint32_t which = (uint32_t)(p - j->parts);
     (void)config;
     j->waiting--;
@@ -212,18 +213,18 @@ static void answered(void *ctx, int status, const struct raft_config *config, co
     advance(j);
 }
 
-static void take_number(struct joint_part *p) {
+static void take_number(struct transaction_part *p) {
     struct command c;
     if (p->client == 0) {
-        groups_sequence(p->joint->txns->params.groups, &c);
+        groups_sequence(p->transaction->txns->params.groups, &c);
         p->client = c.client;
         p->seq = c.seq;
         p->ack_below = c.ack_below;
     }
 }
 
-static void ask(struct joint_part *p) {
-    struct joint *j = p->joint;
+static void ask(struct transaction_part *p) {
+    struct transaction *j = p->transaction;
     take_number(p);
     const struct command c = {
         .client = p->client,
@@ -238,8 +239,8 @@ static void ask(struct joint_part *p) {
 
 /* Only the parts that write are listed as waiting for the decision. For a read-only part, commit and abort are the
  * same: it releases its claims. */
-static void decide(struct joint *j) {
-    struct joint_part *p = &j->parts[0];
+static void decide(struct transaction *j) {
+    struct transaction_part *p = &j->parts[0];
     struct txn_part waiting[TXN_PARTS_MAX];
     uint32_t count = 0;
     struct buf list;
@@ -252,7 +253,7 @@ static void decide(struct joint *j) {
     if (count > 0) {
         txn_parts_encode(waiting, count, &list);
     }
-    j->state = JOINT_DECIDING;
+    j->state = TRANSACTION_DECIDING;
     p->state = PART_ASKED;
     const struct command c = {.client = p->client,
                               .seq = p->seq,
@@ -267,7 +268,7 @@ static void decide(struct joint *j) {
 
 /* ---- resolving --------------------------------------------------------------------------------------------------- */
 
-static void over(struct joint *j) {
+static void over(struct transaction *j) {
     struct groups *g = j->txns->params.groups;
     for (uint32_t i = 0; i < j->count; i++) {
         if (j->parts[i].client != 0) {
@@ -281,19 +282,19 @@ static void over(struct joint *j) {
     }
     j->status = j->again ? ERR_BUSY : j->status;
     tell(j);
-    joint_free(j);
+    transaction_free(j);
 }
 
 static void forgotten(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct joint *j = ctx;
-    (void)status; /* On failure, the group's leader deletes the decision (late.c). */
+    struct transaction *j = ctx;
+    (void)status; /* On failure, the group's leader deletes the decision (recovery.c). */
     (void)config;
     (void)r;
     j->waiting--;
     over(j);
 }
 
-static void ended(struct joint *j) {
+static void ended(struct transaction *j) {
     bool waited = false;
     for (uint32_t i = 1; i < j->count; i++) {
         waited = waited || j->parts[i].changes;
@@ -309,8 +310,8 @@ static void ended(struct joint *j) {
 }
 
 static void resolved(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct joint_part *p = ctx;
-    struct joint *j = p->joint;
+    struct transaction_part *p = ctx;
+    struct transaction *j = p->transaction;
     (void)config;
     j->waiting--;
     j->unsure = j->unsure || status != 0;
@@ -322,14 +323,14 @@ static void resolved(void *ctx, int status, const struct raft_config *config, co
     }
 }
 
-static void end(struct joint *j) {
-    j->state = JOINT_ENDING;
+static void end(struct transaction *j) {
+    j->state = TRANSACTION_ENDING;
     timer_stop(j->txns->params.timers, &j->timer);
     if (!j->commits && !j->again) {
         tell(j);
     }
     for (uint32_t i = 1; i < j->count; i++) {
-        const struct joint_part *p = &j->parts[i];
+        const struct transaction_part *p = &j->parts[i];
         const struct command c = {.kind = COMMAND_TXN_RESOLVE,
                                   .u.txn = {.intent = {.id = j->id, .part = p->at}, .commits = j->commits}};
         if (p->state == PART_READY || p->state == PART_UNKNOWN) {
@@ -341,14 +342,14 @@ static void end(struct joint *j) {
     }
 }
 
-/* Ends with an unknown outcome. Recovery (late.c) or a blocked transaction resolves the intents. */
-static void give_up(struct joint *j) {
+/* Ends with an unknown outcome. Recovery (recovery.c) or a blocked transaction resolves the intents. */
+static void give_up(struct transaction *j) {
     j->again = false;
     over(j);
 }
 
 static void withdrawn(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
-    struct joint *j = ctx;
+    struct transaction *j = ctx;
     (void)config;
     j->waiting--;
     j->parts[0].state = status ? PART_UNKNOWN : PART_REFUSED;
@@ -363,22 +364,22 @@ static void withdrawn(void *ctx, int status, const struct raft_config *config, c
 
 /* Abandons a deciding command that was blocked. A duplicate of it could still be applied, so the coordinator pushes its
  * own transaction. That either aborts it, or reveals that it has committed. */
-static void withdraw(struct joint *j) {
+static void withdraw(struct transaction *j) {
     const struct command c = {.kind = COMMAND_TXN_PUSH, .u.txn.intent = {.id = j->id, .home = j->parts[0].at.position}};
     ask_group(j, c.u.txn.intent.home, &c, withdrawn, j);
 }
 
-static void fail(struct joint *j) {
+static void fail(struct transaction *j) {
     if (j->parts[0].state == PART_UNKNOWN) {
         give_up(j);
-    } else if (j->state == JOINT_DECIDING && j->parts[0].state != PART_REFUSED) {
+    } else if (j->state == TRANSACTION_DECIDING && j->parts[0].state != PART_REFUSED) {
         withdraw(j);
     } else {
         end(j);
     }
 }
 
-static void advance(struct joint *j) {
+static void advance(struct transaction *j) {
     uint32_t ready = 0;
     if (j->status && j->waiting == 0) {
         fail(j);
@@ -404,8 +405,8 @@ static void advance(struct joint *j) {
 
 /* ---- starting, and public functions ------------------------------------------------------------------------------ */
 
-static void begin(struct joint *j) {
-    j->state = JOINT_PREPARING;
+static void begin(struct transaction *j) {
+    j->state = TRANSACTION_PREPARING;
     j->again = j->commits = j->unsure = false;
     j->status = 0;
     j->blocked_ms = 0;
@@ -419,9 +420,9 @@ static void begin(struct joint *j) {
     advance(j);
 }
 
-static bool take_part(struct joint *j, uint32_t number, const struct command *c) {
-    struct joint_part *p = &j->parts[number];
-    p->joint = j;
+static bool take_part(struct transaction *j, uint32_t number, const struct command *c) {
+    struct transaction_part *p = &j->parts[number];
+    p->transaction = j;
     p->at.number = number;
     buf_init(&p->command, COMMAND_BYTES_MAX);
     buf_init(&p->answer, COMMAND_BYTES_MAX);
@@ -431,14 +432,14 @@ static bool take_part(struct joint *j, uint32_t number, const struct command *c)
 }
 
 static void refused(struct timer *t) {
-    struct joint *j = CONTAINER(t, struct joint, timer);
+    struct transaction *j = CONTAINER(t, struct transaction, timer);
     tell(j);
-    joint_free(j);
+    transaction_free(j);
 }
 
 int txns_commit(struct txns *t, const struct command *commands, uint32_t count, txns_cb *done, void *ctx) {
     CHECK(count > 0 && count <= TXN_PARTS_MAX);
-    struct joint *j = calloc(1, sizeof(*j) + count * sizeof(j->parts[0]));
+    struct transaction *j = calloc(1, sizeof(*j) + count * sizeof(j->parts[0]));
     struct command_result *results = calloc(count, sizeof(*results));
     if (!j || !results) {
         free(j);
@@ -453,8 +454,8 @@ int txns_commit(struct txns *t, const struct command *commands, uint32_t count, 
     j->age_ms = clock_wall_ms(t->params.clock);
     j->deadline_ms = now_of(j) + TXNS_TIMEOUT_MS;
     j->pause_ms = LOOK_AGAIN_MS;
-    j->timer.fire = joint_fire;
-    TAILQ_INSERT_TAIL(&t->joints, j, link);
+    j->timer.fire = transaction_fire;
+    TAILQ_INSERT_TAIL(&t->transactions, j, link);
     for (uint32_t i = 0; i < count; i++) {
         if (!take_part(j, i, &commands[i])) {
             refuse(j, i, j->parts[i].command.error == ERR_NOMEM ? ERR_NOMEM : ERR_TOO_LARGE);
@@ -472,9 +473,9 @@ int txns_commit(struct txns *t, const struct command *commands, uint32_t count, 
     return 0;
 }
 
-void txns_unheard(struct txns *t, const void *ctx) {
-    struct joint *j;
-    TAILQ_FOREACH(j, &t->joints, link) {
+void txns_cancel_callbacks(struct txns *t, const void *ctx) {
+    struct transaction *j;
+    TAILQ_FOREACH(j, &t->transactions, link) {
         if (j->ctx == ctx) {
             j->done = NULL;
         }
@@ -484,7 +485,7 @@ void txns_unheard(struct txns *t, const void *ctx) {
 void txns_applied(struct txns *t, uint32_t group, const struct machine_effect *effects, size_t count) {
     for (size_t i = 0; i < count; i++) {
         if (effects[i].kind == EFFECT_TXN) {
-            duty_due(t->late, group);
+            duty_due(t->txn_recovery, group);
             return;
         }
     }
@@ -492,7 +493,7 @@ void txns_applied(struct txns *t, uint32_t group, const struct machine_effect *e
 
 void txns_leader(struct txns *t, uint32_t group, bool leading) {
     if (leading && group != GROUPS_ROOT) {
-        duty_due(t->late, group);
+        duty_due(t->txn_recovery, group);
     }
 }
 
@@ -502,8 +503,8 @@ int txns_new(const struct txns_params *params, struct txns **ret_txns) {
         return ERR_NOMEM;
     }
     t->params = *params;
-    TAILQ_INIT(&t->joints);
-    int rc = late_new(t);
+    TAILQ_INIT(&t->transactions);
+    int rc = recovery_new(t);
     if (rc) {
         txns_free(t);
         return rc;
@@ -513,11 +514,11 @@ int txns_new(const struct txns_params *params, struct txns **ret_txns) {
 }
 
 void txns_free(struct txns *t) {
-    while (t && !TAILQ_EMPTY(&t->joints)) {
-        joint_free(TAILQ_FIRST(&t->joints));
+    while (t && !TAILQ_EMPTY(&t->transactions)) {
+        transaction_free(TAILQ_FIRST(&t->transactions));
     }
     if (t) {
-        duty_free(t->late);
+        duty_free(t->txn_recovery);
         free(t);
     }
 }

@@ -37,6 +37,6 @@ typedef void txns_cb(void *ctx, int status, uint32_t which, const struct command
  * commands' data is copied. Returns 0, or ERR_NOMEM without calling `done`. */
 int txns_commit(struct txns *t, const struct command *commands, uint32_t count, txns_cb *done, void *ctx);
 /* Cancels the callbacks with this `ctx`. The transactions continue. */
-void txns_unheard(struct txns *t, const void *ctx);
+void txns_cancel_callbacks(struct txns *t, const void *ctx);
 
 #endif

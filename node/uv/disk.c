@@ -6,20 +6,20 @@
 #include <sys/stat.h>
 
 #include "node/uv/address_space_internal.h"
-#include "node/uv/birthmark_internal.h"
+#include "node/uv/fingerprint_internal.h"
 #include "node/uv/disk_internal.h"
 
 /*
  * Time limit of the page check of the chunk store, which may fill the disk. Corruption beyond it is found during use.
  * The other stores are checked completely, except as below.
  */
-#define LOOK_AT_CHUNKS_MS 200
-#define LOOK_AT_RESTED_MS 1000       /* for meta after a clean stop; ten million names would take seconds */
-#define FILE_LIMIT_LEAST (16u << 20) /* two files of the journal, or four transactions of chunks */
+#define CHECK_CHUNKS_MS 200
+#define CHECK_AFTER_CLEAN_STOP_MS 1000 /* for meta after a clean stop; ten million names would take seconds */
+#define FILE_LIMIT_LEAST (16u << 20)   /* two files of the journal, or four transactions of chunks */
 
-static enum room_use use_of(enum disk_env env) {
-    static const enum room_use uses[DISK_ENVS] = {
-        [DISK_LOG] = ROOM_LOGS, [DISK_META] = ROOM_NAMES, [DISK_CHUNKS] = ROOM_CHUNKS};
+static enum disk_use use_of(enum disk_env env) {
+    static const enum disk_use uses[DISK_ENVS] = {
+        [DISK_LOG] = DISK_USE_LOGS, [DISK_META] = DISK_USE_NAMES, [DISK_CHUNKS] = DISK_USE_CHUNKS};
     CHECK(env < DISK_ENVS);
     return uses[env];
 }
@@ -51,16 +51,16 @@ uint64_t disk_used_bytes(const struct disk *d) {
 
 /* The bytes that a store may hold because of the address space and the file size limit; 0: neither limits it. */
 static uint64_t most_bytes(const struct disk *d, enum disk_env env) {
-    uint64_t mapped = d->maps.cut ? room_map_holds(d->maps.bytes[use_of(env)]) : 0;
-    uint64_t in_files =
-        env == DISK_CHUNKS ? store_span_limit_bytes(d->stores[env]) : room_file_holds(d->writers[env].file_limit);
+    uint64_t mapped = d->maps.cut ? disk_budget_map_holds(d->maps.bytes[use_of(env)]) : 0;
+    uint64_t in_files = env == DISK_CHUNKS ? store_span_limit_bytes(d->stores[env])
+                                           : disk_budget_file_holds(d->writers[env].file_limit);
     return mapped == 0 || (in_files > 0 && in_files < mapped) ? in_files : mapped;
 }
 
 /* Valid only for the use of `env`, because each store may have a file system of its own. */
 static struct room room_of(const struct disk *d, enum disk_env env) {
     const struct writer *w = &d->writers[env];
-    enum room_use use = use_of(env);
+    enum disk_use use = use_of(env);
     struct room room = {.capacity = d->capacity, .free_bytes = writer_free_bytes(w), .used_bytes = disk_used_bytes(d)};
     room.spare[use] = atomic_load(&w->spare_bytes);
     room.held[use] = atomic_load(&w->used_bytes);
@@ -68,15 +68,15 @@ static struct room room_of(const struct disk *d, enum disk_env env) {
     return room;
 }
 
-int disk_has_room(const struct disk *d, enum disk_env env, uint64_t size) {
+int disk_has_space(const struct disk *d, enum disk_env env, uint64_t size) {
     const struct room room = room_of(d, env);
     bool lost = disk_lost(d, DISK_LOG) || disk_lost(d, DISK_META) || disk_lost(d, env);
-    return !lost && room_for(&room, use_of(env), size);
+    return !lost && free_space_allows(&room, use_of(env), size);
 }
 
-uint64_t disk_allow(struct disk *d, uint64_t allowed_bytes) {
-    uint64_t whole = uv_disk_total_bytes(d->dir), most = room_map_holds(d->maps.bytes[ROOM_CHUNKS]);
-    uint64_t capacity = room_capacity(allowed_bytes, whole);
+uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes) {
+    uint64_t whole = uv_disk_total_bytes(d->dir), most = disk_budget_map_holds(d->maps.bytes[DISK_USE_CHUNKS]);
+    uint64_t capacity = disk_budget_capacity(allowed_bytes, whole);
     if (whole > 0) { /* otherwise the directory could not be examined */
         d->capacity = capacity < most ? capacity : most;
     }
@@ -90,7 +90,7 @@ void disk_allow_chunk_files(struct disk *d) {
 /* On a shared file system the chunks stop first. On a separate one, a store that is full stops their references. */
 static bool is_full_apart(const struct disk *d, enum disk_env env) {
     const struct room room = room_of(d, env);
-    return d->writers[env].device != d->writers[DISK_CHUNKS].device && !room_for(&room, use_of(env), 0);
+    return d->writers[env].device != d->writers[DISK_CHUNKS].device && !free_space_allows(&room, use_of(env), 0);
 }
 
 int disk_waits_for_space(const struct disk *d, enum disk_env env) {
@@ -100,13 +100,13 @@ int disk_waits_for_space(const struct disk *d, enum disk_env env) {
 
 int disk_full(const struct disk *d) {
     const struct room room = room_of(d, DISK_CHUNKS);
-    return room_full(&room) || is_full_apart(d, DISK_META) || is_full_apart(d, DISK_LOG) ||
+    return free_space_exhausted(&room) || is_full_apart(d, DISK_META) || is_full_apart(d, DISK_LOG) ||
            disk_waits_for_space(d, DISK_META) || disk_waits_for_space(d, DISK_LOG);
 }
 
-int disk_scarce(const struct disk *d) {
+int disk_space_low(const struct disk *d) {
     const struct room room = room_of(d, DISK_CHUNKS);
-    return room_scarce(&room);
+    return free_space_low(&room);
 }
 
 const struct store_report *disk_report(const struct disk *d, enum disk_env env) {
@@ -123,7 +123,7 @@ void disk_settle(struct disk *d, enum disk_env env) {
     store_settle(d->stores[env]);
 }
 
-uint64_t disk_waits_ms(const struct disk *d, enum disk_env env) {
+uint64_t disk_stalled_ms(const struct disk *d, enum disk_env env) {
     CHECK(env < DISK_ENVS);
     uint64_t now_ms = uv_now(d->loop);
     const struct op_wait *w = &d->waits[env];
@@ -142,9 +142,9 @@ void disk_on_failed(struct disk *d, void (*failed)(void *ctx, int status), void 
     d->on_failed_ctx = ctx;
 }
 
-bool uv_disk_cut(const struct disk *d, uint64_t *ret_names, uint64_t *ret_chunks) {
-    *ret_names = room_map_holds(d->maps.bytes[ROOM_NAMES]);
-    *ret_chunks = room_map_holds(d->maps.bytes[ROOM_CHUNKS]);
+bool uv_disk_address_space_limited(const struct disk *d, uint64_t *ret_names, uint64_t *ret_chunks) {
+    *ret_names = disk_budget_map_holds(d->maps.bytes[DISK_USE_NAMES]);
+    *ret_chunks = disk_budget_map_holds(d->maps.bytes[DISK_USE_CHUNKS]);
     return d->maps.cut;
 }
 
@@ -244,13 +244,13 @@ static void on_async(uv_async_t *async) {
     struct disk *d = async->data;
     struct disk_op *op;
     uv_mutex_lock(&d->finished_mutex);
-    struct op_queue told = d->told;
+    struct op_queue reported = d->reported;
     struct op_queue finished = d->finished;
     int failure = d->failure;
-    d->told.first = NULL;
+    d->reported.first = NULL;
     d->finished.first = NULL;
     uv_mutex_unlock(&d->finished_mutex);
-    while (!d->failed && (op = ops_pop(&told)) != NULL) {
+    while (!d->failed && (op = ops_pop(&reported)) != NULL) {
         if (op->kind == OP_LAZY) {
             op->ran(op);
         } else {
@@ -272,14 +272,14 @@ static void on_async(uv_async_t *async) {
 /* ---- opening ---- */
 
 static int share_address_space(struct disk *d) {
-    room_maps(d->capacity, UINT64_MAX, &d->maps);
+    disk_budget_maps(d->capacity, UINT64_MAX, &d->maps);
     uint64_t wanted = 0;
-    for (size_t use = 0; use < ROOM_USES; use++) {
+    for (size_t use = 0; use < DISK_USES; use++) {
         wanted += d->maps.bytes[use];
     }
     uint64_t given = address_space(wanted);
-    room_maps(d->capacity, given, &d->maps);
-    return d->maps.cut && given < ROOM_MAPS_LEAST ? ERR_NOMEM : 0;
+    disk_budget_maps(d->capacity, given, &d->maps);
+    return d->maps.cut && given < DISK_BUDGET_MAPS_MIN ? ERR_NOMEM : 0;
 }
 
 /* The directory of a store may be a mount point or a symbolic link, and does not exist in a new node. */
@@ -316,15 +316,15 @@ static void open_store(void *arg) {
     struct opening *o = arg;
     struct disk *d = o->disk;
     struct writer *w = &d->writers[o->env];
-    uint64_t headroom = d->waits_for_space ? room_headroom(d->capacity, use_of(o->env)) : 0;
+    uint64_t headroom = d->waits_for_space ? disk_budget_headroom(d->capacity, use_of(o->env)) : 0;
     const struct store_options options = {.path = w->dir,
                                           .map_size = d->maps.bytes[use_of(o->env)],
                                           .file_limit = w->file_limit,
-                                          .patience_ms = o->env == DISK_CHUNKS ? LOOK_AT_CHUNKS_MS : 0,
-                                          .rested_ms = o->env == DISK_META ? LOOK_AT_RESTED_MS : 0,
+                                          .patience_ms = o->env == DISK_CHUNKS ? CHECK_CHUNKS_MS : 0,
+                                          .rested_ms = o->env == DISK_META ? CHECK_AFTER_CLEAN_STOP_MS : 0,
                                           .bulk = o->env == DISK_CHUNKS,
                                           .read_only = d->read_only[o->env],
-                                          .segment_bytes = room_segment(d->capacity),
+                                          .segment_bytes = disk_budget_segment(d->capacity),
                                           .headroom_bytes = headroom,
                                           .space_wait = {writer_pause, w}};
     o->status = openers[o->env](&options, &d->reports[o->env], &d->stores[o->env]);
@@ -379,7 +379,7 @@ static int start_threads(struct disk *d, unsigned pool_threads) {
 
 /* Initializing a mutex or condition variable cannot fail on the supported systems. */
 static void init_shared(struct disk *d) {
-    d->told.by_ran = true;
+    d->reported.by_ran = true;
     CHECK(uv_mutex_init(&d->finished_mutex) == 0);
     CHECK(uv_mutex_init(&d->pool_mutex) == 0);
     CHECK(uv_cond_init(&d->pool_wake) == 0);
@@ -389,7 +389,7 @@ static void init_shared(struct disk *d) {
         w->env = (enum disk_env)env;
         w->run.by_ran = true;
         w->capacity = d->capacity;
-        w->txn_bytes_max = room_txn(d->capacity, use_of(w->env));
+        w->txn_bytes_max = disk_budget_txn(d->capacity, use_of(w->env));
         CHECK(uv_mutex_init(&w->mutex) == 0);
         CHECK(uv_mutex_init(&w->free_mutex) == 0);
         CHECK(uv_cond_init(&w->wake) == 0);
@@ -403,10 +403,10 @@ static void init_shared(struct disk *d) {
     }
 }
 
-void disk_birthmark(const struct disk *d, uint8_t out[DISK_BIRTHMARK_SIZE]) {
+void disk_fingerprint(const struct disk *d, uint8_t out[DISK_FINGERPRINT_SIZE]) {
     char log[sizeof(d->dir) + 8];
     (void)snprintf(log, sizeof(log), "%s/log", d->dir);
-    birthmark_of(log, out);
+    directory_fingerprint(log, out);
 }
 
 int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct disk **ret_disk) {
@@ -429,7 +429,7 @@ int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct 
     CHECK(uv_idle_init(loop, &d->turn) == 0);
     d->turn.data = d;
     uint64_t whole = uv_disk_total_bytes(d->dir);
-    d->capacity = room_capacity(options->capacity, whole);
+    d->capacity = disk_budget_capacity(options->capacity, whole);
     init_shared(d);
     (void)signal(SIGXFSZ, SIG_IGN);
     int rc = locate_stores(d);

@@ -25,7 +25,7 @@
 #include "crypto/errors.h"
 #include "node/base/metrics.h"
 #include "node/store/file_system.h"
-#include "node/store/room.h"
+#include "node/store/disk_budget.h"
 #include "node/store/store.h"
 #include "node/uv/uv_disk.h"
 
@@ -113,7 +113,7 @@ struct disk {
     uv_idle_t turn; /* active while there are threads to wake */
     char dir[PATH_SIZE];
     uint64_t capacity;
-    struct room_maps maps;
+    struct disk_budget_maps maps;
     struct store *stores[DISK_ENVS];
     bool read_only[DISK_ENVS];
     bool waits_for_space;
@@ -133,7 +133,7 @@ struct disk {
     bool pool_stop;                /* pool_mutex */
 
     uv_mutex_t finished_mutex;
-    struct op_queue told;     /* finished_mutex; by_ran: `ran` of lazy writes, `done` of a writer's other operations */
+    struct op_queue reported; /* finished_mutex; by_ran: `ran` of lazy writes, `done` of a writer's other operations */
     struct op_queue finished; /* finished_mutex; delivered after `told`: `done` of lazy and pool operations */
     int failure;              /* finished_mutex; the first fatal error */
 
@@ -167,7 +167,7 @@ void op_ends(struct disk_op *op);
 /* Wakes the threads that have new operations before the loop waits again. */
 void disk_wake_soon(struct disk *d);
 /* Pass results from any thread to the loop. finished_mutex is the innermost lock. */
-void disk_finish(struct disk *d, struct op_queue *told, struct op_queue *finished);
+void disk_finish(struct disk *d, struct op_queue *reported, struct op_queue *finished);
 void disk_fail(struct disk *d, int status);
 
 /* disk_writer.c */

@@ -59,12 +59,12 @@ void disk_wake_soon(struct disk *d) {
     CHECK(uv_idle_start(&d->turn, wake_threads) == 0);
 }
 
-void disk_finish(struct disk *d, struct op_queue *told, struct op_queue *finished) {
-    if (!told->first && !finished->first) {
+void disk_finish(struct disk *d, struct op_queue *reported, struct op_queue *finished) {
+    if (!reported->first && !finished->first) {
         return;
     }
     uv_mutex_lock(&d->finished_mutex);
-    ops_append(&d->told, told);
+    ops_append(&d->reported, reported);
     ops_append(&d->finished, finished);
     uv_mutex_unlock(&d->finished_mutex);
     CHECK(uv_async_send(&d->async) == 0);

@@ -13,7 +13,7 @@
 #define GIVE_BACK_NS 1000000000u /* between steps that return spare space to the file system */
 #define GIVE_MORE_NS 50000000u   /* the same while more is left to return */
 /* A writer reports its results to the loop after this many operations, even if more are queued. */
-#define TELL_OPS 64
+#define REPORT_OPS 64
 /*
  * The log's writer pauses between commits, in proportion to the number of operations in the last one. A commit, and the
  * messages that follow it, cost the same CPU time for one operation as for many. A single client is not delayed,
@@ -80,7 +80,7 @@ bool writer_pause(void *writer) {
 }
 
 /* How long to wait for operations. Returns 0 if the open transaction is due to be committed. */
-static uint64_t writer_patience_ns(const struct writer *w) {
+static uint64_t writer_timeout_ns(const struct writer *w) {
     uint64_t now_ns = uv_hrtime();
     if (!w->txn) {
         return w->gives_more ? GIVE_MORE_NS : REFRESH_IDLE_NS;
@@ -104,9 +104,9 @@ static bool writer_take(struct writer *w, struct op_queue *ret_ops) {
     *ret_ops = (struct op_queue){0};
     writer_gather(w);
     uv_mutex_lock(&w->mutex);
-    uint64_t patience_ns = writer_patience_ns(w);
-    if (!w->queue.first && !w->stop && patience_ns > 0) {
-        (void)uv_cond_timedwait(&w->wake, &w->mutex, patience_ns);
+    uint64_t timeout_ns = writer_timeout_ns(w);
+    if (!w->queue.first && !w->stop && timeout_ns > 0) {
+        (void)uv_cond_timedwait(&w->wake, &w->mutex, timeout_ns);
     }
     size_t count = 0;
     for (; w->queue.first && count < batch_max(w->env); count++) {
@@ -154,7 +154,7 @@ static int writer_commit(struct writer *w) {
     return 0;
 }
 
-static void writer_tell(struct writer *w) {
+static void writer_report(struct writer *w) {
     struct op_queue none = {0};
     disk_finish(w->disk, &w->run, &none);
 }
@@ -195,7 +195,7 @@ static int writer_run(struct writer *w, struct disk_op *op) {
         op->status = writer_run_latest(w, op);
     } else {
         if (op->kind == OP_WRITE && !w->holds_plain) {
-            writer_tell(w); /* earlier operations need not wait for this one's commit */
+            writer_report(w); /* earlier operations need not wait for this one's commit */
         }
         op->status = w->refuses && op->refusable ? ERR_NO_SPACE : 0;
         rc = op->status == 0 ? writer_run_write(w, op) : 0;
@@ -219,7 +219,7 @@ static int writer_settle(struct writer *w, bool all_run) {
         return writer_commit(w);
     }
     if (!w->holds_plain) {
-        writer_tell(w);
+        writer_report(w);
     }
     return 0;
 }
@@ -229,7 +229,7 @@ static int writer_run_all(struct writer *w, struct op_queue *ops) {
     int rc = 0;
     for (size_t count = 1; rc == 0 && (op = ops_pop(ops)) != NULL; count++) {
         rc = writer_run(w, op);
-        if (rc == 0 && (count % TELL_OPS == 0 || writer_full(w))) {
+        if (rc == 0 && (count % REPORT_OPS == 0 || writer_full(w))) {
             rc = writer_settle(w, false);
         }
     }
@@ -303,8 +303,8 @@ void writer_main(void *writer) {
             writer_refresh(w);
         }
         if (rc == 0 && !w->txn && uv_hrtime() - w->gave_back_ns >= (w->gives_more ? GIVE_MORE_NS : GIVE_BACK_NS)) {
-            bool all = w->env == DISK_CHUNKS && room_needs_spare(w->capacity, writer_free_bytes(w));
-            w->gives_more = store_give_back(w->disk->stores[w->env], all);
+            bool all = w->env == DISK_CHUNKS && disk_budget_needs_spare(w->capacity, writer_free_bytes(w));
+            w->gives_more = store_return_space(w->disk->stores[w->env], all);
             w->gave_back_ns = uv_hrtime();
         }
     }

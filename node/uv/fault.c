@@ -98,19 +98,19 @@ static bool find(int fd, uint64_t address, struct map_line *l, const char **ret_
  * The message is built first and written in one call, because several threads may fault, and the first to finish ends
  * the process.
  */
-struct fault_words {
+struct fault_message {
     char bytes[WORDS_MAX_BYTES];
     size_t size;
 };
 
-static void add(struct fault_words *w, const char *text) {
+static void add(struct fault_message *w, const char *text) {
     size_t size = strlen(text), room = sizeof(w->bytes) - w->size;
     size = size < room ? size : room;
     memcpy(w->bytes + w->size, text, size);
     w->size += size;
 }
 
-static void add_number(struct fault_words *w, uint64_t number) {
+static void add_number(struct fault_message *w, uint64_t number) {
     char digits[DIGITS_MAX + 1];
     size_t at = DIGITS_MAX;
     digits[at] = '\0';
@@ -123,7 +123,7 @@ static void add_number(struct fault_words *w, uint64_t number) {
 
 /* Has the effect of store_suspect(), if the file is a store's. It may also be the program or a library. */
 static void leave_suspicion(const char *path) {
-    struct fault_words name = {.size = 0};
+    struct fault_message name = {.size = 0};
     const char *base = strrchr(path, '/') + 1;
     if (strcmp(base, STORE_DATA_NAME) == 0) {
         name.size = (size_t)(base - path);
@@ -135,7 +135,7 @@ static void leave_suspicion(const char *path) {
 
 static void on_fault(int number, siginfo_t *info, void *context) {
     struct map_line line;
-    struct fault_words words;
+    struct fault_message words;
     const char *path = "";
     uint64_t offset = 0;
     int fd = open("/proc/self/maps", O_RDONLY | O_CLOEXEC);

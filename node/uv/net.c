@@ -11,7 +11,7 @@
 /* --- deadlines -------------------------------------------------------------------------------------------------- */
 
 /* Whether any queued bytes were sent since the last call. */
-static bool conn_gets_on(struct net_conn *c) {
+static bool conn_made_progress(struct net_conn *c) {
     size_t left = c->unsent - c->in_flight + uv_stream_get_write_queue_size(&c->handle.stream);
     bool less = left < c->left;
     c->left = left;
@@ -21,7 +21,7 @@ static bool conn_gets_on(struct net_conn *c) {
 static void conn_on_deadline(struct net_conn *c) {
     if (c->state == CONN_CONNECTING) {
         conn_attempt_failed(c, UV_ETIMEDOUT);
-    } else if (c->state == CONN_FLUSHING && conn_gets_on(c) && ++c->close_periods < NET_CLOSE_PERIODS) {
+    } else if (c->state == CONN_FLUSHING && conn_made_progress(c) && ++c->close_periods < NET_CLOSE_PERIODS) {
         conn_set_deadline(c, &c->net->closings, NET_CLOSE_MS);
     } else {
         conn_destroy(c, c->state == CONN_RESOLVING ? ERR_UNREACHABLE : 0);
@@ -122,8 +122,8 @@ void net_share_local(struct net *n, gid_t group) {
 }
 
 void net_disable_discovery(struct net *n) {
-    CHECK(n->magic == NET_MAGIC && !n->around.cb);
-    n->around.disabled = true;
+    CHECK(n->magic == NET_MAGIC && !n->discovery.cb);
+    n->discovery.disabled = true;
 }
 
 void net_shut(struct net *n) {
@@ -139,7 +139,7 @@ void net_shut(struct net *n) {
     SLIST_FOREACH(l, &n->listeners, link) {
         uv_close(&l->handle.base, NULL);
     }
-    net_around_shut(n);
+    net_discovery_shut(n);
     net_find_shut(n);
     uv_close((uv_handle_t *)&n->prepare, NULL);
     uv_close((uv_handle_t *)&n->idle, NULL);

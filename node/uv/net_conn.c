@@ -272,7 +272,7 @@ void net_resume(struct net_conn *c) {
     }
 }
 
-void net_read_most(struct net_conn *c, size_t most) {
+void net_set_read_limit(struct net_conn *c, size_t most) {
     CHECK(c->magic == CONN_MAGIC && most > 0);
     c->read_most = most < NET_READ_MAX ? most : NET_READ_MAX;
 }

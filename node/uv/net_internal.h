@@ -121,15 +121,15 @@ struct net_listener {
 };
 
 /* LAN discovery. The arrays are indexed by address family: 0 is IPv4, and 1 is IPv6. */
-struct net_around {
+struct net_discovery {
     uv_udp_t sockets[2];
     bool open[2];
     bool disabled;
     struct net_addr listen; /* address of the PEER listener */
     uv_timer_t timer;       /* joins the group on interfaces that appear later */
-    net_around_cb *cb;
+    net_discovery_cb *cb;
     void *ctx;
-    uint8_t heard[NET_AROUND_MAX + 1], said[NET_AROUND_MAX];
+    uint8_t heard[NET_DISCOVERY_MAX + 1], said[NET_DISCOVERY_MAX];
     size_t said_size;
 };
 
@@ -153,7 +153,7 @@ struct net {
     gid_t local_group;
     uint32_t turn_count;
     uint32_t listener_count;
-    struct net_around around;
+    struct net_discovery discovery;
     char self[NET_ADDR_SIZE]; /* the last result of net_address(), or "" */
     char *read_buffer;        /* shared, because libuv delivers each read before it requests another buffer */
 };
@@ -163,9 +163,9 @@ struct net {
 /* net_self.c: guesses this machine's reachable address and stores it in n->self. ERR_NOT_FOUND, ERR_IO. */
 int net_guess_self(struct net *n, bool stay, bool v6, uint16_t port);
 
-/* net_around.c */
-void net_around_shut(struct net *n);
-/* net_find.c */
+/* net_discovery.c */
+void net_discovery_shut(struct net *n);
+/* net_srv.c */
 void net_find_shut(struct net *n);
 
 /* net_conn.c */

@@ -49,6 +49,6 @@ void uv_disk_close(struct disk *d, void (*closed)(void *ctx), void *ctx);
  * Returns true if the address space is too small for the capacity. The outputs are the bytes of names and of chunks
  * that can be stored.
  */
-bool uv_disk_cut(const struct disk *d, uint64_t *ret_names, uint64_t *ret_chunks);
+bool uv_disk_address_space_limited(const struct disk *d, uint64_t *ret_names, uint64_t *ret_chunks);
 
 #endif

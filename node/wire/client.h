@@ -11,7 +11,7 @@
 #include "dht/members.h"
 #include "dht/placement.h"
 #include "dht/routes.h"
-#include "node/base/damage.h"
+#include "node/base/corruption.h"
 #include "node/base/disk_state.h"
 #include "node/base/schema.h"
 #include "node/wire/access.h"
@@ -227,15 +227,15 @@ struct client_member {
     bool alive;
     enum disk_state disk;
     uint64_t capacity, used;
-    uint32_t leaders;           /* arcs led */
-    uint32_t replicas;          /* groups with a replica on it, including the root, as known to the responding node */
-    int64_t clock_ms;           /* how far its clock is ahead of the majority's; 0 if unreachable */
-    bool clock_off;             /* its clock is too far off to be used */
-    struct damage_count damage; /* of all kinds since its start; 0 if unreachable */
-    struct scrubbed scrub;      /* 0 if unreachable */
-    uint64_t silent_ms;         /* time since the last contact or the responding node's start; 0 if alive */
-    uint64_t away_ms;           /* remaining maintenance time, or 0 */
-    uint64_t out_ms;            /* least time until it is marked out; CLIENT_NEVER: no timeout is running */
+    uint32_t leaders;  /* arcs led */
+    uint32_t replicas; /* groups with a replica on it, including the root, as known to the responding node */
+    int64_t clock_ms;  /* how far its clock is ahead of the majority's; 0 if unreachable */
+    bool clock_off;    /* its clock is too far off to be used */
+    struct corruption_tally damage; /* of all kinds since its start; 0 if unreachable */
+    struct scrubbed scrub;          /* 0 if unreachable */
+    uint64_t silent_ms;             /* time since the last contact or the responding node's start; 0 if alive */
+    uint64_t away_ms;               /* remaining maintenance time, or 0 */
+    uint64_t out_ms;                /* least time until it is marked out; CLIENT_NEVER: no timeout is running */
 };
 
 /* The effect of a change of the replica count. */
@@ -360,9 +360,9 @@ struct client_message {
             uint64_t epoch;
             uint32_t replicas;
             uint32_t arcs_total, arcs_healthy, arcs_under, arcs_leaderless;
-            uint64_t clocks_differ_ms;                      /* spread of the clocks if no majority agrees; else 0 */
-            struct damage_count damage[DAMAGE_KINDS_COUNT]; /* of the responding node, since its start */
-            uint64_t leaderless_ms;                         /* how long some arc has had no leader; 0: all have one */
+            uint64_t clocks_differ_ms;                          /* spread of the clocks if no majority agrees; else 0 */
+            struct corruption_tally damage[DAMAGE_KINDS_COUNT]; /* of the responding node, since its start */
+            uint64_t leaderless_ms; /* how long some arc has had no leader; 0: all have one */
             /*
              * copies[k] is the number of arcs with k readable replicas, as known to the responding node. The last
              * element also counts those with more.
@@ -405,7 +405,7 @@ struct client_message {
             bool removes;            /* SPACE_SET */
             uint64_t once; /* TRANSACT: idempotency key; a retry within a day returns the first result; 0: none */
         } space;
-        struct space_answer answer; /* SPACE_REPLY, CHANGES */
+        struct space_response answer; /* SPACE_REPLY, CHANGES */
         struct client_after {
             bool from_start;
             struct digest id; /* strictly after it */
@@ -573,7 +573,7 @@ struct client_text client_text_of(const char *text);
 
 const struct schema *client_schema(enum client_kind kind);
 const char *client_kind_name(enum client_kind kind);
-enum client_kind client_answer(enum client_kind question); /* NOTHING if it is not a request */
+enum client_kind client_response_kind(enum client_kind question); /* NOTHING if it is not a request */
 /* Whether a node applies this request at most once for each key (multiplex.h). */
 bool client_kind_is_keyed(enum client_kind kind);
 bool client_request_is_keyed(const struct client_message *m); /* also a COPY that is not a move */

@@ -70,7 +70,7 @@ static int begin_data(struct client_reader *r, const struct delivery *d) {
     size_t frame_size = get_u32(partial->bytes);
     size_t head_size = data_head(frame_size, head);
     if (head_size == 0 || memcmp(partial->bytes + PREFIX_SIZE, head, head_size) != 0) {
-        return frame_size > CLIENT_QUESTION_MAX ? ERR_PROTOCOL : 0;
+        return frame_size > CLIENT_REQUEST_MAX ? ERR_PROTOCOL : 0;
     }
     if (frame_size - head_size > CLIENT_DATA_MAX) {
         return ERR_PROTOCOL;

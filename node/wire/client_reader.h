@@ -9,9 +9,9 @@
 
 #include "node/wire/client.h"
 
-/* Size limits of a frame other than DATA. Only a system part makes one longer than CLIENT_QUESTION_SHORT. */
-#define CLIENT_QUESTION_SHORT 4096
-#define CLIENT_QUESTION_MAX (CLIENT_QUESTION_SHORT + SYSTEM_SUMMARY_MAX + SYSTEM_DETAILS_MAX)
+/* Size limits of a frame other than DATA. Only a system part makes one longer than CLIENT_REQUEST_SHORT. */
+#define CLIENT_REQUEST_SHORT 4096
+#define CLIENT_REQUEST_MAX (CLIENT_REQUEST_SHORT + SYSTEM_SUMMARY_MAX + SYSTEM_DETAILS_MAX)
 
 struct client_reader {
     struct frame_reader frames;

@@ -214,7 +214,7 @@ static const struct field renew_fields[] = {F_TEXT(message, u.space.name, SPACE_
                                             F_NONZERO(message, u.space.lease)};
 static const struct field space_set_fields[] = {F_TEXT(message, u.space.name, SPACE_NAME_MAX),
                                                 F_UINT(message, u.space.bytes_max), F_BOOL(message, u.space.removes)};
-static const struct field answer_fields[] = {F_PART(message, u.answer, space_answer_schema),
+static const struct field answer_fields[] = {F_PART(message, u.answer, space_response_schema),
                                              F_UINT(message, u.answer.age_ms)};
 static const struct field spaces_fields[] = {F_BOOL(message, u.spaces.from_start), F_FIXED(message, u.spaces.id)};
 static const struct field space_fields[] = {
@@ -239,19 +239,20 @@ int client_parts_decode(struct space_bytes encoded, struct client_part out[CLIEN
 
 /* ---- the swarm -------------------------------------------------------------------------------------------------- */
 
-static const struct field damage_fields[] = {F_UINT(struct damage_count, found), F_UINT(struct damage_count, mended)};
-static const struct schema damage_schema = {SCHEMA(struct damage_count, damage_fields)};
+static const struct field damage_fields[] = {F_UINT(struct corruption_tally, found),
+                                             F_UINT(struct corruption_tally, mended)};
+static const struct schema damage_schema = {SCHEMA(struct corruption_tally, damage_fields)};
 
 static void put_damages(const void *member, struct buf *out) {
     cbor_put_array(out, 2 * (uint64_t)DAMAGE_KINDS_COUNT);
     for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
-        schema_put(&damage_schema, (const struct damage_count *)member + kind, out);
+        schema_put(&damage_schema, (const struct corruption_tally *)member + kind, out);
     }
 }
 static void get_damages(struct cbor_reader *r, void *member) {
     cbor_expect_array(r, 2 * (uint64_t)DAMAGE_KINDS_COUNT);
     for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
-        schema_get(&damage_schema, r, (struct damage_count *)member + kind);
+        schema_get(&damage_schema, r, (struct corruption_tally *)member + kind);
     }
 }
 static const struct field_codec damages = {"[found u64, mended u64 by kind]", 1, put_damages, get_damages};
@@ -436,7 +437,7 @@ const char *client_kind_name(enum client_kind kind) {
     return kinds[kind].name;
 }
 
-enum client_kind client_answer(enum client_kind question) {
+enum client_kind client_response_kind(enum client_kind question) {
     CHECK(question < CLIENT_KINDS);
     return kinds[question].response;
 }
@@ -531,8 +532,8 @@ bool client_frame_is_newer(const uint8_t *frame, size_t size) {
     if (r.error || items == 0) {
         return false;
     }
-    return kind >= CLIENT_KINDS ||
-           (client_answer((enum client_kind)kind) != CLIENT_NOTHING && items > 1 + schema_items(&kinds[kind].schema));
+    return kind >= CLIENT_KINDS || (client_response_kind((enum client_kind)kind) != CLIENT_NOTHING &&
+                                    items > 1 + schema_items(&kinds[kind].schema));
 }
 
 struct client_text client_text_of(const char *text) {

@@ -13,7 +13,7 @@
 
 #define FRAME_MAX (2 * 1024 * 1024)
 #define FRAME_PREFIX_SIZE 4
-#define FRAME_GUEST_MAX 4096 /* before a peer is known to be a member */
+#define FRAME_UNAUTHENTICATED_MAX 4096 /* before a peer is known to be a member */
 
 struct frame_reader {
     struct buf partial; /* length prefix included */

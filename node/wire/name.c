@@ -89,8 +89,8 @@ int name_set_bucket(struct name *n, const char *bucket, size_t size) {
 static void locate(struct name *n) {
     struct digest d;
     digest_of(n->key, n->key_size, &d);
-    n->shard = (unsigned)(ring_position(&d) % NAME_SHARDS);
-    n->position = name_shard_position(n->bucket, n->bucket_size, n->shard);
+    n->shard = (unsigned)(ring_position(&d) % NAME_PARTITIONS);
+    n->position = name_partition_position(n->bucket, n->bucket_size, n->shard);
 }
 
 /* The bucket must be set first, because the ring position depends on both. */
@@ -216,8 +216,8 @@ int name_key_order(const char *a, size_t a_size, const char *b, size_t b_size) {
     return order != 0 ? order : (a_size > b_size) - (a_size < b_size);
 }
 
-int name_past_order(const char *a, size_t a_size, const char *b, size_t b_size) {
-    if (a_size < NAME_PAST_KEY || b_size < NAME_PAST_KEY || memcmp(a, b, NAME_PAST_KEY) != 0) {
+int name_old_version_order(const char *a, size_t a_size, const char *b, size_t b_size) {
+    if (a_size < NAME_OLD_VERSION_KEY || b_size < NAME_OLD_VERSION_KEY || memcmp(a, b, NAME_OLD_VERSION_KEY) != 0) {
         return name_key_order(a, a_size, b, b_size);
     }
     struct digest x, y;
@@ -226,14 +226,14 @@ int name_past_order(const char *a, size_t a_size, const char *b, size_t b_size) 
     return memcmp(x.bytes, y.bytes, sizeof(x.bytes));
 }
 
-unsigned name_shard(const struct name *n) {
+unsigned name_partition(const struct name *n) {
     CHECK(n->key_size > 0);
     return n->shard;
 }
 
-uint64_t name_shard_position(const char *bucket, size_t bucket_size, unsigned shard) {
+uint64_t name_partition_position(const char *bucket, size_t bucket_size, unsigned shard) {
     CHECK(bucket_size <= NAME_BUCKET_MAX);
-    CHECK(shard < NAME_SHARDS);
+    CHECK(shard < NAME_PARTITIONS);
     uint8_t number = (uint8_t)shard;
     const struct digest_part parts[] = {{bucket, bucket_size}, {&number, sizeof(number)}};
     struct digest d;

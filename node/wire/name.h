@@ -9,8 +9,8 @@
 #define NAME_BUCKET_MAX 63
 #define NAME_KEY_MAX 1024
 #define NAME_TEXT_MAX (NAME_BUCKET_MAX + 1 + NAME_KEY_MAX)
-#define NAME_PAST_KEY 360 /* old versions of keys this long are ordered by name_past_order() */
-#define NAME_SHARDS 16    /* partitions of each bucket; a listing merges them */
+#define NAME_OLD_VERSION_KEY 360 /* old versions of keys this long are ordered by name_old_version_order() */
+#define NAME_PARTITIONS 16       /* partitions of each bucket; a listing merges them */
 
 #define UPLOAD_ID_SIZE 16
 #define UPLOAD_PARTS_MAX 10000
@@ -56,12 +56,12 @@ void name_show(const char *text, size_t size, char out[NAME_SHOWN_SIZE]);
 /* Compares keys bytewise. */
 int name_key_order(const char *a, size_t a_size, const char *b, size_t b_size);
 /*
- * The listing order of old versions. It is the key order, except that keys that share their first NAME_PAST_KEY bytes
- * are ordered by their digests.
+ * The listing order of old versions. It is the key order, except that keys that share their first NAME_OLD_VERSION_KEY
+ * bytes are ordered by their digests.
  */
-int name_past_order(const char *a, size_t a_size, const char *b, size_t b_size);
-unsigned name_shard(const struct name *n); /* the partition: digest(key) mod NAME_SHARDS */
+int name_old_version_order(const char *a, size_t a_size, const char *b, size_t b_size);
+unsigned name_partition(const struct name *n); /* the partition: digest(key) mod NAME_PARTITIONS */
 uint64_t name_position(const struct name *n);
-uint64_t name_shard_position(const char *bucket, size_t bucket_size, unsigned shard);
+uint64_t name_partition_position(const char *bucket, size_t bucket_size, unsigned shard);
 
 #endif

@@ -26,7 +26,7 @@
 #define PEER_RAFT_MAX 1024            /* messages in one batch */
 #define PEER_LED_MAX 4096             /* groups in one list */
 #define PEER_WALL_MAX (INT64_MAX / 4) /* so that nested differences of clocks cannot overflow */
-#define PEER_UNHEARD_MAX 32           /* members in one ping */
+#define PEER_UNREACHABLE_MAX 32       /* members in one ping */
 #define PEER_RELAYED_MAX (PEER_BODY_MAX - 64)
 #define PEER_FIELDS_MAX 32 /* of a frame */
 
@@ -41,17 +41,19 @@ struct life {
     uint64_t number; /* 0: none */
     uint64_t nonce;
 };
-struct life_mark {
+struct incarnation_mark {
     struct life life;
     uint64_t record;
 };
-#define LIFE_CLEAN 1  /* it holds no earlier votes or acknowledgements: all its old replica ids are tombstoned */
-#define LIFE_COPY 2   /* it started on a copied directory, and the original may be running too */
-#define LIFE_FORGOT 4 /* it lost acknowledged writes, or a peer reports so, and its replicas are not tombstoned yet */
-#define LIFE_FLAGS (LIFE_CLEAN | LIFE_COPY | LIFE_FORGOT)
-struct life_claim {
+/* it holds no earlier votes or acknowledgements: all its old replica ids are tombstoned */
+#define INCARNATION_CLEAN 1
+#define INCARNATION_COPY 2 /* it started on a copied directory, and the original may be running too */
+#define INCARNATION_LOST_WRITES \
+    4 /* it lost acknowledged writes, or a peer reports so, and its replicas are not tombstoned yet */
+#define INCARNATION_FLAGS (INCARNATION_CLEAN | INCARNATION_COPY | INCARNATION_LOST_WRITES)
+struct incarnation_claim {
     struct life life;
-    struct life_mark from; /* the position of its journal at the start */
+    struct incarnation_mark from; /* the position of its journal at the start */
     unsigned flags;
 };
 
@@ -59,12 +61,12 @@ struct life_claim {
  * The role of the dialling side, sent in the handshake. The last two need FEATURE_RELAYS: one end of a circuit that
  * dials the relay, and a member that only tests whether it can dial.
  */
-enum hello_role { HELLO_MEMBER, HELLO_GUEST, HELLO_OFFER, HELLO_CIRCUIT, HELLO_TRIAL };
+enum hello_role { HELLO_MEMBER, HELLO_JOINING, HELLO_OFFER, HELLO_CIRCUIT, HELLO_TRIAL };
 struct hello {
     enum hello_role role;
     enum lane lane;
-    uint8_t id[32];          /* Ed25519; must convert to the session's static key */
-    struct life_claim claim; /* all zeros for a joining node */
+    uint8_t id[32];                 /* Ed25519; must convert to the session's static key */
+    struct incarnation_claim claim; /* all zeros for a joining node */
     /* Sent only by the side that dials, and only when both sides support FEATURE_VERSION_CHECKS; else 0. */
     uint32_t protocol_newest, protocol_active;
     /* HELLO_CIRCUIT: the caller names the callee, and the callee names the circuit of its invitation; else 0. */
@@ -111,23 +113,23 @@ struct peer_ping {
     uint64_t damage_found, damage_mended; /* of all kinds, since its start */
     enum disk_state disk;                 /* the sender's */
     struct scrubbed scrub;
-    uint32_t unheard[PEER_UNHEARD_MAX]; /* members that the sender cannot reach; truncated if full */
+    uint32_t unheard[PEER_UNREACHABLE_MAX]; /* members that the sender cannot reach; truncated if full */
     uint32_t unheard_count;
     uint32_t pause_ms; /* maximum time until the next ping */
-    bool apart;        /* the sender does not need this connection (node/peers/distance.c) */
+    bool apart;        /* the sender does not need this connection (node/peers/pruning.c) */
 };
 
-enum life_verdict {
-    LIFE_NOTED,     /* no known record is missing, and the incarnation is durably recorded */
-    LIFE_BEHIND,    /* peers have seen records that its journal lacks: it has lost writes */
-    LIFE_ELSEWHERE, /* another incarnation of the node is currently reachable */
-    LIFE_BESIDE,    /* the same, but the other runs on a copy, so the original need not yield */
-    LIFE_VERDICTS
+enum incarnation_verdict {
+    INCARNATION_ACCEPTED,          /* no known record is missing, and the incarnation is durably recorded */
+    INCARNATION_BEHIND,            /* peers have seen records that its journal lacks: it has lost writes */
+    INCARNATION_DUPLICATE,         /* another incarnation of the node is currently reachable */
+    INCARNATION_DUPLICATE_IS_COPY, /* the same, but the other runs on a copy, so the original need not yield */
+    INCARNATION_VERDICTS
 };
 struct peer_life {
-    enum life_verdict verdict;
-    struct life life;       /* the claimed incarnation */
-    struct life_mark heard; /* the newest mark seen from the node */
+    enum incarnation_verdict verdict;
+    struct life life;              /* the claimed incarnation */
+    struct incarnation_mark heard; /* the newest mark seen from the node */
 };
 
 struct peer_record {
@@ -159,7 +161,7 @@ struct peer_farewell {
  * X(id, request body, response body, description). A body is a schema, `nothing`, or opaque `bytes`. The position is
  * the number on the wire, so add new requests at the end and never reuse one.
  */
-#define PEER_QUESTIONS(X)                                                                                              \
+#define PEER_REQUESTS(X)                                                                                               \
     X(JOIN, join_request, join_reply, "a new node requests admission")                                                 \
     X(MEMBERS, members_request, members_delta, "the newer rows of the member table")                                   \
     X(PROPOSE, group_request, propose_reply,                                                                           \
@@ -193,7 +195,7 @@ struct peer_farewell {
 
 enum peer_op {
 #define PEER_OP_ENUM(id, asks, answers, about) OP_##id,
-    PEER_QUESTIONS(PEER_OP_ENUM)
+    PEER_REQUESTS(PEER_OP_ENUM)
 #undef PEER_OP_ENUM
         PEER_OPS
 };

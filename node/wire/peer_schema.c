@@ -15,9 +15,9 @@
 static const struct field life_fields[] = {F_UINT(struct life, number), F_UINT(struct life, nonce)};
 static const struct schema life_schema = {SCHEMA(struct life, life_fields)};
 
-static const struct field mark_fields[] = {F_PART(struct life_mark, life, life_schema),
-                                           F_UINT(struct life_mark, record)};
-static const struct schema mark_schema = {SCHEMA(struct life_mark, mark_fields)};
+static const struct field mark_fields[] = {F_PART(struct incarnation_mark, life, life_schema),
+                                           F_UINT(struct incarnation_mark, record)};
+static const struct schema mark_schema = {SCHEMA(struct incarnation_mark, mark_fields)};
 
 static const struct field hello_fields[] = {
     F_RANGE(struct hello, role, 0, HELLO_TRIAL),
@@ -25,7 +25,7 @@ static const struct field hello_fields[] = {
     F_FIXED(struct hello, id),
     F_PART(struct hello, claim.life, life_schema),
     F_PART(struct hello, claim.from, mark_schema),
-    F_RANGE(struct hello, claim.flags, 0, LIFE_FLAGS),
+    F_RANGE(struct hello, claim.flags, 0, INCARNATION_FLAGS),
     F_UINT(struct hello, protocol_newest),
     F_UINT(struct hello, protocol_active),
     F_UINT(struct hello, callee),
@@ -37,7 +37,7 @@ static const struct field circuit_fields[] = {F_NONZERO(struct peer_circuit, id)
                                               F_RANGE(struct peer_circuit, lane, 0, LANES - 1)};
 const struct schema peer_circuit_schema = {SCHEMA(struct peer_circuit, circuit_fields)};
 
-static const struct field peer_life_fields[] = {F_RANGE(struct peer_life, verdict, 0, LIFE_VERDICTS - 1),
+static const struct field peer_life_fields[] = {F_RANGE(struct peer_life, verdict, 0, INCARNATION_VERDICTS - 1),
                                                 F_PART(struct peer_life, life, life_schema),
                                                 F_PART(struct peer_life, heard, mark_schema)};
 const struct schema peer_life_schema = {SCHEMA(struct peer_life, peer_life_fields)};

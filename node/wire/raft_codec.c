@@ -194,7 +194,7 @@ static int get_message(struct raft_batch_reader *r, uint32_t *ret_group) {
     cbor_require(&r->in, m->from != 0);
     cbor_require(&r->in, m->to != 0);
     cbor_require(&r->in, !m->reject || kind_is_reply(m->kind));
-    cbor_require(&r->in, m->lack == RAFT_WHOLE || kind_tells_lack(m->kind));
+    cbor_require(&r->in, m->lack == RAFT_INTACT || kind_tells_lack(m->kind));
     return r->in.error ? r->in.error : get_entries(r);
 }
 

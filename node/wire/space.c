@@ -16,7 +16,7 @@ static int key_order(struct space_text a, struct space_text b) {
     return order != 0 ? order : (a.size > b.size) - (a.size < b.size);
 }
 
-bool space_keys_hold(const struct space_keys *k, struct space_text key) {
+bool space_keys_contain(const struct space_keys *k, struct space_text key) {
     switch ((enum space_span)k->span) {
     case SPACE_ONE:
         return key_order(k->key, key) == 0;
@@ -28,8 +28,8 @@ bool space_keys_hold(const struct space_keys *k, struct space_text key) {
 }
 
 /* If two ranges overlap, one of them contains the other's first key. */
-bool space_keys_meet(const struct space_keys *a, const struct space_keys *b) {
-    return space_keys_hold(a, b->key) || space_keys_hold(b, a->key);
+bool space_keys_overlap(const struct space_keys *a, const struct space_keys *b) {
+    return space_keys_contain(a, b->key) || space_keys_contain(b, a->key);
 }
 
 bool space_keys_valid(const struct space_keys *k) {
@@ -100,8 +100,8 @@ static bool is_one_of(const struct space_step *s, unsigned kinds) {
 
 static bool step_valid(const void *value) {
     const struct space_step *s = value;
-    bool known = s->kind < (s->when == SPACE_IF ? (int)SPACE_IF_KINDS : (int)SPACE_DONE_KINDS);
-    bool fits = s->keys.key.size <= SPACE_KEY_MAX - LINE_UP_SIZE || !is_one_of(s, 1u << SPACE_LINE_UP);
+    bool known = s->kind < (s->when == SPACE_IF ? (int)SPACE_IF_KINDS : (int)SPACE_ACTIONS);
+    bool fits = s->keys.key.size <= SPACE_KEY_MAX - SEQUENTIAL_SUFFIX_SIZE || !is_one_of(s, 1u << SPACE_PUT_SEQUENTIAL);
     bool lasts = s->number >= LEASE_LEAST_MS && s->number <= LEASE_MOST_MS;
     return known && fits && space_keys_valid(&s->keys) &&
            (s->keys.span == SPACE_ONE || is_one_of(s, KINDS_OF_KEYS | KINDS_OF_LEASES)) &&
@@ -120,21 +120,21 @@ static const struct field step_fields[] = {F_RANGE(struct space_step, when, 0, S
                                            F_INT(struct space_step, most)};
 const struct schema space_step_schema = {SCHEMA(struct space_step, step_fields), .valid = step_valid};
 
-/* SPACE_LINE_UP creates a key that has the given one as its prefix. */
+/* SPACE_PUT_SEQUENTIAL creates a key that has the given one as its prefix. */
 struct space_keys space_step_keys(const struct space_step *s) {
     struct space_keys keys = s->keys;
-    keys.span = s->kind == SPACE_LINE_UP ? SPACE_PREFIX : keys.span;
+    keys.span = s->kind == SPACE_PUT_SEQUENTIAL ? SPACE_PREFIX : keys.span;
     return keys;
 }
 
 /* Whether `put` attaches a key to the lease that `release` ends. */
 static bool outlives(const struct space_step *put, const struct space_step *release) {
-    return is_one_of(put, 1u << SPACE_PUT | 1u << SPACE_LINE_UP) && is_one_of(release, 1u << SPACE_RELEASE) &&
+    return is_one_of(put, 1u << SPACE_PUT | 1u << SPACE_PUT_SEQUENTIAL) && is_one_of(release, 1u << SPACE_RELEASE) &&
            put->number == release->number;
 }
 
 /* Whether two steps conflict. Two grants do, because LEASE_NEW would be ambiguous. */
-static bool quarrel(const struct space_step *a, const struct space_step *b) {
+static bool steps_conflict(const struct space_step *a, const struct space_step *b) {
     const unsigned idle = 1u << SPACE_GET | KINDS_OF_LEASES;
     if (a->when != b->when || a->when == SPACE_IF) {
         return false;
@@ -143,11 +143,12 @@ static bool quarrel(const struct space_step *a, const struct space_step *b) {
         return (a->kind == SPACE_GRANT && b->kind == SPACE_GRANT) || outlives(a, b) || outlives(b, a);
     }
     const struct space_keys x = space_step_keys(a), y = space_step_keys(b);
-    return space_keys_meet(&x, &y);
+    return space_keys_overlap(&x, &y);
 }
 
 static bool lacks_grant(const struct space_step *steps, uint32_t count, const struct space_step *s) {
-    bool asks = s->when != SPACE_IF && (s->kind == SPACE_PUT || s->kind == SPACE_LINE_UP) && s->number == LEASE_NEW;
+    bool asks =
+        s->when != SPACE_IF && (s->kind == SPACE_PUT || s->kind == SPACE_PUT_SEQUENTIAL) && s->number == LEASE_NEW;
     for (uint32_t i = 0; i < count && asks; i++) {
         asks = steps[i].when != s->when || steps[i].kind != SPACE_GRANT;
     }
@@ -182,7 +183,7 @@ const char *space_steps_refusal(const struct space_step *steps, uint32_t count) 
             return "a key uses a new lease, but the transaction grants none";
         }
         for (uint32_t j = 0; j < i; j++) {
-            if (quarrel(&steps[i], &steps[j])) {
+            if (steps_conflict(&steps[i], &steps[j])) {
                 return "it changes a key twice, grants two leases, or uses a lease that it releases";
             }
         }
@@ -216,24 +217,24 @@ static const struct field row_fields[] = {F_RANGE(struct space_row, step, 0, SPA
                                           F_UINT(struct space_row, lease)};
 const struct schema space_row_schema = {SCHEMA(struct space_row, row_fields)};
 
-static const struct field answer_fields[] = {F_OWN(struct space_answer, status, field_status),
-                                             F_UINT(struct space_answer, incarnation),
-                                             F_UINT(struct space_answer, since),
-                                             F_UINT(struct space_answer, revision),
-                                             F_BOOL(struct space_answer, held),
-                                             F_UINT(struct space_answer, changes),
-                                             F_BOOL(struct space_answer, more)};
-const struct schema space_answer_schema = {SCHEMA(struct space_answer, answer_fields)};
+static const struct field answer_fields[] = {F_OWN(struct space_response, status, field_status),
+                                             F_UINT(struct space_response, incarnation),
+                                             F_UINT(struct space_response, since),
+                                             F_UINT(struct space_response, revision),
+                                             F_BOOL(struct space_response, held),
+                                             F_UINT(struct space_response, changes),
+                                             F_BOOL(struct space_response, more)};
+const struct schema space_response_schema = {SCHEMA(struct space_response, answer_fields)};
 /* The response followed by its rows. */
-static const struct field encoded_fields[] = {F_PART(struct space_answer, status, space_answer_schema)};
-static const struct schema encoded_schema = {SCHEMA(struct space_answer, encoded_fields), .rows = &space_row_schema,
+static const struct field encoded_fields[] = {F_PART(struct space_response, status, space_response_schema)};
+static const struct schema encoded_schema = {SCHEMA(struct space_response, encoded_fields), .rows = &space_row_schema,
                                              .rows_max = SPACE_ROWS_MAX};
 
 void space_row_encode(const struct space_row *row, struct buf *out) {
     schema_encode(&space_row_schema, row, out);
 }
 
-void space_answer_encode(const struct space_answer *a, struct space_bytes rows, uint32_t count, struct buf *out) {
+void space_response_encode(const struct space_response *a, struct space_bytes rows, uint32_t count, struct buf *out) {
     CHECK(count <= SPACE_ROWS_MAX);
     cbor_put_array(out, schema_items(&encoded_schema));
     schema_put(&encoded_schema, a, out);
@@ -241,9 +242,9 @@ void space_answer_encode(const struct space_answer *a, struct space_bytes rows, 
     buf_append(out, rows.bytes, rows.size);
 }
 
-int space_answer_decode(struct space_bytes answer, struct space_answer *out, struct rows_reader *ret_rows) {
+int space_response_decode(struct space_bytes answer, struct space_response *out, struct rows_reader *ret_rows) {
     struct cbor_reader r;
-    struct space_answer a = {0};
+    struct space_response a = {0};
     cbor_reader_init(&r, answer.bytes, answer.size);
     cbor_expect_array(&r, schema_items(&encoded_schema));
     schema_get(&encoded_schema, &r, &a);

@@ -16,7 +16,7 @@
 #define SPACE_REMOVE_MAX 4096                  /* keys that one transaction removes */
 #define SPACE_REMOVE_BYTES (512 * 1024)        /* bytes of those keys, and of the keys of one lease */
 #define SPACE_ROWS_MAX 8192                    /* rows in a response; more than one revision can change */
-#define SPACE_ANSWER_MAX (64 * 1024)           /* bytes that a transaction may read; they are stored for retries */
+#define SPACE_READ_BYTES_MAX (64 * 1024)       /* bytes that a transaction may read; they are stored for retries */
 #define SPACE_HISTORY_CHANGES 10000            /* changes kept in the history */
 #define SPACE_HISTORY_MS (10 * 60 * 1000)      /* maximum age of a change in the history */
 #define SPACE_HISTORY_BYTES (16 * 1024 * 1024) /* maximum size of the history */
@@ -29,7 +29,7 @@
 #define SPACE_LEASES_MAX 10000
 #define LEASES_MAX 256 /* leases ended or renewed in one batch */
 #define LEASE_NEW UINT64_MAX
-#define LINE_UP_SIZE 16 /* length of the suffix that SPACE_LINE_UP appends to a key */
+#define SEQUENTIAL_SUFFIX_SIZE 16 /* length of the suffix that SPACE_PUT_SEQUENTIAL appends to a key */
 
 struct space_text { /* not terminated */
     const char *bytes;
@@ -47,8 +47,8 @@ struct space_keys {
     struct space_text key, last;
 };
 bool space_keys_valid(const struct space_keys *k);
-bool space_keys_hold(const struct space_keys *k, struct space_text key);
-bool space_keys_meet(const struct space_keys *a, const struct space_keys *b); /* whether they overlap */
+bool space_keys_contain(const struct space_keys *k, struct space_text key);
+bool space_keys_overlap(const struct space_keys *a, const struct space_keys *b); /* whether they overlap */
 
 /* ---- limits ---- */
 
@@ -95,17 +95,18 @@ enum space_compared { /* kinds of IF steps; for an absent key, all numbers are 0
 };
 enum space_relation { SPACE_EQUAL, SPACE_UNEQUAL, SPACE_LESS, SPACE_MORE, SPACE_RELATIONS };
 
-enum space_done {            /* kinds of THEN and ELSE steps */
-                  SPACE_PUT, /* `number`: the lease to attach the key to; 0: none; LEASE_NEW: the one granted here */
-                  SPACE_ADD, /* adds `add` to a decimal value, 0 if absent; the result must be from `least` to `most` */
-                  SPACE_REMOVE, /* removes `keys` */
-                  SPACE_GET,    /* reads at most `number` of `keys`; 0: as many as fit */
-                  /* like PUT, but appends the revision in hex to the key, so that keys sort by arrival */
-                  SPACE_LINE_UP,
-                  SPACE_GRANT,   /* grants a lease of `number` ms, whose id is this revision */
-                  SPACE_RELEASE, /* ends the lease `number` and removes its keys */
+enum space_action {            /* kinds of THEN and ELSE steps */
+                    SPACE_PUT, /* `number`: the lease to attach the key to; 0: none; LEASE_NEW: the one granted here */
+                    SPACE_ADD, /* adds `add` to a decimal value, 0 if absent; the result must be from `least` to `most`
+                                */
+                    SPACE_REMOVE, /* removes `keys` */
+                    SPACE_GET,    /* reads at most `number` of `keys`; 0: as many as fit */
+                    /* like PUT, but appends the revision in hex to the key, so that keys sort by arrival */
+                    SPACE_PUT_SEQUENTIAL,
+                    SPACE_GRANT,   /* grants a lease of `number` ms, whose id is this revision */
+                    SPACE_RELEASE, /* ends the lease `number` and removes its keys */
 
-                  SPACE_DONE_KINDS
+                    SPACE_ACTIONS
 };
 
 struct space_step {
@@ -137,7 +138,7 @@ struct space_row {
     uint64_t lease;   /* 0: none */
 };
 
-struct space_answer {
+struct space_response {
     /*
      * 0, or PRECONDITION (ADD: not a number, or out of bounds), FULL, TOO_LARGE, STALE (the revision is no longer in
      * the history), NOT_FOUND (no such space), EXPIRED (no such lease), INVALID (the space has not reached the
@@ -157,11 +158,11 @@ struct space_answer {
     uint64_t age_ms;
 };
 #define SPACE_AGE_UNKNOWN UINT64_MAX
-/* space_answer_encode() takes `count` rows as the concatenated output of space_row_encode(). */
+/* space_response_encode() takes `count` rows as the concatenated output of space_row_encode(). */
 void space_row_encode(const struct space_row *row, struct buf *out);
-void space_answer_encode(const struct space_answer *a, struct space_bytes rows, uint32_t count, struct buf *out);
-int space_answer_decode(struct space_bytes answer, struct space_answer *out, struct rows_reader *ret_rows);
-extern const struct schema space_answer_schema, space_step_schema, space_row_schema, space_keys_schema;
+void space_response_encode(const struct space_response *a, struct space_bytes rows, uint32_t count, struct buf *out);
+int space_response_decode(struct space_bytes answer, struct space_response *out, struct rows_reader *ret_rows);
+extern const struct schema space_response_schema, space_step_schema, space_row_schema, space_keys_schema;
 
 /* ---- the state of a space ---- */
 

@@ -24,7 +24,7 @@ void fault_acknowledged(struct plan_fault *f, uint64_t size);
 /* ---- functions of plan.c for the faults -------------------------------------------------------------------------- */
 
 /* Appends to f->text. The text is part of the run's hash. */
-void plan_say(struct plan_fault *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void plan_describe(struct plan_fault *f, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Prints f->text as a line of the schedule, and clears it. A fault calls this for each step after its first. */
 void plan_publish(struct plan_fault *f);
 /* Draws a duration from the seed's distribution. */

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 
 #include "crypto/check.h"
-#include "node/store/room.h"
+#include "node/store/disk_budget.h"
 #include "simnet/faults/faults_internal.h"
 #include "simnet/swarm/copies.h"
 #include "simnet/swarm/doomed.h"
@@ -13,7 +13,7 @@
 #define FAULT_HANG_US_MAX (15 * SIM_SECOND)
 #define FAULT_INLINE 32768
 #define FAULT_ROT_MAX 8 /* Most chunks that one fault corrupts. */
-#define FAULT_LEVELS 4  /* The levels of room.h at which chunks, file growth, names and logs stop. */
+#define FAULT_LEVELS 4  /* The levels of disk_budget.h at which chunks, file growth, names and logs stop. */
 #define FAULT_TO_THE_LAST 150000
 #define FAULT_BY_OTHERS 700000
 #define FAULT_PINNED 300000
@@ -47,16 +47,16 @@ void fault_set_pace(struct plan *p) {
 
 static void say_pace(struct plan_fault *f) {
     if (f->everywhere) {
-        plan_say(f, "all nodes");
+        plan_describe(f, "all nodes");
     } else {
-        plan_say(f, "node %" PRIu32, f->host);
+        plan_describe(f, "node %" PRIu32, f->host);
     }
     for (int env = 0; env < DISK_ENVS; env++) {
         if ((f->slow_envs >> env & 1) != 0) {
-            plan_say(f, ", %s", env_name((enum disk_env)env));
+            plan_describe(f, ", %s", env_name((enum disk_env)env));
         }
     }
-    plan_say(f, " %" PRIu32 " times slower", f->slow_factor);
+    plan_describe(f, " %" PRIu32 " times slower", f->slow_factor);
 }
 
 /* Draws the chunk store with the given probability, or else one of the other two. */
@@ -98,7 +98,7 @@ void begin_ambush(struct plan_fault *f) {
 static void strike(struct plan_fault *f) {
     f->slow_envs = f->plan->hunting ? f->slow_envs : 0; /* A slow log delays the next leader's first commit. */
     fault_set_pace(f->plan);
-    plan_say(f, "a put is acknowledged: ");
+    plan_describe(f, "a put is acknowledged: ");
     uint64_t whom = prng_below(&f->prng, 100), aim = prng_u64(&f->prng);
     uint32_t any = fault_any_host(f);
     if (f->plan->hunting || whom < 30) {
@@ -129,10 +129,10 @@ void begin_hung_disk(struct plan_fault *f) {
     enum disk_env one = draw_env(f, 0);
     if (all) {
         sim_disk_hang(plan_host(f->plan, f->host), f->until_us);
-        plan_say(f, "node %" PRIu32, f->host);
+        plan_describe(f, "node %" PRIu32, f->host);
     } else {
         sim_disk_hang_one(plan_host(f->plan, f->host), one, f->until_us);
-        plan_say(f, "node %" PRIu32 ", %s", f->host, env_name(one));
+        plan_describe(f, "node %" PRIu32 ", %s", f->host, env_name(one));
     }
 }
 
@@ -142,7 +142,7 @@ void begin_commit(struct plan_fault *f) {
         swarm_node(f->plan->swarm, f->host)->excused = true;
         sim_disk_fail_commit(plan_host(f->plan, f->host), env);
     }
-    plan_say(f, "the next one of node %" PRIu32 ", %s, fails", f->host, env_name(env));
+    plan_describe(f, "the next one of node %" PRIu32 ", %s, fails", f->host, env_name(env));
     f->until_us = 0;
 }
 
@@ -155,12 +155,12 @@ static void set_room(struct plan_fault *f, uint32_t host, bool by_others, uint64
 }
 
 /*
- * Other programs fill the file system to about one of the levels of room.h, or to the last byte. Alternatively, the
- * node's capacity drops to just above its usage. The workload fills the rest.
+ * Other programs fill the file system to about one of the levels of disk_budget.h, or to the last byte. Alternatively,
+ * the node's capacity drops to just above its usage. The workload fills the rest.
  */
 void begin_full_disk(struct plan_fault *f) {
     struct swarm *w = f->plan->swarm;
-    uint64_t level = room_reserve(w->capacity) >> prng_below(&f->prng, FAULT_LEVELS);
+    uint64_t level = disk_budget_reserve(w->capacity) >> prng_below(&f->prng, FAULT_LEVELS);
     bool to_the_last = prng_chance(&f->prng, FAULT_TO_THE_LAST);
     bool by_others = prng_chance(&f->prng, FAULT_BY_OTHERS);
     uint64_t left = by_others ? (to_the_last ? 0 : level) + prng_below(&f->prng, FAULT_LITTLE)
@@ -176,12 +176,12 @@ void begin_full_disk(struct plan_fault *f) {
         }
     }
     if (f->everywhere) {
-        plan_say(f, "all nodes");
+        plan_describe(f, "all nodes");
     } else {
-        plan_say(f, "node %" PRIu32, f->host);
+        plan_describe(f, "node %" PRIu32, f->host);
     }
-    plan_say(f, by_others ? ", others leave %" PRIu64 " bytes" : ", %" PRIu64 " bytes more are allowed", left);
-    plan_say(f, "%s%s", pinned ? ", a reader pins freed pages" : "", no_holes ? ", no holes" : "");
+    plan_describe(f, by_others ? ", others leave %" PRIu64 " bytes" : ", %" PRIu64 " bytes more are allowed", left);
+    plan_describe(f, "%s%s", pinned ? ", a reader pins freed pages" : "", no_holes ? ", no holes" : "");
 }
 
 static bool has_full_disk(const struct plan *p, uint32_t host) {
@@ -216,23 +216,24 @@ void begin_rot(struct plan_fault *f) {
         struct digest from, found;
         prng_fill(&f->prng, from.bytes, sizeof(from.bytes));
         uint64_t where = prng_u64(&f->prng);
-        if (copies_spare(w, f->host, &from, &found) && sim_disk_rot(plan_host(f->plan, f->host), &found, where)) {
-            swarm_damaged(w, f->host, &found);
+        if (copies_find_expendable(w, f->host, &from, &found) &&
+            sim_disk_rot(plan_host(f->plan, f->host), &found, where)) {
+            swarm_note_corrupt(w, f->host, &found);
             done++;
         }
     }
-    plan_say(f, "%" PRIu32 " bits in chunks of node %" PRIu32, done, f->host);
+    plan_describe(f, "%" PRIu32 " bits in chunks of node %" PRIu32, done, f->host);
     f->until_us = 0;
 }
 
 void begin_destroy(struct plan_fault *f) {
     struct swarm *w = f->plan->swarm;
     const uint64_t index = prng_below(&f->prng, SWARM_DOOMED_IN_SEED);
-    const bool destroys = index < w->doomed_count && !w->doomed[index].destroyed && !swarm_has_twins(w);
+    const bool destroys = index < w->doomed_count && !w->doomed[index].destroyed && !swarm_has_clones(w);
     if (destroys) {
         doomed_destroy(w, &w->doomed[index], f->host, &f->prng);
     }
-    plan_say(f, "%s", destroys ? w->doomed[index].name : "nothing");
+    plan_describe(f, "%s", destroys ? w->doomed[index].name : "nothing");
     f->until_us = 0;
 }
 
@@ -242,13 +243,13 @@ void begin_page(struct plan_fault *f) {
     struct sim_host *h = plan_host(f->plan, f->host);
     struct digest from, found;
     prng_fill(&f->prng, from.bytes, sizeof(from.bytes));
-    bool breaks = !sim_disk_page_broken(h) && copies_spare(w, f->host, &from, &found) &&
+    bool breaks = !sim_disk_page_broken(h) && copies_find_expendable(w, f->host, &from, &found) &&
                   sim_disk_rot(h, &found, prng_u64(&f->prng));
     if (breaks) {
-        swarm_damaged(w, f->host, &found);
+        swarm_note_corrupt(w, f->host, &found);
         sim_disk_break_page(h, &found);
     }
-    plan_say(f, "%s of node %" PRIu32, breaks ? "one" : "none", f->host);
+    plan_describe(f, "%s of node %" PRIu32, breaks ? "one" : "none", f->host);
     f->until_us = 0;
 }
 
@@ -260,12 +261,12 @@ void begin_rot_row(struct plan_fault *f) {
 #undef FAULT_TABLE_NAME
     };
     uint32_t want = (uint32_t)prng_range(&f->prng, 1, 3);
-    plan_say(f, "node %" PRIu32 ":", f->host);
+    plan_describe(f, "node %" PRIu32 ":", f->host);
     for (uint32_t i = 0; i < want; i++) {
         enum txn_table table;
         uint32_t group;
         if (rot_any(f->plan->swarm, f->host, &f->prng, &table, &group)) {
-            plan_say(f, " a row of %s of group %" PRIu32, names[table], group);
+            plan_describe(f, " a row of %s of group %" PRIu32, names[table], group);
         }
     }
     f->until_us = 0;
@@ -286,5 +287,5 @@ void begin_misread(struct plan_fault *f) {
     f->misread = (uint32_t)prng_range(&f->prng, 1000, 500000);
     f->plan->swarm->misreads = true;
     fault_set_misreads(f->plan, f->host);
-    plan_say(f, "%.1f %% of the reads of chunks of node %" PRIu32, f->misread / 1e4, f->host);
+    plan_describe(f, "%.1f %% of the reads of chunks of node %" PRIu32, f->misread / 1e4, f->host);
 }

@@ -30,11 +30,11 @@ bool fault_forging(const struct plan *p, const struct plan_fault *but) {
 }
 
 void begin_forge(struct plan_fault *f) {
-    if (fault_forging(f->plan, f) || swarm_has_twins(f->plan->swarm)) {
+    if (fault_forging(f->plan, f) || swarm_has_clones(f->plan->swarm)) {
         f->until_us = 0;
-        plan_say(f, "somebody forges already, or has a twin");
+        plan_describe(f, "somebody forges already, or has a twin");
         return;
     }
-    plan_say(f, "node %" PRIu32, f->host);
+    plan_describe(f, "node %" PRIu32, f->host);
     fault_step_after(f, forge_step, 0);
 }

@@ -78,7 +78,7 @@ static void rolling_step(struct plan_fault *f) {
 }
 
 void begin_rolling(struct plan_fault *f) {
-    plan_say(f, "every node is restarted");
+    plan_describe(f, "every node is restarted");
     fault_step_after(f, rolling_step, 0);
 }
 
@@ -91,7 +91,7 @@ static void stumble_step(struct plan_fault *f) {
 }
 
 void begin_stumble(struct plan_fault *f) {
-    plan_say(f, "node %" PRIu32 " dies again and again", f->host);
+    plan_describe(f, "node %" PRIu32 " dies again and again", f->host);
     fault_step_after(f, stumble_step, 0);
 }
 
@@ -104,9 +104,9 @@ static void hold_up(struct plan_fault *f, void (*how)(struct sim_host *h, uint64
         }
     }
     if (all) {
-        plan_say(f, "all nodes");
+        plan_describe(f, "all nodes");
     } else {
-        plan_say(f, "node %" PRIu32, f->host);
+        plan_describe(f, "node %" PRIu32, f->host);
     }
 }
 
@@ -152,11 +152,11 @@ void begin_starve(struct plan_fault *f) {
     f->slowness = (uint32_t)prng_range(&f->prng, 2, FAULT_SLOWNESS_MAX);
     fault_set_speed(f->plan);
     if (f->everywhere) {
-        plan_say(f, "all nodes");
+        plan_describe(f, "all nodes");
     } else {
-        plan_say(f, "node %" PRIu32, f->host);
+        plan_describe(f, "node %" PRIu32, f->host);
     }
-    plan_say(f, ", %" PRIu32 " times slower%s", f->slowness, slices ? ", in slices" : "");
+    plan_describe(f, ", %" PRIu32 " times slower%s", f->slowness, slices ? ", in slices" : "");
     if (slices) {
         fault_step_after(f, slice_step, 0);
     }
@@ -195,14 +195,14 @@ void begin_wall(struct plan_fault *f) {
     int64_t by_ms = to_ms - *stepped_ms;
     *stepped_ms = to_ms;
     sim_host_step_wall(plan_host(f->plan, f->host), by_ms);
-    plan_say(f, "clock of node %" PRIu32 " is set to be off by %+.3f s", f->host, (double)to_ms / 1e3);
+    plan_describe(f, "clock of node %" PRIu32 " is set to be off by %+.3f s", f->host, (double)to_ms / 1e3);
     f->until_us = 0;
 }
 
 void begin_rate(struct plan_fault *f) {
     int32_t ppm = (int32_t)prng_range(&f->prng, 0, 2 * SIM_DRIFT_PPM_MAX) - SIM_DRIFT_PPM_MAX;
     sim_host_set_rate(plan_host(f->plan, f->host), ppm);
-    plan_say(f, "clocks of node %" PRIu32 " run %+" PRId32 " ppm faster", f->host, ppm);
+    plan_describe(f, "clocks of node %" PRIu32 " run %+" PRId32 " ppm faster", f->host, ppm);
     f->until_us = 0;
 }
 
@@ -211,14 +211,14 @@ void begin_rate(struct plan_fault *f) {
 uint32_t fault_join_vacant(struct plan *p) {
     for (uint32_t number = 1; number <= p->swarm->count; number++) {
         struct swarm_node *n = swarm_node(p->swarm, number);
-        if (swarm_present(p->swarm, number) || sim_host_up(n->host) || errands_joining(&p->errands, number) ||
-            n->twin != 0 || n->ousted) { /* An ousted original will get its clone's directory. */
+        if (swarm_present(p->swarm, number) || sim_host_up(n->host) || operator_joining(&p->sim_operator, number) ||
+            n->twin != 0 || n->exited_as_clone) { /* An ousted original will get its clone's directory. */
             continue;
         }
         if (n->left) {
-            errands_replace(&p->errands, number);
+            operator_replace(&p->sim_operator, number);
         } else {
-            errands_join(&p->errands, number);
+            operator_join(&p->sim_operator, number);
         }
         return number;
     }
@@ -229,9 +229,9 @@ void begin_join(struct plan_fault *f) {
     uint32_t number = fault_join_vacant(f->plan);
     f->until_us = 0;
     if (number != 0) {
-        plan_say(f, "node %" PRIu32, number);
+        plan_describe(f, "node %" PRIu32, number);
     } else {
-        plan_say(f, "nobody is left");
+        plan_describe(f, "nobody is left");
     }
 }
 
@@ -248,25 +248,25 @@ void begin_drain(struct plan_fault *f) {
     struct plan *p = f->plan;
     struct swarm_node *n = swarm_node(p->swarm, f->host);
     bool member = swarm_present(p->swarm, f->host) && n->number != 0;
-    bool spared = count_staying(p) > p->swarm->replicas && !swarm_has_twins(p->swarm) && !nat_needs(p->swarm, f->host);
+    bool spared = count_staying(p) > p->swarm->replicas && !swarm_has_clones(p->swarm) && !nat_needs(p->swarm, f->host);
     bool stays = prng_chance(&f->prng, 300000);
     f->until_us = 0;
     if (member && n->leaving && stays) {
         n->leaving = false;
-        errands_ask(&p->errands, f->host, CLIENT_DRAIN_STOP);
-        plan_say(f, "node %" PRIu32 " is to stay", f->host);
+        operator_request(&p->sim_operator, f->host, CLIENT_DRAIN_STOP);
+        plan_describe(f, "node %" PRIu32 " is to stay", f->host);
     } else if (member && !n->leaving && spared) {
         n->leaving = true;
-        errands_ask(&p->errands, f->host, CLIENT_DRAIN);
-        plan_say(f, "node %" PRIu32, f->host);
+        operator_request(&p->sim_operator, f->host, CLIENT_DRAIN);
+        plan_describe(f, "node %" PRIu32, f->host);
     } else {
-        plan_say(f, "node %" PRIu32 " cannot be spared", f->host);
+        plan_describe(f, "node %" PRIu32 " cannot be spared", f->host);
     }
 }
 
 static void lower_replicas(struct plan_fault *f) {
-    errands_replicas(&f->plan->errands, f->host, f->plan->swarm->replicas);
-    plan_say(f, "back to %u", f->plan->swarm->replicas);
+    operator_replicas(&f->plan->sim_operator, f->host, f->plan->swarm->replicas);
+    plan_describe(f, "back to %u", f->plan->swarm->replicas);
     plan_publish(f);
 }
 
@@ -281,8 +281,8 @@ void begin_replicas(struct plan_fault *f) {
         fault_step_after(f, lower_replicas, f->until_us - sim_now_us(fault_sim(f)) - 1);
     }
     f->until_us = 0;
-    errands_replicas(&p->errands, f->host, replicas);
-    plan_say(f, "%" PRIu32, replicas);
+    operator_replicas(&p->sim_operator, f->host, replicas);
+    plan_describe(f, "%" PRIu32, replicas);
 }
 
 /*
@@ -304,8 +304,8 @@ static bool all_know_members(const struct swarm *w) {
 
 static bool may_lose(struct plan *p, uint32_t number) {
     const struct swarm_node *n = swarm_node(p->swarm, number);
-    return swarm_present(p->swarm, number) && n->number != 0 && !n->leaving && !n->unfit && errands_done(&p->errands) &&
-           all_know_members(p->swarm) && copies_spare_host(p->swarm, number);
+    return swarm_present(p->swarm, number) && n->number != 0 && !n->leaving && !n->unfit &&
+           operator_done(&p->sim_operator) && all_know_members(p->swarm) && copies_host_expendable(p->swarm, number);
 }
 
 /* Waits until the other nodes have all of the host's data, then destroys its disk. */
@@ -317,11 +317,11 @@ static void lose_disk(struct plan_fault *f) {
     }
     sim_host_crash(plan_host(p, f->host), SIM_CRASH_POWER);
     sim_cancel(fault_sim(f), &p->hosts[f->host - 1].restart);
-    plan_say(f, "node %" PRIu32 ", which was member %" PRIu32 ", loses its disk", f->host,
-             swarm_node(p->swarm, f->host)->number);
+    plan_describe(f, "node %" PRIu32 ", which was member %" PRIu32 ", loses its disk", f->host,
+                  swarm_node(p->swarm, f->host)->number);
     f->until_us = 0;
     plan_publish(f);
-    errands_replace(&p->errands, f->host);
+    operator_replace(&p->sim_operator, f->host);
 }
 
 /*
@@ -330,10 +330,10 @@ static void lose_disk(struct plan_fault *f) {
  */
 static bool remembered(const struct plan_fault *f) {
     struct swarm *w = f->plan->swarm;
-    uint64_t promises = copies_promises(sim_copy_store(f->copy, DISK_LOG));
+    uint64_t durability_checker = copies_record_number(sim_copy_store(f->copy, DISK_LOG));
     for (uint32_t number = 1; number <= w->count; number++) {
         bool other = number != f->host && swarm_present(w, number) && swarm_node(w, number)->number != 0;
-        if (other && copies_heard(w, number, swarm_node(w, f->host)->number).record <= promises) {
+        if (other && copies_incarnation_mark(w, number, swarm_node(w, f->host)->number).record <= durability_checker) {
             return false;
         }
     }
@@ -359,7 +359,7 @@ static bool known(const struct plan_fault *f) {
  * restarted since, or the node would refuse the mixed directory.
  */
 static bool fits(const struct plan_fault *f) {
-    return f->copied_lives == swarm_node(f->plan->swarm, f->host)->lives &&
+    return f->copied_identities == swarm_node(f->plan->swarm, f->host)->wipe_count &&
            (f->copied_envs == SIM_ENVS_ALL || f->copied_boots == sim_host_boots(plan_host(f->plan, f->host)));
 }
 
@@ -373,9 +373,9 @@ static void put_copy_back(struct plan_fault *f) {
         return;
     }
     plan_crash(f, f->host, SIM_CRASH_POWER, plan_lasting(f));
-    swarm_put_back(p->swarm, f->host, f->copy, f->copied_envs);
-    plan_say(f, ", has what it held before on its disks again%s",
-             f->copied_envs == SIM_ENVS_ALL ? "" : ", in its journal");
+    swarm_roll_back(p->swarm, f->host, f->copy, f->copied_envs);
+    plan_describe(f, ", has what it held before on its disks again%s",
+                  f->copied_envs == SIM_ENVS_ALL ? "" : ", in its journal");
     plan_publish(f);
 }
 
@@ -389,18 +389,18 @@ void begin_old_copy(struct plan_fault *f) {
     bool all = prng_chance(&f->prng, 600000);
     f->until_us = 0;
     if (n->number == 0 || n->left || n->unfit || !swarm_present(f->plan->swarm, f->host)) {
-        plan_say(f, "node %" PRIu32 " holds nothing, or not all", f->host);
+        plan_describe(f, "node %" PRIu32 " holds nothing, or not all", f->host);
         return;
     }
     f->copy = sim_disk_copy(plan_host(f->plan, f->host));
     /* A start in progress is still pairing the stores. */
     f->copied_envs = all || !n->ready ? SIM_ENVS_ALL : 1u << DISK_LOG;
-    f->copied_lives = n->lives;
+    f->copied_identities = n->wipe_count;
     f->copied_boots = sim_host_boots(plan_host(f->plan, f->host));
     for (uint32_t i = 0; i < f->plan->swarm->count && i < PLAN_KNOWN_MAX; i++) {
         f->copied_numbers[i] = f->plan->swarm->nodes[i].number;
     }
-    plan_say(f, "the disks of node %" PRIu32 " are copied", f->host);
+    plan_describe(f, "the disks of node %" PRIu32 " are copied", f->host);
     fault_step_after(f, put_copy_back, age_us);
 }
 
@@ -416,8 +416,8 @@ static void lose_records(struct plan_fault *f) {
     bool entries = prng_chance(&f->prng, 300000);
     plan_crash(f, f->host, prng_chance(&f->prng, 500000) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS, plan_lasting(f));
     if (swarm_lose_records(p->swarm, f->host, behind, count, entries)) {
-        plan_say(f, ", loses %" PRIu32 " %s of its journal, %" PRIu32 " behind the last", count,
-                 entries ? "records' entries" : "records", behind);
+        plan_describe(f, ", loses %" PRIu32 " %s of its journal, %" PRIu32 " behind the last", count,
+                      entries ? "records' entries" : "records", behind);
     }
     plan_publish(f);
 }
@@ -425,20 +425,20 @@ static void lose_records(struct plan_fault *f) {
 void begin_records(struct plan_fault *f) {
     const struct swarm_node *n = swarm_node(f->plan->swarm, f->host);
     if (!n->ready || !swarm_present(f->plan->swarm, f->host)) {
-        plan_say(f, "node %" PRIu32 " has none to lose", f->host);
+        plan_describe(f, "node %" PRIu32 " has none to lose", f->host);
         f->until_us = 0;
         return;
     }
     sim_journal_keep(n->host, true);
-    plan_say(f, "of the journal of node %" PRIu32 ", when it can be spared", f->host);
+    plan_describe(f, "of the journal of node %" PRIu32 ", when it can be spared", f->host);
     fault_step_after(f, lose_records, prng_range(&f->prng, 0, FAULT_COPY_US_MAX));
 }
 
 /* Returns a host that is down and belongs to no member, or 0. */
 static uint32_t vacant_host(struct plan *p) {
     for (uint32_t number = 1; number <= p->swarm->count; number++) {
-        bool nobody = !swarm_present(p->swarm, number) && !errands_joining(&p->errands, number) &&
-                      swarm_node(p->swarm, number)->twin == 0 && !swarm_node(p->swarm, number)->ousted;
+        bool nobody = !swarm_present(p->swarm, number) && !operator_joining(&p->sim_operator, number) &&
+                      swarm_node(p->swarm, number)->twin == 0 && !swarm_node(p->swarm, number)->exited_as_clone;
         if (nobody && !sim_host_up(plan_host(p, number))) {
             return number;
         }
@@ -459,28 +459,28 @@ static void start_twin(struct plan_fault *f) {
         return;
     }
     if (swarm_node(p->swarm, host)->left) {
-        swarm_reborn(p->swarm, host);
+        swarm_wipe_host(p->swarm, host);
     }
     struct sim_copy *copy = sim_disk_copy(n->host);
-    errands_twin(&p->errands, host, f->host, copy);
+    operator_clone(&p->sim_operator, host, f->host, copy);
     sim_copy_free(copy);
-    plan_say(f, "host %" PRIu32 " runs a copy of ", host);
+    plan_describe(f, "host %" PRIu32 " runs a copy of ", host);
     if (prng_chance(&f->prng, 500000)) {
         begin_isolate(f);
-        plan_say(f, ", which is cut off");
+        plan_describe(f, ", which is cut off");
     } else {
-        plan_say(f, "node %" PRIu32, f->host);
+        plan_describe(f, "node %" PRIu32, f->host);
         f->until_us = 0;
     }
     plan_publish(f);
 }
 
 void begin_twin(struct plan_fault *f) {
-    plan_say(f, "of node %" PRIu32 ", when it can be spared", f->host);
+    plan_describe(f, "of node %" PRIu32 ", when it can be spared", f->host);
     fault_step_after(f, start_twin, 0);
 }
 
 void begin_lost_disk(struct plan_fault *f) {
-    plan_say(f, "node %" PRIu32 ", when it can be spared", f->host);
+    plan_describe(f, "node %" PRIu32 ", when it can be spared", f->host);
     fault_step_after(f, lose_disk, 0);
 }

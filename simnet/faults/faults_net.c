@@ -22,10 +22,10 @@ static void block(struct plan_fault *f, uint32_t from, uint32_t to) {
 static void block_parts(struct plan_fault *f, bool bridge) {
     uint32_t count = f->plan->swarm->count;
     uint64_t sides = prng_u64(&f->prng);
-    plan_say(f, "between nodes");
+    plan_describe(f, "between nodes");
     for (uint32_t a = 1; a <= count; a++) {
         if ((sides >> (a % 64) & 1) != 0) {
-            plan_say(f, " %" PRIu32, a);
+            plan_describe(f, " %" PRIu32, a);
         }
         for (uint32_t b = a + 1; b <= count; b++) {
             bool apart = (sides >> (a % 64) & 1) != (sides >> (b % 64) & 1);
@@ -35,7 +35,7 @@ static void block_parts(struct plan_fault *f, bool bridge) {
             }
         }
     }
-    plan_say(f, " and the others");
+    plan_describe(f, " and the others");
 }
 
 void begin_halves(struct plan_fault *f) {
@@ -44,7 +44,7 @@ void begin_halves(struct plan_fault *f) {
 
 void begin_bridge(struct plan_fault *f) {
     block_parts(f, true);
-    plan_say(f, ", but for node %" PRIu32, f->host);
+    plan_describe(f, ", but for node %" PRIu32, f->host);
 }
 
 static void block_one(struct plan_fault *f, bool inward, bool outward) {
@@ -56,7 +56,7 @@ static void block_one(struct plan_fault *f, bool inward, bool outward) {
             block(f, f->host, other);
         }
     }
-    plan_say(f, "node %" PRIu32, f->host);
+    plan_describe(f, "node %" PRIu32, f->host);
 }
 
 void begin_isolate(struct plan_fault *f) {
@@ -74,7 +74,7 @@ void begin_mute(struct plan_fault *f) {
 void begin_one_way(struct plan_fault *f) {
     uint32_t to = fault_any_host(f);
     block(f, f->host, to);
-    plan_say(f, "nothing from node %" PRIu32 " to node %" PRIu32, f->host, to);
+    plan_describe(f, "nothing from node %" PRIu32 " to node %" PRIu32, f->host, to);
 }
 
 /* Each host reaches only its two neighbours, so no two hosts of a larger swarm reach the same set. */
@@ -88,7 +88,7 @@ void begin_ring(struct plan_fault *f) {
             }
         }
     }
-    plan_say(f, "every node hears its neighbours only");
+    plan_describe(f, "every node hears its neighbours only");
 }
 
 static void unblock(struct plan_fault *f, uint32_t from, uint32_t to) {
@@ -115,7 +115,7 @@ static void flap_step(struct plan_fault *f) {
 void begin_flap(struct plan_fault *f) {
     uint32_t count = f->plan->swarm->count;
     f->other = 1 + (f->host + (uint32_t)prng_below(&f->prng, count > 1 ? count - 1 : 1)) % count;
-    plan_say(f, "between nodes %" PRIu32 " and %" PRIu32, f->host, f->other);
+    plan_describe(f, "between nodes %" PRIu32 " and %" PRIu32, f->host, f->other);
     flap_step(f);
 }
 
@@ -136,13 +136,13 @@ void fault_unblock(struct plan_fault *f) {
 
 void begin_clog(struct plan_fault *f) {
     uint64_t now_us = sim_now_us(fault_sim(f));
-    plan_say(f, "node %" PRIu32 " to", f->host);
+    plan_describe(f, "node %" PRIu32 " to", f->host);
     f->until_us = 0;
     for (uint32_t to = 1; to <= f->plan->swarm->count; to++) {
         if (prng_chance(&f->prng, 500000)) {
             uint64_t until = now_us + plan_lasting(f);
             sim_link_clog(fault_sim(f), f->host, to, until);
-            plan_say(f, " %" PRIu32, to);
+            plan_describe(f, " %" PRIu32, to);
             f->until_us = until > f->until_us ? until : f->until_us;
         }
     }
@@ -171,15 +171,15 @@ void fault_set_links(struct plan *p) {
 
 static void say_links(struct plan_fault *f) {
     if (f->everywhere) {
-        plan_say(f, "all links");
+        plan_describe(f, "all links");
     } else {
-        plan_say(f, "links of node %" PRIu32, f->host);
+        plan_describe(f, "links of node %" PRIu32, f->host);
     }
-    plan_say(f, ", delay %.1f ms, jitter %.1f ms, loss %.2f %%, resets %.2f %%, garbled %.2f %%",
-             f->link.delay_us / 1e3, f->link.jitter_us / 1e3, f->link.loss_millionths / 1e4,
-             f->link.reset_millionths / 1e4, f->link.garble_millionths / 1e4);
+    plan_describe(f, ", delay %.1f ms, jitter %.1f ms, loss %.2f %%, resets %.2f %%, garbled %.2f %%",
+                  f->link.delay_us / 1e3, f->link.jitter_us / 1e3, f->link.loss_millionths / 1e4,
+                  f->link.reset_millionths / 1e4, f->link.garble_millionths / 1e4);
     if (f->link.bytes_per_ms > 0) {
-        plan_say(f, ", %" PRIu32 " kB/s", f->link.bytes_per_ms);
+        plan_describe(f, ", %" PRIu32 " kB/s", f->link.bytes_per_ms);
     }
 }
 
@@ -208,7 +208,7 @@ void begin_far(struct plan_fault *f) {
 
 void begin_resets(struct plan_fault *f) {
     sim_host_reset(plan_host(f->plan, f->host));
-    plan_say(f, "all connections of node %" PRIu32, f->host);
+    plan_describe(f, "all connections of node %" PRIu32, f->host);
     f->until_us = 0;
 }
 
@@ -216,7 +216,7 @@ void begin_resets(struct plan_fault *f) {
 void begin_forget(struct plan_fault *f) {
     uint32_t share = prng_chance(&f->prng, 300000) ? PRNG_MILLION : (uint32_t)prng_range(&f->prng, 100000, 900000);
     uint32_t count = sim_host_forget(plan_host(f->plan, f->host), share);
-    plan_say(f, "%" PRIu32 " connections of node %" PRIu32 " carry nothing any more", count, f->host);
+    plan_describe(f, "%" PRIu32 " connections of node %" PRIu32 " carry nothing any more", count, f->host);
     f->until_us = 0;
 }
 
@@ -226,12 +226,12 @@ void begin_nat(struct plan_fault *f) {
     struct sim_host *h = plan_host(f->plan, f->host);
     uint32_t router = 1 + (uint32_t)prng_below(&f->prng, NAT_ROUTERS);
     if (f->plan->swarm->mixed) {
-        plan_say(f, "not in a swarm that is being upgraded");
+        plan_describe(f, "not in a swarm that is being upgraded");
         return;
     }
     sim_host_set_router(h, router);
     (void)sim_host_forget(h, PRNG_MILLION);
-    plan_say(f, "node %" PRIu32 " is behind router %" PRIu32, f->host, router);
+    plan_describe(f, "node %" PRIu32 " is behind router %" PRIu32, f->host, router);
 }
 
 void fault_end_nat(struct plan_fault *f) {
@@ -248,15 +248,15 @@ void fault_end_nat(struct plan_fault *f) {
  */
 static bool may_readdress(struct plan *p, uint32_t number) {
     const struct swarm_node *first = swarm_node(p->swarm, 1);
-    return number != 1 && !swarm_has_twins(p->swarm) && swarm_present(p->swarm, 1) && first->number != 0 &&
-           first->lives == 0 && !first->leaving && !first->unfit && swarm_present(p->swarm, number) &&
+    return number != 1 && !swarm_has_clones(p->swarm) && swarm_present(p->swarm, 1) && first->number != 0 &&
+           first->wipe_count == 0 && !first->leaving && !first->unfit && swarm_present(p->swarm, number) &&
            swarm_node(p->swarm, number)->number != 0;
 }
 
 static void readdress(struct plan_fault *f, uint32_t number, uint32_t place, uint16_t port) {
     struct sim_host *h = plan_host(f->plan, number);
     sim_host_readdress(h, place, sim_host_up(h) ? 0 : port);
-    plan_say(f, ", node %" PRIu32 " is at %s", number, sim_host_addr(h));
+    plan_describe(f, ", node %" PRIu32 " is at %s", number, sim_host_addr(h));
 }
 
 /* Moves one host or several, while they are down or running. Several hosts may swap their addresses. */
@@ -283,7 +283,7 @@ void begin_readdress(struct plan_fault *f) {
         readdress(f, moved[i], places[(i + 1) % count], port);
     }
     if (count == 0) {
-        plan_say(f, "nobody may move");
+        plan_describe(f, "nobody may move");
     }
     f->until_us = 0;
 }

@@ -53,8 +53,8 @@ static bool may_take(const struct plan_fault *f) {
     const struct swarm_node *n = node_of(f);
     bool lossy = sim_host_report(n->host, DISK_LOG)->last_record > 0;
     return !(lossy && (cases[f->other].older || cases[f->other].emptied)) && swarm_present(f->plan->swarm, f->host) &&
-           n->number != 0 && n->ready && !n->leaving && !n->unfit && errands_done(&f->plan->errands) &&
-           !nat_needs(f->plan->swarm, f->host) && copies_spare_host(f->plan->swarm, f->host);
+           n->number != 0 && n->ready && !n->leaving && !n->unfit && operator_done(&f->plan->sim_operator) &&
+           !nat_needs(f->plan->swarm, f->host) && copies_host_expendable(f->plan->swarm, f->host);
 }
 
 static void go_down(struct plan_fault *f) {
@@ -75,8 +75,8 @@ static void forget_copies(struct plan_fault *f) {
 static void give_back(struct plan_fault *f) {
     if (f->held && node_of(f)->unfit) {
         go_down(f);
-        swarm_give_back(f->plan->swarm, f->host, f->held);
-        plan_say(f, "node %" PRIu32 " has all its parts again", f->host);
+        swarm_restore_parts(f->plan->swarm, f->host, f->held);
+        plan_describe(f, "node %" PRIu32 " has all its parts again", f->host);
     }
     forget_copies(f);
 }
@@ -87,12 +87,12 @@ static void conclude(struct plan_fault *f) {
     if (n->refused == 0) {
         swarm_fail(p->swarm, "node %" PRIu32 " does not report its missing parts", f->host);
     }
-    bool another = prng_chance(&f->prng, 400000) && !n->leaving && errands_done(&p->errands);
+    bool another = prng_chance(&f->prng, 400000) && !n->leaving && operator_done(&p->sim_operator);
     if (another) {
         go_down(f);
         forget_copies(f);
-        plan_say(f, "node %" PRIu32 " is to be somebody else", f->host);
-        errands_replace(&p->errands, f->host);
+        plan_describe(f, "node %" PRIu32 " is to be somebody else", f->host);
+        operator_replace(&p->sim_operator, f->host);
     } else {
         give_back(f);
         sim_host_start(node_of(f)->host);
@@ -121,7 +121,7 @@ static void try_step(struct plan_fault *f) {
 static void take(struct plan_fault *f, size_t which) {
     struct swarm *w = f->plan->swarm;
     go_down(f);
-    plan_say(f, "node %" PRIu32 ": %s", f->host, cases[which].what);
+    plan_describe(f, "node %" PRIu32 ": %s", f->host, cases[which].what);
     plan_publish(f);
     f->held = sim_disk_copy(node_of(f)->host);
     if (cases[which].older) {
@@ -129,7 +129,7 @@ static void take(struct plan_fault *f, size_t which) {
     } else if (cases[which].emptied) {
         swarm_empty_store(w, f->host, cases[which].envs == LOG ? DISK_LOG : DISK_META);
     } else {
-        swarm_take_away(w, f->host, cases[which].envs, cases[which].key);
+        swarm_remove_parts(w, f->host, cases[which].envs, cases[which].key);
     }
     if (node_of(f)->unfit) {
         f->turn = 0;
@@ -180,6 +180,6 @@ void fault_end_parts(struct plan_fault *f) {
 void begin_parts(struct plan_fault *f) {
     f->other = (uint32_t)prng_below(&f->prng, CASES);
     f->held = f->older = NULL;
-    plan_say(f, "of node %" PRIu32 ", when it can be spared", f->host);
+    plan_describe(f, "of node %" PRIu32 ", when it can be spared", f->host);
     fault_step_after(f, take_step, 0);
 }

@@ -32,16 +32,16 @@ static void turnover_step(struct plan_fault *f) {
         return;
     }
     fault_step_after(f, turnover_step, TURNOVER_STEP_US);
-    if (!errands_done(&p->errands) || swarm_has_twins(p->swarm)) {
+    if (!operator_done(&p->sim_operator) || swarm_has_clones(p->swarm)) {
         return;
     }
     uint32_t joins = fault_join_vacant(p), drains = joins == 0 ? next_to_drain(f) : 0;
     if (drains != 0) {
         swarm_node(p->swarm, drains)->leaving = true;
-        errands_ask(&p->errands, drains, CLIENT_DRAIN);
+        operator_request(&p->sim_operator, drains, CLIENT_DRAIN);
     }
     if (joins != 0 || drains != 0) {
-        plan_say(f, "node %" PRIu32 " %s", joins ? joins : drains, joins ? "joins" : "drains");
+        plan_describe(f, "node %" PRIu32 " %s", joins ? joins : drains, joins ? "joins" : "drains");
         plan_publish(f);
     }
 }
@@ -49,8 +49,8 @@ static void turnover_step(struct plan_fault *f) {
 void begin_turnover(struct plan_fault *f) {
     struct plan *p = f->plan;
     struct swarm_node *n = swarm_node(p->swarm, f->host);
-    if (!n->ready || n->leaving || swarm_has_twins(p->swarm) || p->swarm->replicas < 3) {
-        plan_say(f, "node %" PRIu32 " cannot be spared", f->host);
+    if (!n->ready || n->leaving || swarm_has_clones(p->swarm) || p->swarm->replicas < 3) {
+        plan_describe(f, "node %" PRIu32 " cannot be spared", f->host);
         return;
     }
     for (uint32_t i = 0; i < p->swarm->count && i < PLAN_KNOWN_MAX; i++) {
@@ -64,6 +64,6 @@ void begin_turnover(struct plan_fault *f) {
 
 void fault_end_turnover(struct plan_fault *f) {
     if (f->turn != 0) {
-        errands_rejoin(&f->plan->errands, f->host);
+        operator_rejoin(&f->plan->sim_operator, f->host);
     }
 }

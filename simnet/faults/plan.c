@@ -48,7 +48,7 @@ uint32_t plan_leader(struct plan *p, uint64_t random, uint32_t otherwise) {
 
 /* ---- the printed schedule ---------------------------------------------------------------------------------------- */
 
-void plan_say(struct plan_fault *f, const char *format, ...) {
+void plan_describe(struct plan_fault *f, const char *format, ...) {
     size_t size = strlen(f->text);
     va_list args;
     va_start(args, format);
@@ -76,7 +76,7 @@ void plan_publish(struct plan_fault *f) {
 
 /* ---- crashes and restarts ---------------------------------------------------------------------------------------- */
 
-/* A host that has not been admitted yet is started by errands.c instead. */
+/* A host that has not been admitted yet is started by operator.c instead. */
 static bool is_member(struct plan *p, uint32_t number) {
     return swarm_present(p->swarm, number) && swarm_node(p->swarm, number)->number != 0;
 }
@@ -95,10 +95,10 @@ void plan_crash(struct plan_fault *f, uint32_t number, enum sim_crash how, uint6
     if (sim_host_up(plan_host(p, number))) {
         sim_host_crash(plan_host(p, number), how);
         sim_at(p->swarm->sim, &p->hosts[number - 1].restart, back_us);
-        plan_say(f, "%snode %" PRIu32 " until %.6f", f->text[0] == '\0' ? "" : ", ", number,
-                 (double)back_us / SIM_SECOND);
+        plan_describe(f, "%snode %" PRIu32 " until %.6f", f->text[0] == '\0' ? "" : ", ", number,
+                      (double)back_us / SIM_SECOND);
     } else {
-        plan_say(f, "%snode %" PRIu32 " is down", f->text[0] == '\0' ? "" : ", ", number);
+        plan_describe(f, "%snode %" PRIu32 " is down", f->text[0] == '\0' ? "" : ", ", number);
     }
 }
 
@@ -228,7 +228,7 @@ static void draw_founders(struct plan *p, struct prng *prng) {
     }
 }
 
-static void draw_mood(struct plan *p) {
+static void draw_profile(struct plan *p) {
     struct prng prng;
     draw_stream(p, 0, &prng);
     for (int i = 0; i < PLAN_KINDS; i++) {
@@ -245,7 +245,7 @@ static void draw_mood(struct plan *p) {
 void plan_init(struct plan *p, struct swarm *w) {
     *p = (struct plan){.swarm = w};
     size_t links = (size_t)w->count * w->count;
-    errands_init(&p->errands, w);
+    operator_init(&p->sim_operator, w);
     sim_event_init(&p->next, next_fire, 0);
     sim_event_init(&p->watch, watch_fire, 0);
     p->hosts = calloc(w->count, sizeof(*p->hosts));
@@ -265,7 +265,7 @@ void plan_init(struct plan *p, struct swarm *w) {
         CHECK(p->faults[i].blocked);
         sim_event_init(&p->faults[i].undo, undo_fire, 0);
     }
-    draw_mood(p);
+    draw_profile(p);
 }
 
 void plan_release(struct plan *p) {
@@ -273,7 +273,7 @@ void plan_release(struct plan *p) {
         free(p->faults[i].blocked);
         sim_copy_free(p->faults[i].copy);
     }
-    errands_release(&p->errands);
+    operator_release(&p->sim_operator);
     free(p->hosts);
     free(p->links);
     *p = (struct plan){0};
@@ -318,7 +318,7 @@ void plan_heal(struct plan *p) {
         if (!sim_host_up(plan_host(p, number)) && is_member(p, number)) {
             sim_host_start(plan_host(p, number));
         } else if (!swarm_node(p->swarm, number)->belongs) {
-            errands_join(&p->errands, number);
+            operator_join(&p->sim_operator, number);
         }
     }
     tell(p, "everything is healed");

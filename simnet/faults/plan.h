@@ -10,7 +10,7 @@
 #ifndef SHOAL_PLAN_H
 #define SHOAL_PLAN_H
 
-#include "simnet/swarm/errands.h"
+#include "simnet/swarm/operator.h"
 #include "simnet/swarm/swarm.h"
 #include "simnet/world/select.h"
 
@@ -103,7 +103,7 @@ struct plan_fault { /* A slot for one active fault. */
     struct sim_copy *held, *older;           /* PARTS: the complete directory and an older copy, or NULL. */
     struct sim_copy *copy;                   /* OLD_COPY: the copy to roll back to. */
     unsigned copied_envs;                    /* The environments to roll back. */
-    uint32_t copied_lives;                   /* The host's `lives` at the time of the copy. */
+    uint32_t copied_identities;              /* The host's `lives` at the time of the copy. */
     uint32_t copied_boots;                   /* Its number of starts at that time. */
     uint32_t copied_numbers[PLAN_KNOWN_MAX]; /* Each host's member number at that time. */
 };
@@ -126,7 +126,7 @@ struct plan {
     uint64_t pace_us, lasting_us; /* Mean interval and mean duration of faults. */
     uint32_t founders;            /* Later hosts join during the faults, or at the end. */
     uint32_t places;              /* New addresses assigned so far. */
-    struct errands errands;
+    struct sim_operator sim_operator;
     struct plan_fault faults[PLAN_ACTIVE_MAX];
     struct plan_host *hosts;
     /* Returns a host that leads the group of one of the workload's names, or 0. Half of the faults target it. */

@@ -30,7 +30,7 @@ uint32_t history_add_name(struct history *h, const char *text) {
     return h->name_count++;
 }
 
-bool history_room(const struct history *h, uint32_t name) {
+bool history_has_space(const struct history *h, uint32_t name) {
     CHECK(name < h->name_count);
     return h->names[name].count < HISTORY_OPS_MAX;
 }
@@ -113,7 +113,7 @@ void history_return(struct history *h, uint32_t name, size_t op_index, const str
     }
 }
 
-void history_promise(struct history *h, uint32_t name, size_t op) {
+void history_acknowledge(struct history *h, uint32_t name, size_t op) {
     struct history_name *n = &h->names[name];
     CHECK(name < h->name_count && op < n->count && n->ops[op].kind == REGISTER_PUT);
     n->promised = true;
@@ -132,7 +132,7 @@ bool history_stored(const struct history *h, uint32_t name, const uint8_t versio
     return false;
 }
 
-bool history_promised(const struct history *h, uint32_t name) {
+bool history_is_current(const struct history *h, uint32_t name) {
     const struct history_name *n = &h->names[name];
     CHECK(name < h->name_count);
     uint64_t since = n->promised ? n->ops[n->promised_op].call_us : 0;

@@ -30,19 +30,19 @@ void history_init(struct history *h, struct sim *s);
 void history_release(struct history *h);
 uint32_t history_add_name(struct history *h, const char *text);
 /* Returns whether the name may get more operations. Longer histories take too long to check. */
-bool history_room(const struct history *h, uint32_t name);
+bool history_has_space(const struct history *h, uint32_t name);
 /* Records the start of a PUT, GET, REMOVE, STAT or RESTORE. Returns its index, for history_return. */
 size_t history_call(struct history *h, uint32_t name, const struct user_request *request);
 void history_return(struct history *h, uint32_t name, size_t op, const struct user_result *result);
 /* Records that the put `op` was acknowledged. */
-void history_promise(struct history *h, uint32_t name, size_t op);
+void history_acknowledge(struct history *h, uint32_t name, size_t op);
 /* Returns whether a put of this version was acknowledged. */
 bool history_stored(const struct history *h, uint32_t name, const uint8_t version[16]);
 /*
  * Returns whether the last acknowledged put is certainly the current version, because no other write can have taken
  * effect since it was called.
  */
-bool history_promised(const struct history *h, uint32_t name);
+bool history_is_current(const struct history *h, uint32_t name);
 /* Records that a listing showed the name with this version, or omitted it if `version` is NULL. */
 void history_listed(struct history *h, uint32_t name, uint64_t call_us, const uint8_t *version);
 /* Checks every name. On failure, returns false and describes the first violation in one line. */

@@ -13,7 +13,7 @@ static void write_item(uint32_t key, const struct judged_item *item, FILE *out) 
 static void write_step(const struct judged_step *s, FILE *out) {
     static const char *const whens[SPACE_WHENS] = {"if", "then", "else"};
     static const char *const compared[SPACE_IF_KINDS] = {"value", "created", "changed", "version", "lease"};
-    static const char *const done[SPACE_DONE_KINDS] = {"put", "add", "remove", "get", "line-up", "grant", "release"};
+    static const char *const done[SPACE_ACTIONS] = {"put", "add", "remove", "get", "line-up", "grant", "release"};
     static const char *const relations[SPACE_RELATIONS] = {"=", "!=", "<", ">"};
     fprintf(out, "{\"%s\":\"%s\"", whens[s->when], s->when == SPACE_IF ? compared[s->kind] : done[s->kind]);
     if (s->key != JUDGED_KEYS) {
@@ -49,7 +49,7 @@ static void write_op(const struct judged_op *op, FILE *out) {
     fputs("]}\n", out);
 }
 
-void history_json_space(const struct judged_space *s, FILE *out) {
+void history_json_space(const struct space_history *s, FILE *out) {
     for (size_t i = 0; i < s->op_count; i++) {
         write_op(&s->ops[i], out);
     }

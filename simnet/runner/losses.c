@@ -13,7 +13,7 @@ struct doomed_file *losses_store_one(struct stage *t, const char *bucket, struct
     struct user_request q = {.kind = USER_PUT, .size = DOOMED_SIZE, .content = prng_mix(~t->swarm.seed + index)};
     snprintf(q.name, sizeof(q.name), "%s/doomed %" PRIu32, bucket, index);
     t->checking = RUN_WRITING;
-    if (!stage_ask(t, stage_next(t, 0), &q, answer)) {
+    if (!stage_request(t, stage_next(t, 0), &q, answer)) {
         return NULL;
     }
     if (answer->status != 0) {
@@ -48,7 +48,7 @@ static bool check_file(struct stage *t, struct doomed_file *file, struct user_re
     struct user_request q = {.kind = USER_GET};
     uint32_t shards;
     snprintf(q.name, sizeof(q.name), "%s", file->name);
-    if (!stage_ask(t, stage_next(t, 0), &q, answer)) {
+    if (!stage_request(t, stage_next(t, 0), &q, answer)) {
         return false;
     }
     if (answer->status == 0) {
@@ -58,7 +58,7 @@ static bool check_file(struct stage *t, struct doomed_file *file, struct user_re
         return stage_fail(t, "cannot read %s: %s: %.80s", file->name, err_name(answer->status), answer->message);
     }
     file->lost = true;
-    return stage_pass_time(t, REPORTED_US, is_reported, &report) &&
+    return stage_run_until(t, REPORTED_US, is_reported, &report) &&
            (is_reported(&report) || stage_fail(t, "no node reports that %s is lost", file->name));
 }
 

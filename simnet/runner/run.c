@@ -40,18 +40,18 @@ static bool break_everything(struct run *r) {
     plan_start(&r->plan);
     workload_start(&r->stage.load);
     space_load_start(&r->spaces);
-    if (!stage_pass_time(&r->stage, r->options->faults_us, NULL, NULL)) {
+    if (!stage_run_until(&r->stage, r->options->faults_us, NULL, NULL)) {
         return false;
     }
     workload_stop(&r->stage.load);
     space_load_stop(&r->spaces);
     plan_heal(&r->plan);
-    return stage_pass_time(&r->stage, 2 * STAGE_CALL_US, all_idle, r) &&
+    return stage_run_until(&r->stage, 2 * STAGE_CALL_US, all_idle, r) &&
            (all_idle(r) || stage_fail(&r->stage, "a request still has no response after the faults"));
 }
 
 static bool phases(struct run *r, struct user_result *first, struct user_result *answer) {
-    if (!stage_gather(&r->stage, answer) || !stage_wait_healthy(&r->stage, answer) ||
+    if (!stage_form_swarm(&r->stage, answer) || !stage_wait_healthy(&r->stage, answer) ||
         !stage_draw_policies(&r->stage, false, answer) || !losses_store(&r->stage, answer) || !break_everything(r)) {
         return false;
     }
@@ -59,11 +59,11 @@ static bool phases(struct run *r, struct user_result *first, struct user_result 
     /* The histories are checked even after a failure, for the trace. The first failure remains the reason. */
     bool good = stage_wait_healthy(&r->stage, answer) && stage_write_all(&r->stage, answer) &&
                 stage_read_all_back(&r->stage, first, answer) && stage_list_all(&r->stage, answer) &&
-                stage_still_admits(&r->stage, answer) && losses_check(&r->stage, answer) &&
+                stage_check_invite(&r->stage, answer) && losses_check(&r->stage, answer) &&
                 stage_draw_policies(&r->stage, true, answer);
     good = stage_check_history(&r->stage) && good;
     good = stage_check_spaces(&r->stage, &r->spaces) && good;
-    return good && stage_wait_quiet(&r->stage);
+    return good && stage_wait_audit(&r->stage);
 }
 
 static void start_run(struct run *r, const struct run_options *options) {
@@ -72,7 +72,7 @@ static void start_run(struct run *r, const struct run_options *options) {
                                      .bits = options->bits,
                                      .replicas = options->replicas,
                                      .capacity = RUN_CAPACITY,
-                                     .odd = true,
+                                     .seeded_tuning = true,
                                      .trace = options->trace,
                                      .trace_ctx = options->trace_ctx};
     r->options = options;
@@ -84,7 +84,7 @@ static void start_run(struct run *r, const struct run_options *options) {
     r->stage.plan = &r->plan;
     r->stage.founders = r->plan.founders;
     if (r->stage.founders >= RUN_CLOCKS_MIN && options->replicas >= RUN_CLOCKS_MIN) {
-        sim_promise_wall(r->stage.swarm.sim, RUN_CLOCKS_OFF_MS);
+        sim_bound_wall_clocks(r->stage.swarm.sim, RUN_CLOCKS_OFF_MS);
     }
     if (r->stage.load.hot && options->seed % 2 == 0) {
         plan_hunt(&r->plan);
@@ -101,22 +101,22 @@ static void start_run(struct run *r, const struct run_options *options) {
 }
 
 static void report_spaces(const struct run *r, struct run_result *result) {
-    const struct task_group *tenants = r->spaces.groups[SPACE_LOAD_TENANTS];
-    const struct task_group *traders = r->spaces.groups[SPACE_LOAD_TRADERS];
+    const struct task_group *kv_workload = r->spaces.groups[SPACE_LOAD_KV_WORKLOAD];
+    const struct task_group *txn_workload = r->spaces.groups[SPACE_LOAD_TXN_WORKLOAD];
     FILE *history = r->options->history;
-    result->transactions = tenants ? tenants_history(tenants)->op_count : 0;
-    result->revisions = tenants ? tenants_history(tenants)->change_count : 0;
+    result->transactions = kv_workload ? kv_workload_history(kv_workload)->op_count : 0;
+    result->revisions = kv_workload ? kv_workload_history(kv_workload)->change_count : 0;
     result->turns = space_load_completed(&r->spaces, SPACE_LOAD_LOCKERS);
-    result->trades = space_load_completed(&r->spaces, SPACE_LOAD_TRADERS);
+    result->trades = space_load_completed(&r->spaces, SPACE_LOAD_TXN_WORKLOAD);
     result->passages = space_load_completed(&r->spaces, SPACE_LOAD_PARTIES);
-    result->deliveries = space_load_completed(&r->spaces, SPACE_LOAD_COURIERS);
+    result->deliveries = space_load_completed(&r->spaces, SPACE_LOAD_QUEUE_WORKLOAD);
     result->registrations = space_load_completed(&r->spaces, SPACE_LOAD_INSTANCES);
-    if (history && tenants) {
-        history_json_space(tenants_history(tenants), history);
+    if (history && kv_workload) {
+        history_json_space(kv_workload_history(kv_workload), history);
     }
-    if (history && traders) {
+    if (history && txn_workload) {
         size_t count;
-        const struct serial_op *ops = traders_history(traders, &count);
+        const struct serial_op *ops = txn_workload_history(txn_workload, &count);
         history_json_trades(ops, count, history);
     }
     if (history) {
@@ -135,7 +135,7 @@ void run_seed(const struct run_options *options, struct run_result *result) {
     result->passed = phases(r, &answers[0], &answers[1]);
     CHECK(result->passed == (result->reason[0] == '\0'));
     result->hash = sim_hash(r->stage.swarm.sim);
-    stage_note_extent(&r->stage);
+    stage_record_progress(&r->stage);
     result->events = sim_events_count(r->stage.swarm.sim);
     result->calls = r->stage.load.calls;
     result->bytes_put = r->stage.load.bytes_put;

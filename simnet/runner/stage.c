@@ -48,7 +48,7 @@ static bool fail_as(struct stage *t, enum run_checker checker, const char *messa
     return false;
 }
 
-void stage_note_extent(struct stage *t) {
+void stage_record_progress(struct stage *t) {
     t->result->simulated_us = sim_now_us(t->swarm.sim);
     t->result->faults = t->plan ? t->plan->drawn : 0;
     for (uint32_t i = 0; i < RUN_USERS_MAX; i++) {
@@ -57,17 +57,17 @@ void stage_note_extent(struct stage *t) {
 }
 
 static bool sample(struct stage *t) {
-    stage_note_extent(t);
+    stage_record_progress(t);
     swarm_check(&t->swarm);
     doomed_check_reports(&t->swarm);
-    promises_sample(&t->load.promises);
+    durability_sample(&t->load.durability_checker);
     if (t->swarm.failure[0] != '\0') {
         return fail_as(t, RUN_INVARIANT, t->swarm.failure);
     }
     return t->load.failure[0] == '\0' || fail_as(t, RUN_ANSWER, t->load.failure);
 }
 
-bool stage_pass_time(struct stage *t, uint64_t limit_us, bool (*done)(const void *ctx), const void *ctx) {
+bool stage_run_until(struct stage *t, uint64_t limit_us, bool (*done)(const void *ctx), const void *ctx) {
     struct sim *s = t->swarm.sim;
     uint64_t until = sim_now_us(s) + limit_us;
     uint64_t next = sim_now_us(s) + SAMPLE_US;
@@ -98,11 +98,11 @@ static bool call_done(const void *ctx) {
     return ((const struct waited_call *)ctx)->done;
 }
 
-bool stage_ask(struct stage *t, uint32_t number, struct user_request *request, struct user_result *ret_result) {
+bool stage_request(struct stage *t, uint32_t number, struct user_request *request, struct user_result *ret_result) {
     struct waited_call w = {.result = ret_result};
     request->timeout_us = STAGE_CALL_US;
     user_call(sim_host(t->swarm.sim, number), request, on_call_done, &w);
-    if (!stage_pass_time(t, STAGE_CALL_US + SIM_SECOND, call_done, &w)) {
+    if (!stage_run_until(t, STAGE_CALL_US + SIM_SECOND, call_done, &w)) {
         /* The callback refers to `w` on this stack, so wait for it. */
         while (!w.done) {
             sim_step(t->swarm.sim, sim_now_us(t->swarm.sim) + STAGE_CALL_US);
@@ -122,7 +122,7 @@ static bool node_ready(const void *ctx) {
 bool stage_start_node(struct stage *t, uint32_t number) {
     struct swarm_node *n = swarm_node(&t->swarm, number);
     sim_host_start(n->host);
-    if (!stage_pass_time(t, READY_US, node_ready, n)) {
+    if (!stage_run_until(t, READY_US, node_ready, n)) {
         return false;
     }
     return n->ready || stage_fail(t, "node %" PRIu32 " was not ready in time", number);
@@ -132,13 +132,13 @@ bool stage_invite(struct stage *t, struct user_result *answer, struct ticket *ou
     struct user_request q = {.kind = USER_INVITE, .uses = 1};
     uint64_t until = sim_now_us(t->swarm.sim) + INVITE_US;
     do {
-        if (!stage_ask(t, 1, &q, answer)) {
+        if (!stage_request(t, 1, &q, answer)) {
             return false;
         }
         if (answer->status != 0 && sim_now_us(t->swarm.sim) > until) {
             return stage_fail(t, "no ticket: %s", answer->message);
         }
-    } while (answer->status != 0 && stage_pass_time(t, POLL_US, NULL, NULL));
+    } while (answer->status != 0 && stage_run_until(t, POLL_US, NULL, NULL));
     if (answer->status != 0) {
         return false;
     }
@@ -146,20 +146,20 @@ bool stage_invite(struct stage *t, struct user_result *answer, struct ticket *ou
            stage_fail(t, "the ticket cannot be read");
 }
 
-bool stage_still_admits(struct stage *t, struct user_result *answer) {
+bool stage_check_invite(struct stage *t, struct user_result *answer) {
     struct user_request q = {.kind = USER_INVITE, .uses = 1};
     uint32_t number = stage_next(t, 0);
     uint64_t until = sim_now_us(t->swarm.sim) + INVITE_US;
     t->checking = RUN_ANSWER;
     do {
-        if (!stage_ask(t, number, &q, answer)) {
+        if (!stage_request(t, number, &q, answer)) {
             return false;
         }
-    } while (answer->status != 0 && sim_now_us(t->swarm.sim) < until && stage_pass_time(t, POLL_US, NULL, NULL));
+    } while (answer->status != 0 && sim_now_us(t->swarm.sim) < until && stage_run_until(t, POLL_US, NULL, NULL));
     return answer->status == 0 || stage_fail(t, "cannot create a ticket: %s", answer->message);
 }
 
-bool stage_gather(struct stage *t, struct user_result *answer) {
+bool stage_form_swarm(struct stage *t, struct user_result *answer) {
     t->checking = RUN_GATHER;
     for (uint32_t number = 1; number <= t->founders; number++) {
         if (number > 1 && !stage_invite(t, answer, &swarm_node(&t->swarm, number)->ticket)) {
@@ -194,14 +194,14 @@ static bool node_says_healthy(struct stage *t, uint32_t number, struct user_resu
     if (!sim_host_up(sim_host(t->swarm.sim, number))) {
         sim_host_start(sim_host(t->swarm.sim, number)); /* It exited because of a fault just before the healing. */
     }
-    if (!stage_ask(t, number, &q, answer)) {
+    if (!stage_request(t, number, &q, answer)) {
         return false;
     }
     uint32_t present = count_present(t);
     *ret_healthy = answer->status == 0 && answer->arcs_total == 1u << t->swarm.bits &&
                    answer->arcs_healthy == answer->arcs_total && answer->arcs_leaderless == 0 &&
                    answer->members_alive == present && answer->members_up == present && answer->members_between == 0 &&
-                   (!t->plan || errands_done(&t->plan->errands));
+                   (!t->plan || operator_done(&t->plan->sim_operator));
     return true;
 }
 
@@ -256,7 +256,7 @@ bool stage_wait_healthy(struct stage *t, struct user_result *answer) {
                 number, answer->arcs_healthy, answer->arcs_total, answer->arcs_leaderless, answer->members_alive,
                 answer->members_up, answer->members_between, err_name(answer->status), count_present(t));
         }
-        if (!stage_pass_time(t, POLL_US, NULL, NULL)) {
+        if (!stage_run_until(t, POLL_US, NULL, NULL)) {
             return false;
         }
     }
@@ -276,7 +276,7 @@ static bool write_one(struct stage *t, uint32_t number, uint64_t size, struct us
     history_add_name(&t->history, text);
     snprintf(q.name, sizeof(q.name), "%s", text);
     size_t op = history_call(&t->history, name, &q);
-    if (!stage_ask(t, number, &q, answer)) {
+    if (!stage_request(t, number, &q, answer)) {
         return false;
     }
     history_return(&t->history, name, op, answer);
@@ -290,7 +290,7 @@ static bool forget_bounds(struct stage *t, struct user_result *answer) {
     for (uint32_t i = 0; i < WORKLOAD_BUCKETS && number != 0; i++) {
         struct user_request q = {.kind = USER_BUCKET};
         snprintf(q.name, sizeof(q.name), "%sa", workload_bucket(i));
-        if (!stage_ask(t, number, &q, answer)) {
+        if (!stage_request(t, number, &q, answer)) {
             return false;
         }
         if (answer->status != 0) {
@@ -309,7 +309,7 @@ bool stage_draw_policies(struct stage *t, bool last, struct user_result *answer)
         struct user_request q = {0};
         storage_draw(i, &prng, &q);
         q.storage.changed_ms = last ? LAST_POLICY_MS : 0;
-        if (!stage_ask(t, stage_next(t, 0), &q, answer)) {
+        if (!stage_request(t, stage_next(t, 0), &q, answer)) {
             return false;
         }
         const bool cannot_decode = answer->status == ERR_NO_SPACE && t->swarm.low_on_disk;
@@ -343,7 +343,7 @@ static bool read_back(struct stage *t, uint32_t number, uint32_t name, struct us
     const char *text = t->history.names[name].text;
     snprintf(q.name, sizeof(q.name), "%s", text);
     size_t op = history_call(&t->history, name, &q);
-    if (!stage_ask(t, number, &q, answer)) {
+    if (!stage_request(t, number, &q, answer)) {
         return false;
     }
     history_return(&t->history, name, op, answer);
@@ -390,7 +390,7 @@ static bool list_bucket(struct stage *t, uint32_t number, const char *bucket, st
     struct user_request q = {.kind = USER_LIST, .limit = 3};
     snprintf(q.name, sizeof(q.name), "%s", bucket);
     for (uint32_t page = 0; page <= HISTORY_NAMES_MAX; page++) {
-        if (!stage_ask(t, number, &q, answer)) {
+        if (!stage_request(t, number, &q, answer)) {
             return false;
         }
         if (answer->status != 0) {
@@ -436,7 +436,7 @@ bool stage_list_all(struct stage *t, struct user_result *answer) {
     return true;
 }
 
-bool stage_wait_quiet(struct stage *t) {
+bool stage_wait_audit(struct stage *t) {
     char message[RUN_REASON_SIZE];
     t->checking = RUN_AUDIT;
     uint64_t until = sim_now_us(t->swarm.sim) + QUIET_US;
@@ -444,7 +444,7 @@ bool stage_wait_quiet(struct stage *t) {
         if (sim_now_us(t->swarm.sim) > until) {
             return stage_fail(t, "%s", message);
         }
-        if (!stage_pass_time(t, 2 * POLL_US, NULL, NULL)) {
+        if (!stage_run_until(t, 2 * POLL_US, NULL, NULL)) {
             return false;
         }
     }
@@ -459,7 +459,7 @@ bool stage_check_history(struct stage *t) {
 
 bool stage_check_spaces(struct stage *t, struct space_load *load) {
     t->checking = RUN_SPACES;
-    if (!stage_pass_time(t, SPACE_LOAD_SETTLE_US, space_load_settled, load)) {
+    if (!stage_run_until(t, SPACE_LOAD_SETTLE_US, space_load_settled, load)) {
         return false;
     }
     space_load_check(load);

@@ -26,11 +26,11 @@ struct stage {
 /* Fails the run, unless it has already failed. Always returns false. */
 bool stage_fail(struct stage *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Records the run's progress in the result, where it survives the death of the process. */
-void stage_note_extent(struct stage *t);
+void stage_record_progress(struct stage *t);
 /* Runs until done(ctx), or for `limit_us`. `done` may be NULL. Reaching the limit is not a failure. */
-bool stage_pass_time(struct stage *t, uint64_t limit_us, bool (*done)(const void *ctx), const void *ctx);
+bool stage_run_until(struct stage *t, uint64_t limit_us, bool (*done)(const void *ctx), const void *ctx);
 /* Sends a request and waits for the response. An error status in the response does not fail the run. */
-bool stage_ask(struct stage *t, uint32_t number, struct user_request *request, struct user_result *ret_result);
+bool stage_request(struct stage *t, uint32_t number, struct user_request *request, struct user_result *ret_result);
 
 /* Returns the first host after `number` that has joined and has not left, or 0. */
 uint32_t stage_next(struct stage *t, uint32_t number);
@@ -43,7 +43,7 @@ uint32_t stage_group_of(struct stage *t, const char *text);
 bool stage_invite(struct stage *t, struct user_result *answer, struct ticket *out);
 bool stage_start_node(struct stage *t, uint32_t number);
 /* Starts the founders one after another, so that they form a swarm. */
-bool stage_gather(struct stage *t, struct user_result *answer);
+bool stage_form_swarm(struct stage *t, struct user_result *answer);
 
 /* Waits until every node reports all arcs as healthy and all members as reachable. */
 bool stage_wait_healthy(struct stage *t, struct user_result *answer);
@@ -54,13 +54,13 @@ bool stage_write_all(struct stage *t, struct user_result *answer);
 /* Reads every name through every node, and checks that they agree. */
 bool stage_read_all_back(struct stage *t, struct user_result *first, struct user_result *answer);
 /* Checks that a ticket can still be created. */
-bool stage_still_admits(struct stage *t, struct user_result *answer);
+bool stage_check_invite(struct stage *t, struct user_result *answer);
 /* Checks that every node lists exactly the files that stage_read_all_back has found. */
 bool stage_list_all(struct stage *t, struct user_result *answer);
 bool stage_check_history(struct stage *t);
 /* Waits until the stopped workloads have settled, and runs their final checks. */
 bool stage_check_spaces(struct stage *t, struct space_load *load);
 /* Waits until the background work is done and the disks pass the audit (audit.h). */
-bool stage_wait_quiet(struct stage *t);
+bool stage_wait_audit(struct stage *t);
 
 #endif

@@ -13,7 +13,7 @@
 #define ELECT_MS_MAX 120000
 
 static const struct raft_timing timing = {
-    .heartbeat_ms = 100, .election_min_ms = 1000, .election_max_ms = 2000, .promise_ms = 1000};
+    .heartbeat_ms = 100, .election_min_ms = 1000, .election_max_ms = 2000, .vote_embargo_ms = 1000};
 
 static struct core *core_at(const struct cores *c, uint64_t id) {
     CHECK(id >= 1 && id <= CORES_MAX);
@@ -85,7 +85,7 @@ static void show(struct cores *c, struct core *n, const struct raft_update *u) {
     if (status.role == RAFT_LEADER && u->role_changed) {
         judge(c, n->id, ledger_lead(&c->ledger, status.term, (uint32_t)n->id, c->boots));
         judge(c, n->id, ledger_complete(&c->ledger, status.term, n->raft));
-        script_tell(c->script, "%" PRIu64 " leads in term %" PRIu64, n->id, status.term);
+        script_log(c->script, "%" PRIu64 " leads in term %" PRIu64, n->id, status.term);
     }
     n->commit = u->commit > n->commit ? u->commit : n->commit;
 }
@@ -217,13 +217,13 @@ uint64_t cores_acknowledged(const struct cores *c, uint64_t from, uint64_t to) {
 }
 
 void cores_cut(struct cores *c, uint64_t a, uint64_t b, bool cut) {
-    script_tell(c->script, "%s between %" PRIu64 " and %" PRIu64, cut ? "messages are dropped" : "messages pass again",
-                a, b);
+    script_log(c->script, "%s between %" PRIu64 " and %" PRIu64, cut ? "messages are dropped" : "messages pass again",
+               a, b);
     c->cut[a][b] = c->cut[b][a] = cut;
 }
 
 void cores_isolate(struct cores *c, uint64_t id, bool cut) {
-    script_tell(c->script, "%" PRIu64 " %s", id, cut ? "is isolated" : "is reconnected");
+    script_log(c->script, "%" PRIu64 " %s", id, cut ? "is isolated" : "is reconnected");
     for (uint64_t other = 1; other <= CORES_MAX; other++) {
         c->cut[id][other] = c->cut[other][id] = cut;
     }
@@ -283,7 +283,7 @@ void cores_boot(struct cores *c, uint64_t id) {
 
 void cores_crash(struct cores *c, uint64_t id) {
     struct core *n = core_at(c, id);
-    script_tell(c->script, "%" PRIu64 " crashes, %zu batches are lost", id, n->disk.batch_count);
+    script_log(c->script, "%" PRIu64 " crashes, %zu batches are lost", id, n->disk.batch_count);
     raft_free(n->raft);
     n->raft = NULL;
     core_disk_crash(&n->disk);
@@ -368,7 +368,7 @@ void cores_free(struct cores *c) {
     free(c);
 }
 
-void cores_hears(struct cores *c, uint64_t id, uint64_t other, bool alive) {
+void cores_set_reachable(struct cores *c, uint64_t id, uint64_t other, bool alive) {
     uint32_t node = CORE_NODE(other);
     CHECK(raft_nodes_set(core_at(c, id)->nodes, node, alive, c->now_ms) == 0);
     (void)step(c, id, (struct raft_event){.kind = RAFT_EV_NODE, .liveness = {.node = node, .alive = alive}});
@@ -393,7 +393,7 @@ static void favour(struct cores *c, uint64_t id, bool (*done)(const struct cores
         cores_pass(c, timing.election_min_ms / 4);
     }
     c->favourite = 0;
-    script_arose(c->script, done(c, id), "core %" PRIu64 " is elected", id);
+    script_require(c->script, done(c, id), "core %" PRIu64 " is elected", id);
 }
 
 void cores_win(struct cores *c, uint64_t id) {
@@ -409,7 +409,7 @@ uint64_t cores_propose(struct cores *c, uint64_t id, const char *text) {
     event.propose.data = text;
     event.propose.size = strlen(text);
     int rc = step(c, id, event);
-    script_tell(c->script, "%" PRIu64 " gets the proposal '%s': %s", id, text, rc == 0 ? "appended" : err_name(rc));
+    script_log(c->script, "%" PRIu64 " gets the proposal '%s': %s", id, text, rc == 0 ? "appended" : err_name(rc));
     return rc == 0 ? c->update.ret_index : 0;
 }
 
@@ -417,21 +417,21 @@ int cores_change(struct cores *c, uint64_t id, const struct raft_config *config)
     struct raft_event event = {.kind = RAFT_EV_CONFIG};
     event.config = config;
     int rc = step(c, id, event);
-    script_tell(c->script, "%" PRIu64 " gets a configuration change: %s", id, rc == 0 ? "appended" : err_name(rc));
+    script_log(c->script, "%" PRIu64 " gets a configuration change: %s", id, rc == 0 ? "appended" : err_name(rc));
     return rc;
 }
 
 int cores_read(struct cores *c, uint64_t id, uint64_t handle) {
     struct raft_event event = {.kind = RAFT_EV_READ};
     event.read = handle;
-    script_tell(c->script, "%" PRIu64 " gets read %" PRIu64, id, handle);
+    script_log(c->script, "%" PRIu64 " gets read %" PRIu64, id, handle);
     return step(c, id, event);
 }
 
 int cores_transfer(struct cores *c, uint64_t id, uint64_t to) {
     struct raft_event event = {.kind = RAFT_EV_TRANSFER};
     event.transfer = to;
-    script_tell(c->script, "%" PRIu64 " transfers leadership to %" PRIu64, id, to);
+    script_log(c->script, "%" PRIu64 " transfers leadership to %" PRIu64, id, to);
     return step(c, id, event);
 }
 
@@ -460,7 +460,7 @@ int cores_snapshot_at(struct cores *c, uint64_t from, uint64_t to, uint64_t inde
     event.snapshot.from = from;
     event.snapshot.from_node = CORE_NODE(from);
     event.snapshot.leader_term = leader_term;
-    script_tell(c->script, "%" PRIu64 " receives a snapshot at index %" PRIu64, to, index);
+    script_log(c->script, "%" PRIu64 " receives a snapshot at index %" PRIu64, to, index);
     return step(c, to, event);
 }
 

@@ -68,7 +68,7 @@ void cores_cut(struct cores *c, uint64_t a, uint64_t b, bool cut);
 /* Cuts or restores all links of one core. */
 void cores_isolate(struct cores *c, uint64_t id, bool cut);
 /* Reports to core `id` whether the node of `other` is reachable. */
-void cores_hears(struct cores *c, uint64_t id, uint64_t other, bool alive);
+void cores_set_reachable(struct cores *c, uint64_t id, uint64_t other, bool alive);
 /* Holds back the message kinds in the bit mask `kinds`, and releases all others. */
 void cores_hold(struct cores *c, uint64_t from, uint64_t to, unsigned kinds);
 /* Counts the messages of one kind in flight, excluding rejections. */

@@ -15,7 +15,7 @@ static void send_message(struct raw_client *c, const struct client_message *m) {
     buf_init(&b, FRAME_MAX);
     client_encode(m, &b);
     CHECK(!b.error);
-    if (c->socket && !c->drill->script->failed) {
+    if (c->socket && !c->sim_fixture->script->failed) {
         (void)sim_client_send(c->socket, b.bytes, b.size);
     }
     buf_release(&b);
@@ -57,7 +57,7 @@ static void raw_connected(void *ctx) {
 
 static void raw_received(void *ctx, const uint8_t *bytes, size_t size) {
     struct raw_client *c = ctx;
-    struct script *s = c->drill->script;
+    struct script *s = c->sim_fixture->script;
     if (!s->failed && frame_read(&c->frames, bytes, size, take_frame, c) != 0) {
         script_expect(s, false, "the node violates the multiplexed protocol");
     }
@@ -74,16 +74,16 @@ static bool is_connected(const void *ctx) {
     return ((const struct raw_client *)ctx)->connected;
 }
 
-struct raw_client *raw_connect(struct drill *d, uint32_t node, uint8_t session) {
-    struct raw_client *c = drill_alloc(d, sizeof(*c));
+struct raw_client *raw_connect(struct sim_fixture *d, uint32_t node, uint8_t session) {
+    struct raw_client *c = fixture_alloc(d, sizeof(*c));
     const struct sim_client_events events = {
         .connected = raw_connected, .received = raw_received, .closed = raw_closed, .ctx = c};
-    *c = (struct raw_client){.drill = d, .next.window = RAW_WINDOW};
-    c->requests = drill_alloc(d, (RAW_REQUESTS_MAX + 1) * sizeof(*c->requests));
+    *c = (struct raw_client){.sim_fixture = d, .next.window = RAW_WINDOW};
+    c->requests = fixture_alloc(d, (RAW_REQUESTS_MAX + 1) * sizeof(*c->requests));
     c->requests[0].client = c;
     frame_reader_init(&c->frames, FRAME_MAX);
-    c->socket = d->script->failed ? NULL : sim_client_open(drill_host(d, node), &events);
-    script_expect(d->script, drill_until(d, RAW_WAIT_MS, is_connected, c), "a client cannot connect");
+    c->socket = d->script->failed ? NULL : sim_client_open(fixture_host(d, node), &events);
+    script_expect(d->script, fixture_run_until(d, RAW_WAIT_MS, is_connected, c), "a client cannot connect");
     send_message(c, &(const struct client_message){.kind = CLIENT_MULTIPLEX, .u.multiplex.session = {session}});
     script_expect(d->script, raw_status(&c->requests[0]) == 0, "the node refuses to multiplex");
     return c;
@@ -116,10 +116,11 @@ static bool can_write(const void *ctx) {
 }
 
 void raw_write(struct raw_request *r, const void *bytes, size_t size) {
-    struct drill *d = r->client->drill;
+    struct sim_fixture *d = r->client->sim_fixture;
     const uint8_t *next = bytes;
     while (size > 0 && !r->done && !d->script->failed) {
-        script_expect(d->script, can_write(r) || drill_until(d, RAW_WAIT_MS, can_write, r), "an upload gets no credit");
+        script_expect(d->script, can_write(r) || fixture_run_until(d, RAW_WAIT_MS, can_write, r),
+                      "an upload gets no credit");
         size_t take = size < r->credit ? size : r->credit;
         take = take < (size_t)CLIENT_DATA_MAX ? take : (size_t)CLIENT_DATA_MAX;
         send_selected(r, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {next, take}});
@@ -138,8 +139,8 @@ static bool is_done(const void *ctx) {
 }
 
 int raw_status(struct raw_request *r) {
-    struct drill *d = r->client->drill;
-    script_expect(d->script, r->done || drill_until(d, RAW_WAIT_MS, is_done, r), "a request gets no response");
+    struct sim_fixture *d = r->client->sim_fixture;
+    script_expect(d->script, r->done || fixture_run_until(d, RAW_WAIT_MS, is_done, r), "a request gets no response");
     return r->status;
 }
 

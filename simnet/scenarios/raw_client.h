@@ -3,7 +3,7 @@
 #ifndef SHOAL_SIM_RAW_CLIENT_H
 #define SHOAL_SIM_RAW_CLIENT_H
 
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 
 #define RAW_REQUESTS_MAX 8192 /* Per connection. */
 
@@ -20,7 +20,7 @@ struct raw_request {
 };
 
 struct raw_client {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     struct sim_client *socket; /* NULL once closed. */
     bool connected;
     struct frame_reader frames;
@@ -30,7 +30,7 @@ struct raw_client {
 };
 
 /* Connects, and waits until the node multiplexes. */
-struct raw_client *raw_connect(struct drill *d, uint32_t node, uint8_t session);
+struct raw_client *raw_connect(struct sim_fixture *d, uint32_t node, uint8_t session);
 void raw_close(struct raw_client *c);
 struct raw_request *raw_open(struct raw_client *c, const struct client_message *m);
 /* Sends a part of the body as credit allows. Returns early if the request ends. */

@@ -6,7 +6,7 @@
 #include "simnet/scenarios/scenarios.h"
 
 static const struct scenario scenarios[] = {
-#define SCENARIO_ROW(function, name, attacks) {name, attacks, scenario_##function},
+#define SCENARIO_ROW(function, name, summary_line) {name, summary_line, scenario_##function},
     SCENARIOS_OF_CORES(SCENARIO_ROW) SCENARIOS_OF_SWARMS(SCENARIO_ROW)
 #undef SCENARIO_ROW
 };

@@ -9,7 +9,7 @@
 
 struct scenario {
     const char *name;
-    const char *attacks; /* One-line description. */
+    const char *summary_line; /* One-line description. */
     void (*play)(struct script *s);
 };
 

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "crypto/errors.h"
-#include "simnet/scenarios/asking.h"
+#include "simnet/scenarios/space_exchange.h"
 #include "simnet/scenarios/scenarios.h"
-#include "simnet/swarm/witness.h"
+#include "simnet/swarm/checker.h"
 
 #define GUARDED 6
 #define RESTORED_ERA 9 /* Above the member numbers, from which a rescue takes its era. */
@@ -41,21 +41,21 @@ static bool is_closed(const void *ctx) {
     return ((const struct exchange *)ctx)->closed;
 }
 
-static const struct exchange *send_request(struct drill *d, uint32_t node, const struct client_message *m) {
-    struct exchange *x = drill_alloc(d, sizeof(*x));
+static const struct exchange *send_request(struct sim_fixture *d, uint32_t node, const struct client_message *m) {
+    struct exchange *x = fixture_alloc(d, sizeof(*x));
     *x = (struct exchange){.status = ERR_CLOSED};
     if (!d->script->failed) {
         x->talk =
-            talk_open(drill_host(d, node),
+            talk_open(fixture_host(d, node),
                       &(const struct talk_events){.heard = exchange_received, .closed = exchange_closed, .ctx = x});
-        talk_say(x->talk, m);
-        script_expect(d->script, drill_until(d, ASK_ANSWER_MS, is_closed, x), "%s gets no response",
+        talk_send(x->talk, m);
+        script_expect(d->script, fixture_run_until(d, SPACE_TEST_TIMEOUT_MS, is_closed, x), "%s gets no response",
                       client_kind_name(m->kind));
     }
     return x;
 }
 
-static int guard(struct drill *d, uint32_t index, uint64_t token) {
+static int guard(struct sim_fixture *d, uint32_t index, uint64_t token) {
     char name[NAME_KEY_MAX]; /* The later names are longer than a row's key. */
     (void)snprintf(name, sizeof(name), "guarded/%0*" PRIu32, (int)(1 + index * 150), index);
     const struct client_message m = {.kind = CLIENT_GUARD,
@@ -63,11 +63,11 @@ static int guard(struct drill *d, uint32_t index, uint64_t token) {
     return send_request(d, 1, &m)->status;
 }
 
-static uint32_t raise_era(struct drill *d, uint32_t at_least) {
+static uint32_t raise_era(struct sim_fixture *d, uint32_t at_least) {
     return send_request(d, 3, &(const struct client_message){.kind = CLIENT_ERA, .u.era.number = at_least})->era;
 }
 
-static uint32_t list_fences(struct drill *d, struct fence_entry out[GUARDED]) {
+static uint32_t list_fences(struct sim_fixture *d, struct fence_entry out[GUARDED]) {
     struct client_message m = {.kind = CLIENT_FENCES};
     uint32_t count = 0;
     for (const struct exchange *x; count < GUARDED && (x = send_request(d, 2, &m))->row_count > 0;) {
@@ -80,15 +80,15 @@ static uint32_t list_fences(struct drill *d, struct fence_entry out[GUARDED]) {
     return count;
 }
 
-static void reload_fences(struct drill *d) {
+static void reload_fences(struct sim_fixture *d) {
     struct fence_entry saved[GUARDED];
     for (uint32_t i = 0; i < GUARDED; i++) {
-        script_arose(d->script, guard(d, i, 50) == 0, "a name is guarded");
+        script_require(d->script, guard(d, i, 50) == 0, "a name is guarded");
     }
     uint32_t count = list_fences(d, saved);
     script_expect(d->script, count == GUARDED, "the listing has %" PRIu32 " fences", count);
     for (uint32_t i = 0; i < GUARDED; i++) {
-        script_arose(d->script, guard(d, i, FENCE_NONE) == 0, "a fence is removed");
+        script_require(d->script, guard(d, i, FENCE_NONE) == 0, "a fence is removed");
     }
     for (uint32_t i = 0; i < count; i++) {
         struct client_message m = {.kind = CLIENT_FENCE_LOAD, .u.fence = saved[i]};
@@ -103,36 +103,38 @@ static void reload_fences(struct drill *d) {
 }
 
 void scenario_restored(struct script *s) {
-    struct drill *d = ask_drill(s, 3);
+    struct sim_fixture *d = space_fixture_new(s, 3);
     reload_fences(d);
     script_expect(s, raise_era(d, 0) == 0 && raise_era(d, RESTORED_ERA) == RESTORED_ERA, "the era does not rise");
     script_expect(s, raise_era(d, 2) == RESTORED_ERA, "the era falls");
-    script_expect(s, ask_put(d, 2, "tokens", "a", "kept") > ERA_START(RESTORED_ERA), "a revision is in an old era");
-    drill_pass(d, 1000);
-    drill_crash(d, 2, SIM_CRASH_POWER);
-    uint64_t last = ask_put(d, 1, "tokens", "b", "lost");
-    drill_crash(d, 1, SIM_CRASH_POWER);
-    drill_crash(d, 3, SIM_CRASH_POWER);
-    witness_give_up_missed(d->stage.swarm.witness, 2);
-    drill_start_alone(d, 2);
-    script_expect(s, drill_ready(d, 2, ASK_ANSWER_MS), "the last node does not start alone");
-    script_expect(s, ask_put(d, 2, "tokens", "c", "new") > last, "revisions fall when a restored swarm is rescued");
+    script_expect(s, space_put_wait(d, 2, "tokens", "a", "kept") > ERA_START(RESTORED_ERA),
+                  "a revision is in an old era");
+    fixture_run_for(d, 1000);
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    uint64_t last = space_put_wait(d, 1, "tokens", "b", "lost");
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    checker_discard_missed(d->stage.swarm.raft_checker, 2);
+    fixture_start_alone(d, 2);
+    script_expect(s, fixture_ready(d, 2, SPACE_TEST_TIMEOUT_MS), "the last node does not start alone");
+    script_expect(s, space_put_wait(d, 2, "tokens", "c", "new") > last,
+                  "revisions fall when a restored swarm is rescued");
     for (uint32_t node = 1; node <= 3 && !s->failed; node += 2) {
-        swarm_reborn(&d->stage.swarm, node);
-        drill_join(d, node, 2);
-        script_expect(s, drill_ready(d, node, ASK_ANSWER_MS), "a node cannot join the rescued swarm");
+        swarm_wipe_host(&d->stage.swarm, node);
+        fixture_join(d, node, 2);
+        script_expect(s, fixture_ready(d, node, SPACE_TEST_TIMEOUT_MS), "a node cannot join the rescued swarm");
     }
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_backup_behind(struct script *s) {
     const struct client_message list = {.kind = CLIENT_SPACES_CURRENT, .u.spaces.from_start = true};
-    struct drill *d = ask_drill(s, 3);
-    drill_isolate(d, 2, true);
-    (void)ask_put(d, 1, "new", "a", "1");
-    const struct question *q = ask_message(d, 2, &list);
-    drill_pass(d, 1000);
-    drill_isolate(d, 2, false);
-    script_expect(s, question_status(q) == 0 && q->state.keys == 1, "the listing misses an acknowledged space");
-    drill_end(d);
+    struct sim_fixture *d = space_fixture_new(s, 3);
+    fixture_isolate(d, 2, true);
+    (void)space_put_wait(d, 1, "new", "a", "1");
+    const struct space_exchange *q = space_send_message(d, 2, &list);
+    fixture_run_for(d, 1000);
+    fixture_isolate(d, 2, false);
+    script_expect(s, space_exchange_status(q) == 0 && q->state.keys == 1, "the listing misses an acknowledged space");
+    fixture_end(d);
 }

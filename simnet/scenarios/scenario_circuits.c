@@ -6,7 +6,7 @@
 #include "crypto/check.h"
 #include "crypto/knock.h"
 #include "crypto/session.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 
 #define CALLER 2
@@ -28,7 +28,7 @@ struct end {
 };
 
 struct ends {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     uint32_t count;
     struct end all[ENDS_MAX];
 };
@@ -79,7 +79,7 @@ static const struct net_handler end_handler = {
 
 /* Without a circuit id, the end is a caller. */
 static struct end *dial_relay(struct ends *ends, const struct identity *identity, uint64_t circuit) {
-    struct swarm *w = &ends->drill->stage.swarm;
+    struct swarm *w = &ends->sim_fixture->stage.swarm;
     struct hello hello = {.role = HELLO_CIRCUIT,
                           .lane = LANE_BULK,
                           .protocol_newest = PROTOCOL_NEWEST,
@@ -109,31 +109,31 @@ static struct end *dial_relay(struct ends *ends, const struct identity *identity
     CHECK(net_connect(swarm_node(w, CALLER)->ports.net, sim_host_addr(swarm_node(w, 1)->host), &e->conn) == 0);
     net_set_owner(e->conn, &end_handler, e);
     if (ends->count % BATCH == 0) {
-        drill_pass(ends->drill, BATCH_MS);
+        fixture_run_for(ends->sim_fixture, BATCH_MS);
     }
     return e;
 }
 
 static const struct identity *key_of(struct ends *ends, uint32_t host) {
-    return &swarm_node(&ends->drill->stage.swarm, host)->identity;
+    return &swarm_node(&ends->sim_fixture->stage.swarm, host)->identity;
 }
 
 static void guess_ids(struct ends *ends, uint32_t host) {
     for (uint64_t id = 1; id <= IDS_MAX; id++) {
         (void)dial_relay(ends, key_of(ends, host), id);
     }
-    drill_pass(ends->drill, BATCH_MS);
+    fixture_run_for(ends->sim_fixture, BATCH_MS);
 }
 
 static const struct metrics *relay_metrics(struct ends *ends) {
-    return node_metrics(swarm_node(&ends->drill->stage.swarm, 1)->node);
+    return node_metrics(swarm_node(&ends->sim_fixture->stage.swarm, 1)->node);
 }
 
 static struct ends *ends_begin(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 1});
-    struct ends *ends = drill_alloc(d, sizeof(*ends));
-    ends->drill = d;
-    drill_pause_one(d, CALLEE, 4000);
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 1});
+    struct ends *ends = fixture_alloc(d, sizeof(*ends));
+    ends->sim_fixture = d;
+    fixture_pause_one(d, CALLEE, 4000);
     return ends;
 }
 
@@ -143,8 +143,9 @@ static void ends_finish(struct ends *ends) {
             net_close(ends->all[i].conn);
         }
     }
-    drill_pass(ends->drill, 5000);
-    script_expect(ends->drill->script, ends->drill->script->failed || relay_metrics(ends)->relay_circuits == 0,
+    fixture_run_for(ends->sim_fixture, 5000);
+    script_expect(ends->sim_fixture->script,
+                  ends->sim_fixture->script->failed || relay_metrics(ends)->relay_circuits == 0,
                   "the relay keeps circuits whose callers have closed");
     for (uint32_t i = 0; i < ends->count; i++) {
         if (ends->all[i].conn) {
@@ -152,7 +153,7 @@ static void ends_finish(struct ends *ends) {
         }
         session_free(ends->all[i].session);
     }
-    drill_end(ends->drill);
+    fixture_end(ends->sim_fixture);
 }
 
 void scenario_circuit_forged(struct script *s) {
@@ -164,14 +165,14 @@ void scenario_circuit_forged(struct script *s) {
         const struct end *outsider = dial_relay(ends, &unknown, 0);
         const struct end *hasty = dial_relay(ends, key_of(ends, CALLER), 0);
         const struct end *caller = dial_relay(ends, key_of(ends, CALLER), 0);
-        drill_pass(ends->drill, 100);
+        fixture_run_for(ends->sim_fixture, 100);
         script_expect(s, !outsider->conn, "a node that is no member gets a circuit");
-        script_arose(s, hasty->conn && net_send(hasty->conn, (const uint8_t *)"early", 5) == 0, "a caller waits");
+        script_require(s, hasty->conn && net_send(hasty->conn, (const uint8_t *)"early", 5) == 0, "a caller waits");
         guess_ids(ends, CALLER);
         script_expect(s, !hasty->conn, "the relay takes data before the callee is connected");
         script_expect(s, caller->conn && caller->received == 0, "another member takes the callee's place");
         guess_ids(ends, CALLEE);
-        script_arose(s, caller->received == 1, "the callee's key completes the circuit with one of the same ids");
+        script_require(s, caller->received == 1, "the callee's key completes the circuit with one of the same ids");
     }
     ends_finish(ends);
     identity_release(&unknown);
@@ -187,7 +188,7 @@ static void set_callees_reading(struct ends *ends, bool reading) {
 
 void scenario_circuit_buffers(struct script *s) {
     struct ends *ends = ends_begin(s);
-    const uint8_t *stream = drill_alloc(ends->drill, STREAM_BYTES);
+    const uint8_t *stream = fixture_alloc(ends->sim_fixture, STREAM_BYTES);
     size_t received = 0;
     if (s->failed) {
         ends_finish(ends);
@@ -196,21 +197,21 @@ void scenario_circuit_buffers(struct script *s) {
     for (uint32_t i = 0; i < STALLED; i++) {
         (void)dial_relay(ends, key_of(ends, CALLER), 0);
     }
-    drill_pass(ends->drill, 100);
+    fixture_run_for(ends->sim_fixture, 100);
     guess_ids(ends, CALLEE);
     set_callees_reading(ends, false);
     for (uint32_t i = 0; i < STALLED; i++) {
         const struct end *caller = &ends->all[i];
-        script_arose(s, caller->received == 1 && caller->conn && net_send(caller->conn, stream, STREAM_BYTES) == 0,
-                     "circuit %" PRIu32 " is connected", i);
+        script_require(s, caller->received == 1 && caller->conn && net_send(caller->conn, stream, STREAM_BYTES) == 0,
+                       "circuit %" PRIu32 " is connected", i);
     }
-    drill_pass(ends->drill, 1000);
+    fixture_run_for(ends->sim_fixture, 1000);
     uint64_t buffered = relay_metrics(ends)->relay_buffered_bytes;
-    script_arose(s, buffered > PEERS_RELAY_BYTES_MAX / 8, "the relay queues data");
+    script_require(s, buffered > PEERS_RELAY_BYTES_MAX / 8, "the relay queues data");
     script_expect(s, buffered <= PEERS_RELAY_BYTES_MAX / 2, "one member fills %" PRIu64 " bytes of the relay",
                   buffered);
     set_callees_reading(ends, true);
-    drill_pass(ends->drill, 2000);
+    fixture_run_for(ends->sim_fixture, 2000);
     for (uint32_t i = STALLED; i < ends->count; i++) {
         received += ends->all[i].received;
     }

@@ -6,7 +6,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/client/files.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
 #include "simnet/world/driver.h"
@@ -19,40 +19,40 @@
 /* ---- spaces ------------------------------------------------------------------------------------------------------ */
 
 /* One node crashes or is isolated. Sometimes a second one is isolated too, so that leases expire without a quorum. */
-static void break_nodes(struct drill *d, struct prng *p) {
+static void break_nodes(struct sim_fixture *d, struct prng *p) {
     const uint32_t node = 1 + (uint32_t)prng_below(p, NODES), second = node % NODES + 1;
     if (prng_chance(p, PRNG_MILLION / 2)) {
-        drill_crash(d, node, SIM_CRASH_PROCESS);
+        fixture_crash(d, node, SIM_CRASH_PROCESS);
     } else {
-        drill_isolate(d, node, true);
+        fixture_isolate(d, node, true);
     }
     if (prng_chance(p, PRNG_MILLION / 4)) {
-        drill_isolate(d, second, true);
+        fixture_isolate(d, second, true);
     }
-    drill_pass(d, prng_below(p, ROUND_MS));
-    drill_start(d, node);
-    drill_isolate(d, node, false);
-    drill_isolate(d, second, false);
+    fixture_run_for(d, prng_below(p, ROUND_MS));
+    fixture_start(d, node);
+    fixture_isolate(d, node, false);
+    fixture_isolate(d, second, false);
 }
 
 static void run_load(struct script *s, unsigned kinds) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 1});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
     struct space_load load;
     struct prng p;
     prng_init(&p, s->seed, PRNG_SCENARIO, FAULT_STREAM);
     space_load_init(&load, &d->stage.swarm, kinds);
     space_load_start(&load);
     for (int i = 0; i < ROUNDS; i++) {
-        drill_pass(d, ROUND_MS);
+        fixture_run_for(d, ROUND_MS);
         break_nodes(d, &p);
     }
     space_load_stop(&load);
     s->failed = s->failed || !stage_check_spaces(&d->stage, &load);
     for (unsigned kind = 0; kind < SPACE_LOAD_KINDS; kind++) {
-        script_arose(s, !load.groups[kind] || space_load_completed(&load, kind) > 0, "an operation completes");
+        script_require(s, !load.groups[kind] || space_load_completed(&load, kind) > 0, "an operation completes");
     }
     space_load_release(&load);
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_client_locks(struct script *s) {
@@ -60,11 +60,11 @@ void scenario_client_locks(struct script *s) {
 }
 
 void scenario_client_versions(struct script *s) {
-    run_load(s, 1u << SPACE_LOAD_ARCHIVISTS);
+    run_load(s, 1u << SPACE_LOAD_VERSIONING_WORKLOAD);
 }
 
 void scenario_client_buckets(struct script *s) {
-    run_load(s, 1u << SPACE_LOAD_LANDLORDS);
+    run_load(s, 1u << SPACE_LOAD_BUCKET_WORKLOAD);
 }
 
 void scenario_client_barriers(struct script *s) {
@@ -72,7 +72,7 @@ void scenario_client_barriers(struct script *s) {
 }
 
 void scenario_client_queue(struct script *s) {
-    run_load(s, 1u << SPACE_LOAD_COURIERS);
+    run_load(s, 1u << SPACE_LOAD_QUEUE_WORKLOAD);
 }
 
 void scenario_client_registry(struct script *s) {
@@ -84,7 +84,7 @@ void scenario_client_jobs(struct script *s) {
 }
 
 void scenario_client_txns(struct script *s) {
-    run_load(s, 1u << SPACE_LOAD_TENANTS | 1u << SPACE_LOAD_TRADERS);
+    run_load(s, 1u << SPACE_LOAD_KV_WORKLOAD | 1u << SPACE_LOAD_TXN_WORKLOAD);
 }
 
 void scenario_client_retries(struct script *s) {
@@ -106,7 +106,7 @@ void scenario_client_uploads(struct script *s) {
 
 /* A transfer that stops after `limit` bytes, until the script raises the limit. */
 struct paced_transfer {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     struct sim_driver *driver;
     struct client_op *op;
     bool is_put, ended;
@@ -133,7 +133,7 @@ static void read_blocks(struct paced_transfer *x) {
         for (size_t i = 0, part; i < size; i += part) {
             part = size - i < BLOCK_SIZE ? size - i : BLOCK_SIZE;
             content_fill(x->content, x->at + i, expected, part);
-            script_expect(x->drill->script, memcmp(bytes + i, expected, part) == 0,
+            script_expect(x->sim_fixture->script, memcmp(bytes + i, expected, part) == 0,
                           "a get returns wrong bytes after offset %" PRIu64, x->at + i);
         }
         x->at += size;
@@ -155,20 +155,22 @@ static void transfer_until(struct paced_transfer *x, uint64_t limit) {
     x->limit = limit;
     (void)sim_driver_client(x->driver);
     transfer_ready(x, x->op);
-    script_expect(x->drill->script, drill_until(x->drill, TRANSFER_MS, transfer_stopped, x), "a transfer stalls");
+    script_expect(x->sim_fixture->script, fixture_run_until(x->sim_fixture, TRANSFER_MS, transfer_stopped, x),
+                  "a transfer stalls");
 }
 
 /* Starts a transfer through node 1, with failover to node 2. */
-static struct paced_transfer *transfer_new(struct drill *d, enum client_kind kind, uint64_t content, bool rewindable) {
+static struct paced_transfer *transfer_new(struct sim_fixture *d, enum client_kind kind, uint64_t content,
+                                           bool rewindable) {
     static const uint32_t hosts[] = {1, 2};
-    struct paced_transfer *x = drill_alloc(d, sizeof(*x));
+    struct paced_transfer *x = fixture_alloc(d, sizeof(*x));
     const struct sim_driver_params p = {
         .hosts = hosts, .host_count = 2, .retry_ms = CLIENT_RETRY_MS, .ready = transfer_ready, .ctx = x};
     const struct client_message put = {.kind = CLIENT_PUT,
                                        .u.put = {.name = client_text_of(NAME), .size = CLIENT_SIZE_UNKNOWN}};
     const struct client_message get = {.kind = CLIENT_GET,
                                        .u.get = {.name = client_text_of(NAME), .length = CLIENT_SIZE_UNKNOWN}};
-    *x = (struct paced_transfer){.drill = d, .is_put = kind == CLIENT_PUT, .content = content};
+    *x = (struct paced_transfer){.sim_fixture = d, .is_put = kind == CLIENT_PUT, .content = content};
     x->driver = sim_driver_new(d->stage.swarm.sim, &p);
     struct client *c = sim_driver_client(x->driver);
     x->op = x->is_put ? client_put(c, NULL, &put, rewindable)
@@ -179,13 +181,13 @@ static struct paced_transfer *transfer_new(struct drill *d, enum client_kind kin
 
 static void transfer_finish(struct paced_transfer *x) {
     transfer_until(x, FILE_SIZE);
-    script_expect(x->drill->script, x->op->status == 0, "a transfer fails: %s", client_op_error(x->op));
-    script_expect(x->drill->script, x->at == FILE_SIZE, "a transfer ends after %" PRIu64 " bytes", x->at);
+    script_expect(x->sim_fixture->script, x->op->status == 0, "a transfer fails: %s", client_op_error(x->op));
+    script_expect(x->sim_fixture->script, x->at == FILE_SIZE, "a transfer ends after %" PRIu64 " bytes", x->at);
     sim_driver_free(x->driver);
 }
 
 /* Starts a get whose connection breaks during the response. */
-static struct paced_transfer *interrupted_get(struct drill *d, uint64_t content) {
+static struct paced_transfer *interrupted_get(struct sim_fixture *d, uint64_t content) {
     struct paced_transfer *x = transfer_new(d, CLIENT_GET, content, false);
     transfer_until(x, 1);
     sim_driver_cut(x->driver, PRNG_MILLION, 1);
@@ -193,23 +195,23 @@ static struct paced_transfer *interrupted_get(struct drill *d, uint64_t content)
 }
 
 void scenario_client_files(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 1});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
     const struct bucket_settings keeps_all = {.changed_ms = 1, .versions = BUCKET_VERSIONS_MAX};
-    script_arose(s, drill_bucket(d, 1, NAME, &keeps_all) == 0, "the bucket keeps old versions");
+    script_require(s, fixture_bucket(d, 1, NAME, &keeps_all) == 0, "the bucket keeps old versions");
     for (uint64_t content = 1; content <= 2; content++) {
         struct paced_transfer *put = transfer_new(d, CLIENT_PUT, content, content == 1);
         transfer_until(put, FILE_SIZE / 2);
-        drill_crash(d, 1, SIM_CRASH_PROCESS);
+        fixture_crash(d, 1, SIM_CRASH_PROCESS);
         transfer_finish(put);
-        drill_start(d, 1);
-        script_arose(s, drill_ready(d, 1, TRANSFER_MS), "node 1 restarts");
+        fixture_start(d, 1);
+        script_require(s, fixture_ready(d, 1, TRANSFER_MS), "node 1 restarts");
         transfer_finish(interrupted_get(d, content));
     }
     struct paced_transfer *get = interrupted_get(d, 2);
     const uint64_t resumes_us = sim_now_us(d->stage.swarm.sim) + SUSPEND_US;
     sim_driver_suspend(get->driver, resumes_us);
     transfer_finish(transfer_new(d, CLIENT_PUT, 3, true));
-    script_arose(s, sim_now_us(d->stage.swarm.sim) < resumes_us, "the file is replaced before the get continues");
+    script_require(s, sim_now_us(d->stage.swarm.sim) < resumes_us, "the file is replaced before the get continues");
     transfer_finish(get);
-    drill_end(d);
+    fixture_end(d);
 }

@@ -9,7 +9,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/service/local.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
 #include "simnet/world/user.h"
@@ -54,11 +54,11 @@ static void guest_closed(void *ctx, int status) {
     g->client = NULL;
 }
 
-static void guest_come(struct guest *g, struct drill *d, uint32_t node) {
+static void guest_come(struct guest *g, struct sim_fixture *d, uint32_t node) {
     const struct sim_client_events events = {
         .connected = guest_connected, .received = guest_received, .closed = guest_closed, .ctx = g};
     CHECK(!g->words.error);
-    g->client = sim_client_open(drill_host(d, node), &events);
+    g->client = sim_client_open(fixture_host(d, node), &events);
 }
 
 static void guest_end(struct guest *g) {
@@ -111,12 +111,12 @@ static bool is_found(const void *ctx) {
 }
 
 /* Reads a file, and returns whether it is either absent or has exactly this content. */
-static bool whole_or_absent(struct drill *d, const char *name, uint64_t content, uint64_t size, bool *ret_there) {
-    struct found *f = drill_alloc(d, sizeof(*f));
+static bool whole_or_absent(struct sim_fixture *d, const char *name, uint64_t content, uint64_t size, bool *ret_there) {
+    struct found *f = fixture_alloc(d, sizeof(*f));
     struct user_request q = {.kind = USER_GET, .timeout_us = 60 * (uint64_t)SIM_SECOND};
     (void)snprintf(q.name, sizeof(q.name), "%s", name);
-    user_call(drill_host(d, 1), &q, found_file, f);
-    bool heard = drill_until(d, 70000, is_found, f);
+    user_call(fixture_host(d, 1), &q, found_file, f);
+    bool heard = fixture_run_until(d, 70000, is_found, f);
     const struct user_result *r = &f->result;
     *ret_there = heard && r->status == 0;
     bool whole = *ret_there && r->size == size && r->content == content_identity(content, size);
@@ -125,7 +125,7 @@ static bool whole_or_absent(struct drill *d, const char *name, uint64_t content,
 
 /* ---- stalled clients --------------------------------------------------------------------------------------------- */
 
-static uint64_t clients_bytes(struct drill *d) {
+static uint64_t clients_bytes(struct sim_fixture *d) {
     struct swarm_node *n = swarm_node(&d->stage.swarm, 1);
     return n->node ? node_metrics(n->node)->clients_bytes : 0;
 }
@@ -140,7 +140,7 @@ static struct guest *given_up(struct guest guests[GUESTS]) {
 }
 
 /* A client whose put was aborted sends the rest of it anyway, followed by a complete second put. */
-static void go_on(struct script *s, struct drill *d, struct guest *g) {
+static void go_on(struct script *s, struct sim_fixture *d, struct guest *g) {
     struct buf rest;
     bool there = false;
     buf_init(&rest, SAID_MAX);
@@ -151,7 +151,7 @@ static void go_on(struct script *s, struct drill *d, struct guest *g) {
     say_end(&rest);
     (void)sim_client_send(g->client, rest.bytes, rest.size);
     buf_release(&rest);
-    drill_pass(d, TURN_MS);
+    fixture_run_for(d, TURN_MS);
     script_expect(s, whole_or_absent(d, "guests/half", 1, (BLOCKS + 1) * BLOCK, &there) && !there,
                   "an aborted put is stored, in part or whole");
     script_expect(s, whole_or_absent(d, "guests/after", 2, 2 * BLOCK, &there) && there,
@@ -160,7 +160,8 @@ static void go_on(struct script *s, struct drill *d, struct guest *g) {
 
 /* Many clients send part of a file and stall. A well-behaved client must still be served. */
 void scenario_crowd(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2, .intake_bytes = INTAKE});
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .intake_bytes = INTAKE});
     struct guest *guests = calloc(GUESTS, sizeof(*guests));
     uint64_t most = 0;
     CHECK(guests);
@@ -173,31 +174,31 @@ void scenario_crowd(struct script *s) {
     for (int i = 0; i < 300 && !s->failed; i++) {
         uint64_t bytes = clients_bytes(d);
         most = bytes > most ? bytes : most;
-        drill_pass(d, 10);
+        fixture_run_for(d, 10);
     }
-    script_arose(s, s->failed || most > INTAKE, "the stalled puts fill the buffers; the peak is %" PRIu64 " bytes",
-                 most);
+    script_require(s, s->failed || most > INTAKE, "the stalled puts fill the buffers; the peak is %" PRIu64 " bytes",
+                   most);
     script_expect(s, most <= INTAKE + BEYOND, "%" PRIu64 " bytes of stalled puts are buffered", most);
-    struct drill_call *put = drill_ask(d, 1, USER_PUT, "mine", 4 * BLOCK, CLIENT_ANY);
-    struct drill_call *status = drill_ask(d, 1, USER_STATUS, "", 0, CLIENT_ANY);
-    script_expect(s, s->failed || drill_heard(d, status, 1000), "stalled puts delay a status request");
-    script_expect(s, s->failed || drill_heard(d, put, TURN_MS), "stalled puts starve another put");
+    struct fixture_call *put = fixture_send(d, 1, USER_PUT, "mine", 4 * BLOCK, CLIENT_ANY);
+    struct fixture_call *status = fixture_send(d, 1, USER_STATUS, "", 0, CLIENT_ANY);
+    script_expect(s, s->failed || fixture_wait_response(d, status, 1000), "stalled puts delay a status request");
+    script_expect(s, s->failed || fixture_wait_response(d, put, TURN_MS), "stalled puts starve another put");
     script_expect(s, s->failed || put->result.status == 0, "stalled puts make another put fail");
     struct guest *g = s->failed ? NULL : given_up(guests);
-    script_arose(s, s->failed || g, "a stalled put is aborted");
+    script_require(s, s->failed || g, "a stalled put is aborted");
     if (g) {
         go_on(s, d, g);
     }
     for (size_t i = 0; i < GUESTS && !s->failed; i++) {
         guest_end(&guests[i]);
     }
-    drill_end(d);
+    fixture_end(d);
     free(guests);
 }
 
 /* Clients take every connection slot at once and send nothing. A put and a status request arrive right behind them. */
 void scenario_idle_burst(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2});
     struct guest *guests = calloc(LOCAL_CONNS_MAX, sizeof(*guests));
     size_t evicted = 0;
     CHECK(guests);
@@ -205,27 +206,28 @@ void scenario_idle_burst(struct script *s) {
         buf_init(&guests[i].words, SAID_MAX);
         guest_come(&guests[i], d, 1);
     }
-    drill_pass(d, 100);
-    struct drill_call *put = drill_ask(d, 1, USER_PUT, "mine", 1000, CLIENT_ANY);
-    struct drill_call *status = drill_ask(d, 1, USER_STATUS, "", 0, CLIENT_ANY);
-    script_expect(s, drill_heard(d, status, TURN_MS) && status->result.status == 0, "idle clients lock out status");
-    script_expect(s, drill_heard(d, put, TURN_MS) && put->result.status == 0, "idle clients lock out a put");
+    fixture_run_for(d, 100);
+    struct fixture_call *put = fixture_send(d, 1, USER_PUT, "mine", 1000, CLIENT_ANY);
+    struct fixture_call *status = fixture_send(d, 1, USER_STATUS, "", 0, CLIENT_ANY);
+    script_expect(s, fixture_wait_response(d, status, TURN_MS) && status->result.status == 0,
+                  "idle clients lock out status");
+    script_expect(s, fixture_wait_response(d, put, TURN_MS) && put->result.status == 0, "idle clients lock out a put");
     for (size_t i = 0; i < LOCAL_CONNS_MAX; i++) {
         evicted += guests[i].client == NULL;
         guest_end(&guests[i]);
     }
-    script_arose(s, evicted > 0, "the node runs out of connection slots");
-    drill_end(d);
+    script_require(s, evicted > 0, "the node runs out of connection slots");
+    fixture_end(d);
     free(guests);
 }
 
 /* Many clients request a file and never read it. A well-behaved client must still be served. */
 void scenario_deaf(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2});
     struct guest *guests = calloc(DEAF, sizeof(*guests));
     struct client_message get = {.kind = CLIENT_GET};
     CHECK(guests);
-    script_expect(s, drill_put(d, 1, "large", 4 * BLOCK) == 0, "a put fails without faults");
+    script_expect(s, fixture_put(d, 1, "large", 4 * BLOCK) == 0, "a put fails without faults");
     get.u.get.name = client_text_of("large");
     get.u.get.length = CLIENT_SIZE_UNKNOWN;
     for (size_t i = 0; i < DEAF && !s->failed; i++) {
@@ -234,14 +236,14 @@ void scenario_deaf(struct script *s) {
         client_encode(&get, &guests[i].words);
         guest_come(&guests[i], d, 1);
     }
-    drill_pass(d, 2000);
-    struct drill_call *read = drill_ask(d, 1, USER_GET, "large", 0, CLIENT_ANY);
-    script_expect(s, s->failed || drill_heard(d, read, TURN_MS), "clients that do not read delay a get");
+    fixture_run_for(d, 2000);
+    struct fixture_call *read = fixture_send(d, 1, USER_GET, "large", 0, CLIENT_ANY);
+    script_expect(s, s->failed || fixture_wait_response(d, read, TURN_MS), "clients that do not read delay a get");
     script_expect(s, s->failed || read->result.status == 0, "clients that do not read make a get fail");
     for (size_t i = 0; i < DEAF && !s->failed; i++) {
         guest_end(&guests[i]);
     }
-    drill_end(d);
+    fixture_end(d);
     free(guests);
 }
 
@@ -252,12 +254,13 @@ void scenario_deaf(struct script *s) {
  * second.
  */
 void scenario_pipelines(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2, .intake_bytes = INTAKE / 8});
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .intake_bytes = INTAKE / 8});
     struct guest *guests = calloc(GUESTS, sizeof(*guests));
     char name[16];
     uint32_t stored = 0;
     CHECK(guests);
-    script_expect(s, drill_put(d, 1, "taken", 100) == 0, "a put fails without faults");
+    script_expect(s, fixture_put(d, 1, "taken", 100) == 0, "a put fails without faults");
     for (uint32_t i = 0; i < GUESTS && !s->failed; i++) {
         struct buf *words = &guests[i].words;
         buf_init(words, SAID_MAX);
@@ -270,18 +273,18 @@ void scenario_pipelines(struct script *s) {
         say_end(words);
         guest_come(&guests[i], d, 1);
     }
-    drill_pass(d, 30000);
+    fixture_run_for(d, 30000);
     for (uint32_t i = 0; i < GUESTS && !s->failed; i++) {
         bool there = false;
         (void)snprintf(name, sizeof(name), "guests/%" PRIu32, i);
         script_expect(s, whole_or_absent(d, name, 101 + i, 2 * BLOCK, &there), "a pipelined put stores wrong content");
         stored += there;
     }
-    script_arose(s, s->failed || stored > 0, "a pipelined put is stored");
+    script_require(s, s->failed || stored > 0, "a pipelined put is stored");
     for (size_t i = 0; i < GUESTS && !s->failed; i++) {
         guest_end(&guests[i]);
     }
-    drill_end(d);
+    fixture_end(d);
     free(guests);
 }
 
@@ -289,14 +292,14 @@ void scenario_pipelines(struct script *s) {
 
 /* The put is so slow that the references of its first chunks look abandoned. */
 void scenario_slow_put(struct script *s) {
-    const struct drill_options options = {.nodes = 3, .bits = 2, .settle_ms = SLOW_MS / 8};
-    struct drill *d = drill_new(s, &options);
+    const struct fixture_options options = {.nodes = 3, .bits = 2, .settle_ms = SLOW_MS / 8};
+    struct sim_fixture *d = sim_fixture_new(s, &options);
     struct guest guest = {.client = NULL};
     bool there = false;
     buf_init(&guest.words, SAID_MAX);
     say_put(&guest.words, "guests/slow", CLIENT_ANY);
     guest_come(&guest, d, 1);
-    drill_pass(d, 1000);
+    fixture_run_for(d, 1000);
     for (uint32_t i = 0; i < SLOW_BLOCKS && !s->failed; i++) {
         buf_clear(&guest.words);
         say_blocks(&guest.words, 7, i, i + 1);
@@ -307,10 +310,10 @@ void scenario_slow_put(struct script *s) {
         if (guest.client) {
             (void)sim_client_send(guest.client, guest.words.bytes, guest.words.size);
         }
-        drill_pass(d, SLOW_MS / SLOW_BLOCKS);
+        fixture_run_for(d, SLOW_MS / SLOW_BLOCKS);
     }
     script_expect(s, whole_or_absent(d, "guests/slow", 7, SLOW_BLOCKS * BLOCK, &there) && there,
                   "a slow put is not stored");
     guest_end(&guest);
-    drill_end(d);
+    fixture_end(d);
 }

@@ -7,7 +7,7 @@
 #include "crypto/errors.h"
 #include "node/base/shard.h"
 #include "simnet/faults/forge.h"
-#include "simnet/scenarios/coded_drill.h"
+#include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/holdings.h"
 
@@ -22,91 +22,91 @@ static const struct coded_count all_shards = {.shards = NODES}, all_copies = {.c
  * Node 3 cannot store its shard. The put must fall back to full copies, and these must not be converted to just two
  * shards.
  */
-static struct coded_file put_without_third(struct drill *d, const char *when) {
+static struct coded_file put_without_third(struct sim_fixture *d, const char *when) {
     uint64_t fallbacks = coded_metrics(d).chunks_coded_fallbacks;
     struct coded_file f = coded_put(d);
     coded_expect_kept(&f, (struct coded_count){.copies = 2}, when);
-    script_arose(d->script, coded_metrics(d).chunks_coded_fallbacks > fallbacks, "a coded write falls back %s", when);
+    script_require(d->script, coded_metrics(d).chunks_coded_fallbacks > fallbacks, "a coded write falls back %s", when);
     return f;
 }
 
 void scenario_coded_write(struct script *s) {
-    struct drill *d = coded_drill(s, NODES, NODES);
+    struct sim_fixture *d = coded_fixture_new(s, NODES, NODES);
     coded_set_class(d, STORAGE_CODED, 0);
     coded_fill_disk(d, 3, true);
     struct coded_file f = put_without_third(d, "while a voter's disk is full");
     coded_fill_disk(d, 3, false);
     coded_await(&f, all_shards, "after the voter has free space again");
 
-    drill_crash(d, 3, SIM_CRASH_POWER);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
     f = put_without_third(d, "while a voter is down");
-    drill_start(d, 3);
+    fixture_start(d, 3);
     coded_await(&f, all_shards, "after the voter has returned");
 
-    drill_pass(d, 5000);
-    drill_hang_one(d, 3, DISK_CHUNKS, 2 * CODED_PASSES_MS);
+    fixture_run_for(d, 5000);
+    fixture_hang_one(d, 3, DISK_CHUNKS, 2 * CODED_PASSES_MS);
     f = put_without_third(d, "while a voter's disk hangs");
     coded_await(&f, all_shards, "after the voter's disk has recovered");
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* Node 3 is reachable and its disk works, but the link is too narrow for it to get the chunk. */
 void scenario_coded_mark(struct script *s) {
-    struct drill *d = coded_drill(s, NODES, NODES);
+    struct sim_fixture *d = coded_fixture_new(s, NODES, NODES);
     coded_throttle(d, 3, true);
     struct coded_file f = coded_put(d);
     coded_set_class(d, STORAGE_CODED, 1);
     coded_expect_kept(&f, (struct coded_count){.copies = 2}, "while a voter lacks the chunk");
-    script_arose(s, coded_count(&f).copies == 2, "a voter lacks a chunk during the conversion");
+    script_require(s, coded_count(&f).copies == 2, "a voter lacks a chunk during the conversion");
     script_expect(s, coded_metrics(d).chunks_coded == 0, "a chunk is marked although a voter lacks it");
     coded_throttle(d, 3, false);
     coded_await(&f, all_shards, "after the voter has fetched the chunk");
-    drill_end(d);
+    fixture_end(d);
 }
 
-static void fill_all(struct drill *d, bool full) {
+static void fill_all(struct sim_fixture *d, bool full) {
     for (uint32_t node = 1; node <= NODES; node++) {
         coded_fill_disk(d, node, full);
     }
 }
 
 void scenario_coded_full_disk(struct script *s) {
-    struct drill *d = coded_drill(s, NODES, NODES);
+    struct sim_fixture *d = coded_fixture_new(s, NODES, NODES);
     struct coded_file files[FILES];
     for (uint32_t i = 0; i < FILES; i++) {
         files[i] = coded_put(d);
         coded_await(&files[i], all_copies, "before the conversion");
     }
     fill_all(d, true);
-    drill_pass(d, 2000);
-    script_arose(s, drill_put(d, 2, "more", CODED_FILE_SIZE) == ERR_NO_SPACE, "all disks are full");
+    fixture_run_for(d, 2000);
+    script_require(s, fixture_put(d, 2, "more", CODED_FILE_SIZE) == ERR_NO_SPACE, "all disks are full");
     coded_set_class(d, STORAGE_CODED, 1);
     for (uint32_t i = 0; i < FILES; i++) {
         coded_await(&files[i], all_shards, "converting on full disks");
     }
     fill_all(d, false);
-    drill_pass(d, 3000);
+    fixture_run_for(d, 3000);
     coded_set_class(d, STORAGE_REPLICATED, 0);
     fill_all(d, true); /* After the check of free space, and before the first chunk is decoded. */
     for (uint32_t node = 1; node <= NODES; node++) {
-        sim_disk_fill(drill_host(d, node), NO_REUSE_BYTES);
+        sim_disk_fill(fixture_host(d, node), NO_REUSE_BYTES);
     }
     coded_expect_kept(&files[0], all_shards, "decoding on full disks");
     script_expect(s, coded_metrics(d).chunks_coded == 0, "chunks of a replicated bucket stay marked");
-    script_arose(s, coded_count(&files[0]).copies == 0, "decoding waits for free space");
+    script_require(s, coded_count(&files[0]).copies == 0, "decoding waits for free space");
     for (uint32_t i = 0; i < FILES && !s->failed; i++) {
-        script_expect(s, drill_get(d, 1 + i % NODES, files[i].put->request.name) == 0,
+        script_expect(s, fixture_get(d, 1 + i % NODES, files[i].put->request.name) == 0,
                       "a file that waits to be decoded cannot be read");
     }
     fill_all(d, false);
     for (uint32_t i = 0; i < FILES; i++) {
         coded_await(&files[i], all_copies, "decoding with free space");
     }
-    drill_end(d);
+    fixture_end(d);
 }
 
-static void expect_done(struct drill *d, const struct drill_call *call, const char *what) {
-    script_expect(d->script, drill_heard(d, call, RESPONSE_MS) && call->result.status == 0, "%s fails", what);
+static void expect_done(struct sim_fixture *d, const struct fixture_call *call, const char *what) {
+    script_expect(d->script, fixture_wait_response(d, call, RESPONSE_MS) && call->result.status == 0, "%s fails", what);
 }
 
 /*
@@ -114,39 +114,39 @@ static void expect_done(struct drill *d, const struct drill_call *call, const ch
  */
 void scenario_coded_shared(struct script *s) {
     const struct user_request copy = {.kind = USER_COPY, .name = CODED_BUCKET "/again", .after = "copies/whole"};
-    struct drill *d = coded_drill(s, NODES, NODES);
-    struct drill_aside *copied = drill_alloc(d, sizeof(*copied));
+    struct sim_fixture *d = coded_fixture_new(s, NODES, NODES);
+    struct fixture_untracked *copied = fixture_alloc(d, sizeof(*copied));
     struct coded_file f = coded_put_shards(d, NODES);
-    expect_done(d, drill_ask_same(d, 1, f.put, copy.name), "a second put of coded content");
-    script_arose(s, coded_metrics(d).chunks_spared_bytes > 0 && coded_count(&f).copies == 0,
-                 "a put is deduplicated against shards");
-    expect_done(d, drill_ask_same(d, 1, f.put, "whole"), "a put of coded content into a replicated bucket");
+    expect_done(d, fixture_send_same(d, 1, f.put, copy.name), "a second put of coded content");
+    script_require(s, coded_metrics(d).chunks_spared_bytes > 0 && coded_count(&f).copies == 0,
+                   "a put is deduplicated against shards");
+    expect_done(d, fixture_send_same(d, 1, f.put, "whole"), "a put of coded content into a replicated bucket");
     coded_expect_kept(&f, (struct coded_count){.copies = 2}, "after a put into a replicated bucket");
     coded_await(&f, all_copies, "after a put into a replicated bucket");
-    expect_done(d, drill_ask(d, 2, USER_REMOVE, "whole", 0, CLIENT_ANY), "a removal");
+    expect_done(d, fixture_send(d, 2, USER_REMOVE, "whole", 0, CLIENT_ANY), "a removal");
     coded_await(&f, all_shards, "after the replicated file is removed");
-    drill_aside(d, 3, &copy, copied);
-    drill_await(d, copied);
+    fixture_untracked(d, 3, &copy, copied);
+    fixture_wait_untracked(d, copied);
     script_expect(s, copied->heard && copied->result.status == 0, "a coded file cannot be copied");
     coded_await(&f, all_copies, "after a copy into a replicated bucket");
-    drill_end(d);
+    fixture_end(d);
 }
 
-static int run_aside(struct drill *d, enum user_kind kind, const char *name, const char *other) {
+static int run_aside(struct sim_fixture *d, enum user_kind kind, const char *name, const char *other) {
     struct user_request request = {.kind = kind, .now = true};
-    struct drill_aside *call = drill_alloc(d, sizeof(*call));
+    struct fixture_untracked *call = fixture_alloc(d, sizeof(*call));
     if (d->script->failed) {
         return 0;
     }
     snprintf(request.name, sizeof(request.name), "%s", name);
     snprintf(request.after, sizeof(request.after), "%s", other);
-    drill_aside(d, 2, &request, call);
-    drill_await(d, call);
+    fixture_untracked(d, 2, &request, call);
+    fixture_wait_untracked(d, call);
     return call->heard ? call->result.status : ERR_TIMEOUT;
 }
 
 static void expect_decoded(const struct coded_file *f, enum user_kind kind, const char *name, const char *other) {
-    struct drill *d = f->drill;
+    struct sim_fixture *d = f->sim_fixture;
     coded_await(f, all_shards, "before a copy");
     int rc = run_aside(d, kind, name, other);
     script_expect(d->script, rc == 0, "'%s', '%s': %s", name, other, err_name(rc));
@@ -155,7 +155,7 @@ static void expect_decoded(const struct coded_file *f, enum user_kind kind, cons
 }
 
 void scenario_coded_copy(struct script *s) {
-    struct drill *d = coded_drill(s, NODES, NODES);
+    struct sim_fixture *d = coded_fixture_new(s, NODES, NODES);
     const struct coded_file f = coded_put_shards(d, NODES);
     const char *source = s->failed ? "" : f.put->request.name;
     fill_all(d, true);
@@ -163,9 +163,9 @@ void scenario_coded_copy(struct script *s) {
         int rc = run_aside(d, USER_COPY, source, "whole/refused");
         script_expect(s, rc == ERR_NO_SPACE, "a copy whose full copies do not fit gets %s", err_name(rc));
     }
-    script_arose(s, coded_metrics(d).disk_refusals[DISK_CHUNKS] > 0, "the replicas refuse the full copies");
+    script_require(s, coded_metrics(d).disk_refusals[DISK_CHUNKS] > 0, "the replicas refuse the full copies");
     fill_all(d, false);
-    drill_pass(d, CODED_PASSES_MS);
+    fixture_run_for(d, CODED_PASSES_MS);
     expect_decoded(&f, USER_COPY, source, "whole/copy");
     script_expect(s, run_aside(d, USER_REMOVE, "whole/copy", "") == 0, "a removal fails");
     expect_decoded(&f, USER_COMPOSE, "whole/composed", source);
@@ -173,43 +173,43 @@ void scenario_coded_copy(struct script *s) {
     coded_await(&f, all_shards, "after the copies are removed");
     script_expect(s, run_aside(d, USER_COPY, source, CODED_BUCKET "/moved") == 0 && coded_count(&f).copies == 0,
                   "a copy within a coded bucket fails or decodes");
-    drill_crash(d, 3, SIM_CRASH_POWER);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
     expect_decoded(&f, USER_MOVE, CODED_BUCKET "/moved", "whole/moved");
-    drill_start(d, 3);
+    fixture_start(d, 3);
     coded_await(&f, all_copies, "after the third node has returned");
     const uint64_t spared = coded_metrics(d).chunks_spared_bytes;
     script_expect(s, run_aside(d, USER_COPY, "whole/moved", "other/copy") == 0, "a copy of full copies fails");
     script_expect(s, coded_metrics(d).chunks_spared_bytes < spared + CODED_FILE_SIZE, "a copy rewrites full copies");
-    drill_end(d);
+    fixture_end(d);
 }
 
-static void expect_no_walks(struct drill *d, const char *when) {
+static void expect_no_walks(struct sim_fixture *d, const char *when) {
     const uint64_t before = coded_metrics(d).conversion_references;
-    drill_pass(d, CODED_PASSES_MS);
+    fixture_run_for(d, CODED_PASSES_MS);
     script_expect(d->script, coded_metrics(d).conversion_references == before, "leaders walk references %s", when);
 }
 
 /* The restart makes every node forget the change of the policy, before any chunk is old enough for a mark. */
 void scenario_coded_idle(struct script *s) {
-    struct drill *d = coded_drill(s, NODES, NODES);
+    struct sim_fixture *d = coded_fixture_new(s, NODES, NODES);
     struct coded_file f = coded_put(d);
     expect_no_walks(d, "although no bucket was ever coded");
     coded_set_class(d, STORAGE_CODED, 2 * CODED_PASSES_MS);
     for (uint32_t node = 1; node <= NODES; node++) {
-        drill_crash(d, node, SIM_CRASH_POWER);
-        drill_start(d, node);
+        fixture_crash(d, node, SIM_CRASH_POWER);
+        fixture_start(d, node);
     }
-    script_arose(s, coded_count(&f).shards == 0, "all nodes restart before the conversion");
+    script_require(s, coded_count(&f).shards == 0, "all nodes restart before the conversion");
     coded_await(&f, all_shards, "after all nodes have restarted");
     coded_set_class(d, STORAGE_REPLICATED, 0);
     for (uint32_t node = 1; node <= NODES; node++) {
-        drill_crash(d, node, SIM_CRASH_POWER);
-        drill_start(d, node);
+        fixture_crash(d, node, SIM_CRASH_POWER);
+        fixture_start(d, node);
     }
     coded_await(&f, all_copies, "after all nodes have missed the reversal");
-    drill_pass(d, CODED_PASSES_MS);
+    fixture_run_for(d, CODED_PASSES_MS);
     expect_no_walks(d, "after the last chunk was decoded");
-    drill_end(d);
+    fixture_end(d);
 }
 
 static bool has_a_shard(const void *ctx) {
@@ -218,24 +218,24 @@ static bool has_a_shard(const void *ctx) {
 
 /* A mark proves that every voter had the chunk, not that it still has. */
 void scenario_coded_late_swap(struct script *s) {
-    struct drill *d = coded_drill(s, NODES, NODES);
+    struct sim_fixture *d = coded_fixture_new(s, NODES, NODES);
     struct coded_file f = coded_put(d);
     uint32_t late = 0;
     coded_set_class(d, STORAGE_CODED, 1);
-    bool converting = drill_until(d, CODED_PASSES_MS, has_a_shard, &f);
+    bool converting = fixture_run_until(d, CODED_PASSES_MS, has_a_shard, &f);
     for (uint32_t node = 1; node <= NODES && converting; node++) {
-        drill_crash(d, node, SIM_CRASH_POWER);
+        fixture_crash(d, node, SIM_CRASH_POWER);
         late = holdings_form(&d->stage.swarm, node, &f.digest) == HOLDING_FULL ? node : late;
     }
-    script_arose(s, late != 0, "the power fails after the first swap of a chunk and before the last");
-    uint32_t lost = drill_other(d, late, 0);
+    script_require(s, late != 0, "the power fails after the first swap of a chunk and before the last");
+    uint32_t lost = fixture_other(d, late, 0);
     coded_lose_chunks(d, lost);
-    drill_start(d, late);
-    drill_start(d, drill_other(d, late, lost));
+    fixture_start(d, late);
+    fixture_start(d, fixture_other(d, late, lost));
     coded_expect_kept(&f, (struct coded_count){.copies = 1, .shards = 1}, "while a voter is lost");
-    drill_start(d, lost);
+    fixture_start(d, lost);
     coded_await(&f, all_shards, "after the repair");
-    drill_end(d);
+    fixture_end(d);
 }
 
 struct forged_put {
@@ -255,7 +255,7 @@ static bool is_done(const void *ctx) {
 
 /* The shard has the receiver's slot and a valid checksum, but is cut from other bytes. */
 static void send_wrong_shard(const struct coded_file *f, uint32_t to, struct forged_put *result) {
-    struct swarm *w = &f->drill->stage.swarm;
+    struct swarm *w = &f->sim_fixture->stage.swarm;
     const struct disk_holding own = holdings_read(w, to, &f->digest);
     struct chunk_put_request request = {.group = CODED_GROUP, .digest = f->digest, .form = CHUNK_SHARD};
     uint8_t *chunk = calloc(1, CHUNK_STORED_MAX), *shard = malloc(SHARD_SIZE_MAX);
@@ -274,15 +274,15 @@ static void send_wrong_shard(const struct coded_file *f, uint32_t to, struct for
 }
 
 void scenario_coded_wrong_shard(struct script *s) {
-    struct drill *d = coded_drill(s, NODES, NODES);
+    struct sim_fixture *d = coded_fixture_new(s, NODES, NODES);
     struct coded_file f = coded_put_shards(d, NODES);
     for (uint32_t to = 2; to <= NODES && !s->failed; to++) {
-        struct forged_put *result = drill_alloc(d, sizeof(*result));
+        struct forged_put *result = fixture_alloc(d, sizeof(*result));
         send_wrong_shard(&f, to, result);
-        bool responded = drill_until(d, RESPONSE_MS, is_done, result);
+        bool responded = fixture_run_until(d, RESPONSE_MS, is_done, result);
         script_expect(s, holdings_verify(&d->stage.swarm, to, &f.digest), "a peer's shard has replaced an intact one");
-        script_arose(s, responded && result->status == ERR_EXISTS, "a wrong shard reaches the store: %s",
-                     err_name(result->status));
+        script_require(s, responded && result->status == ERR_EXISTS, "a wrong shard reaches the store: %s",
+                       err_name(result->status));
     }
-    drill_end(d);
+    fixture_end(d);
 }

@@ -6,7 +6,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/placement.h"
-#include "simnet/scenarios/coded_drill.h"
+#include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/copies.h"
 #include "simnet/swarm/holdings.h"
@@ -19,13 +19,13 @@
 #define SMALL_CAPACITY ((uint64_t)16 << 20) /* Enough for half of the large file, but not for all of it. */
 
 static bool is_joint(const void *ctx) {
-    struct drill *d = ((const struct coded_file *)ctx)->drill;
-    struct groups_info info = drill_info(d, stage_leader(&d->stage, CODED_GROUP), CODED_GROUP);
+    struct sim_fixture *d = ((const struct coded_file *)ctx)->sim_fixture;
+    struct groups_info info = fixture_info(d, stage_leader(&d->stage, CODED_GROUP), CODED_GROUP);
     return info.here && raft_config_joint(&info.config);
 }
 
 /* A host that keeps the arc with this many replicas. */
-static uint32_t placed_host(struct drill *d, uint32_t replicas) {
+static uint32_t placed_host(struct sim_fixture *d, uint32_t replicas) {
     struct swarm *w = &d->stage.swarm;
     struct placement *placement = NULL;
     const uint32_t *nodes = NULL;
@@ -40,73 +40,74 @@ static uint32_t placed_host(struct drill *d, uint32_t replicas) {
 }
 
 /* The node runs without its shard, and has no space to repair it. */
-static void take_shard(struct drill *d, uint32_t node) {
+static void take_shard(struct sim_fixture *d, uint32_t node) {
     coded_lose_chunks(d, node);
     coded_fill_disk(d, node, true);
-    drill_start(d, node);
+    fixture_start(d, node);
 }
 
 /* The two voters that stay are a majority of the new ones, and hold exactly k shards. */
 void scenario_coded_move(struct script *s) {
-    struct drill *d = coded_drill(s, 4, 3);
+    struct sim_fixture *d = coded_fixture_new(s, 4, 3);
     struct coded_file f = coded_put_shards(d, 3);
-    struct drill_aside *drained = drill_alloc(d, sizeof(*drained));
+    struct fixture_untracked *drained = fixture_alloc(d, sizeof(*drained));
     const struct user_request drain = {.kind = USER_MEMBER, .action = CLIENT_DRAIN, .member = 3};
-    drill_join(d, 4, 1);
-    if (!drill_until(d, 15000, is_joint, &f)) { /* The placement has kept the arc on the founders. */
-        drill_aside(d, 1, &drain, drained);
+    fixture_join(d, 4, 1);
+    if (!fixture_run_until(d, 15000, is_joint, &f)) { /* The placement has kept the arc on the founders. */
+        fixture_untracked(d, 1, &drain, drained);
     }
-    script_arose(s, drill_until(d, CHANGE_MS, is_joint, &f), "a new voter replaces another");
+    script_require(s, fixture_run_until(d, CHANGE_MS, is_joint, &f), "a new voter replaces another");
     take_shard(d, 4);
     coded_expect_kept(&f, (struct coded_count){.shards = 3}, "while the new voter lacks its shard");
-    script_arose(s, holdings_form(&d->stage.swarm, 4, &f.digest) == HOLDING_NONE, "the new voter lacks its shard");
+    script_require(s, holdings_form(&d->stage.swarm, 4, &f.digest) == HOLDING_NONE, "the new voter lacks its shard");
     coded_fill_disk(d, 4, false);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* Five and four voters both have k = 3, and three of the four are a majority. */
 void scenario_coded_shrink(struct script *s) {
-    struct drill *d = coded_drill(s, 5, 5);
+    struct sim_fixture *d = coded_fixture_new(s, 5, 5);
     struct coded_file f = coded_put_shards(d, 5);
     uint32_t victim = placed_host(d, 4);
     take_shard(d, victim);
-    drill_pass(d, 5000);
-    script_expect(s, drill_replicas(d, drill_other(d, victim, 0), 4) == 0, "the replica count cannot be lowered");
+    fixture_run_for(d, 5000);
+    script_expect(s, fixture_replicas(d, fixture_other(d, victim, 0), 4) == 0, "the replica count cannot be lowered");
     coded_expect_kept(&f, (struct coded_count){.shards = 4}, "while a voter that stays lacks its shard");
-    script_arose(s, placed_host(d, 4) == victim && coded_count(&f).shards == 4, "a voter that stays lacks its shard");
+    script_require(s, placed_host(d, 4) == victim && coded_count(&f).shards == 4, "a voter that stays lacks its shard");
     coded_fill_disk(d, victim, false);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* A voter that stays applies a reference, the joint configuration and a later entry in one batch, and lacks the chunk.
  */
 void scenario_joint_batch(struct script *s) {
-    struct drill *d = coded_drill(s, 3, 3);
-    const struct coded_file any = {.drill = d};
-    drill_pass(d, 15000); /* Lets the leader move to its preferred node. */
-    uint32_t leader = drill_leader(d, CODED_GROUP), victim = placed_host(d, 2);
-    script_arose(s, victim != leader, "a follower stays");
+    struct sim_fixture *d = coded_fixture_new(s, 3, 3);
+    const struct coded_file any = {.sim_fixture = d};
+    fixture_run_for(d, 15000); /* Lets the leader move to its preferred node. */
+    uint32_t leader = fixture_leader(d, CODED_GROUP), victim = placed_host(d, 2);
+    script_require(s, victim != leader, "a follower stays");
     coded_throttle(d, victim, true);
-    drill_hang_one(d, victim, DISK_META, BATCH_HANG_MS);
-    script_expect(s, drill_put(d, leader, "before the batch", 1) == 0, "a put fails");
-    drill_pass(d, 1000);
-    script_expect(s, drill_put(d, leader, "in the batch", CODED_FILE_SIZE) == 0, "a put fails");
-    script_expect(s, drill_replicas(d, leader, 2) == 0, "the replica count cannot be lowered");
-    script_arose(s, drill_until(d, BATCH_HANG_MS / 2, is_joint, &any), "the group begins to shrink");
-    script_expect(s, drill_put(d, leader, "after the change", 1) == 0, "a put fails");
-    script_arose(s, drill_info(d, victim, CODED_GROUP).applied + 3 <= drill_info(d, leader, CODED_GROUP).config.index,
-                 "a voter has yet to apply the reference");
-    drill_pass(d, 3 * BATCH_HANG_MS);
+    fixture_hang_one(d, victim, DISK_META, BATCH_HANG_MS);
+    script_expect(s, fixture_put(d, leader, "before the batch", 1) == 0, "a put fails");
+    fixture_run_for(d, 1000);
+    script_expect(s, fixture_put(d, leader, "in the batch", CODED_FILE_SIZE) == 0, "a put fails");
+    script_expect(s, fixture_replicas(d, leader, 2) == 0, "the replica count cannot be lowered");
+    script_require(s, fixture_run_until(d, BATCH_HANG_MS / 2, is_joint, &any), "the group begins to shrink");
+    script_expect(s, fixture_put(d, leader, "after the change", 1) == 0, "a put fails");
+    script_require(
+        s, fixture_info(d, victim, CODED_GROUP).applied + 3 <= fixture_info(d, leader, CODED_GROUP).config.index,
+        "a voter has yet to apply the reference");
+    fixture_run_for(d, 3 * BATCH_HANG_MS);
     script_expect(s, is_joint(&any), "a voter leaves while one of the two that stay lacks a chunk");
     coded_throttle(d, victim, false);
-    drill_end(d);
+    fixture_end(d);
 }
 
 static void set_replicas(const struct coded_file *f, uint32_t replicas, struct coded_count wanted) {
     char when[64];
     snprintf(when, sizeof(when), "with %" PRIu32 " replicas", replicas);
-    int rc = drill_replicas(f->drill, 1, replicas);
-    script_expect(f->drill->script, rc == 0, "the replica count cannot be changed: %s", err_name(rc));
+    int rc = fixture_replicas(f->sim_fixture, 1, replicas);
+    script_expect(f->sim_fixture->script, rc == 0, "the replica count cannot be changed: %s", err_name(rc));
     coded_await(f, wanted, when);
 }
 
@@ -115,7 +116,7 @@ static void set_replicas(const struct coded_file *f, uint32_t replicas, struct c
  * with the change to two replicas.
  */
 void scenario_coded_replicas(struct script *s) {
-    struct drill *d = coded_drill(s, 5, 5);
+    struct sim_fixture *d = coded_fixture_new(s, 5, 5);
     struct coded_file f = coded_put_shards(d, 5);
     set_replicas(&f, 3, (struct coded_count){.shards = 3});
     script_expect(s, s->failed || holdings_read(&d->stage.swarm, placed_host(d, 3), &f.digest).k == 2,
@@ -123,21 +124,21 @@ void scenario_coded_replicas(struct script *s) {
     for (uint32_t i = 0; i < RACING_PUTS; i++) {
         char name[USER_NAME_SIZE];
         snprintf(name, sizeof(name), CODED_BUCKET "/racing %" PRIu32, i);
-        (void)drill_ask(d, 1 + i % 5, USER_PUT, name, CODED_FILE_SIZE, CLIENT_ANY);
-        drill_pass(d, 2);
+        (void)fixture_send(d, 1 + i % 5, USER_PUT, name, CODED_FILE_SIZE, CLIENT_ANY);
+        fixture_run_for(d, 2);
     }
     set_replicas(&f, 2, (struct coded_count){.copies = 2});
     set_replicas(&f, 5, (struct coded_count){.shards = 5});
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* Sets the capacity of nodes 1 and 2. Any two of the three nodes include one of them. */
-static void set_capacities(struct drill *d, uint64_t bytes) {
+static void set_capacities(struct sim_fixture *d, uint64_t bytes) {
     const struct member_settings settings = {.which = SETTING_ALLOWED, .allowed = bytes};
     for (uint32_t node = 1; node <= 2; node++) {
-        script_expect(d->script, drill_set(d, 1, node, &settings) == 0, "a capacity cannot be set");
+        script_expect(d->script, fixture_set(d, 1, node, &settings) == 0, "a capacity cannot be set");
     }
-    drill_pass(d, 3000);
+    fixture_run_for(d, 3000);
 }
 
 static bool has_left(const void *ctx) {
@@ -145,129 +146,130 @@ static bool has_left(const void *ctx) {
 }
 
 void scenario_coded_drain(struct script *s) {
-    struct drill *d = coded_drill(s, 3, 3);
+    struct sim_fixture *d = coded_fixture_new(s, 3, 3);
     struct coded_file f = coded_put_shards(d, 3);
-    script_expect(s, drill_put(d, 1, CODED_BUCKET "/large", LARGE_FILE_SIZE) == 0, "a large put fails");
+    script_expect(s, fixture_put(d, 1, CODED_BUCKET "/large", LARGE_FILE_SIZE) == 0, "a large put fails");
     set_capacities(d, SMALL_CAPACITY);
-    int rc = drill_member(d, 1, CLIENT_DRAIN, 3, false);
+    int rc = fixture_member(d, 1, CLIENT_DRAIN, 3, false);
     script_expect(s, rc == ERR_NO_SPACE, "a drain whose decoded data does not fit gets %s", err_name(rc));
-    rc = drill_replicas(d, 1, 2);
+    rc = fixture_replicas(d, 1, 2);
     script_expect(s, rc == ERR_NO_SPACE, "a replica count whose decoded data does not fit gets %s", err_name(rc));
     set_capacities(d, d->stage.swarm.capacity);
-    script_expect(s, drill_member(d, 1, CLIENT_DRAIN, 3, false) == 0, "a drain whose decoded data fits is refused");
-    script_expect(s, drill_until(d, CHANGE_MS, has_left, swarm_node(&d->stage.swarm, 3)), "the drain does not end");
+    script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, 3, false) == 0, "a drain whose decoded data fits is refused");
+    script_expect(s, fixture_run_until(d, CHANGE_MS, has_left, swarm_node(&d->stage.swarm, 3)),
+                  "the drain does not end");
     struct coded_count count = coded_count(&f);
     script_expect(s, count.copies == 2, "a drain to two nodes leaves %" PRIu32 " full copies", count.copies);
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_coded_reversal(struct script *s) {
     const struct storage_policy replicated = {.storage_class = STORAGE_REPLICATED};
-    struct drill *d = coded_drill(s, 3, 3);
+    struct sim_fixture *d = coded_fixture_new(s, 3, 3);
     struct coded_file f = coded_put_shards(d, 3);
-    script_expect(s, drill_put(d, 1, CODED_BUCKET "/large", LARGE_FILE_SIZE) == 0, "a large put fails");
+    script_expect(s, fixture_put(d, 1, CODED_BUCKET "/large", LARGE_FILE_SIZE) == 0, "a large put fails");
     set_capacities(d, SMALL_CAPACITY);
-    int rc = drill_storage(d, 3, CODED_BUCKET, &replicated);
+    int rc = fixture_storage(d, 3, CODED_BUCKET, &replicated);
     script_expect(s, rc == ERR_NO_SPACE, "a reversal that exceeds the capacity of other nodes gets %s", err_name(rc));
-    script_expect(s, drill_storage(d, 3, "other", &replicated) == 0, "a bucket without coded data is refused");
+    script_expect(s, fixture_storage(d, 3, "other", &replicated) == 0, "a bucket without coded data is refused");
     set_capacities(d, d->stage.swarm.capacity);
     coded_fill_disk(d, 2, true);
-    drill_pass(d, 3000);
-    rc = drill_storage(d, 3, CODED_BUCKET, &replicated);
+    fixture_run_for(d, 3000);
+    rc = fixture_storage(d, 3, CODED_BUCKET, &replicated);
     script_expect(s, rc == ERR_NO_SPACE, "a reversal while a disk is full gets %s", err_name(rc));
     coded_fill_disk(d, 2, false);
-    drill_pass(d, CODED_PASSES_MS);
+    fixture_run_for(d, CODED_PASSES_MS);
     coded_await(&f, (struct coded_count){.shards = 3}, "after the refusals");
     script_expect(s, coded_metrics(d).chunks_repaired == 0, "a refused reversal decodes chunks");
     coded_set_class(d, STORAGE_REPLICATED, 0);
     coded_await(&f, (struct coded_count){.copies = 3}, "after a reversal that fits");
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* Returns just after a periodic walk, so that the next one is a whole period away. */
-static void await_walk(struct drill *d) {
+static void await_walk(struct sim_fixture *d) {
     const uint64_t before = coded_metrics(d).conversion_references;
     for (uint64_t ms = 0; ms < CODED_PASSES_MS && coded_metrics(d).conversion_references == before; ms += 100) {
-        drill_pass(d, 100);
+        fixture_run_for(d, 100);
     }
 }
 
 /* Four voters have k = 3 and three have k = 2. One of the three cannot fetch its full copy. */
 void scenario_coded_new_leader(struct script *s) {
-    struct drill *d = coded_drill(s, 4, 4);
+    struct sim_fixture *d = coded_fixture_new(s, 4, 4);
     struct coded_file f = coded_put_shards(d, 4);
     const uint32_t victim = placed_host(d, 3);
-    drill_pass(d, CODED_PASSES_MS); /* Until the file's reference is confirmed. */
+    fixture_run_for(d, CODED_PASSES_MS); /* Until the file's reference is confirmed. */
     coded_lose_chunks(d, victim);
     coded_throttle(d, victim, true);
-    drill_start(d, victim);
-    drill_pass(d, 15000);
+    fixture_start(d, victim);
+    fixture_run_for(d, 15000);
     await_walk(d);
-    const uint32_t leader = drill_leader(d, CODED_GROUP);
-    script_expect(s, drill_replicas(d, leader, 3) == 0, "the replica count cannot be lowered");
-    drill_pass(d, DECODING_STARTS_MS);
+    const uint32_t leader = fixture_leader(d, CODED_GROUP);
+    script_expect(s, fixture_replicas(d, leader, 3) == 0, "the replica count cannot be lowered");
+    fixture_run_for(d, DECODING_STARTS_MS);
     script_expect(s, coded_metrics(d).chunks_coded == 0, "decoding waits for the next periodic walk");
-    drill_crash(d, leader, SIM_CRASH_POWER);
-    drill_pass(d, 3000);
-    script_arose(s, drill_leader(d, CODED_GROUP) != leader, "another voter leads");
-    drill_start(d, leader);
-    drill_pass(d, 15000);
-    script_arose(s, holdings_form(&d->stage.swarm, victim, &f.digest) == HOLDING_NONE, "a voter has yet to decode");
-    script_expect(s, !is_joint(&f) && drill_info(d, victim, CODED_GROUP).config.count == 4,
+    fixture_crash(d, leader, SIM_CRASH_POWER);
+    fixture_run_for(d, 3000);
+    script_require(s, fixture_leader(d, CODED_GROUP) != leader, "another voter leads");
+    fixture_start(d, leader);
+    fixture_run_for(d, 15000);
+    script_require(s, holdings_form(&d->stage.swarm, victim, &f.digest) == HOLDING_NONE, "a voter has yet to decode");
+    script_expect(s, !is_joint(&f) && fixture_info(d, victim, CODED_GROUP).config.count == 4,
                   "a new leader shrinks the group before the voters that stay have decoded");
     coded_throttle(d, victim, false);
     coded_await(&f, (struct coded_count){.shards = 3}, "with three replicas");
-    drill_end(d);
+    fixture_end(d);
 }
 
-static void lose_node(struct drill *d, uint32_t node) {
+static void lose_node(struct sim_fixture *d, uint32_t node) {
     coded_lose_chunks(d, node);
-    drill_pass(d, 10000);
-    int rc = drill_member(d, 1, CLIENT_DISMISS, node, false);
+    fixture_run_for(d, 10000);
+    int rc = fixture_member(d, 1, CLIENT_DISMISS, node, false);
     script_expect(d->script, rc == 0, "a lost node cannot be removed: %s", err_name(rc));
 }
 
 /* Nodes 1 and 2 have the space for their shards, but not for full copies. The replacement of node 3 must get shards. */
 void scenario_coded_lost_node(struct script *s) {
-    struct drill *d = coded_drill(s, 4, 3);
+    struct sim_fixture *d = coded_fixture_new(s, 4, 3);
     struct coded_file f = coded_put_shards(d, 3);
-    script_expect(s, drill_put(d, 1, CODED_BUCKET "/large", LARGE_FILE_SIZE) == 0, "a large put fails");
+    script_expect(s, fixture_put(d, 1, CODED_BUCKET "/large", LARGE_FILE_SIZE) == 0, "a large put fails");
     set_capacities(d, SMALL_CAPACITY);
     const uint64_t repaired = coded_metrics(d).chunks_repaired;
     lose_node(d, 3);
-    drill_pass(d, CODED_PASSES_MS);
+    fixture_run_for(d, CODED_PASSES_MS);
     script_expect(s, coded_metrics(d).chunks_repaired == repaired, "chunks are decoded although they do not fit");
-    drill_join(d, 4, 1);
+    fixture_join(d, 4, 1);
     coded_await(&f, (struct coded_count){.shards = 3}, "after the replacement");
     set_capacities(d, d->stage.swarm.capacity);
-    drill_pass(d, CODED_PASSES_MS);
+    fixture_run_for(d, CODED_PASSES_MS);
     lose_node(d, 4);
     coded_await(&f, (struct coded_count){.copies = 2}, "after a loss with the space to decode");
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* Node 3 votes and keeps up with the log, but its shard is still on the way. */
 void scenario_coded_may_stop(struct script *s) {
-    struct drill *d = coded_drill(s, 3, 3);
+    struct sim_fixture *d = coded_fixture_new(s, 3, 3);
     struct coded_file f = coded_put_shards(d, 3);
-    script_expect(s, drill_member(d, 1, CLIENT_MAY_STOP, 2, false) == 0, "a node of a healthy swarm may not stop");
+    script_expect(s, fixture_member(d, 1, CLIENT_MAY_STOP, 2, false) == 0, "a node of a healthy swarm may not stop");
     coded_lose_chunks(d, 3);
     coded_throttle(d, 3, true);
-    drill_start(d, 3);
-    drill_pass(d, 20000);
-    script_expect(s, drill_member(d, 1, CLIENT_MAY_STOP, 3, false) == 0, "the node without a shard may not stop");
-    script_expect(s, drill_member(d, 1, CLIENT_MAY_STOP, 2, false) == ERR_REFUSED,
+    fixture_start(d, 3);
+    fixture_run_for(d, 20000);
+    script_expect(s, fixture_member(d, 1, CLIENT_MAY_STOP, 3, false) == 0, "the node without a shard may not stop");
+    script_expect(s, fixture_member(d, 1, CLIENT_MAY_STOP, 2, false) == ERR_REFUSED,
                   "a node may stop although it holds one of the last k shards");
-    script_arose(s, s->failed || strstr(d->calls[d->call_count - 1]->result.message, "too few shards") != NULL,
-                 "the other nodes have a quorum, but too few shards");
-    drill_crash(d, 2, SIM_CRASH_POWER);
-    drill_pass(d, 10000);
-    script_expect(s, drill_member(d, 1, CLIENT_DISMISS, 2, false) == ERR_REFUSED,
+    script_require(s, s->failed || strstr(d->calls[d->call_count - 1]->result.message, "too few shards") != NULL,
+                   "the other nodes have a quorum, but too few shards");
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    fixture_run_for(d, 10000);
+    script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, 2, false) == ERR_REFUSED,
                   "a node is removed although it holds one of the last k shards");
-    drill_start(d, 2);
+    fixture_start(d, 2);
     coded_throttle(d, 3, false);
     coded_await(&f, (struct coded_count){.shards = 3}, "after the repair");
-    drill_pass(d, 15000);
-    script_expect(s, drill_member(d, 1, CLIENT_MAY_STOP, 2, false) == 0, "a node may not stop after the repair");
-    drill_end(d);
+    fixture_run_for(d, 15000);
+    script_expect(s, fixture_member(d, 1, CLIENT_MAY_STOP, 2, false) == 0, "a node may not stop after the repair");
+    fixture_end(d);
 }

@@ -7,7 +7,7 @@
 #include "crypto/errors.h"
 #include "node/store/compress.h"
 #include "simnet/faults/forge.h"
-#include "simnet/scenarios/coded_drill.h"
+#include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/holdings.h"
 
@@ -18,22 +18,22 @@
 
 static const struct coded_count all_shards = {.shards = NODES}, all_copies = {.copies = NODES};
 
-static void set_compressed(struct drill *d, enum storage_class storage_class) {
+static void set_compressed(struct sim_fixture *d, enum storage_class storage_class) {
     const struct storage_policy policy = {.storage_class = (uint8_t)storage_class, .compression = COMPRESSION_ZSTD};
-    int rc = drill_storage(d, 1, CODED_BUCKET, &policy);
+    int rc = fixture_storage(d, 1, CODED_BUCKET, &policy);
     script_expect(d->script, rc == 0, "compression cannot be set: %s", err_name(rc));
 }
 
-static struct coded_file put_compressible(struct drill *d, unsigned random_bytes) {
+static struct coded_file put_compressible(struct sim_fixture *d, unsigned random_bytes) {
     d->random_bytes = random_bytes;
     return coded_put(d);
 }
 
 static void expect_compressed(const struct coded_file *f, const char *when) {
-    struct script *s = f->drill->script;
+    struct script *s = f->sim_fixture->script;
     coded_await(f, all_copies, when);
     for (uint32_t node = 1; node <= NODES && !s->failed; node++) {
-        const struct disk_holding h = holdings_read(&f->drill->stage.swarm, node, &f->digest);
+        const struct disk_holding h = holdings_read(&f->sim_fixture->stage.swarm, node, &f->digest);
         script_expect(s, h.compressed && h.intact, "node %" PRIu32 " has no intact compressed copy %s", node, when);
     }
 }
@@ -51,49 +51,49 @@ static void send_wrong_frame(const struct coded_file *f, uint32_t to) {
     memcpy(request.version, f->put->result.version, sizeof(request.version));
     buf_init(&body, PEER_BODY_MAX);
     chunk_put_encode(&request, &body);
-    forge_request(&f->drill->stage.swarm, 1, to, LANE_BULK, OP_CHUNK_PUT, &body);
+    forge_request(&f->sim_fixture->stage.swarm, 1, to, LANE_BULK, OP_CHUNK_PUT, &body);
     buf_release(&body);
     free(frame);
     free(chunk);
 }
 
 void scenario_compressed_copies(struct script *s) {
-    struct drill *d = coded_drill(s, NODES, NODES);
+    struct sim_fixture *d = coded_fixture_new(s, NODES, NODES);
     struct coded_file f = put_compressible(d, SAVES_MOST);
     coded_await(&f, all_copies, "without compression");
     set_compressed(d, STORAGE_REPLICATED);
     /* After the first duplicate, the writer sends claims instead of bytes. */
-    struct drill_call *other = drill_ask(d, 1, USER_PUT, "other", CODED_FILE_SIZE, CLIENT_ANY);
-    drill_heard(d, other, RESPONSE_MS);
-    drill_heard(d, drill_ask_same(d, 1, other, "duplicate"), RESPONSE_MS);
+    struct fixture_call *other = fixture_send(d, 1, USER_PUT, "other", CODED_FILE_SIZE, CLIENT_ANY);
+    fixture_wait_response(d, other, RESPONSE_MS);
+    fixture_wait_response(d, fixture_send_same(d, 1, other, "duplicate"), RESPONSE_MS);
     uint64_t spared = coded_metrics(d).chunks_spared_bytes;
-    drill_heard(d, drill_ask_same(d, 1, f.put, CODED_BUCKET "/again"), RESPONSE_MS);
-    drill_pass(d, 1000);
-    script_arose(s, coded_metrics(d).chunks_spared_bytes > spared, "a file is put again by claims");
+    fixture_wait_response(d, fixture_send_same(d, 1, f.put, CODED_BUCKET "/again"), RESPONSE_MS);
+    fixture_run_for(d, 1000);
+    script_require(s, coded_metrics(d).chunks_spared_bytes > spared, "a file is put again by claims");
     expect_compressed(&f, "after the file was put again");
 
     coded_lose_chunks(d, 3);
-    drill_start(d, 3);
+    fixture_start(d, 3);
     expect_compressed(&f, "after a repair");
 
     if (!s->failed) {
         send_wrong_frame(&f, 2);
     }
-    drill_pass(d, 1000);
+    fixture_run_for(d, 1000);
     expect_compressed(&f, "after a peer has sent other content");
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_compressed_coded(struct script *s) {
-    struct drill *d = coded_drill(s, NODES, NODES);
+    struct sim_fixture *d = coded_fixture_new(s, NODES, NODES);
     set_compressed(d, STORAGE_CODED);
     struct coded_file small = put_compressible(d, SAVES_MOST), large = put_compressible(d, SAVES_LITTLE);
     coded_await(&large, all_shards, "where shards are smaller than compressed copies");
     coded_expect_kept(&small, all_copies, "where compressed copies are smaller than shards");
-    script_arose(s, coded_metrics(d).chunks_coded == 2, "a compressed chunk is marked");
+    script_require(s, coded_metrics(d).chunks_coded == 2, "a compressed chunk is marked");
     coded_lose_chunks(d, 3);
-    drill_start(d, 3);
+    fixture_start(d, 3);
     expect_compressed(&small, "after the repair of a marked chunk");
     coded_await(&large, all_shards, "after the repair of a shard");
-    drill_end(d);
+    fixture_end(d);
 }

@@ -41,7 +41,7 @@ static struct cores *three_and_two(struct script *s) {
         }
     }
     cores_pass(c, LONG_MS);
-    script_arose(s, cores_status(c, 5).last == cores_status(c, 1).last, "the learners are up to date");
+    script_require(s, cores_status(c, 5).last == cores_status(c, 1).last, "the learners are up to date");
     cores_elect(c, 1);
     return c;
 }
@@ -66,7 +66,7 @@ static bool is_joint(const struct cores *c, uint64_t id) {
 }
 
 /* Checks liveness: a leader is elected, it commits a new entry, and every running replica learns of the commit. */
-static void comes_right(struct script *s, struct cores *c) {
+static void expect_recovery(struct script *s, struct cores *c) {
     cores_pass(c, LONG_MS);
     uint64_t leader = cores_leader(c);
     script_expect(s, leader != 0, "no leader is elected after the faults");
@@ -86,11 +86,11 @@ static void comes_right(struct script *s, struct cores *c) {
 }
 
 /* Reconnects cores 1 to 5, then checks liveness. */
-static void comes_right_together(struct script *s, struct cores *c) {
+static void expect_recovery_reconnected(struct script *s, struct cores *c) {
     for (uint64_t id = 1; id <= 5; id++) {
         cores_isolate(c, id, false);
     }
-    comes_right(s, c);
+    expect_recovery(s, c);
 }
 
 /* ---- configurations ---------------------------------------------------------------------------------------------- */
@@ -105,7 +105,7 @@ void scenario_config_on_append(struct script *s) {
     script_expect(s, cores_change(c, 1, &joint) == 0, "a stable leader rejects a joint configuration");
     uint64_t index = c->update.ret_index;
     cores_pass(c, 50);
-    script_arose(s, is_joint(c, 2) && is_joint(c, 3), "the old majority holds the joint configuration");
+    script_require(s, is_joint(c, 2) && is_joint(c, 3), "the old majority holds the joint configuration");
     script_expect(s, cores_status(c, 1).commit < index, "a joint configuration is committed by its old half alone");
     uint64_t command = cores_propose(c, 1, "by the old half");
     cores_pass(c, ELECTION_MS);
@@ -115,7 +115,7 @@ void scenario_config_on_append(struct script *s) {
     cores_pass(c, LONG_MS);
     script_expect(s, !cores_leads(c, 2) && !cores_leads(c, 3), "the old half elects a leader by itself");
     script_expect(s, !cores_leads(c, 4) && !cores_leads(c, 5), "the new half elects a leader by itself");
-    comes_right_together(s, c);
+    expect_recovery_reconnected(s, c);
     cores_free(c);
 }
 
@@ -131,12 +131,13 @@ void scenario_new_half_alone(struct script *s) {
     script_expect(s, cores_change(c, 1, &joint) == 0, "a stable leader rejects a joint configuration");
     uint64_t index = c->update.ret_index;
     cores_pass(c, 50);
-    script_arose(s, is_joint(c, 4) && is_joint(c, 5) && !is_joint(c, 2), "the new half holds the joint configuration");
+    script_require(s, is_joint(c, 4) && is_joint(c, 5) && !is_joint(c, 2),
+                   "the new half holds the joint configuration");
     script_expect(s, cores_status(c, 1).commit < index, "a joint configuration is committed by its new half alone");
     cores_isolate(c, 1, true);
     cores_pass(c, LONG_MS);
     script_expect(s, !cores_leads(c, 4) && !cores_leads(c, 5), "the new half elects a leader by itself");
-    comes_right_together(s, c);
+    expect_recovery_reconnected(s, c);
     cores_free(c);
 }
 
@@ -151,15 +152,15 @@ void scenario_single_step(struct script *s) {
     }
     cores_isolate(c, 1, true);
     cores_cut(c, 1, 5, false);
-    script_arose(s, cores_change(c, 1, &wider) == 0, "the first leader appends its configuration");
+    script_require(s, cores_change(c, 1, &wider) == 0, "the first leader appends its configuration");
     cores_pass(c, 50);
     /* 2 is elected, but cannot commit an entry of its term yet. */
     for (uint64_t to = 3; to <= 4; to++) {
         cores_hold(c, 2, to, 1u << RAFT_APPEND);
     }
     cores_win(c, 2);
-    script_arose(s, cores_leads(c, 2) && !cores_status(c, 2).own_term_committed,
-                 "a leader that has committed nothing of its term");
+    script_require(s, cores_leads(c, 2) && !cores_status(c, 2).own_term_committed,
+                   "a leader that has committed nothing of its term");
     for (uint64_t id = 1; id <= 4; id++) {
         cores_row(&narrower, id, id == 1 ? RAFT_VOTER_OLD : RAFT_VOTER | RAFT_VOTER_OLD);
     }
@@ -176,7 +177,7 @@ void scenario_single_step(struct script *s) {
                   "the second configuration is not reached");
     cores_pass(c, LONG_MS);
     cores_isolate(c, 1, false);
-    comes_right(s, c);
+    expect_recovery(s, c);
     script_expect(s, count_voters(c, 2) == 3, "the uncommitted configuration returns");
     cores_free(c);
 }
@@ -193,13 +194,13 @@ void scenario_joint_leaderless(struct script *s) {
     cores_crash(c, 1);
     cores_hold(c, 2, 1, 0);
     cores_hold(c, 4, 1, 0);
-    script_arose(s, is_joint(c, 2) && is_joint(c, 4), "a part of each half holds the joint configuration");
-    script_arose(s, !is_joint(c, 3) && !is_joint(c, 5), "another part does not");
-    script_arose(s, cores_leader(c) == 0, "there is no leader");
+    script_require(s, is_joint(c, 2) && is_joint(c, 4), "a part of each half holds the joint configuration");
+    script_require(s, !is_joint(c, 3) && !is_joint(c, 5), "another part does not");
+    script_require(s, cores_leader(c) == 0, "there is no leader");
     cores_pass(c, 2 * LONG_MS);
     uint64_t leader = cores_leader(c);
     script_expect(s, leader == 2 || leader == 4 || leader == 5, "the joint configuration stays without a leader");
-    comes_right(s, c);
+    expect_recovery(s, c);
     leader = cores_leader(c);
     script_expect(s, (leader == 4 || leader == 5) && !is_joint(c, leader) && count_voters(c, leader) == 3,
                   "the new configuration is not reached");
@@ -228,7 +229,7 @@ static uint64_t two_candidates(struct script *s, struct cores *c) {
         }
         cores_pass(c, 700);
     }
-    script_arose(s, false, "two candidates of one term");
+    script_require(s, false, "two candidates of one term");
     return 0;
 }
 
@@ -245,7 +246,7 @@ void scenario_vote_forgotten(struct script *s) {
     }
     cores_campaign(c, 3);
     cores_pass(c, 3);
-    script_arose(
+    script_require(
         s, cores_status(c, 3).term == term && c->cores[3].disk.hard.term == term && c->cores[3].disk.hard.vote == 0,
         "a voter in the term that has not voted");
     /* 3 votes for 1 while its disk is stuck. The vote must not be sent before it is durable. */
@@ -254,12 +255,12 @@ void scenario_vote_forgotten(struct script *s) {
     cores_hold(c, 3, 4, CORES_ALL_KINDS);
     cores_hold(c, 1, 3, 0);
     cores_pass(c, 3);
-    script_arose(s, c->cores[3].raft && raft_hard(c->cores[3].raft).vote == 1, "a vote without a new term");
-    script_arose(s, c->cores[3].disk.batch_count > 0, "a vote that is not durable");
+    script_require(s, c->cores[3].raft && raft_hard(c->cores[3].raft).vote == 1, "a vote without a new term");
+    script_require(s, c->cores[3].disk.batch_count > 0, "a vote that is not durable");
     script_expect(s, cores_waiting(c, 3, 1, RAFT_VOTE_REPLY) == 0, "a vote is sent before it is durable");
     (void)cores_persist_one(c, 3);
     cores_pass(c, 1);
-    script_arose(s, cores_waiting(c, 3, 1, RAFT_VOTE_REPLY) == 1, "a vote that is durable");
+    script_require(s, cores_waiting(c, 3, 1, RAFT_VOTE_REPLY) == 1, "a vote that is durable");
     cores_crash(c, 3);
     c->cores[3].stuck = false;
     cores_boot(c, 3);
@@ -268,17 +269,17 @@ void scenario_vote_forgotten(struct script *s) {
     c->favourite = UINT64_MAX;
     cores_pass(c, ELECTION_MS);
     c->favourite = 0;
-    script_arose(s, cores_waiting(c, 4, 3, RAFT_VOTE) == 1, "a second candidate of the term");
+    script_require(s, cores_waiting(c, 4, 3, RAFT_VOTE) == 1, "a second candidate of the term");
     cores_hold(c, 4, 3, 0);
     cores_pass(c, 3);
-    script_arose(s, cores_waiting(c, 4, 3, RAFT_VOTE) == 0, "the second candidate's request arrives");
+    script_require(s, cores_waiting(c, 4, 3, RAFT_VOTE) == 0, "the second candidate's request arrives");
     script_expect(s, cores_waiting(c, 3, 4, RAFT_VOTE_REPLY) == 0, "a voter votes twice in one term");
     for (uint64_t from = 1; from <= 5; from++) {
         for (uint64_t to = 1; to <= 5; to++) {
             cores_hold(c, from, to, 0);
         }
     }
-    comes_right(s, c);
+    expect_recovery(s, c);
     cores_free(c);
 }
 
@@ -297,12 +298,12 @@ void scenario_stale_read(struct script *s) {
     cores_isolate(c, 1, true);
     cores_lose(c, 1, 2);
     cores_hold(c, 1, 2, 0);
-    script_arose(s, cores_status(c, 1).commit >= index && cores_status(c, 2).commit < index,
-                 "only the leader knows that an acknowledged entry is committed");
+    script_require(s, cores_status(c, 1).commit >= index && cores_status(c, 2).commit < index,
+                   "only the leader knows that an acknowledged entry is committed");
     cores_hold(c, 2, 3, 1u << RAFT_APPEND);
     cores_win(c, 2);
-    script_arose(s, cores_leads(c, 2) && cores_status(c, 2).commit < index,
-                 "a leader that does not know the last commit");
+    script_require(s, cores_leads(c, 2) && cores_status(c, 2).commit < index,
+                   "a leader that does not know the last commit");
     script_expect(s, cores_read(c, 2, 77) == 0, "a leader refuses a read");
     cores_pass(c, 800); /* A quorum confirms 2's leadership by heartbeat. */
     script_expect(s, c->cores[2].read_count == 0, "a read is served before an entry of the term is committed");
@@ -312,7 +313,7 @@ void scenario_stale_read(struct script *s) {
         s, c->cores[2].read_count == 1 && c->cores[2].reads[0].status == 0 && c->cores[2].reads[0].index >= index,
         "a read misses an acknowledged entry");
     cores_isolate(c, 1, false);
-    comes_right(s, c);
+    expect_recovery(s, c);
     cores_free(c);
 }
 
@@ -327,14 +328,14 @@ void scenario_candidacy_forgotten(struct script *s) {
     c->cores[2].stuck = true;
     cores_propose(c, 1, "what the disk is busy with");
     cores_pass(c, 20);
-    script_arose(s, c->cores[2].disk.batch_count == 1, "a batch is in flight");
+    script_require(s, c->cores[2].disk.batch_count == 1, "a batch is in flight");
     cores_isolate(c, 1, true);
     for (int i = 0; i < 4000 && cores_status(c, 2).role != RAFT_CANDIDATE && !s->failed; i++) {
         c->favourite = 2;
         cores_pass(c, 1);
     }
-    script_arose(s, cores_status(c, 2).role == RAFT_CANDIDATE && c->cores[2].disk.batch_count == 2,
-                 "a candidate has two batches in flight");
+    script_require(s, cores_status(c, 2).role == RAFT_CANDIDATE && c->cores[2].disk.batch_count == 2,
+                   "a candidate has two batches in flight");
     cores_hold(c, 2, 3, 1u << RAFT_VOTE);
     (void)cores_persist_one(c, 2);
     cores_pass(c, 5);
@@ -346,7 +347,7 @@ void scenario_candidacy_forgotten(struct script *s) {
     c->favourite = 0;
     cores_hold(c, 2, 3, 0);
     cores_isolate(c, 1, false);
-    comes_right(s, c);
+    expect_recovery(s, c);
     cores_free(c);
 }
 
@@ -379,16 +380,16 @@ void scenario_unfit(struct script *s) {
     cores_isolate(c, 5, true);
     cores_propose(c, 1, "what 4 and 5 do not hear");
     cores_pass(c, 300);
-    script_arose(s,
-                 cores_status(c, 4).last > cores_status(c, 2).last && cores_status(c, 5).last < cores_status(c, 2).last,
-                 "one log that is longer, and one that is shorter");
+    script_require(
+        s, cores_status(c, 4).last > cores_status(c, 2).last && cores_status(c, 5).last < cores_status(c, 2).last,
+        "one log that is longer, and one that is shorter");
     cores_crash(c, 1);
     campaigns_in_vain(s, c, 4, "a log that ends in an earlier term");
     campaigns_in_vain(s, c, 5, "a log that lacks committed entries");
     cores_boot(c, 1);
     cores_isolate(c, 4, false);
     cores_isolate(c, 5, false);
-    comes_right(s, c);
+    expect_recovery(s, c);
     cores_free(c);
 }
 
@@ -421,7 +422,8 @@ void scenario_lease_handed_over(struct script *s) {
     cores_pass(c, 300);
     read_first(c);
     script_expect(s, cores_read(c, 1, 1) == 0, "a leader refuses a read");
-    script_arose(s, c->cores[1].read_count == 1 && c->cores[1].reads[0].status == 0, "the lease serves a read at once");
+    script_require(s, c->cores[1].read_count == 1 && c->cores[1].reads[0].status == 0,
+                   "the lease serves a read at once");
     cores_pass(c, 100);
     size_t answered = c->cores[1].read_count;
     script_expect(s, cores_transfer(c, 1, 2) == 0, "a leader does not transfer leadership");
@@ -434,8 +436,8 @@ void scenario_lease_handed_over(struct script *s) {
         index = cores_leads(c, 2) ? cores_propose(c, 2, "after") : 0;
     }
     cores_pass(c, 5);
-    script_arose(s, cores_status(c, 2).commit >= index && index > 0 && cores_leads(c, 1),
-                 "another leader commits while the lease of the first would hold");
+    script_require(s, cores_status(c, 2).commit >= index && index > 0 && cores_leads(c, 1),
+                   "another leader commits while the lease of the first would hold");
     (void)cores_read(c, 1, 2);
     cores_pass(c, 5);
     script_expect(s, !stale_answer(&c->cores[1], answered, index),
@@ -443,7 +445,7 @@ void scenario_lease_handed_over(struct script *s) {
     for (uint64_t id = 2; id <= 3; id++) {
         cores_hold(c, id, 1, 0);
     }
-    comes_right(s, c);
+    expect_recovery(s, c);
     cores_free(c);
 }
 
@@ -459,7 +461,7 @@ static void deposed(struct script *s, uint32_t lease_ms) {
     read_first(c);
     cores_isolate(c, 1, true);
     for (uint64_t id = 2; id <= 3 && lease_ms > 0; id++) {
-        cores_hears(c, id, 1, false);
+        cores_set_reachable(c, id, 1, false);
     }
     uint64_t index = 0, answers = 0, taken_ms = 0;
     for (int ms = 0; ms < ELECTION_MS && !s->failed; ms += 10) {
@@ -477,14 +479,14 @@ static void deposed(struct script *s, uint32_t lease_ms) {
             taken_ms = c->now_ms;
         }
     }
-    script_arose(s, lease_ms == 0 || answers > 10, "the lease serves reads");
+    script_require(s, lease_ms == 0 || answers > 10, "the lease serves reads");
     script_expect(s, lease_ms > 0 || answers == 0, "a leader without a quorum serves reads");
-    script_arose(s, index > 0, "another leader takes over");
+    script_require(s, index > 0, "another leader takes over");
     cores_isolate(c, 1, false);
     for (uint64_t id = 2; id <= 3 && lease_ms > 0; id++) {
-        cores_hears(c, id, 1, true);
+        cores_set_reachable(c, id, 1, true);
     }
-    comes_right(s, c);
+    expect_recovery(s, c);
     cores_free(c);
 }
 
@@ -504,13 +506,13 @@ void scenario_single_node_ack(struct script *s) {
     c->cores[1].stuck = true;
     uint64_t index = cores_propose(c, 1, "not durable");
     cores_pass(c, ELECTION_MS);
-    script_arose(s, c->cores[1].disk.batch_count > 0, "an entry that is not durable");
+    script_require(s, c->cores[1].disk.batch_count > 0, "an entry that is not durable");
     script_expect(s, cores_status(c, 1).commit < index, "a single node commits an entry before it is durable");
     cores_crash(c, 1);
     c->cores[1].stuck = false;
     cores_boot(c, 1);
-    comes_right(s, c);
-    script_arose(s, index > 0 && term_at(c, 1, index) != 0, "the log continues at that index");
+    expect_recovery(s, c);
+    script_require(s, index > 0 && term_at(c, 1, index) != 0, "the log continues at that index");
     cores_free(c);
 }
 
@@ -528,20 +530,20 @@ void scenario_heartbeat_commit(struct script *s) {
         cores_propose(c, 2, "everybody else hears this");
     }
     cores_pass(c, 300);
-    script_arose(s, cores_status(c, 2).commit > own, "the others have committed past the end of its log");
+    script_require(s, cores_status(c, 2).commit > own, "the others have committed past the end of its log");
     /* 1 receives the leader's heartbeats with their commit index, but no append that would compare the logs. */
     cores_hold(c, 2, 1, 1u << RAFT_APPEND);
     cores_isolate(c, 1, false);
     cores_cut(c, 1, 3, true);
     cores_pass(c, ELECTION_MS);
-    script_arose(s,
-                 cores_status(c, 1).term == cores_status(c, 2).term && cores_status(c, 1).leader == 2 &&
-                     cores_status(c, 1).last == own,
-                 "a follower with a diverged log receives only heartbeats");
+    script_require(s,
+                   cores_status(c, 1).term == cores_status(c, 2).term && cores_status(c, 1).leader == 2 &&
+                       cores_status(c, 1).last == own,
+                   "a follower with a diverged log receives only heartbeats");
     script_expect(s, cores_status(c, 1).commit <= common, "a heartbeat commits entries that were never compared");
     cores_hold(c, 2, 1, 0);
     cores_cut(c, 1, 3, false);
-    comes_right(s, c);
+    expect_recovery(s, c);
     cores_free(c);
 }
 
@@ -558,12 +560,12 @@ void scenario_ack_aba(struct script *s) {
     cores_propose(c, 1, "first");
     uint64_t index = cores_propose(c, 1, "second");
     cores_pass(c, 20);
-    script_arose(s, cores_waiting(c, 3, 1, RAFT_APPEND_REPLY) > 0 && cores_status(c, 3).last == index,
-                 "an acknowledgement is in flight");
+    script_require(s, cores_waiting(c, 3, 1, RAFT_APPEND_REPLY) > 0 && cores_status(c, 3).last == index,
+                   "an acknowledgement is in flight");
     cores_isolate(c, 1, true);
     cores_elect(c, 2);
     cores_pass(c, 500);
-    script_arose(s, term_at(c, 3, index) != term, "the acknowledged entries are gone");
+    script_require(s, term_at(c, 3, index) != term, "the acknowledged entries are gone");
     cores_isolate(c, 1, false);
     cores_pass(c, 500);
     /*
@@ -576,21 +578,21 @@ void scenario_ack_aba(struct script *s) {
     uint64_t again = 0;
     while (again < index && !s->failed) {
         again = cores_propose(c, 1, "again");
-        script_arose(s, again != 0, "the first leader leads again");
+        script_require(s, again != 0, "the first leader leads again");
     }
     uint64_t before = cores_status(c, 1).commit;
     cores_cut(c, 1, 3, false);
     cores_hold(c, 1, 3, CORES_ALL_KINDS);
     cores_pass(c, 20);
-    script_arose(s, before < again && cores_status(c, 2).last >= again && cores_status(c, 3).last < again,
-                 "an entry at the acknowledged index that only a minority has");
+    script_require(s, before < again && cores_status(c, 2).last >= again && cores_status(c, 3).last < again,
+                   "an entry at the acknowledged index that only a minority has");
     cores_hold(c, 3, 1, 0);
     cores_pass(c, 20);
-    script_arose(s, cores_waiting(c, 3, 1, RAFT_APPEND_REPLY) == 0 && cores_leads(c, 1),
-                 "the old acknowledgement arrives");
+    script_require(s, cores_waiting(c, 3, 1, RAFT_APPEND_REPLY) == 0 && cores_leads(c, 1),
+                   "the old acknowledgement arrives");
     script_expect(s, cores_status(c, 1).commit == before, "an acknowledgement of an earlier term counts");
     cores_hold(c, 1, 3, 0);
-    comes_right_together(s, c);
+    expect_recovery_reconnected(s, c);
     cores_free(c);
 }
 
@@ -605,7 +607,7 @@ void scenario_durable_aba(struct script *s) {
     c->cores[3].stuck = true;
     uint64_t index = cores_propose(c, 1, "first");
     cores_pass(c, 20);
-    script_arose(s, cores_status(c, 3).last == index && c->cores[3].disk.batch_count == 1, "a batch is in flight");
+    script_require(s, cores_status(c, 3).last == index && c->cores[3].disk.batch_count == 1, "a batch is in flight");
     cores_isolate(c, 1, true);
     cores_hold(c, 3, 2, 1u << RAFT_APPEND_REPLY);
     cores_elect(c, 2);
@@ -618,8 +620,8 @@ void scenario_durable_aba(struct script *s) {
         cores_pass(c, 100);
     }
     cores_hold(c, 3, 2, 1u << RAFT_APPEND_REPLY);
-    script_arose(s, term_at(c, 3, index) == cores_status(c, 2).term && c->cores[3].disk.batch_count >= 2,
-                 "another entry at that index");
+    script_require(s, term_at(c, 3, index) == cores_status(c, 2).term && c->cores[3].disk.batch_count >= 2,
+                   "another entry at that index");
     while (c->cores[3].disk.batch_count > 1) {
         (void)cores_persist_one(c, 3);
     }
@@ -631,7 +633,7 @@ void scenario_durable_aba(struct script *s) {
     script_expect(s, cores_acknowledged(c, 3, 2) >= index, "a durable entry is not acknowledged");
     cores_hold(c, 3, 2, 0);
     cores_isolate(c, 1, false);
-    comes_right(s, c);
+    expect_recovery(s, c);
     cores_free(c);
 }
 
@@ -675,11 +677,11 @@ static void snapshot_late(struct script *s, bool rebooted) {
     cores_isolate(c, 3, false);
     cores_hold(c, 1, 3, 1u << RAFT_APPEND);
     cores_pass(c, ELECTION_MS);
-    script_arose(s, rebooted || c->cores[1].wanted_snapshot[3], "a follower needs a snapshot");
+    script_require(s, rebooted || c->cores[1].wanted_snapshot[3], "a follower needs a snapshot");
     follows_another(c, rebooted);
-    script_arose(s, cores_status(c, 3).term > term && cores_status(c, 3).last > covered,
-                 "a log that is ahead of the snapshot");
-    script_arose(s, !rebooted || cores_status(c, 3).commit < covered, "a log is ahead of its known commit index");
+    script_require(s, cores_status(c, 3).term > term && cores_status(c, 3).last > covered,
+                   "a log that is ahead of the snapshot");
+    script_require(s, !rebooted || cores_status(c, 3).commit < covered, "a log is ahead of its known commit index");
     uint64_t last = cores_status(c, 3).last, commit = cores_status(c, 3).commit;
     (void)cores_snapshot_at(c, 1, 3, covered, term);
     script_expect(s, cores_status(c, 3).last == last && cores_status(c, 3).commit >= commit,
@@ -693,7 +695,7 @@ static void snapshot_late(struct script *s, bool rebooted) {
     cores_pass(c, 500);
     cores_isolate(c, 1, false);
     cores_hold(c, 1, 3, 0);
-    comes_right(s, c);
+    expect_recovery(s, c);
     cores_free(c);
 }
 
@@ -722,20 +724,20 @@ void scenario_snapshot_crash(struct script *s) {
         cores_isolate(c, 3, false);
         cores_pass(c, ELECTION_MS);
         cores_elect(c, 1);
-        script_arose(s, c->cores[1].wanted_snapshot[3], "a follower needs a snapshot");
+        script_require(s, c->cores[1].wanted_snapshot[3], "a follower needs a snapshot");
         c->cores[3].stuck = true;
         script_expect(s, cores_snapshot(c, 1, 3, cores_status(c, 1).term) == 0, "a snapshot is refused");
         cores_pass(c, 50);
-        script_arose(s, c->cores[3].disk.batch_count >= 1, "the installation waits for the disk");
+        script_require(s, c->cores[3].disk.batch_count >= 1, "the installation waits for the disk");
         script_expect(s, cores_acknowledged(c, 3, 1) == 0, "an entry is acknowledged before it is durable");
         cores_hold(c, 3, 1, kept == 1 ? CORES_ALL_KINDS : 0);
         for (int i = 0; i < kept; i++) {
-            script_arose(s, cores_persist_one(c, 3), "a batch waits for the disk");
+            script_require(s, cores_persist_one(c, 3), "a batch waits for the disk");
             cores_propose(c, 1, "behind the snapshot");
             cores_snapshot_sent(c, 1, 3, covered, true);
             cores_pass(c, 500);
         }
-        script_arose(s, kept < 2 || cores_status(c, 3).last > covered, "entries follow the snapshot");
+        script_require(s, kept < 2 || cores_status(c, 3).last > covered, "entries follow the snapshot");
         cores_crash(c, 3);
         c->cores[3].stuck = false;
         cores_boot(c, 3);
@@ -748,7 +750,7 @@ void scenario_snapshot_crash(struct script *s) {
             cores_pass(c, 10);
             cores_snapshot_sent(c, 1, 3, c->cores[1].disk.applied, true);
         }
-        comes_right(s, c);
+        expect_recovery(s, c);
         cores_free(c);
     }
 }

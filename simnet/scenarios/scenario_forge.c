@@ -7,11 +7,11 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "simnet/faults/forge.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/station/station.h"
 #include "simnet/swarm/forger.h"
-#include "simnet/swarm/witness.h"
+#include "simnet/swarm/checker.h"
 
 #define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
 #define GROUPS_MAX 9  /* The root group and eight arcs. */
@@ -20,17 +20,17 @@
 #define FORGED_TERM ((uint64_t)1 << 61)
 #define FORGED_EPOCH 1000000
 
-static const struct drill_options five = {.nodes = NODES, .bits = 3};
+static const struct fixture_options five = {.nodes = NODES, .bits = 3};
 
 struct replicas { /* Replica ids by node and group; 0 if none. */
     uint64_t id[NODES + 1][GROUPS_MAX];
 };
 
-static uint32_t look_at_replicas(struct drill *d, struct replicas *out) {
+static uint32_t look_at_replicas(struct sim_fixture *d, struct replicas *out) {
     uint32_t count = 0;
     for (uint32_t node = 1; node <= NODES; node++) {
         for (uint32_t group = 0; group < GROUPS_MAX; group++) {
-            out->id[node][group] = drill_info(d, node, group).replica;
+            out->id[node][group] = fixture_info(d, node, group).replica;
             count += out->id[node][group] != 0;
         }
     }
@@ -38,7 +38,7 @@ static uint32_t look_at_replicas(struct drill *d, struct replicas *out) {
 }
 
 /* No member joins or leaves, so any change of a replica is caused by the forgery. */
-static void expect_same(struct script *s, struct drill *d, const struct replicas *before) {
+static void expect_same(struct script *s, struct sim_fixture *d, const struct replicas *before) {
     struct replicas now;
     (void)look_at_replicas(d, &now);
     for (uint32_t node = 1; node < LIAR; node++) {
@@ -52,14 +52,14 @@ static void expect_same(struct script *s, struct drill *d, const struct replicas
     }
 }
 
-static void expect_stored(struct script *s, struct drill *d) {
+static void expect_stored(struct script *s, struct sim_fixture *d) {
     for (uint32_t node = 1; node <= NODES; node++) {
-        script_expect(s, drill_get(d, node, "a") == 0, "a stored file cannot be read at node %" PRIu32, node);
-        script_expect(s, drill_put(d, node, "b", 100) == 0, "nothing can be stored at node %" PRIu32, node);
+        script_expect(s, fixture_get(d, node, "a") == 0, "a stored file cannot be read at node %" PRIu32, node);
+        script_expect(s, fixture_put(d, node, "b", 100) == 0, "nothing can be stored at node %" PRIu32, node);
     }
 }
 
-static void forge_at_all(struct drill *d, const struct replicas *r, enum peer_op op, uint64_t beyond) {
+static void forge_at_all(struct sim_fixture *d, const struct replicas *r, enum peer_op op, uint64_t beyond) {
     struct swarm *w = &d->stage.swarm;
     for (uint32_t node = 1; node < LIAR && !d->script->failed; node++) {
         for (uint32_t group = 0; group < GROUPS_MAX; group++) {
@@ -77,29 +77,29 @@ static void forge_at_all(struct drill *d, const struct replicas *r, enum peer_op
  * the next replica ids.
  */
 void scenario_forged_removal(struct script *s) {
-    struct drill *d = drill_new(s, &five);
+    struct sim_fixture *d = sim_fixture_new(s, &five);
     struct replicas before;
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
-    drill_pass(d, 15000);
-    script_arose(s, look_at_replicas(d, &before) >= 3 * GROUPS_MAX, "every group has its replicas");
+    script_expect(s, fixture_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
+    fixture_run_for(d, 15000);
+    script_require(s, look_at_replicas(d, &before) >= 3 * GROUPS_MAX, "every group has its replicas");
     forge_at_all(d, &before, OP_REPLICA_REMOVE, 0);
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     expect_same(s, d, &before);
     forge_at_all(d, &before, OP_REPLICA_CREATE, 100);
     forge_at_all(d, &before, OP_REPLICA_REMOVE, 1);
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     expect_same(s, d, &before);
     expect_stored(s, d);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* Creates a replica with a huge id on the node, and gives it a term so that it looks active. */
-static void forge_replica(struct drill *d, uint32_t node, uint32_t group) {
+static void forge_replica(struct sim_fixture *d, uint32_t node, uint32_t group) {
     struct swarm *w = &d->stage.swarm;
     struct replica_request req = {.group = group, .replica = (uint64_t)1 << 40, .index = 1};
     struct raft_message m = {.kind = RAFT_VOTE, .from = 1, .to = req.replica, .term = 1};
     forge_replica_request(w, LIAR, node, OP_REPLICA_CREATE, &req);
-    drill_pass(d, 500);
+    fixture_run_for(d, 500);
     forge_raft(w, LIAR, node, group, &m);
 }
 
@@ -109,33 +109,33 @@ static void forge_replica(struct drill *d, uint32_t node, uint32_t group) {
  */
 void scenario_forged_replica(struct script *s) {
     enum { FORGETFUL = 2 };
-    struct drill *d = drill_new(s, &five);
+    struct sim_fixture *d = sim_fixture_new(s, &five);
     uint32_t forged = 0;
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     for (uint32_t group = 0; group < GROUPS_MAX; group++) {
-        if (!drill_info(d, FORGETFUL, group).here) {
+        if (!fixture_info(d, FORGETFUL, group).here) {
             forge_replica(d, FORGETFUL, group);
             forged++;
         }
     }
-    script_arose(s, forged > 0, "the node has no replica of some group");
-    drill_keep_records(d, FORGETFUL);
-    drill_work(d);
-    drill_pass(d, 5000);
-    drill_rest(d);
-    uint32_t kept = sim_journal_kept(drill_host(d, FORGETFUL));
-    drill_lose_records(d, FORGETFUL, 0, kept > 0 ? kept : 1);
-    drill_start(d, FORGETFUL);
-    drill_pass(d, 10000);
-    script_expect(s, drill_member(d, 1, CLIENT_DRAIN, LIAR, false) == 0, "a member cannot be drained");
-    drill_pass(d, 20000);
-    drill_end(d);
+    script_require(s, forged > 0, "the node has no replica of some group");
+    fixture_keep_records(d, FORGETFUL);
+    fixture_start_workload(d);
+    fixture_run_for(d, 5000);
+    fixture_stop_workload(d);
+    uint32_t kept = sim_journal_kept(fixture_host(d, FORGETFUL));
+    fixture_lose_records(d, FORGETFUL, 0, kept > 0 ? kept : 1);
+    fixture_start(d, FORGETFUL);
+    fixture_run_for(d, 10000);
+    script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, LIAR, false) == 0, "a member cannot be drained");
+    fixture_run_for(d, 20000);
+    fixture_end(d);
 }
 
-static uint64_t replica_on(struct drill *d, uint32_t node, uint32_t group) {
+static uint64_t replica_on(struct sim_fixture *d, uint32_t node, uint32_t group) {
     struct swarm *w = &d->stage.swarm;
     const struct raft_replica *row =
-        raft_config_find_node(witness_config(w->witness, group), swarm_node(w, node)->number);
+        raft_config_find_node(checker_config(w->raft_checker, group), swarm_node(w, node)->number);
     return row ? row->id : 0;
 }
 
@@ -143,20 +143,20 @@ static uint64_t replica_on(struct drill *d, uint32_t node, uint32_t group) {
  * that learner as tombstoned because it has a blank replica with a higher id. */
 void scenario_forged_blank(struct script *s) {
     enum { TARGET = 2, LEAVING = 3 };
-    struct drill *d = drill_new(s, &five);
+    struct sim_fixture *d = sim_fixture_new(s, &five);
     uint64_t first[GROUPS_MAX] = {0};
     bool forged[GROUPS_MAX] = {false};
     uint32_t arrived = 0;
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     for (uint32_t group = 0; group < GROUPS_MAX && !s->failed; group++) {
-        forged[group] = !drill_info(d, TARGET, group).here;
+        forged[group] = !fixture_info(d, TARGET, group).here;
         if (forged[group]) {
             const struct replica_request req = {.group = group, .replica = (uint64_t)1 << 40, .index = 1};
             forge_replica_request(&d->stage.swarm, LIAR, TARGET, OP_REPLICA_CREATE, &req);
         }
     }
-    drill_pass(d, 500);
-    script_expect(s, drill_member(d, 1, CLIENT_DRAIN, LEAVING, false) == 0, "a member cannot be drained");
+    fixture_run_for(d, 500);
+    script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, LEAVING, false) == 0, "a member cannot be drained");
     for (uint32_t ms = 0; ms < 20000 && !s->failed; ms += 10) {
         for (uint32_t group = 0; group < GROUPS_MAX; group++) {
             const uint64_t id = forged[group] ? replica_on(d, TARGET, group) : 0;
@@ -164,20 +164,20 @@ void scenario_forged_blank(struct script *s) {
             first[group] = first[group] ? first[group] : id;
             script_expect(s, id == first[group], "group %" PRIu32 " drops its new replica as tombstoned", group);
         }
-        drill_pass(d, 10);
+        fixture_run_for(d, 10);
     }
-    script_arose(s, arrived > 0, "a group moves to the node with the forged replica");
-    drill_end(d);
+    script_require(s, arrived > 0, "a group moves to the node with the forged replica");
+    fixture_end(d);
 }
 
 /* Sends Raft messages with this term, both from the liar's own replica and from an unknown one. */
-static void forge_terms(struct drill *d, uint64_t term) {
+static void forge_terms(struct sim_fixture *d, uint64_t term) {
     static const enum raft_message_kind kinds[] = {RAFT_HEARTBEAT, RAFT_VOTE, RAFT_APPEND, RAFT_VOTE_REPLY,
                                                    RAFT_HEARTBEAT_REPLY};
     struct swarm *w = &d->stage.swarm;
     for (uint32_t node = 1; node < LIAR && !d->script->failed; node++) {
         for (uint32_t group = 0; group < GROUPS_MAX; group++) {
-            const struct groups_info to = drill_info(d, node, group), own = drill_info(d, LIAR, group);
+            const struct groups_info to = fixture_info(d, node, group), own = fixture_info(d, LIAR, group);
             for (size_t i = 0; to.here && i < 2 * sizeof(kinds) / sizeof(kinds[0]); i++) {
                 struct raft_message m = {.kind = kinds[i / 2], .to = to.replica, .term = term, .log_term = term};
                 m.from = i % 2 == 0 && own.here ? own.replica : to.config.next_id + 3;
@@ -194,37 +194,37 @@ static void forge_terms(struct drill *d, uint64_t term) {
  * also after a restart.
  */
 void scenario_forged_term(struct script *s) {
-    struct drill *d = drill_new(s, &five);
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
-    drill_pass(d, 5000);
+    struct sim_fixture *d = sim_fixture_new(s, &five);
+    script_expect(s, fixture_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
+    fixture_run_for(d, 5000);
     forge_terms(d, FORGED_TERM);
-    drill_pass(d, 50);
+    fixture_run_for(d, 50);
     forge_terms(d, UINT64_MAX / 2);
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     for (uint32_t group = 0; group < GROUPS_MAX; group++) {
-        script_expect(s, drill_term(d, group) < FORGED_TERM, "group %" PRIu32 " is in a forged term", group);
+        script_expect(s, fixture_term(d, group) < FORGED_TERM, "group %" PRIu32 " is in a forged term", group);
     }
     expect_stored(s, d);
     for (uint32_t node = 1; node <= NODES; node++) {
-        drill_crash(d, node, SIM_CRASH_POWER);
+        fixture_crash(d, node, SIM_CRASH_POWER);
     }
     for (uint32_t node = 1; node <= NODES; node++) {
-        drill_start(d, node);
+        fixture_start(d, node);
     }
-    drill_pass(d, 15000);
+    fixture_run_for(d, 15000);
     expect_stored(s, d);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* ---- the member table -------------------------------------------------------------------------------------------- */
 
 struct liar {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     uint32_t asked;
 };
 
 /* Encodes a member table in which all nodes but the liar are removed. */
-static void forge_delta(struct drill *d, struct buf *out) {
+static void forge_delta(struct sim_fixture *d, struct buf *out) {
     const struct swarm_node *one = swarm_node(&d->stage.swarm, 1);
     if (!one->node || !one->ready) {
         return;
@@ -245,14 +245,14 @@ static bool answer_with_lies(void *ctx, struct peers_call *call, enum peer_op op
         return false;
     }
     buf_init(&b, PEER_BODY_MAX);
-    forge_delta(l->drill, &b);
+    forge_delta(l->sim_fixture, &b);
     l->asked++;
     peers_reply(call, b.error, b.bytes, b.error ? 0 : b.size);
     buf_release(&b);
     return true;
 }
 
-static void expect_members(struct script *s, struct drill *d) {
+static void expect_members(struct script *s, struct sim_fixture *d) {
     for (uint32_t node = 1; node < LIAR; node++) {
         const struct swarm_node *n = swarm_node(&d->stage.swarm, node);
         script_expect(s, s->failed || !n->left, "node %" PRIu32 " leaves on one node's report", node);
@@ -261,10 +261,10 @@ static void expect_members(struct script *s, struct drill *d) {
     }
 }
 
-static void stand_in(struct drill *d, const struct forger_script *script) {
-    drill_crash(d, LIAR, SIM_CRASH_PROCESS);
+static void stand_in(struct sim_fixture *d, const struct forger_script *script) {
+    fixture_crash(d, LIAR, SIM_CRASH_PROCESS);
     swarm_node(&d->stage.swarm, LIAR)->forges = script;
-    drill_start(d, LIAR);
+    fixture_start(d, LIAR);
 }
 
 #define FORGED_ENTRIES 1000
@@ -274,13 +274,13 @@ static void stand_in(struct drill *d, const struct forger_script *script) {
  * Sends snapshots for groups of which the liar has no replica. Each is empty, newer than the real state, and names the
  * liar as the only voter. Returns their number.
  */
-static uint32_t forge_snapshots(struct drill *d) {
+static uint32_t forge_snapshots(struct sim_fixture *d) {
     struct swarm *w = &d->stage.swarm;
     uint32_t count = 0;
     for (uint32_t node = 1; node < LIAR && !d->script->failed; node++) {
         for (uint32_t group = 1; group < GROUPS_MAX; group++) {
-            const struct groups_info info = drill_info(d, node, group);
-            if (!info.here || drill_info(d, LIAR, group).here) {
+            const struct groups_info info = fixture_info(d, node, group);
+            if (!info.here || fixture_info(d, LIAR, group).here) {
                 continue;
             }
             struct snapshot_piece piece = {.group = group,
@@ -305,16 +305,16 @@ static uint32_t forge_snapshots(struct drill *d) {
 }
 
 void scenario_forged_snapshot(struct script *s) {
-    struct drill *d = drill_new(s, &five);
+    struct sim_fixture *d = sim_fixture_new(s, &five);
     struct replicas before;
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
-    drill_pass(d, 5000);
+    script_expect(s, fixture_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
+    fixture_run_for(d, 5000);
     (void)look_at_replicas(d, &before);
-    script_arose(s, forge_snapshots(d) > 0, "there are groups that the liar does not serve");
-    drill_pass(d, 3000);
+    script_require(s, forge_snapshots(d) > 0, "there are groups that the liar does not serve");
+    fixture_run_for(d, 3000);
     expect_same(s, d, &before);
     expect_stored(s, d);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /*
@@ -323,32 +323,32 @@ void scenario_forged_snapshot(struct script *s) {
  * the liar's report first.
  */
 void scenario_forged_table(struct script *s) {
-    struct drill *d = drill_new(s, &five);
-    struct liar liar = {.drill = d};
+    struct sim_fixture *d = sim_fixture_new(s, &five);
+    struct liar liar = {.sim_fixture = d};
     const struct forger_script tells = {.epoch = FORGED_EPOCH, .answer = answer_with_lies, .ctx = &liar};
     const struct forger_script parts = {.farewells = true};
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
-    drill_pass(d, 5000);
+    script_expect(s, fixture_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
+    fixture_run_for(d, 5000);
     stand_in(d, &tells);
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     expect_members(s, d);
-    script_arose(s, s->failed || liar.asked >= NODES - 1, "every node requests the forged table");
+    script_require(s, s->failed || liar.asked >= NODES - 1, "every node requests the forged table");
     stand_in(d, &parts);
     for (uint32_t node = 1; node < LIAR; node++) {
-        drill_pass(d, 3000);
-        drill_crash(d, node, SIM_CRASH_PROCESS);
-        drill_start(d, node);
+        fixture_run_for(d, 3000);
+        fixture_crash(d, node, SIM_CRASH_PROCESS);
+        fixture_start(d, node);
     }
-    drill_pass(d, 10000);
+    fixture_run_for(d, 10000);
     expect_members(s, d);
     stand_in(d, NULL);
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     expect_stored(s, d);
-    drill_end(d);
+    fixture_end(d);
 }
 
 struct root_liar {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     uint32_t host, victim;
     bool redirects; /* the next query is refused, so that the victim forgets the root group's leader */
     uint32_t pages, deltas;
@@ -386,7 +386,7 @@ static bool is_root_query(enum peer_op op, const uint8_t *body, size_t size) {
 /* Sends the victim the same forged table in response to a root query and to a fetch. */
 static bool answer_as_root(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
     struct root_liar *l = ctx;
-    struct swarm *w = &l->drill->stage.swarm;
+    struct swarm *w = &l->sim_fixture->stage.swarm;
     const struct swarm_node *victim = swarm_node(w, l->victim);
     struct buf b;
     if (!victim->node || call->from != victim->number || (op != OP_MEMBERS && !is_root_query(op, body, size))) {
@@ -419,39 +419,39 @@ static bool answer_as_root(void *ctx, struct peers_call *call, enum peer_op op, 
  * route names no leader when the forged page arrives. Otherwise it names an honest node.
  */
 static void forge_root(struct script *s, bool as_leader) {
-    struct drill *d = drill_new(s, &five);
-    struct root_liar liar = {.drill = d, .redirects = as_leader};
+    struct sim_fixture *d = sim_fixture_new(s, &five);
+    struct root_liar liar = {.sim_fixture = d, .redirects = as_leader};
     const struct forger_script tells = {.epoch = FORGED_EPOCH, .answer = answer_as_root, .ctx = &liar};
-    drill_pass(d, 15000);
-    uint32_t leader = drill_leader(d, GROUPS_ROOT);
+    fixture_run_for(d, 15000);
+    uint32_t leader = fixture_leader(d, GROUPS_ROOT);
     for (uint32_t node = 1; node <= NODES; node++) {
-        if (!drill_info(d, node, GROUPS_ROOT).here) {
+        if (!fixture_info(d, node, GROUPS_ROOT).here) {
             liar.victim = node;
         } else if ((node == leader) == as_leader) {
             liar.host = node;
         }
     }
-    script_arose(s, liar.victim != 0 && liar.host != 0, "one node has a root replica, and another has none");
+    script_require(s, liar.victim != 0 && liar.host != 0, "one node has a root replica, and another has none");
     if (s->failed) {
-        drill_end(d);
+        fixture_end(d);
         return;
     }
     const struct swarm_node *victim = swarm_node(&d->stage.swarm, liar.victim);
-    drill_isolate(d, liar.victim, true);
-    drill_isolate(d, liar.host, true); /* or it would forward the query to an honest node */
-    drill_cut(d, liar.victim, liar.host, false);
-    drill_crash(d, liar.host, SIM_CRASH_PROCESS);
+    fixture_isolate(d, liar.victim, true);
+    fixture_isolate(d, liar.host, true); /* or it would forward the query to an honest node */
+    fixture_cut(d, liar.victim, liar.host, false);
+    fixture_crash(d, liar.host, SIM_CRASH_PROCESS);
     swarm_node(&d->stage.swarm, liar.host)->forges = &tells;
-    drill_start(d, liar.host);
-    drill_pass(d, 5000);
-    (void)drill_member(d, liar.victim, CLIENT_DRAIN_STOP, liar.victim, false); /* only reads the root's table */
-    drill_pass(d, 3000);
+    fixture_start(d, liar.host);
+    fixture_run_for(d, 5000);
+    (void)fixture_member(d, liar.victim, CLIENT_DRAIN_STOP, liar.victim, false); /* only reads the root's table */
+    fixture_run_for(d, 3000);
     bool stays = !victim->left && victim->node && members_epoch(node_members(victim->node)) < FORGED_EPOCH;
     script_expect(s, s->failed || stays, "node %" PRIu32 " counts one member's table as two reports", liar.victim);
-    script_arose(s, s->failed || (liar.pages > 0 && liar.deltas > 0), "the forged table is both queried and fetched");
-    drill_crash(d, liar.host, SIM_CRASH_PROCESS);
+    script_require(s, s->failed || (liar.pages > 0 && liar.deltas > 0), "the forged table is both queried and fetched");
+    fixture_crash(d, liar.host, SIM_CRASH_PROCESS);
     swarm_node(&d->stage.swarm, liar.host)->forges = NULL;
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_forged_root_leader(struct script *s) {
@@ -468,40 +468,40 @@ void scenario_forged_root_follower(struct script *s) {
  * The liar reports an impossibly high incarnation or journal position for node 1. If node 1 adopted it, it could not
  * count on from there, and every start would appear to have lost data.
  */
-static void forge_life(struct script *s, const struct life_mark *heard) {
-    struct drill *d = drill_new(s, &five);
+static void forge_life(struct script *s, const struct incarnation_mark *heard) {
+    struct sim_fixture *d = sim_fixture_new(s, &five);
     const struct forger_script remembers = {.heard = *heard};
     struct replicas before;
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
-    drill_pass(d, 5000);
-    script_arose(s, look_at_replicas(d, &before) > 0, "there are replicas");
+    script_expect(s, fixture_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
+    fixture_run_for(d, 5000);
+    script_require(s, look_at_replicas(d, &before) > 0, "there are replicas");
     for (uint32_t node = 2; node < LIAR; node++) {
-        drill_cut(d, node, LIAR, true);
+        fixture_cut(d, node, LIAR, true);
     }
     stand_in(d, &remembers);
     for (int i = 0; i < 3; i++) {
-        drill_pass(d, 5000);
-        drill_crash(d, 1, SIM_CRASH_PROCESS);
-        drill_start(d, 1);
-        script_expect(s, drill_ready(d, 1, 20000), "a forged incarnation prevents the node from starting");
+        fixture_run_for(d, 5000);
+        fixture_crash(d, 1, SIM_CRASH_PROCESS);
+        fixture_start(d, 1);
+        script_expect(s, fixture_ready(d, 1, 20000), "a forged incarnation prevents the node from starting");
     }
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     expect_same(s, d, &before);
     for (uint32_t node = 2; node < LIAR; node++) {
-        drill_cut(d, node, LIAR, false);
+        fixture_cut(d, node, LIAR, false);
     }
     stand_in(d, NULL);
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     expect_stored(s, d);
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_forged_life(struct script *s) {
-    forge_life(s, &(const struct life_mark){.life = {.number = UINT64_MAX - 1, .nonce = 1}});
+    forge_life(s, &(const struct incarnation_mark){.life = {.number = UINT64_MAX - 1, .nonce = 1}});
 }
 
 void scenario_forged_record(struct script *s) {
-    forge_life(s, &(const struct life_mark){.life = {.number = 1, .nonce = 1}, .record = UINT64_MAX});
+    forge_life(s, &(const struct incarnation_mark){.life = {.number = 1, .nonce = 1}, .record = UINT64_MAX});
 }
 
 /* ---- request slots ----------------------------------------------------------------------------------------------- */
@@ -530,29 +530,29 @@ static void relay_frame(struct swarm *w, uint32_t to, struct buf *out) {
 
 /* The liar floods node 1 with requests to relay to a paused node. Another member's request must still get a slot. */
 void scenario_forged_crowd(struct script *s) {
-    struct drill *d = drill_new(s, &five);
+    struct sim_fixture *d = sim_fixture_new(s, &five);
     struct swarm *w = &d->stage.swarm;
     struct passed_on other = {.heard = false};
     struct buf relay;
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
-    drill_pass(d, 2000);
-    drill_pause_one(d, 2, 500);
+    script_expect(s, fixture_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
+    fixture_run_for(d, 2000);
+    fixture_pause_one(d, 2, 500);
     if (!s->failed) {
         relay_frame(w, 2, &relay);
         for (int i = 0; i < PASSED_ON; i++) {
             forge_request(w, LIAR, 1, LANE_CONTROL, OP_RELAY, &relay);
         }
         buf_release(&relay);
-        drill_pass(d, 100);
+        fixture_run_for(d, 100);
         relay_frame(w, 4, &relay);
         (void)peers_request(forge_peers(w, 3), swarm_node(w, 1)->number, LANE_CONTROL, OP_RELAY, &relay, 5000,
                             passed_on_heard, &other);
         buf_release(&relay);
     }
-    drill_pass(d, 200);
+    fixture_run_for(d, 200);
     script_expect(s, s->failed || (other.heard && other.status != ERR_BUSY),
                   "one member takes all slots for relayed requests");
-    drill_pass(d, 15000);
+    fixture_run_for(d, 15000);
     expect_stored(s, d);
-    drill_end(d);
+    fixture_end(d);
 }

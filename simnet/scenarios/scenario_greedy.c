@@ -5,7 +5,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/service/service.h"
-#include "simnet/scenarios/asking.h"
+#include "simnet/scenarios/space_exchange.h"
 #include "simnet/scenarios/raw_client.h"
 #include "simnet/scenarios/scenarios.h"
 
@@ -26,21 +26,21 @@ static uint32_t count_refused(const struct raw_client *c) {
 }
 
 /* Each upload uses its initial credit and then stalls. */
-static struct raw_client *flood_uploads(struct drill *d, const uint8_t *bytes) {
+static struct raw_client *flood_uploads(struct sim_fixture *d, const uint8_t *bytes) {
     struct raw_client *c = raw_connect(d, 1, 1);
     const struct client_message put = {.kind = CLIENT_PUT,
                                        .u.put = {.name = client_text_of("greedy/never"), .size = CLIENT_SIZE_UNKNOWN}};
     for (int i = 0; i < UPLOADS; i++) {
         raw_write(raw_open(c, &put), bytes, MULTIPLEX_INITIAL_CREDIT);
     }
-    drill_pass(d, 2000);
+    fixture_run_for(d, 2000);
     script_expect(d->script, (UPLOADS - count_refused(c)) * MULTIPLEX_INITIAL_CREDIT <= SERVICE_BODY_BYTES_MAX / 2,
                   "only %" PRIu32 " of a flood of uploads are refused", count_refused(c));
     return c;
 }
 
 /* No get is ever granted more than its first byte. */
-static struct raw_client *flood_gets(struct drill *d) {
+static struct raw_client *flood_gets(struct sim_fixture *d) {
     struct raw_client *c = raw_connect(d, 1, 2);
     c->next.window = 1;
     for (int i = 0; i < SERVICE_REQUESTS_MAX; i++) {
@@ -48,14 +48,14 @@ static struct raw_client *flood_gets(struct drill *d) {
             c, &(const struct client_message){
                    .kind = CLIENT_GET, .u.get = {.name = client_text_of("short"), .length = CLIENT_SIZE_UNKNOWN}});
     }
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     script_expect(d->script, count_refused(c) >= SERVICE_REQUESTS_MAX / 2,
                   "only %" PRIu32 " of a flood of gets are refused", count_refused(c));
     return c;
 }
 
 /* Some of the gets wait for a chunk slot when the connection becomes full. */
-static struct raw_client *get_without_reading(struct drill *d) {
+static struct raw_client *get_without_reading(struct sim_fixture *d) {
     struct raw_client *c = raw_connect(d, 1, 5);
     if (c->socket) {
         sim_client_pause(c->socket);
@@ -65,18 +65,18 @@ static struct raw_client *get_without_reading(struct drill *d) {
             c, &(const struct client_message){
                    .kind = CLIENT_GET, .u.get = {.name = client_text_of("file"), .length = CLIENT_SIZE_UNKNOWN}});
     }
-    drill_pass(d, 3000);
+    fixture_run_for(d, 3000);
     return c;
 }
 
-static struct raw_client *watch_without_reading(struct drill *d) {
+static struct raw_client *watch_without_reading(struct sim_fixture *d) {
     struct raw_client *c = raw_connect(d, 1, 3);
     for (int i = 0; i < WATCHES; i++) {
-        (void)raw_open(
-            c, &(const struct client_message){.kind = CLIENT_WATCH,
-                                              .u.space = {.name = ask_text("greedy"), .keys.key = ask_text("a")}});
+        (void)raw_open(c, &(const struct client_message){
+                              .kind = CLIENT_WATCH,
+                              .u.space = {.name = space_test_text("greedy"), .keys.key = space_test_text("a")}});
     }
-    drill_pass(d, 3000);
+    fixture_run_for(d, 3000);
     if (c->socket) {
         sim_client_pause(c->socket);
     }
@@ -97,23 +97,23 @@ static bool all_have_revision(const void *ctx) {
     return *a->next > a->client->opened;
 }
 
-static void expect_prompt(struct drill *d, enum user_kind kind, const char *name, const char *what) {
-    const struct drill_call *call = drill_ask(d, 1, kind, name, FILE_SIZE, CLIENT_ANY);
-    script_expect(d->script, drill_heard(d, call, PROMPT_MS) && call->result.status == 0,
+static void expect_prompt(struct sim_fixture *d, enum user_kind kind, const char *name, const char *what) {
+    const struct fixture_call *call = fixture_send(d, 1, kind, name, FILE_SIZE, CLIENT_ANY);
+    script_expect(d->script, fixture_wait_response(d, call, PROMPT_MS) && call->result.status == 0,
                   "greedy connections delay or fail %s", what);
 }
 
 void scenario_greedy(struct script *s) {
-    struct drill *d = ask_drill(s, 3);
+    struct sim_fixture *d = space_fixture_new(s, 3);
     uint8_t *bytes = calloc(1, MULTIPLEX_INITIAL_CREDIT);
     struct space_step steps[] = {step_put("a", "", 0), step_put("b", "", 0), step_put("c", "", 0)};
     CHECK(bytes);
     for (size_t i = 0; i < 3; i++) {
         steps[i].value = (struct space_bytes){bytes, VALUE_SIZE};
     }
-    script_expect(s, drill_put(d, 1, "file", FILE_SIZE) == 0, "a put fails without faults");
-    script_expect(s, drill_put(d, 1, "short", SHORT_SIZE) == 0, "a put fails without faults");
-    (void)ask_put(d, 1, "greedy", "a", "1");
+    script_expect(s, fixture_put(d, 1, "file", FILE_SIZE) == 0, "a put fails without faults");
+    script_expect(s, fixture_put(d, 1, "short", SHORT_SIZE) == 0, "a put fails without faults");
+    (void)space_put_wait(d, 1, "greedy", "a", "1");
     struct raw_client *watches = watch_without_reading(d), *uploads = flood_uploads(d, bytes), *gets = flood_gets(d);
     struct raw_client *unread = get_without_reading(d);
     struct raw_client *worker = raw_connect(d, 1, 4);
@@ -131,14 +131,14 @@ void scenario_greedy(struct script *s) {
         sim_client_resume(watches->socket);
     }
     uint64_t next = 1;
-    script_expect(s,
-                  drill_until(d, 120000, all_have_revision, &(const struct awaited){watches, change->revision, &next}),
-                  "watches miss a change that happened while their client did not read");
+    script_expect(
+        s, fixture_run_until(d, 120000, all_have_revision, &(const struct awaited){watches, change->revision, &next}),
+        "watches miss a change that happened while their client did not read");
     raw_close(watches);
     raw_close(uploads);
     raw_close(gets);
     raw_close(unread);
     raw_close(worker);
-    drill_end(d);
+    fixture_end(d);
     free(bytes);
 }

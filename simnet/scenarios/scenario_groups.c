@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 
 #define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
@@ -14,9 +14,9 @@
 #define HANDOVER_MS 500      /* Longest leaderless time after a planned handover. */
 #define HOUR_MS ((int64_t)3600 * 1000)
 
-static const struct drill_options three = {.nodes = 3, .bits = 2};
+static const struct fixture_options three = {.nodes = 3, .bits = 2};
 
-static uint32_t group_count(const struct drill *d) {
+static uint32_t group_count(const struct sim_fixture *d) {
     return 1 + (1u << d->stage.swarm.bits);
 }
 
@@ -27,21 +27,21 @@ static uint32_t group_count(const struct drill *d) {
  * must not serve them, and the other nodes must.
  */
 struct newcomer {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     uint32_t node;
     bool placed[1 + 16]; /* By group: the node is placed there, but has no replica. */
 };
 
 static uint32_t note_placed(struct newcomer *n) {
-    const struct swarm_node *node = swarm_node(&n->drill->stage.swarm, n->node);
+    const struct swarm_node *node = swarm_node(&n->sim_fixture->stage.swarm, n->node);
     uint32_t count = 0;
-    for (uint32_t group = 1; node->ready && group < group_count(n->drill); group++) {
+    for (uint32_t group = 1; node->ready && group < group_count(n->sim_fixture); group++) {
         const uint32_t *nodes;
         unsigned wanted = groups_placed(node_groups(node->node), group, &nodes);
         for (unsigned i = 0; i < wanted; i++) {
             n->placed[group] = n->placed[group] || nodes[i] == node->number;
         }
-        n->placed[group] = n->placed[group] && !drill_info(n->drill, n->node, group).here;
+        n->placed[group] = n->placed[group] && !fixture_info(n->sim_fixture, n->node, group).here;
         count += n->placed[group];
     }
     return count;
@@ -53,32 +53,33 @@ static bool newcomer_placed(const void *ctx) {
 }
 
 void scenario_placement(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 4, .bits = 4});
-    struct newcomer newcomer = {.drill = d, .node = 5};
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
-    drill_pass(d, SOON_MS);                    /* Spreads the leaders over nodes that will not reach the new one. */
-    uint32_t root = drill_leader(d, 0);        /* Admits the new node. */
-    uint32_t second = drill_other(d, root, 5); /* Confirms the member table for it. */
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .founders = 4, .bits = 4});
+    struct newcomer newcomer = {.sim_fixture = d, .node = 5};
+    script_expect(s, fixture_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
+    fixture_run_for(d, SOON_MS);                 /* Spreads the leaders over nodes that will not reach the new one. */
+    uint32_t root = fixture_leader(d, 0);        /* Admits the new node. */
+    uint32_t second = fixture_other(d, root, 5); /* Confirms the member table for it. */
     for (uint32_t node = 1; node <= 4; node++) {
-        drill_cut(d, node, 5, node != root && node != second);
+        fixture_cut(d, node, 5, node != root && node != second);
     }
-    drill_join(d, 5, root);
-    bool placed = drill_until(d, 30000, newcomer_placed, &newcomer);
-    script_arose(s, placed, "a newcomer should serve arcs that do not know it");
-    drill_isolate(d, 5, true);
+    fixture_join(d, 5, root);
+    bool placed = fixture_run_until(d, 30000, newcomer_placed, &newcomer);
+    script_require(s, placed, "a newcomer should serve arcs that do not know it");
+    fixture_isolate(d, 5, true);
     (void)note_placed(&newcomer);
-    struct drill_call *call = drill_ask(d, 5, USER_PUT, "b", 100, CLIENT_ANY);
+    struct fixture_call *call = fixture_send(d, 5, USER_PUT, "b", 100, CLIENT_ANY);
     for (int i = 0; i < 10; i++) {
-        script_expect(s, drill_put(d, 1 + (uint32_t)i % 4, "a", 100) == 0, "arcs wait for a newcomer that is isolated");
-        drill_pass(d, 2000);
+        script_expect(s, fixture_put(d, 1 + (uint32_t)i % 4, "a", 100) == 0,
+                      "arcs wait for a newcomer that is isolated");
+        fixture_run_for(d, 2000);
     }
     for (uint32_t group = 1; group < group_count(d); group++) {
-        bool here = drill_info(d, 5, group).here;
+        bool here = fixture_info(d, 5, group).here;
         script_expect(s, !newcomer.placed[group] || !here, "a newcomer takes group %" PRIu32 " by itself", group);
     }
     script_expect(s, !call || !call->done || call->result.status != 0, "an isolated newcomer acknowledges a put");
-    drill_isolate(d, 5, false);
-    drill_end(d);
+    fixture_isolate(d, 5, false);
+    fixture_end(d);
 }
 
 /* ---- I4: a removed replica --------------------------------------------------------------------------------------- */
@@ -88,38 +89,40 @@ void scenario_placement(struct script *s) {
  * which must neither win elections nor disturb the groups.
  */
 void scenario_removed_replica(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 3, .out_after_ms = 10000});
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = 3, .out_after_ms = 10000});
     uint32_t stale = 0, old = 5;
-    script_expect(s, drill_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
-    drill_isolate(d, old, true);
-    drill_pass(d, 60000);
+    script_expect(s, fixture_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
+    fixture_isolate(d, old, true);
+    fixture_run_for(d, 60000);
     uint64_t terms[1 + 8] = {0};
     for (uint32_t group = 1; group < group_count(d); group++) {
-        struct groups_info leading = drill_info(d, drill_leader(d, group), group), mine = drill_info(d, old, group);
+        struct groups_info leading = fixture_info(d, fixture_leader(d, group), group),
+                           mine = fixture_info(d, old, group);
         bool member = s->failed || raft_config_find(&leading.committed, mine.replica);
         stale += mine.here && !member;
-        terms[group] = drill_term(d, group);
+        terms[group] = fixture_term(d, group);
     }
-    script_arose(s, stale > 0, "some replicas are removed without knowing it");
-    drill_crash(d, old, SIM_CRASH_POWER);
-    drill_pass(d, 1000);
-    drill_start(d, old);
-    drill_pass(d, 10000); /* Still isolated, its replicas try to campaign. */
+    script_require(s, stale > 0, "some replicas are removed without knowing it");
+    fixture_crash(d, old, SIM_CRASH_POWER);
+    fixture_run_for(d, 1000);
+    fixture_start(d, old);
+    fixture_run_for(d, 10000); /* Still isolated, its replicas try to campaign. */
     for (uint32_t group = 1; group < group_count(d); group++) {
-        script_expect(s, drill_info(d, old, group).term <= terms[group],
+        script_expect(s, fixture_info(d, old, group).term <= terms[group],
                       "a removed replica of group %" PRIu32 " raises its term alone", group);
     }
-    drill_isolate(d, old, false);
+    fixture_isolate(d, old, false);
     for (int i = 0; i < 20; i++) {
-        drill_pass(d, 500);
-        script_expect(s, drill_put(d, 1 + (uint32_t)i % 4, "a", 100) == 0, "a removed replica holds up its group");
+        fixture_run_for(d, 500);
+        script_expect(s, fixture_put(d, 1 + (uint32_t)i % 4, "a", 100) == 0, "a removed replica holds up its group");
     }
     for (uint32_t group = 1; group < group_count(d); group++) {
-        script_expect(s, drill_term(d, group) <= terms[group] + TERMS_OF_MOVES,
+        script_expect(s, fixture_term(d, group) <= terms[group] + TERMS_OF_MOVES,
                       "a removed replica costs group %" PRIu32 " elections: term %" PRIu64 " after %" PRIu64, group,
-                      drill_term(d, group), terms[group]);
+                      fixture_term(d, group), terms[group]);
     }
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* ---- leaders that leave ------------------------------------------------------------------------------------------ */
@@ -131,7 +134,7 @@ struct followed {
 };
 
 /* Polls the group's leader. Returns whether the previously seen leader has left the committed configuration. */
-static bool follow(struct drill *d, uint32_t group, struct followed *f) {
+static bool follow(struct sim_fixture *d, uint32_t group, struct followed *f) {
     uint32_t leader = stage_leader(&d->stage, group);
     if (leader == 0) {
         f->alone_ms += LOOK_MS;
@@ -139,64 +142,64 @@ static bool follow(struct drill *d, uint32_t group, struct followed *f) {
                       "group %" PRIu32 " waits for a leader, as node %" PRIu32 " has left it", group, f->leader);
         return false;
     }
-    struct groups_info info = drill_info(d, leader, group);
+    struct groups_info info = fixture_info(d, leader, group);
     uint32_t last = f->leader == 0 ? 0 : swarm_node(&d->stage.swarm, f->leader)->number;
     *f = (struct followed){.leader = leader};
     return last != 0 && !raft_config_find_node(&info.committed, last);
 }
 
 void scenario_leader_drains(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 3});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = 3});
     struct followed groups[1 + 8] = {0};
     uint32_t gone = 0;
     uint32_t first = 0;
     for (uint32_t i = 0; i < 2 && !s->failed; i++) {
-        uint32_t leader = drill_leader(d, 1 + i), number = swarm_node(&d->stage.swarm, leader)->number;
-        uint32_t other = drill_other(d, leader, first);
+        uint32_t leader = fixture_leader(d, 1 + i), number = swarm_node(&d->stage.swarm, leader)->number;
+        uint32_t other = fixture_other(d, leader, first);
         first = leader;
-        script_expect(s, drill_member(d, other, CLIENT_DRAIN, number, false) == 0, "a node cannot drain");
+        script_expect(s, fixture_member(d, other, CLIENT_DRAIN, number, false) == 0, "a node cannot drain");
         for (uint32_t ms = 0; ms < 20000 && !s->failed; ms += LOOK_MS) {
-            drill_pass(d, LOOK_MS);
+            fixture_run_for(d, LOOK_MS);
             for (uint32_t group = 0; group < group_count(d) && !s->failed; group++) {
                 gone += follow(d, group, &groups[group]);
             }
         }
     }
-    script_arose(s, gone > 0, "a leader leaves its group");
-    drill_end(d);
+    script_require(s, gone > 0, "a leader leaves its group");
+    fixture_end(d);
 }
 
 /* The root group commits the node's own drain, and the node then loses its link to that leader. It learns from the
  * other members that it is gone, before it can read the result of its request. */
-static void drain_and_lose_leader(struct drill *d, uint32_t node) {
+static void drain_and_lose_leader(struct sim_fixture *d, uint32_t node) {
     const struct user_request drain = {.kind = USER_MEMBER, .action = CLIENT_DRAIN};
-    struct drill_aside *call = drill_alloc(d, sizeof(*call));
+    struct fixture_untracked *call = fixture_alloc(d, sizeof(*call));
     struct script *s = d->script;
-    drill_pass(d, 5000);
-    const uint32_t leader = drill_leader(d, GROUPS_ROOT);
-    const uint64_t commit = drill_info(d, leader, GROUPS_ROOT).commit;
-    drill_far(d, node, true);
-    drill_aside(d, node, &drain, call);
-    for (uint32_t ms = 0; ms < 5000 && !s->failed && drill_info(d, leader, GROUPS_ROOT).commit == commit; ms++) {
-        drill_pass(d, 1);
+    fixture_run_for(d, 5000);
+    const uint32_t leader = fixture_leader(d, GROUPS_ROOT);
+    const uint64_t commit = fixture_info(d, leader, GROUPS_ROOT).commit;
+    fixture_add_latency(d, node, true);
+    fixture_untracked(d, node, &drain, call);
+    for (uint32_t ms = 0; ms < 5000 && !s->failed && fixture_info(d, leader, GROUPS_ROOT).commit == commit; ms++) {
+        fixture_run_for(d, 1);
     }
-    drill_cut(d, node, leader, true);
-    script_arose(s, !call->heard, "the link is cut before the response");
-    drill_await(d, call);
+    fixture_cut(d, node, leader, true);
+    script_require(s, !call->heard, "the link is cut before the response");
+    fixture_wait_untracked(d, call);
     script_expect(s, call->heard && call->result.status == 0, "a node leaves without a response to its drain");
-    drill_cut(d, node, leader, false);
-    drill_far(d, node, false);
+    fixture_cut(d, node, leader, false);
+    fixture_add_latency(d, node, false);
 }
 
 void scenario_drains_itself(struct script *s) {
     const uint32_t nodes = 9;
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = nodes, .bits = 0});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = nodes, .bits = 0});
     for (uint32_t node = 1; node <= nodes && !s->failed; node++) {
-        if (drill_info(d, node, GROUPS_ROOT).commit == 0 && drill_info(d, node, 1).commit == 0) {
+        if (fixture_info(d, node, GROUPS_ROOT).commit == 0 && fixture_info(d, node, 1).commit == 0) {
             drain_and_lose_leader(d, node);
         }
     }
-    drill_end(d);
+    fixture_end(d);
 }
 
 /*
@@ -205,68 +208,69 @@ void scenario_drains_itself(struct script *s) {
  */
 void scenario_old_company(struct script *s) {
     const uint32_t away = 3, lost[] = {4, 5, 6};
-    struct drill *d =
-        drill_new(s, &(const struct drill_options){.nodes = 7, .bits = 4, .replicas = 5, .out_after_ms = 600000});
-    drill_crash(d, away, SIM_CRASH_PROCESS);
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 7, .bits = 4, .replicas = 5, .out_after_ms = 600000});
+    fixture_crash(d, away, SIM_CRASH_PROCESS);
     for (uint32_t i = 0; i < 3 && !s->failed; i++) {
         uint32_t number = swarm_node(&d->stage.swarm, lost[i])->number;
-        drill_crash(d, lost[i], SIM_CRASH_PROCESS);
-        drill_pass(d, 5000);
-        script_expect(s, drill_member(d, 1, CLIENT_DISMISS, number, false) == 0, "a lost node cannot be removed");
-        drill_pass(d, 20000);
+        fixture_crash(d, lost[i], SIM_CRASH_PROCESS);
+        fixture_run_for(d, 5000);
+        script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, number, false) == 0, "a lost node cannot be removed");
+        fixture_run_for(d, 20000);
     }
-    drill_start(d, away);
-    drill_pass(d, 20000);
-    drill_crash(d, 2, SIM_CRASH_PROCESS); /* Of the four remaining nodes, a majority now needs the one that returned. */
+    fixture_start(d, away);
+    fixture_run_for(d, 20000);
+    fixture_crash(d, 2,
+                  SIM_CRASH_PROCESS); /* Of the four remaining nodes, a majority now needs the one that returned. */
     for (uint32_t i = 0; i < 8 && !s->failed; i++) {
         char name[16];
         (void)snprintf(name, sizeof(name), "old-%" PRIu32, i);
-        script_expect(s, drill_put(d, 1, name, 100) == 0, "a node that has returned does not count for the quorum");
+        script_expect(s, fixture_put(d, 1, name, 100) == 0, "a node that has returned does not count for the quorum");
     }
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* ---- I5: a command is applied once ------------------------------------------------------------------------------- */
 
 struct moves_progress {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     uint32_t node, group;
     uint64_t applied;
 };
 
 static bool has_applied(const void *ctx) {
     const struct moves_progress *p = ctx;
-    return drill_info(p->drill, p->node, p->group).applied > p->applied;
+    return fixture_info(p->sim_fixture, p->node, p->group).applied > p->applied;
 }
 
 /* The leader applies a command, and its response is lost. The retry must return the first result. */
 static void lost_answer(struct script *s, bool crash) {
-    struct drill *d = drill_new(s, &three);
+    struct sim_fixture *d = sim_fixture_new(s, &three);
     uint32_t again = 0;
     for (int i = 0; i < 6; i++) {
         char name[USER_NAME_SIZE];
         snprintf(name, sizeof(name), "once %d", i);
-        uint32_t group = drill_group(d, name), leader = drill_leader(d, group), asked = drill_other(d, leader, 0);
-        const struct moves_progress p = {d, leader, group, drill_info(d, leader, group).applied};
-        struct drill_call *call = drill_ask(d, asked, USER_PUT, name, 100, CLIENT_ABSENT);
-        script_arose(s, drill_until(d, 5000, has_applied, &p), "the leader applies the command");
+        uint32_t group = fixture_group(d, name), leader = fixture_leader(d, group), asked = fixture_other(d, leader, 0);
+        const struct moves_progress p = {d, leader, group, fixture_info(d, leader, group).applied};
+        struct fixture_call *call = fixture_send(d, asked, USER_PUT, name, 100, CLIENT_ABSENT);
+        script_require(s, fixture_run_until(d, 5000, has_applied, &p), "the leader applies the command");
         again += call && !call->done;
         if (crash) {
-            drill_crash(d, leader, SIM_CRASH_POWER);
+            fixture_crash(d, leader, SIM_CRASH_POWER);
         } else {
-            drill_cut(d, leader, asked, true);
+            fixture_cut(d, leader, asked, true);
         }
-        drill_pass(d, 12000);
-        drill_start(d, leader);
-        drill_cut(d, leader, asked, false);
-        script_expect(s, drill_heard(d, call, 90000), "a request gets no response");
+        fixture_run_for(d, 12000);
+        fixture_start(d, leader);
+        fixture_cut(d, leader, asked, false);
+        script_expect(s, fixture_wait_response(d, call, 90000), "a request gets no response");
         script_expect(s, !call || call->result.status == 0,
                       "a put-if-absent returns %s: it was applied twice, or its first result is lost",
                       call == NULL ? "" : err_name(call->result.status));
-        drill_pass(d, 3000);
+        fixture_run_for(d, 3000);
     }
-    script_arose(s, again >= 3, "commands are applied and their responses lost, %" PRIu32 " times", again);
-    drill_end(d);
+    script_require(s, again >= 3, "commands are applied and their responses lost, %" PRIu32 " times", again);
+    fixture_end(d);
 }
 
 void scenario_lost_answer(struct script *s) {
@@ -280,15 +284,15 @@ void scenario_lost_leader(struct script *s) {
 /* ---- I7: an abandoned put never commits -------------------------------------------------------------------------- */
 
 struct refs {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     bool some; /* Wait for references on any disk, instead of for none. */
 };
 
 static bool refs_are(const void *ctx) {
     const struct refs *r = ctx;
     size_t rows = 0;
-    for (uint32_t node = 1; node <= r->drill->stage.swarm.count && rows == 0; node++) {
-        rows += drill_rows(r->drill, node, DISK_META, TABLE_REFS);
+    for (uint32_t node = 1; node <= r->sim_fixture->stage.swarm.count && rows == 0; node++) {
+        rows += fixture_rows(r->sim_fixture, node, DISK_META, TABLE_REFS);
     }
     return (rows > 0) == r->some;
 }
@@ -298,75 +302,76 @@ static bool refs_are(const void *ctx) {
  * out, and the other nodes record the version as abandoned. When the node resumes, the put must fail.
  */
 void scenario_settled(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 4, .settle_ms = 3000});
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = 4, .settle_ms = 3000});
     const struct refs some = {d, true}, none = {d, false};
     uint32_t arose = 0;
     for (uint32_t i = 0; i < 10; i++) {
         char name[USER_NAME_SIZE];
         snprintf(name, sizeof(name), "given up %" PRIu32, i);
-        uint32_t leader = drill_leader(d, drill_group(d, name));
-        uint32_t asked = drill_other(d, leader, 0), third = drill_other(d, leader, asked);
-        drill_far(d, asked, true);
-        struct drill_call *call = drill_ask(d, asked, USER_PUT, name, CHUNKY, CLIENT_ANY);
-        bool settled = drill_until(d, 4000, refs_are, &some);
-        drill_pause_one(d, asked, 25000);
-        settled = settled && drill_until(d, 20000, refs_are, &none) && !call->done;
-        script_tell(s, settled ? "the references are settled" : "there were no references, or they stay");
-        drill_far(d, asked, false);
-        script_expect(s, drill_heard(d, call, 90000), "a put gets no response");
+        uint32_t leader = fixture_leader(d, fixture_group(d, name));
+        uint32_t asked = fixture_other(d, leader, 0), third = fixture_other(d, leader, asked);
+        fixture_add_latency(d, asked, true);
+        struct fixture_call *call = fixture_send(d, asked, USER_PUT, name, CHUNKY, CLIENT_ANY);
+        bool settled = fixture_run_until(d, 4000, refs_are, &some);
+        fixture_pause_one(d, asked, 25000);
+        settled = settled && fixture_run_until(d, 20000, refs_are, &none) && !call->done;
+        script_log(s, settled ? "the references are settled" : "there were no references, or they stay");
+        fixture_add_latency(d, asked, false);
+        script_expect(s, fixture_wait_response(d, call, 90000), "a put gets no response");
         script_expect(s, !settled || call->result.status != 0,
                       "a put succeeds after its references were settled as abandoned");
         arose += settled;
-        (void)drill_ask(d, third, USER_REMOVE, name, 0, CLIENT_ANY);
-        drill_pass(d, 20000);
+        (void)fixture_send(d, third, USER_REMOVE, name, 0, CLIENT_ANY);
+        fixture_run_for(d, 20000);
     }
-    script_arose(s, arose > 0, "references are settled while their put is in progress");
-    drill_end(d);
+    script_require(s, arose > 0, "references are settled while their put is in progress");
+    fixture_end(d);
 }
 
 /* ---- restarts and clocks ----------------------------------------------------------------------------------------- */
 
 void scenario_rolling_restart(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 3});
-    drill_work(d);
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = 3});
+    fixture_start_workload(d);
     for (uint32_t i = 0; i < 10; i++) {
         uint32_t node = 1 + i % 5;
-        drill_crash(d, node, SIM_CRASH_PROCESS);
-        drill_pass(d, 300);
-        drill_start(d, node);
-        struct drill_call *call = drill_ask(d, 1 + (i + 2) % 5, USER_PUT, "rolling", CHUNKY, CLIENT_ANY);
-        script_expect(s, drill_heard(d, call, SOON_MS) && call->result.status == 0,
+        fixture_crash(d, node, SIM_CRASH_PROCESS);
+        fixture_run_for(d, 300);
+        fixture_start(d, node);
+        struct fixture_call *call = fixture_send(d, 1 + (i + 2) % 5, USER_PUT, "rolling", CHUNKY, CLIENT_ANY);
+        script_expect(s, fixture_wait_response(d, call, SOON_MS) && call->result.status == 0,
                       "nothing can be stored while one node restarts");
-        drill_pass(d, 4000);
+        fixture_run_for(d, 4000);
     }
-    script_arose(s, d->stage.history.answered > 20, "the workload has run");
-    drill_end(d);
+    script_require(s, d->stage.history.answered > 20, "the workload has run");
+    fixture_end(d);
 }
 
 void scenario_clock_jump(struct script *s) {
     static const int64_t jumps[] = {HOUR_MS, -HOUR_MS, 24 * HOUR_MS, -25 * HOUR_MS, 400 * 24 * HOUR_MS, -HOUR_MS};
-    struct drill *d = drill_new(s, &three);
-    uint32_t group = drill_group(d, "a");
-    drill_work(d);
-    drill_pass(d, 15000); /* Lets the leaders move to their preferred nodes. */
-    uint64_t term = drill_term(d, group);
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    uint32_t group = fixture_group(d, "a");
+    fixture_start_workload(d);
+    fixture_run_for(d, 15000); /* Lets the leaders move to their preferred nodes. */
+    uint64_t term = fixture_term(d, group);
     for (uint32_t i = 0; i < sizeof(jumps) / sizeof(jumps[0]); i++) {
-        uint32_t node = i % 2 == 0 ? drill_leader(d, group) : drill_other(d, drill_leader(d, group), 0);
+        uint32_t node = i % 2 == 0 ? fixture_leader(d, group) : fixture_other(d, fixture_leader(d, group), 0);
         if (!s->failed) {
-            script_tell(s, "the clock of node %" PRIu32 " jumps by %" PRId64 " s", node, jumps[i] / 1000);
-            sim_host_step_wall(drill_host(d, node), jumps[i]);
+            script_log(s, "the clock of node %" PRIu32 " jumps by %" PRId64 " s", node, jumps[i] / 1000);
+            sim_host_step_wall(fixture_host(d, node), jumps[i]);
         }
         for (uint32_t asked = 1; asked <= 3; asked++) {
-            struct drill_call *call = drill_ask(d, asked, USER_PUT, "a", asked == 1 ? CHUNKY : 100, CLIENT_ANY);
-            script_expect(s, drill_heard(d, call, SOON_MS) && call->result.status == 0,
+            struct fixture_call *call = fixture_send(d, asked, USER_PUT, "a", asked == 1 ? CHUNKY : 100, CLIENT_ANY);
+            script_expect(s, fixture_wait_response(d, call, SOON_MS) && call->result.status == 0,
                           "a put at node %" PRIu32 " fails after a clock jumped: %s", asked,
                           call && call->done ? call->result.message : "no response");
         }
-        drill_pass(d, 5000);
+        fixture_run_for(d, 5000);
     }
     uint64_t most = term + HANDOVERS_PER_JUMP * sizeof(jumps) / sizeof(jumps[0]);
-    script_expect(s, drill_term(d, group) <= most, "a wall clock decides elections");
-    drill_end(d);
+    script_expect(s, fixture_term(d, group) <= most, "a wall clock decides elections");
+    fixture_end(d);
 }
 
 /* ---- I4: delayed messages for a removed replica ------------------------------------------------------------------ */
@@ -376,13 +381,13 @@ void scenario_clock_jump(struct script *s) {
 #define OLD_NODES 4
 
 struct follower { /* A follower of OLD_GROUP. */
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     uint32_t node;
     uint64_t replicas[OLD_GROUPS]; /* Its replica ids before the partition; 0 if none. */
 };
 
 static bool has_old_replica(const struct follower *f, uint32_t group) {
-    const struct groups_info info = drill_info(f->drill, f->node, group);
+    const struct groups_info info = fixture_info(f->sim_fixture, f->node, group);
     return info.here && info.replica == f->replicas[group];
 }
 
@@ -390,15 +395,15 @@ static bool has_left_group(const void *ctx) {
     return !has_old_replica(ctx, OLD_GROUP);
 }
 
-static struct follower find_follower(struct drill *d, uint32_t leader) {
-    struct follower f = {.drill = d};
+static struct follower find_follower(struct sim_fixture *d, uint32_t leader) {
+    struct follower f = {.sim_fixture = d};
     for (uint32_t node = 1; node <= OLD_NODES; node++) {
-        if (node != leader && drill_info(d, node, OLD_GROUP).here) {
+        if (node != leader && fixture_info(d, node, OLD_GROUP).here) {
             f.node = node;
         }
     }
     for (uint32_t group = 1; group < OLD_GROUPS; group++) {
-        f.replicas[group] = drill_info(d, f.node, group).replica;
+        f.replicas[group] = fixture_info(d, f.node, group).replica;
     }
     return f;
 }
@@ -406,33 +411,34 @@ static struct follower find_follower(struct drill *d, uint32_t leader) {
 /* A leader is cut off, and its messages wait in its connections. A follower drains and its replica is removed. Then the
  * messages arrive. With four nodes the replica can move to only one node, so no seed's placement prevents the move. */
 void scenario_old_messages(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = OLD_NODES, .bits = 4});
-    drill_work(d);
-    drill_pass(d, 500);
-    uint32_t leader = drill_leader(d, OLD_GROUP);
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = OLD_NODES, .bits = 4});
+    fixture_start_workload(d);
+    fixture_run_for(d, 500);
+    uint32_t leader = fixture_leader(d, OLD_GROUP);
     const struct follower f = find_follower(d, leader);
-    script_arose(s, f.node != 0, "the group has a follower");
+    script_require(s, f.node != 0, "the group has a follower");
     uint32_t number = s->failed ? 0 : swarm_node(&d->stage.swarm, f.node)->number;
-    drill_isolate(d, leader, true);
-    drill_pass(d, 3000);
-    script_arose(s, drill_member(d, f.node, CLIENT_DRAIN, number, false) == 0, "the follower drains");
-    script_arose(s, drill_until(d, 6000, has_left_group, &f), "a replica is removed while messages for it wait");
+    fixture_isolate(d, leader, true);
+    fixture_run_for(d, 3000);
+    script_require(s, fixture_member(d, f.node, CLIENT_DRAIN, number, false) == 0, "the follower drains");
+    script_require(s, fixture_run_until(d, 6000, has_left_group, &f),
+                   "a replica is removed while messages for it wait");
     bool removed[OLD_GROUPS] = {false};
-    drill_isolate(d, leader, false);
+    fixture_isolate(d, leader, false);
     for (int i = 0; i < 100; i++) {
         for (uint32_t group = 1; group < OLD_GROUPS; group++) {
             bool exists = has_old_replica(&f, group);
             script_expect(s, !(removed[group] && exists), "the removed replica of group %" PRIu32 " is back", group);
             removed[group] = !exists;
         }
-        drill_pass(d, 100);
+        fixture_run_for(d, 100);
     }
-    (void)drill_member(d, leader, CLIENT_DRAIN_STOP, number, false);
-    drill_end(d);
+    (void)fixture_member(d, leader, CLIENT_DRAIN_STOP, number, false);
+    fixture_end(d);
 }
 
 struct created { /* A replica on node 5. */
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     uint32_t group;
     uint64_t replica;
 };
@@ -440,8 +446,8 @@ struct created { /* A replica on node 5. */
 /* Returns whether node 1, as leader, has committed a learner for the new node. The replica is not yet created. */
 static bool is_to_create(const void *ctx) {
     struct created *c = *(struct created *const *)ctx;
-    for (uint32_t group = 1; group < group_count(c->drill); group++) {
-        const struct groups_info info = drill_info(c->drill, 1, group);
+    for (uint32_t group = 1; group < group_count(c->sim_fixture); group++) {
+        const struct groups_info info = fixture_info(c->sim_fixture, 1, group);
         for (uint32_t i = 0; info.leading && i < info.committed.count; i++) {
             const struct raft_replica *row = &info.committed.replicas[i];
             if ((row->flags & RAFT_LEARNER) != 0) {
@@ -456,7 +462,7 @@ static bool is_to_create(const void *ctx) {
 
 static bool is_created(const void *ctx) {
     const struct created *c = ctx;
-    const struct groups_info info = drill_info(c->drill, 5, c->group);
+    const struct groups_info info = fixture_info(c->sim_fixture, 5, c->group);
     return info.here && info.replica == c->replica;
 }
 
@@ -469,24 +475,24 @@ static bool is_removed(const void *ctx) {
  * the node drains, and the replica is removed. The old request then arrives, and must not recreate it.
  */
 void scenario_old_creation(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 4, .bits = 4});
-    struct created created = {.drill = d}, *it = &created;
-    drill_join(d, 5, 1);
-    script_arose(s, drill_until(d, 30000, is_to_create, &it), "a leader is about to create a replica");
-    drill_block(d, 1, 5, true);
-    drill_pass(d, 60);
-    drill_isolate(d, 1, true);
-    script_arose(s, drill_until(d, 4500, is_created, &created), "another leader creates the replica");
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .founders = 4, .bits = 4});
+    struct created created = {.sim_fixture = d}, *it = &created;
+    fixture_join(d, 5, 1);
+    script_require(s, fixture_run_until(d, 30000, is_to_create, &it), "a leader is about to create a replica");
+    fixture_block(d, 1, 5, true);
+    fixture_run_for(d, 60);
+    fixture_isolate(d, 1, true);
+    script_require(s, fixture_run_until(d, 4500, is_created, &created), "another leader creates the replica");
     uint32_t number = s->failed ? 0 : swarm_node(&d->stage.swarm, 5)->number;
-    script_arose(s, drill_member(d, 2, CLIENT_DRAIN, number, false) == 0, "the newcomer drains");
-    script_arose(s, drill_until(d, 1000, is_removed, &created), "the replica is removed");
-    drill_isolate(d, 1, false);
+    script_require(s, fixture_member(d, 2, CLIENT_DRAIN, number, false) == 0, "the newcomer drains");
+    script_require(s, fixture_run_until(d, 1000, is_removed, &created), "the replica is removed");
+    fixture_isolate(d, 1, false);
     for (int i = 0; i < 20; i++) {
-        drill_pass(d, 10);
+        fixture_run_for(d, 10);
         script_expect(s, !is_created(&created), "an old message recreates a removed replica");
     }
-    (void)drill_member(d, 2, CLIENT_DRAIN_STOP, number, false);
-    drill_end(d);
+    (void)fixture_member(d, 2, CLIENT_DRAIN_STOP, number, false);
+    fixture_end(d);
 }
 
 /* ---- losing a node while groups move ----------------------------------------------------------------------------- */
@@ -496,23 +502,23 @@ void scenario_old_creation(struct script *s) {
 #define HANDED_OVER_MS 100 /* Much less than the failure detection time. */
 
 struct loss_case {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     uint32_t node;
 };
 
 static uint32_t group_led_by_nobody(const struct loss_case *l) {
-    for (uint32_t group = 0; group < group_count(l->drill); group++) {
-        uint32_t leader = stage_leader(&l->drill->stage, group);
+    for (uint32_t group = 0; group < group_count(l->sim_fixture); group++) {
+        uint32_t leader = stage_leader(&l->sim_fixture->stage, group);
         if (leader == 0 || leader == l->node) {
             return group;
         }
     }
-    return group_count(l->drill);
+    return group_count(l->sim_fixture);
 }
 
 static bool all_are_led(const void *ctx) {
     const struct loss_case *l = ctx;
-    return group_led_by_nobody(l) == group_count(l->drill);
+    return group_led_by_nobody(l) == group_count(l->sim_fixture);
 }
 
 /*
@@ -520,62 +526,63 @@ static bool all_are_led(const void *ctx) {
  * group must elect a leader promptly.
  */
 void scenario_loss_while_moving(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = LOSS_NODES, .founders = 5, .bits = 5});
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = LOSS_NODES, .founders = 5, .bits = 5});
     struct prng prng;
     uint32_t moved = 0;
     prng_init(&prng, s->seed, PRNG_SCENARIO, 0);
     for (uint32_t newcomer = 6; newcomer <= LOSS_NODES; newcomer++) {
-        struct loss_case loss = {.drill = d, .node = 2 + (uint32_t)prng_below(&prng, newcomer - 2)};
-        drill_join(d, newcomer, 1);
-        script_arose(s, drill_ready(d, newcomer, 30000), "a node joins");
-        drill_pass(d, prng_below(&prng, 6000));
+        struct loss_case loss = {.sim_fixture = d, .node = 2 + (uint32_t)prng_below(&prng, newcomer - 2)};
+        fixture_join(d, newcomer, 1);
+        script_require(s, fixture_ready(d, newcomer, 30000), "a node joins");
+        fixture_run_for(d, prng_below(&prng, 6000));
         for (uint32_t group = 1; group < group_count(d); group++) {
-            moved += drill_info(d, newcomer, group).here;
+            moved += fixture_info(d, newcomer, group).here;
         }
-        drill_crash(d, loss.node, SIM_CRASH_PROCESS);
-        bool led = drill_until(d, LOSS_MS, all_are_led, &loss);
+        fixture_crash(d, loss.node, SIM_CRASH_PROCESS);
+        bool led = fixture_run_until(d, LOSS_MS, all_are_led, &loss);
         script_expect(s, led, "group %" PRIu32 " has a majority and no leader",
                       s->failed ? 0 : group_led_by_nobody(&loss));
-        drill_pass(d, prng_below(&prng, 10000));
-        drill_start(d, loss.node);
-        drill_pass(d, 5000);
+        fixture_run_for(d, prng_below(&prng, 10000));
+        fixture_start(d, loss.node);
+        fixture_run_for(d, 5000);
     }
-    script_arose(s, moved > 0, "groups move to a newcomer");
-    drill_end(d);
+    script_require(s, moved > 0, "groups move to a newcomer");
+    fixture_end(d);
 }
 
 /* A node that is stopped gracefully transfers its leaderships first, so no group waits for failure detection. */
 void scenario_stopped(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 4});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = 4});
     uint32_t led = 0;
-    drill_work(d);
-    drill_pass(d, SOON_MS);
+    fixture_start_workload(d);
+    fixture_run_for(d, SOON_MS);
     for (uint32_t node = 1; node <= 5 && !s->failed; node++) {
-        const struct loss_case loss = {.drill = d, .node = node};
+        const struct loss_case loss = {.sim_fixture = d, .node = node};
         for (uint32_t group = 0; group < group_count(d); group++) {
             led += stage_leader(&d->stage, group) == node;
         }
-        drill_stop(d, node);
-        bool all = drill_until(d, HANDED_OVER_MS, all_are_led, &loss);
+        fixture_stop(d, node);
+        bool all = fixture_run_until(d, HANDED_OVER_MS, all_are_led, &loss);
         script_expect(s, all, "group %" PRIu32 " has no leader after a graceful stop",
                       s->failed ? 0 : group_led_by_nobody(&loss));
-        drill_start(d, node);
-        drill_pass(d, SOON_MS);
+        fixture_start(d, node);
+        fixture_run_for(d, SOON_MS);
     }
-    script_arose(s, led > 5, "leaders are stopped gracefully");
-    drill_end(d);
+    script_require(s, led > 5, "leaders are stopped gracefully");
+    fixture_end(d);
 }
 
 struct blank {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     uint32_t node;
 };
 
 /* Returns whether the node has a replica that knows a leader's term, but still awaits its first snapshot. */
 static bool awaits_state(const void *ctx) {
     const struct blank *b = ctx;
-    for (uint32_t group = 1; group < group_count(b->drill); group++) {
-        const struct groups_info info = drill_info(b->drill, b->node, group);
+    for (uint32_t group = 1; group < group_count(b->sim_fixture); group++) {
+        const struct groups_info info = fixture_info(b->sim_fixture, b->node, group);
         if (info.here && info.term > 0 && info.config.count == 0) {
             return true;
         }
@@ -588,23 +595,23 @@ static bool awaits_state(const void *ctx) {
  * node returns, its empty replicas must give way to their replacements.
  */
 void scenario_learner_lapses(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .founders = 1, .bits = 6});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .founders = 1, .bits = 6});
     uint32_t arose = 0;
-    drill_far(d, 2, true);
-    drill_far(d, 3, true);
-    drill_join(d, 2, 1);
-    drill_join(d, 3, 1);
+    fixture_add_latency(d, 2, true);
+    fixture_add_latency(d, 3, true);
+    fixture_join(d, 2, 1);
+    fixture_join(d, 3, 1);
     for (uint32_t i = 0; i < 6; i++) {
-        struct blank blank = {.drill = d, .node = 2 + i % 2};
-        arose += drill_until(d, i == 0 ? 10000 : 500, awaits_state, &blank);
-        drill_cut(d, 1, blank.node, true);
-        drill_pass(d, 4000);
-        drill_cut(d, 1, blank.node, false);
+        struct blank blank = {.sim_fixture = d, .node = 2 + i % 2};
+        arose += fixture_run_until(d, i == 0 ? 10000 : 500, awaits_state, &blank);
+        fixture_cut(d, 1, blank.node, true);
+        fixture_run_for(d, 4000);
+        fixture_cut(d, 1, blank.node, false);
     }
-    drill_far(d, 2, false);
-    drill_far(d, 3, false);
-    script_arose(s, arose > 0, "a node becomes unreachable while it awaits a snapshot");
-    drill_end(d);
+    fixture_add_latency(d, 2, false);
+    fixture_add_latency(d, 3, false);
+    script_require(s, arose > 0, "a node becomes unreachable while it awaits a snapshot");
+    fixture_end(d);
 }
 
 /* ---- idle groups ------------------------------------------------------------------------------------------------- */
@@ -614,57 +621,57 @@ void scenario_learner_lapses(struct script *s) {
  * and the groups must detect this without any request.
  */
 void scenario_blink(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 4});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 4});
     uint32_t led = 0;
-    drill_pass(d, 20000);
+    fixture_run_for(d, 20000);
     for (uint32_t i = 0; i < 6; i++) {
-        uint32_t node = drill_leader(d, 1 + i);
+        uint32_t node = fixture_leader(d, 1 + i);
         for (uint32_t group = 1; group < group_count(d); group++) {
-            led += drill_info(d, node, group).leading;
+            led += fixture_info(d, node, group).leading;
         }
-        drill_crash(d, node, i % 2 == 0 ? SIM_CRASH_PROCESS : SIM_CRASH_POWER);
-        drill_pass(d, 1 + 60 * (uint64_t)i);
-        drill_start(d, node);
-        drill_pass(d, SOON_MS);
+        fixture_crash(d, node, i % 2 == 0 ? SIM_CRASH_PROCESS : SIM_CRASH_POWER);
+        fixture_run_for(d, 1 + 60 * (uint64_t)i);
+        fixture_start(d, node);
+        fixture_run_for(d, SOON_MS);
         for (uint32_t group = 0; group < group_count(d); group++) {
             uint32_t leader = s->failed ? 1 : stage_leader(&d->stage, group);
             script_expect(s, leader != 0, "group %" PRIu32 " waits for a leader that has restarted", group);
         }
-        script_expect(s, drill_put(d, 1 + i % 3, "a", 100) == 0, "a put fails");
-        drill_pass(d, 10000);
+        script_expect(s, fixture_put(d, 1 + i % 3, "a", 100) == 0, "a put fails");
+        fixture_run_for(d, 10000);
     }
-    script_arose(s, led >= 16, "leaders of quiesced groups restart");
-    drill_end(d);
+    script_require(s, led >= 16, "leaders of quiesced groups restart");
+    fixture_end(d);
 }
 
 /* Status is requested while an entry is in flight to quiesced followers. The arc must still count as healthy. */
 void scenario_woken(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 4});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 4});
     uint32_t before = 0;
     for (uint32_t i = 0; i < 20 && !s->failed; i++) {
-        drill_pass(d, 10000);
-        uint32_t node = drill_leader(d, drill_group(d, "a"));
-        struct drill_call *put = drill_ask(d, node, USER_PUT, "a", 100, CLIENT_ANY);
+        fixture_run_for(d, 10000);
+        uint32_t node = fixture_leader(d, fixture_group(d, "a"));
+        struct fixture_call *put = fixture_send(d, node, USER_PUT, "a", 100, CLIENT_ANY);
         for (uint32_t k = 0; k < 10 && put && !put->done; k++) {
-            const struct drill_call *call = drill_ask(d, node, USER_STATUS, "", 0, CLIENT_ANY);
-            if (drill_heard(d, call, 1000)) {
+            const struct fixture_call *call = fixture_send(d, node, USER_STATUS, "", 0, CLIENT_ANY);
+            if (fixture_wait_response(d, call, 1000)) {
                 before += !put->done;
                 script_expect(s, call->result.arcs_healthy == call->result.arcs_total,
                               "%" PRIu32 " arcs count as unhealthy during a write",
                               call->result.arcs_total - call->result.arcs_healthy);
             }
-            drill_pass(d, 1);
+            fixture_run_for(d, 1);
         }
     }
-    script_arose(s, before > 0, "a status returns before the put");
-    drill_end(d);
+    script_require(s, before > 0, "a status returns before the put");
+    fixture_end(d);
 }
 
 /* ---- status after a removal -------------------------------------------------------------------------------------- */
 
-static bool is_voter_somewhere(struct drill *d, uint32_t member) {
+static bool is_voter_somewhere(struct sim_fixture *d, uint32_t member) {
     for (uint32_t group = 1; group < group_count(d) && !d->script->failed; group++) {
-        const struct groups_info info = drill_info(d, stage_leader(&d->stage, group), group);
+        const struct groups_info info = fixture_info(d, stage_leader(&d->stage, group), group);
         for (uint32_t i = 0; i < info.config.count; i++) {
             if (info.config.replicas[i].node == member) {
                 return true;
@@ -675,13 +682,13 @@ static bool is_voter_somewhere(struct drill *d, uint32_t member) {
 }
 
 /* Returns a host that leads no group, and has a replica of some arc exactly if `keeps`. Returns 0 if there is none. */
-static uint32_t find_idle(struct drill *d, bool keeps) {
+static uint32_t find_idle(struct sim_fixture *d, bool keeps) {
     for (uint32_t host = stage_next(&d->stage, 0); host != 0 && !d->script->failed;
          host = stage_next(&d->stage, host)) {
-        bool leads = drill_info(d, host, 0).leading, here = false;
+        bool leads = fixture_info(d, host, 0).leading, here = false;
         for (uint32_t group = 1; group < group_count(d); group++) {
-            leads = leads || drill_info(d, host, group).leading;
-            here = here || drill_info(d, host, group).here;
+            leads = leads || fixture_info(d, host, group).leading;
+            here = here || fixture_info(d, host, group).here;
         }
         if (!leads && here == keeps) {
             return host;
@@ -695,29 +702,30 @@ static uint32_t find_idle(struct drill *d, bool keeps) {
  * counts that other nodes reported before the removal.
  */
 void scenario_counted_before(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 8, .bits = 1});
-    drill_pass(d, SOON_MS); /* Lets the leaders spread. */
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 8, .bits = 1});
+    fixture_run_for(d, SOON_MS); /* Lets the leaders spread. */
     uint32_t moving = 0, number = 0, removed = find_idle(d, true), asked = find_idle(d, false);
-    script_arose(s, removed != 0 && asked != 0, "two nodes lead nothing, and one of them has a replica");
+    script_require(s, removed != 0 && asked != 0, "two nodes lead nothing, and one of them has a replica");
     number = s->failed ? 0 : swarm_node(&d->stage.swarm, removed)->number;
-    drill_crash(d, removed, SIM_CRASH_PROCESS);
-    drill_pass(d, 10);
-    script_expect(s, drill_member(d, asked, CLIENT_DISMISS, number, false) == 0, "a node that is down is not removed");
+    fixture_crash(d, removed, SIM_CRASH_PROCESS);
+    fixture_run_for(d, 10);
+    script_expect(s, fixture_member(d, asked, CLIENT_DISMISS, number, false) == 0,
+                  "a node that is down is not removed");
     for (uint32_t i = 0; i < 200 && !s->failed; i++) {
-        const struct drill_call *call = drill_ask(d, asked, USER_STATUS, "", 0, CLIENT_ANY);
-        bool healthy = drill_heard(d, call, 1000) && call->result.arcs_healthy == call->result.arcs_total;
+        const struct fixture_call *call = fixture_send(d, asked, USER_STATUS, "", 0, CLIENT_ANY);
+        bool healthy = fixture_wait_response(d, call, 1000) && call->result.arcs_healthy == call->result.arcs_total;
         bool named = is_voter_somewhere(d, number);
         moving += named;
         script_expect(s, !healthy || !named, "all arcs count as healthy, and a removed node is a voter of some");
-        drill_pass(d, 10);
+        fixture_run_for(d, 10);
     }
-    script_arose(s, moving > 0, "groups still have a removed node among their voters");
-    drill_end(d);
+    script_require(s, moving > 0, "groups still have a removed node among their voters");
+    fixture_end(d);
 }
 
 /* ---- I4: truncated entries --------------------------------------------------------------------------------------- */
 
-static uint64_t last_entry(struct drill *d, uint32_t node, uint32_t group) {
+static uint64_t last_entry(struct sim_fixture *d, uint32_t node, uint32_t group) {
     struct groups_glance now = {0};
     struct raft_status st = {0};
     const struct swarm_node *n = d->script->failed ? NULL : swarm_node(&d->stage.swarm, node);
@@ -735,26 +743,26 @@ static uint64_t last_entry(struct drill *d, uint32_t node, uint32_t group) {
  * must not reappear after a restart.
  */
 void scenario_cut_entries(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2});
-    uint32_t group = drill_group(d, "a"), leader = drill_leader(d, group);
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2});
+    uint32_t group = fixture_group(d, "a"), leader = fixture_leader(d, group);
     uint64_t before = last_entry(d, leader, group);
-    drill_isolate(d, leader, true);
+    fixture_isolate(d, leader, true);
     for (int i = 0; i < 6; i++) {
-        (void)drill_ask(d, leader, USER_PUT, "a", 100, CLIENT_ANY);
+        (void)fixture_send(d, leader, USER_PUT, "a", 100, CLIENT_ANY);
     }
-    drill_pass(d, 60000); /* Until the puts are no longer retried. */
+    fixture_run_for(d, 60000); /* Until the puts are no longer retried. */
     uint64_t alone = last_entry(d, leader, group);
-    uint32_t next = drill_other_leader(d, group, leader, SOON_MS);
-    drill_isolate(d, leader, false);
-    drill_pass(d, SOON_MS);
+    uint32_t next = fixture_other_leader(d, group, leader, SOON_MS);
+    fixture_isolate(d, leader, false);
+    fixture_run_for(d, SOON_MS);
     uint64_t kept = last_entry(d, next, group);
-    script_arose(s, alone > kept && kept > before, "the isolated leader has appended more than the others");
-    drill_crash(d, leader, SIM_CRASH_POWER);
-    drill_start(d, leader);
-    script_expect(s, drill_ready(d, leader, SOON_MS), "the old leader does not start");
-    drill_pass(d, SOON_MS);
+    script_require(s, alone > kept && kept > before, "the isolated leader has appended more than the others");
+    fixture_crash(d, leader, SIM_CRASH_POWER);
+    fixture_start(d, leader);
+    script_expect(s, fixture_ready(d, leader, SOON_MS), "the old leader does not start");
+    fixture_run_for(d, SOON_MS);
     struct node *node = s->failed ? NULL : swarm_node(&d->stage.swarm, leader)->node;
     script_expect(s, !node || node_metrics(node)->snapshots_installed == 0,
                   "truncated entries return after a restart and corrupt the log");
-    drill_end(d);
+    fixture_end(d);
 }

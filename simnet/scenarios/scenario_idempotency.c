@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
-#include "simnet/scenarios/asking.h"
+#include "simnet/scenarios/space_exchange.h"
 #include "simnet/scenarios/raw_client.h"
 #include "simnet/scenarios/scenarios.h"
 
@@ -19,7 +19,7 @@ struct retrying_session {
     struct raw_client *first, *second;
 };
 
-static struct retrying_session session_open(struct drill *d, uint32_t first, uint32_t second) {
+static struct retrying_session session_open(struct sim_fixture *d, uint32_t first, uint32_t second) {
     struct retrying_session x = {.script = d->script, .first = raw_connect(d, first, 1)};
     x.second = raw_connect(d, second, 1);
     x.second->next.retry = true;
@@ -32,13 +32,14 @@ static void next_key(struct retrying_session *x) {
 
 static struct raw_request *succeeds(struct raw_request *r) {
     int status = raw_status(r);
-    script_expect(r->client->drill->script, status == 0, "request %" PRIu64 " fails with %s", r->id, err_name(status));
+    script_expect(r->client->sim_fixture->script, status == 0, "request %" PRIu64 " fails with %s", r->id,
+                  err_name(status));
     return r;
 }
 
 static void expect_same(const struct raw_request *first, struct raw_request *retry, const char *what) {
     int status = raw_status(retry);
-    script_expect(first->client->drill->script,
+    script_expect(first->client->sim_fixture->script,
                   status == first->status && retry->size == first->size && retry->revision == first->revision &&
                       memcmp(retry->version, first->version, sizeof(first->version)) == 0,
                   "the retry of %s does not return the first result: %s", what, err_name(status));
@@ -68,7 +69,7 @@ static struct raw_request *append_to_itself(struct raw_client *c, const char *na
 }
 
 void scenario_retried(struct script *s) {
-    struct drill *d = ask_drill(s, 3);
+    struct sim_fixture *d = space_fixture_new(s, 3);
     struct retrying_session x = session_open(d, 1, 2);
     struct raw_client *other = raw_connect(d, 3, 2);
     const struct client_message remove = {.kind = CLIENT_RM, .u.put.name = client_text_of("keys/large")};
@@ -98,78 +99,78 @@ void scenario_retried(struct script *s) {
     next_key(&x);
     first = succeeds(raw_transact(x.first, "keys", &add, 1));
     expect_same(first, raw_transact(x.second, "keys", &add, 1), "a transaction");
-    question_tells(ask_keys(d, 3, "keys", 0), "n=1 ");
+    space_exchange_expect_text(space_send_keys(d, 3, "keys", 0), "n=1 ");
     raw_close(x.first);
     raw_close(x.second);
     raw_close(other);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* ---- the first attempt ends last --------------------------------------------------------------------------------- */
 
 struct named {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     uint32_t node;
 };
 
 static bool has_name(const void *ctx) {
     const struct named *n = ctx;
-    return drill_rows(n->drill, n->node, DISK_META, TABLE_NAMES) > 0;
+    return fixture_rows(n->sim_fixture, n->node, DISK_META, TABLE_NAMES) > 0;
 }
 
 /* The put is applied, but its node is cut off before the result arrives. The client retries elsewhere and moves on, so
  * that the group drops the result. Then the first node proposes the put again. */
 void scenario_retry_overtakes(struct script *s) {
-    struct drill *d = ask_drill(s, 3);
-    uint32_t leader = drill_leader(d, drill_group(d, "keys/file")), slow = drill_other(d, leader, 0);
+    struct sim_fixture *d = space_fixture_new(s, 3);
+    uint32_t leader = fixture_leader(d, fixture_group(d, "keys/file")), slow = fixture_other(d, leader, 0);
     struct retrying_session x = session_open(d, slow, leader);
     const struct named named = {d, leader};
-    drill_far(d, slow, true);
+    fixture_add_latency(d, slow, true);
     next_key(&x);
     struct raw_request *first = raw_put(x.first, "keys/file", CLIENT_ABSENT, 1, LARGE);
-    script_arose(s, drill_until(d, 20000, has_name, &named) && !first->done, "the result is on its way");
-    drill_crash(d, leader, SIM_CRASH_POWER);
-    drill_isolate(d, slow, true);
-    drill_start(d, leader);
-    (void)drill_ready(d, leader, 10000);
+    script_require(s, fixture_run_until(d, 20000, has_name, &named) && !first->done, "the result is on its way");
+    fixture_crash(d, leader, SIM_CRASH_POWER);
+    fixture_isolate(d, slow, true);
+    fixture_start(d, leader);
+    (void)fixture_ready(d, leader, 10000);
     raw_close(x.second);
     x.second = raw_connect(d, leader, 1);
     x.second->next.key = x.second->next.floor = 2;
     script_expect(s, raw_status(raw_put(x.second, "keys/file", CLIENT_ABSENT, 2, SMALL)) == ERR_PRECONDITION,
                   "the first put was lost");
-    drill_isolate(d, slow, false);
-    drill_far(d, slow, false);
-    script_arose(s, raw_status(first) == ERR_STALE, "the first attempt ends with %s", err_name(first->status));
-    drill_pass(d, 10000);
+    fixture_isolate(d, slow, false);
+    fixture_add_latency(d, slow, false);
+    script_require(s, raw_status(first) == ERR_STALE, "the first attempt ends with %s", err_name(first->status));
+    fixture_run_for(d, 10000);
     (void)succeeds(raw_open(x.second, &(const struct client_message){.kind = CLIENT_GET,
                                                                      .u.get = {.name = client_text_of("keys/file"),
                                                                                .length = CLIENT_SIZE_UNKNOWN}}));
     raw_close(x.first);
     raw_close(x.second);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* ---- sweeping ---------------------------------------------------------------------------------------------------- */
 
-static size_t run_sessions(struct drill *d, uint8_t from) {
+static size_t run_sessions(struct sim_fixture *d, uint8_t from) {
     for (uint8_t session = from; session < from + SESSIONS; session++) {
         struct raw_client *c = raw_connect(d, 1, session);
         c->next.key = c->next.floor = 1;
         (void)succeeds(raw_put(c, "keys/file", CLIENT_ANY, session, SMALL));
         raw_close(c);
     }
-    drill_pass(d, 3000);
-    return drill_rows(d, 1, DISK_META, TABLE_CLIENTS);
+    fixture_run_for(d, 3000);
+    return fixture_rows(d, 1, DISK_META, TABLE_CLIENTS);
 }
 
 void scenario_short_sessions(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 1, .replicas = 1, .bits = 1});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 1, .replicas = 1, .bits = 1});
     size_t first_day = run_sessions(d, 0);
-    drill_pause(d, PAUSE_MS);
-    drill_pass(d, 10000);
+    fixture_pause(d, PAUSE_MS);
+    fixture_run_for(d, 10000);
     size_t second_day = run_sessions(d, SESSIONS);
-    script_arose(s, first_day >= SESSIONS, "sessions leave rows: %zu", first_day);
+    script_require(s, first_day >= SESSIONS, "sessions leave rows: %zu", first_day);
     script_expect(s, second_day < first_day + first_day / 2, "the client table grows from %zu to %zu rows", first_day,
                   second_day);
-    drill_end(d);
+    fixture_end(d);
 }

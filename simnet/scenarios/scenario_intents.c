@@ -7,7 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/ring.h"
-#include "simnet/scenarios/asking.h"
+#include "simnet/scenarios/space_exchange.h"
 #include "simnet/scenarios/scenarios.h"
 
 #define COORDINATOR 77 /* The coordinator's client id in the groups. */
@@ -23,7 +23,7 @@
 static const char *const both[] = {HOME, PART};
 
 struct coordinator {
-    struct drill *d;
+    struct sim_fixture *d;
     uint32_t waiting; /* Outstanding responses. */
     uint64_t age_ms;  /* Priority of its transactions for wound-wait. */
     uint64_t ack_below;
@@ -34,8 +34,8 @@ struct coordinator {
 /* ---- the coordinator --------------------------------------------------------------------------------------------- */
 
 static struct coordinator *begin(struct script *s) {
-    struct drill *d = ask_drill(s, 3);
-    struct coordinator *c = drill_alloc(d, sizeof(*c));
+    struct sim_fixture *d = space_fixture_new(s, 3);
+    struct coordinator *c = fixture_alloc(d, sizeof(*c));
     *c = (struct coordinator){.d = d, .age_ms = OLDEST, .space = PART};
     return c;
 }
@@ -50,7 +50,7 @@ static void command_answered(void *ctx, int status, const struct raft_config *co
 
 static uint64_t position_of(const char *space) {
     struct digest id;
-    space_id_of(ask_text(space), &id);
+    space_id_of(space_test_text(space), &id);
     return ring_position(&id);
 }
 
@@ -70,9 +70,9 @@ static void send_part(struct coordinator *c, uint64_t number, uint32_t part, uin
     buf_init(&inner, SPACE_TXN_MAX);
     buf_init(&waiting, SPACE_TXN_MAX);
     space_steps_encode(&step, 1, &steps);
-    command_encode(
-        &(const struct command){.kind = COMMAND_SPACE_TXN, .u.space = {ask_text(space), {steps.bytes, steps.size}}},
-        &inner);
+    command_encode(&(const struct command){.kind = COMMAND_SPACE_TXN,
+                                           .u.space = {space_test_text(space), {steps.bytes, steps.size}}},
+                   &inner);
     struct txn_intent intent = {.id = {COORDINATOR, 3 * number}, .home = position_of(HOME), .age_ms = c->age_ms};
     if (part == 0) {
         txn_parts_encode(all, parts, &waiting);
@@ -86,8 +86,8 @@ static void send_part(struct coordinator *c, uint64_t number, uint32_t part, uin
         .kind = part == 0 ? COMMAND_TXN_DECIDE : COMMAND_TXN_PREPARE,
         .u.txn = {.intent = intent, .command = {inner.bytes, inner.size}, .waiting = {waiting.bytes, waiting.size}}};
     c->waiting++;
-    groups_command(node_groups(swarm_node(&c->d->stage.swarm, 1)->node), ask_group_of(c->d, space), &command,
-                   ASK_ANSWER_MS, command_answered, c);
+    groups_command(node_groups(swarm_node(&c->d->stage.swarm, 1)->node), space_test_group(c->d, space), &command,
+                   SPACE_TEST_TIMEOUT_MS, command_answered, c);
     buf_release(&steps);
     buf_release(&inner);
     buf_release(&waiting);
@@ -98,7 +98,8 @@ static bool is_answered(const void *ctx) {
 }
 
 static void await_answers(struct coordinator *c) {
-    script_expect(c->d->script, drill_until(c->d, ASK_ANSWER_MS, is_answered, c), "a command gets no response");
+    script_expect(c->d->script, fixture_run_until(c->d, SPACE_TEST_TIMEOUT_MS, is_answered, c),
+                  "a command gets no response");
 }
 
 static void prepare(struct coordinator *c, uint64_t number, uint32_t part, struct space_step step) {
@@ -111,73 +112,73 @@ static void decide(struct coordinator *c, uint64_t number, uint32_t parts) {
     await_answers(c);
 }
 
-static void expect_at_once(const struct question *q, const char *who) {
-    script_expect(q->drill->script, question_over(q, AT_ONCE_MS) && q->status == 0, "%s has to wait", who);
+static void expect_at_once(const struct space_exchange *q, const char *who) {
+    script_expect(q->sim_fixture->script, space_exchange_wait(q, AT_ONCE_MS) && q->status == 0, "%s has to wait", who);
 }
 
-static void expect_wait(const struct question *q, const char *who) {
-    struct script *s = q->drill->script;
-    script_expect(s, !question_over(q, AT_ONCE_MS), "%s does not wait", who);
-    script_expect(s, question_over(q, PATIENCE_MS - AT_ONCE_MS) && q->status == 0, "%s waits too long", who);
+static void expect_wait(const struct space_exchange *q, const char *who) {
+    struct script *s = q->sim_fixture->script;
+    script_expect(s, !space_exchange_wait(q, AT_ONCE_MS), "%s does not wait", who);
+    script_expect(s, space_exchange_wait(q, PATIENCE_MS - AT_ONCE_MS) && q->status == 0, "%s waits too long", who);
 }
 
 /* ---- scenarios --------------------------------------------------------------------------------------------------- */
 
 void scenario_intent_locks(struct script *s) {
     struct coordinator *c = begin(s);
-    prepare(c, 1, 1, (struct space_step){.kind = SPACE_IF_CREATED, .keys.key = ask_text("absent")});
-    expect_wait(ask_step(c->d, 2, PART, step_put("absent", "1", 0)), "a put of a key that was found absent");
+    prepare(c, 1, 1, (struct space_step){.kind = SPACE_IF_CREATED, .keys.key = space_test_text("absent")});
+    expect_wait(space_send_step(c->d, 2, PART, step_put("absent", "1", 0)), "a put of a key that was found absent");
     prepare(c, 2, 1, step_of(SPACE_GET, "range/", 0));
-    expect_at_once(ask_step(c->d, 2, PART, step_put("other", "1", 0)), "a put beside a range that was read");
-    expect_wait(ask_step(c->d, 2, PART, step_put("range/new", "1", 0)), "a put into a range that was read");
+    expect_at_once(space_send_step(c->d, 2, PART, step_put("other", "1", 0)), "a put beside a range that was read");
+    expect_wait(space_send_step(c->d, 2, PART, step_put("range/new", "1", 0)), "a put into a range that was read");
     prepare(c, 3, 1, step_add("n", 1));
-    expect_wait(ask_keys(c->d, 2, PART, 0), "a read of a key with an intent");
-    drill_end(c->d);
+    expect_wait(space_send_keys(c->d, 2, PART, 0), "a read of a key with an intent");
+    fixture_end(c->d);
 }
 
 void scenario_intent_wound_wait(struct script *s) {
     struct coordinator *c = begin(s);
     const struct space_step steps[] = {step_add("n", 1), step_add("n", 1)};
     prepare(c, 1, 1, steps[1]);
-    expect_wait(ask_joint(c->d, 2, both, steps, 2), "the younger transaction");
+    expect_wait(send_cross_space(c->d, 2, both, steps, 2), "the younger transaction");
     c->age_ms = YOUNGEST;
     prepare(c, 2, 1, steps[1]);
-    expect_at_once(ask_joint(c->d, 2, both, steps, 2), "the older transaction");
-    question_tells(ask_keys(c->d, 3, PART, 0), "n=2 ");
-    drill_end(c->d);
+    expect_at_once(send_cross_space(c->d, 2, both, steps, 2), "the older transaction");
+    space_exchange_expect_text(space_send_keys(c->d, 3, PART, 0), "n=2 ");
+    fixture_end(c->d);
 }
 
 void scenario_intent_repeated(struct script *s) {
     struct coordinator *c = begin(s);
     prepare(c, 1, 1, step_add("n", 1));
     decide(c, 1, 1);
-    drill_pass(c->d, 2 * PATIENCE_MS);
+    fixture_run_for(c->d, 2 * PATIENCE_MS);
     prepare(c, 1, 1, step_add("n", 1));
-    question_tells(ask_keys(c->d, 2, PART, 0), "n=1 ");
-    drill_end(c->d);
+    space_exchange_expect_text(space_send_keys(c->d, 2, PART, 0), "n=1 ");
+    fixture_end(c->d);
 }
 
 void scenario_intent_decided_late(struct script *s) {
     struct coordinator *c = begin(s);
     prepare(c, 1, 1, step_add("n", 1));
-    drill_pass(c->d, 2 * PATIENCE_MS);
+    fixture_run_for(c->d, 2 * PATIENCE_MS);
     c->expected = ERR_ABORTED;
     decide(c, 1, 1);
-    drill_end(c->d);
+    fixture_end(c->d);
 }
 
 /* The first transaction is abandoned, and the second commits after a plain put. */
 void scenario_intent_hidden(struct script *s) {
     struct coordinator *c = begin(s);
-    const struct question *watch = ask_watch(c->d, 2, PART, "", ask_put(c->d, 2, PART, "a", "1"));
+    const struct space_exchange *watch = space_send_watch(c->d, 2, PART, "", space_put_wait(c->d, 2, PART, "a", "1"));
     prepare(c, 1, 1, step_put("never", "1", 0));
     prepare(c, 2, 1, step_put("later", "1", 0));
-    uint64_t between = ask_put(c->d, 2, PART, "b", "1");
+    uint64_t between = space_put_wait(c->d, 2, PART, "b", "1");
     decide(c, 2, 1);
-    drill_pass(c->d, 2 * PATIENCE_MS);
-    question_tells(watch, "b=1 later=1 ");
-    question_tells(ask_keys(c->d, 2, PART, between), "a=1 b=1 ");
-    drill_end(c->d);
+    fixture_run_for(c->d, 2 * PATIENCE_MS);
+    space_exchange_expect_text(watch, "b=1 later=1 ");
+    space_exchange_expect_text(space_send_keys(c->d, 2, PART, between), "a=1 b=1 ");
+    fixture_end(c->d);
 }
 
 /*
@@ -187,13 +188,13 @@ void scenario_intent_hidden(struct script *s) {
 void scenario_intent_all_resolved(struct script *s) {
     struct coordinator *c = begin(s);
     decide(c, 1, 2);
-    drill_pass(c->d, 700);
+    fixture_run_for(c->d, 700);
     prepare(c, 1, 1, step_put("a", "1", 0));
     prepare(c, 1, 2, step_put("b", "1", 0));
     c->ack_below = 6;
     decide(c, 2, 1);
-    question_tells(ask_keys(c->d, 2, PART, 0), "a=1 b=1 ");
-    drill_end(c->d);
+    space_exchange_expect_text(space_send_keys(c->d, 2, PART, 0), "a=1 b=1 ");
+    fixture_end(c->d);
 }
 
 /* The intents count as abandoned after 1.4 s, and must be gone a second later. */
@@ -208,26 +209,26 @@ void scenario_intent_abandoned(struct script *s) {
         send_part(c, i, 1, 0, step_put(key, "1", 0));
     }
     await_answers(c);
-    drill_pass(c->d, 1400 + 1000);
+    fixture_run_for(c->d, 1400 + 1000);
     for (size_t i = 0; i < count; i++) {
-        const struct question *q = ask_keys(c->d, 2, spaces[i], 0);
-        script_expect(s, question_over(q, 100) && q->status == ERR_NOT_FOUND,
+        const struct space_exchange *q = space_send_keys(c->d, 2, spaces[i], 0);
+        script_expect(s, space_exchange_wait(q, 100) && q->status == ERR_NOT_FOUND,
                       "abandoned transactions are not cleaned up");
     }
-    drill_end(c->d);
+    fixture_end(c->d);
 }
 
 void scenario_intent_no_root(struct script *s) {
     struct coordinator *c = begin(s);
     const struct space_step steps[] = {step_add("n", 1), step_add("n", 1)};
-    uint32_t leader = drill_leader(c->d, GROUPS_ROOT);
-    uint64_t commit = drill_info(c->d, leader, GROUPS_ROOT).commit;
+    uint32_t leader = fixture_leader(c->d, GROUPS_ROOT);
+    uint64_t commit = fixture_info(c->d, leader, GROUPS_ROOT).commit;
     prepare(c, 1, 1, steps[1]);
     for (int i = 0; i < 3; i++) {
-        (void)question_done(ask_joint(c->d, 2, both, steps, 2));
+        (void)space_exchange_revision(send_cross_space(c->d, 2, both, steps, 2));
     }
     /* One entry may come from the periodic comparison of the replicas. */
-    script_expect(s, drill_info(c->d, leader, GROUPS_ROOT).commit <= commit + 1,
+    script_expect(s, fixture_info(c->d, leader, GROUPS_ROOT).commit <= commit + 1,
                   "a transaction writes to the root group");
-    drill_end(c->d);
+    fixture_end(c->d);
 }

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 
 #include "crypto/errors.h"
-#include "simnet/scenarios/job_drill.h"
+#include "simnet/scenarios/job_fixture.h"
 #include "simnet/scenarios/scenarios.h"
 
 #define LEASE_END_MS 12000 /* An agent's lease has expired after this time. */
@@ -11,15 +11,15 @@ static uint32_t started(const struct sim_job *job) {
     return judged_job_count(&job->judged, 0).started;
 }
 
-static void drain(struct job_drill *j, const struct sim_agent *a, enum jobs_drain kind) {
+static void drain(struct job_fixture *j, const struct sim_agent *a, enum jobs_drain kind) {
     const struct jobs_path name = jobs_path("a%" PRIu32, a->number);
-    job_drill_control(j, (struct jobs_control_params){.action = JOBS_DRAIN, .name = name.text, .drain = kind});
+    job_fixture_control(j, (struct jobs_control_params){.action = JOBS_DRAIN, .name = name.text, .drain = kind});
 }
 
 /* ---- batches ---------------------------------------------------------------------------------------------------- */
 
 struct output_read {
-    struct job_drill *drill;
+    struct job_fixture *sim_fixture;
     struct client_op *op;
     const struct sim_job *job;
     uint64_t task;
@@ -27,109 +27,111 @@ struct output_read {
 
 static bool has_read(const void *ctx) {
     const struct output_read *r = ctx;
-    return sim_output_check(&r->drill->pool, r->op, r->job, r->task) != CLIENT_PENDING;
+    return sim_output_check(&r->sim_fixture->pool, r->op, r->job, r->task) != CLIENT_PENDING;
 }
 
-static int read_output(struct job_drill *j, const struct sim_job *job, uint64_t task) {
-    const struct output_read r = {j, sim_output_read(job_drill_client(j), job, task), job, task};
-    (void)drill_until(j->drill, LEASE_END_MS, has_read, &r);
-    return job_drill_run(j, r.op);
+static int read_output(struct job_fixture *j, const struct sim_job *job, uint64_t task) {
+    const struct output_read r = {j, sim_output_read(job_fixture_client(j), job, task), job, task};
+    (void)fixture_run_until(j->sim_fixture, LEASE_END_MS, has_read, &r);
+    return job_fixture_run(j, r.op);
 }
 
 struct task_wait {
-    const struct job_drill *drill;
+    const struct job_fixture *sim_fixture;
     const struct sim_job *job;
 };
 
 static bool is_publishing(const void *ctx) {
     const struct task_wait *w = ctx;
-    return job_drill_task(w->drill, w->job, 0)->phase == JOBS_PUBLISHING;
+    return job_fixture_task(w->sim_fixture, w->job, 0)->phase == JOBS_PUBLISHING;
 }
 
 /* An agent that was suspended beyond its lease returns with a result, and another dies after it has committed one. */
-static void lose_claims(struct job_drill *j) {
-    const struct sim_job *late = job_drill_add(
+static void lose_claims(struct job_fixture *j) {
+    const struct sim_job *late = job_fixture_add(
         j, &(const struct sim_job){.name = "late", .count = 1, .tries = 2, .has_output = true, .run_ms = 1000});
-    job_drill_starts(j, late, 1);
-    sim_agent_suspend(job_drill_agent(j, late, 0), LEASE_END_MS);
-    job_drill_finishes(j, late, JOBS_SUCCEEDED);
-    drill_pass(j->drill, LEASE_END_MS);
+    job_fixture_starts(j, late, 1);
+    sim_agent_suspend(job_fixture_agent(j, late, 0), LEASE_END_MS);
+    job_fixture_finishes(j, late, JOBS_SUCCEEDED);
+    fixture_run_for(j->sim_fixture, LEASE_END_MS);
     script_expect(j->script, started(late) == 2 && read_output(j, late, 0) == 0, "a lost task is not run once more");
 
     const struct sim_job *half =
-        job_drill_add(j, &(const struct sim_job){.name = "half", .count = 1, .has_output = true, .run_ms = 1000});
-    script_arose(j->script, drill_until(j->drill, LEASE_END_MS, is_publishing, &(const struct task_wait){j, half}),
-                 "a result is committed");
-    struct sim_agent *publisher = job_drill_agent(j, half, 0);
+        job_fixture_add(j, &(const struct sim_job){.name = "half", .count = 1, .has_output = true, .run_ms = 1000});
+    script_require(j->script,
+                   fixture_run_until(j->sim_fixture, LEASE_END_MS, is_publishing, &(const struct task_wait){j, half}),
+                   "a result is committed");
+    struct sim_agent *publisher = job_fixture_agent(j, half, 0);
     sim_agent_crash(publisher);
-    job_drill_finishes(j, half, JOBS_SUCCEEDED);
+    job_fixture_finishes(j, half, JOBS_SUCCEEDED);
     script_expect(j->script, read_output(j, half, 0) == 0, "no agent completes a publication");
-    job_drill_join(j, publisher->number);
+    job_fixture_join(j, publisher->number);
 
     const struct sim_job *once =
-        job_drill_add(j, &(const struct sim_job){.name = "once", .count = 1, .has_output = true, .run_ms = 1000});
-    job_drill_starts(j, once, 1);
-    sim_agent_suspend(job_drill_agent(j, once, 0), LEASE_END_MS);
-    job_drill_finishes(j, once, JOBS_LOST);
-    drill_pass(j->drill, LEASE_END_MS);
-    job_drill_finishes(j, once, JOBS_LOST);
+        job_fixture_add(j, &(const struct sim_job){.name = "once", .count = 1, .has_output = true, .run_ms = 1000});
+    job_fixture_starts(j, once, 1);
+    sim_agent_suspend(job_fixture_agent(j, once, 0), LEASE_END_MS);
+    job_fixture_finishes(j, once, JOBS_LOST);
+    fixture_run_for(j->sim_fixture, LEASE_END_MS);
+    job_fixture_finishes(j, once, JOBS_LOST);
     script_expect(j->script, read_output(j, once, 0) == ERR_NOT_FOUND, "an attempt without a claim has published");
 
-    const struct sim_job *endless = job_drill_add(j, &(const struct sim_job){.name = "endless", .tries = 2});
-    job_drill_starts(j, endless, 1);
-    sim_agent_suspend(job_drill_agent(j, endless, 0), LEASE_END_MS);
-    job_drill_starts(j, endless, 2);
-    job_drill_control(j, (struct jobs_control_params){.action = JOBS_STOP, .name = endless->name});
-    job_drill_finishes(j, endless, JOBS_STOPPED);
+    const struct sim_job *endless = job_fixture_add(j, &(const struct sim_job){.name = "endless", .tries = 2});
+    job_fixture_starts(j, endless, 1);
+    sim_agent_suspend(job_fixture_agent(j, endless, 0), LEASE_END_MS);
+    job_fixture_starts(j, endless, 2);
+    job_fixture_control(j, (struct jobs_control_params){.action = JOBS_STOP, .name = endless->name});
+    job_fixture_finishes(j, endless, JOBS_STOPPED);
 }
 
 void scenario_jobs_claims(struct script *s) {
-    struct job_drill *j = job_drill_new(s, 3, 3);
+    struct job_fixture *j = job_fixture_new(s, 3, 3);
     lose_claims(j);
-    job_drill_end(j);
+    job_fixture_end(j);
 }
 
-static void evict_twice(struct job_drill *j) {
+static void evict_twice(struct job_fixture *j) {
     const struct sim_job *job =
-        job_drill_add(j, &(const struct sim_job){.name = "evicted", .tries = 2, .run_ms = 8000});
+        job_fixture_add(j, &(const struct sim_job){.name = "evicted", .tries = 2, .run_ms = 8000});
     for (uint32_t attempt = 1; attempt <= 2; attempt++) {
-        job_drill_starts(j, job, attempt);
-        const struct sim_agent *a = job_drill_agent(j, job, 0);
+        job_fixture_starts(j, job, attempt);
+        const struct sim_agent *a = job_fixture_agent(j, job, 0);
         drain(j, a, JOBS_DRAIN_EVICT);
-        job_drill_starts(j, job, attempt + 1);
+        job_fixture_starts(j, job, attempt + 1);
         drain(j, a, JOBS_DRAIN_NONE);
     }
-    job_drill_finishes(j, job, JOBS_SUCCEEDED);
-    script_expect(j->script, job_drill_task(j, job, 0)->failures == 0, "an eviction has used a try");
+    job_fixture_finishes(j, job, JOBS_SUCCEEDED);
+    script_expect(j->script, job_fixture_task(j, job, 0)->failures == 0, "an eviction has used a try");
 }
 
 void scenario_jobs_tries(struct script *s) {
-    struct job_drill *j = job_drill_new(s, 3, 2);
+    struct job_fixture *j = job_fixture_new(s, 3, 2);
     const struct sim_job *done =
-        job_drill_add(j, &(const struct sim_job){.name = "done", .count = 260, .has_output = true, .run_ms = 1});
-    job_drill_finishes(j, done, JOBS_SUCCEEDED);
+        job_fixture_add(j, &(const struct sim_job){.name = "done", .count = 260, .has_output = true, .run_ms = 1});
+    job_fixture_finishes(j, done, JOBS_SUCCEEDED);
     script_expect(s, read_output(j, done, 0) == 0 && read_output(j, done, done->count - 1) == 0,
                   "an output is missing");
     const struct sim_job *bad =
-        job_drill_add(j, &(const struct sim_job){.name = "bad", .tries = 3, .failures = UINT32_MAX});
-    job_drill_finishes(j, bad, JOBS_FAILED);
+        job_fixture_add(j, &(const struct sim_job){.name = "bad", .tries = 3, .failures = UINT32_MAX});
+    job_fixture_finishes(j, bad, JOBS_FAILED);
     const struct sim_job *everywhere =
-        job_drill_add(j, &(const struct sim_job){.name = "everywhere", .all = true, .run_ms = 1});
-    job_drill_finishes(j, everywhere, JOBS_SUCCEEDED);
-    script_expect(s, job_drill_agent(j, everywhere, 0)->number == 1 && job_drill_agent(j, everywhere, 1)->number == 2,
+        job_fixture_add(j, &(const struct sim_job){.name = "everywhere", .all = true, .run_ms = 1});
+    job_fixture_finishes(j, everywhere, JOBS_SUCCEEDED);
+    script_expect(s,
+                  job_fixture_agent(j, everywhere, 0)->number == 1 && job_fixture_agent(j, everywhere, 1)->number == 2,
                   "a job for all agents has not run on each");
     evict_twice(j);
 
-    const struct sim_job *cut = job_drill_add(j, &(const struct sim_job){.name = "cut", .run_ms = 60000});
-    job_drill_starts(j, cut, 1);
+    const struct sim_job *cut = job_fixture_add(j, &(const struct sim_job){.name = "cut", .run_ms = 60000});
+    job_fixture_starts(j, cut, 1);
     sim_agent_leave(&j->pool.agents[0], 0);
     sim_agent_leave(&j->pool.agents[1], 0);
-    job_drill_finishes(j, cut, JOBS_LOST);
-    job_drill_join(j, 3);
-    drill_pass(j->drill, LEASE_END_MS);
+    job_fixture_finishes(j, cut, JOBS_LOST);
+    job_fixture_join(j, 3);
+    fixture_run_for(j->sim_fixture, LEASE_END_MS);
     script_expect(s, !j->pool.agents[0].driver && !j->pool.agents[1].driver, "an agent does not leave");
     script_expect(s, started(done) == done->count && started(bad) == bad->tries, "a finished task has run again");
-    job_drill_end(j);
+    job_fixture_end(j);
 }
 
 static bool has_submitted(const void *op) {
@@ -137,157 +139,159 @@ static bool has_submitted(const void *op) {
 }
 
 void scenario_jobs_history(struct script *s) {
-    struct job_drill *j = job_drill_new(s, 2, 2);
+    struct job_fixture *j = job_fixture_new(s, 2, 2);
     const struct sim_job *tied = sim_pool_add(&j->pool, &(const struct sim_job){.name = "tied", .attached = true});
-    struct client_op *submit = sim_pool_submit(&j->pool, job_drill_client(j), tied, NULL);
-    script_arose(s, drill_until(j->drill, LEASE_END_MS, has_submitted, submit), "an attached job is stored");
-    drill_pass(j->drill, (uint64_t)3 * JOBS_OWNER_TTL_MS);
+    struct client_op *submit = sim_pool_submit(&j->pool, job_fixture_client(j), tied, NULL);
+    script_require(s, fixture_run_until(j->sim_fixture, LEASE_END_MS, has_submitted, submit),
+                   "an attached job is stored");
+    fixture_run_for(j->sim_fixture, (uint64_t)3 * JOBS_OWNER_TTL_MS);
     script_expect(s, judged_job_count(&tied->judged, 0).alive == 1, "an attached job does not keep running");
     client_op_free(submit);
-    job_drill_finishes(j, tied, JOBS_STOPPED);
+    job_fixture_finishes(j, tied, JOBS_STOPPED);
 
     for (uint32_t i = 0; i < 105; i++) {
         struct sim_job job = {.run_ms = 1};
         jobs_copy_text(job.name, sizeof(job.name), jobs_path("run%" PRIu32, i).text);
-        job_drill_finishes(j, job_drill_add(j, &job), JOBS_SUCCEEDED);
+        job_fixture_finishes(j, job_fixture_add(j, &job), JOBS_SUCCEEDED);
     }
-    drill_pass(j->drill, 65000);
+    fixture_run_for(j->sim_fixture, 65000);
     script_expect(s, j->view->jobs.count == 100 && !jobs_find_job(j->view, "run4") && jobs_find_job(j->view, "run5"),
                   "the pool has %zu jobs, and not the newest 100", j->view->jobs.count);
 
     const struct sim_job *large =
-        job_drill_add(j, &(const struct sim_job){.name = "large", .count = 260, .failures = 1});
-    job_drill_finishes(j, large, JOBS_FAILED);
-    job_drill_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = large->name});
-    job_drill_end(j);
+        job_fixture_add(j, &(const struct sim_job){.name = "large", .count = 260, .failures = 1});
+    job_fixture_finishes(j, large, JOBS_FAILED);
+    job_fixture_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = large->name});
+    job_fixture_end(j);
 }
 
 /* ---- services --------------------------------------------------------------------------------------------------- */
 
-static void update_in_turn(struct job_drill *j, struct sim_job *web) {
+static void update_in_turn(struct job_fixture *j, struct sim_job *web) {
     web->ready_min = web->count;
-    job_drill_update(j, web);
-    job_drill_serves(j, web, web->count);
+    job_fixture_update(j, web);
+    job_fixture_serves(j, web, web->count);
     web->is_broken = true;
-    job_drill_update(j, web);
-    drill_pass(j->drill, LEASE_END_MS);
+    job_fixture_update(j, web);
+    fixture_run_for(j->sim_fixture, LEASE_END_MS);
     web->is_broken = false;
-    job_drill_update(j, web);
-    job_drill_serves(j, web, web->count);
+    job_fixture_update(j, web);
+    job_fixture_serves(j, web, web->count);
     script_expect(j->script, web->ready_min == web->count - 1, "an update has left %" PRIu32 " instances",
                   web->ready_min);
 }
 
-static void isolate_agents(struct job_drill *j, const struct sim_job *web) {
+static void isolate_agents(struct job_fixture *j, const struct sim_job *web) {
     const struct sim_job *single =
-        job_drill_add(j, &(const struct sim_job){.name = "single", .kind = JOBS_SERVICE, .exclusive = true});
-    job_drill_serves(j, single, 1);
+        job_fixture_add(j, &(const struct sim_job){.name = "single", .kind = JOBS_SERVICE, .exclusive = true});
+    job_fixture_serves(j, single, 1);
     const uint32_t before = started(web);
-    drill_isolate(j->drill, 1, true);
-    drill_isolate(j->drill, 2, true);
-    drill_pass(j->drill, LEASE_END_MS);
+    fixture_isolate(j->sim_fixture, 1, true);
+    fixture_isolate(j->sim_fixture, 2, true);
+    fixture_run_for(j->sim_fixture, LEASE_END_MS);
     script_expect(j->script,
                   judged_job_count(&web->judged, 0).ready == web->count &&
                       judged_job_count(&single->judged, 0).alive == 0,
                   "without a quorum, a plain service has stopped or an exclusive one runs");
-    drill_isolate(j->drill, 1, false);
-    drill_isolate(j->drill, 2, false);
-    job_drill_serves(j, single, 1);
-    job_drill_serves(j, web, web->count);
-    script_tell(j->script, "%" PRIu32 " instances have restarted after the outage", started(web) - before);
+    fixture_isolate(j->sim_fixture, 1, false);
+    fixture_isolate(j->sim_fixture, 2, false);
+    job_fixture_serves(j, single, 1);
+    job_fixture_serves(j, web, web->count);
+    script_log(j->script, "%" PRIu32 " instances have restarted after the outage", started(web) - before);
 }
 
 void scenario_jobs_service(struct script *s) {
-    struct job_drill *j = job_drill_new(s, 3, 3);
-    struct sim_job *web = job_drill_add(j, &(const struct sim_job){.name = "web", .kind = JOBS_SERVICE, .count = 3});
-    job_drill_serves(j, web, 3);
+    struct job_fixture *j = job_fixture_new(s, 3, 3);
+    struct sim_job *web = job_fixture_add(j, &(const struct sim_job){.name = "web", .kind = JOBS_SERVICE, .count = 3});
+    job_fixture_serves(j, web, 3);
     for (uint32_t i = 0; i < 3; i++) {
         script_expect(s, j->pool.agents[i].started == 1, "the instances are not spread over the agents");
     }
     update_in_turn(j, web);
     isolate_agents(j, web);
     sim_agent_crash(&j->pool.agents[0]);
-    job_drill_serves(j, web, 3);
-    job_drill_join(j, 1);
+    job_fixture_serves(j, web, 3);
+    job_fixture_join(j, 1);
     web->count = web->ready_min = 1;
     for (int update = 0; update < 2; update++) {
-        job_drill_update(j, web);
-        job_drill_serves(j, web, 1);
+        job_fixture_update(j, web);
+        job_fixture_serves(j, web, 1);
     }
     script_expect(s, web->ready_min == 1, "a lower count, or an update of the only instance, has left none");
-    job_drill_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = web->name});
+    job_fixture_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = web->name});
     script_expect(s, judged_job_count(&web->judged, 0).alive == 0, "an instance outlives its job");
 
     struct sim_job *picky =
-        job_drill_add(j, &(const struct sim_job){.name = "picky", .kind = JOBS_SERVICE, .exclusive = true});
-    job_drill_serves(j, picky, 1);
-    picky->fails_on = job_drill_agent(j, picky, 0)->number;
-    job_drill_update(j, picky);
-    job_drill_serves(j, picky, 1);
+        job_fixture_add(j, &(const struct sim_job){.name = "picky", .kind = JOBS_SERVICE, .exclusive = true});
+    job_fixture_serves(j, picky, 1);
+    picky->fails_on = job_fixture_agent(j, picky, 0)->number;
+    job_fixture_update(j, picky);
+    job_fixture_serves(j, picky, 1);
     script_expect(s, started(picky) == 5, "an instance does not move after three quick failures");
     const struct sim_job *crashing =
-        job_drill_add(j, &(const struct sim_job){.name = "crashing", .kind = JOBS_SERVICE, .failures = UINT32_MAX});
-    drill_pass(j->drill, 120000);
+        job_fixture_add(j, &(const struct sim_job){.name = "crashing", .kind = JOBS_SERVICE, .failures = UINT32_MAX});
+    fixture_run_for(j->sim_fixture, 120000);
     script_expect(s, started(crashing) >= 8 && started(crashing) <= 12, "%" PRIu32 " restarts in two minutes",
                   started(crashing));
-    job_drill_end(j);
+    job_fixture_end(j);
 }
 
-static void drain_in_turn(struct job_drill *j) {
-    struct sim_job *lone = job_drill_add(j, &(const struct sim_job){.name = "lone", .kind = JOBS_SERVICE});
-    struct sim_job *pair =
-        job_drill_add(j, &(const struct sim_job){.name = "pair", .kind = JOBS_SERVICE, .count = 2, .exclusive = true});
-    job_drill_serves(j, lone, 1);
-    job_drill_serves(j, pair, 2);
+static void drain_in_turn(struct job_fixture *j) {
+    struct sim_job *lone = job_fixture_add(j, &(const struct sim_job){.name = "lone", .kind = JOBS_SERVICE});
+    struct sim_job *pair = job_fixture_add(
+        j, &(const struct sim_job){.name = "pair", .kind = JOBS_SERVICE, .count = 2, .exclusive = true});
+    job_fixture_serves(j, lone, 1);
+    job_fixture_serves(j, pair, 2);
     lone->ready_min = 1;
     pair->ready_min = 2;
     drain(j, &j->pool.agents[0], JOBS_DRAIN_EVICT);
-    drill_pass(j->drill, LEASE_END_MS);
+    fixture_run_for(j->sim_fixture, LEASE_END_MS);
     script_expect(j->script, pair->ready_min == 2, "a drain has stopped an instance that had nowhere to go");
-    job_drill_join(j, 2);
-    drill_pass(j->drill, LEASE_END_MS);
+    job_fixture_join(j, 2);
+    fixture_run_for(j->sim_fixture, LEASE_END_MS);
     script_expect(j->script, LIST_EMPTY(&j->pool.agents[0].processes), "a drained agent still has processes");
     script_expect(j->script, lone->ready_min == 1 && pair->ready_min == 1,
                   "a drain has left a service without an instance");
     drain(j, &j->pool.agents[0], JOBS_DRAIN_NONE);
-    drill_pass(j->drill, 1000);
+    fixture_run_for(j->sim_fixture, 1000);
     sim_agent_leave(&j->pool.agents[1], CLIENT_NEVER);
-    drill_pass(j->drill, LEASE_END_MS);
+    fixture_run_for(j->sim_fixture, LEASE_END_MS);
     script_expect(j->script, !j->pool.agents[1].driver && lone->ready_min == 1 && pair->ready_min == 1,
                   "an agent does not leave, or has left a service without an instance");
 }
 
 void scenario_jobs_drain(struct script *s) {
-    struct job_drill *j = job_drill_new(s, 2, 1);
+    struct job_fixture *j = job_fixture_new(s, 2, 1);
     drain_in_turn(j);
-    job_drill_end(j);
+    job_fixture_end(j);
 }
 
 void scenario_jobs_move(struct script *s) {
-    struct job_drill *j = job_drill_new(s, 3, 1);
+    struct job_fixture *j = job_fixture_new(s, 3, 1);
     const struct sim_job *many =
-        job_drill_add(j, &(const struct sim_job){.name = "many", .kind = JOBS_SERVICE, .count = 6, .movable = true});
-    job_drill_serves(j, many, 6);
-    job_drill_join(j, 2);
-    drill_pass(j->drill, 60000);
+        job_fixture_add(j, &(const struct sim_job){.name = "many", .kind = JOBS_SERVICE, .count = 6, .movable = true});
+    job_fixture_serves(j, many, 6);
+    job_fixture_join(j, 2);
+    fixture_run_for(j->sim_fixture, 60000);
     script_expect(s, j->pool.agents[0].started == 6 && j->pool.agents[1].started == 3,
                   "a new agent gets %" PRIu32 " of 6 instances, or they move back", j->pool.agents[1].started);
-    job_drill_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = many->name});
+    job_fixture_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = many->name});
 
-    job_drill_join(j, 3);
-    const struct sim_job *counter = job_drill_add(j, &(const struct sim_job){.name = "counter", .movable = true});
-    job_drill_starts(j, counter, 1);
+    job_fixture_join(j, 3);
+    const struct sim_job *counter = job_fixture_add(j, &(const struct sim_job){.name = "counter", .movable = true});
+    job_fixture_starts(j, counter, 1);
     for (uint32_t move = 1; move <= 5 && !s->failed; move++) {
         const struct judged_attempt *before = judged_job_last(&counter->judged, 0);
         const uint32_t to = before->agent % 3 + 1;
         const struct jobs_path name = jobs_path("a%" PRIu32, to);
-        job_drill_control(j, (struct jobs_control_params){.action = JOBS_MOVE, .name = counter->name, .to = name.text});
-        job_drill_starts(j, counter, move + 1);
+        job_fixture_control(j,
+                            (struct jobs_control_params){.action = JOBS_MOVE, .name = counter->name, .to = name.text});
+        job_fixture_starts(j, counter, move + 1);
         const struct judged_attempt *after = judged_job_last(&counter->judged, 0);
         script_expect(s, after->agent == to && after->state_token == before->token,
                       "move %" PRIu32 " ends on another agent, or without the last state", move);
     }
-    job_drill_end(j);
+    job_fixture_end(j);
 }
 
 /* ---- periodic jobs ---------------------------------------------------------------------------------------------- */
@@ -295,40 +299,40 @@ void scenario_jobs_move(struct script *s) {
 #define MINUTE_MS ((uint64_t)60000)
 #define CLOCK_ERROR_MS 2000 /* Clock error of the simulated nodes. */
 
-static uint64_t true_time_ms(const struct job_drill *j) {
-    return SIM_WALL_START_MS + sim_now_us(j->drill->stage.swarm.sim) / SIM_MS;
+static uint64_t true_time_ms(const struct job_fixture *j) {
+    return SIM_WALL_START_MS + sim_now_us(j->sim_fixture->stage.swarm.sim) / SIM_MS;
 }
 
-static void pass_until_second(struct job_drill *j, uint64_t second) {
-    drill_pass(j->drill, (MINUTE_MS + second * 1000 - true_time_ms(j) % MINUTE_MS) % MINUTE_MS);
+static void pass_until_second(struct job_fixture *j, uint64_t second) {
+    fixture_run_for(j->sim_fixture, (MINUTE_MS + second * 1000 - true_time_ms(j) % MINUTE_MS) % MINUTE_MS);
 }
 
 void scenario_jobs_periodic(struct script *s) {
-    struct job_drill *j = job_drill_new(s, 2, 0);
+    struct job_fixture *j = job_fixture_new(s, 2, 0);
     j->pool.agents[0].wall_off_ms = j->pool.agents[1].wall_off_ms = 200000;
-    job_drill_join(j, 1);
-    job_drill_join(j, 2);
+    job_fixture_join(j, 1);
+    job_fixture_join(j, 2);
     pass_until_second(j, 10);
-    struct sim_job *tick = job_drill_add(
+    struct sim_job *tick = job_fixture_add(
         j, &(const struct sim_job){.name = "tick", .kind = JOBS_PERIODIC, .schedule = "* * * * *", .run_ms = 1000});
-    const struct sim_job *slow = job_drill_add(
+    const struct sim_job *slow = job_fixture_add(
         j, &(const struct sim_job){.name = "slow", .kind = JOBS_PERIODIC, .schedule = "@every 5s", .run_ms = 12000});
-    const struct sim_job *unfit = job_drill_add(
+    const struct sim_job *unfit = job_fixture_add(
         j, &(const struct sim_job){.name = "unfit", .kind = JOBS_PERIODIC, .schedule = "@every 5s", .label = "gpu"});
-    drill_pass(j->drill, 2 * MINUTE_MS);
+    fixture_run_for(j->sim_fixture, 2 * MINUTE_MS);
     const struct judged_attempt *second = judged_job_last(&tick->judged, 1);
     script_expect(s,
                   started(tick) == 2 && second &&
                       second->tick_ms <= SIM_WALL_START_MS + second->started_us / SIM_MS + CLOCK_ERROR_MS,
                   "two ticks give %" PRIu32 " runs, or a run follows an agent's clock", started(tick));
-    script_expect(s, job_drill_job(j, slow)->progress.skipped > 0 && job_drill_job(j, unfit)->tasks.count == 1,
+    script_expect(s, job_fixture_job(j, slow)->progress.skipped > 0 && job_fixture_job(j, unfit)->tasks.count == 1,
                   "runs pile up");
 
     sim_agent_crash(&j->pool.agents[0]);
     sim_agent_crash(&j->pool.agents[1]);
-    drill_pass(j->drill, 4 * MINUTE_MS);
-    job_drill_join(j, 1);
-    job_drill_join(j, 2);
+    fixture_run_for(j->sim_fixture, 4 * MINUTE_MS);
+    job_fixture_join(j, 1);
+    job_fixture_join(j, 2);
     pass_until_second(j, 30);
     script_expect(s, started(tick) == 3, "an outage is followed by %" PRIu32 " runs, not by one", started(tick) - 2);
     const struct judged_attempt *third = judged_job_last(&tick->judged, 2);
@@ -336,11 +340,11 @@ void scenario_jobs_periodic(struct script *s) {
                   "the run after an outage is not for the latest tick");
 
     tick->schedule = "@every 20s";
-    job_drill_update(j, tick);
+    job_fixture_update(j, tick);
     pass_until_second(j, 36);
     script_expect(s, started(tick) == 3, "an edit of the schedule has fired it");
     pass_until_second(j, 46);
     script_expect(s, started(tick) == 4, "an edited schedule does not fire");
-    script_expect(s, job_drill_job(j, slow)->tasks.count == JOBS_RUNS_KEPT, "old runs are kept");
-    job_drill_end(j);
+    script_expect(s, job_fixture_job(j, slow)->tasks.count == JOBS_RUNS_KEPT, "old runs are kept");
+    job_fixture_end(j);
 }

@@ -6,22 +6,22 @@
 #include "node/client/files.h"
 #include "node/client/spaces.h"
 #include "node/jobs/placement.h"
-#include "simnet/scenarios/job_drill.h"
+#include "simnet/scenarios/job_fixture.h"
 #include "simnet/scenarios/scenarios.h"
 
 #define SETTLE_MS 5000
 
-static void write_key(struct job_drill *j, struct jobs_path key, const struct buf *value) {
+static void write_key(struct job_fixture *j, struct jobs_path key, const struct buf *value) {
     const struct space_step step = {.when = SPACE_THEN,
                                     .kind = SPACE_PUT,
                                     .keys.key = space_text_from(key.text),
                                     .value = {value->bytes, value->size}};
     const struct client_txn_params p = {.space = j->view->space.text, .steps = &step, .count = 1};
-    script_arose(j->script, job_drill_run(j, client_txn(job_drill_client(j), NULL, &p)) == 0, "a member writes %s",
-                 key.text);
+    script_require(j->script, job_fixture_run(j, client_txn(job_fixture_client(j), NULL, &p)) == 0,
+                   "a member writes %s", key.text);
 }
 
-static void write_record(struct job_drill *j, struct jobs_path key, const struct schema *schema, const void *record) {
+static void write_record(struct job_fixture *j, struct jobs_path key, const struct schema *schema, const void *record) {
     struct buf value;
     buf_init(&value, SIZE_MAX);
     jobs_record_encode(schema, record, &value);
@@ -30,57 +30,57 @@ static void write_record(struct job_drill *j, struct jobs_path key, const struct
 }
 
 /* Makes task 0 look new, as if it had just been submitted. */
-static void reopen(struct job_drill *j, const struct sim_job *job) {
+static void reopen(struct job_fixture *j, const struct sim_job *job) {
     write_record(j, jobs_key(job->name, "progress"), &jobs_progress_schema, &(const struct jobs_progress){.opened = 1});
     write_record(j, jobs_task_key(job->name, 0), &jobs_task_schema, &(const struct jobs_task_record){0});
 }
 
-static struct buf copy_spec(const struct job_drill *j, const struct sim_job *job) {
+static struct buf copy_spec(const struct job_fixture *j, const struct sim_job *job) {
     struct buf copy;
     buf_init(&copy, SIZE_MAX);
-    buf_append(&copy, job_drill_job(j, job)->bytes, job_drill_job(j, job)->size);
+    buf_append(&copy, job_fixture_job(j, job)->bytes, job_fixture_job(j, job)->size);
     return copy;
 }
 
-static void expect_refusal(struct job_drill *j, const struct sim_job *job, uint32_t started, const char *words) {
-    drill_pass(j->drill, SETTLE_MS);
+static void expect_refusal(struct job_fixture *j, const struct sim_job *job, uint32_t started, const char *words) {
+    fixture_run_for(j->sim_fixture, SETTLE_MS);
     script_expect(j->script, judged_job_count(&job->judged, 0).started == started, "%s has run, although: %s",
                   job->name, words);
-    script_arose(j->script, job_drill_job(j, job)->readable && j->view->members.count > 0, "the pool has %s and agents",
-                 job->name);
+    script_require(j->script, job_fixture_job(j, job)->readable && j->view->members.count > 0,
+                   "the pool has %s and agents", job->name);
     JOBS_EACH(struct jobs_member, m, j->view->members) {
         char reason[JOBS_REASON_SIZE] = "it fits";
-        (void)jobs_fits(job_drill_job(j, job), m, reason);
+        (void)jobs_fits(job_fixture_job(j, job), m, reason);
         script_expect(j->script, strstr(reason, words) != NULL, "the reason of %s for %s lacks '%s': %s", m->name,
                       job->name, words, reason);
     }
 }
 
-static void restart_agents(struct job_drill *j) {
+static void restart_agents(struct job_fixture *j) {
     for (uint32_t i = 1; i <= j->pool.agent_count; i++) {
-        job_drill_join(j, i);
+        job_fixture_join(j, i);
     }
 }
 
-static void stop_agents(struct job_drill *j) {
+static void stop_agents(struct job_fixture *j) {
     for (uint32_t i = 0; i < j->pool.agent_count; i++) {
         sim_agent_crash(&j->pool.agents[i]);
     }
 }
 
-static void replay(struct job_drill *j) {
-    const struct sim_job *done = job_drill_add(j, &(const struct sim_job){.name = "done", .tries = 2, .run_ms = 1});
-    job_drill_finishes(j, done, JOBS_SUCCEEDED);
-    drill_pass(j->drill, SETTLE_MS);
+static void replay(struct job_fixture *j) {
+    const struct sim_job *done = job_fixture_add(j, &(const struct sim_job){.name = "done", .tries = 2, .run_ms = 1});
+    job_fixture_finishes(j, done, JOBS_SUCCEEDED);
+    fixture_run_for(j->sim_fixture, SETTLE_MS);
     restart_agents(j);
     reopen(j, done);
     expect_refusal(j, done, 1, "has finished");
 
-    struct sim_job *web = job_drill_add(j, &(const struct sim_job){.name = "web", .kind = JOBS_SERVICE});
-    job_drill_serves(j, web, 1);
+    struct sim_job *web = job_fixture_add(j, &(const struct sim_job){.name = "web", .kind = JOBS_SERVICE});
+    job_fixture_serves(j, web, 1);
     struct buf old = copy_spec(j, web);
-    job_drill_update(j, web);
-    job_drill_serves(j, web, 1);
+    job_fixture_update(j, web);
+    job_fixture_serves(j, web, 1);
     struct buf spec = copy_spec(j, web);
     stop_agents(j);
     write_key(j, jobs_key(web->name, "spec"), &old);
@@ -88,9 +88,9 @@ static void replay(struct job_drill *j) {
     expect_refusal(j, web, 2, "older generation");
     write_key(j, jobs_key(web->name, "spec"), &spec);
     expect_refusal(j, web, 2, "earlier submission");
-    job_drill_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = web->name});
-    job_drill_update(j, web);
-    job_drill_serves(j, web, 1);
+    job_fixture_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = web->name});
+    job_fixture_update(j, web);
+    job_fixture_serves(j, web, 1);
     buf_release(&old);
     buf_release(&spec);
 }
@@ -98,17 +98,17 @@ static void replay(struct job_drill *j) {
 /*
  * The member alters a signed job that no agent has seen, substitutes a job of another swarm, and replaces a task list.
  */
-static void alter(struct job_drill *j) {
+static void alter(struct job_fixture *j) {
     stop_agents(j);
-    const struct sim_job *altered = job_drill_add(j, &(const struct sim_job){.name = "altered"});
-    const struct sim_job *foreign = job_drill_add(j, &(const struct sim_job){.name = "foreign"});
-    const struct sim_job *listed = job_drill_add(j, &(const struct sim_job){.name = "listed", .count = 300});
+    const struct sim_job *altered = job_fixture_add(j, &(const struct sim_job){.name = "altered"});
+    const struct sim_job *foreign = job_fixture_add(j, &(const struct sim_job){.name = "foreign"});
+    const struct sim_job *listed = job_fixture_add(j, &(const struct sim_job){.name = "listed", .count = 300});
     if (j->script->failed) {
         return;
     }
     struct buf spec = copy_spec(j, altered);
-    spec.bytes[job_drill_job(j, altered)->job.spec.command.bytes - job_drill_job(j, altered)->bytes] ^= 1;
-    struct jobs_spec other = job_drill_job(j, foreign)->job.spec;
+    spec.bytes[job_fixture_job(j, altered)->job.spec.command.bytes - job_fixture_job(j, altered)->bytes] ^= 1;
+    struct jobs_spec other = job_fixture_job(j, foreign)->job.spec;
     struct buf other_spec, list;
     other.swarm[0] ^= 1;
     buf_init(&other_spec, SIZE_MAX);
@@ -117,11 +117,11 @@ static void alter(struct job_drill *j) {
     for (uint32_t i = 0; i < listed->count; i++) {
         jobs_expand(jobs_path("+%019" PRIu32, i).text, NULL, &list);
     }
-    const struct jobs_path name = jobs_list_file(&job_drill_job(j, listed)->job.spec);
+    const struct jobs_path name = jobs_list_file(&job_fixture_job(j, listed)->job.spec);
     const struct client_message put = {.kind = CLIENT_PUT,
                                        .u.put = {.name = client_text_of(name.text), .size = list.size}};
-    script_arose(j->script, job_drill_run(j, client_file_request(job_drill_client(j), NULL, &put, &list)) == 0,
-                 "a list is replaced");
+    script_require(j->script, job_fixture_run(j, client_file_request(job_fixture_client(j), NULL, &put, &list)) == 0,
+                   "a list is replaced");
     write_key(j, jobs_key(altered->name, "spec"), &spec);
     write_key(j, jobs_key(foreign->name, "spec"), &other_spec);
     restart_agents(j);
@@ -134,69 +134,69 @@ static void alter(struct job_drill *j) {
 }
 
 /* The member signs with its own key, and also writes the claim for an agent. */
-static void forge_claim(struct job_drill *j) {
+static void forge_claim(struct job_fixture *j) {
     const struct sim_job *job = sim_pool_add(&j->pool, &(const struct sim_job){.name = "untrusted"});
     struct identity stranger;
     CHECK(identity_from_seed((const uint8_t[IDENTITY_SEED_SIZE]){1}, &stranger) == 0);
-    script_arose(j->script, job_drill_run(j, sim_pool_submit(&j->pool, job_drill_client(j), job, &stranger)) == 0,
-                 "an untrusted key submits a job");
+    script_require(j->script, job_fixture_run(j, sim_pool_submit(&j->pool, job_fixture_client(j), job, &stranger)) == 0,
+                   "an untrusted key submits a job");
     expect_refusal(j, job, 0, "does not trust");
     const struct jobs_member *m = jobs_find_member(j->view, "a1");
     const struct jobs_task_record claim = {.phase = JOBS_RUNNING,
                                            .agent = "a1",
                                            .lease = m ? m->lease : 0,
-                                           .generation = job_drill_job(j, job)->job.spec.generation};
+                                           .generation = job_fixture_job(j, job)->job.spec.generation};
     write_record(j, jobs_task_key(job->name, 0), &jobs_task_schema, &claim);
     expect_refusal(j, job, 0, "does not trust");
 }
 
 /* The member claims all tasks of a signed batch for one agent, and invents a run of a periodic job. */
-static void forge_tasks(struct job_drill *j) {
-    const struct sim_job *flood = job_drill_add(j, &(const struct sim_job){.name = "flood", .count = 20});
-    job_drill_starts(j, flood, 2);
+static void forge_tasks(struct job_fixture *j) {
+    const struct sim_job *flood = job_fixture_add(j, &(const struct sim_job){.name = "flood", .count = 20});
+    job_fixture_starts(j, flood, 2);
     const struct jobs_member *m = jobs_find_member(j->view, "a1");
     const struct jobs_task_record claim = {.phase = JOBS_RUNNING,
                                            .agent = "a1",
                                            .lease = m ? m->lease : 0,
-                                           .generation = job_drill_job(j, flood)->job.spec.generation};
+                                           .generation = job_fixture_job(j, flood)->job.spec.generation};
     for (uint32_t task = flood->count / 2; task < flood->count; task++) {
         write_record(j, jobs_task_key(flood->name, task), &jobs_task_schema, &claim);
     }
-    drill_pass(j->drill, SETTLE_MS);
+    fixture_run_for(j->sim_fixture, SETTLE_MS);
     script_expect(j->script, judged_job_count(&flood->judged, 0).alive <= 7, "forged claims overload an agent");
-    job_drill_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = flood->name});
+    job_fixture_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = flood->name});
 
     const struct sim_job *yearly =
-        job_drill_add(j, &(const struct sim_job){.name = "yearly", .kind = JOBS_PERIODIC, .schedule = "@yearly"});
-    const struct jobs_spec *spec = &job_drill_job(j, yearly)->job.spec;
+        job_fixture_add(j, &(const struct sim_job){.name = "yearly", .kind = JOBS_PERIODIC, .schedule = "@yearly"});
+    const struct jobs_spec *spec = &job_fixture_job(j, yearly)->job.spec;
     const struct jobs_task_record run = {.generation = spec->generation, .tick_ms = spec->submitted_ms + 1};
     write_record(j, jobs_task_key(yearly->name, 0), &jobs_task_schema, &run);
-    drill_pass(j->drill, SETTLE_MS);
+    fixture_run_for(j->sim_fixture, SETTLE_MS);
     script_expect(j->script,
-                  job_drill_task(j, yearly, 0)->phase == JOBS_FAILED &&
+                  job_fixture_task(j, yearly, 0)->phase == JOBS_FAILED &&
                       judged_job_count(&yearly->judged, 0).started == 0,
                   "a forged tick is not refused");
 }
 
-static void expire(struct job_drill *j) {
+static void expire(struct job_fixture *j) {
     stop_agents(j);
-    const struct sim_job *job = job_drill_add(j, &(const struct sim_job){.name = "expired", .lifetime_ms = 1000});
-    drill_pass(j->drill, SETTLE_MS);
+    const struct sim_job *job = job_fixture_add(j, &(const struct sim_job){.name = "expired", .lifetime_ms = 1000});
+    fixture_run_for(j->sim_fixture, SETTLE_MS);
     restart_agents(j);
-    job_drill_finishes(j, job, JOBS_FAILED);
+    job_fixture_finishes(j, job, JOBS_FAILED);
     script_expect(j->script, judged_job_count(&job->judged, 0).started == 0, "an expired job has run");
 }
 
 void scenario_jobs_trust(struct script *s) {
-    struct job_drill *j = job_drill_new(s, 2, 2);
+    struct job_fixture *j = job_fixture_new(s, 2, 2);
     replay(j);
     alter(j);
     forge_claim(j);
     forge_tasks(j);
     expire(j);
-    expect_refusal(j, job_drill_add(j, &(const struct sim_job){.name = "gpu", .label = "gpu"}), 0,
+    expect_refusal(j, job_fixture_add(j, &(const struct sim_job){.name = "gpu", .label = "gpu"}), 0,
                    "no name or label 'gpu'");
-    expect_refusal(j, job_drill_add(j, &(const struct sim_job){.name = "large", .cpu_milli = 2500}), 0,
+    expect_refusal(j, job_fixture_add(j, &(const struct sim_job){.name = "large", .cpu_milli = 2500}), 0,
                    "needs 2.5 CPUs");
-    job_drill_end(j);
+    job_fixture_end(j);
 }

@@ -5,7 +5,7 @@
 
 #include "crypto/errors.h"
 #include "simnet/runner/losses.h"
-#include "simnet/scenarios/coded_drill.h"
+#include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/holdings.h"
 
@@ -15,32 +15,32 @@
 #define UNTRACKED_MS 900000
 
 struct lost_case {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     struct doomed_file *file; /* NULL: the script has failed */
     struct coded_file intact;
 };
 
 static struct lost_case loss_begin(struct script *s, uint32_t nodes, uint32_t founders) {
-    const struct drill_options options = {
+    const struct fixture_options options = {
         .nodes = nodes, .founders = founders, .replicas = founders, .unique = true, .out_after_ms = OUT_AFTER_MS};
     const struct storage_policy coded = {.storage_class = STORAGE_CODED};
-    struct lost_case l = {.drill = drill_new(s, &options)};
-    l.intact = founders > 1 ? coded_put_shards(l.drill, founders) : coded_put(l.drill);
+    struct lost_case l = {.sim_fixture = sim_fixture_new(s, &options)};
+    l.intact = founders > 1 ? coded_put_shards(l.sim_fixture, founders) : coded_put(l.sim_fixture);
     if (founders > 1) {
-        script_expect(s, drill_storage(l.drill, 1, "pieces", &coded) == 0, "the storage class cannot be set");
+        script_expect(s, fixture_storage(l.sim_fixture, 1, "pieces", &coded) == 0, "the storage class cannot be set");
     }
-    l.file = s->failed ? NULL : losses_store_one(&l.drill->stage, "pieces", l.drill->answer);
+    l.file = s->failed ? NULL : losses_store_one(&l.sim_fixture->stage, "pieces", l.sim_fixture->answer);
     s->failed = !l.file;
-    drill_pass(l.drill, 5000);
+    fixture_run_for(l.sim_fixture, 5000);
     return l;
 }
 
 static void corrupt(const struct lost_case *l, uint32_t node) {
-    if (!l->drill->script->failed) {
-        script_tell(l->drill->script, "the doomed chunk is corrupt on node %" PRIu32, node);
-        script_arose(l->drill->script, sim_disk_rot(drill_host(l->drill, node), &l->file->chunk, node),
-                     "the node holds the chunk");
-        swarm_damaged(&l->drill->stage.swarm, node, &l->file->chunk);
+    if (!l->sim_fixture->script->failed) {
+        script_log(l->sim_fixture->script, "the doomed chunk is corrupt on node %" PRIu32, node);
+        script_require(l->sim_fixture->script, sim_disk_rot(fixture_host(l->sim_fixture, node), &l->file->chunk, node),
+                       "the node holds the chunk");
+        swarm_note_corrupt(&l->sim_fixture->stage.swarm, node, &l->file->chunk);
     }
 }
 
@@ -53,60 +53,60 @@ static void destroy(const struct lost_case *l, uint32_t last) {
 }
 
 static int request(const struct lost_case *l, enum user_kind kind) {
-    struct drill_aside *a = drill_alloc(l->drill, sizeof(*a));
+    struct fixture_untracked *a = fixture_alloc(l->sim_fixture, sizeof(*a));
     struct user_request q = {.kind = kind, .now = true};
-    if (l->drill->script->failed) {
+    if (l->sim_fixture->script->failed) {
         return 0;
     }
     snprintf(q.name, sizeof(q.name), "%s", l->file->name);
-    drill_aside(l->drill, stage_next(&l->drill->stage, 0), &q, a);
-    drill_await(l->drill, a);
+    fixture_untracked(l->sim_fixture, stage_next(&l->sim_fixture->stage, 0), &q, a);
+    fixture_wait_untracked(l->sim_fixture, a);
     return a->result.status;
 }
 
 static bool is_reported(const void *ctx) {
     const struct lost_case *l = ctx;
-    return l->file && doomed_is_reported(&l->drill->stage.swarm, l->file);
+    return l->file && doomed_is_reported(&l->sim_fixture->stage.swarm, l->file);
 }
 
 static void expect_healthy(const struct lost_case *l) {
-    struct stage *t = &l->drill->stage;
-    if (!l->drill->script->failed && !stage_wait_healthy(t, l->drill->answer)) {
-        l->drill->script->failed = true;
+    struct stage *t = &l->sim_fixture->stage;
+    if (!l->sim_fixture->script->failed && !stage_wait_healthy(t, l->sim_fixture->answer)) {
+        l->sim_fixture->script->failed = true;
     }
 }
 
 static void expect_shards(const struct lost_case *l, uint32_t wanted, const char *when) {
     uint32_t shards = wanted;
-    drill_pass(l->drill, 5000); /* for the nodes that have left to delete theirs */
-    if (!l->drill->script->failed) {
-        (void)doomed_survives(&l->drill->stage.swarm, l->file, &shards);
+    fixture_run_for(l->sim_fixture, 5000); /* for the nodes that have left to delete theirs */
+    if (!l->sim_fixture->script->failed) {
+        (void)doomed_survives(&l->sim_fixture->stage.swarm, l->file, &shards);
     }
-    script_expect(l->drill->script, shards == wanted, "%s: %" PRIu32 " intact shards are left, not %" PRIu32, when,
-                  shards, wanted);
+    script_expect(l->sim_fixture->script, shards == wanted, "%s: %" PRIu32 " intact shards are left, not %" PRIu32,
+                  when, shards, wanted);
 }
 
 static void drain(const struct lost_case *l, uint32_t node) {
-    int rc = drill_member(l->drill, 1, CLIENT_DRAIN, node, false);
-    script_expect(l->drill->script, rc == 0, "node %" PRIu32 " cannot be drained: %s", node, err_name(rc));
-    drill_pass(l->drill, DECLARED_MS);
-    script_expect(l->drill->script, swarm_node(&l->drill->stage.swarm, node)->left, "a drain does not end");
+    int rc = fixture_member(l->sim_fixture, 1, CLIENT_DRAIN, node, false);
+    script_expect(l->sim_fixture->script, rc == 0, "node %" PRIu32 " cannot be drained: %s", node, err_name(rc));
+    fixture_run_for(l->sim_fixture, DECLARED_MS);
+    script_expect(l->sim_fixture->script, swarm_node(&l->sim_fixture->stage.swarm, node)->left, "a drain does not end");
 }
 
 static uint32_t last_holder(const struct lost_case *l) {
-    struct swarm *w = &l->drill->stage.swarm;
+    struct swarm *w = &l->sim_fixture->stage.swarm;
     for (uint32_t host = 1; host <= w->count && l->file; host++) {
-        if (drill_info(l->drill, host, CODED_GROUP).here && holdings_read(w, host, &l->file->chunk).intact) {
+        if (fixture_info(l->sim_fixture, host, CODED_GROUP).here && holdings_read(w, host, &l->file->chunk).intact) {
             return host;
         }
     }
-    script_fail(l->drill->script, RUN_INVARIANT, "no replica has kept a shard");
+    script_fail(l->sim_fixture->script, RUN_INVARIANT, "no replica has kept a shard");
     return 0;
 }
 
 /* The node of the arriving voter in the leader's joint configuration, or 0. */
-static uint32_t arriving_node(struct drill *d) {
-    const struct groups_info info = drill_info(d, stage_leader(&d->stage, CODED_GROUP), CODED_GROUP);
+static uint32_t arriving_node(struct sim_fixture *d) {
+    const struct groups_info info = fixture_info(d, stage_leader(&d->stage, CODED_GROUP), CODED_GROUP);
     for (uint32_t i = 0; raft_config_joint(&info.config) && i < info.config.count; i++) {
         if (info.config.replicas[i].flags == RAFT_VOTER) {
             return info.config.replicas[i].node;
@@ -116,66 +116,66 @@ static uint32_t arriving_node(struct drill *d) {
 }
 
 static bool has_arriving_node(const void *ctx) {
-    return arriving_node(((const struct lost_case *)ctx)->drill) != 0;
+    return arriving_node(((const struct lost_case *)ctx)->sim_fixture) != 0;
 }
 
 /* For a while, the replica that arrives has no space for the shard that it must take over. */
 static void drain_slowly(const struct lost_case *l, uint32_t node) {
-    struct drill *d = l->drill;
-    struct drill_aside *drained = drill_alloc(d, sizeof(*drained));
+    struct sim_fixture *d = l->sim_fixture;
+    struct fixture_untracked *drained = fixture_alloc(d, sizeof(*drained));
     if (d->script->failed) {
         return;
     }
-    drill_aside(d, node, &(const struct user_request){.kind = USER_MEMBER, .action = CLIENT_DRAIN}, drained);
-    script_arose(d->script, drill_until(d, DECLARED_MS, has_arriving_node, l), "a new voter replaces the node");
+    fixture_untracked(d, node, &(const struct user_request){.kind = USER_MEMBER, .action = CLIENT_DRAIN}, drained);
+    script_require(d->script, fixture_run_until(d, DECLARED_MS, has_arriving_node, l), "a new voter replaces the node");
     const uint32_t arriving = d->script->failed ? 0 : arriving_node(d);
     coded_fill_disk(d, arriving, true);
-    drill_pass(d, 10000);
+    fixture_run_for(d, 10000);
     coded_fill_disk(d, arriving, false);
-    drill_pass(d, DECLARED_MS);
+    fixture_run_for(d, DECLARED_MS);
     script_expect(d->script, swarm_node(&d->stage.swarm, node)->left, "a drain does not end");
 }
 
 static void remove_file(const struct lost_case *l) {
-    script_expect(l->drill->script, request(l, USER_REMOVE) == 0, "a lost file cannot be removed");
-    drill_pass(l->drill, 10000);
-    script_expect(l->drill->script, !is_reported(l), "the chunk of a removed file is still reported as lost");
-    l->drill->stage.swarm.doomed_count = 0;
+    script_expect(l->sim_fixture->script, request(l, USER_REMOVE) == 0, "a lost file cannot be removed");
+    fixture_run_for(l->sim_fixture, 10000);
+    script_expect(l->sim_fixture->script, !is_reported(l), "the chunk of a removed file is still reported as lost");
+    l->sim_fixture->stage.swarm.doomed_count = 0;
 }
 
 void scenario_lost_replaced(struct script *s) {
     const struct lost_case l = loss_begin(s, 5, 3);
-    struct drill *d = l.drill;
+    struct sim_fixture *d = l.sim_fixture;
     destroy(&l, 1);
     coded_lose_chunks(d, 2);
-    drill_pass(d, 10000);
-    script_expect(s, drill_member(d, 1, CLIENT_DISMISS, 2, true) == 0, "a lost node cannot be removed");
+    fixture_run_for(d, 10000);
+    script_expect(s, fixture_member(d, 1, CLIENT_DISMISS, 2, true) == 0, "a lost node cannot be removed");
     swarm_node(&d->stage.swarm, 2)->left = true;
-    drill_join(d, 4, 1);
+    fixture_join(d, 4, 1);
     expect_healthy(&l);
     script_expect(s, is_reported(&l), "the chunk is not reported as lost");
-    drill_join(d, 5, 1);
+    fixture_join(d, 5, 1);
     expect_healthy(&l);
     drain_slowly(&l, last_holder(&l));
     expect_shards(&l, 1, "after the drain of the last holder");
     remove_file(&l);
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_lost_only_copy(struct script *s) {
     const struct lost_case l = loss_begin(s, 3, 1);
     destroy(&l, 1);
-    drill_join(l.drill, 2, 1);
-    drill_join(l.drill, 3, 1);
-    drill_pass(l.drill, 5000);
-    script_expect(s, drill_replicas(l.drill, 1, 3) == 0, "the replica count cannot be raised");
+    fixture_join(l.sim_fixture, 2, 1);
+    fixture_join(l.sim_fixture, 3, 1);
+    fixture_run_for(l.sim_fixture, 5000);
+    script_expect(s, fixture_replicas(l.sim_fixture, 1, 3) == 0, "the replica count cannot be raised");
     coded_await(&l.intact, (struct coded_count){.copies = 3}, "with three replicas");
-    drill_end(l.drill);
+    fixture_end(l.sim_fixture);
 }
 
 static bool has_three_voters(const void *ctx) {
     const struct lost_case *l = ctx;
-    const struct raft_config config = drill_info(l->drill, 1, CODED_GROUP).committed;
+    const struct raft_config config = fixture_info(l->sim_fixture, 1, CODED_GROUP).committed;
     uint32_t voters = 0;
     for (uint32_t i = 0; i < config.count; i++) {
         voters += (config.replicas[i].flags & RAFT_VOTER) != 0;
@@ -185,79 +185,80 @@ static bool has_three_voters(const void *ctx) {
 
 /* A table of 4 items remembers 16 lost chunks. The replicas must not keep reminding each other of the others. */
 void scenario_lost_untracked(struct script *s) {
-    const struct drill_options options = {.nodes = 3, .founders = 1, .replicas = 1, .repair_items = 4, .unique = true};
-    struct lost_case l = {.drill = drill_new(s, &options)};
-    struct drill *d = l.drill;
+    const struct fixture_options options = {
+        .nodes = 3, .founders = 1, .replicas = 1, .repair_items = 4, .unique = true};
+    struct lost_case l = {.sim_fixture = sim_fixture_new(s, &options)};
+    struct sim_fixture *d = l.sim_fixture;
     struct swarm *w = &d->stage.swarm;
     while (!s->failed && w->doomed_count < SWARM_DOOMED_MAX) {
         l.file = losses_store_one(&d->stage, "pieces", d->answer);
         s->failed = !l.file;
         destroy(&l, 1);
     }
-    drill_join(d, 2, 1);
-    drill_join(d, 3, 1);
-    drill_pass(d, 5000);
-    script_expect(s, drill_replicas(d, 1, 3) == 0, "the replica count cannot be raised");
-    script_expect(s, drill_until(d, UNTRACKED_MS, has_three_voters, &l), "the group does not get its replicas");
+    fixture_join(d, 2, 1);
+    fixture_join(d, 3, 1);
+    fixture_run_for(d, 5000);
+    script_expect(s, fixture_replicas(d, 1, 3) == 0, "the replica count cannot be raised");
+    script_expect(s, fixture_run_until(d, UNTRACKED_MS, has_three_voters, &l), "the group does not get its replicas");
     for (l.file = w->doomed; l.file < w->doomed + w->doomed_count; l.file++) {
         script_expect(s, request(&l, USER_REMOVE) == 0, "a lost file cannot be removed");
     }
-    drill_pass(d, DECLARED_MS);
+    fixture_run_for(d, DECLARED_MS);
     w->doomed_count = 0;
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* Node 3 has one of the two intact shards. */
 void scenario_lost_unreachable(struct script *s) {
     const struct lost_case l = loss_begin(s, 4, 3);
-    struct drill *d = l.drill;
+    struct sim_fixture *d = l.sim_fixture;
     corrupt(&l, 1);
-    drill_crash(d, 3, SIM_CRASH_POWER);
-    drill_join(d, 4, 1);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_join(d, 4, 1);
     int rc = request(&l, USER_GET);
     script_expect(s, rc == ERR_UNAVAILABLE, "a get without the node returns %s", err_name(rc));
-    drill_pass(d, OUT_AFTER_MS + DECLARED_MS);
-    script_arose(s, drill_info(d, 4, CODED_GROUP).here, "the group tries to replace the node");
-    drill_start(d, 3);
-    drill_end(d);
+    fixture_run_for(d, OUT_AFTER_MS + DECLARED_MS);
+    script_require(s, fixture_info(d, 4, CODED_GROUP).here, "the group tries to replace the node");
+    fixture_start(d, 3);
+    fixture_end(d);
 }
 
 /* Node 4 never gets a response from node 3, and relies on the replicas that did. */
 void scenario_lost_then_out(struct script *s) {
     const struct lost_case l = loss_begin(s, 4, 3);
-    struct drill *d = l.drill;
+    struct sim_fixture *d = l.sim_fixture;
     destroy(&l, 2);
     script_expect(s, request(&l, USER_GET) == ERR_CORRUPT, "a get of a lost file does not report corruption");
-    script_arose(s, drill_until(d, DECLARED_MS, is_reported, &l), "the chunk is declared lost");
-    drill_crash(d, 3, SIM_CRASH_POWER);
-    drill_join(d, 4, 1);
-    drill_pass(d, OUT_AFTER_MS + DECLARED_MS);
-    const struct groups_info info = drill_info(d, 1, CODED_GROUP);
+    script_require(s, fixture_run_until(d, DECLARED_MS, is_reported, &l), "the chunk is declared lost");
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_join(d, 4, 1);
+    fixture_run_for(d, OUT_AFTER_MS + DECLARED_MS);
+    const struct groups_info info = fixture_info(d, 1, CODED_GROUP);
     script_expect(s, info.config.count == 3 && !raft_config_find_node(&info.config, 3), "the node is not replaced");
-    drill_end(d);
+    fixture_end(d);
 }
 
 static void fill_disks(const struct lost_case *l, bool full) {
     for (uint32_t node = 1; node <= 3; node++) {
-        coded_fill_disk(l->drill, node, full);
+        coded_fill_disk(l->sim_fixture, node, full);
     }
-    drill_pass(l->drill, 2000);
+    fixture_run_for(l->sim_fixture, 2000);
 }
 
 /* Both replicas that stay miss the chunk, and have no space to repair anything. */
 void scenario_lost_full_disks(struct script *s) {
     const struct lost_case l = loss_begin(s, 4, 3);
-    struct drill *d = l.drill;
+    struct sim_fixture *d = l.sim_fixture;
     destroy(&l, 2);
     fill_disks(&l, true);
     script_expect(s, request(&l, USER_GET) == ERR_CORRUPT, "a get of a lost file does not report corruption");
-    script_expect(s, drill_until(d, DECLARED_MS, is_reported, &l), "full disks hide the loss");
-    drill_join(d, 4, 1);
-    drill_pass(d, 5000);
+    script_expect(s, fixture_run_until(d, DECLARED_MS, is_reported, &l), "full disks hide the loss");
+    fixture_join(d, 4, 1);
+    fixture_run_for(d, 5000);
     drain(&l, 3);
     expect_shards(&l, 1, "after the drain of the last holder");
     fill_disks(&l, false);
-    drill_end(d);
+    fixture_end(d);
 }
 
 static bool is_not_reported(const void *ctx) {
@@ -267,17 +268,18 @@ static bool is_not_reported(const void *ctx) {
 /* The disk of node 2 recovers from read errors. Node 1 can then fetch the chunk, but cannot store it. */
 void scenario_lost_returns(struct script *s) {
     const struct lost_case l = loss_begin(s, 3, 3);
-    struct drill *d = l.drill;
+    struct sim_fixture *d = l.sim_fixture;
     corrupt(&l, 1);
     d->stage.swarm.misreads = true;
-    sim_disk_misread(drill_host(d, 2), 1000000);
+    sim_disk_misread(fixture_host(d, 2), 1000000);
     script_expect(s, request(&l, USER_GET) == ERR_CORRUPT, "a get of a lost file does not report corruption");
-    script_arose(s, drill_until(d, DECLARED_MS, is_reported, &l), "the chunk is declared lost");
+    script_require(s, fixture_run_until(d, DECLARED_MS, is_reported, &l), "the chunk is declared lost");
     fill_disks(&l, true);
-    sim_disk_misread(drill_host(d, 2), 0);
-    script_expect(s, drill_until(d, RETRIED_MS, is_not_reported, &l), "a readable chunk is still reported as lost");
+    sim_disk_misread(fixture_host(d, 2), 0);
+    script_expect(s, fixture_run_until(d, RETRIED_MS, is_not_reported, &l),
+                  "a readable chunk is still reported as lost");
     fill_disks(&l, false);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* The decoding removes the last mark, and the node that leaves holds the last shard. */
@@ -287,32 +289,32 @@ void scenario_lost_decoding(struct script *s) {
     drain(&l, 3);
     expect_shards(&l, 1, "after a drain to two nodes");
     coded_await(&l.intact, (struct coded_count){.copies = 2}, "after a drain to two nodes");
-    drill_end(l.drill);
+    fixture_end(l.sim_fixture);
 }
 
 /* The reference commits at once, and the bytes take minutes. doomed_check_reports fails the script if a replica
  * declares the chunk lost meanwhile. */
 void scenario_lost_late_bytes(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 4, .unique = true});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .unique = true});
     uint32_t writer = 0;
     if (!s->failed) {
         (void)losses_store_one(&d->stage, "pieces", d->answer);
     }
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     for (uint32_t node = 1; node <= 4; node++) {
-        if (drill_info(d, node, CODED_GROUP).here) {
+        if (fixture_info(d, node, CODED_GROUP).here) {
             coded_throttle(d, node, true);
         } else {
             writer = node;
         }
     }
-    script_arose(s, writer != 0, "a node has no replica");
+    script_require(s, writer != 0, "a node has no replica");
     const uint64_t retries = coded_metrics(d).chunk_repair_retries;
-    (void)drill_ask(d, writer, USER_PUT, "late", CODED_FILE_SIZE, CLIENT_ANY);
-    drill_pass(d, DECLARED_MS);
-    script_arose(s, coded_metrics(d).chunk_repair_retries >= retries + 15, "the replicas fail to repair the chunk");
+    (void)fixture_send(d, writer, USER_PUT, "late", CODED_FILE_SIZE, CLIENT_ANY);
+    fixture_run_for(d, DECLARED_MS);
+    script_require(s, coded_metrics(d).chunk_repair_retries >= retries + 15, "the replicas fail to repair the chunk");
     for (uint32_t node = 1; node <= 4; node++) {
         coded_throttle(d, node, false);
     }
-    drill_end(d);
+    fixture_end(d);
 }

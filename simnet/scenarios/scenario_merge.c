@@ -6,9 +6,9 @@
 
 #include "crypto/errors.h"
 #include "node/runtime/merge.h"
-#include "simnet/scenarios/asking.h"
+#include "simnet/scenarios/space_exchange.h"
 #include "simnet/scenarios/scenarios.h"
-#include "simnet/swarm/witness.h"
+#include "simnet/swarm/checker.h"
 
 #define NODES 5
 #define TARGET (NODES + 1)
@@ -106,118 +106,119 @@ static struct sim_copy *merge_copies(struct script *s, struct sim_copy *const *c
     w.sim = sim_new(&(const struct sim_options){.seed = s->seed, .hosts = TARGET, .capacity_bytes = CAPACITY_BYTES},
                     &(const struct sim_program){.boot = host_booted, .dead = host_died, .ctx = &w});
     for (uint32_t i = 0; i < NODES; i++) {
-        sim_disk_put_back(sim_host(w.sim, i + 1), copies[i], SIM_ENVS_ALL);
+        sim_disk_restore(sim_host(w.sim, i + 1), copies[i], SIM_ENVS_ALL);
     }
     while (w.status == 0 && !attempt_merge(&w, identity, (uint64_t)(cuts + 1) * CUT_STEP_EVENTS)) {
         cuts++;
     }
     script_expect(s, w.status == 0, "the merge fails: %s", err_name(w.status));
     script_expect(s, w.lost == 0, "the merge loses %" PRIu32 " files whose chunks are on the disks", w.lost);
-    script_arose(s, cuts > 1, "the merge is interrupted");
+    script_require(s, cuts > 1, "the merge is interrupted");
     struct sim_copy *merged = sim_disk_copy(sim_host(w.sim, TARGET));
     sim_free(w.sim);
     return merged;
 }
 
 /* Starts node 1 from the merged stores. The ledgers are reset, because the new groups share no history with the old. */
-static void start_merged(struct drill *d, struct sim_copy *const *copies) {
+static void start_merged(struct sim_fixture *d, struct sim_copy *const *copies) {
     struct swarm *swarm = &d->stage.swarm;
-    const struct witness old = *swarm->witness;
+    const struct raft_checker old = *swarm->raft_checker;
     for (uint32_t node = 1; node <= NODES; node++) {
-        swarm_reborn(swarm, node);
+        swarm_wipe_host(swarm, node);
     }
-    witness_release(swarm->witness);
-    witness_init(swarm->witness, swarm, swarm->bits);
-    swarm->witness->promoted = old.promoted;
-    swarm->witness->ctx = old.ctx;
+    checker_release(swarm->raft_checker);
+    checker_init(swarm->raft_checker, swarm, swarm->bits);
+    swarm->raft_checker->promoted = old.promoted;
+    swarm->raft_checker->ctx = old.ctx;
     struct sim_copy *merged = merge_copies(d->script, copies, &swarm_node(swarm, 1)->identity);
-    sim_disk_put_back(drill_host(d, 1), merged, SIM_ENVS_ALL);
+    sim_disk_restore(fixture_host(d, 1), merged, SIM_ENVS_ALL);
     sim_copy_free(merged);
     swarm_node(swarm, 1)->key = PARTS_KEY_WHOLE;
-    drill_start(d, 1);
-    script_expect(d->script, drill_ready(d, 1, SOON_MS), "the merged node does not start");
+    fixture_start(d, 1);
+    script_expect(d->script, fixture_ready(d, 1, SOON_MS), "the merged node does not start");
 }
 
 /* ---- the swarm --------------------------------------------------------------------------------------------------- */
 
-static void each_file(struct drill *d, bool stores, uint32_t first, uint32_t end) {
+static void each_file(struct sim_fixture *d, bool stores, uint32_t first, uint32_t end) {
     for (uint32_t i = first; i < end; i++) {
         char name[USER_NAME_SIZE];
         (void)snprintf(name, sizeof(name), "file %" PRIu32, i);
-        int rc = stores ? drill_put(d, 1, name, FILE_BYTES + i) : drill_get(d, 1, name);
+        int rc = stores ? fixture_put(d, 1, name, FILE_BYTES + i) : fixture_get(d, 1, name);
         script_expect(d->script, rc == 0, "%s cannot be %s: %s", name, stores ? "stored" : "read", err_name(rc));
     }
 }
 
 /* The rescue rolls this name back, so its requests are kept out of the linearizability history. */
-static void request_replaced(struct drill *d, enum user_kind kind, uint64_t content) {
+static void request_replaced(struct sim_fixture *d, enum user_kind kind, uint64_t content) {
     const struct user_request request = {
         .kind = kind, .name = REPLACED, .content = content, .size = MANY_CHUNKS_BYTES, .now = true};
-    struct drill_aside *a = drill_alloc(d, sizeof(*a));
+    struct fixture_untracked *a = fixture_alloc(d, sizeof(*a));
     if (!d->script->failed) {
-        drill_aside(d, 1, &request, a);
-        drill_await(d, a);
+        fixture_untracked(d, 1, &request, a);
+        fixture_wait_untracked(d, a);
         script_expect(d->script, a->result.status == 0 && !a->result.broken, "a request for " REPLACED " fails: %s",
                       err_name(a->result.status));
     }
 }
 
 /* The three replicas of the name REPLACED come first. */
-static void choose_order(struct drill *d, uint32_t order[NODES]) {
-    uint32_t early = 0, late = NODES, group = drill_group(d, REPLACED);
+static void choose_order(struct sim_fixture *d, uint32_t order[NODES]) {
+    uint32_t early = 0, late = NODES, group = fixture_group(d, REPLACED);
     for (uint32_t node = 1; node <= NODES; node++) {
-        order[drill_info(d, node, group).here ? early++ : --late] = node;
+        order[fixture_info(d, node, group).here ? early++ : --late] = node;
     }
-    script_arose(d->script, early == 3, "the name has three replicas");
+    script_require(d->script, early == 3, "the name has three replicas");
 }
 
 /* Every arc has a replica among the last three copies, so all files are on the disks. The newest copy of REPLACED's
  * name is older than its replacement, whereas newer copies of its chunks' arcs have dropped it and reference the new
  * one. */
 void scenario_rescued_copies(struct script *s) {
-    struct drill *d = drill_new(
-        s, &(const struct drill_options){
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){
                .nodes = NODES, .bits = 4, .settle_ms = SETTLE_MS, .list_chunks = LIST_CHUNKS, .unique = true});
     struct sim_copy *copies[NODES] = {0};
     uint32_t order[NODES];
     uint64_t revision = 0;
     each_file(d, true, 0, FILES / 2);
     request_replaced(d, USER_PUT, 1);
-    drill_pass(d, SOON_MS);
+    fixture_run_for(d, SOON_MS);
     choose_order(d, order);
-    copies[0] = drill_copy(d, order[0]);
-    copies[1] = drill_copy(d, order[1]);
+    copies[0] = fixture_copy(d, order[0]);
+    copies[1] = fixture_copy(d, order[1]);
     each_file(d, true, FILES / 2, FILES);
-    drill_pass(d, REPLICATED_MS);
-    copies[2] = drill_copy(d, order[2]);
+    fixture_run_for(d, REPLICATED_MS);
+    copies[2] = fixture_copy(d, order[2]);
     request_replaced(d, USER_REMOVE, 0);
     request_replaced(d, USER_PUT, 2);
-    drill_pass(d, SETTLED_MS);
-    copies[3] = drill_copy(d, order[3]);
-    copies[4] = drill_copy(d, order[4]);
+    fixture_run_for(d, SETTLED_MS);
+    copies[3] = fixture_copy(d, order[3]);
+    copies[4] = fixture_copy(d, order[4]);
     for (uint32_t i = 0; i < FILES; i++) {
-        revision = ask_put(d, 1, "tokens", "key", "lost");
+        revision = space_put_wait(d, 1, "tokens", "key", "lost");
     }
     for (uint32_t node = 1; node <= NODES; node++) {
-        drill_crash(d, node, SIM_CRASH_POWER);
+        fixture_crash(d, node, SIM_CRASH_POWER);
     }
     if (!s->failed) {
         start_merged(d, copies);
     }
-    script_expect(s, ask_put(d, 1, "tokens", "key", "new") > revision, "a revision is used again after a rescue");
+    script_expect(s, space_put_wait(d, 1, "tokens", "key", "new") > revision,
+                  "a revision is used again after a rescue");
     for (uint32_t node = 2; node <= NODES; node++) {
-        drill_join(d, node, 1);
+        fixture_join(d, node, 1);
     }
-    drill_pass(d, SETTLED_MS);
+    fixture_run_for(d, SETTLED_MS);
     each_file(d, false, 0, FILES);
     request_replaced(d, USER_GET, 0);
     request_replaced(d, USER_REMOVE, 0);
-    drill_pass(d, SETTLED_MS);
+    fixture_run_for(d, SETTLED_MS);
     size_t references = 0;
     for (uint32_t i = 0; i < NODES; i++) {
-        references += drill_rows(d, i + 1, DISK_META, TABLE_REFS);
+        references += fixture_rows(d, i + 1, DISK_META, TABLE_REFS);
         sim_copy_free(copies[i]);
     }
     script_expect(s, references == (size_t)3 * FILES, "%zu references are left for %d files", references, FILES);
-    drill_end(d);
+    fixture_end(d);
 }

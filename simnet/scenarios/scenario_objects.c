@@ -3,7 +3,7 @@
 
 #include "crypto/errors.h"
 #include "node/client/files.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/driver.h"
 
@@ -28,7 +28,7 @@ static bool has_ended(const void *op) {
 }
 
 /* Sends one request to the node, and expects this status. A put's version goes to `ret_version`. */
-static void expect_request(struct drill *d, uint32_t node, struct client_message m, const struct buf *body,
+static void expect_request(struct sim_fixture *d, uint32_t node, struct client_message m, const struct buf *body,
                            int expected, uint8_t *ret_version) {
     const struct client_message *result;
     if (d->script->failed) {
@@ -41,7 +41,7 @@ static void expect_request(struct drill *d, uint32_t node, struct client_message
     struct client *c = sim_driver_client(driver);
     struct client_op *op = m.kind == CLIENT_GET ? client_get(c, NULL, &(const struct client_get_params){.request = &m})
                                                 : client_file_request(c, NULL, &m, body);
-    (void)drill_until(d, 2 * (uint64_t)RESPONSE_MS, has_ended, op);
+    (void)fixture_run_until(d, 2 * (uint64_t)RESPONSE_MS, has_ended, op);
     script_expect(d->script, op->status == expected, "%s returns %s, not %s", client_kind_name(m.kind),
                   err_name(op->status), err_name(expected));
     if (ret_version && op->status == 0 && client_call_next(op, &result, NULL) == 0) {
@@ -50,22 +50,23 @@ static void expect_request(struct drill *d, uint32_t node, struct client_message
     sim_driver_free(driver);
 }
 
-static void put(struct drill *d, uint32_t node, uint8_t number, uint8_t *ret_version) {
-    uint8_t *content = drill_alloc(d, CHUNKED_SIZE);
+static void put(struct sim_fixture *d, uint32_t node, uint8_t number, uint8_t *ret_version) {
+    uint8_t *content = fixture_alloc(d, CHUNKED_SIZE);
     content[0] = number;
     const struct client_message m = {.kind = CLIENT_PUT, .u.put = {.name = client_text_of(NAME), .size = CHUNKED_SIZE}};
     expect_request(d, node, m, &(const struct buf){.bytes = content, .size = CHUNKED_SIZE}, 0, ret_version);
 }
 
-static void fill_two_disks(struct drill *d, uint64_t free_bytes) {
+static void fill_two_disks(struct sim_fixture *d, uint64_t free_bytes) {
     d->stage.swarm.low_on_disk = true;
-    sim_disk_fill(drill_host(d, 2), free_bytes);
-    sim_disk_fill(drill_host(d, 3), free_bytes);
+    sim_disk_fill(fixture_host(d, 2), free_bytes);
+    sim_disk_fill(fixture_host(d, 3), free_bytes);
 }
 
 /* Each version is replaced before its references are confirmed, because the node that stored it crashes. */
 void scenario_past_retained(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2, .settle_ms = 5000});
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .settle_ms = 5000});
     uint8_t versions[ROUNDS][16] = {0};
     struct client_message m = {.kind = CLIENT_BUCKET_CHANGE, .u.bucket.bucket = client_text_of(BUCKET)};
     m.u.bucket.change.record = (struct bucket_record){.versioning = VERSIONING_ENABLED,
@@ -75,16 +76,16 @@ void scenario_past_retained(struct script *s) {
     expect_request(d, 1, m, NULL, 0, NULL);
     for (uint8_t i = 0; i < ROUNDS; i++) {
         put(d, 1, i, versions[i]);
-        drill_crash(d, 1, SIM_CRASH_PROCESS);
+        fixture_crash(d, 1, SIM_CRASH_PROCESS);
         put(d, 2, ROUNDS + i, NULL);
-        drill_start(d, 1);
-        drill_pass(d, SETTLED_MS);
+        fixture_start(d, 1);
+        fixture_run_for(d, SETTLED_MS);
     }
     fill_two_disks(d, FREE_BYTES);
-    drill_pass(d, SETTLED_MS);
+    fixture_run_for(d, SETTLED_MS);
     m = (struct client_message){.kind = CLIENT_RM, .u.put.name = client_text_of(NAME)};
     expect_request(d, 2, m, NULL, 0, NULL);
-    drill_pass(d, EXPIRED_MS);
+    fixture_run_for(d, EXPIRED_MS);
     m.u.put.removal = CLIENT_RM_NOW;
     expect_request(d, 3, m, NULL, ERR_LOCKED, NULL);
     fill_two_disks(d, SIM_DISK_EMPTY);
@@ -94,5 +95,5 @@ void scenario_past_retained(struct script *s) {
         memcpy(m.u.get.version, versions[i], sizeof(versions[i]));
         expect_request(d, 1 + i % 3u, m, NULL, 0, NULL);
     }
-    drill_end(d);
+    fixture_end(d);
 }

@@ -4,7 +4,7 @@
 
 #include "crypto/errors.h"
 #include "node/store/chunks.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 
 #define CHUNKY 300000 /* Bytes. One chunk, too large to be stored inline. */
@@ -12,31 +12,31 @@
 #define FILES 12
 #define TRIES 3
 
-static const struct drill_options three = {.nodes = 3, .bits = 2};
+static const struct fixture_options three = {.nodes = 3, .bits = 2};
 
 static void file_name(char out[USER_NAME_SIZE], uint32_t i) {
     snprintf(out, USER_NAME_SIZE, "file %" PRIu32, i);
 }
 
-static void put_files(struct drill *d, uint32_t node) {
+static void put_files(struct sim_fixture *d, uint32_t node) {
     for (uint32_t i = 0; i < FILES; i++) {
         char name[USER_NAME_SIZE];
         file_name(name, i);
-        script_arose(d->script, drill_put(d, node, name, i % 2 == 0 ? CHUNKY : 100) == 0,
-                     "file %" PRIu32 " is acknowledged", i);
+        script_require(d->script, fixture_put(d, node, name, i % 2 == 0 ? CHUNKY : 100) == 0,
+                       "file %" PRIu32 " is acknowledged", i);
     }
 }
 
-static void get_files(struct drill *d, uint32_t node) {
+static void get_files(struct sim_fixture *d, uint32_t node) {
     for (uint32_t i = 0; i < FILES; i++) {
         char name[USER_NAME_SIZE];
         file_name(name, i);
-        int rc = drill_get(d, node, name);
+        int rc = fixture_get(d, node, name);
         script_expect(d->script, rc == 0, "file %" PRIu32 " returns %s at node %" PRIu32, i, err_name(rc), node);
     }
 }
 
-static struct swarm_node *node_of(struct drill *d, uint32_t node) {
+static struct swarm_node *node_of(struct sim_fixture *d, uint32_t node) {
     return swarm_node(&d->stage.swarm, node);
 }
 
@@ -44,22 +44,22 @@ static struct swarm_node *node_of(struct drill *d, uint32_t node) {
  * Starts the node repeatedly, as a service manager would. It must refuse each time, instead of founding a new swarm or
  * serving as an empty member.
  */
-static void must_not_start(struct drill *d, uint32_t node) {
+static void must_not_start(struct sim_fixture *d, uint32_t node) {
     for (uint32_t i = 0; i < TRIES && !d->script->failed; i++) {
-        drill_start(d, node);
-        drill_pass(d, 3000);
+        fixture_start(d, node);
+        fixture_run_for(d, 3000);
         script_expect(d->script, !node_of(d, node)->ready, "node %" PRIu32 " serves without all its parts", node);
     }
     script_expect(d->script, d->script->failed || node_of(d, node)->refused >= TRIES,
                   "node %" PRIu32 " does not report its missing parts", node);
 }
 
-static void give_back(struct drill *d, uint32_t node, const struct sim_copy *held) {
-    drill_crash(d, node, SIM_CRASH_PROCESS);
+static void give_back(struct sim_fixture *d, uint32_t node, const struct sim_copy *held) {
+    fixture_crash(d, node, SIM_CRASH_PROCESS);
     if (!d->script->failed) {
-        swarm_give_back(&d->stage.swarm, node, held);
+        swarm_restore_parts(&d->stage.swarm, node, held);
     }
-    drill_start(d, node);
+    fixture_start(d, node);
 }
 
 /*
@@ -67,23 +67,24 @@ static void give_back(struct drill *d, uint32_t node, const struct sim_copy *hel
  * restored, the node must have all files.
  */
 static void until_back(struct script *s, unsigned envs, bool key) {
-    struct drill *d = drill_new(s, &three);
+    struct sim_fixture *d = sim_fixture_new(s, &three);
     put_files(d, 1);
-    drill_pass(d, 3000);
-    drill_crash(d, 2, SIM_CRASH_POWER);
-    struct sim_copy *held = drill_copy(d, 2);
+    fixture_run_for(d, 3000);
+    fixture_crash(d, 2, SIM_CRASH_POWER);
+    struct sim_copy *held = fixture_copy(d, 2);
     if (!s->failed) {
-        swarm_take_away(&d->stage.swarm, 2, envs, key);
+        swarm_remove_parts(&d->stage.swarm, 2, envs, key);
         must_not_start(d, 2);
         get_files(d, 1);
-        script_expect(s, drill_put(d, 3, "meanwhile", CHUNKY) == 0, "the other nodes cannot store a file");
+        script_expect(s, fixture_put(d, 3, "meanwhile", CHUNKY) == 0, "the other nodes cannot store a file");
         give_back(d, 2, held);
-        script_expect(s, drill_ready(d, 2, 20000), "the node does not start with its parts restored");
+        script_expect(s, fixture_ready(d, 2, 20000), "the node does not start with its parts restored");
         get_files(d, 2);
-        script_expect(s, drill_get(d, 2, "meanwhile") == 0, "the node lacks a file that was stored while it was down");
+        script_expect(s, fixture_get(d, 2, "meanwhile") == 0,
+                      "the node lacks a file that was stored while it was down");
     }
     sim_copy_free(held);
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_not_mounted(struct script *s) {
@@ -108,25 +109,25 @@ void scenario_key_missing(struct script *s) {
 
 /* Replaces the stores in `envs` with those of a copy that is one start older. */
 static void mixed(struct script *s, unsigned envs) {
-    struct drill *d = drill_new(s, &three);
+    struct sim_fixture *d = sim_fixture_new(s, &three);
     put_files(d, 1);
-    drill_crash(d, 1, SIM_CRASH_POWER);
-    struct sim_copy *older = drill_copy(d, 1);
-    drill_start(d, 1);
-    script_arose(s, drill_ready(d, 1, 20000), "the node is started once more");
-    drill_pass(d, 3000);
-    drill_crash(d, 1, SIM_CRASH_POWER);
-    struct sim_copy *held = drill_copy(d, 1);
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    struct sim_copy *older = fixture_copy(d, 1);
+    fixture_start(d, 1);
+    script_require(s, fixture_ready(d, 1, 20000), "the node is started once more");
+    fixture_run_for(d, 3000);
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    struct sim_copy *held = fixture_copy(d, 1);
     if (!s->failed) {
         swarm_mix(&d->stage.swarm, 1, older, envs);
         must_not_start(d, 1);
         give_back(d, 1, held);
-        script_expect(s, drill_ready(d, 1, 20000), "with its own parts the node does not start");
+        script_expect(s, fixture_ready(d, 1, 20000), "with its own parts the node does not start");
         get_files(d, 1);
     }
     sim_copy_free(held);
     sim_copy_free(older);
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_log_of_another_copy(struct script *s) {
@@ -141,42 +142,42 @@ void scenario_state_of_another_copy(struct script *s) {
  * A join fails because the swarm is unreachable. Restarted without its ticket, the node must not found its own swarm.
  */
 void scenario_join_failed(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 4, .bits = 2, .founders = 3});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .bits = 2, .founders = 3});
     put_files(d, 1);
-    drill_invite(d, 4, 1, 600000);
+    fixture_invite(d, 4, 1, 600000);
     if (!s->failed) {
         struct swarm_node *n = node_of(d, 4);
-        drill_isolate(d, 4, true);
+        fixture_isolate(d, 4, true);
         n->newcomer = true;
-        drill_start(d, 4);
-        drill_pass(d, 60000);
-        script_arose(s, !n->ready && !sim_host_up(n->host), "the join fails");
-        drill_isolate(d, 4, false);
+        fixture_start(d, 4);
+        fixture_run_for(d, 60000);
+        script_require(s, !n->ready && !sim_host_up(n->host), "the join fails");
+        fixture_isolate(d, 4, false);
         struct ticket ticket = n->ticket;
         n->ticket = (struct ticket){0};
         n->unfit = true;
         n->refused = 0;
         must_not_start(d, 4);
-        drill_crash(d, 4, SIM_CRASH_PROCESS);
+        fixture_crash(d, 4, SIM_CRASH_PROCESS);
         n->ticket = ticket;
         n->unfit = false;
-        drill_start(d, 4);
-        script_expect(s, drill_ready(d, 4, 20000), "with its ticket the node does not join");
+        fixture_start(d, 4);
+        script_expect(s, fixture_ready(d, 4, 20000), "with its ticket the node does not join");
         get_files(d, 4);
     }
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* ---- missing chunks ---------------------------------------------------------------------------------------------- */
 
-static bool arcs_healthy(struct drill *d, uint32_t node) {
-    struct drill_call *call = drill_ask(d, node, USER_STATUS, "", 0, CLIENT_ANY);
-    return drill_heard(d, call, 10000) && call->result.status == 0 &&
+static bool arcs_healthy(struct sim_fixture *d, uint32_t node) {
+    struct fixture_call *call = fixture_send(d, node, USER_STATUS, "", 0, CLIENT_ANY);
+    return fixture_wait_response(d, call, 10000) && call->result.status == 0 &&
            call->result.arcs_healthy == call->result.arcs_total;
 }
 
-static size_t chunks_of(struct drill *d, uint32_t node) {
-    return drill_rows(d, node, DISK_CHUNKS, TABLE_CHUNKS);
+static size_t chunks_of(struct sim_fixture *d, uint32_t node) {
+    return fixture_rows(d, node, DISK_CHUNKS, TABLE_CHUNKS);
 }
 
 /*
@@ -184,60 +185,60 @@ static size_t chunks_of(struct drill *d, uint32_t node) {
  * a chunk is missing.
  */
 void scenario_chunks_missing(struct script *s) {
-    struct drill *d = drill_new(s, &three);
+    struct sim_fixture *d = sim_fixture_new(s, &three);
     uint32_t seen = 0;
     put_files(d, 2);
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     size_t all = chunks_of(d, 1);
-    script_arose(s, all > 0, "node 1 keeps chunks");
-    drill_crash(d, 1, SIM_CRASH_POWER);
+    script_require(s, all > 0, "node 1 keeps chunks");
+    fixture_crash(d, 1, SIM_CRASH_POWER);
     if (!s->failed) {
-        swarm_take_away(&d->stage.swarm, 1, 1u << DISK_CHUNKS, false);
-        drill_slow(d, DISK_CHUNKS, 400);
-        drill_start(d, 1);
-        script_expect(s, drill_ready(d, 1, 20000), "without chunks the node does not start");
-        drill_hang_one(d, 1, DISK_CHUNKS, 8000);
+        swarm_remove_parts(&d->stage.swarm, 1, 1u << DISK_CHUNKS, false);
+        fixture_slow(d, DISK_CHUNKS, 400);
+        fixture_start(d, 1);
+        script_expect(s, fixture_ready(d, 1, 20000), "without chunks the node does not start");
+        fixture_hang_one(d, 1, DISK_CHUNKS, 8000);
     }
     for (int i = 0; i < 600 && !s->failed && chunks_of(d, 1) < all; i++) {
         uint32_t asked = 1 + (uint32_t)i % 3;
-        drill_pass(d, 1500); /* An arc's leader learns of missing chunks within a second. */
+        fixture_run_for(d, 1500); /* An arc's leader learns of missing chunks within a second. */
         bool healthy = arcs_healthy(d, asked);
         bool missing = chunks_of(d, 1) < all;
         seen += missing;
         script_expect(s, !healthy || !missing, "node %" PRIu32 " reports all arcs as healthy while chunks are missing",
                       asked);
     }
-    script_arose(s, seen > 0, "chunks are missing during a status request");
-    drill_slow(d, DISK_CHUNKS, 1);
-    drill_pass(d, 10000);
+    script_require(s, seen > 0, "chunks are missing during a status request");
+    fixture_slow(d, DISK_CHUNKS, 1);
+    fixture_run_for(d, 10000);
     script_expect(s, chunks_of(d, 1) == all, "chunks that others have are not fetched");
     script_expect(s, arcs_healthy(d, 2), "arcs are not healthy though nothing is missing any more");
     get_files(d, 1);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* A node sends nothing while its journal hangs. Its repair completes during that time, and must be reported later. */
 void scenario_chunks_back_unheard(struct script *s) {
-    struct drill *d = drill_new(s, &three);
+    struct sim_fixture *d = sim_fixture_new(s, &three);
     put_files(d, 2);
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     size_t all = chunks_of(d, 1);
-    drill_crash(d, 1, SIM_CRASH_POWER);
+    fixture_crash(d, 1, SIM_CRASH_POWER);
     if (!s->failed) {
-        swarm_take_away(&d->stage.swarm, 1, 1u << DISK_CHUNKS, false);
-        drill_start(d, 1);
-        script_expect(s, drill_ready(d, 1, 20000), "without chunks the node does not start");
-        drill_hang_one(d, 1, DISK_CHUNKS, 4000);
-        drill_pass(d, 3900);
-        script_arose(s, !arcs_healthy(d, 2), "the other nodes learn that chunks are missing");
-        drill_hang_one(d, 1, DISK_LOG, 5000);
-        drill_put(d, 2, "meanwhile", 100);
-        drill_pass(d, 3000);
-        script_arose(s, chunks_of(d, 1) >= all, "the chunks are back while the journal hangs");
+        swarm_remove_parts(&d->stage.swarm, 1, 1u << DISK_CHUNKS, false);
+        fixture_start(d, 1);
+        script_expect(s, fixture_ready(d, 1, 20000), "without chunks the node does not start");
+        fixture_hang_one(d, 1, DISK_CHUNKS, 4000);
+        fixture_run_for(d, 3900);
+        script_require(s, !arcs_healthy(d, 2), "the other nodes learn that chunks are missing");
+        fixture_hang_one(d, 1, DISK_LOG, 5000);
+        fixture_put(d, 2, "meanwhile", 100);
+        fixture_run_for(d, 3000);
+        script_require(s, chunks_of(d, 1) >= all, "the chunks are back while the journal hangs");
     }
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     script_expect(s, arcs_healthy(d, 2), "the end of the repair is not reported");
-    drill_end(d);
+    fixture_end(d);
 }
 
 /*
@@ -245,27 +246,27 @@ void scenario_chunks_back_unheard(struct script *s) {
  * missing.
  */
 void scenario_chunks_never_written(struct script *s) {
-    struct drill *d = drill_new(s, &three);
+    struct sim_fixture *d = sim_fixture_new(s, &three);
     for (uint32_t node = 1; node <= 3; node++) {
-        drill_hang_one(d, node, DISK_CHUNKS, 4000);
+        fixture_hang_one(d, node, DISK_CHUNKS, 4000);
     }
     /* Occupies the writer, whose current commit may survive. */
-    drill_ask(d, 1, USER_PUT, "before", CHUNKY, CLIENT_ANY);
-    drill_pass(d, 1000);
-    struct drill_call *call = drill_ask(d, 1, USER_PUT, "half", CHUNKY, CLIENT_ANY);
-    drill_pass(d, 2000);
-    script_arose(s, s->failed || !call->done, "a put waits for its chunk");
+    fixture_send(d, 1, USER_PUT, "before", CHUNKY, CLIENT_ANY);
+    fixture_run_for(d, 1000);
+    struct fixture_call *call = fixture_send(d, 1, USER_PUT, "half", CHUNKY, CLIENT_ANY);
+    fixture_run_for(d, 2000);
+    script_require(s, s->failed || !call->done, "a put waits for its chunk");
     for (uint32_t node = 1; node <= 3; node++) {
-        drill_crash(d, node, SIM_CRASH_POWER);
-        script_arose(s, chunks_of(d, node) <= CHUNKY_ROWS, "node %" PRIu32 " does not have its chunk", node);
+        fixture_crash(d, node, SIM_CRASH_POWER);
+        script_require(s, chunks_of(d, node) <= CHUNKY_ROWS, "node %" PRIu32 " does not have its chunk", node);
     }
     for (uint32_t node = 1; node <= 3; node++) {
-        drill_start(d, node);
+        fixture_start(d, node);
     }
-    drill_pass(d, 15000);
-    script_arose(s, drill_rows(d, 1, DISK_META, TABLE_REFS) == 2, "the references are there");
+    fixture_run_for(d, 15000);
+    script_require(s, fixture_rows(d, 1, DISK_META, TABLE_REFS) == 2, "the references are there");
     for (uint32_t node = 1; node <= 3; node++) {
         script_expect(s, arcs_healthy(d, node), "node %" PRIu32 " counts an unacknowledged chunk as missing", node);
     }
-    drill_end(d);
+    fixture_end(d);
 }

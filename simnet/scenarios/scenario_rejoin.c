@@ -4,7 +4,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/forger.h"
 
@@ -16,7 +16,7 @@
 #define PUPPETS 2 /* Members that the forger invents. */
 #define FIRST_PUPPET 6
 
-static struct swarm_node *node_of(struct drill *d, uint32_t host) {
+static struct swarm_node *node_of(struct sim_fixture *d, uint32_t host) {
     return swarm_node(&d->stage.swarm, host);
 }
 
@@ -28,34 +28,34 @@ static bool has_left(const void *ctx) {
     return ((const struct swarm_node *)ctx)->left;
 }
 
-static void add_member(struct drill *d, uint32_t host, uint32_t inviter) {
-    drill_join(d, host, inviter);
-    script_arose(d->script, drill_ready(d, host, 20000), "node %" PRIu32 " joins", host);
+static void add_member(struct sim_fixture *d, uint32_t host, uint32_t inviter) {
+    fixture_join(d, host, inviter);
+    script_require(d->script, fixture_ready(d, host, 20000), "node %" PRIu32 " joins", host);
     ticket_release(&node_of(d, host)->ticket);
 }
 
 /* The hosts `first` and `first + 1` take the places of `old` and `old + 1`. Each drain begins before the join, so that
  * placement never takes an arc from the absent node. */
-static void replace_pair(struct drill *d, uint32_t old, uint32_t first) {
+static void replace_pair(struct sim_fixture *d, uint32_t old, uint32_t first) {
     for (uint32_t i = 0; i < 2 && !d->script->failed; i++) {
         struct swarm_node *leaver = node_of(d, old + i);
         leaver->leaving = true;
-        int rc = drill_member(d, old + i, CLIENT_DRAIN, leaver->number, false);
+        int rc = fixture_member(d, old + i, CLIENT_DRAIN, leaver->number, false);
         add_member(d, first + i, old + i);
-        script_arose(d->script, rc == 0 && drill_until(d, DRAIN_MS, has_left, leaver), "node %" PRIu32 " drains",
-                     old + i);
+        script_require(d->script, rc == 0 && fixture_run_until(d, DRAIN_MS, has_left, leaver),
+                       "node %" PRIu32 " drains", old + i);
     }
-    drill_pass(d, 3000);
+    fixture_run_for(d, 3000);
 }
 
 /* Returns the id of the absent node's replica of the file's arc. */
-static uint64_t stop_absent(struct drill *d) {
-    script_arose(d->script, drill_put(d, 1, "before", FILE_SIZE) == 0, "a file is stored");
-    drill_pass(d, 3000);
-    uint64_t replica = drill_info(d, ABSENT, drill_group(d, "before")).replica;
-    drill_crash(d, ABSENT, SIM_CRASH_POWER);
+static uint64_t stop_absent(struct sim_fixture *d) {
+    script_require(d->script, fixture_put(d, 1, "before", FILE_SIZE) == 0, "a file is stored");
+    fixture_run_for(d, 3000);
+    uint64_t replica = fixture_info(d, ABSENT, fixture_group(d, "before")).replica;
+    fixture_crash(d, ABSENT, SIM_CRASH_POWER);
     ticket_release(&node_of(d, ABSENT)->ticket);
-    drill_pass(d, 5000); /* Until the others count it as unreachable. */
+    fixture_run_for(d, 5000); /* Until the others count it as unreachable. */
     return replica;
 }
 
@@ -64,64 +64,65 @@ static bool knows_new_members(const void *ctx) {
     return epoch_of(n) > 0 && members_find(node_members(n->node), ABSENT + 1) != NULL;
 }
 
-static void expect_back(struct drill *d, uint64_t replica) {
+static void expect_back(struct sim_fixture *d, uint64_t replica) {
     struct script *s = d->script;
-    script_expect(s, drill_until(d, REJOIN_MS, knows_new_members, node_of(d, ABSENT)),
+    script_expect(s, fixture_run_until(d, REJOIN_MS, knows_new_members, node_of(d, ABSENT)),
                   "the node does not learn the new members");
-    drill_pass(d, 10000);
-    script_expect(s, drill_get(d, ABSENT, "before") == 0, "the node cannot read its file");
-    script_expect(s, drill_put(d, ABSENT, "after", FILE_SIZE) == 0, "the node cannot store a file");
-    script_expect(s, s->failed || drill_info(d, ABSENT, drill_group(d, "before")).replica == replica,
+    fixture_run_for(d, 10000);
+    script_expect(s, fixture_get(d, ABSENT, "before") == 0, "the node cannot read its file");
+    script_expect(s, fixture_put(d, ABSENT, "after", FILE_SIZE) == 0, "the node cannot store a file");
+    script_expect(s, s->failed || fixture_info(d, ABSENT, fixture_group(d, "before")).replica == replica,
                   "the node has not kept its replica");
 }
 
 /* The proof spans two generations and comes from the disk of the only other running member, which has no quorum. */
 void scenario_rejoin_by_proof(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 7, .founders = 3, .bits = 2});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 7, .founders = 3, .bits = 2});
     uint64_t replica = stop_absent(d);
     replace_pair(d, 1, 4);
     replace_pair(d, 4, 6);
-    drill_crash(d, 7, SIM_CRASH_POWER);
-    drill_crash(d, 6, SIM_CRASH_POWER);
-    drill_start(d, 6);
-    drill_start(d, ABSENT);
+    fixture_crash(d, 7, SIM_CRASH_POWER);
+    fixture_crash(d, 6, SIM_CRASH_POWER);
+    fixture_start(d, 6);
+    fixture_start(d, ABSENT);
     expect_back(d, replica);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* No member can dial the node, and it knows only addresses from --peer, without their keys. */
 void scenario_rejoin_by_address(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 3, .bits = 2, .named = true});
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .founders = 3, .bits = 2, .named = true});
     uint64_t replica = stop_absent(d);
     replace_pair(d, 1, 4);
-    drill_readdress(d, ABSENT, 20);
-    drill_start(d, ABSENT);
+    fixture_readdress(d, ABSENT, 20);
+    fixture_start(d, ABSENT);
     expect_back(d, replica);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* A swarm on the previous protocol has no signatures, so the node needs an operator's consent. */
 void scenario_rejoin_by_ticket(struct script *s) {
     const uint32_t version = feature_version(FEATURE_TABLE_PROOFS) - 1;
-    struct drill *d =
-        drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 3, .bits = 2, .protocol_cap = version});
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 5, .founders = 3, .bits = 2, .protocol_cap = version});
     uint64_t replica = stop_absent(d);
     replace_pair(d, 1, 4);
-    drill_start(d, ABSENT);
-    script_expect(s, !drill_until(d, 30000, knows_new_members, node_of(d, ABSENT)),
+    fixture_start(d, ABSENT);
+    script_expect(s, !fixture_run_until(d, 30000, knows_new_members, node_of(d, ABSENT)),
                   "the node takes a table from unknown nodes without a proof");
     script_expect(s, node_of(d, ABSENT)->wants_ticket, "the node does not log the command to run");
-    drill_crash(d, ABSENT, SIM_CRASH_PROCESS);
-    drill_invite(d, ABSENT, 4, 0);
-    drill_start(d, ABSENT);
+    fixture_crash(d, ABSENT, SIM_CRASH_PROCESS);
+    fixture_invite(d, ABSENT, 4, 0);
+    fixture_start(d, ABSENT);
     expect_back(d, replica);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* ---- a drained member forges a table ----------------------------------------------------------------------------- */
 
 struct forgery {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     struct forger_script script;
     struct identity puppets[PUPPETS];
     struct buf table, records;
@@ -134,7 +135,7 @@ static void add_signature(struct forgery *f, uint32_t subject, const uint8_t val
     static const char context[] = "shoal endorsement 1";
     uint8_t statement[sizeof(context) + SWARM_ID_SIZE + 4 + 32], record[PROOF_SIGNATURE_SIZE];
     memcpy(statement, context, sizeof(context));
-    memcpy(statement + sizeof(context), f->drill->stage.swarm.id, SWARM_ID_SIZE);
+    memcpy(statement + sizeof(context), f->sim_fixture->stage.swarm.id, SWARM_ID_SIZE);
     put_u32(statement + sizeof(context) + SWARM_ID_SIZE, subject);
     memcpy(statement + sizeof(statement) - 32, value, 32);
     put_u32(record, subject);
@@ -151,12 +152,12 @@ static void sign_table(struct forgery *f, uint32_t signer, const struct identity
 
 static void encode_table(struct forgery *f, const struct members *table) {
     buf_clear(&f->table);
-    members_delta_encode(table, f->drill->stage.swarm.bits, f->drill->stage.swarm.replicas, 0, &f->table);
+    members_delta_encode(table, f->sim_fixture->stage.swarm.bits, f->sim_fixture->stage.swarm.replicas, 0, &f->table);
 }
 
 /* The true table, with the puppets as additional members. */
 static void forge_table(struct forgery *f) {
-    const struct members *real = node_members(node_of(f->drill, 4)->node);
+    const struct members *real = node_members(node_of(f->sim_fixture, 4)->node);
     struct members *table;
     CHECK(members_new(&table) == 0);
     for (size_t i = 0; i < members_count(real); i++) {
@@ -177,7 +178,7 @@ static void forge_table(struct forgery *f) {
 
 static bool serve_forgery(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
     struct forgery *f = ctx;
-    const struct swarm *w = &f->drill->stage.swarm;
+    const struct swarm *w = &f->sim_fixture->stage.swarm;
     struct buf out;
     (void)body;
     (void)size;
@@ -186,7 +187,7 @@ static bool serve_forgery(void *ctx, struct peers_call *call, enum peer_op op, c
     }
     buf_init(&out, PEER_BODY_MAX);
     if (op == OP_JOIN) {
-        join_reply_encode(&(const struct join_reply){.node = node_of(f->drill, ABSENT)->number,
+        join_reply_encode(&(const struct join_reply){.node = node_of(f->sim_fixture, ABSENT)->number,
                                                      .bits = w->bits,
                                                      .replicas = w->replicas,
                                                      .members = f->table.bytes,
@@ -207,16 +208,16 @@ static bool serve_forgery(void *ctx, struct peers_call *call, enum peer_op op, c
 }
 
 static void expect_refused(struct forgery *f, const char *forgery) {
-    struct drill *d = f->drill;
+    struct sim_fixture *d = f->sim_fixture;
     f->served = 0;
-    script_expect(d->script, !drill_until(d, 10000, knows_new_members, node_of(d, ABSENT)),
+    script_expect(d->script, !fixture_run_until(d, 10000, knows_new_members, node_of(d, ABSENT)),
                   "the node takes a table with %s", forgery);
-    script_arose(d->script, f->served > 0, "the node receives a table with %s", forgery);
+    script_require(d->script, f->served > 0, "the node receives a table with %s", forgery);
     buf_clear(&f->records);
 }
 
 static void try_forgeries(struct forgery *f) {
-    struct drill *d = f->drill;
+    struct sim_fixture *d = f->sim_fixture;
     const struct swarm_node *thief = node_of(d, 1), *other = node_of(d, 2);
     expect_refused(f, "no signature");
     sign_table(f, thief->number, &thief->identity);
@@ -235,63 +236,63 @@ static void try_forgeries(struct forgery *f) {
     encode_table(f, node_members(node_of(d, 4)->node));
     sign_table(f, thief->number, &thief->identity);
     sign_table(f, other->number, &other->identity);
-    script_arose(d->script, drill_until(d, 10000, knows_new_members, node_of(d, ABSENT)),
-                 "the node takes the true table with two signatures");
+    script_require(d->script, fixture_run_until(d, 10000, knows_new_members, node_of(d, ABSENT)),
+                   "the node takes the true table with two signatures");
 }
 
 /* Node 1 has kept its key, and is the only node that the absent one reaches. That node still has an expired ticket from
  * node 1 among its options. */
 void scenario_rejoin_forged(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .founders = 3, .bits = 2});
-    struct forgery *f = drill_alloc(d, sizeof(*f));
-    *f = (struct forgery){.drill = d, .script = {.epoch = FORGED_EPOCH, .answer = serve_forgery, .ctx = f}};
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .founders = 3, .bits = 2});
+    struct forgery *f = fixture_alloc(d, sizeof(*f));
+    *f = (struct forgery){.sim_fixture = d, .script = {.epoch = FORGED_EPOCH, .answer = serve_forgery, .ctx = f}};
     buf_init(&f->table, PEER_BODY_MAX);
     buf_init(&f->records, PEER_BODY_MAX);
     uint64_t replica = stop_absent(d);
-    drill_invite(d, ABSENT, 1, 1000);
+    fixture_invite(d, ABSENT, 1, 1000);
     replace_pair(d, 1, 4);
-    drill_pass(d, 60000); /* Longer than the clocks differ. */
+    fixture_run_for(d, 60000); /* Longer than the clocks differ. */
     if (!s->failed) {
         forge_table(f);
-        drill_cut(d, ABSENT, 4, true);
-        drill_cut(d, ABSENT, 5, true);
+        fixture_cut(d, ABSENT, 4, true);
+        fixture_cut(d, ABSENT, 5, true);
         node_of(d, 1)->forges = &f->script;
-        sim_host_start(drill_host(d, 1));
-        drill_start(d, ABSENT);
+        sim_host_start(fixture_host(d, 1));
+        fixture_start(d, ABSENT);
         try_forgeries(f);
-        sim_host_crash(drill_host(d, 1), SIM_CRASH_PROCESS);
+        sim_host_crash(fixture_host(d, 1), SIM_CRASH_PROCESS);
         node_of(d, 1)->forges = NULL;
-        drill_cut(d, ABSENT, 4, false);
-        drill_cut(d, ABSENT, 5, false);
+        fixture_cut(d, ABSENT, 4, false);
+        fixture_cut(d, ABSENT, 5, false);
     }
     buf_release(&f->table);
     buf_release(&f->records);
     expect_back(d, replica);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* ---- a store has lost everything --------------------------------------------------------------------------------- */
 
 /* The node has no replica of the root group, which would give it the member table, and no ticket. */
 static void rebuild_store(struct script *s, enum disk_env env) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 3});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = 3});
     uint32_t host = 0;
-    script_arose(s, drill_put(d, 1, "before", FILE_SIZE) == 0, "a file is stored");
-    drill_pass(d, 20000);
+    script_require(s, fixture_put(d, 1, "before", FILE_SIZE) == 0, "a file is stored");
+    fixture_run_for(d, 20000);
     for (uint32_t i = 1; i <= 5; i++) {
-        host = drill_info(d, i, GROUPS_ROOT).here ? host : i;
+        host = fixture_info(d, i, GROUPS_ROOT).here ? host : i;
     }
-    script_arose(s, host != 0, "a node has no replica of the root group");
-    drill_crash(d, host, SIM_CRASH_POWER);
+    script_require(s, host != 0, "a node has no replica of the root group");
+    fixture_crash(d, host, SIM_CRASH_POWER);
     if (!s->failed) {
         ticket_release(&node_of(d, host)->ticket);
         swarm_empty_store(&d->stage.swarm, host, env);
-        drill_start(d, host);
-        script_expect(s, drill_ready(d, host, 20000), "the node does not start");
-        drill_pass(d, 20000);
-        script_expect(s, drill_get(d, host, "before") == 0, "the node cannot read a file");
+        fixture_start(d, host);
+        script_expect(s, fixture_ready(d, host, 20000), "the node does not start");
+        fixture_run_for(d, 20000);
+        script_expect(s, fixture_get(d, host, "before") == 0, "the node cannot read a file");
     }
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_journal_emptied(struct script *s) {

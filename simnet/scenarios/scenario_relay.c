@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 
 #define SOON_MS 20000
@@ -13,20 +13,20 @@
 #define FILE_SIZE 3000000
 #define HOST(n) (UINT64_C(1) << (n))
 
-static struct swarm_node *node_of(struct drill *d, uint32_t host) {
+static struct swarm_node *node_of(struct sim_fixture *d, uint32_t host) {
     return swarm_node(&d->stage.swarm, host);
 }
 
-static struct peers_way way_of(struct drill *d, uint32_t from, uint32_t to) {
-    struct peers_way way = {0};
+static struct peers_connection way_of(struct sim_fixture *d, uint32_t from, uint32_t to) {
+    struct peers_connection way = {0};
     if (node_of(d, from)->ready) {
-        (void)peers_way_to(node_peers(node_of(d, from)->node), node_of(d, to)->number, &way);
+        (void)peers_connection_to(node_peers(node_of(d, from)->node), node_of(d, to)->number, &way);
     }
     return way;
 }
 
 struct wanted_path {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     uint32_t from, to;
     enum peers_path path;
     uint32_t avoided; /* A host that must not be the relay, or 0. */
@@ -34,248 +34,254 @@ struct wanted_path {
 
 static bool path_works(const void *ctx) {
     const struct wanted_path *w = ctx;
-    struct peers_way way = way_of(w->drill, w->from, w->to);
-    return way.open && way.path == w->path && (w->avoided == 0 || way.relay != node_of(w->drill, w->avoided)->number) &&
-           peers_alive(node_peers(node_of(w->drill, w->from)->node), node_of(w->drill, w->to)->number);
+    struct peers_connection way = way_of(w->sim_fixture, w->from, w->to);
+    return way.open && way.path == w->path &&
+           (w->avoided == 0 || way.relay != node_of(w->sim_fixture, w->avoided)->number) &&
+           peers_alive(node_peers(node_of(w->sim_fixture, w->from)->node), node_of(w->sim_fixture, w->to)->number);
 }
 
-static void expect_path(struct drill *d, uint32_t from, uint32_t to, enum peers_path path, uint64_t ms) {
+static void expect_path(struct sim_fixture *d, uint32_t from, uint32_t to, enum peers_path path, uint64_t ms) {
     static const char *const names[] = {
         [PATH_DIRECT] = "direct", [PATH_CALLBACK] = "callback", [PATH_RELAYED] = "relayed"};
-    const struct wanted_path wanted = {.drill = d, .from = from, .to = to, .path = path};
-    script_expect(d->script, path_works(&wanted) || drill_until(d, ms, path_works, &wanted),
+    const struct wanted_path wanted = {.sim_fixture = d, .from = from, .to = to, .path = path};
+    script_expect(d->script, path_works(&wanted) || fixture_run_until(d, ms, path_works, &wanted),
                   "node %" PRIu32 " has no %s path to node %" PRIu32, from, names[path], to);
 }
 
-static void expect_transfer(struct drill *d, uint32_t writer, uint32_t reader, const char *name) {
-    script_expect(d->script, drill_put(d, writer, name, FILE_SIZE) == 0, "cannot put %s", name);
-    script_expect(d->script, drill_get(d, reader, name) == 0, "cannot get %s", name);
+static void expect_transfer(struct sim_fixture *d, uint32_t writer, uint32_t reader, const char *name) {
+    script_expect(d->script, fixture_put(d, writer, name, FILE_SIZE) == 0, "cannot put %s", name);
+    script_expect(d->script, fixture_get(d, reader, name) == 0, "cannot get %s", name);
 }
 
-static bool is_listed_behind_nat(struct drill *d, uint32_t host) {
+static bool is_listed_behind_nat(struct sim_fixture *d, uint32_t host) {
     return !d->script->failed &&
            member_behind_nat(members_find(node_members(node_of(d, 1)->node), node_of(d, host)->number));
 }
 
 void scenario_relay_star(struct script *s) {
-    struct drill *d = drill_new(
-        s, &(const struct drill_options){.nodes = 5, .bits = 3, .behind_nat = HOST(2) | HOST(3) | HOST(4) | HOST(5)});
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 5, .bits = 3, .behind_nat = HOST(2) | HOST(3) | HOST(4) | HOST(5)});
     expect_path(d, 2, 1, PATH_DIRECT, SOON_MS);
     expect_path(d, 1, 2, PATH_CALLBACK, SOON_MS);
     expect_path(d, 2, 3, PATH_RELAYED, SOON_MS);
     expect_transfer(d, 2, 3, "first");
-    script_expect(s, drill_member(d, 2, CLIENT_MAY_STOP, 1, false) == ERR_REFUSED, "the only relay may stop");
-    script_expect(s, drill_member(d, 2, CLIENT_DRAIN, 1, false) == ERR_REFUSED, "the only relay is drained");
-    drill_work(d);
-    drill_crash(d, 3, SIM_CRASH_PROCESS);
-    drill_pass(d, 2000);
+    script_expect(s, fixture_member(d, 2, CLIENT_MAY_STOP, 1, false) == ERR_REFUSED, "the only relay may stop");
+    script_expect(s, fixture_member(d, 2, CLIENT_DRAIN, 1, false) == ERR_REFUSED, "the only relay is drained");
+    fixture_start_workload(d);
+    fixture_crash(d, 3, SIM_CRASH_PROCESS);
+    fixture_run_for(d, 2000);
     expect_transfer(d, 4, 5, "second");
     for (uint32_t host = 1; host <= 5; host++) {
-        drill_crash(d, host, SIM_CRASH_POWER);
+        fixture_crash(d, host, SIM_CRASH_POWER);
     }
     for (uint32_t host = 1; host <= 5; host++) {
-        drill_start(d, host);
+        fixture_start(d, host);
     }
     expect_path(d, 3, 4, PATH_RELAYED, SOON_MS);
-    drill_end(d);
+    fixture_end(d);
 }
 
 static bool second_refuses_third(const void *ctx) {
     const struct swarm *w = ctx;
-    return peers_behind(node_peers(w->nodes[1].node), w->nodes[2].number);
+    return peers_lost_writes(node_peers(w->nodes[1].node), w->nodes[2].number);
 }
 
 /* The old copy of node 3 is refused, and needs responses from more members than the relay. A hung disk keeps it in that
  * state. */
 void scenario_relay_old_copy(struct script *s) {
-    struct drill *d =
-        drill_new(s, &(const struct drill_options){
-                         .nodes = 5, .founders = 3, .bits = 2, .behind_nat = HOST(2) | HOST(3) | HOST(4) | HOST(5)});
-    struct sim_copy *copy = drill_copy(d, 3);
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){
+               .nodes = 5, .founders = 3, .bits = 2, .behind_nat = HOST(2) | HOST(3) | HOST(4) | HOST(5)});
+    struct sim_copy *copy = fixture_copy(d, 3);
     expect_transfer(d, 3, 2, "after the copy");
     for (uint32_t guest = 4; guest <= 5; guest++) {
-        drill_join(d, guest, 1);
-        script_arose(s, drill_ready(d, guest, SOON_MS), "node %" PRIu32 " joins", guest);
+        fixture_join(d, guest, 1);
+        script_require(s, fixture_ready(d, guest, SOON_MS), "node %" PRIu32 " joins", guest);
     }
-    drill_pass(d, SOON_MS);
-    drill_crash(d, 3, SIM_CRASH_POWER);
-    drill_pass(d, 10000);
-    drill_put_back(d, 3, copy, SIM_ENVS_ALL);
-    drill_start(d, 3);
+    fixture_run_for(d, SOON_MS);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_run_for(d, 10000);
+    fixture_roll_back(d, 3, copy, SIM_ENVS_ALL);
+    fixture_start(d, 3);
     sim_copy_free(copy);
-    script_arose(s, drill_until(d, SOON_MS, second_refuses_third, &d->stage.swarm), "node 2 refuses the old copy");
-    drill_hang(d, 3, SOON_MS);
-    drill_pass(d, FAILOVER_MS);
+    script_require(s, fixture_run_until(d, SOON_MS, second_refuses_third, &d->stage.swarm),
+                   "node 2 refuses the old copy");
+    fixture_hang(d, 3, SOON_MS);
+    fixture_run_for(d, FAILOVER_MS);
     script_expect(s, way_of(d, 2, 3).open, "node 2 cannot respond to a node that has lost writes");
-    drill_end(d);
+    fixture_end(d);
 }
 
 static bool second_refuses_first(const void *ctx) {
     const struct swarm *w = ctx;
-    return peers_behind(node_peers(w->nodes[1].node), w->nodes[0].number);
+    return peers_lost_writes(node_peers(w->nodes[1].node), w->nodes[0].number);
 }
 
 static bool second_accepts_first(const void *ctx) {
     return !second_refuses_first(ctx);
 }
 
-static void expect_relay_recovers(struct drill *d, const char *name) {
+static void expect_relay_recovers(struct sim_fixture *d, const char *name) {
     struct swarm *w = &d->stage.swarm;
-    drill_pass(d, SOON_MS); /* All leaders step down. */
-    drill_start(d, 1);
-    script_arose(d->script, drill_until(d, SOON_MS, second_refuses_first, w), "node 2 refuses the relay");
-    script_expect(d->script, drill_until(d, 3 * SOON_MS, second_accepts_first, w), "the only relay does not recover");
+    fixture_run_for(d, SOON_MS); /* All leaders step down. */
+    fixture_start(d, 1);
+    script_require(d->script, fixture_run_until(d, SOON_MS, second_refuses_first, w), "node 2 refuses the relay");
+    script_expect(d->script, fixture_run_until(d, 3 * SOON_MS, second_accepts_first, w),
+                  "the only relay does not recover");
     expect_transfer(d, 2, 3, name);
 }
 
 /* Node 1 stays passive until the others have elected leaders, and they reach each other only through node 1. */
 void scenario_relay_loses_writes(struct script *s) {
-    struct drill *d =
-        drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 1, .behind_nat = HOST(2) | HOST(3)});
-    drill_keep_records(d, 1);
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 1, .behind_nat = HOST(2) | HOST(3)});
+    fixture_keep_records(d, 1);
     expect_transfer(d, 2, 3, "before the loss");
-    drill_pass(d, 3000);
-    drill_lose_records(d, 1, 0, s->failed ? 1 : sim_journal_kept(drill_host(d, 1)));
+    fixture_run_for(d, 3000);
+    fixture_lose_records(d, 1, 0, s->failed ? 1 : sim_journal_kept(fixture_host(d, 1)));
     expect_relay_recovers(d, "after the loss");
-    drill_pass(d, SOON_MS);
-    struct sim_copy *copy = drill_copy(d, 1);
+    fixture_run_for(d, SOON_MS);
+    struct sim_copy *copy = fixture_copy(d, 1);
     expect_transfer(d, 2, 3, "after the copy");
-    drill_pass(d, 3000);
-    drill_crash(d, 1, SIM_CRASH_POWER);
-    drill_put_back(d, 1, copy, SIM_ENVS_ALL);
+    fixture_run_for(d, 3000);
+    fixture_crash(d, 1, SIM_CRASH_POWER);
+    fixture_roll_back(d, 1, copy, SIM_ENVS_ALL);
     sim_copy_free(copy);
     expect_relay_recovers(d, "after the rollback");
-    drill_end(d);
+    fixture_end(d);
 }
 
-static uint32_t relay_host(struct drill *d, uint32_t from, uint32_t to) {
+static uint32_t relay_host(struct sim_fixture *d, uint32_t from, uint32_t to) {
     return way_of(d, from, to).relay == node_of(d, 1)->number ? 1 : 2;
 }
 
 void scenario_relay_fails(struct script *s) {
     static const enum sim_crash crashes[] = {SIM_CRASH_POWER, SIM_CRASH_PROCESS};
-    struct drill *d =
-        drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 2, .behind_nat = HOST(3) | HOST(4) | HOST(5)});
-    drill_work(d);
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 5, .bits = 2, .behind_nat = HOST(3) | HOST(4) | HOST(5)});
+    fixture_start_workload(d);
     for (size_t i = 0; i < sizeof(crashes) / sizeof(crashes[0]); i++) {
-        drill_pass(d, 8000);
+        fixture_run_for(d, 8000);
         expect_path(d, 3, 4, PATH_RELAYED, SOON_MS);
         const struct wanted_path other = {d, 3, 4, PATH_RELAYED, .avoided = relay_host(d, 3, 4)};
-        drill_crash(d, other.avoided, crashes[i]);
-        script_expect(s, drill_until(d, FAILOVER_MS, path_works, &other), "no other relay takes over");
+        fixture_crash(d, other.avoided, crashes[i]);
+        script_expect(s, fixture_run_until(d, FAILOVER_MS, path_works, &other), "no other relay takes over");
         expect_transfer(d, 3, 4, i == 0 ? "after a power cut" : "after a crash");
-        drill_start(d, other.avoided);
+        fixture_start(d, other.avoided);
     }
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* The relay in use stays reachable for the caller, and reaches the callee, but the callee cannot dial it any more. */
 void scenario_relay_unusable(struct script *s) {
-    struct drill *d = drill_new(
-        s, &(const struct drill_options){.nodes = 4, .bits = 1, .behind_nat = HOST(3) | HOST(4), .detours = true});
-    drill_pass(d, 5000);
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 4, .bits = 1, .behind_nat = HOST(3) | HOST(4), .detours = true});
+    fixture_run_for(d, 5000);
     for (uint32_t relay = 1; relay <= 2; relay++) {
         const struct wanted_path other = {d, 3, 4, PATH_RELAYED, .avoided = relay};
         sim_link_redirect(d->stage.swarm.sim, 4, relay, 3);
         for (int round = 0; round < 2 && !s->failed; round++) {
             peers_break(node_peers(node_of(d, 3)->node), node_of(d, 4)->number);
-            script_expect(s, drill_until(d, SOON_MS, path_works, &other), "the caller keeps to an unusable relay");
-            drill_pass(d, 3000);
+            script_expect(s, fixture_run_until(d, SOON_MS, path_works, &other),
+                          "the caller keeps to an unusable relay");
+            fixture_run_for(d, 3000);
         }
         sim_link_redirect(d->stage.swarm.sim, 4, relay, 0);
     }
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_relay_direct_appears(struct script *s) {
-    struct drill *d =
-        drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2, .behind_nat = HOST(2) | HOST(3)});
-    drill_work(d);
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .behind_nat = HOST(2) | HOST(3)});
+    fixture_start_workload(d);
     expect_path(d, 2, 3, PATH_RELAYED, SOON_MS);
-    script_tell(s, "nodes 2 and 3 share a router");
-    sim_host_set_router(drill_host(d, 3), 2);
+    script_log(s, "nodes 2 and 3 share a router");
+    sim_host_set_router(fixture_host(d, 3), 2);
     expect_path(d, 2, 3, PATH_DIRECT, PROBED_MS);
     expect_path(d, 3, 2, PATH_DIRECT, PROBED_MS);
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     script_expect(s, is_listed_behind_nat(d, 3), "an address is published that only a neighbour has reached");
-    script_tell(s, "a port is forwarded to node 3");
-    sim_host_set_router(drill_host(d, 3), 0);
+    script_log(s, "a port is forwarded to node 3");
+    sim_host_set_router(fixture_host(d, 3), 0);
     expect_path(d, 1, 3, PATH_DIRECT, PROBED_MS);
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     script_expect(s, !is_listed_behind_nat(d, 3), "a reachable address is not published");
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* All three have an address in the member table. */
 void scenario_relay_detour(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2, .detours = true});
-    drill_work(d);
-    drill_cut(d, 2, 3, true);
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .detours = true});
+    fixture_start_workload(d);
+    fixture_cut(d, 2, 3, true);
     expect_path(d, 2, 3, PATH_RELAYED, SOON_MS);
     expect_transfer(d, 2, 3, "around a broken path");
-    drill_cut(d, 2, 3, false);
+    fixture_cut(d, 2, 3, false);
     expect_path(d, 2, 3, PATH_DIRECT, PROBED_MS);
     expect_path(d, 3, 2, PATH_DIRECT, PROBED_MS);
-    script_tell(s, "a firewall closes in front of node 3");
-    sim_host_set_router(drill_host(d, 3), 3);
-    sim_host_reset(drill_host(d, 3));
+    script_log(s, "a firewall closes in front of node 3");
+    sim_host_set_router(fixture_host(d, 3), 3);
+    sim_host_reset(fixture_host(d, 3));
     expect_path(d, 1, 3, PATH_CALLBACK, SOON_MS);
     expect_path(d, 2, 3, PATH_CALLBACK, SOON_MS);
     expect_transfer(d, 1, 3, "through a firewall");
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_relay_old_session(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2, .detours = true});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .detours = true});
     expect_path(d, 1, 3, PATH_DIRECT, SOON_MS);
-    drill_pass(d, 2 * PEERS_UNUSED_MS); /* The bulk lanes close. */
-    script_tell(s, "a firewall in front of node 3 blocks new connections only");
-    sim_host_set_router(drill_host(d, 3), 3);
-    drill_work(d);
+    fixture_run_for(d, 2 * PEERS_UNUSED_MS); /* The bulk lanes close. */
+    script_log(s, "a firewall in front of node 3 blocks new connections only");
+    sim_host_set_router(fixture_host(d, 3), 3);
+    fixture_start_workload(d);
     expect_path(d, 1, 3, PATH_CALLBACK, 2 * PROBED_MS);
     expect_transfer(d, 1, 3, "through a firewall");
-    drill_end(d);
+    fixture_end(d);
 }
 
 struct slow_put_watch {
-    struct drill *drill;
-    const struct drill_call *put;
+    struct sim_fixture *sim_fixture;
+    const struct fixture_call *put;
     uint64_t *buffered_max;
 };
 
 static bool stored_or_suspected(const void *ctx) {
     const struct slow_put_watch *t = ctx;
-    uint64_t buffered = node_metrics(node_of(t->drill, 1)->node)->relay_buffered_bytes;
+    uint64_t buffered = node_metrics(node_of(t->sim_fixture, 1)->node)->relay_buffered_bytes;
     *t->buffered_max = buffered > *t->buffered_max ? buffered : *t->buffered_max;
-    return t->put->done || !way_of(t->drill, 3, 2).heard;
+    return t->put->done || !way_of(t->sim_fixture, 3, 2).heard;
 }
 
 /* Every put needs node 3, which receives slowly. */
 void scenario_relay_slow_receiver(struct script *s) {
-    struct drill *d =
-        drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 1, .behind_nat = HOST(2) | HOST(3)});
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 1, .behind_nat = HOST(2) | HOST(3)});
     uint64_t buffered_max = 0;
     struct sim_link link;
     sim_link_get(d->stage.swarm.sim, 1, 3, &link);
     link.bytes_per_ms = NARROW_BYTES_PER_MS;
     sim_link_set(d->stage.swarm.sim, 1, 3, &link);
     if (!s->failed) {
-        sim_disk_hang_one(drill_host(d, 1), DISK_CHUNKS, sim_now_us(d->stage.swarm.sim) + 2 * SIM_SECOND);
+        sim_disk_hang_one(fixture_host(d, 1), DISK_CHUNKS, sim_now_us(d->stage.swarm.sim) + 2 * SIM_SECOND);
     }
-    const struct slow_put_watch t = {d, drill_ask(d, 2, USER_PUT, "large", 2 * FILE_SIZE, CLIENT_ANY), &buffered_max};
-    (void)drill_until(d, 120000, stored_or_suspected, &t);
+    const struct slow_put_watch t = {d, fixture_send(d, 2, USER_PUT, "large", 2 * FILE_SIZE, CLIENT_ANY),
+                                     &buffered_max};
+    (void)fixture_run_until(d, 120000, stored_or_suspected, &t);
     script_expect(s, way_of(d, 3, 2).heard, "bulk data delays the pings of a relayed peer");
     script_expect(s, s->failed || (t.put->done && t.put->result.status == 0), "the put fails");
-    script_arose(s, buffered_max >= PEERS_RELAY_BUFFER_MAX / 2, "the relay queues data");
+    script_require(s, buffered_max >= PEERS_RELAY_BUFFER_MAX / 2, "the relay queues data");
     script_expect(s, buffered_max <= PEERS_RELAY_BUFFER_MAX + 3 * PEERS_RELAY_BUFFER_MIN,
                   "the relay queues %" PRIu64 " bytes for one slow receiver", buffered_max);
-    drill_end(d);
+    fixture_end(d);
 }
 
-static void expect_refused(struct drill *d, uint32_t host, const char *complaint) {
+static void expect_refused(struct sim_fixture *d, uint32_t host, const char *complaint) {
     node_of(d, host)->excused = true;
-    drill_start(d, host);
-    script_expect(d->script, !drill_ready(d, host, 2 * SOON_MS) && !sim_host_up(drill_host(d, host)), "%s", complaint);
+    fixture_start(d, host);
+    script_expect(d->script, !fixture_ready(d, host, 2 * SOON_MS) && !sim_host_up(fixture_host(d, host)), "%s",
+                  complaint);
 }
 
 static bool relays_are_active(const void *node) {
@@ -283,29 +289,31 @@ static bool relays_are_active(const void *node) {
 }
 
 void scenario_relay_before_upgrade(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 4,
-                                                                 .founders = 3,
-                                                                 .bits = 1,
-                                                                 .behind_nat = HOST(3) | HOST(4),
-                                                                 .protocol_cap = feature_version(FEATURE_RELAYS) - 1});
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 4,
+                                                           .founders = 3,
+                                                           .bits = 1,
+                                                           .behind_nat = HOST(3) | HOST(4),
+                                                           .protocol_cap = feature_version(FEATURE_RELAYS) - 1});
     expect_transfer(d, 3, 1, "with one node behind NAT");
-    drill_invite(d, 4, 1, 0);
+    fixture_invite(d, 4, 1, 0);
     expect_refused(d, 4, "a second node behind NAT joins before the upgrade");
-    drill_crash(d, 2, SIM_CRASH_PROCESS);
+    fixture_crash(d, 2, SIM_CRASH_PROCESS);
     node_of(d, 2)->advertise = MEMBER_ADDR_NONE;
     expect_refused(d, 2, "a second node restarts behind NAT before the upgrade");
     node_of(d, 2)->advertise = NULL;
     for (uint32_t host = 1; host <= 4; host++) {
-        drill_crash(d, host, SIM_CRASH_PROCESS);
+        fixture_crash(d, host, SIM_CRASH_PROCESS);
         node_of(d, host)->protocol_cap = 0;
     }
     for (uint32_t host = 1; host <= 3; host++) {
-        drill_start(d, host);
+        fixture_start(d, host);
     }
-    script_expect(s, drill_ready(d, 1, SOON_MS) && drill_until(d, 3 * SOON_MS, relays_are_active, node_of(d, 1)->node),
-                  "the swarm is not upgraded");
-    drill_start(d, 4);
-    script_expect(s, drill_ready(d, 4, 2 * SOON_MS), "a second node behind NAT cannot join after the upgrade");
+    script_expect(
+        s, fixture_ready(d, 1, SOON_MS) && fixture_run_until(d, 3 * SOON_MS, relays_are_active, node_of(d, 1)->node),
+        "the swarm is not upgraded");
+    fixture_start(d, 4);
+    script_expect(s, fixture_ready(d, 4, 2 * SOON_MS), "a second node behind NAT cannot join after the upgrade");
     expect_path(d, 3, 4, PATH_RELAYED, SOON_MS);
-    drill_end(d);
+    fixture_end(d);
 }

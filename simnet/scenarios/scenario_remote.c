@@ -7,7 +7,7 @@
 #include "crypto/errors.h"
 #include "node/client/files.h"
 #include "node/client/remote.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/driver.h"
 
@@ -22,7 +22,7 @@ static void ignore_ready(void *ctx, struct client_op *op) {
     (void)op;
 }
 
-static struct sim_driver *local_client(struct drill *d, uint32_t node) {
+static struct sim_driver *local_client(struct sim_fixture *d, uint32_t node) {
     const struct sim_driver_params params = {
         .hosts = &node, .host_count = 1, .retry_ms = CLIENT_RETRY_MS, .ready = ignore_ready};
     return sim_driver_new(d->stage.swarm.sim, &params);
@@ -35,15 +35,15 @@ struct login {
 };
 
 /* The client knows only this node at first. */
-static struct sim_driver *remote_client(struct drill *d, const struct login *login, uint32_t node) {
+static struct sim_driver *remote_client(struct sim_fixture *d, const struct login *login, uint32_t node) {
     struct sim_driver_params params = {
         .host_count = 1, .credentials = &login->credentials, .retry_ms = CLIENT_RETRY_MS, .ready = ignore_ready};
     for (uint32_t i = 0; i < NODES; i++) {
-        if (strcmp(login->endpoints[i].address, sim_host_addr(drill_host(d, node))) == 0) {
+        if (strcmp(login->endpoints[i].address, sim_host_addr(fixture_host(d, node))) == 0) {
             params.endpoints = &login->endpoints[i];
         }
     }
-    script_arose(d->script, params.endpoints != NULL, "the ticket lists node %" PRIu32, node);
+    script_require(d->script, params.endpoints != NULL, "the ticket lists node %" PRIu32, node);
     return params.endpoints ? sim_driver_new(d->stage.swarm.sim, &params) : local_client(d, node);
 }
 
@@ -61,19 +61,19 @@ static struct client_op *start(struct sim_driver *c, const struct client_message
     return op;
 }
 
-static struct client_op *run(struct drill *d, struct sim_driver *c, const struct client_message *request,
+static struct client_op *run(struct sim_fixture *d, struct sim_driver *c, const struct client_message *request,
                              const struct buf *body) {
     struct client_op *op = start(c, request, body);
-    script_expect(d->script, drill_until(d, RESPONSE_MS, has_ended, op), "a request has no response");
+    script_expect(d->script, fixture_run_until(d, RESPONSE_MS, has_ended, op), "a request has no response");
     return op;
 }
 
-static void expect_status(struct drill *d, const struct client_op *op, int status, const char *action) {
+static void expect_status(struct sim_fixture *d, const struct client_op *op, int status, const char *action) {
     script_expect(d->script, op->status == status, "%s: %s instead of %s", action, err_name(op->status),
                   err_name(status));
 }
 
-static struct client_op *send_file(struct drill *d, struct sim_driver *c, enum client_kind kind, const char *name,
+static struct client_op *send_file(struct sim_fixture *d, struct sim_driver *c, enum client_kind kind, const char *name,
                                    const void *bytes, size_t size) {
     const struct client_message request = {.kind = kind, .u.put = {.name = client_text_of(name), .size = size}};
     struct buf body;
@@ -84,19 +84,19 @@ static struct client_op *send_file(struct drill *d, struct sim_driver *c, enum c
     return op;
 }
 
-static struct client_op *put_small(struct drill *d, struct sim_driver *c, const char *name) {
+static struct client_op *put_small(struct sim_fixture *d, struct sim_driver *c, const char *name) {
     return send_file(d, c, CLIENT_PUT, name, "x", 1);
 }
 
 /* Logs in through node 1, with write access. */
-static struct login *log_in(struct drill *d, const char *name, const char *prefixes) {
+static struct login *log_in(struct sim_fixture *d, const char *name, const char *prefixes) {
     const struct client_message invite = {.kind = CLIENT_INVITE_CLIENT,
                                           .u.grant = {.expires_ms = RESPONSE_MS,
                                                       .uses = 1,
                                                       .name = {"", 0},
                                                       .access = ACCESS_WRITE,
                                                       .prefixes = client_text_of(prefixes)}};
-    struct login *login = drill_alloc(d, sizeof(*login));
+    struct login *login = fixture_alloc(d, sizeof(*login));
     const struct client_message *m;
     struct ticket ticket;
     struct digest seed;
@@ -116,18 +116,18 @@ static struct login *log_in(struct drill *d, const char *name, const char *prefi
 /* ---- login ------------------------------------------------------------------------------------------------------ */
 
 void scenario_remote_login(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 2});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 2});
     if (s->failed) {
-        drill_end(d);
+        fixture_end(d);
         return;
     }
-    drill_far(d, 3, true); /* Its replica of the root group lags behind the login. */
+    fixture_add_latency(d, 3, true); /* Its replica of the root group lags behind the login. */
     struct login *login = log_in(d, "laptop", "");
     expect_status(d, run(d, remote_client(d, login, 3), NULL, NULL), 0,
                   "a connection to another node just after the login");
-    drill_far(d, 3, false);
+    fixture_add_latency(d, 3, false);
 
-    struct login *stranger = drill_alloc(d, sizeof(*stranger));
+    struct login *stranger = fixture_alloc(d, sizeof(*stranger));
     *stranger = *login;
     CHECK(identity_from_seed((const uint8_t[IDENTITY_SEED_SIZE]){1}, &stranger->credentials.identity) == 0);
     expect_status(d, run(d, remote_client(d, stranger, 2), NULL, NULL), ERR_AUTH, "a connection with an unknown key");
@@ -138,9 +138,9 @@ void scenario_remote_login(struct script *s) {
     uint32_t first = 1 + (uint32_t)(s->seed % NODES);
     struct sim_driver *c = remote_client(d, login, first);
     expect_status(d, put_small(d, c, "remote/before"), 0, "a put");
-    drill_crash(d, first, SIM_CRASH_POWER);
+    fixture_crash(d, first, SIM_CRASH_POWER);
     expect_status(d, put_small(d, c, "remote/after"), 0, "a put after the only node of the credentials has failed");
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* ---- rights ----------------------------------------------------------------------------------------------------- */
@@ -151,7 +151,7 @@ static void append_name(char names[NAMES_SIZE], struct client_text name) {
 }
 
 /* Lists in pages of two names. */
-static void expect_listing(struct drill *d, struct sim_driver *c, const char *prefix, const char *expected) {
+static void expect_listing(struct sim_fixture *d, struct sim_driver *c, const char *prefix, const char *expected) {
     struct client_message request = {.kind = CLIENT_LS,
                                      .u.ls = {.prefix = client_text_of(prefix), .after = {"", 0}, .limit = 2}};
     char names[NAMES_SIZE] = "";
@@ -168,7 +168,7 @@ static void expect_listing(struct drill *d, struct sim_driver *c, const char *pr
 }
 
 /* Lists in pages of one entry. */
-static void expect_folders(struct drill *d, struct sim_driver *c, const char *delimiter, const char *expected) {
+static void expect_folders(struct sim_fixture *d, struct sim_driver *c, const char *delimiter, const char *expected) {
     const struct client_text prefix = client_text_of("shared/");
     struct client_message request = {
         .kind = CLIENT_ENTRIES, .u.ls = {.prefix = prefix, .delimiter = {delimiter, strlen(delimiter)}, .limit = 1}};
@@ -184,7 +184,7 @@ static void expect_folders(struct drill *d, struct sim_driver *c, const char *de
     script_expect(d->script, strcmp(names, expected) == 0, "the folders by '%s' are '%s'", delimiter, names);
 }
 
-static void expect_buckets(struct drill *d, struct sim_driver *c) {
+static void expect_buckets(struct sim_fixture *d, struct sim_driver *c) {
     const struct client_message request = {.kind = CLIENT_BUCKETS, .u.bucket.bucket = {"", 0}}, *m;
     char names[NAMES_SIZE] = "";
     struct rows_reader rows = {0};
@@ -199,16 +199,16 @@ static void expect_buckets(struct drill *d, struct sim_driver *c) {
                   "the buckets are '%s', with %" PRIu64 " files", names, files);
 }
 
-static uint64_t stored_before(struct drill *d, struct sim_driver *c, const char *name) {
+static uint64_t stored_before(struct sim_fixture *d, struct sim_driver *c, const char *name) {
     const struct client_message *m;
-    const uint8_t *content = drill_alloc(d, CHUNKED_SIZE);
+    const uint8_t *content = fixture_alloc(d, CHUNKED_SIZE);
     struct client_op *op = send_file(d, c, CLIENT_PUT, name, content, CHUNKED_SIZE);
     expect_status(d, op, 0, "a put of a chunk");
     return client_call_next(op, &m, NULL) == 0 ? m->u.result.before : 0;
 }
 
 /* The final audit accepts only files that the drill has stored itself. */
-static void remove_files(struct drill *d, struct sim_driver *c, const char *const *names, size_t count) {
+static void remove_files(struct sim_fixture *d, struct sim_driver *c, const char *const *names, size_t count) {
     for (size_t i = 0; i < count; i++) {
         const struct client_message request = {.kind = CLIENT_RM,
                                                .u.put = {.name = client_text_of(names[i]), .removal = CLIENT_RM_NOW}};
@@ -219,9 +219,9 @@ static void remove_files(struct drill *d, struct sim_driver *c, const char *cons
 void scenario_remote_rights(struct script *s) {
     static const char *const files[] = {"app/1",      "secret/1",   "shared/a/1", "shared/b/1", "shared/b/2",
                                         "shared/b/3", "shared/c/1", "shared/e/1", "shared/f/1", "top"};
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 2});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 2});
     if (s->failed) {
-        drill_end(d);
+        fixture_end(d);
         return;
     }
     struct sim_driver *owner = local_client(d, 1);
@@ -241,18 +241,18 @@ void scenario_remote_rights(struct script *s) {
                   "a compose of another client's file");
 
     (void)stored_before(d, owner, "secret/2");
-    drill_pass(d, 1000);
-    script_arose(s, stored_before(d, owner, "secret/3") > 0, "equal content is deduplicated");
+    fixture_run_for(d, 1000);
+    script_require(s, stored_before(d, owner, "secret/3") > 0, "equal content is deduplicated");
     script_expect(s, stored_before(d, c, "app/4") == 0, "the client learns that another file has the same content");
     remove_files(d, owner, files, sizeof(files) / sizeof(files[0]));
     remove_files(d, owner, (const char *const[]){"app/2", "app/4", "secret/2", "secret/3", "shared/b/4"}, 5);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* ---- revocation ------------------------------------------------------------------------------------------------- */
 
 /* A call that has delivered a response does not move to another node, so its end shows that of the connection. */
-static struct client_op *open_watch(struct drill *d, struct sim_driver *c) {
+static struct client_op *open_watch(struct sim_fixture *d, struct sim_driver *c) {
     const struct client_message request = {.kind = CLIENT_WATCH,
                                            .u.space = {.name = {"watched", 7},
                                                        .keys = {.span = SPACE_PREFIX,
@@ -260,42 +260,42 @@ static struct client_op *open_watch(struct drill *d, struct sim_driver *c) {
                                                                 .last = {"", 0}}}},
                                 *m;
     struct client_op *op = start(c, &request, NULL);
-    drill_pass(d, 1000);
+    fixture_run_for(d, 1000);
     (void)sim_driver_client(c);
-    script_arose(d->script, client_call_next(op, &m, NULL) == 0, "a watch has begun");
+    script_require(d->script, client_call_next(op, &m, NULL) == 0, "a watch has begun");
     return op;
 }
 
-static int watch_status(struct drill *d, struct sim_driver *c, struct client_op *op) {
+static int watch_status(struct sim_fixture *d, struct sim_driver *c, struct client_op *op) {
     const struct client_message *m;
     do {
         (void)sim_driver_client(c);
     } while (client_call_next(op, &m, NULL) == 0);
-    drill_pass(d, 1);
+    fixture_run_for(d, 1);
     return op->status;
 }
 
 /* The node that is cut off from the others cannot learn of the revocation. With some seeds it leads the root group. */
 void scenario_remote_revoked(struct script *s) {
     const struct client_message revoke = {.kind = CLIENT_REVOKE_CLIENT, .u.grant.name = client_text_of("stolen")};
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 2});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 2});
     struct sim_driver *thieves[NODES + 1];
     struct client_op *watches[NODES + 1];
     if (s->failed) {
-        drill_end(d);
+        fixture_end(d);
         return;
     }
     const struct login *stolen = log_in(d, "stolen", ""), *honest = log_in(d, "honest", "");
-    uint32_t cut = 1 + (uint32_t)(s->seed % NODES), other = drill_other(d, cut, 0);
+    uint32_t cut = 1 + (uint32_t)(s->seed % NODES), other = fixture_other(d, cut, 0);
     struct sim_driver *bystander = remote_client(d, honest, other);
     struct client_op *kept = open_watch(d, bystander);
     for (uint32_t node = 1; node <= NODES; node++) {
         thieves[node] = remote_client(d, stolen, node);
         watches[node] = open_watch(d, thieves[node]);
     }
-    drill_isolate(d, cut, true);
+    fixture_isolate(d, cut, true);
     expect_status(d, run(d, local_client(d, other), &revoke, NULL), 0, "the revocation");
-    drill_pass(d, REVOKED_WITHIN_MS - NODES);
+    fixture_run_for(d, REVOKED_WITHIN_MS - NODES);
     for (uint32_t node = 1; node <= NODES; node++) {
         int status = watch_status(d, thieves[node], watches[node]);
         script_expect(s, status == (node == cut ? ERR_UNAVAILABLE : ERR_AUTH),
@@ -305,17 +305,17 @@ void scenario_remote_revoked(struct script *s) {
     script_expect(s, run(d, remote_client(d, stolen, cut), NULL, NULL)->status < 0,
                   "the isolated node admits the revoked client");
 
-    drill_isolate(d, cut, false);
+    fixture_isolate(d, cut, false);
     for (uint32_t node = 1; node <= NODES; node++) {
-        drill_crash(d, node, SIM_CRASH_POWER);
+        fixture_crash(d, node, SIM_CRASH_POWER);
     }
     for (uint32_t node = 1; node <= NODES; node++) {
-        drill_start(d, node);
+        fixture_start(d, node);
     }
-    for (uint32_t node = 1; node <= NODES && drill_ready(d, node, RESPONSE_MS); node++) {
+    for (uint32_t node = 1; node <= NODES && fixture_ready(d, node, RESPONSE_MS); node++) {
         expect_status(d, run(d, remote_client(d, stolen, node), NULL, NULL), ERR_AUTH,
                       "the revoked client after a restart");
         expect_status(d, run(d, remote_client(d, honest, node), NULL, NULL), 0, "another client after a restart");
     }
-    drill_end(d);
+    fixture_end(d);
 }

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/copies.h"
 #include "simnet/swarm/holdings.h"
@@ -15,10 +15,10 @@
 #define PERIOD_MS 30000
 #define ROTS 4
 
-static const struct drill_options three = {.nodes = 3, .bits = 1, .scrub_ms = PERIOD_MS};
+static const struct fixture_options three = {.nodes = 3, .bits = 1, .scrub_ms = PERIOD_MS};
 
 struct rotten {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     uint32_t count;
     struct {
         uint32_t node;
@@ -26,30 +26,30 @@ struct rotten {
     } copies[ROTS];
 };
 
-static struct swarm *swarm_of(struct drill *d) {
+static struct swarm *swarm_of(struct sim_fixture *d) {
     return &d->stage.swarm;
 }
 
-static struct drill *with_files(struct script *s, uint64_t size) {
-    struct drill *d = drill_new(s, &three);
+static struct sim_fixture *with_files(struct script *s, uint64_t size) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
     for (uint32_t i = 0; i < FILES; i++) {
         char name[USER_NAME_SIZE];
         snprintf(name, sizeof(name), "still %" PRIu32, i);
-        script_expect(s, drill_put(d, 1 + i % 3, name, size) == 0, "a put fails without faults");
+        script_expect(s, fixture_put(d, 1 + i % 3, name, size) == 0, "a put fails without faults");
     }
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     return d;
 }
 
 /* Corrupts the node's first expendable copy whose digest begins with `from_byte` or higher, if there is one. */
 static void rot_copy(struct rotten *r, uint32_t node, uint8_t from_byte) {
-    struct swarm *w = swarm_of(r->drill);
+    struct swarm *w = swarm_of(r->sim_fixture);
     struct digest from, found;
     memset(from.bytes, 0, sizeof(from.bytes));
     from.bytes[0] = from_byte;
-    if (!r->drill->script->failed && copies_spare(w, node, &from, &found) && found.bytes[0] >= from_byte &&
-        sim_disk_rot(drill_host(r->drill, node), &found, 12345 + from_byte)) {
-        swarm_damaged(w, node, &found);
+    if (!r->sim_fixture->script->failed && copies_find_expendable(w, node, &from, &found) &&
+        found.bytes[0] >= from_byte && sim_disk_rot(fixture_host(r->sim_fixture, node), &found, 12345 + from_byte)) {
+        swarm_note_corrupt(w, node, &found);
         r->copies[r->count].node = node;
         r->copies[r->count++].digest = found;
     }
@@ -58,7 +58,7 @@ static void rot_copy(struct rotten *r, uint32_t node, uint8_t from_byte) {
 static bool all_good(const void *ctx) {
     const struct rotten *r = ctx;
     for (uint32_t i = 0; i < r->count; i++) {
-        if (!holdings_verify(swarm_of(r->drill), r->copies[i].node, &r->copies[i].digest)) {
+        if (!holdings_verify(swarm_of(r->sim_fixture), r->copies[i].node, &r->copies[i].digest)) {
             return false;
         }
     }
@@ -71,73 +71,75 @@ static bool good_within(struct rotten *r, uint64_t ms) {
         if (all_good(r)) {
             return true;
         }
-        drill_pass(r->drill, 500);
+        fixture_run_for(r->sim_fixture, 500);
     }
     return all_good(r);
 }
 
 void scenario_scrub_chunks(struct script *s) {
-    struct rotten r = {.drill = with_files(s, CHUNKY)};
+    struct rotten r = {.sim_fixture = with_files(s, CHUNKY)};
     for (uint32_t i = 0; i < ROTS; i++) {
         rot_copy(&r, 1 + i % 3, (uint8_t)(i * 64));
     }
-    script_arose(s, r.count > 1 && !all_good(&r), "bits rot in unread chunks");
+    script_require(s, r.count > 1 && !all_good(&r), "bits rot in unread chunks");
     script_expect(s, good_within(&r, PERIOD_MS), "an unread chunk stays corrupt for longer than the scrub period");
-    drill_end(r.drill);
+    fixture_end(r.sim_fixture);
 }
 
 /* Only a start can repair a B-tree, so the node must exit even if only the scrub hits the broken page. */
 void scenario_scrub_page(struct script *s) {
-    struct rotten r = {.drill = with_files(s, CHUNKY), .count = 1, .copies[0].node = 2};
-    struct drill *d = r.drill;
+    struct rotten r = {.sim_fixture = with_files(s, CHUNKY), .count = 1, .copies[0].node = 2};
+    struct sim_fixture *d = r.sim_fixture;
     struct digest *chunk = &r.copies[0].digest;
     const struct digest from = {{(uint8_t)(s->seed * 37)}};
-    script_arose(s, s->failed || copies_spare(swarm_of(d), 2, &from, chunk), "a page of the tree of chunks breaks");
+    script_require(s, s->failed || copies_find_expendable(swarm_of(d), 2, &from, chunk),
+                   "a page of the tree of chunks breaks");
     if (!s->failed) {
-        swarm_damaged(swarm_of(d), 2, chunk);
-        sim_disk_break_page(drill_host(d, 2), chunk);
-        drill_pass(d, 2 * PERIOD_MS);
-        script_expect(s, !sim_host_up(drill_host(d, 2)),
+        swarm_note_corrupt(swarm_of(d), 2, chunk);
+        sim_disk_break_page(fixture_host(d, 2), chunk);
+        fixture_run_for(d, 2 * PERIOD_MS);
+        script_expect(s, !sim_host_up(fixture_host(d, 2)),
                       "a node keeps running with chunks that it can neither read nor repair");
     }
-    drill_start(d, 2);
-    script_arose(s, s->failed || !all_good(&r), "the next start finds the page");
+    fixture_start(d, 2);
+    script_require(s, s->failed || !all_good(&r), "the next start finds the page");
     script_expect(s, s->failed || good_within(&r, PERIOD_MS / 6), "a chunk on a broken page is not fetched again");
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* Without the scrub, a follower never reads the row of an unused name. */
 void scenario_scrub_rows(struct script *s) {
-    struct drill *d = with_files(s, SMALL);
-    uint32_t group = drill_group(d, "still 1"), leader = drill_leader(d, group), victim = drill_other(d, leader, 0);
-    script_arose(s, s->failed || rot_name(swarm_of(d), victim, "still 1", WITNESS_ROTTEN),
-                 "a bit rots in an unread row");
+    struct sim_fixture *d = with_files(s, SMALL);
+    uint32_t group = fixture_group(d, "still 1"), leader = fixture_leader(d, group),
+             victim = fixture_other(d, leader, 0);
+    script_require(s, s->failed || rot_name(swarm_of(d), victim, "still 1", CHECKER_CORRUPT),
+                   "a bit rots in an unread row");
     bool good = false;
     for (uint64_t passed = 0; passed < PERIOD_MS && !good && !s->failed; passed += 100) {
-        drill_pass(d, 100);
-        good =
-            drill_info(d, victim, group).lack == RAFT_WHOLE && witness_state_good(swarm_of(d)->witness, victim, group);
+        fixture_run_for(d, 100);
+        good = fixture_info(d, victim, group).lack == RAFT_INTACT &&
+               checker_state_good(swarm_of(d)->raft_checker, victim, group);
     }
     script_expect(s, good, "an unread row stays corrupt for longer than the scrub period");
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* A chunk late in the scrub's order is corrupt, and the node never runs long enough for half of a pass. */
 void scenario_scrub_restarts(struct script *s) {
-    struct rotten r = {.drill = with_files(s, CHUNKY)};
-    uint32_t lives = 0;
+    struct rotten r = {.sim_fixture = with_files(s, CHUNKY)};
+    uint32_t wipe_count = 0;
     for (uint8_t byte = 0xf0; byte >= 0x80 && r.count == 0; byte -= 0x10) {
         rot_copy(&r, 2, byte);
     }
-    script_arose(s, r.count == 1 && !all_good(&r), "a bit rots in an unread chunk");
-    while (lives < 16 && !s->failed && !all_good(&r)) {
-        drill_pass(r.drill, 5000);
-        drill_crash(r.drill, 2, lives % 2 == 0 ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
-        drill_pass(r.drill, 200);
-        drill_start(r.drill, 2);
-        lives++;
+    script_require(s, r.count == 1 && !all_good(&r), "a bit rots in an unread chunk");
+    while (wipe_count < 16 && !s->failed && !all_good(&r)) {
+        fixture_run_for(r.sim_fixture, 5000);
+        fixture_crash(r.sim_fixture, 2, wipe_count % 2 == 0 ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
+        fixture_run_for(r.sim_fixture, 200);
+        fixture_start(r.sim_fixture, 2);
+        wipe_count++;
     }
-    script_arose(s, lives > 1, "%" PRIu32 " restarts during a pass", lives);
+    script_require(s, wipe_count > 1, "%" PRIu32 " restarts during a pass", wipe_count);
     script_expect(s, all_good(&r), "a node that restarts often never finishes a scrub");
-    drill_end(r.drill);
+    fixture_end(r.sim_fixture);
 }

@@ -2,7 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 
 #define GRACE_MS 10000
@@ -12,13 +12,13 @@
 #define ALLOWED ((uint64_t)64 << 20)
 
 struct told { /* One member's row, as seen by the host `node`. */
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     uint32_t node, member;
     enum member_state state; /* The state to wait for. */
 };
 
 static const struct member *row_of(const struct told *t) {
-    const struct swarm_node *n = swarm_node(&t->drill->stage.swarm, t->node);
+    const struct swarm_node *n = swarm_node(&t->sim_fixture->stage.swarm, t->node);
     return n->ready ? members_find(node_members(n->node), t->member) : NULL;
 }
 
@@ -36,14 +36,14 @@ static bool is_over(const void *ctx) {
 /* ---- maintenance ------------------------------------------------------------------------------------------------- */
 
 struct leads {
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     uint32_t node;
 };
 
 static bool leads_nothing(const void *ctx) {
     const struct leads *l = ctx;
-    for (uint32_t group = 0; group < 1 + (1u << l->drill->stage.swarm.bits); group++) {
-        if (drill_info(l->drill, l->node, group).leading) {
+    for (uint32_t group = 0; group < 1 + (1u << l->sim_fixture->stage.swarm.bits); group++) {
+        if (fixture_info(l->sim_fixture, l->node, group).leading) {
             return false;
         }
     }
@@ -51,46 +51,47 @@ static bool leads_nothing(const void *ctx) {
 }
 
 /* Finds a node that leads some arc, and has no replica of the root group. */
-static uint32_t find_resting(struct drill *d) {
+static uint32_t find_resting(struct sim_fixture *d) {
     for (uint32_t node = 1; node <= d->stage.swarm.count; node++) {
         const struct leads leads = {d, node};
-        if (!drill_info(d, node, 0).here && !leads_nothing(&leads)) {
+        if (!fixture_info(d, node, 0).here && !leads_nothing(&leads)) {
             return node;
         }
     }
-    script_arose(d->script, d->script->failed, "a node outside the root group leads an arc");
+    script_require(d->script, d->script->failed, "a node outside the root group leads an arc");
     return 1;
 }
 
 /* The root group changes its leader during the maintenance, which must still end on time. */
 void scenario_maintenance(struct script *s) {
     const struct member_settings away = {.which = SETTING_AWAY, .away_for_ms = AWAY_MS};
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 5, .bits = 3, .out_after_ms = GRACE_MS});
-    drill_pass(d, SOON_MS); /* Lets the leaders spread. */
-    uint32_t resting = find_resting(d), other = drill_other(d, resting, 0);
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = 3, .out_after_ms = GRACE_MS});
+    fixture_run_for(d, SOON_MS); /* Lets the leaders spread. */
+    uint32_t resting = find_resting(d), other = fixture_other(d, resting, 0);
     uint32_t number = s->failed ? 0 : swarm_node(&d->stage.swarm, resting)->number;
     const struct leads leads = {d, resting};
     struct told told = {d, other, number, MEMBER_OUT};
-    script_expect(s, drill_set(d, other, number, &away) == 0, "a node cannot be in maintenance");
-    script_expect(s, drill_until(d, SOON_MS, leads_nothing, &leads), "a node in maintenance keeps leading");
-    drill_pass(d, SOON_MS);
+    script_expect(s, fixture_set(d, other, number, &away) == 0, "a node cannot be in maintenance");
+    script_expect(s, fixture_run_until(d, SOON_MS, leads_nothing, &leads), "a node in maintenance keeps leading");
+    fixture_run_for(d, SOON_MS);
     script_expect(s, leads_nothing(&leads), "a node in maintenance leads again");
-    drill_crash(d, resting, SIM_CRASH_POWER);
-    drill_pass(d, GRACE_MS);
-    uint32_t root = drill_leader(d, 0);
-    drill_crash(d, root, SIM_CRASH_PROCESS);
-    script_arose(s, drill_other_leader(d, 0, root, SOON_MS) != 0, "the root group has another leader");
-    drill_start(d, root);
-    script_expect(s, !drill_until(d, LONGER_MS, is_state, &told), "a node is out while it is in maintenance");
+    fixture_crash(d, resting, SIM_CRASH_POWER);
+    fixture_run_for(d, GRACE_MS);
+    uint32_t root = fixture_leader(d, 0);
+    fixture_crash(d, root, SIM_CRASH_PROCESS);
+    script_require(s, fixture_other_leader(d, 0, root, SOON_MS) != 0, "the root group has another leader");
+    fixture_start(d, root);
+    script_expect(s, !fixture_run_until(d, LONGER_MS, is_state, &told), "a node is out while it is in maintenance");
     script_expect(s, s->failed || !is_over(&told), "a maintenance ends too early");
-    script_expect(s, drill_until(d, AWAY_MS, is_over, &told), "a maintenance does not end");
-    script_expect(s, !drill_until(d, GRACE_MS / 2, is_state, &told),
+    script_expect(s, fixture_run_until(d, AWAY_MS, is_over, &told), "a maintenance does not end");
+    script_expect(s, !fixture_run_until(d, GRACE_MS / 2, is_state, &told),
                   "a node is out as soon as its maintenance is over");
-    script_expect(s, drill_until(d, 6 * GRACE_MS, is_state, &told), "a node that stays away is never out");
-    drill_start(d, resting);
+    script_expect(s, fixture_run_until(d, 6 * GRACE_MS, is_state, &told), "a node that stays away is never out");
+    fixture_start(d, resting);
     told.state = MEMBER_UP;
-    script_expect(s, drill_until(d, 6 * GRACE_MS, is_state, &told), "a node that is back is not up again");
-    drill_end(d);
+    script_expect(s, fixture_run_until(d, 6 * GRACE_MS, is_state, &told), "a node that is back is not up again");
+    fixture_end(d);
 }
 
 /* ---- settings ---------------------------------------------------------------------------------------------------- */
@@ -98,17 +99,17 @@ void scenario_maintenance(struct script *s) {
 void scenario_settings_kept(struct script *s) {
     const struct member_settings settings = {
         .which = SETTING_NAME | SETTING_ZONE | SETTING_ALLOWED, .name = "attic", .zone = "cellar", .allowed = ALLOWED};
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 2});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2});
     uint32_t changed = 3, number = s->failed ? 0 : swarm_node(&d->stage.swarm, changed)->number;
-    drill_crash(d, changed, SIM_CRASH_POWER);
-    drill_pass(d, 1000);
-    script_expect(s, drill_set(d, 1, number, &settings) == 0, "settings of a node that is down cannot be changed");
-    script_expect(s, drill_set(d, 1, swarm_node(&d->stage.swarm, 2)->number, &settings) != 0,
+    fixture_crash(d, changed, SIM_CRASH_POWER);
+    fixture_run_for(d, 1000);
+    script_expect(s, fixture_set(d, 1, number, &settings) == 0, "settings of a node that is down cannot be changed");
+    script_expect(s, fixture_set(d, 1, swarm_node(&d->stage.swarm, 2)->number, &settings) != 0,
                   "two nodes have one name");
-    drill_start(d, changed);
-    drill_pass(d, SOON_MS);
+    fixture_start(d, changed);
+    fixture_run_for(d, SOON_MS);
     for (uint32_t node = 1; node <= 3 && !s->failed; node++) {
-        const struct told told = {.drill = d, .node = node, .member = number};
+        const struct told told = {.sim_fixture = d, .node = node, .member = number};
         const struct member *row = row_of(&told);
         bool kept = row && strcmp(row->name, "attic") == 0 && strcmp(row->zone, "cellar") == 0;
         script_expect(s, kept && row->allowed == ALLOWED, "a node reverts its settings, as seen by node %" PRIu32,
@@ -118,5 +119,5 @@ void scenario_settings_kept(struct script *s) {
     struct node *node = s->failed ? NULL : swarm_node(&d->stage.swarm, changed)->node;
     script_expect(s, !node || node_metrics(node)->disk_capacity_bytes == ALLOWED,
                   "a node uses more than it is allowed");
-    drill_end(d);
+    fixture_end(d);
 }

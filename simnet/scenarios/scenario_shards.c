@@ -6,10 +6,10 @@
 #include "node/base/shard.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"
-#include "simnet/scenarios/coded_drill.h"
+#include "simnet/scenarios/coded_fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/holdings.h"
-#include "simnet/swarm/witness.h"
+#include "simnet/swarm/checker.h"
 
 #define SOON_MS 20000
 #define STEP_MS 250
@@ -17,7 +17,7 @@
 #define LATE_MS 3000 /* Less than the timeout of a chunk request. */
 
 static struct swarm *swarm_of(const struct coded_file *f) {
-    return &f->drill->stage.swarm;
+    return &f->sim_fixture->stage.swarm;
 }
 
 static const char *name_of(const struct coded_file *f) {
@@ -38,17 +38,17 @@ static bool is_fully_coded(const struct coded_file *f) {
 }
 
 static bool fully_coded_within(const struct coded_file *f, uint64_t ms) {
-    for (uint64_t passed = 0; passed < ms && !f->drill->script->failed && !is_fully_coded(f); passed += STEP_MS) {
-        drill_pass(f->drill, STEP_MS);
+    for (uint64_t passed = 0; passed < ms && !f->sim_fixture->script->failed && !is_fully_coded(f); passed += STEP_MS) {
+        fixture_run_for(f->sim_fixture, STEP_MS);
     }
-    return f->drill->script->failed || is_fully_coded(f);
+    return f->sim_fixture->script->failed || is_fully_coded(f);
 }
 
 /* Restarts a node with a shard whose checksums are valid. It is that of node `as`, cut from a chunk that is altered in
  * every byte by `flip`. */
 static void plant_shard(const struct coded_file *f, uint32_t node, uint32_t as, uint8_t flip) {
-    drill_stop(f->drill, node);
-    if (f->drill->script->failed) {
+    fixture_stop(f->sim_fixture, node);
+    if (f->sim_fixture->script->failed) {
         return;
     }
     uint8_t *chunk = malloc(CHUNK_STORED_MAX), *shard = malloc(SHARD_SIZE_MAX);
@@ -60,88 +60,89 @@ static void plant_shard(const struct coded_file *f, uint32_t node, uint32_t as, 
         chunk[i] ^= flip;
     }
     size = shard_cut(&f->digest, chunk, size, h.k, h.index, shard);
-    CHECK(store_begin(sim_host_store(drill_host(f->drill, node), DISK_CHUNKS), true, &t) == 0);
+    CHECK(store_begin(sim_host_store(fixture_host(f->sim_fixture, node), DISK_CHUNKS), true, &t) == 0);
     CHECK(chunk_replace(t, &f->digest, CHUNK_SHARD, shard, size) == 0 && store_commit(t) == 0);
     free(chunk);
     free(shard);
-    swarm_damaged(swarm_of(f), node, &f->digest);
-    witness_lost(swarm_of(f)->witness);
-    script_arose(f->drill->script, !is_fully_coded(f), "a shard is wrong");
-    drill_start(f->drill, node);
-    script_expect(f->drill->script, drill_ready(f->drill, node, SOON_MS), "a node does not start");
+    swarm_note_corrupt(swarm_of(f), node, &f->digest);
+    checker_lost(swarm_of(f)->raft_checker);
+    script_require(f->sim_fixture->script, !is_fully_coded(f), "a shard is wrong");
+    fixture_start(f->sim_fixture, node);
+    script_expect(f->sim_fixture->script, fixture_ready(f->sim_fixture, node, SOON_MS), "a node does not start");
 }
 
 static uint64_t repairs(const struct coded_file *f) {
-    return coded_metrics(f->drill).chunks_repaired;
+    return coded_metrics(f->sim_fixture).chunks_repaired;
 }
 
 static void expect_one_repair(const struct coded_file *f, uint64_t before, uint64_t ms, const char *what) {
-    struct script *s = f->drill->script;
+    struct script *s = f->sim_fixture->script;
     script_expect(s, fully_coded_within(f, ms), "%s is not repaired", what);
     script_expect(s, s->failed || repairs(f) == before + 1, "%s causes %" PRIu64 " repairs", what, repairs(f) - before);
 }
 
 void scenario_shard_wrong_read(struct script *s) {
-    const struct coded_file f = coded_put_shards(coded_drill(s, 3, 3), 3);
+    const struct coded_file f = coded_put_shards(coded_fixture_new(s, 3, 3), 3);
     uint64_t before = repairs(&f);
     plant_shard(&f, 2, 2, 0x55);
-    drill_pass(f.drill, 5000);
-    script_expect(s, drill_get(f.drill, 2, name_of(&f)) == 0, "a get fails on a wrong local shard");
+    fixture_run_for(f.sim_fixture, 5000);
+    script_expect(s, fixture_get(f.sim_fixture, 2, name_of(&f)) == 0, "a get fails on a wrong local shard");
     expect_one_repair(&f, before, SOON_MS, "a wrong local shard");
 
     plant_shard(&f, 2, 2, 0x55);
-    drill_pass(f.drill, 5000);
-    drill_hang_one(f.drill, 3, DISK_CHUNKS, LATE_MS); /* Node 1 tries the wrong shard first. */
-    script_expect(s, drill_get(f.drill, 1, name_of(&f)) == 0, "a get fails on another node's wrong shard");
+    fixture_run_for(f.sim_fixture, 5000);
+    fixture_hang_one(f.sim_fixture, 3, DISK_CHUNKS, LATE_MS); /* Node 1 tries the wrong shard first. */
+    script_expect(s, fixture_get(f.sim_fixture, 1, name_of(&f)) == 0, "a get fails on another node's wrong shard");
     expect_one_repair(&f, before + 1, SOON_MS, "another node's wrong shard");
-    drill_end(f.drill);
+    fixture_end(f.sim_fixture);
 }
 
 void scenario_shard_wrong_scrub(struct script *s) {
-    static const struct drill_options five = {.nodes = 5, .replicas = 5, .scrub_ms = SCRUB_MS, .unique = true};
-    const struct coded_file f = coded_put_shards(drill_new(s, &five), 5);
+    static const struct fixture_options five = {.nodes = 5, .replicas = 5, .scrub_ms = SCRUB_MS, .unique = true};
+    const struct coded_file f = coded_put_shards(sim_fixture_new(s, &five), 5);
     uint64_t before = repairs(&f);
     plant_shard(&f, 1 + s->seed % 5, 1 + s->seed % 5, 0x55);
     expect_one_repair(&f, before, SCRUB_MS + SOON_MS, "an unread wrong shard");
-    drill_end(f.drill);
+    fixture_end(f.sim_fixture);
 }
 
 void scenario_shard_wrong_slot(struct script *s) {
-    const struct coded_file f = coded_put_shards(coded_drill(s, 3, 3), 3);
+    const struct coded_file f = coded_put_shards(coded_fixture_new(s, 3, 3), 3);
     uint64_t before = repairs(&f);
     plant_shard(&f, 2, 3, 0);
     expect_one_repair(&f, before, SOON_MS, "the shard of another slot");
-    drill_end(f.drill);
+    fixture_end(f.sim_fixture);
 }
 
 /* Every pair of other nodes is late once, so the reader's first choice is among them. */
 void scenario_shard_late(struct script *s) {
-    const struct coded_file f = coded_put_shards(coded_drill(s, 5, 5), 5);
+    const struct coded_file f = coded_put_shards(coded_fixture_new(s, 5, 5), 5);
     for (uint32_t first = 2; first <= 5; first++) {
         for (uint32_t second = first + 1; second <= 5; second++) {
-            drill_hang_one(f.drill, first, DISK_CHUNKS, LATE_MS);
-            drill_hang_one(f.drill, second, DISK_CHUNKS, LATE_MS);
-            const struct drill_call *get = drill_ask(f.drill, 1, USER_GET, name_of(&f), 0, CLIENT_ANY);
-            script_expect(s, drill_heard(f.drill, get, LATE_MS - STEP_MS) && get->result.status == 0,
+            fixture_hang_one(f.sim_fixture, first, DISK_CHUNKS, LATE_MS);
+            fixture_hang_one(f.sim_fixture, second, DISK_CHUNKS, LATE_MS);
+            const struct fixture_call *get = fixture_send(f.sim_fixture, 1, USER_GET, name_of(&f), 0, CLIENT_ANY);
+            script_expect(s, fixture_wait_response(f.sim_fixture, get, LATE_MS - STEP_MS) && get->result.status == 0,
                           "a get waits for late shards");
-            drill_stop(f.drill, 1); /* The reader forgets which nodes were slow. */
-            drill_start(f.drill, 1);
-            drill_pass(f.drill, SOON_MS);
+            fixture_stop(f.sim_fixture, 1); /* The reader forgets which nodes were slow. */
+            fixture_start(f.sim_fixture, 1);
+            fixture_run_for(f.sim_fixture, SOON_MS);
         }
     }
-    drill_end(f.drill);
+    fixture_end(f.sim_fixture);
 }
 
 /* Each node in turn loses its chunks, so every shard at the end comes from a repair. */
 void scenario_shard_lost(struct script *s) {
-    const struct coded_file f = coded_put_shards(coded_drill(s, 3, 3), 3);
+    const struct coded_file f = coded_put_shards(coded_fixture_new(s, 3, 3), 3);
     for (uint32_t node = 1; node <= 3 && !s->failed; node++) {
         uint64_t before = repairs(&f);
-        coded_lose_chunks(f.drill, node);
-        script_expect(s, drill_get(f.drill, 1 + node % 3, name_of(&f)) == 0, "a get fails with one node down");
-        drill_start(f.drill, node);
+        coded_lose_chunks(f.sim_fixture, node);
+        script_expect(s, fixture_get(f.sim_fixture, 1 + node % 3, name_of(&f)) == 0, "a get fails with one node down");
+        fixture_start(f.sim_fixture, node);
         expect_one_repair(&f, before, SOON_MS, "a lost shard");
     }
-    script_expect(s, coded_metrics(f.drill).chunks_swapped == 0, "a repair stores a full copy instead of the shard");
-    drill_end(f.drill);
+    script_expect(s, coded_metrics(f.sim_fixture).chunks_swapped == 0,
+                  "a repair stores a full copy instead of the shard");
+    fixture_end(f.sim_fixture);
 }

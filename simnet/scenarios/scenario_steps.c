@@ -9,7 +9,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/store/chunks.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
 
@@ -74,7 +74,7 @@ static const char *const circumstance_names[STEP_CIRCUMSTANCES] = {"alone", "par
 
 struct death {
     struct script *script;
-    struct drill *drill;
+    struct sim_fixture *sim_fixture;
     struct prng prng;
     enum step_operation operation;
     enum step step;
@@ -83,7 +83,7 @@ struct death {
     uint32_t group;  /* The group whose commit is awaited. */
     uint64_t commit; /* Its commit index before the step. */
     uint64_t event;  /* The event count at which the node crashes at the latest. */
-    struct drill_aside asked, other;
+    struct fixture_untracked asked, other;
 };
 
 static void choose(struct death *x, uint64_t seed) {
@@ -110,8 +110,8 @@ static uint64_t number_of(const struct death *x, enum step_content content) {
 
 static const struct user_result *ask(struct death *x, const char *name, struct user_request q) {
     (void)snprintf(q.name, sizeof(q.name), "%s", name);
-    drill_aside(x->drill, drill_other(x->drill, x->victim, 0), &q, &x->other);
-    drill_await(x->drill, &x->other);
+    fixture_untracked(x->sim_fixture, fixture_other(x->sim_fixture, x->victim, 0), &q, &x->other);
+    fixture_wait_untracked(x->sim_fixture, &x->other);
     return &x->other.result;
 }
 
@@ -133,9 +133,9 @@ static enum step_content fetch(struct death *x, const char *name) {
 
 static void prepare(struct death *x) {
     const struct bucket_settings keeps_nothing = {.changed_ms = 1};
-    script_expect(x->script, drill_bucket(x->drill, 1, NAME, &keeps_nothing) == 0,
+    script_expect(x->script, fixture_bucket(x->sim_fixture, 1, NAME, &keeps_nothing) == 0,
                   "a bucket's settings cannot be changed");
-    script_expect(x->script, drill_bucket(x->drill, 1, SOURCE, &keeps_nothing) == 0,
+    script_expect(x->script, fixture_bucket(x->sim_fixture, 1, SOURCE, &keeps_nothing) == 0,
                   "a bucket's settings cannot be changed");
     if (operations[x->operation].before == CONTENT_OLD) {
         store(x, NAME, CONTENT_OLD, 0, SIZE);
@@ -145,7 +145,8 @@ static void prepare(struct death *x) {
     } else if (x->operation != DOES_PUT) {
         store(x, SOURCE, CONTENT_NEW, 0, SIZE);
     }
-    drill_pass(x->drill, prng_below(&x->prng, 3 * SETTLE_MS)); /* The references may or may not be confirmed. */
+    fixture_run_for(x->sim_fixture,
+                    prng_below(&x->prng, 3 * SETTLE_MS)); /* The references may or may not be confirmed. */
 }
 
 /* ---- choosing the moment ----------------------------------------------------------------------------------------- */
@@ -153,7 +154,8 @@ static void prepare(struct death *x) {
 static bool groups_move(const void *ctx) {
     const struct death *x = ctx;
     for (uint32_t group = 1; group <= 1u << BITS; group++) {
-        const struct raft_config c = drill_info(x->drill, stage_leader(&x->drill->stage, group), group).config;
+        const struct raft_config c =
+            fixture_info(x->sim_fixture, stage_leader(&x->sim_fixture->stage, group), group).config;
         if (c.count > 3) {
             return true;
         }
@@ -162,7 +164,7 @@ static bool groups_move(const void *ctx) {
 }
 
 static enum files_step step_at(const struct death *x, uint32_t node) {
-    return files_step(node_files(swarm_node(&x->drill->stage.swarm, node)->node));
+    return files_step(node_files(swarm_node(&x->sim_fixture->stage.swarm, node)->node));
 }
 
 /* Returns the node that is releasing references, or 0. This is the leader of the name's group. */
@@ -176,7 +178,7 @@ static uint32_t who_releases(const struct death *x) {
 }
 
 static uint64_t commit_of(const struct death *x) {
-    return drill_info(x->drill, stage_leader(&x->drill->stage, x->group), x->group).commit;
+    return fixture_info(x->sim_fixture, stage_leader(&x->sim_fixture->stage, x->group), x->group).commit;
 }
 
 static bool is_naming(const void *ctx) {
@@ -202,51 +204,52 @@ static bool is_at_step(const void *ctx) {
 
 static bool has_dwelt(const void *ctx) {
     const struct death *x = ctx;
-    return !is_at_step(x) || sim_events_count(x->drill->stage.swarm.sim) >= x->event;
+    return !is_at_step(x) || sim_events_count(x->sim_fixture->stage.swarm.sim) >= x->event;
 }
 
 /* Starts the operation, and runs to a random event within the chosen step. */
 static void run_to_step(struct death *x) {
-    struct drill *d = x->drill;
+    struct sim_fixture *d = x->sim_fixture;
     struct user_request q = operations[x->operation].request;
     q.content = number_of(x, CONTENT_NEW);
-    drill_aside(d, x->victim, &q, &x->asked);
-    if ((x->step == AT_COMMITTED || x->step == AT_DECIDED) && drill_until(d, ANSWER_MS, is_naming, x)) {
-        x->group = drill_group(d, x->step == AT_DECIDED ? SOURCE : NAME);
+    fixture_untracked(d, x->victim, &q, &x->asked);
+    if ((x->step == AT_COMMITTED || x->step == AT_DECIDED) && fixture_run_until(d, ANSWER_MS, is_naming, x)) {
+        x->group = fixture_group(d, x->step == AT_DECIDED ? SOURCE : NAME);
         x->commit = commit_of(x);
     }
-    bool reached = drill_until(d, ANSWER_MS, is_at_step, x);
-    script_arose(x->script, reached, "%s is %s", operations[x->operation].name, step_names[x->step]);
+    bool reached = fixture_run_until(d, ANSWER_MS, is_at_step, x);
+    script_require(x->script, reached, "%s is %s", operations[x->operation].name, step_names[x->step]);
     if (reached && x->step == AT_RELEASING) {
         x->victim = who_releases(x);
     }
     x->event = sim_events_count(d->stage.swarm.sim) +
                prng_below(&x->prng, x->step <= AT_DRAINING ? 10 * DWELL_EVENTS : DWELL_EVENTS);
-    (void)drill_until(d, ANSWER_MS, has_dwelt, x);
+    (void)fixture_run_until(d, ANSWER_MS, has_dwelt, x);
 }
 
 /* Crashes and restarts the victim. The partition ends randomly before or after its references are settled. */
 static void die(struct death *x) {
-    struct drill *d = x->drill;
-    uint32_t leader = stage_leader(&d->stage, drill_group(d, NAME));
-    uint32_t apart = leader != 0 && leader != x->victim ? leader : drill_other(d, x->victim, 0);
-    script_arose(x->script, x->circumstance != WITH_MOVES || groups_move(x), "groups move at the moment of the crash");
-    script_tell(x->script, "step: %s %s %s", operations[x->operation].name, step_names[x->step],
-                circumstance_names[x->circumstance]);
-    drill_isolate(d, apart, x->circumstance == WITH_PARTITION);
-    drill_crash(d, x->victim, prng_chance(&x->prng, PRNG_MILLION / 2) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
-    drill_pass(d, prng_below(&x->prng, 2 * SETTLE_MS));
-    drill_start(d, x->victim);
-    drill_pass(d, prng_below(&x->prng, 2 * SETTLE_MS));
-    drill_isolate(d, apart, false);
-    drill_await(d, &x->asked);
+    struct sim_fixture *d = x->sim_fixture;
+    uint32_t leader = stage_leader(&d->stage, fixture_group(d, NAME));
+    uint32_t apart = leader != 0 && leader != x->victim ? leader : fixture_other(d, x->victim, 0);
+    script_require(x->script, x->circumstance != WITH_MOVES || groups_move(x),
+                   "groups move at the moment of the crash");
+    script_log(x->script, "step: %s %s %s", operations[x->operation].name, step_names[x->step],
+               circumstance_names[x->circumstance]);
+    fixture_isolate(d, apart, x->circumstance == WITH_PARTITION);
+    fixture_crash(d, x->victim, prng_chance(&x->prng, PRNG_MILLION / 2) ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
+    fixture_run_for(d, prng_below(&x->prng, 2 * SETTLE_MS));
+    fixture_start(d, x->victim);
+    fixture_run_for(d, prng_below(&x->prng, 2 * SETTLE_MS));
+    fixture_isolate(d, apart, false);
+    fixture_wait_untracked(d, &x->asked);
 }
 
-/* Checks that the operation was atomic. The audit in drill_end checks the chunks and their references. */
+/* Checks that the operation was atomic. The audit in fixture_end checks the chunks and their references. */
 static void judge(struct death *x) {
     struct script *s = x->script;
     enum step_content before = operations[x->operation].before, after = operations[x->operation].after;
-    drill_pass(x->drill, 2 * SETTLE_MS);
+    fixture_run_for(x->sim_fixture, 2 * SETTLE_MS);
     enum step_content found = fetch(x, NAME);
     script_expect(s, found == after || (found == before && x->asked.result.status != 0),
                   "an acknowledged change is lost");
@@ -255,7 +258,7 @@ static void judge(struct death *x) {
     }
     (void)ask(x, SOURCE, (struct user_request){.kind = USER_REMOVE, .now = true});
     (void)ask(x, REST, (struct user_request){.kind = USER_REMOVE, .now = true});
-    drill_pass(x->drill, 4 * SETTLE_MS);
+    fixture_run_for(x->sim_fixture, 4 * SETTLE_MS);
     script_expect(s, fetch(x, NAME) == found, "a name changes long after its coordinator crashed");
 }
 
@@ -266,20 +269,21 @@ void scenario_steps(struct script *s) {
     prng_init(&x->prng, s->seed, PRNG_SCENARIO, 0);
     x->script = s;
     x->victim = (uint32_t)prng_range(&x->prng, 1, FOUNDERS);
-    x->drill = drill_new(s, &(const struct drill_options){.nodes = x->circumstance == WITH_MOVES ? JOINER : FOUNDERS,
-                                                          .founders = FOUNDERS,
-                                                          .bits = BITS,
-                                                          .settle_ms = SETTLE_MS,
-                                                          .list_chunks = 2});
+    x->sim_fixture =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = x->circumstance == WITH_MOVES ? JOINER : FOUNDERS,
+                                                           .founders = FOUNDERS,
+                                                           .bits = BITS,
+                                                           .settle_ms = SETTLE_MS,
+                                                           .list_chunks = 2});
     prepare(x);
     if (x->circumstance == WITH_MOVES) {
-        drill_far(x->drill, JOINER, true); /* Makes the moves outlast the operation. */
-        drill_join(x->drill, JOINER, 1);
-        (void)drill_until(x->drill, ANSWER_MS, groups_move, x);
+        fixture_add_latency(x->sim_fixture, JOINER, true); /* Makes the moves outlast the operation. */
+        fixture_join(x->sim_fixture, JOINER, 1);
+        (void)fixture_run_until(x->sim_fixture, ANSWER_MS, groups_move, x);
     }
     run_to_step(x);
     die(x);
     judge(x);
-    drill_end(x->drill);
+    fixture_end(x->sim_fixture);
     free(x);
 }

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "node/store/chunks.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 
 #define SIZE (12 * (uint64_t)CHUNK_PLAIN_MAX)
@@ -12,7 +12,7 @@
 #define FILES 12
 #define ANSWER_MS 90000
 
-static void narrow(struct drill *d, uint32_t bytes_per_ms) {
+static void narrow(struct sim_fixture *d, uint32_t bytes_per_ms) {
     struct swarm *w = &d->stage.swarm;
     for (uint32_t i = 0; i < w->count * w->count; i++) {
         struct sim_link link;
@@ -22,74 +22,76 @@ static void narrow(struct drill *d, uint32_t bytes_per_ms) {
     }
 }
 
-static uint64_t bulk_bytes(struct drill *d) {
+static uint64_t bulk_bytes(struct sim_fixture *d) {
     struct metrics all = {0};
     swarm_metrics(&d->stage.swarm, &all);
     return all.peer_sent_bytes[LANE_BULK];
 }
 
-static bool succeeds(struct drill *d, const struct drill_call *call, uint64_t ms) {
-    return call && drill_heard(d, call, ms) && call->result.status == 0;
+static bool succeeds(struct sim_fixture *d, const struct fixture_call *call, uint64_t ms) {
+    return call && fixture_wait_response(d, call, ms) && call->result.status == 0;
 }
 
 /* A chunk waits behind others for longer than an attempt's timeout. Resending it would only lengthen the queue. */
 void scenario_narrow_put(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 3, .bits = 3, .unique = true});
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 3, .unique = true});
     narrow(d, NARROW_BYTES_PER_MS);
-    struct drill_call *put = drill_ask(d, 1, USER_PUT, "large", SIZE + SIZE / 4, CLIENT_ANY);
-    drill_pass(d, 20000); /* The large put's window has shrunk. */
-    struct drill_call *small = drill_ask(d, 1, USER_PUT, "small", SMALL, CLIENT_ANY);
+    struct fixture_call *put = fixture_send(d, 1, USER_PUT, "large", SIZE + SIZE / 4, CLIENT_ANY);
+    fixture_run_for(d, 20000); /* The large put's window has shrunk. */
+    struct fixture_call *small = fixture_send(d, 1, USER_PUT, "small", SMALL, CLIENT_ANY);
     script_expect(s, succeeds(d, small, 8000), "a small file waits behind more than three chunks of a large one");
     script_expect(s, succeeds(d, put, ANSWER_MS), "a file cannot be stored over narrow links");
     uint64_t sent = bulk_bytes(d);
     script_expect(s, sent < 3 * SIZE, "chunks are resent repeatedly: %" PRIu64 " bytes", sent);
     narrow(d, 0);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* The last put waits behind the others for longer than a put's progress timeout. */
 void scenario_narrow_many(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 2, .bits = 3, .unique = true});
-    struct drill_call *calls[FILES];
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 2, .bits = 3, .unique = true});
+    struct fixture_call *calls[FILES];
     narrow(d, NARROW_BYTES_PER_MS);
     for (int i = 0; i < FILES; i++) {
         char name[USER_NAME_SIZE];
         (void)snprintf(name, sizeof(name), "file %d", i);
-        calls[i] = drill_ask(d, 1, USER_PUT, name, CHUNK_PLAIN_MAX, CLIENT_ANY);
+        calls[i] = fixture_send(d, 1, USER_PUT, name, CHUNK_PLAIN_MAX, CLIENT_ANY);
     }
     for (int i = 0; i < FILES; i++) {
         script_expect(s, succeeds(d, calls[i], ANSWER_MS), "one of many files cannot be stored over narrow links");
     }
     narrow(d, 0);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* With one replica, half of the chunks come from the other node. */
 void scenario_narrow_get(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 2, .bits = 3, .unique = true, .replicas = 1});
-    script_expect(s, drill_put(d, 1, "large", SIZE) == 0, "a file cannot be stored");
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 2, .bits = 3, .unique = true, .replicas = 1});
+    script_expect(s, fixture_put(d, 1, "large", SIZE) == 0, "a file cannot be stored");
     uint64_t before = bulk_bytes(d);
     narrow(d, NARROW_BYTES_PER_MS);
-    script_expect(s, drill_get(d, 1, "large") == 0, "a file cannot be read over narrow links");
+    script_expect(s, fixture_get(d, 1, "large") == 0, "a file cannot be read over narrow links");
     uint64_t sent = bulk_bytes(d) - before;
     script_expect(s, sent < before + CHUNK_PLAIN_MAX,
                   "%" PRIu64 " bytes were sent for the put, and %" PRIu64 " for the get", before, sent);
     narrow(d, 0);
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* The reader must request some chunks again after the file is replaced. The version that it reads is still kept. */
 void scenario_get_replaced(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = 2, .bits = 3, .unique = true, .replicas = 1});
-    script_expect(s, drill_put(d, 1, "large", SIZE) == 0, "a file cannot be stored");
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 2, .bits = 3, .unique = true, .replicas = 1});
+    script_expect(s, fixture_put(d, 1, "large", SIZE) == 0, "a file cannot be stored");
     uint32_t reader = bulk_bytes(d) > SIZE / 2 ? 1 : 2; /* The node with fewer of the chunks. */
     narrow(d, NARROW_BYTES_PER_MS);
-    struct drill_call *get = drill_ask(d, reader, USER_GET, "large", 0, CLIENT_ANY);
-    drill_pass(d, 9000);
-    script_expect(s, drill_put(d, reader, "large", 100) == 0, "a file cannot be replaced");
-    script_arose(s, get && !get->done, "a file is replaced while it is read");
+    struct fixture_call *get = fixture_send(d, reader, USER_GET, "large", 0, CLIENT_ANY);
+    fixture_run_for(d, 9000);
+    script_expect(s, fixture_put(d, reader, "large", 100) == 0, "a file cannot be replaced");
+    script_require(s, get && !get->done, "a file is replaced while it is read");
     narrow(d, 0);
-    sim_host_reset(drill_host(d, reader));
+    sim_host_reset(fixture_host(d, reader));
     script_expect(s, succeeds(d, get, ANSWER_MS), "a version that is kept cannot be read to its end");
-    drill_end(d);
+    fixture_end(d);
 }

@@ -9,7 +9,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/store/chunks.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
 #include "simnet/world/user.h"
@@ -30,59 +30,60 @@
 #define FEW (CHUNK_PLAIN_MAX + 17)
 #define SMALL (INLINE_MAX + 1)
 
-static const struct drill_options trees = {.nodes = 3, .bits = 4, .settle_ms = 5000, .list_chunks = 2};
+static const struct fixture_options trees = {.nodes = 3, .bits = 4, .settle_ms = 5000, .list_chunks = 2};
 
 /* The node serving the put crashes a little later in each round. */
 void scenario_tree_put(struct script *s) {
-    struct drill *d = drill_new(s, &trees);
+    struct sim_fixture *d = sim_fixture_new(s, &trees);
     uint32_t cut_short = 0, stored = 0;
     for (uint32_t i = 0; i < STEPS; i++) {
-        struct drill_call *call = drill_ask(d, 1, USER_PUT, "deep", DEEP, CLIENT_ANY);
-        drill_pass(d, STEP_MS * (i + 1));
+        struct fixture_call *call = fixture_send(d, 1, USER_PUT, "deep", DEEP, CLIENT_ANY);
+        fixture_run_for(d, STEP_MS * (i + 1));
         cut_short += call && !call->done;
-        script_tell(s, "the put is %s, %" PRIu32 " ms after its start", call && call->done ? "answered" : "in progress",
-                    STEP_MS * (i + 1));
-        drill_crash(d, 1, SIM_CRASH_PROCESS);
-        drill_pass(d, 1000);
-        drill_start(d, 1);
-        script_expect(s, drill_put(d, 2, "deep", DEEP) == 0, "a large file cannot be stored");
-        stored += drill_get(d, 3, "deep") == 0;
+        script_log(s, "the put is %s, %" PRIu32 " ms after its start", call && call->done ? "answered" : "in progress",
+                   STEP_MS * (i + 1));
+        fixture_crash(d, 1, SIM_CRASH_PROCESS);
+        fixture_run_for(d, 1000);
+        fixture_start(d, 1);
+        script_expect(s, fixture_put(d, 2, "deep", DEEP) == 0, "a large file cannot be stored");
+        stored += fixture_get(d, 3, "deep") == 0;
     }
     script_expect(s, stored == STEPS, "a large file that was stored cannot be read");
-    script_arose(s, cut_short >= STEPS / 2, "a put of a large file is cut short at most of its steps");
-    drill_pass(d, SETTLED_MS);
-    drill_end(d);
+    script_require(s, cut_short >= STEPS / 2, "a put of a large file is cut short at most of its steps");
+    fixture_run_for(d, SETTLED_MS);
+    fixture_end(d);
 }
 
-static void all_far(struct drill *d, uint32_t but, bool far) {
+static void all_far(struct sim_fixture *d, uint32_t but, bool far) {
     for (uint32_t node = 1; node <= trees.nodes; node++) {
         if (node != but) {
-            drill_far(d, node, far);
+            fixture_add_latency(d, node, far);
         }
     }
 }
 
 /* The leader of the name's group crashes while it releases a removed file's chunks. Distant peers make that slow. */
 void scenario_tree_removed(struct script *s) {
-    struct drill *d = drill_new(s, &trees);
+    struct sim_fixture *d = sim_fixture_new(s, &trees);
     uint32_t left = 0, leader = 1;
     for (uint32_t i = 0; i < STEPS; i++) {
-        script_expect(s, drill_put(d, drill_other(d, leader, 0), "deep", DEEP) == 0, "a large file cannot be stored");
-        drill_pass(d, i % 4 == 0 ? CONFIRMED_MS : 0);
-        leader = drill_leader(d, drill_group(d, "deep"));
+        script_expect(s, fixture_put(d, fixture_other(d, leader, 0), "deep", DEEP) == 0,
+                      "a large file cannot be stored");
+        fixture_run_for(d, i % 4 == 0 ? CONFIRMED_MS : 0);
+        leader = fixture_leader(d, fixture_group(d, "deep"));
         all_far(d, leader, true);
-        struct drill_call *call = drill_ask(d, leader, USER_REMOVE, "deep", 0, CLIENT_ANY);
-        script_expect(s, drill_heard(d, call, SETTLED_MS), "a file cannot be removed");
-        drill_pass(d, REMOVED_MS * i);
-        left += drill_rows(d, leader, DISK_META, TABLE_OUTBOX) > 0;
-        drill_crash(d, leader, SIM_CRASH_PROCESS);
+        struct fixture_call *call = fixture_send(d, leader, USER_REMOVE, "deep", 0, CLIENT_ANY);
+        script_expect(s, fixture_wait_response(d, call, SETTLED_MS), "a file cannot be removed");
+        fixture_run_for(d, REMOVED_MS * i);
+        left += fixture_rows(d, leader, DISK_META, TABLE_OUTBOX) > 0;
+        fixture_crash(d, leader, SIM_CRASH_PROCESS);
         all_far(d, leader, false);
-        drill_pass(d, 1000);
-        drill_start(d, leader);
+        fixture_run_for(d, 1000);
+        fixture_start(d, leader);
     }
-    script_arose(s, left > 0, "a leader crashes before it has released all chunks of a file");
-    drill_pass(d, SETTLED_MS);
-    drill_end(d);
+    script_require(s, left > 0, "a leader crashes before it has released all chunks of a file");
+    fixture_run_for(d, SETTLED_MS);
+    fixture_end(d);
 }
 
 /* ---- moves ------------------------------------------------------------------------------------------------------- */
@@ -100,13 +101,14 @@ static struct user_request put_of(const char *name, uint64_t content) {
     return q;
 }
 
-static void ask(struct drill *d, uint32_t node, const struct user_request *q, struct drill_aside *a) {
-    drill_aside(d, node, q, a);
-    drill_await(d, a);
+static void ask(struct sim_fixture *d, uint32_t node, const struct user_request *q, struct fixture_untracked *a) {
+    fixture_untracked(d, node, q, a);
+    fixture_wait_untracked(d, a);
 }
 
 /* Returns whether the file exists with this content. Fails the script if it is neither absent nor complete. */
-static bool is_there(struct script *s, struct drill *d, const char *name, uint64_t content, struct drill_aside *a) {
+static bool is_there(struct script *s, struct sim_fixture *d, const char *name, uint64_t content,
+                     struct fixture_untracked *a) {
     const struct user_request q = request(USER_GET, name);
     ask(d, 2, &q, a);
     bool whole = a->result.status == 0 && !a->result.broken && a->result.size == MOVED;
@@ -114,47 +116,48 @@ static bool is_there(struct script *s, struct drill *d, const char *name, uint64
     return whole && a->result.content == content_identity(content, MOVED);
 }
 
-static void must_put(struct script *s, struct drill *d, uint32_t node, uint64_t content, struct drill_aside *a) {
+static void must_put(struct script *s, struct sim_fixture *d, uint32_t node, uint64_t content,
+                     struct fixture_untracked *a) {
     const struct user_request q = put_of("moves/old", content);
     ask(d, node, &q, a);
     script_expect(s, a->result.status == 0, "a file cannot be stored");
 }
 
-static void begin_move(struct drill *d, struct drill_aside *a) {
+static void begin_move(struct sim_fixture *d, struct fixture_untracked *a) {
     struct user_request q = request(USER_MOVE, "moves/old");
     (void)snprintf(q.after, sizeof(q.after), "moves/new");
-    drill_aside(d, 1, &q, a);
+    fixture_untracked(d, 1, &q, a);
 }
 
-static void remove_new(struct drill *d, struct drill_aside *a) {
+static void remove_new(struct sim_fixture *d, struct fixture_untracked *a) {
     const struct user_request q = request(USER_REMOVE, "moves/new");
     ask(d, 2, &q, a);
 }
 
 /* The node that moves a file crashes a little later in each round. The file must have exactly one of the two names. */
 void scenario_move_dies(struct script *s) {
-    struct drill *d = drill_new(s, &trees);
-    struct drill_aside *a = calloc(1, sizeof(*a));
+    struct sim_fixture *d = sim_fixture_new(s, &trees);
+    struct fixture_untracked *a = calloc(1, sizeof(*a));
     uint32_t old = 0, new = 0;
     CHECK(a);
     for (uint32_t i = 0; i < MOVES && !s->failed; i++) {
         must_put(s, d, 2, i + 1, a);
         begin_move(d, a);
-        drill_pass(d, i * i / MOVE_SLOWNESS);
-        drill_crash(d, 1, SIM_CRASH_PROCESS);
-        drill_await(d, a);
-        drill_pass(d, 1000);
-        drill_start(d, 1);
-        drill_pass(d, 2000);
+        fixture_run_for(d, i * i / MOVE_SLOWNESS);
+        fixture_crash(d, 1, SIM_CRASH_PROCESS);
+        fixture_wait_untracked(d, a);
+        fixture_run_for(d, 1000);
+        fixture_start(d, 1);
+        fixture_run_for(d, 2000);
         bool at_old = is_there(s, d, "moves/old", i + 1, a), at_new = is_there(s, d, "moves/new", i + 1, a);
         script_expect(s, s->failed || at_old != at_new, "a file that moved has %s", at_old ? "both names" : "no name");
         old += at_old;
         new += at_new;
         remove_new(d, a);
     }
-    script_arose(s, s->failed || (old > 0 && new > 0), "some moves end early, and some late");
-    drill_pass(d, SETTLED_MS);
-    drill_end(d);
+    script_require(s, s->failed || (old > 0 && new > 0), "some moves end early, and some late");
+    fixture_run_for(d, SETTLED_MS);
+    fixture_end(d);
     free(a);
 }
 
@@ -163,8 +166,9 @@ void scenario_move_dies(struct script *s) {
  * up there.
  */
 void scenario_move_onto(struct script *s) {
-    struct drill *d = drill_new(s, &trees);
-    struct drill_aside *move = calloc(1, sizeof(*move)), *put = calloc(1, sizeof(*put)), *a = calloc(1, sizeof(*a));
+    struct sim_fixture *d = sim_fixture_new(s, &trees);
+    struct fixture_untracked *move = calloc(1, sizeof(*move)), *put = calloc(1, sizeof(*put)),
+                             *a = calloc(1, sizeof(*a));
     uint32_t moved = 0, refused = 0;
     CHECK(move && put && a);
     for (uint32_t i = 0; i < MOVES && !s->failed; i++) {
@@ -174,11 +178,11 @@ void scenario_move_onto(struct script *s) {
         small.content = 1000 + i;
         small.size = TINY;
         must_put(s, d, 2, i + 1, a);
-        drill_aside(d, 1, &q, move);
-        drill_pass(d, i);
-        drill_aside(d, 3, &small, put);
-        drill_await(d, move);
-        drill_await(d, put);
+        fixture_untracked(d, 1, &q, move);
+        fixture_run_for(d, i);
+        fixture_untracked(d, 3, &small, put);
+        fixture_wait_untracked(d, move);
+        fixture_wait_untracked(d, put);
         small.kind = USER_GET;
         ask(d, 2, &small, a);
         script_expect(s, put->result.status == 0, "a file cannot be stored");
@@ -188,9 +192,9 @@ void scenario_move_onto(struct script *s) {
         refused += move->result.status == ERR_PRECONDITION;
         remove_new(d, a);
     }
-    script_arose(s, s->failed || (moved > 0 && refused > 0), "some files find their new name free, and some do not");
-    drill_pass(d, SETTLED_MS);
-    drill_end(d);
+    script_require(s, s->failed || (moved > 0 && refused > 0), "some files find their new name free, and some do not");
+    fixture_run_for(d, SETTLED_MS);
+    fixture_end(d);
     free(move);
     free(put);
     free(a);
@@ -201,39 +205,40 @@ void scenario_move_onto(struct script *s) {
  * has different chunks, so the first file's chunks are released during the move.
  */
 void scenario_move_raced(struct script *s) {
-    struct drill *d = drill_new(s, &trees);
-    struct drill_aside *move = calloc(1, sizeof(*move)), *put = calloc(1, sizeof(*put)), *a = calloc(1, sizeof(*a));
+    struct sim_fixture *d = sim_fixture_new(s, &trees);
+    struct fixture_untracked *move = calloc(1, sizeof(*move)), *put = calloc(1, sizeof(*put)),
+                             *a = calloc(1, sizeof(*a));
     uint32_t moved = 0, refused = 0;
     CHECK(move && put && a);
     for (uint32_t i = 0; i < MOVES && !s->failed; i++) {
         uint64_t first = 2 * (uint64_t)i + 1, second = first + 1;
         must_put(s, d, 2, first, a);
-        drill_far(d, 1, true);
+        fixture_add_latency(d, 1, true);
         const struct user_request q = put_of("moves/old", second);
         if (i % 2 == 0) {
-            drill_aside(d, 3, &q, put);
-            drill_pass(d, (uint64_t)i * RACED_STEP_MS);
+            fixture_untracked(d, 3, &q, put);
+            fixture_run_for(d, (uint64_t)i * RACED_STEP_MS);
             begin_move(d, move);
         } else {
             begin_move(d, move);
-            drill_pass(d, (uint64_t)i * RACED_STEP_MS);
-            drill_aside(d, 3, &q, put);
+            fixture_run_for(d, (uint64_t)i * RACED_STEP_MS);
+            fixture_untracked(d, 3, &q, put);
         }
-        drill_await(d, move);
-        drill_await(d, put);
+        fixture_wait_untracked(d, move);
+        fixture_wait_untracked(d, put);
         script_expect(s, put->result.status == 0, "a file cannot be stored");
-        drill_far(d, 1, false);
-        drill_pass(d, 2000);
+        fixture_add_latency(d, 1, false);
+        fixture_run_for(d, 2000);
         script_expect(s, is_there(s, d, "moves/old", second, a) || is_there(s, d, "moves/new", second, a),
                       "a put to the old name of a moving file is lost");
         moved += is_there(s, d, "moves/new", first, a);
         refused += move->result.status != 0;
         remove_new(d, a);
     }
-    script_arose(s, s->failed || (moved > 0 && refused > 0),
-                 "some files move before they are replaced, and some do not");
-    drill_pass(d, SETTLED_MS);
-    drill_end(d);
+    script_require(s, s->failed || (moved > 0 && refused > 0),
+                   "some files move before they are replaced, and some do not");
+    fixture_run_for(d, SETTLED_MS);
+    fixture_end(d);
     free(move);
     free(put);
     free(a);
@@ -242,7 +247,7 @@ void scenario_move_raced(struct script *s) {
 /* ---- compose ----------------------------------------------------------------------------------------------------- */
 
 /* Stores the parts. Their sizes leave a few bytes between chunks, and put two small chunks side by side. */
-static void put_parts(struct script *s, struct drill *d, uint64_t content, struct drill_aside *a) {
+static void put_parts(struct script *s, struct sim_fixture *d, uint64_t content, struct fixture_untracked *a) {
     static const uint64_t ends[PARTS + 1] = {0, FEW - 10, FEW, FEW + SMALL, FEW + 2 * SMALL, MOVED};
     for (unsigned i = 0; i < PARTS; i++) {
         struct user_request q = put_of("moves/part", content);
@@ -254,13 +259,13 @@ static void put_parts(struct script *s, struct drill *d, uint64_t content, struc
     }
 }
 
-static void begin_compose(struct drill *d, struct drill_aside *a) {
+static void begin_compose(struct sim_fixture *d, struct fixture_untracked *a) {
     struct user_request q = request(USER_COMPOSE, "moves/new");
     (void)snprintf(q.after, sizeof(q.after), "moves/part0\nmoves/part1\nmoves/part2\nmoves/part3\nmoves/part4");
-    drill_aside(d, 1, &q, a);
+    fixture_untracked(d, 1, &q, a);
 }
 
-static void remove_parts(struct drill *d, struct drill_aside *a) {
+static void remove_parts(struct sim_fixture *d, struct fixture_untracked *a) {
     for (unsigned i = 0; i < PARTS; i++) {
         struct user_request q = request(USER_REMOVE, "");
         (void)snprintf(q.name, sizeof(q.name), "moves/part%u", i);
@@ -274,30 +279,30 @@ static void remove_parts(struct drill *d, struct drill_aside *a) {
  * survive the removal of its parts.
  */
 void scenario_compose_dies(struct script *s) {
-    struct drill *d = drill_new(s, &trees);
-    struct drill_aside *compose = calloc(1, sizeof(*compose)), *a = calloc(1, sizeof(*a));
+    struct sim_fixture *d = sim_fixture_new(s, &trees);
+    struct fixture_untracked *compose = calloc(1, sizeof(*compose)), *a = calloc(1, sizeof(*a));
     uint32_t there = 0, missing = 0;
     CHECK(compose && a);
     for (uint32_t i = 0; i < MOVES && !s->failed; i++) {
         put_parts(s, d, i + 1, a);
         begin_compose(d, compose);
-        drill_pass(d, (uint64_t)i * i);
-        drill_crash(d, 1, SIM_CRASH_PROCESS);
-        drill_await(d, compose);
-        drill_pass(d, 1000);
-        drill_start(d, 1);
-        drill_pass(d, 2000);
+        fixture_run_for(d, (uint64_t)i * i);
+        fixture_crash(d, 1, SIM_CRASH_PROCESS);
+        fixture_wait_untracked(d, compose);
+        fixture_run_for(d, 1000);
+        fixture_start(d, 1);
+        fixture_run_for(d, 2000);
         remove_parts(d, a);
-        drill_pass(d, 2000);
+        fixture_run_for(d, 2000);
         bool whole = is_there(s, d, "moves/new", i + 1, a);
         script_expect(s, s->failed || whole || compose->result.status != 0, "a composed file is missing");
         there += whole;
         missing += !whole;
         remove_new(d, a);
     }
-    script_arose(s, s->failed || (there > 0 && missing > 0), "some compositions end early, and some late");
-    drill_pass(d, SETTLED_MS);
-    drill_end(d);
+    script_require(s, s->failed || (there > 0 && missing > 0), "some compositions end early, and some late");
+    fixture_run_for(d, SETTLED_MS);
+    fixture_end(d);
     free(compose);
     free(a);
 }
@@ -307,27 +312,27 @@ void scenario_compose_dies(struct script *s) {
  * compose must wait and succeed.
  */
 void scenario_compose_alone(struct script *s) {
-    static const struct drill_options many = {.nodes = 5, .bits = 4, .settle_ms = 20000, .list_chunks = 2};
-    struct drill *d = drill_new(s, &many);
-    struct drill_aside *compose = calloc(1, sizeof(*compose)), *a = calloc(1, sizeof(*a));
+    static const struct fixture_options many = {.nodes = 5, .bits = 4, .settle_ms = 20000, .list_chunks = 2};
+    struct sim_fixture *d = sim_fixture_new(s, &many);
+    struct fixture_untracked *compose = calloc(1, sizeof(*compose)), *a = calloc(1, sizeof(*a));
     CHECK(compose && a);
     for (uint32_t i = 0; i < MOVES && !s->failed; i++) {
         put_parts(s, d, i + 1, a);
-        drill_far(d, 1, true);
+        fixture_add_latency(d, 1, true);
         begin_compose(d, compose);
-        drill_pass(d, (uint64_t)i * RACED_STEP_MS);
-        drill_isolate(d, 1, true);
-        drill_pass(d, ALONE_MS);
-        drill_isolate(d, 1, false);
-        drill_far(d, 1, false);
-        drill_await(d, compose);
+        fixture_run_for(d, (uint64_t)i * RACED_STEP_MS);
+        fixture_isolate(d, 1, true);
+        fixture_run_for(d, ALONE_MS);
+        fixture_isolate(d, 1, false);
+        fixture_add_latency(d, 1, false);
+        fixture_wait_untracked(d, compose);
         script_expect(s, compose->result.status == 0, "a compose fails on a node that was briefly isolated");
         script_expect(s, is_there(s, d, "moves/new", i + 1, a), "a composed file is missing");
         remove_parts(d, a);
         remove_new(d, a);
     }
-    drill_pass(d, SETTLED_MS);
-    drill_end(d);
+    fixture_run_for(d, SETTLED_MS);
+    fixture_end(d);
     free(compose);
     free(a);
 }

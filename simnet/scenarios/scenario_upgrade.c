@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 
 #define READY_MS 30000
@@ -13,32 +13,32 @@
 #define CLOCK_SKEW_MS 60000 /* More than the clocks of two healthy nodes differ. */
 #define UNCAPPED 0
 
-static struct swarm_node *node_of(struct drill *d, uint32_t host) {
+static struct swarm_node *node_of(struct sim_fixture *d, uint32_t host) {
     return swarm_node(&d->stage.swarm, host);
 }
 
-static struct drill *old_swarm(struct script *s, uint32_t hosts) {
-    return drill_new(s,
-                     &(struct drill_options){.nodes = hosts, .founders = 3, .bits = 2, .protocol_cap = PROTOCOL_BASE});
+static struct sim_fixture *old_swarm(struct script *s, uint32_t hosts) {
+    return sim_fixture_new(
+        s, &(struct fixture_options){.nodes = hosts, .founders = 3, .bits = 2, .protocol_cap = PROTOCOL_BASE});
 }
 
-static void start_program(struct drill *d, uint32_t host, uint32_t cap) {
-    script_tell(d->script, "node %" PRIu32 " starts with the %s program", host, cap == UNCAPPED ? "new" : "old");
+static void start_program(struct sim_fixture *d, uint32_t host, uint32_t cap) {
+    script_log(d->script, "node %" PRIu32 " starts with the %s program", host, cap == UNCAPPED ? "new" : "old");
     node_of(d, host)->protocol_cap = cap;
-    drill_start(d, host);
+    fixture_start(d, host);
 }
 
-static void install(struct drill *d, uint32_t host, uint32_t cap) {
-    drill_crash(d, host, SIM_CRASH_PROCESS);
+static void install(struct sim_fixture *d, uint32_t host, uint32_t cap) {
+    fixture_crash(d, host, SIM_CRASH_PROCESS);
     start_program(d, host, cap);
-    script_expect(d->script, drill_ready(d, host, READY_MS), "node %" PRIu32 " does not start", host);
+    script_expect(d->script, fixture_ready(d, host, READY_MS), "node %" PRIu32 " does not start", host);
 }
 
-static void expect_request(struct drill *d, uint32_t host, enum client_upgrade_action action, int status,
+static void expect_request(struct sim_fixture *d, uint32_t host, enum client_upgrade_action action, int status,
                            const char *message) {
-    struct drill_aside *a = drill_alloc(d, sizeof(*a));
-    drill_aside(d, host, &(struct user_request){.kind = USER_UPGRADE, .upgrade = action}, a);
-    drill_await(d, a);
+    struct fixture_untracked *a = fixture_alloc(d, sizeof(*a));
+    fixture_untracked(d, host, &(struct user_request){.kind = USER_UPGRADE, .upgrade = action}, a);
+    fixture_wait_untracked(d, a);
     script_expect(d->script, a->result.status == status && strstr(a->result.message, message) != NULL,
                   "upgrade action %d returns %d: %s", (int)action, a->result.status, a->result.message);
 }
@@ -73,121 +73,125 @@ static bool any_finalizing(const void *swarm) {
     return false;
 }
 
-static void expect_upgraded(struct drill *d) {
-    script_expect(d->script, drill_until(d, FINALIZED_MS, all_upgraded, &d->stage.swarm), "the swarm is not upgraded");
+static void expect_upgraded(struct sim_fixture *d) {
+    script_expect(d->script, fixture_run_until(d, FINALIZED_MS, all_upgraded, &d->stage.swarm),
+                  "the swarm is not upgraded");
 }
 
-static void expect_refused(struct drill *d, uint32_t host, const char *complaint) {
+static void expect_refused(struct sim_fixture *d, uint32_t host, const char *complaint) {
     node_of(d, host)->excused = true;
-    script_expect(d->script, !drill_ready(d, host, READY_MS) && !sim_host_up(drill_host(d, host)), "%s", complaint);
+    script_expect(d->script, !fixture_ready(d, host, READY_MS) && !sim_host_up(fixture_host(d, host)), "%s", complaint);
 }
 
 void scenario_rolling_upgrade(struct script *s) {
-    struct drill *d = old_swarm(s, 3);
-    drill_work(d);
+    struct sim_fixture *d = old_swarm(s, 3);
+    fixture_start_workload(d);
     install(d, 1, UNCAPPED);
-    drill_pass(d, 2000);
+    fixture_run_for(d, 2000);
     expect_request(d, 1, CLIENT_UPGRADE_FINALIZE, ERR_PRECONDITION, "upgrade nodes 2, 3");
-    script_expect(s, !drill_until(d, FINALIZED_MS, any_finalizing, &d->stage.swarm), "a mixed swarm finalizes");
+    script_expect(s, !fixture_run_until(d, FINALIZED_MS, any_finalizing, &d->stage.swarm), "a mixed swarm finalizes");
     expect_request(d, 1, CLIENT_UPGRADE_HOLD, 0, "");
     install(d, 1, UNCAPPED);
     install(d, 2, UNCAPPED);
     install(d, 3, UNCAPPED);
-    script_expect(s, !drill_until(d, FINALIZED_MS, any_finalizing, &d->stage.swarm), "a held upgrade is finalized");
+    script_expect(s, !fixture_run_until(d, FINALIZED_MS, any_finalizing, &d->stage.swarm),
+                  "a held upgrade is finalized");
     install(d, 2, PROTOCOL_BASE);
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     install(d, 2, UNCAPPED);
-    drill_pass(d, 5000);
+    fixture_run_for(d, 5000);
     expect_request(d, 3, CLIENT_UPGRADE_FINALIZE, 0, "");
     script_expect(s, s->failed || all_upgraded(&d->stage.swarm), "finalize returns before the swarm is upgraded");
-    drill_crash(d, 2, SIM_CRASH_POWER);
+    fixture_crash(d, 2, SIM_CRASH_POWER);
     start_program(d, 2, PROTOCOL_BASE);
     expect_refused(d, 2, "the old program starts on an upgraded directory");
     start_program(d, 2, UNCAPPED);
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_upgrade_race(struct script *s) {
-    struct drill *d = old_swarm(s, 3);
-    drill_work(d);
+    struct sim_fixture *d = old_swarm(s, 3);
+    fixture_start_workload(d);
     for (uint32_t host = 1; host <= 3; host++) {
         install(d, host, UNCAPPED);
     }
-    script_expect(s, drill_until(d, FINALIZED_MS, any_finalizing, &d->stage.swarm), "finalization does not begin");
+    script_expect(s, fixture_run_until(d, FINALIZED_MS, any_finalizing, &d->stage.swarm),
+                  "finalization does not begin");
     uint32_t late = node_of(d, 1)->protocol_required == PROTOCOL_BASE ? 1 : 2;
     install(d, late, PROTOCOL_BASE);
-    script_expect(s, !drill_until(d, FINALIZED_MS, any_upgraded, &d->stage.swarm), "an old member is ignored");
+    script_expect(s, !fixture_run_until(d, FINALIZED_MS, any_upgraded, &d->stage.swarm), "an old member is ignored");
     expect_request(d, 3, CLIENT_UPGRADE_HOLD, ERR_PRECONDITION, "too late");
     install(d, late, UNCAPPED);
     expect_upgraded(d);
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_upgrade_stale_resume(struct script *s) {
-    struct drill *d = old_swarm(s, 3);
+    struct sim_fixture *d = old_swarm(s, 3);
     install(d, 1, UNCAPPED);
     expect_request(d, 1, CLIENT_UPGRADE_HOLD, 0, "");
     expect_request(d, 1, CLIENT_UPGRADE_RESUME, 0, "");
     install(d, 1, PROTOCOL_BASE);
     install(d, 2, UNCAPPED);
-    drill_pass(d, CLOCK_SKEW_MS);
+    fixture_run_for(d, CLOCK_SKEW_MS);
     expect_request(d, 2, CLIENT_UPGRADE_HOLD, 0, "");
     install(d, 3, UNCAPPED);
     install(d, 1, UNCAPPED);
-    script_expect(s, !drill_until(d, FINALIZED_MS, any_finalizing, &d->stage.swarm), "an old resume ends a new hold");
+    script_expect(s, !fixture_run_until(d, FINALIZED_MS, any_finalizing, &d->stage.swarm),
+                  "an old resume ends a new hold");
     expect_request(d, 3, CLIENT_UPGRADE_RESUME, 0, "");
     expect_upgraded(d);
-    drill_end(d);
+    fixture_end(d);
 }
 
 void scenario_upgrade_guests(struct script *s) {
-    struct drill *d = old_swarm(s, 7);
-    drill_invite(d, 4, 1, 0);
+    struct sim_fixture *d = old_swarm(s, 7);
+    fixture_invite(d, 4, 1, 0);
     start_program(d, 4, UNCAPPED);
-    script_expect(s, drill_ready(d, 4, READY_MS), "a new program cannot join an old swarm");
-    drill_invite(d, 5, 4, 0);
+    script_expect(s, fixture_ready(d, 4, READY_MS), "a new program cannot join an old swarm");
+    fixture_invite(d, 5, 4, 0);
     start_program(d, 5, PROTOCOL_BASE);
-    script_expect(s, drill_ready(d, 5, READY_MS), "an old program cannot join before finalization");
-    drill_invite(d, 6, 4, 0);
+    script_expect(s, fixture_ready(d, 5, READY_MS), "an old program cannot join before finalization");
+    fixture_invite(d, 6, 4, 0);
     start_program(d, 6, UNCAPPED);
-    script_expect(s, drill_ready(d, 6, READY_MS), "a new program cannot join a mixed swarm through a new node");
+    script_expect(s, fixture_ready(d, 6, READY_MS), "a new program cannot join a mixed swarm through a new node");
     for (uint32_t host = 1; host <= 5; host++) {
         install(d, host, UNCAPPED);
     }
     expect_upgraded(d);
-    drill_invite(d, 7, 2, 0);
+    fixture_invite(d, 7, 2, 0);
     start_program(d, 7, PROTOCOL_BASE);
     expect_refused(d, 7, "an old program joins an upgraded swarm");
     start_program(d, 7, UNCAPPED);
-    script_expect(s, drill_ready(d, 7, READY_MS), "the refusal has used up the ticket");
+    script_expect(s, fixture_ready(d, 7, READY_MS), "the refusal has used up the ticket");
     script_expect(s, s->failed || all_upgraded(&d->stage.swarm), "a new member starts at an old version");
-    drill_end(d);
+    fixture_end(d);
 }
 
 static bool third_is_reachable(const void *swarm) {
     const struct swarm *w = swarm;
     return peers_alive(node_peers(w->nodes[0].node), w->nodes[2].number) ||
-           peers_behind(node_peers(w->nodes[0].node), w->nodes[2].number);
+           peers_lost_writes(node_peers(w->nodes[0].node), w->nodes[2].number);
 }
 
 /* The restored node also has a new address, so the others cannot dial it first. */
 void scenario_upgrade_restored(struct script *s) {
-    struct drill *d = old_swarm(s, 3);
-    drill_crash(d, 3, SIM_CRASH_POWER);
-    struct sim_copy *backup = drill_copy(d, 3);
+    struct sim_fixture *d = old_swarm(s, 3);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    struct sim_copy *backup = fixture_copy(d, 3);
     for (uint32_t host = 3; host >= 1; host--) {
         install(d, host, UNCAPPED);
     }
     expect_upgraded(d);
-    drill_crash(d, 3, SIM_CRASH_POWER);
-    drill_put_back(d, 3, backup, SIM_ENVS_ALL);
-    drill_readdress(d, 3, 9);
-    drill_pass(d, 5000);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_roll_back(d, 3, backup, SIM_ENVS_ALL);
+    fixture_readdress(d, 3, 9);
+    fixture_run_for(d, 5000);
     start_program(d, 3, PROTOCOL_BASE);
-    script_expect(s, !drill_until(d, FINALIZED_MS, third_is_reachable, &d->stage.swarm),
+    script_expect(s, !fixture_run_until(d, FINALIZED_MS, third_is_reachable, &d->stage.swarm),
                   "an upgraded swarm accepts the handshake of an old program");
     install(d, 3, UNCAPPED);
     expect_upgraded(d);
     sim_copy_free(backup);
-    drill_end(d);
+    fixture_end(d);
 }

@@ -7,7 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/client/files.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
 #include "simnet/world/driver.h"
@@ -17,8 +17,8 @@
 #define SWEEP_MS 130000 /* Two walks of the sweeper. */
 #define KEY_STREAM ((uint64_t)10 << 48)
 
-struct drill_client {
-    struct drill *drill;
+struct fixture_client {
+    struct sim_fixture *sim_fixture;
     struct sim_driver *driver;
     bool is_ready;
     struct version version; /* From the last result. */
@@ -26,32 +26,32 @@ struct drill_client {
 
 static void set_ready(void *ctx, struct client_op *op) {
     (void)op;
-    ((struct drill_client *)ctx)->is_ready = true;
+    ((struct fixture_client *)ctx)->is_ready = true;
 }
 
 static bool is_ready(const void *ctx) {
-    return ((const struct drill_client *)ctx)->is_ready;
+    return ((const struct fixture_client *)ctx)->is_ready;
 }
 
-static struct drill_client *connect_to(struct drill *d, uint32_t node) {
-    struct drill_client *s = drill_alloc(d, sizeof(*s));
+static struct fixture_client *connect_to(struct sim_fixture *d, uint32_t node) {
+    struct fixture_client *s = fixture_alloc(d, sizeof(*s));
     const struct sim_driver_params p = {
         .hosts = &node, .host_count = 1, .retry_ms = CLIENT_RETRY_MS, .ready = set_ready, .ctx = s};
-    s->drill = d;
+    s->sim_fixture = d;
     s->driver = sim_driver_new(d->stage.swarm.sim, &p);
     return s;
 }
 
 /* Waits until an operation can proceed. Returns false on timeout. */
-static bool await_progress(struct drill_client *s) {
+static bool await_progress(struct fixture_client *s) {
     s->is_ready = false;
-    bool ready = drill_until(s->drill, RESPONSE_MS, is_ready, s);
-    script_expect(s->drill->script, ready, "a request gets no response");
+    bool ready = fixture_run_until(s->sim_fixture, RESPONSE_MS, is_ready, s);
+    script_expect(s->sim_fixture->script, ready, "a request gets no response");
     (void)sim_driver_client(s->driver);
     return ready;
 }
 
-static int request(struct drill_client *s, const struct client_message *m, const struct buf *body) {
+static int request(struct fixture_client *s, const struct client_message *m, const struct buf *body) {
     struct client_op *op = client_file_request(sim_driver_client(s->driver), NULL, m, body);
     const struct client_message *result;
     while (op->status == CLIENT_PENDING && await_progress(s)) {
@@ -64,8 +64,8 @@ static int request(struct drill_client *s, const struct client_message *m, const
     return rc;
 }
 
-static void expect_status(struct drill_client *s, int status, int expected, const char *action) {
-    script_expect(s->drill->script, status == expected, "%s: status %d instead of %d", action, status, expected);
+static void expect_status(struct fixture_client *s, int status, int expected, const char *action) {
+    script_expect(s->sim_fixture->script, status == expected, "%s: status %d instead of %d", action, status, expected);
 }
 
 static struct client_message message_of(enum client_kind kind, const char *name, const struct version *upload,
@@ -77,7 +77,7 @@ static struct client_message message_of(enum client_kind kind, const char *name,
     return m;
 }
 
-static int put_content(struct drill_client *s, struct client_message m, uint64_t content, size_t size) {
+static int put_content(struct fixture_client *s, struct client_message m, uint64_t content, size_t size) {
     struct buf body;
     buf_init(&body, size + 1);
     if (size > 0) {
@@ -89,13 +89,13 @@ static int put_content(struct drill_client *s, struct client_message m, uint64_t
     return rc;
 }
 
-static struct version begin_upload(struct drill_client *s, const char *name) {
+static struct version begin_upload(struct fixture_client *s, const char *name) {
     const struct client_message m = message_of(CLIENT_UPLOAD_BEGIN, name, NULL, 0);
     expect_status(s, request(s, &m, NULL), 0, "the start of an upload");
     return s->version;
 }
 
-static int complete_upload(struct drill_client *s, struct client_message m, uint32_t parts) {
+static int complete_upload(struct fixture_client *s, struct client_message m, uint32_t parts) {
     struct buf body;
     buf_init(&body, PIECES_BYTES_MAX);
     for (uint32_t i = 1; i <= parts; i++) {
@@ -106,7 +106,7 @@ static int complete_upload(struct drill_client *s, struct client_message m, uint
     return rc;
 }
 
-static void purge(struct drill_client *s, const char *name) {
+static void purge(struct fixture_client *s, const char *name) {
     const struct client_message m = {.kind = CLIENT_RM,
                                      .u.put = {.name = client_text_of(name), .removal = CLIENT_RM_NOW}};
     int rc = request(s, &m, NULL);
@@ -164,7 +164,7 @@ static int by_name(const void *a, const void *b) {
     return strcmp(((const struct model_key *)a)->name, ((const struct model_key *)b)->name);
 }
 
-static void add_version(struct drill_client *s, struct model_key *k, bool is_marker) {
+static void add_version(struct fixture_client *s, struct model_key *k, bool is_marker) {
     struct client_message m = message_of(is_marker ? CLIENT_RM : CLIENT_PUT, k->name, NULL, 0);
     m.u.put.as_object = true;
     m.u.put.attributes.system = (struct system_part){.summary = (const uint8_t *)"etag", .summary_size = 4};
@@ -174,7 +174,7 @@ static void add_version(struct drill_client *s, struct model_key *k, bool is_mar
 }
 
 /* A key that was removed before versioning began has only a version for undo, which no listing here shows. */
-static void fill_bucket(struct drill_client *s, struct prng *p, struct listing_model *m) {
+static void fill_bucket(struct fixture_client *s, struct prng *p, struct listing_model *m) {
     const struct client_message create = {
         .kind = CLIENT_BUCKET_CHANGE,
         .u.bucket = {.bucket = {BUCKET, strlen(BUCKET) - 1},
@@ -195,7 +195,7 @@ static void fill_bucket(struct drill_client *s, struct prng *p, struct listing_m
             add_version(s, k, prng_chance(p, PRNG_MILLION / 4));
         }
         for (uint64_t left = repeats ? 0 : prng_below(p, 3); left > 0; left--) {
-            drill_pass(s->drill, 2);
+            fixture_run_for(s->sim_fixture, 2);
             k->uploads[k->upload_count++].version = begin_upload(s, k->name);
         }
     }
@@ -239,7 +239,7 @@ static bool is_expected(const struct client_listed *l, const struct model_entry 
                         (system->summary_size == 4 && memcmp(system->summary, "etag", 4) == 0)));
 }
 
-static void compare_listing(struct drill_client *s, struct listing_model *m, const struct client_list_params *p) {
+static void compare_listing(struct fixture_client *s, struct listing_model *m, const struct client_list_params *p) {
     struct client_op *op = client_list(sim_driver_client(s->driver), NULL, p);
     struct client_listed listed;
     size_t seen = 0;
@@ -249,18 +249,18 @@ static void compare_listing(struct drill_client *s, struct listing_model *m, con
         expect_rows(m, k, p);
     }
     while ((rc = client_list_next(op, &listed)) == 0 || (rc == CLIENT_PENDING && await_progress(s))) {
-        script_expect(s->drill->script,
+        script_expect(s->sim_fixture->script,
                       rc != 0 || (seen < m->count && is_expected(&listed, &m->expected[seen], p->scope)),
                       "entry %zu of a listing of scope %d differs from the model", seen, (int)p->scope);
         seen += rc == 0;
     }
-    script_expect(s->drill->script, rc == CLIENT_DONE && seen == m->count,
+    script_expect(s->sim_fixture->script, rc == CLIENT_DONE && seen == m->count,
                   "a listing of scope %d ends with %d after %zu of %zu entries", (int)p->scope, rc, seen, m->count);
     client_op_free(op);
 }
 
 /* A prefix and `after` may end within a character. */
-static void check_random_listing(struct drill_client *s, struct prng *p, struct listing_model *m) {
+static void check_random_listing(struct fixture_client *s, struct prng *p, struct listing_model *m) {
     static const char *const delimiters[] = {"", "", "/", "/", "--", "a", "\xc3", "k0"};
     static const uint32_t page_sizes[] = {0, 0, 3, 10, 40};
     const struct model_key *k = &m->keys[prng_below(p, KEYS)];
@@ -286,10 +286,10 @@ static void check_random_listing(struct drill_client *s, struct prng *p, struct 
 }
 
 void scenario_listing_model(struct script *script) {
-    struct drill *d = drill_new(script, &(const struct drill_options){.nodes = NODES, .bits = 2});
+    struct sim_fixture *d = sim_fixture_new(script, &(const struct fixture_options){.nodes = NODES, .bits = 2});
     if (!script->failed) {
-        struct drill_client *s = connect_to(d, 1);
-        struct listing_model *m = drill_alloc(d, sizeof(*m));
+        struct fixture_client *s = connect_to(d, 1);
+        struct listing_model *m = fixture_alloc(d, sizeof(*m));
         struct prng p;
         prng_init(&p, script->seed, PRNG_SCENARIO, KEY_STREAM);
         fill_bucket(s, &p, m);
@@ -301,7 +301,7 @@ void scenario_listing_model(struct script *script) {
         }
         sim_driver_free(s->driver);
     }
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* ---- the end of an upload ---------------------------------------------------------------------------------------- */
@@ -310,12 +310,12 @@ void scenario_listing_model(struct script *script) {
 #define MANY_PARTS 300 /* More than one command releases. */
 #define CHUNKED_SIZE ((size_t)40000)
 
-static void expect_name_rows(struct drill *d, size_t expected, const char *when) {
-    size_t rows = drill_rows(d, 1, DISK_META, TABLE_NAMES);
+static void expect_name_rows(struct sim_fixture *d, size_t expected, const char *when) {
+    size_t rows = fixture_rows(d, 1, DISK_META, TABLE_NAMES);
     script_expect(d->script, rows == expected, "%s, NAMES has %zu rows instead of %zu", when, rows, expected);
 }
 
-static void complete_many(struct drill_client *s) {
+static void complete_many(struct fixture_client *s) {
     const struct version id = begin_upload(s, TARGET);
     struct client_message m = message_of(CLIENT_COMPOSE_PIECES, TARGET, &id, 0);
     for (uint32_t i = 1; i <= MANY_PARTS; i++) {
@@ -331,32 +331,34 @@ static void complete_many(struct drill_client *s) {
     m.u.put.condition = CLIENT_ABSENT;
     expect_status(s, complete_upload(s, m, MANY_PARTS), 0, "a completion");
     const struct version first = s->version;
-    drill_pass(s->drill, SWEEP_MS);
-    expect_name_rows(s->drill, 2, "after the sweep of a completed upload");
+    fixture_run_for(s->sim_fixture, SWEEP_MS);
+    expect_name_rows(s->sim_fixture, 2, "after the sweep of a completed upload");
     expect_status(s, complete_upload(s, m, MANY_PARTS), 0, "a repeated completion");
-    script_expect(s->drill->script, memcmp(&first, &s->version, sizeof(first)) == 0, "a repetition has another result");
+    script_expect(s->sim_fixture->script, memcmp(&first, &s->version, sizeof(first)) == 0,
+                  "a repetition has another result");
     m.u.put.condition = CLIENT_ANY;
     expect_status(s, complete_upload(s, m, 2), ERR_NOT_FOUND, "a second completion with other parts");
     purge(s, TARGET);
 }
 
 void scenario_upload_swept(struct script *script) {
-    struct drill *d = drill_new(script, &(const struct drill_options){.nodes = 1, .replicas = 1, .bits = 1});
+    struct sim_fixture *d =
+        sim_fixture_new(script, &(const struct fixture_options){.nodes = 1, .replicas = 1, .bits = 1});
     if (!script->failed) {
-        struct drill_client *s = connect_to(d, 1);
+        struct fixture_client *s = connect_to(d, 1);
         complete_many(s);
         sim_driver_free(s->driver);
     }
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* The bucket has space for one file and three parts. */
 void scenario_upload_quota(struct script *script) {
     const struct bucket_settings quota = {.changed_ms = 1, .names_max = 1, .bytes_max = 3 * CHUNKED_SIZE};
-    struct drill *d = drill_new(script, &(const struct drill_options){.nodes = NODES, .bits = 1});
-    script_arose(script, drill_bucket(d, 1, TARGET, &quota) == 0, "the bucket has a quota");
+    struct sim_fixture *d = sim_fixture_new(script, &(const struct fixture_options){.nodes = NODES, .bits = 1});
+    script_require(script, fixture_bucket(d, 1, TARGET, &quota) == 0, "the bucket has a quota");
     if (!script->failed) {
-        struct drill_client *s = connect_to(d, 1);
+        struct fixture_client *s = connect_to(d, 1);
         struct version id = begin_upload(s, TARGET);
         const struct client_message abort = message_of(CLIENT_UPLOAD_ABORT, TARGET, &id, 0);
         for (int round = 0; round < 2; round++) {
@@ -376,7 +378,7 @@ void scenario_upload_quota(struct script *script) {
         purge(s, TARGET);
         sim_driver_free(s->driver);
     }
-    drill_end(d);
+    fixture_end(d);
 }
 
 /* ---- pins -------------------------------------------------------------------------------------------------------- */
@@ -386,7 +388,7 @@ void scenario_upload_quota(struct script *script) {
 #define PIN_MS 60000
 
 /* Returns the status of the get: CLIENT_PENDING if it stops at `end`. */
-static int read_until(struct drill_client *s, struct client_op *op, struct content_reader *r, uint64_t end) {
+static int read_until(struct fixture_client *s, struct client_op *op, struct content_reader *r, uint64_t end) {
     const uint8_t *bytes;
     size_t size;
     int rc = 0;
@@ -400,7 +402,7 @@ static int read_until(struct drill_client *s, struct client_op *op, struct conte
     return rc == 0 ? CLIENT_PENDING : rc;
 }
 
-static struct client_op *get_removed(struct drill_client *s, uint64_t content, struct content_reader *r) {
+static struct client_op *get_removed(struct fixture_client *s, uint64_t content, struct content_reader *r) {
     const struct client_message get = {.kind = CLIENT_GET,
                                        .u.get = {.name = client_text_of(PINNED), .length = CLIENT_SIZE_UNKNOWN}};
     expect_status(s, put_content(s, message_of(CLIENT_PUT, PINNED, NULL, 0), content, PINNED_SIZE), 0, "a put");
@@ -412,38 +414,38 @@ static struct client_op *get_removed(struct drill_client *s, uint64_t content, s
     return op;
 }
 
-static void expect_outbox(struct drill *d, uint32_t node, size_t expected, const char *when) {
-    size_t rows = drill_rows(d, node, DISK_META, TABLE_OUTBOX);
+static void expect_outbox(struct sim_fixture *d, uint32_t node, size_t expected, const char *when) {
+    size_t rows = fixture_rows(d, node, DISK_META, TABLE_OUTBOX);
     script_expect(d->script, rows == expected, "%s, the outbox has %zu rows instead of %zu", when, rows, expected);
 }
 
 void scenario_get_pinned(struct script *script) {
-    struct drill *d = drill_new(script, &(const struct drill_options){.nodes = NODES, .bits = 1});
-    const uint32_t leader = drill_leader(d, drill_group(d, PINNED)), reader = drill_other(d, leader, 0);
+    struct sim_fixture *d = sim_fixture_new(script, &(const struct fixture_options){.nodes = NODES, .bits = 1});
+    const uint32_t leader = fixture_leader(d, fixture_group(d, PINNED)), reader = fixture_other(d, leader, 0);
     if (!script->failed) {
-        struct drill_client *s = connect_to(d, reader);
+        struct fixture_client *s = connect_to(d, reader);
         struct content_reader r;
         struct client_op *op = get_removed(s, 1, &r);
-        drill_crash(d, leader, SIM_CRASH_PROCESS);
+        fixture_crash(d, leader, SIM_CRASH_PROCESS);
         for (int i = 0; i < 4; i++) {
-            drill_pass(d, PIN_MS / 3);
+            fixture_run_for(d, PIN_MS / 3);
             expect_status(s, read_until(s, op, &r, r.got + 1), CLIENT_PENDING, "a slow get");
-            drill_start(d, leader);
+            fixture_start(d, leader);
         }
         expect_status(s, read_until(s, op, &r, UINT64_MAX), CLIENT_DONE, "a get of a version that was removed");
         script_expect(script, content_reader_finish(&r) == content_identity(1, PINNED_SIZE) && !r.torn,
                       "a get of a version that was removed returns other bytes");
         client_op_free(op);
-        drill_pass(d, PIN_MS / 6);
+        fixture_run_for(d, PIN_MS / 6);
         expect_outbox(d, leader, 0, "after the get");
 
         (void)get_removed(s, 2, &r);
-        drill_crash(d, reader, SIM_CRASH_PROCESS);
+        fixture_crash(d, reader, SIM_CRASH_PROCESS);
         sim_driver_free(s->driver);
-        drill_pass(d, PIN_MS / 2);
+        fixture_run_for(d, PIN_MS / 2);
         expect_outbox(d, leader, 1, "while the pin of a failed node lasts");
-        drill_pass(d, PIN_MS);
+        fixture_run_for(d, PIN_MS);
         expect_outbox(d, leader, 0, "after the pin has expired");
     }
-    drill_end(d);
+    fixture_end(d);
 }

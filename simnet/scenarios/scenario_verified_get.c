@@ -9,7 +9,7 @@
 #include "node/client/files.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/rot.h"
 #include "simnet/world/content.h"
@@ -99,7 +99,8 @@ static bool get_ended(const void *ctx) {
 }
 
 /* Reads the file through node 1. With a worker, the connection also breaks while chunks wait for verification. */
-static void expect_get(struct drill *d, uint64_t content, struct client_get_params params, int status, uint64_t size) {
+static void expect_get(struct sim_fixture *d, uint64_t content, struct client_get_params params, int status,
+                       uint64_t size) {
     static const uint32_t hosts[] = {1};
     struct compared_get x = {.script = d->script, .content = content};
     const struct client_message get = {.kind = CLIENT_GET,
@@ -112,7 +113,7 @@ static void expect_get(struct drill *d, uint64_t content, struct client_get_para
     x.op = client_get(sim_driver_client(driver), NULL, &params);
     CHECK(x.op);
     sim_driver_cut(driver, CUT_CHANCE, params.worker ? CUTS : 0);
-    script_expect(d->script, drill_until(d, GET_MS, get_ended, &x), "a get stalls");
+    script_expect(d->script, fixture_run_until(d, GET_MS, get_ended, &x), "a get stalls");
     script_expect(d->script, x.op->status == status && x.size == size,
                   "a get ends with status %d after %" PRIu64 " bytes, not with %d after %" PRIu64, x.op->status, x.size,
                   status, size);
@@ -121,40 +122,40 @@ static void expect_get(struct drill *d, uint64_t content, struct client_get_para
 
 /* ---- forgeries -------------------------------------------------------------------------------------------------- */
 
-static uint64_t put_file(struct drill *d, uint64_t size) {
-    const struct drill_call *put = drill_ask(d, 1, USER_PUT, NAME, size, CLIENT_ANY);
-    const bool stored = drill_heard(d, put, GET_MS) && put->result.status == 0;
-    script_arose(d->script, stored, "the file is stored");
-    drill_pass(d, SETTLE_MS);
+static uint64_t put_file(struct sim_fixture *d, uint64_t size) {
+    const struct fixture_call *put = fixture_send(d, 1, USER_PUT, NAME, size, CLIENT_ANY);
+    const bool stored = fixture_wait_response(d, put, GET_MS) && put->result.status == 0;
+    script_require(d->script, stored, "the file is stored");
+    fixture_run_for(d, SETTLE_MS);
     return stored ? put->request.content : 0;
 }
 
 /* Flips the last bit of the name's row, which is content, on all nodes. A second call undoes that. */
-static void forge_inline_file(struct drill *d) {
+static void forge_inline_file(struct sim_fixture *d) {
     for (uint32_t node = 1; node <= NODES && !d->script->failed; node++) {
-        CHECK(rot_name(&d->stage.swarm, node, NAME, WITNESS_FORGED));
+        CHECK(rot_name(&d->stage.swarm, node, NAME, CHECKER_FORGED));
     }
 }
 
 /* Replaces the copy of a node with a chunk of `plain_size` other bytes. Returns whether it was intact before. */
-static bool forge_copy(struct drill *d, uint32_t node, const uint8_t *stored, const struct digest *digest,
+static bool forge_copy(struct sim_fixture *d, uint32_t node, const uint8_t *stored, const struct digest *digest,
                        size_t plain_size) {
     uint8_t *held = malloc(CHUNK_STORED_MAX);
     struct txn *t;
     size_t size;
-    CHECK(held && store_begin(sim_host_store(drill_host(d, node), DISK_CHUNKS), true, &t) == 0);
+    CHECK(held && store_begin(sim_host_store(fixture_host(d, node), DISK_CHUNKS), true, &t) == 0);
     const bool intact = chunk_get(t, digest, held, CHUNK_STORED_MAX, &size) == 0 && size == CHUNK_STORED_MAX &&
                         memcmp(held, stored, size) == 0;
     memcpy(held, stored, CHUNK_STORED_MAX);
     chunk_header_encode(held, 0, plain_size);
     held[CHUNK_HEADER_SIZE + plain_size / 2] ^= 1;
     CHECK(chunk_replace(t, digest, CHUNK_WHOLE, held, CHUNK_HEADER_SIZE + plain_size) == 0 && store_commit(t) == 0);
-    swarm_damaged(&d->stage.swarm, node, digest);
+    swarm_note_corrupt(&d->stage.swarm, node, digest);
     free(held);
     return intact;
 }
 
-static void forge_chunk(struct drill *d, uint32_t node, uint64_t content, size_t plain_size) {
+static void forge_chunk(struct sim_fixture *d, uint32_t node, uint64_t content, size_t plain_size) {
     struct digest digest;
     if (d->script->failed) {
         return;
@@ -170,7 +171,8 @@ static void forge_chunk(struct drill *d, uint32_t node, uint64_t content, size_t
 }
 
 void scenario_verified_get(struct script *s) {
-    struct drill *d = drill_new(s, &(const struct drill_options){.nodes = NODES, .bits = 1, .unique = true});
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1, .unique = true});
     const struct client_get_params alone = {0}, threaded = {.worker = &late_worker},
                                    small = {.hasher = &costly_hasher, .window = SMALL_WINDOW};
     uint64_t content = put_file(d, INLINE_SIZE);
@@ -187,14 +189,14 @@ void scenario_verified_get(struct script *s) {
     for (int round = 0; round < 3; round++) {
         forge_chunk(d, 1, content, round < 2 ? CHUNK_PLAIN_MAX : SHORT_SIZE);
         expect_get(d, content, round == 0 ? alone : threaded, 0, FILE_SIZE);
-        drill_pass(d, SETTLE_MS);
+        fixture_run_for(d, SETTLE_MS);
     }
 
     for (uint32_t node = 1; node <= NODES; node++) {
         forge_chunk(d, node, content, CHUNK_PLAIN_MAX);
     }
     expect_get(d, content, threaded, ERR_CORRUPT, FORGED_AT);
-    script_expect(s, drill_heard(d, drill_ask(d, 1, USER_REMOVE, NAME, 0, CLIENT_ANY), GET_MS),
+    script_expect(s, fixture_wait_response(d, fixture_send(d, 1, USER_REMOVE, NAME, 0, CLIENT_ANY), GET_MS),
                   "the file is not removed");
-    drill_end(d);
+    fixture_end(d);
 }

@@ -376,7 +376,7 @@
     X(lost_late_bytes, "lost-late-bytes", "I18, a chunk whose put is still in progress is not lost")                   \
     X(coded_may_stop, "coded-may-stop", "ok-to-stop and remove with a quorum of voters but too few shards")
 
-#define SCENARIO_FUNCTION(function, name, attacks) void scenario_##function(struct script *s);
+#define SCENARIO_FUNCTION(function, name, summary_line) void scenario_##function(struct script *s);
 SCENARIOS_OF_CORES(SCENARIO_FUNCTION)
 SCENARIOS_OF_SWARMS(SCENARIO_FUNCTION)
 #undef SCENARIO_FUNCTION

@@ -15,7 +15,7 @@ fail(struct script *s, enum run_checker checker, const char *before, const char 
     snprintf(s->result->reason, sizeof(s->result->reason), "%s%.200s", before, text);
     s->result->checker = checker;
     s->failed = true;
-    script_tell(s, "FAIL: %s", s->result->reason);
+    script_log(s, "FAIL: %s", s->result->reason);
 }
 
 void script_fail(struct script *s, enum run_checker checker, const char *format, ...) {
@@ -34,7 +34,7 @@ void script_expect(struct script *s, bool holds, const char *format, ...) {
     va_end(args);
 }
 
-void script_arose(struct script *s, bool arose, const char *format, ...) {
+void script_require(struct script *s, bool arose, const char *format, ...) {
     va_list args;
     va_start(args, format);
     if (!arose) {
@@ -43,7 +43,7 @@ void script_arose(struct script *s, bool arose, const char *format, ...) {
     va_end(args);
 }
 
-void script_tell(struct script *s, const char *format, ...) {
+void script_log(struct script *s, const char *format, ...) {
     char line[LINE_SIZE];
     va_list args;
     if (!s->tell) {

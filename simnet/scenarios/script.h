@@ -3,7 +3,7 @@
  * returns 0, false or NULL, so scenarios need no error paths.
  *
  * A scenario that does not reach the situation that it tests proves nothing, so it checks its preconditions with
- * script_arose.
+ * script_require.
  */
 #ifndef SHOAL_SCRIPT_H
 #define SHOAL_SCRIPT_H
@@ -26,10 +26,10 @@ struct script {
 void script_fail(struct script *s, enum run_checker checker, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Prints a line of the schedule. */
-void script_tell(struct script *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void script_log(struct script *s, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Fails the script unless `holds`. The message describes the violation. */
 void script_expect(struct script *s, bool holds, const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Fails the script unless a precondition was reached. The message describes that precondition. */
-void script_arose(struct script *s, bool arose, const char *format, ...) __attribute__((format(printf, 3, 4)));
+void script_require(struct script *s, bool arose, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 #endif

@@ -69,7 +69,7 @@ struct talk *talk_open(struct sim_host *h, const struct talk_events *events) {
     return t;
 }
 
-void talk_say(struct talk *t, const struct client_message *m) {
+void talk_send(struct talk *t, const struct client_message *m) {
     client_encode(m, &t->said);
     send_said(t);
 }

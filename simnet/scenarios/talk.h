@@ -16,7 +16,7 @@ struct talk_events {
 
 struct talk;
 struct talk *talk_open(struct sim_host *h, const struct talk_events *events);
-void talk_say(struct talk *t, const struct client_message *m); /* Allowed before it is connected. */
+void talk_send(struct talk *t, const struct client_message *m); /* Allowed before it is connected. */
 void talk_close(struct talk *t);
 
 #endif

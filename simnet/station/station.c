@@ -45,7 +45,7 @@ static void on_doubted(void *ctx, uint32_t node, const struct peer_life *why) {
 }
 
 static void on_reborn(void *ctx, uint32_t node, const struct life *life) {
-    peers_note_durable(((struct station *)ctx)->peers, node, life);
+    peers_incarnation_durable(((struct station *)ctx)->peers, node, life);
 }
 
 static void on_farewell(void *ctx, uint32_t from, uint64_t epoch, const struct member *row) {

@@ -17,7 +17,7 @@
 #include "simnet/swarm/holdings.h"
 #include "simnet/swarm/machines.h"
 #include "simnet/swarm/storage.h"
-#include "simnet/swarm/witness.h"
+#include "simnet/swarm/checker.h"
 
 #define AUDIT_ROWS_MAX (1u << 22)
 #define BUCKET_SIZE_MASK 0x3f /* For the byte after the position in a name's key. */
@@ -310,7 +310,7 @@ static bool group_is_whole(struct audit *a, uint32_t group) {
         if (info.here != member) {
             return trouble(a, "node %" PRIu32 " %s group %" PRIu32, i + 1, member ? "lacks" : "still holds", group);
         }
-        if (member && info.lack != RAFT_WHOLE) {
+        if (member && info.lack != RAFT_INTACT) {
             return trouble(a, "node %" PRIu32 " has yet to rebuild its state of group %" PRIu32, i + 1, group);
         }
         if (member && info.applied != leader.applied) {
@@ -389,7 +389,7 @@ static bool forms_are_settled(struct audit *a) {
             bool repeated = i > 0 && digest_equal(d, &a->needs[need].items[i - 1].digest);
             bool overruled = (need != STORAGE_NEEDS_COPIES && pairs_have(&a->needs[STORAGE_NEEDS_COPIES], d, NULL)) ||
                              (need == STORAGE_NEEDS_SHARDS && pairs_have(&a->needs[STORAGE_NEEDS_EITHER], d, NULL));
-            const struct raft_config *config = witness_config(w->witness, 1 + ring_arc(ring_position(d), w->bits));
+            const struct raft_config *config = checker_config(w->raft_checker, 1 + ring_arc(ring_position(d), w->bits));
             const char *wrong = repeated || overruled || doomed_is_lost(w, d)
                                     ? NULL
                                     : storage_check_forms(w, config, d, (enum storage_need)need);
@@ -453,7 +453,7 @@ static bool node_bytes_are_good(struct audit *a, uint32_t i) {
     struct digest d, *after = NULL;
     bool good = true;
     while (good && chunk_next(t, after, &d) == 0) {
-        if (!swarm_is_damaged(a->swarm, i + 1, &d) && !doomed_is_lost(a->swarm, &d) &&
+        if (!swarm_is_corrupt(a->swarm, i + 1, &d) && !doomed_is_lost(a->swarm, &d) &&
             !holdings_verify(a->swarm, i + 1, &d)) {
             good = trouble(a, "node %" PRIu32 " holds a chunk that does not match its digest", i + 1);
         }

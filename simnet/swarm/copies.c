@@ -8,10 +8,10 @@
 #include "node/store/store.h"
 #include "simnet/swarm/doomed.h"
 #include "simnet/swarm/holdings.h"
-#include "simnet/swarm/witness.h"
+#include "simnet/swarm/checker.h"
 #include "simnet/world/sim.h"
 
-#define COPIES_TRIES 64 /* Chunks that copies_spare examines. */
+#define COPIES_TRIES 64 /* Chunks that copies_find_expendable examines. */
 
 uint32_t copies_host(const struct swarm *w, uint32_t node) {
     for (uint32_t i = 0; i < w->count; i++) {
@@ -22,7 +22,7 @@ uint32_t copies_host(const struct swarm *w, uint32_t node) {
     return 0;
 }
 
-uint32_t copies_twin(const struct swarm *w, uint32_t host) {
+uint32_t copies_clone_host(const struct swarm *w, uint32_t host) {
     for (uint32_t i = 0; i < w->count; i++) {
         if (w->nodes[i].twin == host) {
             return i + 1;
@@ -40,7 +40,7 @@ static uint32_t holders_needed(const struct swarm *w, uint32_t voters) {
 /* Without this host, a majority of the voters has a good copy or shard. The chunk must also survive if each of those
  * copies becomes a shard. */
 static bool spare(struct swarm *w, uint32_t host, const struct digest *d) {
-    const struct raft_config *c = witness_config(w->witness, 1 + ring_arc(ring_position(d), w->bits));
+    const struct raft_config *c = checker_config(w->raft_checker, 1 + ring_arc(ring_position(d), w->bits));
     struct erasure_tally others = {0};
     uint32_t voters = 0;
     unsigned k = 0;
@@ -67,12 +67,12 @@ static bool next_chunk(struct txn *t, const struct digest *d, struct digest *ret
     return chunk_next(t, d, ret_next) == 0 || chunk_next(t, NULL, ret_next) == 0;
 }
 
-bool copies_spare(struct swarm *w, uint32_t host, const struct digest *from, struct digest *ret_found) {
+bool copies_find_expendable(struct swarm *w, uint32_t host, const struct digest *from, struct digest *ret_found) {
     struct digest at = *from;
     struct txn *t;
     bool found = false;
     CHECK(store_begin(sim_host_store(sim_host(w->sim, host), DISK_CHUNKS), false, &t) == 0);
-    for (int i = 0; i < COPIES_TRIES && !found && !swarm_has_twins(w) && next_chunk(t, &at, &at); i++) {
+    for (int i = 0; i < COPIES_TRIES && !found && !swarm_has_clones(w) && next_chunk(t, &at, &at); i++) {
         found = spare(w, host, &at);
     }
     store_abort(t);
@@ -102,7 +102,7 @@ static bool chunks_spare(struct swarm *w, uint32_t host) {
  * and a good state, and are a majority. A voter that has lost writes does not count until it is rebuilt.
  */
 static bool group_spares(struct swarm *w, uint32_t host, uint32_t group) {
-    const struct raft_config *c = witness_config(w->witness, group);
+    const struct raft_config *c = checker_config(w->raft_checker, group);
     uint32_t voters = 0, whole = 0;
     bool concerned = false;
     if (!c || raft_config_joint(c)) {
@@ -113,15 +113,15 @@ static bool group_spares(struct swarm *w, uint32_t host, uint32_t group) {
         bool voter = (c->replicas[i].flags & RAFT_VOTER) != 0;
         concerned = concerned || holder == host;
         voters += voter;
-        whole += voter && holder != 0 && holder != host && witness_whole(w->witness, holder, group) &&
-                 witness_state_good(w->witness, holder, group) &&
-                 !witness_forgot(w->witness, holder, group, c->replicas[i].id);
+        whole += voter && holder != 0 && holder != host && checker_has_committed(w->raft_checker, holder, group) &&
+                 checker_state_good(w->raft_checker, holder, group) &&
+                 !checker_lost_writes(w->raft_checker, holder, group, c->replicas[i].id);
     }
     return !concerned || (whole > voters / 2 && whole + 1 == voters);
 }
 
 static bool nothing_pends(struct swarm *w, uint32_t group) {
-    const struct raft_config *c = witness_config(w->witness, group);
+    const struct raft_config *c = checker_config(w->raft_checker, group);
     for (uint32_t i = 0; c && i < w->count; i++) {
         const struct swarm_node *n = &w->nodes[i];
         struct groups_glance now;
@@ -150,22 +150,22 @@ static void read_end(struct store *log, const void *key, size_t key_size, uint8_
     store_abort(t);
 }
 
-uint64_t copies_promises(struct store *log) {
+uint64_t copies_record_number(struct store *log) {
     uint8_t count[8];
     read_end(log, "promises", 8, count, sizeof(count));
     return get_u64(count);
 }
 
-struct life_mark copies_heard(struct swarm *w, uint32_t host, uint32_t node) {
+struct incarnation_mark copies_incarnation_mark(struct swarm *w, uint32_t host, uint32_t node) {
     uint8_t key[5] = {'l'}, mark[24];
     put_u32(key + 1, node);
     read_end(sim_host_store(sim_host(w->sim, host), DISK_LOG), key, sizeof(key), mark, sizeof(mark));
-    return (struct life_mark){.life = {get_u64(mark), get_u64(mark + 8)}, .record = get_u64(mark + 16)};
+    return (struct incarnation_mark){.life = {get_u64(mark), get_u64(mark + 8)}, .record = get_u64(mark + 16)};
 }
 
 static bool is_located(const struct swarm_node *by, const struct swarm_node *n) {
-    struct peers_way way;
-    bool known = peers_way_to(node_peers(by->node), n->number, &way), found = false;
+    struct peers_connection way;
+    bool known = peers_connection_to(node_peers(by->node), n->number, &way), found = false;
     for (size_t i = 0; known && i < PEERS_ADDRS; i++) {
         found = found || strcmp(way.is->addrs[i], sim_host_addr(n->host)) == 0;
     }
@@ -190,7 +190,7 @@ static bool others_are_located(const struct swarm *w, uint32_t host) {
     return true;
 }
 
-bool copies_spare_host(struct swarm *w, uint32_t host) {
+bool copies_host_expendable(struct swarm *w, uint32_t host) {
     for (uint32_t group = 0; group <= 1u << w->bits; group++) {
         if (!group_spares(w, host, group) || !nothing_pends(w, group)) {
             return false;

@@ -8,20 +8,20 @@
  * Finds a chunk after `from`, wrapping around, whose intact copy or shard on this host is expendable: a majority of the
  * voters keeps good ones. Returns false if none is found.
  */
-bool copies_spare(struct swarm *w, uint32_t host, const struct digest *from, struct digest *ret_found);
+bool copies_find_expendable(struct swarm *w, uint32_t host, const struct digest *from, struct digest *ret_found);
 /*
  * Returns whether the host's whole disk is expendable. Each of its groups must have a quorum without it that holds all
  * committed entries and chunks, no configuration change may be pending, and the other hosts must know each other's
  * addresses.
  */
-bool copies_spare_host(struct swarm *w, uint32_t host);
+bool copies_host_expendable(struct swarm *w, uint32_t host);
 /* Returns the number of journal transactions in this log store that contained a vote or an acknowledgement. */
-uint64_t copies_promises(struct store *log);
+uint64_t copies_record_number(struct store *log);
 /* Returns the incarnation and journal position of member `node` that the host has stored, or zeros. */
-struct life_mark copies_heard(struct swarm *w, uint32_t host, uint32_t node);
+struct incarnation_mark copies_incarnation_mark(struct swarm *w, uint32_t host, uint32_t node);
 /* Returns the host of the member with this number, or 0. Clones are ignored. */
 uint32_t copies_host(const struct swarm *w, uint32_t node);
 /* Returns the host that runs a clone of this one, or 0. */
-uint32_t copies_twin(const struct swarm *w, uint32_t host);
+uint32_t copies_clone_host(const struct swarm *w, uint32_t host);
 
 #endif

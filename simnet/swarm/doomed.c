@@ -30,7 +30,7 @@ void doomed_destroy(struct swarm *w, struct doomed_file *file, uint32_t first_ho
         if (h.intact && h.form == HOLDING_SHARD && kept + 1 < h.k) {
             kept++;
         } else if (h.intact && sim_disk_rot(sim_host(w->sim, host), &file->chunk, prng_u64(prng))) {
-            swarm_damaged(w, host, &file->chunk);
+            swarm_note_corrupt(w, host, &file->chunk);
         }
     }
 }

@@ -57,7 +57,7 @@ static void copy_table(struct forger *f) {
 /* Sets the forged incarnation mark for all members, so that each appears to have lost writes. */
 static void remember_others(struct forger *f) {
     for (size_t i = 0; i < members_count(f->members) && f->script.heard.life.number != 0; i++) {
-        peers_set_heard(f->station.peers, members_at(f->members, i)->node, &f->script.heard);
+        peers_set_incarnation_mark(f->station.peers, members_at(f->members, i)->node, &f->script.heard);
     }
 }
 
@@ -74,7 +74,8 @@ struct forger *forger_new(const struct sim_ports *ports, struct swarm_node *n, c
                                         .events = {.request = on_request, .make_ping = on_make_ping}};
     CHECK(station_open(&f->station, &params) == 0);
     CHECK(station_listen(&f->station, ports->net, sim_host_addr(n->host)) == 0);
-    peers_set_claim(f->station.peers, &(const struct life_claim){.life = {.number = 1000}, .flags = LIFE_CLEAN});
+    peers_set_claim(f->station.peers,
+                    &(const struct incarnation_claim){.life = {.number = 1000}, .flags = INCARNATION_CLEAN});
     peers_set_swarm(f->station.peers, n->swarm->id, n->number);
     peers_set_members(f->station.peers, f->members);
     remember_others(f);

@@ -15,10 +15,10 @@ struct forger;
 typedef bool forger_answer(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
 
 struct forger_script {
-    bool farewells;         /* Send a removal notice to every node that connects. */
-    uint64_t epoch;         /* Epoch in its pings, or 0 for that of its table. */
-    struct life_mark heard; /* Incarnation mark that it reports for all other nodes, unless 0. */
-    forger_answer *answer;  /* May be NULL. */
+    bool farewells;                /* Send a removal notice to every node that connects. */
+    uint64_t epoch;                /* Epoch in its pings, or 0 for that of its table. */
+    struct incarnation_mark heard; /* Incarnation mark that it reports for all other nodes, unless 0. */
+    forger_answer *answer;         /* May be NULL. */
     void *ctx;
 };
 

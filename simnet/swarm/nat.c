@@ -26,11 +26,11 @@ void nat_init(struct swarm *w, const struct swarm_options *options) {
     struct prng prng;
     prng_init(&prng, options->seed, PRNG_SCENARIO, NAT_STREAM);
     w->no_detours = options->no_detours;
-    if (options->odd && !w->mixed && prng_chance(&prng, NAT_RUNS)) {
+    if (options->seeded_tuning && !w->mixed && prng_chance(&prng, NAT_RUNS)) {
         draw_routers(w, &prng);
         return;
     }
-    uint32_t hidden = options->odd ? tuning_hidden(options->seed, w->count) : options->hidden;
+    uint32_t hidden = options->seeded_tuning ? tuning_hidden(options->seed, w->count) : options->hidden;
     if (hidden > 0) {
         sim_host_hide(swarm_node(w, hidden)->host);
         swarm_node(w, hidden)->advertise = MEMBER_ADDR_NONE;

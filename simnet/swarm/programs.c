@@ -16,7 +16,7 @@ void programs_init(struct swarm *w, const struct swarm_options *options) {
     const uint32_t first = prng_chance(&old, FROM_LAST_RELEASE) ? PROTOCOL_NEWEST - 1 : PROTOCOL_BASE;
     w->old_protocol = (uint32_t)prng_range(&old, first, PROTOCOL_NEWEST - 1);
     prng_init(&w->programs, options->seed, PRNG_SCENARIO, PROGRAMS_STREAM);
-    w->mixed = options->odd && prng_chance(&w->programs, MIXED_RUNS);
+    w->mixed = options->seeded_tuning && prng_chance(&w->programs, MIXED_RUNS);
     for (uint32_t i = 0; i < w->count; i++) {
         bool capped = w->mixed && (i == 0 || prng_chance(&w->programs, JOINS_CAPPED));
         w->nodes[i].protocol_cap = capped ? w->old_protocol : options->protocol_cap;
@@ -38,7 +38,7 @@ static bool finalization_begun(const struct swarm *w) {
  */
 void programs_choose(struct swarm_node *n) {
     struct swarm *w = n->swarm;
-    if (!w->mixed || swarm_has_twins(w)) {
+    if (!w->mixed || swarm_has_clones(w)) {
         return;
     }
     if (n->number == 0) {
@@ -76,7 +76,7 @@ static const struct swarm_node *find_older_member(struct swarm *w, uint32_t vers
 }
 
 bool programs_has_older(struct swarm *w, uint32_t version) {
-    return find_older_member(w, version) != NULL && !swarm_has_twins(w);
+    return find_older_member(w, version) != NULL && !swarm_has_clones(w);
 }
 
 void programs_check(struct swarm_node *n) {

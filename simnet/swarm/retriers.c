@@ -47,7 +47,7 @@ static void retrier_ended(struct task *t, int status) {
         task_expect_fault(t, status);
         return;
     }
-    CHECK(client_txn_answer(t->op, &rows));
+    CHECK(client_txn_response(t->op, &rows));
     const int64_t value = rows_next(&rows, &row) == 0 ? task_parse_number(row.value) : 0;
     if (value != 1) {
         task_group_fail(t->group, "a transaction was applied %" PRId64 " times", value);

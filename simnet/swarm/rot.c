@@ -23,11 +23,11 @@ static struct slice row_key(const struct row *r) {
     return (struct slice){r->key, r->size};
 }
 
-bool rot_spares(struct swarm *w, uint32_t host, uint32_t group) {
-    const struct raft_config *c = witness_config(w->witness, group);
+bool rot_state_expendable(struct swarm *w, uint32_t host, uint32_t group) {
+    const struct raft_config *c = checker_config(w->raft_checker, group);
     uint32_t voters = 0, good = 0;
     bool here = false;
-    if (!c || raft_config_joint(c) || swarm_has_twins(w)) {
+    if (!c || raft_config_joint(c) || swarm_has_clones(w)) {
         return false;
     }
     for (uint32_t i = 0; i < c->count; i++) {
@@ -35,7 +35,7 @@ bool rot_spares(struct swarm *w, uint32_t host, uint32_t group) {
         here = here || holder == host;
         if ((c->replicas[i].flags & RAFT_VOTER) != 0) {
             voters++;
-            good += holder != 0 && holder != host && witness_state_good(w->witness, holder, group);
+            good += holder != 0 && holder != host && checker_state_good(w->raft_checker, holder, group);
         }
     }
     return here && good > voters / 2;
@@ -70,10 +70,10 @@ static bool find(struct swarm *w, uint32_t host, enum txn_table table, struct sl
 }
 
 static bool damage(struct swarm *w, uint32_t host, enum txn_table table, const struct row *r, uint64_t random,
-                   enum witness_state how) {
+                   enum checker_state how) {
     struct sim_host *h = sim_host(w->sim, host);
-    witness_damaged(w->witness, host, group_of(w, table, r), how);
-    return how == WITNESS_FORGED ? sim_disk_forge_row(h, DISK_META, table, row_key(r), random)
+    checker_note_corruption(w->raft_checker, host, group_of(w, table, r), how);
+    return how == CHECKER_FORGED ? sim_disk_forge_row(h, DISK_META, table, row_key(r), random)
                                  : sim_disk_rot_row(h, DISK_META, table, row_key(r), random);
 }
 
@@ -91,8 +91,8 @@ bool rot_any(struct swarm *w, uint32_t host, struct prng *prng, enum txn_table *
             continue;
         }
         *ret_group = group_of(w, *ret_table, &r);
-        if (rot_spares(w, host, *ret_group)) {
-            return damage(w, host, *ret_table, &r, random, WITNESS_ROTTEN);
+        if (rot_state_expendable(w, host, *ret_group)) {
+            return damage(w, host, *ret_table, &r, random, CHECKER_CORRUPT);
         }
     }
     return false;
@@ -105,7 +105,7 @@ static bool is_name(struct slice value, const struct name *name, struct chunk_re
            memcmp(row->key, name->key, name->key_size) == 0;
 }
 
-bool rot_name(struct swarm *w, uint32_t host, const char *text, enum witness_state how) {
+bool rot_name(struct swarm *w, uint32_t host, const char *text, enum checker_state how) {
     struct chunk_ref *space = calloc(COMMAND_CHUNKS_MAX, sizeof(*space));
     struct name_row *row = calloc(1, sizeof(*row));
     struct name name;
@@ -142,5 +142,5 @@ bool rot_first(struct swarm *w, uint32_t host, enum txn_table table, uint32_t gr
     }
     size_t size = table == TABLE_APPLIED || table == TABLE_STAGE ? 4 : table == TABLE_ROOT ? 0 : 8;
     return find(w, host, table, (struct slice){from, size}, &r) && group_of(w, table, &r) == group &&
-           damage(w, host, table, &r, 0, WITNESS_ROTTEN);
+           damage(w, host, table, &r, 0, CHECKER_CORRUPT);
 }

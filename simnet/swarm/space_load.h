@@ -9,17 +9,17 @@
 #define SPACE_LOAD_SETTLE_US (150 * (uint64_t)SIM_SECOND) /* Counted from the end of all faults. */
 
 /* X(ID, name); `name`.c defines `name`_type. New rows go at the end, because the position selects a random stream. */
-#define SPACE_LOADS(X)        \
-    X(TENANTS, tenants)       \
-    X(LOCKERS, lockers)       \
-    X(TRADERS, traders)       \
-    X(PARTIES, parties)       \
-    X(COURIERS, couriers)     \
-    X(INSTANCES, instances)   \
-    X(UPLOADERS, uploaders)   \
-    X(ARCHIVISTS, archivists) \
-    X(LANDLORDS, landlords)   \
-    X(SUBMITTERS, submitters) \
+#define SPACE_LOADS(X)                          \
+    X(KV_WORKLOAD, kv_workload)                 \
+    X(LOCKERS, lockers)                         \
+    X(TXN_WORKLOAD, txn_workload)               \
+    X(PARTIES, parties)                         \
+    X(QUEUE_WORKLOAD, queue_workload)           \
+    X(INSTANCES, instances)                     \
+    X(UPLOADERS, uploaders)                     \
+    X(VERSIONING_WORKLOAD, versioning_workload) \
+    X(BUCKET_WORKLOAD, bucket_workload)         \
+    X(SUBMITTERS, submitters)                   \
     X(RETRIERS, retriers)
 
 enum space_load_kind {
@@ -52,7 +52,7 @@ void space_load_check(struct space_load *l);
 uint64_t space_load_completed(const struct space_load *l, enum space_load_kind kind);
 
 /* The histories, for external checkers. */
-const struct judged_space *tenants_history(const struct task_group *tenants);
-const struct serial_op *traders_history(const struct task_group *traders, size_t *ret_count);
+const struct space_history *kv_workload_history(const struct task_group *kv_workload);
+const struct serial_op *txn_workload_history(const struct task_group *txn_workload, size_t *ret_count);
 
 #endif

@@ -25,7 +25,7 @@ void storage_init(struct swarm *w, const struct swarm_options *options) {
     struct prng prng;
     tuning_usual(&usual);
     prng_init(&prng, options->seed, PRNG_SCENARIO, STORAGE_STREAM);
-    w->coded = options->odd && prng_chance(&prng, CODED_RUNS);
+    w->coded = options->seeded_tuning && prng_chance(&prng, CODED_RUNS);
     w->code_min_bytes = w->coded ? INLINE_MAX : usual.chunks.code_min_bytes; /* Most simulated files are small. */
 }
 

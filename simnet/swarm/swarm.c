@@ -16,7 +16,7 @@
 #include "simnet/swarm/programs.h"
 #include "simnet/swarm/storage.h"
 #include "simnet/swarm/tuning.h"
-#include "simnet/swarm/witness.h"
+#include "simnet/swarm/checker.h"
 #include "simnet/world/sim.h"
 
 #define SWARM_ZONE_SIZE 16
@@ -33,17 +33,17 @@ void swarm_fail(struct swarm *w, const char *format, ...) {
     }
 }
 
-void swarm_damaged(struct swarm *w, uint32_t host, const struct digest *d) {
-    if (w->damage_count == w->damage_capacity) {
+void swarm_note_corrupt(struct swarm *w, uint32_t host, const struct digest *d) {
+    if (w->corruption_tally == w->damage_capacity) {
         w->damage_capacity = w->damage_capacity == 0 ? 16 : w->damage_capacity * 2;
         w->damages = realloc(w->damages, w->damage_capacity * sizeof(*w->damages));
         CHECK(w->damages);
     }
-    w->damages[w->damage_count++] = (struct swarm_damage){.host = host, .digest = *d};
+    w->damages[w->corruption_tally++] = (struct swarm_damage){.host = host, .digest = *d};
 }
 
-bool swarm_is_damaged(const struct swarm *w, uint32_t host, const struct digest *d) {
-    for (size_t i = 0; i < w->damage_count; i++) {
+bool swarm_is_corrupt(const struct swarm *w, uint32_t host, const struct digest *d) {
+    for (size_t i = 0; i < w->corruption_tally; i++) {
         if (w->damages[i].host == host && digest_equal(&w->damages[i].digest, d)) {
             return true;
         }
@@ -79,7 +79,7 @@ static void on_failed(void *ctx, int status, const char *message) {
     bool broken = sim_disk_page_broken(n->host) && status == ERR_CORRUPT;
     n->refused += n->unfit;
     if (status == ERR_IN_USE && has_twin(w, sim_host_number(n->host))) {
-        n->left = n->ousted = true;
+        n->left = n->exited_as_clone = true;
     } else if (!n->excused && !broken && !n->newcomer && !n->unfit) {
         swarm_fail(w, "node %u has exited: %s", (unsigned)sim_host_number(n->host), message);
     }
@@ -118,7 +118,7 @@ void swarm_end_now(struct swarm *w, uint32_t number) {
 }
 
 static void tune(const struct swarm *w, uint32_t host, struct node_tuning *t) {
-    if (w->odd) {
+    if (w->seeded_tuning) {
         tuning_draw(t, w->seed, host);
     } else {
         tuning_usual(t);
@@ -199,16 +199,16 @@ static void on_founded(void *ctx, int status, const uint8_t swarm[FOUND_SWARM_SI
 }
 
 static void found(struct swarm_node *n) {
-    const struct founding_params params = {.disk = n->ports.disk,
-                                           .random = n->ports.random,
-                                           .identity = &n->identity,
-                                           .bits = n->swarm->bits,
-                                           .replicas = n->swarm->replicas,
-                                           .protocol = n->protocol_cap,
-                                           .done = on_founded,
-                                           .ctx = n};
+    const struct bootstrap_params params = {.disk = n->ports.disk,
+                                            .random = n->ports.random,
+                                            .identity = &n->identity,
+                                            .bits = n->swarm->bits,
+                                            .replicas = n->swarm->replicas,
+                                            .protocol = n->protocol_cap,
+                                            .done = on_founded,
+                                            .ctx = n};
     n->key = PARTS_KEY_FOUNDING;
-    int rc = founding_new(&params, &n->founding);
+    int rc = bootstrap_new(&params, &n->founding);
     CHECK(rc == 0);
 }
 
@@ -234,7 +234,7 @@ static void on_rescue_step(void *ctx, int status) {
         on_failed(n, status, "cannot go on alone");
         return;
     }
-    witness_rescued(n->swarm->witness);
+    checker_rescued(n->swarm->raft_checker);
     start_node(n, NODE_START, &n->ports);
 }
 
@@ -294,7 +294,7 @@ static void boot(void *ctx, struct sim_host *h, const struct sim_ports *ports) {
         on_failed(n, ERR_REFUSED, "its directory is not to be started");
         return;
     }
-    witness_started(w->witness, sim_host_number(h));
+    checker_started(w->raft_checker, sim_host_number(h));
     sim_disk_make(h);
     if (aim == PARTS_FOUND) {
         found(n);
@@ -316,7 +316,7 @@ static void dead(void *ctx, struct sim_host *h) {
         return;
     }
     if (n->founding) {
-        founding_stop(n->founding);
+        bootstrap_stop(n->founding);
     }
     if (n->rescue) {
         rescue_stop(n->rescue);
@@ -326,7 +326,7 @@ static void dead(void *ctx, struct sim_host *h) {
         node_stop(n->node);
     }
     sim_host_abandon_ops(h);
-    founding_free(n->founding);
+    bootstrap_free(n->founding);
     rescue_free(n->rescue);
     node_free(n->node);
     n->founding = NULL;
@@ -353,7 +353,7 @@ static void after(void *ctx, struct sim_host *h) {
     }
     programs_check(swarm_node(w, sim_host_number(h)));
     charge_steps(swarm_node(w, sim_host_number(h)));
-    witness_look(w->witness, sim_host_number(h));
+    checker_check_host(w->raft_checker, sim_host_number(h));
 }
 
 /* The hosts' first identities come from one stream, and each later identity from its own. */
@@ -384,13 +384,14 @@ void swarm_init(struct swarm *w, const struct swarm_options *options) {
                         .list_chunks = options->list_chunks,
                         .repair_items = options->repair_items,
                         .zones = options->zones,
-                        .machines = options->odd ? machines_draw(options->seed, options->nodes) : options->machines,
-                        .odd = options->odd};
+                        .machines =
+                            options->seeded_tuning ? machines_draw(options->seed, options->nodes) : options->machines,
+                        .seeded_tuning = options->seeded_tuning};
     w->sim = sim_new(&so, &program);
     w->nodes = calloc(w->count, sizeof(*w->nodes));
-    w->witness = calloc(1, sizeof(*w->witness));
-    CHECK(w->nodes && w->witness);
-    witness_init(w->witness, w, w->bits);
+    w->raft_checker = calloc(1, sizeof(*w->raft_checker));
+    CHECK(w->nodes && w->raft_checker);
+    checker_init(w->raft_checker, w, w->bits);
     struct prng prng;
     prng_init(&prng, options->seed, PRNG_SCENARIO, 0);
     for (uint32_t number = 1; number <= w->count; number++) {
@@ -404,11 +405,11 @@ void swarm_init(struct swarm *w, const struct swarm_options *options) {
     programs_init(w, options);
     nat_init(w, options);
     storage_init(w, options);
-    if (options->odd ? tuning_near(options->seed) : options->near) {
-        sim_set_near(w->sim);
+    if (options->seeded_tuning ? tuning_near(options->seed) : options->near) {
+        sim_enable_lan(w->sim);
     }
-    if (options->odd ? tuning_named(options->seed) : options->named) {
-        sim_set_named(w->sim);
+    if (options->seeded_tuning ? tuning_named(options->seed) : options->named) {
+        sim_enable_dns(w->sim);
     }
 }
 
@@ -419,35 +420,35 @@ bool swarm_present(struct swarm *w, uint32_t number) {
 
 static void forget_damages(struct swarm *w, uint32_t host) {
     size_t kept = 0;
-    for (size_t i = 0; i < w->damage_count; i++) {
+    for (size_t i = 0; i < w->corruption_tally; i++) {
         if (w->damages[i].host != host) {
             w->damages[kept++] = w->damages[i];
         }
     }
-    w->damage_count = kept;
+    w->corruption_tally = kept;
 }
 
 /* A copied disk inherits the original's corrupt chunks. */
 static void copy_damages(struct swarm *w, uint32_t from, uint32_t to) {
-    size_t count = w->damage_count;
+    size_t count = w->corruption_tally;
     for (size_t i = 0; i < count; i++) {
         if (w->damages[i].host == from) {
             const struct digest digest = w->damages[i].digest;
-            swarm_damaged(w, to, &digest);
+            swarm_note_corrupt(w, to, &digest);
         }
     }
 }
 
-void swarm_reborn(struct swarm *w, uint32_t number) {
+void swarm_wipe_host(struct swarm *w, uint32_t number) {
     struct swarm_node *n = swarm_node(w, number);
     struct prng prng;
     sim_disk_wipe(n->host);
-    witness_wiped(w->witness, number);
+    checker_wiped(w->raft_checker, number);
     forget_damages(w, number);
     identity_release(&n->identity);
     ticket_release(&n->ticket);
-    n->lives++;
-    prng_init(&prng, w->seed, PRNG_SCENARIO, (uint64_t)n->lives << 32 | number);
+    n->wipe_count++;
+    prng_init(&prng, w->seed, PRNG_SCENARIO, (uint64_t)n->wipe_count << 32 | number);
     draw_identity(n, &prng);
     n->number = 0;
     n->protocol_required = 0;
@@ -457,28 +458,28 @@ void swarm_reborn(struct swarm *w, uint32_t number) {
     n->belongs = n->left = n->leaving = n->newcomer = false;
 }
 
-void swarm_put_back(struct swarm *w, uint32_t number, const struct sim_copy *copy, unsigned envs) {
-    sim_disk_put_back(swarm_node(w, number)->host, copy, envs);
-    witness_restored(w->witness, number);
+void swarm_roll_back(struct swarm *w, uint32_t number, const struct sim_copy *copy, unsigned envs) {
+    sim_disk_restore(swarm_node(w, number)->host, copy, envs);
+    checker_restored(w->raft_checker, number);
 }
 
 void swarm_empty_store(struct swarm *w, uint32_t number, enum disk_env env) {
     sim_disk_ruin(swarm_node(w, number)->host, env);
-    witness_restored(w->witness, number);
+    checker_restored(w->raft_checker, number);
 }
 
 bool swarm_lose_records(struct swarm *w, uint32_t number, uint32_t behind, uint32_t count, bool entries) {
     bool lost = sim_journal_lose(swarm_node(w, number)->host, behind, count, entries);
     if (lost) {
-        witness_restored(w->witness, number);
+        checker_restored(w->raft_checker, number);
     }
     return lost;
 }
 
-void swarm_twin(struct swarm *w, uint32_t number, uint32_t of, const struct sim_copy *copy) {
+void swarm_clone(struct swarm *w, uint32_t number, uint32_t of, const struct sim_copy *copy) {
     struct swarm_node *n = swarm_node(w, number);
     CHECK(!n->belongs && !n->node);
-    swarm_put_back(w, number, copy, SIM_ENVS_ALL);
+    swarm_roll_back(w, number, copy, SIM_ENVS_ALL);
     copy_damages(w, of, number);
     identity_release(&n->identity);
     n->identity = swarm_node(w, of)->identity;
@@ -489,7 +490,7 @@ void swarm_twin(struct swarm *w, uint32_t number, uint32_t of, const struct sim_
     n->belongs = true;
 }
 
-bool swarm_has_twins(const struct swarm *w) {
+bool swarm_has_clones(const struct swarm *w) {
     for (uint32_t i = 0; i < w->count; i++) {
         if (w->nodes[i].twin != 0) {
             return true;
@@ -498,7 +499,7 @@ bool swarm_has_twins(const struct swarm *w) {
     return false;
 }
 
-void swarm_untwin(struct swarm *w, uint32_t number) {
+void swarm_resolve_clone(struct swarm *w, uint32_t number) {
     struct swarm_node *n = swarm_node(w, number), *original = swarm_node(w, n->twin);
     swarm_end_now(w, number);
     swarm_end_now(w, n->twin);
@@ -508,27 +509,27 @@ void swarm_untwin(struct swarm *w, uint32_t number) {
     if (n->protocol_required > original->protocol_required) {
         original->protocol_required = n->protocol_required; /* The clone may have responded in place of the original. */
     }
-    if (original->ousted) {
+    if (original->exited_as_clone) {
         if (sim_host_up(original->host)) { /* It was restarted with all the others. */
             sim_host_crash(original->host, SIM_CRASH_POWER);
         }
         struct sim_copy *copy = sim_disk_copy(n->host);
         forget_damages(w, n->twin);
         copy_damages(w, number, n->twin);
-        swarm_put_back(w, n->twin, copy, SIM_ENVS_ALL);
+        swarm_roll_back(w, n->twin, copy, SIM_ENVS_ALL);
         sim_copy_free(copy);
-        original->left = original->ousted = false;
+        original->left = original->exited_as_clone = false;
         sim_host_start(original->host);
     } else {
-        witness_outlived(w->witness, n->twin);
+        checker_outlived_clone(w->raft_checker, n->twin);
     }
     n->twin = 0;
-    n->ousted = false;
-    swarm_reborn(w, number);
+    n->exited_as_clone = false;
+    swarm_wipe_host(w, number);
 }
 
 /* A lost chunk store takes its corrupt chunks with it. */
-void swarm_take_away(struct swarm *w, uint32_t number, unsigned envs, bool key) {
+void swarm_remove_parts(struct swarm *w, uint32_t number, unsigned envs, bool key) {
     struct swarm_node *n = swarm_node(w, number);
     CHECK((envs & ~SIM_ENVS_ALL) == 0 && n->key == PARTS_KEY_WHOLE);
     for (int env = 0; env < DISK_ENVS; env++) {
@@ -536,7 +537,7 @@ void swarm_take_away(struct swarm *w, uint32_t number, unsigned envs, bool key) 
             sim_disk_lose(n->host, (enum disk_env)env);
         }
     }
-    witness_lost(w->witness);
+    checker_lost(w->raft_checker);
     n->key = key ? PARTS_KEY_NONE : n->key;
     n->unfit = key || (envs & (1u << DISK_LOG | 1u << DISK_META)) != 0;
     n->refused = 0;
@@ -547,14 +548,14 @@ void swarm_take_away(struct swarm *w, uint32_t number, unsigned envs, bool key) 
 
 void swarm_mix(struct swarm *w, uint32_t number, const struct sim_copy *copy, unsigned envs) {
     struct swarm_node *n = swarm_node(w, number);
-    sim_disk_put_back(n->host, copy, envs);
+    sim_disk_restore(n->host, copy, envs);
     n->unfit = true;
     n->refused = 0;
 }
 
-void swarm_give_back(struct swarm *w, uint32_t number, const struct sim_copy *copy) {
+void swarm_restore_parts(struct swarm *w, uint32_t number, const struct sim_copy *copy) {
     struct swarm_node *n = swarm_node(w, number);
-    sim_disk_put_back(n->host, copy, SIM_ENVS_ALL);
+    sim_disk_restore(n->host, copy, SIM_ENVS_ALL);
     n->key = PARTS_KEY_WHOLE;
     n->unfit = false;
 }
@@ -565,8 +566,8 @@ void swarm_release(struct swarm *w) {
         identity_release(&w->nodes[i].identity);
         ticket_release(&w->nodes[i].ticket);
     }
-    witness_release(w->witness);
-    free(w->witness);
+    checker_release(w->raft_checker);
+    free(w->raft_checker);
     free(w->nodes);
     free(w->damages);
     *w = (struct swarm){0};
@@ -591,7 +592,7 @@ static bool same_rows(const struct members *a, const struct members *b) {
     for (size_t i = 0; same && i < members_count(a); i++) {
         const struct member *x = members_at(a, i), *y = members_at(b, i);
         same = x->node == y->node && x->changed == y->changed && memcmp(x->id, y->id, sizeof(x->id)) == 0 &&
-               member_says_same(x, y);
+               member_fields_equal(x, y);
     }
     return same;
 }
@@ -620,5 +621,5 @@ void swarm_check(struct swarm *w) {
             compare_tables(w, i);
         }
     }
-    witness_sample(w->witness);
+    checker_sample(w->raft_checker);
 }

@@ -6,7 +6,7 @@
 #ifndef SHOAL_SWARM_H
 #define SHOAL_SWARM_H
 
-#include "node/runtime/found.h"
+#include "node/runtime/bootstrap.h"
 #include "node/runtime/node.h"
 #include "node/runtime/parts.h"
 #include "node/runtime/rescue.h"
@@ -21,7 +21,7 @@
 
 struct forger;
 struct forger_script;
-struct witness;
+struct raft_checker;
 
 struct swarm_node {
     struct swarm *swarm;
@@ -48,9 +48,9 @@ struct swarm_node {
     bool left;                          /* No longer a member: it exits at every start, and is not audited. */
     bool belongs;                       /* It has been started with this identity, and may be restarted. */
     bool leaving;                       /* A drain was requested, or may have been. */
-    uint32_t lives;                     /* Number of times that the host got a new identity. */
+    uint32_t wipe_count;                /* Number of times that the host got a new identity. */
     uint32_t twin;                      /* The host of which this is a clone, or 0. */
-    bool ousted;                        /* It has exited because a clone has its identity. */
+    bool exited_as_clone;               /* It has exited because a clone has its identity. */
     uint32_t protocol_cap;              /* Newest protocol version of its program from the next start; 0 for no cap. */
     uint32_t protocol_required;         /* Highest version that its directory has begun to require. */
     bool removed;                       /* Some node's member table has listed it as gone. */
@@ -88,16 +88,16 @@ struct swarm {
     uint32_t intake_bytes, list_chunks, repair_items, code_min_bytes;
     struct swarm_policy policies[SWARM_POLICIES_MAX];
     uint32_t policy_count;
-    bool odd, read_lease, no_detours;
+    bool seeded_tuning, read_lease, no_detours;
     bool founded;
     bool coded;            /* Clients may set buckets to be coded or compressed. */
     bool mixed;            /* Restarts randomly upgrade and roll back nodes. */
     uint32_t old_protocol; /* Protocol version of the old program in a mixed run. */
     struct prng programs;
-    struct witness *witness;
+    struct raft_checker *raft_checker;
     struct metrics ended;         /* Sum over all nodes that have exited. */
     struct swarm_damage *damages; /* Chunk copies that a fault has corrupted. */
-    size_t damage_count, damage_capacity;
+    size_t corruption_tally, damage_capacity;
     struct doomed_file doomed[SWARM_DOOMED_MAX];
     uint32_t doomed_count;
     bool misreads;                    /* A disk has had misdirected reads. */
@@ -128,7 +128,7 @@ struct swarm_options {
     bool named;             /* A DNS name resolves to all hosts. */
     bool read_lease;        /* Leaders may serve reads under their lease. */
     uint32_t protocol_cap;  /* Initial protocol limit of all hosts; 0 for none. */
-    bool odd;               /* Draw the settings from the seed; see tuning.h. */
+    bool seeded_tuning;     /* Draw the settings from the seed; see tuning.h. */
     void (*trace)(void *ctx, uint64_t now_us, const char *line);
     void *trace_ctx;
 };
@@ -141,16 +141,16 @@ struct swarm_node *swarm_node(struct swarm *w, uint32_t number); /* Numbered fro
 /* Fails the run because of a violation that no fault explains. Only the first is recorded. */
 void swarm_fail(struct swarm *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Records that a fault has corrupted this host's copy of a chunk. */
-void swarm_damaged(struct swarm *w, uint32_t host, const struct digest *d);
-bool swarm_is_damaged(const struct swarm *w, uint32_t host, const struct digest *d);
+void swarm_note_corrupt(struct swarm *w, uint32_t host, const struct digest *d);
+bool swarm_is_corrupt(const struct swarm *w, uint32_t host, const struct digest *d);
 /* Returns whether the host has begun to join, and has not left. */
 bool swarm_present(struct swarm *w, uint32_t number);
 /* If the node has failed or left and is about to exit, ends its process now. */
 void swarm_end_now(struct swarm *w, uint32_t number);
 /* Wipes a host that is down, and gives it a new identity. The old identity stays a member until it is removed. */
-void swarm_reborn(struct swarm *w, uint32_t number);
+void swarm_wipe_host(struct swarm *w, uint32_t number);
 /* Rolls the environments in the bit mask `envs` back to the copy. The host must be down. */
-void swarm_put_back(struct swarm *w, uint32_t number, const struct sim_copy *copy, unsigned envs);
+void swarm_roll_back(struct swarm *w, uint32_t number, const struct sim_copy *copy, unsigned envs);
 /* Empties the log or the state store of a host that is down. The node must recover by itself. */
 void swarm_empty_store(struct swarm *w, uint32_t number, enum disk_env env);
 /* Corrupts journal records, as sim_journal_lose does. The host must be down. */
@@ -159,22 +159,22 @@ bool swarm_lose_records(struct swarm *w, uint32_t number, uint32_t behind, uint3
  * Makes a vacant host a clone of host `of`, with the copy and its identity. One of the two may then exit, and is not
  * restarted.
  */
-void swarm_twin(struct swarm *w, uint32_t number, uint32_t of, const struct sim_copy *copy);
+void swarm_clone(struct swarm *w, uint32_t number, uint32_t of, const struct sim_copy *copy);
 /*
  * Resolves a clone after one of the pair has exited. If that was the original, it restarts from the clone's directory.
  * The clone's host becomes vacant.
  */
-void swarm_untwin(struct swarm *w, uint32_t number);
-bool swarm_has_twins(const struct swarm *w);
+void swarm_resolve_clone(struct swarm *w, uint32_t number);
+bool swarm_has_clones(const struct swarm *w);
 /*
  * Deletes the environments in the bit mask `envs`, and optionally the key, from a host that is down. Without its log,
  * its state or its key, the node must refuse to start.
  */
-void swarm_take_away(struct swarm *w, uint32_t number, unsigned envs, bool key);
+void swarm_remove_parts(struct swarm *w, uint32_t number, unsigned envs, bool key);
 /* Replaces some environments with those of an older copy, so that the node must refuse to start. */
 void swarm_mix(struct swarm *w, uint32_t number, const struct sim_copy *copy, unsigned envs);
-/* Undoes swarm_take_away or swarm_mix, from a copy taken when the host went down. */
-void swarm_give_back(struct swarm *w, uint32_t number, const struct sim_copy *copy);
+/* Undoes swarm_remove_parts or swarm_mix, from a copy taken when the host went down. */
+void swarm_restore_parts(struct swarm *w, uint32_t number, const struct sim_copy *copy);
 /* Makes the next start of a host that is down rescue it as the only member. */
 void swarm_go_alone(struct swarm *w, uint32_t number);
 /* Runs the periodic checks: each node's own invariants, equal member tables, and the replicas' state of one group. */

@@ -110,7 +110,7 @@ static uint32_t new_name(struct workload *l, struct prng *prng) {
 static uint32_t draw_name(struct worker *w) {
     struct workload *l = w->load;
     uint32_t *name = &l->names[prng_below(&w->prng, l->name_count)];
-    if (!history_room(l->history, *name) && l->history->name_count < HISTORY_NAMES_MAX) {
+    if (!history_has_space(l->history, *name) && l->history->name_count < HISTORY_NAMES_MAX) {
         *name = new_name(l, &w->prng);
     }
     return *name;
@@ -163,9 +163,9 @@ static void draw_pieces(struct worker *w) {
 static void draw_keepsake(struct worker *w) {
     struct workload *l = w->load;
     uint64_t size = prng_range(&w->prng, INLINE_MAX + 1, KEEPSAKE_SIZE_MAX);
-    w->name = l->keepsakes[prng_below(&w->prng, l->keepsake_count)];
+    w->name = l->long_lived_names[prng_below(&w->prng, l->keepsake_count)];
     snprintf(w->request.name, sizeof(w->request.name), "%s", l->history->names[w->name].text);
-    if (history_promised(l->history, w->name)) {
+    if (history_is_current(l->history, w->name)) {
         w->request.kind = USER_GET;
     } else {
         draw_put(w, size);
@@ -300,7 +300,7 @@ static void tell_result(struct worker *w, const struct user_result *r) {
 
 /* Returns whether no injected fault can explain this result. */
 static bool inexcusable(const struct swarm *w, const struct user_result *r) {
-    bool damaged = w->damage_count > 0 || w->misreads; /* The nodes with good copies may be unreachable. */
+    bool damaged = w->corruption_tally > 0 || w->misreads; /* The nodes with good copies may be unreachable. */
     return r->broken || r->status == ERR_INVALID || r->status == ERR_DAMAGED || r->status == ERR_PROTOCOL ||
            (r->status == ERR_CORRUPT && !damaged) || r->status == ERR_TOO_LARGE || r->status == ERR_AUTH ||
            r->status == ERR_REFUSED || (r->status == ERR_NO_SPACE && !w->low_on_disk);
@@ -369,9 +369,10 @@ static void on_done(void *ctx, const struct user_result *result) {
         take_listing(w, result);
     }
     if (w->request.kind == USER_PUT && result->status == 0) {
-        history_promise(l->history, w->name, w->op);
+        history_acknowledge(l->history, w->name, w->op);
         /* The chunk boundaries of a composed file are unknown, so its chunks are not checked. */
-        promises_made(&l->promises, w->name, w->request.content, w->request.pieces > 0 ? 0 : w->request.size);
+        durability_acknowledged(&l->durability_checker, w->name, w->request.content,
+                                w->request.pieces > 0 ? 0 : w->request.size);
     }
     if (l->acknowledged && w->request.kind == USER_PUT && result->status == 0) {
         l->acknowledged(l->acknowledged_ctx, w->request.size);
@@ -390,7 +391,7 @@ static void ask(struct worker *w) {
     if (l->interrupts && w->request.failover) {
         draw_interruption(w);
     }
-    if (!history_room(l->history, w->name)) {
+    if (!history_has_space(l->history, w->name)) {
         return;
     }
     w->busy = true;
@@ -428,7 +429,7 @@ static void on_think(struct event *e) {
 
 void workload_init(struct workload *l, struct swarm *w, struct history *h) {
     *l = (struct workload){.swarm = w, .history = h};
-    promises_init(&l->promises, w, h);
+    durability_init(&l->durability_checker, w, h);
     struct prng prng;
     draw_stream(l, 0, &prng);
     /* Some runs send many requests for few names, to catch results that are wrong only for a moment. */
@@ -442,7 +443,7 @@ void workload_init(struct workload *l, struct swarm *w, struct history *h) {
     }
     l->keepsake_count = (uint32_t)prng_range(&prng, 0, WORKLOAD_KEEPSAKES_MAX);
     for (uint32_t i = 0; i < l->keepsake_count; i++) {
-        l->keepsakes[i] = new_name(l, &prng);
+        l->long_lived_names[i] = new_name(l, &prng);
     }
     l->again = prng_chance(&prng, AGAIN_RUNS) || w->coded;
     for (uint32_t i = 0; i < l->users; i++) {

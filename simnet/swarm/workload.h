@@ -9,7 +9,7 @@
 #define SHOAL_WORKLOAD_H
 
 #include "simnet/judges/history.h"
-#include "simnet/swarm/promise.h"
+#include "simnet/swarm/durability.h"
 #include "simnet/swarm/swarm.h"
 #include "simnet/world/select.h"
 
@@ -38,13 +38,13 @@ struct worker {
 struct workload {
     struct swarm *swarm;
     struct history *history;
-    struct promises promises;
+    struct durability_checker durability_checker;
     const struct selection *select; /* One per client, WORKLOAD_USERS_MAX in all; NULL selects everything. */
     struct worker workers[WORKLOAD_USERS_MAX];
     uint32_t users;
     uint32_t names[WORKLOAD_NAMES_MAX]; /* Indexes into the history. */
     uint32_t name_count;
-    uint32_t keepsakes[WORKLOAD_KEEPSAKES_MAX]; /* Names that are stored once, and then only read. */
+    uint32_t long_lived_names[WORKLOAD_KEEPSAKES_MAX]; /* Names that are stored once, and then only read. */
     uint32_t keepsake_count;
     uint64_t think_us;
     uint64_t calls, bytes_put;

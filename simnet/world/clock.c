@@ -10,7 +10,7 @@
 static void clock_fire(struct event *e) {
     struct clock *c = CONTAINER(e, struct clock, wake);
     CHECK(c->on_wake);
-    sim_happened(c->host->sim, SIM_WAKE, c->host->number, 0, NULL, 0);
+    sim_record_event(c->host->sim, SIM_WAKE, c->host->number, 0, NULL, 0);
     c->on_wake(c->ctx);
 }
 
@@ -106,7 +106,7 @@ void sim_host_sleep(struct sim_host *h, uint64_t until_us) {
 void sim_host_set_rate(struct sim_host *h, int32_t drift_ppm) {
     CHECK(drift_ppm >= -SIM_DRIFT_PPM_MAX && drift_ppm <= SIM_DRIFT_PPM_MAX);
     int64_t now = (int64_t)h->sim->now_us;
-    sim_happened(h->sim, SIM_FAULT, h->number, (uint64_t)(int64_t)drift_ppm, "rate", 4);
+    sim_record_event(h->sim, SIM_FAULT, h->number, (uint64_t)(int64_t)drift_ppm, "rate", 4);
     h->wall_offset_us += now * (h->drift_ppm - drift_ppm) / (int64_t)PRNG_MILLION;
     if (h->clock) {
         struct clock *c = h->clock;

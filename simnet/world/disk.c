@@ -18,7 +18,7 @@
 #include "node/base/container.h"
 #include "node/base/metrics.h"
 #include "node/store/chunks.h"
-#include "node/store/room.h"
+#include "node/store/disk_budget.h"
 #include "node/store/store.h"
 #include "simnet/world/internal.h"
 
@@ -140,20 +140,21 @@ void sim_stores_close(struct sim_host *h) {
     }
 }
 
-static enum room_use use_of(enum disk_env env) {
+static enum disk_use use_of(enum disk_env env) {
     CHECK(env < DISK_ENVS);
-    return env == DISK_LOG ? ROOM_LOGS : env == DISK_META ? ROOM_NAMES : ROOM_CHUNKS;
+    return env == DISK_LOG ? DISK_USE_LOGS : env == DISK_META ? DISK_USE_NAMES : DISK_USE_CHUNKS;
 }
 
-static struct room_maps maps_of(const struct sim_host *h) {
-    struct room_maps maps;
-    room_maps(h->sim->options.capacity_bytes, h->address_bytes > 0 ? h->address_bytes : UINT64_MAX, &maps);
+static struct disk_budget_maps maps_of(const struct sim_host *h) {
+    struct disk_budget_maps maps;
+    disk_budget_maps(h->sim->options.capacity_bytes, h->address_bytes > 0 ? h->address_bytes : UINT64_MAX, &maps);
     return maps;
 }
 
 static uint64_t capacity_of(const struct disk *d) {
     const struct sim_host *h = d->host;
-    return room_capacity(d->allowed_bytes, room_capacity(h->allowed_bytes, h->sim->options.capacity_bytes));
+    return disk_budget_capacity(d->allowed_bytes,
+                                disk_budget_capacity(h->allowed_bytes, h->sim->options.capacity_bytes));
 }
 
 static void punch_later(struct disk *d) {
@@ -224,7 +225,7 @@ static void finish(struct disk_op *op, int status) {
     op->done(op, status);
 }
 
-uint64_t disk_waits_ms(const struct disk *d, enum disk_env env) {
+uint64_t disk_stalled_ms(const struct disk *d, enum disk_env env) {
     CHECK(env < DISK_ENVS);
     bool waits = d->waits[env].under_way > 0 && !d->writers[env].paused;
     return waits ? (d->host->sim->now_us - d->waits[env].since_us) / SIM_MS : 0;
@@ -342,7 +343,7 @@ static int writer_run_batch(struct sim_writer *w) {
 
 /*
  * A commit may wait for space only if a fault filled the disk. A node that fills it by itself has broken the rules of
- * room.h, so its disk fails, and the run fails too.
+ * disk_budget.h, so its disk fails, and the run fails too.
  */
 static bool writer_may_pause(const struct sim_writer *w) {
     bool refusable = false;
@@ -411,7 +412,7 @@ static int writer_commit_rest(struct sim_writer *w) {
 static void disk_break(struct disk *d, int status) {
     CHECK(status != 0);
     d->broken = true;
-    sim_happened(d->host->sim, SIM_DISK_FAILED, d->host->number, (uint64_t)(int64_t)status, NULL, 0);
+    sim_record_event(d->host->sim, SIM_DISK_FAILED, d->host->number, (uint64_t)(int64_t)status, NULL, 0);
     if (d->failed) {
         d->failed(d->failed_ctx, status);
     }
@@ -483,8 +484,8 @@ static void writer_fire(struct event *e) {
         disk_break(d, rc);
         return;
     }
-    sim_happened(d->host->sim, commits ? SIM_WRITTEN : SIM_RAN, d->host->number,
-                 (uint64_t)w->env << 32 | w->batch.count, NULL, 0);
+    sim_record_event(d->host->sim, commits ? SIM_WRITTEN : SIM_RAN, d->host->number,
+                     (uint64_t)w->env << 32 | w->batch.count, NULL, 0);
     while ((op = ops_pop(&w->batch)) != NULL) {
         ops_push(&told, op);
         if (op->kind == OP_LAZY) {
@@ -602,7 +603,7 @@ static void worker_fire(struct event *e) {
     }
     struct disk_op *op = j->op;
     op->status = job_run(d, j);
-    sim_happened(d->host->sim, SIM_COMPLETED, d->host->number, (uint64_t)(int64_t)op->status, NULL, 0);
+    sim_record_event(d->host->sim, SIM_COMPLETED, d->host->number, (uint64_t)(int64_t)op->status, NULL, 0);
     w->job = NULL;
     STAILQ_INSERT_HEAD(&d->spare, j, next);
     pool_begin(d);
@@ -684,7 +685,7 @@ uint64_t disk_used_bytes(const struct disk *d) {
     return d->used_bytes;
 }
 
-uint64_t disk_allow(struct disk *d, uint64_t allowed_bytes) {
+uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes) {
     d->allowed_bytes = allowed_bytes;
     return capacity_of(d);
 }
@@ -696,29 +697,29 @@ void disk_allow_chunk_files(struct disk *d) {
 static struct room room_now(const struct disk *d) {
     const struct sim_host *h = d->host;
     struct room room = {.capacity = capacity_of(d), .free_bytes = sim_disk_free_bytes(h), .used_bytes = d->used_bytes};
-    const struct room_maps maps = maps_of(h);
+    const struct disk_budget_maps maps = maps_of(h);
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
-        enum room_use use = use_of(env);
+        enum disk_use use = use_of(env);
         room.spare[use] = sim_space_spare_bytes(h, env);
         room.held[use] = store_used_bytes(h->stores[env]);
-        room.most[use] = maps.cut ? room_map_holds(maps.bytes[use]) : 0;
+        room.most[use] = maps.cut ? disk_budget_map_holds(maps.bytes[use]) : 0;
     }
     return room;
 }
 
-int disk_has_room(const struct disk *d, enum disk_env env, uint64_t size) {
+int disk_has_space(const struct disk *d, enum disk_env env, uint64_t size) {
     const struct room room = room_now(d);
-    return !disk_waits_for_space(d, env) && room_for(&room, use_of(env), size);
+    return !disk_waits_for_space(d, env) && free_space_allows(&room, use_of(env), size);
 }
 
 int disk_full(const struct disk *d) {
     const struct room room = room_now(d);
-    return room_full(&room);
+    return free_space_exhausted(&room);
 }
 
-int disk_scarce(const struct disk *d) {
+int disk_space_low(const struct disk *d) {
     const struct room room = room_now(d);
-    return room_scarce(&room);
+    return free_space_low(&room);
 }
 
 void disk_measure(struct disk *d, struct metrics *out) {
@@ -756,8 +757,8 @@ struct store_report *sim_host_report(struct sim_host *h, enum disk_env env) {
     return &h->reports[env];
 }
 
-void disk_birthmark(const struct disk *d, uint8_t out[DISK_BIRTHMARK_SIZE]) {
-    memset(out, 0, DISK_BIRTHMARK_SIZE);
+void disk_fingerprint(const struct disk *d, uint8_t out[DISK_FINGERPRINT_SIZE]) {
+    memset(out, 0, DISK_FINGERPRINT_SIZE);
     put_u64(out, d->host->number);
     put_u64(out + 8, d->host->moves);
 }
@@ -804,7 +805,7 @@ static void writer_kill(struct sim_writer *w) {
     bool kept = prng_chance(prng_at(&h->crash_prng, h->sim->now_us), SIM_KEPT_MILLIONTHS);
     if (w->state == WRITER_COMMITTING && kept && !w->disk->broken) {
         int rc = writer_commit(w);
-        sim_happened(h->sim, SIM_WRITTEN, h->number, (uint64_t)(int64_t)rc, NULL, 0);
+        sim_record_event(h->sim, SIM_WRITTEN, h->number, (uint64_t)(int64_t)rc, NULL, 0);
     }
     writer_abort(w);
     events_cancel(&h->sim->events, &w->step);
@@ -877,13 +878,13 @@ void sim_disk_free(struct disk *d) {
 
 void sim_disk_slow(struct sim_host *h, enum disk_env env, uint32_t factor) {
     CHECK(env < DISK_ENVS && factor >= 1);
-    sim_happened(h->sim, SIM_FAULT, h->number, (uint64_t)env << 32 | factor, "slow", 4);
+    sim_record_event(h->sim, SIM_FAULT, h->number, (uint64_t)env << 32 | factor, "slow", 4);
     h->slow_factor[env] = factor;
 }
 
 void sim_disk_hang(struct sim_host *h, uint64_t until_us) {
     CHECK(until_us < SIM_FOREVER);
-    sim_happened(h->sim, SIM_FAULT, h->number, until_us, "hang", 4);
+    sim_record_event(h->sim, SIM_FAULT, h->number, until_us, "hang", 4);
     for (int env = 0; env < DISK_ENVS; env++) {
         h->hung_until_us[env] = until_us;
     }
@@ -891,12 +892,12 @@ void sim_disk_hang(struct sim_host *h, uint64_t until_us) {
 
 void sim_disk_hang_one(struct sim_host *h, enum disk_env env, uint64_t until_us) {
     CHECK(env < DISK_ENVS && until_us < SIM_FOREVER);
-    sim_happened(h->sim, SIM_FAULT, h->number, until_us, "hang one", 8);
+    sim_record_event(h->sim, SIM_FAULT, h->number, until_us, "hang one", 8);
     h->hung_until_us[env] = until_us;
 }
 
 void sim_disk_fill(struct sim_host *h, uint64_t left_bytes) {
-    sim_happened(h->sim, SIM_FAULT, h->number, left_bytes, "fill", 4);
+    sim_record_event(h->sim, SIM_FAULT, h->number, left_bytes, "fill", 4);
     h->others_bytes = 0;
     uint64_t free_bytes = sim_disk_free_bytes(h);
     h->others_bytes = free_bytes > left_bytes ? free_bytes - left_bytes : 0;
@@ -916,12 +917,12 @@ bool sim_disk_paused(const struct sim_host *h) {
 
 void sim_disk_fail_commit(struct sim_host *h, enum disk_env env) {
     CHECK(env < DISK_ENVS);
-    sim_happened(h->sim, SIM_FAULT, h->number, env, "fail", 4);
+    sim_record_event(h->sim, SIM_FAULT, h->number, env, "fail", 4);
     h->fail_commit[env] = true;
 }
 
 void sim_disk_repair(struct sim_host *h) {
-    sim_happened(h->sim, SIM_FAULT, h->number, 0, "repair", 6);
+    sim_record_event(h->sim, SIM_FAULT, h->number, 0, "repair", 6);
     for (int env = 0; env < DISK_ENVS; env++) {
         h->slow_factor[env] = 1;
         h->fail_commit[env] = false;
@@ -948,14 +949,14 @@ static void replace_stores(struct sim_host *h) {
 
 void sim_disk_wipe(struct sim_host *h) {
     CHECK(!h->up);
-    sim_happened(h->sim, SIM_FAULT, h->number, 0, "wipe", 4);
+    sim_record_event(h->sim, SIM_FAULT, h->number, 0, "wipe", 4);
     memset(h->reports, 0, sizeof(h->reports));
     replace_stores(h);
 }
 
 void sim_disk_lose(struct sim_host *h, enum disk_env env) {
     CHECK(!h->up && env < DISK_ENVS);
-    sim_happened(h->sim, SIM_FAULT, h->number, env, "lose", 4);
+    sim_record_event(h->sim, SIM_FAULT, h->number, env, "lose", 4);
     store_close(h->stores[env]);
     CHECK(store_open_mem(&h->stores[env]) == 0);
     h->made[env] = false;

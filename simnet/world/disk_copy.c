@@ -21,9 +21,9 @@ struct sim_copy *sim_disk_copy(struct sim_host *h) {
     return copy;
 }
 
-void sim_disk_put_back(struct sim_host *h, const struct sim_copy *copy, unsigned envs) {
+void sim_disk_restore(struct sim_host *h, const struct sim_copy *copy, unsigned envs) {
     CHECK(!h->up && (envs & ~SIM_ENVS_ALL) == 0);
-    sim_happened(h->sim, SIM_FAULT, h->number, envs, "put back", 8);
+    sim_record_event(h->sim, SIM_FAULT, h->number, envs, "put back", 8);
     for (int env = 0; env < DISK_ENVS; env++) {
         if ((envs & 1u << env) != 0) {
             store_close(h->stores[env]);
@@ -39,7 +39,7 @@ void sim_disk_put_back(struct sim_host *h, const struct sim_copy *copy, unsigned
 
 void sim_disk_move(struct sim_host *h) {
     CHECK(!h->up);
-    sim_happened(h->sim, SIM_FAULT, h->number, ++h->moves, "move", 4);
+    sim_record_event(h->sim, SIM_FAULT, h->number, ++h->moves, "move", 4);
 }
 
 struct store *sim_copy_store(const struct sim_copy *copy, enum disk_env env) {

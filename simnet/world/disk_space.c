@@ -2,13 +2,13 @@
  *
  * As in LMDB, a transaction writes new pages beside the old ones, and the pages that it frees become usable only after
  * the next commit. Until then they are pinned: they count as spare, but a write that relies on them grows the file.
- * Once a second, spare pages that are not pinned become holes, by the rules of node/store/room.h. The journal reuses
- * its files, and has neither pinned pages nor holes. */
+ * Once a second, spare pages that are not pinned become holes, by the rules of node/store/disk_budget.h. The journal
+ * reuses its files, and has neither pinned pages nor holes. */
 #include "simnet/world/disk_space.h"
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/store/room.h"
+#include "node/store/disk_budget.h"
 #include "node/store/store.h"
 #include "simnet/world/internal.h"
 
@@ -53,14 +53,14 @@ void sim_space_freed(struct sim_host *h, enum disk_env env, uint64_t freed_bytes
 }
 
 uint64_t sim_space_returnable_bytes(const struct sim_host *h, enum disk_env env, uint64_t capacity) {
-    bool all = env == DISK_CHUNKS && room_needs_spare(capacity, sim_disk_free_bytes(h));
-    uint64_t wanted = room_to_return(store_used_bytes(h->stores[env]), sim_space_spare_bytes(h, env), all);
+    bool all = env == DISK_CHUNKS && disk_budget_needs_spare(capacity, sim_disk_free_bytes(h));
+    uint64_t wanted = disk_budget_to_return(store_used_bytes(h->stores[env]), sim_space_spare_bytes(h, env), all);
     uint64_t usable = env == DISK_LOG || h->refuses_holes ? 0 : usable_spare_bytes(h, env);
     return wanted < usable ? wanted : usable;
 }
 
 void sim_disk_pin_pages(struct sim_host *h, bool pinned) {
-    sim_happened(h->sim, SIM_FAULT, h->number, pinned, "pin", 3);
+    sim_record_event(h->sim, SIM_FAULT, h->number, pinned, "pin", 3);
     h->pins_pages = pinned;
     for (int env = 0; env < DISK_ENVS && !pinned; env++) {
         h->pinned_bytes[env] = 0;
@@ -68,12 +68,12 @@ void sim_disk_pin_pages(struct sim_host *h, bool pinned) {
 }
 
 void sim_disk_refuse_holes(struct sim_host *h, bool refused) {
-    sim_happened(h->sim, SIM_FAULT, h->number, refused, "no holes", 8);
+    sim_record_event(h->sim, SIM_FAULT, h->number, refused, "no holes", 8);
     h->refuses_holes = refused;
 }
 
 void sim_disk_allow(struct sim_host *h, uint64_t more_bytes) {
-    sim_happened(h->sim, SIM_FAULT, h->number, more_bytes, "allow", 5);
+    sim_record_event(h->sim, SIM_FAULT, h->number, more_bytes, "allow", 5);
     h->allowed_bytes = 0;
     for (int env = 0; env < DISK_ENVS && more_bytes != SIM_DISK_EMPTY; env++) {
         h->allowed_bytes += store_used_bytes(h->stores[env]);
@@ -82,11 +82,11 @@ void sim_disk_allow(struct sim_host *h, uint64_t more_bytes) {
 }
 
 void sim_disk_map(struct sim_host *h, uint64_t address_bytes) {
-    sim_happened(h->sim, SIM_FAULT, h->number, address_bytes, "map", 3);
+    sim_record_event(h->sim, SIM_FAULT, h->number, address_bytes, "map", 3);
     h->address_bytes = address_bytes != SIM_DISK_EMPTY ? address_bytes : 0;
 }
 
 void sim_disk_scatter(struct sim_host *h) {
-    sim_happened(h->sim, SIM_FAULT, h->number, 0, "scatter", 7);
+    sim_record_event(h->sim, SIM_FAULT, h->number, 0, "scatter", 7);
     h->scattered = true;
 }

@@ -285,7 +285,7 @@ static void deliver(struct net_conn *from, struct net_conn *to) {
     acknowledge(from, size);
     schedule_arrival(from);
     if (to->state == END_OPEN) {
-        sim_happened(s, SIM_RECEIVED, to->host, from->host, bytes, size);
+        sim_record_event(s, SIM_RECEIVED, to->host, from->host, bytes, size);
         to->handler->received(to->owner, to, bytes, size);
     }
     if (finished) {

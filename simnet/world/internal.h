@@ -76,7 +76,7 @@ struct net {
     bool dead;
     net_found_cb *found;
     void *found_ctx;
-    net_around_cb *heard_around;
+    net_discovery_cb *heard_around;
     void *heard_ctx;
 };
 
@@ -156,8 +156,8 @@ struct sim {
 /* ---- world.c ----------------------------------------------------------------------------------------------------- */
 
 /* Adds an event to the hash and the trace. `number` is a detail, such as a status or count. `bytes` may be NULL. */
-void sim_happened(struct sim *s, enum sim_happening what, uint32_t host, uint64_t number, const void *bytes,
-                  size_t size);
+void sim_record_event(struct sim *s, enum sim_happening what, uint32_t host, uint64_t number, const void *bytes,
+                      size_t size);
 struct path *sim_path(const struct sim *s, uint32_t from, uint32_t to);
 
 /* ---- the ports of one boot; *_free may be called in any state ---------------------------------------------------- */
@@ -187,7 +187,7 @@ void sim_stores_close(struct sim_host *h);
 
 /* Records the journal's state after a commit (records.c). */
 void sim_records_note(struct sim_host *h);
-/* Runs a chunk read in a transaction that substitutes one chunk for another (damage.c). */
+/* Runs a chunk read in a transaction that substitutes one chunk for another (corruption.c). */
 int sim_misread(struct sim_host *h, struct txn *txn, struct disk_op *op);
 /* Runs an operation, which fails with ERR_CORRUPT if it touches the broken page. */
 int sim_op_run(struct sim_host *h, struct txn *txn, struct disk_op *op);

@@ -15,13 +15,13 @@ void sim_link_get(const struct sim *s, uint32_t from, uint32_t to, struct sim_li
 void sim_link_set(struct sim *s, uint32_t from, uint32_t to, const struct sim_link *link) {
     CHECK(link->loss_millionths <= PRNG_MILLION && link->reset_millionths <= PRNG_MILLION);
     CHECK(link->garble_millionths <= PRNG_MILLION);
-    sim_happened(s, SIM_FAULT, from, to, link, sizeof(*link));
+    sim_record_event(s, SIM_FAULT, from, to, link, sizeof(*link));
     sim_path(s, from, to)->link = *link;
 }
 
 static void path_block(struct sim *s, uint32_t from, uint32_t to, bool blocked) {
     CHECK(from != to);
-    sim_happened(s, SIM_FAULT, from, to, blocked ? "block" : "unblock", 5);
+    sim_record_event(s, SIM_FAULT, from, to, blocked ? "block" : "unblock", 5);
     sim_path(s, from, to)->blocked = blocked;
 }
 
@@ -32,13 +32,13 @@ void sim_link_block(struct sim *s, uint32_t from, uint32_t to, bool blocked) {
 
 void sim_link_redirect(struct sim *s, uint32_t from, uint32_t to, uint32_t instead) {
     CHECK(instead <= s->host_count);
-    sim_happened(s, SIM_FAULT, from, (uint64_t)to << 32 | instead, "redirect", 8);
+    sim_record_event(s, SIM_FAULT, from, (uint64_t)to << 32 | instead, "redirect", 8);
     sim_path(s, from, to)->instead = instead;
 }
 
 void sim_link_clog(struct sim *s, uint32_t from, uint32_t to, uint64_t until_us) {
     CHECK(until_us < SIM_FOREVER);
-    sim_happened(s, SIM_FAULT, from, to, "clog", 4);
+    sim_record_event(s, SIM_FAULT, from, to, "clog", 4);
     sim_path(s, from, to)->clogged_until_us = until_us;
 }
 
@@ -54,7 +54,7 @@ void sim_partition(struct sim *s, const bool *in_first_part) {
 }
 
 void sim_heal(struct sim *s) {
-    sim_happened(s, SIM_FAULT, 0, 0, "heal", 4);
+    sim_record_event(s, SIM_FAULT, 0, 0, "heal", 4);
     for (size_t i = 0; i < (size_t)s->host_count * s->host_count; i++) {
         s->paths[i].blocked = false;
         s->paths[i].clogged_until_us = 0;

@@ -58,7 +58,7 @@ static void end_fire(struct event *e) {
     } else {
         flow_drop(c);
     }
-    sim_happened(st->sim, SIM_CLOSED, c->host, (uint64_t)(int64_t)c->status, NULL, 0);
+    sim_record_event(st->sim, SIM_CLOSED, c->host, (uint64_t)(int64_t)c->status, NULL, 0);
     if (c->handler) {
         c->handler->closed(c->owner, c, c->status);
     }
@@ -87,7 +87,7 @@ static void drained_fire(struct event *e) {
     if (c->state != END_OPEN || c->out.unsent > 0) {
         return;
     }
-    sim_happened(c->stream->sim, SIM_DRAINED, c->host, 0, NULL, 0);
+    sim_record_event(c->stream->sim, SIM_DRAINED, c->host, 0, NULL, 0);
     if (c->handler->drained) {
         c->handler->drained(c->owner, c);
     }
@@ -191,7 +191,7 @@ static void handshake_accept(struct stream *st) {
     st->answering = true;
     st->tries = 0;
     handshake_send(st);
-    sim_happened(s, SIM_ACCEPTED, acceptor->host, dialler->host, NULL, 0);
+    sim_record_event(s, SIM_ACCEPTED, acceptor->host, dialler->host, NULL, 0);
     h->net->accept[listener_of(st)].cb(h->net->accept[listener_of(st)].ctx, acceptor);
     if (!acceptor->handler) {
         net_close(acceptor);
@@ -206,7 +206,7 @@ static void handshake_connected(struct stream *st) {
     dialler->state = END_OPEN;
     flow_push(dialler);
     flow_unhold(end_peer(dialler));
-    sim_happened(st->sim, SIM_CONNECTED, dialler->host, st->ends[1].host, NULL, 0);
+    sim_record_event(st->sim, SIM_CONNECTED, dialler->host, st->ends[1].host, NULL, 0);
     dialler->handler->connected(dialler->owner, dialler);
 }
 
@@ -228,7 +228,7 @@ static void handshake_fire(struct event *e) {
 void sim_host_reset(struct sim_host *h) {
     struct sim *s = h->sim;
     struct net_conn *c;
-    sim_happened(s, SIM_FAULT, h->number, 0, "reset", 5);
+    sim_record_event(s, SIM_FAULT, h->number, 0, "reset", 5);
     if (!h->net) {
         return;
     }
@@ -256,7 +256,7 @@ uint32_t sim_host_forget(struct sim_host *h, uint32_t millionths) {
             count++;
         }
     }
-    sim_happened(s, SIM_FAULT, h->number, count, "forget", 6);
+    sim_record_event(s, SIM_FAULT, h->number, count, "forget", 6);
     return count;
 }
 
@@ -321,7 +321,7 @@ bool sim_host_hidden(const struct sim_host *h) {
 }
 
 void sim_host_set_router(struct sim_host *h, uint32_t router) {
-    sim_happened(h->sim, SIM_FAULT, h->number, router, "router", 6);
+    sim_record_event(h->sim, SIM_FAULT, h->number, router, "router", 6);
     h->router = router;
 }
 
@@ -336,7 +336,7 @@ static bool admits(const struct sim_host *to, const struct sim_host *from) {
 void sim_host_readdress(struct sim_host *h, uint32_t place, uint16_t port) {
     CHECK(place == h->place || host_at(h->sim, place) == 0);
     CHECK(port == 0 || !h->up);
-    sim_happened(h->sim, SIM_FAULT, h->number, (uint64_t)place << 16 | port, "readdress", 9);
+    sim_record_event(h->sim, SIM_FAULT, h->number, (uint64_t)place << 16 | port, "readdress", 9);
     h->place = place;
     h->port = port != 0 ? port : h->port;
     snprintf(h->addr, sizeof(h->addr), "node%u:%u", (unsigned)h->place, (unsigned)h->port);
@@ -458,7 +458,7 @@ void net_resume(struct net_conn *c) {
     }
 }
 
-void net_read_most(struct net_conn *c, size_t most) {
+void net_set_read_limit(struct net_conn *c, size_t most) {
     CHECK(most > 0);
     c->read_most = most;
 }

@@ -144,7 +144,7 @@ void sim_host_set_wall(struct sim_host *h, int64_t off_ms); /* Offset from the c
  * Declares that a majority's wall clocks are off by at most this much. Timestamps in responses must then not exceed
  * sim_wall_latest_ms, which is UINT64_MAX until this is called.
  */
-void sim_promise_wall(struct sim *s, uint64_t off_ms_max);
+void sim_bound_wall_clocks(struct sim *s, uint64_t off_ms_max);
 uint64_t sim_wall_latest_ms(const struct sim *s);
 /* Sets the drift of both the monotonic and the wall clock. It persists across restarts. */
 void sim_host_set_rate(struct sim_host *h, int32_t drift_ppm);
@@ -162,8 +162,8 @@ uint32_t sim_host_forget(struct sim_host *h, uint32_t millionths);
  */
 void sim_host_readdress(struct sim_host *h, uint32_t place, uint16_t port);
 /* Puts all hosts on one LAN, so that they receive each other's broadcasts. */
-void sim_set_near(struct sim *s);
-void sim_set_named(struct sim *s); /* Makes SIM_DOMAIN resolve to the current addresses of all hosts. */
+void sim_enable_lan(struct sim *s);
+void sim_enable_dns(struct sim *s); /* Makes SIM_DOMAIN resolve to the current addresses of all hosts. */
 /* Blocks all new inbound connections to the host, as a firewall would. */
 void sim_host_hide(struct sim_host *h);
 bool sim_host_hidden(const struct sim_host *h);
@@ -240,7 +240,7 @@ struct sim_copy *sim_disk_copy(struct sim_host *h);
  * Replaces the environments in the bit mask `envs` with those of the copy, which may come from another host. The host
  * must be down. The caller still owns the copy.
  */
-void sim_disk_put_back(struct sim_host *h, const struct sim_copy *copy, unsigned envs);
+void sim_disk_restore(struct sim_host *h, const struct sim_copy *copy, unsigned envs);
 /*
  * Changes the directory's fingerprint but not its content, as a restore or a move to a new disk does. The host must be
  * down.

@@ -50,8 +50,8 @@ static void trace(const struct sim *s, enum sim_happening what, uint32_t host, u
     s->options.trace(s->options.trace_ctx, s->now_us, line);
 }
 
-void sim_happened(struct sim *s, enum sim_happening what, uint32_t host, uint64_t number, const void *bytes,
-                  size_t size) {
+void sim_record_event(struct sim *s, enum sim_happening what, uint32_t host, uint64_t number, const void *bytes,
+                      size_t size) {
     CHECK(what < SIM_HAPPENING_COUNT);
     CHECK(bytes || size == 0);
     uint64_t hash = fold(s->hash, s->now_us);
@@ -290,14 +290,14 @@ void sim_host_start(struct sim_host *h) {
     h->disk = sim_disk_new(h);
     sim_net_paths_changed(h->sim);
     struct sim_ports ports = {.clock = h->clock, .random = h->random, .net = h->net, .disk = h->disk};
-    sim_happened(h->sim, SIM_START, h->number, h->boots, NULL, 0);
+    sim_record_event(h->sim, SIM_START, h->number, h->boots, NULL, 0);
     h->sim->program.boot(h->sim->program.ctx, h, &ports);
 }
 
 void sim_host_crash(struct sim_host *h, enum sim_crash how) {
     CHECK(h->up);
     CHECK(!h->sim->inside_event);
-    sim_happened(h->sim, SIM_CRASH, h->number, how, NULL, 0);
+    sim_record_event(h->sim, SIM_CRASH, h->number, how, NULL, 0);
     h->up = false;
     h->powered = how != SIM_CRASH_POWER;
     h->paused_until_us = 0;
@@ -318,14 +318,14 @@ void sim_host_crash(struct sim_host *h, enum sim_crash how) {
 
 void sim_host_pause(struct sim_host *h, uint64_t until_us) {
     CHECK(h->up);
-    sim_happened(h->sim, SIM_FAULT, h->number, until_us, "pause", 5);
+    sim_record_event(h->sim, SIM_FAULT, h->number, until_us, "pause", 5);
     h->paused_until_us = until_us;
 }
 
 void sim_host_slow(struct sim_host *h, uint32_t factor) {
     CHECK(factor >= 1 && factor <= SIM_SLOWNESS_MAX);
     if (factor != h->slowness) {
-        sim_happened(h->sim, SIM_FAULT, h->number, factor, "slow", 4);
+        sim_record_event(h->sim, SIM_FAULT, h->number, factor, "slow", 4);
         h->slowness = factor;
     }
 }
@@ -339,7 +339,7 @@ void sim_host_work(struct sim_host *h, uint64_t us) {
 
 void sim_host_step_wall(struct sim_host *h, int64_t by_ms) {
     CHECK(by_ms > -(INT64_C(1) << 40) && by_ms < INT64_C(1) << 40);
-    sim_happened(h->sim, SIM_FAULT, h->number, (uint64_t)by_ms, "wall", 4);
+    sim_record_event(h->sim, SIM_FAULT, h->number, (uint64_t)by_ms, "wall", 4);
     h->wall_offset_us += by_ms * (int64_t)SIM_MS;
 }
 
@@ -347,7 +347,7 @@ void sim_host_set_wall(struct sim_host *h, int64_t off_ms) {
     sim_host_step_wall(h, off_ms - h->wall_offset_us / (int64_t)SIM_MS);
 }
 
-void sim_promise_wall(struct sim *s, uint64_t off_ms_max) {
+void sim_bound_wall_clocks(struct sim *s, uint64_t off_ms_max) {
     s->wall_promised = true;
     s->wall_off_ms_max = off_ms_max;
 }

@@ -197,7 +197,7 @@ static void core_open(struct core *c, uint64_t id, const struct raft_config *con
         .timing = {.heartbeat_ms = 100,
                    .election_min_ms = ELECTION_MS,
                    .election_max_ms = 2 * ELECTION_MS,
-                   .promise_ms = ELECTION_MS},
+                   .vote_embargo_ms = ELECTION_MS},
         .hard = {.term = 1},
         .base_index = config->index,
         .base_term = 1,

@@ -211,8 +211,8 @@ static bool begin(struct liar *l) {
         .identity = &l->identity,
         .events = {.request = on_request, .make_ping = on_make_ping},
     };
-    const struct life_claim claim = {.life = {.number = FORGED_LIFE + (uint64_t)clock_wall_ms(l->world.clock)},
-                                     .flags = LIFE_CLEAN};
+    const struct incarnation_claim claim = {.life = {.number = FORGED_LIFE + (uint64_t)clock_wall_ms(l->world.clock)},
+                                            .flags = INCARNATION_CLEAN};
     if (station_open(&l->station, &params) != 0 ||
         station_listen(&l->station, l->world.net, members_find(l->members, l->self)->addr) != 0) {
         return false;

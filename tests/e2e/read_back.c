@@ -1,7 +1,7 @@
 /*
  * read_back PREFIX COUNT DIR...: reads the files PREFIX00000000, PREFIX00000001, ... through the node of each data
  * directory, and prints the results in the format of `shoal bench --history`. Each node counts as one client. A failed
- * read is retried for READ_PATIENCE_S seconds.
+ * read is retried for READ_TIMEOUT_S seconds.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -17,7 +17,7 @@
 #include "crypto/identity.h"
 
 #define FIRST_CLIENT 1000000000 /* above the clients of a benchmark */
-#define READ_PATIENCE_S 30
+#define READ_TIMEOUT_S 30
 #define PAUSE_US 100000
 #define COUNT_MAX 100000000
 #define NAME_SIZE 128
@@ -50,7 +50,7 @@ static void read_one(const char *dir, unsigned client, const char *name) {
     char hex[HEX_SIZE(DIGEST_SIZE)];
     uint64_t began = now_ns(), call = began;
     int rc = read_file(dir, name, &d);
-    while (rc != 0 && rc != ERR_NOT_FOUND && now_ns() - began < READ_PATIENCE_S * 1000000000ull) {
+    while (rc != 0 && rc != ERR_NOT_FOUND && now_ns() - began < READ_TIMEOUT_S * 1000000000ull) {
         usleep(PAUSE_US);
         call = now_ns();
         rc = read_file(dir, name, &d);

@@ -76,7 +76,7 @@ static struct txn *open_store(const char *dir, const char *name) {
     struct store *store = NULL;
     struct txn *t = NULL;
     int rc = (strcmp(name, "log") == 0 ? store_open_log : store_open_lmdb)(&options, &report, &store);
-    require(rc == 0 && store_report_whole(&report), "a store does not open whole");
+    require(rc == 0 && store_report_is_clean(&report), "a store does not open whole");
     require(store_begin(store, false, &t) == 0, "a store cannot be read");
     return t;
 }
@@ -310,10 +310,10 @@ static void copy_identity_rows(struct txn *t, struct txn *copy) {
 
 static void copy_life_rows(struct txn *t, struct txn *copy) {
     struct life life;
-    uint8_t home[DISK_BIRTHMARK_SIZE];
+    uint8_t home[DISK_FINGERPRINT_SIZE];
     uint64_t promises = 0;
     if (has_local(t, "life")) {
-        require(life_get(t, &life) == 0 && life_put(copy, &life) == 0, "the life row fails");
+        require(incarnation_get(t, &life) == 0 && incarnation_put(copy, &life) == 0, "the life row fails");
         printf("life: number %" PRIu64 " nonce %" PRIu64 "\n", life.number, life.nonce);
     }
     if (has_local(t, "home")) {
@@ -321,15 +321,17 @@ static void copy_life_rows(struct txn *t, struct txn *copy) {
         printf("home: %016" PRIx64 "\n", get_u64(home));
     }
     if (has_local(t, "promises")) {
-        require(promises_get(t, &promises) == 0 && promises_put(copy, promises) == 0, "the promises row fails");
+        require(record_number_get(t, &promises) == 0 && record_number_put(copy, promises) == 0,
+                "the promises row fails");
         printf("promises: %" PRIu64 "\n", promises);
     }
     struct slice key = {0}, value;
     for (int rc = txn_seek(t, TABLE_LOCAL, key, &key, &value); rc == 0;
          rc = txn_next(t, TABLE_LOCAL, key, &key, &value)) {
-        struct heard_row row;
+        struct incarnation_row row;
         if (key.size > 1 && key.bytes[0] == 'l' && key.bytes[1] == 0) {
-            require(heard_decode(key, value, &row) == 0 && heard_put(copy, &row) == 0, "an l row fails");
+            require(incarnation_row_decode(key, value, &row) == 0 && incarnation_row_put(copy, &row) == 0,
+                    "an l row fails");
             printf("l %" PRIu32 ": number %" PRIu64 " nonce %" PRIu64 " record %" PRIu64 "\n", row.node,
                    row.mark.life.number, row.mark.life.nonce, row.mark.record);
         }
@@ -358,10 +360,10 @@ static void copy_member_rows(struct txn *t, struct txn *copy) {
     static struct roster r;
     r = (struct roster){.table_trusted = true};
     require(members_new(&r.members) == 0 && table_load(t, &r) == 0, "the m rows cannot be read");
-    require(whereabouts_load(t, &r) == 0 && whereabouts_put(copy, &r) == 0, "the a rows fail");
+    require(peer_addresses_load(t, &r) == 0 && peer_addresses_put(copy, &r) == 0, "the a rows fail");
     for (size_t i = 0; i < members_count(r.members); i++) {
         const struct member *m = members_at(r.members, i);
-        const struct whereabouts *w = whereabouts_loaded(&r, m->node);
+        const struct whereabouts *w = peer_addresses_loaded(&r, m->node);
         require(table_put_rows(copy, r.table_epoch, m, 1) == 0, "an m row cannot be written");
         printf("m %" PRIu32 ": id %016" PRIx64 " state %d capacity %" PRIu64 " allowed %" PRIu64 " changed %" PRIu64
                " of %" PRIu64 " addr %s zone %s name '%s'\n",

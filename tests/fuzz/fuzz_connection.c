@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "crypto/check.h"
-#include "simnet/scenarios/drill.h"
+#include "simnet/scenarios/fixture.h"
 
 #define STEPS_MAX 256
 #define BODY_UNIT 512
@@ -35,11 +35,11 @@ static void client_closed(void *ctx, int status) {
     ((struct fuzzed_client *)ctx)->socket = NULL;
 }
 
-static void client_connect(struct drill *d, struct fuzzed_client *c) {
+static void client_connect(struct sim_fixture *d, struct fuzzed_client *c) {
     const struct sim_client_events events = {
         .connected = client_connected, .received = client_received, .closed = client_closed, .ctx = c};
-    c->socket = sim_client_open(drill_host(d, 1), &events);
-    drill_pass(d, 10);
+    c->socket = sim_client_open(fixture_host(d, 1), &events);
+    fixture_run_for(d, 10);
 }
 
 static void client_disconnect(struct fuzzed_client *c) {
@@ -70,12 +70,13 @@ static void client_send(struct fuzzed_client *c, enum action action, const uint8
     buf_release(&b);
 }
 
-static void step(struct drill *d, struct fuzzed_client *c, enum action action, const uint8_t *bytes, size_t size) {
+static void step(struct sim_fixture *d, struct fuzzed_client *c, enum action action, const uint8_t *bytes,
+                 size_t size) {
     if (!c->socket) {
         client_connect(d, c);
     }
     if (!c->socket || action == PASS_TIME) {
-        drill_pass(d, size * 4);
+        fixture_run_for(d, size * 4);
     } else if (action == STOP_READING) {
         sim_client_pause(c->socket);
     } else if (action == RESUME_READING) {
@@ -95,7 +96,8 @@ static bool has_no_requests(const void *ctx) {
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct run_result result = {0};
     struct script script = {.options = &(const struct run_options){.seed = 1}, .seed = 1, .result = &result};
-    struct drill *d = drill_new(&script, &(const struct drill_options){.nodes = 1, .replicas = 1, .bits = 1});
+    struct sim_fixture *d =
+        sim_fixture_new(&script, &(const struct fixture_options){.nodes = 1, .replicas = 1, .bits = 1});
     struct fuzzed_client clients[2] = {0};
     CHECK(!script.failed);
     for (size_t at = 0, steps = 0; at + 2 <= size && steps < STEPS_MAX; steps++) {
@@ -106,18 +108,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         step(d, &clients[data[at] % 2], action, data + at + 2, count);
         at += 2 + (has_bytes ? count : 0);
     }
-    drill_pass(d, 200);
+    fixture_run_for(d, 200);
     for (size_t i = 0; i < 2; i++) {
         if (clients[i].socket) {
             sim_client_resume(clients[i].socket);
         }
         client_disconnect(&clients[i]);
     }
-    drill_pass(d, 100);
+    fixture_run_for(d, 100);
     const struct swarm_node *n = swarm_node(&d->stage.swarm, 1);
-    CHECK(has_no_requests(n) || drill_until(d, SETTLE_MS, has_no_requests, n));
+    CHECK(has_no_requests(n) || fixture_run_until(d, SETTLE_MS, has_no_requests, n));
     CHECK(!script.failed);
     script.failed = true; /* skips the final audit, which an administrator's requests can fail legitimately */
-    drill_end(d);
+    fixture_end(d);
     return 0;
 }

@@ -51,7 +51,7 @@ int net_extend(struct net_conn *c, size_t size, uint8_t **ret_room) { *ret_room 
 size_t net_unsent(const struct net_conn *c) { return 0; }
 void net_pause(struct net_conn *c) {}
 void net_resume(struct net_conn *c) {}
-void net_read_most(struct net_conn *c, size_t most) {}
+void net_set_read_limit(struct net_conn *c, size_t most) {}
 void net_set_stall_ms(struct net_conn *c, uint32_t stall_ms) { CHECK(!"admitted"); }
 void net_close(struct net_conn *c) { CHECK(!c->closed); c->closed = true; }
 const char *net_peer_name(const struct net_conn *c) { return "attacker"; }

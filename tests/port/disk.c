@@ -484,22 +484,22 @@ static void what_commits_cost_and_what_waits_is_measured(void **state) {
 
 static void what_may_be_used_changes_while_it_is_open(void **state) {
     struct fixture *f = *state;
-    assert_true(disk_allow(f->w->disk, WORLD_CAPACITY / 2) == WORLD_CAPACITY / 2);
-    assert_false(disk_has_room(f->w->disk, DISK_META, WORLD_CAPACITY / 4 * 3));
-    assert_true(disk_allow(f->w->disk, 0) >= WORLD_CAPACITY);
-    assert_true(disk_has_room(f->w->disk, DISK_META, WORLD_CAPACITY / 4 * 3));
+    assert_true(disk_set_limit(f->w->disk, WORLD_CAPACITY / 2) == WORLD_CAPACITY / 2);
+    assert_false(disk_has_space(f->w->disk, DISK_META, WORLD_CAPACITY / 4 * 3));
+    assert_true(disk_set_limit(f->w->disk, 0) >= WORLD_CAPACITY);
+    assert_true(disk_has_space(f->w->disk, DISK_META, WORLD_CAPACITY / 4 * 3));
 }
 
 static void who_asks_for_room_first_fills_the_disk_and_harms_nothing(void **state) {
     struct fixture *f = *state;
     assert_false(disk_full(f->w->disk));
-    assert_true(disk_has_room(f->w->disk, DISK_META, WORLD_CAPACITY / 4 * 3));
-    assert_false(disk_has_room(f->w->disk, DISK_META, WORLD_CAPACITY + 1));
-    assert_false(disk_has_room(f->w->disk, DISK_CHUNKS, WORLD_CAPACITY - 1)); /* the reserve */
-    assert_false(disk_has_room(f->w->disk, DISK_CHUNKS, UINT64_MAX));
+    assert_true(disk_has_space(f->w->disk, DISK_META, WORLD_CAPACITY / 4 * 3));
+    assert_false(disk_has_space(f->w->disk, DISK_META, WORLD_CAPACITY + 1));
+    assert_false(disk_has_space(f->w->disk, DISK_CHUNKS, WORLD_CAPACITY - 1)); /* the reserve */
+    assert_false(disk_has_space(f->w->disk, DISK_CHUNKS, UINT64_MAX));
     struct probe *b = probes_new(f, WORLD_CAPACITY / PIECE, run_write);
     uint32_t count = 0;
-    for (; disk_has_room(f->w->disk, DISK_CHUNKS, PIECE); count++) {
+    for (; disk_has_space(f->w->disk, DISK_CHUNKS, PIECE); count++) {
         assert_true(count < WORLD_CAPACITY / PIECE);
         b[count].size = PIECE;
         write_plain(f, DISK_CHUNKS, &b[count]);
@@ -508,8 +508,8 @@ static void who_asks_for_room_first_fills_the_disk_and_harms_nothing(void **stat
     assert_true(count > WORLD_CAPACITY / PIECE / 2);
     assert_true(disk_full(f->w->disk));
     assert_in_range(disk_used_bytes(f->w->disk), (uint64_t)count * PIECE, WORLD_CAPACITY);
-    assert_true(disk_has_room(f->w->disk, DISK_META, 1000));
-    assert_true(disk_has_room(f->w->disk, DISK_LOG, 1000));
+    assert_true(disk_has_space(f->w->disk, DISK_META, 1000));
+    assert_true(disk_has_space(f->w->disk, DISK_LOG, 1000));
     write_some(f, DISK_META, 0, 10);
     write_some(f, DISK_LOG, 0, 10);
     assert_int_equal(f->failures, 0);
@@ -561,16 +561,16 @@ static void who_does_not_ask_ends_the_disk_and_keeps_what_was_done(void **state)
 
 static void a_disk_at_rest_is_whole_and_in_its_place(void **state) {
     struct fixture *f = *state;
-    uint8_t born[DISK_BIRTHMARK_SIZE], again[DISK_BIRTHMARK_SIZE];
-    disk_birthmark(f->w->disk, born);
+    uint8_t born[DISK_FINGERPRINT_SIZE], again[DISK_FINGERPRINT_SIZE];
+    disk_fingerprint(f->w->disk, born);
     for (int start = 0; start < 2; start++) {
         for (enum disk_env env = 0; env < DISK_ENVS; env++) {
             write_some(f, env, 0, 10);
-            assert_true(store_report_whole(disk_report(f->w->disk, env)));
-            assert_int_equal(disk_waits_ms(f->w->disk, env), 0);
+            assert_true(store_report_is_clean(disk_report(f->w->disk, env)));
+            assert_int_equal(disk_stalled_ms(f->w->disk, env), 0);
             assert_false(disk_lost(f->w->disk, env));
         }
-        disk_birthmark(f->w->disk, again);
+        disk_fingerprint(f->w->disk, again);
         assert_memory_equal(born, again, sizeof(born));
         reopen(f);
     }

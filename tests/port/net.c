@@ -99,11 +99,11 @@ static void a_reader_may_take_little_at_a_time(void **state) {
     listen_peer(f, STAY_PAUSED);
     struct end *near = join(f, &far);
     end_send(near, MIB);
-    net_read_most(far->conn, 1000);
+    net_set_read_limit(far->conn, 1000);
     net_resume(far->conn);
     WORLD_WAIT(f->w, far->received >= 10000);
     assert_in_range(far->largest, 1, 1000);
-    net_read_most(far->conn, SIZE_MAX);
+    net_set_read_limit(far->conn, SIZE_MAX);
     WORLD_WAIT(f->w, far->received == MIB);
     assert_true(far->largest > 1000);
 }

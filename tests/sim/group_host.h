@@ -118,7 +118,7 @@ static inline void agreeing_hears(struct group_host *h, const uint8_t *frame, si
         struct raft_batch batch;
         if (agrees_to(m, &answer)) {
             bool tells = h->lacks && (answer.kind == RAFT_APPEND_REPLY || answer.kind == RAFT_HEARTBEAT_REPLY);
-            answer.lack = tells ? RAFT_DAMAGED : RAFT_WHOLE;
+            answer.lack = tells ? RAFT_CORRUPT : RAFT_INTACT;
             peer_raft_begin(&batch, out);
             assert_true(peer_raft_add(&batch, group, &answer));
             peer_raft_end(&batch);
@@ -213,7 +213,7 @@ static inline void on_noted(void *ctx, uint32_t node) {
     struct group_host *h = ctx;
     (void)node;
     if (h->groups) {
-        groups_noted(h->groups);
+        groups_incarnation_confirmed(h->groups);
     }
 }
 
@@ -228,20 +228,20 @@ static inline void on_located(void *ctx, uint32_t node) {
 }
 
 static inline void on_reborn(void *ctx, uint32_t node, const struct life *life) {
-    peers_note_durable(((struct group_host *)ctx)->peers, node, life);
+    peers_incarnation_durable(((struct group_host *)ctx)->peers, node, life);
 }
 
 static inline void on_lacks(void *ctx, uint32_t from, const uint8_t *frame, size_t size) {
     struct group_host *h = ctx;
     if (h->groups) {
-        groups_lacks(h->groups, from, frame, size);
+        groups_receive_missing(h->groups, from, frame, size);
     }
 }
 
 static inline void on_led(void *ctx, uint32_t from, const uint8_t *frame, size_t size) {
     struct group_host *h = ctx;
     if (h->groups) {
-        groups_led(h->groups, from, frame, size);
+        groups_receive_led(h->groups, from, frame, size);
     }
 }
 
@@ -359,7 +359,8 @@ static inline void boot_peers(struct group_host *h) {
                                          .make_ping = on_make_ping,
                                          .ctx = h}};
     /* Each start is a new incarnation, which is not bound by votes of the previous one. */
-    const struct life_claim claim = {.life = {.number = 1 + sim_now_us(h->fixture->sim)}, .flags = LIFE_CLEAN};
+    const struct incarnation_claim claim = {.life = {.number = 1 + sim_now_us(h->fixture->sim)},
+                                            .flags = INCARNATION_CLEAN};
     timers_init(&h->timers, on_arm, h);
     clock_on_wake(h->ports.clock, on_wake, h);
     assert_int_equal(peers_new(&pp, &h->peers), 0);
@@ -367,34 +368,36 @@ static inline void boot_peers(struct group_host *h) {
 }
 
 static inline void boot_groups(struct group_host *h) {
-    damage_init(&h->damage, NULL);
-    struct groups_params gp = {
-        .clock = h->ports.clock,
-        .random = h->ports.random,
-        .timers = &h->timers,
-        .disk = h->ports.disk,
-        .peers = h->peers,
-        .damage = &h->damage,
-        .metrics = &h->metrics,
-        .tuning = {.timing = {.heartbeat_ms = 150, .election_min_ms = 500, .election_max_ms = 1000, .promise_ms = 150},
-                   .compact_entries = 256,
-                   .compact_bytes = 65536,
-                   .log_bytes_max = h->fixture->log_bytes_max,
-                   .logs_bytes_max = h->fixture->logs_bytes_max,
-                   .moves_max = 4,
-                   .snapshots_max = 6,
-                   .piece_bytes = h->fixture->piece_bytes,
-                   .apply_max = 512},
-        .hooks = {.applied = hook_applied,
-                  .installed = hook_installed,
-                  .removed = hook_removed,
-                  .leader = hook_leader,
-                  .complete = hook_complete,
-                  .lacking = hook_lacking,
-                  .root_changed = hook_root_changed,
-                  .failed = hook_failed,
-                  .retired = hook_retired,
-                  .ctx = h}};
+    corruption_init(&h->damage, NULL);
+    struct groups_params gp = {.clock = h->ports.clock,
+                               .random = h->ports.random,
+                               .timers = &h->timers,
+                               .disk = h->ports.disk,
+                               .peers = h->peers,
+                               .damage = &h->damage,
+                               .metrics = &h->metrics,
+                               .tuning = {.timing = {.heartbeat_ms = 150,
+                                                     .election_min_ms = 500,
+                                                     .election_max_ms = 1000,
+                                                     .vote_embargo_ms = 150},
+                                          .compact_entries = 256,
+                                          .compact_bytes = 65536,
+                                          .log_bytes_max = h->fixture->log_bytes_max,
+                                          .logs_bytes_max = h->fixture->logs_bytes_max,
+                                          .moves_max = 4,
+                                          .snapshots_max = 6,
+                                          .piece_bytes = h->fixture->piece_bytes,
+                                          .apply_max = 512},
+                               .hooks = {.applied = hook_applied,
+                                         .installed = hook_installed,
+                                         .removed = hook_removed,
+                                         .leader = hook_leader,
+                                         .complete = hook_complete,
+                                         .lacking = hook_lacking,
+                                         .root_changed = hook_root_changed,
+                                         .failed = hook_failed,
+                                         .retired = hook_retired,
+                                         .ctx = h}};
     assert_int_equal(groups_new(&gp, &h->groups), 0);
     groups_start(h->groups, BITS, 1, on_started, h);
 }

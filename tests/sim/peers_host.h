@@ -53,7 +53,7 @@ struct peer_host {
     struct identity identity;
     int requests, opened, lost, logs, farewells;
     uint64_t farewell_epoch;
-    struct life_claim claim; /* number 0 is the first incarnation */
+    struct incarnation_claim claim; /* number 0 is the first incarnation */
     int noted, doubted, reborn;
     struct peer_life why; /* of the last doubt */
     bool forgetful;       /* never reports an incarnation as durable */
@@ -159,7 +159,7 @@ static inline void on_reborn(void *ctx, uint32_t node, const struct life *life) 
     struct peer_host *h = ctx;
     h->reborn++;
     if (!h->forgetful) {
-        peers_note_durable(h->station.peers, node, life);
+        peers_incarnation_durable(h->station.peers, node, life);
     }
 }
 
@@ -238,7 +238,7 @@ static inline void raw_accepted(void *ctx, struct net_conn *c) {
 }
 
 static inline void raw_handshake(struct raw *r) {
-    struct hello hello = {.role = r->manner == AS_MEMBER ? HELLO_MEMBER : HELLO_GUEST,
+    struct hello hello = {.role = r->manner == AS_MEMBER ? HELLO_MEMBER : HELLO_JOINING,
                           .lane = LANE_CONTROL,
                           .claim = {.life = {.number = r->manner == AS_MEMBER}}};
     uint8_t prologue[sizeof(WIRE_PROTOCOL) - 1 + 32];
@@ -457,7 +457,7 @@ static inline void crowd(struct fixture *f, enum manner manner) {
         open += f->raws[i].conn != NULL;
     }
     assert_true(open > 0);
-    assert_true(open <= PEERS_STRANGERS_MAX);
+    assert_true(open <= PEERS_UNAUTHENTICATED_MAX);
     assert_non_null(f->raws[CONNS_MAX - 1].conn); /* the newest stays */
     assert_true(f->hosts[1].logs <= 20);
     assert_true(peers_alive(f->hosts[1].station.peers, 2));

@@ -6,7 +6,7 @@
 #include "tests/unit/schema_fill.h"
 
 #define DISK ((uint64_t)4 << 30)
-#define NO_CHUNKS ((uint64_t)200 << 20) /* free bytes at which no chunk is written: node/store/room.h */
+#define NO_CHUNKS ((uint64_t)200 << 20) /* free bytes at which no chunk is written: node/store/disk_budget.h */
 
 #define OFTEN ((USER_NAME_SIZE - 1) / 2) /* the number of one-letter names that fit into a request */
 #define APPENDING_COSTS 10               /* log entries */
@@ -125,7 +125,7 @@ static void no_question_about_no_name_ends_a_node(void **state) {
     long_bucket[sizeof(long_bucket) - 3] = '/';
     found_one(&w);
     for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
-        for (size_t i = 0; client_answer(kind) != CLIENT_NOTHING && i < sizeof(texts) / sizeof(texts[0]); i++) {
+        for (size_t i = 0; client_response_kind(kind) != CLIENT_NOTHING && i < sizeof(texts) / sizeof(texts[0]); i++) {
             asked += ask_with(&w, kind, texts[i]);
         }
     }

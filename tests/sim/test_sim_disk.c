@@ -471,22 +471,22 @@ static void a_disk_that_others_fill_stops_one_use_after_the_other(void **state) 
     (void)state;
     struct fixture f;
     open_world(&f, 8);
-    assert_true(disk_has_room(f.ports.disk, DISK_CHUNKS, 1000));
-    assert_false(disk_has_room(f.ports.disk, DISK_CHUNKS, 60u << 20));
-    assert_true(disk_has_room(f.ports.disk, DISK_META, 57u << 20));
-    assert_false(disk_has_room(f.ports.disk, DISK_META, UINT64_MAX));
+    assert_true(disk_has_space(f.ports.disk, DISK_CHUNKS, 1000));
+    assert_false(disk_has_space(f.ports.disk, DISK_CHUNKS, 60u << 20));
+    assert_true(disk_has_space(f.ports.disk, DISK_META, 57u << 20));
+    assert_false(disk_has_space(f.ports.disk, DISK_META, UINT64_MAX));
     assert_false(disk_full(f.ports.disk));
     sim_disk_fill(f.host, 15u << 20);
     assert_true(disk_full(f.ports.disk));
-    assert_false(disk_has_room(f.ports.disk, DISK_CHUNKS, 0));
-    assert_true(disk_has_room(f.ports.disk, DISK_META, 1000));
+    assert_false(disk_has_space(f.ports.disk, DISK_CHUNKS, 0));
+    assert_true(disk_has_space(f.ports.disk, DISK_META, 1000));
     sim_disk_fill(f.host, 3u << 20);
-    assert_false(disk_has_room(f.ports.disk, DISK_META, 0));
-    assert_true(disk_has_room(f.ports.disk, DISK_LOG, 1000));
+    assert_false(disk_has_space(f.ports.disk, DISK_META, 0));
+    assert_true(disk_has_space(f.ports.disk, DISK_LOG, 1000));
     sim_disk_fill(f.host, 1u << 20);
-    assert_false(disk_has_room(f.ports.disk, DISK_LOG, 0));
+    assert_false(disk_has_space(f.ports.disk, DISK_LOG, 0));
     sim_disk_fill(f.host, SIM_DISK_EMPTY);
-    assert_true(disk_has_room(f.ports.disk, DISK_CHUNKS, 1000));
+    assert_true(disk_has_space(f.ports.disk, DISK_CHUNKS, 1000));
     uint64_t before = disk_used_bytes(f.ports.disk), free_before = sim_disk_free_bytes(f.host);
     write_key(&f, 1);
     sim_run_until(f.sim, SIM_SECOND);
@@ -500,11 +500,11 @@ static void a_node_is_allowed_less_than_the_disk_has(void **state) {
     struct fixture f;
     open_world(&f, 8);
     sim_disk_allow(f.host, 8u << 20);
-    assert_true(disk_has_room(f.ports.disk, DISK_META, 7u << 20));
-    assert_false(disk_has_room(f.ports.disk, DISK_META, 9u << 20));
-    assert_true(disk_has_room(f.ports.disk, DISK_LOG, 9u << 20));
+    assert_true(disk_has_space(f.ports.disk, DISK_META, 7u << 20));
+    assert_false(disk_has_space(f.ports.disk, DISK_META, 9u << 20));
+    assert_true(disk_has_space(f.ports.disk, DISK_LOG, 9u << 20));
     sim_disk_allow(f.host, SIM_DISK_EMPTY);
-    assert_true(disk_has_room(f.ports.disk, DISK_META, 9u << 20));
+    assert_true(disk_has_space(f.ports.disk, DISK_META, 9u << 20));
     sim_free(f.sim);
 }
 

@@ -75,7 +75,7 @@ static struct raft_config two(void) {
 }
 
 /* Makes host 1 replica 1 of this configuration. Host 2's vote decides whether it leads. */
-static void be_one_of(struct fixture *f, const struct raft_config *c, enum raft_lack lack) {
+static void be_one_of(struct fixture *f, const struct raft_config *c, enum raft_missing lack) {
     const struct hard_row hard = {.replica = 1, .hard = {.term = 1}, .base_index = 1, .base_term = 1, .config = *c};
     const struct applied_row applied = {.replica = 1, .index = 1, .term = 1, .config = *c, .lack = lack};
     struct txn *t;
@@ -92,7 +92,7 @@ static void be_one_of(struct fixture *f, const struct raft_config *c, enum raft_
 static void two_voters(struct fixture *f) {
     const struct raft_config c = two();
     f->hosts[LEADER].agrees = true;
-    be_one_of(f, &c, RAFT_WHOLE);
+    be_one_of(f, &c, RAFT_INTACT);
     run_ms(f, 4000);
 }
 
@@ -114,7 +114,7 @@ static void a_joint_configuration_does_not_wait_for_a_buried_voter(void **state)
     c.replicas[c.count++] = (struct raft_replica){.id = 3, .node = 3, .flags = RAFT_VOTER_OLD};
     c.next_id = 4;
     f->hosts[LEADER].agrees = true;
-    be_one_of(f, &c, RAFT_WHOLE);
+    be_one_of(f, &c, RAFT_INTACT);
     run_ms(f, 4000);
     assert_int_equal(placement_new(f->members, BITS, 2, &f->placement), 0);
     groups_set_placement(f->hosts[1].groups, f->members, f->placement);
@@ -344,7 +344,7 @@ static void a_piece_that_comes_twice_is_staged_once(void **state) {
 }
 
 static void blind_put_of(const char *name, uint8_t version, struct buf *out);
-static struct answer *ask_put(struct fixture *f, const struct buf *put, bool again); /* frees `put` */
+static struct answer *space_put_wait(struct fixture *f, const struct buf *put, bool again); /* frees `put` */
 
 static void a_transfer_goes_on_where_its_session_broke(void **state) {
     struct fixture *f = *state;
@@ -355,7 +355,7 @@ static void a_transfer_goes_on_where_its_session_broke(void **state) {
         const char name[] = {'a', '/', (char)('a' + i), '\0'};
         struct buf put;
         blind_put_of(name, i, &put);
-        expect(f, ask_put(f, &put, false), 0);
+        expect(f, space_put_wait(f, &put, false), 0);
     }
     *pupil = (struct pupil){.here = true, .silent_at = 3};
     assert_int_equal(placement_new(f->members, BITS, 2, &f->placement), 0);
@@ -411,7 +411,7 @@ static void damage_to_a_state_that_is_being_replaced_goes_with_it(void **state) 
     }
     groups_info(f->hosts[1].groups, GROUPS_ROOT, &info);
     assert_true(info.applied < 10);
-    groups_damaged(f->hosts[1].groups, GROUPS_ROOT, "in a test");
+    groups_report_corruption(f->hosts[1].groups, GROUPS_ROOT, "in a test");
     sim_disk_slow(sim_host(f->sim, 1), DISK_META, 1);
     run_ms(f, 20000);
     assert_int_equal(root_status(f), 0);
@@ -421,7 +421,7 @@ static void damage_to_a_state_that_is_being_replaced_goes_with_it(void **state) 
     assert_int_equal(root_status(f), 0);
     restart(f);
     groups_info(f->hosts[1].groups, GROUPS_ROOT, &info);
-    assert_int_equal(info.lack, RAFT_WHOLE);
+    assert_int_equal(info.lack, RAFT_INTACT);
     buf_release(&b);
 }
 
@@ -432,10 +432,10 @@ static void a_snapshot_that_a_leader_has_no_use_for_changes_nothing(void **state
     struct buf b;
     struct snapshot_piece piece = {
         .group = ARC, .from = 2, .to = 1, .term = 1, .index = 10, .index_term = 1, .config = two(), .last = true};
-    be_one_of(f, &piece.config, RAFT_DAMAGED);
+    be_one_of(f, &piece.config, RAFT_CORRUPT);
     run_ms(f, 4000);
     groups_info(f->hosts[1].groups, ARC, &info);
-    assert_true(info.lack == RAFT_DAMAGED && !info.leading);
+    assert_true(info.lack == RAFT_CORRUPT && !info.leading);
     buf_init(&b, BODY_MAX);
     snapshot_piece_encode(&piece, &b);
     sim_disk_hang_one(sim_host(f->sim, 1), DISK_META, sim_now_us(f->sim) + 5 * SIM_SECOND);
@@ -444,11 +444,11 @@ static void a_snapshot_that_a_leader_has_no_use_for_changes_nothing(void **state
     f->hosts[LEADER].agrees = f->hosts[LEADER].lacks = true;
     run_ms(f, 4000);
     groups_info(f->hosts[1].groups, ARC, &info);
-    assert_true(info.leading && info.lack == RAFT_DAMAGED && !fed->here);
+    assert_true(info.leading && info.lack == RAFT_CORRUPT && !fed->here);
     run_ms(f, 4000);
     assert_true(fed->here);
     groups_info(f->hosts[1].groups, ARC, &info);
-    assert_true(info.leading && info.lack == RAFT_WHOLE);
+    assert_true(info.leading && info.lack == RAFT_INTACT);
     assert_int_not_equal(info.applied, piece.index);
     buf_release(&b);
 }
@@ -473,7 +473,7 @@ static void blind_put(uint8_t version, struct buf *out) {
     blind_put_of("a/b", version, out);
 }
 
-static struct answer *ask_put(struct fixture *f, const struct buf *put, bool again) {
+static struct answer *space_put_wait(struct fixture *f, const struct buf *put, bool again) {
     struct buf command = *put, b;
     struct group_request req = {.group = ARC, .again = again, .bytes = command.bytes, .size = command.size};
     buf_init(&b, BODY_MAX);
@@ -487,7 +487,7 @@ static struct answer *ask_put(struct fixture *f, const struct buf *put, bool aga
 static struct answer *ask_blind_put(struct fixture *f, uint8_t version, bool again) {
     struct buf command;
     blind_put(version, &command);
-    return ask_put(f, &command, again);
+    return space_put_wait(f, &command, again);
 }
 
 static void put_result(const struct answer *a, struct command_result *out) {

@@ -3,7 +3,7 @@
  * lost.
  */
 #include "crypto/identity.h"
-#include "simnet/swarm/witness.h"
+#include "simnet/swarm/checker.h"
 #include "tests/sim/swarm_use.h"
 
 #define NODES_MAX 6
@@ -18,10 +18,10 @@
 
 struct world {
     struct swarm swarm;
-    uint64_t capacity; /* of each node; 0: CAPACITY */
-    unsigned replicas; /* 0: 3 */
-    unsigned zones;    /* 0: all hosts are in one zone */
-    bool odd;          /* rare paths are made common: see swarm.h */
+    uint64_t capacity;  /* of each node; 0: CAPACITY */
+    unsigned replicas;  /* 0: 3 */
+    unsigned zones;     /* 0: all hosts are in one zone */
+    bool seeded_tuning; /* rare paths are made common: see swarm.h */
     struct load load;
 };
 
@@ -52,7 +52,7 @@ static void begin(struct world *w, uint64_t seed, uint32_t nodes, uint64_t grace
                                           .capacity = w->capacity ? w->capacity : CAPACITY,
                                           .out_after_ms = grace_ms,
                                           .zones = w->zones,
-                                          .odd = w->odd};
+                                          .seeded_tuning = w->seeded_tuning};
     found(&w->swarm, &options);
     expect_whole(w);
 }
@@ -214,7 +214,7 @@ static void the_only_copies_outlive_a_drain(void **state) {
         expect_drained(&w, 1);
         expect_left(&w, 1);
         sim_disk_wipe(sim_host(w.swarm.sim, 1));
-        witness_wiped(w.swarm.witness, 1);
+        checker_wiped(w.swarm.raft_checker, 1);
         load_stop(&w.load);
         expect_whole(&w);
         expect_all_stored(&w.load, 4);
@@ -629,7 +629,7 @@ static void a_machine_without_its_disk_is_another_member(void **state) {
         struct swarm_node *n = swarm_node(&w.swarm, 4);
         sim_host_crash(n->host, SIM_CRASH_POWER);
         sim_disk_wipe(n->host);
-        witness_wiped(w.swarm.witness, 4);
+        checker_wiped(w.swarm.raft_checker, 4);
         n->key = PARTS_KEY_NONE;
         n->number = 0;
         run_ms(&w.swarm, 5000);
@@ -670,7 +670,7 @@ static void a_made_up_ticket_costs_no_entry(void **state) {
     expect_state(&w, 4, MEMBER_OUT, 60 * (uint64_t)SIM_SECOND);
     expect_replaced(&w, 4);
     sim_disk_wipe(n->host);
-    witness_wiped(w.swarm.witness, 4);
+    checker_wiped(w.swarm.raft_checker, 4);
     n->key = PARTS_KEY_NONE;
     n->number = 0;
     identity_release(&n->identity);
@@ -785,7 +785,7 @@ static void storm_rejoin(struct storm *s, uint32_t number) {
         return;
     }
     sim_disk_wipe(n->host);
-    witness_wiped(s->w->swarm.witness, number);
+    checker_wiped(s->w->swarm.raft_checker, number);
     put_u32(fresh, ++s->identities);
     identity_release(&n->identity);
     assert_int_equal(identity_from_seed(fresh, &n->identity), 0);
@@ -834,7 +834,7 @@ static void members_come_and_go_and_files_stay(void **state) {
     const char *first = getenv("SHOAL_SEED"); /* selects another seed */
     uint64_t seed = first ? strtoull(first, NULL, 10) : 1;
     for (uint64_t last = first ? seed : seed + 2; seed <= last; seed++) {
-        struct world w = {.odd = seed % 2 == 0, .replicas = seed % 3 == 0 ? 1 : 3};
+        struct world w = {.seeded_tuning = seed % 2 == 0, .replicas = seed % 3 == 0 ? 1 : 3};
         struct storm s = {.w = &w};
         prng_init(&s.prng, seed, PRNG_SCENARIO, 7);
         begin(&w, seed, NODES_MAX, GRACE_MS);

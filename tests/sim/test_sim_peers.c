@@ -7,7 +7,7 @@ static void silence_of_a_stopped_peer_is_noticed_soon(void **state) {
     struct fixture *f = two_members(state);
     struct peer_host *h = &f->hosts[1];
     assert_int_equal(h->alive, 1);
-    run_ms(f, PEERS_REST_MS - 2000);
+    run_ms(f, PEERS_IDLE_MS - 2000);
     assert_int_equal(h->suspected, 0);
     uint64_t stopped_us = sim_now_us(f->sim);
     sim_host_pause(sim_host(f->sim, 2), stopped_us + 3 * (uint64_t)SIM_SECOND);
@@ -45,12 +45,12 @@ static void a_peer_that_was_late_is_waited_for(void **state) {
 /* Idle peers exchange fewer pings until they have traffic again. */
 static void a_silence_at_rest_is_noticed_later(void **state) {
     struct fixture *f = two_members(state);
-    uint32_t rest_ms = PEERS_DEAD_MS + PEERS_REST_PING_MS - PEERS_PING_MS;
-    run_ms(f, PEERS_REST_MS + 2000);
+    uint32_t rest_ms = PEERS_DEAD_MS + PEERS_IDLE_PING_MS - PEERS_PING_MS;
+    run_ms(f, PEERS_IDLE_MS + 2000);
     int pings = f->hosts[1].pings;
     run_ms(f, 10000);
     assert_in_range(f->hosts[1].pings - pings, 9, 11);
-    assert_in_range(noticed_after_ms(f, 2500), rest_ms - PEERS_REST_PING_MS - 5, rest_ms + 5);
+    assert_in_range(noticed_after_ms(f, 2500), rest_ms - PEERS_IDLE_PING_MS - 5, rest_ms + 5);
 }
 
 /* A node whose own timers were late extends the timeout of its peers. */
@@ -67,11 +67,11 @@ static void silence_and_then_the_end_are_two_events(void **state) {
     sim_host_pause(sim_host(f->sim, 2), sim_now_us(f->sim) + 2 * (uint64_t)SIM_SECOND);
     run_ms(f, 1000);
     assert_int_equal(f->hosts[1].suspected, 1);
-    assert_true(peers_stayed(f->hosts[1].station.peers, 2));
+    assert_true(peers_only_timed_out(f->hosts[1].station.peers, 2));
     sim_host_crash(sim_host(f->sim, 2), SIM_CRASH_PROCESS);
     run_ms(f, 100);
     assert_int_equal(f->hosts[1].suspected, 2);
-    assert_false(peers_stayed(f->hosts[1].station.peers, 2));
+    assert_false(peers_only_timed_out(f->hosts[1].station.peers, 2));
 }
 
 #define THIRD 4
@@ -92,9 +92,9 @@ static struct fixture *distant(void **state) {
     return f;
 }
 
-static struct peers_way way(const struct fixture *f, uint32_t from, uint32_t to) {
-    struct peers_way out;
-    assert_true(peers_way_to(f->hosts[from].station.peers, to, &out));
+static struct peers_connection way(const struct fixture *f, uint32_t from, uint32_t to) {
+    struct peers_connection out;
+    assert_true(peers_connection_to(f->hosts[from].station.peers, to, &out));
     return out;
 }
 

@@ -269,7 +269,7 @@ static void test_answers_are_no_questions(void **state) {
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
     for (int kind = 0; kind < CLIENT_KINDS; kind++) {
-        if (client_answer((enum client_kind)kind) == CLIENT_NOTHING) {
+        if (client_response_kind((enum client_kind)kind) == CLIENT_NOTHING) {
             assert_int_equal(say(&f, (enum client_kind)kind), ERR_PROTOCOL);
         }
     }

@@ -57,7 +57,7 @@ FAMILY_BODY(command_result, struct command_result)
 static inline int name_answer_pass(const uint8_t *bytes, size_t size) {
     struct chunk_ref *space = family_space();
     struct name_row row;
-    int rc = machine_name_answer(bytes, size, space, &row);
+    int rc = machine_name_response(bytes, size, space, &row);
     if (rc == 0) {
         CHECK(row.key_size <= NAME_KEY_MAX);
         CHECK(row.chunk_count <= COMMAND_CHUNKS_MAX);
@@ -175,7 +175,7 @@ static inline int buckets_page_pass(const uint8_t *bytes, size_t size) {
     bool open = rc == 0;
     while (rc == 0) {
         rc = page_bucket_next(&page, &row);
-        CHECK(rc || (row.bucket_size <= NAME_BUCKET_MAX && row.shard < NAME_SHARDS));
+        CHECK(rc || (row.bucket_size <= NAME_BUCKET_MAX && row.shard < NAME_PARTITIONS));
     }
     return open && rc == ERR_NOT_FOUND ? 0 : rc;
 }
@@ -204,10 +204,10 @@ static inline int leases_page_pass(const uint8_t *bytes, size_t size) {
 }
 
 static inline int space_answer_pass(const uint8_t *bytes, size_t size) {
-    struct space_answer answer;
+    struct space_response answer;
     struct rows_reader rows;
     struct space_row row;
-    int rc = space_answer_decode((struct space_bytes){bytes, size}, &answer, &rows);
+    int rc = space_response_decode((struct space_bytes){bytes, size}, &answer, &rows);
     bool open = rc == 0;
     while (rc == 0 && (rc = rows_next(&rows, &row)) == 0) {
         family_touch(row.key.bytes, row.key.size);

@@ -115,13 +115,13 @@ static inline struct page_reader world_page(struct world *w, const struct query 
 
 static inline int world_status(struct world *w, const struct query *q) {
     assert_int_equal(world_query(w, q), 0);
-    return machine_status_answer(w->answer.bytes, w->answer.size);
+    return machine_status_response(w->answer.bytes, w->answer.size);
 }
 
 static inline int world_name(struct world *w, const struct name *n, struct name_row *out) {
     const struct query q = {.kind = QUERY_NAME, .name = *n};
     assert_int_equal(world_query(w, &q), 0);
-    return machine_name_answer(w->answer.bytes, w->answer.size, w->space, out);
+    return machine_name_response(w->answer.bytes, w->answer.size, w->space, out);
 }
 
 static inline struct digest world_digest(struct world *w) {
@@ -215,7 +215,7 @@ static inline struct command rm(const char *name) {
 static inline struct command bucket_of(const char *name, struct bucket_settings settings) {
     struct command c = {.kind = COMMAND_BUCKET_SET};
     c.u.bucket.bucket = named(name);
-    c.u.bucket.shard = name_shard(&c.u.bucket.bucket);
+    c.u.bucket.shard = name_partition(&c.u.bucket.bucket);
     c.u.bucket.settings = settings;
     return c;
 }

@@ -29,7 +29,7 @@
 #define CLUSTER_READS_MAX 4096
 
 static const struct raft_timing CLUSTER_TIMING = {
-    .heartbeat_ms = 100, .election_min_ms = 1000, .election_max_ms = 2000, .promise_ms = 400};
+    .heartbeat_ms = 100, .election_min_ms = 1000, .election_max_ms = 2000, .vote_embargo_ms = 400};
 
 struct cluster_replica {
     uint64_t id;

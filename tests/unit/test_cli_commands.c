@@ -374,7 +374,7 @@ static void answer_peers(struct fixture *f, enum client_kind kind) {
     struct buf b;
     accept_command(f);
     for (uint32_t i = 0; i < 2; i++) {
-        const struct client_message m = {.kind = client_answer(kind), .u.list.more = i == 0};
+        const struct client_message m = {.kind = client_response_kind(kind), .u.list.more = i == 0};
         assert_int_equal(receive(f, kind)->u.peers.after, 2 * i);
         buf_init(&b, FRAME_MAX);
         client_encode_rows(&m, &rows[i], 1, &b);
@@ -461,7 +461,7 @@ static void status_prints_json(void **state) {
     struct client_message m = {
         .kind = CLIENT_STATUS_REPLY,
         .u.status_reply = {.self = 1, .epoch = 9, .replicas = 3, .arcs_total = 8, .arcs_healthy = 7, .arcs_under = 1}};
-    m.u.status_reply.damage[DAMAGE_CHUNK] = (struct damage_count){.found = 3, .mended = 2};
+    m.u.status_reply.damage[DAMAGE_CHUNK] = (struct corruption_tally){.found = 3, .mended = 2};
     const struct client_member member = {.node = 1,
                                          .addr = "127.0.0.1:7440",
                                          .zone = "z",
@@ -501,8 +501,8 @@ static void status_tells_what_was_damaged(void **state) {
     accept_command(f);
     receive(f, CLIENT_STATUS);
     struct client_message m = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {.self = 1}};
-    m.u.status_reply.damage[DAMAGE_STATE] = (struct damage_count){.found = 2, .mended = 1};
-    m.u.status_reply.damage[DAMAGE_JOURNAL] = (struct damage_count){.found = 3};
+    m.u.status_reply.damage[DAMAGE_STATE] = (struct corruption_tally){.found = 2, .mended = 1};
+    m.u.status_reply.damage[DAMAGE_JOURNAL] = (struct corruption_tally){.found = 3};
     struct buf b;
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
     client_encode_rows(&m, NULL, 0, &b);

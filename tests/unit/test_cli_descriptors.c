@@ -42,7 +42,7 @@ static void each_share_is_within_what_there_is(void **state) {
         assert_true(d.conns + 3 <= limit);
         assert_true(d.clients >= 8 && d.strangers >= 4);
         assert_true(d.clients + 2 * d.strangers + 12 <= d.conns); /* the rest is for members */
-        assert_true(d.conns <= NET_CONNS_MAX && d.strangers <= PEERS_STRANGERS_MAX);
+        assert_true(d.conns <= NET_CONNS_MAX && d.strangers <= PEERS_UNAUTHENTICATED_MAX);
     }
 }
 
@@ -53,7 +53,7 @@ static void plenty_is_what_a_node_wants(void **state) {
     assert_int_equal(descriptors_share(65536, 3, &d), 0);
     assert_int_equal(d.conns, NET_CONNS_MAX);
     assert_int_equal(d.clients, LOCAL_CONNS_MAX);
-    assert_int_equal(d.strangers, PEERS_STRANGERS_MAX);
+    assert_int_equal(d.strangers, PEERS_UNAUTHENTICATED_MAX);
     assert_false(descriptors_scarce(&d));
     assert_int_equal(descriptors_share(1024, 3, &d), 0);
     assert_true(descriptors_scarce(&d));

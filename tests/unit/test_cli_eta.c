@@ -10,20 +10,20 @@
 static void it_is_told_once_something_went(void **state) {
     struct eta e = {0};
     (void)state;
-    assert_int_equal(eta_look(&e, 1000, 400), 0);
-    assert_int_equal(eta_look(&e, 61000, 400), 0); /* a minute without progress does not count */
-    assert_int_equal(eta_look(&e, 62000, 300), 3000);
-    assert_int_equal(eta_look(&e, 63000, 200), 2000);
-    assert_int_equal(eta_look(&e, 64000, 0), 0);
+    assert_int_equal(eta_update(&e, 1000, 400), 0);
+    assert_int_equal(eta_update(&e, 61000, 400), 0); /* a minute without progress does not count */
+    assert_int_equal(eta_update(&e, 62000, 300), 3000);
+    assert_int_equal(eta_update(&e, 63000, 200), 2000);
+    assert_int_equal(eta_update(&e, 64000, 0), 0);
 }
 
 static void it_begins_anew_when_more_comes(void **state) {
     struct eta e = {0};
     (void)state;
-    (void)eta_look(&e, 1000, 10);
-    (void)eta_look(&e, 2000, 5);
-    assert_int_equal(eta_look(&e, 3000, 100), 0);
-    assert_int_equal(eta_look(&e, 4000, 50), 1000);
+    (void)eta_update(&e, 1000, 10);
+    (void)eta_update(&e, 2000, 5);
+    assert_int_equal(eta_update(&e, 3000, 100), 0);
+    assert_int_equal(eta_update(&e, 4000, 50), 1000);
 }
 
 int main(void) {

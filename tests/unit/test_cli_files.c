@@ -330,7 +330,7 @@ static void a_founding_is_finished_or_cleared(void **state) {
         make_entry(f, "log", NULL);
         make_entry(f, "log/data.mdb", "");
         make_entry(f, "log/wal-1", "");
-        datadir_look(&d, &seen);
+        datadir_find_parts(&d, &seen);
         assert_int_equal(seen.key, PARTS_KEY_FOUNDING);
         assert_true(seen.env[DISK_LOG]);
         assert_false(seen.env[DISK_META]);
@@ -341,7 +341,7 @@ static void a_founding_is_finished_or_cleared(void **state) {
     }
     assert_false(datadir_is_node(f->dir));
     assert_int_equal(datadir_finish(&d, PARTS_KEY_FOUNDING), 0);
-    datadir_look(&d, &seen);
+    datadir_find_parts(&d, &seen);
     assert_int_equal(seen.key, PARTS_KEY_WHOLE);
     assert_true(datadir_is_node(f->dir));
     datadir_close(&d);
@@ -375,10 +375,10 @@ static void a_node_that_runs_here_is_found(void **state) {
     write_file(f->path, list, 0600);
     running_read(f->path, &r);
     assert_int_equal(r.count, 1);
-    running_tell(&r, told, sizeof(told));
+    running_describe(&r, told, sizeof(told));
     snprintf(expected, sizeof(expected), "a node is running in %s", f->dir);
     assert_string_equal(told, expected);
-    running_look(&r);
+    running_find(&r);
     assert_true(r.count >= 1);
 }
 
@@ -387,7 +387,7 @@ static void where_none_runs_nothing_is_told(void **state) {
     struct running r;
     char told[64];
     running_read(f->path, &r); /* there is no such file */
-    running_tell(&r, told, sizeof(told));
+    running_describe(&r, told, sizeof(told));
     assert_string_equal(told, "");
 }
 

@@ -96,7 +96,7 @@ static void files_that_follow_each_other_are_what_was_sent(void **state) {
             assert_int_equal(h.files[0], size);
             assert_int_equal(h.files[1], 0);
             assert_int_equal(h.files[2], 30);
-            assert_true(h.kept_most <= CLIENT_QUESTION_MAX);
+            assert_true(h.kept_most <= CLIENT_REQUEST_MAX);
         }
         buf_release(&stream);
     }
@@ -119,8 +119,8 @@ static void what_is_long_and_no_data_is_refused_before_it_has_come(void **state)
     static const uint8_t other[20] = {0x82, CLIENT_PUT, 0x5a}, wrong[20] = {0x82, CLIENT_DATA, 0x5a, 0, 15, 0, 0};
     uint8_t large[20] = {0x82, CLIENT_DATA, 0x5a};
     (void)state;
-    assert_int_equal(read_frame(CLIENT_QUESTION_MAX, other, sizeof(other)), 0);
-    assert_int_equal(read_frame(CLIENT_QUESTION_MAX + 1, other, sizeof(other)), ERR_PROTOCOL);
+    assert_int_equal(read_frame(CLIENT_REQUEST_MAX, other, sizeof(other)), 0);
+    assert_int_equal(read_frame(CLIENT_REQUEST_MAX + 1, other, sizeof(other)), ERR_PROTOCOL);
     assert_int_equal(read_frame(1000000, wrong, sizeof(wrong)), ERR_PROTOCOL);
     put_u32(large + 3, CLIENT_DATA_MAX);
     assert_int_equal(read_frame(CLIENT_DATA_MAX + 7, large, sizeof(large)), 0);

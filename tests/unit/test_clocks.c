@@ -14,7 +14,7 @@
 static void look(struct clocks *c, uint32_t members, const int64_t *clocks_ms, uint32_t count) {
     int64_t list[8];
     memcpy(list, clocks_ms, count * sizeof(list[0]));
-    clocks_look(c, clocks_ms[0], list, count, members);
+    clocks_update(c, clocks_ms[0], list, count, members);
 }
 
 static void test_alone_the_own_clock_counts(void **state) {
@@ -88,8 +88,8 @@ static void test_spans_read_well(void **state) {
         {-7200000, "2 h"}, {47 * 3600000ll, "47 h"}, {400 * DAY_MS, "400 days"}, {400 * DAY_MS - 20, "400 days"}};
     (void)state;
     for (size_t i = 0; i < sizeof(spans) / sizeof(spans[0]); i++) {
-        char text[CLOCKS_SPAN_MAX];
-        clocks_span(spans[i].ms, text);
+        char text[TIME_SPAN_SIZE];
+        time_span_format(spans[i].ms, text);
         assert_string_equal(text, spans[i].text);
     }
 }

@@ -88,7 +88,7 @@ static struct space_bytes kept(struct buf *b) {
     return k;
 }
 
-static struct space_bytes steps_of(enum space_done kind) {
+static struct space_bytes steps_of(enum space_action kind) {
     const struct space_step step = {.when = SPACE_THEN, .kind = (uint8_t)kind, .keys.key = {"k", 1}};
     struct buf b;
     buf_init(&b, WORLD_BUF_MAX);
@@ -304,7 +304,7 @@ static void check_member(const struct member *a, const struct member *b) {
     assert_int_equal(a->state, b->state);
     assert_true(a->capacity == b->capacity);
     assert_true(a->changed == b->changed);
-    assert_true(member_says_same(a, b));
+    assert_true(member_fields_equal(a, b));
 }
 
 static void check_put(const struct command *a, const struct command *b) {
@@ -700,7 +700,7 @@ static void test_result(void **state) {
 
 static bool is_of_name(enum query_kind kind) {
     return kind == QUERY_NAME || kind == QUERY_LIST || kind == QUERY_VERSION || kind == QUERY_PAST ||
-           kind == QUERY_OVER || kind == QUERY_BUCKETS;
+           kind == QUERY_EXPIRED || kind == QUERY_BUCKETS;
 }
 
 static struct query late_query_sample(enum query_kind kind) {
@@ -715,7 +715,7 @@ static struct query late_query_sample(enum query_kind kind) {
                               .from = {"ab", 2},
                               .limit = 9};
     }
-    if (kind == QUERY_PARTS || kind == QUERY_UPLOADS_OVER) {
+    if (kind == QUERY_PARTS || kind == QUERY_UPLOADS_EXPIRED) {
         return (struct query){.kind = kind, .name = upload_named("photos/2024", 7), .limit = 9};
     }
     if (kind == QUERY_FENCES) {
@@ -740,12 +740,12 @@ static struct query query_sample(enum query_kind kind) {
         q.name = (struct name){.bucket = "photos", .bucket_size = 6};
         q.shard = 3;
     }
-    if (kind == QUERY_OVER) {
+    if (kind == QUERY_EXPIRED) {
         q.no_room = true;
         q.before_ms = 12345;
     }
     if (kind == QUERY_LIST || kind == QUERY_PAST) {
-        q.shard = NAME_SHARDS - 1;
+        q.shard = NAME_PARTITIONS - 1;
         memcpy(q.after, "2024/b", 6);
         q.after_size = 6;
     }
@@ -849,7 +849,7 @@ static void test_list_of_everything(void **state) {
     assert_int_equal(query_decode(b.bytes, b.size, &back), 0);
     assert_int_equal(back.name.key_size, 0);
     buf_release(&b);
-    q.shard = NAME_SHARDS;
+    q.shard = NAME_PARTITIONS;
     query_encode(&q, &b);
     assert_int_equal(query_decode(b.bytes, b.size, &back), ERR_PROTOCOL);
     buf_release(&b);

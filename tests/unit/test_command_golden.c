@@ -318,7 +318,7 @@ static void golden_queries(struct golden *g) {
     leases_encode(&lease, 1, &leases);
     for (int kind = 0; kind < QUERY_ENTRIES; kind++) {
         struct query q = {.kind = (enum query_kind)kind, .name = name_of("photos/a"), .limit = 100};
-        q.shard = NAME_SHARDS - 1;
+        q.shard = NAME_PARTITIONS - 1;
         memcpy(q.after, "b", 2);
         q.after_size = 1;
         q.before_ms = 5000;
@@ -385,7 +385,7 @@ static void golden_uploads(struct golden *g) {
     golden_done(g, "query", "entries");
     query_encode(&(const struct query){.kind = QUERY_PARTS, .name = part, .limit = 9}, &g->buf);
     golden_done(g, "query", "parts");
-    query_encode(&(const struct query){.kind = QUERY_UPLOADS_OVER, .name = record, .before_ms = 5000}, &g->buf);
+    query_encode(&(const struct query){.kind = QUERY_UPLOADS_EXPIRED, .name = record, .before_ms = 5000}, &g->buf);
     golden_done(g, "query", "uploads-over");
 
     struct page page;
@@ -496,8 +496,8 @@ static void golden_space_rows(struct golden *g) {
     struct buf b;
     buf_init(&b, GOLDEN_MAX);
     space_row_encode(&row, &b);
-    space_answer_encode(&(const struct space_answer){.revision = 70000, .held = true},
-                        (struct space_bytes){b.bytes, b.size}, 1, &g->buf);
+    space_response_encode(&(const struct space_response){.revision = 70000, .held = true},
+                          (struct space_bytes){b.bytes, b.size}, 1, &g->buf);
     golden_done(g, "space-answer", "one");
     buf_clear(&b);
     schema_encode(&space_head_schema, &head, &b);

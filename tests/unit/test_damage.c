@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "node/base/damage.h"
+#include "node/base/corruption.h"
 
 struct told {
     enum log_level level;
@@ -32,7 +32,7 @@ static void what_is_found_and_mended_is_counted_by_kind(void **state) {
     struct log log;
     struct damage d;
     log_init(&log, on_event, now_ms, &told);
-    damage_init(&d, &log);
+    corruption_init(&d, &log);
     damage_found(&d, DAMAGE_STATE, "arc %d", 17);
     assert_string_equal(told.message, "arc 17");
     assert_int_equal(told.level, LOG_WARNING);
@@ -43,10 +43,10 @@ static void what_is_found_and_mended_is_counted_by_kind(void **state) {
     assert_int_equal(d.counts[DAMAGE_STATE].found, 1);
     assert_int_equal(d.counts[DAMAGE_STATE].mended, 1);
     assert_int_equal(d.counts[DAMAGE_JOURNAL].found, 0);
-    struct damage_count total = damage_total(&d);
+    struct corruption_tally total = corruption_total(&d);
     assert_int_equal(total.found, 2);
     assert_int_equal(total.mended, 1);
-    assert_string_equal(damage_name(DAMAGE_CHUNK), "chunks");
+    assert_string_equal(corruption_kind_name(DAMAGE_CHUNK), "chunks");
 }
 
 int main(void) {

@@ -130,9 +130,9 @@ static void test_the_limit_is_exact(void **state) {
     struct frame_reader r;
     struct seen s = {.refuse_at = -1};
     buf_init(&b, FRAME_MAX);
-    put_frame(&b, 1, FRAME_GUEST_MAX);
-    put_frame(&b, 2, FRAME_GUEST_MAX + 1);
-    frame_reader_init(&r, FRAME_GUEST_MAX);
+    put_frame(&b, 1, FRAME_UNAUTHENTICATED_MAX);
+    put_frame(&b, 2, FRAME_UNAUTHENTICATED_MAX + 1);
+    frame_reader_init(&r, FRAME_UNAUTHENTICATED_MAX);
     assert_int_equal(frame_read(&r, b.bytes, b.size, see, &s), ERR_PROTOCOL);
     assert_int_equal(s.count, 1);
     frame_reader_release(&r);
@@ -145,12 +145,12 @@ static void test_the_limit_may_be_raised_between_frames(void **state) {
     struct frame_reader r;
     struct seen s = {.refuse_at = -1};
     buf_init(&b, FRAME_MAX);
-    put_frame(&b, 2, FRAME_GUEST_MAX + 1);
-    frame_reader_init(&r, FRAME_GUEST_MAX);
+    put_frame(&b, 2, FRAME_UNAUTHENTICATED_MAX + 1);
+    frame_reader_init(&r, FRAME_UNAUTHENTICATED_MAX);
     r.limit = FRAME_MAX;
     assert_int_equal(frame_read(&r, b.bytes, 100, see, &s), 0);
     assert_int_equal(frame_read(&r, b.bytes + 100, b.size - 100, see, &s), 0);
-    assert_int_equal(s.sizes[0], FRAME_GUEST_MAX + 1);
+    assert_int_equal(s.sizes[0], FRAME_UNAUTHENTICATED_MAX + 1);
     frame_reader_release(&r);
     buf_release(&b);
 }

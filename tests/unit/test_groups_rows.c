@@ -109,7 +109,7 @@ static void the_applied_row_is_read_as_written(void **state) {
                              .term = 5,
                              .stamp_ms = 1700000000000,
                              .wall_ms = 1600000000000,
-                             .lack = RAFT_DAMAGED,
+                             .lack = RAFT_CORRUPT,
                              .config = three_replicas(70)},
                        out;
     assert_int_equal(applied_row_put(t, GROUP, &in), 0);

@@ -301,7 +301,7 @@ static void large_values_are_not_touched_in_the_map(void **state) {
     (void)snprintf(path, sizeof(path), "%s/data.mdb", w->directory);
     const struct pages_visit visit = {.ctx = w, .row = hide_row};
     const struct pages_options options = {.visit = &visit};
-    assert_int_equal(pages_look(path, &options, NULL), 0);
+    assert_int_equal(pages_check(path, &options, NULL), 0);
     uint64_t used = store_used_bytes(w->store);
     t = begin(w->store, true);
     for (uint32_t row = 0; row < 40; row++) {

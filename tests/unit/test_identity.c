@@ -148,14 +148,14 @@ static void what_is_signed_is_the_signers_and_as_it_was(void **state) {
     identity_sign(&id, "", 0, signature);
     assert_memory_equal(signature, expected, sizeof(expected));
     identity_sign(&id, "here", 4, signature);
-    assert_true(identity_signed(id.public_key, "here", 4, signature));
-    assert_false(identity_signed(id.public_key, "herE", 4, signature));
-    assert_false(identity_signed(id.public_key, "her", 3, signature));
+    assert_true(identity_verify(id.public_key, "here", 4, signature));
+    assert_false(identity_verify(id.public_key, "herE", 4, signature));
+    assert_false(identity_verify(id.public_key, "her", 3, signature));
     other.seed[0] ^= 1;
     assert_int_equal(identity_from_seed(other.seed, &other), 0);
-    assert_false(identity_signed(other.public_key, "here", 4, signature));
+    assert_false(identity_verify(other.public_key, "here", 4, signature));
     signature[63] ^= 1;
-    assert_false(identity_signed(id.public_key, "here", 4, signature));
+    assert_false(identity_verify(id.public_key, "here", 4, signature));
 }
 
 int main(void) {

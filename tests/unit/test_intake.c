@@ -45,7 +45,7 @@ static void serve(struct fixture *f) {
 
 /* Performs one read, if the sender is being read and has data. */
 static void send_some(struct fixture *f, struct sender *s) {
-    size_t size = intake_most(&s->source), can = s->left - s->stops_at;
+    size_t size = intake_read_limit(&s->source), can = s->left - s->stops_at;
     size = size < READ ? size : READ;
     size = size < can ? size : can;
     if (s->source.state == INTAKE_NONE || size == 0) {
@@ -61,7 +61,7 @@ static void send_some(struct fixture *f, struct sender *s) {
     if (s->left == 0) {
         intake_leave(&f->intake, &s->source);
     } else {
-        intake_heard(&f->intake, &s->source, s->held);
+        intake_received(&f->intake, &s->source, s->held);
     }
     serve(f);
 }
@@ -75,7 +75,7 @@ static void one_round(struct fixture *f) {
 }
 
 static void look_only(struct fixture *f) {
-    intake_look(&f->intake);
+    intake_tick(&f->intake);
     while (intake_unused(&f->intake)) {
     }
     serve(f);
@@ -143,12 +143,12 @@ static void whoever_falls_silent_makes_room_only_when_others_wait(void **state) 
     static struct fixture f;
     (void)state;
     begin(&f, 8, 2 * PIECE, PIECE / 2);
-    for (int i = 0; i < 3 * INTAKE_SHORT_LOOKS; i++) {
+    for (int i = 0; i < 3 * INTAKE_SHORT_TICKS; i++) {
         one_round(&f);
         look(&f);
     }
     assert_int_equal(f.intake.count, 8);
-    for (int i = 0; i < INTAKE_STILL_LOOKS; i++) {
+    for (int i = 0; i < INTAKE_IDLE_TICKS; i++) {
         look(&f);
     }
     assert_int_equal(f.intake.count, 0);
@@ -161,7 +161,7 @@ static void whoever_comes_late_gets_through_a_crowd_that_is_silent(void **state)
     begin(&f, MANY, 2 * PIECE, PIECE / 2);
     struct sender *last = &f.senders[MANY - 1];
     intake_leave(&f.intake, &last->source);
-    for (int i = 0; i < INTAKE_SHORT_LOOKS; i++) {
+    for (int i = 0; i < INTAKE_SHORT_TICKS; i++) {
         one_round(&f);
         look(&f);
     }
@@ -174,7 +174,7 @@ static void whoever_comes_late_gets_through_a_crowd_that_is_silent(void **state)
         look(&f);
     }
     assert_int_equal(last->left, 0);
-    assert_true(looks <= 2 * INTAKE_SHORT_LOOKS);
+    assert_true(looks <= 2 * INTAKE_SHORT_TICKS);
     assert_true(f.most <= ROOM + SPARE + PIECE + MANY * INTAKE_SMALL);
 }
 
@@ -204,16 +204,16 @@ static void nobody_is_given_up_for_what_the_node_does_not_do(void **state) {
     (void)state;
     begin(&f, MANY, 3 * PIECE, 0);
     f.intake.passed_on = 2 * ROOM;
-    for (int i = 0; i < 10 * INTAKE_SHORT_LOOKS; i++) {
+    for (int i = 0; i < 10 * INTAKE_SHORT_TICKS; i++) {
         for (size_t k = 0; k < f.count; k++) {
             send_some(&f, &f.senders[k]);
         }
         look(&f);
     }
     assert_int_equal(f.intake.count, MANY);
-    intake_rest(&f.intake, &f.senders[0].source, true);
-    assert_int_equal(intake_most(&f.senders[0].source), 0);
-    for (int i = 0; i < 2 * INTAKE_STILL_LOOKS; i++) {
+    intake_pause(&f.intake, &f.senders[0].source, true);
+    assert_int_equal(intake_read_limit(&f.senders[0].source), 0);
+    for (int i = 0; i < 2 * INTAKE_IDLE_TICKS; i++) {
         look(&f);
     }
     assert_int_equal(f.intake.count, MANY);

@@ -16,7 +16,7 @@ static void test_a_knock_fits(void **state) {
     knock_key("shoal/1 swarm", 13, dh, again);
     assert_memory_equal(key, again, sizeof(key));
     knock_make(key, "message", 7, knock);
-    assert_true(knock_fits(again, "message", 7, knock));
+    assert_true(knock_verify(again, "message", 7, knock));
 }
 
 static void test_any_other_does_not(void **state) {
@@ -26,16 +26,16 @@ static void test_any_other_does_not(void **state) {
     knock_make(key, "message", 7, knock);
     for (size_t i = 0; i < 8 * sizeof(knock); i++) {
         knock[i / 8] ^= (uint8_t)(1U << i % 8);
-        assert_false(knock_fits(key, "message", 7, knock));
+        assert_false(knock_verify(key, "message", 7, knock));
         knock[i / 8] ^= (uint8_t)(1U << i % 8);
     }
-    assert_false(knock_fits(key, "messagf", 7, knock));
-    assert_false(knock_fits(key, "messag", 6, knock));
+    assert_false(knock_verify(key, "messagf", 7, knock));
+    assert_false(knock_verify(key, "messag", 6, knock));
     knock_key("swarn", 5, dh, other);
-    assert_false(knock_fits(other, "message", 7, knock));
+    assert_false(knock_verify(other, "message", 7, knock));
     dh[31] ^= 1;
     knock_key("swarm", 5, dh, other);
-    assert_false(knock_fits(other, "message", 7, knock));
+    assert_false(knock_verify(other, "message", 7, knock));
 }
 
 static int setup(void **state) {

@@ -47,7 +47,7 @@ static void an_event_has_a_sentence_a_level_and_numbers(void **state) {
     log_event_as(&l, LOG_DISK, LOG_INFO, NULL, "the disk has room again");
     assert_int_equal(r.level, LOG_INFO);
     log_event(NULL, LOG_DISK, NULL, "nobody reads this");
-    log_look(NULL);
+    log_flush_suppressed(NULL);
     assert_int_equal(r.count, 2);
 }
 
@@ -73,7 +73,7 @@ static void what_was_left_out_is_counted(void **state) {
         log_event(&l, LOG_DAMAGE, NULL, "damage");
     }
     r.now_ms += LOG_WINDOW_MS - 1;
-    log_look(&l);
+    log_flush_suppressed(&l);
     assert_int_equal(r.count, LOG_LINES);
     r.now_ms++;
     log_event(&l, LOG_DAMAGE, NULL, "damage again");
@@ -84,11 +84,11 @@ static void what_was_left_out_is_counted(void **state) {
         log_event(&l, LOG_DAMAGE, NULL, "damage");
     }
     r.now_ms += LOG_WINDOW_MS;
-    log_look(&l); /* also without a further event */
+    log_flush_suppressed(&l); /* also without a further event */
     assert_string_equal(r.last, "suppressed 1 more lines of this kind");
     assert_int_equal(r.number, 1);
     uint32_t count = r.count;
-    log_look(&l);
+    log_flush_suppressed(&l);
     assert_int_equal(r.count, count);
 }
 

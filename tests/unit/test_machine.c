@@ -48,7 +48,7 @@ static bool known_answer(struct world *w, const struct command *c, struct buf *o
     buf_clear(&w->command);
     command_encode(c, &w->command);
     buf_clear(out);
-    return machine_known_answer(&w->arc, (struct machine_time){w->stamp_ms, w->stamp_ms}, w->command.bytes,
+    return machine_known_result(&w->arc, (struct machine_time){w->stamp_ms, w->stamp_ms}, w->command.bytes,
                                 w->command.size, out);
 }
 
@@ -92,7 +92,7 @@ static void test_what_depends_on_the_state_is_not_known_beforehand(void **state)
     assert_false(known_answer(w, &c, &answer));
     w->arc = arc;
     assert_false(
-        machine_known_answer(&w->arc, (struct machine_time){1, 1}, w->command.bytes, w->command.size - 1, &answer));
+        machine_known_result(&w->arc, (struct machine_time){1, 1}, w->command.bytes, w->command.size - 1, &answer));
     assert_int_equal(answer.size, 0);
     buf_release(&answer);
 }
@@ -640,7 +640,7 @@ static void test_many_answers_of_an_idle_client(void **state) {
 
 static unsigned shard_of(const char *text) {
     struct name n = named(text);
-    return name_shard(&n);
+    return name_partition(&n);
 }
 
 /* Lists the partition in pages of `limit`, checks the order, and returns the number of names. */
@@ -670,7 +670,7 @@ static size_t list_all(struct world *w, struct query q, char last[NAME_KEY_MAX +
 
 static void test_list_in_order_with_prefix(void **state) {
     struct world *w = *state;
-    size_t per_shard[NAME_SHARDS] = {0}, prefixed[NAME_SHARDS] = {0};
+    size_t per_shard[NAME_PARTITIONS] = {0}, prefixed[NAME_PARTITIONS] = {0};
     char text[64], last[NAME_KEY_MAX + 1];
     for (int i = 0; i < 300; i++) {
         snprintf(text, sizeof(text), "b/%s/%d", i % 3 ? "many" : "few", i * 7919 % 1000);
@@ -679,7 +679,7 @@ static void test_list_in_order_with_prefix(void **state) {
         prefixed[shard_of(text)] += i % 3 != 0;
     }
     assert_int_equal(apply_status(w, put_inline("c/many/1", 1, "x")), 0);
-    for (unsigned shard = 0; shard < NAME_SHARDS; shard++) {
+    for (unsigned shard = 0; shard < NAME_PARTITIONS; shard++) {
         struct query q = {.kind = QUERY_LIST, .name = named("b/many/"), .shard = shard, .limit = 3};
         assert_int_equal(list_all(w, q, last), prefixed[shard]);
         q.name.key_size = 0;
@@ -717,8 +717,8 @@ static void long_name(char *text, size_t size, const char *tail) {
 
 #define LONG_NAMES 400
 
-static void put_long_names(struct world *w, size_t shared, size_t per_shard[NAME_SHARDS],
-                           size_t hundreds[NAME_SHARDS]) {
+static void put_long_names(struct world *w, size_t shared, size_t per_shard[NAME_PARTITIONS],
+                           size_t hundreds[NAME_PARTITIONS]) {
     char text[NAME_TEXT_MAX], tail[32];
     for (unsigned i = 0; i < LONG_NAMES; i++) {
         snprintf(tail, sizeof(tail), "%03u", i * 37 % LONG_NAMES);
@@ -731,11 +731,11 @@ static void put_long_names(struct world *w, size_t shared, size_t per_shard[NAME
 
 static void check_long_names(size_t shared) {
     struct world w;
-    size_t per_shard[NAME_SHARDS] = {0}, hundreds[NAME_SHARDS] = {0};
+    size_t per_shard[NAME_PARTITIONS] = {0}, hundreds[NAME_PARTITIONS] = {0};
     char last[NAME_KEY_MAX + 1], text[NAME_TEXT_MAX];
     world_open(&w, whole_ring());
     put_long_names(&w, shared, per_shard, hundreds);
-    for (unsigned shard = 0; shard < NAME_SHARDS; shard++) {
+    for (unsigned shard = 0; shard < NAME_PARTITIONS; shard++) {
         struct query q = {.kind = QUERY_LIST, .name = named("b/x"), .shard = shard};
         static const uint32_t limits[] = {1, 2, 7, 0};
         for (size_t i = 0; i < sizeof(limits) / sizeof(limits[0]); i++) {
@@ -760,7 +760,7 @@ static void test_list_of_keys_longer_than_the_index(void **state) {
 static void test_long_and_short_keys_mixed(void **state) {
     struct world *w = *state;
     char text[NAME_TEXT_MAX], last[NAME_KEY_MAX + 1];
-    size_t per_shard[NAME_SHARDS] = {0};
+    size_t per_shard[NAME_PARTITIONS] = {0};
     for (size_t size = NAME_INDEX_KEY - 60; size < NAME_INDEX_KEY + 60; size++) {
         long_name(text, 2 + size, "");
         assert_int_equal(apply_status(w, put_inline(text, 1, "x")), 0);
@@ -769,7 +769,7 @@ static void test_long_and_short_keys_mixed(void **state) {
         assert_int_equal(apply_status(w, put_inline(text, 1, "x")), 0);
         per_shard[shard_of(text)]++;
     }
-    for (unsigned shard = 0; shard < NAME_SHARDS; shard++) {
+    for (unsigned shard = 0; shard < NAME_PARTITIONS; shard++) {
         struct query q = {.kind = QUERY_LIST, .name = named("b/x"), .shard = shard, .limit = 1};
         assert_int_equal(list_all(w, q, last), per_shard[shard]);
     }

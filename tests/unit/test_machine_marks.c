@@ -23,14 +23,14 @@ static int mark(struct world *w, uint8_t k, uint64_t since) {
 static struct chunk_mark mark_of(struct world *w) {
     struct chunk_mark m;
     assert_int_equal(world_query(w, &(struct query){.kind = QUERY_MARK, .digest = chunked(1).digest}), 0);
-    assert_int_equal(machine_mark_answer(w->answer.bytes, w->answer.size, &m), 0);
+    assert_int_equal(machine_mark_response(w->answer.bytes, w->answer.size, &m), 0);
     return m;
 }
 
 static struct mark_counts counts_of(struct world *w) {
     struct mark_counts counts;
     assert_int_equal(world_query(w, &(struct query){.kind = QUERY_MARKS}), 0);
-    assert_int_equal(machine_marks_answer(w->answer.bytes, w->answer.size, &counts), 0);
+    assert_int_equal(machine_marks_response(w->answer.bytes, w->answer.size, &counts), 0);
     return counts;
 }
 

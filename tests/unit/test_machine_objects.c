@@ -17,7 +17,7 @@ static int apply(struct world *w, struct command c) {
 static struct command change(enum bucket_action action, struct bucket_record record) {
     struct command c = {.kind = COMMAND_BUCKET_CHANGE,
                         .u.bucket = {.bucket = named(NAME), .change = {.action = (uint8_t)action, .record = record}}};
-    c.u.bucket.shard = name_shard(&c.u.bucket.bucket);
+    c.u.bucket.shard = name_partition(&c.u.bucket.bucket);
     c.u.bucket.change.record.created_ms = 7;
     return c;
 }
@@ -75,7 +75,7 @@ static struct command expire_all(void) {
 
 static int find(struct world *w, struct version v, struct name_row *out) {
     assert_int_equal(world_query(w, &(const struct query){.kind = QUERY_OBJECT, .name = named(NAME), .version = v}), 0);
-    return machine_name_answer(w->answer.bytes, w->answer.size, w->space, out);
+    return machine_name_response(w->answer.bytes, w->answer.size, w->space, out);
 }
 
 static void expect_current(struct world *w, uint32_t number) {
@@ -87,7 +87,7 @@ static void expect_current(struct world *w, uint32_t number) {
 static struct bucket_row shard(struct world *w) {
     struct query q = {.kind = QUERY_BUCKET, .name = named(NAME)};
     struct bucket_row row = {0};
-    q.shard = name_shard(&q.name);
+    q.shard = name_partition(&q.name);
     struct page_reader page = world_page(w, &q);
     (void)page_bucket_next(&page, &row);
     return row;
@@ -210,7 +210,7 @@ static void a_listing_survives_the_removal_of_its_cursor(void **state) {
     struct world *w = *state;
     struct query q = {.kind = QUERY_PAST, .name = named(NAME), .limit = 1};
     struct list_entry e;
-    q.shard = name_shard(&q.name);
+    q.shard = name_partition(&q.name);
     create(w, VERSIONING_ENABLED, false);
     for (uint32_t number = 1; number <= 4; number++) {
         assert_int_equal(apply(w, put_object(number)), 0);
@@ -236,7 +236,7 @@ static void undo_versions_expire_behind_retained_ones(void **state) {
     assert_int_equal(set_versioning(w, VERSIONING_ENABLED), 0);
     assert_int_equal(apply(w, put_object(3)), 0);
     w->stamp_ms += 2 * HOUR_MS;
-    const struct query q = {.kind = QUERY_OVER, .from_start = true, .before_ms = w->stamp_ms};
+    const struct query q = {.kind = QUERY_EXPIRED, .from_start = true, .before_ms = w->stamp_ms};
     struct page_reader page = world_page(w, &q);
     assert_true(page_past_next(&page, &over) == 0 && over.over);
     assert_int_equal(apply(w, expire_all()), 0);
@@ -344,7 +344,7 @@ static void a_lock_outlives_the_loss_of_the_bucket_record(void **state) {
     held.u.put.attributes.system.lock.legal_hold = true;
     create(w, VERSIONING_ENABLED, true);
     assert_int_equal(apply(w, held), 0);
-    row_key_bucket("b", 1, name_shard(&held.u.put.name), &key);
+    row_key_bucket("b", 1, name_partition(&held.u.put.name), &key);
     assert_int_equal(store_mem_flip(w->store, TABLE_BUCKETS, row_key_slice(&key), 3), 0);
     w->effects.alone = true;
     keeps_nothing(w, NAME);
@@ -418,7 +418,7 @@ static void model_put(struct model *m) {
 }
 
 static void model_remove(struct model *m) {
-    static const enum name_removal removals[] = {REMOVAL_KEEPS, REMOVAL_NO_ROOM, REMOVAL_MOVED};
+    static const enum name_removal removals[] = {REMOVAL_KEEPS, REMOVAL_LOW_SPACE, REMOVAL_MOVED};
     struct name_row row;
     struct command c = rm_as(removals[draw(m, 3)]);
     c.u.rm.as_object = draw(m, 2);

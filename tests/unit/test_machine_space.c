@@ -22,7 +22,7 @@ static struct space_step add(const char *key, int64_t by, int64_t least, int64_t
         .when = SPACE_THEN, .kind = SPACE_ADD, .keys.key = text_of(key), .add = by, .least = least, .most = most};
 }
 
-static struct space_step of_keys(enum space_done kind, enum space_span span, const char *key) {
+static struct space_step of_keys(enum space_action kind, enum space_span span, const char *key) {
     return (struct space_step){
         .when = SPACE_THEN, .kind = (uint8_t)kind, .keys = {.span = (uint8_t)span, .key = text_of(key)}};
 }
@@ -39,11 +39,11 @@ static struct space_step otherwise(struct space_step s) {
 }
 
 /* The rows are valid until the world's next command or query. */
-static struct space_answer transact(struct world *w, const struct space_step *steps, uint32_t count,
-                                    struct rows_reader *rows) {
+static struct space_response transact(struct world *w, const struct space_step *steps, uint32_t count,
+                                      struct rows_reader *rows) {
     struct command c = {.kind = COMMAND_SPACE_TXN, .u.space.name = text_of("things")};
     struct buf encoded;
-    struct space_answer a;
+    struct space_response a;
     struct rows_reader unread;
     assert_null(space_steps_refusal(steps, count));
     buf_init(&encoded, WORLD_BUF_MAX);
@@ -51,19 +51,19 @@ static struct space_answer transact(struct world *w, const struct space_step *st
     c.u.space.steps = (struct space_bytes){encoded.bytes, encoded.size};
     const struct command_result r = world_apply(w, &c);
     assert_int_equal(r.status, 0);
-    assert_int_equal(space_answer_decode(r.answer, &a, rows ? rows : &unread), 0);
+    assert_int_equal(space_response_decode(r.answer, &a, rows ? rows : &unread), 0);
     buf_release(&encoded);
     return a;
 }
 
-static struct space_answer do_one(struct world *w, struct space_step step) {
+static struct space_response do_one(struct world *w, struct space_step step) {
     return transact(w, &step, 1, NULL);
 }
 
-static struct space_answer ask(struct world *w, const struct query *q, struct rows_reader *rows) {
-    struct space_answer a;
+static struct space_response ask(struct world *w, const struct query *q, struct rows_reader *rows) {
+    struct space_response a;
     assert_int_equal(world_query(w, q), 0);
-    assert_int_equal(space_answer_decode((struct space_bytes){w->answer.bytes, w->answer.size}, &a, rows), 0);
+    assert_int_equal(space_response_decode((struct space_bytes){w->answer.bytes, w->answer.size}, &a, rows), 0);
     return a;
 }
 
@@ -88,7 +88,7 @@ static void steps_see_what_was_there_before(void **state) {
                                        of_keys(SPACE_GET, SPACE_ONE, "a"),
                                        put("b", "new"),
                                        otherwise(of_keys(SPACE_GET, SPACE_PREFIX, ""))};
-    struct space_answer a = transact(w, steps, 6, &rows);
+    struct space_response a = transact(w, steps, 6, &rows);
     assert_true(a.held);
     assert_int_equal(a.changes, 2);
     assert_int_equal(a.revision, 2);
@@ -170,12 +170,12 @@ static void a_repeat_gets_the_first_answer(void **state) {
     space_steps_encode(&step, 1, &encoded);
     c.u.space.steps = (struct space_bytes){encoded.bytes, encoded.size};
     for (uint64_t i = 0; i < 12; i++) {
-        struct space_answer a;
+        struct space_response a;
         struct rows_reader rows;
         c.seq = 1 + i / 4;
         const struct command_result r = world_apply(w, &c);
         assert_int_equal(r.status, 0);
-        assert_int_equal(space_answer_decode(r.answer, &a, &rows), 0);
+        assert_int_equal(space_response_decode(r.answer, &a, &rows), 0);
         assert_int_equal(a.revision, 1 + i / 4 * 4);
         assert_row(&rows, 0, "n", (const char *[]){"1", "2", "3"}[i / 4], 1 + i / 4);
     }
@@ -195,7 +195,7 @@ static void at_most_so_many_are_removed(void **state) {
 static void pages_hold_whole_revisions(void **state) {
     struct world *w = *state;
     struct query q = {.kind = QUERY_CHANGES, .space = text_of("things"), .keys.span = SPACE_PREFIX, .revision = 1};
-    struct space_answer a;
+    struct space_response a;
     (void)do_one(w, put("first", "x"));
     fill(w, SPACE_REMOVE_MAX);
     uint64_t removed = do_one(w, of_keys(SPACE_REMOVE, SPACE_PREFIX, "many/")).revision;
@@ -240,7 +240,7 @@ static void a_space_is_used_while_it_goes(void **state) {
     uint64_t removed = do_one(w, of_keys(SPACE_REMOVE, SPACE_PREFIX, "")).revision;
     assert_true(world_apply(w, &rm).live);
     struct rows_reader rows;
-    struct space_answer a = do_one(w, put("again", "x"));
+    struct space_response a = do_one(w, put("again", "x"));
     assert_int_equal(a.status, 0);
     assert_true(a.revision > removed);
     struct query q = {.kind = QUERY_CHANGES, .space = text_of("things"), .keys.span = SPACE_PREFIX, .revision = 1};
@@ -257,7 +257,7 @@ static void a_full_space_gives_room_again(void **state) {
     char key[16];
     uint32_t count = 0;
     memset(value, 'v', SPACE_VALUE_MAX);
-    struct space_answer a = {0};
+    struct space_response a = {0};
     while (a.status == 0 && count < 4096) {
         (void)snprintf(key, sizeof(key), "%u", count++);
         a = do_one(w, put(key, value));
@@ -283,7 +283,7 @@ static void an_empty_space_is_removed(void **state) {
     }
     assert_int_equal(world_rows(w, TABLE_SPACES), 0);
     assert_int_equal(world_apply(w, &rm).status, ERR_NOT_FOUND);
-    const struct space_answer a = do_one(w, put("again", "x"));
+    const struct space_response a = do_one(w, put("again", "x"));
     assert_int_equal(a.incarnation, w->index);
 }
 
@@ -294,7 +294,7 @@ static void what_is_no_transaction_is_refused(void **state) {
     const struct space_step inside[] = {put("abc", "1"), of_keys(SPACE_REMOVE, SPACE_PREFIX, "ab")};
     assert_non_null(space_steps_refusal(inside, 2));
     struct space_step queued[] = {put("abc", "1"), of_keys(SPACE_REMOVE, SPACE_PREFIX, "abcd")};
-    queued[0].kind = SPACE_LINE_UP;
+    queued[0].kind = SPACE_PUT_SEQUENTIAL;
     assert_non_null(space_steps_refusal(queued, 2));
     const struct space_step apart[] = {put("abc", "1"), otherwise(of_keys(SPACE_REMOVE, SPACE_PREFIX, "ab"))};
     assert_null(space_steps_refusal(apart, 2));
@@ -308,7 +308,7 @@ static void what_is_no_transaction_is_refused(void **state) {
 
 /* ---- leases ---- */
 
-static struct space_step of_lease(enum space_done kind, uint64_t number) {
+static struct space_step of_lease(enum space_action kind, uint64_t number) {
     return (struct space_step){.when = SPACE_THEN, .kind = (uint8_t)kind, .keys.span = SPACE_PREFIX, .number = number};
 }
 
@@ -320,7 +320,7 @@ static struct space_step put_with(const char *key, uint64_t lease) {
 
 static uint64_t grant(struct world *w, const char *key) {
     const struct space_step steps[] = {put_with(key, LEASE_NEW), of_lease(SPACE_GRANT, 15000)};
-    const struct space_answer a = transact(w, steps, 2, NULL);
+    const struct space_response a = transact(w, steps, 2, NULL);
     assert_int_equal(a.status, 0);
     return a.revision;
 }
@@ -443,13 +443,13 @@ static void who_lines_up_later_stands_behind(void **state) {
     struct rows_reader rows;
     struct space_row row;
     struct space_step step = put("line/", "me");
-    step.kind = SPACE_LINE_UP;
+    step.kind = SPACE_PUT_SEQUENTIAL;
     char last[SPACE_KEY_MAX + 1] = "line/";
     for (int i = 0; i < 300; i++) {
         char key[SPACE_KEY_MAX + 1] = "";
         (void)transact(w, &step, 1, &rows);
         assert_int_equal(rows_next(&rows, &row), 0);
-        assert_int_equal(row.key.size, strlen("line/") + LINE_UP_SIZE);
+        assert_int_equal(row.key.size, strlen("line/") + SEQUENTIAL_SUFFIX_SIZE);
         memcpy(key, row.key.bytes, row.key.size);
         assert_true(strcmp(last, key) < 0);
         memcpy(last, key, sizeof(last));
@@ -484,7 +484,7 @@ static void model_step(struct world *w, struct model *m, uint64_t revision) {
             m->at[revision][i] = what < 2 ? revision : 0;
         }
     }
-    struct space_answer a = transact(w, steps, count, NULL);
+    struct space_response a = transact(w, steps, count, NULL);
     assert_int_equal(a.changes, count);
     assert_int_equal(w->index, revision);
 }
@@ -509,7 +509,7 @@ static void check_as_of(struct world *w, const struct model *m, uint64_t revisio
     for (bool more = true; more;) {
         struct rows_reader rows;
         struct space_row row;
-        const struct space_answer a = ask(w, &q, &rows);
+        const struct space_response a = ask(w, &q, &rows);
         assert_int_equal(a.status, 0);
         int last = -1;
         while (rows_next(&rows, &row) == 0) {
@@ -538,7 +538,7 @@ static void check_changes(struct world *w, const struct model *m, uint64_t since
         struct rows_reader rows;
         struct space_row row;
         uint64_t revision = q.revision;
-        const struct space_answer a = ask(w, &q, &rows);
+        const struct space_response a = ask(w, &q, &rows);
         assert_int_equal(a.status, 0);
         while (rows_next(&rows, &row) == 0) {
             assert_true(row.changed >= revision && row.changed > q.revision && row.changed <= a.revision);

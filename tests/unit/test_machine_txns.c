@@ -282,7 +282,7 @@ static void keys_of_a_space_wait_one_by_one(void **state) {
     const struct command adds = txn_of(&add, 1, &one), puts = txn_of(&other, 1, &two), reads = txn_of(&all, 1, &three);
     const struct command fails = txn_of(&absent, 1, &four);
     struct digest id;
-    struct space_answer a;
+    struct space_response a;
     struct rows_reader rows;
     space_id_of((struct space_text){"things", 6}, &id);
     assert_int_equal(prepare(w, 1, &fails), ERR_PRECONDITION);
@@ -291,7 +291,7 @@ static void keys_of_a_space_wait_one_by_one(void **state) {
     assert_int_equal(world_apply(w, &reads).status, ERR_BUSY);
     assert_int_equal(world_apply(w, &adds).status, ERR_BUSY);
     const struct command_result r = about(w, COMMAND_TXN_RESOLVE, 2, ring_position(&id), true);
-    assert_int_equal(space_answer_decode(r.answer, &a, &rows), 0);
+    assert_int_equal(space_response_decode(r.answer, &a, &rows), 0);
     assert_true(a.held && a.changes == 1 && a.revision == w->index);
     const struct command_result again = with_part(w, COMMAND_TXN_DECIDE, 3, &adds, NULL);
     assert_int_equal(again.status, ERR_PRECONDITION); /* the sum would be ten */

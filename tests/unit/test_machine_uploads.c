@@ -49,8 +49,8 @@ static struct bucket_count counted(struct world *w) {
 }
 
 static uint64_t uploads_over(struct world *w) {
-    return world_page(w,
-                      &(const struct query){.kind = QUERY_UPLOADS_OVER, .from_start = true, .before_ms = w->stamp_ms})
+    return world_page(
+               w, &(const struct query){.kind = QUERY_UPLOADS_EXPIRED, .from_start = true, .before_ms = w->stamp_ms})
         .left;
 }
 

@@ -47,7 +47,7 @@ static void begin(struct fixture *f) {
 static void look_for(struct fixture *f, uint32_t seconds) {
     for (uint32_t i = 0; i < seconds; i++) {
         f->view.now_ms += SECOND;
-        monitor_look(&f->monitor, &f->view);
+        monitor_check(&f->monitor, &f->view);
     }
 }
 
@@ -64,7 +64,7 @@ static void a_silent_member_is_named_once_with_what_it_means(void **state) {
     begin(&f);
     f.copies.arcs[2][3] = 614;
     f.copies.arcs[1][2] = 3;
-    monitor_silent(&f.monitor, 5, f.view.now_ms, true);
+    monitor_unreachable(&f.monitor, 5, f.view.now_ms, true);
     look_for(&f, 2);
     assert_int_equal(f.lines, 0);
     look_for(&f, 60);
@@ -72,7 +72,7 @@ static void a_silent_member_is_named_once_with_what_it_means(void **state) {
            "node 5 is unreachable (it closed its connections; its process may have exited): 3 arcs have 1 of 2 "
            "replicas, 614 arcs have 2 of 3 replicas");
     f.copies = (struct monitor_copies){0};
-    monitor_heard(&f.monitor, 5, f.view.now_ms);
+    monitor_reachable(&f.monitor, 5, f.view.now_ms);
     expect(&f, LOG_HEARD, "node 5 is reachable again after 62 s");
     look_for(&f, 60);
     assert_int_equal(f.lines, 0);
@@ -83,14 +83,14 @@ static void who_is_in_maintenance_is_missed_when_it_is_over(void **state) {
     (void)state;
     struct fixture f;
     begin(&f);
-    monitor_silent(&f.monitor, 5, f.view.now_ms, false);
-    monitor_excuse(&f.monitor, 5, true);
+    monitor_unreachable(&f.monitor, 5, f.view.now_ms, false);
+    monitor_set_maintenance(&f.monitor, 5, true);
     look_for(&f, 60);
     expect(&f, LOG_HEARD, "node 5 is unreachable (in maintenance)");
-    monitor_excuse(&f.monitor, 5, true);
+    monitor_set_maintenance(&f.monitor, 5, true);
     look_for(&f, 60);
     assert_int_equal(f.lines, 0);
-    monitor_excuse(&f.monitor, 5, false);
+    monitor_set_maintenance(&f.monitor, 5, false);
     look_for(&f, 60);
     expect(&f, LOG_HEARD, "node 5 is unreachable");
     monitor_release(&f.monitor);
@@ -124,14 +124,14 @@ static void whoever_hears_nobody_says_that_alone(void **state) {
     f.view.heard = 2;
     look_for(&f, 5);
     f.view.heard = 0;
-    monitor_silent(&f.monitor, 5, f.view.now_ms, false);
-    monitor_silent(&f.monitor, 6, f.view.now_ms, false);
+    monitor_unreachable(&f.monitor, 5, f.view.now_ms, false);
+    monitor_unreachable(&f.monitor, 6, f.view.now_ms, false);
     look_for(&f, 60);
     expect(&f, LOG_HEARD,
            "all 2 other nodes are unreachable; check that they are running and that this machine's network works. They "
            "may continue without this node");
     f.view.heard = 1;
-    monitor_heard(&f.monitor, 5, f.view.now_ms);
+    monitor_reachable(&f.monitor, 5, f.view.now_ms);
     look_for(&f, 60);
     expect(&f, LOG_HEARD, "node 5 is reachable again after 60 s");
     monitor_release(&f.monitor);
@@ -141,10 +141,10 @@ static void a_moment_of_silence_is_no_news(void **state) {
     (void)state;
     struct fixture f;
     begin(&f);
-    monitor_silent(&f.monitor, 5, f.view.now_ms, false);
+    monitor_unreachable(&f.monitor, 5, f.view.now_ms, false);
     look_for(&f, 2);
-    monitor_heard(&f.monitor, 5, f.view.now_ms);
-    monitor_silent(&f.monitor, 6, f.view.now_ms, false);
+    monitor_reachable(&f.monitor, 5, f.view.now_ms);
+    monitor_unreachable(&f.monitor, 6, f.view.now_ms, false);
     monitor_forget(&f.monitor, 6);
     look_for(&f, 60);
     assert_int_equal(f.lines, 0);
@@ -155,12 +155,12 @@ static void a_quorum_that_is_lost_is_told_until_it_is_back(void **state) {
     (void)state;
     struct fixture f;
     begin(&f);
-    monitor_silent(&f.monitor, 5, f.view.now_ms, false);
+    monitor_unreachable(&f.monitor, 5, f.view.now_ms, false);
     look_for(&f, 3);
     f.lines = 0;
     f.copies.unled = 7;
     f.copies.root_unled = true;
-    monitor_silent(&f.monitor, 6, f.view.now_ms, false);
+    monitor_unreachable(&f.monitor, 6, f.view.now_ms, false);
     look_for(&f, 60);
     assert_int_equal(f.lines, 2);
     assert_int_equal(f.kind, LOG_QUORUM);

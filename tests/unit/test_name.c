@@ -108,24 +108,26 @@ static void test_limits(void **state) {
     assert_int_equal(name_parse(text, NAME_TEXT_MAX, &n), ERR_TOO_LARGE);
 }
 
-/* Every key of a bucket has the position of one of its partitions, so a listing needs at most NAME_SHARDS groups. */
+/* Every key of a bucket has the position of one of its partitions, so a listing needs at most NAME_PARTITIONS groups.
+ */
 static void test_shards(void **state) {
     (void)state;
-    unsigned used[NAME_SHARDS] = {0};
+    unsigned used[NAME_PARTITIONS] = {0};
     for (unsigned i = 0; i < 400; i++) {
         char text[32];
         struct name n;
         snprintf(text, sizeof(text), "bucket/file-%u", i);
         assert_int_equal(parse(text, &n), 0);
-        unsigned shard = name_shard(&n);
-        assert_true(shard < NAME_SHARDS);
+        unsigned shard = name_partition(&n);
+        assert_true(shard < NAME_PARTITIONS);
         used[shard]++;
-        assert_true(name_position(&n) == name_shard_position("bucket", strlen("bucket"), shard));
+        assert_true(name_position(&n) == name_partition_position("bucket", strlen("bucket"), shard));
     }
-    for (unsigned i = 0; i < NAME_SHARDS; i++) {
+    for (unsigned i = 0; i < NAME_PARTITIONS; i++) {
         assert_true(used[i] > 5);
-        assert_true(name_shard_position("bucket", 6, i) != name_shard_position("bucker", 6, i));
-        assert_true(name_shard_position("bucket", 6, i) != name_shard_position("bucket", 6, (i + 1) % NAME_SHARDS));
+        assert_true(name_partition_position("bucket", 6, i) != name_partition_position("bucker", 6, i));
+        assert_true(name_partition_position("bucket", 6, i) !=
+                    name_partition_position("bucket", 6, (i + 1) % NAME_PARTITIONS));
     }
 }
 
@@ -134,7 +136,7 @@ static void test_positions_pinned(void **state) {
     (void)state;
     struct name n;
     assert_int_equal(parse("photos/a.jpg", &n), 0);
-    assert_int_equal(name_shard(&n), 10);
+    assert_int_equal(name_partition(&n), 10);
     assert_true(name_position(&n) == 0xada76adb2379923dull);
 }
 

@@ -97,7 +97,7 @@ static void what_is_slow_for_other_reasons_stops_no_repair(void **state) {
     (void)state;
     run(&l, 3000, 0);
     l.user_us = 10 * QUIET_US;
-    assert_true(rate_of(&l, 5000, 1u << PACE_MOVES) >= PACE_LEAST * 3 / 4);
+    assert_true(rate_of(&l, 5000, 1u << PACE_MOVES) >= PACE_RATE_MIN * 3 / 4);
     run(&l, 120000, 1u << PACE_MOVES);
     assert_true(rate_of(&l, 1000, 1u << PACE_MOVES) >= 20 * MIB);
 }

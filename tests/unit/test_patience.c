@@ -1,4 +1,4 @@
-#include "node/store/patience_internal.h"
+#include "node/store/open_retry_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -39,7 +39,7 @@ static void a_descriptor_that_becomes_free_is_waited_for(void **state) {
     const struct itimerval soon = {.it_value = {.tv_usec = 200000}};
     assert_int_equal(sigaction(SIGALRM, &action, NULL), 0);
     assert_int_equal(setitimer(ITIMER_REAL, &soon, NULL), 0);
-    fd = open_patiently("/dev/null", O_RDONLY | O_CLOEXEC);
+    fd = open_retrying("/dev/null", O_RDONLY | O_CLOEXEC);
     assert_int_equal(fd, spare);
     (void)close(fd);
     while (count > 0) {
@@ -50,7 +50,7 @@ static void a_descriptor_that_becomes_free_is_waited_for(void **state) {
 
 static void what_is_not_there_is_said_at_once(void **state) {
     (void)state;
-    assert_int_equal(open_patiently("/dev/null/nothing", O_RDONLY | O_CLOEXEC), -1);
+    assert_int_equal(open_retrying("/dev/null/nothing", O_RDONLY | O_CLOEXEC), -1);
     assert_int_equal(errno, ENOTDIR);
 }
 

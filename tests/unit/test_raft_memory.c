@@ -60,7 +60,7 @@ static void counted_free(void *block) {
 #include "node/raft/entry.c"
 #include "node/raft/follower.c"
 #include "node/raft/invariant.c"
-#include "node/raft/life.c"
+#include "node/raft/init.c"
 #include "node/raft/log.c"
 #include "node/raft/nodes.c"
 #include "node/raft/progress.c"
@@ -98,7 +98,7 @@ static void born(struct subject *s, uint64_t self, const struct raft_config *con
                                      raft_entry_new(2, 1, RAFT_ENTRY_COMMAND, "b", 1)};
     struct raft_start start = {
         .self = self,
-        .timing = {.heartbeat_ms = 10, .election_min_ms = 100, .election_max_ms = 200, .promise_ms = 30},
+        .timing = {.heartbeat_ms = 10, .election_min_ms = 100, .election_max_ms = 200, .vote_embargo_ms = 30},
         .hard = {.term = 1},
         .base_config = config,
         .entries = entries,

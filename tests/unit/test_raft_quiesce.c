@@ -323,8 +323,8 @@ static void no_vote_within_the_promise_to_a_leader_whose_node_is_lost(void **sta
     assert_int_equal(cluster_receive(c, 2, &beat), 0);
     cluster_forget_trace(c);
     cluster_hears(c, 2, 1, false);
-    assert_true(wake_of(c, 2) >= c->now_ms + CLUSTER_TIMING.promise_ms);
-    c->now_ms += CLUSTER_TIMING.promise_ms - 1;
+    assert_true(wake_of(c, 2) >= c->now_ms + CLUSTER_TIMING.vote_embargo_ms);
+    c->now_ms += CLUSTER_TIMING.vote_embargo_ms - 1;
     struct raft_message vote = cluster_request(RAFT_VOTE, 3, 2, 2, 1, 1);
     assert_int_equal(cluster_receive(c, 2, &vote), 0);
     expect(c, "");
@@ -340,9 +340,9 @@ static void no_vote_within_the_promise_after_a_restart(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     cluster_restart(c, 2);
-    assert_true(wake_of(c, 2) >= c->now_ms + CLUSTER_TIMING.promise_ms);
+    assert_true(wake_of(c, 2) >= c->now_ms + CLUSTER_TIMING.vote_embargo_ms);
     struct raft_message prevote = cluster_request(RAFT_PREVOTE, 3, 2, 2, 1, 1);
-    c->now_ms += CLUSTER_TIMING.promise_ms - 1;
+    c->now_ms += CLUSTER_TIMING.vote_embargo_ms - 1;
     cluster_forget_trace(c);
     assert_int_equal(cluster_receive(c, 2, &prevote), 0);
     expect(c, "n2>n3 prevote-no t1\n");
@@ -389,7 +389,7 @@ static void the_last_voter_keeps_its_promise(void **state) {
 static struct cluster *leased_cluster(void) {
     struct cluster *c = cluster_new();
     c->knows_nodes = true;
-    c->lease_ms = CLUSTER_TIMING.promise_ms * 8 / 10;
+    c->lease_ms = CLUSTER_TIMING.vote_embargo_ms * 8 / 10;
     cluster_found(c, 3);
     cluster_elect(c, 1);
     c->now_ms += CLUSTER_TIMING.election_max_ms;

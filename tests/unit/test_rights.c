@@ -102,7 +102,7 @@ static void every_request_kind_has_a_row_and_a_rule(void **state) {
     for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
         const struct operation *op = service_operation(kind);
         /* The connection handles MULTIPLEX itself, for every client. */
-        bool is_request = client_answer(kind) != CLIENT_NOTHING && kind != CLIENT_MULTIPLEX;
+        bool is_request = client_response_kind(kind) != CLIENT_NOTHING && kind != CLIENT_MULTIPLEX;
         if (is_request != (rows[kind].scope != 0) || is_request != (op && op->rule.names != 0)) {
             fail_msg("%s: each request needs a row in this file and a rule in its operation", client_kind_name(kind));
         }
@@ -387,7 +387,7 @@ static void a_reader_may_only_compare_and_get(void **state) {
     struct buf body;
     (void)state;
     buf_init(&body, RIGHTS_BODY_MAX);
-    for (unsigned i = 0; i < 2 * SPACE_DONE_KINDS; i++) {
+    for (unsigned i = 0; i < 2 * SPACE_ACTIONS; i++) {
         struct space_step steps[] = {
             {.when = SPACE_IF, .kind = SPACE_IF_VERSION, .keys.key = {"k", 1}},
             {.when = i % 2 ? SPACE_ELSE : SPACE_THEN, .kind = (uint8_t)(i / 2), .keys.key = {"k", 1}}};

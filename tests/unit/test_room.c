@@ -1,4 +1,4 @@
-#include "node/store/room.h"
+#include "node/store/disk_budget.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -13,65 +13,65 @@
 #define PLENTY (64 * GIB)
 
 /* Returns the largest size that fits, or UINT64_MAX if none does. */
-static uint64_t most(const struct room *r, enum room_use use) {
+static uint64_t most(const struct room *r, enum disk_use use) {
     uint64_t fits = UINT64_MAX;
     for (uint64_t bit = (uint64_t)1 << 62; bit > 0; bit >>= 1) {
         uint64_t next = fits == UINT64_MAX ? bit : fits + bit;
-        fits = room_for(r, use, next) ? next : fits;
+        fits = free_space_allows(r, use, next) ? next : fits;
     }
     return fits;
 }
 
 static void capacity_is_what_the_file_system_has_of_what_is_allowed(void **state) {
     (void)state;
-    assert_int_equal(room_capacity(0, 10 * GIB), 10 * GIB);
-    assert_int_equal(room_capacity(GIB, 10 * GIB), GIB);
-    assert_int_equal(room_capacity(100 * GIB, 10 * GIB), 10 * GIB);
+    assert_int_equal(disk_budget_capacity(0, 10 * GIB), 10 * GIB);
+    assert_int_equal(disk_budget_capacity(GIB, 10 * GIB), GIB);
+    assert_int_equal(disk_budget_capacity(100 * GIB, 10 * GIB), 10 * GIB);
 }
 
 static void the_reserve_is_a_smaller_share_of_a_larger_disk(void **state) {
     (void)state;
-    assert_int_equal(room_reserve(16 * MIB), 4 * MIB);
-    assert_int_equal(room_reserve(160 * MIB), 40 * MIB);
-    assert_int_equal(room_reserve(512 * MIB), 48 * MIB);
-    assert_int_equal(room_reserve(GIB), 64 * MIB);
-    assert_int_equal(room_reserve(34 * 1024 * GIB), 256 * MIB);
+    assert_int_equal(disk_budget_reserve(16 * MIB), 4 * MIB);
+    assert_int_equal(disk_budget_reserve(160 * MIB), 40 * MIB);
+    assert_int_equal(disk_budget_reserve(512 * MIB), 48 * MIB);
+    assert_int_equal(disk_budget_reserve(GIB), 64 * MIB);
+    assert_int_equal(disk_budget_reserve(34 * 1024 * GIB), 256 * MIB);
     for (uint64_t capacity = MIB; capacity < 1024 * GIB; capacity *= 2) {
-        assert_true(room_reserve(capacity) <= room_reserve(2 * capacity));
-        assert_true(room_reserve(capacity) <= capacity / 4);
+        assert_true(disk_budget_reserve(capacity) <= disk_budget_reserve(2 * capacity));
+        assert_true(disk_budget_reserve(capacity) <= capacity / 4);
     }
 }
 
 /* The logs, with all their overhead, must stay below half of a node's capacity. */
 static void logs_are_short_on_a_small_disk(void **state) {
     (void)state;
-    assert_int_equal(room_logs(32 * MIB), MIB / 2);
-    assert_int_equal(room_logs(4 * GIB), 64 * MIB);
-    assert_int_equal(room_logs(PLENTY), 64 * MIB);
-    assert_int_equal(room_segment(16 * MIB), MIB / 4);
-    assert_int_equal(room_segment(64 * MIB), MIB);
-    assert_int_equal(room_segment(PLENTY), 8 * MIB);
-    assert_int_equal(room_txn(16 * MIB, ROOM_NAMES), MIB / 2);
-    assert_int_equal(room_txn(PLENTY, ROOM_NAMES), 16 * MIB);
-    assert_int_equal(room_txn(16 * MIB, ROOM_CHUNKS), 4 * MIB);
+    assert_int_equal(disk_budget_logs(32 * MIB), MIB / 2);
+    assert_int_equal(disk_budget_logs(4 * GIB), 64 * MIB);
+    assert_int_equal(disk_budget_logs(PLENTY), 64 * MIB);
+    assert_int_equal(disk_budget_segment(16 * MIB), MIB / 4);
+    assert_int_equal(disk_budget_segment(64 * MIB), MIB);
+    assert_int_equal(disk_budget_segment(PLENTY), 8 * MIB);
+    assert_int_equal(disk_budget_txn(16 * MIB, DISK_USE_NAMES), MIB / 2);
+    assert_int_equal(disk_budget_txn(PLENTY, DISK_USE_NAMES), 16 * MIB);
+    assert_int_equal(disk_budget_txn(16 * MIB, DISK_USE_CHUNKS), 4 * MIB);
 }
 
 static void chunks_stop_first_then_names_then_logs(void **state) {
     (void)state;
     struct room r = {.capacity = PLENTY, .free_bytes = GIB};
-    assert_int_equal(most(&r, ROOM_CHUNKS), GIB - 256 * MIB);
-    assert_int_equal(most(&r, ROOM_NAMES), GIB - 96 * MIB);
-    assert_int_equal(most(&r, ROOM_LOGS), GIB - 32 * MIB);
+    assert_int_equal(most(&r, DISK_USE_CHUNKS), GIB - 256 * MIB);
+    assert_int_equal(most(&r, DISK_USE_NAMES), GIB - 96 * MIB);
+    assert_int_equal(most(&r, DISK_USE_LOGS), GIB - 32 * MIB);
     r.free_bytes = 256 * MIB;
-    assert_false(room_for(&r, ROOM_CHUNKS, 0));
-    assert_true(room_for(&r, ROOM_NAMES, MIB));
+    assert_false(free_space_allows(&r, DISK_USE_CHUNKS, 0));
+    assert_true(free_space_allows(&r, DISK_USE_NAMES, MIB));
     r.free_bytes = 96 * MIB;
-    assert_false(room_for(&r, ROOM_NAMES, 0));
-    assert_true(room_for(&r, ROOM_LOGS, MIB));
+    assert_false(free_space_allows(&r, DISK_USE_NAMES, 0));
+    assert_true(free_space_allows(&r, DISK_USE_LOGS, MIB));
     r.free_bytes = 32 * MIB;
-    assert_false(room_for(&r, ROOM_LOGS, 0));
+    assert_false(free_space_allows(&r, DISK_USE_LOGS, 0));
     r.free_bytes = 0;
-    assert_false(room_for(&r, ROOM_LOGS, 0));
+    assert_false(free_space_allows(&r, DISK_USE_LOGS, 0));
 }
 
 /* Otherwise a disk that is full of names could not apply removals. */
@@ -79,107 +79,108 @@ static void what_is_logged_already_finds_room_below_the_names(void **state) {
     (void)state;
     for (uint64_t capacity = 64 * MIB; capacity < 1024 * GIB; capacity *= 2) {
         struct room r = {.capacity = capacity, .free_bytes = capacity};
-        while (room_for(&r, ROOM_NAMES, 0)) {
+        while (free_space_allows(&r, DISK_USE_NAMES, 0)) {
             r.free_bytes -= MIB / 2;
         }
-        r.free_bytes -= room_txn(capacity, ROOM_NAMES) + room_segment(capacity);
-        assert_true(room_for(&r, ROOM_LOGS, MIB / 4));
+        r.free_bytes -= disk_budget_txn(capacity, DISK_USE_NAMES) + disk_budget_segment(capacity);
+        assert_true(free_space_allows(&r, DISK_USE_LOGS, MIB / 4));
     }
 }
 
 static void what_is_spare_in_the_files_of_chunks_is_for_chunks(void **state) {
     (void)state;
-    struct room r = {.capacity = PLENTY, .free_bytes = 200 * MIB, .spare = {[ROOM_CHUNKS] = 100 * MIB}};
-    assert_true(room_for(&r, ROOM_CHUNKS, 25 * MIB));  /* fits into contiguous spare pages */
-    assert_int_equal(most(&r, ROOM_CHUNKS), 72 * MIB); /* the files may grow until half of the reserve is left */
-    assert_int_equal(most(&r, ROOM_NAMES), 104 * MIB); /* names have no spare pages */
+    struct room r = {.capacity = PLENTY, .free_bytes = 200 * MIB, .spare = {[DISK_USE_CHUNKS] = 100 * MIB}};
+    assert_true(free_space_allows(&r, DISK_USE_CHUNKS, 25 * MIB)); /* fits into contiguous spare pages */
+    assert_int_equal(most(&r, DISK_USE_CHUNKS), 72 * MIB); /* the files may grow until half of the reserve is left */
+    assert_int_equal(most(&r, DISK_USE_NAMES), 104 * MIB); /* names have no spare pages */
     r.free_bytes = 65 * MIB;
-    assert_int_equal(most(&r, ROOM_CHUNKS), 25 * MIB);
+    assert_int_equal(most(&r, DISK_USE_CHUNKS), 25 * MIB);
     r.free_bytes = 64 * MIB;
-    assert_false(room_for(&r, ROOM_CHUNKS, 0));
-    r.spare[ROOM_NAMES] = 40 * MIB;
+    assert_false(free_space_allows(&r, DISK_USE_CHUNKS, 0));
+    r.spare[DISK_USE_NAMES] = 40 * MIB;
     r.free_bytes = 70 * MIB;
-    assert_int_equal(most(&r, ROOM_NAMES), 10 * MIB);
+    assert_int_equal(most(&r, DISK_USE_NAMES), 10 * MIB);
 }
 
 /* An LMDB file always has some spare pages, also while it grows. */
 static void whatever_is_spare_removals_outlast_writes(void **state) {
     (void)state;
-    struct room r = {.capacity = 160 * MIB, .spare = {[ROOM_NAMES] = MIB, [ROOM_CHUNKS] = 8 * MIB}};
+    struct room r = {.capacity = 160 * MIB, .spare = {[DISK_USE_NAMES] = MIB, [DISK_USE_CHUNKS] = 8 * MIB}};
     r.free_bytes = r.capacity;
-    while (room_for(&r, ROOM_NAMES, 1) || room_for(&r, ROOM_CHUNKS, 1)) {
+    while (free_space_allows(&r, DISK_USE_NAMES, 1) || free_space_allows(&r, DISK_USE_CHUNKS, 1)) {
         r.free_bytes -= 4096;
     }
-    assert_true(most(&r, ROOM_LOGS) > room_segment(r.capacity));
-    assert_true(room_needs_spare(r.capacity, r.free_bytes));
+    assert_true(most(&r, DISK_USE_LOGS) > disk_budget_segment(r.capacity));
+    assert_true(disk_budget_needs_spare(r.capacity, r.free_bytes));
 }
 
 static void logs_may_pass_what_is_allowed(void **state) {
     (void)state;
     struct room r = {.capacity = GIB, .free_bytes = PLENTY, .used_bytes = GIB - 100 * MIB};
-    assert_int_equal(most(&r, ROOM_CHUNKS), 36 * MIB);
-    assert_int_equal(most(&r, ROOM_NAMES), 100 * MIB);
-    assert_true(room_for(&r, ROOM_LOGS, GIB));
+    assert_int_equal(most(&r, DISK_USE_CHUNKS), 36 * MIB);
+    assert_int_equal(most(&r, DISK_USE_NAMES), 100 * MIB);
+    assert_true(free_space_allows(&r, DISK_USE_LOGS, GIB));
     r.used_bytes = 2 * GIB;
-    assert_false(room_for(&r, ROOM_CHUNKS, 0));
-    assert_false(room_for(&r, ROOM_NAMES, 0));
-    assert_true(room_for(&r, ROOM_LOGS, GIB));
-    r.spare[ROOM_NAMES] = r.spare[ROOM_CHUNKS] = GIB; /* the capacity limits the bytes in use, not the file sizes */
-    assert_false(room_for(&r, ROOM_NAMES, 0));
-    assert_false(room_for(&r, ROOM_CHUNKS, 0));
+    assert_false(free_space_allows(&r, DISK_USE_CHUNKS, 0));
+    assert_false(free_space_allows(&r, DISK_USE_NAMES, 0));
+    assert_true(free_space_allows(&r, DISK_USE_LOGS, GIB));
+    r.spare[DISK_USE_NAMES] = r.spare[DISK_USE_CHUNKS] =
+        GIB; /* the capacity limits the bytes in use, not the file sizes */
+    assert_false(free_space_allows(&r, DISK_USE_NAMES, 0));
+    assert_false(free_space_allows(&r, DISK_USE_CHUNKS, 0));
 }
 
 static void a_disk_is_full_when_it_takes_no_chunk(void **state) {
     (void)state;
     struct room r = {.capacity = PLENTY, .free_bytes = 256 * MIB + CHUNK_STORED_MAX};
-    assert_false(room_full(&r));
+    assert_false(free_space_exhausted(&r));
     r.free_bytes--;
-    assert_true(room_full(&r));
-    r.spare[ROOM_CHUNKS] = 8 * MIB;
-    assert_false(room_full(&r));
+    assert_true(free_space_exhausted(&r));
+    r.spare[DISK_USE_CHUNKS] = 8 * MIB;
+    assert_false(free_space_exhausted(&r));
     r.used_bytes = PLENTY - 256 * MIB;
-    assert_true(room_full(&r));
+    assert_true(free_space_exhausted(&r));
 }
 
 static void room_is_scarce_before_a_disk_is_full(void **state) {
     (void)state;
     struct room r = {.capacity = GIB, .free_bytes = GIB};
-    assert_false(room_scarce(&r));
-    r.used_bytes = GIB - room_reserve(GIB) - 128 * MIB;
-    assert_false(room_scarce(&r));
+    assert_false(free_space_low(&r));
+    r.used_bytes = GIB - disk_budget_reserve(GIB) - 128 * MIB;
+    assert_false(free_space_low(&r));
     r.used_bytes++;
-    assert_true(room_scarce(&r));
-    assert_false(room_full(&r));
+    assert_true(free_space_low(&r));
+    assert_false(free_space_exhausted(&r));
 }
 
 /* Less free space, more usage or a larger request never turns a refusal into a grant. */
 static void room_is_monotonic(void **state) {
     (void)state;
-    for (enum room_use use = 0; use < ROOM_USES; use++) {
+    for (enum disk_use use = 0; use < DISK_USES; use++) {
         bool before = false;
         for (uint64_t free_bytes = 0; free_bytes <= GIB; free_bytes += MIB) {
             struct room r = {.capacity = PLENTY, .free_bytes = free_bytes, .used_bytes = 3 * GIB};
-            bool now = room_for(&r, use, 2 * MIB);
+            bool now = free_space_allows(&r, use, 2 * MIB);
             assert_true(now || !before);
-            assert_true(!now || room_for(&r, use, MIB));
+            assert_true(!now || free_space_allows(&r, use, MIB));
             before = now;
         }
         assert_true(before);
     }
 }
 
-static uint64_t sum(const struct room_maps *m) {
-    return m->bytes[ROOM_LOGS] + m->bytes[ROOM_NAMES] + m->bytes[ROOM_CHUNKS];
+static uint64_t sum(const struct disk_budget_maps *m) {
+    return m->bytes[DISK_USE_LOGS] + m->bytes[DISK_USE_NAMES] + m->bytes[DISK_USE_CHUNKS];
 }
 
 static void maps_hold_the_capacity_where_there_is_address_space(void **state) {
     (void)state;
-    struct room_maps m;
+    struct disk_budget_maps m;
     for (uint64_t capacity = 16 * MIB; capacity < 40 * 1024 * GIB; capacity *= 2) {
-        room_maps(capacity, (uint64_t)1 << 47, &m);
+        disk_budget_maps(capacity, (uint64_t)1 << 47, &m);
         assert_false(m.cut);
-        assert_true(room_map_holds(m.bytes[ROOM_NAMES]) >= capacity);
-        assert_true(room_map_holds(m.bytes[ROOM_CHUNKS]) >= capacity);
+        assert_true(disk_budget_map_holds(m.bytes[DISK_USE_NAMES]) >= capacity);
+        assert_true(disk_budget_map_holds(m.bytes[DISK_USE_CHUNKS]) >= capacity);
     }
 }
 
@@ -187,31 +188,31 @@ static void maps_hold_the_capacity_where_there_is_address_space(void **state) {
 static void maps_are_cut_to_what_there_is(void **state) {
     (void)state;
     const uint64_t capacities[] = {238 * GIB, 60 * 1024 * GIB, 10 * GIB, 10 * GIB};
-    const uint64_t spaces[] = {255 * GIB, 127 * 1024 * GIB, 2 * GIB, ROOM_MAPS_LEAST};
+    const uint64_t spaces[] = {255 * GIB, 127 * 1024 * GIB, 2 * GIB, DISK_BUDGET_MAPS_MIN};
     for (size_t i = 0; i < 4; i++) {
-        struct room_maps m;
-        room_maps(capacities[i], spaces[i], &m);
+        struct disk_budget_maps m;
+        disk_budget_maps(capacities[i], spaces[i], &m);
         assert_true(m.cut);
         assert_true(sum(&m) <= spaces[i]);
-        assert_true(m.bytes[ROOM_LOGS] >= 12 * MIB);
-        assert_true(m.bytes[ROOM_CHUNKS] >= spaces[i] / 2);
+        assert_true(m.bytes[DISK_USE_LOGS] >= 12 * MIB);
+        assert_true(m.bytes[DISK_USE_CHUNKS] >= spaces[i] / 2);
     }
 }
 
 static void no_use_grows_beyond_its_map(void **state) {
     (void)state;
     struct room r = {.capacity = PLENTY, .free_bytes = PLENTY};
-    r.most[ROOM_CHUNKS] = GIB;
-    r.held[ROOM_CHUNKS] = GIB - 3 * MIB;
-    assert_int_equal(most(&r, ROOM_CHUNKS), 3 * MIB);
-    assert_true(room_for(&r, ROOM_NAMES, GIB));
-    assert_false(room_full(&r));
-    r.held[ROOM_CHUNKS] = GIB;
-    assert_false(room_for(&r, ROOM_CHUNKS, 0));
-    assert_true(room_full(&r));
-    r.most[ROOM_NAMES] = GIB;
-    r.held[ROOM_NAMES] = 2 * GIB;
-    assert_false(room_for(&r, ROOM_NAMES, 0));
+    r.most[DISK_USE_CHUNKS] = GIB;
+    r.held[DISK_USE_CHUNKS] = GIB - 3 * MIB;
+    assert_int_equal(most(&r, DISK_USE_CHUNKS), 3 * MIB);
+    assert_true(free_space_allows(&r, DISK_USE_NAMES, GIB));
+    assert_false(free_space_exhausted(&r));
+    r.held[DISK_USE_CHUNKS] = GIB;
+    assert_false(free_space_allows(&r, DISK_USE_CHUNKS, 0));
+    assert_true(free_space_exhausted(&r));
+    r.most[DISK_USE_NAMES] = GIB;
+    r.held[DISK_USE_NAMES] = 2 * GIB;
+    assert_false(free_space_allows(&r, DISK_USE_NAMES, 0));
 }
 
 int main(void) {

@@ -76,7 +76,7 @@ static int open_in(const struct world *w, const char *name) {
 
 static uint64_t held_after_giving_back(struct world *w, bool all) {
     struct stat st;
-    while (store_give_back(w->store, all)) {
+    while (store_return_space(w->store, all)) {
     }
     int fd = open_in(w, STORE_DATA_NAME);
     assert_int_equal(fstat(fd, &st), 0);

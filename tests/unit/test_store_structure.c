@@ -215,7 +215,7 @@ static bool open_damaged(struct world *w) {
     assert_int_equal(open_store(w), 0);
     assert_int_equal(check_rows(w), 0);
     assert_false(w->report.copied || w->report.emptied);
-    assert_true(w->report.rows > 0 || store_report_whole(&w->report)); /* a row with a corrupt key remains */
+    assert_true(w->report.rows > 0 || store_report_is_clean(&w->report)); /* a row with a corrupt key remains */
     close_store(w);
     return said || bad > 0;
 }
@@ -223,7 +223,7 @@ static bool open_damaged(struct world *w) {
 static void an_intact_one_is_called_so(void **state) {
     struct world *w = *state;
     assert_int_equal(open_store(w), 0);
-    assert_true(store_report_whole(&w->report));
+    assert_true(store_report_is_clean(&w->report));
     assert_int_equal(check_rows(w), 0);
     close_store(w);
 }
@@ -237,7 +237,7 @@ static void whatever_was_done_to_it_leaves_it_whole(void **state) {
     uint8_t key[KEY_SIZE];
     for (int round = 0; round < LIVES; round++) {
         assert_int_equal(open_store(w), 0);
-        assert_true(store_report_whole(&w->report));
+        assert_true(store_report_is_clean(&w->report));
         struct txn *t = begin(w->store, true);
         for (int i = 0; i < CHANGES; i++) {
             enum txn_table table = draw(w, 2) ? TABLE_CHUNKS : TABLE_STAGE;
@@ -260,7 +260,7 @@ static void a_file_may_be_far_shorter_than_its_pages(void **state) {
     uint8_t key[KEY_SIZE];
     for (uint32_t rows = PASSING; rows <= 8 * PASSING; rows *= 2) {
         assert_int_equal(open_store(w), 0);
-        assert_true(store_report_whole(&w->report));
+        assert_true(store_report_is_clean(&w->report));
         struct txn *t = begin(w->store, true);
         for (uint32_t row = 0; row < rows; row++) {
             struct slice value = {w->value, VALUE_MAX};
@@ -273,7 +273,7 @@ static void a_file_may_be_far_shorter_than_its_pages(void **state) {
         close_store(w);
     }
     assert_int_equal(open_store(w), 0);
-    assert_true(store_report_whole(&w->report));
+    assert_true(store_report_is_clean(&w->report));
     assert_int_equal(check_rows(w), 0);
 }
 
@@ -389,7 +389,7 @@ static void one_that_was_begun_and_left_is_made_anew(void **state) {
         assert_int_equal(pwrite(fd, w->whole, size, 0), size);
         close(fd);
         assert_int_equal(open_store(w), 0);
-        assert_true(store_report_whole(&w->report));
+        assert_true(store_report_is_clean(&w->report));
         assert_int_not_equal(access(path, F_OK), 0);
         put_all(w);
         close_store(w);
@@ -448,7 +448,7 @@ static void one_that_began_empty_is_said_to_be_so_again(void **state) {
     store_settle(w->store);
     close_store(w);
     assert_int_equal(open_store(w), 0);
-    assert_true(store_report_whole(&w->report));
+    assert_true(store_report_is_clean(&w->report));
 }
 
 /* Restores the file as node/store/README.md describes. */

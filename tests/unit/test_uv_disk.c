@@ -464,13 +464,13 @@ static void test_close_from_inside_the_last_done(void **state) {
 
 static void test_room_shrinks_with_use_and_meta_has_a_reserve(void **state) {
     struct place *p = *state;
-    assert_true(disk_has_room(p->disk, DISK_CHUNKS, 1u << 20));
-    assert_true(disk_has_room(p->disk, DISK_META, CAPACITY - 1));
-    assert_false(disk_has_room(p->disk, DISK_META, CAPACITY + 1));
+    assert_true(disk_has_space(p->disk, DISK_CHUNKS, 1u << 20));
+    assert_true(disk_has_space(p->disk, DISK_META, CAPACITY - 1));
+    assert_false(disk_has_space(p->disk, DISK_META, CAPACITY + 1));
     /* the log ignores the capacity, so that removals stay possible */
-    assert_true(disk_has_room(p->disk, DISK_LOG, CAPACITY + 1));
-    assert_false(disk_has_room(p->disk, DISK_CHUNKS, CAPACITY - 1)); /* the reserve */
-    assert_false(disk_has_room(p->disk, DISK_CHUNKS, UINT64_MAX));
+    assert_true(disk_has_space(p->disk, DISK_LOG, CAPACITY + 1));
+    assert_false(disk_has_space(p->disk, DISK_CHUNKS, CAPACITY - 1)); /* the reserve */
+    assert_false(disk_has_space(p->disk, DISK_CHUNKS, UINT64_MAX));
     struct probe *b = probes_new(p, 500, run_write);
     for (uint32_t i = 0; i < 500; i++) { /* 31.25 MiB of 32 */
         b[i].size = PIECE;
@@ -478,11 +478,11 @@ static void test_room_shrinks_with_use_and_meta_has_a_reserve(void **state) {
     }
     wait_done(p, 500);
     /* The writer measures the sizes again within a second, also when idle. The test's timer bounds this loop. */
-    while (disk_has_room(p->disk, DISK_CHUNKS, 0)) {
+    while (disk_has_space(p->disk, DISK_CHUNKS, 0)) {
         (void)uv_run(&p->loop, UV_RUN_NOWAIT);
         uv_sleep(5);
     }
-    assert_true(disk_has_room(p->disk, DISK_META, 1024));
+    assert_true(disk_has_space(p->disk, DISK_META, 1024));
     assert_true(disk_used_bytes(p->disk) >= (uint64_t)500 * PIECE);
     assert_true(disk_used_bytes(p->disk) < CAPACITY);
     free(b);

@@ -224,7 +224,7 @@ static void test_list(void **state) {
     buf_release(&b);
 }
 
-static void check_damage(const struct damage_count *a, const struct damage_count *b) {
+static void check_damage(const struct corruption_tally *a, const struct corruption_tally *b) {
     assert_int_equal(a->found, b->found);
     assert_int_equal(a->mended, b->mended);
 }
@@ -290,7 +290,7 @@ static void test_status_reply(void **state) {
     m.u.status_reply.arcs_under = 6;
     m.u.status_reply.arcs_leaderless = 7;
     for (unsigned kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
-        m.u.status_reply.damage[kind] = (struct damage_count){UINT64_MAX - kind, kind};
+        m.u.status_reply.damage[kind] = (struct corruption_tally){UINT64_MAX - kind, kind};
     }
     m.u.status_reply.clocks_differ_ms = 8;
     m.u.status_reply.leaderless_ms = 9;

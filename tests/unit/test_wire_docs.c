@@ -143,7 +143,7 @@ static void questions(struct buf *out) {
     body(out, &asks##_schema);                                     \
     body(out, &answers##_schema);                                  \
     say(out, about " |\n");
-    PEER_QUESTIONS(QUESTION)
+    PEER_REQUESTS(QUESTION)
     say(out, "\nAn answer NOT_LEADER or MOVED has this as its body: ");
     describe(&group_route_schema, out);
     say(out, ".\n\nIn the handshake, not a frame, the dialling side says: ");
@@ -160,7 +160,7 @@ static void client_messages(struct buf *out) {
              "| kind | | fields | response | |\n"
              "|---|---|---|---|---|\n");
     for (unsigned kind = 0; kind < CLIENT_KINDS; kind++) {
-        enum client_kind answer = client_answer((enum client_kind)kind);
+        enum client_kind answer = client_response_kind((enum client_kind)kind);
         char about[256];
         (void)snprintf(about, sizeof(about), "%s | %s", answer == CLIENT_NOTHING ? "" : client_kind_name(answer),
                        abouts[kind]);

@@ -36,17 +36,17 @@ static void assert_member(const struct member *a, const struct member *b) {
     assert_int_equal(a->state, b->state);
     assert_int_equal(a->capacity, b->capacity);
     assert_int_equal(a->changed, b->changed);
-    assert_true(member_says_same(a, b));
+    assert_true(member_fields_equal(a, b));
 }
 
 static void test_hello(void **state) {
     (void)state;
     struct buf b = scratch();
-    for (int role = HELLO_MEMBER; role <= HELLO_GUEST; role++) {
+    for (int role = HELLO_MEMBER; role <= HELLO_JOINING; role++) {
         for (int lane = 0; lane < LANES; lane++) {
             struct hello in = {.role = (enum hello_role)role,
                                .lane = (enum lane)lane,
-                               .claim = {.life = {7, 8}, .from = {{5, 6}, UINT64_MAX}, .flags = LIFE_COPY}};
+                               .claim = {.life = {7, 8}, .from = {{5, 6}, UINT64_MAX}, .flags = INCARNATION_COPY}};
             struct hello out;
             sample_fill(in.id, sizeof(in.id), 77);
             buf_clear(&b);
@@ -60,7 +60,7 @@ static void test_hello(void **state) {
             assert_int_equal(out.claim.from.life.number, 5);
             assert_int_equal(out.claim.from.life.nonce, 6);
             assert_int_equal(out.claim.from.record, UINT64_MAX);
-            assert_int_equal(out.claim.flags, LIFE_COPY);
+            assert_int_equal(out.claim.flags, INCARNATION_COPY);
         }
     }
     buf_release(&b);
@@ -464,7 +464,7 @@ static void test_join(void **state) {
     sample_fill(in.ticket, sizeof(in.ticket), 1);
     sample_fill(in.proof, sizeof(in.proof), 2);
     join_request_encode(&in, &b);
-    assert_true(b.size <= FRAME_GUEST_MAX / 2);
+    assert_true(b.size <= FRAME_UNAUTHENTICATED_MAX / 2);
     assert_int_equal(join_request_decode(b.bytes, b.size, &out), 0);
     assert_memory_equal(out.ticket, in.ticket, sizeof(in.ticket));
     assert_memory_equal(out.proof, in.proof, sizeof(in.proof));

@@ -46,7 +46,7 @@ static void test_every_kind_and_field(void **state) {
     for (int k = 0; k < RAFT_MESSAGE_KINDS; k++) {
         struct raft_message m = message_of((enum raft_message_kind)k);
         m.reject = k % 2 == 1;
-        m.lack = k == RAFT_APPEND_REPLY ? RAFT_DAMAGED : k == RAFT_HEARTBEAT_REPLY ? RAFT_EMPTY : RAFT_WHOLE;
+        m.lack = k == RAFT_APPEND_REPLY ? RAFT_CORRUPT : k == RAFT_HEARTBEAT_REPLY ? RAFT_EMPTY : RAFT_INTACT;
         assert_true(peer_raft_add(&batch, UINT32_MAX - (uint32_t)k, &m));
     }
     peer_raft_end(&batch);
@@ -57,7 +57,7 @@ static void test_every_kind_and_field(void **state) {
     for (int k = 0; k < RAFT_MESSAGE_KINDS; k++) {
         struct raft_message m = message_of((enum raft_message_kind)k);
         m.reject = k % 2 == 1;
-        m.lack = k == RAFT_APPEND_REPLY ? RAFT_DAMAGED : k == RAFT_HEARTBEAT_REPLY ? RAFT_EMPTY : RAFT_WHOLE;
+        m.lack = k == RAFT_APPEND_REPLY ? RAFT_CORRUPT : k == RAFT_HEARTBEAT_REPLY ? RAFT_EMPTY : RAFT_INTACT;
         assert_int_equal(raft_batch_next(reader, &group, &got), 0);
         assert_int_equal(group, UINT32_MAX - (uint32_t)k);
         assert_message(got, &m);
@@ -270,7 +270,7 @@ static void test_forged_messages_are_refused(void **state) {
     ASSERT_FORGED(ERR_PROTOCOL, f.from = 0);
     ASSERT_FORGED(ERR_PROTOCOL, f.to = 0);
     ASSERT_FORGED(ERR_PROTOCOL, f.reject = true);
-    ASSERT_FORGED(ERR_PROTOCOL, f.lack = RAFT_DAMAGED); /* only a response to the leader may report missing state */
+    ASSERT_FORGED(ERR_PROTOCOL, f.lack = RAFT_CORRUPT); /* only a response to the leader may report missing state */
     ASSERT_FORGED(0, f.kind = RAFT_HEARTBEAT_REPLY, f.entry = false, f.entry_count = 0, f.lack = RAFT_EMPTY);
     ASSERT_FORGED(ERR_PROTOCOL, f.kind = RAFT_HEARTBEAT_REPLY, f.entry = false, f.entry_count = 0,
                   f.lack = RAFT_EMPTY + 1);

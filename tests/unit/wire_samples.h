@@ -147,20 +147,21 @@ static inline void sample_pings(struct samples *s) {
 }
 
 static inline void sample_frames(struct samples *s) {
-    struct hello hello = {.role = HELLO_GUEST, .lane = LANE_BULK};
+    struct hello hello = {.role = HELLO_JOINING, .lane = LANE_BULK};
     sample_fill(hello.id, sizeof(hello.id), 1);
     hello_encode(&hello, &s->buf);
     sample_done(s, "peer", "hello", "guest", 0);
     hello.role = HELLO_MEMBER;
-    hello.claim = (struct life_claim){
-        .life = {8, UINT64_MAX}, .from = {{7, 0x123456789abcdef0}, 1000000}, .flags = LIFE_CLEAN | LIFE_COPY};
+    hello.claim = (struct incarnation_claim){.life = {8, UINT64_MAX},
+                                             .from = {{7, 0x123456789abcdef0}, 1000000},
+                                             .flags = INCARNATION_CLEAN | INCARNATION_COPY};
     hello_encode(&hello, &s->buf);
     sample_done(s, "peer", "hello", "member", 0);
 
-    struct peer_life life = {LIFE_NOTED, {8, 12345}, {{8, 12345}, 1000000}};
+    struct peer_life life = {INCARNATION_ACCEPTED, {8, 12345}, {{8, 12345}, 1000000}};
     peer_life_frame(&life, &s->buf);
     sample_done(s, "peer", "life", "noted", FRAME_PREFIX);
-    life = (struct peer_life){LIFE_ELSEWHERE, {8, 12345}, {{UINT64_MAX, UINT64_MAX}, UINT64_MAX}};
+    life = (struct peer_life){INCARNATION_DUPLICATE, {8, 12345}, {{UINT64_MAX, UINT64_MAX}, UINT64_MAX}};
     peer_life_frame(&life, &s->buf);
     sample_done(s, "peer", "life", "elsewhere", FRAME_PREFIX);
     peer_record_frame(&(const struct peer_record){300}, &s->buf);
@@ -384,7 +385,7 @@ static inline void sample_raft(struct samples *s) {
         m.commit = 990;
         m.context = 55;
         m.reject = kind % 2 == 1;
-        m.lack = kind == RAFT_HEARTBEAT_REPLY ? RAFT_DAMAGED : RAFT_WHOLE;
+        m.lack = kind == RAFT_HEARTBEAT_REPLY ? RAFT_CORRUPT : RAFT_INTACT;
         CHECK(peer_raft_add(&batch, (uint32_t)kind * 100, &m));
     }
     peer_raft_end(&batch);
@@ -442,11 +443,11 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
         clear_later_fields(schema, &m);
     }
     if (kind == CLIENT_STATUS_REPLY) { /* set by name, so that their order on the wire is pinned */
-        m.u.status_reply.damage[DAMAGE_STATE] = (struct damage_count){11, 1};
-        m.u.status_reply.damage[DAMAGE_CHUNK] = (struct damage_count){12, 2};
-        m.u.status_reply.damage[DAMAGE_JOURNAL] = (struct damage_count){13, 3};
-        m.u.status_reply.damage[DAMAGE_REPLICA] = (struct damage_count){14, 4};
-        m.u.status_reply.damage[DAMAGE_LOCAL] = (struct damage_count){15, 5};
+        m.u.status_reply.damage[DAMAGE_STATE] = (struct corruption_tally){11, 1};
+        m.u.status_reply.damage[DAMAGE_CHUNK] = (struct corruption_tally){12, 2};
+        m.u.status_reply.damage[DAMAGE_JOURNAL] = (struct corruption_tally){13, 3};
+        m.u.status_reply.damage[DAMAGE_REPLICA] = (struct corruption_tally){14, 4};
+        m.u.status_reply.damage[DAMAGE_LOCAL] = (struct corruption_tally){15, 5};
     } else if (kind == CLIENT_RESULT) {
         m.u.result.status = most ? ERR_DAMAGED : ERR_NOT_FOUND;
     } else if (kind == CLIENT_MEMBER && most) {

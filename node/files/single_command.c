@@ -1,0 +1,242 @@
+/* Operations that need only one command or query in the name's group, such as remove, restore and stat. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/base/container.h"
+#include "node/files/sequence_internal.h"
+#include "node/machine/row_digest.h"
+
+#define TOO_MANY_VERSIONS "the name has more than 256 old versions; remove some with 'shoal rm --version' first"
+_Static_assert(PURGE_VERSIONS_MAX == 256, "the message states the limit");
+
+struct small {
+    struct files *files;
+    TAILQ_ENTRY(small) link;
+    struct timer timer; /* reports an early failure in a later loop iteration */
+    const char *verb;
+    const char *missing; /* error text for ERR_NOT_FOUND; NULL: the default */
+    struct name name;
+    bool as_object;
+    char text[NAME_TEXT_MAX + 1];
+    size_t text_size;
+    struct files_result result;
+    files_done_cb *done;
+    files_stat_cb *stat_done;
+    void *ctx;
+};
+
+static void small_free(struct small *s) {
+    TAILQ_REMOVE(&s->files->smalls, s, link);
+    timer_stop(s->files->params.timers, &s->timer);
+    free(s);
+}
+
+static void small_fire(struct timer *t) {
+    struct small *s = CONTAINER(t, struct small, timer);
+    struct files_stat stat = {.result = s->result};
+    if (s->done) {
+        s->done(s->ctx, &s->result);
+    } else {
+        s->stat_done(s->ctx, &stat);
+    }
+    small_free(s);
+}
+
+static struct small *small_new(struct files *f, const char *verb, const char *name, size_t name_size) {
+    struct small *s = calloc(1, sizeof(*s));
+    CHECK(s);
+    s->files = f;
+    s->verb = verb;
+    s->timer.fire = small_fire;
+    TAILQ_INSERT_TAIL(&f->smalls, s, link);
+    if (files_name(f, name, name_size, &s->name, &s->result, verb)) {
+        timer_start(f->params.timers, &s->timer, clock_now_ms(f->params.clock));
+    } else {
+        s->text_size = name_text(&s->name, s->text);
+    }
+    return s;
+}
+
+static void small_fail(struct small *s, int status, struct files_result *result) {
+    if (status == ERR_NOT_FOUND && s->missing) {
+        files_fail(result, status, s->verb, s->text, s->text_size, s->missing);
+    } else if (status == ERR_INVALID || status == ERR_TOO_LARGE) {
+        files_fail(result, status, s->verb, s->text, s->text_size,
+                   status == ERR_INVALID ? FILES_NO_OBJECT_LOCK : TOO_MANY_VERSIONS);
+    } else {
+        files_fail_at(s->files, &s->name, result, status, s->verb, s->text, s->text_size);
+    }
+}
+
+static void name_upload(struct small *s, const uint8_t id[UPLOAD_ID_SIZE], uint32_t part) {
+    s->missing = part > 0 ? "no such upload, or it has no such part" : FILES_NO_UPLOAD;
+    if (!s->result.status && name_set_upload(&s->name, id, part) != 0) {
+        small_fail(s, ERR_NOT_FOUND, &s->result);
+        timer_start(s->files->params.timers, &s->timer, clock_now_ms(s->files->params.clock));
+    }
+}
+
+/* ---- one command ------------------------------------------------------------------------------------------------- */
+
+static void changed(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
+    struct small *s = ctx;
+    (void)config;
+    if (status) {
+        small_fail(s, status, &s->result);
+    }
+    s->result.version = r->version;
+    s->result.modified_ms = s->as_object ? r->modified_ms : 0;
+    s->result.flags = r->flags;
+    s->done(s->ctx, &s->result);
+    small_free(s);
+}
+
+static struct command command_of(const struct small *s, const struct files_change_params *p) {
+    struct command c = {.kind = p->change == FILES_RESTORE ? COMMAND_NAME_RESTORE : COMMAND_PAST_DROP};
+    const bool counts_returns = groups_has_feature(s->files->params.groups, FEATURE_RETURNS);
+    if (p->change == FILES_GUARD) {
+        c.kind = COMMAND_NAME_FENCE;
+        c.u.fence.name = s->name;
+        c.u.fence.fence = p->fence;
+    } else if (p->change == FILES_ABORT) {
+        c.kind = COMMAND_UPLOAD_END;
+        c.u.upload.name = s->name;
+        c.u.upload.aborts = true;
+    } else if (p->change == FILES_UPDATE) {
+        c.kind = COMMAND_NAME_UPDATE;
+        c.u.update.name = s->name;
+        c.u.update.version = p->version;
+        c.u.update.as_object = p->as_object;
+        c.u.update.change = p->update;
+    } else if (p->change == FILES_REMOVE || p->change == FILES_REMOVE_NOW) {
+        c.kind = COMMAND_NAME_RM;
+        c.counts_return = counts_returns && memcmp(&p->version, &(const struct version){0}, sizeof(p->version)) != 0;
+        c.u.rm.name = s->name;
+        c.u.rm.condition = p->condition;
+        c.u.rm.match = p->match;
+        c.u.rm.fence = p->fence;
+        c.u.rm.as_object = p->as_object;
+        c.u.rm.version = p->version;
+        c.u.rm.bypass_governance = p->bypass_governance;
+        c.u.rm.removal = p->change == FILES_REMOVE_NOW                    ? REMOVAL_NOW
+                         : groups_free_space_low(s->files->params.groups) ? REMOVAL_LOW_SPACE
+                                                                          : REMOVAL_KEEPS;
+    } else {
+        c.counts_return = counts_returns;
+        c.u.version.name = s->name;
+        c.u.version.version = p->match;
+        c.u.version.if_gone = p->condition == CONDITION_ABSENT;
+    }
+    return c;
+}
+
+void files_change(struct files *f, const struct files_change_params *params) {
+    struct groups *g = f->params.groups;
+    static const char *const verbs[] = {
+        [FILES_REMOVE] = "rm",   [FILES_REMOVE_NOW] = "rm", [FILES_RESTORE] = "undo", [FILES_FORGET] = "rm",
+        [FILES_GUARD] = "guard", [FILES_UPDATE] = "update", [FILES_ABORT] = "abort"};
+    struct small *s = small_new(f, verbs[params->change], params->name, params->name_size);
+    s->as_object = params->as_object;
+    s->done = params->done;
+    s->ctx = params->ctx;
+    if (params->change == FILES_RESTORE || params->change == FILES_FORGET ||
+        files_query_of(&s->name, &params->version).kind == QUERY_VERSION) {
+        s->missing = FILES_NO_VERSION;
+    }
+    if (params->change == FILES_ABORT) {
+        name_upload(s, params->match.bytes, 0);
+    }
+    if (s->result.status) {
+        return;
+    }
+    struct command c = command_of(s, params);
+    groups_command_once(g, groups_of(g, name_position(&s->name)), &c, &params->key, FILES_TIMEOUT_MS, changed, s);
+}
+
+/* ---- stat -------------------------------------------------------------------------------------------------------- */
+
+static void fill_stat(struct small *s, const struct name_row *row, const struct sequence *chunks,
+                      struct files_stat *out) {
+    struct groups *g = s->files->params.groups;
+    uint32_t group = groups_of(g, name_position(&s->name));
+    out->result.version = row->version;
+    out->result.size = row->size;
+    out->result.modified_ms = row->modified_ms;
+    memcpy(out->name, s->text, s->text_size + 1);
+    out->digest = row->digest;
+    out->composed = name_row_composed(row);
+    out->attributes = row->attributes;
+    uint32_t least = (uint32_t)((row->size + CHUNK_PLAIN_MAX - 1) / CHUNK_PLAIN_MAX);
+    out->chunks = row->is_inline ? 0 : chunks->count > least ? chunks->count : least;
+    out->is_inline = row->is_inline;
+    out->arc = group - 1;
+    out->route = *groups_route(g, group);
+    out->route.leader = groups_known_leader(g, group);
+    out->chunk_replicas_min = s->as_object ? 0 : out->route.count;
+    for (uint32_t i = 0; i < chunks->count && !s->as_object; i++) {
+        uint8_t count = groups_route(g, chunks_group_of(s->files->params.chunks, &chunks->chunks[i].digest))->count;
+        out->chunk_replicas_min = i == 0 || count < out->chunk_replicas_min ? count : out->chunk_replicas_min;
+    }
+}
+
+static void stated(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct small *s = ctx;
+    struct files_stat stat = {0};
+    struct name_row row;
+    struct sequence chunks = {0};
+    (void)config;
+    int rc = status ? status : sequence_of_response(result, size, &chunks, &row);
+    if (rc) {
+        small_fail(s, rc, &stat.result);
+    } else {
+        fill_stat(s, &row, &chunks, &stat);
+    }
+    s->stat_done(s->ctx, &stat);
+    sequence_release(&chunks);
+    small_free(s);
+}
+
+struct query files_query_of(const struct name *name, const struct version *version) {
+    static const struct version none;
+    bool any = memcmp(version, &none, sizeof(none)) == 0;
+    return (struct query){.kind = any ? QUERY_NAME : QUERY_VERSION, .name = *name, .version = *version};
+}
+
+struct query files_object_query(const struct name *name, const struct version *version) {
+    return (struct query){.kind = QUERY_OBJECT, .name = *name, .version = *version};
+}
+
+void files_stat(struct files *f, const char *name, size_t name_size, const struct version *version, bool as_object,
+                files_stat_cb *done, void *ctx) {
+    struct groups *g = f->params.groups;
+    struct small *s = small_new(f, "stat", name, name_size);
+    s->stat_done = done;
+    s->as_object = as_object;
+    s->ctx = ctx;
+    if (s->result.status) {
+        return;
+    }
+    struct query q = files_query_of(&s->name, version);
+    s->missing = q.kind == QUERY_VERSION ? FILES_NO_VERSION : NULL;
+    q.kind = as_object ? QUERY_OBJECT : q.kind;
+    groups_query(g, groups_of(g, name_position(&s->name)), &q, FILES_TIMEOUT_MS, stated, s);
+}
+
+void files_stat_upload(struct files *f, const char *name, size_t name_size, const struct upload_ref *upload,
+                       files_stat_cb *done, void *ctx) {
+    struct groups *g = f->params.groups;
+    struct small *s = small_new(f, "stat", name, name_size);
+    s->stat_done = done;
+    s->ctx = ctx;
+    name_upload(s, upload->id, upload->part);
+    if (!s->result.status) {
+        const struct query q = {.kind = QUERY_NAME, .name = s->name};
+        groups_query(g, groups_of(g, name_position(&s->name)), &q, FILES_TIMEOUT_MS, stated, s);
+    }
+}
+
+void small_release(struct files *f) {
+    while (!TAILQ_EMPTY(&f->smalls)) {
+        small_free(TAILQ_FIRST(&f->smalls));
+    }
+}

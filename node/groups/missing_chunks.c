@@ -1,0 +1,167 @@
+/* Tracks which replicas are missing chunks. Each node determines that from its own references and disk, and sends its
+ * peers the list when it changes. A group's leader counts the group as under-replicated meanwhile. The lists serve
+ * `status` and the checks of operators' requests, and can delay coding or the removal of a voter. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/base/container.h"
+#include "node/groups/internal.h"
+
+#define GROUPS_LACKING_MS 1000 /* Interval between checks of the local replicas. */
+#define GROUPS_MISSING_VALID_MS \
+    (3 * GROUPS_LED_LIST_MS) /* A peer's list expires unless it is repeated within this time. */
+
+/* A peer's list: one bit for each group in which its replica is missing chunks. It must expire, because a restarted
+ * peer that is missing nothing does not retract its earlier list. */
+struct lacking {
+    uint32_t node;
+    uint64_t heard_ms;
+    UT_hash_handle hh;
+    uint8_t bits[];
+};
+
+static size_t bits_size(const struct groups *g) {
+    return (size_t)g->count / 8 + 1;
+}
+
+static bool bit_of(const uint8_t *bits, uint32_t group) {
+    return (bits[group / 8] >> (group % 8) & 1) != 0;
+}
+
+static void bit_set(uint8_t *bits, uint32_t group, bool set) {
+    bits[group / 8] = (uint8_t)((bits[group / 8] & ~(1u << (group % 8))) | (unsigned)set << (group % 8));
+}
+
+static bool is_zero(const uint8_t *bits, size_t size) {
+    for (size_t i = 0; i < size; i++) {
+        if (bits[i]) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool lacking_here(const struct groups *g, uint32_t group) {
+    return g->params.hooks.lacking(g->params.hooks.ctx, group);
+}
+
+bool missing_chunks_at(const struct groups *g, uint32_t node, uint32_t group) {
+    const struct lacking *l;
+    CHECK(group != GROUPS_ROOT && group < g->count);
+    if (node == g->self) {
+        return lacking_here(g, group);
+    }
+    HASH_FIND(hh, g->lacking, &node, sizeof(node), l);
+    return l && clock_now_ms(g->params.clock) <= l->heard_ms + GROUPS_MISSING_VALID_MS && bit_of(l->bits, group);
+}
+
+bool missing_chunks_any(const struct groups *g) {
+    return g->lacking || lacking_here(g, GROUPS_ROOT);
+}
+
+/* ---- sending ----------------------------------------------------------------------------------------------------- */
+
+static bool concerns(const struct groups *g, uint32_t group, uint32_t node) {
+    const struct replica *r = g->replicas[group];
+    return r && g->lacking_told && bit_of(g->lacking_told, group) && raft_config_find_node(raft_config(r->raft), node);
+}
+
+/* Sends a peer the result of the last check, even if it is empty. */
+void missing_chunks_send(struct groups *g, uint32_t node) {
+    struct led_batch batch;
+    struct buf *out = node == g->self || groups_disk_stuck(g) ? NULL : peers_control(g->params.peers, node);
+    if (!out) {
+        return;
+    }
+    peer_lacks_begin(&batch, out, 0);
+    for (uint32_t i = 1; i < g->count; i++) {
+        if (concerns(g, i, node) && !peer_led_add(&batch, i, 1)) {
+            peer_led_end(&batch, i - 1);
+            peer_lacks_begin(&batch, out, i);
+            bool added = peer_led_add(&batch, i, 1);
+            CHECK(added);
+        }
+    }
+    peer_led_end(&batch, g->count - 1);
+}
+
+/* Checks the local replicas, and returns whether the list must be sent because it has changed. */
+static bool look(struct groups *g) {
+    bool any = lacking_here(g, GROUPS_ROOT);
+    if (!any && !g->lacking_told) {
+        return false;
+    }
+    uint8_t *bits = calloc(bits_size(g), 1);
+    CHECK(bits);
+    for (uint32_t i = 1; any && i < g->count; i++) {
+        bit_set(bits, i, g->replicas[i] && lacking_here(g, i));
+    }
+    bool same = g->lacking_told && memcmp(bits, g->lacking_told, bits_size(g)) == 0;
+    free(g->lacking_told);
+    g->lacking_told = bits;
+    if (is_zero(bits, bits_size(g))) {
+        free(g->lacking_told);
+        g->lacking_told = NULL;
+    }
+    return !same;
+}
+
+/* A nonempty list is also resent periodically, in case it was lost with a session. */
+void missing_chunks_fire(struct timer *t) {
+    struct groups *g = CONTAINER(t, struct groups, lacking_look);
+    uint64_t now = clock_now_ms(g->params.clock);
+    bool changed = look(g);
+    bool again = g->lacking_told && now - g->lacking_told_ms >= GROUPS_LED_LIST_MS;
+    if (changed || again) {
+        g->lacking_told_ms = now;
+        for (size_t i = 0; g->members && i < members_count(g->members); i++) {
+            missing_chunks_send(g, members_at(g->members, i)->node);
+        }
+    }
+    timer_start(g->params.timers, &g->lacking_look, now + GROUPS_LACKING_MS);
+}
+
+/* ---- receiving --------------------------------------------------------------------------------------------------- */
+
+static struct lacking *lacking_of(struct groups *g, uint32_t node) {
+    struct lacking *l;
+    HASH_FIND(hh, g->lacking, &node, sizeof(node), l);
+    if (!l) {
+        l = calloc(1, sizeof(*l) + bits_size(g));
+        CHECK(l);
+        l->node = node;
+        HASH_ADD(hh, g->lacking, node, sizeof(l->node), l);
+    }
+    return l;
+}
+
+void groups_receive_missing(struct groups *g, uint32_t from, const uint8_t *frame, size_t size) {
+    struct led_reader rows;
+    uint32_t group = 0;
+    uint64_t term = 0;
+    if (!g->running || g->stopped || peer_lacks_open(frame, size, &rows)) {
+        return;
+    }
+    struct lacking *l = lacking_of(g, from);
+    l->heard_ms = clock_now_ms(g->params.clock);
+    bool more = peer_led_next(&rows, &group, &term) == 0;
+    for (uint32_t i = rows.first; i < g->count && i <= rows.last; i++) {
+        bit_set(l->bits, i, more && group == i);
+        if (more && group == i) {
+            more = peer_led_next(&rows, &group, &term) == 0;
+        }
+    }
+    if (is_zero(l->bits, bits_size(g))) {
+        HASH_DEL(g->lacking, l);
+        free(l);
+    }
+}
+
+void missing_chunks_release(struct groups *g) {
+    struct lacking *l, *next;
+    HASH_ITER(hh, g->lacking, l, next) {
+        HASH_DEL(g->lacking, l);
+        free(l);
+    }
+    free(g->lacking_told);
+}

@@ -1,0 +1,36 @@
+/* Sends requests about replicas to other nodes, and tracks the outstanding ones. */
+#include <stdlib.h>
+
+#include "node/groups/internal.h"
+
+struct ask *ask_new(struct groups *g, uint32_t group, uint64_t target, enum peer_op op) {
+    const struct replica *r = g->replicas[group];
+    struct ask *a = calloc(1, sizeof(*a));
+    if (a) {
+        *a = (struct ask){.groups = g, .group = group, .asker = r ? r->id : 0, .target = target, .op = op};
+        TAILQ_INSERT_TAIL(&g->asks, a, link);
+    }
+    return a;
+}
+
+void ask_free(struct ask *a) {
+    TAILQ_REMOVE(&a->groups->asks, a, link);
+    free(a);
+}
+
+uint64_t ask_send(struct groups *g, uint32_t node, enum peer_op op, const struct replica_request *req,
+                  uint64_t timeout_ms, peers_reply_cb *cb, void *ctx) {
+    struct buf body;
+    buf_init(&body, PEER_BODY_MAX);
+    replica_request_encode(req, &body);
+    uint64_t request = peers_request(g->params.peers, node, LANE_CONTROL, op, &body, timeout_ms, cb, ctx);
+    buf_release(&body);
+    return request;
+}
+
+void ignore_response(void *ctx, int status, const uint8_t *body, size_t size) {
+    (void)ctx;
+    (void)status;
+    (void)body;
+    (void)size;
+}

@@ -1,0 +1,84 @@
+/* Validates the sender and term of Raft messages and snapshots (I10). A member may send only as its own replica, in a
+ * group that it serves, and with a term that elections can have reached.
+ *
+ * A replica that is in no local configuration may be new, because the local log may lag (Raft §6). Its messages are
+ * accepted if the placement, a pure function of the member table, assigns the group to its node, or if another node
+ * confirms its membership. A member thus cannot take part in a group that it does not serve.
+ *
+ * Each new term needs a pre-vote from a quorum that has lost its leader, so TERM_STEP terms take about three hours of
+ * continuous elections. A replica that sees a larger jump first queries the other voters for their terms. A single node
+ * thus cannot make others adopt an arbitrary term. Even at 100,000 frames a second, each TERM_STEP higher, it would
+ * need two decades to exhaust the terms. */
+#include <inttypes.h>
+
+#include "node/groups/internal.h"
+
+#define TERM_STEP (1u << 16)
+
+static bool stands_in(const struct raft_config *c, uint32_t node, uint64_t id) {
+    const struct raft_replica *row = raft_config_find(c, id);
+    return row && row->node == node;
+}
+
+/* Returns whether the id was assigned, but is in neither the committed nor the effective configuration. */
+static bool was_removed(const struct replica *r, uint64_t id) {
+    return inquiry_proves_removal(raft_config_committed(r->raft), id) && !raft_config_find(raft_config(r->raft), id);
+}
+
+static bool is_known_sender(struct replica *r, uint32_t node, uint64_t id) {
+    const struct raft_config *now = raft_config(r->raft), *committed = raft_config_committed(r->raft);
+    char name[GROUP_NAME_SIZE];
+    if (stands_in(now, node, id) || stands_in(committed, node, id)) {
+        return true;
+    }
+    if (raft_config_find(now, id) || was_removed(r, id)) {
+        return false; /* The id belongs to another node, or was removed. */
+    }
+    const struct confirmed_facts *h = inquiry_facts(r);
+    if (id <= REPLICA_ID_MAX &&
+        (groups_places(r->groups, r->group, node) || (h && h->voter == id && h->voter_node == node))) {
+        return true;
+    }
+    if (id <= REPLICA_ID_MAX) {
+        inquiry_unknown_replica(r, node, id);
+    } else {
+        log_event(r->groups->params.log, LOG_CLAIM, LOG_FIELDS({"node", node}),
+                  "node %" PRIu32 " claims to be replica %" PRIu64 " of %s, which is not a valid id; refused", node, id,
+                  groups_name(r->group, name));
+    }
+    return false;
+}
+
+static bool is_plausible(struct replica *r, uint32_t node, uint64_t term) {
+    uint64_t own = raft_hard(r->raft).term;
+    char name[GROUP_NAME_SIZE];
+    if (term <= own || term - own <= TERM_STEP) {
+        return true;
+    }
+    const struct confirmed_facts *h = inquiry_facts(r);
+    uint64_t reached = h && h->term_reached > own ? h->term_reached : own;
+    if (term <= reached || term - reached <= TERM_STEP) {
+        return true;
+    }
+    log_event(r->groups->params.log, LOG_CLAIM, LOG_FIELDS({"node", node}, {"term", term}),
+              "node %" PRIu32 " claims term %" PRIu64 " for %s, but the local term is %" PRIu64
+              "; ignored until other nodes confirm it",
+              node, term, groups_name(r->group, name), own);
+    inquiry_term(r, node);
+    return false;
+}
+
+/* A leader that has left the configuration transfers leadership with its last message, when the followers already know
+ * it as removed. Its followers in that term accept this message from it, and no other. */
+bool sender_transfers_leadership(const struct replica *r, uint32_t node, const struct raft_message *m) {
+    struct raft_status st;
+    if (m->kind != RAFT_TIMEOUT_NOW) {
+        return false;
+    }
+    raft_status(r->raft, &st);
+    return st.leader == m->from && st.leader_node == node && st.term == m->term;
+}
+
+bool sender_is_valid(struct replica *r, uint32_t node, uint64_t id, uint64_t term) {
+    return is_known_sender(r, node, id) && is_plausible(r, node, term);
+}

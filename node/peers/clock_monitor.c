@@ -1,0 +1,146 @@
+/* Monitors the clocks: recomputes the agreed time with every round of pings and on demand, and logs a wrong clock. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "node/peers/internal.h"
+
+#define CLOCK_STEP_MS 1000  /* a step of the local clock above this forces a recomputation */
+#define CLOCK_DOUBT_MS 5000 /* delay before logging a change; a stalled node first reads old pings */
+
+int64_t clock_monitor_own_ms(const struct peers *p) {
+    uint64_t wall = clock_wall_ms(p->params.clock);
+    return (int64_t)(wall < PEER_WALL_MAX ? wall : PEER_WALL_MAX) - (int64_t)clock_now_ms(p->params.clock);
+}
+
+/* The clocks that decide the agreed time are those of this node and of members that are neither joining nor removed. */
+static bool clock_counts(const struct peers *p, const struct member *m) {
+    return m && (m->node == p->self || (m->state != MEMBER_GONE && m->state != MEMBER_JOINING));
+}
+
+static uint32_t count_members(const struct peers *p) {
+    uint32_t count = 0;
+    for (size_t i = 0; p->members && i < members_count(p->members); i++) {
+        count += clock_counts(p, members_at(p->members, i));
+    }
+    return count > 0 ? count : 1;
+}
+
+static void look(struct peers *p) {
+    struct peer *peer, *next;
+    uint32_t count = 0, room = HASH_COUNT(p->peers) + 1;
+    if (room > p->clock_room) {
+        int64_t *larger = realloc(p->clock_list, room * sizeof(*larger));
+        CHECK(larger); /* bounded by MEMBERS_MAX */
+        p->clock_list = larger;
+        p->clock_room = room;
+    }
+    p->clock_list[count++] = clock_monitor_own_ms(p);
+    HASH_ITER(hh, p->peers, peer, next) {
+        if (peer->alive && clock_counts(p, members_find(p->members, peer->node))) {
+            p->clock_list[count++] = peer->clock_ms;
+        }
+    }
+    p->clocks_ms = clock_now_ms(p->params.clock);
+    clocks_update(&p->clocks, clock_monitor_own_ms(p), p->clock_list, count, count_members(p));
+}
+
+const struct clocks *peers_clocks(struct peers *p) {
+    int64_t stepped_ms = clock_monitor_own_ms(p) - p->clocks.own_ms;
+    bool stepped = stepped_ms > CLOCK_STEP_MS || stepped_ms < -CLOCK_STEP_MS;
+    if (p->clocks.count == 0 || stepped || clock_now_ms(p->params.clock) >= p->clocks_ms + PEERS_PING_MS) {
+        look(p);
+    }
+    return &p->clocks;
+}
+
+uint64_t peers_wall_ms(struct peers *p, bool *ret_sure) {
+    const struct clocks *c = peers_clocks(p);
+    int64_t wall_ms = c->agreed_ms + (int64_t)clock_now_ms(p->params.clock);
+    *ret_sure = c->sure;
+    return wall_ms > 0 ? (uint64_t)wall_ms : 0;
+}
+
+static bool clock_of(struct peers *p, uint32_t node, int64_t *ret_ms) {
+    const struct peer *peer = node == p->self ? NULL : peer_find(p, node);
+    if (node == p->self) {
+        *ret_ms = clock_monitor_own_ms(p);
+        return true;
+    }
+    if (peer && peer->alive) {
+        *ret_ms = peer->clock_ms;
+        return true;
+    }
+    return false;
+}
+
+bool peers_clock_off(struct peers *p, uint32_t node) {
+    int64_t clock_ms = 0;
+    return clock_of(p, node, &clock_ms) && clocks_off(peers_clocks(p), clock_ms);
+}
+
+bool peers_clock_ahead(struct peers *p, uint32_t node, int64_t *ret_ms) {
+    int64_t clock_ms = 0;
+    bool known = clock_of(p, node, &clock_ms);
+    if (known) {
+        *ret_ms = clock_ms - peers_clocks(p)->agreed_ms;
+    }
+    return known;
+}
+
+bool clock_monitor_ping(struct peers *p, struct peer_ping *out) {
+    uint64_t wall = clock_wall_ms(p->params.clock);
+    bool fit = p->params.events.make_ping(p->params.events.ctx, out);
+    out->wall_ms = wall < PEER_WALL_MAX ? wall : PEER_WALL_MAX;
+    out->pause_ms = p->pause_ms;
+    reach_note(p, out);
+    return fit;
+}
+
+/* ---- logging ----------------------------------------------------------------------------------------------------- */
+
+static enum clock_state clock_state_of(const struct clocks *c) {
+    if (clocks_off(c, c->own_ms)) {
+        return CLOCK_WRONG;
+    }
+    return !c->sure && c->spread_ms > CLOCKS_NEAR_MS ? CLOCKS_DIFFER : CLOCK_FINE;
+}
+
+static void say(struct peers *p, const struct clocks *c, enum clock_state word) {
+    char span[TIME_SPAN_SIZE];
+    int64_t ahead_ms = c->own_ms - c->agreed_ms;
+    switch (word) {
+    case CLOCK_WRONG:
+        time_span_format(ahead_ms, span);
+        log_event(p->params.log, LOG_CLOCK,
+                  LOG_FIELDS({"off_ms", (uint64_t)(ahead_ms > 0 ? ahead_ms : -ahead_ms)}, {"ahead", ahead_ms > 0}),
+                  "this machine's clock is %s %s the clocks of %" PRIu32 " of %" PRIu32
+                  " members; the node ignores it and hands over leadership where it can. Set the time (timedatectl "
+                  "set-ntp true)",
+                  span, ahead_ms > 0 ? "ahead of" : "behind", c->near, c->members);
+        break;
+    case CLOCKS_DIFFER:
+        time_span_format(c->spread_ms, span);
+        log_event(p->params.log, LOG_CLOCK, LOG_FIELDS({"differ_ms", (uint64_t)c->spread_ms}),
+                  "the clocks of %" PRIu32 " members differ by %s, and no majority agrees; the swarm counts on from "
+                  "the last agreed time. Set the time on all nodes (timedatectl set-ntp true)",
+                  c->count, span);
+        break;
+    case CLOCK_FINE:
+        log_event_as(p->params.log, LOG_CLOCK, LOG_INFO, NULL,
+                     "this machine's clock agrees with the other members again");
+        break;
+    }
+}
+
+void clock_monitor_tick(struct peers *p) {
+    const struct clocks *c = peers_clocks(p);
+    uint64_t now = clock_now_ms(p->params.clock);
+    enum clock_state word = clock_state_of(c);
+    if (word == p->clock_state) {
+        p->clock_fine_ms = now;
+    } else if (now >= p->clock_fine_ms + CLOCK_DOUBT_MS) {
+        p->clock_state = word;
+        p->clock_fine_ms = now;
+        say(p, c, word);
+    }
+}

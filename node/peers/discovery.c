@@ -1,0 +1,107 @@
+/*
+ * Discovery on the local network. After a power cut, the router may have given new addresses to all nodes.
+ *
+ * While a node reaches no majority, it periodically announces its address to the local network in a CALL datagram. A
+ * member that receives one sends its own address in an ANSWER and dials the sender; the other addresses follow in the
+ * session. Only nodes that know the swarm id can decrypt a datagram (crypto/datagram.h). A replayed one is ignored,
+ * because it is not newer than the known announcement.
+ *
+ *   datagram: CALL or ANSWER (1 byte), then a PEER_ADDRESS frame
+ *
+ * In the same situation, the node also looks up the domains among its seeds.
+ */
+#include <string.h>
+
+#include "node/peers/internal.h"
+
+#define CALL 1
+#define ANSWER 2
+#define ANNOUNCE_EVERY_MS 2000
+#define LOOKUP_EVERY_MS 5000
+#define DATAGRAMS_PER_SECOND_MAX 50 /* valid datagrams per second; each may cost a signature verification */
+
+/* A loopback address is useless to other machines. */
+static bool is_loopback(const char *addr) {
+    return strncmp(addr, "127.", 4) == 0 || strncmp(addr, "[::1]", 5) == 0;
+}
+
+static void say(struct peers *p, uint8_t what) {
+    uint8_t nonce[DATAGRAM_NONCE_SIZE], whisper[DATAGRAM_SIZE], message[DATAGRAM_MESSAGE_MAX] = {what};
+    uint64_t now = clock_now_ms(p->params.clock);
+    struct buf b;
+    if (now < p->discovery_ms + ANNOUNCE_EVERY_MS || is_loopback(p->own.addr) || address_none(p)) {
+        return;
+    }
+    p->discovery_ms = now;
+    buf_init(&b, FRAME_UNAUTHENTICATED_MAX);
+    size_t size = address_own(p, &b) && !b.error ? b.size - FRAME_PREFIX_SIZE : 0;
+    if (size > 0 && size < sizeof(message)) {
+        memcpy(message + 1, b.bytes + FRAME_PREFIX_SIZE, size);
+        random_fill(p->params.random, nonce, sizeof(nonce));
+        datagram_seal(p->discovery_key, nonce, message, 1 + size, whisper);
+        net_discovery_send(p->params.net, whisper, sizeof(whisper));
+    }
+    buf_release(&b);
+}
+
+static void discovery_received(void *ctx, const uint8_t *bytes, size_t size) {
+    struct peers *p = ctx;
+    uint8_t message[DATAGRAM_MESSAGE_MAX];
+    size_t message_size;
+    struct peer_address a;
+    uint64_t now = clock_now_ms(p->params.clock);
+    if (now >= p->discovery_second_ms + 1000) {
+        p->discovery_second_ms = now;
+        p->discovery_received = 0;
+    }
+    if (p->stopped || p->discovery_received >= DATAGRAMS_PER_SECOND_MAX ||
+        datagram_open(p->discovery_key, bytes, size, message, &message_size) || message_size < 2 ||
+        peer_address_decode(message + 1, message_size - 1, &a) || a.node == p->self) {
+        return;
+    }
+    p->discovery_received++;
+    (void)address_receive(p, NULL, message + 1, message_size - 1);
+    if (message[0] == CALL) {
+        say(p, ANSWER);
+    }
+}
+
+void discovery_start(struct peers *p) {
+    datagram_key(p->swarm, sizeof(p->swarm), p->discovery_key);
+    net_discovery_listen(p->params.net, discovery_received, p);
+}
+
+static void found(void *ctx, const char *addr) {
+    struct peers *p = ctx;
+    if (!p->stopped && strlen(addr) < MEMBER_ADDR_SIZE) {
+        address_named(p, addr);
+    }
+}
+
+static void lookup_failed(void *ctx, const char *name, const char *cause) {
+    const struct peers *p = ctx;
+    if (!p->stopped) {
+        log_event(p->params.log, LOG_DNS, NULL,
+                  "cannot look up the SRV records of %s: %s; check the records, --peer and /etc/resolv.conf", name,
+                  cause);
+    }
+}
+
+static void look_up_domains(struct peers *p) {
+    uint64_t now = clock_now_ms(p->params.clock);
+    const char *domain;
+    if (now < p->asked_ms + LOOKUP_EVERY_MS) {
+        return;
+    }
+    p->asked_ms = now;
+    for (size_t i = 0; (domain = address_domain(p, &i)) != NULL;) {
+        net_find(p->params.net, domain, found, lookup_failed, p);
+    }
+}
+
+void discovery_tick(struct peers *p) {
+    if (!address_majority(p)) {
+        say(p, CALL);
+        look_up_domains(p);
+    }
+}

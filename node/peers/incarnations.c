@@ -1,0 +1,242 @@
+/*
+ * Incarnations ("lives"): each node remembers its peers' progress, so that none can return with less than it has voted
+ * for or acknowledged (I9).
+ *
+ * The dialling node's handshake names its incarnation, the previous one, and the journal counter at its start. The
+ * accepting node compares this claim with the highest values that it knows for that node:
+ *
+ *   known               claim                              meaning                     verdict
+ *   this incarnation    -                                  another session of it       confirmed
+ *   an earlier one      follows it, with all records       a restart                   confirmed once durable
+ *   an earlier one      follows a later one, likewise      restarts that were missed   confirmed once durable
+ *   any                 a higher number, and INCARNATION_CLEAN    it tombstoned its replicas  confirmed once durable
+ *   more records, a later incarnation, or another          an old copy, lost writes,   refused: behind
+ *     with the same number                                 or a clone
+ *   one that is         another, which is behind or        a clone is running          refused: elsewhere, or beside
+ *     reachable now     started on a copied directory                                  if the reachable one is a copy
+ *
+ * The journal counter continues across incarnations. An old copy that was started and stopped without contacting any
+ * peer therefore cannot pass for a node whose restarts were missed.
+ *
+ * If an original and a copy run at once, each peer accepts the one that it confirmed first. The copy needs so many
+ * confirmations that the remaining peers cannot form a quorum with the original. While the original runs, the copy
+ * therefore makes no progress and gives way. A node that was refused while its copy ran must start a new incarnation
+ * once the copy is gone, because it is no longer possible to determine whether the copy acted.
+ *
+ * A start in the same directory implies that the previous process has ended. If that one still seems reachable, its
+ * connection has merely not broken yet. Only a start in a copied directory must check for a running clone.
+ *
+ * A refused node receives the reason. Its messages are ignored, except for responses about committed state, addresses
+ * and circuit invitations (sessions.c). Accepting a newer incarnation immediately closes all sessions of the older one,
+ * which is refused from then on.
+ */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "node/peers/internal.h"
+
+static struct heard *incarnation_of(struct peers *p, uint32_t node) {
+    struct heard *h;
+    HASH_FIND(hh, p->heard, &node, sizeof(node), h);
+    if (!h) {
+        h = calloc(1, sizeof(*h));
+        CHECK(h); /* one per member, so bounded by MEMBERS_MAX */
+        h->node = node;
+        HASH_ADD(hh, p->heard, node, sizeof(h->node), h);
+    }
+    return h;
+}
+
+static bool same_incarnation(const struct life *a, const struct life *b) {
+    return a->number == b->number && a->nonce == b->nonce;
+}
+
+/* ---- the peers' incarnations ------------------------------------------------------------------------------------- */
+
+static bool claim_is_complete(const struct incarnation_mark *heard, const struct incarnation_claim *claim) {
+    if (claim->life.number <= heard->life.number) {
+        return false;
+    }
+    if (claim->flags & INCARNATION_CLEAN) {
+        return true;
+    }
+    bool later = claim->from.life.number > heard->life.number;
+    return (later || same_incarnation(&claim->from.life, &heard->life)) && claim->from.record >= heard->record;
+}
+
+/* An incarnation of the peer is alive, on a control session that this node accepted. */
+static bool is_reachable_now(const struct peer *peer) {
+    const struct link *l = peer->in[LANE_CONTROL];
+    return peer->alive && l && l->state == LINK_OPEN;
+}
+
+static void begin_incarnation(struct peer *peer, struct heard *h, const struct incarnation_claim *claim) {
+    struct peers *p = peer->peers;
+    if (h->mark.life.number != 0) {
+        log_event_as(p->params.log, LOG_HEARD, LOG_INFO, LOG_FIELDS({"node", peer->node}, {"life", claim->life.number}),
+                     "node %" PRIu32 " has restarted", peer->node);
+    }
+    h->mark.life = claim->life;
+    h->mark.record = claim->from.record;
+    h->noted = false;
+    h->copy = (claim->flags & INCARNATION_COPY) != 0;
+    h->dirty = true;
+    for (int lane = 0; lane < LANES; lane++) {
+        struct link *old = peer->in[lane];
+        peer->in[lane] = NULL;
+        if (old) {
+            link_close(old, NULL);
+        }
+    }
+    peer_suspected(peer);
+    p->params.events.reborn(p->params.events.ctx, peer->node, &claim->life);
+}
+
+bool incarnation_may_be_clone(struct peer *peer, const struct incarnation_claim *claim) {
+    const struct heard *h = incarnation_of(peer->peers, peer->node);
+    return !same_incarnation(&h->mark.life, &claim->life) &&
+           ((claim->flags & INCARNATION_COPY) != 0 || !claim_is_complete(&h->mark, claim));
+}
+
+bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim, struct peer_life *ret_why) {
+    struct heard *h = incarnation_of(peer->peers, peer->node);
+    bool forgot = (claim->flags & INCARNATION_LOST_WRITES) != 0;
+    if (same_incarnation(&h->mark.life, &claim->life)) {
+        h->behind = forgot;
+        return true;
+    }
+    bool follows = claim_is_complete(&h->mark, claim);
+    bool twin = is_reachable_now(peer) && incarnation_may_be_clone(peer, claim);
+    h->behind = forgot || (!follows && !twin);
+    if (!follows || twin) {
+        enum incarnation_verdict elsewhere = h->copy ? INCARNATION_DUPLICATE_IS_COPY : INCARNATION_DUPLICATE;
+        *ret_why =
+            (struct peer_life){.verdict = twin ? elsewhere : INCARNATION_BEHIND, .life = claim->life, .heard = h->mark};
+        return false;
+    }
+    begin_incarnation(peer, h, claim);
+    return true;
+}
+
+void incarnation_confirm(struct peer *peer) {
+    struct heard *h = incarnation_of(peer->peers, peer->node);
+    struct link *l = peer->in[LANE_CONTROL];
+    if (h->noted && l && l->state == LINK_OPEN) {
+        struct peer_life say = {.verdict = INCARNATION_ACCEPTED, .life = h->mark.life, .heard = h->mark};
+        peer_life_frame(&say, &l->out);
+        link_queue(l);
+    }
+}
+
+void peers_incarnation_durable(struct peers *p, uint32_t node, const struct life *life) {
+    struct heard *h = incarnation_of(p, node);
+    struct peer *peer = peer_find(p, node);
+    if (!h->noted && same_incarnation(&h->mark.life, life)) {
+        h->noted = true;
+        if (peer) {
+            incarnation_confirm(peer);
+        }
+    }
+}
+
+int record_frame(struct link *l, const uint8_t *frame, size_t size) {
+    struct heard *h = incarnation_of(l->peers, l->node);
+    struct peer_record newest;
+    if (peer_record_decode(frame, size, &newest)) {
+        return ERR_PROTOCOL;
+    }
+    if (newest.record > h->mark.record) {
+        h->mark.record = newest.record;
+        h->dirty = true;
+    }
+    return 0;
+}
+
+void peers_set_incarnation_mark(struct peers *p, uint32_t node, const struct incarnation_mark *mark) {
+    struct heard *h = incarnation_of(p, node);
+    h->mark = *mark;
+    h->noted = true;
+}
+
+bool peers_take_incarnation_mark(struct peers *p, uint32_t *ret_node, struct incarnation_mark *ret_mark) {
+    struct heard *h, *next;
+    HASH_ITER(hh, p->heard, h, next) {
+        if (h->dirty) {
+            h->dirty = false;
+            *ret_node = h->node;
+            *ret_mark = h->mark;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- this node's incarnation ------------------------------------------------------------------------------------- */
+
+void peers_set_claim(struct peers *p, const struct incarnation_claim *claim) {
+    struct peer *peer, *next;
+    if (!same_incarnation(&p->claim.life, &claim->life)) {
+        p->record = claim->from.record;
+    }
+    p->claim = *claim;
+    HASH_ITER(hh, p->peers, peer, next) {
+        peer->noted = false;
+        for (int lane = 0; lane < LANES; lane++) {
+            peer->redial[lane].backoff_ms = PEERS_REDIAL_MIN_MS;
+            if (peer->out[lane]) {
+                link_close(peer->out[lane], NULL);
+            }
+        }
+    }
+}
+
+void peers_set_record(struct peers *p, uint64_t record) {
+    p->record = record > p->record ? record : p->record;
+}
+
+bool peers_confirmed(const struct peers *p, uint32_t node) {
+    const struct peer *peer = peer_find(p, node);
+    return node == p->self || (peer && peer->noted);
+}
+
+bool peers_lost_writes(const struct peers *p, uint32_t node) {
+    const struct heard *h;
+    HASH_FIND(hh, p->heard, &node, sizeof(node), h);
+    return h && h->behind;
+}
+
+/* Handles a peer's verdict on this node's incarnation, which arrives on the dialled control session. */
+int incarnation_frame(struct link *l, const uint8_t *frame, size_t size) {
+    struct peers *p = l->peers;
+    const struct peers_events *ev = &p->params.events;
+    struct peer *peer = peer_find(p, l->node);
+    struct peer_life life;
+    if (peer_life_decode(frame, size, &life)) {
+        return ERR_PROTOCOL;
+    }
+    if (!peer || !same_incarnation(&life.life, &p->claim.life)) {
+        return 0; /* the verdict is about an earlier incarnation */
+    }
+    if (life.verdict == INCARNATION_ACCEPTED) {
+        peer->noted = true;
+        ev->noted(ev->ctx, l->node);
+        return 0;
+    }
+    uint32_t node = l->node;
+    peer->noted = false;
+    link_close(l, NULL);
+    ev->doubted(ev->ctx, node, &life);
+    return ERR_CLOSED;
+}
+
+uint64_t incarnation_accepted(const struct peer *peer) {
+    return incarnation_of(peer->peers, peer->node)->mark.life.number;
+}
+
+void incarnations_release(struct peers *p) {
+    struct heard *h, *next;
+    HASH_ITER(hh, p->heard, h, next) {
+        HASH_DEL(p->heard, h);
+        free(h);
+    }
+}

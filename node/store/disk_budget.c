@@ -1,0 +1,157 @@
+#include "node/store/disk_budget.h"
+
+#include "crypto/check.h"
+#include "node/store/chunks.h"
+
+#define MIB ((uint64_t)1 << 20)
+#define RESERVE (256 * MIB)
+#define RESERVE_SHARE 16
+#define RESERVE_SMALL (48 * MIB)
+#define RESERVE_SMALL_SHARE 4
+/* The free space at which each kind of write stops. */
+#define RESERVE_OF_GROWTH(reserve) ((reserve) / 2) /* growth of the chunk files */
+#define RESERVE_OF_NAMES(reserve) ((reserve) / 8 * 3)
+#define RESERVE_OF_SPARE(reserve) ((reserve) / 4) /* a write into free pages still grows the logs */
+#define RESERVE_OF_LOGS(reserve) ((reserve) / 8)
+/* Space is scarce if less than this share of the capacity, up to SCARCE_MAX, is left for chunks. */
+#define SCARCE_SHARE 8
+#define SCARCE_MAX (4096 * MIB)
+/* A write almost always fits into a file whose free pages add up to this many times its size. */
+#define SPARE_AMPLE 4
+/* The log environment maps only its LMDB rows, and not the journal. */
+#define MAP_LOGS ((uint64_t)1 << 30)
+#define MAP_SLACK_MAX (512 * MIB)
+/* Shares of a limited address space, in sixteenths. */
+#define CUT_PARTS 16
+#define CUT_LOGS 1
+#define CUT_NAMES 4
+#define LOGS (64 * MIB)
+#define LOGS_SHARE 64
+#define SEGMENT (8 * MIB)
+#define SEGMENT_LEAST (MIB / 4)
+#define SEGMENT_SHARE 64
+#define TXN (16 * MIB)
+#define TXN_CHUNKS (4 * MIB) /* held in memory while open; a larger one is no faster */
+/*
+ * Entries that were logged before the names stopped must still be applied. One state transaction and one journal file
+ * fit between the levels of names and logs, so that deletions can continue afterwards.
+ */
+#define TXN_RESERVE_SHARE 8
+#define HEADROOM_LOGS MIB /* for the rows beside the journal, whose files are preallocated anyway */
+#define FILE_MARGIN (2 * TXN_CHUNKS)
+#define FILE_MARGIN_SHARE 32
+#define SPARE_KEPT (64 * MIB)
+#define SPARE_KEPT_SHARE 10
+#define RETURNED_MAX (32 * MIB)
+
+static uint64_t least(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+static uint64_t above(uint64_t bytes, uint64_t reserve) {
+    return bytes > reserve ? bytes - reserve : 0;
+}
+
+uint64_t disk_budget_capacity(uint64_t allowed, uint64_t file_system_bytes) {
+    return allowed > 0 ? least(allowed, file_system_bytes) : file_system_bytes;
+}
+
+uint64_t disk_budget_reserve(uint64_t capacity) {
+    uint64_t share = least(capacity / RESERVE_SHARE, RESERVE);
+    uint64_t small = least(capacity / RESERVE_SMALL_SHARE, RESERVE_SMALL);
+    return share > small ? share : small;
+}
+
+uint64_t disk_budget_logs(uint64_t capacity) {
+    return least(capacity / LOGS_SHARE, LOGS);
+}
+
+uint32_t disk_budget_segment(uint64_t capacity) {
+    uint64_t bytes = least(capacity / SEGMENT_SHARE, SEGMENT);
+    return (uint32_t)(bytes > SEGMENT_LEAST ? bytes : SEGMENT_LEAST);
+}
+
+uint64_t disk_budget_txn(uint64_t capacity, enum disk_use use) {
+    return use == DISK_USE_CHUNKS ? TXN_CHUNKS : least(TXN, disk_budget_reserve(capacity) / TXN_RESERVE_SHARE);
+}
+
+/* A write of chunks can still be refused when it does not fit, so it needs none. */
+uint64_t disk_budget_headroom(uint64_t capacity, enum disk_use use) {
+    return use == DISK_USE_CHUNKS ? 0 : use == DISK_USE_LOGS ? HEADROOM_LOGS : disk_budget_txn(capacity, use);
+}
+
+/* The space available to a write, in the file system and in the free pages of the node's own files. */
+static uint64_t room_here(const struct room *r, enum disk_use use, uint64_t size) {
+    uint64_t reserve = disk_budget_reserve(r->capacity);
+    uint64_t spare = r->spare[use];
+    if (use == DISK_USE_LOGS) {
+        return above(r->free_bytes, RESERVE_OF_LOGS(reserve));
+    }
+    if (size <= spare / SPARE_AMPLE && r->free_bytes > RESERVE_OF_SPARE(reserve)) {
+        return spare;
+    }
+    if (use == DISK_USE_NAMES) {
+        return above(r->free_bytes, RESERVE_OF_NAMES(reserve));
+    }
+    uint64_t grown = above(r->free_bytes, RESERVE_OF_GROWTH(reserve));
+    return least(above(r->free_bytes, reserve) + spare, grown);
+}
+
+static uint64_t map_wanted(uint64_t capacity, enum disk_use use) {
+    uint64_t bytes = capacity + capacity / 4 + least(capacity, MAP_SLACK_MAX);
+    return use == DISK_USE_LOGS ? least(bytes, MAP_LOGS) : bytes;
+}
+
+void disk_budget_maps(uint64_t capacity, uint64_t address_bytes, struct disk_budget_maps *out) {
+    CHECK(capacity <= UINT64_MAX / 8);
+    uint64_t all = 0;
+    for (enum disk_use use = 0; use < DISK_USES; use++) {
+        out->bytes[use] = map_wanted(capacity, use);
+        all += out->bytes[use];
+    }
+    out->cut = all > address_bytes;
+    if (out->cut) {
+        uint64_t part = address_bytes / CUT_PARTS;
+        out->bytes[DISK_USE_LOGS] = least(out->bytes[DISK_USE_LOGS], part * CUT_LOGS);
+        out->bytes[DISK_USE_NAMES] = least(out->bytes[DISK_USE_NAMES], part * CUT_NAMES);
+        uint64_t rest = address_bytes - out->bytes[DISK_USE_LOGS] - out->bytes[DISK_USE_NAMES];
+        out->bytes[DISK_USE_CHUNKS] = least(out->bytes[DISK_USE_CHUNKS], rest);
+    }
+}
+
+uint64_t disk_budget_map_holds(uint64_t map_bytes) {
+    return map_bytes / 5 * 4;
+}
+
+uint64_t disk_budget_file_holds(uint64_t limit_bytes) {
+    return limit_bytes - least(limit_bytes / 2, FILE_MARGIN + limit_bytes / FILE_MARGIN_SHARE);
+}
+
+uint64_t disk_budget_to_return(uint64_t used_bytes, uint64_t spare_bytes, bool all) {
+    uint64_t kept = used_bytes / SPARE_KEPT_SHARE > SPARE_KEPT ? used_bytes / SPARE_KEPT_SHARE : SPARE_KEPT;
+    return least(above(spare_bytes, all ? 0 : kept), RETURNED_MAX);
+}
+
+bool free_space_allows(const struct room *r, enum disk_use use, uint64_t size) {
+    CHECK(use < DISK_USES);
+    uint64_t room = room_here(r, use, size);
+    if (use != DISK_USE_LOGS) {
+        uint64_t reserve = use == DISK_USE_CHUNKS ? disk_budget_reserve(r->capacity) : 0;
+        CHECK(reserve <= r->capacity);
+        room = least(room, above(r->capacity - reserve, r->used_bytes));
+        room = r->most[use] > 0 ? least(room, above(r->most[use], r->held[use])) : room;
+    }
+    return room > 0 && size <= room;
+}
+
+bool free_space_exhausted(const struct room *r) {
+    return !free_space_allows(r, DISK_USE_CHUNKS, CHUNK_STORED_MAX);
+}
+
+bool free_space_low(const struct room *r) {
+    return !free_space_allows(r, DISK_USE_CHUNKS, least(r->capacity / SCARCE_SHARE, SCARCE_MAX));
+}
+
+bool disk_budget_needs_spare(uint64_t capacity, uint64_t free_bytes) {
+    return free_bytes <= RESERVE_OF_GROWTH(disk_budget_reserve(capacity));
+}

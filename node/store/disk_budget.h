@@ -1,0 +1,78 @@
+/*
+ * The disk space policy: how much space each kind of write may use. These pure functions are shared by the real and the
+ * simulated disk port, which supply the measurements.
+ *
+ * On a completely full file system, a node could not even delete a file. Each kind of write therefore stops at its own
+ * level of free space, and the logs, which deletions need, stop last:
+ *
+ *   free ──────▶ chunks stop ──▶ names stop ──▶ logs stop ──▶ 0
+ *                 reserve       reserve * 3/8   reserve / 8
+ *
+ * Chunks also reuse the free pages in their files. If those are too fragmented, the files may grow until half of the
+ * reserve is left. A write that fits easily into the free pages of its file is accepted down to a quarter of the
+ * reserve. Between the levels of names and logs, only deletions continue. Below that nothing does, because the entries
+ * already in the logs must still be applied.
+ */
+#ifndef SHOAL_DISK_BUDGET_H
+#define SHOAL_DISK_BUDGET_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum disk_use { DISK_USE_LOGS, DISK_USE_NAMES, DISK_USE_CHUNKS, DISK_USES };
+
+struct room {
+    uint64_t capacity;         /* disk_budget_capacity() */
+    uint64_t free_bytes;       /* on the file system that holds the use being checked */
+    uint64_t used_bytes;       /* in all stores of the node */
+    uint64_t spare[DISK_USES]; /* allocated to this use's files, but unused */
+    uint64_t held[DISK_USES];  /* this use's part of used_bytes */
+    uint64_t most[DISK_USES];  /* limit of `held` regardless of free space (disk_budget_map_holds()); 0: none */
+};
+
+/*
+ * The address space for each use's files, which are mapped in full. A map is larger than the capacity, because pages
+ * that were just freed or that a reader still sees cannot be reused. If the system has too little address space, each
+ * use gets a share and `cut` is set.
+ */
+struct disk_budget_maps {
+    uint64_t bytes[DISK_USES];
+    bool cut;
+};
+#define DISK_BUDGET_MAPS_MIN ((uint64_t)192 << 20) /* minimum address space for starting a node */
+void disk_budget_maps(uint64_t capacity, uint64_t address_bytes, struct disk_budget_maps *out);
+/* The bytes of data that may be stored in a map of this size. */
+uint64_t disk_budget_map_holds(uint64_t map_bytes);
+
+/* The rows that fit into a file of at most `limit_bytes`, with a margin for one more transaction and for deletions. */
+uint64_t disk_budget_file_holds(uint64_t limit_bytes);
+/* The spare bytes of a store to return to the file system in the next step. Some stay for later writes, unless `all`.
+ */
+uint64_t disk_budget_to_return(uint64_t used_bytes, uint64_t spare_bytes, bool all);
+
+/* The configured limit (0: none), capped at the size of the file system. */
+uint64_t disk_budget_capacity(uint64_t allowed, uint64_t file_system_bytes);
+/* The space that chunks must leave to names and logs. It is smaller on a small node, but enough for its logs. */
+uint64_t disk_budget_reserve(uint64_t capacity);
+/* The target size of all Raft logs together. A small node keeps shorter logs. */
+uint64_t disk_budget_logs(uint64_t capacity);
+/* The size of one journal file. */
+uint32_t disk_budget_segment(uint64_t capacity);
+/* The size at which a state or chunk transaction is committed. */
+uint64_t disk_budget_txn(uint64_t capacity, enum disk_use use);
+/* The disk space that a store holds in advance, in case another program fills the file system. */
+uint64_t disk_budget_headroom(uint64_t capacity, enum disk_use use);
+
+/* Whether `size` bytes may be written. Logs may exceed the capacity, or a full node could not delete anything. */
+bool free_space_allows(const struct room *r, enum disk_use use, uint64_t size);
+/* Whether there is no space for another chunk, so that the node may be unable to store its share. */
+bool free_space_exhausted(const struct room *r);
+/* Whether space for chunks is low, so that optional data should be dropped before a write has to be refused. */
+bool free_space_low(const struct room *r);
+/*
+ * Whether writes of names are about to stop, or have stopped. The chunk files must then return all their free pages to
+ * the file system.
+ */
+bool disk_budget_needs_spare(uint64_t capacity, uint64_t free_bytes);
+
+#endif

@@ -1,0 +1,23 @@
+#include "node/store/open_retry_internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdbool.h>
+#include <time.h>
+
+#define TRY_AGAIN_MS 50
+#define NS_PER_MS 1000000
+
+static bool none_is_free(void) {
+    return errno == EMFILE || errno == ENFILE;
+}
+
+int open_retrying(const char *path, int flags) {
+    const struct timespec pause = {.tv_nsec = TRY_AGAIN_MS * NS_PER_MS};
+    int fd = open(path, flags, 0600);
+    for (int waited_ms = 0; fd < 0 && none_is_free() && waited_ms < OPEN_RETRY_MS; waited_ms += TRY_AGAIN_MS) {
+        (void)nanosleep(&pause, NULL);
+        fd = open(path, flags, 0600);
+    }
+    return fd;
+}

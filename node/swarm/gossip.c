@@ -1,0 +1,353 @@
+/*
+ * The peers' reports ("words") about the member table.
+ *
+ * The table determines this node's peers, the placement of all data, and whether this node is a member at all. A table
+ * that does not come from the local root replica is therefore adopted only when two members report identical changes,
+ * or when only one member can know it. That tolerates one member that reports a false table.
+ *
+ *   a ping shows a newer epoch ──fetch──▶ first report ──fetch from a node placed in the root group──▶ second report
+ *     ──▶ adopted and written to disk
+ *
+ * A young swarm has its root group on its first node only. The second report could then come only from a node that the
+ * new table itself admits. So this node queries all members that it knows. If the reporter states that it is the root
+ * group's only voter, and all others that they hold no root replica, one report suffices.
+ *
+ * A node that was down while all but one of its known members left the swarm gets no second report; see rejoin.c.
+ *
+ * A removal notice ("farewell") is a report too. A removed member receives one from every node that it dials.
+ */
+#include <inttypes.h>
+#include <string.h>
+
+#include "node/swarm/internal.h"
+
+#define REPORTS_NEEDED 2
+#define GOSSIP_PULL_MS 2000           /* timeout for a delta of the table, or a query about the root group */
+#define GOSSIP_EPOCH_STEP 1000        /* an unconfirmed report that is further ahead is logged */
+#define GOSSIP_EPOCH_MAX (1ull << 48) /* a change every millisecond for 8,900 years */
+
+/* ---- fetching ---------------------------------------------------------------------------------------------------- */
+
+static void pulled(void *ctx, int status, const uint8_t *body, size_t size);
+
+static void pull_from(struct roster *r, uint32_t from) {
+    struct table_pull *pull = NULL;
+    struct buf body;
+    for (uint32_t i = 0; i < TABLE_PULLS; i++) {
+        if (r->words.pulls[i].from == from) {
+            return;
+        }
+        pull = r->words.pulls[i].from == 0 ? &r->words.pulls[i] : pull;
+    }
+    if (!pull) {
+        return;
+    }
+    *pull = (struct table_pull){.roster = r, .from = from};
+    buf_init(&body, PEER_BODY_MAX);
+    members_request_encode(&(const struct members_request){members_epoch(r->members)}, &body);
+    peers_request(r->params.peers, from, LANE_CONTROL, OP_MEMBERS, &body, GOSSIP_PULL_MS, pulled, pull);
+    buf_release(&body);
+}
+
+/* ---- the number of reports needed -------------------------------------------------------------------------------- */
+
+static uint32_t other_members(const struct roster *r) {
+    uint32_t others = 0;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *m = members_at(r->members, i);
+        others += m->node != r->swarm.self && m->state != MEMBER_GONE;
+    }
+    return others;
+}
+
+static bool votes_in_root(const struct roster *r) {
+    struct groups_info info;
+    groups_info(r->params.groups, GROUPS_ROOT, &info);
+    const struct raft_replica *row = info.here ? raft_config_find(&info.committed, info.replica) : NULL;
+    return row && (row->flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0;
+}
+
+/*
+ * With a single other member, one report suffices, unless this node votes in the root group. Nothing is committed
+ * without it then, so a table that its replica does not have is false, and the result is UINT32_MAX.
+ */
+uint32_t gossip_reports_needed(const struct roster *r) {
+    uint32_t others = other_members(r);
+    if (others >= REPORTS_NEEDED) {
+        return REPORTS_NEEDED;
+    }
+    return r->state == ROSTER_RUNNING && votes_in_root(r) ? UINT32_MAX : 1;
+}
+
+/* If the placement puts the root group on this one node, no other node can confirm its report. */
+static bool alone_with_root(const struct roster *r, uint32_t node) {
+    const uint32_t *nodes = NULL;
+    return groups_placed(r->params.groups, GROUPS_ROOT, &nodes) == 1 && nodes[0] == node;
+}
+
+/* ---- a root group with a single voter ---------------------------------------------------------------------------- */
+
+static bool is_alone_in(const struct raft_config *c, uint32_t node) {
+    uint32_t voters = 0;
+    bool votes = false;
+    for (uint32_t i = 0; i < c->count; i++) {
+        bool voter = (c->replicas[i].flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0;
+        voters += voter;
+        votes = votes || (voter && c->replicas[i].node == node);
+    }
+    return votes && voters == 1;
+}
+
+static bool sole_known(const struct roster *r, uint32_t node) {
+    const struct sole_root *s = &r->words.sole;
+    return s->node == node && s->waiting == 0 && s->alone && s->epoch == members_epoch(r->members);
+}
+
+static void sole_answer(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct sole_asked *asked = ctx;
+    struct roster *r = asked->owner;
+    struct sole_root *s = &r->words.sole;
+    struct replica_answer answer;
+    bool told = status == 0 && replica_answer_decode(body, size, &answer) == 0;
+    bool fits = asked->node == s->node ? told && is_alone_in(&answer.config, s->node)
+                                       : status == ERR_MOVED || (told && answer.config.count == 0);
+    s->alone = s->alone && fits;
+    CHECK(s->waiting > 0);
+    if (--s->waiting == 0 && sole_known(r, s->node) && r->state != ROSTER_STOPPED) {
+        pull_from(r, s->node); /* its report alone suffices now */
+    }
+}
+
+/* Runs one such query at a time. All members must be reachable, because any of them might know otherwise. */
+static void query_sole_voter(struct roster *r, uint32_t node) {
+    struct sole_root *s = &r->words.sole;
+    const struct replica_request req = {.group = GROUPS_ROOT, .replica = 1};
+    uint32_t count = 0;
+    struct groups_info info;
+    groups_info(r->params.groups, GROUPS_ROOT, &info);
+    if (s->waiting > 0 || info.config.count > 0 || r->state != ROSTER_RUNNING || other_members(r) > TABLE_SOLE_ASKED) {
+        return;
+    }
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *m = members_at(r->members, i);
+        if (m->node == r->swarm.self || m->state == MEMBER_GONE) {
+            continue;
+        }
+        if (!peers_alive(r->params.peers, m->node)) {
+            return;
+        }
+        s->asked[count++] = (struct sole_asked){.owner = r, .node = m->node};
+    }
+    s->node = node;
+    s->epoch = members_epoch(r->members);
+    s->alone = true;
+    s->waiting = count;
+    struct buf body;
+    buf_init(&body, PEER_BODY_MAX);
+    replica_request_encode(&req, &body);
+    for (uint32_t i = 0; i < count; i++) {
+        peers_request(r->params.peers, s->asked[i].node, LANE_CONTROL, OP_REPLICA_ASK, &body, GOSSIP_PULL_MS,
+                      sole_answer, &s->asked[i]);
+    }
+    buf_release(&body);
+}
+
+/* ---- the table --------------------------------------------------------------------------------------------------- */
+
+static int digest_of_news(const struct roster *r, const struct members *table, struct digest *out) {
+    uint64_t since = members_epoch(r->members);
+    struct buf b;
+    buf_init(&b, PEER_BODY_MAX);
+    for (size_t i = 0; i < members_count(table); i++) {
+        const struct member *row = members_at(table, i);
+        if (row->changed > since) {
+            member_row_encode(row, &b);
+        }
+    }
+    if (!b.error) {
+        digest_of(b.bytes, b.size, out);
+    }
+    int rc = b.error;
+    buf_release(&b);
+    return rc;
+}
+
+/* Records a report, and returns the number of distinct nodes that have made the same one, including its sender. */
+static uint32_t count_reports(struct table_reports *w, const struct table_report *said) {
+    uint32_t count = 1, slot = w->next % TABLE_REPORTS;
+    for (uint32_t i = 0; i < TABLE_REPORTS; i++) {
+        const struct table_report *other = &w->words[i];
+        bool same = other->node != 0 && other->since == said->since && other->epoch == said->epoch &&
+                    digest_equal(&other->news, &said->news);
+        count += same && other->node != said->node;
+        slot = other->node == said->node ? i : slot;
+    }
+    w->next += slot == w->next % TABLE_REPORTS;
+    w->words[slot] = *said;
+    return count;
+}
+
+static bool has_reported(const struct table_reports *w, uint32_t node, uint64_t since, uint64_t epoch) {
+    for (uint32_t i = 0; i < TABLE_REPORTS; i++) {
+        if (w->words[i].node == node && w->words[i].since == since && w->words[i].epoch >= epoch) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/*
+ * The nodes placed in the root group learn of a change first. One that is refused for lost writes is the last resort.
+ */
+static void request_second_report(struct roster *r, uint64_t epoch) {
+    const uint32_t *nodes = NULL;
+    uint32_t refused = 0;
+    unsigned count = groups_placed(r->params.groups, GROUPS_ROOT, &nodes);
+    for (unsigned i = 0; i < count; i++) {
+        if (nodes[i] == r->swarm.self || has_reported(&r->words.table, nodes[i], members_epoch(r->members), epoch)) {
+            continue;
+        }
+        if (peers_alive(r->params.peers, nodes[i])) {
+            pull_from(r, nodes[i]);
+            return;
+        }
+        refused = peers_can_serve_committed(r->params.peers, nodes[i]) ? nodes[i] : refused;
+    }
+    if (refused != 0) {
+        pull_from(r, refused);
+    }
+}
+
+static int take_report(struct roster *r, uint32_t from, struct members *table) {
+    struct table_report said = {.node = from, .since = members_epoch(r->members), .epoch = members_epoch(table)};
+    if (said.epoch <= said.since || r->state < ROSTER_STARTING || from == r->swarm.self) {
+        return table_adopt(r, table);
+    }
+    int rc = digest_of_news(r, table, &said.news);
+    if (rc || said.epoch > GOSSIP_EPOCH_MAX) {
+        members_free(table);
+        return rc ? rc : ERR_INVALID;
+    }
+    if (count_reports(&r->words.table, &said) >= gossip_reports_needed(r) || alone_with_root(r, from) ||
+        sole_known(r, from)) {
+        return table_adopt(r, table);
+    }
+    const struct member *self = members_find(table, r->swarm.self);
+    bool gone = self && self->state == MEMBER_GONE;
+    if (gone || said.epoch - said.since > GOSSIP_EPOCH_STEP) {
+        log_event(r->params.log, LOG_TABLE, LOG_FIELDS({"node", from}, {"epoch", said.epoch}),
+                  "node %" PRIu32 " reports a member table of epoch %" PRIu64 "%s (local epoch %" PRIu64
+                  "); waiting for a second member to confirm it",
+                  from, said.epoch, gone ? " in which this node is gone" : "", said.since);
+    }
+    members_free(table);
+    request_second_report(r, said.epoch);
+    query_sole_voter(r, from);
+    return 0;
+}
+
+/*
+ * The response to a query is not a report, because its author is unknown: any candidate for the leader may have sent
+ * it, or a member that forwarded the query. That node's own report would count a second time (I10).
+ */
+void gossip_from_root(struct roster *r, struct members *table) {
+    uint32_t leader = groups_route(r->params.groups, GROUPS_ROOT)->leader;
+    uint64_t epoch = members_epoch(table);
+    members_free(table);
+    if (epoch <= members_epoch(r->members) || r->state == ROSTER_STOPPED) {
+        return;
+    }
+    if (leader != r->swarm.self && peers_alive(r->params.peers, leader)) {
+        pull_from(r, leader);
+    }
+    request_second_report(r, epoch);
+}
+
+int gossip_decode_table(const struct roster *r, const uint8_t *bytes, size_t size, struct members **ret_table) {
+    struct members_delta delta;
+    struct rows_reader rows;
+    struct members *table = NULL;
+    struct member row;
+    int rc = members_delta_open(bytes, size, &delta, &rows);
+    *ret_table = NULL;
+    if (rc || delta.epoch <= members_epoch(r->members)) {
+        return rc;
+    }
+    rc = members_new(&table);
+    while (!rc) {
+        rc = rows_next(&rows, &row);
+        rc = rc ? rc : members_apply(table, &row, delta.epoch);
+    }
+    rc = rc == ERR_NOT_FOUND ? table_add_missing(table, r->members, delta.epoch) : rc;
+    if (rc) {
+        members_free(table);
+        return rc;
+    }
+    *ret_table = table;
+    return 0;
+}
+
+int gossip_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, size_t size) {
+    struct members *table;
+    int rc = gossip_decode_table(r, bytes, size, &table);
+    return rc || !table ? rc : take_report(r, from, table);
+}
+
+static void pulled(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct table_pull *pull = ctx;
+    struct roster *r = pull->roster;
+    uint32_t from = pull->from;
+    pull->from = 0;
+    if (!status && r->state != ROSTER_STOPPED) {
+        (void)gossip_take_delta(r, from, body, size); /* a bad delta is dropped; the next ping triggers a retry */
+    }
+}
+
+void roster_ping(struct roster *r, uint32_t from, uint64_t epoch) {
+    if (epoch > members_epoch(r->members) && r->state >= ROSTER_STARTING && r->state != ROSTER_STOPPED) {
+        pull_from(r, from);
+    }
+}
+
+/* ---- removal notices --------------------------------------------------------------------------------------------- */
+
+static bool removal_confirmed(struct roster *r, uint32_t from, uint64_t changed) {
+    if (changed > GOSSIP_EPOCH_MAX) {
+        return false;
+    }
+    bool again = has_reported(&r->words.farewells, from, 0, changed);
+    uint32_t count = count_reports(&r->words.farewells, &(struct table_report){.node = from, .epoch = changed});
+    if (count >= gossip_reports_needed(r) || alone_with_root(r, from)) {
+        log_event(r->params.log, LOG_REMOVED, LOG_FIELDS({"node", from}),
+                  "node %" PRIu32 " reports that this node was removed from the swarm%s", from,
+                  count > 1 ? ", and a second member confirms it" : ", and no other member could confirm it");
+        return true;
+    }
+    if (!again) {
+        log_event(r->params.log, LOG_REMOVED, LOG_FIELDS({"node", from}),
+                  "node %" PRIu32
+                  " reports that this node was removed from the swarm; waiting for a second member to confirm it",
+                  from);
+    }
+    return false;
+}
+
+/*
+ * The notice contains only this node's row of the new epoch. That is written for the next start. The table in memory,
+ * which peers may still fetch, stays at the epoch for which it is complete.
+ */
+void roster_removal_notice(struct roster *r, uint32_t from, uint64_t epoch, const struct member *row) {
+    struct members *table = NULL;
+    uint64_t since = members_epoch(r->members);
+    if (r->state < ROSTER_STARTING || r->state == ROSTER_STOPPED || r->gone || row->changed <= since ||
+        !removal_confirmed(r, from, row->changed) || members_new(&table)) {
+        return;
+    }
+    int rc = members_apply(table, row, epoch);
+    rc = rc ? rc : table_add_missing(table, r->members, epoch);
+    if (!rc) {
+        table_save(r, table, since);
+        table_leave(r);
+    }
+    members_free(table);
+}

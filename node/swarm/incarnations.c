@@ -1,0 +1,696 @@
+/*
+ * This node's incarnations ("lives"), and its recovery from lost writes.
+ *
+ * Each start is a new incarnation, which is durable before the node sends anything. The peers compare it with their
+ * record of the earlier ones, and so decide whether this node's votes and acknowledgements still hold
+ * (node/peers/incarnations.c, node/groups/passive.c). This file also stores the local record of the peers'
+ * incarnations.
+ *
+ *   LOCAL "life"        -> this node's latest incarnation: number (8), nonce (8)
+ *         "home"        -> the fingerprint ("birthmark") of this node's home directory, to recognize a copy
+ *         'l' node (4)  -> the latest known state of a peer: number, nonce, journal counter (8 each)
+ *
+ * The replicas are passive until enough peers have confirmed the incarnation:
+ *
+ *   start ──incarnation is durable──▶ passive ──confirmed──▶ serving
+ *
+ * A peer may refuse it instead, which makes the replicas passive again:
+ *
+ * - "Behind": this node has lost writes. Once the other nodes can do without its replicas, it retires (tombstones) them
+ *   and starts a clean incarnation.
+ * - "Elsewhere" or "beside": another process runs with this identity. If that persists for CLONE_TIMEOUT_MS, this node
+ *   exits, unless the other is the one that must (gives_way).
+ */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/base/container.h"
+#include "node/swarm/internal.h"
+#include "node/store/store_report.h"
+
+#define LIVES_SAVE_MS 1000 /* interval between writes of the peers' journal counters */
+/* time for a connection of the previous incarnation to break, lest it pass for a clone */
+#define CLONE_TIMEOUT_MS 3000
+#define CLONE_REPORT_EXPIRY_MS \
+    10000                      /* a peer that reaches a clone reports it at every dial, within PEERS_REDIAL_MAX_MS */
+#define LIVES_COMPLAIN_MS 5000 /* after being passive for this long, log the awaited peers */
+#define LIVES_REPEAT_MS 60000  /* interval between repetitions of that message */
+/*
+ * The most by which a peer's record of this node may exceed the local one. A single member's report is enough here, so
+ * without a limit it could exhaust the counters.
+ */
+#define LIVES_STARTS_MAX (1u << 24) /* one start a minute for 30 years */
+#define JOURNAL_COUNTER_LEAD_MAX \
+    (1ull << 48) /* 1,000 records a second for as long, plus thousands of clean incarnations */
+/*
+ * A clean incarnation starts this far above the highest reported values. A peer that is down now may know higher ones,
+ * and must not take it for an older incarnation.
+ */
+#define LIVES_STARTS_STEP (1u << 10)
+#define JOURNAL_COUNTER_STEP (1ull << 32)
+#define LIFE_ROW_SIZE 16
+#define INCARNATION_ROW_SIZE 24
+#define INCARNATION_KEY_SIZE 5
+#define WAITS_SIZE 200
+#define LIVES_AWAITED_LISTED 8
+
+struct lives {
+    struct roster *roster;
+    struct incarnation_claim claim;
+    uint8_t home[DISK_FINGERPRINT_SIZE];
+    bool has_home, homing;
+    uint64_t highest, most;       /* the highest incarnation number and journal counter reported for this node */
+    struct incarnation_row *rows; /* as loaded, until they are handed to node/peers */
+    size_t row_count, row_capacity;
+    bool started, retiring, wanted; /* wanted: the replicas must be retired once the other nodes can do without them */
+    uint64_t wanted_ms;             /* time spent with `wanted` set, excluding pauses of this process */
+    bool incredible;                /* an implausible report has been logged */
+    uint32_t clone_reporter;        /* the node that reports a clone of this node, or 0 */
+    uint64_t doubted_ms;            /* time since its first report, excluding pauses of this process */
+    uint64_t doubt_ms;              /* time of the latest such report from any node */
+    struct peer_life why;
+    struct timer save, complain;
+};
+
+static const struct slice HOME_KEY = {.bytes = (const uint8_t *)"home", .size = 4};
+static const struct slice LIFE_KEY = {.bytes = (const uint8_t *)"life", .size = 4};
+
+/* ---- rows ------------------------------------------------------------------------------------------------------- */
+
+int incarnation_put(struct txn *t, const struct life *life) {
+    uint8_t value[LIFE_ROW_SIZE];
+    put_u64(value, life->number);
+    put_u64(value + 8, life->nonce);
+    return txn_put(t, TABLE_LOCAL, LIFE_KEY, (struct slice){value, sizeof(value)});
+}
+
+/* A corrupt row counts as missing. The disk has reported the corruption, so the node retires its replicas anyway. */
+static bool is_absent(int status) {
+    return status == ERR_NOT_FOUND || status == ERR_DAMAGED;
+}
+
+/* Leaves `out` unchanged if the row is missing. */
+static int get_fixed(struct txn *t, struct slice key, uint8_t *out, size_t size, bool *ret_found) {
+    struct slice value;
+    int rc = txn_get(t, TABLE_LOCAL, key, &value);
+    if (ret_found) {
+        *ret_found = rc == 0;
+    }
+    if (rc) {
+        return is_absent(rc) ? 0 : rc;
+    }
+    if (value.size != size) {
+        return ERR_CORRUPT;
+    }
+    memcpy(out, value.bytes, size);
+    return 0;
+}
+
+int incarnation_get(struct txn *t, struct life *out) {
+    uint8_t value[LIFE_ROW_SIZE] = {0};
+    int rc = get_fixed(t, LIFE_KEY, value, sizeof(value), NULL);
+    *out = (struct life){.number = get_u64(value), .nonce = get_u64(value + 8)};
+    return rc;
+}
+
+int home_put(struct txn *t, const uint8_t home[DISK_FINGERPRINT_SIZE]) {
+    return txn_put(t, TABLE_LOCAL, HOME_KEY, (struct slice){home, DISK_FINGERPRINT_SIZE});
+}
+
+int home_get(struct txn *t, uint8_t out[DISK_FINGERPRINT_SIZE], bool *ret_found) {
+    return get_fixed(t, HOME_KEY, out, DISK_FINGERPRINT_SIZE, ret_found);
+}
+
+static void incarnation_row_key(uint8_t key[INCARNATION_KEY_SIZE], uint32_t node) {
+    key[0] = 'l';
+    put_u32(key + 1, node);
+}
+
+int incarnation_row_put(struct txn *t, const struct incarnation_row *row) {
+    uint8_t key[INCARNATION_KEY_SIZE], value[INCARNATION_ROW_SIZE];
+    incarnation_row_key(key, row->node);
+    put_u64(value, row->mark.life.number);
+    put_u64(value + 8, row->mark.life.nonce);
+    put_u64(value + 16, row->mark.record);
+    return txn_put(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, (struct slice){value, sizeof(value)});
+}
+
+int incarnation_row_decode(struct slice key, struct slice value, struct incarnation_row *out) {
+    if (key.size != INCARNATION_KEY_SIZE || value.size != INCARNATION_ROW_SIZE) {
+        return ERR_CORRUPT;
+    }
+    out->node = get_u32(key.bytes + 1);
+    out->mark.life = (struct life){.number = get_u64(value.bytes), .nonce = get_u64(value.bytes + 8)};
+    out->mark.record = get_u64(value.bytes + 16);
+    return 0;
+}
+
+static void add_row(struct lives *l, const struct incarnation_row *row) {
+    if (l->row_count == l->row_capacity) {
+        l->row_capacity = l->row_capacity ? 2 * l->row_capacity : 16;
+        l->rows = realloc(l->rows, l->row_capacity * sizeof(*l->rows));
+        CHECK(l->rows); /* bounded by MEMBERS_MAX */
+    }
+    l->rows[l->row_count++] = *row;
+}
+
+int incarnations_load(struct txn *t, struct lives *l) {
+    uint8_t key[INCARNATION_KEY_SIZE];
+    struct slice k = {0}, v;
+    int rc = incarnation_get(t, &l->claim.from.life);
+    rc = rc ? rc : groups_record_get(t, &l->claim.from.record);
+    rc = rc ? rc : home_get(t, l->home, &l->has_home);
+    if (rc) {
+        return rc;
+    }
+    incarnation_row_key(key, 0);
+    rc = txn_seek(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+    while ((!rc || rc == ERR_DAMAGED) && k.size > 0 && k.bytes[0] == 'l') {
+        uint8_t at[TXN_KEY_MAX];
+        size_t size = k.size;
+        memcpy(at, k.bytes, size);
+        if (size == INCARNATION_KEY_SIZE && !rc) {
+            struct incarnation_row row;
+            if (incarnation_row_decode(k, v, &row) || l->row_count == MEMBERS_MAX) {
+                return ERR_CORRUPT;
+            }
+            add_row(l, &row);
+        }
+        rc = txn_next(t, TABLE_LOCAL, (struct slice){at, size}, &k, &v);
+    }
+    return is_absent(rc) ? 0 : rc; /* a corrupt row of another kind is left to its own reader */
+}
+
+/* ---- starting an incarnation ------------------------------------------------------------------------------------- */
+
+struct begin_op {
+    struct disk_op op;
+    struct lives *lives;
+    struct life life;
+    uint64_t record; /* the journal counter from which the incarnation continues */
+    uint8_t home[DISK_FINGERPRINT_SIZE];
+    bool homes; /* also record this directory as the home directory */
+    void (*begun)(struct lives *l);
+};
+
+static int begin_run(struct txn *t, struct disk_op *op) {
+    const struct begin_op *b = (struct begin_op *)op;
+    int rc = b->homes ? home_put(t, b->home) : 0;
+    rc = rc ? rc : groups_record_put(t, b->record);
+    return rc ? rc : incarnation_put(t, &b->life);
+}
+
+static void begin_done(struct disk_op *op, int status) {
+    struct begin_op *b = (struct begin_op *)op;
+    struct begin_op done = *b;
+    CHECK(status == 0);
+    free(b);
+    if (done.lives->roster->state != ROSTER_STOPPED) {
+        peers_set_claim(done.lives->roster->params.peers, &done.lives->claim);
+        done.begun(done.lives);
+    }
+}
+
+static void begin_incarnation(struct lives *l, uint64_t number, void (*begun)(struct lives *l)) {
+    struct roster *r = l->roster;
+    struct begin_op *b = calloc(1, sizeof(*b));
+    CHECK(b && number > 0);
+    l->claim.life = (struct life){.number = number, .nonce = random_u64(r->params.random)};
+    *b = (struct begin_op){.op = {.run = begin_run, .done = begin_done},
+                           .lives = l,
+                           .life = l->claim.life,
+                           .record = l->claim.from.record,
+                           .homes = !l->has_home || (l->claim.flags & INCARNATION_CLEAN),
+                           .begun = begun};
+    disk_fingerprint(r->params.disk, b->home);
+    disk_write(r->params.disk, DISK_LOG, &b->op);
+}
+
+static void first_begun(struct lives *l) {
+    struct roster *r = l->roster;
+    uint64_t now = clock_now_ms(r->params.clock);
+    for (size_t i = 0; i < l->row_count; i++) {
+        peers_set_incarnation_mark(r->params.peers, l->rows[i].node, &l->rows[i].mark);
+    }
+    free(l->rows);
+    l->rows = NULL;
+    l->row_count = l->row_capacity = 0;
+    timer_start(r->params.timers, &l->save, now + LIVES_SAVE_MS);
+    timer_start(r->params.timers, &l->complain, now + LIVES_COMPLAIN_MS);
+    r->params.begun(r->params.ctx);
+}
+
+void roster_begin(struct roster *r) {
+    struct lives *l = r->lives;
+    uint8_t here[DISK_FINGERPRINT_SIZE], unknown[DISK_FINGERPRINT_SIZE] = {0};
+    disk_fingerprint(l->roster->params.disk, here);
+    if (l->has_home && memcmp(here, unknown, sizeof(here)) != 0 && memcmp(here, l->home, sizeof(here)) != 0) {
+        l->claim.flags |= INCARNATION_COPY;
+        groups_begin_copy(l->roster->params.groups);
+        log_event(l->roster->params.log, LOG_IDENTITY, NULL,
+                  "this data directory was copied or moved: its replicas wait until the other members confirm that no "
+                  "other node runs with this identity");
+    }
+    begin_incarnation(l, l->claim.from.life.number + 1, first_begun);
+}
+
+/* ---- the peers' incarnations ------------------------------------------------------------------------------------- */
+
+struct lives_save {
+    struct disk_op op;
+    struct roster *roster;
+    size_t count;
+    struct incarnation_row rows[];
+};
+
+static int save_run(struct txn *t, struct disk_op *op) {
+    struct lives_save *s = (struct lives_save *)op;
+    int rc = 0;
+    for (size_t i = 0; !rc && i < s->count; i++) {
+        rc = incarnation_row_put(t, &s->rows[i]);
+    }
+    return rc;
+}
+
+static void save_done(struct disk_op *op, int status) {
+    struct lives_save *s = (struct lives_save *)op;
+    CHECK(status == 0);
+    if (s->roster->state != ROSTER_STOPPED) {
+        for (size_t i = 0; i < s->count; i++) {
+            peers_incarnation_durable(s->roster->params.peers, s->rows[i].node, &s->rows[i].mark.life);
+        }
+    }
+    free(s);
+}
+
+static void save(struct lives *l) {
+    struct roster *r = l->roster;
+    size_t most = members_count(r->members);
+    struct lives_save *s = calloc(1, sizeof(*s) + most * sizeof(s->rows[0]));
+    CHECK(s);
+    s->op.run = save_run;
+    s->op.done = save_done;
+    s->roster = r;
+    while (s->count < most &&
+           peers_take_incarnation_mark(r->params.peers, &s->rows[s->count].node, &s->rows[s->count].mark)) {
+        s->count++;
+    }
+    if (s->count == 0) {
+        free(s);
+        return;
+    }
+    disk_write(r->params.disk, DISK_LOG, &s->op);
+}
+
+static void retire(struct lives *l);
+
+static void clear_clone_report(struct lives *l) {
+    l->clone_reporter = 0;
+    groups_set_passive(l->roster->params.groups, l->wanted);
+}
+
+/* The periodic tick. It also expires a report of a clone, because the reporter may have failed and never retract it. */
+static void save_fire(struct timer *t) {
+    struct lives *l = CONTAINER(t, struct lives, save);
+    uint64_t now = clock_now_ms(l->roster->params.clock);
+    if (l->clone_reporter != 0 && !l->retiring && now >= l->doubt_ms + CLONE_REPORT_EXPIRY_MS) {
+        clear_clone_report(l);
+    }
+    l->doubted_ms += LIVES_SAVE_MS;
+    if (l->wanted) {
+        l->wanted_ms += LIVES_SAVE_MS;
+        retire(l);
+    }
+    save(l);
+    timer_start(l->roster->params.timers, &l->save, now + LIVES_SAVE_MS);
+}
+
+void roster_peer_restarted(struct roster *r) {
+    save(r->lives);
+}
+
+/* ---- the home directory ------------------------------------------------------------------------------------------ */
+
+static int home_run(struct txn *t, struct disk_op *op) {
+    const struct begin_op *b = (struct begin_op *)op;
+    return home_put(t, b->home);
+}
+
+static void home_done(struct disk_op *op, int status) {
+    CHECK(status == 0);
+    free(op);
+}
+
+static void make_home(struct lives *l) {
+    struct roster *r = l->roster;
+    struct begin_op *b = calloc(1, sizeof(*b));
+    CHECK(b);
+    b->op = (struct disk_op){.run = home_run, .done = home_done};
+    disk_fingerprint(r->params.disk, b->home);
+    l->homing = true;
+    disk_write(r->params.disk, DISK_LOG, &b->op);
+}
+
+/*
+ * Makes a copy the home directory once every member has confirmed it, and therefore refuses the original. Until then,
+ * each start must check for a clone again.
+ */
+static void settle_home(struct lives *l) {
+    struct roster *r = l->roster;
+    if (!(l->claim.flags & INCARNATION_COPY) || l->homing || !l->started) {
+        return;
+    }
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *m = members_at(r->members, i);
+        if (m->state != MEMBER_GONE && !peers_confirmed(r->params.peers, m->node)) {
+            return;
+        }
+    }
+    make_home(l);
+    log_event_as(r->params.log, LOG_IDENTITY, LOG_INFO, NULL,
+                 "no other node runs with this identity: this copy of the data directory is now the active one");
+}
+
+int roster_vouch(struct roster *r) {
+    struct lives *l = r->lives;
+    if (l->wanted) {
+        return ERR_STALE;
+    }
+    if (l->clone_reporter != 0) {
+        return ERR_IN_USE;
+    }
+    if ((l->claim.flags & INCARNATION_COPY) && !l->homing) {
+        make_home(l);
+        groups_end_copy(r->params.groups);
+        log_event(r->params.log, LOG_IDENTITY, NULL,
+                  "an operator vouched that no other node runs with this identity: this copy of the data directory is "
+                  "now the active one");
+    }
+    return 0;
+}
+
+bool incarnations_await_rebuild(const struct lives *l) {
+    return l->wanted;
+}
+
+void incarnations_add_facts(const struct roster *r, struct facts *out) {
+    const struct lives *l = r->lives;
+    uint32_t all, alone, silent = groups_count_passive(r->params.groups, &all, &alone), listed = 0;
+    if (l->wanted) {
+        facts_add(out, &(struct fact){.kind = FACT_LOST_WRITES, .node = r->swarm.self});
+        return;
+    }
+    bool waits = (l->claim.flags & INCARNATION_COPY) && !l->homing && silent > 0;
+    for (size_t i = 0; waits && i < members_count(r->members) && listed < LIVES_AWAITED_LISTED; i++) {
+        const struct member *m = members_at(r->members, i);
+        if (m->state != MEMBER_GONE && m->state != MEMBER_JOINING && !peers_confirmed(r->params.peers, m->node)) {
+            facts_add(out, &(struct fact){
+                               .kind = FACT_UNCONFIRMED, .node = r->swarm.self, .value = silent, .other = m->node});
+            listed++;
+        }
+    }
+    uint32_t blocked = listed > 0 ? groups_blocked(r->params.groups) : 0;
+    if (blocked > 0) {
+        facts_add(out, &(struct fact){.kind = FACT_NO_QUORUM, .node = r->swarm.self, .value = blocked});
+    }
+}
+
+/* ---- confirmation and refusal of this node ----------------------------------------------------------------------- */
+
+void roster_confirmed(struct roster *r, uint32_t node) {
+    struct lives *l = r->lives;
+    if (l->clone_reporter == node && !l->retiring) {
+        clear_clone_report(l); /* the supposed clone was a connection of the previous incarnation */
+    }
+    groups_incarnation_confirmed(l->roster->params.groups);
+    settle_home(l);
+}
+
+static void retired(struct lives *l) {
+    l->retiring = false;
+    disk_settle(l->roster->params.disk, DISK_LOG);
+    disk_settle(l->roster->params.disk, DISK_META);
+    l->clone_reporter = 0;
+    groups_set_passive(l->roster->params.groups, false);
+}
+
+/*
+ * Losses that the local disk reports, before any peer can: votes and acknowledgements in the journal, or an unknown
+ * part of the state that was built from them.
+ */
+static bool journal_lost(const struct roster *r) {
+    return disk_report(r->params.disk, DISK_LOG)->last_record > 0 || groups_lost_raft_state(r->params.groups);
+}
+
+static bool state_lost(const struct roster *r) {
+    const struct store_report *state = disk_report(r->params.disk, DISK_META);
+    return state->emptied || state->range_count > 0 || state->more;
+}
+
+static void log_lost_writes(const struct lives *l) {
+    log_event(l->roster->params.log, LOG_IDENTITY, NULL,
+              "this node has lost acknowledged writes: peers saw record %" PRIu64 " of incarnation %" PRIu64
+              ", but this directory ends at record %" PRIu64 " of incarnation %" PRIu64
+              " (it is an old copy, or the disk lost synced writes)",
+              l->why.heard.record, l->why.heard.life.number, l->claim.from.record, l->claim.from.life.number);
+}
+
+/*
+ * Announces to the peers that they cannot rely on this node's replicas. Otherwise two nodes could retire their replicas
+ * of a group at once, each relying on the other, and the data would be lost.
+ */
+static void announce_lost_writes(struct lives *l) {
+    if (!(l->claim.flags & INCARNATION_LOST_WRITES)) {
+        l->claim.flags |= INCARNATION_LOST_WRITES;
+        peers_set_claim(l->roster->params.peers, &l->claim);
+    }
+}
+
+/*
+ * Returns true while other nodes may still need this node's replicas. Until then it stays passive and keeps its data.
+ */
+static bool must_wait(struct lives *l) {
+    const struct roster *r = l->roster;
+    uint64_t out_after_ms = r->params.tuning.out_after_ms;
+    uint64_t epoch = r->table_corrupt ? r->table_epoch : members_epoch(r->members);
+    return !groups_dispensable(r->params.groups, epoch, l->wanted_ms > CLONE_TIMEOUT_MS,
+                               out_after_ms > 0 && l->wanted_ms > out_after_ms);
+}
+
+/*
+ * Retires the replicas and starts a clean incarnation, unless must_wait. The tombstones are queued on the journal's
+ * writer before the new incarnation, so they are durable when it is.
+ */
+static void retire(struct lives *l) {
+    struct roster *r = l->roster;
+    uint32_t kept;
+    if (l->retiring) {
+        return;
+    }
+    l->wanted = !l->started || must_wait(l);
+    if (l->wanted) {
+        return;
+    }
+    l->wanted_ms = 0;
+    l->retiring = true;
+    uint32_t count = groups_retire(r->params.groups, &kept);
+    if (journal_lost(r)) {
+        log_event(r->params.log, LOG_IDENTITY, NULL,
+                  "this node has lost journal records, including its votes and acknowledgements");
+    } else if (state_lost(r)) {
+        log_event(r->params.log, LOG_IDENTITY, NULL, "this node has lost an unknown set of rows from its state");
+    } else {
+        log_lost_writes(l);
+    }
+    log_event(r->params.log, LOG_IDENTITY, LOG_FIELDS({"replicas", count}),
+              "%" PRIu32 " replicas of this node are retired and will be rebuilt from other nodes; no action is needed",
+              count);
+    if (kept > 0) {
+        log_event_as(r->params.log, LOG_IDENTITY, LOG_ERROR, LOG_FIELDS({"arcs", kept}),
+                     "%" PRIu32 " arcs have no other replica: their missing data is lost", kept);
+    }
+    l->most = l->claim.from.record > l->most ? l->claim.from.record : l->most;
+    l->claim.from = (struct incarnation_mark){.life = l->why.heard.life, .record = l->most + JOURNAL_COUNTER_STEP};
+    groups_record_raise(r->params.groups, l->claim.from.record);
+    l->claim.flags = (l->claim.flags | INCARNATION_CLEAN) & ~(unsigned)INCARNATION_LOST_WRITES;
+    begin_incarnation(l, l->highest + LIVES_STARTS_STEP, retired);
+}
+
+static bool reaches_no_peer(const struct roster *r) {
+    bool hears = false;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        uint32_t node = members_at(r->members, i)->node;
+        hears = hears || (node != r->swarm.self && peers_alive(r->params.peers, node));
+    }
+    return !hears;
+}
+
+/*
+ * Returns true if this node must exit in favour of another process with its identity.
+ *
+ * If the other runs on a copy (INCARNATION_DUPLICATE_IS_COPY), it cannot act, so this node continues as long as it can
+ * act itself. It cannot if all its replicas are passive. It stays even then if it awaits a rebuild, because it may hold
+ * the only copy of some data.
+ *
+ * In either case it exits if it reaches no peer and is the sole voter of no group. Some replicas may seem confirmed
+ * only because they count removed members, and a node that every peer refuses never learns of those removals.
+ */
+static bool gives_way(const struct lives *l) {
+    uint32_t all, alone, silent = groups_count_passive(l->roster->params.groups, &all, &alone);
+    bool unheard = alone == 0 && reaches_no_peer(l->roster);
+    return l->why.verdict != INCARNATION_DUPLICATE_IS_COPY || unheard || (silent == all && !l->wanted);
+}
+
+/* Returns true if the reported incarnation or counter is beyond what any node can reach. */
+static bool is_implausible(struct lives *l, uint32_t node, const struct incarnation_mark *heard) {
+    const struct incarnation_claim *own = &l->claim;
+    if (heard->life.number < own->life.number + LIVES_STARTS_MAX &&
+        heard->record < own->from.record + JOURNAL_COUNTER_LEAD_MAX) {
+        return false;
+    }
+    if (!l->incredible) {
+        l->incredible = true;
+        log_event(l->roster->params.log, LOG_CLAIM, LOG_FIELDS({"node", node}),
+                  "ignored an implausible claim: node %" PRIu32 " reports record %" PRIu64
+                  " of this node's incarnation %" PRIu64 ", but the current incarnation is %" PRIu64,
+                  node, heard->record, heard->life.number, own->life.number);
+    }
+    return true;
+}
+
+void roster_refused(struct roster *r, uint32_t node, const struct peer_life *why) {
+    struct lives *l = r->lives;
+    uint64_t now = clock_now_ms(r->params.clock);
+    if (is_implausible(l, node, &why->heard)) {
+        return;
+    }
+    l->highest = why->heard.life.number > l->highest ? why->heard.life.number : l->highest;
+    l->highest = l->claim.life.number > l->highest ? l->claim.life.number : l->highest;
+    l->most = why->heard.record > l->most ? why->heard.record : l->most;
+    if (l->retiring) {
+        return;
+    }
+    l->why = *why;
+    if (why->verdict == INCARNATION_BEHIND) {
+        l->clone_reporter = l->clone_reporter == node ? 0 : l->clone_reporter; /* it no longer reports a clone */
+        groups_set_passive(r->params.groups, true);
+        announce_lost_writes(l);
+        retire(l);
+        return;
+    }
+    l->doubt_ms = now;
+    if (why->verdict == INCARNATION_DUPLICATE_IS_COPY) {
+        groups_confirmation_lost(r->params.groups);
+    } else {
+        groups_set_passive(r->params.groups, true);
+    }
+    if (l->clone_reporter == 0) {
+        l->clone_reporter = node;
+        l->doubted_ms = 0;
+        log_event(r->params.log, LOG_IDENTITY, LOG_FIELDS({"node", node}),
+                  "node %" PRIu32 " is in contact with another node that has this identity (incarnation %" PRIu64
+                  "; this one is incarnation %" PRIu64 ")",
+                  node, why->heard.life.number, l->claim.life.number);
+    } else if (l->doubted_ms > CLONE_TIMEOUT_MS && gives_way(l)) {
+        report_failed(r->params.report, ERR_IN_USE,
+                      "another node runs with this identity: node %" PRIu32 " is in contact with incarnation %" PRIu64
+                      ", and this is incarnation %" PRIu64
+                      ". One data directory is a copy of the other; keep the running node and remove this directory%s",
+                      node, why->heard.life.number, l->claim.life.number,
+                      l->wanted ? " once 'shoal status' reports all arcs healthy" : "");
+    }
+}
+
+/* ---- logging the wait -------------------------------------------------------------------------------------------- */
+
+static void complain_fire(struct timer *t) {
+    struct lives *l = CONTAINER(t, struct lives, complain);
+    struct roster *r = l->roster;
+    uint32_t all, alone, silent = groups_count_passive(r->params.groups, &all, &alone);
+    char waits[WAITS_SIZE] = "";
+    size_t used = 0;
+    for (size_t i = 0; i < members_count(r->members) && used < sizeof(waits) - 12; i++) {
+        const struct member *m = members_at(r->members, i);
+        if (m->state != MEMBER_GONE && !peers_confirmed(r->params.peers, m->node)) {
+            used += (size_t)snprintf(waits + used, sizeof(waits) - used, "%s%" PRIu32, used ? ", " : "", m->node);
+        }
+    }
+    if (l->wanted) {
+        log_event(r->params.log, LOG_IDENTITY, NULL,
+                  "this node has lost acknowledged writes, and some arcs have no leader without it because other "
+                  "replicas are down or have lost writes too; it keeps its data and stays passive until those arcs "
+                  "have a leader. Start the nodes that are down; see 'shoal rescue --help' if they are lost");
+    } else if (silent > 0 && used > 0) {
+        log_event(
+            r->params.log, LOG_IDENTITY, LOG_FIELDS({"replicas", silent}),
+            "%" PRIu32
+            " replicas of this node are waiting for node %s to confirm that this node has lost no acknowledged writes",
+            silent, waits);
+    }
+    uint64_t pause = silent > 0 ? LIVES_REPEAT_MS : LIVES_COMPLAIN_MS;
+    timer_start(r->params.timers, &l->complain, clock_now_ms(r->params.clock) + pause);
+}
+
+/* ---- lifecycle --------------------------------------------------------------------------------------------------- */
+
+/*
+ * If the stored table is lost, the local root replica may be the only source of the members, and must be read before it
+ * is retired. Without that replica or a ticket, the node fails.
+ */
+static bool knows_others(const struct lives *l) {
+    struct roster *r = l->roster;
+    struct groups_info root;
+    groups_info(r->params.groups, GROUPS_ROOT, &root);
+    if (!r->table_corrupt || members_count(r->members) > 1) {
+        return true;
+    }
+    if (!root.here && r->rejoin.ticket.host_count == 0) {
+        report_failed(r->params.report, ERR_DAMAGED,
+                      "%s; the member table is lost too. Run 'shoal node --join TICKET' in this directory, with a new "
+                      "ticket from 'shoal invite' on a member",
+                      disk_report(r->params.disk, DISK_LOG)->text);
+    }
+    return false;
+}
+
+void incarnations_table(struct lives *l) {
+    if (l->wanted && l->started) {
+        retire(l);
+    }
+}
+
+void incarnations_started(struct lives *l) {
+    l->started = true;
+    if ((journal_lost(l->roster) || state_lost(l->roster)) && !l->wanted) {
+        groups_set_passive(l->roster->params.groups, true);
+        l->why.heard = l->claim.from;
+        announce_lost_writes(l);
+        l->highest = l->claim.life.number > l->highest ? l->claim.life.number : l->highest;
+        l->wanted = true;
+    }
+    if (l->wanted && knows_others(l)) {
+        retire(l);
+    }
+    settle_home(l);
+}
+
+int incarnations_new(struct roster *r, struct lives **ret_lives) {
+    struct lives *l = calloc(1, sizeof(*l));
+    if (!l) {
+        return ERR_NOMEM;
+    }
+    l->roster = r;
+    l->save.fire = save_fire;
+    l->complain.fire = complain_fire;
+    *ret_lives = l;
+    return 0;
+}
+
+void incarnations_free(struct lives *l) {
+    if (l) {
+        free(l->rows);
+        free(l);
+    }
+}

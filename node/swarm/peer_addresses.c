@@ -1,0 +1,173 @@
+/*
+ * The peers' addresses on disk. They let a swarm reconnect that was moved while it was stopped.
+ *
+ *   LOCAL 'a' node (4)  -> the member's newest signed announcement, and the addresses to try
+ */
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/base/container.h"
+#include "node/swarm/internal.h"
+
+#define PLACE_KEY_SIZE 5
+#define PLACE_ROW_MAX 1024
+#define SAVE_RETRY_MS 1000
+#define PLACES_SAVED_MAX 64 /* rows in one write; the rest follow in the next */
+
+struct place_row {
+    uint32_t format, node;
+    struct whereabouts is;
+};
+
+static const struct field place_fields[] = {F_RANGE(struct place_row, format, 1, 1),
+                                            F_NONZERO(struct place_row, node),
+                                            F_STRUCT(struct place_row, is.told, peer_address_schema),
+                                            F_STRING(struct place_row, is.addrs[0]),
+                                            F_STRING(struct place_row, is.addrs[1]),
+                                            F_STRING(struct place_row, is.addrs[2]),
+                                            F_STRING(struct place_row, is.addrs[3])};
+_Static_assert(PEERS_ADDRS == 4, "a row holds all addresses");
+static const struct schema place_schema = {SCHEMA(struct place_row, place_fields)};
+
+static void place_key(uint8_t key[PLACE_KEY_SIZE], uint32_t node) {
+    key[0] = 'a';
+    put_u32(key + 1, node);
+}
+
+/* ---- loading ----------------------------------------------------------------------------------------------------- */
+
+static void add_place(struct roster *r, const struct place_row *row) {
+    if (r->place_count == r->place_capacity) {
+        r->place_capacity = r->place_capacity ? 2 * r->place_capacity : 16;
+        r->places = realloc(r->places, r->place_capacity * sizeof(*r->places));
+        CHECK(r->places); /* bounded by MEMBERS_MAX */
+    }
+    r->places[r->place_count++] = *row;
+}
+
+/* Unreadable rows are skipped, because the addresses are not needed while the member table is correct. */
+int peer_addresses_load(struct txn *t, struct roster *r) {
+    uint8_t key[PLACE_KEY_SIZE];
+    struct slice k = {0}, v;
+    place_key(key, 0);
+    int rc = txn_seek(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+    while ((!rc || rc == ERR_DAMAGED) && k.size == sizeof(key) && k.bytes[0] == 'a') {
+        struct place_row row = {0};
+        memcpy(key, k.bytes, sizeof(key));
+        if (!rc && r->place_count < MEMBERS_MAX && schema_decode(&place_schema, v.bytes, v.size, &row) == 0) {
+            add_place(r, &row);
+        }
+        rc = txn_next(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, &k, &v);
+    }
+    return rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
+}
+
+void peer_addresses_hand_over(struct roster *r) {
+    for (size_t i = 0; i < r->place_count; i++) {
+        peers_set_addresses(r->params.peers, r->places[i].node, &r->places[i].is);
+    }
+    free(r->places);
+    r->places = NULL;
+    r->place_count = r->place_capacity = 0;
+}
+
+static struct place_row *loaded(const struct roster *r, uint32_t node) {
+    for (size_t i = 0; i < r->place_count; i++) {
+        if (r->places[i].node == node) {
+            return &r->places[i];
+        }
+    }
+    return NULL;
+}
+
+const struct whereabouts *peer_addresses_loaded(const struct roster *r, uint32_t node) {
+    const struct place_row *row = loaded(r, node);
+    return row ? &row->is : NULL;
+}
+
+void peer_addresses_set(struct roster *r, uint32_t node, const char *addr) {
+    if (!loaded(r, node)) {
+        add_place(r, &(struct place_row){.format = 1, .node = node, .is.told.node = node});
+    }
+    (void)address_list_promote(&loaded(r, node)->is, addr);
+}
+
+/* ---- storing ----------------------------------------------------------------------------------------------------- */
+
+static int put_row(struct txn *t, const struct place_row *row) {
+    uint8_t key[PLACE_KEY_SIZE];
+    struct buf b;
+    buf_init(&b, PLACE_ROW_MAX);
+    schema_encode(&place_schema, row, &b);
+    place_key(key, row->node);
+    int rc =
+        b.error ? b.error : txn_put(t, TABLE_LOCAL, (struct slice){key, sizeof(key)}, (struct slice){b.bytes, b.size});
+    buf_release(&b);
+    return rc;
+}
+
+int peer_addresses_put(struct txn *t, const struct roster *r) {
+    int rc = 0;
+    for (size_t i = 0; !rc && i < r->place_count; i++) {
+        rc = put_row(t, &r->places[i]);
+    }
+    return rc;
+}
+
+struct places_save {
+    struct disk_op op;
+    struct roster *roster;
+    size_t count;
+    struct place_row rows[PLACES_SAVED_MAX];
+};
+
+static int save_run(struct txn *t, struct disk_op *op) {
+    const struct places_save *s = (struct places_save *)op;
+    int rc = 0;
+    for (size_t i = 0; !rc && i < s->count; i++) {
+        rc = put_row(t, &s->rows[i]);
+    }
+    return rc;
+}
+
+static void save_done(struct disk_op *op, int status) {
+    struct roster *r = ((struct places_save *)op)->roster;
+    CHECK(status == 0);
+    free(op);
+    r->saving_places = false;
+    roster_addresses_changed(r); /* more may have changed meanwhile */
+}
+
+static void save_fire(struct timer *t) {
+    struct roster *r = CONTAINER(t, struct roster, save_places);
+    struct place_row row = {.format = 1};
+    CHECK(!r->saving_places);
+    struct places_save *s = calloc(1, sizeof(*s));
+    if (!s) {
+        timer_start(r->params.timers, t, clock_now_ms(r->params.clock) + SAVE_RETRY_MS);
+        return;
+    }
+    if (!peers_take_addresses(r->params.peers, &row.node, &row.is)) {
+        free(s);
+        return;
+    }
+    s->op.run = save_run;
+    s->op.done = save_done;
+    s->roster = r;
+    r->saving_places = true;
+    do {
+        s->rows[s->count++] = row;
+    } while (s->count < PLACES_SAVED_MAX && peers_take_addresses(r->params.peers, &row.node, &row.is));
+    disk_write(r->params.disk, DISK_LOG, &s->op);
+}
+
+/*
+ * The write starts at once, because a node that stops now and returns at an unknown address has only its disk to find
+ * its peers. At most one write is in progress, however often peers announce moves.
+ */
+void roster_addresses_changed(struct roster *r) {
+    if (!r->saving_places && r->state != ROSTER_STOPPED) {
+        r->save_places.fire = save_fire;
+        timer_start(r->params.timers, &r->save_places, clock_now_ms(r->params.clock));
+    }
+}

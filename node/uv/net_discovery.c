@@ -1,0 +1,187 @@
+/* Datagrams to the local network: one group of IPv4 (RFC 2365, local scope) and one of IPv6 (RFC 4291 §2.7, transient,
+ * link-local). Discovery follows the PEER listener: every interface for a wildcard, only the listener's interface for
+ * a specific address, and none for loopback. Errors are ignored, because discovery is the last resort. */
+#include <net/if.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "node/uv/net_internal.h"
+
+#define PORT "7440"
+#define GROUP_V4 "239.255.74.40"
+#define GROUP_V6 "ff12::7440"
+#define JOIN_EVERY_MS 10000
+#define INTERFACE_SIZE (INET6_ADDRSTRLEN + 1 + UV_IF_NAMESIZE)
+
+/* Formats an interface's address as libuv's multicast functions expect it. */
+static void name_interface(const uv_interface_address_t *i, char out[INTERFACE_SIZE]) {
+    char ip[INET6_ADDRSTRLEN] = "";
+    if (i->address.address4.sin_family == AF_INET) {
+        CHECK(uv_ip4_name(&i->address.address4, ip, sizeof(ip)) == 0);
+        (void)snprintf(out, INTERFACE_SIZE, "%s", ip);
+    } else {
+        CHECK(uv_ip6_name(&i->address.address6, ip, sizeof(ip)) == 0);
+        (void)snprintf(out, INTERFACE_SIZE, "%s%%%s", ip, i->name);
+    }
+}
+
+/* Whether to use this address. Skips loopback, and all but the first of an interface's consecutive IPv6 addresses. */
+static bool counts(const uv_interface_address_t *i, const uv_interface_address_t *before) {
+    bool v6 = i->address.address4.sin_family == AF_INET6;
+    bool again = v6 && before && before->address.address4.sin_family == AF_INET6 && strcmp(i->name, before->name) == 0;
+    return !i->is_internal && !again;
+}
+
+static bool has_address(const uv_interface_address_t *i, const struct net_addr *addr) {
+    if (i->address.address4.sin_family != addr->sa.sa_family) {
+        return false;
+    }
+    return addr->sa.sa_family == AF_INET ? i->address.address4.sin_addr.s_addr == addr->in.sin_addr.s_addr
+                                         : IN6_ARE_ADDR_EQUAL(&i->address.address6.sin6_addr, &addr->in6.sin6_addr);
+}
+
+static void on_every_interface(struct net *n, void (*act)(struct net_discovery *a, bool v6, const char *interface)) {
+    uv_interface_address_t *all;
+    char name[INTERFACE_SIZE];
+    int count;
+    if (uv_interface_addresses(&all, &count) != 0) {
+        return;
+    }
+    for (int i = 0; i < count; i++) {
+        bool v6 = all[i].address.address4.sin_family == AF_INET6;
+        bool used = net_addr_is_wildcard(&n->discovery.listen) ? counts(&all[i], i > 0 ? &all[i - 1] : NULL)
+                                                               : has_address(&all[i], &n->discovery.listen);
+        if (used && n->discovery.open[v6]) {
+            name_interface(&all[i], name);
+            act(&n->discovery, v6, name);
+        }
+    }
+    uv_free_interface_addresses(all, count);
+}
+
+static void join(struct net_discovery *a, bool v6, const char *interface) {
+    (void)uv_udp_set_membership(&a->sockets[v6], v6 ? GROUP_V6 : GROUP_V4, interface, UV_JOIN_GROUP);
+}
+
+static void discovery_on_timer(uv_timer_t *timer) {
+    on_every_interface(timer->data, join);
+}
+
+static void discovery_on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *out) {
+    struct net *n = handle->data;
+    (void)wanted;
+    *out = uv_buf_init((char *)n->discovery.heard, sizeof(n->discovery.heard));
+}
+
+static void discovery_on_datagram(uv_udp_t *socket, ssize_t size, const uv_buf_t *bytes, const struct sockaddr *from,
+                                  unsigned flags) {
+    struct net *n = socket->data;
+    if (size > 0 && from && !(flags & UV_UDP_PARTIAL)) {
+        n->discovery.cb(n->discovery.ctx, (const uint8_t *)bytes->base, (size_t)size);
+    }
+}
+
+/* 0 if the address is loopback, or belongs to no interface. */
+static unsigned interface_index(const struct net_addr *addr) {
+    uv_interface_address_t *all;
+    unsigned index = 0;
+    int count;
+    if (uv_interface_addresses(&all, &count) != 0) {
+        return 0;
+    }
+    for (int i = 0; i < count && index == 0; i++) {
+        index = !all[i].is_internal && has_address(&all[i], addr) ? if_nametoindex(all[i].name) : 0;
+    }
+    uv_free_interface_addresses(all, count);
+    return index;
+}
+
+/* A socket that is bound to the group receives no unicast datagrams. False: this family is not used. */
+static bool choose_address(const struct net_discovery *a, bool v6, struct net_addr *out) {
+    bool listens_v6 = a->listen.sa.sa_family == AF_INET6;
+    if (a->disabled || !a->listen.numeric) {
+        return false;
+    }
+    if (net_addr_is_wildcard(&a->listen)) {
+        CHECK(net_addr_parse(v6 ? "[::]:" PORT : "0.0.0.0:" PORT, out) == 0);
+        return listens_v6 || !v6;
+    }
+    unsigned index = interface_index(&a->listen);
+    CHECK(net_addr_parse(v6 ? "[" GROUP_V6 "]:" PORT : GROUP_V4 ":" PORT, out) == 0);
+    if (v6) {
+        out->in6.sin6_scope_id = index;
+    }
+    return index != 0 && v6 == listens_v6;
+}
+
+static void open_socket(struct net *n, bool v6) {
+    struct net_discovery *a = &n->discovery;
+    uv_udp_t *socket = &a->sockets[v6];
+    struct net_addr addr;
+    uv_os_fd_t fd;
+    const int off = 0;
+    CHECK(uv_udp_init(n->loop, socket) == 0);
+    socket->data = n;
+    a->open[v6] = choose_address(a, v6, &addr) &&
+                  uv_udp_bind(socket, &addr.sa, UV_UDP_REUSEADDR | (v6 ? UV_UDP_IPV6ONLY : 0)) == 0 &&
+                  uv_udp_recv_start(socket, discovery_on_alloc, discovery_on_datagram) == 0;
+    /* Otherwise the socket also receives from interfaces on which only other programs have joined the group. */
+    if (a->open[v6] && !v6 && uv_fileno((uv_handle_t *)socket, &fd) == 0) {
+        (void)setsockopt(fd, IPPROTO_IP, IP_MULTICAST_ALL, &off, sizeof(off));
+    }
+}
+
+static void find_listener(struct net *n) {
+    struct net_addr *addr = &n->discovery.listen;
+    const struct net_listener *l;
+    SLIST_FOREACH(l, &n->listeners, link) {
+        int size = sizeof(addr->in6);
+        if (l->kind == NET_PEER) {
+            addr->numeric = uv_tcp_getsockname(&l->handle.tcp, &addr->sa, &size) == 0;
+            return;
+        }
+    }
+}
+
+void net_discovery_listen(struct net *n, net_discovery_cb *heard, void *ctx) {
+    CHECK(n->magic == NET_MAGIC && heard);
+    bool opened = n->discovery.cb != NULL;
+    n->discovery.cb = heard;
+    n->discovery.ctx = ctx;
+    if (opened) {
+        return;
+    }
+    find_listener(n);
+    open_socket(n, false);
+    open_socket(n, true);
+    CHECK(uv_timer_init(n->loop, &n->discovery.timer) == 0);
+    n->discovery.timer.data = n;
+    if (n->discovery.open[0] || n->discovery.open[1]) {
+        CHECK(uv_timer_start(&n->discovery.timer, discovery_on_timer, 0, JOIN_EVERY_MS) == 0);
+    }
+}
+
+static void tell(struct net_discovery *a, bool v6, const char *interface) {
+    struct net_addr to;
+    uv_buf_t bytes = uv_buf_init((char *)a->said, (unsigned)a->said_size);
+    CHECK(net_addr_parse(v6 ? "[" GROUP_V6 "]:" PORT : GROUP_V4 ":" PORT, &to) == 0);
+    if (uv_udp_set_multicast_interface(&a->sockets[v6], interface) == 0) {
+        (void)uv_udp_try_send(&a->sockets[v6], &bytes, 1, &to.sa);
+    }
+}
+
+void net_discovery_send(struct net *n, const uint8_t *bytes, size_t size) {
+    CHECK(n->magic == NET_MAGIC && n->discovery.cb && size <= NET_DISCOVERY_MAX);
+    memcpy(n->discovery.said, bytes, size);
+    n->discovery.said_size = size;
+    on_every_interface(n, tell);
+}
+
+void net_discovery_shut(struct net *n) {
+    if (n->discovery.cb) {
+        uv_close((uv_handle_t *)&n->discovery.sockets[0], NULL);
+        uv_close((uv_handle_t *)&n->discovery.sockets[1], NULL);
+        uv_close((uv_handle_t *)&n->discovery.timer, NULL);
+    }
+}

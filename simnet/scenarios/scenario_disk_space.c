@@ -1,0 +1,328 @@
+/*
+ * Scenarios about running out of disk space (node/store/disk_budget.h): other programs fill the file system, the node
+ * fills it, or the node reaches its capacity. Each disk has 4 GiB, so a node refuses new chunks at 256 MiB of free
+ * space, new names at 96 MiB, and log entries at 32 MiB.
+ */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "crypto/errors.h"
+#include "simnet/scenarios/fixture.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/world/disk_space.h"
+
+#define MIB ((uint64_t)1 << 20)
+#define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
+#define SMALL 20000   /* Stored inline. */
+#define NO_CHUNKS (150 * MIB)
+#define NO_NAMES (48 * MIB)
+#define NO_LOGS (24 * MIB)
+#define SOON_MS 10000
+#define FILES_MAX 60
+#define HOLES_FILES 26 /* Of 2 MiB each: fewer spare bytes than a store keeps on a disk with free space. */
+
+static const struct fixture_options three = {.nodes = 3, .bits = 2};
+
+static void fill_all(struct sim_fixture *d, uint64_t left_bytes) {
+    d->stage.swarm.low_on_disk = true;
+    for (uint32_t node = 1; node <= d->stage.swarm.count; node++) {
+        sim_disk_fill(fixture_host(d, node), left_bytes);
+    }
+    fixture_run_for(d, 2000);
+}
+
+static void expect_all_up(struct script *s, struct sim_fixture *d) {
+    for (uint32_t node = 1; node <= d->stage.swarm.count; node++) {
+        script_expect(s, s->failed || sim_host_up(fixture_host(d, node)), "node %" PRIu32 " has exited", node);
+    }
+}
+
+static int remove_one(struct sim_fixture *d, uint32_t node, const char *name) {
+    struct script *s = d->script;
+    struct fixture_call *call = fixture_send(d, node, USER_REMOVE, name, 0, CLIENT_ANY);
+    bool heard = fixture_wait_response(d, call, 60000);
+    script_expect(s, heard, "a removal from full disks gets no response");
+    return heard ? call->result.status : 0;
+}
+
+/* Returns the node's status response. */
+static const struct user_result *status_of(struct sim_fixture *d, uint32_t node) {
+    static const struct user_result none;
+    struct fixture_call *call = fixture_send(d, node, USER_STATUS, "", 0, CLIENT_ANY);
+    return fixture_wait_response(d, call, 60000) ? &call->result : &none;
+}
+
+void scenario_disk_full(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    script_expect(s, fixture_put(d, 1, "kept", CHUNKY) == 0, "a put fails while there is free space");
+    script_expect(s, fixture_put(d, 1, "removed", CHUNKY) == 0, "a put fails while there is free space");
+    fill_all(d, NO_CHUNKS);
+    int rc = fixture_put(d, 2, "more", CHUNKY);
+    script_expect(s, rc == ERR_NO_SPACE, "a write to full disks returns %s", err_name(rc));
+    script_expect(s, fixture_put(d, 2, "small", SMALL) == 0,
+                  "an inline file is refused although only chunks have no space");
+    script_expect(s, fixture_get(d, 3, "kept") == 0, "full disks cannot be read");
+    script_expect(s, remove_one(d, 2, "removed") == 0, "nothing can be removed from full disks");
+    const struct user_result *seen = status_of(d, 3);
+    script_expect(s, seen->members_full == 3, "%" PRIu32 " of 3 full disks are seen", seen->members_full);
+    script_expect(s, seen->arcs_healthy == 0, "%" PRIu32 " arcs on full disks count as healthy", seen->arcs_healthy);
+    expect_all_up(s, d);
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_run_for(d, SOON_MS);
+    script_expect(s, fixture_put(d, 2, "more", CHUNKY) == 0, "a put fails although there is free space again");
+    fixture_end(d);
+}
+
+/* The remaining space is reserved for removals. */
+void scenario_disk_full_names(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    script_expect(s, fixture_put(d, 1, "removed", SMALL) == 0, "a put fails while there is free space");
+    fill_all(d, NO_NAMES);
+    int rc = fixture_put(d, 2, "more", SMALL);
+    script_expect(s, rc == ERR_NO_SPACE, "a write to full disks returns %s", err_name(rc));
+    script_expect(s, remove_one(d, 3, "removed") == 0, "nothing can be removed from full disks");
+    expect_all_up(s, d);
+    fill_all(d, SIM_DISK_EMPTY);
+    script_expect(s, fixture_put(d, 2, "more", SMALL) == 0, "a put fails although there is free space again");
+    fixture_end(d);
+}
+
+/* At the last level even removals are refused, because a logged entry needs space to be applied. */
+void scenario_disk_full_logs(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    script_expect(s, fixture_put(d, 1, "kept", SMALL) == 0, "a put fails while there is free space");
+    fill_all(d, NO_LOGS);
+    int rc = remove_one(d, 2, "kept");
+    script_expect(s, rc == ERR_NO_SPACE, "a write to full disks returns %s", err_name(rc));
+    script_expect(s, fixture_get(d, 3, "kept") == 0, "full disks cannot be read");
+    expect_all_up(s, d);
+    for (uint32_t node = 1; node <= 3; node++) {
+        fixture_crash(d, node, SIM_CRASH_POWER);
+        fixture_start(d, node);
+    }
+    fixture_run_for(d, SOON_MS);
+    script_expect(s, fixture_get(d, 3, "kept") == 0, "nodes do not start again on full disks");
+    expect_all_up(s, d);
+    fill_all(d, SIM_DISK_EMPTY);
+    script_expect(s, remove_one(d, 2, "kept") == 0, "a removal fails although there is free space again");
+    fixture_end(d);
+}
+
+/* Other programs take the last byte. The nodes' writes wait, also after a restart, and nothing is lost. */
+void scenario_disk_full_last_byte(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    script_expect(s, fixture_put(d, 1, "kept", CHUNKY) == 0, "a put fails while there is free space");
+    script_expect(s, fixture_put(d, 1, "last", SMALL) == 0, "a put fails while there is free space");
+    fill_all(d, 0);
+    for (uint32_t node = 1; node <= 3; node++) {
+        fixture_crash(d, node, SIM_CRASH_POWER);
+        fixture_start(d, node);
+    }
+    fixture_run_for(d, 2 * SOON_MS);
+    script_require(s, s->failed || sim_disk_paused(fixture_host(d, 1)), "a write waits for space");
+    expect_all_up(s, d);
+    fill_all(d, SIM_DISK_EMPTY);
+    fixture_run_for(d, SOON_MS);
+    expect_all_up(s, d);
+    script_expect(s, fixture_get(d, 3, "kept") == 0 && fixture_get(d, 2, "last") == 0, "an acknowledged file is gone");
+    script_expect(s, fixture_put(d, 2, "more", CHUNKY) == 0, "a put fails although there is free space again");
+    fixture_end(d);
+}
+
+/* One of three disks is full. The other two are a majority and keep working, but the arcs must not count as healthy. */
+void scenario_disk_full_follower(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    fixture_run_for(d, SOON_MS); /* Lets the leaders move to their preferred nodes. */
+    uint32_t group = fixture_group(d, "a"), leader = fixture_leader(d, group);
+    uint32_t full = fixture_other(d, leader, 0);
+    char name[USER_NAME_SIZE];
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, full), NO_CHUNKS);
+    fixture_run_for(d, 3000);
+    script_expect(s, status_of(d, leader)->arcs_healthy == 0,
+                  "arcs count as healthy although a disk has no space for chunks");
+    sim_disk_fill(fixture_host(d, full), NO_NAMES);
+    for (int i = 0; i < 20; i++) {
+        snprintf(name, sizeof(name), "file %d", i);
+        int rc = fixture_put(d, leader, name, i % 2 == 0 ? CHUNKY : SMALL);
+        script_expect(s, rc == 0, "a put fails although two of three disks have space: %s", err_name(rc));
+    }
+    fixture_run_for(d, 15000);
+    for (int i = 0; i < 20; i++) {
+        snprintf(name, sizeof(name), "file %d", i);
+        script_expect(s, fixture_leader(d, fixture_group(d, name)) != full, "the full node leads a group again");
+    }
+    sim_disk_fill(fixture_host(d, full), NO_LOGS);
+    script_expect(s, fixture_put(d, leader, "a", SMALL) == 0, "a put fails although two of three disks have space");
+    script_expect(s, fixture_put(d, full, "through", CHUNKY) == 0, "a put through the full node fails");
+    script_expect(s, fixture_get(d, full, "a") == 0, "a get through the full node fails");
+    fixture_run_for(d, 3000);
+    struct groups_info lags = fixture_info(d, full, group), leads = fixture_info(d, leader, group);
+    script_require(s, lags.commit < leads.commit, "the full node's log stops");
+    const struct user_result *seen = status_of(d, leader);
+    script_expect(s, seen->members_full == 1, "%" PRIu32 " full disks are seen, not one", seen->members_full);
+    script_expect(s, seen->arcs_healthy == 0, "%" PRIu32 " arcs with a full disk count as healthy", seen->arcs_healthy);
+    expect_all_up(s, d);
+    sim_disk_fill(fixture_host(d, full), SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+/* Stores files until a put fails with ERR_NO_SPACE. Returns the number stored. */
+static int fill_by_puts(struct sim_fixture *d, const char *prefix, uint64_t size, int max) {
+    char name[USER_NAME_SIZE];
+    int stored = 0, rc = 0;
+    while (stored < max && rc == 0 && !d->script->failed) {
+        snprintf(name, sizeof(name), "%s %d", prefix, stored);
+        rc = fixture_put(d, 1 + (uint32_t)stored % 3, name, size);
+        stored += rc == 0;
+    }
+    script_expect(d->script, rc == ERR_NO_SPACE, "after %d files, a put to the filled disks returns %s", stored,
+                  err_name(rc));
+    return stored;
+}
+
+static void remove_all(struct sim_fixture *d, const char *prefix, int count) {
+    char name[USER_NAME_SIZE];
+    for (int i = 0; i < count; i++) {
+        snprintf(name, sizeof(name), "%s %d", prefix, i);
+        int rc = remove_one(d, 2, name);
+        script_expect(d->script, rc == 0, "nothing can be removed from a full disk: %s", err_name(rc));
+    }
+}
+
+static void expect_all_stored(struct sim_fixture *d, const char *prefix, int count) {
+    char name[USER_NAME_SIZE];
+    for (int i = 0; i < count; i++) {
+        snprintf(name, sizeof(name), "%s %d", prefix, i);
+        script_expect(d->script, fixture_get(d, 3, name) == 0, "a file is lost when the disks fill up");
+    }
+}
+
+/* The nodes use up the remaining space themselves, and then reuse the space of removed files. */
+void scenario_disk_filled(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    fill_all(d, 256 * MIB + 12 * MIB);
+    int large = fill_by_puts(d, "large", 2 * MIB, FILES_MAX);
+    script_require(s, s->failed || large >= 3, "at least 3 files fit; %d did", large);
+    expect_all_stored(d, "large", large);
+    remove_all(d, "large", large - 1);
+    fixture_run_for(d, 3 * SOON_MS);
+    uint64_t before = sim_disk_free_bytes(fixture_host(d, 1));
+    script_expect(s, fixture_put(d, 1, "again", 2 * MIB) == 0, "removals free no space");
+    script_require(s, s->failed || sim_disk_free_bytes(fixture_host(d, 1)) >= before - MIB,
+                   "a put reuses the space of removed files");
+    fill_all(d, 96 * MIB + 2 * MIB);
+    int small = fill_by_puts(d, "small", 32000, 4 * FILES_MAX);
+    script_require(s, s->failed || small >= 3, "at least 3 names fit; %d did", small);
+    expect_all_stored(d, "small", small);
+    remove_all(d, "small", small);
+    expect_all_up(s, d);
+    fixture_end(d);
+}
+
+/* Like disk-filled, but the limit is --capacity and the disk has plenty of space. */
+void scenario_capacity_used(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    d->stage.swarm.low_on_disk = true;
+    for (uint32_t node = 1; node <= 3; node++) {
+        sim_disk_allow(fixture_host(d, node), 24 * MIB);
+    }
+    int large = fill_by_puts(d, "large", 2 * MIB, FILES_MAX);
+    script_require(s, s->failed || large >= 3, "at least 3 files fit; %d did", large);
+    int small = fill_by_puts(d, "small", 32000, 4 * FILES_MAX);
+    expect_all_stored(d, "large", large);
+    expect_all_stored(d, "small", small);
+    for (uint32_t node = 1; node <= 3; node++) {
+        sim_disk_allow(fixture_host(d, node), 0); /* No space is left at all. */
+    }
+    remove_all(d, "small", small);
+    remove_all(d, "large", large);
+    fixture_run_for(d, 3 * SOON_MS);
+    script_expect(s, fixture_put(d, 1, "again", 2 * MIB) == 0, "removals free no space");
+    expect_all_up(s, d);
+    fixture_end(d);
+}
+
+/*
+ * The free space inside the chunk files is too fragmented to use, so new chunks grow the files. That must stop while
+ * there is still space for names.
+ */
+void scenario_chunks_scattered(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    char name[USER_NAME_SIZE];
+    for (int i = 0; i < 4; i++) {
+        snprintf(name, sizeof(name), "early %d", i);
+        script_expect(s, fixture_put(d, 1, name, MIB) == 0, "a put fails while there is free space");
+    }
+    remove_all(d, "early", 2);
+    fixture_run_for(d, 3 * SOON_MS);
+    fill_all(d, 128 * MIB + 6 * MIB);
+    for (uint32_t node = 1; node <= 3; node++) {
+        sim_disk_scatter(fixture_host(d, node));
+    }
+    uint64_t before = sim_disk_free_bytes(fixture_host(d, 1));
+    int large = fill_by_puts(d, "large", MIB, FILES_MAX);
+    script_require(s, s->failed || sim_disk_free_bytes(fixture_host(d, 1)) + MIB <= before, "a store's file grows");
+    expect_all_stored(d, "large", large);
+    script_expect(s, fixture_put(d, 2, "small", SMALL) == 0,
+                  "an inline file is refused although only chunks have no space");
+    expect_all_up(s, d);
+    fixture_end(d);
+}
+
+/* The files are mapped whole, so the address space limits their size, however large the disk is. */
+void scenario_address_space_used(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    d->stage.swarm.low_on_disk = true;
+    for (uint32_t node = 1; node <= 3; node++) {
+        sim_disk_map(fixture_host(d, node), 32 * MIB);
+    }
+    int large = fill_by_puts(d, "large", 2 * MIB, FILES_MAX);
+    script_require(s, s->failed || large >= 3, "at least 3 files fit; %d did", large);
+    expect_all_stored(d, "large", large);
+    remove_all(d, "large", large);
+    fixture_run_for(d, 3 * SOON_MS);
+    script_expect(s, fixture_put(d, 1, "again", 2 * MIB) == 0, "removals free no space");
+    expect_all_up(s, d);
+    fixture_end(d);
+}
+
+/* New names are refused, and only holes punched in the chunk file can free space for them. */
+void scenario_holes_for_names(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    char name[USER_NAME_SIZE];
+    for (int i = 0; i < HOLES_FILES; i++) {
+        snprintf(name, sizeof(name), "large %d", i);
+        script_expect(s, fixture_put(d, 1, name, 2 * MIB) == 0, "a put fails while there is free space");
+    }
+    fill_all(d, 62 * MIB);
+    script_require(s, s->failed || fixture_put(d, 2, "small", SMALL) == ERR_NO_SPACE, "new names are refused");
+    remove_all(d, "large", HOLES_FILES);
+    fixture_run_for(d, 3 * SOON_MS);
+    script_expect(s, fixture_put(d, 2, "small", SMALL) == 0, "removed chunks give no space to names");
+    expect_all_up(s, d);
+    fixture_end(d);
+}
+
+/* Spare pages that a reader pins look like free space for names, while every put makes the files grow. Puts must stop
+ * before removals do. */
+void scenario_spare_pages_pinned(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    char name[USER_NAME_SIZE];
+    for (uint32_t node = 1; node <= 3; node++) {
+        sim_disk_pin_pages(fixture_host(d, node), true);
+    }
+    for (int i = 0; i < 2 * FILES_MAX; i++) {
+        snprintf(name, sizeof(name), "early %d", i);
+        script_expect(s, fixture_put(d, 1, name, 32000) == 0, "a put fails while there is free space");
+    }
+    remove_all(d, "early", 2 * FILES_MAX);
+    fill_all(d, 80 * MIB);
+    script_require(s, s->failed || fixture_put(d, 2, "removed", SMALL) == 0, "spare pages are used for names");
+    fill_all(d, 33 * MIB);
+    int rc = fixture_put(d, 2, "small", SMALL);
+    script_expect(s, rc == ERR_NO_SPACE, "a put into the space that removals need ends with %s", err_name(rc));
+    script_expect(s, remove_one(d, 2, "removed") == 0, "nothing can be removed from full disks");
+    expect_all_up(s, d);
+    fixture_end(d);
+}
