@@ -1,5 +1,6 @@
 """A written file is stored whole or not at all, whatever wraps, closes or collects it."""
 
+import bz2
 import contextlib
 import csv
 import gc
@@ -9,6 +10,7 @@ import pickle
 import tarfile
 import warnings
 import zipfile
+from unittest import mock
 
 import shoal
 from common import Case
@@ -62,6 +64,48 @@ def tarred(file):
         archive.addfile(tarfile.TarInfo("new"))
 
 
+def open_gzip(file):
+    text = gzip.open(file, "wt")
+    text.write("new")
+    return text
+
+
+def open_bz2(file):
+    binary = bz2.open(file, "wb")
+    binary.write(b"new")
+    return binary
+
+
+def open_zip(file):
+    member = zipfile.ZipFile(file, "w").open("member", "w")
+    member.write(b"new")
+    return member
+
+
+def open_tar(file):
+    archive = tarfile.open(fileobj=file, mode="w|gz")
+    archive.addfile(tarfile.TarInfo("new"))
+    return archive
+
+
+def open_layers(file):
+    text = io.TextIOWrapper(io.BufferedWriter(file))
+    text.write("new")
+    return text
+
+
+def drop_in_a_cycle(wrapper):
+    wrapper.cycle = wrapper
+
+
+LEFT_OPEN = [
+    (open_gzip, lambda content: gzip.decompress(content) == b"new"),
+    (open_bz2, lambda content: bz2.decompress(content) == b"new"),
+    (open_zip, lambda content: zipfile.ZipFile(io.BytesIO(content)).read("member") == b"new"),
+    (open_tar, lambda content: len(gzip.decompress(content)) == tarfile.RECORDSIZE),
+    (open_layers, lambda content: content == b"new"),
+]
+
 WRITERS = [
     (collected_text, lambda content: content == b"1,2\r\n"),
     *(
@@ -96,6 +140,55 @@ class WrittenFiles(Case):
                     self.assert_holds(b"old")
                 self.assertTrue(is_whole(self.client.get(self.file)))
                 self.assertEqual(file.info.version, self.client.stat(self.file).version)
+
+    def test_wrapper_that_is_left_open(self):
+        gc.disable()
+        self.addCleanup(gc.enable)
+        for wrap, is_whole in LEFT_OPEN:
+            for leave in (KEPT.append, drop_in_a_cycle):
+                with self.subTest(wrap.__name__, leave=leave.__name__):
+                    self.client.put(self.file, b"old")
+                    with self.open() as file:
+                        leave(wrap(file))
+                    self.assertTrue(is_whole(self.client.get(self.file)))
+
+    def test_wrapper_holds_the_only_reference(self):
+        with self.open() as file:
+            file = open_gzip(file)
+        self.assertEqual(gzip.decompress(self.client.get(self.file)), b"new")
+        with contextlib.ExitStack() as stack:
+            KEPT.append(open_bz2(stack.enter_context(self.open())))
+        self.assertEqual(bz2.decompress(self.client.get(self.file)), b"new")
+        with self.open("w") as text:
+            KEPT.append(open_gzip(text.buffer))
+        self.assertEqual(gzip.decompress(self.client.get(self.file)), b"new")
+
+    def test_cycle_that_is_collected_in_the_block(self):
+        for wrap, is_whole in LEFT_OPEN:
+            with self.subTest(wrap.__name__), mock.patch("sys.unraisablehook"):
+                self.client.put(self.file, b"old")
+                try:
+                    with self.open() as file:
+                        drop_in_a_cycle(wrap(file))
+                        gc.collect()
+                except shoal.InvalidError:
+                    self.assert_holds(b"old")
+                else:
+                    self.assertTrue(is_whole(self.client.get(self.file)))
+
+    def test_plain_block_does_not_search_the_heap(self):
+        with mock.patch("gc.get_referrers") as search:
+            with self.open() as file:
+                pickle.dump("new", file)
+            with self.open("w") as text:
+                csv.writer(text).writerow([1, 2])
+        search.assert_not_called()
+
+    def test_late_write_warns(self):
+        with self.open() as file:
+            file.write(b"new")
+        with self.assertWarnsRegex(RuntimeWarning, "arrived later"), self.assertRaises(shoal.ClosedError):
+            file.write(b"late")
 
     def test_exception_keeps_the_old_content(self):
         for write, _ in WRITERS:

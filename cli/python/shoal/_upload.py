@@ -9,6 +9,7 @@ import sys
 import threading
 import warnings
 from contextlib import suppress
+from types import FrameType
 from typing import TYPE_CHECKING, BinaryIO, Self
 
 from . import _abi, _convert
@@ -20,6 +21,19 @@ if TYPE_CHECKING:
     from _typeshed import ReadableBuffer
 
 PIECE_SIZE = 1024 * 1024
+
+# These write their last bytes when they are closed. They are given by name, because Python may lack their modules.
+_ARCHIVES = {
+    "bz2.BZ2File",
+    "compression.zstd._zstdfile.ZstdFile",
+    "gzip.GzipFile",
+    "lzma.LZMAFile",
+    "tarfile.TarFile",
+    "tarfile._Stream",
+    "zipfile.ZipFile",
+    "zipfile._ZipWriteFile",
+}
+_COLLECTED = "the garbage collector closed a wrapper, which can lose buffered data"
 
 
 def _write(op: Operation, piece: bytes) -> bool:
@@ -51,20 +65,42 @@ def upload(handle: Handle, source: BinaryIO, name: str, options: _abi.ChangeOpti
         return info
 
 
+def _instruction(frame: FrameType) -> str:
+    return dis.opname[frame.f_code.co_code[frame.f_lasti]]
+
+
 def _leaves_block(error: BaseException | None) -> bool:
     """Whether a `with` statement is calling __exit__ for this exception. The io classes do not pass that to close()."""
     frame = error.__traceback__.tb_frame if error and error.__traceback__ else None
-    return frame is not None and dis.opname[frame.f_code.co_code[frame.f_lasti]] == "WITH_EXCEPT_START"
+    return frame is not None and _instruction(frame) == "WITH_EXCEPT_START"
 
 
-def _flush_wrappers(file: object) -> None:
-    """Flushes the io objects that wrap the file, the outermost first. Only the collector can find them."""
-    for wrapper in gc.get_referrers(file):
-        if isinstance(wrapper, io.TextIOWrapper | io.BufferedWriter):
-            if isinstance(wrapper, io.BufferedWriter):
-                _flush_wrappers(wrapper)
+def _finish_wrappers(file: object, seen: list[object]) -> None:
+    """Flushes or closes the standard library's wrappers of the file, the outermost first. It searches the heap."""
+    holders = gc.get_referrers(file)
+    if attributes := [holder for holder in holders if type(holder) is dict]:
+        holders += gc.get_referrers(*attributes)
+    for wrapper in holders:
+        is_archive = any(f"{base.__module__}.{base.__name__}" in _ARCHIVES for base in type(wrapper).__mro__)
+        is_buffer = issubclass(type(wrapper), io.TextIOWrapper | io.BufferedWriter)
+        if not (is_archive or is_buffer) or any(wrapper is other for other in seen):
+            continue
+        seen.append(wrapper)
+        with suppress(ValueError):  # it is detached
+            if getattr(wrapper, "closed", False):
+                continue
+        if not isinstance(wrapper, io.TextIOWrapper):
+            _finish_wrappers(wrapper, seen)
+        if is_archive:
+            wrapper.close()
+        else:
             with suppress(ValueError):  # it is closed, or the file has recorded the failure
                 wrapper.flush()
+
+
+def _is_collecting(frame: FrameType | None) -> bool:
+    """Whether the frame closes an object of a reference cycle. The collector closes those in any order."""
+    return frame is not None and frame.f_code.co_name == "close" and gc.is_finalized(frame.f_locals.get("self"))
 
 
 class Writer(io.BufferedIOBase):
@@ -85,7 +121,8 @@ class Writer(io.BufferedIOBase):
         self._size = 0
         self._failure: str | None = None
         self._blocks = 0  # the `with` blocks that are in progress
-        self._closed = self._wrapped = self._wrapper_collected = False
+        self._own_references = 0  # those of the `with` statement, or of a TextWriter that needs no flush
+        self._closed = self._wrapper_collected = False
         self._handled = sys.exception()  # a file may be written while an earlier exception is handled
         self._mutex = threading.RLock()
         encoded = _convert.text(name)
@@ -111,6 +148,11 @@ class Writer(io.BufferedIOBase):
             self._op.close()
 
     def write(self, buffer: "ReadableBuffer") -> int:
+        if self.info and memoryview(buffer).nbytes:  # a finalizer would swallow the exception
+            message = f"{self.name} was stored without data that arrived later; close its writer before the file"
+            warnings.warn(message, RuntimeWarning, stacklevel=2)
+        if _is_collecting(sys._getframe().f_back):
+            self._fail(_COLLECTED)
         op = self._usable()
         try:
             content = memoryview(buffer)
@@ -133,7 +175,6 @@ class Writer(io.BufferedIOBase):
         return self._size
 
     def writable(self) -> bool:
-        self._wrapped = True  # the wrappers of the io module call this when they are created
         return True
 
     @property
@@ -151,13 +192,13 @@ class Writer(io.BufferedIOBase):
         else:
             self._store()
 
-    def _store(self, *, flush_wrappers: bool = False) -> None:
+    def _store(self, *, may_be_wrapped: bool = False) -> None:
         if self._op is None:
             return
         self._closed = False
         try:
-            if flush_wrappers:
-                _flush_wrappers(self)
+            if may_be_wrapped:
+                _finish_wrappers(self, [])
             op = self._usable()
             with self._mutex, reporting_existence(self._if_absent):
                 op.call("shoal_write_end")
@@ -182,6 +223,8 @@ class Writer(io.BufferedIOBase):
 
     def __enter__(self) -> Self:
         super().__enter__()
+        if not self._blocks:  # the statement keeps the bound method __exit__
+            self._own_references = int(_instruction(sys._getframe(1)) == "BEFORE_WITH")
         self._blocks += 1
         return self
 
@@ -192,18 +235,24 @@ class Writer(io.BufferedIOBase):
         elif self._blocks:
             self._closed = True
         else:
-            self._store(flush_wrappers=self._wrapped)
+            # There is no wrapper to search for if the variables of the caller account for all references.
+            unshared = object()
+            references = sys.getrefcount(self) - sys.getrefcount(unshared) - self._own_references
+            variables = list(map(id, list(sys._getframe(1).f_locals.values()))).count(id(self))
+            self._store(may_be_wrapped=references > variables)
 
     def __del__(self) -> None:
-        unfinished = self._op is not None and not self._failure
+        unfinished = self._op is not None and self._failure in (None, _COLLECTED)
         self._interrupt()
         if unfinished:
             message = f"{self.name} was not stored, because it was never closed; use `with`, close() or abort()"
             warnings.warn(message, ResourceWarning, stacklevel=2, source=self)
 
-    def _dealloc_warn(self, _wrapper: object) -> None:
+    def _dealloc_warn(self, wrapper: object) -> None:
         """The wrappers of the io module call this before they close the file during garbage collection."""
         self._wrapper_collected = True
+        if isinstance(wrapper, io.BufferedWriter) and gc.is_finalized(wrapper):  # see _is_collecting()
+            self._fail(_COLLECTED)
 
 
 class TextWriter(io.TextIOWrapper):
@@ -216,7 +265,6 @@ class TextWriter(io.TextIOWrapper):
             writer.write("".encode(codec))
             encoding = f"{codec}-{'le' if sys.byteorder == 'little' else 'be'}"
         super().__init__(writer, encoding, errors, newline)
-        writer._wrapped = False  # close() flushes this wrapper, which saves the search for it
 
     def close(self) -> None:
         """The base class would store the file even if the flush failed."""
@@ -239,7 +287,8 @@ class TextWriter(io.TextIOWrapper):
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         if kind is not None:
             return self._writer.__exit__(kind)
-        self._writer._wrapped |= self._writer.closed  # if the buffer was closed first, text may be pending
+        # `buffer` and `_writer` refer to the file. If it was closed first, text may be pending.
+        self._writer._own_references = 0 if self._writer.closed else 2
         try:
             self.close()
         except BaseException as error:
