@@ -228,6 +228,10 @@ static void add_readings(struct filter_reader *r, const char *line) {
         refuse(r, "'!' and '+ ' rules apply in opposite orders: use one kind in a file");
     }
     r->kind = text[0] == '!' || sign == '+' ? FILTER_INCLUDE : FILTER_EXCLUDE;
+    if (starts_with(line, "! ")) { /* it excludes in borg, so it must not take a file back */
+        add_literal(r, line);
+        return;
+    }
     bool is_plain = !r->is_rsync && text == copy;
     text += sign != '\0' || text[0] == '!';
     char *pattern = find_pattern(text);

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <limits.h>
+#include <regex.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,7 @@
 
 #define WORD_SEPARATORS " \t\n,;|=\"'`^#{}()"
 #define LABEL_SIZE (PATH_MAX + 512)
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 /* A path that the plan deletes, or a local file that it overwrites. */
 struct doomed_path {
@@ -101,21 +103,23 @@ static void remove_syntax(char *text) {
     *to = '\0';
 }
 
-/* These readings are for folded paths. */
-static void read_as_path(const struct pattern_review *v, struct filter *loose, const char *text) {
-    char *folded = fold(text, true);
-    char *pattern = folded + (strspn(folded, "-+") == 1 && folded[1] == ' ' ? 2 : 0);
-    add_reading(loose, "", pattern);
-    remove_syntax(pattern);
-    add_path_readings(v, loose, pattern);
-    free(folded);
-}
-
-/* These lines of widely used gitignore templates are single names. As lists, they would resemble ordinary files. */
+/* These lines of widely used gitignore templates mean what gitignore(5) specifies. As lists or regular expressions,
+ * they would resemble ordinary files. */
 static bool is_known_name(const char *pattern) {
-    static const char *const names[] = {"*.py,cover",       "*.synctex(busy)", "*.synctex.gz(busy)",
-                                        "Backup of *.doc*", "Desktop DB",      "Desktop DF"};
-    for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+    static const char *const names[] = {"*.py,cover",
+                                        "*.synctex(busy)",
+                                        "*.synctex.gz(busy)",
+                                        "Backup of *.doc*",
+                                        "Desktop DB",
+                                        "Desktop DF",
+                                        "Network Trash Folder",
+                                        "Temporary Items",
+                                        ".*.aux",
+                                        ".*.cfg",
+                                        ".*.d",
+                                        ".*.lb",
+                                        ".*.swp"};
+    for (size_t i = 0; i < COUNT(names); i++) {
         if (strcmp(pattern, names[i]) == 0) {
             return true;
         }
@@ -123,7 +127,21 @@ static bool is_known_name(const char *pattern) {
     return false;
 }
 
-/* Words keep their case, so that the usual line "Network Trash Folder" does not resemble a directory "network". */
+/* These readings are for folded paths. */
+static void read_as_path(const struct pattern_review *v, struct filter *loose, const char *text) {
+    char *folded = fold(text, true);
+    char *pattern = folded + (strspn(folded, "-+!") == 1 && folded[1] == ' ' ? 2 : 0);
+    add_reading(loose, "", pattern);
+    bool may_be_suffix = strncmp(pattern, ".*", 2) == 0 || strncmp(pattern, "\\.", 2) == 0;
+    if (may_be_suffix && !is_known_name(text)) {
+        pattern[0] = '*'; /* as a regular expression, ".*env" or "\.env" means "*env" or "*.env" */
+    }
+    remove_syntax(pattern);
+    add_path_readings(v, loose, pattern);
+    free(folded);
+}
+
+/* Words keep their case, so that a line like "Saved Games" does not resemble a directory "games". */
 static void read_as_words(const struct pattern_review *v, struct filter *loose, const char *text) {
     char *folded = fold(text, false), *rest = folded;
     remove_syntax(folded);
@@ -135,6 +153,49 @@ static void read_as_words(const struct pattern_review *v, struct filter *loose, 
         add_path_readings(v, loose, word);
     }
     free(folded);
+}
+
+/* Skips a style of Mercurial or borg, such as "glob:" or "sh:". */
+static const char *skip_style(const char *pattern) {
+    size_t size = strspn(pattern, "abcdefghijklmnopqrstuvwxyz");
+    return size > 1 && pattern[size] == ':' ? pattern + size + 1 + strspn(pattern + size + 1, " ") : pattern;
+}
+
+static bool has_any_match(const char *text, const char *const *expressions, size_t count) {
+    int rc = REG_NOMATCH;
+    for (size_t i = 0; i < count && rc == REG_NOMATCH; i++) {
+        regex_t compiled;
+        rc = regcomp(&compiled, expressions[i], REG_EXTENDED | REG_NOSUB);
+        CHECK(rc == 0);
+        rc = regexec(&compiled, text, 0, NULL, 0);
+        regfree(&compiled);
+    }
+    return rc != REG_NOMATCH;
+}
+
+/* Returns the cause and the remedy if the pattern may mean any path, and otherwise NULL. */
+static const char *why_unreadable(const struct filter_rule *r, const char *pattern) {
+    static const char *const regular[] = {
+        "^(syntax: *(rel)?re|(re|relre|regexp?|include|subinclude):)", /* Mercurial and borg */
+        "^\\^|^[^*].*[$]$",                                            /* an anchor; "*.se$" is a usual glob */
+        "[|]|[(][?]|[].)][+]",                                         /* alternatives, flags or a repetition */
+        "\\\\[dwsS][+*{]|(^[^.*]|.[^.])\\\\[.]",                       /* a class, or a quoted dot inside */
+    };
+    static const char *const braces[] = {
+        "(^|[^\\])[{][^,}]*[}]",    /* without a comma */
+        "(^|[^\\])[{][^}]*([{]|$)", /* nested or unclosed */
+        "^[a-z]{2,}:.*[{]",         /* after a style */
+    };
+    if (r->is_undecoded) {
+        return "the line is not valid UTF-8: correct it, and save the file as UTF-8";
+    }
+    if (has_any_match(pattern, regular, COUNT(regular))) {
+        return "regular expressions and included files are not supported: write a pattern such as *.env";
+    }
+    if (has_any_match(pattern, braces, COUNT(braces))) {
+        return "write braces as in *.{a,b}, or put a backslash before a '{' that is part of the name";
+    }
+    return NULL;
 }
 
 static bool any_applies(const struct filter_rule *rules, size_t count, const char *path) {
@@ -149,20 +210,23 @@ static bool any_applies(const struct filter_rule *rules, size_t count, const cha
 /* A path that the pattern does match was taken back by another rule, on purpose. Paths count as directories, so
  * that "name/" is doubtful for a file. */
 static const struct tree_entry *find_meant_path(const struct pattern_review *v, const struct filter_rule *rules,
-                                                size_t count) {
+                                                size_t count, const char **ret_remedy) {
     struct filter path = {0}, words = {0};
     const struct tree_entry *meant = NULL;
     char line[PATH_MAX];
     (void)snprintf(line, sizeof(line), "%s", rules->text);
     const char *pattern = filter_file_pattern(line);
+    const char *unreadable = why_unreadable(rules, pattern);
+    *ret_remedy = unreadable ? unreadable : "correct the pattern, or remove it";
     read_as_path(v, &path, rules->text);
     read_as_path(v, &path, pattern);
+    read_as_path(v, &path, skip_style(pattern));
     if (!is_known_name(pattern)) {
-        read_as_words(v, &words, pattern);
+        read_as_words(v, &words, skip_style(pattern));
     }
     for (size_t i = 0; i < v->doomed_count && !meant; i++) {
         const struct doomed_path *d = &v->doomed[i];
-        bool is_near = rules->is_undecoded || filter_judge(&path, d->folded, true) == FILTER_EXCLUDED ||
+        bool is_near = unreadable || filter_judge(&path, d->folded, true) == FILTER_EXCLUDED ||
                        filter_judge(&words, d->entry->path, true) == FILTER_EXCLUDED;
         meant = is_near && !any_applies(rules, count, d->entry->path) ? d->entry : NULL;
     }
@@ -187,16 +251,15 @@ static const char *label_of(const struct filter_rule *r, char out[LABEL_SIZE]) {
 /* `rules` are the readings of one option or line. The last one has the kind of the line. */
 static bool review_unused(struct pattern_review *v, const struct filter_rule *rules, size_t count) {
     char label[LABEL_SIZE];
-    bool excludes = rules[count - 1].kind == FILTER_EXCLUDE;
+    const char *remedy = NULL;
+    bool excludes = rules[count - 1].kind == FILTER_EXCLUDE || strncmp(rules->text, "! ", 2) == 0; /* as in borg */
     if (excludes && !v->doomed) {
         find_doomed(v);
     }
-    const struct tree_entry *meant = excludes ? find_meant_path(v, rules, count) : NULL;
+    const struct tree_entry *meant = excludes ? find_meant_path(v, rules, count, &remedy) : NULL;
     if (meant) {
         cli_error("%s: nothing is changed: %s does not protect '%s', which would be deleted or overwritten; %s",
-                  v->transfer->options->command, label_of(rules, label), meant->path,
-                  rules->is_undecoded ? "the line is not valid UTF-8: correct it, and save the file as UTF-8"
-                                      : "correct the pattern, or remove it");
+                  v->transfer->options->command, label_of(rules, label), meant->path, remedy);
     } else {
         cli_error("warning: %s had no effect: %s", label_of(rules, label),
                   rules->kind == FILTER_INCLUDE && !rules->file

@@ -58,7 +58,10 @@ ok "filter files are read as people save and type them"
 
 for text in Secret.env secret.env/ -secret.env 'a.env, secret.env' 'secret.env // mine' 'exclude secret.env' \
     --exclude=secret.env "$work/project/secret.env" 'C:\\me\\project\\secret.env' '\0342\0200\0223 secret.env' \
-    '^secret.env$' ': .rsync-filter' '- {{.*env}}' '+ code\n!x' '\0361\0345\0352' 'Secret.env  # mine' '- "Secret.env"'; do
+    '^secret.env$' ': .rsync-filter' '- {{.*env}}' '+ code\n!x' '\0361\0345\0352' 'Secret.env  # mine' '- "Secret.env"' \
+    glob:secret.env 'sh:**/*.env' '- pp:project/secret.env' '! secret.env' re:secret 'syntax: regexp\nsecret' \
+    '.*\\.env$' '.*.env' '\\.env' '.+env' '(?i)SECRET' 'secret.(env|key)' '*.{env}' '*.{key,{pem,env}}' '*.{key,env' \
+    'glob:*.{key,env}'; do
     printf '# mine\n%b\n' "$text" >rules
     restores 2 secret.env
     grep -q 'rules:[23]: ' "$work/stderr" || fail "the error names no line: $(cat "$work/stderr")"
@@ -81,8 +84,8 @@ echo '*.bak  # old src files' >rules
 create project/src/stale
 expect 0 "a comment that names a deleted path" shoal 1 sync --back --delete --exclude-from rules project b/project/
 [ ! -e project/src ] || fail "a comment stopped the deletion"
-printf '*.py,cover\nBackup of *.doc*\nDesktop DB\n' >rules
-create project/stale.py project/Desktop/stale.docx
+printf '*.py,cover\nBackup of *.doc*\nDesktop DB\nTemporary Items\n~$*.doc*\n.*.d\n*.se$\n\\.project\n*.{x,y}\nsyntax: glob\n' >rules
+create project/Items/a project/a.d project/stale.py project/Desktop/stale.docx
 expect 0 "lines of gitignore templates" shoal 1 sync --back --delete --exclude-from rules project b/project/
 [ ! -e project/stale.py ] || fail "such a line stopped the deletion"
 printf '+ code\n- *\n' >rules
