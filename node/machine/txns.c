@@ -1,6 +1,6 @@
 /* Two-phase commit: applies commands in several groups atomically. node/txns is the coordinator.
  *
- *   prepare  Each command but one is validated and stored as an intent, which holds its claims until it is resolved.
+ *   prepare  Each command but one is validated and stored as an intent, which blocks conflicting commands.
  *   decide   The remaining command is applied at once, and the same entry stores the decision to commit.
  *   resolve  The intents are applied or discarded.
  *
@@ -39,6 +39,8 @@ int machine_txns(struct txn *t, const struct machine_arc *arc, const struct quer
 
 /* ---- TXN_PUSH and TXN_FORGET ---- */
 
+/* Sets r->live if the transaction has committed, and aborts it if it is undecided. In the stored ERR_ABORTED result,
+ * `live` instead marks an abort by a push, which the coordinator may retry. */
 static int txn_push(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct txn_id *id = &c->u.txn.intent.id;
     const struct command decides = {.client = id->client, .seq = id->seq};
@@ -100,6 +102,7 @@ static bool home_belongs(const struct machine_arc *arc, const struct command *c)
     return machine_arc_holds(arc, c->u.txn.intent.home);
 }
 
+/* The first three rows have no `apply`, because participant.c applies them. */
 const struct command_row command_txn_prepare = {COMMAND_FIELDS(txn_fields), .valid = txn_valid, .belongs = part_belongs,
                                                 .carries = true, .traits = COMMAND_OF_TXN | COMMAND_MAY_HOLD};
 const struct command_row command_txn_decide = {COMMAND_FIELDS(txn_fields), .valid = decide_valid,

@@ -176,7 +176,10 @@ void census_stop_remedy(const struct roster *r, uint32_t node, char *out, size_t
     }
 }
 
-/* The leaders of idle groups still count this node's passive replicas, so it reports those groups itself. */
+/*
+ * After this node has lost writes, its replicas are passive and do not vote. The leader of an idle group does not
+ * notice that, so this node itself counts each group that it may share with `about` as halting.
+ */
 static uint32_t count_silent_shared(struct roster *r, uint32_t about) {
     const bool is_silent = about != r->swarm.self && incarnations_await_rebuild(r->lives);
     uint32_t count = 0;

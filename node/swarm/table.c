@@ -9,7 +9,7 @@
 #include "node/base/container.h"
 #include "node/swarm/internal.h"
 
-/* delay between learning of its removal and the node's exit, so that waiting clients see it */
+/* A removed node delays its exit by this long, so that waiting clients learn of the removal. */
 #define TABLE_LEAVE_MS 1000
 
 /* ---- leaving ---------------------------------------------------------------------------------------------------- */
@@ -19,7 +19,8 @@ static void leave_fire(struct timer *t) {
 }
 
 /*
- * This node was removed. If the process ends before the table is written, it gets the notice again at its next start.
+ * Schedules the exit of this node, which was removed from the swarm. The exit need not wait for the table to be
+ * written: peers report the removal again at the next start.
  */
 void table_leave(struct roster *r) {
     if (!r->gone) {

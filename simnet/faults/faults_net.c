@@ -134,6 +134,7 @@ void fault_unblock(struct plan_fault *f) {
 
 /* ---- link quality and connections -------------------------------------------------------------------------------- */
 
+/* Holds back the host's traffic to a random set of hosts, each for its own duration. */
 void begin_clog(struct plan_fault *f) {
     uint64_t now_us = sim_now_us(fault_sim(f));
     plan_describe(f, "node %" PRIu32 " to", f->host);
@@ -220,8 +221,8 @@ void begin_forget(struct plan_fault *f) {
     f->until_us = 0;
 }
 
-/* A laptop is taken to another network, or a firewall is switched on. Its connections do not survive that. A swarm that
- * may be below protocol 8 is spared: a node that joins meanwhile would count as its one node behind NAT. */
+/* Puts a host behind NAT and silently drops its connections. It does nothing in a swarm of mixed versions: before
+ * FEATURE_RELAYS only one member may be behind NAT, and a host joining during the fault would become that member. */
 void begin_nat(struct plan_fault *f) {
     struct sim_host *h = plan_host(f->plan, f->host);
     uint32_t router = 1 + (uint32_t)prng_below(&f->prng, NAT_ROUTERS);

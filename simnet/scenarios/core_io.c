@@ -1,3 +1,4 @@
+/* An in-memory disk and message copies for tests of the Raft core. Batches become durable whole and in order. */
 #include "simnet/scenarios/core_io.h"
 
 #include <stdlib.h>
@@ -129,6 +130,7 @@ struct raft_start core_disk_load(const struct core_disk *d, struct raft_start st
 
 struct raft_message core_message_copy(const struct raft_message *m) {
     struct raft_message copy = *m;
+    /* Neither node number is sent. The receiving host sets from_node. */
     copy.to_node = 0;
     copy.from_node = CORE_NODE(m->from);
     copy.entries = m->entry_count > 0 ? calloc(m->entry_count, sizeof(struct raft_entry *)) : NULL;

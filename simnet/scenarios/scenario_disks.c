@@ -218,6 +218,7 @@ void scenario_stored_again(struct script *s) {
         struct fixture_call *again = fixture_send_same(d, 1, put, "b");
         script_expect(s, fixture_wait_response(d, again, 60000) && again->result.status == 0,
                       "a put fails without faults");
+        /* If the durable applied index has not moved, the restart replays the removal. */
         taken_back += !s->failed && fixture_info(d, 1, group).saved == before;
         cut_all(d);
         fixture_run_for(d, 100);
@@ -271,9 +272,9 @@ void scenario_applied_apart(struct script *s) {
 /* ---- mass deletion ----------------------------------------------------------------------------------------------- */
 
 #define MANY 240
-#define ONE_PIECE 60000     /* Bytes. */
-#define DELETES_SLOWLY 600u /* About 55 ms per chunk, and 13 s for all. */
-#define BESIDE_MS 5000
+#define ONE_PIECE 60000     /* Bytes. Fits in one row of the chunk store. */
+#define DELETES_SLOWLY 600u /* Slowdown factor: about 55 ms per chunk, and 13 s for all. */
+#define BESIDE_MS 5000      /* Time limit for a put during the deletions. */
 
 /* All files are removed on disks that delete slowly. The next put must not wait for the deletions. */
 void scenario_much_to_delete(struct script *s) {
@@ -295,7 +296,7 @@ void scenario_much_to_delete(struct script *s) {
     for (uint32_t i = 0; i < MANY; i++) {
         script_expect(s, fixture_wait_response(d, calls[i], SOON_MS), "a file cannot be removed");
     }
-    fixture_run_for(d, 1000); /* Lets their references be released. */
+    fixture_run_for(d, 1000); /* Lets the nodes release the chunk references. */
     struct fixture_call *next = fixture_send(d, 1, USER_PUT, "next", ONE_PIECE, CLIENT_ANY);
     script_expect(s, fixture_wait_response(d, next, BESIDE_MS) && next->result.status == 0,
                   "a put waits for a mass deletion");

@@ -107,7 +107,7 @@ void scenario_key_missing(struct script *s) {
     until_back(s, 0, true);
 }
 
-/* Replaces the stores in `envs` with those of a copy that is one start older. */
+/* Replaces the stores in `envs` with copies taken before the node's last start. */
 static void mixed(struct script *s, unsigned envs) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     put_files(d, 1);
@@ -250,7 +250,7 @@ void scenario_chunks_never_written(struct script *s) {
     for (uint32_t node = 1; node <= 3; node++) {
         fixture_hang_one(d, node, DISK_CHUNKS, 4000);
     }
-    /* Occupies the writer, whose current commit may survive. */
+    /* A write in progress may survive the power cut. This put blocks the chunk writer, so the next never starts. */
     fixture_send(d, 1, USER_PUT, "before", CHUNKY, CLIENT_ANY);
     fixture_run_for(d, 1000);
     struct fixture_call *call = fixture_send(d, 1, USER_PUT, "half", CHUNKY, CLIENT_ANY);

@@ -1,4 +1,4 @@
-/* Scenarios about one space: its revisions, its limits, and the locks and fences that are made of it. */
+/* Scenarios about one space: its revisions, its limits, and the locks and fencing tokens built on it. */
 #include <string.h>
 
 #include "crypto/errors.h"
@@ -22,7 +22,8 @@ void scenario_space_recreated(struct script *s) {
     fixture_end(d);
 }
 
-/* The space holds far more than its new limit, even after the first removals. They must succeed anyway. */
+/* The space holds far more than its new limit, even after the first removals. A removal and the expiry of a lease must
+ * succeed anyway. */
 void scenario_space_full(struct script *s) {
     struct sim_fixture *d = space_fixture_new(s, 1);
     const struct client_message set = {.kind = CLIENT_SPACE_SET,
@@ -60,6 +61,7 @@ void scenario_space_trimmed(struct script *s) {
     fixture_end(d);
 }
 
+/* A retry with the same idempotency key (7) returns the first result, even from a new leader. */
 void scenario_space_once(struct script *s) {
     struct sim_fixture *d = space_fixture_new(s, 3);
     const struct space_step add = step_add("n", 1);
@@ -162,6 +164,8 @@ static void expect_fenced(struct sim_fixture *d, enum client_kind kind, uint8_t 
                   (unsigned)token, err_name(status), err_name(expected));
 }
 
+/* A name refuses older tokens, other locks and writes without a token. Its fence outlasts a removal, a restart and 40
+ * days, and ends only with FENCE_NONE. */
 void scenario_lock_fenced(struct script *s) {
     struct sim_fixture *d = space_fixture_new(s, 1);
     expect_fenced(d, CLIENT_PUT, 1, 10, 0);

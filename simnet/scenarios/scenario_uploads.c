@@ -1,4 +1,5 @@
-/* Listings against a model, the end of multipart uploads, their quota, and pins. All use the shipped client. */
+/* Scenarios about listings, the completion and quota of multipart uploads, and the pins that keep a removed version
+ * readable during a get. All use the real client (node/client). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,7 +15,7 @@
 
 #define NODES 3
 #define RESPONSE_MS 60000
-#define SWEEP_MS 130000 /* Two walks of the sweeper. */
+#define SWEEP_MS 130000 /* Two scans for ended uploads (node/files/upload_sweep.c). */
 #define KEY_STREAM ((uint64_t)10 << 48)
 
 struct fixture_client {
@@ -148,7 +149,8 @@ static const char *key_of(const struct model_key *k) {
     return k->name + strlen(BUCKET);
 }
 
-/* Some keys share more bytes than a row key holds, in PAST alone or in NAMES too. */
+/* Row keys truncate a long key: at NAME_OLD_VERSION_KEY bytes for old versions, and at NAME_INDEX_KEY for current ones.
+ * The long stems produce keys that differ only near or beyond those limits. */
 static void draw_key(struct prng *p, char name[NAME_TEXT_MAX + 1]) {
     static const char *const tokens[] = {"a", "b", "/", "/", "--", "\x01", "\xc3\xa9", "0"};
     static const size_t stems[] = {0, 0, 0, 0, 358, 398, NAME_KEY_MAX - 10};
@@ -173,7 +175,7 @@ static void add_version(struct fixture_client *s, struct model_key *k, bool is_m
     k->versions[0] = (struct model_row){s->version, is_marker};
 }
 
-/* A key that was removed before versioning began has only a version for undo, which no listing here shows. */
+/* Some keys are removed before versioning is enabled. That leaves an undo version, which these listings must omit. */
 static void fill_bucket(struct fixture_client *s, struct prng *p, struct listing_model *m) {
     const struct client_message create = {
         .kind = CLIENT_BUCKET_CHANGE,
@@ -307,7 +309,7 @@ void scenario_listing_model(struct script *script) {
 /* ---- the end of an upload ---------------------------------------------------------------------------------------- */
 
 #define TARGET "uploads/target"
-#define MANY_PARTS 300 /* More than one command releases. */
+#define MANY_PARTS 300 /* More parts than a single command can release. */
 #define CHUNKED_SIZE ((size_t)40000)
 
 static void expect_name_rows(struct sim_fixture *d, size_t expected, const char *when) {
@@ -384,7 +386,7 @@ void scenario_upload_quota(struct script *script) {
 /* ---- pins -------------------------------------------------------------------------------------------------------- */
 
 #define PINNED "pins/file"
-#define PINNED_SIZE ((size_t)20 * 1024 * 1024) /* More than the windows of the node and the client hold. */
+#define PINNED_SIZE ((size_t)20 * 1024 * 1024) /* More than the node and the client read ahead. */
 #define PIN_MS 60000
 
 /* Returns the status of the get: CLIENT_PENDING if it stops at `end`. */

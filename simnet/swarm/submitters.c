@@ -1,6 +1,9 @@
 /* Jobs on agents that crash, are suspended, lose connections, leave and are drained. Beside the rules of
- * judges/attempts.h, the checks are: every batch finishes; a task with retries succeeds; a task has an output if and
- * only if it has succeeded; and each service ends with its count of instances, all of its last generation. */
+ * judges/attempts.h, the checks are:
+ *   - Every batch finishes.
+ *   - A task with retries succeeds, unless it is evicted JOBS_EVICTIONS_MAX times.
+ *   - A task has an output if and only if it has succeeded.
+ *   - Each service ends with the requested number of instances, all running its latest specification. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -23,8 +26,8 @@ struct submitters {
     struct task_group group;
     struct sim_pool pool;
     struct task submitter, keeper, observer, auditor;
-    uint32_t stored; /* The jobs before this index are known to exist. */
-    bool submits;
+    uint32_t stored;     /* The jobs before this index are known to exist. */
+    bool submits;        /* The current request submits the job at index `stored`. */
     const char *awaited; /* The condition that the observer waits for, or NULL. */
     enum jobs_phase phases[SIM_JOBS_MAX][TASKS_MAX];
     uint32_t audited_job, audited_task;
@@ -106,6 +109,7 @@ static void start_agent(struct submitters *s, struct sim_agent *a, struct prng *
     }
 }
 
+/* Starts agents that are down or have lost their node, and injects agent faults until the workload stops. */
 static struct client_op *keeper_start(struct task *t, struct client *c) {
     struct submitters *s = submitters_of(t);
     (void)c;
