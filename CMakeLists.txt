@@ -135,7 +135,7 @@ shoal_library(shoal_runner simnet/runner shoal_faults)
 shoal_library(shoal_scenarios simnet/scenarios shoal_runner)
 
 # The program. Everything except main.c is also a library, so that tests can link it.
-file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c)
+file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c cli/gateways/*/*.c)
 list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/|text/)")
 add_library(shoal_cli STATIC ${cli_sources})
 target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_node shoal_uv shoal_import PRIVATE shoal_options PkgConfig::JANSSON
@@ -143,7 +143,7 @@ target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_node shoal_uv shoal_impor
 target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS} ${MICROHTTPD_INCLUDE_DIRS} ${OPENSSL_INCLUDE_DIRS})
 target_link_libraries(shoal_cli PRIVATE ${CMAKE_DL_LIBS})
 include(cli/source_commit.cmake)
-include(cli/web/assets.cmake)
+include(cli/gateways/web/assets.cmake)
 add_executable(shoal cli/main.c)
 target_link_libraries(shoal PRIVATE shoal_cli shoal_options)
 

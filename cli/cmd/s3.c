@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/resource.h>
 
-#include "cli/s3/gateway.h"
+#include "cli/gateways/s3/gateway.h"
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
 #include "cli/term/parse.h"

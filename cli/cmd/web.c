@@ -5,10 +5,10 @@
 #include "cli/term/connect.h"
 #include "cli/term/parse.h"
 #include "cli/term/verb_options.h"
-#include "cli/web/auth.h"
-#include "cli/web/origin.h"
-#include "cli/web/server.h"
-#include "cli/web/sessions.h"
+#include "cli/gateways/web/auth.h"
+#include "cli/gateways/web/origin.h"
+#include "cli/gateways/web/server.h"
+#include "cli/gateways/web/sessions.h"
 
 #define DEFAULT_ADDRESS "127.0.0.1:3901"
 #define HOSTS_MAX 16

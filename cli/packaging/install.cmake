@@ -22,7 +22,7 @@ set(other_docs README.md CHANGELOG.md crypto/TRUST.md node/base/METRICS.md)
 add_custom_command(OUTPUT ${packaging_out}/doc/README.md
   COMMAND ${CMAKE_COMMAND} -DSOURCE=${CMAKE_SOURCE_DIR} "-DOTHERS=${other_docs}" -DOUT=${packaging_out}/doc
           -P ${packaging}/stage_docs.cmake
-  DEPENDS ${manual} ${other_docs} cli/web/alerts.yml ${packaging}/stage_docs.cmake VERBATIM)
+  DEPENDS ${manual} ${other_docs} cli/gateways/web/alerts.yml ${packaging}/stage_docs.cmake VERBATIM)
 add_custom_target(shoal_docs DEPENDS ${packaging_out}/doc/README.md)
 add_dependencies(shoal shoal_docs) # building only the program is enough for `cmake --install`
 install(DIRECTORY ${packaging_out}/doc/ DESTINATION ${CMAKE_INSTALL_DOCDIR})

@@ -27,8 +27,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/s3/hash.h"
-#include "cli/s3/text.h"
+#include "cli/gateways/s3/hash.h"
+#include "cli/gateways/http/encoding.h"
 
 #define CLIENTS_MAX 256
 #define FOLDERS 1000
@@ -97,10 +97,10 @@ static void sign(const struct load *l, const char *method, const char *key, cons
              "\nUNSIGNED-PAYLOAD",
              method, l->bucket, key, query, l->port, l->date);
     s3_hash_bytes(S3_SHA256, text, strlen(text), digest);
-    s3_hex(digest, sizeof(digest), out);
+    http_hex(digest, sizeof(digest), out);
     snprintf(text, sizeof(text), "AWS4-HMAC-SHA256\n%s\n%s\n%s", l->date, l->scope, out);
     s3_hmac(S3_SHA256, l->signing_key, S3_SHA256_SIZE, text, strlen(text), digest);
-    s3_hex(digest, sizeof(digest), out);
+    http_hex(digest, sizeof(digest), out);
 }
 
 static struct client *client_new(struct load *l) {
@@ -328,15 +328,15 @@ static void run_small_gets(struct load *l, size_t count) {
 }
 
 static void upload(struct load *l, size_t clients) {
-    struct s3_arena arena = {0};
+    struct http_arena arena = {0};
     struct client *c = client_new(l);
     char *document;
     size_t size;
     request(c, "POST", "/large", "uploads=", "", NULL, 0);
     const char *id = strstr(c->body, "<UploadId>");
     id = id ? id + strlen("<UploadId>") : "";
-    id = s3_url_encode(&arena, s3_arena_copy(&arena, id, strcspn(id, "<")), false);
-    l->query = s3_arena_printf(&arena, "uploadId=%s", id);
+    id = http_url_encode(&arena, http_arena_copy(&arena, id, strcspn(id, "<")), false);
+    l->query = http_arena_printf(&arena, "uploadId=%s", id);
     run_clients(l, clients);
     FILE *out = open_memstream(&document, &size);
     fputs("<CompleteMultipartUpload>", out);
@@ -356,7 +356,7 @@ static void upload(struct load *l, size_t clients) {
 
 static uint64_t number(const char *text, uint64_t least, uint64_t most) {
     uint64_t value;
-    if (!s3_parse_number(text, &value) || value < least || value > most) {
+    if (!http_parse_number(text, &value) || value < least || value > most) {
         errx(2, "'%s' is not a number from %" PRIu64 " to %" PRIu64, text, least, most);
     }
     return value;

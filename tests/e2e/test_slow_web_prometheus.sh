@@ -2,7 +2,7 @@
 # promtool accepts the dashboard's metrics and the example alert rules, and the rules use only metrics that exist.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
-rules=$e2e/../../cli/web/alerts.yml
+rules=$e2e/../../cli/gateways/web/alerts.yml
 
 # Installing Debian's package would start a Prometheus server, so only promtool is unpacked from it.
 unpack_promtool() (

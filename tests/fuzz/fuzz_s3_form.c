@@ -2,8 +2,8 @@
  * must be exactly the bytes up to the next delimiter. The policy is written in plain JSON, and encoded here. */
 #include <string.h>
 
-#include "cli/s3/form.h"
-#include "cli/s3/form_policy.h"
+#include "cli/gateways/s3/form.h"
+#include "cli/gateways/s3/form_policy.h"
 #include "crypto/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -31,8 +31,8 @@ static void check_fields(struct s3_request *r, const struct s3_form *f) {
         CHECK(s3_verify_signature(r, "/", &c, "secret", &cache).error == S3_SignatureDoesNotMatch);
     }
     if (c.policy) {
-        char *encoded = s3_alloc(r, S3_BASE64_SIZE(strlen(c.policy)));
-        s3_base64(c.policy, strlen(c.policy), encoded);
+        char *encoded = s3_alloc(r, HTTP_BASE64_SIZE(strlen(c.policy)));
+        http_base64(c.policy, strlen(c.policy), encoded);
         (void)s3_check_form_policy(&check, encoded);
         (void)s3_check_form_policy(&check, c.policy);
     }
@@ -50,7 +50,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const uint8_t *end = data + size;
     struct s3_request r = {0};
     struct s3_form *f = s3_alloc(&r, sizeof(*f));
-    s3_form_init(f, &r.arena, s3_arena_copy(&r.arena, data + 1, (size_t)(at - data - 1)));
+    s3_form_init(f, &r.arena, http_arena_copy(&r.arena, data + 1, (size_t)(at - data - 1)));
     for (at++; at < end && f->state < S3_FORM_FILE && !f->verdict.error;) {
         at += s3_form_feed_fields(f, at, next_size(at, end, data[0] + 1U));
     }
@@ -63,6 +63,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         }
         CHECK(f->verdict.error || (s3_form_finish(f).error == S3_OK) == (file.at == delimiter));
     }
-    s3_arena_release(&r.arena);
+    http_arena_release(&r.arena);
     return 0;
 }

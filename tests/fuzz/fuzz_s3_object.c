@@ -1,13 +1,13 @@
 /* Any bytes as the system part of a file, and as a Range or If-Match header. The first byte is the size of the summary.
  * Neither the parts of an object that is accepted nor a range may lie outside it. */
-#include "cli/s3/conditions.h"
+#include "cli/gateways/s3/conditions.h"
 #include "crypto/check.h"
 
 #define FILE_SIZE 12
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static void check_record(struct s3_arena *arena, const struct shoal_file *file) {
+static void check_record(struct http_arena *arena, const struct shoal_file *file) {
     struct s3_part_cursor parts;
     struct s3_object o;
     if (s3_object_decode(arena, file, &o) != 0) {
@@ -17,15 +17,15 @@ static void check_record(struct s3_arena *arena, const struct shoal_file *file) 
     for (s3_part_cursor_init(&parts, &o); s3_part_cursor_next(&parts);) {
         CHECK(parts.index <= S3_PARTS_MAX && parts.offset + parts.part.size <= FILE_SIZE);
         if (parts.part.checksum) {
-            (void)s3_arena_copy(arena, parts.part.checksum, s3_algorithm_info(o.summary.checksum.algorithm)->size);
+            (void)http_arena_copy(arena, parts.part.checksum, s3_algorithm_info(o.summary.checksum.algorithm)->size);
         }
     }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    struct s3_arena arena = {0};
-    struct s3_range_spec spec;
-    struct s3_range range;
+    struct http_arena arena = {0};
+    struct http_range_spec spec;
+    struct http_range range;
     if (size == 0) {
         return 0;
     }
@@ -33,11 +33,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         const struct shoal_system system = {data + 1, data[0], data + 1 + data[0], size - 1 - data[0]};
         check_record(&arena, &(const struct shoal_file){.size = FILE_SIZE, .system = system});
     }
-    const char *header = s3_arena_copy(&arena, data, size);
-    if (s3_parse_range(header, &spec) && s3_resolve_range(&spec, FILE_SIZE, &range)) {
+    const char *header = http_arena_copy(&arena, data, size);
+    if (http_parse_range(header, &spec) && http_resolve_range(&spec, FILE_SIZE, &range)) {
         CHECK(range.length > 0 && range.offset < FILE_SIZE && range.length <= FILE_SIZE - range.offset);
     }
     (void)s3_etag_matches(header, &(const struct s3_summary){0}, true);
-    s3_arena_release(&arena);
+    http_arena_release(&arena);
     return 0;
 }

@@ -3,15 +3,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/s3/authorize.h"
-#include "cli/s3/lifecycle.h"
+#include "cli/gateways/s3/authorize.h"
+#include "cli/gateways/s3/lifecycle.h"
 #include "crypto/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void evaluate(struct s3_bucket *b) {
     static const struct s3_key caller = {.name = "alice"};
-    static const struct s3_pair headers[] = {{"referer", "https://example.org/"}, {"x-amz-tagging", "a=1&b"}};
+    static const struct http_pair headers[] = {{"referer", "https://example.org/"}, {"x-amz-tagging", "a=1&b"}};
     const struct s3_request r = {
         .caller = &caller, .client_address = "10.0.0.1", .headers = headers, .header_count = 2};
     for (unsigned action = S3_ACTION_NONE + 1; action < S3_ACTION_COUNT; action++) {
@@ -40,7 +40,7 @@ static void try_setting(enum s3_setting setting, const char *text, size_t size) 
     s3_bucket_unref(stored);
 }
 
-static void check_acl(struct s3_arena *a, const char *acl) {
+static void check_acl(struct http_arena *a, const char *acl) {
     char again[S3_ACL_TEXT_MAX];
     const char *cause;
     struct s3_xml x;
@@ -54,8 +54,8 @@ static void check_acl(struct s3_arena *a, const char *acl) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    struct s3_arena a = {0};
-    const char *text = s3_arena_copy(&a, data, size), *cause;
+    struct http_arena a = {0};
+    const char *text = http_arena_copy(&a, data, size), *cause;
     const struct s3_element *root = s3_xml_parse(&a, data, size, &cause);
     char acl[S3_ACL_TEXT_MAX];
     struct s3_refusal why;
@@ -64,7 +64,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         try_setting(setting, text, size);
     }
     if (root ? s3_acl_from_xml(root, "owner", acl, &why)
-             : s3_acl_from_headers(&(struct s3_pair){"x-amz-grant-read", text}, 1,
+             : s3_acl_from_headers(&(struct http_pair){"x-amz-grant-read", text}, 1,
                                    (struct s3_acl_owners){"owner", "owner"}, acl, &why)) {
         check_acl(&a, acl);
     }
@@ -74,6 +74,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         free(json);
     }
     s3_key_release(&key);
-    s3_arena_release(&a);
+    http_arena_release(&a);
     return 0;
 }

@@ -2,10 +2,10 @@
  * The input is lines: the method, the target, and NAME:VALUE for each header. No signature may be accepted. */
 #include <string.h>
 
-#include "cli/s3/head.h"
-#include "cli/s3/payload.h"
-#include "cli/s3/routes.h"
-#include "cli/s3/signature.h"
+#include "cli/gateways/s3/head.h"
+#include "cli/gateways/s3/payload.h"
+#include "cli/gateways/s3/routes.h"
+#include "cli/gateways/s3/signature.h"
 #include "crypto/check.h"
 
 #define TIME_MS UINT64_C(1369353600000) /* 20130524T000000Z, as in the seeds */
@@ -17,7 +17,7 @@ static void examine(struct s3_request *r, const char *raw_path) {
     const char *encoding = s3_header(r, "content-encoding");
     struct s3_credentials c;
     struct s3_payload payload;
-    CHECK(!r->key || (r->bucket && r->key[0] && s3_is_utf8(r->key, strlen(r->key))));
+    CHECK(!r->key || (r->bucket && r->key[0] && http_is_utf8(r->key, strlen(r->key))));
     (void)s3_route_find(r);
     if (s3_parse_credentials(r, &c).error == S3_OK && c.version != S3_ANONYMOUS) {
         CHECK(s3_verify_signature(r, raw_path, &c, "secret", &cache).error == S3_SignatureDoesNotMatch);
@@ -35,7 +35,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct http_header headers[HTTP_HEADERS_MAX];
     struct http_request http = {.headers = headers};
     struct s3_request r = {.time_ms = TIME_MS};
-    char *rest = s3_arena_copy(&r.arena, data, size);
+    char *rest = http_arena_copy(&r.arena, data, size);
     const char *raw_path;
     r.method = strsep(&rest, "\n");
     http.target = rest ? strsep(&rest, "\n") : "";
@@ -47,6 +47,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     if (s3_parse_head(&r, &http, domains, 2, &raw_path).error == S3_OK) {
         examine(&r, raw_path);
     }
-    s3_arena_release(&r.arena);
+    http_arena_release(&r.arena);
     return 0;
 }

@@ -1,7 +1,7 @@
 /* Any bytes to the XML reader. A document that it accepts is written again, and must be read as the same tree. */
 #include <string.h>
 
-#include "cli/s3/xml.h"
+#include "cli/gateways/s3/xml.h"
 #include "crypto/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -23,7 +23,7 @@ static void check_same(const struct s3_element *a, const struct s3_element *b) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    struct s3_arena arena = {0};
+    struct http_arena arena = {0};
     const char *cause = NULL;
     const struct s3_element *root = s3_xml_parse(&arena, data, size, &cause);
     CHECK(root || cause);
@@ -35,6 +35,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         check_same(root, s3_xml_parse(&arena, x.text.bytes, x.text.size, &cause));
         s3_xml_release(&x);
     }
-    s3_arena_release(&arena);
+    http_arena_release(&arena);
     return 0;
 }

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "cli/http/eviction.h"
+#include "cli/gateways/http/eviction.h"
 
 #define IDLERS_MAX 16
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))

@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "cli/s3/authorize.h"
-#include "cli/s3/lifecycle.h"
-#include "cli/s3/policy_condition.h"
+#include "cli/gateways/s3/authorize.h"
+#include "cli/gateways/s3/lifecycle.h"
+#include "cli/gateways/s3/policy_condition.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define DAY_MS UINT64_C(86400000)
@@ -26,7 +26,7 @@ static struct s3_bucket *new_bucket(void) {
 static enum s3_error apply(struct s3_bucket *b, enum s3_setting setting, const char *format, const char *part) {
     struct s3_refusal why;
     const char *slot = strchr(format, '@');
-    char *text = s3_arena_printf(&b->arena, "%.*s%s%s", (int)(slot - format), format, part, slot + 1);
+    char *text = http_arena_printf(&b->arena, "%.*s%s%s", (int)(slot - format), format, part, slot + 1);
     for (char *quote = strchr(text, '\''); quote; quote = strchr(quote, '\'')) {
         *quote = '"';
     }
@@ -110,7 +110,7 @@ static void a_denial_overrides_ownership_and_policy(void **state) {
 
 static void acl_headers_become_grants(void **state) {
     static const struct {
-        struct s3_pair header;
+        struct http_pair header;
         const char *acl; /* NULL: refused */
     } cases[] = {{{"x-amz-acl", "private"}, ""},
                  {{"x-amz-acl", "public-read-write"}, "*all=1 *all=2 alice=f"},
@@ -293,21 +293,21 @@ static void conditions_follow_iam(void **state) {
                  {"'ForAllValues:StringEquals':{'s3:RequestObjectTagKeys':'x'}", false, true},
                  {"'ForAnyValue:StringNotEquals':{'s3:RequestObjectTagKeys':'x'}", true, true},
                  {"'ForAnyValue:StringNotEquals':{'s3:x-amz-acl':'x'}", false, true}};
-    static const struct s3_pair headers[] = {
+    static const struct http_pair headers[] = {
         {"referer", "https://www.example.org/a"}, {"x-amz-copy-source", "/b/%73ecret/x"}, {"x-amz-tagging", "x=1&y=2"}};
     const struct s3_request r = {.caller = &alice,
                                  .client_address = "10.1.127.3",
                                  .time_ms = DAY_MS,
                                  .headers = headers,
                                  .header_count = COUNT(headers),
-                                 .query = &(struct s3_pair){"max-keys", "10"},
+                                 .query = &(struct http_pair){"max-keys", "10"},
                                  .query_count = 1};
     (void)state;
     for (size_t i = 0; i < COUNT(cases); i++) {
         struct s3_bucket *b = new_bucket();
         const enum s3_action action = strstr(cases[i].condition, "max-keys") ? S3_LIST_BUCKET : S3_PUT_OBJECT_TAGGING;
-        const char *statement = s3_arena_printf(&b->arena, ON_ALL("Allow", "'s3:%s'", "%s"),
-                                                s3_action_info(action)->name, cases[i].condition);
+        const char *statement = http_arena_printf(&b->arena, ON_ALL("Allow", "'s3:%s'", "%s"),
+                                                  s3_action_info(action)->name, cases[i].condition);
         if (set_policy(b, statement) != S3_OK || s3_policy_flaw(b->policy) ||
             s3_allows(&r, b, action, "k", &(struct s3_object_facts){.tags = "team=a%20b"}) != cases[i].holds ||
             s3_policy_is_public(b->policy) != cases[i].is_public) {

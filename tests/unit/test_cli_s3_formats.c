@@ -9,17 +9,17 @@
 
 #include <cmocka.h>
 
-#include "cli/s3/form.h"
-#include "cli/s3/form_policy.h"
-#include "cli/s3/payload.h"
+#include "cli/gateways/s3/form.h"
+#include "cli/gateways/s3/form_policy.h"
+#include "cli/gateways/s3/payload.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
-static struct s3_arena arena;
+static struct http_arena arena;
 
 static int release_arena(void **state) {
     (void)state;
-    s3_arena_release(&arena);
+    http_arena_release(&arena);
     return 0;
 }
 
@@ -41,7 +41,7 @@ static void every_algorithm_gives_its_check_value(void **state) {
             s3_hash_add(&h, "123456789", cut);
             s3_hash_add(&h, &"123456789"[cut], 9 - cut);
             s3_hash_finish(&h, digest);
-            s3_hex(digest, s3_algorithm_info(a)->size, text);
+            http_hex(digest, s3_algorithm_info(a)->size, text);
             assert_string_equal(text, values[a]);
         }
     }
@@ -78,17 +78,17 @@ static void dates_are_read_in_every_format(void **state) {
                                       "1994-11-06T08:49:37Zx",
                                       "Sun, 06 Nov 1994 08:49:37 GMT;"};
     uint64_t ms;
-    char text[S3_DATE_SIZE];
+    char text[HTTP_DATE_SIZE];
     for (size_t i = 0; i < COUNT(http); i++) {
-        assert_true(s3_parse_http_date(http[i], &ms) && ms == 784111777000);
-        assert_true(s3_parse_iso_date(iso[i], &ms) && ms == 784111777000);
+        assert_true(http_parse_date(http[i], &ms) && ms == 784111777000);
+        assert_true(http_parse_iso_date(iso[i], &ms) && ms == 784111777000);
     }
     for (size_t i = 0; i < COUNT(bad); i++) {
-        assert_false(s3_parse_http_date(bad[i], &ms) || s3_parse_iso_date(bad[i], &ms));
+        assert_false(http_parse_date(bad[i], &ms) || http_parse_iso_date(bad[i], &ms));
     }
-    s3_http_date(784111777050, text);
+    http_format_date(784111777050, text);
     assert_string_equal(text, http[0]);
-    s3_iso_date(784111777050, text);
+    http_format_iso_date(784111777050, text);
     assert_string_equal(text, "1994-11-06T08:49:37.050Z");
 }
 
@@ -153,7 +153,7 @@ static void a_file_may_resemble_the_boundary(void **state) {
     static const char body[] = "--boundary\r\nContent-Disposition: form-data; name=\"Key\"\r\n\r\na\r\nb\r\n"
                                "--boundary\r\ncontent-disposition: form-data; filename=\"x; name=y\"; name=file\r\n"
                                "Content-Type: text/plain\r\n\r\n" FILE_CONTENT "\r\n--boundary--\r\n";
-    struct s3_form *f = s3_arena_alloc(&arena, sizeof(*f));
+    struct s3_form *f = http_arena_alloc(&arena, sizeof(*f));
     for (size_t piece = 1; piece < sizeof(body); piece++) {
         struct slow_file file = {.bytes.limit = SIZE_MAX};
         s3_form_init(f, &arena, "multipart/form-data; boundary=\"boundary\"");
@@ -164,7 +164,7 @@ static void a_file_may_resemble_the_boundary(void **state) {
                                           : s3_form_feed_file(f, bytes, size, take_some, &file);
         }
         assert_int_equal(s3_form_finish(f).error, S3_OK);
-        assert_string_equal(s3_pair_value(f->fields, f->field_count, "key"), "a\r\nb");
+        assert_string_equal(http_pair_value(f->fields, f->field_count, "key"), "a\r\nb");
         assert_string_equal(f->filename, "x; name=y");
         assert_int_equal(file.bytes.size, strlen(FILE_CONTENT));
         assert_memory_equal(file.bytes.bytes, FILE_CONTENT, file.bytes.size);
@@ -173,7 +173,7 @@ static void a_file_may_resemble_the_boundary(void **state) {
 }
 
 static enum s3_error check_policy(const char *year, const char *conditions) {
-    static const struct s3_pair fields[] = {
+    static const struct http_pair fields[] = {
         {"key", "in/a"}, {"content-type", "image/png, text/html"}, {"x-ignore-me", "1"}, {"policy", ""}};
     struct s3_form_check c = {.arena = &arena,
                               .bucket = "b",
@@ -181,12 +181,12 @@ static enum s3_error check_policy(const char *year, const char *conditions) {
                               .field_count = COUNT(fields),
                               .time_ms = 1700000000000,
                               .size_max = UINT64_MAX};
-    char *text = s3_arena_printf(&arena, "{'expiration':'%s-01-01T00:00:00Z','conditions':[%s]}", year, conditions);
-    char *encoded = s3_arena_alloc(&arena, S3_BASE64_SIZE(strlen(text)));
+    char *text = http_arena_printf(&arena, "{'expiration':'%s-01-01T00:00:00Z','conditions':[%s]}", year, conditions);
+    char *encoded = http_arena_alloc(&arena, HTTP_BASE64_SIZE(strlen(text)));
     for (char *at = text; (at = strchr(at, '\'')) != NULL;) {
         *at = '"';
     }
-    s3_base64(text, strlen(text), encoded);
+    http_base64(text, strlen(text), encoded);
     return s3_check_form_policy(&c, encoded).error;
 }
 

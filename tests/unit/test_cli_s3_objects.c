@@ -7,20 +7,20 @@
 
 #include <cmocka.h>
 
-#include "cli/s3/call_internal.h"
-#include "cli/s3/encryption.h"
-#include "cli/s3/part_table.h"
+#include "cli/gateways/s3/call_internal.h"
+#include "cli/gateways/s3/encryption.h"
+#include "cli/gateways/s3/part_table.h"
 #include "node/base/s3_record.h"
 
 #define SUMMARY_HEX "8901500102030405060708090a0b0c0d0e0f10020144aabbccddf563616e6ef40c"
 #define DETAILS_HEX "87018241684176824174404040404440000206"
 #define PART_SIZE ((uint64_t)5 << 20)
 
-static struct s3_arena arena;
+static struct http_arena arena;
 
 static const uint8_t *bytes_of(const char *hex) {
-    uint8_t *bytes = s3_arena_alloc(&arena, strlen(hex) / 2);
-    assert_true(s3_parse_hex(hex, strlen(hex) / 2, bytes));
+    uint8_t *bytes = http_arena_alloc(&arena, strlen(hex) / 2);
+    assert_true(http_parse_hex(hex, strlen(hex) / 2, bytes));
     return bytes;
 }
 
@@ -86,7 +86,7 @@ static void a_private_copy_loses_only_the_owner_and_the_acl(void **state) {
 
 /* Returns the number of parts that are read back with a checksum, or -1 if the table does not fit. */
 static int round_trip(size_t count, size_t run_length, uint32_t stride) {
-    struct s3_part *parts = s3_arena_alloc(&arena, count * sizeof(*parts));
+    struct s3_part *parts = http_arena_alloc(&arena, count * sizeof(*parts));
     struct s3_object o = {.summary = {.part_count = (uint32_t)count, .checksum.algorithm = S3_CRC32}};
     struct s3_part_cursor cursor;
     int with_checksum = 0;
@@ -127,7 +127,7 @@ static bool opens(struct s3_cipher *cipher, struct s3_segment segment, size_t fl
 
 /* The segment was encrypted with Python's cryptography package. */
 static void a_segment_opens_only_unchanged_and_at_its_position(void **state) {
-    static const struct s3_pair headers[] = {
+    static const struct http_pair headers[] = {
         {"x-amz-server-side-encryption-customer-algorithm", "AES256"},
         {"x-amz-server-side-encryption-customer-key", "YWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWFhYWE="},
         {"x-amz-server-side-encryption-customer-key-md5", "Xsqb0+sHwAbNQ65I395/0w=="}};
@@ -155,7 +155,7 @@ static void a_segment_opens_only_unchanged_and_at_its_position(void **state) {
 
 static int release_arena(void **state) {
     (void)state;
-    s3_arena_release(&arena);
+    http_arena_release(&arena);
     return 0;
 }
 

@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "cli/s3/chunked.h"
-#include "cli/s3/head.h"
+#include "cli/gateways/s3/chunked.h"
+#include "cli/gateways/s3/head.h"
 
 #define ACCESS_KEY "AKIAIOSFODNN7EXAMPLE"
 #define SECRET "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"
@@ -38,7 +38,7 @@ static enum s3_error authenticate(const char *method, const char *target, const 
     assert_int_equal(s3_parse_head(&r, &http, domains, 1, &path).error, S3_OK);
     enum s3_error error = s3_parse_credentials(&r, &c).error;
     error = error ? error : s3_verify_signature(&r, path, &c, secret, &cache).error;
-    s3_arena_release(&r.arena);
+    http_arena_release(&r.arena);
     return error;
 }
 

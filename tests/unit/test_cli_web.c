@@ -7,10 +7,10 @@
 
 #include <cmocka.h>
 
-#include "cli/web/activity.h"
-#include "cli/web/exposition.h"
-#include "cli/web/origin.h"
-#include "cli/web/sessions.h"
+#include "cli/gateways/web/activity.h"
+#include "cli/gateways/web/exposition.h"
+#include "cli/gateways/web/origin.h"
+#include "cli/gateways/web/sessions.h"
 #include "crypto/attestation.h"
 
 #define START_MS 1000000

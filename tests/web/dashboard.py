@@ -42,7 +42,7 @@ def wait_for(condition):
 
 def route_table():
     """Returns {"METHOD PATH": (need, parameters)}."""
-    text = (TOP / "cli/web/routes.h").read_text()
+    text = (TOP / "cli/gateways/web/routes.h").read_text()
     rows = re.findall(r'^ +X\((\w+), "([^"]+)", (\w+), \w+, "([^"]*)"\)', text, re.MULTILINE)
     assert len(rows) == text.count("    X(")
     return {f"{method} {path}": (need, parameters.split()) for method, path, need, parameters in rows}

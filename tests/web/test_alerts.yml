@@ -1,5 +1,5 @@
 # For 'promtool test rules'. Each case lists all alerts that fire, so it also shows that the others stay quiet.
-rule_files: [../../cli/web/alerts.yml]
+rule_files: [../../cli/gateways/web/alerts.yml]
 tests:
   - name: a short restart, announced maintenance and normal refusals raise no alert
     interval: 1m

@@ -1,4 +1,4 @@
-"""The routes of `shoal web`. The tests of rights cover every row of cli/web/routes.h."""
+"""The routes of `shoal web`. The tests of rights cover every row of cli/gateways/web/routes.h."""
 
 import concurrent.futures
 import contextlib
@@ -707,7 +707,7 @@ class Swarm(Case):
         self.assertFalse(re.findall(r'^shoal_(?!swarm_)(?!\w+\{node=").*', text, re.MULTILINE))
 
     def test_the_alert_rules_name_real_metrics_and_results(self):
-        text, rules = reader.send("GET /metrics").body.decode(), (TOP / "cli/web/alerts.yml").read_text()
+        text, rules = reader.send("GET /metrics").body.decode(), (TOP / "cli/gateways/web/alerts.yml").read_text()
         for name in re.findall(r"shoal_\w+", rules):
             self.assertTrue(name == "shoal_swarm_reason" or f"\n{name}" in text, name)
         for result in re.search(r'result=~"(.*?)"', rules)[1].split("|"):

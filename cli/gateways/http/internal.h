@@ -1,0 +1,95 @@
+/* The state that the files of the HTTP server share. */
+#ifndef SHOAL_HTTP_INTERNAL_H
+#define SHOAL_HTTP_INTERNAL_H
+
+#include <bsd/sys/queue.h>
+#include <microhttpd.h>
+#include <uv.h>
+
+#include "cli/gateways/http/server.h"
+
+#define HTTP_LIBRARY_FUNCTIONS(X)    \
+    X(start_daemon)                  \
+    X(quiesce_daemon)                \
+    X(stop_daemon)                   \
+    X(run)                           \
+    X(get_timeout)                   \
+    X(get_daemon_info)               \
+    X(get_connection_info)           \
+    X(get_connection_values)         \
+    X(suspend_connection)            \
+    X(resume_connection)             \
+    X(create_response_from_buffer)   \
+    X(create_response_from_callback) \
+    X(add_response_header)           \
+    X(queue_response)                \
+    X(destroy_response)
+
+struct http_library {
+#define HTTP_DECLARE_FUNCTION(name) __typeof__(MHD_##name) *(name);
+    HTTP_LIBRARY_FUNCTIONS(HTTP_DECLARE_FUNCTION)
+#undef HTTP_DECLARE_FUNCTION
+};
+
+struct http_connection {
+    LIST_ENTRY(http_connection) link;
+    struct http_server *server;
+    struct MHD_Connection *mhd;
+    int fd;
+    char address[HTTP_ADDRESS_SIZE];
+    char *target;                   /* of the request whose head is arriving */
+    struct http_exchange *exchange; /* NULL between requests */
+    uint64_t idle_since_ms;         /* when the server last began to wait for the client */
+    bool unread_input;              /* the client may still be sending a body that was refused */
+};
+
+struct http_lingering {
+    LIST_HEAD(, http_lingerer) list;
+    size_t count;
+};
+
+struct http_server {
+    struct http_library mhd;
+    struct http_options options;
+    struct MHD_Daemon *daemon;
+    char *cert, *key;
+    int listen_fd; /* belongs to the library, and is closed by draining */
+    char address[HTTP_ADDRESS_SIZE];
+    uv_loop_t *loop;
+    uv_poll_t poll;
+    uv_prepare_t prepare;
+    uv_idle_t idle; /* active while the library has work that no socket announces */
+    uv_timer_t timer;
+    int open_handles;
+    LIST_HEAD(, http_connection) connections;
+    size_t connection_count;
+    struct http_lingering lingering;
+    bool resumed; /* a connection or the listening socket has been resumed since the library last began to run */
+    bool crowded; /* at the last sweep, the server was full and clients were waiting */
+    bool draining;
+};
+
+/* exchange.c: one request and its response. */
+enum MHD_Result http_exchange_step(struct http_connection *c, const char *method, const char *bytes, size_t *size);
+void http_exchange_finish(struct http_connection *c);
+/* Aborts the exchange if its client has gone before the response began, or sends its body too slowly. */
+void http_exchange_check(struct http_connection *c);
+/* Whether the request is admitted, or waits for the application. */
+bool http_exchange_is_busy(const struct http_connection *c);
+void http_exchange_abort(struct http_connection *c);
+
+/* socket.c. Returns a listening socket and its address, or -1 and a message. */
+int http_listen(const char *text, char address[HTTP_ADDRESS_SIZE], char error[HTTP_ERROR_SIZE]);
+/* The number of connections that wait to be accepted. */
+size_t http_listen_queue_length(int fd);
+void http_host_text(const struct sockaddr *address, char out[HTTP_ADDRESS_SIZE]);
+
+/* linger.c. Keeps a copy of `fd` open for a while, and discards its input. */
+void http_linger(struct http_lingering *l, uv_loop_t *loop, int fd);
+/* Closes the sockets whose time has passed at `now_ms`. */
+void http_linger_expire(struct http_lingering *l, uint64_t now_ms);
+
+/* access_log.c */
+void http_log_request(FILE *log, const struct http_request *request);
+
+#endif

@@ -1,0 +1,70 @@
+/* The lingering close of RFC 9112 §9.6. Closing a socket with unread input resets the connection, and a client that is
+ * still sending would then never see the response that refused its body. */
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "cli/gateways/http/internal.h"
+
+#define LINGER_MS 10000
+#define LINGERERS_MAX 256
+#define DISCARD_SIZE 65536
+
+struct http_lingerer {
+    LIST_ENTRY(http_lingerer) link;
+    struct http_lingering *owner;
+    uv_poll_t poll;
+    int fd;
+    uint64_t until_ms;
+};
+
+static void lingerer_closed(uv_handle_t *handle) {
+    free(handle->data);
+}
+
+static void lingerer_close(struct http_lingerer *x) {
+    LIST_REMOVE(x, link);
+    x->owner->count--;
+    uv_close((uv_handle_t *)&x->poll, lingerer_closed);
+    close(x->fd);
+}
+
+static void input_arrived(uv_poll_t *poll, int status, int events) {
+    struct http_lingerer *x = poll->data;
+    char discarded[DISCARD_SIZE];
+    (void)events;
+    ssize_t size = status < 0 ? 0 : recv(x->fd, discarded, sizeof(discarded), MSG_DONTWAIT);
+    if (size == 0 || (size < 0 && errno != EAGAIN && errno != EINTR)) {
+        lingerer_close(x);
+    }
+}
+
+void http_linger(struct http_lingering *l, uv_loop_t *loop, int fd) {
+    struct http_lingerer *x = l->count < LINGERERS_MAX ? malloc(sizeof(*x)) : NULL;
+    if (!x) {
+        return;
+    }
+    *x = (struct http_lingerer){.owner = l, .fd = fcntl(fd, F_DUPFD_CLOEXEC, 0), .until_ms = uv_now(loop) + LINGER_MS};
+    if (x->fd < 0 || uv_poll_init(loop, &x->poll, x->fd) != 0) {
+        if (x->fd >= 0) {
+            close(x->fd);
+        }
+        free(x);
+        return;
+    }
+    (void)shutdown(x->fd, SHUT_WR);
+    x->poll.data = x;
+    (void)uv_poll_start(&x->poll, UV_READABLE, input_arrived);
+    LIST_INSERT_HEAD(&l->list, x, link);
+    l->count++;
+}
+
+void http_linger_expire(struct http_lingering *l, uint64_t now_ms) {
+    struct http_lingerer *x, *next;
+    LIST_FOREACH_SAFE(x, &l->list, link, next) {
+        if (x->until_ms <= now_ms) {
+            lingerer_close(x);
+        }
+    }
+}

@@ -1,0 +1,97 @@
+/* The listening socket, and addresses as text. */
+#include <arpa/inet.h>
+#include <errno.h>
+#include <netdb.h>
+#include <netinet/tcp.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/gateways/http/internal.h"
+
+#define HOST_SIZE 256
+#define PORT_MAX 65535
+
+/* An IPv4 client of an IPv6 socket keeps its IPv4 address, which is the one that rules name. */
+void http_host_text(const struct sockaddr *address, char out[HTTP_ADDRESS_SIZE]) {
+    const struct in6_addr *v6 = &((const struct sockaddr_in6 *)(const void *)address)->sin6_addr;
+    if (address->sa_family == AF_INET) {
+        (void)inet_ntop(AF_INET, &((const struct sockaddr_in *)(const void *)address)->sin_addr, out,
+                        HTTP_ADDRESS_SIZE);
+    } else if (IN6_IS_ADDR_V4MAPPED(v6)) {
+        (void)inet_ntop(AF_INET, v6->s6_addr + 12, out, HTTP_ADDRESS_SIZE);
+    } else {
+        (void)inet_ntop(AF_INET6, v6, out, HTTP_ADDRESS_SIZE);
+    }
+}
+
+/* Returns the port, or NULL if the text is no address. A port alone is on the loopback address. */
+static const char *split_address(const char *text, char host[HOST_SIZE]) {
+    const char *colon = strrchr(text, ':'), *port = colon ? colon + 1 : text;
+    int size = colon ? (int)(colon - text) : 0;
+    if (size >= HOST_SIZE || !port[0] || port[strspn(port, "0123456789")] || strtoul(port, NULL, 10) > PORT_MAX) {
+        return NULL;
+    }
+    if (size == 0) {
+        (void)snprintf(host, HOST_SIZE, "%s", colon ? "0.0.0.0" : "127.0.0.1");
+    } else if (text[0] == '[' && text[size - 1] == ']') {
+        (void)snprintf(host, HOST_SIZE, "%.*s", size - 2, text + 1);
+    } else {
+        (void)snprintf(host, HOST_SIZE, "%.*s", size, text);
+    }
+    return port;
+}
+
+static int listen_at(const struct addrinfo *at, char address[HTTP_ADDRESS_SIZE]) {
+    union {
+        struct sockaddr any;
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    } bound = {.v6 = {0}};
+    socklen_t size = sizeof(bound);
+    char host[HTTP_ADDRESS_SIZE];
+    int fd = socket(at->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return -errno;
+    }
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0 ||
+        bind(fd, at->ai_addr, at->ai_addrlen) != 0 || listen(fd, SOMAXCONN) != 0 ||
+        getsockname(fd, &bound.any, &size) != 0) {
+        int rc = -errno;
+        close(fd);
+        return rc;
+    }
+    http_host_text(&bound.any, host);
+    (void)snprintf(address, HTTP_ADDRESS_SIZE, strchr(host, ':') ? "[%.46s]:%u" : "%.46s:%u", host,
+                   ntohs(at->ai_family == AF_INET ? bound.v4.sin_port : bound.v6.sin6_port));
+    return fd;
+}
+
+int http_listen(const char *text, char address[HTTP_ADDRESS_SIZE], char error[HTTP_ERROR_SIZE]) {
+    char host[HOST_SIZE];
+    struct addrinfo *found;
+    const char *port = split_address(text, host);
+    if (!port) {
+        (void)snprintf(error, HTTP_ERROR_SIZE, "cannot listen on '%.200s': expected HOST:PORT or [IPV6]:PORT", text);
+        return -1;
+    }
+    int rc = getaddrinfo(host, port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found);
+    if (rc != 0) {
+        (void)snprintf(error, HTTP_ERROR_SIZE, "cannot listen on %.200s: %s", text, gai_strerror(rc));
+        return -1;
+    }
+    int fd = listen_at(found, address);
+    freeaddrinfo(found);
+    if (fd < 0) {
+        (void)snprintf(error, HTTP_ERROR_SIZE, "cannot listen on %.200s: %s; choose another address with --listen",
+                       text, strerror(-fd));
+    }
+    return fd < 0 ? -1 : fd;
+}
+
+/* For a listening socket, Linux reports this length in the place of the unacknowledged segments. */
+size_t http_listen_queue_length(int fd) {
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+    return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_unacked : 0;
+}

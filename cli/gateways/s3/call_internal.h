@@ -1,0 +1,70 @@
+/* The parts of a request that handlers do not see. */
+#ifndef SHOAL_S3_CALL_INTERNAL_H
+#define SHOAL_S3_CALL_INTERNAL_H
+
+#include <bsd/sys/queue.h>
+#include <uv.h>
+
+#include "cli/gateways/http/server.h"
+#include "cli/gateways/s3/metrics.h"
+#include "cli/gateways/s3/request.h"
+#include "cli/gateways/s3/signature.h"
+#include "node/base/container.h"
+
+/* What all requests of a gateway share. */
+struct s3_service {
+    uv_loop_t *loop;
+    struct shoal *shoal;
+    struct s3_config *config;
+    struct http_server *server;
+    const char *region;
+    const char *const *domains;
+    size_t domain_count;
+    struct s3_signing_cache signing_keys;
+    struct s3_metrics metrics;
+    uint64_t next_id;
+    size_t buffered_bytes;  /* see s3_reserve */
+    unsigned large_windows; /* see s3_read_window */
+    uint64_t warned_ms;
+    bool logs_access;
+};
+
+struct s3_call {
+    struct s3_request request;
+    struct s3_service *service;
+    struct http_request *http;
+    const char *raw_path;
+    struct s3_credentials credentials;
+    const char *access_key; /* once the signature has been verified */
+    struct s3_body *body;
+    LIST_HEAD(, s3_waiter) waiters;
+    struct s3_cleanup *cleanups;
+    uv_timer_t *timer;
+    s3_step *after_sleep;
+    struct s3_xml xml;
+    struct s3_detail *details;
+    s3_source *source;
+    enum s3_error error;
+    size_t reserved_bytes;
+    bool has_large_window;
+    bool over;
+    char id[17];
+};
+
+static inline struct s3_call *s3_call_of(struct s3_request *r) {
+    return CONTAINER(r, struct s3_call, request);
+}
+
+static inline const struct s3_call *s3_const_call_of(const struct s3_request *r) {
+    return (const struct s3_call *)(const void *)r;
+}
+
+struct s3_call *s3_call_new(struct s3_service *service, struct http_request *http);
+void s3_call_free(struct s3_call *c);
+/* Accounts for a document that the request holds while it waits for its client. The first S3_SMALL_BODY_MAX bytes are
+ * free. Returns false if all requests together would hold too much. */
+bool s3_reserve(struct s3_call *c, size_t size);
+/* Describes the request for the access log. */
+void s3_annotate(struct s3_call *c);
+
+#endif

@@ -1,0 +1,175 @@
+/*     route -> [form fields] -> credentials -> key -> signature -> [form policy] -> authorization -> [document] ->
+ * handler
+ *
+ * Only the access key is looked up before the signature has been verified, and no body is read but a form's fields. */
+#include "cli/gateways/s3/dispatch_internal.h"
+
+#include <string.h>
+
+#include "cli/gateways/s3/access.h"
+#include "cli/gateways/s3/body_internal.h"
+#include "cli/gateways/s3/form_policy.h"
+#include "cli/gateways/s3/head.h"
+#include "cli/gateways/s3/routes.h"
+#include "cli/gateways/s3/unsupported.h"
+
+#define DOCUMENT_SIZE_MAX ((uint64_t)2 << 20)
+#define FILENAME_VARIABLE "${filename}"
+
+static struct s3_verdict read_payload(struct s3_call *c) {
+    struct s3_request *r = &c->request;
+    struct s3_body *b = s3_body_of(c);
+    if (r->route->body == S3_BODY_STREAM && r->body_size == 0 && !s3_header(r, "content-length")) {
+        return S3_REJECT(MissingContentLength, NULL);
+    }
+    struct s3_verdict verdict = s3_parse_payload(r, r->route->body != S3_BODY_PARTS, &b->payload);
+    if (!verdict.error && b->form && b->payload.chunked) {
+        return S3_REJECT(InvalidRequest, "The file of a form cannot be aws-chunked.");
+    }
+    r->body_size = b->payload.size;
+    return verdict;
+}
+
+static void authorized(struct s3_request *r) {
+    const char *encoding = s3_header(r, "content-encoding");
+    const bool stranger = !r->caller && r->route->action == S3_ACTION_NONE; /* the handler has yet to authorize it */
+    s3_call_of(r)->http->admitted = !stranger;
+    if (r->route->body != S3_BODY_NONE && s3_rejected(r, read_payload(s3_call_of(r)))) {
+        return;
+    }
+    if (encoding && strcasestr(encoding, "aws-chunked")) {
+        s3_replace_header(r, "content-encoding", s3_stored_encoding(&r->arena, encoding));
+    }
+    if (r->route->body == S3_BODY_DOCUMENT || r->route->body == S3_BODY_PARTS) {
+        /* A stranger must not use up the memory that all documents share. */
+        uint64_t size_max = stranger ? S3_SMALL_BODY_MAX : DOCUMENT_SIZE_MAX;
+        s3_read_body(r, &(struct s3_body_options){.size_max = size_max, .complete = r->route->handler});
+    } else {
+        r->route->handler(r);
+    }
+}
+
+static struct s3_verdict accept_form(struct s3_call *c) {
+    struct s3_request *r = &c->request;
+    struct s3_body *b = c->body;
+    struct s3_form_check check = {.arena = &r->arena,
+                                  .bucket = r->bucket,
+                                  .fields = b->form->fields,
+                                  .field_count = b->form->field_count,
+                                  .time_ms = r->time_ms,
+                                  .size_max = UINT64_MAX};
+    struct s3_verdict verdict = c->credentials.policy ? s3_check_form_policy(&check, c->credentials.policy) : S3_ACCEPT;
+    b->size_min = check.size_min;
+    b->size_max = check.size_max;
+    r->body_size = S3_SIZE_UNKNOWN;
+    s3_take_form_headers(r, check.fields, check.field_count);
+    return verdict;
+}
+
+static bool route(struct s3_request *r) {
+    r->route = s3_route_find(r);
+    if (!r->route && r->query_count == 0 && strcmp(r->method, "POST") == 0) {
+        s3_fail(r, S3_MethodNotAllowed);
+    } else if (!r->route) {
+        s3_failf(r, S3_NotImplemented, "The gateway does not support this %s request; the manual lists its operations.",
+                 r->method);
+    }
+    return r->route != NULL;
+}
+
+static void authenticated(struct s3_call *c) {
+    struct s3_request *r = &c->request;
+    r->signature = c->credentials.version;
+    r->signed_in = c->credentials.place;
+    if (r->signed_in == S3_IN_FORM && s3_rejected(r, accept_form(c))) {
+        return;
+    }
+    if (r->signed_in == S3_IN_QUERY) {
+        s3_take_presigned_headers(r);
+        if (!route(r)) { /* the URL may hold x-amz-copy-source */
+            return;
+        }
+    }
+    if (!s3_rejected(r, s3_refuse_unsupported(r))) {
+        s3_authorize(r, authorized);
+    }
+}
+
+static void key_loaded(struct s3_request *r) {
+    struct s3_call *c = s3_call_of(r);
+    struct s3_verdict verdict =
+        s3_verify_signature(r, c->raw_path, &c->credentials, s3_key_secret(r->caller), &c->service->signing_keys);
+    if (verdict.error) {
+        s3_add_error_detail(r, "AWSAccessKeyId", c->credentials.access_key);
+        s3_add_error_detail(r, "StringToSign", c->credentials.string_to_sign);
+        s3_add_error_detail(r, "CanonicalRequest", c->credentials.canonical_request);
+        (void)s3_rejected(r, verdict);
+        return;
+    }
+    c->access_key = c->credentials.access_key;
+    authenticated(c);
+}
+
+static void authenticate(struct s3_call *c, struct s3_verdict parsed) {
+    if (s3_rejected(&c->request, parsed)) {
+        return;
+    }
+    if (c->credentials.version == S3_ANONYMOUS) {
+        authenticated(c);
+    } else {
+        s3_load_key(&c->request, c->credentials.access_key, key_loaded);
+    }
+}
+
+/* Browsers may send a whole path as the file's name. The policy applies to the key after the substitution. */
+static struct s3_verdict read_form_key(struct s3_request *r, struct s3_form *form) {
+    const char *filename = form->filename ? form->filename : "";
+    while (strpbrk(filename, "/\\")) {
+        filename = strpbrk(filename, "/\\") + 1;
+    }
+    for (size_t i = 0; i < form->field_count; i++) {
+        const char *key = form->fields[i].value, *variable = strstr(key, FILENAME_VARIABLE);
+        if (strcmp(form->fields[i].name, "key") != 0) {
+            continue;
+        }
+        if (variable) {
+            key = s3_printf(r, "%.*s%s%s", (int)(variable - key), key, filename, variable + strlen(FILENAME_VARIABLE));
+        }
+        form->fields[i].value = key;
+        if (key[0]) {
+            return s3_set_key(r, key);
+        }
+    }
+    return S3_REJECT(InvalidArgument, "The form needs a field named 'key' before its file.");
+}
+
+static void form_fields_read(struct s3_request *r) {
+    struct s3_call *c = s3_call_of(r);
+    struct s3_form *form = c->body->form;
+    if (!s3_rejected(r, read_form_key(r, form))) {
+        authenticate(c, s3_parse_form_credentials(r, form->fields, form->field_count, &c->credentials));
+    }
+}
+
+/* A client that names its bucket in an unknown host would take the list of buckets for an empty listing. */
+static bool lists_objects_without_bucket(const struct s3_request *r) {
+    return !r->bucket && (s3_query(r, "list-type") || s3_query(r, "delimiter") || s3_query(r, "marker") ||
+                          s3_query(r, "max-keys") || s3_query(r, "encoding-type"));
+}
+
+void s3_dispatch(struct s3_call *c) {
+    struct s3_request *r = &c->request;
+    if (lists_objects_without_bucket(r)) {
+        s3_failf(r, S3_InvalidRequest,
+                 "The request names no bucket; use path-style addressing, or start the gateway with --domain.");
+    } else if (!route(r)) {
+        return;
+    } else if (r->route->body == S3_BODY_FORM) {
+        if (!s3_rejected(r, s3_refuse_unsupported(r))) { /* with an unknown subresource, the body is no form */
+            s3_read_form_fields(c, form_fields_read);
+        }
+    } else {
+        /* A browser's preflight request repeats the URL, whose signature is for another method. */
+        authenticate(c, strcmp(r->method, "OPTIONS") == 0 ? S3_ACCEPT : s3_parse_credentials(r, &c->credentials));
+    }
+}

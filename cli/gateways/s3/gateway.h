@@ -1,0 +1,19 @@
+/* The S3 gateway as a whole. */
+#ifndef SHOAL_S3_GATEWAY_H
+#define SHOAL_S3_GATEWAY_H
+
+#include "cli/gateways/http/server.h"
+#include "cli/lib/shoal.h"
+
+struct s3_gateway_options {
+    struct http_options http; /* without handlers */
+    const char *region;
+    const char *const *domains;
+    size_t domain_count;
+};
+
+/* Takes over `s`, which has no thread. Prints the ready line, and serves until SIGINT or SIGTERM. Returns an exit
+ * code. */
+int s3_gateway_run(struct shoal *s, const struct s3_gateway_options *options);
+
+#endif

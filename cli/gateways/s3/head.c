@@ -1,0 +1,140 @@
+#include "cli/gateways/s3/head.h"
+
+#include <string.h>
+#include <strings.h>
+
+#define QUERY_PAIRS_MAX 128
+
+static void read_headers(struct s3_request *r, const struct http_request *http) {
+    struct http_pair *headers = s3_alloc(r, http->header_count * sizeof(*headers));
+    for (size_t i = 0; i < http->header_count; i++) {
+        const struct http_header *h = &http->headers[i];
+        headers[i] = (struct http_pair){http_lowercase(&r->arena, h->name, strlen(h->name)),
+                                        http_trim(&r->arena, h->value, strlen(h->value))};
+    }
+    r->headers = headers;
+    r->header_count = http_join_pairs(&r->arena, headers, http->header_count);
+}
+
+/* The longest domain decides, so that one domain may lie within another. */
+static const char *bucket_of_host(struct s3_request *r, const char *const *domains, size_t domain_count) {
+    const char *host = s3_header(r, "host");
+    size_t host_size = host ? strcspn(host, ":") : 0, best = 0;
+    for (size_t i = 0; i < domain_count && host; i++) {
+        size_t size = strlen(domains[i]);
+        if (size > best && size <= host_size && strncasecmp(host + host_size - size, domains[i], size) == 0 &&
+            (size == host_size || host[host_size - size - 1] == '.')) {
+            best = size;
+        }
+    }
+    return best > 0 && host_size > best + 1 ? http_lowercase(&r->arena, host, host_size - best - 1) : NULL;
+}
+
+struct s3_verdict s3_set_key(struct s3_request *r, const char *key) {
+    size_t size = strlen(key);
+    if (size > SHOAL_FILE_KEY_MAX) {
+        return S3_REJECT(KeyTooLongError, NULL);
+    }
+    if (!http_is_utf8(key, size)) {
+        return S3_REJECT(InvalidURI, "The key is not UTF-8.");
+    }
+    r->key = key;
+    r->name = s3_printf(r, "%s/%s", r->bucket, key);
+    return S3_ACCEPT;
+}
+
+static struct s3_verdict read_path(struct s3_request *r, const char *raw_path) {
+    const char *path = http_url_decode(&r->arena, raw_path, strlen(raw_path), false);
+    if (!path || raw_path[0] != '/') {
+        return S3_REJECT(InvalidURI, NULL);
+    }
+    path++;
+    if (!r->virtual_host && path[0]) {
+        size_t size = strcspn(path, "/");
+        r->bucket = http_arena_copy(&r->arena, path, size);
+        path += size + (path[size] == '/');
+    }
+    if (r->bucket && (!r->bucket[0] || strchr(r->bucket, '/'))) {
+        return S3_REJECT(InvalidBucketName, NULL);
+    }
+    return path[0] ? s3_set_key(r, path) : S3_ACCEPT;
+}
+
+/* A client of a proxy sends the whole URL (RFC 9112 §3.2.2). */
+static const char *skip_authority(const char *target) {
+    if (strncasecmp(target, "http://", strlen("http://")) != 0 &&
+        strncasecmp(target, "https://", strlen("https://")) != 0) {
+        return target;
+    }
+    target = strchr(target, '/') + 2;
+    return target + strcspn(target, "/?");
+}
+
+struct s3_verdict s3_parse_head(struct s3_request *r, const struct http_request *http, const char *const *domains,
+                                size_t domain_count, const char **ret_raw_path) {
+    const char *target = skip_authority(http->target);
+    size_t path_size = strcspn(target, "?");
+    struct http_pair *query;
+    if (http->head_too_large) {
+        return S3_REJECT(RequestHeaderSectionTooLarge, "The request's head exceeds 32 KiB or 256 headers.");
+    }
+    read_headers(r, http);
+    if (target[path_size]) {
+        if (!http_parse_query(&r->arena, target + path_size + 1, QUERY_PAIRS_MAX, &query, &r->query_count)) {
+            return S3_REJECT(InvalidURI, "The query has a zero byte, or more than 128 parameters.");
+        }
+        r->query = query;
+    }
+    r->bucket = bucket_of_host(r, domains, domain_count);
+    r->virtual_host = r->bucket != NULL;
+    *ret_raw_path = path_size > 0 ? http_arena_copy(&r->arena, target, path_size) : "/";
+    return read_path(r, *ret_raw_path);
+}
+
+/* ---- other sources of headers ----------------------------------------------------------------------------------- */
+
+static void add_new(struct s3_request *r, struct http_pair *headers, const char *name, const char *value) {
+    if (value && !http_pair_value(headers, r->header_count, name)) {
+        headers[r->header_count++] = (struct http_pair){name, value};
+    }
+    r->headers = headers;
+}
+
+void s3_take_presigned_headers(struct s3_request *r) {
+    struct http_pair *headers = s3_alloc(r, (r->header_count + r->query_count) * sizeof(*headers));
+    memcpy(headers, r->headers, r->header_count * sizeof(*headers));
+    for (size_t i = 0; i < r->query_count; i++) {
+        const char *name = http_lowercase(&r->arena, r->query[i].name, strlen(r->query[i].name));
+        if (http_starts_with(name, "x-amz-")) {
+            add_new(r, headers, name, r->query[i].value);
+        }
+    }
+}
+
+/* The policy covers only the fields, so no header that affects the object may remain. */
+void s3_take_form_headers(struct s3_request *r, const struct http_pair *fields, size_t count) {
+    static const char *const kept[] = {"host", "origin", "referer", "user-agent"};
+    const size_t kept_count = sizeof(kept) / sizeof(kept[0]), sent_count = r->header_count;
+    const struct http_pair *sent = r->headers;
+    struct http_pair *headers = s3_alloc(r, (kept_count + count + 1) * sizeof(*headers));
+    r->header_count = 0;
+    for (size_t i = 0; i < kept_count; i++) {
+        add_new(r, headers, kept[i], http_pair_value(sent, sent_count, kept[i]));
+    }
+    add_new(r, headers, "x-amz-acl", http_pair_value(fields, count, "acl"));
+    for (size_t i = 0; i < count; i++) {
+        add_new(r, headers, fields[i].name, fields[i].value);
+    }
+}
+
+void s3_replace_header(struct s3_request *r, const char *name, const char *value) {
+    struct http_pair *headers = s3_alloc(r, (r->header_count + 1) * sizeof(*headers));
+    size_t count = 0;
+    for (size_t i = 0; i < r->header_count; i++) {
+        if (strcmp(r->headers[i].name, name) != 0) {
+            headers[count++] = r->headers[i];
+        }
+    }
+    r->header_count = count;
+    add_new(r, headers, name, value);
+}

@@ -1,0 +1,209 @@
+/* The memory of a request, and the operations that it waits for. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "cli/gateways/s3/body.h"
+#include "cli/gateways/s3/call_internal.h"
+#include "crypto/check.h"
+
+#define LARGE_WINDOW ((uint32_t)4 << 20)
+#define SMALL_WINDOW ((uint32_t)256 << 10)
+#define LARGE_WINDOWS_MAX 4
+#define BUFFERED_BYTES_MAX ((size_t)32 << 20)
+
+struct s3_waiter {
+    LIST_ENTRY(s3_waiter) link;
+    struct s3_call *call;
+    struct shoal_op *op;
+    s3_op_step *step; /* NULL once s3_await has called it */
+    bool follows;
+};
+
+struct s3_cleanup {
+    struct s3_cleanup *next;
+    void (*run)(void *ctx);
+    void *ctx;
+};
+
+struct s3_call *s3_call_new(struct s3_service *service, struct http_request *http) {
+    struct http_arena arena = {0};
+    struct timespec now;
+    struct s3_call *c = http_arena_alloc(&arena, sizeof(*c));
+    CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
+    (void)snprintf(c->id, sizeof(c->id), "%016" PRIX64, service->next_id++);
+    c->service = service;
+    c->http = http;
+    c->request = (struct s3_request){.shoal = service->shoal,
+                                     .config = service->config,
+                                     .arena = arena,
+                                     .id = c->id,
+                                     .time_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000,
+                                     .region = service->region,
+                                     .method = http->method,
+                                     .client_address = http->client_address,
+                                     .tls = http->tls,
+                                     .body_size = http->body_size};
+    return c;
+}
+
+static void waiter_free(struct s3_waiter *w) {
+    LIST_REMOVE(w, link);
+    shoal_op_free(w->op);
+    free(w);
+}
+
+static void timer_closed(uv_handle_t *timer) {
+    free(timer);
+}
+
+void s3_call_free(struct s3_call *c) {
+    struct s3_waiter *w, *next;
+    c->over = true;
+    for (const struct s3_cleanup *cleanup = c->cleanups; cleanup; cleanup = cleanup->next) {
+        cleanup->run(cleanup->ctx);
+    }
+    LIST_FOREACH_SAFE(w, &c->waiters, link, next) {
+        waiter_free(w);
+    }
+    if (c->timer) {
+        uv_close((uv_handle_t *)c->timer, timer_closed);
+    }
+    s3_xml_release(&c->xml);
+    c->service->buffered_bytes -= c->reserved_bytes;
+    c->service->large_windows -= c->has_large_window;
+    struct http_arena arena = c->request.arena;
+    http_arena_release(&arena);
+}
+
+bool s3_reserve(struct s3_call *c, size_t size) {
+    size_t wanted = size > S3_SMALL_BODY_MAX ? size - S3_SMALL_BODY_MAX : 0;
+    size_t more = wanted > c->reserved_bytes ? wanted - c->reserved_bytes : 0;
+    if (more > BUFFERED_BYTES_MAX - c->service->buffered_bytes) {
+        return false;
+    }
+    c->reserved_bytes += more;
+    c->service->buffered_bytes += more;
+    return true;
+}
+
+uint32_t s3_read_window(struct s3_request *r) {
+    struct s3_call *c = s3_call_of(r);
+    if (!c->has_large_window && c->service->large_windows < LARGE_WINDOWS_MAX) {
+        c->has_large_window = true;
+        c->service->large_windows++;
+    }
+    return c->has_large_window ? LARGE_WINDOW : SMALL_WINDOW;
+}
+
+const char *s3_header(const struct s3_request *r, const char *name) {
+    return http_pair_value(r->headers, r->header_count, name);
+}
+
+const char *s3_query(const struct s3_request *r, const char *name) {
+    return http_pair_value(r->query, r->query_count, name);
+}
+
+const char *s3_location(struct s3_request *r, const char *key) {
+    const char *host = s3_header(r, "host");
+    const char *bucket = r->virtual_host || !r->bucket ? "" : http_url_encode(&r->arena, r->bucket, false);
+    return s3_printf(r, "%s://%s/%s%s%s", r->tls ? "https" : "http", host ? host : "localhost", bucket,
+                     bucket[0] && key ? "/" : "", key ? http_url_encode(&r->arena, key, true) : "");
+}
+
+void *s3_alloc(struct s3_request *r, size_t size) {
+    return http_arena_alloc(&r->arena, size);
+}
+
+char *s3_printf(struct s3_request *r, const char *format, ...) {
+    va_list list;
+    va_start(list, format);
+    char *text = http_arena_vprintf(&r->arena, format, list);
+    va_end(list);
+    return text;
+}
+
+void s3_defer(struct s3_request *r, void (*cleanup)(void *ctx), void *ctx) {
+    struct s3_cleanup *entry = s3_alloc(r, sizeof(*entry));
+    *entry = (struct s3_cleanup){.next = s3_call_of(r)->cleanups, .run = cleanup, .ctx = ctx};
+    s3_call_of(r)->cleanups = entry;
+}
+
+/* ---- waiting ---------------------------------------------------------------------------------------------------- */
+
+static void op_progressed(struct shoal_op *op, void *ctx) {
+    struct s3_waiter *w = ctx;
+    s3_op_step *step = w->step;
+    if (w->call->over || !step) {
+        return;
+    }
+    int status = w->follows ? 0 : shoal_wait(op);
+    if (status != SHOAL_PENDING) {
+        w->step = w->follows ? step : NULL;
+        step(&w->call->request, op, status);
+    }
+}
+
+static struct s3_waiter *waiter_of(struct s3_call *c, const struct shoal_op *op) {
+    struct s3_waiter *w = LIST_FIRST(&c->waiters);
+    while (w && w->op != op) {
+        w = LIST_NEXT(w, link);
+    }
+    return w;
+}
+
+static void wait_for(struct s3_call *c, struct shoal_op *op, s3_op_step *step, bool follows) {
+    struct s3_waiter *w = waiter_of(c, op);
+    if (!w) {
+        w = malloc(sizeof(*w));
+        CHECK(op && w); /* out of memory, as in arena.h */
+        *w = (struct s3_waiter){.call = c, .op = op};
+        LIST_INSERT_HEAD(&c->waiters, w, link);
+    }
+    w->step = step;
+    w->follows = follows;
+    (void)shoal_op_notify(op, op_progressed, w);
+}
+
+void s3_await(struct s3_request *r, struct shoal_op *op, s3_op_step *step) {
+    wait_for(s3_call_of(r), op, step, false);
+}
+
+void s3_follow(struct s3_request *r, struct shoal_op *op, s3_op_step *step) {
+    wait_for(s3_call_of(r), op, step, true);
+}
+
+void s3_drop(struct s3_request *r, struct shoal_op *op) {
+    struct s3_waiter *w = waiter_of(s3_call_of(r), op);
+    if (w) {
+        waiter_free(w);
+    } else {
+        shoal_op_free(op);
+    }
+}
+
+static void sleep_ended(uv_timer_t *timer) {
+    struct s3_call *c = timer->data;
+    if (!c->over) {
+        c->after_sleep(&c->request);
+    }
+}
+
+void s3_sleep(struct s3_request *r, uint64_t delay_ms, s3_step *step) {
+    struct s3_call *c = s3_call_of(r);
+    if (!c->timer) {
+        c->timer = malloc(sizeof(*c->timer));
+        CHECK(c->timer && uv_timer_init(c->service->loop, c->timer) == 0);
+        c->timer->data = c;
+    }
+    c->after_sleep = step;
+    (void)uv_timer_start(c->timer, sleep_ended, delay_ms, 0);
+}
+
+void s3_resume(struct s3_request *r) {
+    http_resume(s3_call_of(r)->http);
+}
+
+bool s3_is_over(const struct s3_request *r) {
+    return s3_const_call_of(r)->over;
+}

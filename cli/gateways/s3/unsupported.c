@@ -1,0 +1,100 @@
+#include "cli/gateways/s3/unsupported.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "cli/gateways/s3/routes.h"
+
+/* Presigners repeat these headers in the URL, or add these parameters to it. */
+#define PRESIGNED_PARAMETERS                                                                                      \
+    "x-amz- AWSAccessKeyId Signature Expires response- content-type content-md5 content-length content-encoding " \
+    "content-language content-disposition cache-control"
+#define LISTING_PARAMETERS "prefix delimiter marker max-keys encoding-type continuation-token start-after fetch-owner"
+#define VERSION_OPERATIONS \
+    "DeleteObject PutObjectAcl PutObjectTagging DeleteObjectTagging PutObjectRetention PutObjectLegalHold"
+
+/* The headers that restrict a change, alter its meaning or protect its result, and the operations that may have them.
+ * The first matching row applies. Other headers are ignored, because SDKs and proxies add many. */
+static const struct restricted_header {
+    const char *names, *operations;
+} restricted_headers[] = {
+    {"if-match", "PutObject CopyObject CompleteMultipartUpload DeleteObject"},
+    {"if-none-match", "PutObject CopyObject CompleteMultipartUpload"},
+    {"x-amz-if-match-size x-amz-if-match-last-modified-time", "DeleteObject"},
+    {"if-unmodified-since x-amz-if- content-range x-amz-write-offset-bytes x-amz-rename-", ""},
+    {"x-amz-copy-source-range", "UploadPartCopy"},
+    /* Some clients repeat the headers of an upload in each of its requests. */
+    {"x-amz-object-lock-mode x-amz-object-lock-retain-until-date x-amz-object-lock-legal-hold",
+     "PutObject PostObject CopyObject CreateMultipartUpload UploadPart UploadPartCopy CompleteMultipartUpload"},
+    {"x-amz-object-lock- x-amz-server-side-encryption-aws-kms-key-id x-amz-server-side-encryption-context", ""},
+};
+
+/* `list` has names between single spaces. A name that ends with a hyphen is a prefix. */
+static bool is_listed(const char *list, const char *name) {
+    while (*list) {
+        size_t size = strcspn(list, " ");
+        if (strncasecmp(name, list, size) == 0 && (list[size - 1] == '-' || name[size] == '\0')) {
+            return true;
+        }
+        list += size + (list[size] == ' ');
+    }
+    return false;
+}
+
+/* S3 leaves names that begin with "x-" to clients, and SDKs add x-id. Only a presigned URL can hold headers. */
+static bool is_harmless(const struct s3_request *r, const char *name) {
+    return is_listed(PRESIGNED_PARAMETERS, name) ? r->signed_in == S3_IN_QUERY : is_listed("x-", name);
+}
+
+static struct s3_verdict unknown_parameter(struct s3_request *r, const char *name) {
+    return S3_REJECT(NotImplemented, s3_printf(r, "The gateway does not support the parameter '%.64s' in a %s request.",
+                                               http_url_encode(&r->arena, name, false), r->method));
+}
+
+static struct s3_verdict check_parameter(struct s3_request *r, const char *name) {
+    const bool is_version = strcmp(name, "versionId") == 0;
+    if (is_version || strcmp(name, "partNumber") == 0) {
+        return is_listed(is_version ? VERSION_OPERATIONS : "UploadPart UploadPartCopy", r->route->name)
+                   ? S3_ACCEPT
+                   : S3_REJECT(InvalidArgument, s3_printf(r, "%s does not take a %s.", r->route->name, name));
+    }
+    return s3_is_subresource(name) || is_harmless(r, name) ? S3_ACCEPT : unknown_parameter(r, name);
+}
+
+static struct s3_verdict check_header(struct s3_request *r, const char *name) {
+    for (size_t i = 0; i < sizeof(restricted_headers) / sizeof(restricted_headers[0]); i++) {
+        if (is_listed(restricted_headers[i].names, name)) {
+            return is_listed(restricted_headers[i].operations, r->route->name)
+                       ? S3_ACCEPT
+                       : S3_REJECT(NotImplemented, s3_printf(r, "The gateway does not support the header %.64s in %s.",
+                                                             http_url_encode(&r->arena, name, false), r->route->name));
+        }
+    }
+    return S3_ACCEPT;
+}
+
+/* A client would take a listing for an empty configuration. Other reads ignore unknown parameters, which links to
+ * objects carry to bypass caches. */
+static struct s3_verdict check_read(struct s3_request *r) {
+    for (size_t i = 0; i < r->query_count && r->route->operation == S3_OP_ListObjects; i++) {
+        const struct http_pair *p = &r->query[i];
+        if (!p->value[0] && !is_listed(LISTING_PARAMETERS, p->name) && !is_harmless(r, p->name)) {
+            return unknown_parameter(r, p->name);
+        }
+    }
+    return S3_ACCEPT;
+}
+
+struct s3_verdict s3_refuse_unsupported(struct s3_request *r) {
+    struct s3_verdict verdict = S3_ACCEPT;
+    if (is_listed("GET HEAD OPTIONS", r->method)) {
+        return check_read(r);
+    }
+    for (size_t i = 0; i < r->query_count && !verdict.error; i++) {
+        verdict = check_parameter(r, r->query[i].name);
+    }
+    for (size_t i = 0; i < r->header_count && !verdict.error; i++) {
+        verdict = check_header(r, r->headers[i].name);
+    }
+    return verdict;
+}

@@ -1,0 +1,244 @@
+/* The routes of tickets, clients and S3 keys. */
+#include <stdlib.h>
+
+#include "cli/gateways/s3/key_admin.h"
+#include "cli/term/client_print.h"
+#include "cli/gateways/web/parameters.h"
+
+#define TICKET_DEFAULT_MS ((uint64_t)3600 * 1000)
+#define TICKET_MAX_MS (30 * WEB_DAY_MS)
+#define TICKET_USES_MAX 10000
+#define CLIENT_MAX_MS (3650 * WEB_DAY_MS)
+
+/* ---- tickets ---------------------------------------------------------------------------------------------------- */
+
+static const char *describe_ticket(struct web_request *r, const struct shoal_invite_options *o) {
+    char span[FORMAT_DURATION_MAX];
+    format_duration(o->lifetime_ms, span);
+    return http_arena_printf(&r->arena, "the ticket admits %" PRIu32 " %s%s within %s%s", o->uses,
+                             o->client ? "client" : "node", o->uses == 1 ? "" : "s", span,
+                             o->client ? "" : "; a node can read and change all data");
+}
+
+static void ticket_created(struct web_request *r) {
+    const struct shoal_invite_options *o = r->state;
+    const char *ticket;
+    if (web_has_result(r, shoal_invite_result(r->op, &ticket))) {
+        web_put_text(r, "{\"message\":", describe_ticket(r, o));
+        web_put_text(r, ",\"ticket\":", ticket);
+        web_put_text(
+            r, ",\"command\":",
+            http_arena_printf(&r->arena, "%s %s", o->client ? "shoal login" : "sudo shoal setup --join", ticket));
+        web_put_time(r, ",\"expires\":", web_wall_ms() + o->lifetime_ms);
+        web_send(r, "}");
+    }
+}
+
+static struct shoal_invite_options *read_invitation(struct web_request *r) {
+    struct shoal_invite_options *o = web_new_state(r, sizeof(*o));
+    o->size = sizeof(*o);
+    o->lifetime_ms = web_duration(r, "expires", TICKET_DEFAULT_MS, TICKET_MAX_MS);
+    o->uses = (uint32_t)web_count(r, "uses", 1, 1, TICKET_USES_MAX);
+    return o;
+}
+
+void web_route_invite_node(struct web_request *r) {
+    const struct shoal_invite_options *o = read_invitation(r);
+    if (web_flag(r, "dry_run")) {
+        web_put_text(r, "{\"message\":", describe_ticket(r, o));
+        web_send(r, ",\"safe\":true}");
+    } else if (!r->over) {
+        web_follow(r, shoal_invite(r->shoal, o), ticket_created);
+    }
+}
+
+static void read_prefixes(struct web_request *r, struct shoal_invite_options *o) {
+    const json_t *list = json_object_get(r->parameters, "prefixes");
+    const char **prefixes = (const char **)http_arena_alloc(&r->arena, (json_array_size(list) + 1) * sizeof(char *));
+    bool valid = !list || json_is_null(list) || json_is_array(list);
+    for (size_t i = 0; valid && i < json_array_size(list); i++) {
+        prefixes[i] = json_string_value(json_array_get(list, i));
+        valid = prefixes[i] && prefixes[i][0] != '\0';
+    }
+    if (!valid) {
+        web_fail(r, SHOAL_ERR_INVALID, "prefixes: expected an array of texts such as \"photos/\"");
+    }
+    o->prefixes = prefixes;
+    o->prefix_count = json_array_size(list);
+}
+
+void web_route_invite_client(struct web_request *r) {
+    struct shoal_invite_options *o = read_invitation(r);
+    const char *access = web_text(r, "access", "write"), *name = web_text(r, "name", "");
+    o->client = true;
+    o->client_name = name[0] != '\0' ? name : NULL;
+    o->client_lifetime_ms = web_duration(r, "valid_for", 0, CLIENT_MAX_MS);
+    read_prefixes(r, o);
+    for (enum shoal_access a = SHOAL_ACCESS_READ; a <= SHOAL_ACCESS_MONITOR; a++) {
+        o->access = strcmp(access, shoal_access_name(a)) == 0 ? a : o->access;
+    }
+    if (o->access == 0) {
+        web_fail(r, SHOAL_ERR_INVALID, "access: expected monitor, read, write or admin");
+    }
+    if (!r->over) {
+        web_follow(r, shoal_invite(r->shoal, o), ticket_created);
+    }
+}
+
+static void tickets_arrived(struct web_request *r) {
+    const struct shoal_ticket *ticket;
+    int rc;
+    while ((rc = shoal_ticket_next(r->op, &ticket)) == 0) {
+        ticket_print_json(web_item(r), ticket);
+    }
+    if (web_has_result(r, rc)) {
+        web_send(r, "]}");
+    }
+}
+
+void web_route_tickets(struct web_request *r) {
+    web_begin_list(r, "{\"tickets\":[");
+    web_follow(r, shoal_ticket_list(r->shoal), tickets_arrived);
+}
+
+void web_route_revoke_ticket(struct web_request *r) {
+    web_finish(r, shoal_ticket_revoke(r->shoal, web_text(r, "id", "")));
+}
+
+/* ---- clients ---------------------------------------------------------------------------------------------------- */
+
+static void clients_arrived(struct web_request *r) {
+    const struct shoal_client *client;
+    int rc;
+    while ((rc = shoal_client_next(r->op, &client)) == 0) {
+        client_print_json(web_item(r), client);
+    }
+    if (web_has_result(r, rc)) {
+        web_send(r, "]}");
+    }
+}
+
+void web_route_clients(struct web_request *r) {
+    web_begin_list(r, "{\"clients\":[");
+    web_follow(r, shoal_client_list(r->shoal), clients_arrived);
+}
+
+void web_route_revoke_client(struct web_request *r) {
+    web_finish(r, shoal_client_revoke(r->shoal, web_text(r, "name", "")));
+}
+
+/* ---- S3 keys ---------------------------------------------------------------------------------------------------- */
+
+/* A record that this release cannot read is still listed, so that it can be removed. */
+static void s3_keys_arrived(struct web_request *r) {
+    const struct shoal_key *row;
+    int rc;
+    while ((rc = shoal_key_next(r->op, &row)) == 0) {
+        struct s3_key key;
+        if (s3_key_note_creator(r->state, row)) {
+            continue;
+        }
+        if (s3_key_decode(row->value, row->value_size, &key)) {
+            s3_key_print_json(web_item(r), &key, s3_key_creator(r->state, &key), false);
+        } else {
+            putc('{', web_item(r));
+            web_put_text(r, "\"name\":", row->key + strlen(S3_KEY_ROW));
+            fputs(",\"access_key\":null,\"created\":null,\"created_by\":null,\"create_buckets\":false,\"rights\":[]}",
+                  r->out);
+        }
+        s3_key_release(&key);
+    }
+    if (rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc)) {
+        web_send(r, "]}");
+    }
+}
+
+static void release_creators(struct web_request *r) {
+    json_decref(r->state);
+}
+
+void web_route_s3_keys(struct web_request *r) {
+    r->state = json_object();
+    r->release = release_creators;
+    web_begin_list(r, "{\"keys\":[");
+    web_follow(r, shoal_kv_list(r->shoal, S3_CONFIG_SPACE, S3_KEY_ROWS, NULL), s3_keys_arrived);
+}
+
+static const char *s3_key_name(struct web_request *r) {
+    const char *name = web_text(r, "name", "");
+    if (!s3_user_is_valid(name) || strcmp(name, S3_SWARM_USER) == 0) {
+        web_fail(r, SHOAL_ERR_INVALID, "name: use up to %d letters, digits and . _ @ -, other than '%s'", S3_USER_MAX,
+                 S3_SWARM_USER);
+    }
+    return name;
+}
+
+static void s3_key_stored(struct web_request *r) {
+    const int rc = shoal_wait(r->op);
+    if (rc == SHOAL_ERR_PRECONDITION) {
+        web_fail(r, SHOAL_ERR_EXISTS, "a key named %s exists; remove it first, or choose another name", s3_key_name(r));
+    } else if (web_has_result(r, rc)) {
+        web_send(r, "");
+    }
+}
+
+static void read_rights(struct web_request *r, struct s3_key_change *out) {
+    const char *target = web_text(r, "bucket", ""), *allow = web_text(r, "allow", "write"), *prefix;
+    const unsigned rights = strcmp(allow, "read") == 0    ? S3_RIGHT_READ
+                            : strcmp(allow, "write") == 0 ? S3_RIGHT_READ | S3_RIGHT_WRITE
+                            : strcmp(allow, "owner") == 0 ? S3_RIGHTS_ALL
+                                                          : 0;
+    char bucket[SHOAL_BUCKET_MAX + 1], why[S3_TARGET_ERROR_SIZE];
+    if (rights == 0) {
+        web_fail(r, SHOAL_ERR_INVALID, "allow: expected read, write or owner");
+    } else if (target[0] == '\0') {
+        if (web_text(r, "allow", NULL)) {
+            web_fail(r, SHOAL_ERR_INVALID, "allow: give the bucket to which it applies, or \"*\" for all");
+        }
+    } else if (!s3_key_read_target(target, bucket, &prefix, why)) {
+        web_fail(r, SHOAL_ERR_INVALID, "bucket: %s", why);
+    } else if (prefix[0] != '\0' && (rights & S3_RIGHT_OWNER)) {
+        web_fail(r, SHOAL_ERR_INVALID, "allow: owner applies to a whole bucket; leave out the prefix");
+    } else {
+        out->rights = rights;
+        out->bucket = http_arena_copy(&r->arena, bucket, strlen(bucket));
+        out->prefix = prefix;
+    }
+}
+
+void web_route_create_s3_key(struct web_request *r) {
+    const char *name = s3_key_name(r);
+    const char *creator = r->handle ? http_arena_printf(&r->arena, "client %s", r->user->name) : "local dashboard user";
+    struct s3_key_change change = {.allows = true, .creates_buckets = web_flag(r, "create_buckets")};
+    struct s3_key key;
+    if (!s3_key_generate(name, &key)) {
+        web_fail(r, SHOAL_ERR_IO, "the system provides no random numbers");
+    }
+    read_rights(r, &change);
+    s3_key_apply(&key, &change);
+    char *json = s3_key_encode(&key);
+    if (!json) {
+        web_fail(r, SHOAL_ERR_NOMEM, "cannot encode the key");
+    } else if (!r->over) {
+        s3_key_print_json(r->out, &key, creator, true);
+        web_follow(r, s3_key_create(r->shoal, &key, json, &change, creator), s3_key_stored);
+    }
+    free(json);
+    s3_key_release(&key);
+}
+
+static void s3_key_removed(struct web_request *r) {
+    const int rc = shoal_wait(r->op);
+    if (rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) {
+        web_fail(r, SHOAL_ERR_NOT_FOUND, "there is no key named %s", s3_key_name(r));
+    } else if (web_has_result(r, rc)) {
+        web_send(r, "{}");
+    }
+}
+
+void web_route_remove_s3_key(struct web_request *r) {
+    const char *name = s3_key_name(r);
+    if (!r->over) {
+        web_follow(r, s3_key_remove(r->shoal, name), s3_key_removed);
+    }
+}

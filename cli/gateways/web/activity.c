@@ -1,0 +1,204 @@
+#include "cli/gateways/web/activity.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "crypto/check.h"
+#include "dht/members.h"
+
+#define SAMPLES_MAX 900
+#define EVENTS_MAX 500
+#define TIMEOUT_MS 4000
+#define RELEASE_SIZE 32
+
+/* One node. */
+struct web_source {
+    struct web_activity *all;
+    uint32_t node;
+    struct shoal_op *op;
+    struct shoal_activity last; /* without its `release` */
+    uint64_t last_at_ms;        /* 0: it has not responded to the last round */
+    char release[RELEASE_SIZE];
+};
+
+struct web_kept_event {
+    struct web_event event;
+    char *texts[3];
+};
+
+struct web_activity {
+    struct shoal *shoal;
+    struct web_source *sources[MEMBERS_MAX + 1]; /* by number */
+    /* The round in progress. */
+    size_t pending;
+    bool has_rates;
+    struct web_sample sum;
+    uint64_t latency[SHOAL_LATENCY_BUCKETS];
+
+    struct web_sample samples[SAMPLES_MAX];
+    struct web_kept_event events[EVENTS_MAX];
+    uint64_t sample_count, event_count, first_id;
+};
+
+/* ---- samples ---------------------------------------------------------------------------------------------------- */
+
+/* Interpolates within a bucket, as histogram_quantile of Prometheus does. */
+double web_latency_quantile(const uint64_t counts[SHOAL_LATENCY_BUCKETS], double quantile) {
+    double rank = 0;
+    for (size_t i = 0; i < SHOAL_LATENCY_BUCKETS; i++) {
+        rank += quantile * (double)counts[i];
+    }
+    for (size_t i = 0; i < SHOAL_LATENCY_BUCKETS; i++) {
+        const double upper_ms = (double)((uint64_t)SHOAL_LATENCY_FIRST_US << i) / 1000,
+                     lower_ms = i > 0 ? upper_ms / 2 : 0;
+        if (counts[i] > 0 && rank <= (double)counts[i]) {
+            return lower_ms + (upper_ms - lower_ms) * rank / (double)counts[i];
+        }
+        rank -= (double)counts[i];
+    }
+    return 0;
+}
+
+static uint64_t growth(uint64_t now, uint64_t before) {
+    return now > before ? now - before : 0;
+}
+
+static void add_rates(struct web_activity *a, const struct shoal_activity *now, const struct shoal_activity *before,
+                      double seconds) {
+    a->has_rates = true;
+    a->sum.read_bytes += (double)growth(now->read_bytes, before->read_bytes) / seconds;
+    a->sum.written_bytes += (double)growth(now->written_bytes, before->written_bytes) / seconds;
+    a->sum.repair_bytes += (double)growth(now->repaired_bytes, before->repaired_bytes) / seconds;
+    a->sum.errors += (double)growth(now->errors, before->errors) / seconds;
+    for (size_t i = 0; i < SHOAL_LATENCY_BUCKETS; i++) {
+        a->latency[i] += growth(now->latency[i], before->latency[i]);
+        a->sum.requests += (double)growth(now->latency[i], before->latency[i]) / seconds;
+    }
+}
+
+static void end_round(struct web_activity *a) {
+    if (a->has_rates) {
+        a->sum.time_ms = web_wall_ms();
+        a->sum.p50_ms = web_latency_quantile(a->latency, 0.5);
+        a->sum.p99_ms = web_latency_quantile(a->latency, 0.99);
+        a->samples[a->sample_count++ % SAMPLES_MAX] = a->sum;
+    }
+    a->has_rates = false;
+    a->sum = (struct web_sample){0};
+    memset(a->latency, 0, sizeof(a->latency));
+}
+
+const struct web_sample *web_activity_sample(const struct web_activity *a, size_t back) {
+    return back < MIN(a->sample_count, SAMPLES_MAX) ? &a->samples[(a->sample_count - 1 - back) % SAMPLES_MAX] : NULL;
+}
+
+/* ---- events ----------------------------------------------------------------------------------------------------- */
+
+static void release_event(struct web_kept_event *kept) {
+    for (size_t i = 0; i < sizeof(kept->texts) / sizeof(kept->texts[0]); i++) {
+        free(kept->texts[i]);
+    }
+}
+
+static void keep_event(struct web_activity *a, uint32_t node, const struct shoal_event *e) {
+    struct web_kept_event *kept = &a->events[a->event_count++ % EVENTS_MAX];
+    release_event(kept);
+    *kept = (struct web_kept_event){.texts = {strdup(e->level), strdup(e->kind), strdup(e->message)}};
+    CHECK(kept->texts[0] && kept->texts[1] && kept->texts[2]);
+    kept->event = (struct web_event){
+        a->first_id + a->event_count, node, {e->time_ms, kept->texts[0], kept->texts[1], kept->texts[2]}};
+}
+
+const struct web_event *web_activity_event(const struct web_activity *a, size_t back) {
+    return back < MIN(a->event_count, EVENTS_MAX) ? &a->events[(a->event_count - 1 - back) % EVENTS_MAX].event : NULL;
+}
+
+/* ---- polling ---------------------------------------------------------------------------------------------------- */
+
+static void take_activity(struct web_source *s, const struct shoal_activity *now) {
+    const uint64_t now_ms = shoal_now_ms();
+    const struct shoal_event *event;
+    if (s->last_at_ms != 0 && now_ms > s->last_at_ms && now->cursor.started_ms == s->last.cursor.started_ms) {
+        add_rates(s->all, now, &s->last, (double)(now_ms - s->last_at_ms) / 1000);
+    }
+    s->all->sum.repairs_waiting += now->repairs_waiting;
+    (void)snprintf(s->release, sizeof(s->release), "%s", now->release);
+    s->last = *now;
+    s->last_at_ms = now_ms;
+    while (shoal_event_next(s->op, &event) == 0) {
+        keep_event(s->all, s->node, event);
+    }
+}
+
+static void activity_arrived(struct shoal_op *op, void *ctx) {
+    struct web_source *s = ctx;
+    const struct shoal_activity *now;
+    int rc = shoal_activity_result(op, &now);
+    if (rc == SHOAL_PENDING) {
+        return;
+    }
+    if (rc == 0) {
+        take_activity(s, now);
+    } else {
+        s->last_at_ms = 0;
+    }
+    shoal_op_free(op);
+    s->op = NULL;
+    if (--s->all->pending == 0) {
+        end_round(s->all);
+    }
+}
+
+static struct web_source *source_of(struct web_activity *a, uint32_t node) {
+    if (!a->sources[node]) {
+        a->sources[node] = calloc(1, sizeof(struct web_source));
+        CHECK(a->sources[node]);
+        *a->sources[node] = (struct web_source){.all = a, .node = node};
+    }
+    return a->sources[node];
+}
+
+void web_activity_poll(struct web_activity *a, const struct shoal_swarm *swarm) {
+    if (a->pending > 0) {
+        return;
+    }
+    for (size_t i = 0; i < swarm->node_count; i++) {
+        const struct shoal_node *node = swarm->nodes[i];
+        struct web_source *s =
+            node->number <= MEMBERS_MAX && node->state != SHOAL_NODE_GONE ? source_of(a, node->number) : NULL;
+        if (s && !node->reachable) {
+            s->last_at_ms = 0;
+        } else if (s && !s->op) {
+            struct shoal_op *op = shoal_op_set_timeout(shoal_activity(a->shoal, s->node, &s->last.cursor), TIMEOUT_MS);
+            s->op = shoal_op_notify(op, activity_arrived, s);
+            a->pending += s->op != NULL;
+        }
+    }
+}
+
+const char *web_activity_release(const struct web_activity *a, uint32_t node) {
+    const struct web_source *s = node <= MEMBERS_MAX ? a->sources[node] : NULL;
+    return s && s->last_at_ms != 0 ? s->release : NULL;
+}
+
+/* Ids start from the time, so that a page's cursor stays valid over a restart of the dashboard. */
+struct web_activity *web_activity_new(struct shoal *s) {
+    struct web_activity *a = calloc(1, sizeof(*a));
+    CHECK(a);
+    a->shoal = s;
+    a->first_id = web_wall_ms();
+    return a;
+}
+
+void web_activity_free(struct web_activity *a) {
+    for (size_t i = 0; i <= MEMBERS_MAX; i++) {
+        if (a->sources[i]) {
+            shoal_op_free(a->sources[i]->op);
+            free(a->sources[i]);
+        }
+    }
+    for (size_t i = 0; i < EVENTS_MAX; i++) {
+        release_event(&a->events[i]);
+    }
+    free(a);
+}

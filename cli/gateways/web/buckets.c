@@ -1,0 +1,179 @@
+/* The routes of buckets and their settings. */
+#include "cli/term/bucket_text.h"
+#include "cli/gateways/web/parameters.h"
+
+/* Takes the result of shoal_bucket_storage. The policy of a bucket that the user may see only in part stays hidden. */
+static bool take_policy(struct web_request *r, struct shoal_storage_policy *out) {
+    const struct shoal_storage_policy *policy;
+    const int rc = shoal_bucket_storage_result(r->op, &policy);
+    *out = rc == 0 ? *policy : (struct shoal_storage_policy){.size = sizeof(*out)};
+    return rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_DENIED || web_has_result(r, rc);
+}
+
+/* ---- listing ---------------------------------------------------------------------------------------------------- */
+
+struct web_bucket_list {
+    struct shoal_bucket buckets[WEB_PAGE_MAX];
+    size_t count;
+    bool more;
+};
+
+static void print_next_bucket(struct web_request *r);
+
+static void policy_arrived(struct web_request *r) {
+    const struct shoal_bucket *b = &((const struct web_bucket_list *)r->state)->buckets[r->count];
+    struct shoal_storage_policy policy;
+    if (take_policy(r, &policy)) {
+        putc('{', web_item(r));
+        bucket_print_members(r->out, b, &policy);
+        fputs(",\"settings\":", r->out);
+        bucket_print_settings(r->out, b, &policy);
+        putc('}', r->out);
+        print_next_bucket(r);
+    }
+}
+
+static void print_next_bucket(struct web_request *r) {
+    const struct web_bucket_list *l = r->state;
+    if (r->count < l->count) {
+        web_follow(r, shoal_bucket_storage(r->shoal, l->buckets[r->count].name), policy_arrived);
+    } else {
+        web_send(r, l->more ? "],\"more\":true}" : "],\"more\":false}");
+    }
+}
+
+static struct shoal_bucket copy_bucket(struct web_request *r, const struct shoal_bucket *b) {
+    struct shoal_bucket copy = *b;
+    copy.name = http_arena_printf(&r->arena, "%s", b->name);
+    copy.record.owner = http_arena_printf(&r->arena, "%s", b->record.owner ? b->record.owner : "");
+    return copy;
+}
+
+static void buckets_arrived(struct web_request *r) {
+    struct web_bucket_list *l = r->state;
+    const struct shoal_bucket *b;
+    int rc;
+    while ((rc = shoal_bucket_next(r->op, &b)) == 0 && l->count < WEB_PAGE_MAX) {
+        l->buckets[l->count++] = copy_bucket(r, b);
+    }
+    if (web_has_result(r, rc)) {
+        l->more = rc == 0;
+        print_next_bucket(r);
+    }
+}
+
+void web_route_buckets(struct web_request *r) {
+    (void)web_new_state(r, sizeof(struct web_bucket_list));
+    web_begin_list(r, "{\"buckets\":[");
+    web_follow(r, shoal_bucket_list(r->shoal, NULL), buckets_arrived);
+}
+
+/* ---- changes ---------------------------------------------------------------------------------------------------- */
+
+static const char *bucket_name(struct web_request *r) {
+    const char *name = web_text(r, "name", ""), *probe = http_arena_printf(&r->arena, "%s/x", name);
+    if (name[0] == '\0' || strchr(name, '/') || shoal_check_name(probe, strlen(probe), NULL) != 0) {
+        web_fail(r, SHOAL_ERR_INVALID, "name: expected up to %d characters from [a-z0-9.-]", SHOAL_BUCKET_MAX);
+    }
+    return name;
+}
+
+void web_route_create_bucket(struct web_request *r) {
+    const char *name = bucket_name(r);
+    if (!r->over) {
+        web_finish(r, shoal_bucket_create(r->shoal, name, NULL));
+    }
+}
+
+/* All settings are read before the first of up to three requests changes anything. */
+struct web_bucket_change {
+    struct shoal_bucket bucket;
+    struct shoal_storage_policy policy;
+    struct shoal_bucket_options record;
+    bool sets_limits, sets_storage, has_begun;
+};
+
+static void read_setting(struct web_request *r, struct web_bucket_change *c, const char *key, const char *text) {
+    const struct bucket_setting *setting = bucket_setting_named(key, strlen(key));
+    if (!setting) {
+        web_fail(r, SHOAL_ERR_INVALID, "unknown setting '%.64s'; see 'shoal help bucket'", key);
+        return;
+    }
+    const int rc = !text                  ? SHOAL_ERR_INVALID
+                   : setting->take        ? setting->take(text, &c->bucket.settings)
+                   : setting->take_record ? setting->take_record(text, &c->record)
+                                          : setting->take_storage(text, &c->policy);
+    if (rc != 0) {
+        web_fail(r, SHOAL_ERR_INVALID, "%s: %s", key, setting->remedy);
+    }
+    c->sets_limits |= setting->take != NULL;
+    c->sets_storage |= setting->take_storage != NULL;
+}
+
+static void read_settings(struct web_request *r, struct web_bucket_change *c) {
+    json_t *settings = json_object_get(r->parameters, "settings"), *value;
+    const char *key;
+    if (json_object_size(settings) == 0) {
+        web_fail(r, SHOAL_ERR_INVALID, "settings: expected an object such as {\"size\": \"2 GB\"}");
+    }
+    json_object_foreach(settings, key, value) {
+        read_setting(r, c, key, web_value_text(r, value));
+    }
+    if (!bucket_record_complete(&c->record)) {
+        web_fail(r, SHOAL_ERR_INVALID, "object-lock needs versioning to be enabled");
+    }
+    if (c->policy.storage_class != SHOAL_CLASS_CODED) {
+        if (c->policy.after_ms > 0 && json_object_get(settings, "after")) {
+            web_fail(r, SHOAL_ERR_INVALID, "after needs the class coded");
+        }
+        c->policy.after_ms = 0;
+    }
+}
+
+static void send_next_change(struct web_request *r) {
+    struct web_bucket_change *c = r->state;
+    if (r->over || !web_has_result(r, c->has_begun ? shoal_wait(r->op) : 0)) {
+        return;
+    }
+    c->has_begun = true;
+    if (c->sets_storage) {
+        c->sets_storage = false;
+        web_follow(r, shoal_bucket_set_storage(r->shoal, c->bucket.name, &c->policy), send_next_change);
+    } else if (c->record.versioning != SHOAL_VERSIONING_OFF) {
+        const struct shoal_bucket_options options = bucket_record_change(&c->record, &c->bucket.record);
+        c->record.versioning = SHOAL_VERSIONING_OFF;
+        web_follow(r, shoal_bucket_update(r->shoal, c->bucket.name, &options), send_next_change);
+    } else if (c->sets_limits) {
+        web_finish(r, shoal_bucket_set(r->shoal, c->bucket.name, &c->bucket.settings));
+    } else {
+        web_send(r, "{}");
+    }
+}
+
+static void policy_found(struct web_request *r) {
+    struct web_bucket_change *c = r->state;
+    if (take_policy(r, &c->policy)) {
+        read_settings(r, c);
+        send_next_change(r);
+    }
+}
+
+static void bucket_found(struct web_request *r) {
+    struct web_bucket_change *c = r->state;
+    const struct shoal_bucket *b;
+    const int rc = shoal_bucket_next(r->op, &b);
+    if (rc == SHOAL_DONE) {
+        web_fail(r, SHOAL_ERR_NOT_FOUND, "there is no such bucket");
+    } else if (web_has_result(r, rc)) {
+        c->bucket = copy_bucket(r, b);
+        web_follow(r, shoal_bucket_storage(r->shoal, c->bucket.name), policy_found);
+    }
+}
+
+void web_route_set_bucket(struct web_request *r) {
+    const char *name = bucket_name(r);
+    (void)web_new_state(r, sizeof(struct web_bucket_change));
+    if (!r->over) {
+        web_follow(r, shoal_bucket_list(r->shoal, name), bucket_found);
+    }
+}

@@ -1,0 +1,209 @@
+/* The routes of spaces, keys, locks, queues and services. They only read. */
+#include <sys/param.h>
+
+#include "cli/coord/key_format.h"
+#include "cli/coord/service_instance.h"
+#include "cli/gateways/s3/access_key.h"
+#include "cli/gateways/web/parameters.h"
+#include "cli/gateways/web/space_walk.h"
+
+#define VISITED_MAX 200                             /* spaces that each take a request */
+#define ENTRIES_MAX 200                             /* waiters of a lock, or instances of a service */
+#define PAGE_BYTES_MAX (1 << 20)                    /* of keys and values */
+#define LAST_KEY "\xf4\x8f\xbf\xbf\xf4\x8f\xbf\xbf" /* twice the last character of Unicode */
+#define HIDDEN_VALUE "(hidden: this is the record of an S3 key)"
+
+/* ---- spaces and keys -------------------------------------------------------------------------------------------- */
+
+static bool visit_space(struct web_request *r, const struct web_walked_space *s) {
+    space_format_json(web_item(r), &s->space);
+    return false;
+}
+
+void web_route_spaces(struct web_request *r) {
+    static const char *const prefixes[] = {"", NULL};
+    static const struct web_walk_kind kind = {
+        .member = "spaces", .prefixes = prefixes, .limit = WEB_PAGE_MAX, .visit = visit_space};
+    web_walk(r, &kind);
+}
+
+struct web_key_page {
+    const char *space, *prefix, *after;
+    uint64_t limit, bytes;
+    char last[SHOAL_KEY_MAX + 1];
+};
+
+/* The record of an S3 key holds its secret. */
+static void put_key(struct web_request *r, const char *space, struct shoal_key key) {
+    if (strcmp(space, S3_CONFIG_SPACE) == 0 && http_starts_with(key.key, S3_KEY_ROW)) {
+        key.value = HIDDEN_VALUE;
+        key.value_size = strlen(HIDDEN_VALUE);
+    }
+    key_format_json(web_item(r), &key);
+}
+
+static void keys_arrived(struct web_request *r) {
+    struct web_key_page *p = r->state;
+    const struct shoal_key *key;
+    int rc;
+    while ((rc = shoal_key_next(r->op, &key)) == 0 && http_starts_with(key->key, p->prefix) && r->count < p->limit &&
+           p->bytes < PAGE_BYTES_MAX) {
+        if (strcmp(key->key, p->after) != 0) {
+            put_key(r, p->space, *key);
+            p->bytes += key->key_size + key->value_size;
+            (void)snprintf(p->last, sizeof(p->last), "%s", key->key);
+        }
+    }
+    if (web_has_result(r, rc)) {
+        web_put_text(r, "],\"next\":", rc == 0 && http_starts_with(key->key, p->prefix) ? p->last : NULL);
+        web_send(r, "}");
+    }
+}
+
+void web_route_keys(struct web_request *r) {
+    struct web_key_page *p = web_new_state(r, sizeof(*p));
+    p->space = web_text(r, "space", "");
+    p->prefix = web_text(r, "prefix", "");
+    p->after = web_text(r, "after", "");
+    p->limit = web_count(r, "limit", WEB_PAGE_DEFAULT, 1, WEB_PAGE_MAX);
+    const bool continues = strcmp(p->after, p->prefix) > 0;
+    if (!r->over) {
+        web_begin_list(r, "{\"keys\":[");
+        web_follow(r,
+                   shoal_kv_list(r->shoal, p->space, continues ? p->after : p->prefix,
+                                 SHOAL_OPTIONS(shoal_read_options, .end = continues ? LAST_KEY : NULL)),
+                   keys_arrived);
+    }
+}
+
+/* ---- locks ------------------------------------------------------------------------------------------------------ */
+
+/* A space may be removed between its listing and its visit. */
+static bool visit_has_ended(struct web_request *r, int rc) {
+    return rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc);
+}
+
+static void lock_entries_arrived(struct web_request *r) {
+    uint64_t *count = ((struct web_walk *)r->state)->counts;
+    const struct shoal_lock_entry *entry;
+    int rc;
+    while ((rc = shoal_lock_next(r->op, &entry)) == 0 && *count < ENTRIES_MAX) {
+        fputs((*count)++ > 0 ? "," : "", r->out);
+        lock_format_json(r->out, entry);
+    }
+    if (visit_has_ended(r, rc)) {
+        fputs(rc == 0 ? "],\"more\":true}" : "],\"more\":false}", r->out);
+        web_walk_continue(r);
+    }
+}
+
+static bool visit_lock(struct web_request *r, const struct web_walked_space *s) {
+    static const char *const names[] = {"lock", "semaphore", "election", "barrier"};
+    fprintf(web_item(r), "{\"kind\":\"%s\"", names[s->kind]);
+    web_put_text(r, ",\"name\":", s->name);
+    fputs(",\"entries\":[", r->out);
+    web_follow(r, shoal_lock_list(r->shoal, (int)s->kind, s->name), lock_entries_arrived);
+    return true;
+}
+
+void web_route_locks(struct web_request *r) {
+    static const char *const prefixes[] = {[SHOAL_KIND_LOCK] = "lock/",
+                                           [SHOAL_KIND_SEMAPHORE] = "semaphore/",
+                                           [SHOAL_KIND_ELECTION] = "elect/",
+                                           [SHOAL_KIND_BARRIER] = "barrier/",
+                                           NULL};
+    static const struct web_walk_kind kind = {
+        .member = "locks", .prefixes = prefixes, .limit = VISITED_MAX, .skips_empty = true, .visit = visit_lock};
+    web_walk(r, &kind);
+}
+
+/* ---- queues ----------------------------------------------------------------------------------------------------- */
+
+/* The keys of a queue begin with "failed/", "item/", "reserve", "taken/" or "tried/", and a taken value keeps its item.
+ * There may be very many items, so their number comes from that of all keys. */
+enum { QUEUE_FAILED, QUEUE_TAKEN, QUEUE_BOOKKEEPING };
+
+static void claims_arrived(struct web_request *r) {
+    struct web_walk *w = r->state;
+    const struct shoal_key *key;
+    int rc;
+    while ((rc = shoal_key_next(r->op, &key)) == 0) {
+        w->counts[http_starts_with(key->key, "taken/") ? QUEUE_TAKEN : QUEUE_BOOKKEEPING]++;
+    }
+    if (visit_has_ended(r, rc)) {
+        const uint64_t keys = w->current->space.keys;
+        const uint64_t others = w->counts[QUEUE_FAILED] + 2 * w->counts[QUEUE_TAKEN] + w->counts[QUEUE_BOOKKEEPING];
+        putc('{', web_item(r));
+        web_put_text(r, "\"name\":", w->current->name);
+        fprintf(r->out, ",\"waiting\":%" PRIu64 ",\"taken\":%" PRIu64 ",\"failed\":%" PRIu64 "}",
+                keys - MIN(keys, others), w->counts[QUEUE_TAKEN], w->counts[QUEUE_FAILED]);
+        web_walk_continue(r);
+    }
+}
+
+static void failures_arrived(struct web_request *r) {
+    struct web_walk *w = r->state;
+    const struct shoal_key *key;
+    int rc;
+    while ((rc = shoal_key_next(r->op, &key)) == 0) {
+        w->counts[QUEUE_FAILED]++;
+    }
+    if (visit_has_ended(r, rc)) {
+        web_follow(
+            r, shoal_kv_list(r->shoal, w->current->space.name, "j", SHOAL_OPTIONS(shoal_read_options, .end = LAST_KEY)),
+            claims_arrived);
+    }
+}
+
+static bool visit_queue(struct web_request *r, const struct web_walked_space *s) {
+    web_follow(r, shoal_queue_list(r->shoal, s->name, SHOAL_OPTIONS(shoal_queue_options, .failed = true)),
+               failures_arrived);
+    return true;
+}
+
+void web_route_queues(struct web_request *r) {
+    static const char *const prefixes[] = {"queue/", NULL};
+    static const struct web_walk_kind kind = {
+        .member = "queues", .prefixes = prefixes, .limit = VISITED_MAX, .visit = visit_queue};
+    web_walk(r, &kind);
+}
+
+/* ---- services --------------------------------------------------------------------------------------------------- */
+
+static void instances_arrived(struct web_request *r) {
+    uint64_t *count = ((struct web_walk *)r->state)->counts;
+    const struct shoal_instance *listed;
+    struct service_instance instance;
+    bool stale = false;
+    int rc = shoal_service_is_stale(r->op, &stale);
+    while (rc == 0 && (rc = shoal_service_next(r->op, &listed)) == 0 && *count < ENTRIES_MAX) {
+        if (service_instance_read(listed, NULL, &instance)) {
+            fputs((*count)++ > 0 ? "," : "", r->out);
+            service_instance_print_json(r->out, &instance, stale);
+        }
+    }
+    if (visit_has_ended(r, rc)) {
+        fputs(rc == 0 ? "],\"more\":true}" : "],\"more\":false}", r->out);
+        web_walk_continue(r);
+    }
+}
+
+static bool visit_service(struct web_request *r, const struct web_walked_space *s) {
+    putc('{', web_item(r));
+    web_put_text(r, "\"name\":", s->name);
+    fputs(",\"instances\":[", r->out);
+    web_follow(r, shoal_service_list(r->shoal, s->name), instances_arrived);
+    return true;
+}
+
+/* A service whose instances are all lost has keys only in its second space. */
+void web_route_services(struct web_request *r) {
+    static const char *const prefixes[] = {"service/", "known-service/", NULL};
+    static const struct web_walk_kind kind = {.member = "services",
+                                              .prefixes = prefixes,
+                                              .limit = 2 * (size_t)VISITED_MAX,
+                                              .skips_empty = true,
+                                              .merges = true,
+                                              .visit = visit_service};
+    web_walk(r, &kind);
+}

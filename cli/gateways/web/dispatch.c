@@ -1,0 +1,157 @@
+#include "cli/gateways/web/dispatch.h"
+
+#include "cli/term/client_print.h"
+#include "cli/gateways/web/auth.h"
+#include "cli/gateways/web/origin.h"
+#include "cli/gateways/web/parameters.h"
+
+static const struct web_route routes[] = {
+#define WEB_ROUTE_ROW(method, path, need, handler, parameters) \
+    {#method, path, WEB_##need, web_route_##handler, parameters},
+    WEB_ROUTES(WEB_ROUTE_ROW)
+#undef WEB_ROUTE_ROW
+};
+
+static bool has_path(const struct web_route *route, const char *path) {
+    const size_t size = strcspn(route->path, "*");
+    return route->path[size] == '*' ? strncmp(route->path, path, size) == 0 : strcmp(route->path, path) == 0;
+}
+
+static const struct web_route *find_route(const char *method, const char *path) {
+    method = strcmp(method, "HEAD") == 0 ? "GET" : method;
+    for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
+        if (has_path(&routes[i], path) && strcmp(routes[i].method, method) == 0) {
+            return &routes[i];
+        }
+    }
+    return NULL;
+}
+
+static void refuse_route(struct web_request *r) {
+    const char *allowed = NULL;
+    for (size_t i = 0; i < sizeof(routes) / sizeof(routes[0]); i++) {
+        if (has_path(&routes[i], r->path)) {
+            allowed = allowed ? http_arena_printf(&r->arena, "%s, %s", allowed, routes[i].method) : routes[i].method;
+        }
+    }
+    if (allowed) {
+        http_add_header(r->http, "Allow", allowed);
+        web_fail_as(r, 405, SHOAL_ERR_INVALID, http_arena_printf(&r->arena, "this path takes only %s", allowed));
+    } else {
+        web_fail(r, SHOAL_ERR_NOT_FOUND, "the dashboard has no such path");
+    }
+}
+
+/* ---- parameters ------------------------------------------------------------------------------------------------- */
+
+static size_t collect_body(struct web_request *r, const uint8_t *bytes, size_t size) {
+    buf_append(&r->body, bytes, size);
+    if (r->body.error) {
+        web_fail(r, SHOAL_ERR_TOO_LARGE, "the body exceeds 64 KiB");
+    }
+    return size;
+}
+
+static void body_collected(struct web_request *r) {
+    if (web_parse_body(r)) {
+        r->route->handler(r);
+    }
+}
+
+/* A change must not ignore its condition. */
+static bool takes_conditions(const struct web_route *route) {
+    return strcmp(route->method, "GET") == 0 || route->handler == web_route_upload ||
+           route->handler == web_route_remove_file;
+}
+
+static void run_route(struct web_request *r) {
+    if (web_is_conditional(r) && !takes_conditions(r->route)) {
+        web_fail(r, SHOAL_ERR_INVALID, "this route does not support If-Match and If-None-Match");
+    } else if (web_header(r, "If-Unmodified-Since") && strcmp(r->route->method, "GET") != 0) {
+        web_fail(r, SHOAL_ERR_INVALID, "the dashboard does not support If-Unmodified-Since; use If-Match");
+    } else if (strcmp(r->route->method, "POST") == 0 || strcmp(r->route->method, "PATCH") == 0) {
+        r->sink = collect_body;
+        r->body_ended = body_collected;
+        http_read_body(r->http);
+    } else if (web_parse_query(r)) {
+        r->route->handler(r);
+    }
+}
+
+/* ---- rights ----------------------------------------------------------------------------------------------------- */
+
+static void user_identified(struct web_request *r) {
+    r->http->admitted = true;
+    if (!r->route) {
+        refuse_route(r);
+        return;
+    }
+    const enum web_need need = r->route->need;
+    const enum shoal_access access = need == WEB_ADMIN   ? SHOAL_ACCESS_ADMIN
+                                     : need == WEB_WRITE ? SHOAL_ACCESS_WRITE
+                                                         : SHOAL_ACCESS_READ;
+    const bool is_status = need == WEB_MONITOR || need == WEB_METRICS;
+    if (r->user->access < access || (r->user->monitor && !is_status)) {
+        web_fail(r, SHOAL_ERR_DENIED, "permission denied: this needs %s access, and client %s has %s access",
+                 shoal_access_name(access), r->user->name, client_access_name(r->user));
+    } else if ((need == WEB_SWARM || is_status) && r->user->prefix_count > 0 && !r->user->monitor) {
+        web_fail(r, SHOAL_ERR_DENIED,
+                 "permission denied: this shows the whole swarm, and client %s is limited to prefixes", r->user->name);
+    } else {
+        run_route(r);
+    }
+}
+
+static bool needs_user(const struct web_request *r) {
+    return !r->route || !(r->route->need == WEB_NOTHING || r->route->need == WEB_CODE ||
+                          (r->route->need == WEB_METRICS && r->service->open_metrics));
+}
+
+/* ---- events of the server --------------------------------------------------------------------------------------- */
+
+static void head_arrived(struct http_request *http, void *ctx) {
+    struct web_service *service = ctx;
+    struct web_request *r = http->data = web_request_new(service, http);
+    const char *host = web_header(r, "Host");
+    service->request_count++;
+    r->path = http_arena_copy(&r->arena, http->target, strcspn(http->target, "?"));
+    r->route = find_route(http->method, r->path);
+    if (http->head_too_large) {
+        web_fail_as(r, 431, SHOAL_ERR_TOO_LARGE, "the address and the headers exceed 32 KiB");
+    } else if (!host || !web_normalize_host(host, r->host) ||
+               !web_host_is_allowed(r->host, service->hosts, service->host_count)) {
+        web_fail_as(r, 421, SHOAL_ERR_DENIED,
+                    "the dashboard does not serve this host name; add it with 'shoal web --host NAME'");
+    } else if (needs_user(r)) {
+        web_authenticate(r, user_identified);
+    } else {
+        run_route(r);
+    }
+}
+
+static size_t body_arrived(struct http_request *http, const uint8_t *bytes, size_t size) {
+    struct web_request *r = http->data;
+    return r->sink(r, bytes, size);
+}
+
+static void body_ended(struct http_request *http) {
+    struct web_request *r = http->data;
+    r->body_ended(r);
+}
+
+static ssize_t response_wanted(struct http_request *http, uint8_t *out, size_t size) {
+    struct web_request *r = http->data;
+    return r->source(r, out, size);
+}
+
+static void request_finished(struct http_request *http) {
+    struct web_request *r = http->data;
+    r->service->request_count--;
+    web_request_free(r);
+}
+
+const struct http_handlers web_http_handlers = {.head = head_arrived,
+                                                .body = body_arrived,
+                                                .body_end = body_ended,
+                                                .fill = response_wanted,
+                                                .finished = request_finished};

@@ -1,0 +1,15 @@
+# Writes the table of assets.h to OUTPUT, from the lists NAMES and FILES.
+
+set(arrays "")
+set(rows "")
+set(count 0)
+foreach(name file IN ZIP_LISTS NAMES FILES)
+  file(READ ${file} hex HEX)
+  file(SHA256 ${file} digest)
+  string(SUBSTRING ${digest} 0 32 etag)
+  string(REGEX REPLACE "(..)" "0x\\1," bytes "${hex}")
+  string(APPEND arrays "static const unsigned char asset_${count}[] = {${bytes}0};\n")
+  string(APPEND rows "    {\"${name}\", \"\\\"${etag}\\\"\", asset_${count}, sizeof(asset_${count}) - 1},\n")
+  math(EXPR count "${count} + 1")
+endforeach()
+file(WRITE ${OUTPUT} "#include \"cli/gateways/web/assets.h\"\n${arrays}const struct web_asset web_assets[] = {\n${rows}    {0}};\n")

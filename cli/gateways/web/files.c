@@ -1,0 +1,130 @@
+/* The routes of listings, versions and undo. */
+#include "cli/tree/file_json.h"
+#include "cli/gateways/web/parameters.h"
+#include "cli/gateways/web/preconditions.h"
+
+#define REMOVED_SCAN_MAX 5000 /* names that one page of removed files examines */
+
+/* ---- folders ---------------------------------------------------------------------------------------------------- */
+
+struct web_listing {
+    uint64_t limit, scanned;
+    bool removed;
+    char last[SHOAL_FILE_KEY_MAX + 1]; /* the key of the last name */
+};
+
+/* Returns false if the page is full. */
+static bool take_entry(struct web_request *r, struct web_listing *l, const struct shoal_file *f) {
+    if (l->removed && strcmp(f->key, l->last) == 0) {
+        return true; /* a further version */
+    }
+    if (r->count == l->limit || l->scanned++ == REMOVED_SCAN_MAX) {
+        return false;
+    }
+    (void)snprintf(l->last, sizeof(l->last), "%s", f->key);
+    if (!l->removed || f->is_old) {
+        file_json_entry(web_item(r), f, f->is_folder, false);
+    }
+    return true;
+}
+
+static void entries_arrived(struct web_request *r) {
+    struct web_listing *l = r->state;
+    const struct shoal_file *f;
+    int rc;
+    do {
+        rc = shoal_file_next(r->op, &f);
+    } while (rc == 0 && take_entry(r, l, f));
+    if (web_has_result(r, rc)) {
+        web_put_text(r, "],\"next\":", rc == 0 ? l->last : NULL);
+        web_send(r, "}");
+    }
+}
+
+void web_route_files(struct web_request *r) {
+    struct web_listing *l = web_new_state(r, sizeof(*l));
+    const char *prefix = web_text(r, "prefix", ""), *after = web_text(r, "after", "");
+    const bool recursive = web_flag(r, "recursive");
+    l->limit = web_count(r, "limit", WEB_PAGE_DEFAULT, 1, WEB_PAGE_MAX);
+    l->removed = web_flag(r, "removed");
+    if (r->over) {
+        return;
+    }
+    (void)snprintf(l->last, sizeof(l->last), "%s", after);
+    web_begin_list(r, "{\"files\":[");
+    web_follow(
+        r,
+        shoal_list(r->shoal, prefix,
+                   SHOAL_OPTIONS(shoal_list_options, .folders = !recursive && !l->removed, .old_versions = l->removed,
+                                 .after = after, .page_size = l->removed ? 0 : (uint32_t)l->limit + 1)),
+        entries_arrived);
+}
+
+/* ---- one file --------------------------------------------------------------------------------------------------- */
+
+static void file_described(struct web_request *r) {
+    const struct shoal_file *f;
+    if (web_has_result(r, shoal_file_info(r->op, &f))) {
+        file_json_details(r->out, f);
+        web_send(r, "");
+    }
+}
+
+void web_route_file(struct web_request *r) {
+    const char *name = web_file_name(r);
+    const struct shoal_version version = web_version(r);
+    if (!r->over) {
+        web_follow(r, shoal_stat(r->shoal, name, &version), file_described);
+    }
+}
+
+/* The name is listed as a prefix, so longer names follow its versions. */
+static void versions_arrived(struct web_request *r) {
+    const char *name = *(const char **)r->state;
+    const struct shoal_file *f;
+    int rc;
+    while ((rc = shoal_file_next(r->op, &f)) == 0 && strcmp(f->name, name) == 0 && r->count < WEB_PAGE_MAX) {
+        file_json_entry(web_item(r), f, false, true);
+    }
+    if (web_has_result(r, rc)) {
+        web_send(r, rc == 0 && strcmp(f->name, name) == 0 ? "],\"more\":true}" : "],\"more\":false}");
+    }
+}
+
+void web_route_versions(struct web_request *r) {
+    const char *name = *(const char **)web_new_state(r, sizeof(name)) = web_file_name(r);
+    if (!r->over) {
+        web_begin_list(r, "{\"versions\":[");
+        web_follow(
+            r,
+            shoal_list(r->shoal, name,
+                       SHOAL_OPTIONS(shoal_list_options, .old_versions = true, .page_size = SHOAL_VERSIONS_MAX + 1)),
+            versions_arrived);
+    }
+}
+
+static void start_removal(struct web_request *r) {
+    const char *name = *(const char **)r->state;
+    if (r->condition.if_absent) {
+        web_fail(r, SHOAL_ERR_NOT_FOUND, "there is no such file");
+    } else {
+        web_finish(r, shoal_remove(r->shoal, name, &r->condition));
+    }
+}
+
+void web_route_remove_file(struct web_request *r) {
+    const char *name = *(const char **)web_new_state(r, sizeof(name)) = web_file_name(r);
+    if (!r->over) {
+        web_check_preconditions(r, name, start_removal);
+    }
+}
+
+void web_route_undo(struct web_request *r) {
+    const char *name = web_file_name(r);
+    const struct shoal_version version = web_version(r);
+    const struct shoal_change_options options = {
+        .size = sizeof(options), .version = version, .if_absent = web_flag(r, "if_absent")};
+    if (!r->over) {
+        web_finish(r, shoal_restore(r->shoal, name, &options));
+    }
+}

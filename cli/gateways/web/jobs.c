@@ -1,0 +1,203 @@
+/* The routes of pools, agents, jobs and their logs. They only read. */
+#include "cli/jobs/agent_admin.h"
+#include "cli/jobs/job_print.h"
+#include "cli/jobs/log_format.h"
+#include "cli/jobs/log_reader.h"
+#include "cli/term/parse.h"
+#include "cli/gateways/web/parameters.h"
+#include "cli/gateways/web/space_walk.h"
+
+#define TOKEN_DIGITS 16
+
+static bool visit_pool(struct web_request *r, const struct web_walked_space *s) {
+    format_json(web_item(r), s->name, strlen(s->name));
+    return false;
+}
+
+void web_route_pools(struct web_request *r) {
+    static const char *const prefixes[] = {"jobs/", NULL};
+    static const struct web_walk_kind kind = {
+        .member = "pools", .prefixes = prefixes, .limit = WEB_PAGE_MAX, .visit = visit_pool};
+    web_walk(r, &kind);
+}
+
+static void read_pool(struct web_request *r, web_step *step) {
+    if (!r->over) {
+        web_follow(r, shoal_pool_watch(r->shoal, web_text(r, "pool", NULL)), step);
+    }
+}
+
+static void send_jobs(struct web_request *r) {
+    const struct shoal_job_info *job;
+    const struct shoal_agent_info *agent;
+    if (!web_has_result(r, shoal_pool_next(r->op, NULL))) {
+        return;
+    }
+    web_begin_list(r, "{\"jobs\":[");
+    for (size_t i = 0; shoal_pool_job(r->op, NULL, i, &job) == 0; i++) {
+        putc('{', web_item(r));
+        job_print_members(r->out, job);
+        putc('}', r->out);
+    }
+    web_begin_list(r, "],\"agents\":[");
+    for (size_t i = 0; shoal_pool_agent(r->op, NULL, i, &agent) == 0; i++) {
+        agent_print_json(web_item(r), agent);
+    }
+    web_send(r, "]}");
+}
+
+void web_route_jobs(struct web_request *r) {
+    read_pool(r, send_jobs);
+}
+
+/* Returns NULL while the view is pending, or after sending an error. */
+static const struct shoal_job_info *named_job(struct web_request *r) {
+    const struct shoal_job_info *job;
+    const bool found = web_has_result(r, shoal_pool_next(r->op, NULL)) &&
+                       web_has_result(r, shoal_pool_job(r->op, web_text(r, "name", ""), 0, &job));
+    return found ? job : NULL;
+}
+
+static void send_job(struct web_request *r) {
+    const struct shoal_job_info *job = named_job(r);
+    if (job) {
+        job_print_details_json(r->out, r->op, web_text(r, "name", ""), job);
+        web_send(r, "");
+    }
+}
+
+void web_route_job(struct web_request *r) {
+    read_pool(r, send_job);
+}
+
+/* ---- logs ------------------------------------------------------------------------------------------------------- */
+
+/* A response has at most one segment of the log. Its cursor is TOKEN.SEGMENT.OFFSET. */
+struct web_job_log {
+    uint64_t task;
+    char token[TOKEN_DIGITS + 1];  /* of the cursor */
+    char latest[TOKEN_DIGITS + 1]; /* "": the task has no attempt with files */
+    const char *attempts;          /* their folder */
+    struct log_reader reader;
+    struct buf segment;
+    /* Frames are joined, because one may end within a character. */
+    struct buf text;
+    enum log_stream stream;
+    uint64_t lost;
+};
+
+static void release_log(struct web_request *r) {
+    struct web_job_log *l = r->state;
+    buf_release(&l->segment);
+    buf_release(&l->text);
+}
+
+static void put_output(struct web_request *r, struct web_job_log *l) {
+    if (l->text.size > 0 || l->lost > 0) {
+        fprintf(web_item(r), "{\"stream\":\"%s\",\"lost\":%" PRIu64 ",", l->stream == LOG_STDERR ? "stderr" : "stdout",
+                l->lost);
+        format_json_pair(r->out, "text", (const char *)l->text.bytes, l->text.size);
+        putc('}', r->out);
+    }
+    buf_clear(&l->text);
+}
+
+static bool take_frame(void *ctx, enum log_stream stream, const uint8_t *bytes, size_t size, uint64_t lost) {
+    struct web_request *r = ctx;
+    struct web_job_log *l = r->state;
+    if (stream != l->stream || lost > 0) {
+        put_output(r, l);
+        l->stream = stream;
+        l->lost = lost;
+    }
+    buf_append(&l->text, bytes, size);
+    return !l->text.error;
+}
+
+static void send_log(struct web_request *r, bool more) {
+    struct web_job_log *l = r->state;
+    put_output(r, l);
+    fprintf(r->out, "],\"next\":\"%s.%" PRIu64 ".%" PRIu64 "\",\"more\":%s", l->latest, l->reader.segment,
+            l->reader.offset, more ? "true" : "false");
+    web_send(r, "}");
+}
+
+static void segment_arrived(struct web_request *r) {
+    struct web_job_log *l = r->state;
+    const uint8_t *bytes;
+    size_t size;
+    int rc;
+    while ((rc = shoal_read(r->op, &bytes, &size)) == 0 && !l->segment.error) {
+        buf_append(&l->segment, bytes, size);
+    }
+    if (rc != SHOAL_ERR_NOT_FOUND && !web_has_result(r, rc)) {
+        return;
+    }
+    rc = rc == SHOAL_ERR_NOT_FOUND ? SHOAL_DONE : log_reader_take(&l->reader, &l->segment, take_frame, r);
+    if (rc < 0) {
+        web_fail(r, rc, "the log is corrupt, or was written by a newer release");
+    } else {
+        send_log(r, rc == 0);
+    }
+}
+
+/* Tokens have a fixed number of digits, so the last folder is that of the latest attempt. */
+static void attempts_arrived(struct web_request *r) {
+    struct web_job_log *l = r->state;
+    const struct shoal_file *f;
+    char name[LOG_FILE_NAME_SIZE];
+    int rc;
+    while ((rc = shoal_file_next(r->op, &f)) == 0) {
+        const char *token = http_starts_with(f->name, l->attempts) ? f->name + strlen(l->attempts) : "";
+        if (strspn(token, "0123456789abcdef") == TOKEN_DIGITS && token[TOKEN_DIGITS] == '/') {
+            memcpy(l->latest, token, TOKEN_DIGITS);
+        }
+    }
+    if (!web_has_result(r, rc)) {
+        return;
+    }
+    if (strcmp(l->latest, l->token) != 0) {
+        l->reader.segment = l->reader.offset = 0;
+    }
+    if (l->latest[0] == '\0') {
+        send_log(r, false);
+        return;
+    }
+    log_segment_name(http_arena_printf(&r->arena, "%s%s/log/", l->attempts, l->latest), l->reader.segment, name);
+    web_follow(r, shoal_get(r->shoal, name, NULL), segment_arrived);
+}
+
+static void find_attempt(struct web_request *r) {
+    struct web_job_log *l = r->state;
+    const struct shoal_job_info *job = named_job(r);
+    if (job) {
+        l->attempts = http_arena_printf(&r->arena, "%stask/%" PRIu64 "/", job->files, l->task);
+        web_begin_list(r, "{\"output\":[");
+        web_follow(r, shoal_list(r->shoal, l->attempts, SHOAL_OPTIONS(shoal_list_options, .folders = true)),
+                   attempts_arrived);
+    }
+}
+
+static bool parse_cursor(struct web_request *r, const char *text, struct web_job_log *l) {
+    const char *first = strchr(text, '.'), *last = strrchr(text, '.');
+    if (first == last || first - text > TOKEN_DIGITS) {
+        return false;
+    }
+    memcpy(l->token, text, (size_t)(first - text));
+    return parse_count(http_arena_copy(&r->arena, first + 1, (size_t)(last - first - 1)), 0, INT64_MAX,
+                       &l->reader.segment) == 0 &&
+           parse_count(last + 1, 0, INT64_MAX, &l->reader.offset) == 0;
+}
+
+void web_route_job_log(struct web_request *r) {
+    struct web_job_log *l = web_new_state(r, sizeof(*l));
+    const char *after = web_text(r, "after", "");
+    buf_init(&l->segment, LOG_SEGMENT_MAX);
+    buf_init(&l->text, LOG_SEGMENT_MAX);
+    r->release = release_log;
+    l->task = web_count(r, "task", 0, 0, INT64_MAX);
+    if (after[0] != '\0' && !parse_cursor(r, after, l)) {
+        web_fail(r, SHOAL_ERR_INVALID, "after: expected the 'next' of an earlier response");
+    }
+    read_pool(r, find_attempt);
+}

@@ -1,0 +1,267 @@
+/*   IDLE ──timer──▶ status ──changed, or due──▶ status with the verdict ──▶ arcs ──▶ peers ──▶ publish ──▶ IDLE
+ *
+ * A failure at any step keeps the previous reading, and records the error. */
+#include "cli/gateways/web/monitor.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+#include <uv.h>
+
+#include "cli/status/node_print.h"
+#include "cli/status/status_print.h"
+#include "cli/term/eta.h"
+#include "cli/gateways/web/ring.h"
+#include "crypto/check.h"
+#include "crypto/digest.h"
+
+#define TICK_MS 1000
+#define WATCHED_MS 10000 /* after the last request of a page */
+#define IDLE_FACTOR 10
+#define TIMEOUT_MS 3000
+#define VERDICT_MIN_MS 2000
+#define VERDICT_PER_NODE_MS 150
+#define ACTIVITY_PER_NODE_MS 100
+#define ERROR_SIZE 768
+
+struct web_monitor {
+    struct shoal *shoal;
+    uv_timer_t timer;
+    struct web_waiters waiters;
+    uint64_t watched_until_ms, polled_at_ms, verdict_at_ms, activity_at_ms;
+    struct web_activity *activity;
+    struct eta eta;
+
+    struct web_reading reading;
+    struct shoal_op *status_op; /* owns reading.swarm */
+    struct digest fingerprint;
+    char *status, *ring, *peers;
+    char error[ERROR_SIZE];
+
+    /* The reading in progress. */
+    struct shoal_op *op, *next_status_op;
+    const struct shoal_swarm *next_swarm;
+    struct web_ring next_ring;
+    FILE *next_peers;
+    char *next_peers_text;
+    size_t next_peers_size, peer_count;
+};
+
+static void follow(struct web_monitor *m, struct shoal_op *op, shoal_callback *callback) {
+    shoal_op_free(m->op);
+    m->op = shoal_op_notify(shoal_op_set_timeout(op, TIMEOUT_MS), callback, m);
+    CHECK(m->op);
+}
+
+static void end_attempt(struct web_monitor *m) {
+    shoal_op_free(m->op);
+    shoal_op_free(m->next_status_op);
+    m->op = m->next_status_op = NULL;
+    web_ring_release(&m->next_ring);
+    if (m->next_peers) {
+        (void)fclose(m->next_peers);
+    }
+    free(m->next_peers_text);
+    m->next_peers = NULL;
+    m->next_peers_text = NULL;
+    web_wake_all(&m->waiters);
+}
+
+/* As web_has_result. */
+static bool has_result(struct web_monitor *m, int rc) {
+    if (rc < 0) {
+        (void)snprintf(m->error, sizeof(m->error), "%s", shoal_op_error(m->op));
+        m->reading.error = m->error;
+        m->verdict_at_ms = 0;
+        end_attempt(m);
+    }
+    return rc >= 0 && rc != SHOAL_PENDING;
+}
+
+/* A digest of all that can change the verdict or the ring at once. */
+static struct digest fingerprint_of(const struct shoal_swarm *s) {
+    const uint64_t head[] = {s->self, s->epoch, s->arcs_healthy, s->arcs_leaderless, s->clocks_differ_ms > 0};
+    struct digest_state state;
+    struct digest digest;
+    digest_begin(&state);
+    digest_add(&state, head, sizeof(head));
+    digest_add(&state, s->copies, s->copies_count * sizeof(s->copies[0]));
+    for (size_t i = 0; i < s->node_count; i++) {
+        const struct shoal_node *n = s->nodes[i];
+        const uint64_t row[] = {n->reachable, n->leaders, n->replicas, n->maintenance_ms > 0, n->corruption_found};
+        digest_add(&state, row, sizeof(row));
+        digest_add(&state, n->reachable ? n->disk : "", n->reachable ? strlen(n->disk) : 0);
+    }
+    digest_end(&state, &digest);
+    return digest;
+}
+
+/* Half a tick of slack keeps the jitter of timers from skipping a whole one. */
+static bool is_due(const struct web_monitor *m, uint64_t last_at_ms, uint64_t period_ms) {
+    const uint64_t now_ms = shoal_now_ms();
+    return last_at_ms == 0 ||
+           now_ms + TICK_MS / 2 >= last_at_ms + period_ms * (now_ms < m->watched_until_ms ? 1 : IDLE_FACTOR);
+}
+
+static size_t member_count(const struct web_monitor *m) {
+    size_t count = 0;
+    for (size_t i = 0; m->reading.swarm && i < m->reading.swarm->node_count; i++) {
+        count += m->reading.swarm->nodes[i]->state != SHOAL_NODE_GONE;
+    }
+    return count;
+}
+
+static void confirm(struct web_monitor *m) {
+    const uint64_t now_ms = shoal_now_ms();
+    m->reading.confirmed_at_ms = now_ms;
+    m->reading.error = NULL;
+    m->reading.repair_eta_ms = eta_update(&m->eta, now_ms, m->reading.swarm->arcs_under_replicated);
+    m->reading.repair_total = m->eta.most;
+    if (is_due(m, m->activity_at_ms, MAX(TICK_MS, member_count(m) * ACTIVITY_PER_NODE_MS))) {
+        m->activity_at_ms = now_ms;
+        web_activity_poll(m->activity, m->reading.swarm);
+    }
+    end_attempt(m);
+}
+
+static char *print_status(const struct shoal_swarm *swarm) {
+    char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+    CHECK(out);
+    status_print_json(out, &(const struct status_page){.swarm = swarm, .time_ms = web_wall_ms()}, false);
+    CHECK(fclose(out) == 0);
+    return text;
+}
+
+static void publish(struct web_monitor *m) {
+    char *ring = web_ring_json(&m->next_ring, m->next_swarm);
+    m->reading.ring_version += !m->ring || strcmp(ring, m->ring) != 0;
+    CHECK(fclose(m->next_peers) == 0);
+    shoal_op_free(m->status_op);
+    free(m->status);
+    free(m->ring);
+    free(m->peers);
+    m->status_op = m->next_status_op;
+    m->reading.swarm = m->next_swarm;
+    m->reading.status = m->status = print_status(m->next_swarm);
+    m->reading.ring = m->ring = ring;
+    m->reading.peers = m->peers = m->next_peers_text;
+    m->next_status_op = NULL;
+    m->next_peers = NULL;
+    m->next_peers_text = NULL;
+    m->fingerprint = fingerprint_of(m->next_swarm);
+    m->verdict_at_ms = shoal_now_ms();
+    confirm(m);
+}
+
+static void peers_arrived(struct shoal_op *op, void *ctx) {
+    struct web_monitor *m = ctx;
+    const struct shoal_peer *peer;
+    int rc;
+    while ((rc = shoal_peer_next(op, &peer)) == 0) {
+        fputs(m->peer_count++ > 0 ? "," : "", m->next_peers);
+        peer_print_json(m->next_peers, peer);
+    }
+    if (has_result(m, rc)) {
+        putc(']', m->next_peers);
+        publish(m);
+    }
+}
+
+static void arcs_arrived(struct shoal_op *op, void *ctx) {
+    struct web_monitor *m = ctx;
+    const struct shoal_arc *arc;
+    int rc;
+    while ((rc = shoal_arc_next(op, &arc)) == 0) {
+        web_ring_add(&m->next_ring, arc);
+    }
+    if (has_result(m, rc)) {
+        m->next_peers = open_memstream(&m->next_peers_text, &m->next_peers_size);
+        m->peer_count = 0;
+        CHECK(m->next_peers);
+        putc('[', m->next_peers);
+        follow(m, shoal_peer_list(m->shoal), peers_arrived);
+    }
+}
+
+static void verdict_arrived(struct shoal_op *op, void *ctx) {
+    struct web_monitor *m = ctx;
+    if (op == m->op && has_result(m, shoal_status_result(op, &m->next_swarm))) {
+        m->next_status_op = op;
+        m->op = NULL;
+        web_ring_init(&m->next_ring, m->next_swarm);
+        follow(m, shoal_arc_list(m->shoal), arcs_arrived);
+    }
+}
+
+static void status_arrived(struct shoal_op *op, void *ctx) {
+    struct web_monitor *m = ctx;
+    const struct shoal_swarm *swarm;
+    if (!has_result(m, shoal_status_result(op, &swarm))) {
+        return;
+    }
+    const struct digest fingerprint = fingerprint_of(swarm);
+    if (digest_equal(&fingerprint, &m->fingerprint)) {
+        confirm(m);
+    } else {
+        follow(m, shoal_status_get(m->shoal, true), verdict_arrived);
+    }
+}
+
+static void poll_if_due(struct web_monitor *m) {
+    if (m->op || !is_due(m, m->polled_at_ms, TICK_MS)) {
+        return;
+    }
+    const bool verdict = is_due(m, m->verdict_at_ms, MAX(VERDICT_MIN_MS, member_count(m) * VERDICT_PER_NODE_MS));
+    m->polled_at_ms = shoal_now_ms();
+    follow(m, shoal_status_get(m->shoal, verdict), verdict ? verdict_arrived : status_arrived);
+}
+
+static void timer_due(uv_timer_t *timer) {
+    struct web_monitor *m = timer->data;
+    web_wake_all(&m->waiters);
+    poll_if_due(m);
+}
+
+void web_monitor_await(struct web_monitor *m, struct web_request *r, web_step *step) {
+    const bool was_idle = shoal_now_ms() >= m->watched_until_ms;
+    m->watched_until_ms = shoal_now_ms() + WATCHED_MS;
+    if (was_idle) {
+        poll_if_due(m);
+        (void)uv_timer_again(&m->timer);
+    }
+    if (m->op && (was_idle || !LIST_EMPTY(&m->waiters))) {
+        web_wait(r, &m->waiters, step);
+    } else {
+        step(r);
+    }
+}
+
+const struct web_reading *web_monitor_reading(const struct web_monitor *m) {
+    return &m->reading;
+}
+
+struct web_monitor *web_monitor_open(struct shoal *s, struct uv_loop_s *loop) {
+    struct web_monitor *m = calloc(1, sizeof(*m));
+    CHECK(m && uv_timer_init(loop, &m->timer) == 0);
+    m->shoal = s;
+    m->timer.data = m;
+    m->reading.activity = m->activity = web_activity_new(s);
+    m->reading.ring_version = web_wall_ms(); /* so that it also changes with a restart */
+    CHECK(uv_timer_start(&m->timer, timer_due, 0, TICK_MS) == 0);
+    return m;
+}
+
+static void timer_closed(uv_handle_t *timer) {
+    free(timer->data);
+}
+
+void web_monitor_close(struct web_monitor *m) {
+    end_attempt(m);
+    web_activity_free(m->activity);
+    shoal_op_free(m->status_op);
+    free(m->status);
+    free(m->ring);
+    free(m->peers);
+    uv_close((uv_handle_t *)&m->timer, timer_closed);
+}

@@ -1,0 +1,150 @@
+#include "cli/gateways/web/server.h"
+
+#include <malloc.h>
+#include <signal.h>
+#include <sys/random.h>
+#include <uv.h>
+
+#include "cli/proc/notify.h"
+#include "cli/term/client_print.h"
+#include "cli/term/connect.h"
+#include "cli/gateways/web/dispatch.h"
+#include "cli/gateways/web/monitor.h"
+#include "cli/gateways/web/scraper.h"
+#include "cli/gateways/web/sessions.h"
+#include "crypto/check.h"
+
+#define SWEEP_MS 2000
+#define STOP_GRACE_MS 30000
+#define STOP_CHECK_MS 20
+#define HEAP_BUFFER_MAX (4 << 20) /* transfer buffers up to this size are reused without page faults */
+#define HEAP_KEPT (16 << 20)
+
+struct web_server {
+    struct web_service service;
+    struct http_server *http;
+    uv_loop_t loop;
+    uv_signal_t interrupt, terminate;
+    uv_timer_t timer;
+    uint64_t stop_at_ms; /* 0 while it serves */
+};
+
+static void timer_due(uv_timer_t *timer) {
+    struct web_server *w = timer->data;
+    web_handles_sweep(w->service.handles);
+    web_scraper_sweep(w->service.scraper);
+    if (w->stop_at_ms != 0 && (w->service.request_count == 0 || uv_now(&w->loop) >= w->stop_at_ms)) {
+        uv_stop(&w->loop);
+    }
+}
+
+/* A second signal does not wait for the requests in progress. */
+static void stop_requested(uv_signal_t *handle, int signal) {
+    struct web_server *w = handle->data;
+    (void)signal;
+    w->stop_at_ms = uv_now(&w->loop) + (w->stop_at_ms == 0 ? STOP_GRACE_MS : 0);
+    notify("STOPPING=1");
+    http_server_drain(w->http);
+    (void)uv_timer_start(&w->timer, timer_due, 0, STOP_CHECK_MS);
+}
+
+static void announce(const struct web_server *w, bool tls) {
+    const char *address = http_server_address(w->http);
+    if (!tls && !http_starts_with(address, "127.") && !http_starts_with(address, "[::1]")) {
+        cli_error("warning: logins and files cross the network unencrypted; use --cert and --key, or a proxy with TLS");
+    }
+    printf("ready: %s://%s\n", tls ? "https" : "http", address);
+    (void)fflush(stdout);
+    notify("READY=1");
+}
+
+static void serve(struct web_server *w, const struct web_options *options) {
+    struct web_service *service = &w->service;
+    uint8_t seed[32];
+    CHECK(getentropy(seed, sizeof(seed)) == 0);
+    service->sessions = web_sessions_new(seed);
+    explicit_bzero(seed, sizeof(seed));
+    service->handles = web_handles_open(options->swarm, &w->loop);
+    service->monitor = web_monitor_open(service->shoal, &w->loop);
+    service->scraper = web_scraper_new(service->shoal);
+    CHECK(uv_signal_init(&w->loop, &w->interrupt) == 0 && uv_signal_init(&w->loop, &w->terminate) == 0);
+    CHECK(uv_timer_init(&w->loop, &w->timer) == 0);
+    w->interrupt.data = w->terminate.data = w->timer.data = w;
+    CHECK(uv_signal_start(&w->interrupt, stop_requested, SIGINT) == 0);
+    CHECK(uv_signal_start(&w->terminate, stop_requested, SIGTERM) == 0);
+    CHECK(uv_timer_start(&w->timer, timer_due, SWEEP_MS, SWEEP_MS) == 0);
+
+    announce(w, options->http.cert_path != NULL);
+    (void)uv_run(&w->loop, UV_RUN_DEFAULT);
+
+    http_server_close(w->http);
+    web_scraper_free(service->scraper);
+    web_monitor_close(service->monitor);
+    web_handles_close(service->handles);
+    web_sessions_free(service->sessions);
+    uv_close((uv_handle_t *)&w->interrupt, NULL);
+    uv_close((uv_handle_t *)&w->terminate, NULL);
+    uv_close((uv_handle_t *)&w->timer, NULL);
+}
+
+/* Reads the swarm's clock, which dates the login links. This also shows that the node is recent enough, and that the
+ * handle has admin access, on which the logins of local users rely. Returns an exit code. */
+static int check_node(struct web_service *service) {
+    struct shoal *s = service->shoal;
+    const struct shoal_attestation *a;
+    const struct shoal_client *self;
+    struct shoal_op *rights = shoal_rights(s), *attest = shoal_attest(s, "web start", 1);
+    int exit_code = cli_report(rights, shoal_rights_result(rights, &self));
+    if (exit_code == CLI_DONE && self->access != SHOAL_ACCESS_ADMIN) {
+        cli_error(
+            "web: the dashboard needs admin access to act for its users, and client %s has %s access; log in with "
+            "a ticket from 'shoal invite --client --allow admin'",
+            self->name, client_access_name(self));
+        exit_code = CLI_FAILED;
+    }
+    exit_code = exit_code ? exit_code : cli_report(attest, shoal_attestation_result(attest, &a));
+    if (exit_code == CLI_DONE) {
+        service->started_ms = a->issued_ms;
+        service->own_node = shoal_is_remote(s) ? 0 : a->signer;
+    }
+    shoal_op_free(rights);
+    shoal_op_free(attest);
+    return exit_code;
+}
+
+static int open_http(struct web_server *w, struct http_options http) {
+    char error[HTTP_ERROR_SIZE];
+    http.handlers = &web_http_handlers;
+    http.ctx = &w->service;
+    w->http = http_server_open(&w->loop, &http, error);
+    if (!w->http) {
+        cli_error("%s", error);
+    }
+    return w->http ? CLI_DONE : CLI_FAILED;
+}
+
+int web_server_run(struct shoal *s, const struct web_options *options) {
+    struct web_server w = {.service = {.shoal = s,
+                                       .hosts = options->hosts,
+                                       .host_count = options->host_count,
+                                       .open_metrics = options->open_metrics,
+                                       .assets_dir = options->assets_dir}};
+    if (uv_loop_init(&w.loop) != 0) {
+        cli_error("cannot start the dashboard: out of memory or file descriptors");
+        shoal_close(s);
+        return CLI_FAILED;
+    }
+    (void)signal(SIGPIPE, SIG_IGN);
+    (void)mallopt(M_MMAP_THRESHOLD, HEAP_BUFFER_MAX);
+    (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT);
+    int exit_code = check_node(&w.service);
+    exit_code = exit_code ? exit_code : cli_report_last(shoal_attach_uv(s, &w.loop));
+    exit_code = exit_code ? exit_code : open_http(&w, options->http);
+    if (exit_code == CLI_DONE) {
+        serve(&w, options);
+    }
+    shoal_close(s);
+    (void)uv_run(&w.loop, UV_RUN_DEFAULT);
+    CHECK(uv_loop_close(&w.loop) == 0);
+    return exit_code;
+}

@@ -1,0 +1,20 @@
+/* The dashboard's process: its loop, its parts, and its start and stop. */
+#ifndef SHOAL_WEB_SERVER_H
+#define SHOAL_WEB_SERVER_H
+
+#include "cli/gateways/http/server.h"
+#include "cli/lib/shoal.h"
+
+struct web_options {
+    struct http_options http;               /* without its handlers */
+    const struct shoal_open_options *swarm; /* those of the handle; each client gets another one with them */
+    const char *const *hosts;
+    size_t host_count;
+    bool open_metrics;
+    const char *assets_dir; /* or NULL */
+};
+
+/* Serves until SIGINT or SIGTERM. Takes over the handle, which was opened with `no_thread`. Returns an exit code. */
+int web_server_run(struct shoal *s, const struct web_options *options);
+
+#endif

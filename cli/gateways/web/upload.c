@@ -1,0 +1,138 @@
+/* Stores a request's body as it arrives. The body is read only as fast as the node takes it.
+ *
+ * HTTP allows a response before the body or after it. A large body is therefore read only after the node has had time
+ * to refuse it. After a later failure, the rest is discarded, so that the client still gets the reason. */
+#include "cli/gateways/web/parameters.h"
+#include "cli/gateways/web/preconditions.h"
+
+#define LARGE_BYTES (16 << 20)
+#define PROBES 2
+#define PROBE_TIMEOUT_MS 1000
+
+struct web_upload {
+    const char *name;
+    struct shoal_op *probe;
+    unsigned probes;
+    bool if_absent, received, ended;
+    int failure;
+    const char *message;
+};
+
+/* Returns whether the step has succeeded. The dashboard keeps no copy of the body, so it cannot follow a failover. */
+static bool note_result(struct web_request *r, int rc) {
+    struct web_upload *u = r->state;
+    if (rc < 0 || rc == SHOAL_REWIND) {
+        u->failure = rc < 0 ? rc : SHOAL_ERR_CLOSED;
+        u->message = http_arena_printf(&r->arena, "%s",
+                                       rc < 0 ? shoal_op_error(r->op)
+                                              : "the node failed during the upload; upload the file again");
+        shoal_op_free(r->op);
+        r->op = NULL;
+    }
+    return rc == 0;
+}
+
+static size_t write_body(struct web_request *r, const uint8_t *bytes, size_t size) {
+    const struct web_upload *u = r->state;
+    size_t written = 0;
+    if (u->failure == 0) {
+        (void)note_result(r, shoal_write(r->op, bytes, size, &written));
+    }
+    return u->failure == 0 ? written : size;
+}
+
+static void finish_upload(struct web_request *r) {
+    struct web_upload *u = r->state;
+    const struct shoal_file *f;
+    u->received = true;
+    u->ended = u->ended || (u->failure == 0 && note_result(r, shoal_write_end(r->op)));
+    if (u->ended && note_result(r, shoal_file_info(r->op, &f))) {
+        http_add_header(r->http, "ETag", web_etag(r, &f->version));
+        web_put_text(r, "{\"name\":", u->name);
+        fprintf(r->out, ",\"size\":%" PRIu64 ",\"version\":\"%s\"", f->size, web_version_text(r, &f->version));
+        web_send(r, "}");
+    } else if (u->failure != 0) {
+        web_fail(r, u->failure, "%s", u->message);
+    }
+}
+
+static void upload_progressed(struct web_request *r) {
+    if (((const struct web_upload *)r->state)->received) {
+        finish_upload(r);
+    } else {
+        http_resume(r->http);
+    }
+}
+
+static void release_probe(struct web_request *r) {
+    struct web_upload *u = r->state;
+    shoal_op_free(u->probe);
+    u->probe = NULL;
+}
+
+static shoal_callback probe_returned;
+
+/* The node does not acknowledge the start of a put. It checks the condition and the quota in up to two rounds of
+ * queries, and a listing of the bucket takes as long as one round. */
+static void probe(struct web_request *r) {
+    struct web_upload *u = r->state;
+    const size_t size = strcspn(u->name, "/");
+    const char *bucket = u->name[size] == '/' ? http_arena_copy(&r->arena, u->name, size) : "default";
+    release_probe(r);
+    (void)write_body(r, (const uint8_t *)"", 0);
+    if (u->failure != 0) {
+        web_fail(r, u->failure, "%s", u->message);
+        return;
+    }
+    if (u->probes++ < PROBES) {
+        u->probe = shoal_op_notify(shoal_op_set_timeout(shoal_bucket_list(r->shoal, bucket), PROBE_TIMEOUT_MS),
+                                   probe_returned, r);
+    }
+    if (!u->probe) {
+        http_read_body(r->http);
+    }
+}
+
+static void probe_returned(struct shoal_op *op, void *ctx) {
+    const struct shoal_bucket *bucket;
+    if (shoal_bucket_next(op, &bucket) != SHOAL_PENDING) {
+        probe(ctx);
+    }
+}
+
+static void start_upload(struct web_request *r) {
+    const struct web_upload *u = r->state;
+    struct shoal_change_options options = r->condition;
+    if (u->if_absent) {
+        options = (struct shoal_change_options){.size = sizeof(options), .if_absent = true};
+    }
+    options.expected_size = r->http->body_size == HTTP_SIZE_UNKNOWN ? 0 : r->http->body_size;
+    options.rewindable = true;
+    r->sink = write_body;
+    r->body_ended = finish_upload;
+    web_follow_stream(r, shoal_put(r->shoal, u->name, &options), upload_progressed);
+    if (r->http->body_size <= LARGE_BYTES) {
+        http_read_body(r->http);
+    } else if (!r->over) {
+        r->release = release_probe;
+        probe(r);
+    }
+}
+
+void web_route_upload(struct web_request *r) {
+    struct web_upload *u = web_new_state(r, sizeof(*u));
+    u->if_absent = web_flag(r, "if_absent");
+    u->name = web_file_name(r);
+    if (web_header(r, "Content-Range")) { /* RFC 9110 §14.5 */
+        web_fail(r, SHOAL_ERR_INVALID, "an upload replaces the whole file, and cannot have a Content-Range");
+    }
+    if (u->if_absent && web_header(r, "If-Match")) {
+        web_fail(r, SHOAL_ERR_INVALID, "if_absent and If-Match exclude each other");
+    }
+    if (!r->over && r->http->body_size != 0 && u->name[strlen(u->name) - 1] == '/') {
+        web_fail(r, SHOAL_ERR_INVALID, "name: a name that ends in '/' is a folder; add the name of the file");
+    }
+    if (!r->over) {
+        web_check_preconditions(r, u->name, start_upload);
+    }
+}
