@@ -5,8 +5,8 @@
 #include "cli/lib/internal.h"
 #include "cli/lib/shoal_gateway.h"
 #include "crypto/errors.h"
-#include "node/client/call.h"
-#include "node/client/remote.h"
+#include "cli/lib/core/call.h"
+#include "cli/lib/core/remote.h"
 
 #define TICKET_DEFAULT_MS ((uint64_t)3600 * 1000)
 #define PREFIXES_MAX (ACCESS_PREFIXES_SIZE / 3) /* the shortest line is "a/\n" */

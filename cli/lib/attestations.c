@@ -5,7 +5,7 @@
 #include "cli/lib/shoal_gateway.h"
 #include "crypto/attestation.h"
 #include "crypto/errors.h"
-#include "node/client/call.h"
+#include "cli/lib/core/call.h"
 
 struct lib_attestation_op {
     struct shoal_op base;

@@ -1,11 +1,11 @@
 /* Fences and the era, for backup and restore. */
-#include "node/client/backup.h"
+#include "cli/lib/core/backup.h"
 
 #include <string.h>
 
 #include "cli/lib/internal.h"
 #include "crypto/errors.h"
-#include "node/client/call.h"
+#include "cli/lib/core/call.h"
 
 struct lib_fences {
     struct shoal_op op;

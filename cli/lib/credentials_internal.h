@@ -11,7 +11,7 @@
 #include <limits.h>
 
 #include "cli/lib/shoal.h"
-#include "node/client/remote.h"
+#include "cli/lib/core/remote.h"
 
 #define CREDENTIALS_TEXT_SIZE ((size_t)24 * 1024)
 

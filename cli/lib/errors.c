@@ -4,7 +4,7 @@
 
 #include "cli/lib/internal.h"
 #include "crypto/errors.h"
-#include "node/client/call.h"
+#include "cli/lib/core/call.h"
 
 #define SAME_ERROR(name) ((int)SHOAL_ERR_##name == (int)ERR_##name)
 _Static_assert(SAME_ERROR(INVALID) && SAME_ERROR(NOMEM) && SAME_ERROR(IO) && SAME_ERROR(NOT_FOUND) &&

@@ -11,7 +11,7 @@
 #include "cli/lib/internal.h"
 #include "cli/lib/shoal_gateway.h"
 #include "crypto/errors.h"
-#include "node/client/call.h"
+#include "cli/lib/core/call.h"
 
 const char *shoal_release(void) {
     return SHOAL_VERSION;

@@ -1,4 +1,4 @@
-/* The handle, and the functions with which each family of shoal.h wraps operations of the core (node/client).
+/* The handle, and the functions with which each family of shoal.h wraps operations of the core (cli/lib/core).
  *
  * One mutex guards a handle and its core. Of the threads that wait, one polls the sockets for all, and the others sleep
  * until their operation is ready or the poller leaves. */
@@ -8,7 +8,7 @@
 #include <pthread.h>
 
 #include "cli/lib/shoal.h"
-#include "node/client/op.h"
+#include "cli/lib/core/op.h"
 
 #define LIB_RECEIVE_SIZE ((size_t)64 * 1024)
 

@@ -5,7 +5,7 @@
 #include "cli/lib/jobs_internal.h"
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
-#include "node/jobs/control.h"
+#include "cli/jobs/scheduler/control.h"
 
 #define DAY_MS ((uint64_t)24 * 3600 * 1000)
 #define GRACE_DEFAULT_MS 10000

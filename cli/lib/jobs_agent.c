@@ -5,7 +5,7 @@
 #include "cli/lib/jobs_internal.h"
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
-#include "node/jobs/agent.h"
+#include "cli/jobs/scheduler/agent.h"
 
 #define TTL_DEFAULT_MS 10000
 #define BALANCE_DEFAULT_MS 30000

@@ -1,10 +1,10 @@
-/* Conversions between the jobs of shoal_jobs.h and those of the core (node/jobs). */
+/* Conversions between the jobs of shoal_jobs.h and those of the core (cli/jobs/scheduler). */
 #ifndef SHOAL_LIB_JOBS_INTERNAL_H
 #define SHOAL_LIB_JOBS_INTERNAL_H
 
 #include "cli/lib/internal.h"
 #include "cli/lib/shoal_jobs.h"
-#include "node/jobs/record.h"
+#include "node/wire/job_record.h"
 
 /* Allocations that are freed together. The error is sticky. */
 struct lib_arena {

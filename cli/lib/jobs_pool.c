@@ -3,7 +3,7 @@
 
 #include "cli/lib/jobs_internal.h"
 #include "crypto/errors.h"
-#include "node/jobs/placement.h"
+#include "cli/jobs/scheduler/placement.h"
 
 /* A result of each kind stays valid while the caller takes those of the other kinds. */
 struct lib_pool {

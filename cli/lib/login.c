@@ -7,7 +7,7 @@
 #include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
 #include "crypto/errors.h"
-#include "node/client/call.h"
+#include "cli/lib/core/call.h"
 
 #define DEFAULT_LOGIN "default"
 

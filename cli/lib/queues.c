@@ -3,7 +3,7 @@
 
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
-#include "node/client/queue.h"
+#include "cli/lib/core/queue.h"
 
 #define TRIES_DEFAULT 5
 

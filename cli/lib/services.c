@@ -3,7 +3,7 @@
 
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
-#include "node/client/registry.h"
+#include "cli/lib/core/registry.h"
 
 #define DEFAULT_INFO "{\"state\":\"passing\",\"weight\":1,\"tags\":[]}"
 

@@ -4,7 +4,7 @@
 
 #include "cli/lib/internal.h"
 #include "crypto/errors.h"
-#include "node/client/admin.h"
+#include "cli/lib/core/admin.h"
 
 #define PEER_ADDRESSES (sizeof(((struct client_peer *)0)->known) / CLIENT_ADDR_SIZE)
 

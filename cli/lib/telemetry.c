@@ -4,8 +4,8 @@
 #include "cli/lib/internal.h"
 #include "cli/lib/shoal_gateway.h"
 #include "crypto/errors.h"
-#include "node/client/admin.h"
-#include "node/client/call.h"
+#include "cli/lib/core/admin.h"
+#include "cli/lib/core/call.h"
 
 _Static_assert(SHOAL_LATENCY_BUCKETS == TELEMETRY_LATENCY_BUCKETS, "the public buckets are those of the protocol");
 

@@ -131,7 +131,7 @@ static int find_retained(const struct listing *l, struct row_key *ret_key) {
 }
 
 /* If the version to begin after is gone, the key is listed from its start: a client that deletes each page before it
- * requests the next one must not miss the remaining versions. node/client/list.c drops the repeated ones. */
+ * requests the next one must not miss the remaining versions. cli/lib/core/list.c drops the repeated ones. */
 static int list_versions(struct listing *l) {
     const struct key_cursor *retained = &l->cursors[1];
     struct row_key at;

@@ -5,7 +5,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/jobs/record.h"
+#include "node/wire/job_record.h"
 
 /* One check in progress. The functions below return false after writing the reason. */
 struct rights_check {

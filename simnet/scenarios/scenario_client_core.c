@@ -1,11 +1,11 @@
-/* The shipped client (node/client) under faults. The workloads on spaces run one at a time and without file clients, so
- * a run reaches many more of their states than an ordinary seed of the same cost. */
+/* The shipped client (cli/lib/core) under faults. The workloads on spaces run one at a time and without file clients,
+ * so a run reaches many more of their states than an ordinary seed of the same cost. */
 #include <inttypes.h>
 #include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/client/files.h"
+#include "cli/lib/core/files.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"

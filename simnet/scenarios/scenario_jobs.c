@@ -1,4 +1,4 @@
-/* The scheduler of jobs (node/jobs) in particular situations. Random faults are in swarm/submitters.c. */
+/* The scheduler of jobs (cli/jobs/scheduler) in particular situations. Random faults are in swarm/submitters.c. */
 #include <inttypes.h>
 
 #include "crypto/errors.h"

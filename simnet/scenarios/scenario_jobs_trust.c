@@ -3,9 +3,9 @@
 #include <inttypes.h>
 
 #include "crypto/check.h"
-#include "node/client/files.h"
-#include "node/client/spaces.h"
-#include "node/jobs/placement.h"
+#include "cli/lib/core/files.h"
+#include "cli/lib/core/spaces.h"
+#include "cli/jobs/scheduler/placement.h"
 #include "simnet/scenarios/job_fixture.h"
 #include "simnet/scenarios/scenarios.h"
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
-#include "node/client/files.h"
+#include "cli/lib/core/files.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/driver.h"

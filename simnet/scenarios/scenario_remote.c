@@ -5,8 +5,8 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/client/files.h"
-#include "node/client/remote.h"
+#include "cli/lib/core/files.h"
+#include "cli/lib/core/remote.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/driver.h"

@@ -7,7 +7,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/client/files.h"
+#include "cli/lib/core/files.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"

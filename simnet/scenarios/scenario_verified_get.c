@@ -6,7 +6,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/client/files.h"
+#include "cli/lib/core/files.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"
 #include "simnet/scenarios/fixture.h"

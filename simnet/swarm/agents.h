@@ -1,13 +1,13 @@
 /*
- * Simulated machines that run the shipped agent (node/jobs), and the simulated processes of its attempts. As on a real
- * machine, a supervisor kills fenced processes at the agent's deadline, even if the agent is suspended or dead. A
- * process exits with status 0 when it is signalled to stop, as many programs do. A violation fails the swarm.
+ * Simulated machines that run the shipped agent (cli/jobs/scheduler), and the simulated processes of its attempts. As
+ * on a real machine, a supervisor kills fenced processes at the agent's deadline, even if the agent is suspended or
+ * dead. A process exits with status 0 when it is signalled to stop, as many programs do. A violation fails the swarm.
  */
 #ifndef SHOAL_SIM_AGENTS_H
 #define SHOAL_SIM_AGENTS_H
 
-#include "node/jobs/agent.h"
-#include "node/jobs/control.h"
+#include "cli/jobs/scheduler/agent.h"
+#include "cli/jobs/scheduler/control.h"
 #include "simnet/judges/attempts.h"
 #include "simnet/swarm/swarm.h"
 

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 
 #include "crypto/errors.h"
-#include "node/client/lock.h"
+#include "cli/lib/core/lock.h"
 #include "simnet/swarm/space_load.h"
 
 #define LOCKERS_MAX 5

@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
-#include "node/client/queue.h"
+#include "cli/lib/core/queue.h"
 #include "simnet/swarm/space_load.h"
 
 #define NAME "couriers"

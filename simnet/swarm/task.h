@@ -1,4 +1,4 @@
-/* Simulated applications on the shipped client (node/client). A task runs one operation at a time, with pauses between
+/* Simulated applications on the shipped client (cli/lib/core). A task runs one operation at a time, with pauses between
  * them. Several tasks share a process, which has one client, so their requests share its connections.
  *
  * A process uses one host or several, and may treat some as nodes of release 361ed56. It crashes, is suspended and
@@ -6,7 +6,7 @@
 #ifndef SHOAL_SIM_TASK_H
 #define SHOAL_SIM_TASK_H
 
-#include "node/client/op.h"
+#include "cli/lib/core/op.h"
 #include "simnet/swarm/swarm.h"
 
 #define TASK_PROCESSES 5 /* The last one runs only the unreliable tasks. */

@@ -1,8 +1,8 @@
-/* Runs the shipped client (node/client) in the simulated world, as libshoal runs it in the real one. */
+/* Runs the shipped client (cli/lib/core) in the simulated world, as libshoal runs it in the real one. */
 #ifndef SHOAL_SIM_DRIVER_H
 #define SHOAL_SIM_DRIVER_H
 
-#include "node/client/op.h"
+#include "cli/lib/core/op.h"
 #include "simnet/world/sim.h"
 
 struct sim_driver;

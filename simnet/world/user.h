@@ -1,4 +1,4 @@
-/* Runs one file or administrative request against a host's node, through its own client (node/client). */
+/* Runs one file or administrative request against a host's node, through its own client (cli/lib/core). */
 #ifndef SHOAL_USER_H
 #define SHOAL_USER_H
 

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "crypto/check.h"
-#include "node/jobs/placement.h"
+#include "cli/jobs/scheduler/placement.h"
 
 #define HEAD_SIZE 3
 #define REMOVES 0x80

@@ -32,8 +32,6 @@ BEGIN {
     allow("node/store", "node/base")
     allow("node/raft", "node/base")
     allow("node/wire", "node/base node/raft dht")
-    allow("node/client", "node/wire")
-    allow("node/jobs", "node/client")
     allow("node/machine", "node/wire node/store")
     allow("node/peers", "node/wire node/port")
     allow("node/groups", "node/peers node/machine")
@@ -43,11 +41,13 @@ BEGIN {
     allow("node/swarm", "node/chunks")
     allow("node/spaces", "node/txns")
     allow("node/service", "node/files node/spaces node/swarm")
-    allow("node/runtime", "node/service node/client")
+    allow("node/runtime", "node/service")
     allow("node/uv", "node/runtime node/store node/port")
     allow("cli/daemon/import", "node/store dht")
     allow("cli/text", "")
-    allow("cli/lib", "node/jobs cli/text")
+    allow("cli/lib/core", "node/wire")
+    allow("cli/jobs/scheduler", "cli/lib/core")
+    allow("cli/lib", "cli/jobs/scheduler cli/text")
     allow("cli/lib/export", "crypto")
     allow("cli/proc", "crypto")
     # Of cli, only lib and daemon reach the node's protocols. The others use libshoal, through shoal.h alone.
@@ -66,7 +66,6 @@ BEGIN {
     allow("cli/daemon", "node/uv cli/daemon/import cli/lib cli/tree cli/coord")
     commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/s3 cli/gateways/web cli/daemon cli/cmd"
     # Headers without protocol types that one file needs from another layer.
-    except("node/service/rights.c", "node/jobs/record.h")
     except("cli/term/command.h", "cli/commands.h")
     except("cli/term/command.c", "cli/daemon/system_node.h")
     except("cli/term/connect.c", "cli/daemon/system_node.h cli/daemon/datadir_advice.h")
@@ -74,7 +73,7 @@ BEGIN {
     except("cli/tree/node_guard.c", "node/runtime/parts.h")
     except("cli/main.c", "cli/daemon/descriptors.h")
     allow("simnet/station", "node/peers")
-    allow("simnet/world", "node/runtime node/jobs")
+    allow("simnet/world", "node/runtime cli/jobs/scheduler")
     allow("simnet/judges", "simnet/world")
     allow("simnet/swarm", "simnet/judges simnet/station")
     allow("simnet/faults", "simnet/swarm")
@@ -159,6 +158,6 @@ END {
         }
     } while (changed)
     for (header in exists)
-        if (header ~ /^(crypto|dht|node)\/.*\.h$/ && header !~ /internal\.h$/ && !(header in outside))
+        if (header ~ /^(crypto|dht|node|cli\/lib\/core|cli\/jobs\/scheduler)\/.*\.h$/ && header !~ /internal\.h$/ && !(header in outside))
             print header ": only " folder_of(header) " includes it: its name has to end with internal.h"
 }

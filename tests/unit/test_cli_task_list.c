@@ -12,7 +12,7 @@
 
 #include "cli/jobs/task_list.h"
 #include "cli/jobs/time_zone.h"
-#include "node/jobs/cron.h"
+#include "node/wire/cron.h"
 
 #define ASSERT_LIST(text, nul_separated, expected) assert_list(text, sizeof(text) - 1, nul_separated, expected)
 #define REACHES_SHELL(...) \

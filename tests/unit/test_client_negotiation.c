@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "crypto/errors.h"
-#include "node/client/call.h"
+#include "cli/lib/core/call.h"
 
 #define MINUTE_MS 60000
 

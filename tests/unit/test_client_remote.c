@@ -9,8 +9,8 @@
 
 #include "crypto/errors.h"
 #include "crypto/knock.h"
-#include "node/client/call.h"
-#include "node/client/remote.h"
+#include "cli/lib/core/call.h"
+#include "cli/lib/core/remote.h"
 
 struct fixture {
     struct client *client;

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "node/client/verdict.h"
+#include "cli/lib/core/verdict.h"
 
 #define MEMBERS_SHOWN 7
 #define LINES_MAX 2048

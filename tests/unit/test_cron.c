@@ -8,7 +8,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "node/jobs/cron.h"
+#include "node/wire/cron.h"
 
 /* In 2027, Berlin's clocks go from 02:00 to 03:00 on March 28, and from 03:00 back to 02:00 on October 31. */
 #define BERLIN "3600 1806195600:7200 1824944400:3600"

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "crypto/errors.h"
-#include "node/jobs/marks_internal.h"
+#include "cli/jobs/scheduler/marks_internal.h"
 
 #define LIST(text) ((struct space_bytes){(const uint8_t *)(text), sizeof(text)})
 #define DAY_MS ((uint64_t)24 * 3600 * 1000)

@@ -1,0 +1,238 @@
+/* An agent's own checks of a job: its signature, its place, its age and its task list. Nothing that this file has not
+ * admitted is started, whatever the records in the space claim. */
+#include <stdlib.h>
+
+#include "crypto/errors.h"
+#include "cli/lib/core/files.h"
+#include "cli/jobs/scheduler/agent_internal.h"
+#include "cli/jobs/scheduler/placement.h"
+
+#define CLOCK_SLACK_MS ((uint64_t)10 * 60 * 1000)
+
+static void refuse(struct jobs_agent *a, struct jobs_job *job, const char *reason) {
+    if (reason && !job->admission.refusal && !job->finished) {
+        jobs_notice(a, "job %s is refused: %s", job->name, reason);
+    }
+    job->admission.refusal = job->admission.refusal ? job->admission.refusal : reason;
+}
+
+/* ---- the specification ------------------------------------------------------------------------------------------ */
+
+static const char *check_spec(struct jobs_agent *a, const struct jobs_job *job) {
+    const struct jobs_spec *spec = &job->job.spec;
+    if (!jobs_is_trusted(&a->record, job->job.key)) {
+        return "its key is not trusted";
+    }
+    if (!jobs_signature_is_valid(&job->job)) {
+        return "its signature is invalid: it was altered after it was signed";
+    }
+    if (memcmp(spec->swarm, a->swarm, sizeof(a->swarm)) != 0 || strcmp(spec->pool, a->pool.name) != 0) {
+        return "it was signed for another swarm or pool; submit it again";
+    }
+    return jobs_marks_admit(&a->marks, spec, job->revision);
+}
+
+/* The selector and the features are checked here too, because any member can change the agent's record. */
+static bool is_for_agent(const struct jobs_agent *a, const struct jobs_job *job) {
+    const struct jobs_spec *spec = &job->job.spec;
+    for (const char *need = NULL; (need = jobs_string_next(spec->needs, need)) != NULL;) {
+        if (!jobs_strings_contain(a->record.features, need)) {
+            return false;
+        }
+    }
+    return jobs_is_selected(spec, a->name, &a->record) && spec->reserves.cpu_milli <= a->record.capacity.cpu_milli &&
+           spec->reserves.memory_bytes <= a->record.capacity.memory_bytes;
+}
+
+static void check_job(struct jobs_agent *a, struct jobs_job *job) {
+    struct jobs_admission *verdict = &job->admission;
+    const struct jobs_spec *spec = &job->job.spec;
+    if (!verdict->checked) {
+        verdict->checked = true;
+        refuse(a, job, check_spec(a, job));
+        jobs_mark_name(spec, verdict->mark);
+    }
+    struct jobs_mark *mark = verdict->refusal ? NULL : jobs_table_find(&a->marks.table, verdict->mark);
+    const bool is_closed = job->finished || job->stopped;
+    if (mark && is_closed && !mark->closed) {
+        mark->closed = true;
+        jobs_marks_changed(&a->marks, mark);
+    } else if (mark && mark->closed && !is_closed) {
+        refuse(a, job, "it is a replay: it has finished or was stopped before; submit it again");
+    }
+    if (spec->expires_ms != 0 && jobs_latest_time_ms(a) >= spec->expires_ms) {
+        refuse(a, job, "it has expired; submit it again, or check the agent's clock");
+    }
+    if (!verdict->refusal && !is_for_agent(a, job)) {
+        verdict->refusal = "it is meant for other agents";
+    }
+}
+
+/* Other agents compute most reasons from the agent's record. This publishes the rest. */
+static void publish_refusal(struct jobs_agent *a, const struct jobs_job *job) {
+    const struct jobs_refusal *known = jobs_table_find(&job->refusals, a->name);
+    struct jobs_refusal_record record = {.revision = job->revision};
+    struct jobs_txn t;
+    if ((known && known->record.revision == job->revision) || !jobs_is_eligible(job, a->self, NULL) ||
+        !jobs_slot_is_free(a, &a->refusal)) {
+        return;
+    }
+    jobs_copy_text(record.reason, sizeof(record.reason), job->admission.refusal);
+    jobs_txn_init(&t);
+    jobs_txn_if(&t, jobs_key(job->name, "spec"), job->revision);
+    jobs_txn_put(&t, jobs_path("job/%s/refusal/%s", job->name, a->name), &jobs_refusal_schema, &record, a->lease);
+    jobs_slot_send(a, &a->refusal, &t);
+}
+
+/* ---- the task list ---------------------------------------------------------------------------------------------- */
+
+static bool index_list(const struct jobs_spec *spec, const uint8_t *list, uint32_t entries, uint32_t *offsets) {
+    const size_t pins_size = (size_t)jobs_string_count(spec->inputs) * JOBS_PIN_SIZE;
+    size_t offset = 0;
+    for (uint32_t i = 0; i < entries; i++) {
+        const uint8_t *end = offset < spec->list_size ? memchr(list + offset, '\0', spec->list_size - offset) : NULL;
+        if (!end) {
+            return false;
+        }
+        offsets[i] = (uint32_t)offset;
+        offset = (size_t)(end + 1 - list) + pins_size;
+    }
+    offsets[entries] = (uint32_t)offset;
+    return offset == spec->list_size;
+}
+
+/* Takes the content of `list`. */
+static void accept_list(struct jobs_agent *a, struct jobs_job *job, struct buf *list) {
+    const struct jobs_spec *spec = &job->job.spec;
+    const uint32_t entries = spec->has_items ? spec->count : 1;
+    uint32_t *offsets = calloc((size_t)entries + 1, sizeof(*offsets));
+    struct digest digest;
+    size_t size;
+    digest_of(list->bytes, list->size, &digest);
+    if (!offsets || list->error == ERR_NOMEM) {
+        client_op_fail_as(&a->op, NULL);
+    } else if (list->size != spec->list_size || !digest_equal(&digest, &spec->list_digest) ||
+               !index_list(spec, list->bytes, entries, offsets)) {
+        refuse(a, job, "its task list is missing or was altered; submit it again");
+    } else {
+        buf_detach(list, &job->admission.list, &size);
+        job->admission.offsets = offsets;
+        offsets = NULL;
+    }
+    free(offsets);
+    buf_release(list);
+}
+
+static void download_list(struct jobs_agent *a, struct jobs_job *job) {
+    const struct jobs_spec *spec = &job->job.spec;
+    const struct jobs_path name = jobs_list_file(spec);
+    const struct client_message m = {.kind = CLIENT_GET,
+                                     .u.get = {.name = client_text_of(name.text), .length = CLIENT_SIZE_UNKNOWN}};
+    const uint8_t *bytes;
+    size_t size;
+    int rc = 0;
+    if (!jobs_is_due(a, a->download_at_ms)) {
+        return;
+    }
+    if (!a->download || !digest_equal(&a->list_digest, &spec->list_digest)) {
+        a->list_digest = spec->list_digest;
+        buf_release(&a->list);
+        buf_init(&a->list, spec->list_size);
+        jobs_replace(&a->op, &a->download,
+                     client_get(a->op.client, &a->op, &(const struct client_get_params){.request = &m}));
+    }
+    while (a->download && !a->list.error && (rc = client_get_read(a->download, &bytes, &size)) == 0) {
+        buf_append(&a->list, bytes, size);
+    }
+    if (!a->download || rc == CLIENT_PENDING) {
+        return;
+    }
+    if (rc < 0 && rc != ERR_NOT_FOUND) {
+        jobs_report_failure(a, a->download);
+        a->download_at_ms = a->now_ms + JOBS_RETRY_MS;
+        (void)jobs_is_due(a, a->download_at_ms);
+    } else {
+        accept_list(a, job, &a->list);
+    }
+    client_op_free(a->download);
+    a->download = NULL;
+}
+
+void jobs_step_admission(struct jobs_agent *a) {
+    bool downloads = false;
+    if (!a->self) {
+        return;
+    }
+    JOBS_EACH(struct jobs_job, job, a->pool.jobs) {
+        struct jobs_admission *verdict = &job->admission;
+        if (job->readable) {
+            check_job(a, job);
+        }
+        if (job->finished || !job->readable) {
+            free(verdict->list);
+            free(verdict->offsets);
+            verdict->list = NULL;
+            verdict->offsets = NULL;
+            continue;
+        }
+        if (!verdict->refusal && !verdict->list && job->job.spec.list_size <= JOBS_INLINE_LIST_MAX) {
+            struct buf list;
+            buf_init(&list, JOBS_INLINE_LIST_MAX);
+            buf_append(&list, job->job.spec.list.bytes, job->job.spec.list.size);
+            accept_list(a, job, &list);
+        } else if (!verdict->refusal && !verdict->list && !downloads) {
+            download_list(a, job);
+            downloads = !verdict->refusal && !verdict->list;
+        }
+        if (verdict->refusal) {
+            publish_refusal(a, job);
+        }
+    }
+    if (!downloads) {
+        client_op_free(a->download);
+        a->download = NULL;
+        buf_release(&a->list);
+    }
+}
+
+/* ---- one start -------------------------------------------------------------------------------------------------- */
+
+static bool is_tick(const struct jobs_agent *a, const struct jobs_spec *spec, uint64_t tick_ms) {
+    char error[CRON_ERROR_MAX];
+    struct cron cron;
+    return tick_ms > 0 && tick_ms <= jobs_latest_time_ms(a) + CLOCK_SLACK_MS &&
+           tick_ms + CLOCK_SLACK_MS > spec->submitted_ms && jobs_parse_schedule(spec, &cron, error) &&
+           cron_next(&cron, tick_ms - 1) == tick_ms;
+}
+
+const char *jobs_admit_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
+    const struct jobs_spec *spec = &job->job.spec;
+    const bool is_periodic = spec->kind == JOBS_PERIODIC;
+    const uint64_t tick_ms = is_periodic ? task->record.tick_ms : 1;
+    const char *target = jobs_string_at(spec->targets, task->number);
+    struct jobs_mark *mark = jobs_table_find(&a->marks.table, job->admission.mark);
+    if (!mark || (!is_periodic && task->number >= spec->count) || (target && strcmp(target, a->name) != 0)) {
+        return "refused: the signed job has no such task for this agent";
+    }
+    if (is_periodic && !is_tick(a, spec, tick_ms)) {
+        return "refused: its time is not a current tick of the schedule; check the clocks";
+    }
+    if (spec->kind == JOBS_SERVICE || (spec->has_items && spec->count > 1)) {
+        return NULL;
+    }
+    if (tick_ms < mark->tick_ms || (tick_ms == mark->tick_ms && !jobs_may_repeat(spec) && !spec->movable)) {
+        return "refused as a replay: this agent has started it before";
+    }
+    mark->tick_ms = tick_ms;
+    jobs_marks_changed(&a->marks, mark);
+    return NULL;
+}
+
+void jobs_retract_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_start *start) {
+    struct jobs_mark *mark = jobs_table_find(&a->marks.table, job->admission.mark);
+    if (mark && mark->generation == start->job.spec.generation &&
+        mark->tick_ms == (start->tick_ms ? start->tick_ms : 1)) {
+        mark->tick_ms--;
+        jobs_marks_changed(&a->marks, mark);
+    }
+}

@@ -1,0 +1,210 @@
+/* The step of an agent, and the events for its driver. */
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/base/container.h"
+#include "cli/lib/core/lease.h"
+#include "cli/jobs/scheduler/agent_internal.h"
+
+#define RECORD_SIZE_MAX 16384 /* of the labels, the features and the keys */
+
+/* ---- events ----------------------------------------------------------------------------------------------------- */
+
+static struct jobs_attempt *next_to_stop(const struct jobs_agent *a) {
+    struct jobs_attempt *at;
+    TAILQ_FOREACH(at, &a->attempts, link) {
+        if (at->state == ATTEMPT_RUNNING && at->stop_is_due) {
+            break;
+        }
+    }
+    return at;
+}
+
+static struct jobs_attempt *next_to_start(const struct jobs_agent *a) {
+    struct jobs_attempt *at = NULL;
+    if (a->self && client_now_ms(a->op.client) < a->deadline_ms) {
+        TAILQ_FOREACH(at, &a->attempts, link) {
+            if (at->state == ATTEMPT_STARTING) {
+                break;
+            }
+        }
+    }
+    return at;
+}
+
+/* Stops precede a new deadline, which must not extend an attempt of an earlier lease. Marks precede starts. */
+static enum jobs_event_kind next_kind(const struct jobs_agent *a) {
+    return next_to_stop(a)                                  ? JOBS_EVENT_STOP
+           : a->deadline_ms > a->reported_deadline_ms       ? JOBS_EVENT_DEADLINE
+           : a->marks.unsaved.size > 0 || a->marks.replaces ? JOBS_EVENT_SAVE
+           : a->notices.size > 0                            ? JOBS_EVENT_NOTICE
+           : a->join_is_due                                 ? JOBS_EVENT_JOINED
+           : next_to_start(a)                               ? JOBS_EVENT_START
+                                                            : JOBS_EVENT_NONE;
+}
+
+static void take_event(struct jobs_agent *a, uint64_t wall_ms, struct jobs_event *e) {
+    struct jobs_attempt *at = e->kind == JOBS_EVENT_STOP ? next_to_stop(a) : next_to_start(a);
+    switch (e->kind) {
+    case JOBS_EVENT_START:
+        at->state = ATTEMPT_RUNNING;
+        e->attempt = &at->start;
+        break;
+    case JOBS_EVENT_STOP:
+        at->stop_is_due = false;
+        e->attempt = &at->start;
+        e->reason = at->stop;
+        e->grace_ms = at->is_killed ? 0 : at->start.job.spec.grace_ms;
+        break;
+    case JOBS_EVENT_DEADLINE:
+        e->deadline_ms = a->reported_deadline_ms = a->deadline_ms;
+        break;
+    case JOBS_EVENT_SAVE:
+        e->replace = jobs_marks_take(&a->marks, wall_ms, &a->event);
+        e->bytes = (struct space_bytes){a->event.bytes, a->event.size};
+        break;
+    case JOBS_EVENT_NOTICE:
+        buf_clear(&a->event);
+        buf_append(&a->event, a->notices.bytes, strlen((const char *)a->notices.bytes) + 1);
+        buf_drop_front(&a->notices, a->event.size);
+        e->message = (const char *)a->event.bytes;
+        break;
+    default:
+        a->join_is_due = false;
+    }
+}
+
+int jobs_agent_next(struct client_op *op, uint64_t wall_ms, struct jobs_event *out) {
+    struct jobs_agent *a = (struct jobs_agent *)op;
+    a->wall_offset_ms = wall_ms - client_now_ms(op->client);
+    *out = (struct jobs_event){.kind = op->status == CLIENT_PENDING ? next_kind(a) : JOBS_EVENT_NONE};
+    if (out->kind != JOBS_EVENT_NONE) {
+        take_event(a, wall_ms, out);
+    }
+    if (a->event.error) {
+        client_op_fail_as(op, NULL);
+    }
+    if (op->status != CLIENT_PENDING) {
+        return op->status == 0 ? CLIENT_DONE : op->status;
+    }
+    return out->kind != JOBS_EVENT_NONE ? 0 : CLIENT_PENDING;
+}
+
+void jobs_attempt_ready(struct client_op *op, struct jobs_start *attempt, bool ready) {
+    CONTAINER(attempt, struct jobs_attempt, start)->ready = ready;
+    client_op_schedule(op);
+}
+
+/* After the deadline the driver kills a fenced attempt by itself, which is no failure of the task. */
+void jobs_attempt_ended(struct client_op *op, struct jobs_start *attempt, const struct jobs_result *result) {
+    const struct jobs_agent *a = (struct jobs_agent *)op;
+    struct jobs_attempt *at = CONTAINER(attempt, struct jobs_attempt, start);
+    const bool has_succeeded = !result->failed && result->exit_status == 0 && result->signal == 0;
+    CHECK(at->state == ATTEMPT_RUNNING);
+    at->state = ATTEMPT_ENDED;
+    at->ended_ms = client_now_ms(op->client);
+    at->result = *result;
+    at->result.message = NULL;
+    jobs_copy_text(at->message, sizeof(at->message), result->message);
+    if ((result->unsignalled || (at->stop_is_due && !at->is_killed)) && attempt->job.spec.kind != JOBS_SERVICE) {
+        at->stop = JOBS_STOP_NONE;
+    }
+    if (at->stop == JOBS_STOP_NONE && !has_succeeded && !result->unsignalled && attempt->fenced &&
+        at->ended_ms >= a->reported_deadline_ms) {
+        at->stop = JOBS_STOP_LOST;
+    }
+    client_op_schedule(op);
+}
+
+void jobs_agent_leave(struct client_op *op, uint64_t wait_ms) {
+    struct jobs_agent *a = (struct jobs_agent *)op;
+    const uint64_t now_ms = client_now_ms(op->client);
+    a->record.leaving = true;
+    if (a->evict_at_ms > now_ms && wait_ms < a->evict_at_ms - now_ms) {
+        a->evict_at_ms = now_ms + wait_ms;
+    }
+    client_op_schedule(op);
+}
+
+/* ---- the operation ---------------------------------------------------------------------------------------------- */
+
+static void update_view(struct jobs_agent *a) {
+    const int rc = jobs_is_due(a, a->watch_at_ms) ? jobs_pool_update(&a->pool, &a->op) : CLIENT_PENDING;
+    if (rc < 0) {
+        jobs_report_failure(a, rc == ERR_NOMEM ? NULL : a->pool.watch);
+        client_op_free(a->pool.watch);
+        a->pool.watch = NULL;
+        a->watch_at_ms = a->now_ms + JOBS_RETRY_MS;
+        (void)jobs_is_due(a, a->watch_at_ms);
+    }
+}
+
+static void agent_step(struct client_op *op) {
+    static void (*const parts[])(struct jobs_agent *) = {update_view,         jobs_step_registration,
+                                                         jobs_step_admission, jobs_step_attempts,
+                                                         jobs_step_claims,    jobs_step_duties};
+    struct jobs_agent *a = (struct jobs_agent *)op;
+    a->now_ms = client_now_ms(op->client);
+    a->wake_ms = CLIENT_NEVER;
+    for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]) && op->status == CLIENT_PENDING; i++) {
+        parts[i](a);
+    }
+    if (a->marks.unsaved.error) {
+        client_op_fail_as(op, NULL);
+    }
+    client_op_schedule_at(op, a->wake_ms);
+    if (next_kind(a) != JOBS_EVENT_NONE) {
+        client_op_notify(op);
+    }
+}
+
+static void agent_release(struct client_op *op) {
+    struct jobs_agent *a = (struct jobs_agent *)op;
+    for (struct jobs_attempt *at = TAILQ_FIRST(&a->attempts), *next; at; at = next) {
+        next = TAILQ_NEXT(at, link);
+        jobs_attempt_free(a, at);
+    }
+    jobs_pool_release(&a->pool);
+    jobs_marks_release(&a->marks);
+    buf_release(&a->strings);
+    buf_release(&a->notices);
+    buf_release(&a->event);
+    buf_release(&a->list);
+}
+
+struct client_op *jobs_agent(struct client *c, struct client_op *parent, const struct jobs_agent_params *params) {
+    static const struct client_op_type type = {.step = agent_step, .release = agent_release};
+    struct jobs_agent *a = client_op_new(c, parent, &type, sizeof(*a));
+    if (!a) {
+        return NULL;
+    }
+    struct space_bytes *const lists[] = {&a->record.labels, &a->record.features, &a->record.keys};
+    TAILQ_INIT(&a->attempts);
+    buf_init(&a->strings, RECORD_SIZE_MAX);
+    buf_init(&a->notices, SIZE_MAX);
+    buf_init(&a->event, SIZE_MAX);
+    jobs_copy_text(a->name, sizeof(a->name), params->name);
+    a->record = params->record;
+    jobs_copy_lists(lists, sizeof(lists) / sizeof(lists[0]), &a->strings);
+    a->ttl_ms = params->ttl_ms;
+    a->balance_ms = params->balance_ms < JOBS_DURATION_MAX_MS ? params->balance_ms : JOBS_DURATION_MAX_MS;
+    a->evict_at_ms = a->idle_ms = CLIENT_NEVER;
+    a->wall_offset_ms = params->wall_ms - client_now_ms(c);
+    const int rc = jobs_marks_init(&a->marks, params->marks);
+    if (!jobs_pool_init(&a->pool, &a->op, params->pool) || !client_lease_check_ttl(&a->op, params->ttl_ms)) {
+        return &a->op;
+    }
+    if (!jobs_name_is_valid(params->name)) {
+        client_op_fail(&a->op, ERR_INVALID, "invalid agent name '%s': " JOBS_NAME_RULE, a->name);
+    } else if (a->strings.error == ERR_TOO_LARGE ||
+               a->record.keys.size > (size_t)JOBS_KEYS_MAX * IDENTITY_PUBLIC_SIZE ||
+               a->record.capacity.memory_bytes > JOBS_MEMORY_MAX) {
+        client_op_fail(&a->op, ERR_TOO_LARGE, "agent %s: it can have 256 keys, 8 KiB of labels and 4 PiB of memory",
+                       a->name);
+    } else if (rc == ERR_CORRUPT) {
+        client_op_fail(&a->op, rc, "agent %s: its file of marks is corrupt; remove it, which lets old jobs be replayed",
+                       a->name);
+    } else if (rc != 0 || a->strings.error) {
+        client_op_fail_as(&a->op, NULL);
+    }
+    return &a->op;
+}

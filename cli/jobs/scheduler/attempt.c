@@ -1,0 +1,305 @@
+/* Claims tasks, and follows each attempt from its claim to its end. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "cli/jobs/scheduler/agent_internal.h"
+#include "cli/jobs/scheduler/placement.h"
+
+#define TAKE_BACK_MS 10000 /* that other agents have to retry a failed successor */
+
+void jobs_attempt_free(struct jobs_agent *a, struct jobs_attempt *at) {
+    TAILQ_REMOVE(&a->attempts, at, link);
+    buf_release(&at->bytes);
+    free(at);
+}
+
+static void drop(struct jobs_agent *a, struct jobs_attempt *at) {
+    client_op_free(at->slot.op);
+    client_op_free(at->move);
+    jobs_attempt_free(a, at);
+}
+
+static struct jobs_attempt *attempt_new(struct jobs_agent *a, const struct jobs_job *job, struct jobs_task *task) {
+    struct jobs_attempt *at = calloc(1, sizeof(*at));
+    if (!at) {
+        client_op_fail_as(&a->op, NULL);
+        return NULL;
+    }
+    memcpy(at->job, job->name, sizeof(at->job));
+    at->start.task = task->number;
+    at->reserves = job->job.spec.reserves;
+    buf_init(&at->bytes, SIZE_MAX);
+    TAILQ_INSERT_TAIL(&a->attempts, at, link);
+    task->attempt = at;
+    return at;
+}
+
+/* ---- claiming --------------------------------------------------------------------------------------------------- */
+
+static void begin_record(const struct jobs_agent *a, const struct jobs_spec *spec, const struct jobs_task *task,
+                         struct jobs_task_record *r) {
+    if (task->holder) {
+        memcpy(r->previous, task->holder->name, sizeof(r->previous));
+    } else if (r->phase == JOBS_RUNNING) {
+        r->evictions++;
+        jobs_copy_text(r->message, sizeof(r->message), jobs_path("agent %s was lost", r->agent).text);
+    }
+    r->attempts++;
+    r->kept_token = r->attempts % JOBS_ATTEMPTS_KEPT == 1 ? r->token : r->kept_token;
+    r->quick_failures = r->generation == spec->generation ? r->quick_failures : 0;
+    r->phase = JOBS_RUNNING;
+    r->move = JOBS_MOVE_NONE;
+    r->token = r->delay_ms = r->ended_ms = 0;
+    r->generation = spec->generation;
+    r->reserves = spec->reserves;
+    r->ready = r->avoids = false;
+    r->preferred[0] = '\0';
+    r->started_ms = jobs_swarm_time_ms(a);
+}
+
+/* The claim of a task that was left in PUBLISHING keeps its token, and only completes the publication. */
+static void claim(void *ctx, struct jobs_job *job, struct jobs_task *task) {
+    struct jobs_agent *a = ctx;
+    struct jobs_task_record record = task->record;
+    struct jobs_attempt *at = jobs_is_admitted(job) ? attempt_new(a, job, task) : NULL;
+    struct jobs_txn t;
+    if (!at) {
+        return;
+    }
+    if (record.phase != JOBS_PUBLISHING) {
+        begin_record(a, &job->job.spec, task, &record);
+    }
+    memcpy(record.agent, a->name, sizeof(record.agent));
+    record.lease = a->lease;
+    jobs_txn_task(&t, a, job, task, &record);
+    jobs_txn_if(&t, jobs_key(job->name, "spec"), job->revision);
+    jobs_txn_if(&t, jobs_key(job->name, "stop"), 0);
+    if (job->job.spec.attached) {
+        jobs_txn_if_exists(&t, jobs_key(job->name, "owner"));
+    }
+    jobs_slot_send(a, &at->slot, &t);
+}
+
+void jobs_step_claims(struct jobs_agent *a) {
+    struct jobs_plan plan = {.self = a->self, .now_ms = a->now_ms, .wake_ms = a->wake_ms, .claim = claim, .ctx = a};
+    const struct jobs_attempt *at;
+    if (!a->self || a->record.leaving || a->now_ms >= a->deadline_ms) {
+        return;
+    }
+    TAILQ_FOREACH(at, &a->attempts, link) {
+        plan.claiming.cpu_milli += at->reserves.cpu_milli;
+        plan.claiming.memory_bytes += at->reserves.memory_bytes;
+    }
+    jobs_plan(&a->pool, &plan);
+    (void)jobs_is_due(a, plan.wake_ms);
+}
+
+/* ---- starting and stopping -------------------------------------------------------------------------------------- */
+
+static void end_unstarted(struct jobs_attempt *at, enum jobs_stop reason, const char *refusal) {
+    at->state = ATTEMPT_ENDED;
+    at->stop = reason;
+    at->result = (struct jobs_result){.exit_status = -1, .failed = true, .not_started = true, .permanent = true};
+    jobs_copy_text(at->message, sizeof(at->message), refusal);
+}
+
+static void stop(struct jobs_attempt *at, enum jobs_stop reason) {
+    const bool kills = reason == JOBS_STOP_LOST;
+    if (reason != JOBS_STOP_NONE && at->state == ATTEMPT_STARTING) {
+        end_unstarted(at, reason, NULL);
+    } else if (reason != JOBS_STOP_NONE && at->state == ATTEMPT_RUNNING && !at->is_killed &&
+               (kills || at->stop == JOBS_STOP_NONE)) {
+        at->stop = reason;
+        at->stop_is_due = true;
+        at->is_killed = kills;
+    }
+}
+
+/* The attempt keeps its own copies, because the view may drop the job at any time. */
+static bool copy_task(struct jobs_attempt *at, const struct jobs_job *job) {
+    const struct jobs_spec *spec = &job->job.spec;
+    const uint32_t *offset = &job->admission.offsets[spec->has_items ? at->start.task : 0];
+    buf_append(&at->bytes, job->bytes, job->size);
+    buf_append(&at->bytes, job->admission.list + offset[0], offset[1] - offset[0]);
+    if (at->bytes.error || jobs_signed_decode((struct space_bytes){at->bytes.bytes, job->size}, &at->start.job) != 0) {
+        return false;
+    }
+    const char *item = (const char *)at->bytes.bytes + job->size;
+    at->start.item = spec->has_items ? item : NULL;
+    at->start.pins = (const uint8_t *)item + strlen(item) + 1;
+    return true;
+}
+
+static void discard_history(struct jobs_agent *a, const struct jobs_spec *spec, const struct jobs_task *task) {
+    const struct jobs_task_record *r = &task->record;
+    const struct jobs_path files = jobs_files(spec->pool, spec->name, spec->id);
+    if (r->state_token != 0) {
+        jobs_discard(a, jobs_path("%sstate/%" PRIu64 "/", files.text, task->number),
+                     jobs_attempt_files(spec, "state", task->number, r->state_token).text);
+    }
+    if (r->kept_token != 0 && r->attempts % JOBS_ATTEMPTS_KEPT == 0) {
+        jobs_discard(a, jobs_path("%stask/%" PRIu64 "/", files.text, task->number),
+                     jobs_attempt_files(spec, "task", task->number, r->kept_token).text);
+    }
+}
+
+/* Honest claims stay within the capacity, and instances that wait for a successor add at most as much again. */
+static bool is_overloaded(const struct jobs_agent *a) {
+    struct jobs_resources used = {0};
+    const struct jobs_attempt *at;
+    TAILQ_FOREACH(at, &a->attempts, link) {
+        if (at->state == ATTEMPT_STARTING || at->state == ATTEMPT_RUNNING) {
+            used.cpu_milli += at->start.job.spec.reserves.cpu_milli;
+            used.memory_bytes += at->start.job.spec.reserves.memory_bytes;
+        }
+    }
+    return used.cpu_milli > 2 * a->record.capacity.cpu_milli || used.memory_bytes > 2 * a->record.capacity.memory_bytes;
+}
+
+static void claim_shown(struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job,
+                        const struct jobs_task *task) {
+    const struct jobs_spec *spec = &job->job.spec;
+    const struct jobs_task_record *r = &task->record;
+    const char *refusal = NULL;
+    if (!job->stopped && !job->admission.refusal && (!job->admission.list || is_overloaded(a))) {
+        return;
+    }
+    at->start.token = r->token;
+    at->started_ms = at->ended_ms = a->now_ms;
+    if (!jobs_is_admitted(job) || r->generation != spec->generation ||
+        (spec->kind != JOBS_PERIODIC && task->number >= spec->count)) {
+        end_unstarted(at, job->stopped ? JOBS_STOP_REQUESTED : JOBS_STOP_UPDATE, NULL);
+    } else if (r->phase == JOBS_RUNNING && (refusal = jobs_admit_start(a, job, task)) != NULL) {
+        end_unstarted(at, JOBS_STOP_NONE, refusal);
+    } else if (!copy_task(at, job)) {
+        client_op_fail_as(&a->op, NULL);
+    } else if (r->phase == JOBS_PUBLISHING) {
+        at->state = ATTEMPT_ENDED;
+        at->may_have_moved = true;
+    } else {
+        at->state = ATTEMPT_STARTING;
+        at->start.number = r->attempts;
+        at->start.tick_ms = r->tick_ms;
+        at->start.state_token = r->state_token;
+        at->start.fenced = spec->kind != JOBS_SERVICE || spec->exclusive;
+        discard_history(a, spec, task);
+    }
+}
+
+/* ---- following -------------------------------------------------------------------------------------------------- */
+
+static void follow_running(struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job,
+                           const struct jobs_task *task, bool is_free) {
+    struct jobs_task_record record = task->record;
+    struct jobs_txn t;
+    stop(at, jobs_stop_reason(a, job, task));
+    if (!is_free || at->state != ATTEMPT_RUNNING) {
+        return;
+    }
+    record.ready = at->ready && at->stop == JOBS_STOP_NONE;
+    if (record.ready != task->record.ready && (record.ready || record.move != JOBS_MOVE_STOPPING)) {
+        record.previous[0] = '\0';
+        jobs_txn_task(&t, a, job, task, &record);
+        jobs_slot_send(a, &at->slot, &t);
+    } else if (at->stop == JOBS_STOP_NONE) {
+        jobs_consider_move(a, at, job, task);
+    }
+}
+
+/* An instance that is not fenced runs until its successor is ready, and takes its task back if that has none. */
+static void follow_unclaimed(struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job,
+                             const struct jobs_task *task, bool is_free) {
+    struct jobs_txn t;
+    if (!task || job->stopped || task->number >= job->job.spec.count || job->job.spec.id != at->start.job.spec.id) {
+        stop(at, JOBS_STOP_REQUESTED);
+    } else if (task->phase == JOBS_RUNNING && task->record.ready) {
+        stop(at, JOBS_STOP_REPLACED);
+    } else if (is_free && task->phase == JOBS_WAITING && at->stop == JOBS_STOP_NONE && !jobs_is_draining(a->self) &&
+               task->record.state_token == at->start.state_token &&
+               (task->record.phase == JOBS_RUNNING || jobs_is_due(a, jobs_retry_at_ms(job, task) + TAKE_BACK_MS))) {
+        struct jobs_task_record record = task->record;
+        memcpy(record.agent, a->name, sizeof(record.agent));
+        record.lease = a->lease;
+        record.token = at->start.token;
+        record.generation = at->start.job.spec.generation;
+        record.reserves = at->start.job.spec.reserves;
+        record.phase = JOBS_RUNNING;
+        record.move = JOBS_MOVE_NONE;
+        record.ready = at->ready;
+        record.previous[0] = record.preferred[0] = '\0';
+        record.ended_ms = record.delay_ms = 0;
+        jobs_txn_task(&t, a, job, task, &record);
+        jobs_slot_send(a, &at->slot, &t);
+    }
+}
+
+static void follow(struct jobs_agent *a, struct jobs_attempt *at) {
+    const struct jobs_job *job = jobs_table_find(&a->pool.jobs, at->job);
+    struct jobs_task *task = job ? jobs_find_task(job, at->start.task) : NULL;
+    const bool is_free = jobs_slot_is_free(a, &at->slot);
+    const bool holds =
+        task && task->holder == a->self && (at->state == ATTEMPT_CLAIMING || task->record.token == at->start.token);
+    if (!holds && at->state != ATTEMPT_RUNNING && (is_free || at->state != ATTEMPT_CLAIMING)) {
+        drop(a, at);
+        return;
+    }
+    if (task) {
+        task->attempt = at;
+    }
+    if (holds) {
+        at->reserves = (struct jobs_resources){0}; /* the view counts them from here on */
+    }
+    if (holds && at->state == ATTEMPT_CLAIMING) {
+        claim_shown(a, at, job, task);
+    }
+    if (holds && (at->state == ATTEMPT_STARTING || at->state == ATTEMPT_RUNNING)) {
+        follow_running(a, at, job, task, is_free);
+    } else if (at->state == ATTEMPT_RUNNING && at->start.fenced) {
+        stop(at, JOBS_STOP_LOST);
+    } else if (at->state == ATTEMPT_RUNNING) {
+        follow_unclaimed(a, at, job, task, is_free);
+    }
+    if (holds && is_free && at->state == ATTEMPT_ENDED) {
+        jobs_commit(a, at, job, task);
+    }
+}
+
+/* These rules need no view, so they also hold while the swarm is unreachable. */
+static void follow_clock(struct jobs_agent *a, struct jobs_attempt *at) {
+    if (at->state == ATTEMPT_RUNNING && at->start.fenced && jobs_is_due(a, a->deadline_ms)) {
+        stop(at, JOBS_STOP_LOST);
+    }
+    if (a->record.leaving && jobs_is_due(a, a->evict_at_ms)) {
+        stop(at, JOBS_STOP_EVICT);
+    }
+    if (a->lease == 0 && at->state != ATTEMPT_RUNNING) {
+        drop(a, at);
+    }
+}
+
+void jobs_step_attempts(struct jobs_agent *a) {
+    struct jobs_attempt *at, *next;
+    TAILQ_FOREACH_SAFE(at, &a->attempts, link, next) {
+        follow_clock(a, at);
+    }
+    if (!a->self) {
+        return;
+    }
+    JOBS_EACH(struct jobs_job, job, a->pool.jobs) {
+        for (size_t i = 0; i < job->tasks.count && !job->finished; i++) {
+            ((struct jobs_task *)job->tasks.entries[i])->attempt = NULL;
+        }
+    }
+    TAILQ_FOREACH_SAFE(at, &a->attempts, link, next) {
+        follow(a, at);
+    }
+    /* A claim whose request seemed to fail may still have been applied. */
+    JOBS_EACH(struct jobs_job, job, a->pool.jobs) {
+        for (size_t i = 0; i < job->tasks.count && !job->finished; i++) {
+            struct jobs_task *task = job->tasks.entries[i];
+            if (task->holder == a->self && !task->attempt && (at = attempt_new(a, job, task)) != NULL) {
+                follow(a, at);
+            }
+        }
+    }
+}

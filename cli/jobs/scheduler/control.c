@@ -1,0 +1,167 @@
+/* Stops, removes and moves jobs, and drains agents. Each action decides on a view of the pool, and decides again on a
+ * newer one if the conditions of its transaction have failed. */
+#include "cli/jobs/scheduler/control.h"
+
+#include <inttypes.h>
+
+#include "crypto/errors.h"
+#include "cli/jobs/scheduler/placement.h"
+#include "cli/jobs/scheduler/txn_internal.h"
+
+struct jobs_control {
+    struct client_op op;
+    struct jobs_pool pool;
+    enum jobs_action action;
+    char name[JOBS_NAME_SIZE], to[JOBS_NAME_SIZE];
+    uint64_t task;
+    struct jobs_drain_record drain;
+    struct client_op *request;
+    uint64_t revision; /* of the last response; an older view is of no use */
+    bool erases;       /* the request is the removal itself */
+};
+
+static void send_txn(struct jobs_control *k, struct jobs_txn *t) {
+    jobs_replace(&k->op, &k->request, jobs_txn_send(t, &k->op, k->pool.space.text));
+}
+
+static void request_stop(struct jobs_control *k, const struct jobs_job *job) {
+    struct jobs_txn t;
+    jobs_txn_init(&t);
+    jobs_txn_if(&t, jobs_key(job->name, "spec"), job->revision);
+    jobs_txn_put(&t, jobs_key(job->name, "stop"), NULL, NULL, 0);
+    send_txn(k, &t);
+}
+
+static void remove_job(struct jobs_control *k, const struct jobs_job *job) {
+    if (job->finished) {
+        k->erases = true;
+        jobs_replace(&k->op, &k->request, jobs_erase(&k->op, &k->pool, job));
+    } else if (!job->stopped) {
+        request_stop(k, job);
+    }
+}
+
+static const char *move_refusal(const struct jobs_control *k, const struct jobs_job *job, const struct jobs_task *task,
+                                char reason[JOBS_REASON_SIZE]) {
+    const struct jobs_member *to = jobs_find_member(&k->pool, k->to);
+    if (task->phase != JOBS_RUNNING || job->stopped) {
+        return "it is not running";
+    }
+    if (job->job.spec.targets.size > 0 || (!job->job.spec.movable && !jobs_may_repeat(&job->job.spec))) {
+        return "it must not start twice, or belongs to its agent; submit it with --movable or --tries";
+    }
+    if (task->record.move >= JOBS_MOVE_STOPPING) {
+        return "it is moving already; retry later";
+    }
+    if (to == task->holder) {
+        return "it is running there already";
+    }
+    if (to) {
+        return jobs_fits(job, to, reason) ? NULL : reason;
+    }
+    return jobs_has_destination(&k->pool, job, task, false) ? NULL : "no other agent fits; see 'shoal job show'";
+}
+
+static void request_move(struct jobs_control *k, const struct jobs_job *job) {
+    const struct jobs_task *task = jobs_find_task(job, k->task);
+    char reason[JOBS_REASON_SIZE];
+    const char *refusal;
+    if (!task) {
+        client_op_fail(&k->op, ERR_NOT_FOUND, "job %s has no open task %" PRIu64, k->name, k->task);
+    } else if (k->to[0] != '\0' && !jobs_find_member(&k->pool, k->to)) {
+        client_op_fail(&k->op, ERR_NOT_FOUND, "pool %s has no agent %s; see 'shoal agent ls'", k->pool.name, k->to);
+    } else if ((refusal = move_refusal(k, job, task, reason)) != NULL) {
+        client_op_fail(&k->op, ERR_PRECONDITION, "cannot move task %" PRIu64 " of job %s%s%s: %s", k->task, k->name,
+                       k->to[0] != '\0' ? " to agent " : "", k->to, refusal);
+    } else {
+        struct jobs_task_record record = task->record;
+        struct jobs_txn t;
+        record.move = JOBS_MOVE_REQUESTED;
+        memcpy(record.preferred, k->to, sizeof(record.preferred));
+        jobs_txn_init(&t);
+        jobs_txn_if(&t, jobs_task_key(k->name, k->task), task->revision);
+        jobs_txn_put(&t, jobs_task_key(k->name, k->task), &jobs_task_schema, &record, 0);
+        send_txn(k, &t);
+    }
+}
+
+static void request_drain(struct jobs_control *k) {
+    struct jobs_txn t;
+    if (!jobs_table_find(&k->pool.members, k->name)) {
+        client_op_fail(&k->op, ERR_NOT_FOUND, "pool %s has no agent %s; see 'shoal agent ls'", k->pool.name, k->name);
+        return;
+    }
+    jobs_txn_init(&t);
+    if (k->drain.drain == JOBS_DRAIN_NONE) {
+        jobs_txn_keys(&t, SPACE_REMOVE, SPACE_ONE, jobs_path("drain/%s", k->name), NULL);
+    } else {
+        jobs_txn_put(&t, jobs_path("drain/%s", k->name), &jobs_drain_schema, &k->drain, 0);
+    }
+    send_txn(k, &t);
+}
+
+static void decide(struct jobs_control *k) {
+    const struct jobs_job *job = jobs_table_find(&k->pool.jobs, k->name);
+    if (k->action == JOBS_DRAIN) {
+        request_drain(k);
+    } else if (k->action == JOBS_REMOVE && job) {
+        remove_job(k, job);
+    } else if (k->action == JOBS_REMOVE && k->revision != 0) {
+        client_op_finish(&k->op);
+    } else if (!job || !job->readable) {
+        client_op_fail(&k->op, ERR_NOT_FOUND, "pool %s has no job %s; see 'shoal job ls'", k->pool.name, k->name);
+    } else if (k->action == JOBS_STOP) {
+        request_stop(k, job);
+    } else {
+        request_move(k, job);
+    }
+}
+
+static void control_step(struct client_op *op) {
+    struct jobs_control *k = (struct jobs_control *)op;
+    const int rc = jobs_pool_update(&k->pool, op);
+    if (rc < 0) {
+        client_op_fail_as(op, rc == ERR_NOMEM ? NULL : k->pool.watch);
+        return;
+    }
+    if (k->request && k->erases && k->request->status == ERR_PRECONDITION) {
+        k->revision++;
+    } else if (k->request && !jobs_await(op, k->request)) {
+        return;
+    } else if (k->request && (k->erases || (k->action != JOBS_REMOVE && client_txn_response(k->request, NULL)->held))) {
+        client_op_finish(op);
+        return;
+    } else if (k->request) {
+        k->revision = client_txn_response(k->request, NULL)->revision;
+    }
+    client_op_free(k->request);
+    k->request = NULL;
+    k->erases = false;
+    if (k->pool.complete && k->pool.revision >= k->revision) {
+        decide(k);
+        k->revision = k->request ? k->pool.revision : k->revision;
+    }
+}
+
+static void control_release(struct client_op *op) {
+    jobs_pool_release(&((struct jobs_control *)op)->pool);
+}
+
+struct client_op *jobs_control(struct client *c, struct client_op *parent, const struct jobs_control_params *params) {
+    static const struct client_op_type type = {.step = control_step, .release = control_release};
+    struct jobs_control *k = client_op_new(c, parent, &type, sizeof(*k));
+    if (!k || !jobs_pool_init(&k->pool, &k->op, params->pool)) {
+        return k ? &k->op : NULL;
+    }
+    if (!jobs_name_is_valid(params->name) || (params->to && !jobs_name_is_valid(params->to))) {
+        client_op_fail(&k->op, ERR_INVALID, "invalid name of a job or an agent: " JOBS_NAME_RULE);
+    } else if ((unsigned)params->drain >= JOBS_DRAINS) {
+        client_op_fail(&k->op, ERR_INVALID, "agent %s: the kind of drain is unknown", params->name);
+    }
+    k->action = params->action;
+    jobs_copy_text(k->name, sizeof(k->name), params->name);
+    jobs_copy_text(k->to, sizeof(k->to), params->to);
+    k->task = params->task;
+    k->drain.drain = (uint8_t)params->drain;
+    return &k->op;
+}

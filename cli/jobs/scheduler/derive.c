@@ -1,0 +1,118 @@
+/* The facts that follow from the records of a pool. A lease never returns, so the loss of an agent needs no write:
+ * every reader concludes from the agent's key what became of its tasks, and a final phase stays final. */
+#include <string.h>
+
+#include "cli/jobs/scheduler/pool.h"
+
+static void add_resources(struct jobs_resources *sum, struct jobs_resources more) {
+    sum->cpu_milli += more.cpu_milli;
+    sum->memory_bytes += more.memory_bytes;
+}
+
+struct jobs_member *jobs_find_member(const struct jobs_pool *pool, const char *name) {
+    struct jobs_member *m = jobs_table_find(&pool->members, name);
+    return m && m->lease != 0 ? m : NULL;
+}
+
+static struct jobs_member *live_agent(const struct jobs_pool *pool, const struct jobs_task_record *r) {
+    struct jobs_member *m = jobs_find_member(pool, r->agent);
+    return m && m->lease == r->lease ? m : NULL;
+}
+
+static bool survives_loss(const struct jobs_spec *spec, const struct jobs_task_record *r) {
+    return spec->kind == JOBS_SERVICE || (jobs_may_repeat(spec) && r->evictions < JOBS_EVICTIONS_MAX);
+}
+
+/* The phase of a task that is neither final nor held. */
+static enum jobs_phase unclaimed_phase(const struct jobs_pool *pool, const struct jobs_job *job,
+                                       const struct jobs_task *task) {
+    const struct jobs_spec *spec = &job->job.spec;
+    const struct jobs_task_record *r = &task->record;
+    if (r->phase == JOBS_RUNNING && !survives_loss(spec, r)) {
+        return JOBS_LOST;
+    }
+    if (job->stopped ||
+        (spec->kind == JOBS_PERIODIC ? r->generation != spec->generation : task->number >= spec->count)) {
+        return JOBS_STOPPED;
+    }
+    if (spec->targets.size > 0 && r->phase != JOBS_PUBLISHING && !live_agent(pool, r)) {
+        return JOBS_LOST;
+    }
+    return job->progress.expired ? JOBS_FAILED : JOBS_WAITING;
+}
+
+static void derive_task(const struct jobs_pool *pool, struct jobs_job *job, struct jobs_task *task) {
+    const struct jobs_task_record *r = &task->record;
+    const struct jobs_spec *spec = &job->job.spec;
+    task->holder = r->phase == JOBS_RUNNING || r->phase == JOBS_PUBLISHING ? live_agent(pool, r) : NULL;
+    task->phase = task->holder || r->phase >= JOBS_SUCCEEDED ? r->phase : unclaimed_phase(pool, job, task);
+    if (task->holder) {
+        task->holder->attempts++;
+        job->moving += r->move >= JOBS_MOVE_STOPPING;
+    }
+    if (task->holder && task->phase == JOBS_RUNNING) {
+        add_resources(&task->holder->reserved, r->reserves);
+    }
+    if (task->holder && task->phase == JOBS_RUNNING && (spec->kind == JOBS_SERVICE || spec->movable)) {
+        add_resources(&task->holder->steady, r->reserves);
+    }
+    struct jobs_member *previous = r->previous[0] != '\0' ? jobs_find_member(pool, r->previous) : NULL;
+    if (previous && task->phase < JOBS_SUCCEEDED) {
+        previous->attempts++;
+    }
+    if (spec->kind != JOBS_SERVICE || task->number < spec->count || task->holder) {
+        job->counts[task->phase]++;
+    }
+    job->open += task->phase < JOBS_SUCCEEDED;
+    job->claimable += jobs_is_claimable(job, task);
+}
+
+bool jobs_has_unopened(const struct jobs_job *job) {
+    return job->progress.opened < job->job.spec.count && !job->stopped && !job->progress.expired &&
+           job->counts[JOBS_FAILED] + job->counts[JOBS_LOST] < JOBS_FAILURES_MAX;
+}
+
+static void derive_job(const struct jobs_pool *pool, struct jobs_job *job, uint64_t now_ms) {
+    const struct jobs_spec *spec = &job->job.spec;
+    const uint64_t opened = job->progress.opened < spec->count ? job->progress.opened : spec->count;
+    job->stopped = !job->readable || job->has_stop || (spec->attached && !job->has_owner);
+    memset(job->counts, 0, sizeof(job->counts));
+    job->open = job->claimable = job->moving = 0;
+    JOBS_EACH(struct jobs_task, task, job->tasks) {
+        derive_task(pool, job, task);
+    }
+    if (spec->kind == JOBS_BATCH && opened > job->tasks.count) {
+        job->counts[JOBS_SUCCEEDED] += opened - job->tasks.count;
+    }
+    const bool continues = jobs_has_unopened(job) || (spec->kind != JOBS_BATCH && !job->stopped);
+    job->counts[continues ? JOBS_WAITING : JOBS_STOPPED] += spec->count - opened;
+    job->finished_ms = job->finished ? job->finished_ms : now_ms;
+    job->finished = job->open == 0 && !continues;
+}
+
+void jobs_pool_derive(struct jobs_pool *pool, uint64_t now_ms) {
+    JOBS_EACH(struct jobs_member, m, pool->members) {
+        m->reserved = m->steady = (struct jobs_resources){0};
+        m->attempts = 0;
+    }
+    JOBS_EACH(struct jobs_job, job, pool->jobs) {
+        if (!job->finished || job->has_changed) {
+            derive_job(pool, job, now_ms);
+        }
+        job->has_changed = false;
+    }
+}
+
+enum jobs_phase jobs_job_phase(const struct jobs_job *job) {
+    const uint64_t *counts = job->counts;
+    if (!job->finished) {
+        return counts[JOBS_RUNNING] + counts[JOBS_PUBLISHING] > 0 ? JOBS_RUNNING : JOBS_WAITING;
+    }
+    if (job->job.spec.kind != JOBS_BATCH || (job->stopped && counts[JOBS_STOPPED] > 0)) {
+        return JOBS_STOPPED;
+    }
+    if (counts[JOBS_FAILED] == 0 && counts[JOBS_LOST] > 0) {
+        return JOBS_LOST;
+    }
+    return counts[JOBS_FAILED] + counts[JOBS_STOPPED] > 0 ? JOBS_FAILED : JOBS_SUCCEEDED;
+}

@@ -1,0 +1,170 @@
+/* The bookkeeping of a pool: opening tasks, firing ticks, expiring batches and removing old ones. Any agent may do it.
+ * The agents take turns in the order of a hash, and conditions on the job's progress make a second try harmless. */
+#include <inttypes.h>
+
+#include "cli/lib/core/call.h"
+#include "cli/jobs/scheduler/agent_internal.h"
+#include "cli/jobs/scheduler/placement.h"
+
+#define CLOCK_EVERY_MS 600000
+#define CLOCK_SLOW_MS 2000 /* a reading that took longer is behind by as much, and is repeated */
+#define WINDOW_MIN 64      /* claimable tasks of a batch, and one more for each agent */
+#define HISTORY_JOBS 100
+#define HISTORY_JOBS_MAX 1000 /* above this, a batch is removed without the following delay */
+#define HISTORY_MIN_MS 60000
+
+/* ---- the swarm's clock ------------------------------------------------------------------------------------------ */
+
+static bool seems_expired(const struct jobs_agent *a, const struct jobs_job *job) {
+    return job->job.spec.expires_ms != 0 && !job->progress.expired &&
+           jobs_latest_time_ms(a) >= job->job.spec.expires_ms;
+}
+
+/* The swarm dates a file by the clocks of a majority. The reading is late by its own delay, so no tick fires early. */
+static void read_clock(struct jobs_agent *a, bool is_needed) {
+    const struct client_message *m;
+    if (a->clock && a->clock->status != CLIENT_PENDING) {
+        const bool has_time = client_call_next(a->clock, &m, NULL) == 0 && m->kind == CLIENT_RESULT;
+        a->clock_at_ms =
+            a->now_ms + (has_time && a->now_ms - a->clock_sent_ms < CLOCK_SLOW_MS ? CLOCK_EVERY_MS : CLOCK_SLOW_MS);
+        if (has_time) {
+            a->swarm_offset_ms = m->u.result.modified_ms - a->now_ms;
+            a->knows_time = true;
+        } else {
+            jobs_report_failure(a, a->clock);
+        }
+        client_op_free(a->clock);
+        a->clock = NULL;
+    }
+    if (is_needed && !a->clock && jobs_is_due(a, a->clock_at_ms)) {
+        a->clock_sent_ms = a->now_ms;
+        jobs_replace(&a->op, &a->clock,
+                     jobs_put_file(&a->op, jobs_path("%s/@clock", a->pool.space.text).text, &(const struct buf){0}));
+    }
+}
+
+/* Whether the swarm's clock has reached this time. */
+static bool has_come(struct jobs_agent *a, uint64_t at_ms) {
+    const uint64_t now_ms = jobs_swarm_time_ms(a);
+    const uint64_t wait_ms = at_ms > now_ms ? at_ms - now_ms : 0;
+    return a->knows_time && wait_ms < JOBS_DURATION_MAX_MS && jobs_is_due(a, a->now_ms + wait_ms);
+}
+
+/* ---- duties ----------------------------------------------------------------------------------------------------- */
+
+static void write_progress(struct jobs_txn *t, const struct jobs_job *job, const struct jobs_progress *progress) {
+    jobs_txn_put(t, jobs_key(job->name, "progress"), &jobs_progress_schema, progress, 0);
+}
+
+/* A new schedule starts now, so an edit fires nothing. All missed ticks become one run, and a tick that finds the last
+ * run unfinished is skipped. */
+static void serve_schedule(struct jobs_agent *a, const struct jobs_job *job, struct jobs_txn *t) {
+    const struct jobs_spec *spec = &job->job.spec;
+    struct jobs_progress progress = job->progress;
+    char error[CRON_ERROR_MAX];
+    struct cron cron;
+    if (progress.generation != spec->generation || !jobs_parse_schedule(spec, &cron, error)) {
+        progress.generation = spec->generation;
+        progress.tick_ms = jobs_swarm_time_ms(a) > progress.tick_ms ? jobs_swarm_time_ms(a) : progress.tick_ms;
+        write_progress(t, job, &progress);
+        return;
+    }
+    progress.tick_ms = cron_due(&cron, progress.tick_ms, jobs_swarm_time_ms(a));
+    if (job->open > 0) {
+        progress.skipped++;
+    } else {
+        const struct jobs_task_record run = {
+            .generation = spec->generation, .tick_ms = progress.tick_ms, .exit_status = -1};
+        jobs_txn_put(t, jobs_task_key(job->name, progress.opened++), &jobs_task_schema, &run, 0);
+    }
+    if (job->open == 0 && progress.opened > JOBS_RUNS_KEPT) {
+        const uint64_t old = progress.opened - JOBS_RUNS_KEPT - 1;
+        const struct jobs_path files = jobs_files(a->pool.name, job->name, spec->id);
+        jobs_txn_keys(t, SPACE_REMOVE, SPACE_ONE, jobs_task_key(job->name, old), NULL);
+        jobs_discard(a, jobs_path("%stask/%" PRIu64 "/", files.text, old), NULL);
+        jobs_discard(a, jobs_path("%sstate/%" PRIu64 "/", files.text, old), NULL);
+    }
+    write_progress(t, job, &progress);
+}
+
+static bool has_expired(struct jobs_agent *a, const struct jobs_job *job) {
+    const uint64_t expires_ms = job->job.spec.expires_ms;
+    return seems_expired(a, job) && has_come(a, expires_ms);
+}
+
+static bool has_duty(struct jobs_agent *a, const struct jobs_job *job) {
+    const struct jobs_spec *spec = &job->job.spec;
+    if (spec->kind == JOBS_PERIODIC) {
+        return has_come(a, job->progress.generation == spec->generation ? job->next_tick_ms : 0);
+    }
+    return has_expired(a, job) ||
+           (jobs_has_unopened(job) && (!spec->has_items || job->claimable < WINDOW_MIN + a->pool.members.count));
+}
+
+static bool has_turn(struct jobs_agent *a, struct jobs_job *job) {
+    job->duty_ms = job->duty_ms ? job->duty_ms : a->now_ms;
+    return jobs_is_due(a, job->duty_ms + jobs_duty_wait_ms(&a->pool, job, a->self));
+}
+
+static void do_duty(struct jobs_agent *a, const struct jobs_job *job) {
+    struct jobs_progress progress = job->progress;
+    struct jobs_txn t;
+    jobs_txn_init(&t);
+    jobs_txn_if_job(&t, job);
+    jobs_txn_if(&t, jobs_key(job->name, "stop"), 0);
+    if (job->job.spec.kind == JOBS_PERIODIC) {
+        serve_schedule(a, job, &t);
+    } else if (has_expired(a, job)) {
+        progress.expired = true;
+        write_progress(&t, job, &progress);
+    } else {
+        jobs_txn_open_tasks(&t, &job->job.spec, progress, &a->pool);
+    }
+    jobs_slot_send(a, &a->duty, &t);
+}
+
+/* ---- history ---------------------------------------------------------------------------------------------------- */
+
+/* A job without a specification is the rest of an interrupted removal. An unreadable one may be of a later release. */
+static void remove_history(struct jobs_agent *a) {
+    struct jobs_job *oldest = NULL;
+    size_t count = 0;
+    JOBS_EACH(struct jobs_job, job, a->pool.jobs) {
+        if (job->finished && (job->revision == 0 || (job->readable && job->job.spec.kind == JOBS_BATCH))) {
+            count++;
+            const bool is_older =
+                !oldest || (job->revision != 0 && oldest->revision != 0 && job->finished_ms != oldest->finished_ms
+                                ? job->finished_ms < oldest->finished_ms
+                                : job->revision < oldest->revision);
+            oldest = is_older ? job : oldest;
+        }
+    }
+    if (!jobs_slot_is_free(a, &a->erasure) || !oldest || (count <= HISTORY_JOBS && oldest->revision != 0)) {
+        return;
+    }
+    if ((count > HISTORY_JOBS_MAX || jobs_is_due(a, oldest->finished_ms + HISTORY_MIN_MS)) && has_turn(a, oldest)) {
+        a->erasure.revision = a->pool.revision + 1;
+        jobs_replace(&a->op, &a->erasure.op, jobs_erase(&a->op, &a->pool, oldest));
+    }
+}
+
+void jobs_step_duties(struct jobs_agent *a) {
+    bool needs_clock = false;
+    read_clock(a, false);
+    if (!a->self) {
+        return;
+    }
+    JOBS_EACH(struct jobs_job, job, a->pool.jobs) {
+        if (job->stopped || job->finished) {
+            continue;
+        }
+        needs_clock |= job->job.spec.kind == JOBS_PERIODIC || seems_expired(a, job);
+        if (!has_duty(a, job)) {
+            job->duty_ms = 0;
+        } else if (has_turn(a, job) && jobs_slot_is_free(a, &a->duty)) {
+            do_duty(a, job);
+        }
+    }
+    read_clock(a, needs_clock);
+    remove_history(a);
+}

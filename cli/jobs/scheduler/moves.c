@@ -1,0 +1,118 @@
+/* Voluntary stops: updates, moves, drains and load balancing. Unless a successor starts first, the holder of a task
+ * begins each with a transaction that also changes the pool's key `turn`. So no two agents decide on the same view, and
+ * each sees the other's decision. */
+#include "cli/jobs/scheduler/agent_internal.h"
+#include "cli/jobs/scheduler/placement.h"
+
+#define SETTLE_MS 1000 /* an instance must have been ready for this long before the next one stops */
+
+static bool is_mobile(const struct jobs_spec *spec) {
+    return spec->kind == JOBS_SERVICE || spec->movable;
+}
+
+/* Whether the other instances that the service wants are ready, and with `updated` also of its last generation. An
+ * instance that no agent could start does not count, because it would block the others for ever. */
+static bool others_are_ready(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task,
+                             bool updated) {
+    JOBS_EACH(struct jobs_task, other, job->tasks) {
+        const struct jobs_task_record *r = &other->record;
+        const bool needs_start = other->phase == JOBS_WAITING || (updated && r->generation != job->job.spec.generation);
+        if (other == task || other->number >= job->job.spec.count ||
+            (needs_start && !jobs_has_destination(&a->pool, job, other, true))) {
+            continue;
+        }
+        if (needs_start || !r->ready || r->move == JOBS_MOVE_STOPPING || !jobs_is_due(a, other->seen_ms + SETTLE_MS)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A surplus instance serves until the remaining ones have been updated. */
+enum jobs_stop jobs_stop_reason(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
+    const struct jobs_spec *spec = &job->job.spec;
+    const bool is_service = spec->kind == JOBS_SERVICE;
+    const bool is_surplus = is_service && task->number >= spec->count;
+    if (job->stopped ||
+        (is_surplus && (!task->record.ready || a->record.leaving || others_are_ready(a, job, task, true)))) {
+        return JOBS_STOP_REQUESTED;
+    }
+    if (task->record.move == JOBS_MOVE_STOPPING) {
+        return task->record.generation != spec->generation ? JOBS_STOP_UPDATE : JOBS_STOP_MOVE;
+    }
+    if (!is_service && a->self->drain == JOBS_DRAIN_EVICT) {
+        return JOBS_STOP_EVICT;
+    }
+    if (a->record.leaving && is_mobile(spec) && !jobs_has_destination(&a->pool, job, task, false)) {
+        return JOBS_STOP_EVICT;
+    }
+    return JOBS_STOP_NONE;
+}
+
+static bool pool_is_settled(const struct jobs_pool *pool) {
+    JOBS_EACH(struct jobs_job, job, pool->jobs) {
+        if (job->moving > 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static const struct jobs_member *balance_target(struct jobs_agent *a, const struct jobs_attempt *at,
+                                                const struct jobs_job *job, const struct jobs_task *task) {
+    const struct jobs_member *to = job->job.spec.movable ? jobs_balance_target(&a->pool, job, task) : NULL;
+    const bool is_time = to && jobs_is_due(a, at->started_ms + a->balance_ms) &&
+                         jobs_is_due(a, to->seen_ms + a->balance_ms) && jobs_is_due(a, a->pool.turn_ms + a->balance_ms);
+    return is_time && pool_is_settled(&a->pool) ? to : NULL;
+}
+
+/* Returns the `move` that the record should have, and may set the preferred agent. */
+static enum jobs_move next_move(struct jobs_agent *a, const struct jobs_attempt *at, const struct jobs_job *job,
+                                const struct jobs_task *task, struct jobs_task_record *r) {
+    const struct jobs_spec *spec = &job->job.spec;
+    const bool is_service = spec->kind == JOBS_SERVICE;
+    const bool must_leave = r->move != JOBS_MOVE_NONE || (is_mobile(spec) && jobs_is_draining(a->self));
+    const bool is_outdated = r->generation != spec->generation;
+    const struct jobs_member *to = NULL;
+    if (is_service ? task->number >= spec->count : is_outdated) {
+        return r->move; /* a surplus instance, or a run of an earlier schedule, would not start again */
+    }
+    const bool has_gap = is_outdated && spec->count == 1 && r->ready;
+    const bool can_leave = (must_leave || has_gap) && jobs_has_destination(&a->pool, job, task, false);
+    if (must_leave && !can_leave) {
+        return JOBS_MOVE_NONE;
+    }
+    if (can_leave && !at->start.fenced && !spec->movable && !spec->exclusive) {
+        return JOBS_MOVE_HANDOVER;
+    }
+    if (!must_leave && !(is_outdated && jobs_has_destination(&a->pool, job, task, true)) &&
+        (to = balance_target(a, at, job, task)) == NULL) {
+        return r->move;
+    }
+    if (is_service && (r->ready || to) && !others_are_ready(a, job, task, false)) {
+        return r->move;
+    }
+    if (to) {
+        memcpy(r->preferred, to->name, sizeof(r->preferred));
+    }
+    return JOBS_MOVE_STOPPING;
+}
+
+void jobs_consider_move(struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job,
+                        const struct jobs_task *task) {
+    struct jobs_task_record record = task->record;
+    struct jobs_txn t;
+    record.move = (uint8_t)next_move(a, at, job, task, &record);
+    if (record.move == task->record.move) {
+        return;
+    }
+    if (record.move == JOBS_MOVE_NONE) {
+        record.preferred[0] = '\0';
+    }
+    jobs_txn_task(&t, a, job, task, &record);
+    if (record.move == JOBS_MOVE_STOPPING) {
+        jobs_txn_if(&t, jobs_path("turn"), a->pool.turn_revision);
+        jobs_txn_put(&t, jobs_path("turn"), NULL, NULL, 0);
+    }
+    jobs_slot_send(a, &at->slot, &t);
+}

@@ -1,0 +1,312 @@
+#include "cli/jobs/scheduler/placement.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#define RANKS_MAX 8             /* agents of lower ranks wait equally long */
+#define PREFERENCE_WAIT_MS 5000 /* before an agent overrides the destination of a move */
+#define BALANCE_PERCENT 80      /* a move must leave its target below this share of the source's load */
+#define LOAD_SCALE 1000000
+#define MIB ((uint64_t)1024 * 1024)
+
+enum { IN_ZONE, ON_HOST, ON_AGENT };
+
+/* ---- fitting ---------------------------------------------------------------------------------------------------- */
+
+static bool __attribute__((format(printf, 2, 3))) refuse(char *reason, const char *format, ...) {
+    va_list list;
+    va_start(list, format);
+    if (reason) {
+        (void)vsnprintf(reason, JOBS_REASON_SIZE, format, list);
+    }
+    va_end(list);
+    return false;
+}
+
+/* Returns the first word that is neither `name` nor in the list, or NULL. */
+static const char *first_missing(struct space_bytes words, const char *name, struct space_bytes list) {
+    for (const char *word = NULL; (word = jobs_string_next(words, word)) != NULL;) {
+        if ((!name || strcmp(word, name) != 0) && !jobs_strings_contain(list, word)) {
+            return word;
+        }
+    }
+    return NULL;
+}
+
+bool jobs_is_selected(const struct jobs_spec *spec, const char *name, const struct jobs_agent_record *agent) {
+    return first_missing(spec->selector, name, agent->labels) == NULL;
+}
+
+bool jobs_is_trusted(const struct jobs_agent_record *agent, const uint8_t key[IDENTITY_PUBLIC_SIZE]) {
+    for (size_t at = 0; at < agent->keys.size; at += IDENTITY_PUBLIC_SIZE) {
+        if (memcmp(agent->keys.bytes + at, key, IDENTITY_PUBLIC_SIZE) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static uint64_t unused(uint64_t capacity, uint64_t used) {
+    return capacity > used ? capacity - used : 0;
+}
+
+static bool has_space(const struct jobs_member *m, struct jobs_resources used, struct jobs_resources needed,
+                      char *reason) {
+    const struct jobs_resources all = m->record.capacity;
+    const uint64_t cpu_milli = unused(all.cpu_milli, used.cpu_milli);
+    const uint64_t memory_bytes = unused(all.memory_bytes, used.memory_bytes);
+    if (needed.cpu_milli > cpu_milli) {
+        return refuse(reason, "the task needs %g CPUs, and %g of its %g are free", (double)needed.cpu_milli / 1000,
+                      (double)cpu_milli / 1000, (double)all.cpu_milli / 1000);
+    }
+    if (needed.memory_bytes > memory_bytes) {
+        return refuse(reason,
+                      "the task needs %" PRIu64 " MiB of memory, and %" PRIu64 " of its %" PRIu64 " MiB are free",
+                      (needed.memory_bytes + MIB - 1) / MIB, memory_bytes / MIB, all.memory_bytes / MIB);
+    }
+    return true;
+}
+
+bool jobs_is_eligible(const struct jobs_job *job, const struct jobs_member *m, char reason[JOBS_REASON_SIZE]) {
+    const struct jobs_spec *spec = &job->job.spec;
+    const struct jobs_refusal *refusal = jobs_table_find(&job->refusals, m->name);
+    const char *missing;
+    if (m->lease == 0) {
+        return refuse(reason, "it is not running");
+    }
+    if ((missing = first_missing(spec->selector, m->name, m->record.labels)) != NULL) {
+        return refuse(reason, "it has no name or label '%.64s'", missing);
+    }
+    if (!jobs_is_trusted(&m->record, job->job.key)) {
+        return refuse(reason, "it does not trust the job's key; add the output of 'shoal job key' to its trust file");
+    }
+    if (refusal && refusal->record.revision == job->revision) {
+        return refuse(reason, "it refuses the job: %s", refusal->record.reason);
+    }
+    if ((missing = first_missing(spec->needs, NULL, m->record.features)) != NULL) {
+        return refuse(reason, "it lacks the feature '%.64s', which the job needs", missing);
+    }
+    if (jobs_is_draining(m)) {
+        return refuse(reason, "it is draining");
+    }
+    return has_space(m, (struct jobs_resources){0}, spec->reserves, reason);
+}
+
+bool jobs_fits(const struct jobs_job *job, const struct jobs_member *m, char reason[JOBS_REASON_SIZE]) {
+    return jobs_is_eligible(job, m, reason) && has_space(m, m->reserved, job->job.spec.reserves, reason);
+}
+
+bool jobs_has_destination(const struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_task *task,
+                          bool may_stay) {
+    JOBS_EACH(struct jobs_member, m, pool->members) {
+        struct jobs_resources used = m->reserved;
+        if (m == task->holder) {
+            used.cpu_milli = unused(used.cpu_milli, task->record.reserves.cpu_milli);
+            used.memory_bytes = unused(used.memory_bytes, task->record.reserves.memory_bytes);
+        }
+        if ((m != task->holder || may_stay) && jobs_is_eligible(job, m, NULL) &&
+            has_space(m, used, job->job.spec.reserves, NULL)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- ranking ---------------------------------------------------------------------------------------------------- */
+
+/* The finalizer of SplitMix64 (Steele, Lea and Flood, 2014). */
+static uint64_t mix(uint64_t x) {
+    x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
+    x = (x ^ (x >> 27)) * 0x94d049bb133111eb;
+    return x ^ (x >> 31);
+}
+
+static struct jobs_resources sum_of(struct jobs_resources a, struct jobs_resources b) {
+    return (struct jobs_resources){a.cpu_milli + b.cpu_milli, a.memory_bytes + b.memory_bytes};
+}
+
+/* The larger of the used shares of its processors and of its memory. */
+static uint64_t load_of(const struct jobs_member *m, struct jobs_resources used) {
+    const struct jobs_resources all = m->record.capacity;
+    const uint64_t cpu = used.cpu_milli * LOAD_SCALE / (all.cpu_milli > 0 ? all.cpu_milli : 1);
+    const uint64_t memory = used.memory_bytes / MIB * LOAD_SCALE / (all.memory_bytes / MIB + 1);
+    return cpu > memory ? cpu : memory;
+}
+
+static void add_sibling(struct jobs_pool *pool, const struct jobs_member *at) {
+    JOBS_EACH(struct jobs_member, m, pool->members) {
+        m->siblings[IN_ZONE] += m->zone_hash == at->zone_hash;
+        m->siblings[ON_HOST] += m->host_hash == at->host_hash;
+        m->siblings[ON_AGENT] += m == at;
+    }
+}
+
+/* Sets `eligible` and `siblings` of each agent. An instance that is about to move is no sibling. */
+static void prepare(struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_task *moving) {
+    JOBS_EACH(struct jobs_member, m, pool->members) {
+        m->eligible = jobs_is_eligible(job, m, NULL);
+        memset(m->siblings, 0, sizeof(m->siblings));
+    }
+    if (job->job.spec.kind == JOBS_SERVICE) {
+        JOBS_EACH(struct jobs_task, task, job->tasks) {
+            if (task->holder && task != moving && !jobs_is_claimable(job, task)) {
+                add_sibling(pool, task->holder);
+            }
+        }
+    }
+}
+
+enum { PREFERRED, NEUTRAL, AVOIDED };
+enum { SCORE_PREFERENCE, SCORE_ZONE, SCORE_HOST, SCORE_AGENT, SCORE_LOAD, SCORE_HASH, SCORE_PARTS };
+struct jobs_score { /* compared in this order; lower is better */
+    uint64_t parts[SCORE_PARTS];
+};
+
+static bool is_better(const struct jobs_score *a, const struct jobs_score *b) {
+    for (size_t i = 0; i < SCORE_PARTS; i++) {
+        if (a->parts[i] != b->parts[i]) {
+            return a->parts[i] < b->parts[i];
+        }
+    }
+    return false;
+}
+
+/* Returns false if the agent cannot take the task. */
+static bool score(const struct jobs_job *job, const struct jobs_task *task, const struct jobs_member *m,
+                  struct jobs_score *out) {
+    const struct jobs_spec *spec = &job->job.spec;
+    const struct jobs_task_record *r = &task->record;
+    const struct jobs_resources used = sum_of(m->planned, spec->reserves);
+    if (!m->eligible || m == task->holder || used.cpu_milli > m->record.capacity.cpu_milli ||
+        used.memory_bytes > m->record.capacity.memory_bytes) {
+        return false;
+    }
+    if (spec->targets.size > 0 && r->phase != JOBS_PUBLISHING && strcmp(r->agent, m->name) != 0) {
+        return false;
+    }
+    const bool is_avoided = r->avoids && strcmp(r->agent, m->name) == 0;
+    const bool is_preferred = r->preferred[0] != '\0' && strcmp(r->preferred, m->name) == 0;
+    *out = (struct jobs_score){{is_preferred ? PREFERRED
+                                : is_avoided ? AVOIDED
+                                             : NEUTRAL,
+                                m->siblings[IN_ZONE], m->siblings[ON_HOST], m->siblings[ON_AGENT], load_of(m, used),
+                                mix(m->hash ^ mix(job->hash + task->number))}};
+    return true;
+}
+
+static bool is_due(struct jobs_plan *plan, uint64_t at_ms) {
+    if (at_ms > plan->now_ms && at_ms < plan->wake_ms) {
+        plan->wake_ms = at_ms;
+    }
+    return at_ms <= plan->now_ms;
+}
+
+/* The best agent, unless the planning agent has waited long enough for all that rank higher. NULL: none fits. */
+static struct jobs_member *choose(struct jobs_pool *pool, struct jobs_plan *plan, const struct jobs_job *job,
+                                  struct jobs_task *task) {
+    struct jobs_score own = {0}, best = {0}, other;
+    struct jobs_member *chosen = NULL;
+    const bool fits = score(job, task, plan->self, &own);
+    uint64_t rank = 0;
+    JOBS_EACH(struct jobs_member, m, pool->members) {
+        if (score(job, task, m, &other)) {
+            rank += fits && rank < RANKS_MAX && is_better(&other, &own);
+            if (!chosen || is_better(&other, &best)) {
+                chosen = m;
+                best = other;
+            }
+        }
+    }
+    if (rank == 0) {
+        task->offered_ms = 0;
+        return chosen;
+    }
+    const bool overrides = own.parts[SCORE_PREFERENCE] != best.parts[SCORE_PREFERENCE];
+    task->offered_ms = task->offered_ms ? task->offered_ms : plan->now_ms;
+    return is_due(plan, task->offered_ms + rank * JOBS_RANK_WAIT_MS + (overrides ? PREFERENCE_WAIT_MS : 0)) ? plan->self
+                                                                                                            : chosen;
+}
+
+/* ---- planning --------------------------------------------------------------------------------------------------- */
+
+uint64_t jobs_retry_at_ms(const struct jobs_job *job, const struct jobs_task *task) {
+    return task->seen_ms + (task->record.generation == job->job.spec.generation ? task->record.delay_ms : 0);
+}
+
+static void plan_job(struct jobs_pool *pool, struct jobs_plan *plan, struct jobs_job *job) {
+    const struct jobs_spec *spec = &job->job.spec;
+    prepare(pool, job, NULL);
+    JOBS_EACH(struct jobs_task, task, job->tasks) {
+        if (!jobs_is_claimable(job, task) || task->attempt || !is_due(plan, jobs_retry_at_ms(job, task))) {
+            continue;
+        }
+        struct jobs_member *m = choose(pool, plan, job, task);
+        if (!m && spec->has_items) {
+            return; /* the pool is full for all its tasks */
+        }
+        if (!m) {
+            continue;
+        }
+        m->planned = sum_of(m->planned, spec->reserves);
+        if (spec->kind == JOBS_SERVICE) {
+            add_sibling(pool, m);
+        }
+        if (m == plan->self) {
+            plan->claim(plan->ctx, job, task);
+        }
+    }
+}
+
+/* Services and single commands go first, so that a long list does not starve them. */
+static int priority_of(const struct jobs_job *job) {
+    return job->job.spec.kind == JOBS_SERVICE ? 0 : job->job.spec.has_items ? 2 : 1;
+}
+
+void jobs_plan(struct jobs_pool *pool, struct jobs_plan *plan) {
+    bool is_concerned = false;
+    JOBS_EACH(struct jobs_job, job, pool->jobs) {
+        is_concerned |= job->claimable > 0 && jobs_fits(job, plan->self, NULL);
+    }
+    if (!is_concerned) {
+        return;
+    }
+    JOBS_EACH(struct jobs_member, m, pool->members) {
+        m->planned = m == plan->self ? sum_of(m->reserved, plan->claiming) : m->reserved;
+    }
+    for (int priority = 0; priority <= 2; priority++) {
+        JOBS_EACH(struct jobs_job, job, pool->jobs) {
+            if (job->claimable > 0 && priority_of(job) == priority) {
+                plan_job(pool, plan, job);
+            }
+        }
+    }
+}
+
+/* Only long-lived tasks count, because a passing batch must not move anything. Each move lowers the higher of two
+ * loads by a margin, so no task moves back. */
+const struct jobs_member *jobs_balance_target(struct jobs_pool *pool, const struct jobs_job *job,
+                                              const struct jobs_task *task) {
+    const struct jobs_member *from = task->holder, *best = NULL;
+    uint64_t limit = load_of(from, from->steady) * BALANCE_PERCENT / 100;
+    prepare(pool, job, task);
+    JOBS_EACH(struct jobs_member, m, pool->members) {
+        const uint64_t load = load_of(m, sum_of(m->steady, job->job.spec.reserves));
+        if (m != from && m->eligible && load < limit && m->siblings[IN_ZONE] <= from->siblings[IN_ZONE] &&
+            m->siblings[ON_HOST] <= from->siblings[ON_HOST] &&
+            has_space(m, m->reserved, job->job.spec.reserves, NULL)) {
+            best = m;
+            limit = load;
+        }
+    }
+    return best;
+}
+
+uint64_t jobs_duty_wait_ms(const struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_member *self) {
+    uint64_t rank = 0;
+    JOBS_EACH(struct jobs_member, m, pool->members) {
+        rank += rank < RANKS_MAX && m->lease != 0 && mix(m->hash ^ job->hash) < mix(self->hash ^ job->hash);
+    }
+    return rank * JOBS_RANK_WAIT_MS;
+}

@@ -1,0 +1,309 @@
+/* Keeps the view of a pool in step with its space. Any member can write that space, so no record is trusted. */
+#include "cli/jobs/scheduler/pool.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "crypto/errors.h"
+#include "cli/lib/core/watch.h"
+
+#define TASK_DIGITS 12
+
+static uint64_t hash_of(const char *text) {
+    struct digest d;
+    digest_of(text, strlen(text), &d);
+    return get_u64(d.bytes);
+}
+
+/* Replaces *bytes with a copy of the row's value. */
+static int keep_value(const struct space_row *row, uint8_t **bytes) {
+    uint8_t *copy = malloc(row->value.size + 1);
+    if (!copy) {
+        return ERR_NOMEM;
+    }
+    if (row->value.size > 0) {
+        memcpy(copy, row->value.bytes, row->value.size);
+    }
+    free(*bytes);
+    *bytes = copy;
+    return 0;
+}
+
+/* ---- agents ----------------------------------------------------------------------------------------------------- */
+
+/* An unreadable record keeps its lease, so that the claims of an agent of a later release stay valid. */
+static int apply_agent(struct jobs_member *m, const struct space_row *row, uint64_t now_ms) {
+    if (keep_value(row, &m->bytes) != 0) {
+        return ERR_NOMEM;
+    }
+    (void)jobs_record_decode(&jobs_agent_schema, (struct space_bytes){m->bytes, row->value.size}, &m->record);
+    m->lease = row->version != 0 ? row->lease : 0;
+    m->seen_ms = now_ms;
+    m->hash = hash_of(m->name);
+    m->host_hash = hash_of(m->record.host);
+    m->zone_hash = hash_of(m->record.zone);
+    return 0;
+}
+
+static int apply_member(struct jobs_pool *pool, const char *name, bool is_drain, const struct space_row *row,
+                        uint64_t now_ms) {
+    struct jobs_member *m = jobs_table_add(&pool->members, name, sizeof(*m));
+    struct jobs_drain_record record;
+    if (!m || (!is_drain && apply_agent(m, row, now_ms) != 0)) {
+        return ERR_NOMEM;
+    }
+    if (is_drain) {
+        (void)jobs_record_decode(&jobs_drain_schema, row->value, &record);
+        m->drain = row->version != 0 ? record.drain : JOBS_DRAIN_NONE;
+    }
+    if (m->lease == 0 && m->drain == JOBS_DRAIN_NONE) {
+        free(m->bytes);
+        jobs_table_remove(&pool->members, name);
+    }
+    return 0;
+}
+
+/* ---- jobs ------------------------------------------------------------------------------------------------------- */
+
+static void clear_admission(struct jobs_job *job) {
+    free(job->admission.list);
+    free(job->admission.offsets);
+    job->admission = (struct jobs_admission){0};
+}
+
+static void job_release(struct jobs_job *job) {
+    clear_admission(job);
+    jobs_table_release(&job->tasks);
+    jobs_table_release(&job->refusals);
+    free(job->bytes);
+}
+
+static void find_next_tick(struct jobs_job *job) {
+    const struct jobs_spec *spec = &job->job.spec;
+    char error[CRON_ERROR_MAX];
+    struct cron cron;
+    const bool is_started = spec->kind == JOBS_PERIODIC && job->progress.generation == spec->generation &&
+                            jobs_parse_schedule(spec, &cron, error);
+    job->next_tick_ms = is_started ? cron_next(&cron, job->progress.tick_ms) : CLIENT_NEVER;
+    job->duty_ms = 0;
+}
+
+static int apply_spec(struct jobs_job *job, const struct space_row *row) {
+    if (keep_value(row, &job->bytes) != 0) {
+        return ERR_NOMEM;
+    }
+    job->size = row->value.size;
+    job->revision = row->version != 0 ? row->changed : 0;
+    job->readable = jobs_signed_decode((struct space_bytes){job->bytes, job->size}, &job->job) == 0 &&
+                    job->revision != 0 && strcmp(job->job.spec.name, job->name) == 0;
+    job->hash = hash_of(job->name);
+    job->finished = false;
+    clear_admission(job);
+    find_next_tick(job);
+    return 0;
+}
+
+static int apply_task(struct jobs_job *job, const char *name, const struct space_row *row, uint64_t now_ms) {
+    if (strlen(name) != TASK_DIGITS || strspn(name, "0123456789") != TASK_DIGITS) {
+        return 0;
+    }
+    if (row->version == 0) {
+        jobs_table_remove(&job->tasks, name);
+        return 0;
+    }
+    struct jobs_task *task = jobs_table_add(&job->tasks, name, sizeof(*task));
+    if (!task) {
+        return ERR_NOMEM;
+    }
+    if (jobs_record_decode(&jobs_task_schema, row->value, &task->record) != 0) {
+        task->record = (struct jobs_task_record){
+            .phase = JOBS_FAILED, .exit_status = -1, .message = "its record is corrupt, or needs a later release"};
+    }
+    if (task->record.phase == JOBS_RUNNING && task->record.token == 0) {
+        task->record.token = row->changed;
+    }
+    task->number = strtoull(name, NULL, 10);
+    task->revision = row->changed;
+    task->seen_ms = now_ms;
+    task->offered_ms = 0;
+    return 0;
+}
+
+static int apply_refusal(struct jobs_job *job, const char *agent, const struct space_row *row) {
+    struct jobs_refusal_record record;
+    if (row->version == 0 || jobs_record_decode(&jobs_refusal_schema, row->value, &record) != 0) {
+        jobs_table_remove(&job->refusals, agent);
+        return 0;
+    }
+    struct jobs_refusal *refusal = jobs_table_add(&job->refusals, agent, sizeof(*refusal));
+    if (refusal) {
+        refusal->record = record;
+    }
+    return refusal ? 0 : ERR_NOMEM;
+}
+
+/* Returns the rest of the key, or NULL if it lacks the prefix. */
+static char *after(char *key, const char *prefix) {
+    return strncmp(key, prefix, strlen(prefix)) == 0 ? key + strlen(prefix) : NULL;
+}
+
+static int apply_job(struct jobs_pool *pool, const char *name, char *leaf, const struct space_row *row,
+                     uint64_t now_ms) {
+    struct jobs_job *job = jobs_table_add(&pool->jobs, name, sizeof(*job));
+    const char *rest;
+    int rc = 0;
+    if (!job) {
+        return ERR_NOMEM;
+    }
+    job->has_changed = true;
+    if (strcmp(leaf, "spec") == 0) {
+        rc = apply_spec(job, row);
+    } else if (strcmp(leaf, "progress") == 0) {
+        (void)jobs_record_decode(&jobs_progress_schema, row->value, &job->progress);
+        job->progress_revision = row->version != 0 ? row->changed : 0;
+        find_next_tick(job);
+    } else if (strcmp(leaf, "stop") == 0) {
+        job->has_stop = row->version != 0;
+    } else if (strcmp(leaf, "owner") == 0) {
+        job->has_owner = row->version != 0;
+    } else if ((rest = after(leaf, "task/")) != NULL) {
+        rc = apply_task(job, rest, row, now_ms);
+    } else if ((rest = after(leaf, "refusal/")) != NULL && jobs_name_is_valid(rest)) {
+        rc = apply_refusal(job, rest, row);
+    }
+    if (job->revision == 0 && job->progress_revision == 0 && !job->has_stop && !job->has_owner &&
+        job->tasks.count == 0 && job->refusals.count == 0) {
+        job_release(job);
+        jobs_table_remove(&pool->jobs, name);
+    }
+    return rc;
+}
+
+int jobs_pool_apply(struct jobs_pool *pool, const struct space_row *row, uint64_t now_ms) {
+    char key[SPACE_KEY_MAX + 1], *name, *slash;
+    (void)snprintf(key, sizeof(key), "%.*s", (int)row->key.size, row->key.size > 0 ? row->key.bytes : "");
+    if (strcmp(key, "turn") == 0) {
+        pool->turn_revision = row->version != 0 ? row->changed : 0;
+        pool->turn_ms = now_ms;
+    } else if ((name = after(key, "agent/")) != NULL && jobs_name_is_valid(name)) {
+        return apply_member(pool, name, false, row, now_ms);
+    } else if ((name = after(key, "drain/")) != NULL && jobs_name_is_valid(name)) {
+        return apply_member(pool, name, true, row, now_ms);
+    } else if ((name = after(key, "job/")) != NULL && (slash = strchr(name, '/')) != NULL) {
+        *slash = '\0';
+        return jobs_name_is_valid(name) ? apply_job(pool, name, slash + 1, row, now_ms) : 0;
+    }
+    return 0;
+}
+
+/* ---- the view --------------------------------------------------------------------------------------------------- */
+
+struct jobs_job *jobs_find_job(const struct jobs_pool *pool, const char *name) {
+    struct jobs_job *job = jobs_table_find(&pool->jobs, name);
+    return job && job->readable ? job : NULL;
+}
+
+struct jobs_task *jobs_find_task(const struct jobs_job *job, uint64_t number) {
+    char name[JOBS_NAME_SIZE];
+    (void)snprintf(name, sizeof(name), "%0*" PRIu64, TASK_DIGITS, number);
+    return jobs_table_find(&job->tasks, name);
+}
+
+bool jobs_pool_init(struct jobs_pool *pool, struct client_op *op, const char *name) {
+    *pool = (struct jobs_pool){0};
+    if (!jobs_name_is_valid(name)) {
+        client_op_fail(op, ERR_INVALID, "invalid pool '%.80s': " JOBS_NAME_RULE, name);
+        return false;
+    }
+    jobs_copy_text(pool->name, sizeof(pool->name), name);
+    pool->space = jobs_path("jobs/%s", name);
+    return true;
+}
+
+void jobs_pool_release(struct jobs_pool *pool) {
+    JOBS_EACH(struct jobs_job, job, pool->jobs) {
+        job_release(job);
+    }
+    JOBS_EACH(struct jobs_member, m, pool->members) {
+        free(m->bytes);
+    }
+    jobs_table_release(&pool->jobs);
+    jobs_table_release(&pool->members);
+    pool->turn_revision = 0;
+    pool->complete = false;
+}
+
+/* A new listing may come from a replica that is behind. An agent that acted on it would repeat finished attempts. */
+static int apply_batch(struct jobs_pool *pool, const struct space_response *batch, struct rows_reader *rows,
+                       uint64_t now_ms) {
+    struct space_row row;
+    if (client_watch_is_reset(batch)) {
+        jobs_pool_release(pool);
+    }
+    while (rows_next(rows, &row) == 0) {
+        if (jobs_pool_apply(pool, &row, now_ms) != 0) {
+            pool->complete = false;
+            return ERR_NOMEM;
+        }
+    }
+    const bool is_empty = pool->jobs.count == 0 && pool->members.count == 0;
+    pool->revision = batch->revision;
+    pool->complete = !(batch->held && batch->more) && (is_empty || batch->revision >= pool->newest_revision);
+    if (batch->revision > pool->newest_revision) {
+        pool->newest_revision = batch->revision;
+    }
+    return 0;
+}
+
+int jobs_pool_update(struct jobs_pool *pool, struct client_op *op) {
+    const struct client_watch_params p = {.space = pool->space.text, .keys.span = SPACE_PREFIX};
+    struct space_response batch;
+    struct rows_reader rows;
+    bool changed = false;
+    pool->watch = pool->watch ? pool->watch : client_watch(op->client, op, &p);
+    int rc = pool->watch ? 0 : ERR_NOMEM;
+    while (rc == 0 && (rc = client_watch_next(pool->watch, &batch, &rows)) == 0) {
+        if (batch.status == 0) {
+            changed |= !pool->complete || batch.held || batch.revision != pool->revision;
+            rc = apply_batch(pool, &batch, &rows, client_now_ms(op->client));
+        }
+    }
+    if (changed && pool->complete) {
+        jobs_pool_derive(pool, client_now_ms(op->client));
+    }
+    return rc == CLIENT_PENDING && changed && pool->complete ? 0 : rc;
+}
+
+/* ---- watching only ---------------------------------------------------------------------------------------------- */
+
+struct jobs_watch {
+    struct client_op op;
+    struct jobs_pool pool;
+};
+
+static void watch_release(struct client_op *op) {
+    jobs_pool_release(&((struct jobs_watch *)op)->pool);
+}
+
+struct client_op *jobs_watch(struct client *c, struct client_op *parent, const char *pool) {
+    static const struct client_op_type type = {.step = client_op_notify, .release = watch_release};
+    struct jobs_watch *w = client_op_new(c, parent, &type, sizeof(*w));
+    if (w && jobs_pool_init(&w->pool, &w->op, pool)) {
+        (void)jobs_watch_update(&w->op);
+    }
+    return w ? &w->op : NULL;
+}
+
+int jobs_watch_update(struct client_op *op) {
+    struct jobs_pool *pool = &((struct jobs_watch *)op)->pool;
+    const int rc = op->status == CLIENT_PENDING ? jobs_pool_update(pool, op) : op->status;
+    if (rc < 0) {
+        client_op_fail_as(op, rc == ERR_NOMEM ? NULL : pool->watch);
+    }
+    return rc;
+}
+
+const struct jobs_pool *jobs_watch_pool(const struct client_op *op) {
+    return &((const struct jobs_watch *)op)->pool;
+}

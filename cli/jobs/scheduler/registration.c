@@ -1,0 +1,111 @@
+/* An agent's key and its lease. The lease outlasts an outage of the swarm, but is certain only until the deadline. */
+#include "crypto/errors.h"
+#include "cli/lib/core/lease.h"
+#include "cli/jobs/scheduler/agent_internal.h"
+
+#define MARGIN_SHARE 10 /* of the lease, left for the driver to kill processes */
+
+static void forget_lease(struct jobs_agent *a) {
+    if (!a->record.leaving) {
+        jobs_notice(a, "the agent's lease has ended; registering again");
+    }
+    client_op_free(a->keeper);
+    a->keeper = NULL;
+    a->lease = a->deadline_ms = 0;
+    a->joined = false;
+}
+
+static void keep_lease(struct jobs_agent *a) {
+    const struct client_keep_alive_params p = {.space = a->pool.space.text, .lease = a->lease, .ttl_ms = a->ttl_ms};
+    if (a->keeper && a->keeper->status == ERR_EXPIRED) {
+        forget_lease(a);
+        return;
+    }
+    if (a->keeper && a->keeper->status < 0) {
+        jobs_report_failure(a, a->keeper);
+    }
+    if (!a->keeper || a->keeper->status < 0) {
+        jobs_replace(&a->op, &a->keeper, client_lease_keep_alive(a->op.client, &a->op, &p));
+    } else if (client_lease_state(a->keeper)->until_ms != 0) {
+        a->deadline_ms = client_lease_state(a->keeper)->until_ms - a->ttl_ms / MARGIN_SHARE;
+    }
+}
+
+static bool knows_swarm(struct jobs_agent *a) {
+    const int rc = a->knows_swarm ? 0 : jobs_swarm_id(&a->op, &a->status, a->swarm);
+    a->knows_swarm = rc == 0;
+    if (rc < 0) {
+        jobs_report_failure(a, a->status);
+        a->registration.retry_at_ms = a->now_ms + JOBS_RETRY_MS;
+        (void)jobs_is_due(a, a->registration.retry_at_ms);
+    }
+    if (rc != CLIENT_PENDING) {
+        client_op_free(a->status);
+        a->status = NULL;
+    }
+    return a->knows_swarm;
+}
+
+static void write_record(struct jobs_agent *a) {
+    struct jobs_txn t;
+    jobs_txn_init(&t);
+    jobs_txn_if_agent(&t, a->name, a->lease);
+    if (a->lease == 0) {
+        jobs_txn_lease(&t, SPACE_GRANT, a->ttl_ms);
+    }
+    jobs_txn_put(&t, jobs_path("agent/%s", a->name), &jobs_agent_schema, &a->record, a->lease ? a->lease : LEASE_NEW);
+    jobs_slot_send(a, &a->registration, &t);
+}
+
+/* Without the swarm it cannot commit its last results. Its lease ends by itself then. */
+static void leave(struct jobs_agent *a, bool is_free) {
+    const struct jobs_attempt *at;
+    struct jobs_txn t;
+    TAILQ_FOREACH(at, &a->attempts, link) {
+        if (at->state == ATTEMPT_RUNNING) {
+            a->idle_ms = CLIENT_NEVER;
+            break;
+        }
+    }
+    if (!at && a->idle_ms == CLIENT_NEVER) {
+        a->idle_ms = a->now_ms;
+    }
+    if (!at && (a->lease == 0 || jobs_is_due(a, a->idle_ms + a->ttl_ms))) {
+        client_op_finish(&a->op);
+    } else if (is_free && a->self && TAILQ_EMPTY(&a->attempts) && a->self->attempts == 0) {
+        jobs_txn_init(&t);
+        jobs_txn_lease(&t, SPACE_RELEASE, a->lease);
+        jobs_slot_send(a, &a->registration, &t);
+    } else if (is_free && a->self && !a->self->record.leaving) {
+        write_record(a);
+    }
+}
+
+void jobs_step_registration(struct jobs_agent *a) {
+    const struct client_op *request = a->registration.op;
+    if (a->lease == 0 && !a->record.leaving && request && request->status == 0 &&
+        client_txn_response(request, NULL)->held) {
+        a->lease = client_txn_response(request, NULL)->revision;
+    }
+    const bool is_free = jobs_slot_is_free(a, &a->registration);
+    struct jobs_member *m = jobs_find_member(&a->pool, a->name);
+    if (a->lease != 0 && a->pool.complete && a->pool.revision >= a->lease && (!m || m->lease != a->lease)) {
+        forget_lease(a);
+    }
+    if (a->lease != 0) {
+        keep_lease(a);
+    }
+    a->self = a->pool.complete && m && m->lease == a->lease ? m : NULL;
+    a->join_is_due |= a->self && !a->joined;
+    a->joined |= a->self != NULL;
+    if (a->record.leaving) {
+        leave(a, is_free);
+    } else if (a->lease == 0 && is_free && knows_swarm(a) && a->pool.complete) {
+        if (m) {
+            jobs_notice(a, "the name %s is in use in pool %s; waiting until that agent's lease ends", a->name,
+                        a->pool.name);
+        } else {
+            write_record(a);
+        }
+    }
+}

@@ -1,0 +1,254 @@
+/* Submits a job. Its generation is one above the revision of the pool, so it rises even after the job is removed.
+ *
+ *   READING ──▶ [CREATING the space ──▶ READING] ──▶ [STORING the task list] ──▶ WRITING ──▶ [ATTACHED]
+ *      ▲                                                                            │
+ *      └────────────────────────── another submitter was faster ────────────────────┘ */
+#include "crypto/errors.h"
+#include "cli/lib/core/lease.h"
+#include "cli/jobs/scheduler/control.h"
+#include "cli/jobs/scheduler/placement.h"
+#include "cli/jobs/scheduler/txn_internal.h"
+
+#define CONFLICTS_MAX 16
+
+enum submit_state { SUBMIT_READING, SUBMIT_CREATING, SUBMIT_STORING, SUBMIT_WRITING, SUBMIT_ATTACHED };
+
+struct jobs_submit {
+    struct client_op op;
+    enum submit_state state;
+    struct jobs_spec spec;
+    struct buf strings, list, targets; /* to which the specification points */
+    struct identity signer;
+    bool all;
+    struct jobs_pool pool; /* only the keys of this job, and with `all` those of the agents */
+    struct client_op *request, *agents, *status;
+    uint32_t reads;
+    uint64_t replaces; /* the revision of the specification that this one updates, or 0 */
+    struct jobs_submission result;
+};
+
+static void send_txn(struct jobs_submit *s, enum submit_state state, struct jobs_txn *t) {
+    s->state = state;
+    jobs_replace(&s->op, &s->request, jobs_txn_send(t, &s->op, s->pool.space.text));
+}
+
+static void read_job(struct jobs_submit *s) {
+    const struct client_keys_params agents = {.space = s->pool.space.text,
+                                              .keys = {.span = SPACE_PREFIX, .key = space_text_from("agent/")},
+                                              .missing = CLIENT_KEYS_NEED_NOTHING};
+    struct jobs_txn t;
+    if (s->reads++ == CONFLICTS_MAX) {
+        client_op_fail(&s->op, ERR_BUSY, "job %s: other submitters keep changing it; retry", s->spec.name);
+        return;
+    }
+    jobs_pool_release(&s->pool);
+    if (s->all) {
+        jobs_replace(&s->op, &s->agents, client_keys(s->op.client, &s->op, &agents));
+    }
+    jobs_txn_init(&t);
+    jobs_txn_keys(&t, SPACE_GET, SPACE_ONE, jobs_key(s->spec.name, "spec"), NULL);
+    jobs_txn_keys(&t, SPACE_GET, SPACE_ONE, jobs_key(s->spec.name, "progress"), NULL);
+    send_txn(s, SUBMIT_READING, &t);
+}
+
+static void write_job(struct jobs_submit *s) {
+    const struct jobs_spec *spec = &s->spec;
+    struct jobs_txn t;
+    struct buf record;
+    buf_init(&record, SPACE_VALUE_MAX);
+    jobs_spec_sign(spec, &s->signer, &record);
+    jobs_txn_init(&t);
+    t.data.error = record.error;
+    jobs_txn_if(&t, jobs_key(spec->name, "spec"), s->replaces);
+    jobs_txn_put(&t, jobs_key(spec->name, "spec"), NULL, &(const struct space_bytes){record.bytes, record.size}, 0);
+    jobs_txn_keys(&t, SPACE_REMOVE, SPACE_ONE, jobs_key(spec->name, "stop"), NULL);
+    if (s->replaces == 0) {
+        jobs_txn_if(&t, jobs_key(spec->name, "progress"), 0);
+        jobs_txn_open_tasks(&t, spec, (struct jobs_progress){.id = spec->id}, &s->pool);
+    }
+    if (spec->attached) {
+        jobs_txn_lease(&t, SPACE_GRANT, JOBS_OWNER_TTL_MS);
+        jobs_txn_put(&t, jobs_key(spec->name, "owner"), NULL, NULL, LEASE_NEW);
+    }
+    buf_release(&record);
+    send_txn(s, SUBMIT_WRITING, &t);
+}
+
+/* ---- reading ---------------------------------------------------------------------------------------------------- */
+
+static void apply_row(struct jobs_submit *s, const struct space_row *row) {
+    if (jobs_pool_apply(&s->pool, row, 0) != 0) {
+        client_op_fail_as(&s->op, NULL);
+    }
+}
+
+static bool have_agents(struct jobs_submit *s) {
+    struct space_row row;
+    while (s->agents && client_keys_next(s->agents, &row) == 0) {
+        apply_row(s, &row);
+    }
+    return !s->agents || jobs_await(&s->op, s->agents);
+}
+
+static void select_targets(struct jobs_submit *s) {
+    buf_clear(&s->targets);
+    JOBS_EACH(struct jobs_member, m, s->pool.members) {
+        if (jobs_is_selected(&s->spec, m->name, &m->record)) {
+            buf_append(&s->targets, m->name, strlen(m->name) + 1);
+        }
+    }
+    s->spec.targets = (struct space_bytes){s->targets.bytes, s->targets.size};
+    s->spec.count = jobs_string_count(s->spec.targets);
+    if (s->targets.error) {
+        client_op_fail_as(&s->op, NULL);
+    } else if (s->spec.count == 0) {
+        client_op_fail(&s->op, ERR_NOT_FOUND, "pool %s has no matching agent; see 'shoal agent ls'", s->pool.name);
+    } else if (jobs_spec_refusal(&s->spec)) {
+        client_op_fail(&s->op, ERR_INVALID, "job %s: %s", s->spec.name, jobs_spec_refusal(&s->spec));
+    }
+}
+
+static void choose_generation(struct jobs_submit *s, uint64_t revision) {
+    const struct jobs_job *old = jobs_table_find(&s->pool.jobs, s->spec.name);
+    if (old && (!old->readable || old->job.spec.kind == JOBS_BATCH || old->job.spec.kind != s->spec.kind)) {
+        client_op_fail(&s->op, ERR_EXISTS,
+                       "job %s exists already, and this job cannot update it; choose another name, or run "
+                       "'shoal job rm %s'",
+                       s->spec.name, s->spec.name);
+    }
+    s->replaces = old ? old->revision : 0;
+    s->spec.generation = revision + 1;
+    s->spec.id = old ? old->progress.id : s->spec.generation;
+}
+
+static void job_read(struct jobs_submit *s) {
+    struct rows_reader rows;
+    struct space_row row;
+    struct jobs_txn t;
+    const struct space_response *answer = client_txn_response(s->request, &rows);
+    if (!answer || answer->revision == 0) {
+        jobs_txn_init(&t);
+        jobs_txn_put(&t, jobs_path("turn"), NULL, NULL, 0);
+        send_txn(s, SUBMIT_CREATING, &t);
+        return;
+    }
+    while (rows_next(&rows, &row) == 0) {
+        apply_row(s, &row);
+    }
+    choose_generation(s, answer->revision);
+    if (s->all) {
+        select_targets(s);
+    }
+    if (s->op.status == CLIENT_PENDING && s->list.size > JOBS_INLINE_LIST_MAX) {
+        s->state = SUBMIT_STORING;
+        jobs_replace(&s->op, &s->request, jobs_put_file(&s->op, jobs_list_file(&s->spec).text, &s->list));
+    } else if (s->op.status == CLIENT_PENDING) {
+        write_job(s);
+    }
+}
+
+/* ---- the operation ---------------------------------------------------------------------------------------------- */
+
+static void job_written(struct jobs_submit *s) {
+    const struct space_response *answer = client_txn_response(s->request, NULL);
+    const struct client_keep_alive_params p = {
+        .space = s->pool.space.text, .lease = answer->revision, .ttl_ms = JOBS_OWNER_TTL_MS};
+    if (!answer->held) {
+        read_job(s);
+        return;
+    }
+    s->result = (struct jobs_submission){.id = s->spec.id,
+                                         .generation = s->spec.generation,
+                                         .revision = answer->revision,
+                                         .count = s->spec.count,
+                                         .updated = s->replaces != 0,
+                                         .files = jobs_files(s->spec.pool, s->spec.name, s->spec.id)};
+    if (s->spec.attached) {
+        s->state = SUBMIT_ATTACHED;
+        jobs_replace(&s->op, &s->request, client_lease_keep_alive(s->op.client, &s->op, &p));
+        client_op_notify(&s->op);
+    } else {
+        client_op_finish(&s->op);
+    }
+}
+
+static void submit_step(struct client_op *op) {
+    struct jobs_submit *s = (struct jobs_submit *)op;
+    const int rc = jobs_swarm_id(op, &s->status, s->spec.swarm);
+    if (rc < 0) {
+        client_op_fail_as(op, s->status);
+    }
+    const bool has_no_space = s->state == SUBMIT_READING && s->request->status == ERR_NOT_FOUND;
+    if (rc != 0 || !have_agents(s) || (!has_no_space && !jobs_await(op, s->request))) {
+        return;
+    }
+    if (s->state == SUBMIT_READING) {
+        job_read(s);
+    } else if (s->state == SUBMIT_CREATING) {
+        read_job(s);
+    } else if (s->state == SUBMIT_STORING) {
+        write_job(s);
+    } else {
+        job_written(s);
+    }
+}
+
+static void submit_release(struct client_op *op) {
+    struct jobs_submit *s = (struct jobs_submit *)op;
+    identity_release(&s->signer);
+    jobs_pool_release(&s->pool);
+    buf_release(&s->strings);
+    buf_release(&s->list);
+    buf_release(&s->targets);
+}
+
+/* Makes the specification independent of the caller's memory. */
+static int copy_spec(struct jobs_submit *s, const struct jobs_spec *given) {
+    struct jobs_spec *spec = &s->spec;
+    struct space_bytes *const lists[] = {&spec->command,  &spec->environment, &spec->settings, &spec->needs,
+                                         &spec->selector, &spec->inputs,      &spec->outputs,  &spec->schedule};
+    *spec = *given;
+    buf_init(&s->strings, SIZE_MAX);
+    buf_init(&s->list, SIZE_MAX);
+    buf_init(&s->targets, SIZE_MAX);
+    jobs_copy_lists(lists, sizeof(lists) / sizeof(lists[0]), &s->strings);
+    buf_append(&s->list, given->list.bytes, given->list.size);
+    spec->list = (struct space_bytes){s->list.bytes, s->list.size > JOBS_INLINE_LIST_MAX ? 0 : s->list.size};
+    spec->list_size = s->list.size;
+    digest_of(s->list.bytes, s->list.size, &spec->list_digest);
+    return s->strings.error ? s->strings.error : s->list.error;
+}
+
+static const char *submit_refusal(const struct jobs_spec *spec, char error[CRON_ERROR_MAX]) {
+    const char *refusal = jobs_spec_refusal(spec);
+    struct cron cron;
+    if (!refusal && spec->kind == JOBS_PERIODIC && !jobs_parse_schedule(spec, &cron, error)) {
+        return error;
+    }
+    return refusal;
+}
+
+struct client_op *jobs_submit(struct client *c, struct client_op *parent, const struct jobs_submit_params *params) {
+    static const struct client_op_type type = {.step = submit_step, .release = submit_release};
+    struct jobs_submit *s = client_op_new(c, parent, &type, sizeof(*s));
+    char error[CRON_ERROR_MAX];
+    const char *refusal;
+    if (!s || !jobs_pool_init(&s->pool, &s->op, params->spec->pool)) {
+        return s ? &s->op : NULL;
+    }
+    s->signer = *params->signer;
+    s->all = params->all;
+    if (copy_spec(s, params->spec) != 0) {
+        client_op_fail_as(&s->op, NULL);
+    } else if ((refusal = submit_refusal(&s->spec, error)) != NULL) {
+        client_op_fail(&s->op, ERR_INVALID, "job %s: %s", s->spec.name, refusal);
+    } else {
+        read_job(s);
+    }
+    return &s->op;
+}
+
+const struct jobs_submission *jobs_submission(const struct client_op *op) {
+    const struct jobs_submit *s = (const struct jobs_submit *)op;
+    return s->result.revision != 0 ? &s->result : NULL;
+}

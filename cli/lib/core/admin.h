@@ -1,0 +1,33 @@
+/* Operations that describe the swarm. Other administrative requests are plain calls (call.h). */
+#ifndef SHOAL_CLIENT_ADMIN_H
+#define SHOAL_CLIENT_ADMIN_H
+
+#include "cli/lib/core/call.h"
+#include "cli/lib/core/verdict.h"
+
+struct client_status {
+    struct client_message reply; /* a STATUS_REPLY */
+    struct client_member *members;
+    uint32_t member_count;
+    struct facts facts; /* empty from a node of an older release */
+    struct swarm_verdict *verdict;
+};
+
+/* Without `explains`, the result has no facts and no verdict. */
+struct client_op *client_status(struct client *c, struct client_op *parent, bool explains);
+/* Valid once the operation has succeeded, until it is freed. */
+const struct client_status *client_status_result(const struct client_op *op);
+
+/* The node's connections to the other members. A node of an older release reports no paths. */
+struct client_op *client_peers(struct client *c, struct client_op *parent);
+int client_peers_next(struct client_op *op, struct client_peer *out);
+
+struct client_op *client_list_arcs(struct client *c, struct client_op *parent);
+int client_list_arcs_next(struct client_op *op, struct arc_view *out);
+
+/* The versions that need the lost chunks of one member. After the last row, the listing fails with ERR_TOO_LARGE if the
+ * member has more lost chunks than it can track. */
+struct client_op *client_list_lost(struct client *c, struct client_op *parent, uint32_t node);
+int client_list_lost_next(struct client_op *op, struct lost_row *out);
+
+#endif

@@ -1,0 +1,32 @@
+/* A listing of the ring. */
+#include "cli/lib/core/admin.h"
+#include "cli/lib/core/pager_internal.h"
+
+struct client_arcs_op {
+    struct client_op op;
+    struct client_pager pager;
+};
+
+int client_list_arcs_next(struct client_op *op, struct arc_view *out) {
+    struct client_pager *p = &((struct client_arcs_op *)op)->pager;
+    int rc = client_pager_next(p, out);
+    if (rc == CLIENT_DONE) {
+        client_op_finish(op);
+    } else if (rc == 0) {
+        p->request.u.arcs.first++;
+    }
+    return rc;
+}
+
+static void arcs_step(struct client_op *op) {
+    client_pager_step(&((struct client_arcs_op *)op)->pager);
+}
+
+struct client_op *client_list_arcs(struct client *c, struct client_op *parent) {
+    static const struct client_op_type type = {.step = arcs_step};
+    struct client_arcs_op *a = client_op_new(c, parent, &type, sizeof(*a));
+    if (a) {
+        a->pager = (struct client_pager){.owner = &a->op, .verb = "arcs", .request.kind = CLIENT_ARCS};
+    }
+    return a ? &a->op : NULL;
+}

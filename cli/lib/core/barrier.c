@@ -1,0 +1,188 @@
+/* A barrier is a wait queue whose clients pass in groups of `limit`. The key LOCK_PASSED holds the last token that has
+ * passed. The first party to see a complete group records that for all its members.
+ *
+ * Passing and withdrawing both change LOCK_PASSED on the condition that it is unchanged, so only one of them wins. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "crypto/errors.h"
+#include "cli/lib/core/lock_internal.h"
+
+#define RACES_MAX 10000
+#define CHECKED_MAX (SPACE_STEPS_MAX - 2)
+#define BARRIER_KEYS "line" /* the prefix of LOCK_PASSED and of the slots */
+
+/*   READING ◀──lost the race──▶ SWAPPING       PAUSED: a withdrawal has failed, and begins again
+ *      └──withdraws, but its token has passed──▶ READING_HISTORY */
+enum barrier_state { BARRIER_READING, BARRIER_SWAPPING, BARRIER_READING_HISTORY, BARRIER_PAUSED };
+
+/* The parties that arrived after the last group had passed. */
+struct barrier_group {
+    uint64_t passed, passed_revision;
+    uint64_t last;                /* the token that completes the next group; 0 if it is incomplete */
+    uint64_t tokens[CHECKED_MAX]; /* of the first parties that wait */
+    uint32_t count;
+    bool has_self;
+};
+
+struct barrier {
+    struct lock_reader reader;
+    enum barrier_state state;
+    bool withdraws;
+    struct client_op *request;
+    struct barrier_group group;
+    uint32_t races;
+    uint64_t retry_at_ms;
+};
+
+static void enter(struct barrier *b, enum barrier_state state, struct client_op *request) {
+    b->state = state;
+    (void)client_op_replace(&b->reader.op, &b->request, request);
+}
+
+static void conclude(struct barrier *b, bool granted) {
+    b->reader.reading.granted = granted;
+    client_op_finish(&b->reader.op);
+}
+
+/* Revision 0 is the current one. */
+static void read_group(struct barrier *b, uint64_t revision) {
+    struct client_op *op = &b->reader.op;
+    const struct client_keys_params p = {.space = b->reader.slot.space,
+                                         .keys = client_prefix(BARRIER_KEYS),
+                                         .revision = revision,
+                                         .missing = revision ? CLIENT_KEYS_NEED_SPACE : CLIENT_KEYS_NEED_NOTHING,
+                                         .timeouts = b->reader.slot.timeouts};
+    b->group = (struct barrier_group){0};
+    enter(b, revision ? BARRIER_READING_HISTORY : BARRIER_READING, client_keys(op->client, op, &p));
+}
+
+static void count_party(struct barrier_group *g, const struct lock_slot *slot, const struct space_row *row) {
+    if (client_row_is(row, LOCK_PASSED)) {
+        g->passed = client_row_number(row);
+        g->passed_revision = row->changed;
+        return;
+    }
+    g->has_self |= row->created == slot->token;
+    if (row->created > g->passed && g->count < CHECKED_MAX) {
+        g->tokens[g->count] = row->created;
+    }
+    if (row->created > g->passed && ++g->count == slot->limit) {
+        g->last = row->created;
+    }
+}
+
+static void swap_passed(struct barrier *b) {
+    const struct lock_slot *slot = &b->reader.slot;
+    const struct barrier_group *g = &b->group;
+    const struct space_text passed = space_text_from(LOCK_PASSED);
+    char value[24], keys[CHECKED_MAX][LOCK_KEY_SIZE];
+    (void)snprintf(value, sizeof(value), "%" PRIu64, b->withdraws ? g->passed : g->last);
+    struct space_step steps[SPACE_STEPS_MAX] = {
+        {.kind = SPACE_IF_CHANGED, .keys.key = passed, .number = g->passed_revision},
+        {.when = SPACE_THEN, .kind = SPACE_PUT, .keys.key = passed, .value = space_bytes_from(value)},
+        client_lease_step(SPACE_RELEASE, slot->token)};
+    uint32_t count = b->withdraws ? 3 : 2;
+    /* An expired lease, or a party of release 0.1.0, leaves without changing LOCK_PASSED. */
+    for (uint32_t i = 0; !b->withdraws && i < slot->limit && i < CHECKED_MAX; i++) {
+        steps[count++] = (struct space_step){.kind = SPACE_IF_CREATED,
+                                             .keys.key = space_text_from(lock_slot_key(g->tokens[i], keys[i])),
+                                             .number = g->tokens[i]};
+    }
+    const struct client_txn_params p = {
+        .space = slot->space, .steps = steps, .count = count, .idempotent = true, .timeouts = slot->timeouts};
+    enter(b, BARRIER_SWAPPING, client_txn(b->reader.op.client, &b->reader.op, &p));
+}
+
+/* A party that has left was counted only if its key existed just before the change that let its token pass. */
+static void decide_withdrawal(struct barrier *b) {
+    const struct barrier_group *g = &b->group;
+    const bool has_passed = g->passed >= b->reader.slot.token;
+    if (!has_passed && b->state == BARRIER_READING) {
+        swap_passed(b);
+    } else if (has_passed && !g->has_self) {
+        read_group(b, g->passed_revision - 1);
+    } else {
+        conclude(b, g->has_self);
+    }
+}
+
+static void decide_passage(struct barrier *b) {
+    const struct barrier_group *g = &b->group;
+    const struct lock_slot *slot = &b->reader.slot;
+    b->reader.reading.revision = client_keys_response(b->request)->revision;
+    if (!g->has_self) {
+        client_op_fail(&b->reader.op, ERR_EXPIRED, "%s: the lease has expired, or another client removed the key",
+                       slot->space);
+    } else if (g->passed >= slot->token || g->last == 0) {
+        conclude(b, g->passed >= slot->token);
+    } else {
+        swap_passed(b);
+    }
+}
+
+static void swapped(struct barrier *b) {
+    const bool won = client_txn_response(b->request, NULL)->held;
+    if (won && (b->withdraws || b->group.last >= b->reader.slot.token)) {
+        conclude(b, !b->withdraws);
+    } else if (++b->races == RACES_MAX) {
+        client_op_fail(&b->reader.op, ERR_BUSY, "%s: other parties keep changing the barrier", b->reader.slot.space);
+    } else {
+        read_group(b, 0);
+    }
+}
+
+static void request_failed(struct barrier *b) {
+    struct client_op *op = &b->reader.op;
+    if (!b->withdraws || b->request->status == ERR_STALE) {
+        client_op_fail_as(op, b->request);
+        return;
+    }
+    b->state = BARRIER_PAUSED;
+    b->retry_at_ms = client_now_ms(op->client) + CLIENT_PAUSE_MS;
+    client_op_schedule_at(op, b->retry_at_ms);
+}
+
+static void barrier_step(struct client_op *op) {
+    struct barrier *b = (struct barrier *)op;
+    struct space_row row;
+    if (b->state == BARRIER_PAUSED) {
+        if (client_now_ms(op->client) >= b->retry_at_ms) {
+            read_group(b, 0);
+        }
+        return;
+    }
+    while (b->state != BARRIER_SWAPPING && client_keys_next(b->request, &row) == 0) {
+        count_party(&b->group, &b->reader.slot, &row);
+    }
+    if (b->request->status < 0) {
+        request_failed(b);
+    } else if (b->request->status == 0) {
+        (b->state == BARRIER_SWAPPING ? swapped : b->withdraws ? decide_withdrawal : decide_passage)(b);
+    }
+}
+
+static struct client_op *barrier_new(struct client_op *parent, const struct lock_slot *slot, bool withdraws) {
+    static const struct client_op_type type = {.step = barrier_step};
+    struct barrier *b = client_op_new(parent->client, parent, &type, sizeof(*b));
+    if (!b) {
+        return NULL;
+    }
+    b->reader.slot = *slot;
+    b->reader.slot.timeouts.silence_ms = LOCK_RESPONSE_MS;
+    b->reader.reading = (struct lock_reading){.watch = LOCK_PASSED};
+    b->withdraws = withdraws;
+    if (withdraws) {
+        client_op_set_deadline(&b->reader.op, client_now_ms(parent->client) + LOCK_RESPONSE_MS);
+    }
+    read_group(b, 0);
+    return &b->reader.op;
+}
+
+struct client_op *barrier_try_to_pass(struct client_op *parent, const struct lock_slot *slot) {
+    return barrier_new(parent, slot, false);
+}
+
+struct client_op *barrier_withdraw(struct client_op *parent, const struct lock_slot *slot) {
+    return barrier_new(parent, slot, true);
+}

@@ -1,0 +1,531 @@
+#include "cli/lib/core/call.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "cli/lib/core/connection_internal.h"
+#include "node/wire/client_reader.h"
+
+#define WINDOW_DEFAULT ((uint64_t)64 * 1024)
+#define SUBJECT_SIZE 256
+#define ATTEMPTS_MIN 3 /* before `retry_ms` ends the retries, if there are that many nodes */
+#define BACKOFF_MS 100 /* after each round over all nodes; it doubles */
+#define TURNED_AWAY_ROUNDS 6
+#define DOUBLINGS_MAX 4
+#define LONG_UPLOADS_MAX 8 /* attempts that count as progress; each one sends the content again */
+
+/*  ATTEMPTING ──failure──▶ RESTARTING ──client_call_restart──▶ BACKING_OFF ──▶ ATTEMPTING
+ *       └──────failure, and the caller has nothing to repeat──────▲ */
+enum call_state { CALL_ATTEMPTING, CALL_RESTARTING, CALL_BACKING_OFF };
+
+struct client_call {
+    struct client_op op;
+    struct client_call_params params; /* without the request and the body */
+    enum call_state state;
+    enum client_kind kind; /* CLIENT_NOTHING: it only connects */
+    struct buf request, body;
+    bool has_body;
+    size_t body_sent;
+    struct client_channel channel;
+    struct client_frame *taken; /* the response that the caller is reading */
+    struct client_frame *refusal;
+    bool opened;       /* the current attempt has sent its request */
+    bool sent;         /* an attempt has sent the whole request, so the change may have been applied */
+    bool earlier_sent; /* that was an attempt before the current one */
+    bool deduplicated; /* each such attempt carried the key */
+    uint64_t key;
+    TAILQ_ENTRY(client_call) keyed_link;
+    uint32_t failures; /* since the last progress */
+    uint32_t long_uploads;
+    uint64_t opened_ms;
+    uint64_t failed_ms, retry_at_ms;
+};
+
+static struct client_call *call_of(struct client_op *op) {
+    return (struct client_call *)op;
+}
+
+static uint64_t doubled(uint64_t ms, uint32_t times) {
+    return ms << (times < DOUBLINGS_MAX ? times : DOUBLINGS_MAX);
+}
+
+/* ---- failures --------------------------------------------------------------------------------------------------- */
+
+/* The verb, and the name with which the request begins. */
+static const char *subject_of(const struct client_call *call, char out[SUBJECT_SIZE]) {
+    struct client_text name = {"", 0};
+    struct client_message m;
+    if (call->request.size > FRAME_PREFIX_SIZE &&
+        client_decode(call->request.bytes + FRAME_PREFIX_SIZE, call->request.size - FRAME_PREFIX_SIZE, &m, NULL) == 0) {
+        const struct schema *s = client_schema(m.kind);
+        if (s->count > 0 && s->fields[0].type == FIELD_TEXT) {
+            memcpy(&name, (const uint8_t *)&m + s->fields[0].at, sizeof(name));
+        }
+    }
+    (void)snprintf(out, SUBJECT_SIZE, "%s%s%.*s", call->params.verb, name.size > 0 ? " " : "", (int)name.size,
+                   name.bytes);
+    return out;
+}
+
+/* Release 0.1.0 closes the connection for a request that it does not know. */
+static bool is_unknown_to_node(const struct client_call *call) {
+    return call->opened && call->kind >= CLIENT_HELLO && call->channel.plain;
+}
+
+/* A group records its own refusals under the key, so they also hold for an earlier attempt that arrives late. A node's
+ * refusals do not. */
+static bool leaves_earlier_open(const struct client_call *call, int status) {
+    bool is_recorded =
+        status == ERR_PRECONDITION || status == ERR_NOT_FOUND || status == ERR_STALE || status == ERR_LOCKED ||
+        (status == ERR_NO_BUCKET && call->kind != CLIENT_BUCKET_CHANGE) ||
+        (call->kind == CLIENT_TRANSACT && (status == ERR_FULL || status == ERR_EXPIRED || status == ERR_TOO_LARGE));
+    return !is_recorded && !client_is_node_failure(status);
+}
+
+static void give_up(struct client_call *call, int status, const char *message) {
+    char subject[SUBJECT_SIZE];
+    struct client_op *op = &call->op;
+    bool node_decided = call->refusal && !call->earlier_sent;
+    status =
+        status == ERR_UNREACHABLE && call->sent ? ERR_CLOSED : status; /* UNREACHABLE promises that nothing was sent */
+    if (call->earlier_sent && call->params.effect == CLIENT_EFFECT_ONCE && leaves_earlier_open(call, status)) {
+        client_op_fail(op, ERR_UNSURE,
+                       "%s: a node failed, so the change may have been applied; the retry failed with: %s",
+                       subject_of(call, subject), message ? message : err_text(status));
+    } else if (call->sent && call->params.effect == CLIENT_EFFECT_ONCE && !call->refusal &&
+               (status == ERR_AUTH || status == ERR_NOMEM || status == ERR_PROTOCOL)) {
+        client_op_fail(op, ERR_UNSURE, "%s: the connection ended, so the change may have been applied: %s",
+                       subject_of(call, subject), message ? message : err_text(status));
+    } else if (call->params.reports_unsure && call->sent && client_is_node_failure(status) && !node_decided) {
+        client_op_fail(op, ERR_UNSURE,
+                       "%s: the node did not respond, so the outcome is unknown; check before you retry, or retry with "
+                       "an idempotency key (--id)",
+                       subject_of(call, subject));
+    } else if (status == ERR_UNSURE && call->params.effect == CLIENT_EFFECT_NONE) {
+        client_op_fail(op, ERR_UNAVAILABLE, "%s: %s", subject_of(call, subject), err_text(ERR_UNAVAILABLE));
+    } else if (message && status == ERR_UNREACHABLE && op->client->remote) {
+        client_op_fail(op, status, "no node of the swarm is reachable; the last error: %s", message);
+    } else if (message) {
+        client_op_fail(op, status, "%s", message);
+    } else if (status == ERR_PROTOCOL) {
+        client_op_fail_protocol(op);
+    } else if (status == ERR_CLOSED && is_unknown_to_node(call)) {
+        client_op_fail(op, ERR_VERSION,
+                       "%s: the node runs an older release than this program; upgrade and restart the node",
+                       subject_of(call, subject));
+    } else if (status == ERR_CLOSED) {
+        client_op_fail(op, status, "%s: the node closed the connection; check its log", subject_of(call, subject));
+    } else if (status == ERR_TIMEOUT && op->client->remote) {
+        client_op_fail(op, status, "%s: timeout: no node responded; check the network, firewalls and the nodes' logs",
+                       subject_of(call, subject));
+    } else if (status == ERR_TIMEOUT) {
+        client_op_fail(op, status, "%s: timeout: the node did not respond; check its log", subject_of(call, subject));
+    } else {
+        client_op_fail(op, status, "%s: %s", subject_of(call, subject), err_text(status));
+    }
+}
+
+static uint64_t retry_ms(const struct client_call *call) {
+    return call->params.retry_ms ? call->params.retry_ms : call->op.client->retry_ms;
+}
+
+static bool may_repeat(const struct client_call *call) {
+    if (call->channel.has_response && !call->params.resumes && call->taken) {
+        return false;
+    }
+    return call->params.effect != CLIENT_EFFECT_ONCE || !call->sent || call->deduplicated;
+}
+
+/* A client that has never reached a node is probably misconfigured, so it tries each node only once. A remote
+ * node that turns it away may only have too many handshakes, and gets a few more attempts. */
+static bool has_attempts_left(const struct client_call *call) {
+    const struct client *c = call->op.client;
+    if (!c->has_connected && c->was_turned_away) {
+        return call->failures < TURNED_AWAY_ROUNDS * c->node_count;
+    }
+    if (!c->has_connected || retry_ms(call) == 0) {
+        return call->failures < c->node_count;
+    }
+    uint32_t least = c->node_count < ATTEMPTS_MIN ? c->node_count : ATTEMPTS_MIN;
+    return call->failures < least || c->now_ms - call->failed_ms < retry_ms(call);
+}
+
+static uint64_t backoff_ms(const struct client_call *call) {
+    struct client *c = call->op.client;
+    uint8_t jitter;
+    if (call->failures % c->node_count != 0) {
+        return 0;
+    }
+    uint64_t ms = doubled(BACKOFF_MS, call->failures / c->node_count - 1);
+    client_random(c, &jitter, sizeof(jitter));
+    return ms / 2 + ms / 2 * jitter / UINT8_MAX;
+}
+
+/* An upload gets no response before its end, so an attempt that has streamed for long counts as progress. */
+static void count_long_upload(struct client_call *call) {
+    if (call->opened && call->params.streams && call->channel.active_ms >= call->opened_ms + CLIENT_RETRY_MS &&
+        call->long_uploads < LONG_UPLOADS_MAX) {
+        call->long_uploads++;
+        call->failures = 0;
+    }
+}
+
+/* A node that refuses the connection for another reason, such as its permissions, is as unusable as a dead one. */
+static void attempt_failed(struct client_call *call, int status, const char *message) {
+    struct client *c = call->op.client;
+    bool is_of_node = client_is_node_failure(status) || (!call->opened && status != ERR_NOMEM);
+    count_long_upload(call);
+    call->failed_ms = call->failures++ == 0 ? c->now_ms : call->failed_ms;
+    if (is_of_node) {
+        client_avoid_node(c, call->channel.node);
+    }
+    bool retries = client_is_node_failure(status) ? has_attempts_left(call) : call->failures < c->node_count;
+    if (!is_of_node || !may_repeat(call) || !retries) {
+        give_up(call, status, message);
+        return;
+    }
+    client_frame_free(c, call->refusal);
+    call->refusal = NULL;
+    call->retry_at_ms = c->now_ms + backoff_ms(call);
+    call->state = call->params.resumes && call->opened ? CALL_RESTARTING : CALL_BACKING_OFF;
+    call->opened = false;
+    call->earlier_sent = call->sent;
+    call->body_sent = 0;
+    client_channel_reset(&call->channel);
+    client_op_schedule(&call->op);
+    if (call->state == CALL_RESTARTING) {
+        client_op_notify(&call->op);
+    }
+}
+
+void client_call_fail_over(struct client_op *op, int status, const char *message) {
+    if (op->status == CLIENT_PENDING && call_of(op)->state == CALL_ATTEMPTING) {
+        attempt_failed(call_of(op), status, message);
+    }
+}
+
+/* ---- an attempt ------------------------------------------------------------------------------------------------- */
+
+static void request_sent(struct client_call *call, bool carried_key) {
+    call->deduplicated = carried_key && (!call->sent || call->deduplicated);
+    call->sent = true;
+    for (struct client_op *op = &call->op; op && call->params.effect != CLIENT_EFFECT_NONE; op = op->parent) {
+        op->changes = true;
+    }
+}
+
+static void end_stream(struct client_call *call, const struct system_part *system) {
+    const struct client_message end = {.kind = CLIENT_END, .u.end.system = system ? *system : (struct system_part){0}};
+    request_sent(call, call->key != 0 && !call->channel.conn->plain);
+    client_channel_send(&call->channel, &end);
+}
+
+static void send_request(struct client_call *call) {
+    struct client_channel *ch = &call->channel;
+    bool has_stream = call->has_body || call->params.streams;
+    if (call->sent && call->params.effect == CLIENT_EFFECT_ONCE && ch->conn->plain) {
+        attempt_failed(call, ERR_UNAVAILABLE, NULL); /* this node would ignore the key */
+        return;
+    }
+    call->params.accepts_chunks &= ch->conn->sends_chunks;
+    const struct multiplex_open open = {.window = call->params.window ? call->params.window : WINDOW_DEFAULT,
+                                        .key = call->key,
+                                        .floor = call->key ? TAILQ_FIRST(&call->op.client->keyed)->key : 0,
+                                        .retry = call->key != 0 && call->sent,
+                                        .accepts_chunks = call->params.accepts_chunks};
+    if (!has_stream) {
+        request_sent(call, call->key != 0 && !ch->conn->plain);
+    }
+    call->opened = true;
+    call->opened_ms = call->op.client->now_ms;
+    client_channel_open(ch, open, call->kind, has_stream, &call->request);
+}
+
+static size_t send_data(struct client_channel *ch, const uint8_t *bytes, size_t size) {
+    size_t sent = 0, most;
+    while (sent < size && (most = client_channel_writable(ch)) > 0) {
+        size_t part = size - sent < most ? size - sent : most;
+        client_channel_send(ch, &(const struct client_message){.kind = CLIENT_DATA, .u.data = {bytes + sent, part}});
+        sent += part;
+    }
+    return sent;
+}
+
+static void send_body(struct client_call *call) {
+    struct client_channel *ch = &call->channel;
+    if (call->body_sent < call->body.size) {
+        call->body_sent += send_data(ch, call->body.bytes + call->body_sent, call->body.size - call->body_sent);
+    }
+    if (call->body_sent == call->body.size && ch->state == CHANNEL_OPEN) {
+        end_stream(call, NULL);
+    }
+}
+
+static bool is_refusal(const struct client_call *call, const struct client_frame *frame) {
+    const struct client_message *m = &frame->message;
+    bool expects_result = client_response_kind(call->kind) == CLIENT_RESULT || call->kind == CLIENT_COMMIT;
+    return m->kind == CLIENT_RESULT &&
+           (m->u.result.status != 0 || !expects_result || (call->channel.sends_stream && !call->earlier_sent));
+}
+
+static void refused(struct client_call *call) {
+    char message[CLIENT_MESSAGE_MAX + 1];
+    call->refusal = client_channel_take(&call->channel);
+    const struct client_message *m = &call->refusal->message;
+    if (m->u.result.status >= 0 || !err_known(m->u.result.status)) {
+        client_op_fail_protocol(&call->op);
+        return;
+    }
+    (void)snprintf(message, sizeof(message), "%.*s", (int)m->u.result.message.size, m->u.result.message.bytes);
+    attempt_failed(call, m->u.result.status, message[0] ? message : NULL);
+}
+
+/* The caller first takes the responses that precede a failure, so that a resumed stream loses none. */
+static void channel_ended(struct client_call *call) {
+    struct client_channel *ch = &call->channel;
+    const struct client_frame *first = STAILQ_FIRST(&ch->responses);
+    const struct client_frame *last = STAILQ_LAST(&ch->responses, client_frame, link);
+    client_op_schedule_at(&call->op, CLIENT_NEVER);
+    if (ch->status == 0 && !(last && is_refusal(call, last))) {
+        client_op_finish(&call->op);
+    } else if (!first) {
+        attempt_failed(call, ch->status, ch->message);
+    } else if (is_refusal(call, first)) {
+        refused(call);
+    } else {
+        client_op_notify(&call->op);
+    }
+}
+
+static uint64_t silence_ms(const struct client_call *call) {
+    const struct client_call_params *p = &call->params;
+    uint32_t nodes = call->op.client->node_count;
+    if (p->failover_ms != 0 && nodes > 1) {
+        return doubled(p->failover_ms, call->failures / nodes);
+    }
+    return p->silence_ms                ? p->silence_ms
+           : call->channel.sends_stream ? CLIENT_STREAM_TIMEOUT_MS
+                                        : CLIENT_IDLE_TIMEOUT_MS;
+}
+
+static void check_idle_timeout(struct client_call *call) {
+    const struct client_channel *ch = &call->channel;
+    uint64_t limit_ms = silence_ms(call);
+    if (limit_ms == CLIENT_NEVER || !STAILQ_EMPTY(&ch->responses)) {
+        client_op_schedule_at(&call->op, CLIENT_NEVER);
+    } else if (call->op.timer.slot == 0 && call->op.timer.at_ms >= ch->active_ms + limit_ms &&
+               call->op.client->now_ms >= ch->active_ms + limit_ms) {
+        attempt_failed(call, ERR_TIMEOUT, NULL); /* only the timer decides, because input may be waiting otherwise */
+    } else if (call->op.timer.slot == 0 || call->op.timer.at_ms > ch->active_ms + limit_ms) {
+        client_op_schedule_at(&call->op, ch->active_ms + limit_ms);
+    }
+}
+
+static void attempt(struct client_call *call) {
+    struct client_channel *ch = &call->channel;
+    if (ch->state == CHANNEL_DETACHED && client_channel_attach(ch) != 0) {
+        client_op_fail_as(&call->op, NULL);
+        return;
+    }
+    if (ch->state == CHANNEL_WAITING && ch->conn->state == CLIENT_CONN_READY) {
+        if (call->kind == CLIENT_NOTHING) {
+            client_op_finish(&call->op);
+            return;
+        }
+        send_request(call);
+    }
+    if (call->op.status != CLIENT_PENDING || call->state != CALL_ATTEMPTING) {
+        return;
+    }
+    if (ch->state == CHANNEL_OPEN && ch->sends_stream && call->has_body) {
+        send_body(call);
+    }
+    if (ch->state == CHANNEL_ENDED) {
+        channel_ended(call);
+        return;
+    }
+    if (!STAILQ_EMPTY(&ch->responses) || (call->params.streams && client_channel_writable(ch) > 0)) {
+        client_op_notify(&call->op);
+    }
+    check_idle_timeout(call);
+}
+
+static void call_step(struct client_op *op) {
+    struct client_call *call = call_of(op);
+    if (call->state == CALL_BACKING_OFF && op->client->now_ms < call->retry_at_ms) {
+        client_op_schedule_at(op, call->retry_at_ms);
+    } else if (call->state != CALL_RESTARTING) {
+        call->state = CALL_ATTEMPTING;
+        attempt(call);
+    }
+}
+
+/* ---- the caller's side ------------------------------------------------------------------------------------------ */
+
+static bool shows_progress(const struct client_message *m) {
+    return m->kind == CLIENT_DATA || (m->kind == CLIENT_CHANGES && m->u.answer.status == 0);
+}
+
+int client_call_next(struct client_op *op, const struct client_message **ret_message, struct rows_reader *ret_rows) {
+    struct client_call *call = call_of(op);
+    const struct client_frame *first = STAILQ_FIRST(&call->channel.responses);
+    if (op->status < 0) {
+        return op->status;
+    }
+    if (!first || is_refusal(call, first)) {
+        return op->status == 0 ? CLIENT_DONE : call->state == CALL_RESTARTING ? CLIENT_RESTART : CLIENT_PENDING;
+    }
+    client_frame_free(op->client, call->taken);
+    call->taken = client_channel_take(&call->channel);
+    call->failures = shows_progress(&call->taken->message) ? 0 : call->failures;
+    client_op_schedule(op);
+    *ret_message = &call->taken->message;
+    if (ret_rows) {
+        *ret_rows = call->taken->rows;
+    }
+    return 0;
+}
+
+struct client_frame *client_call_detach_response(struct client_op *op) {
+    struct client_call *call = call_of(op);
+    struct client_frame *frame = call->taken;
+    CHECK(frame && call->params.resumes);
+    call->taken = NULL;
+    return frame;
+}
+
+bool client_call_accepts_chunks(const struct client_op *op) {
+    return ((const struct client_call *)op)->params.accepts_chunks;
+}
+
+const struct client_message *client_call_refusal(const struct client_op *op) {
+    const struct client_call *call = (const struct client_call *)op;
+    return call->refusal ? &call->refusal->message : NULL;
+}
+
+bool client_call_is_plain(const struct client_op *op) {
+    return ((const struct client_call *)op)->channel.plain;
+}
+
+bool client_call_needs_restart(const struct client_op *op) {
+    return op->status == CLIENT_PENDING && ((const struct client_call *)op)->state == CALL_RESTARTING;
+}
+
+/* The node closes the connection for a request that it cannot decode, which would fail all other requests too. */
+static void set_request(struct client_call *call, const struct client_message *request) {
+    struct client_message decoded;
+    struct buf *b = &call->request;
+    buf_clear(b);
+    client_encode(request, b);
+    if (b->error == ERR_NOMEM) {
+        client_op_fail_as(&call->op, NULL);
+    } else if (b->error || client_decode(b->bytes + FRAME_PREFIX_SIZE, b->size - FRAME_PREFIX_SIZE, &decoded, NULL)) {
+        client_op_fail(&call->op, ERR_INVALID, "%s: an argument is too long, out of range or not UTF-8",
+                       call->params.verb);
+    }
+}
+
+void client_call_restart(struct client_op *op, const struct client_message *request) {
+    struct client_call *call = call_of(op);
+    CHECK(client_call_needs_restart(op) && (!request || request->kind == call->kind));
+    call->state = CALL_BACKING_OFF;
+    client_op_schedule(op);
+    if (request) {
+        set_request(call, request);
+    }
+}
+
+static int stream_state(const struct client_call *call) {
+    CHECK(call->params.streams);
+    if (call->op.status != CLIENT_PENDING) {
+        return call->op.status < 0 ? call->op.status : ERR_INVALID;
+    }
+    if (call->state == CALL_RESTARTING) {
+        return CLIENT_RESTART;
+    }
+    return call->channel.state == CHANNEL_OPEN && call->channel.sends_stream ? 0 : CLIENT_PENDING;
+}
+
+int client_call_write(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size) {
+    struct client_call *call = call_of(op);
+    int rc = stream_state(call);
+    *ret_size = 0;
+    if (rc == 0 && size == 0) {
+        client_channel_send(&call->channel, &(const struct client_message){.kind = CLIENT_DATA, .u.data.bytes = bytes});
+    } else if (rc == 0) {
+        *ret_size = send_data(&call->channel, bytes, size);
+        rc = *ret_size > 0 ? 0 : CLIENT_PENDING;
+    }
+    return rc;
+}
+
+int client_call_end(struct client_op *op, const struct system_part *system) {
+    int rc = stream_state(call_of(op));
+    if (rc == 0) {
+        end_stream(call_of(op), system);
+        client_op_schedule(op);
+    }
+    return rc;
+}
+
+/* ---- lifetime --------------------------------------------------------------------------------------------------- */
+
+static void call_stop(struct client_op *op) {
+    struct client_call *call = call_of(op);
+    if (call->key != 0) {
+        TAILQ_REMOVE(&op->client->keyed, call, keyed_link);
+    }
+    if (op->status != 0 || call->channel.conn) {
+        client_channel_reset(&call->channel);
+    }
+}
+
+static void call_release(struct client_op *op) {
+    struct client_call *call = call_of(op);
+    client_channel_reset(&call->channel);
+    client_frame_free(op->client, call->taken);
+    client_frame_free(op->client, call->refusal);
+    buf_release(&call->request);
+    buf_release(&call->body);
+}
+
+/* A key costs rows in the group, so a call that cannot be retried gets none. */
+static bool needs_key(const struct client_call *call, const struct client_message *request) {
+    return call->params.effect == CLIENT_EFFECT_ONCE && request && client_request_is_keyed(request) &&
+           (client_may_retry(call->op.client) || call->params.retry_ms > 0);
+}
+
+struct client_op *client_call(struct client *c, struct client_op *parent, const struct client_call_params *params) {
+    static const struct client_op_type type = {.step = call_step, .stop = call_stop, .release = call_release};
+    CHECK(params->verb && !(params->body && params->streams));
+    struct client_call *call = client_op_new(c, parent, &type, sizeof(*call));
+    if (!call) {
+        return NULL;
+    }
+    call->params = *params;
+    call->params.request = NULL;
+    call->params.body = NULL;
+    call->params.resumes |= params->streams;
+    call->kind = params->request ? params->request->kind : CLIENT_NOTHING;
+    call->has_body = params->body != NULL;
+    client_channel_init(&call->channel, &call->op);
+    buf_init(&call->request, FRAME_PREFIX_SIZE + CLIENT_REQUEST_MAX);
+    buf_init(&call->body, SIZE_MAX);
+    if (needs_key(call, params->request)) {
+        call->key = ++c->last_key;
+        TAILQ_INSERT_TAIL(&c->keyed, call, keyed_link);
+    }
+    if (params->request) {
+        set_request(call, params->request);
+    }
+    if (params->body) {
+        buf_append(&call->body, params->body->bytes, params->body->size);
+    }
+    if (call->body.error || (params->body && params->body->error)) {
+        client_op_fail_as(&call->op, NULL);
+    }
+    return &call->op;
+}

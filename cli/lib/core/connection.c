@@ -1,0 +1,474 @@
+#include "cli/lib/core/connection_internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/base/container.h"
+#include "cli/lib/core/remote_internal.h"
+
+#define OUT_MAX ((size_t)256 * 1024 * 1024)      /* of unsent requests; streams stop much earlier */
+#define OUT_KEPT ((size_t)2 * 1024 * 1024)       /* an emptied buffer above this size is freed */
+#define OVERDRAFT_MAX ((uint64_t)16 * FRAME_MAX) /* responses beyond the window; a COMMIT has many large ones */
+#define OPEN_CAPACITY_MIN 16
+#define PING_AFTER_MS 2000
+#define LIVENESS_MS 3000 /* for a connection to become ready, and for a PING */
+#define DOUBLINGS_MAX 4
+
+/* ---- liveness --------------------------------------------------------------------------------------------------- */
+
+/* A client with one local node has no alternative to waiting for it. */
+static bool checks_liveness(const struct client_conn *conn) {
+    const struct client *c = conn->client;
+    return c->node_count > 1 || c->nodes[conn->node].endpoint.remote;
+}
+
+static uint64_t liveness_ms(const struct client *c) {
+    uint32_t rounds = c->slow_nodes / c->node_count;
+    return (uint64_t)LIVENESS_MS << (rounds < DOUBLINGS_MAX ? rounds : DOUBLINGS_MAX);
+}
+
+static void liveness_due(struct timer *t) {
+    struct client_conn *conn = CONTAINER(t, struct client_conn, timer);
+    struct client *c = conn->client;
+    if (conn->state == CLIENT_CONN_CLOSING || (conn->state == CLIENT_CONN_READY && conn->open_count == 0)) {
+        conn->pinged_ms = 0;
+    } else if (conn->state != CLIENT_CONN_READY || conn->pinged_ms != 0) {
+        c->slow_nodes++;
+        client_conn_fail(conn, ERR_TIMEOUT, NULL);
+    } else if (c->now_ms < conn->received_ms + PING_AFTER_MS) {
+        timer_start(&c->timers, t, conn->received_ms + PING_AFTER_MS);
+    } else {
+        conn->pinged_ms = c->now_ms;
+        timer_start(&c->timers, t, c->now_ms + liveness_ms(c));
+        client_conn_send(conn, &(const struct client_message){.kind = CLIENT_PING});
+    }
+}
+
+static void ping_later(struct client_conn *conn) {
+    conn->pinged_ms = 0;
+    if (!conn->plain && checks_liveness(conn)) {
+        timer_start(&conn->client->timers, &conn->timer, conn->client->now_ms + PING_AFTER_MS);
+    } else {
+        timer_stop(&conn->client->timers, &conn->timer);
+    }
+}
+
+int client_conn_open_channel(struct client_conn *conn, struct client_channel *ch) {
+    CHECK(conn->state == CLIENT_CONN_READY && ch->state == CHANNEL_WAITING);
+    if (conn->open_count == conn->open_capacity) {
+        size_t capacity = conn->open_capacity ? 2 * conn->open_capacity : OPEN_CAPACITY_MIN;
+        struct client_channel **open = reallocarray(conn->open, capacity, sizeof(struct client_channel *));
+        if (!open) {
+            return ERR_NOMEM;
+        }
+        conn->open = open;
+        conn->open_capacity = capacity;
+    }
+    TAILQ_REMOVE(&conn->waiting, ch, waiting_link);
+    conn->open[conn->open_count++] = ch;
+    ch->state = CHANNEL_OPEN;
+    ch->id = conn->sending_id = ++conn->last_id;
+    conn->receiving_id = conn->plain ? ch->id : conn->receiving_id;
+    if (conn->timer.slot == 0) {
+        ping_later(conn);
+    }
+    return 0;
+}
+
+/* ---- sending ---------------------------------------------------------------------------------------------------- */
+
+static void queued(struct client_conn *conn) {
+    if (conn->out.error) {
+        client_conn_fail(conn, ERR_NOMEM, "out of memory: too many requests wait to be sent");
+    }
+    client_conn_mark_output(conn);
+}
+
+void client_conn_send(struct client_conn *conn, const struct client_message *m) {
+    client_encode(m, &conn->out);
+    queued(conn);
+}
+
+void client_conn_send_encoded(struct client_conn *conn, const uint8_t *frames, size_t size) {
+    buf_append(&conn->out, frames, size);
+    queued(conn);
+}
+
+static void bytes_sent(struct client_conn *conn, size_t size) {
+    CHECK(size <= conn->out.size - conn->out_sent);
+    conn->out_sent += size;
+    conn->socket_full = conn->out_sent < conn->out.size;
+    if (conn->out_sent < conn->out.size - conn->out_sent) {
+        return; /* moving the rest now would copy each byte many times */
+    }
+    buf_drop_front(&conn->out, conn->out_sent);
+    conn->out_sent = 0;
+    if (conn->out.size == 0 && conn->out.capacity > OUT_KEPT) {
+        buf_release(&conn->out);
+    }
+    for (size_t i = 0; conn->has_blocked && i < conn->open_count; i++) {
+        if (conn->open[i]->blocked) {
+            conn->open[i]->active_ms = conn->client->now_ms;
+            client_op_schedule(conn->open[i]->op);
+        }
+    }
+    conn->has_blocked = false;
+}
+
+/* ---- receiving -------------------------------------------------------------------------------------------------- */
+
+void client_conn_set_reading(struct client_conn *conn, bool reads) {
+    conn->reads = reads;
+    if (reads != conn->driver_reads) {
+        client_conn_mark_output(conn);
+    }
+}
+
+static bool may_follow(const struct client_channel *ch, enum client_kind kind) {
+    enum client_kind first = client_response_kind(ch->request);
+    if (first == CLIENT_HEAD && ch->has_response) {
+        return kind == CLIENT_CHUNK || kind == CLIENT_DATA || kind == CLIENT_END || kind == CLIENT_RESULT;
+    }
+    return kind == first || kind == CLIENT_RESULT;
+}
+
+static bool is_last(const struct client_channel *ch, enum client_kind kind) {
+    enum client_kind first = client_response_kind(ch->request);
+    bool has_several = first == CLIENT_HEAD || first == CLIENT_CHANGES || ch->request == CLIENT_COMMIT;
+    return kind == CLIENT_RESULT || kind == CLIENT_END || !has_several;
+}
+
+/* After an early refusal the node still expects the rest of the stream. */
+static void end_channel(struct client_conn *conn, struct client_channel *ch) {
+    client_conn_remove_channel(ch);
+    if (ch->sends_stream && conn->plain) {
+        client_conn_fail(conn, ERR_CLOSED, NULL);
+    } else if (ch->sends_stream) {
+        client_conn_send(conn, &(const struct client_message){.kind = CLIENT_CANCEL, .u.control.id = ch->id});
+    }
+    client_conn_set_reading(conn, true);
+}
+
+/* Takes the frame. */
+static int queue_response(struct client_conn *conn, struct client_frame *frame) {
+    struct client_channel *ch = client_conn_channel(conn, conn->receiving_id);
+    enum client_kind kind = frame->message.kind;
+    if (!ch || !may_follow(ch, kind) || ch->queued > ch->window + OVERDRAFT_MAX) {
+        client_frame_free(conn->client, frame);
+        return ch || conn->plain || conn->receiving_id == 0 ? ERR_PROTOCOL : 0;
+    }
+    STAILQ_INSERT_TAIL(&ch->responses, frame, link);
+    ch->queued += FRAME_PREFIX_SIZE + frame->size;
+    ch->has_response = true;
+    ch->active_ms = conn->client->now_ms;
+    client_op_schedule(ch->op);
+    if (is_last(ch, kind)) {
+        end_channel(conn, ch);
+    } else if (conn->plain && ch->queued > ch->window) {
+        client_conn_set_reading(conn, false);
+    }
+    return 0;
+}
+
+static int handle_control(struct client_conn *conn, const struct client_message *m) {
+    if (m->kind == CLIENT_PONG) {
+        return 0;
+    }
+    if (m->u.control.id > conn->last_id) {
+        return ERR_PROTOCOL;
+    }
+    if (m->kind == CLIENT_SELECT) {
+        conn->receiving_id = m->u.control.id;
+        return 0;
+    }
+    struct client_channel *ch = client_conn_channel(conn, m->u.control.id);
+    if (ch) {
+        ch->credit = m->u.control.bytes > UINT64_MAX - ch->credit ? UINT64_MAX : ch->credit + m->u.control.bytes;
+        ch->active_ms = conn->client->now_ms;
+        client_op_schedule(ch->op);
+    }
+    return 0;
+}
+
+static void become_ready(struct client_conn *conn) {
+    struct client_channel *ch;
+    conn->state = CLIENT_CONN_READY;
+    conn->client->has_connected = true;
+    ping_later(conn);
+    TAILQ_FOREACH(ch, &conn->waiting, waiting_link) {
+        client_op_schedule(ch->op);
+    }
+}
+
+/* A plain connection cannot act for another client, and would have all rights. */
+static bool may_fall_back(const struct client_conn *conn) {
+    return !conn->client->nodes[conn->node].endpoint.remote && !conn->client->acts;
+}
+
+/* Closes the connection. Its waiting channels attach again, to a plain connection if `plain`. */
+static void reconnect(struct client_conn *conn, bool plain) {
+    conn->client->nodes[conn->node].plain_until_ms = plain ? conn->client->now_ms + CLIENT_PLAIN_MS : 0;
+    while (!TAILQ_EMPTY(&conn->waiting)) {
+        struct client_channel *ch = TAILQ_FIRST(&conn->waiting);
+        client_conn_remove_channel(ch);
+        ch->state = CHANNEL_DETACHED;
+        client_op_schedule(ch->op);
+    }
+    client_conn_fail(conn, ERR_VERSION, NULL);
+}
+
+/* Release 0.1.0 closes the connection for MULTIPLEX, but so does a node of any release that stops at that moment. Only
+ * the former does it twice in a row. */
+static void negotiation_closed(struct client_conn *conn) {
+    struct client_node *node = &conn->client->nodes[conn->node];
+    bool is_second = node->closed_negotiation;
+    node->closed_negotiation = !is_second;
+    reconnect(conn, is_second);
+}
+
+/* Release 0.2.0 refuses MULTIPLEX with ERR_VERSION. */
+static int finish_negotiation(struct client_conn *conn, const struct client_message *m) {
+    if (m->kind != CLIENT_RESULT || !err_known(m->u.result.status)) {
+        return ERR_PROTOCOL;
+    }
+    conn->client->nodes[conn->node].closed_negotiation = false;
+    if (m->u.result.status == 0) {
+        conn->sends_chunks = m->u.result.size >= SOCKET_PROTOCOL_CHUNKS;
+        become_ready(conn);
+    } else if (m->u.result.status == ERR_VERSION && may_fall_back(conn)) {
+        reconnect(conn, true);
+    } else {
+        char message[CLIENT_MESSAGE_MAX + 1] = "";
+        size_t size = m->u.result.message.size;
+        memcpy(message, m->u.result.message.bytes, size < CLIENT_MESSAGE_MAX ? size : CLIENT_MESSAGE_MAX);
+        client_conn_fail(conn, m->u.result.status, size > 0 ? message : NULL);
+    }
+    return 0;
+}
+
+/* Takes the frame. */
+static int handle_frame(struct client_conn *conn, struct client_frame *frame) {
+    enum client_kind kind = frame->message.kind;
+    if (conn->session && (kind == CLIENT_ACCESS || !conn->session->admitted)) {
+        int rc = kind == CLIENT_ACCESS ? client_session_access(conn, frame) : ERR_PROTOCOL;
+        client_frame_free(conn->client, frame);
+        return rc;
+    }
+    bool is_control = !conn->plain && (kind == CLIENT_SELECT || kind == CLIENT_CREDIT || kind == CLIENT_PONG);
+    if (conn->state == CLIENT_CONN_READY && !is_control) {
+        return queue_response(conn, frame);
+    }
+    int rc = conn->state == CLIENT_CONN_READY ? handle_control(conn, &frame->message)
+                                              : finish_negotiation(conn, &frame->message);
+    client_frame_free(conn->client, frame);
+    return rc;
+}
+
+static int plaintext_received(void *ctx, const uint8_t *bytes, size_t size) {
+    struct client_conn *conn = ctx;
+    struct client *c = conn->client;
+    while (size > 0 && conn->state != CLIENT_CONN_CLOSING) {
+        struct client_frame *frame;
+        int rc = frame_assembler_add(&conn->in, c, &bytes, &size, &frame);
+        rc = rc == 0 && frame ? handle_frame(conn, frame) : rc;
+        if (rc != 0) {
+            client_conn_fail(conn, rc, NULL);
+        }
+    }
+    return 0;
+}
+
+static void bytes_received(struct client_conn *conn, const uint8_t *bytes, size_t size) {
+    struct client *c = conn->client;
+    conn->received_ms = c->now_ms;
+    if (conn->pinged_ms != 0) {
+        c->slow_nodes = c->now_ms - conn->pinged_ms < LIVENESS_MS ? 0 : c->slow_nodes;
+        ping_later(conn);
+    }
+    if (conn->session) {
+        client_session_receive(conn, bytes, size, plaintext_received);
+        client_conn_mark_output(conn);
+    } else {
+        (void)plaintext_received(conn, bytes, size);
+    }
+}
+
+uint8_t *client_conn_buffer(struct client_conn *conn, size_t *ret_size) {
+    return conn->session ? NULL : frame_assembler_buffer(&conn->in, ret_size);
+}
+
+/* ---- events and outputs ----------------------------------------------------------------------------------------- */
+
+static void socket_connected(struct client_conn *conn) {
+    struct client_message m = {.kind = CLIENT_MULTIPLEX};
+    CHECK(conn->state == CLIENT_CONN_CONNECTING);
+    if (conn->plain) {
+        become_ready(conn);
+        return;
+    }
+    conn->state = CLIENT_CONN_NEGOTIATING;
+    memcpy(m.u.multiplex.session, conn->client->session, sizeof(m.u.multiplex.session));
+    memcpy(m.u.multiplex.acts_for, conn->client->acts_for, sizeof(m.u.multiplex.acts_for));
+    client_conn_send(conn, &m);
+    if (conn->client->remote) {
+        client_session_start(conn);
+    }
+}
+
+static void socket_sent(struct client_conn *conn, size_t size) {
+    bytes_sent(conn, conn->session ? client_session_sent(conn->session, size) : size);
+    if (conn->session) {
+        conn->socket_full = conn->session->wire.size > 0;
+        client_conn_mark_output(conn);
+    }
+}
+
+static void socket_failed(struct client_conn *conn, int status, const char *message) {
+    CHECK(status < 0);
+    if (conn->state == CLIENT_CONN_NEGOTIATING && may_fall_back(conn)) {
+        negotiation_closed(conn);
+    } else if (conn->session) {
+        client_session_closed(conn, status, message);
+    } else {
+        client_conn_fail(conn, status, message);
+    }
+}
+
+void client_conn_handle(struct client_conn *conn, const struct client_event *event) {
+    CHECK(conn->announced);
+    if (conn->state == CLIENT_CONN_CLOSING) {
+        return;
+    }
+    switch (event->kind) {
+    case CLIENT_EVENT_CONNECTED:
+        socket_connected(conn);
+        break;
+    case CLIENT_EVENT_RECEIVED:
+        bytes_received(conn, event->bytes, event->size);
+        break;
+    case CLIENT_EVENT_SENT:
+        socket_sent(conn, event->size);
+        break;
+    case CLIENT_EVENT_WRITABLE:
+        conn->socket_full = false;
+        client_conn_mark_output(conn);
+        break;
+    default:
+        CHECK(event->kind == CLIENT_EVENT_FAILED);
+        socket_failed(conn, event->status, event->message);
+    }
+}
+
+/* Returns false if the connection has nothing to report. */
+static bool output_of(struct client_conn *conn, struct client_output *out) {
+    struct client *c = conn->client;
+    *out = (struct client_output){.conn = conn, .socket = conn->socket};
+    if (conn->state == CLIENT_CONN_NEW) {
+        conn->state = CLIENT_CONN_CONNECTING;
+        conn->announced = true;
+        if (checks_liveness(conn)) {
+            timer_start(&c->timers, &conn->timer, c->now_ms + liveness_ms(c));
+        }
+        out->kind = CLIENT_OUTPUT_CONNECT;
+        out->endpoint = &c->nodes[conn->node].endpoint;
+        return true;
+    }
+    if (conn->reads != conn->driver_reads) {
+        out->kind = CLIENT_OUTPUT_READ;
+        out->reads = conn->driver_reads = conn->reads;
+        return true;
+    }
+    if (conn->socket_full) {
+        return false;
+    }
+    if (conn->session) {
+        out->bytes = client_session_output(conn, &out->size);
+    } else if (conn->out_sent < conn->out.size) {
+        out->bytes = conn->out.bytes + conn->out_sent;
+        out->size = conn->out.size - conn->out_sent;
+    }
+    conn->socket_full = out->bytes != NULL; /* until SENT reports otherwise */
+    out->kind = CLIENT_OUTPUT_SEND;
+    return out->bytes != NULL;
+}
+
+bool client_conns_next_output(struct client *c, struct client_output *out) {
+    for (struct client_conn *conn = TAILQ_FIRST(&c->outputs), *next; conn; conn = next) {
+        next = TAILQ_NEXT(conn, output_link);
+        if (conn->state == CLIENT_CONN_CLOSING) {
+            *out = (struct client_output){.kind = CLIENT_OUTPUT_CLOSE, .socket = conn->socket};
+            client_conn_free(conn);
+            if (out->socket) {
+                return true;
+            }
+        } else if (output_of(conn, out)) {
+            return true;
+        } else if (conn->state == CLIENT_CONN_CLOSING) {
+            next = conn; /* encryption has failed */
+        } else {
+            TAILQ_REMOVE(&c->outputs, conn, output_link);
+            conn->has_output = false;
+        }
+    }
+    return false;
+}
+
+void client_conn_set_socket(struct client_conn *conn, void *socket) {
+    conn->socket = socket;
+}
+
+/* ---- lifetime --------------------------------------------------------------------------------------------------- */
+
+static bool uses_plain(const struct client *c) {
+    return c->now_ms < c->nodes[c->current].plain_until_ms;
+}
+
+static bool takes_channel(const struct client_conn *conn) {
+    const struct client *c = conn->client;
+    bool is_idle = conn->open_count == 0 && TAILQ_EMPTY(&conn->waiting);
+    return conn->node == c->current && conn->state != CLIENT_CONN_CLOSING &&
+           (!conn->plain || (is_idle && uses_plain(c)));
+}
+
+struct client_conn *client_conn_find(struct client *c) {
+    struct client_conn *conn;
+    LIST_FOREACH(conn, &c->conns, link) {
+        if (takes_channel(conn)) {
+            return conn;
+        }
+    }
+    conn = malloc(sizeof(*conn));
+    if (!conn || client_reserve_timers(c, 1) != 0) {
+        free(conn);
+        return NULL;
+    }
+    *conn = (struct client_conn){.client = c,
+                                 .node = c->current,
+                                 .plain = uses_plain(c),
+                                 .reads = true,
+                                 .driver_reads = true,
+                                 .timer.fire = liveness_due};
+    buf_init(&conn->out, OUT_MAX);
+    TAILQ_INIT(&conn->waiting);
+    LIST_INSERT_HEAD(&c->conns, conn, link);
+    client_conn_mark_output(conn);
+    return conn;
+}
+
+void client_conn_free(struct client_conn *conn) {
+    struct client *c = conn->client;
+    CHECK(conn->open_count == 0 && TAILQ_EMPTY(&conn->waiting));
+    if (conn->has_output) {
+        TAILQ_REMOVE(&c->outputs, conn, output_link);
+    }
+    LIST_REMOVE(conn, link);
+    timer_stop(&c->timers, &conn->timer);
+    c->timers_reserved--;
+    client_frame_free(c, conn->in.frame);
+    client_session_free(conn->session);
+    buf_release(&conn->out);
+    free(conn->open);
+    free(conn);
+}

@@ -1,0 +1,92 @@
+#include "cli/lib/core/frames_internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+
+#define DIRECT_MIN ((size_t)16 * 1024)
+/* Frames with a whole chunk are reused, because the allocator would map and unmap their pages every time. */
+#define CHUNK_FRAME_SIZE ((size_t)CLIENT_DATA_MAX + 16)
+#define IDLE_SPARE_FRAMES 4
+
+static bool holds_chunk(size_t size) {
+    return size >= CLIENT_DATA_MAX && size <= CHUNK_FRAME_SIZE;
+}
+
+struct client_frame *client_frame_new(struct client *c, size_t size) {
+    bool is_chunk = holds_chunk(size);
+    struct client_frame *frame = is_chunk && c->spare_count > 0
+                                     ? c->spare[--c->spare_count]
+                                     : malloc(sizeof(*frame) + (is_chunk ? CHUNK_FRAME_SIZE : size));
+    if (frame) {
+        frame->size = size;
+        frame->rows = (struct rows_reader){0};
+    }
+    return frame;
+}
+
+void client_frame_free(struct client *c, struct client_frame *frame) {
+    if (frame && holds_chunk(frame->size) && c->spare_count < CLIENT_SPARE_FRAMES) {
+        c->spare[c->spare_count++] = frame;
+    } else {
+        free(frame);
+    }
+}
+
+void client_frames_trim(struct client *c) {
+    while (c->spare_count > IDLE_SPARE_FRAMES) {
+        free(c->spare[--c->spare_count]);
+    }
+}
+
+/* Returns whether `target` is full. */
+static bool fill(struct frame_assembler *a, uint8_t *target, size_t target_size, const uint8_t **bytes, size_t *size) {
+    CHECK(a->filled <= target_size);
+    size_t take = *size < target_size - a->filled ? *size : target_size - a->filled;
+    if (*bytes != target + a->filled) {
+        memcpy(target + a->filled, *bytes, take);
+    }
+    *bytes += take;
+    *size -= take;
+    a->filled += take;
+    return a->filled == target_size;
+}
+
+int frame_assembler_add(struct frame_assembler *a, struct client *c, const uint8_t **bytes, size_t *size,
+                        struct client_frame **ret_frame) {
+    *ret_frame = NULL;
+    if (!a->frame) {
+        if (!fill(a, a->prefix, sizeof(a->prefix), bytes, size)) {
+            return 0;
+        }
+        size_t frame_size = get_u32(a->prefix);
+        if (frame_size == 0 || frame_size > FRAME_MAX) {
+            return ERR_PROTOCOL;
+        }
+        a->filled = 0;
+        a->frame = client_frame_new(c, frame_size);
+        if (!a->frame) {
+            return ERR_NOMEM;
+        }
+    }
+    struct client_frame *frame = a->frame;
+    if (!fill(a, frame->bytes, frame->size, bytes, size)) {
+        return 0;
+    }
+    if (client_decode(frame->bytes, frame->size, &frame->message, &frame->rows) != 0) {
+        return ERR_PROTOCOL;
+    }
+    *a = (struct frame_assembler){0};
+    *ret_frame = frame;
+    return 0;
+}
+
+uint8_t *frame_assembler_buffer(struct frame_assembler *a, size_t *ret_size) {
+    if (!a->frame || a->frame->size - a->filled < DIRECT_MIN) {
+        return NULL;
+    }
+    *ret_size = a->frame->size - a->filled;
+    return a->frame->bytes + a->filled;
+}

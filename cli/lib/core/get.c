@@ -1,0 +1,458 @@
+/* A download. After a failover it requests the rest of the same version, and the digest covers both parts.
+ *
+ * For a whole file the node hashes nothing. It announces each chunk with its digest, and the chunk waits here until it
+ * is verified. The file's digest then follows from those of the chunks. After a mismatch the download continues like a
+ * range, which the node verifies: the node then finds an intact copy, and reports each corrupt one that it reads. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "cli/lib/core/chunk_queue_internal.h"
+#include "node/wire/file_layout.h"
+
+#define GET_WINDOW MULTIPLEX_CHUNKS_WINDOW
+#define BATCH_WAIT_MS 50 /* on a slow link, a chunk waits at most this long for the rest of its batch */
+
+struct client_get {
+    struct client_op op;
+    struct client_op *call;
+    struct client_message request; /* its offset and length are those of the bytes that are still to arrive */
+    char name[CLIENT_NAME_MAX];
+    uint64_t window;
+    bool resumes;
+    uint64_t resumed_size; /* the bytes that client_get_have must supply */
+    bool has_head;
+    bool is_inline; /* the whole file comes in one DATA, which the node has not verified */
+    struct client_message head;
+    struct buf head_frame; /* the copy into which `head` points */
+    uint64_t hashed;
+    const struct client_hasher *hasher;
+    void *hasher_state;
+    struct file_digester *digester; /* in place of the hasher */
+    struct file_layout
+        *layout; /* in place of both, for a composed file; all are NULL if the digest cannot be checked */
+    struct client_op *layout_call; /* while it exists, the caller gets neither the head nor data */
+    const struct client_worker *worker;
+    struct chunk_queue *chunks;        /* NULL until the node announces one */
+    uint64_t batch_due_ms;             /* 0: no chunk waits for others */
+    const struct client_message *next; /* DATA or END, taken from the call; it follows the queued chunks */
+};
+
+/* ---- verification ----------------------------------------------------------------------------------------------- */
+
+/* A caller with a small window has no memory for batches of chunks. */
+static bool may_hold_batches(uint64_t window) {
+    return window >= MULTIPLEX_CHUNKS_WINDOW;
+}
+
+static int request_layout(struct client_get *g) {
+    struct client_message m = {.kind = CLIENT_LAYOUT,
+                               .u.get = {.name = g->request.u.get.name, .offset = g->layout->known}};
+    memcpy(m.u.get.version, g->head.u.head.version, sizeof(m.u.get.version));
+    g->layout_call =
+        client_call(g->op.client, &g->op, &(const struct client_call_params){.request = &m, .verb = "get"});
+    return g->layout_call ? 0 : ERR_NOMEM;
+}
+
+static void fail_as_corrupt(struct client_get *g) {
+    client_op_fail(&g->op, ERR_CORRUPT,
+                   "get %.*s: the received data is corrupt (its digest differs) and was discarded; retry, if "
+                   "necessary through another node",
+                   (int)g->request.u.get.name.size, g->name);
+}
+
+/*
+ * The layout is unavailable from an older node, for a version that has just been removed but is still being sent, and
+ * above the limit of chunks. Only the node's own check of each chunk remains then.
+ */
+static void take_layout(struct client_get *g) {
+    const struct client_message *m;
+    int rc = client_call_next(g->layout_call, &m, NULL);
+    if (rc == CLIENT_PENDING) {
+        return;
+    }
+    if (rc < 0 && rc != ERR_VERSION && rc != ERR_NOT_FOUND) {
+        client_op_fail_as(&g->op, g->layout_call);
+        return;
+    }
+    rc = rc ? rc : file_layout_add_path(g->layout, m->u.data.bytes, m->u.data.size);
+    client_op_free(g->layout_call);
+    g->layout_call = NULL;
+    rc = rc == 0 && g->layout->known < g->layout->size ? request_layout(g) : rc;
+    if (rc == ERR_CORRUPT) {
+        fail_as_corrupt(g);
+    } else if (rc == ERR_NOMEM) {
+        client_op_fail_as(&g->op, NULL);
+    } else if (rc != 0) {
+        file_layout_free(g->layout);
+        g->layout = NULL;
+    }
+}
+
+static int begin_digest(struct client_get *g) {
+    uint64_t size = g->head.u.head.size;
+    bool is_whole =
+        (g->request.u.get.offset == 0 || g->resumes) && g->request.u.get.offset + g->request.u.get.length == size;
+    if (!is_whole || (g->head.u.head.composed && (size == 0 || client_call_is_plain(g->call)))) {
+        return 0;
+    }
+    if (g->head.u.head.composed) {
+        struct digest digest;
+        memcpy(digest.bytes, g->head.u.head.digest, sizeof(digest.bytes));
+        g->layout = file_layout_new(size, &digest);
+        return g->layout ? request_layout(g) : ERR_NOMEM;
+    }
+    g->is_inline = client_call_accepts_chunks(g->call) && size > 0 && size <= INLINE_MAX;
+    if (g->is_inline) {
+        return 0;
+    }
+    const bool uses_hasher = g->hasher && may_hold_batches(g->window) && !client_call_accepts_chunks(g->call);
+    g->hasher_state = uses_hasher ? g->hasher->begin(size) : NULL;
+    if (g->hasher_state) {
+        return 0;
+    }
+    g->digester = aligned_alloc(_Alignof(struct file_digester), sizeof(*g->digester));
+    if (!g->digester) {
+        return ERR_NOMEM;
+    }
+    file_digester_init(g->digester, size);
+    return 0;
+}
+
+static void add_to_digest(struct client_get *g, const uint8_t *bytes, size_t size) {
+    g->hashed += size;
+    if (g->hasher_state) {
+        g->hasher->add(g->hasher_state, bytes, size);
+    } else if (g->digester) {
+        file_digester_add(g->digester, bytes, size);
+    } else if (g->layout) {
+        file_layout_add_content(g->layout, bytes, size);
+    }
+}
+
+static void add_chunk_to_digest(struct client_get *g, const struct chunk_ref *ref, const uint8_t *content) {
+    CHECK(!g->hasher_state);
+    g->hashed += ref->size;
+    if (g->digester) {
+        file_digester_add_chunk(g->digester, ref, content);
+    } else if (g->layout) {
+        file_layout_add_chunk(g->layout, ref, content);
+    }
+}
+
+static void verify(struct client_get *g) {
+    struct digest expected, actual;
+    int rc = 0;
+    memcpy(expected.bytes, g->head.u.head.digest, sizeof(expected.bytes));
+    if (g->hasher_state) {
+        rc = g->hasher->finish(g->hasher_state, &actual);
+        rc = rc == 0 && !digest_equal(&actual, &expected) ? ERR_CORRUPT : rc;
+        g->hasher_state = NULL;
+    } else if ((g->digester && !file_digester_matches(g->digester, &expected)) ||
+               (g->layout && !file_layout_matches(g->layout))) {
+        rc = ERR_CORRUPT;
+    }
+    if (rc == ERR_CORRUPT) {
+        fail_as_corrupt(g);
+    } else if (rc != 0) {
+        client_op_fail_as(&g->op, NULL);
+    } else {
+        client_op_finish(&g->op);
+    }
+}
+
+/* ---- responses -------------------------------------------------------------------------------------------------- */
+
+static struct client_op *begin_call(struct client_get *g, const struct client_message *request, bool accepts_chunks) {
+    return client_call(
+        g->op.client, &g->op,
+        &(const struct client_call_params){
+            .request = request, .verb = "get", .resumes = true, .accepts_chunks = accepts_chunks, .window = g->window});
+}
+
+static void take_head(struct client_get *g, const struct client_message *m) {
+    if (g->request.u.get.offset > m->u.head.size && g->request.u.get.as_object) {
+        g->request.u.get.offset = m->u.head.size;
+    }
+    if (g->request.u.get.offset > m->u.head.size) {
+        client_op_fail_protocol(&g->op);
+        return;
+    }
+    g->resumed_size = g->resumes ? g->request.u.get.offset : 0;
+    uint64_t rest = m->u.head.size - g->request.u.get.offset;
+    g->request.u.get.length = g->request.u.get.length < rest ? g->request.u.get.length : rest;
+    memcpy(g->request.u.get.version, m->u.head.version, sizeof(m->u.head.version));
+    /* A replaced version leaves the object view, but can still be read to its end. */
+    g->request.u.get.as_object = (m->u.head.attributes.system.flags & SYSTEM_MARKER) != 0;
+    struct buf *frame = &g->head_frame;
+    client_encode(m, frame);
+    if (frame->error ||
+        client_decode(frame->bytes + FRAME_PREFIX_SIZE, frame->size - FRAME_PREFIX_SIZE, &g->head, NULL) != 0 ||
+        begin_digest(g) != 0) {
+        client_op_fail_as(&g->op, NULL);
+        return;
+    }
+    g->has_head = true;
+}
+
+static bool is_readable(const struct client_get *g) {
+    return g->has_head && !g->layout_call;
+}
+
+static bool has_chunks(const struct client_get *g) {
+    return g->chunks && !chunk_queue_is_empty(g->chunks);
+}
+
+/* The caller first gets the content that arrived before the failure. */
+static void fail_as_call(struct client_get *g) {
+    if (has_chunks(g) || g->next) {
+        return;
+    }
+    if (g->call->status == ERR_NOT_FOUND && g->has_head) {
+        client_op_fail(&g->op, ERR_STALE, "get %.*s: the file was replaced or removed during the download; retry",
+                       (int)g->request.u.get.name.size, g->name);
+    } else {
+        client_op_fail_as(&g->op, g->call);
+    }
+}
+
+/* After the first HEAD only client_get_read takes responses, because that frees the bytes that the caller is using. */
+static void get_step(struct client_op *op) {
+    struct client_get *g = (struct client_get *)op;
+    const struct client_message *m;
+    if (g->call->status < 0) {
+        fail_as_call(g);
+    } else if (client_call_needs_restart(g->call)) {
+        if (g->chunks) {
+            chunk_queue_drop_incomplete(g->chunks);
+        }
+        client_call_restart(g->call, &g->request);
+    } else if (!g->has_head && client_call_next(g->call, &m, NULL) == 0) {
+        take_head(g, m);
+    }
+    if (g->layout_call && op->status == CLIENT_PENDING) {
+        take_layout(g);
+    }
+    if (is_readable(g)) {
+        client_op_notify(op);
+    }
+}
+
+int client_get_head(struct client_op *op, const struct client_message **ret_head) {
+    const struct client_get *g = (const struct client_get *)op;
+    *ret_head = &g->head;
+    return is_readable(g) ? 0 : op->status;
+}
+
+int client_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
+    struct client_get *g = (struct client_get *)op;
+    if (!is_readable(g) || op->status != CLIENT_PENDING) {
+        return op->status == 0 ? ERR_INVALID : op->status;
+    }
+    if (!g->resumes || g->hashed > g->resumed_size || size > g->resumed_size - g->hashed) {
+        return ERR_INVALID;
+    }
+    add_to_digest(g, bytes, size);
+    return 0;
+}
+
+static uint64_t missing_of_chunk(const struct client_get *g) {
+    return g->chunks ? chunk_queue_missing(g->chunks) : 0;
+}
+
+static bool is_expected(const struct client_get *g, const struct client_message *m) {
+    const uint64_t missing = missing_of_chunk(g), left = g->request.u.get.length;
+    switch (m->kind) {
+    case CLIENT_HEAD:
+        return memcmp(m->u.head.version, g->head.u.head.version, sizeof(m->u.head.version)) == 0;
+    case CLIENT_CHUNK:
+        return client_call_accepts_chunks(g->call) && may_hold_batches(g->window) && !g->is_inline && missing == 0 &&
+               m->u.chunk.size <= left;
+    case CLIENT_DATA:
+        return g->is_inline ? m->u.data.size == left : m->u.data.size <= (missing > 0 ? missing : left);
+    default:
+        return left == 0;
+    }
+}
+
+static void content_arrived(struct client_get *g, uint64_t size) {
+    CHECK(size <= g->request.u.get.length);
+    g->request.u.get.offset += size;
+    g->request.u.get.length -= size;
+}
+
+static int begin_chunk(struct client_get *g, const struct client_message *m) {
+    struct chunk_ref ref = {.size = m->u.chunk.size};
+    memcpy(ref.digest.bytes, m->u.chunk.digest, sizeof(ref.digest.bytes));
+    g->chunks = g->chunks ? g->chunks : chunk_queue_new(g->op.client, g->worker);
+    if (!g->chunks) {
+        return ERR_NOMEM;
+    }
+    chunk_queue_begin(g->chunks, &ref);
+    return 0;
+}
+
+/* Returns 0 or ERR_NOMEM. */
+static int take_response(struct client_get *g, const struct client_message *m) {
+    if (m->kind == CLIENT_CHUNK) {
+        return begin_chunk(g, m);
+    }
+    if (m->kind == CLIENT_END) {
+        g->next = m;
+    } else if (m->kind == CLIENT_DATA && m->u.data.size > 0 && missing_of_chunk(g) > 0) {
+        const int completed = chunk_queue_add(g->chunks, client_call_detach_response(g->call));
+        if (completed < 0) {
+            return completed;
+        }
+        content_arrived(g, (uint64_t)completed);
+    } else if (m->kind == CLIENT_DATA && m->u.data.size > 0) {
+        content_arrived(g, m->u.data.size);
+        g->next = m;
+    }
+    return 0;
+}
+
+static void take_responses(struct client_get *g) {
+    const struct client_message *m;
+    while (g->op.status == CLIENT_PENDING && !g->next && !(g->chunks && chunk_queue_is_full(g->chunks)) &&
+           client_call_next(g->call, &m, NULL) == 0) {
+        if (!is_expected(g, m)) {
+            client_op_fail_protocol(&g->op);
+        } else if (take_response(g, m) != 0) {
+            client_op_fail_as(&g->op, NULL);
+        }
+    }
+}
+
+/* ---- delivery --------------------------------------------------------------------------------------------------- */
+
+static bool waits_for_batch(struct client_get *g) {
+    const uint64_t now_ms = client_now_ms(g->op.client);
+    const bool more_may_come = !g->next && g->call->status >= 0;
+    g->batch_due_ms = g->batch_due_ms ? g->batch_due_ms : now_ms + BATCH_WAIT_MS;
+    if (!more_may_come || chunk_queue_is_ready(g->chunks) || now_ms >= g->batch_due_ms) {
+        g->batch_due_ms = 0;
+    }
+    client_op_schedule_at(&g->op, g->batch_due_ms ? g->batch_due_ms : CLIENT_NEVER);
+    return g->batch_due_ms != 0;
+}
+
+/* Discards everything that the caller has not got, and requests it again. */
+static void let_node_verify(struct client_get *g) {
+    chunk_queue_free(g->chunks);
+    g->chunks = NULL;
+    g->next = NULL;
+    g->request.u.get.offset = g->hashed;
+    g->request.u.get.length = g->head.u.head.size - g->hashed;
+    struct client_op *call = begin_call(g, &g->request, false);
+    if (!call) {
+        client_op_fail_as(&g->op, NULL);
+        return;
+    }
+    client_op_free(g->call);
+    g->call = call;
+}
+
+static bool deliver_chunk(struct client_get *g, const uint8_t **ret_bytes, size_t *ret_size) {
+    struct chunk_ref ref;
+    const uint8_t *content = chunk_queue_take(g->chunks, &ref);
+    if (!content) {
+        let_node_verify(g);
+        return false;
+    }
+    add_chunk_to_digest(g, &ref, content);
+    *ret_bytes = content;
+    *ret_size = ref.size;
+    return true;
+}
+
+static bool inline_matches(const struct client_get *g, const struct client_message *data) {
+    struct digest actual;
+    file_digest_inline(data->u.data.bytes, data->u.data.size, &actual);
+    return memcmp(actual.bytes, g->head.u.head.digest, sizeof(actual.bytes)) == 0;
+}
+
+static bool deliver_data(struct client_get *g, const struct client_message *m, const uint8_t **ret_bytes,
+                         size_t *ret_size) {
+    if (g->is_inline && !inline_matches(g, m)) {
+        (client_call_accepts_chunks(g->call) ? let_node_verify : fail_as_corrupt)(g);
+        return false;
+    }
+    add_to_digest(g, m->u.data.bytes, m->u.data.size);
+    *ret_bytes = m->u.data.bytes;
+    *ret_size = m->u.data.size;
+    return true;
+}
+
+/* Returns whether there are bytes for the caller. */
+static bool deliver(struct client_get *g, const uint8_t **ret_bytes, size_t *ret_size) {
+    const struct client_message *m = g->next;
+    if (has_chunks(g)) {
+        return !waits_for_batch(g) && deliver_chunk(g, ret_bytes, ret_size);
+    }
+    g->next = NULL;
+    if (m && m->kind == CLIENT_DATA) {
+        return deliver_data(g, m, ret_bytes, ret_size);
+    }
+    if (m) {
+        verify(g);
+    } else if (g->call->status < 0) {
+        fail_as_call(g);
+    }
+    return false;
+}
+
+int client_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
+    struct client_get *g = (struct client_get *)op;
+    if (g->chunks) {
+        chunk_queue_release_taken(g->chunks);
+    }
+    if (is_readable(g) && g->hashed < g->resumed_size) {
+        client_op_fail(op, ERR_INVALID, "get: the bytes before the offset must be supplied before the rest is read");
+    }
+    if (is_readable(g)) {
+        take_responses(g);
+    }
+    if (op->status == CLIENT_PENDING && is_readable(g) && deliver(g, ret_bytes, ret_size)) {
+        return 0;
+    }
+    return op->status == 0 ? CLIENT_DONE : op->status;
+}
+
+static void get_release(struct client_op *op) {
+    struct client_get *g = (struct client_get *)op;
+    if (g->hasher_state) {
+        (void)g->hasher->finish(g->hasher_state, NULL);
+    }
+    chunk_queue_free(g->chunks);
+    free(g->digester);
+    file_layout_free(g->layout);
+    buf_release(&g->head_frame);
+}
+
+static bool is_for_whole_file(const struct client_message *request) {
+    return request->u.get.offset == 0 && request->u.get.length == CLIENT_SIZE_UNKNOWN;
+}
+
+struct client_op *client_get(struct client *c, struct client_op *parent, const struct client_get_params *params) {
+    static const struct client_op_type type = {.step = get_step, .release = get_release};
+    CHECK(params->request->kind == CLIENT_GET);
+    struct client_get *g = client_op_new(c, parent, &type, sizeof(*g));
+    if (!g) {
+        return NULL;
+    }
+    buf_init(&g->head_frame, SIZE_MAX);
+    g->resumes = params->resumes;
+    g->hasher = params->hasher;
+    g->worker = params->worker;
+    g->window = params->window ? params->window : GET_WINDOW;
+    g->call = begin_call(g, params->request, is_for_whole_file(params->request));
+    if (!g->call || g->call->status < 0) {
+        client_op_fail_as(&g->op, g->call);
+        return &g->op;
+    }
+    g->request = *params->request; /* the call has checked the size of the name */
+    g->request.u.get.name.bytes = memcpy(g->name, g->request.u.get.name.bytes, g->request.u.get.name.size);
+    return &g->op;
+}

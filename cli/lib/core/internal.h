@@ -1,0 +1,55 @@
+/* The state of a client. */
+#ifndef SHOAL_CLIENT_INTERNAL_H
+#define SHOAL_CLIENT_INTERNAL_H
+
+#include "cli/lib/core/op.h"
+
+#define CLIENT_SPARE_FRAMES 16
+
+struct client_frame;
+struct client_call;
+
+struct client_node {
+    struct client_endpoint endpoint;
+    uint64_t plain_until_ms; /* until then it counts as a release that carries one request at a time on a connection */
+    bool closed_negotiation; /* it closed the last connection without a response to MULTIPLEX */
+};
+
+struct client {
+    uint64_t now_ms, retry_ms;
+    uint8_t seed[32];
+    uint64_t draws; /* of random numbers */
+    uint8_t session[MULTIPLEX_SESSION_SIZE];
+    bool acts; /* for the client with this key: */
+    uint8_t acts_for[ACCESS_KEY_SIZE];
+
+    struct client_remote *remote; /* NULL for a local client */
+    bool aesgcm;
+    bool was_turned_away; /* a remote node closed a connection before the handshake */
+
+    struct client_node *nodes;
+    uint32_t node_count;
+    uint32_t current;    /* the node that gets new requests */
+    bool has_connected;  /* to any node, at any time */
+    uint32_t slow_nodes; /* liveness timeouts since the last timely PONG; each doubles the timeout (I14) */
+
+    struct timers timers;
+    size_t timers_reserved;
+    LIST_HEAD(, client_op) ops; /* those without a parent */
+    TAILQ_HEAD(, client_op) runnable, ready;
+
+    LIST_HEAD(, client_conn) conns;
+    TAILQ_HEAD(, client_conn) outputs; /* connections that may have an output */
+    struct client_frame *spare[CLIENT_SPARE_FRAMES];
+    uint32_t spare_count;
+
+    uint64_t last_key;
+    TAILQ_HEAD(, client_call) keyed; /* unfinished calls with an idempotency key, lowest first */
+};
+
+/* Makes sure that `count` more timers can start without an allocation. ERR_NOMEM. */
+int client_reserve_timers(struct client *c, size_t count);
+/* Runs the steps of all runnable operations. */
+void client_run_ops(struct client *c);
+
+#endif

@@ -1,0 +1,305 @@
+/* The keeper of one instance's two keys. It sends one request at a time. */
+#include <stdio.h>
+
+#include "crypto/errors.h"
+#include "cli/lib/core/registry.h"
+#include "cli/lib/core/spaces_internal.h"
+
+#define KNOWN_EXTRA_MS 600000 /* by which the lease of the known key exceeds that of the listed one */
+#define KNOWN_TIMEOUT_MS 2000 /* a request for that key must not delay the renewal of the listed one for longer */
+#define KNOWN_RETRY_MS 30000
+#define RETRY_MS 250
+#define GRANT_ID_BYTES 16
+
+struct instance_key {
+    char space[CLIENT_SPACE_SIZE];
+    struct client_timeouts timeouts;
+    uint64_t ttl_ms;
+    uint64_t lease, renewed_ms;
+    char grant_id[HEX_SIZE(GRANT_ID_BYTES)]; /* of a request for a lease whose response is missing; "": none */
+    uint64_t written;                        /* the version of `info` that it has; 0: none */
+    uint64_t retry_at_ms;
+};
+
+enum registration_task { TASK_RENEW, TASK_WRITE, TASK_VERIFY, TASK_RELEASE };
+
+struct registration_keeper {
+    struct client_op op;
+    char address[CLIENT_ADDRESS_MAX + 1], record_key[SPACE_KEY_MAX + 1];
+    uint64_t record_revision;
+    struct buf info;
+    uint64_t version; /* of `info` */
+    struct instance_key listed, known;
+
+    struct client_op *request; /* NULL: none */
+    enum registration_task task;
+    struct instance_key *key;
+    uint64_t sent_ms, sent_version;
+
+    bool known_checked, record_checked; /* since the listed key was lost, and since the last failure */
+    bool unverified;                    /* a lease was granted after the record was last read */
+    bool persistent, ready, unreachable;
+    bool leaving, replaced;
+};
+
+static uint64_t now_of(const struct registration_keeper *r) {
+    return client_now_ms(r->op.client);
+}
+
+/* ---- requests --------------------------------------------------------------------------------------------------- */
+
+static void start(struct registration_keeper *r, enum registration_task task, struct instance_key *k,
+                  struct client_op *request) {
+    r->task = task;
+    r->key = k;
+    r->sent_ms = now_of(r);
+    r->sent_version = r->version;
+    (void)client_op_replace(&r->op, &r->request, request);
+}
+
+static void renew(struct registration_keeper *r, struct instance_key *k) {
+    const struct client_renew_params p = {
+        .space = k->space, .lease = k->lease, .key = r->address, .timeouts = k->timeouts};
+    start(r, TASK_RENEW, k, client_lease_renew(r->op.client, &r->op, &p));
+}
+
+/* With a new lease, or with the current one if the key still has it. */
+static void write_key(struct registration_keeper *r, struct instance_key *k) {
+    const struct space_text key = space_text_from(r->address);
+    const struct space_step steps[] = {{.kind = SPACE_IF_LEASE, .keys.key = key, .number = k->lease},
+                                       {.when = SPACE_THEN,
+                                        .kind = SPACE_PUT,
+                                        .keys.key = key,
+                                        .value = {r->info.bytes, r->info.size},
+                                        .number = k->lease ? k->lease : LEASE_NEW},
+                                       client_lease_step(SPACE_GRANT, k->ttl_ms)};
+    if (k->lease == 0 && k->grant_id[0] == '\0') {
+        uint8_t id[GRANT_ID_BYTES];
+        client_random(r->op.client, id, sizeof(id));
+        hex_encode(id, sizeof(id), k->grant_id);
+        k->renewed_ms = now_of(r); /* the lease may be as old as the first request */
+    }
+    const struct client_txn_params p = {.space = k->space,
+                                        .steps = k->lease ? steps : steps + 1,
+                                        .count = 2,
+                                        .id = k->lease ? NULL : k->grant_id,
+                                        .idempotent = true,
+                                        .timeouts = k->timeouts};
+    start(r, TASK_WRITE, k, client_txn(r->op.client, &r->op, &p));
+}
+
+static void verify_record(struct registration_keeper *r) {
+    const struct space_step step = {
+        .kind = SPACE_IF_CHANGED, .keys.key = space_text_from(r->record_key), .number = r->record_revision};
+    const struct client_txn_params p = {.space = CLIENT_SERVICE_RECORDS, .steps = &step, .count = 1};
+    start(r, TASK_VERIFY, &r->listed, client_txn(r->op.client, &r->op, &p));
+}
+
+static void release(struct registration_keeper *r, struct instance_key *k) {
+    const struct space_step step = client_lease_step(SPACE_RELEASE, k->lease);
+    const struct client_txn_params p = {
+        .space = k->space, .steps = &step, .count = 1, .idempotent = true, .timeouts = k->timeouts};
+    start(r, TASK_RELEASE, k, client_txn(r->op.client, &r->op, &p));
+}
+
+/* ---- the next request ------------------------------------------------------------------------------------------- */
+
+/* The time of the key's next request. */
+static uint64_t due_ms(const struct registration_keeper *r, const struct instance_key *k) {
+    const uint64_t at_ms = k->written == r->version ? client_lease_due_ms(k->renewed_ms, k->ttl_ms) : 0;
+    return at_ms > k->retry_at_ms ? at_ms : k->retry_at_ms;
+}
+
+static void keep_key(struct registration_keeper *r, struct instance_key *k) {
+    if (k->lease != 0 && now_of(r) >= client_lease_due_ms(k->renewed_ms, k->ttl_ms)) {
+        renew(r, k);
+    } else {
+        write_key(r, k);
+    }
+}
+
+/* A lost instance returns only if it was not deregistered meanwhile, which the known key and the record show. */
+static void keep(struct registration_keeper *r) {
+    const bool is_lost = r->listed.lease == 0;
+    if (now_of(r) < r->listed.retry_at_ms) {
+        client_op_schedule_at(&r->op, r->listed.retry_at_ms);
+    } else if (is_lost && r->known.lease != 0 && !r->known_checked) {
+        renew(r, &r->known);
+    } else if (r->record_revision != 0 &&
+               ((r->unverified && r->ready) || (is_lost && r->persistent && !r->record_checked))) {
+        verify_record(r);
+    } else if (now_of(r) >= due_ms(r, &r->listed)) {
+        keep_key(r, &r->listed);
+    } else if (now_of(r) >= due_ms(r, &r->known)) {
+        keep_key(r, &r->known);
+    } else {
+        client_op_schedule_at(&r->op, client_earlier(due_ms(r, &r->listed), due_ms(r, &r->known)));
+    }
+}
+
+/* The listed key goes last, or the instance would seem lost in between. */
+static void leave(struct registration_keeper *r) {
+    struct instance_key *k = r->known.lease != 0 || r->known.grant_id[0] != '\0' ? &r->known : &r->listed;
+    if (k->lease != 0) {
+        release(r, k);
+    } else if (k == &r->known) {
+        write_key(r, k); /* learns the lease of a request whose response is missing */
+    } else if (r->replaced) {
+        client_op_fail(&r->op, ERR_NOT_FOUND, "service %s: another client deregistered it or registered it again",
+                       r->record_key);
+    } else {
+        client_op_finish(&r->op);
+    }
+}
+
+/* ---- responses -------------------------------------------------------------------------------------------------- */
+
+static void key_written(struct registration_keeper *r, struct instance_key *k) {
+    const struct space_response *a = client_txn_response(r->request, NULL);
+    if (!a->held) {
+        k->renewed_ms = 0; /* a renewal finds out why */
+        return;
+    }
+    if (k->lease == 0) {
+        k->lease = a->revision;
+        r->unverified = true;
+    }
+    k->written = r->sent_version;
+    r->persistent = true;
+}
+
+static void succeeded(struct registration_keeper *r, struct instance_key *k) {
+    if (r->task == TASK_WRITE) {
+        key_written(r, k);
+    } else if (r->task == TASK_RENEW) {
+        k->renewed_ms = r->sent_ms;
+        r->known_checked = k == &r->known && r->listed.lease == 0;
+        r->record_checked = false;
+    } else if (r->task == TASK_RELEASE) {
+        k->lease = 0;
+    } else if (client_txn_response(r->request, NULL)->held) {
+        r->record_checked = true;
+        r->unverified = false;
+    } else {
+        r->leaving = r->replaced = true;
+    }
+}
+
+static void failed(struct registration_keeper *r, struct instance_key *k, int status) {
+    const bool is_essential = k == &r->listed || r->listed.lease == 0;
+    r->known_checked = r->record_checked = false;
+    if (r->leaving && k == &r->known) {
+        k->lease = 0;
+        k->grant_id[0] = '\0';
+    } else if (r->leaving || !r->persistent) {
+        client_op_fail_as(&r->op, r->request);
+    } else if (status == ERR_EXPIRED) {
+        k->lease = k->written = 0;
+    } else if (status == ERR_NOT_FOUND && is_essential) {
+        r->leaving = r->replaced = true;
+    } else if (is_essential) {
+        r->listed.retry_at_ms = now_of(r) + RETRY_MS;
+    } else {
+        k->retry_at_ms = now_of(r) + KNOWN_RETRY_MS;
+    }
+}
+
+static void request_ended(struct registration_keeper *r) {
+    struct instance_key *k = r->key;
+    const int status = r->request->status;
+    r->unreachable = status == ERR_UNREACHABLE;
+    r->ready |= k == &r->known;
+    if (r->task == TASK_WRITE && (status == 0 || !client_is_node_failure(status))) {
+        k->grant_id[0] = '\0';
+    }
+    if (status == 0) {
+        succeeded(r, k);
+    } else {
+        failed(r, k, status);
+    }
+    client_op_free(r->request);
+    r->request = NULL;
+    client_op_notify(&r->op);
+}
+
+/* ---- the operation ---------------------------------------------------------------------------------------------- */
+
+static void registration_step(struct client_op *op) {
+    struct registration_keeper *r = (struct registration_keeper *)op;
+    if (r->request && r->request->status != CLIENT_PENDING) {
+        request_ended(r);
+    }
+    if (op->status == CLIENT_PENDING && !r->request) {
+        (r->leaving ? leave : keep)(r);
+    }
+}
+
+static void registration_release(struct client_op *op) {
+    buf_release(&((struct registration_keeper *)op)->info);
+}
+
+static void take_params(struct registration_keeper *r, const struct client_register_params *p) {
+    r->record_revision = p->record_revision;
+    r->persistent = r->ready = p->persistent || p->lease != 0;
+    r->unverified = p->lease != 0;
+    r->listed.ttl_ms = p->ttl_ms;
+    r->listed.timeouts = client_lease_timeouts(p->ttl_ms);
+    r->listed.lease = p->lease;
+    r->listed.written = p->lease ? r->version : 0;
+    r->known.ttl_ms = client_earlier(p->ttl_ms + KNOWN_EXTRA_MS, (uint64_t)LEASE_MOST_MS);
+    r->known.timeouts = (struct client_timeouts){.silence_ms = KNOWN_TIMEOUT_MS, .retry_ms = 1};
+    r->known.lease = p->known_lease;
+    r->known.written = p->known_lease ? r->version : 0;
+}
+
+struct client_op *client_service_register(struct client *c, struct client_op *parent,
+                                          const struct client_register_params *params) {
+    static const struct client_op_type type = {.step = registration_step, .release = registration_release};
+    struct registration_keeper *r = client_op_new(c, parent, &type, sizeof(*r));
+    if (!r) {
+        return NULL;
+    }
+    buf_init(&r->info, SPACE_VALUE_MAX);
+    if (client_space_name(&r->op, CLIENT_SERVICE_KNOWN_SPACES, params->name, r->known.space) &&
+        client_space_name(&r->op, CLIENT_SERVICE_SPACES, params->name, r->listed.space) &&
+        client_lease_check_ttl(&r->op, params->ttl_ms) &&
+        client_service_record_key(&r->op, params->name, params->address, r->record_key)) {
+        (void)snprintf(r->address, sizeof(r->address), "%s", params->address);
+        client_service_update(&r->op, params->info);
+        take_params(r, params);
+    }
+    return &r->op;
+}
+
+int client_service_state(const struct client_op *op, struct client_registration *out) {
+    const struct registration_keeper *r = (const struct registration_keeper *)op;
+    if (op->status != CLIENT_PENDING || !r->ready) {
+        return op->status == 0 ? CLIENT_DONE : op->status;
+    }
+    *out = (struct client_registration){.lease = r->listed.lease,
+                                        .known_lease = r->known.lease,
+                                        .published = r->listed.written == r->version,
+                                        .unreachable = r->unreachable};
+    return 0;
+}
+
+void client_service_update(struct client_op *op, struct space_bytes info) {
+    struct registration_keeper *r = (struct registration_keeper *)op;
+    buf_clear(&r->info);
+    buf_append(&r->info, info.bytes, info.size);
+    r->version++;
+    if (r->info.error) {
+        client_op_fail(op, r->info.error, "service %s: its description: %s", r->record_key, err_text(r->info.error));
+    }
+    client_op_schedule(op);
+}
+
+void client_service_leave(struct client_op *op) {
+    struct registration_keeper *r = (struct registration_keeper *)op;
+    if (!r->leaving) {
+        r->leaving = true;
+        client_op_free(r->request);
+        r->request = NULL;
+        client_op_schedule(op);
+    }
+}

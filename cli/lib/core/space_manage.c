@@ -1,0 +1,112 @@
+/* The quota of a space, and its removal. */
+#include "crypto/errors.h"
+#include "cli/lib/core/call.h"
+#include "cli/lib/core/spaces_internal.h"
+
+#define BATCH_KEYS (SPACE_STEPS_MAX / 2)
+
+static struct client_op *set_space(struct client *c, struct client_op *parent, const char *space, uint64_t bytes_max,
+                                   bool removes) {
+    const struct client_message m = {
+        .kind = CLIENT_SPACE_SET,
+        .u.space = {.name = space_text_from(space ? space : ""), .bytes_max = bytes_max, .removes = removes}};
+    return client_call(c, parent,
+                       &(const struct client_call_params){.request = &m,
+                                                          .verb = removes ? "space rm" : "space set",
+                                                          .effect = CLIENT_EFFECT_IDEMPOTENT});
+}
+
+struct client_op *client_space_set_quota(struct client *c, struct client_op *parent, const char *space,
+                                         uint64_t bytes_max) {
+    return set_space(c, parent, space, bytes_max, false);
+}
+
+struct client_op *client_space_remove(struct client *c, struct client_op *parent, const char *space) {
+    return set_space(c, parent, space, 0, true);
+}
+
+/* A key with a lease may be the slot of a lock, and without it a second holder would get in. So all keys are checked
+ * first, and each is removed on the condition that it still has no lease.
+ *
+ *   CHECKING ──▶ READING ◀──▶ DELETING
+ *                   └──no key is left──▶ REMOVING */
+enum space_removal_state { REMOVAL_CHECKING, REMOVAL_READING, REMOVAL_DELETING, REMOVAL_REMOVING };
+
+struct space_removal {
+    struct client_op op;
+    enum space_removal_state state;
+    char space[CLIENT_SPACE_SIZE];
+    struct client_op *request;
+    char keys[BATCH_KEYS][SPACE_KEY_MAX];
+    struct space_step steps[SPACE_STEPS_MAX];
+    uint32_t step_count;
+};
+
+static void enter(struct space_removal *r, enum space_removal_state state, struct client_op *request) {
+    r->state = state;
+    (void)client_op_replace(&r->op, &r->request, request);
+}
+
+static void read_keys(struct space_removal *r, enum space_removal_state state) {
+    const struct client_keys_params p = {.space = r->space, .keys = client_prefix("")};
+    r->step_count = 0;
+    enter(r, state, client_keys(r->op.client, &r->op, &p));
+}
+
+static void refuse_leased(struct space_removal *r) {
+    client_op_fail(&r->op, ERR_PRECONDITION,
+                   "space rm %s: a key has a lease, as in a held lock; retry when the lease has ended", r->space);
+}
+
+static void check_keys(struct space_removal *r) {
+    struct space_row row;
+    int rc;
+    while ((rc = client_keys_next(r->request, &row)) == 0 && row.lease == 0) {
+    }
+    if (rc == 0) {
+        refuse_leased(r);
+    } else if (rc == CLIENT_DONE) {
+        read_keys(r, REMOVAL_READING);
+    }
+}
+
+static void collect_batch(struct space_removal *r) {
+    struct space_row row;
+    int rc = 0;
+    while (r->step_count < SPACE_STEPS_MAX && (rc = client_keys_next(r->request, &row)) == 0) {
+        const struct space_text key = {memcpy(r->keys[r->step_count / 2], row.key.bytes, row.key.size), row.key.size};
+        r->steps[r->step_count++] = (struct space_step){.when = SPACE_IF, .kind = SPACE_IF_LEASE, .keys.key = key};
+        r->steps[r->step_count++] = (struct space_step){.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = key};
+    }
+    if (rc == CLIENT_DONE && r->step_count == 0) {
+        enter(r, REMOVAL_REMOVING, client_space_remove(r->op.client, &r->op, r->space));
+    } else if (rc == 0 || rc == CLIENT_DONE) {
+        const struct client_txn_params p = {.space = r->space, .steps = r->steps, .count = r->step_count};
+        enter(r, REMOVAL_DELETING, client_txn(r->op.client, &r->op, &p));
+    }
+}
+
+static void removal_step(struct client_op *op) {
+    struct space_removal *r = (struct space_removal *)op;
+    const bool succeeded = client_op_await(op, r->request);
+    if (r->state == REMOVAL_CHECKING) {
+        check_keys(r);
+    } else if (r->state == REMOVAL_READING) {
+        collect_batch(r);
+    } else if (succeeded && r->state == REMOVAL_REMOVING) {
+        client_op_finish(op);
+    } else if (succeeded && client_txn_response(r->request, NULL)->held) {
+        read_keys(r, REMOVAL_READING);
+    } else if (succeeded) {
+        refuse_leased(r);
+    }
+}
+
+struct client_op *client_space_remove_all(struct client *c, struct client_op *parent, const char *space) {
+    static const struct client_op_type type = {.step = removal_step};
+    struct space_removal *r = client_op_new(c, parent, &type, sizeof(*r));
+    if (r && client_space_name(&r->op, "", space, r->space)) {
+        read_keys(r, REMOVAL_CHECKING);
+    }
+    return r ? &r->op : NULL;
+}

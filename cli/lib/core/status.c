@@ -1,0 +1,100 @@
+/* Reads the status and the facts that explain it, and reaches the verdict. */
+#include <stdlib.h>
+
+#include "crypto/errors.h"
+#include "cli/lib/core/admin.h"
+
+struct client_status_op {
+    struct client_op op;
+    bool explains;
+    struct client_op *call;
+    struct client_status result; /* `members` is NULL until the STATUS_REPLY has arrived */
+};
+
+static void request(struct client_status_op *s, enum client_kind kind) {
+    client_op_free(s->call);
+    s->call = client_call(
+        s->op.client, &s->op,
+        &(const struct client_call_params){.request = &(const struct client_message){.kind = kind}, .verb = "status"});
+    if (!s->call) {
+        client_op_fail_as(&s->op, NULL);
+    }
+}
+
+static void take_members(struct client_status_op *s, const struct client_message *m, struct rows_reader *rows) {
+    struct client_status *r = &s->result;
+    int rc;
+    r->reply = *m;
+    r->members = calloc(rows->left + 1, sizeof(*r->members)); /* the decoder limits the count to MEMBERS_MAX */
+    if (!r->members) {
+        client_op_fail_as(&s->op, NULL);
+        return;
+    }
+    while ((rc = rows_next(rows, &r->members[r->member_count])) == 0) {
+        r->member_count++;
+    }
+    if (rc != ERR_NOT_FOUND) {
+        client_op_fail_protocol(&s->op);
+    } else if (s->explains) {
+        request(s, CLIENT_STATUS_DETAILS);
+    } else {
+        client_op_finish(&s->op);
+    }
+}
+
+/* `rows` is NULL if the node does not know the request. */
+static void take_facts(struct client_status_op *s, struct rows_reader *rows) {
+    struct client_status *r = &s->result;
+    struct fact fact;
+    int rc = ERR_NOT_FOUND;
+    while (rows && (rc = rows_next(rows, &fact)) == 0) {
+        facts_add(&r->facts, &fact);
+    }
+    r->verdict = calloc(1, sizeof(*r->verdict));
+    if (!r->verdict) {
+        client_op_fail_as(&s->op, NULL);
+    } else if (rc != ERR_NOT_FOUND) {
+        client_op_fail_protocol(&s->op);
+    } else {
+        verdict_reach(&r->reply, r->members, r->member_count, &r->facts, r->verdict);
+        client_op_finish(&s->op);
+    }
+}
+
+static void status_step(struct client_op *op) {
+    struct client_status_op *s = (struct client_status_op *)op;
+    const struct client_message *m;
+    struct rows_reader rows;
+    if (!s->call) {
+        request(s, CLIENT_STATUS);
+        return;
+    }
+    int rc = client_call_next(s->call, &m, &rows);
+    if (s->result.members && (rc == 0 || rc == ERR_VERSION)) {
+        take_facts(s, rc == 0 ? &rows : NULL);
+    } else if (rc == 0) {
+        take_members(s, m, &rows);
+    } else if (rc < 0) {
+        client_op_fail_as(op, s->call);
+    }
+}
+
+static void status_release(struct client_op *op) {
+    struct client_status *r = &((struct client_status_op *)op)->result;
+    free(r->members);
+    free(r->verdict);
+    facts_release(&r->facts);
+}
+
+struct client_op *client_status(struct client *c, struct client_op *parent, bool explains) {
+    static const struct client_op_type type = {.step = status_step, .release = status_release};
+    struct client_status_op *s = client_op_new(c, parent, &type, sizeof(*s));
+    if (s) {
+        s->explains = explains;
+    }
+    return s ? &s->op : NULL;
+}
+
+const struct client_status *client_status_result(const struct client_op *op) {
+    return &((const struct client_status_op *)op)->result;
+}

@@ -1,0 +1,786 @@
+/* Each reason is a table row, with either a predicate on members or a function that examines the whole swarm. */
+#include "cli/lib/core/verdict.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "node/base/time_span.h"
+
+#define NAMED_MAX 4 /* entries in a list of nodes; in a longer list, the last one counts the rest */
+#define LOST_NAMES_MAX 3
+#define LIST_TAIL_MAX 32 /* bytes of a separator and " and N more" */
+
+struct swarm_seen {
+    const struct client_message *status;
+    const struct client_member *members;
+    size_t count;
+    const struct facts *facts;
+};
+typedef bool member_is(const struct client_member *m);
+
+/* ---- members ---------------------------------------------------------------------------------------------------- */
+
+static bool serves(const struct client_member *m) {
+    return m->state == MEMBER_UP;
+}
+static bool serves_now(const struct client_member *m) {
+    return m->state == MEMBER_UP && m->alive;
+}
+static bool is_unreachable(const struct client_member *m) {
+    return (m->state == MEMBER_UP || m->state == MEMBER_DRAINING) && !m->alive;
+}
+static bool in_maintenance(const struct client_member *m) {
+    return m->state == MEMBER_UP && m->away_ms > 0;
+}
+static bool is_unexpectedly_down(const struct client_member *m) {
+    return is_unreachable(m) && !in_maintenance(m);
+}
+static bool is_out(const struct client_member *m) {
+    return m->state == MEMBER_OUT;
+}
+static bool drains(const struct client_member *m) {
+    return m->state == MEMBER_DRAINING;
+}
+static bool disk_is_lost(const struct client_member *m) {
+    return m->alive && m->disk == DISK_LOST;
+}
+static bool disk_hangs(const struct client_member *m) {
+    return m->alive && m->disk == DISK_HUNG;
+}
+static bool disk_is_full(const struct client_member *m) {
+    return m->alive && m->disk == DISK_FULL;
+}
+static bool disk_is_unfit(const struct client_member *m) {
+    return m->alive && m->disk != DISK_WORKS;
+}
+static bool clock_is_off(const struct client_member *m) {
+    return m->clock_off;
+}
+static bool has_corruption(const struct client_member *m) {
+    return m->damage.found > m->damage.mended;
+}
+static bool had_corruption(const struct client_member *m) {
+    return !has_corruption(m) && (m->damage.found > 0 || m->scrub.found > 0);
+}
+
+static uint32_t count_members(const struct swarm_seen *s, member_is *is) {
+    uint32_t count = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        count += is(&s->members[i]);
+    }
+    return count;
+}
+
+/* ---- texts ------------------------------------------------------------------------------------------------------ */
+
+static void __attribute__((format(printf, 2, 3))) add(char text[VERDICT_TEXT_MAX], const char *format, ...) {
+    size_t at = strlen(text);
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text + at, VERDICT_TEXT_MAX - at, format, args);
+    va_end(args);
+}
+
+struct node_list {
+    uint32_t count;
+    uint32_t first[NAMED_MAX];
+};
+
+static void list_append(struct node_list *list, uint32_t node) {
+    if (list->count < NAMED_MAX) {
+        list->first[list->count] = node;
+    }
+    list->count++;
+}
+
+/* "node 5", "nodes 4 and 5", "nodes 1, 2, 3 and 17 others" */
+static void add_list(char text[VERDICT_TEXT_MAX], struct node_list list) {
+    uint32_t named = list.count <= NAMED_MAX ? list.count : NAMED_MAX - 1;
+    add(text, list.count == 1 ? "node" : "nodes");
+    for (uint32_t i = 0; i < named; i++) {
+        add(text, "%s%" PRIu32, i == 0 ? " " : i + 1 == list.count ? " and " : ", ", list.first[i]);
+    }
+    if (named < list.count) {
+        add(text, " and %" PRIu32 " others", list.count - named);
+    }
+}
+
+/* Lists the matching members, and returns their number. */
+static uint32_t add_nodes(char text[VERDICT_TEXT_MAX], const struct swarm_seen *s, member_is *is) {
+    struct node_list list = {0};
+    for (size_t i = 0; i < s->count; i++) {
+        if (is(&s->members[i])) {
+            list_append(&list, s->members[i].node);
+        }
+    }
+    add_list(text, list);
+    return list.count;
+}
+
+static void add_span(char text[VERDICT_TEXT_MAX], uint64_t ms) {
+    char span[TIME_SPAN_SIZE];
+    ms = ms > 1000 ? ms : 1000;
+    time_span_format(ms < INT64_MAX ? (int64_t)ms : INT64_MAX, span);
+    add(text, "%s", span);
+}
+
+/* "all 64 arcs have", "1 of 64 arcs has" */
+static void add_arcs(const struct swarm_seen *s, uint32_t count, const char *one, const char *many,
+                     struct verdict_reason *out) {
+    uint32_t total = s->status->u.status_reply.arcs_total;
+    if (count == total && total > 1) {
+        add(out->what, "all %" PRIu32 " arcs %s", total, many);
+    } else {
+        add(out->what, "%" PRIu32 " of %" PRIu32 " arcs %s", count, total, count == 1 ? one : many);
+    }
+}
+
+/* ---- the whole swarm --------------------------------------------------------------------------------------------- */
+
+/* The number of replicas that an arc can have, given that each needs its own node. */
+static uint32_t copies_expected(const struct swarm_seen *s) {
+    uint32_t nodes = count_members(s, serves), replicas = s->status->u.status_reply.replicas;
+    return nodes < replicas ? nodes : replicas;
+}
+
+/* The number of arcs with fewer than `copies` replicas. */
+static uint32_t count_below(const struct swarm_seen *s, uint32_t copies) {
+    uint32_t count = 0;
+    for (uint32_t k = 0; k < copies && k < s->status->u.status_reply.copies_count; k++) {
+        count += s->status->u.status_reply.copies[k];
+    }
+    return count;
+}
+
+static uint32_t count_short(const struct swarm_seen *s) {
+    return count_below(s, copies_expected(s));
+}
+
+/* The largest value that any node reports for this kind of fact. Nodes share arcs, so their values do not add up. */
+static uint64_t largest_value(const struct swarm_seen *s, enum fact_kind kind) {
+    uint64_t value = 0;
+    for (uint32_t i = 0; i < s->facts->count; i++) {
+        const struct fact *f = &s->facts->items[i];
+        value = f->kind == kind && f->value > value ? f->value : value;
+    }
+    return value;
+}
+
+/*
+ * Whether arcs have no quorum, or lack a leader for a reason other than an ordinary election: a majority of their
+ * replicas is unreachable, most arcs are affected, or it has lasted for VERDICT_ELECTION_MS.
+ */
+static bool is_unavailable(const struct swarm_seen *s) {
+    uint32_t leaderless = s->status->u.status_reply.arcs_leaderless;
+    bool lost = count_members(s, is_unreachable) > 0 && count_below(s, copies_expected(s) / 2 + 1) > 0;
+    bool handover = s->status->u.status_reply.leaderless_ms == 0 && count_members(s, is_unreachable) == 0;
+    bool most = !handover && leaderless > s->status->u.status_reply.arcs_total / 2;
+    if (largest_value(s, FACT_NO_QUORUM) > 0) {
+        return true;
+    }
+    return leaderless > 0 && (lost || most || s->status->u.status_reply.leaderless_ms >= VERDICT_ELECTION_MS);
+}
+
+static void add_unreachable(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint64_t least_ms = UINT64_MAX;
+    for (size_t i = 0; i < s->count; i++) {
+        const struct client_member *m = &s->members[i];
+        least_ms = is_unreachable(m) && m->silent_ms < least_ms ? m->silent_ms : least_ms;
+    }
+    add(out->what, ", because ");
+    uint32_t count = add_nodes(out->what, s, is_unreachable);
+    add(out->what, count == 1 ? " has been unreachable for " : " have been unreachable for ");
+    add_span(out->what, least_ms);
+    add(out->what, count == 1 ? "" : " or longer");
+}
+
+/* Whether this node reaches no other. That needs two unreachable nodes, because a single one may simply be down. */
+static bool is_alone(const struct swarm_seen *s) {
+    uint32_t heard = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        heard += s->members[i].alive && s->members[i].node != s->status->u.status_reply.self;
+    }
+    return heard == 0 && count_members(s, is_unreachable) > 1;
+}
+
+/* ---- causes that the member rows do not show ------------------------------------------------------------------- */
+
+/* Each explain_ function returns whether its cause is present. If so, it appends `lead` and the cause to out->what, and
+ * writes the remedy. */
+typedef bool explain_cause(const struct swarm_seen *s, const char *lead, struct verdict_reason *out);
+
+static struct node_list nodes_with(const struct swarm_seen *s, enum fact_kind kind) {
+    struct node_list list = {0};
+    for (size_t i = 0; i < s->count; i++) {
+        if (facts_find(s->facts, kind, s->members[i].node)) {
+            list_append(&list, s->members[i].node);
+        }
+    }
+    return list;
+}
+
+/* A node that refuses a session, or is refused one, counts as unreachable although it runs. */
+static struct node_list nodes_down(const struct swarm_seen *s) {
+    struct node_list list = {0};
+    for (size_t i = 0; i < s->count; i++) {
+        uint32_t node = s->members[i].node;
+        if (is_unreachable(&s->members[i]) && !facts_find(s->facts, FACT_LOST_WRITES, node) &&
+            !facts_find(s->facts, FACT_REFUSES, node)) {
+            list_append(&list, node);
+        }
+    }
+    return list;
+}
+
+static bool explain_lost_writes(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
+    struct node_list stale = nodes_with(s, FACT_LOST_WRITES), down = nodes_down(s);
+    if (stale.count == 0) {
+        return false;
+    }
+    add(out->what, "%s", lead);
+    add_list(out->what, stale);
+    add(out->what, stale.count == 1 ? " runs on an old copy of its data directory, or lost writes"
+                                    : " run on old copies of their data directories, or lost writes");
+    if (down.count > 0) {
+        add(out->what, ", and ");
+        add_list(out->what, down);
+        add(out->what, down.count == 1 ? " is unreachable" : " are unreachable");
+        add(out->remedy, "start ");
+        add_list(out->remedy, down);
+        add(out->remedy, "; if that is impossible, ");
+    } else if (!is_unavailable(s)) {
+        add(out->remedy, "wait: the replicas are rebuilt from the other nodes");
+        return true;
+    } else {
+        add(out->remedy, "if this persists, waiting will not help: ");
+    }
+    add(out->remedy, "stop all nodes and combine their directories with 'shoal rescue -d NEW_DIR --from DIR...'");
+    return true;
+}
+
+static bool is_behind_nat(const struct client_member *m) {
+    return m->state != MEMBER_GONE && strcmp(m->addr, MEMBER_ADDR_NONE) == 0;
+}
+static bool can_relay(const struct client_member *m) {
+    return m->state != MEMBER_GONE && m->state != MEMBER_JOINING && !is_behind_nat(m);
+}
+static bool relays_now(const struct client_member *m) {
+    return can_relay(m) && m->alive;
+}
+
+static bool explain_no_relay(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
+    if (count_members(s, is_behind_nat) < 2 || count_members(s, can_relay) == 0 || count_members(s, relays_now) > 0) {
+        return false;
+    }
+    add(out->what, "%sno relay is reachable", lead);
+    add(out->remedy, "check this machine's network, and start ");
+    add_nodes(out->remedy, s, can_relay);
+    add(out->remedy, ", through which the nodes behind NAT connect");
+    return true;
+}
+
+static bool explain_no_contact(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
+    const struct fact *address = facts_find(s->facts, FACT_NEW_ADDRESS, 0);
+    if (!facts_find(s->facts, FACT_NO_CONTACT, 0) || count_members(s, is_unreachable) == 0) {
+        return false;
+    }
+    add(out->what, "%sthis node has reached no other node since it started", lead);
+    if (address) {
+        add(out->what, " at its new address %s", address->text);
+    }
+    add(out->remedy, "check that ");
+    add(out->remedy, add_nodes(out->remedy, s, is_unreachable) == 1 ? " is running; if its address has changed"
+                                                                    : " are running; if their addresses have changed");
+    add(out->remedy,
+        ", stop this node, run 'shoal rescue --peer NODE=HOST:PORT' with a new address, and start it again");
+    return true;
+}
+
+static bool explain_unconfirmed(const struct swarm_seen *s, const char *lead, struct verdict_reason *out) {
+    struct node_list waiting = nodes_with(s, FACT_UNCONFIRMED), awaited = {0};
+    if (waiting.count == 0) {
+        return false;
+    }
+    for (size_t i = 0; i < s->count; i++) {
+        bool is_awaited = false;
+        for (uint32_t k = 0; k < s->facts->count && !is_awaited; k++) {
+            is_awaited = s->facts->items[k].kind == FACT_UNCONFIRMED && s->facts->items[k].other == s->members[i].node;
+        }
+        if (is_awaited) {
+            list_append(&awaited, s->members[i].node);
+        }
+    }
+    add(out->what, "%s", lead);
+    add_list(out->what, waiting);
+    add(out->what, waiting.count == 1 ? " runs on a moved or restored directory and waits for confirmation by "
+                                      : " run on moved or restored directories and wait for confirmation by ");
+    add_list(out->what, awaited);
+    add(out->remedy, "start ");
+    add_list(out->remedy, awaited);
+    add(out->remedy, "; or, if the original directory has not run since it was copied and never will, run 'shoal "
+                     "vouch' on ");
+    add_list(out->remedy, waiting);
+    return true;
+}
+
+static bool explain_outage(const struct swarm_seen *s, struct verdict_reason *out) {
+    static explain_cause *const causes[] = {explain_lost_writes, explain_no_relay, explain_no_contact,
+                                            explain_unconfirmed};
+    for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++) {
+        if (causes[i](s, ", because ", out)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- reasons ---------------------------------------------------------------------------------------------------- */
+
+static bool reason_stale(const struct swarm_seen *s, struct verdict_reason *out) {
+    return !is_unavailable(s) && explain_lost_writes(s, "", out);
+}
+
+static bool reason_unconfirmed(const struct swarm_seen *s, struct verdict_reason *out) {
+    return !is_unavailable(s) && explain_unconfirmed(s, "", out);
+}
+
+static bool reason_unreadable(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *files = facts_find(s->facts, FACT_UNREADABLE_FILES, 0);
+    uint64_t named = 0;
+    if (!files) {
+        return false;
+    }
+    add(out->what, "%" PRIu64 " %s unreadable, because a rescue lost some of %s data", files->value,
+        files->value == 1 ? "file is" : "files are", files->value == 1 ? "its" : "their");
+    for (uint32_t i = 0; i < s->facts->count; i++) {
+        const struct fact *f = &s->facts->items[i];
+        if (f->kind == FACT_UNREADABLE_FILE && strlen(out->what) + strlen(f->text) + LIST_TAIL_MAX < VERDICT_TEXT_MAX) {
+            add(out->what, "%s%s", named++ == 0 ? ": " : ", ", f->text);
+        }
+    }
+    if (named > 0 && named < files->value) {
+        add(out->what, " and %" PRIu64 " more", files->value - named);
+    }
+    return true;
+}
+
+/* Several replicas report the same file. */
+static bool is_first_with_text(const struct facts *facts, const struct fact *fact) {
+    const struct fact *first = facts->items;
+    while (first->kind != fact->kind || strcmp(first->text, fact->text) != 0) {
+        first++;
+    }
+    return first == fact;
+}
+
+static bool reason_lost_chunks(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint64_t count = largest_value(s, FACT_LOST_CHUNKS), named = 0;
+    add(out->what, "data is lost: no replica can supply at least %" PRIu64 " %s, so some files are unreadable", count,
+        count == 1 ? "chunk" : "chunks");
+    for (uint32_t i = 0; count > 0 && i < s->facts->count && named < LOST_NAMES_MAX; i++) {
+        const struct fact *f = &s->facts->items[i];
+        if (f->kind == FACT_LOST_FILE && is_first_with_text(s->facts, f) &&
+            strlen(out->what) + strlen(f->text) + LIST_TAIL_MAX < VERDICT_TEXT_MAX) {
+            add(out->what, "%s%s", named++ == 0 ? ", such as " : ", ", f->text);
+        }
+    }
+    return count > 0;
+}
+
+static bool reason_only_relay(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint32_t behind_nat = count_members(s, is_behind_nat);
+    if (behind_nat < 2 || count_members(s, relays_now) != 1) {
+        return false;
+    }
+    add_nodes(out->what, s, relays_now);
+    add(out->what, " is the only relay: the %" PRIu32 " nodes behind NAT cannot reach each other without it",
+        behind_nat);
+    return true;
+}
+
+static bool reason_leaderless(const struct swarm_seen *s, struct verdict_reason *out) {
+    if (!is_unavailable(s)) {
+        return false;
+    }
+    uint64_t blocked = largest_value(s, FACT_NO_QUORUM);
+    if (blocked > s->status->u.status_reply.arcs_leaderless) {
+        add_arcs(s, (uint32_t)blocked, "has no quorum", "have no quorum", out);
+    } else {
+        add_arcs(s, s->status->u.status_reply.arcs_leaderless, "has", "have", out);
+        add(out->what, " had no leader for ");
+        add_span(out->what, s->status->u.status_reply.leaderless_ms);
+    }
+    if (explain_outage(s, out)) {
+        return true;
+    }
+    if (is_alone(s)) {
+        add(out->what, ", because all %" PRIu32 " other nodes are unreachable", count_members(s, is_unreachable));
+        add(out->remedy,
+            "check that they are running and that this machine's network works; they may continue without this node");
+    } else if (count_members(s, is_unreachable) > 0) {
+        add_unreachable(s, out);
+        add(out->remedy, "check that ");
+        uint32_t silent = add_nodes(out->remedy, s, is_unreachable);
+        add(out->remedy, silent == 1 ? " is running and reachable" : " are running and reachable");
+        add(out->remedy, "; until then these arcs have no quorum, and their files cannot be read or written");
+    } else {
+        add(out->remedy, "if this persists, check the logs of the nodes");
+    }
+    return true;
+}
+
+/*
+ * Writes the remedy for unreachable nodes. Others take over from a node that is marked out only if enough nodes remain
+ * for all replicas.
+ */
+static void add_recovery_remedy(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint64_t out_ms = CLIENT_NEVER;
+    bool single = count_members(s, is_unreachable) == 1;
+    for (size_t i = 0; i < s->count; i++) {
+        const struct client_member *m = &s->members[i];
+        out_ms = is_unreachable(m) && m->out_ms < out_ms ? m->out_ms : out_ms;
+    }
+    add(out->remedy, single ? "check that it is running and reachable" : "check that they are running and reachable");
+    if (out_ms != CLIENT_NEVER && count_members(s, serves_now) >= s->status->u.status_reply.replicas) {
+        add(out->remedy, single ? "; otherwise it is marked out in " : "; otherwise the first is marked out in ");
+        add_span(out->remedy, out_ms);
+        add(out->remedy, ", and other nodes rebuild the replicas");
+    } else {
+        add(out->remedy, "; if %s permanently lost, add %s with 'shoal invite', then 'shoal remove' %s",
+            single ? "it is" : "they are", single ? "a new node" : "new nodes",
+            single ? "the lost one" : "the lost ones");
+    }
+}
+
+/* Whether announced maintenance explains every missing replica. */
+static bool maintenance_explains(const struct swarm_seen *s) {
+    uint32_t expected = copies_expected(s), away = 0;
+    for (size_t i = 0; i < s->count; i++) {
+        away += in_maintenance(&s->members[i]) && !s->members[i].alive;
+    }
+    return away > 0 && away < expected && count_members(s, is_unexpectedly_down) == 0 &&
+           count_below(s, expected - away) == 0 && !is_unavailable(s);
+}
+
+static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint32_t expected = copies_expected(s);
+    if (count_short(s) == 0 || maintenance_explains(s)) {
+        return false;
+    }
+    for (uint32_t k = 0, told = 0; k < expected && k < s->status->u.status_reply.copies_count; k++) {
+        uint32_t count = s->status->u.status_reply.copies[k];
+        if (count > 0 && told++ == 0) {
+            add_arcs(s, count, "has", "have", out);
+            add(out->what, " %" PRIu32 " of %" PRIu32 " replicas", k, s->status->u.status_reply.replicas);
+        } else if (count > 0) {
+            add(out->what, ", %" PRIu32 " %s %" PRIu32, count, count == 1 ? "has" : "have", k);
+        }
+    }
+    if (is_unavailable(s) || (nodes_down(s).count == 0 && facts_find(s->facts, FACT_LOST_WRITES, 0))) {
+        return true; /* Another reason gives the cause. */
+    }
+    if (count_members(s, is_unreachable) > 0) {
+        add_unreachable(s, out);
+        add_recovery_remedy(s, out);
+    } else if (count_members(s, disk_is_unfit) == 0) {
+        add(out->remedy, "wait: the missing replicas are being rebuilt");
+    }
+    return true;
+}
+
+/* Two nodes can count one arc while its leadership moves. */
+static uint32_t clamp_arcs(const struct swarm_seen *s, uint64_t count) {
+    uint32_t total = s->status->u.status_reply.arcs_total;
+    return count < total ? (uint32_t)count : total;
+}
+
+static bool reason_shards(const struct swarm_seen *s, struct verdict_reason *out) {
+    struct fact few = facts_sum(s->facts, FACT_FEW_SHARDS);
+    if (few.other > 0) {
+        add_arcs(s, clamp_arcs(s, few.other), "has", "have", out);
+        add(out->what, " too few shards within reach, so some coded files may be unreadable");
+        add(out->remedy,
+            "start the nodes that are down, and keep their disks: the missing shards may exist only there");
+    } else if (few.value > 0 && !maintenance_explains(s)) {
+        add_arcs(s, clamp_arcs(s, few.value), "has", "have", out);
+        add(out->what, " no shard to spare, so one more failure makes coded files unreadable");
+        add(out->remedy, "stop no other node until the missing replicas are back");
+    }
+    return out->what[0] != '\0';
+}
+
+static bool reason_decoding(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint64_t count = facts_sum(s->facts, FACT_DECODING).value;
+    add(out->what, "%" PRIu64 " coded %s to be decoded, because the number of replicas has changed", count,
+        count == 1 ? "chunk waits" : "chunks wait");
+    return count > 0;
+}
+
+static bool reason_few_nodes(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint32_t nodes = count_members(s, serves), replicas = s->status->u.status_reply.replicas;
+    if (nodes >= replicas) {
+        return false;
+    }
+    add(out->what, "the swarm has only %" PRIu32 " %s, but is set to keep %" PRIu32 " replicas", nodes,
+        nodes == 1 ? "node" : "nodes", replicas);
+    add(out->remedy, "add %" PRIu32 " more; 'shoal invite' creates a ticket", replicas - nodes);
+    return true;
+}
+
+static bool reason_clocks(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint64_t differ_ms = s->status->u.status_reply.clocks_differ_ms;
+    if (differ_ms == 0) {
+        return false;
+    }
+    add(out->what, "the clocks of the nodes differ by ");
+    add_span(out->what, differ_ms);
+    add(out->what, ", and no majority agrees");
+    return true;
+}
+
+/* Arcs that lack replicas, and failed disks, are reported by earlier reasons. */
+static bool reason_moving(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint32_t under = s->status->u.status_reply.arcs_under;
+    if (under <= count_short(s) || count_members(s, disk_is_unfit) > 0) {
+        return false;
+    }
+    under -= count_short(s);
+    add_arcs(s, under, "is", "are", out);
+    add(out->what, " still moving to %s assigned nodes", under == 1 ? "its" : "their");
+    return true;
+}
+
+static bool reason_maintenance(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint64_t least_ms = UINT64_MAX;
+    for (size_t i = 0; i < s->count; i++) {
+        least_ms =
+            in_maintenance(&s->members[i]) && s->members[i].away_ms < least_ms ? s->members[i].away_ms : least_ms;
+    }
+    if (least_ms == UINT64_MAX) {
+        return false;
+    }
+    uint32_t count = add_nodes(out->what, s, in_maintenance);
+    add(out->what, count == 1 ? " is in maintenance, " : " are in maintenance, the first with ");
+    add_span(out->what, least_ms);
+    add(out->what, " left");
+    if (maintenance_explains(s) && facts_sum(s->facts, FACT_FEW_SHARDS).value > 0) {
+        add(out->what, ", and coded files have no shard to spare meanwhile");
+    }
+    return true;
+}
+
+static bool reason_electing(const struct swarm_seen *s, struct verdict_reason *out) {
+    uint32_t leaderless = s->status->u.status_reply.arcs_leaderless;
+    if (leaderless == 0 || is_unavailable(s)) {
+        return false;
+    }
+    add_arcs(s, leaderless, "is", "are", out);
+    add(out->what, " electing %s leader", leaderless == 1 ? "its" : "their");
+    return true;
+}
+
+static bool reason_replicas(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *changing = facts_find(s->facts, FACT_REPLICAS_CHANGING, 0);
+    uint32_t total = s->status->u.status_reply.arcs_total;
+    if (!changing || changing->value > total) {
+        return false;
+    }
+    add(out->what, "the replica count is changing to %" PRIu32 ": %" PRIu64 " of %" PRIu32 " arcs are done",
+        s->status->u.status_reply.replicas, total - changing->value, total);
+    return true;
+}
+
+static bool reason_spread(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *small = facts_find(s->facts, FACT_HOST_TOO_SMALL, 0);
+    if (small) {
+        add(out->what, "replicas are not moved to separate hosts yet, because node %" PRIu64 " has too little space",
+            small->other);
+    }
+    return small != NULL;
+}
+
+static bool reason_hosts(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *few = facts_find(s->facts, FACT_FEW_HOSTS, 0);
+    if (!few) {
+        return false;
+    }
+    uint32_t replicas = copies_expected(s);
+    if (few->value >= replicas) {
+        add(out->what, "all nodes are on one host, so its failure affects every replica");
+    } else {
+        add(out->what,
+            "there are fewer hosts than replicas: one host has up to %" PRIu64 " of an arc's %" PRIu32
+            " replicas, and its failure %s",
+            few->value, replicas,
+            2 * few->value >= replicas ? "leaves these arcs without a quorum" : "still leaves a quorum");
+    }
+    return true;
+}
+
+/* The remedy names the directories of one node, preferably of one that cannot free space by itself. */
+static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *worst = NULL;
+    if (count_members(s, disk_is_full) == 0) {
+        return false;
+    }
+    uint32_t count = add_nodes(out->what, s, disk_is_full);
+    add(out->what, count == 1 ? " has a full disk" : " have full disks");
+    for (size_t i = 0; i < s->count; i++) {
+        const struct client_member *m = &s->members[i];
+        const struct fact *full = disk_is_full(m) ? facts_find(s->facts, FACT_FULL_STORES, m->node) : NULL;
+        worst = full && (!worst || full->value > worst->value) ? full : worst;
+    }
+    add(out->remedy, "free some space");
+    if (worst) {
+        add(out->remedy, " under %s on node %" PRIu32, worst->text, worst->node);
+    }
+    add(out->remedy, worst && worst->value > 0
+                         ? ": delete other programs' files there, or enlarge the file system; until then, the node "
+                           "cannot even remove files"
+                         : ", raise the limit with 'shoal set NODE capacity=SIZE', or add a node");
+    return true;
+}
+
+/* ---- all reasons ------------------------------------------------------------------------------------------------ */
+
+/*
+ * Ordered by severity, worst first. A row has either `tell`, which returns whether the reason applies and writes its
+ * text, or the member predicate `is`, with the texts that follow the list of one or of many matching nodes.
+ */
+static const struct verdict_row {
+    const char *name;
+    enum swarm_health state;
+    bool (*tell)(const struct swarm_seen *s, struct verdict_reason *out);
+    member_is *is;
+    const char *one, *many;
+    const char *remedy; /* NULL if `tell` writes the remedy, or there is none */
+} rows[] = {
+    {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .tell = reason_leaderless},
+    {.name = "unreadable",
+     .state = VERDICT_DEGRADED,
+     .tell = reason_unreadable,
+     .remedy = "put each file again, or remove it with 'shoal rm'"},
+    {.name = "chunks",
+     .state = VERDICT_DEGRADED,
+     .tell = reason_lost_chunks,
+     .remedy = "list the files with 'shoal lost'; then restore each from a backup, put it again, or remove it"},
+    {.name = "stale", .state = VERDICT_DEGRADED, .tell = reason_stale},
+    {.name = "unconfirmed", .state = VERDICT_DEGRADED, .tell = reason_unconfirmed},
+    {.name = "copies", .state = VERDICT_DEGRADED, .tell = reason_copies},
+    {.name = "shards", .state = VERDICT_DEGRADED, .tell = reason_shards},
+    {.name = "lost",
+     .state = VERDICT_DEGRADED,
+     .is = disk_is_lost,
+     .one = " runs on files that were deleted or replaced",
+     .many = " run on files that were deleted or replaced",
+     .remedy = "read the node's log before you stop it"},
+    {.name = "hung",
+     .state = VERDICT_DEGRADED,
+     .is = disk_hangs,
+     .one = " has a disk that does not respond",
+     .many = " have disks that do not respond",
+     .remedy = "check the disk, and restart the node when the disk works"},
+    {.name = "full", .state = VERDICT_DEGRADED, .tell = reason_full},
+    {.name = "damage",
+     .state = VERDICT_DEGRADED,
+     .is = has_corruption,
+     .one = " has corrupt data that is not repaired yet",
+     .many = " have corrupt data that is not repaired yet",
+     .remedy = "if this persists, check the node's log"},
+    {.name = "few", .state = VERDICT_DEGRADED, .tell = reason_few_nodes},
+    {.name = "clock",
+     .state = VERDICT_DEGRADED,
+     .is = clock_is_off,
+     .one = " has a wrong clock",
+     .many = " have wrong clocks",
+     .remedy = "set the time there: timedatectl set-ntp true"},
+    {.name = "clocks",
+     .state = VERDICT_DEGRADED,
+     .tell = reason_clocks,
+     .remedy = "set the time on all nodes: timedatectl set-ntp true"},
+    {.name = "moving", .state = VERDICT_DEGRADED, .tell = reason_moving, .remedy = "wait: rebalancing is automatic"},
+    {.name = "replicas",
+     .state = VERDICT_OK,
+     .tell = reason_replicas,
+     .remedy = "wait: files stay readable and writable meanwhile"},
+    {.name = "decoding",
+     .state = VERDICT_OK,
+     .tell = reason_decoding,
+     .remedy = "wait, and watch the free space: decoded chunks take their full size on every replica"},
+    {.name = "electing",
+     .state = VERDICT_OK,
+     .tell = reason_electing,
+     .remedy = "wait: an election takes a few seconds at most"},
+    {.name = "maintenance",
+     .state = VERDICT_OK,
+     .tell = reason_maintenance,
+     .remedy = "end it with 'shoal maintain NODE --end' when the node is back"},
+    {.name = "drain",
+     .state = VERDICT_OK,
+     .is = drains,
+     .one = " is draining",
+     .many = " are draining",
+     .remedy = "wait: a node leaves when other nodes have taken over all its data"},
+    {.name = "out",
+     .state = VERDICT_OK,
+     .is = is_out,
+     .one = " is out: it was unreachable for too long, and its replicas no longer count",
+     .many = " are out: they were unreachable for too long, and their replicas no longer count",
+     .remedy = "start it again, or remove it with 'shoal remove'"},
+    {.name = "relay",
+     .state = VERDICT_OK,
+     .tell = reason_only_relay,
+     .remedy = "add a second node that the others can reach"},
+    {.name = "mended",
+     .state = VERDICT_OK,
+     .is = had_corruption,
+     .one = " found corrupt data earlier, and none is known to remain",
+     .many = " found corrupt data earlier, and none is known to remain",
+     .remedy = "if it happens again, replace the disk"},
+    {.name = "spread",
+     .state = VERDICT_OK,
+     .tell = reason_spread,
+     .remedy = "add a node, raise a capacity or remove files"},
+    {.name = "hosts",
+     .state = VERDICT_OK,
+     .tell = reason_hosts,
+     .remedy = "add nodes on other machines; if these are separate machines with one machine id, start each node with "
+               "--host NAME"},
+};
+_Static_assert(sizeof(rows) / sizeof(rows[0]) <= VERDICT_REASONS_MAX, "every reason has its place");
+
+static bool row_holds(const struct verdict_row *row, const struct swarm_seen *s, struct verdict_reason *out) {
+    *out = (struct verdict_reason){.name = row->name, .state = row->state};
+    if (row->tell ? !row->tell(s, out) : count_members(s, row->is) == 0) {
+        return false;
+    }
+    if (row->is) {
+        uint32_t count = add_nodes(out->what, s, row->is);
+        add(out->what, "%s", count == 1 ? row->one : row->many);
+    }
+    if (row->remedy) {
+        add(out->remedy, "%s", row->remedy);
+    }
+    return true;
+}
+
+void verdict_reach(const struct client_message *status, const struct client_member *members, size_t count,
+                   const struct facts *facts, struct swarm_verdict *out) {
+    const struct swarm_seen seen = {.status = status, .members = members, .count = count, .facts = facts};
+    CHECK(status->kind == CLIENT_STATUS_REPLY);
+    out->count = 0;
+    for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+        CHECK(i == 0 || rows[i].state <= rows[i - 1].state);
+        out->count += row_holds(&rows[i], &seen, &out->reasons[out->count]);
+    }
+    out->state = out->count > 0 ? out->reasons[0].state : VERDICT_OK;
+}
+
+const char *verdict_name(enum swarm_health state) {
+    static const char *const names[] = {
+        [VERDICT_OK] = "ok", [VERDICT_DEGRADED] = "degraded", [VERDICT_UNAVAILABLE] = "unavailable"};
+    return names[state];
+}
