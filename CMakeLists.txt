@@ -120,11 +120,12 @@ shoal_library(shoal_spaces node/spaces shoal_txns)
 shoal_library(shoal_service node/service shoal_files shoal_spaces shoal_members)
 shoal_library(shoal_node node/runtime shoal_service)
 shoal_library(shoal_uv node/uv shoal_port shoal_store shoal_node PkgConfig::UV PkgConfig::CARES Threads::Threads)
-shoal_library(shoal_text cli/text)
+shoal_library(shoal_text node/text)
+shoal_library(shoal_daemon node/daemon shoal_node shoal_text)
+shoal_library(shoal_import node/daemon/import shoal_store shoal_dht)
 shoal_library(shoal_client cli/lib/core shoal_wire)
 shoal_library(shoal_jobs cli/jobs/scheduler shoal_client)
 shoal_library(shoal_lib cli/lib shoal_jobs shoal_text PkgConfig::UV Threads::Threads)
-shoal_library(shoal_import cli/daemon/import shoal_store shoal_dht)
 # Runs on the real or the simulated ports, whichever the program links.
 shoal_library(shoal_station simnet/station shoal_peers)
 shoal_library(shoal_world simnet/world shoal_node shoal_jobs)
@@ -136,10 +137,10 @@ shoal_library(shoal_scenarios simnet/scenarios shoal_runner)
 
 # The program. Everything except main.c is also a library, so that tests can link it.
 file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c cli/gateways/*/*.c)
-list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/|text/)")
+list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/)")
 add_library(shoal_cli STATIC ${cli_sources})
-target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_node shoal_uv shoal_import PRIVATE shoal_options PkgConfig::JANSSON
-                      PkgConfig::EXPAT PkgConfig::UTF8PROC)
+target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_daemon shoal_node shoal_uv shoal_import
+                      PRIVATE shoal_options PkgConfig::JANSSON PkgConfig::EXPAT PkgConfig::UTF8PROC)
 target_include_directories(shoal_cli SYSTEM PRIVATE ${CURL_INCLUDE_DIRS} ${MICROHTTPD_INCLUDE_DIRS} ${OPENSSL_INCLUDE_DIRS})
 target_link_libraries(shoal_cli PRIVATE ${CMAKE_DL_LIBS})
 include(cli/source_commit.cmake)

@@ -5,7 +5,7 @@
 
 #include "cli/term/command.h"
 #include "cli/cmd/help.h"
-#include "cli/daemon/descriptors.h"
+#include "node/daemon/descriptors.h"
 #include "crypto/identity.h"
 
 static const struct cli_command *command_for(const char *word) {

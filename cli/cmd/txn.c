@@ -13,7 +13,7 @@
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
 #include "cli/term/verb_options.h"
-#include "cli/text/text.h"
+#include "node/text/text.h"
 #include "crypto/check.h"
 
 #define INPUT_MAX ((size_t)8 * 1024 * 1024)      /* holds the largest transaction even if every byte is escaped */

@@ -5,9 +5,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/daemon/format_check.h"
+#include "node/daemon/format_check.h"
 #include "cli/tree/worker_pool.h"
-#include "cli/daemon/datadir.h"
+#include "node/daemon/datadir.h"
 #include "cli/daemon/import_report.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"

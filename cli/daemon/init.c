@@ -10,9 +10,9 @@
 #include <string.h>
 #include <sys/stat.h>
 
-#include "cli/daemon/datadir_advice.h"
+#include "cli/local/datadir_advice.h"
 #include "cli/term/command.h"
-#include "cli/daemon/datadir.h"
+#include "node/daemon/datadir.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"

@@ -12,18 +12,18 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/daemon/datadir_advice.h"
+#include "cli/local/datadir_advice.h"
 #include "cli/term/command.h"
-#include "cli/daemon/datadir.h"
-#include "cli/daemon/descriptors.h"
+#include "node/daemon/datadir.h"
+#include "node/daemon/descriptors.h"
 #include "cli/term/format.h"
 #include "cli/lib/system_dir.h"
 #include "cli/daemon/log_line.h"
 #include "cli/daemon/node_options.h"
 #include "cli/proc/notify.h"
-#include "cli/daemon/resolver.h"
+#include "node/daemon/resolver.h"
 #include "cli/coord/registration.h"
-#include "cli/daemon/machine_id.h"
+#include "node/daemon/machine_id.h"
 #include "cli/daemon/member_settings.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"

@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/daemon/datadir.h"
+#include "node/daemon/datadir.h"
 #include "cli/daemon/rescue_internal.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"

@@ -13,8 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/daemon/datadir.h"
-#include "cli/daemon/format_check.h"
+#include "node/daemon/datadir.h"
+#include "node/daemon/format_check.h"
 #include "cli/daemon/rescue_internal.h"
 #include "cli/term/command.h"
 #include "crypto/errors.h"

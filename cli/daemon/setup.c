@@ -9,12 +9,12 @@
 #include <unistd.h>
 
 #include "cli/term/command.h"
-#include "cli/daemon/datadir.h"
+#include "node/daemon/datadir.h"
 #include "cli/term/format.h"
 #include "cli/term/member_args.h"
 #include "cli/daemon/node_options.h"
 #include "cli/daemon/setup_system.h"
-#include "cli/daemon/system_node.h"
+#include "cli/local/system_node.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 

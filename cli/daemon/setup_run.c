@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "cli/term/command.h"
-#include "cli/daemon/system_node.h"
+#include "cli/local/system_node.h"
 #include "crypto/check.h"
 
 #define TOOL_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" /* `su` leaves out sbin */

@@ -15,7 +15,7 @@
 
 #include "cli/term/command.h"
 #include "cli/lib/system_dir.h"
-#include "cli/daemon/system_node.h"
+#include "cli/local/system_node.h"
 #include "crypto/check.h"
 
 #define SYSTEMD_RUNNING "/run/systemd/system" /* sd_booted(3) */

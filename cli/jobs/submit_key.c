@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "cli/term/command.h"
-#include "cli/text/text.h"
+#include "node/text/text.h"
 #include "crypto/digest.h"
 
 #define TAG "shoal-job-secret"

@@ -23,7 +23,7 @@ struct task_list {
     char *text;
 };
 
-/* Reads `fd` to its end, as cli/text/text.h describes. Blanks around an item and empty lines are dropped. With
+/* Reads `fd` to its end, as node/text/text.h describes. Blanks around an item and empty lines are dropped. With
  * `nul_separated`, items end with NUL and are taken as they are. Returns false with the cause in `error`. The list must
  * be released in both cases. */
 bool task_list_read(struct task_list *list, int fd, bool nul_separated, char error[TASK_LIST_ERROR_SIZE]);

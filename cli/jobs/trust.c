@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cli/term/command.h"
-#include "cli/text/text.h"
+#include "node/text/text.h"
 #include "crypto/digest.h"
 
 #define TRUST_FILE_MAX ((size_t)1 << 20)

@@ -6,7 +6,7 @@
 
 #include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
-#include "cli/text/text.h"
+#include "node/text/text.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 

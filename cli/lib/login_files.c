@@ -11,7 +11,7 @@
 
 #include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
-#include "cli/text/text.h"
+#include "node/text/text.h"
 #include "crypto/errors.h"
 
 #define SUFFIX ".credentials"

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/text/text.h"
+#include "node/text/text.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 

@@ -9,7 +9,7 @@
 #include "cli/lib/shoal.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
-#include "cli/daemon/system_node.h"
+#include "cli/local/system_node.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/members.h"

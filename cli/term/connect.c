@@ -2,8 +2,8 @@
 
 #include <errno.h>
 
-#include "cli/daemon/datadir_advice.h"
-#include "cli/daemon/system_node.h"
+#include "cli/local/datadir_advice.h"
+#include "cli/local/system_node.h"
 #include "crypto/check.h"
 
 #define DIRS_MAX 64

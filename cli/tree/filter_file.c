@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/text/text.h"
+#include "node/text/text.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/codec.h"

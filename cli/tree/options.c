@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/text/text.h"
+#include "node/text/text.h"
 #include "cli/tree/filter_file.h"
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/past_listing.h"

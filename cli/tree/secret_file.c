@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "cli/term/pasted_ticket.h"
-#include "cli/text/text.h"
+#include "node/text/text.h"
 #include "cli/tree/safe_path.h"
 
 #define VARIABLE "SHOAL_CREDENTIALS="

@@ -18,7 +18,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/daemon/datadir.h"
+#include "node/daemon/datadir.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
 #include "dht/members.h"

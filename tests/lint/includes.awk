@@ -9,9 +9,15 @@ function allow(folder, below,   list, count, i, inner) {
     for (i = 1; i <= count; i++) {
         may[folder, list[i]] = 1
         for (inner in known)
-            if ((list[i], inner) in may) may[folder, inner] = 1
+            if (!(list[i] in opaque) && (list[i], inner) in may) may[folder, inner] = 1
     }
     known[folder] = 1
+}
+
+# As allow(), but the folders above this one do not inherit what is below it.
+function allow_privately(folder, below) {
+    allow(folder, below)
+    opaque[folder] = 1
 }
 
 function except(path, headers) {
@@ -43,35 +49,35 @@ BEGIN {
     allow("node/service", "node/files node/spaces node/swarm")
     allow("node/runtime", "node/service")
     allow("node/uv", "node/runtime node/store node/port")
-    allow("cli/daemon/import", "node/store dht")
-    allow("cli/text", "")
+    allow("node/daemon/import", "node/store dht")
+    allow("node/text", "")
+    allow("node/daemon", "node/runtime node/text")
     allow("cli/lib/core", "node/wire")
     allow("cli/jobs/scheduler", "cli/lib/core")
-    allow("cli/lib", "cli/jobs/scheduler cli/text")
+    allow("cli/lib", "cli/jobs/scheduler node/text")
     allow("cli/lib/export", "crypto")
     allow("cli/proc", "crypto")
-    # Of cli, only lib and daemon reach the node's protocols. The others use libshoal, through shoal.h alone.
-    allow("cli/term", "node/base dht cli/text")
+    allow_privately("cli/local", "node/daemon cli/lib")
+    # Of cli, only lib, local and daemon reach the node's protocols. The others use libshoal, through shoal.h alone.
+    allow("cli/term", "node/base dht node/text cli/local")
     allow("cli/status", "cli/term")
     allow("cli/bench", "cli/term")
     allow("cli/tree", "cli/term cli/proc")
     allow("cli/coord", "cli/term cli/proc")
     allow("cli/backup", "cli/tree")
     allow("cli/jobs", "cli/tree cli/coord")
-    allow("cli/gateways/http", "node/base cli/text")
+    allow("cli/gateways/http", "node/base node/text")
     allow("cli/gateways/s3", "cli/gateways/http cli/term cli/proc")
     allow("cli/gateways/web", "cli/gateways/s3 cli/jobs cli/status")
     allow("cli/cmd", "cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
     allow("cli", "cli/cmd")
-    allow("cli/daemon", "node/uv cli/daemon/import cli/lib cli/tree cli/coord")
+    allow("cli/daemon", "node/uv node/daemon node/daemon/import cli/lib cli/tree cli/coord")
     commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/s3 cli/gateways/web cli/daemon cli/cmd"
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
-    except("cli/term/command.c", "cli/daemon/system_node.h")
-    except("cli/term/connect.c", "cli/daemon/system_node.h cli/daemon/datadir_advice.h")
     except("cli/tree/node_guard.h", "node/port/disk.h")
     except("cli/tree/node_guard.c", "node/runtime/parts.h")
-    except("cli/main.c", "cli/daemon/descriptors.h")
+    except("cli/main.c", "node/daemon/descriptors.h")
     allow("simnet/station", "node/peers")
     allow("simnet/world", "node/runtime cli/jobs/scheduler")
     allow("simnet/judges", "simnet/world")
@@ -99,7 +105,7 @@ BEGIN {
     foreign("^(expat\\.h$|openssl/)", "cli/gateways/s3")
     foreign("^cbor(\\.h|/)", "node/base")
     # The world outside: only through a port. (bsd/sys/queue.h is a set of macros.)
-    world = commands " cli/daemon/import cli/lib cli/proc cli/text " \
+    world = commands " node/daemon node/daemon/import cli/lib cli/local cli/proc node/text " \
         "node/uv node/store simnet simnet/world simnet/judges simnet/swarm simnet/runner simnet/scenarios " \
         "tests/unit tests/port tests/sim tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|dlfcn|syslog)\\.h$", world)

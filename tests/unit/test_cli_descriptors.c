@@ -1,4 +1,4 @@
-#include "cli/daemon/descriptors.h"
+#include "node/daemon/descriptors.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

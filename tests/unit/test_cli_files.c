@@ -17,10 +17,10 @@
 
 #include <cmocka.h>
 
-#include "cli/daemon/datadir.h"
+#include "node/daemon/datadir.h"
 #include "cli/proc/notify.h"
 #include "cli/tree/output.h"
-#include "cli/daemon/running_nodes.h"
+#include "cli/local/running_nodes.h"
 #include "crypto/errors.h"
 #include "tests/unit/scratch.h"
 

@@ -8,7 +8,7 @@
 #include <unistd.h>
 #include <cmocka.h>
 
-#include "cli/daemon/machine_id.h"
+#include "node/daemon/machine_id.h"
 #include "crypto/errors.h"
 
 #define ID "0123456789abcdef0123456789abcdef"

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "cli/text/text.h"
+#include "node/text/text.h"
 
 #define ASSERT_TEXT(bytes, form, expected) assert_text(bytes, sizeof(bytes) - 1, form, expected)
 

@@ -7,7 +7,7 @@
 
 #include "cli/gateways/http/eviction.h"
 #include "cli/gateways/http/internal.h"
-#include "cli/text/text.h"
+#include "node/text/text.h"
 
 /* It holds the heads of a request and its response, and half of it is the read buffer. The library zeroes it more than
  * once for each request, which is the largest cost of a small one. */

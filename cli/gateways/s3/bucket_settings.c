@@ -7,7 +7,7 @@
 #include "cli/gateways/s3/policy.h"
 #include "cli/gateways/s3/routes.h"
 #include "cli/gateways/s3/tags.h"
-#include "cli/text/text.h"
+#include "node/text/text.h"
 #include "crypto/check.h"
 
 #define BUCKET_TAGS_MAX 50

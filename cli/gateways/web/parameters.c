@@ -1,7 +1,7 @@
 #include "cli/gateways/web/parameters.h"
 
 #include "cli/term/parse.h"
-#include "cli/text/text.h"
+#include "node/text/text.h"
 
 #define PARAMETERS_MAX 16
 #define DURATION_MIN_MS 1000

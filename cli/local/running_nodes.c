@@ -1,4 +1,4 @@
-#include "cli/daemon/running_nodes.h"
+#include "cli/local/running_nodes.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "cli/daemon/system_node.h"
+#include "cli/local/system_node.h"
 
 #include <errno.h>
 #include <limits.h>

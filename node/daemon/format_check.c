@@ -1,4 +1,4 @@
-#include "cli/daemon/format_check.h"
+#include "node/daemon/format_check.h"
 
 #include <fcntl.h>
 #include <limits.h>

@@ -1,4 +1,4 @@
-#include "cli/daemon/machine_id.h"
+#include "node/daemon/machine_id.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "cli/daemon/resolver.h"
+#include "node/daemon/resolver.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "cli/daemon/datadir.h"
+#include "node/daemon/datadir.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -10,8 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/daemon/format_check.h"
-#include "cli/text/text.h"
+#include "node/daemon/format_check.h"
+#include "node/text/text.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/store/format.h"

@@ -1,4 +1,4 @@
-#include "cli/daemon/descriptors.h"
+#include "node/daemon/descriptors.h"
 
 #include <dirent.h>
 #include <errno.h>

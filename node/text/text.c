@@ -1,4 +1,4 @@
-#include "cli/text/text.h"
+#include "node/text/text.h"
 
 #include <errno.h>
 #include <fcntl.h>

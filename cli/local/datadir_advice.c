@@ -1,11 +1,11 @@
-#include "cli/daemon/datadir_advice.h"
+#include "cli/local/datadir_advice.h"
 
 #include <stdio.h>
 #include <unistd.h>
 
-#include "cli/daemon/format_check.h"
-#include "cli/daemon/datadir.h"
-#include "cli/daemon/running_nodes.h"
+#include "node/daemon/format_check.h"
+#include "node/daemon/datadir.h"
+#include "cli/local/running_nodes.h"
 #include "crypto/check.h"
 
 #define RUNNING_TEXT_MAX 512

@@ -1,4 +1,4 @@
-#include "cli/daemon/import/old_node_internal.h"
+#include "node/daemon/import/old_node_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>

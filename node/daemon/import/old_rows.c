@@ -1,4 +1,4 @@
-#include "cli/daemon/import/old_rows_internal.h"
+#include "node/daemon/import/old_rows_internal.h"
 
 #include <string.h>
 

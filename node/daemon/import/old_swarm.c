@@ -1,4 +1,4 @@
-#include "cli/daemon/import/old_swarm_internal.h"
+#include "node/daemon/import/old_swarm_internal.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
