@@ -88,9 +88,13 @@ if(SHOAL_FUZZ)
 endif()
 
 # One static library per folder. Includes are relative to the top of the tree, and tests/lint/includes.sh checks which
-# folder may include which.
+# folder may include which. A folder that ends with "/**" includes its subfolders.
 function(shoal_library name folder)
-  file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.c)
+  if(folder MATCHES "(.*)/\\*\\*$")
+    file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${CMAKE_MATCH_1}/*.c)
+  else()
+    file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/*.c)
+  endif()
   list(FILTER sources EXCLUDE REGEX "/main\\.c$")
   if(sources)
     add_library(${name} STATIC ${sources})
@@ -109,9 +113,9 @@ shoal_library(shoal_port node/port)
 shoal_library(shoal_store node/store shoal_base PkgConfig::LMDB PkgConfig::ISAL PkgConfig::ZSTD)
 shoal_library(shoal_raft node/raft shoal_base)
 shoal_library(shoal_wire node/wire shoal_base shoal_raft shoal_dht)
-shoal_library(shoal_machine node/machine shoal_wire shoal_store)
+shoal_library(shoal_machine node/machine/** shoal_wire shoal_store)
 shoal_library(shoal_peers node/peers shoal_wire shoal_port)
-shoal_library(shoal_groups node/groups shoal_peers shoal_machine)
+shoal_library(shoal_groups node/groups/** shoal_peers shoal_machine)
 shoal_library(shoal_txns node/txns shoal_groups)
 shoal_library(shoal_chunks node/chunks shoal_groups)
 shoal_library(shoal_files node/files shoal_chunks shoal_txns)
@@ -136,7 +140,7 @@ shoal_library(shoal_runner simnet/runner shoal_faults)
 shoal_library(shoal_scenarios simnet/scenarios shoal_runner)
 
 # The program. Everything except main.c is also a library, so that tests can link it.
-file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c cli/gateways/*/*.c)
+file(GLOB cli_sources CONFIGURE_DEPENDS cli/*.c cli/*/*.c cli/gateways/*/*.c cli/gateways/*/*/*.c)
 list(FILTER cli_sources EXCLUDE REGEX "/cli/(main\\.c$|lib/|python/)")
 add_library(shoal_cli STATIC ${cli_sources})
 target_link_libraries(shoal_cli PUBLIC shoal_lib shoal_daemon shoal_node shoal_uv shoal_import

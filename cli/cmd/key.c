@@ -4,7 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/gateways/s3/key_admin.h"
+#include "cli/gateways/s3/auth/key_admin.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/verb_options.h"

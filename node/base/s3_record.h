@@ -1,6 +1,6 @@
 /*
  * The layout of an object's S3 data in the system part of a file. The S3 gateway gives the fields their meaning
- * (cli/gateways/s3/object_record.h). A node only removes the owner and the ACL from a copy.
+ * (cli/gateways/s3/objects/object_record.h). A node only removes the owner and the ACL from a copy.
  *
  * Both halves of the system part are CBOR arrays: a format number, and then the members of a struct below, in order. A
  * later release may append items to either array, and must raise the number for any other change.

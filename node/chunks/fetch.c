@@ -18,7 +18,7 @@
 #include "node/chunks/hashing_internal.h"
 #include "node/chunks/held.h"
 #include "node/chunks/latency_internal.h"
-#include "node/groups/slots.h"
+#include "node/groups/placement/slots.h"
 #include "node/store/compress.h"
 
 #define FETCH_MAGIC 0x46455443u

@@ -8,8 +8,8 @@
 #include <string.h>
 
 #include "node/chunks/mark_internal.h"
-#include "node/groups/slots.h"
-#include "node/machine/marks.h"
+#include "node/groups/placement/slots.h"
+#include "node/machine/files/marks.h"
 
 #define MARKING_MAGIC 0x4d41524bu
 #define MARK_COMMIT_MS 20000

@@ -7,8 +7,8 @@
 #include "node/chunks/held.h"
 #include "node/chunks/repair_internal.h"
 #include "node/chunks/swap_internal.h"
-#include "node/groups/slots.h"
-#include "node/machine/marks.h"
+#include "node/groups/placement/slots.h"
+#include "node/machine/files/marks.h"
 
 #define REPAIR_FLOWING (CHUNK_PLAIN_MAX / 4) /* bytes per grace period that show a transfer in progress */
 

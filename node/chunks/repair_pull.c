@@ -10,7 +10,7 @@
 
 #include "node/base/container.h"
 #include "node/chunks/repair_internal.h"
-#include "node/groups/slots.h"
+#include "node/groups/placement/slots.h"
 
 #define PULL_LOST 1 /* a status beside the errors */
 

@@ -13,8 +13,8 @@
  * and compared with the verified chunk (FETCH_SCRUB).
  *
  * A corrupt chunk is pulled again (repair.c), and a corrupt group state is rebuilt from another node
- * (node/groups/rebuild.c). No other node has this node's local rows and journal, so their corruption is only reported.
- * The scan cannot see a missing chunk, so each pass also starts an audit of the references.
+ * (node/groups/recovery/rebuild.c). No other node has this node's local rows and journal, so their corruption is only
+ * reported. The scan cannot see a missing chunk, so each pass also starts an audit of the references.
  */
 #include "node/chunks/scrub_internal.h"
 #include "node/store/store_report.h"

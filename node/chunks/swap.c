@@ -14,8 +14,8 @@
 
 #include "node/base/container.h"
 #include "node/chunks/copies_internal.h"
-#include "node/groups/slots.h"
-#include "node/machine/marks.h"
+#include "node/groups/placement/slots.h"
+#include "node/machine/files/marks.h"
 
 #define SWAP_MAGIC 0x53574150u
 #define SWAPS_AT_ONCE 4

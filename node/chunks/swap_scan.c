@@ -3,7 +3,7 @@
  *   a page of the digests of full copies ──▶ their marks ──▶ the queue ──▶ the next page, when the queue has space */
 #include "node/base/container.h"
 #include "node/chunks/swap_internal.h"
-#include "node/machine/marks.h"
+#include "node/machine/files/marks.h"
 
 static void page_over(struct swap_scan *s, int status) {
     s->busy = false;

@@ -22,7 +22,7 @@
 #include "node/chunks/copies_internal.h"
 #include "node/chunks/mark_internal.h"
 #include "node/chunks/write_shards_internal.h"
-#include "node/groups/slots.h"
+#include "node/groups/placement/slots.h"
 #include "node/store/compress.h"
 
 #define WRITE_MAGIC 0x50434b21u

@@ -6,7 +6,7 @@
 #include "node/base/container.h"
 #include "node/base/shard.h"
 #include "node/chunks/copies_internal.h"
-#include "node/groups/slots.h"
+#include "node/groups/placement/slots.h"
 
 #define SHARD_WRITE_MAGIC 0x53485744u
 #define SHARD_POLL_MS 200  /* between retries, and between looks at whether the voters are reachable */

@@ -9,7 +9,7 @@
 
 #include "node/base/container.h"
 #include "node/files/internal.h"
-#include "node/groups/coded.h"
+#include "node/groups/health/coded.h"
 
 #define BUCKETS_WINDOW 64 /* requests in flight */
 #define MIB (UINT64_C(1) << 20)

@@ -23,7 +23,7 @@
 
 #include "node/base/container.h"
 #include "node/files/sequence_internal.h"
-#include "node/machine/row_digest.h"
+#include "node/machine/rows/row_digest.h"
 #include "node/wire/pieces.h"
 
 #define PARTS_AHEAD 16                       /* sources that one composition queries ahead */

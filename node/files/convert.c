@@ -6,8 +6,8 @@
 
 #include "node/base/container.h"
 #include "node/files/internal.h"
-#include "node/groups/coded.h"
-#include "node/groups/slots.h"
+#include "node/groups/health/coded.h"
+#include "node/groups/placement/slots.h"
 
 #define CONVERT_GROUPS_MAX 4 /* at once */
 #define CONVERT_WINDOW 8     /* unanswered commands and queries */

@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "node/files/internal.h"
-#include "node/machine/row_digest.h"
+#include "node/machine/rows/row_digest.h"
 
 int files_new(const struct files_params *params, struct files **ret_files) {
     struct files *f = calloc(1, sizeof(*f));

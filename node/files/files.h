@@ -14,7 +14,7 @@
 #ifndef SHOAL_FILES_H
 #define SHOAL_FILES_H
 
-#include "node/groups/idempotency.h"
+#include "node/groups/requests/idempotency.h"
 #include "node/chunks/chunks.h"
 #include "node/txns/txns.h"
 #include "node/wire/client.h"
@@ -97,7 +97,7 @@ struct files_put_params {
     uint64_t size_hint; /* UINT64_MAX: unknown */
     struct attributes attributes;
     struct fence fence;
-    bool as_object;           /* node/machine/OBJECTS.md */
+    bool as_object;           /* node/machine/files/OBJECTS.md */
     struct upload_ref upload; /* it stores this part of an upload to the name */
     bool begins_upload;       /* it stores the record of a new upload, whose id is the version of the result */
     bool hides_deduplication; /* see struct chunk_writer; `before` of the result stays 0 */

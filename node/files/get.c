@@ -15,7 +15,7 @@
 #include "node/base/container.h"
 #include "node/files/pin_internal.h"
 #include "node/files/sequence_internal.h"
-#include "node/machine/row_digest.h"
+#include "node/machine/rows/row_digest.h"
 
 #define GET_MAGIC 0x47455421u
 #define TAKEN_SIZE_MIN (CHUNK_PLAIN_MAX / 2) /* a shorter chunk may fill only a small part of its buffer */

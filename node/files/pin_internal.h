@@ -1,5 +1,5 @@
-/* Pins keep the chunks of a version while this node reads it (node/machine/pins.c). All readers of a version share one
- * pin, which is renewed while it has any. */
+/* Pins keep the chunks of a version while this node reads it (node/machine/files/pins.c). All readers of a version
+ * share one pin, which is renewed while it has any. */
 #ifndef SHOAL_PIN_INTERNAL_H
 #define SHOAL_PIN_INTERNAL_H
 

@@ -1,12 +1,12 @@
 /*
  * The ordered chunks of a file. A short sequence is a flat list. A longer one is a tree whose inner lists are stored as
- * chunks themselves (node/machine/chunk_list.h).
+ * chunks themselves (node/machine/files/chunk_list.h).
  */
 #ifndef SHOAL_SEQUENCE_H
 #define SHOAL_SEQUENCE_H
 
 #include "node/files/internal.h"
-#include "node/machine/chunk_list.h"
+#include "node/machine/files/chunk_list.h"
 #include "node/wire/file_digest.h"
 
 /* One list of chunk references, such as that in a name's row. */

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "node/groups/internal.h"
-#include "node/groups/stopped.h"
+#include "node/groups/storage/stopped.h"
 
 struct apply_op {
     struct disk_op op;

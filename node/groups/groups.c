@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "node/base/container.h"
-#include "node/groups/coded.h"
+#include "node/groups/health/coded.h"
 #include "node/groups/internal.h"
 
 static void flush_fire(struct timer *t) {

@@ -13,8 +13,8 @@
 #include "crypto/errors.h"
 #include "node/base/codec.h"
 #include "node/groups/groups.h"
-#include "node/groups/journal.h"
-#include "node/groups/rows.h"
+#include "node/groups/storage/journal.h"
+#include "node/groups/storage/rows.h"
 
 #define STAMP_SIZE 16          /* Size of the struct machine_time that precedes each command in the log. */
 #define GROUPS_ATTEMPT_MS 3000 /* Timeout of one attempt of a request. */

@@ -5,7 +5,7 @@
 #ifndef SHOAL_MACHINE_APPLY_H
 #define SHOAL_MACHINE_APPLY_H
 
-#include "node/machine/rows_internal.h"
+#include "node/machine/rows/rows_internal.h"
 
 struct apply_context {
     struct txn *t;

@@ -2,7 +2,7 @@
  * about 70% more instructions. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/machine/rows_internal.h"
+#include "node/machine/rows/rows_internal.h"
 
 #define RESULT_FIELDS 6
 

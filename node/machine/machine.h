@@ -68,8 +68,8 @@ struct machine_effects {
 };
 void machine_effects_release(struct machine_effects *e);
 
-/* The time of a command, which its leader wrote into the entry (node/groups/stamps.c). Lifetimes and expiry use the
- * stamp. The wall time may jump, and serves for dates and object locks. */
+/* The time of a command, which its leader wrote into the entry (node/groups/requests/stamps.c). Lifetimes and expiry
+ * use the stamp. The wall time may jump, and serves for dates and object locks. */
 struct machine_time {
     uint64_t stamp_ms; /* The group's own time. It never decreases, and has no meaning outside the group. */
     uint64_t wall_ms;  /* Since 1970. */

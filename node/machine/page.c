@@ -1,6 +1,6 @@
 /* Writes and reads the pages that queries return; see page_internal.h and command.h. */
-#include "node/machine/space_internal.h"
-#include "node/machine/txns_internal.h"
+#include "node/machine/spaces/space_internal.h"
+#include "node/machine/txns/txns_internal.h"
 
 #include <string.h>
 

@@ -3,7 +3,7 @@
 #ifndef SHOAL_MACHINE_PAGE_H
 #define SHOAL_MACHINE_PAGE_H
 
-#include "node/machine/rows_internal.h"
+#include "node/machine/rows/rows_internal.h"
 
 #define PAGE_BYTES_MAX (256 * 1024)         /* No new row starts beyond this size. */
 #define PAGE_OUTBOX_BYTES_MAX (1024 * 1024) /* Larger, because its rows hold whole chunk lists. */

@@ -5,12 +5,12 @@
 #include "crypto/errors.h"
 #include "dht/ring.h"
 #include "node/machine/fields_internal.h"
-#include "node/machine/marks_internal.h"
-#include "node/machine/past_internal.h"
-#include "node/machine/root_clients_internal.h"
-#include "node/machine/space_internal.h"
-#include "node/machine/txns_internal.h"
-#include "node/machine/upload_internal.h"
+#include "node/machine/files/marks_internal.h"
+#include "node/machine/files/past_internal.h"
+#include "node/machine/root/root_clients_internal.h"
+#include "node/machine/spaces/space_internal.h"
+#include "node/machine/txns/txns_internal.h"
+#include "node/machine/files/upload_internal.h"
 
 #define STATUS_ANSWER_FIELDS 1
 #define NAME_ANSWER_FIELDS 2 /* status, row */

@@ -6,11 +6,11 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/wire/name.h"
-#include "node/machine/marks_internal.h"
-#include "node/machine/past_internal.h"
-#include "node/machine/rows_internal.h"
-#include "node/machine/space_internal.h"
-#include "node/machine/upload_internal.h"
+#include "node/machine/files/marks_internal.h"
+#include "node/machine/files/past_internal.h"
+#include "node/machine/rows/rows_internal.h"
+#include "node/machine/spaces/space_internal.h"
+#include "node/machine/files/upload_internal.h"
 
 #define REF_KEY_SIZE (DIGEST_SIZE + VERSION_SIZE)
 

@@ -4,7 +4,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/machine/rows_internal.h"
+#include "node/machine/rows/rows_internal.h"
 
 #define PIECE_ROW_FIELDS 3 /* table, key, value */
 #define PIECE_ROW_HEADS 16 /* Upper bound on the CBOR overhead of one row. */

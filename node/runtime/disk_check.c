@@ -4,7 +4,7 @@
  */
 #include <inttypes.h>
 
-#include "node/groups/full_stores.h"
+#include "node/groups/storage/full_stores.h"
 #include "node/runtime/internal.h"
 
 #define DISKS_HUNG_LOOKS 2 /* after the process was suspended, the first check precedes any completion */

@@ -15,7 +15,7 @@
 #include "node/base/container.h"
 #include "node/base/shard_set.h"
 #include "node/chunks/held.h"
-#include "node/machine/chunk_list.h"
+#include "node/machine/files/chunk_list.h"
 #include "node/machine/salvage.h"
 #include "node/store/compress.h"
 #include "node/swarm/unreadable.h"

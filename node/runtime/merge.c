@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "node/base/container.h"
-#include "node/groups/stopped.h"
+#include "node/groups/storage/stopped.h"
 #include "node/machine/salvage.h"
 #include "node/runtime/internal.h"
 #include "node/store/store_report.h"

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/groups/full_stores.h"
+#include "node/groups/storage/full_stores.h"
 #include "node/runtime/internal.h"
 #include "node/store/disk_budget.h"
 

@@ -5,7 +5,7 @@
 
 #include "dht/ring.h"
 #include "node/base/container.h"
-#include "node/groups/stopped.h"
+#include "node/groups/storage/stopped.h"
 #include "node/machine/salvage.h"
 #include "node/runtime/internal.h"
 #include "node/swarm/stored.h"

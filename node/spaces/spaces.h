@@ -5,7 +5,7 @@
 #ifndef SHOAL_SPACES_H
 #define SHOAL_SPACES_H
 
-#include "node/groups/idempotency.h"
+#include "node/groups/requests/idempotency.h"
 #include "node/txns/txns.h"
 
 struct spaces;

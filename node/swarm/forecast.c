@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/groups/coded.h"
+#include "node/groups/health/coded.h"
 #include "node/swarm/internal.h"
 
 #define FORECAST_SPARE_PARTS 10 /* a tenth of each disk is reserved for metadata and uneven arcs */

@@ -3,7 +3,7 @@
  *
  * Each start is a new incarnation, which is durable before the node sends anything. The peers compare it with their
  * record of the earlier ones, and so decide whether this node's votes and acknowledgements still hold
- * (node/peers/incarnations.c, node/groups/passive.c). This file also stores the local record of the peers'
+ * (node/peers/incarnations.c, node/groups/recovery/passive.c). This file also stores the local record of the peers'
  * incarnations.
  *
  *   LOCAL "life"        -> this node's latest incarnation: number (8), nonce (8)

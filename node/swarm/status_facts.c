@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "node/base/container.h"
-#include "node/groups/coded.h"
-#include "node/groups/full_stores.h"
+#include "node/groups/health/coded.h"
+#include "node/groups/storage/full_stores.h"
 #include "node/swarm/internal.h"
 
 #define FACTS_TIMEOUT_MS 1000

@@ -1,5 +1,5 @@
-/* The coordinator of cross-group transactions, which apply all of their commands or none. node/machine/txns.c describes
- * the protocol.
+/* The coordinator of cross-group transactions, which apply all of their commands or none. node/machine/txns/txns.c
+ * describes the protocol.
  *
  * All functions run on the loop thread. A callback never runs from inside the call that causes it. */
 #ifndef SHOAL_TXNS_H

@@ -273,7 +273,7 @@ struct client_message {
             struct attributes attributes; /* PUT, COMPOSE */
             uint8_t removal;              /* RM: enum client_removal */
             struct fence fence;           /* PUT, RM, GUARD */
-            bool as_object;               /* PUT, RM, COMPOSE: see node/machine/OBJECTS.md */
+            bool as_object;               /* PUT, RM, COMPOSE: see node/machine/files/OBJECTS.md */
             uint8_t version[16];          /* RM: removes only this one, current or not */
             bool bypass_governance;       /* RM */
             struct upload_ref upload;     /* PUT, COMPOSE_PIECES, UPLOAD_ABORT */

@@ -10,7 +10,7 @@
 #include "crypto/errors.h"
 #include "dht/ring.h"
 #include "node/base/buf.h"
-#include "node/machine/chunk_list.h"
+#include "node/machine/files/chunk_list.h"
 #include "node/store/chunks.h"
 #include "node/store/store.h"
 #include "simnet/swarm/doomed.h"

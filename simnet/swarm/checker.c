@@ -6,7 +6,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/ring.h"
-#include "node/groups/rows.h"
+#include "node/groups/storage/rows.h"
 #include "node/machine/machine.h"
 #include "node/store/store.h"
 #include "node/store/store_report.h"

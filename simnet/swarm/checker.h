@@ -13,7 +13,7 @@
 #ifndef SHOAL_CHECKER_H
 #define SHOAL_CHECKER_H
 
-#include "node/groups/journal.h"
+#include "node/groups/storage/journal.h"
 #include "simnet/judges/ledger.h"
 #include "simnet/swarm/swarm.h"
 

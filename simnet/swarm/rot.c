@@ -7,7 +7,7 @@
 #include "crypto/errors.h"
 #include "dht/ring.h"
 #include "node/base/buf.h"
-#include "node/groups/rows.h"
+#include "node/groups/storage/rows.h"
 #include "node/machine/machine.h"
 #include "node/store/store.h"
 #include "simnet/swarm/copies.h"

@@ -27,7 +27,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "cli/gateways/s3/hash.h"
+#include "cli/gateways/s3/body/hash.h"
 #include "cli/gateways/http/encoding.h"
 
 #define CLIENTS_MAX 256

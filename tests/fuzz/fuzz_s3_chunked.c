@@ -2,7 +2,7 @@
  * sink takes. The first byte selects the mode and the size of the pieces. */
 #include <string.h>
 
-#include "cli/gateways/s3/chunked.h"
+#include "cli/gateways/s3/body/chunked.h"
 #include "crypto/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -2,8 +2,8 @@
  * must be exactly the bytes up to the next delimiter. The policy is written in plain JSON, and encoded here. */
 #include <string.h>
 
-#include "cli/gateways/s3/form.h"
-#include "cli/gateways/s3/form_policy.h"
+#include "cli/gateways/s3/body/form.h"
+#include "cli/gateways/s3/auth/form_policy.h"
 #include "crypto/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

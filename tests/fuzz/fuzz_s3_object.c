@@ -1,6 +1,6 @@
 /* Any bytes as the system part of a file, and as a Range or If-Match header. The first byte is the size of the summary.
  * Neither the parts of an object that is accepted nor a range may lie outside it. */
-#include "cli/gateways/s3/conditions.h"
+#include "cli/gateways/s3/objects/conditions.h"
 #include "crypto/check.h"
 
 #define FILE_SIZE 12

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/gateways/s3/authorize.h"
-#include "cli/gateways/s3/lifecycle.h"
+#include "cli/gateways/s3/auth/authorize.h"
+#include "cli/gateways/s3/buckets/lifecycle.h"
 #include "crypto/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "cli/gateways/s3/head.h"
-#include "cli/gateways/s3/payload.h"
+#include "cli/gateways/s3/body/payload.h"
 #include "cli/gateways/s3/routes.h"
-#include "cli/gateways/s3/signature.h"
+#include "cli/gateways/s3/auth/signature.h"
 #include "crypto/check.h"
 
 #define TIME_MS UINT64_C(1369353600000) /* 20130524T000000Z, as in the seeds */

@@ -1,7 +1,7 @@
 /* Any bytes to the XML reader. A document that it accepts is written again, and must be read as the same tree. */
 #include <string.h>
 
-#include "cli/gateways/s3/xml.h"
+#include "cli/gateways/s3/xml/xml.h"
 #include "crypto/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

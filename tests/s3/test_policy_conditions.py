@@ -112,7 +112,7 @@ KEYS: dict[str, tuple[str, str, str, str, Any]] = {
 
 
 def test_the_tables_have_every_action_and_key() -> None:
-    source = pathlib.Path(__file__).parents[2] / "cli/gateways/s3"
+    source = pathlib.Path(__file__).parents[2] / "cli/gateways/s3/auth"
     assert set(re.findall(r'X\(\w+, "(\w+)"', (source / "actions.h").read_text())) == set(REQUESTS)
     conditions = (source / "policy_condition.c").read_text()
     keys = re.findall(r'\{"(\w+:[^"]+)", FROM', conditions) + re.findall(r'HEADER_KEY\("([^"]+)"', conditions)

@@ -16,8 +16,8 @@
 
 #include "crypto/errors.h"
 #include "node/groups/groups.h"
-#include "node/groups/journal.h"
-#include "node/groups/rows.h"
+#include "node/groups/storage/journal.h"
+#include "node/groups/storage/rows.h"
 #include "node/store/store.h"
 #include "simnet/world/sim.h"
 

@@ -5,7 +5,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "node/groups/slots.h"
+#include "node/groups/placement/slots.h"
 
 static struct raft_config voters(uint32_t count) {
     struct raft_config c = {.count = count, .next_id = count + 1};

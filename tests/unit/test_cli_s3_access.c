@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "cli/gateways/s3/authorize.h"
-#include "cli/gateways/s3/lifecycle.h"
-#include "cli/gateways/s3/policy_condition.h"
+#include "cli/gateways/s3/auth/authorize.h"
+#include "cli/gateways/s3/buckets/lifecycle.h"
+#include "cli/gateways/s3/auth/policy_condition.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define DAY_MS UINT64_C(86400000)

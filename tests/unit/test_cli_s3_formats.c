@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
-#include "cli/gateways/s3/form.h"
-#include "cli/gateways/s3/form_policy.h"
-#include "cli/gateways/s3/payload.h"
+#include "cli/gateways/s3/body/form.h"
+#include "cli/gateways/s3/auth/form_policy.h"
+#include "cli/gateways/s3/body/payload.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include "cli/gateways/s3/call_internal.h"
-#include "cli/gateways/s3/encryption.h"
-#include "cli/gateways/s3/part_table.h"
+#include "cli/gateways/s3/objects/encryption.h"
+#include "cli/gateways/s3/objects/part_table.h"
 #include "node/base/s3_record.h"
 
 #define SUMMARY_HEX "8901500102030405060708090a0b0c0d0e0f10020144aabbccddf563616e6ef40c"

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "cli/gateways/s3/chunked.h"
+#include "cli/gateways/s3/body/chunked.h"
 #include "cli/gateways/s3/head.h"
 
 #define ACCESS_KEY "AKIAIOSFODNN7EXAMPLE"

@@ -1,7 +1,7 @@
 /* The bytes of commands, queries and results are pinned: logs on disk hold them. They are checked in under
  * tests/fuzz/corpus/command (one selector byte, then the message) and seed the fuzzer. After a deliberate change run
  * this program with SHOAL_WRITE_CORPUS=1 and review the difference. */
-#include "node/machine/space_internal.h"
+#include "node/machine/spaces/space_internal.h"
 #include "tests/unit/machine_families.h"
 #include "tests/unit/wire_sweep.h"
 

@@ -7,7 +7,7 @@
 #include <string.h>
 #include <cmocka.h>
 
-#include "node/machine/row_digest.h"
+#include "node/machine/rows/row_digest.h"
 #include "node/store/chunks.h"
 
 #define LARGEST (3 * CHUNK_PLAIN_MAX)

@@ -9,7 +9,7 @@
 
 #include "crypto/errors.h"
 #include "node/base/buf.h"
-#include "node/groups/rows.h"
+#include "node/groups/storage/rows.h"
 #include "node/store/store.h"
 
 #define GROUP 7

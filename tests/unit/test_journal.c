@@ -9,7 +9,7 @@
 
 #include "crypto/errors.h"
 #include "node/base/buf.h"
-#include "node/groups/journal.h"
+#include "node/groups/storage/journal.h"
 #include "node/store/store.h"
 #include "node/store/store_impl.h"
 

@@ -2,7 +2,7 @@
  * The commands of an arc, rule by rule: names, references, outbox, settlement and exactly-once execution. Also the
  * queries.
  */
-#include "node/machine/row_digest.h"
+#include "node/machine/rows/row_digest.h"
 #include "tests/unit/machine_world.h"
 
 #define DAY_MS (24ull * 60 * 60 * 1000)

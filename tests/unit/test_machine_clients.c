@@ -1,5 +1,5 @@
 /* Remote clients in the root group: tickets, login, expiry, revocation and rescue. */
-#include "node/machine/rows_internal.h"
+#include "node/machine/rows/rows_internal.h"
 #include "tests/unit/machine_world.h"
 
 #define LASTS_MS 9000

@@ -1,5 +1,5 @@
 /* Marks of coded chunks: when the state machine sets, refuses and removes them. */
-#include "node/machine/marks.h"
+#include "node/machine/files/marks.h"
 #include "tests/unit/machine_world.h"
 
 #define CONFIG 7

@@ -1,7 +1,7 @@
-/* Bucket records, versioning, changes in place and object lock in the state machine (node/machine/OBJECTS.md). */
+/* Bucket records, versioning, changes in place and object lock in the state machine (node/machine/files/OBJECTS.md). */
 #include "tests/unit/machine_world.h"
 
-#include "node/machine/rows_internal.h"
+#include "node/machine/rows/rows_internal.h"
 #include "node/machine/salvage.h"
 
 #define NAME "b/k"

@@ -1,7 +1,7 @@
 /* The root group: settings, tickets, admission, and what members may change about themselves. */
 #include "crypto/identity.h"
 #include "crypto/ticket.h"
-#include "node/machine/rows_internal.h"
+#include "node/machine/rows/rows_internal.h"
 #include "tests/unit/machine_world.h"
 
 #define START_MS 1000 /* the initial stamp of a world */

@@ -4,7 +4,7 @@
  */
 #include "crypto/identity.h"
 #include "crypto/ticket.h"
-#include "node/machine/rows_internal.h"
+#include "node/machine/rows/rows_internal.h"
 #include "tests/unit/machine_world.h"
 
 #define GIB (UINT64_C(1) << 30)

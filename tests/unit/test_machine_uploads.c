@@ -1,6 +1,6 @@
 /* Multipart uploads, pins, and the listing that pauses. simnet compares whole listings with a model. */
 #include "node/machine/salvage.h"
-#include "node/machine/upload_internal.h"
+#include "node/machine/files/upload_internal.h"
 #include "tests/unit/machine_world.h"
 
 #define TARGET "b/target"

@@ -10,7 +10,7 @@
 #include "crypto/errors.h"
 #include "node/files/sequence_internal.h"
 #include "node/store/chunks.h"
-#include "node/machine/row_digest.h"
+#include "node/machine/rows/row_digest.h"
 
 #define LISTS_MAX 4096
 

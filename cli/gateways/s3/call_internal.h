@@ -8,7 +8,7 @@
 #include "cli/gateways/http/server.h"
 #include "cli/gateways/s3/metrics.h"
 #include "cli/gateways/s3/request.h"
-#include "cli/gateways/s3/signature.h"
+#include "cli/gateways/s3/auth/signature.h"
 #include "node/base/container.h"
 
 /* What all requests of a gateway share. */

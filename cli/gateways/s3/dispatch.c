@@ -6,9 +6,9 @@
 
 #include <string.h>
 
-#include "cli/gateways/s3/access.h"
-#include "cli/gateways/s3/body_internal.h"
-#include "cli/gateways/s3/form_policy.h"
+#include "cli/gateways/s3/auth/access.h"
+#include "cli/gateways/s3/body/body_internal.h"
+#include "cli/gateways/s3/auth/form_policy.h"
 #include "cli/gateways/s3/head.h"
 #include "cli/gateways/s3/routes.h"
 #include "cli/gateways/s3/unsupported.h"

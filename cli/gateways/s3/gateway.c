@@ -9,11 +9,11 @@
 #include <unistd.h>
 
 #include "cli/proc/notify.h"
-#include "cli/gateways/s3/body_internal.h"
-#include "cli/gateways/s3/config.h"
+#include "cli/gateways/s3/body/body_internal.h"
+#include "cli/gateways/s3/buckets/config.h"
 #include "cli/gateways/s3/dispatch_internal.h"
 #include "cli/gateways/s3/head.h"
-#include "cli/gateways/s3/lifecycle_worker.h"
+#include "cli/gateways/s3/buckets/lifecycle_worker.h"
 #include "cli/term/command.h"
 #include "crypto/check.h"
 

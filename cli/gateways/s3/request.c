@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "cli/gateways/s3/body.h"
+#include "cli/gateways/s3/body/body.h"
 #include "cli/gateways/s3/call_internal.h"
 #include "crypto/check.h"
 

@@ -25,7 +25,7 @@
 #include "cli/lib/shoal.h"
 #include "cli/gateways/s3/errors.h"
 #include "cli/gateways/http/encoding.h"
-#include "cli/gateways/s3/xml.h"
+#include "cli/gateways/s3/xml/xml.h"
 
 #define S3_SIZE_UNKNOWN UINT64_MAX
 

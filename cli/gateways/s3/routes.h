@@ -2,7 +2,7 @@
 #ifndef SHOAL_S3_ROUTES_H
 #define SHOAL_S3_ROUTES_H
 
-#include "cli/gateways/s3/actions.h"
+#include "cli/gateways/s3/auth/actions.h"
 #include "cli/gateways/s3/request.h"
 
 enum s3_scope { S3_ON_SERVICE, S3_ON_BUCKET, S3_ON_OBJECT };

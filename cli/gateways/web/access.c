@@ -1,7 +1,7 @@
 /* The routes of tickets, clients and S3 keys. */
 #include <stdlib.h>
 
-#include "cli/gateways/s3/key_admin.h"
+#include "cli/gateways/s3/auth/key_admin.h"
 #include "cli/term/client_print.h"
 #include "cli/gateways/web/parameters.h"
 

@@ -3,7 +3,7 @@
 
 #include "cli/coord/key_format.h"
 #include "cli/coord/service_instance.h"
-#include "cli/gateways/s3/access_key.h"
+#include "cli/gateways/s3/auth/access_key.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/space_walk.h"
 

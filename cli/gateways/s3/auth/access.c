@@ -1,0 +1,160 @@
+#include "cli/gateways/s3/auth/access.h"
+
+#include <string.h>
+
+#include "cli/gateways/s3/auth/authorize.h"
+#include "cli/gateways/s3/buckets/config.h"
+#include "cli/gateways/s3/buckets/cors.h"
+#include "cli/gateways/s3/buckets/lookup.h"
+#include "cli/gateways/s3/routes.h"
+
+struct access_state {
+    const char *access_key;
+    const struct s3_key *caller; /* holds a reference */
+    s3_step *next;
+    s3_step *after_recheck;
+    uint64_t bucket_created_ms;
+};
+
+static void drop_caller(void *ctx) {
+    s3_key_unref(((struct access_state *)ctx)->caller);
+}
+
+static struct access_state *state_of(struct s3_request *r) {
+    if (!r->access) {
+        r->access = s3_alloc(r, sizeof(struct access_state));
+        s3_defer(r, drop_caller, r->access);
+    }
+    return r->access;
+}
+
+/* ---- keys ------------------------------------------------------------------------------------------------------- */
+
+static bool take_key(struct s3_request *r) {
+    struct access_state *a = r->access;
+    const struct s3_key *key = s3_config_key(r->config, a->access_key);
+    if (key) {
+        s3_key_ref(key);
+        s3_key_unref(a->caller);
+        r->caller = a->caller = key;
+    }
+    return key != NULL;
+}
+
+static void keys_refreshed(struct s3_request *r) {
+    if (take_key(r)) {
+        state_of(r)->next(r);
+    } else {
+        s3_fail(r, S3_InvalidAccessKeyId);
+    }
+}
+
+void s3_load_key(struct s3_request *r, const char *access_key, s3_step *next) {
+    struct access_state *a = state_of(r);
+    a->access_key = http_arena_copy(&r->arena, access_key, strlen(access_key));
+    a->next = next;
+    if (strlen(access_key) != S3_ACCESS_KEY_SIZE) {
+        s3_fail(r, S3_InvalidAccessKeyId);
+    } else if (s3_config_is_current(r->config) && take_key(r)) {
+        next(r);
+    } else {
+        s3_refresh_config(r, keys_refreshed);
+    }
+}
+
+const char *s3_key_secret(const struct s3_key *key) {
+    return key->secret_key;
+}
+
+/* ---- authorization ---------------------------------------------------------------------------------------------- */
+
+static bool allows(const struct s3_request *r, enum s3_action action) {
+    bool lists = s3_action_info(action)->resource == S3_RESOURCE_LISTING;
+    return s3_allows(r, r->settings, action, lists ? s3_query(r, "prefix") : r->key, NULL);
+}
+
+static void check_access(struct s3_request *r) {
+    const char *expected_owner = s3_header(r, "x-amz-expected-bucket-owner");
+    if (!r->settings && r->bucket && r->route->operation != S3_OP_CreateBucket) {
+        s3_fail(r, S3_NoSuchBucket);
+    } else if (r->settings && expected_owner && strcmp(expected_owner, r->settings->record.owner) != 0) {
+        s3_failf(r, S3_AccessDenied, "The bucket does not have the expected owner.");
+    } else if (r->route->action != S3_ACTION_NONE && !allows(r, r->route->action)) {
+        s3_failf(r, S3_AccessDenied, "Access Denied: %s may not perform s3:%s here.",
+                 r->caller ? r->caller->name : "an anonymous request", s3_action_info(r->route->action)->name);
+    } else {
+        state_of(r)->next(r);
+    }
+}
+
+static void decide(struct s3_request *r) {
+    if (r->settings && strcmp(r->method, "OPTIONS") != 0) {
+        (void)s3_cors_add_headers(r, r->settings->cors);
+    }
+    check_access(r);
+}
+
+static void rights_refreshed(struct s3_request *r) {
+    if (!take_key(r)) {
+        s3_fail(r, S3_InvalidAccessKeyId);
+    } else if (r->settings) {
+        s3_load_bucket(r, r->bucket, &r->settings, decide);
+    } else {
+        decide(r);
+    }
+}
+
+/* For a handler that authorizes the request itself, the method indicates the right that it will need. */
+static bool seems_allowed(const struct s3_request *r) {
+    bool reads = strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0;
+    enum s3_action likely = !r->key ? S3_HEAD_BUCKET : reads ? S3_GET_OBJECT : S3_PUT_OBJECT;
+    return r->settings && allows(r, r->route->action != S3_ACTION_NONE ? r->route->action : likely);
+}
+
+/* A right that was granted a moment ago may not have reached this gateway, so a key is refused only after a refresh. */
+static void bucket_loaded(struct s3_request *r) {
+    if (r->caller && r->bucket && !r->settings) {
+        rights_refreshed(r); /* the search for the bucket has refreshed the cache */
+    } else if (r->caller && !seems_allowed(r)) {
+        s3_refresh_config(r, rights_refreshed);
+    } else {
+        decide(r);
+    }
+}
+
+void s3_authorize(struct s3_request *r, s3_step *next) {
+    state_of(r)->next = next;
+    if (r->bucket) {
+        s3_load_bucket(r, r->bucket, &r->settings, bucket_loaded);
+    } else {
+        bucket_loaded(r);
+    }
+}
+
+static void bucket_reloaded(struct s3_request *r) {
+    struct access_state *a = state_of(r);
+    if (r->settings && r->settings->record.created_ms != a->bucket_created_ms) {
+        s3_failf(r, S3_NoSuchBucket, "The bucket was deleted during the request.");
+    } else {
+        a->next = a->after_recheck;
+        check_access(r);
+    }
+}
+
+static void key_reloaded(struct s3_request *r) {
+    if (r->settings) {
+        state_of(r)->bucket_created_ms = r->settings->record.created_ms;
+        s3_load_bucket(r, r->bucket, &r->settings, bucket_reloaded);
+    } else {
+        state_of(r)->after_recheck(r);
+    }
+}
+
+void s3_authorize_again(struct s3_request *r, s3_step *next) {
+    state_of(r)->after_recheck = next;
+    if (r->caller) {
+        s3_load_key(r, r->caller->access_key, key_reloaded);
+    } else {
+        key_reloaded(r);
+    }
+}

@@ -1,0 +1,145 @@
+#include "cli/gateways/s3/auth/access_key.h"
+
+#include <ctype.h>
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+
+bool s3_user_is_valid(const char *name) {
+    size_t size = 0;
+    while (isalnum((unsigned char)name[size]) || (size > 0 && name[size] != '\0' && strchr("._@-", name[size]))) {
+        size++;
+    }
+    return size > 0 && size <= S3_USER_MAX && name[size] == '\0';
+}
+
+const char *s3_right_name(enum s3_right right) {
+    return right == S3_RIGHT_READ ? "read" : right == S3_RIGHT_WRITE ? "write" : "owner";
+}
+
+/* ---- rules ------------------------------------------------------------------------------------------------------ */
+
+static void append_rule(struct s3_key *key, const char *bucket, const char *prefix, unsigned allowed, unsigned denied) {
+    const struct s3_key_rule rule = {strdup(bucket), strdup(prefix), allowed, denied};
+    key->rules = reallocarray(key->rules, key->rule_count + 1, sizeof(rule));
+    CHECK(key->rules && rule.bucket && rule.prefix);
+    key->rules[key->rule_count++] = rule;
+}
+
+static bool covers(const char *outer_bucket, const char *outer_prefix, const char *bucket, const char *name) {
+    return strcmp(outer_bucket, S3_ALL_BUCKETS) == 0 ||
+           (strcmp(outer_bucket, bucket) == 0 && strncmp(name, outer_prefix, strlen(outer_prefix)) == 0);
+}
+
+void s3_key_set_rights(struct s3_key *key, const char *bucket, const char *prefix, unsigned rights, bool allows) {
+    unsigned allowed = allows ? rights : 0, denied = allows ? 0 : rights;
+    size_t kept = 0;
+    for (size_t i = 0; i < key->rule_count; i++) {
+        struct s3_key_rule rule = key->rules[i];
+        if (covers(bucket, prefix, rule.bucket, rule.prefix)) {
+            rule.allowed &= ~rights;
+            rule.denied &= ~rights;
+        }
+        bool same = strcmp(bucket, rule.bucket) == 0 && strcmp(prefix, rule.prefix) == 0;
+        if (same || (rule.allowed | rule.denied) == 0) {
+            allowed |= rule.allowed;
+            denied |= rule.denied;
+            free(rule.bucket);
+            free(rule.prefix);
+        } else {
+            key->rules[kept++] = rule;
+        }
+    }
+    key->rule_count = kept;
+    append_rule(key, bucket, prefix, allowed, denied);
+}
+
+enum s3_decision s3_key_verdict(const struct s3_key *key, const char *bucket, const char *name, enum s3_right right) {
+    const struct s3_key_rule *best = NULL;
+    for (size_t i = 0; i < key->rule_count; i++) {
+        const struct s3_key_rule *rule = &key->rules[i];
+        if (((rule->allowed | rule->denied) & right) && covers(rule->bucket, rule->prefix, bucket, name) &&
+            (!best || covers(best->bucket, best->prefix, rule->bucket, rule->prefix))) {
+            best = rule;
+        }
+    }
+    return !best ? S3_UNDECIDED : best->allowed & right ? S3_ALLOWED : S3_DENIED;
+}
+
+bool s3_key_reaches(const struct s3_key *key, const char *bucket) {
+    for (size_t i = 0; i < key->rule_count; i++) {
+        for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
+            if ((key->rules[i].allowed & right) &&
+                s3_key_verdict(key, bucket, key->rules[i].prefix, right) == S3_ALLOWED) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* ---- the record ------------------------------------------------------------------------------------------------- */
+
+static bool decode_rule(json_t *json, struct s3_key *key) {
+    const char *bucket, *prefix;
+    int allowed, denied;
+    if (json_unpack(json, "{s:s,s:s,s:i,s:i!}", "bucket", &bucket, "prefix", &prefix, "allowed", &allowed, "denied",
+                    &denied) != 0 ||
+        ((allowed | denied) & ~S3_RIGHTS_ALL) || (allowed & denied)) {
+        return false;
+    }
+    append_rule(key, bucket, prefix, (unsigned)allowed, (unsigned)denied);
+    return true;
+}
+
+bool s3_key_decode(const char *json, size_t size, struct s3_key *out) {
+    json_t *root = json_loadb(json, size, JSON_REJECT_DUPLICATES, NULL), *rules = NULL;
+    const char *name, *access_key, *secret_key;
+    json_int_t created_ms;
+    int creates_buckets;
+    *out = (struct s3_key){0};
+    bool valid =
+        json_unpack(root, "{s:s,s:s,s:s,s:I,s:b,s:o!}", "name", &name, "access_key", &access_key, "secret_key",
+                    &secret_key, "created_ms", &created_ms, "create_buckets", &creates_buckets, "rules", &rules) == 0 &&
+        s3_user_is_valid(name) && strlen(access_key) == S3_ACCESS_KEY_SIZE &&
+        strlen(secret_key) == S3_SECRET_KEY_SIZE && json_is_array(rules) && json_array_size(rules) <= S3_KEY_RULES_MAX;
+    if (valid) {
+        memcpy(out->name, name, strlen(name));
+        memcpy(out->access_key, access_key, S3_ACCESS_KEY_SIZE);
+        memcpy(out->secret_key, secret_key, S3_SECRET_KEY_SIZE);
+        out->created_ms = (uint64_t)created_ms;
+        out->creates_buckets = creates_buckets;
+    }
+    for (size_t i = 0; valid && i < json_array_size(rules); i++) {
+        valid = decode_rule(json_array_get(rules, i), out);
+    }
+    json_decref(root);
+    return valid;
+}
+
+char *s3_key_encode(const struct s3_key *key) {
+    json_t *rules = json_array();
+    int rc = 0;
+    for (size_t i = 0; i < key->rule_count; i++) {
+        const struct s3_key_rule *r = &key->rules[i];
+        rc |= json_array_append_new(rules, json_pack("{s:s,s:s,s:i,s:i}", "bucket", r->bucket, "prefix", r->prefix,
+                                                     "allowed", (int)r->allowed, "denied", (int)r->denied));
+    }
+    json_t *root = json_pack("{s:s,s:s,s:s,s:I,s:b,s:o}", "name", key->name, "access_key", key->access_key,
+                             "secret_key", key->secret_key, "created_ms", (json_int_t)key->created_ms, "create_buckets",
+                             (int)key->creates_buckets, "rules", rules);
+    char *text = rc == 0 ? json_dumps(root, JSON_COMPACT) : NULL;
+    json_decref(root);
+    return text;
+}
+
+void s3_key_release(struct s3_key *key) {
+    for (size_t i = 0; i < key->rule_count; i++) {
+        free(key->rules[i].bucket);
+        free(key->rules[i].prefix);
+    }
+    free(key->rules);
+    explicit_bzero(key, sizeof(*key));
+}

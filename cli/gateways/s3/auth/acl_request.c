@@ -1,0 +1,36 @@
+#include "cli/gateways/s3/auth/acl_request.h"
+
+#include <string.h>
+
+#include "cli/gateways/s3/auth/authorize.h"
+#include "cli/gateways/s3/buckets/config.h"
+
+bool s3_acl_is_acceptable(struct s3_request *r, const struct s3_bucket *bucket, const char *acl) {
+    struct s3_grant grant;
+    if (acl[0] != '\0' && bucket->ownership == S3_BUCKET_OWNER_ENFORCED) {
+        s3_fail(r, S3_AccessControlListNotSupported);
+        return false;
+    }
+    if (bucket->blocks_public_acls && s3_acl_is_public(acl)) {
+        s3_failf(r, S3_AccessDenied, "The public access block of the bucket does not allow public ACLs.");
+        return false;
+    }
+    while (s3_acl_next(&acl, &grant)) {
+        if (grant.grantee[0] != '*' && strcmp(grant.grantee, bucket->record.owner) != 0 &&
+            !s3_config_has_user(r->config, grant.grantee)) {
+            s3_failf(r, S3_InvalidArgument, "There is no key named '%s'; see 'shoal key ls'.", grant.grantee);
+            return false;
+        }
+    }
+    return true;
+}
+
+bool s3_acl_from_request(struct s3_request *r, char out[S3_ACL_TEXT_MAX]) {
+    const struct s3_acl_owners owners = {s3_new_object_owner(r), r->settings->record.owner};
+    struct s3_refusal why;
+    if (!s3_acl_from_headers(r->headers, r->header_count, owners, out, &why)) {
+        s3_fail_as(r, &why);
+        return false;
+    }
+    return s3_acl_is_acceptable(r, r->settings, out);
+}

@@ -1,0 +1,16 @@
+/* The ACL that a request gives to a bucket or an object. */
+#ifndef SHOAL_S3_ACL_REQUEST_H
+#define SHOAL_S3_ACL_REQUEST_H
+
+#include "cli/gateways/s3/auth/acl.h"
+#include "cli/gateways/s3/buckets/bucket.h"
+#include "cli/gateways/s3/request.h"
+
+/* These functions return false after they have responded with an error. */
+
+/* Reads the ACL of a new object from the headers. */
+bool s3_acl_from_request(struct s3_request *r, char out[S3_ACL_TEXT_MAX]);
+/* Checks that the grantees exist, and that the settings of the bucket allow this ACL. */
+bool s3_acl_is_acceptable(struct s3_request *r, const struct s3_bucket *bucket, const char *acl);
+
+#endif

@@ -1,0 +1,143 @@
+#include "cli/gateways/s3/auth/form_policy.h"
+
+#include <jansson.h>
+#include <string.h>
+#include <strings.h>
+
+struct policy_walk {
+    struct s3_form_check *check;
+    bool *covered; /* for each field */
+    bool bucket_covered;
+    const char *failed; /* the field of the first condition that does not hold */
+};
+
+static struct s3_verdict invalid(const char *message) {
+    return S3_REJECT(InvalidPolicyDocument, message);
+}
+
+/* Each type in a list must have the prefix, because a browser uses the last one. */
+static bool all_start_with(const char *list, const char *prefix) {
+    for (const char *at = list; at; at = strchr(at, ','), at = at ? at + strspn(at, ", ") : NULL) {
+        if (!http_starts_with(at, prefix)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A missing field counts as empty. */
+static struct s3_verdict compare(struct policy_walk *w, const char *name, const char *wanted, bool prefix) {
+    const struct s3_form_check *c = w->check;
+    const char *value = "";
+    if (!wanted) {
+        return invalid("The value in a condition must be a string.");
+    }
+    for (size_t i = 0; i < c->field_count; i++) {
+        if (strcasecmp(c->fields[i].name, name) == 0) {
+            w->covered[i] = true;
+            value = c->fields[i].value;
+        }
+    }
+    if (strcasecmp(name, "bucket") == 0) {
+        w->bucket_covered = true;
+        value = c->bucket;
+    }
+    bool holds = !prefix                                 ? strcmp(value, wanted) == 0
+                 : strcasecmp(name, "content-type") == 0 ? all_start_with(value, wanted)
+                                                         : http_starts_with(value, wanted);
+    if (!holds && !w->failed) {
+        w->failed = http_arena_copy(c->arena, name, strlen(name));
+    }
+    return S3_ACCEPT;
+}
+
+static bool read_size(const json_t *value, uint64_t *ret_size) {
+    if (json_is_string(value)) {
+        return http_parse_number(json_string_value(value), ret_size);
+    }
+    *ret_size = (uint64_t)json_integer_value(value);
+    return json_is_integer(value) && json_integer_value(value) >= 0;
+}
+
+static struct s3_verdict check_array(struct policy_walk *w, const json_t *condition) {
+    const char *verb = json_string_value(json_array_get(condition, 0));
+    const json_t *first = json_array_get(condition, 1), *second = json_array_get(condition, 2);
+    const char *name = json_string_value(first);
+    uint64_t least, most;
+    if (!verb || json_array_size(condition) != 3) {
+        return invalid("A condition must be an object with a field, or an array of an operator and two arguments.");
+    }
+    if (strcasecmp(verb, "content-length-range") == 0) {
+        if (!read_size(first, &least) || !read_size(second, &most)) {
+            return invalid("content-length-range needs two sizes.");
+        }
+        w->check->size_min = least > w->check->size_min ? least : w->check->size_min;
+        w->check->size_max = most < w->check->size_max ? most : w->check->size_max;
+        return S3_ACCEPT;
+    }
+    bool prefix = strcasecmp(verb, "starts-with") == 0;
+    if ((!prefix && strcasecmp(verb, "eq") != 0) || !name || name[0] != '$') {
+        return invalid("A condition must be eq or starts-with on a $field, or content-length-range.");
+    }
+    return compare(w, name + 1, json_string_value(second), prefix);
+}
+
+static struct s3_verdict check_condition(struct policy_walk *w, json_t *condition) {
+    struct s3_verdict verdict = S3_ACCEPT;
+    const char *name;
+    json_t *value;
+    if (json_object_size(condition) == 0) {
+        return check_array(w, condition);
+    }
+    json_object_foreach(condition, name, value) {
+        verdict = verdict.error ? verdict : compare(w, name, json_string_value(value), false);
+    }
+    return verdict;
+}
+
+static bool needs_condition(const char *name) {
+    return strcmp(name, "policy") != 0 && strcmp(name, "x-amz-signature") != 0 && strcmp(name, "signature") != 0 &&
+           strcmp(name, "awsaccesskeyid") != 0 && !http_starts_with(name, "x-ignore-");
+}
+
+static struct s3_verdict check_document(struct s3_form_check *c, const json_t *document) {
+    struct policy_walk w = {.check = c, .covered = http_arena_alloc(c->arena, c->field_count * sizeof(bool))};
+    const char *expiration = json_string_value(json_object_get(document, "expiration"));
+    const json_t *conditions = json_object_get(document, "conditions");
+    uint64_t expires_ms;
+    if (!expiration || !http_parse_iso_date(expiration, &expires_ms) || !json_is_array(conditions) ||
+        json_object_size(document) != 2) {
+        return invalid("The policy must be the base64 of a JSON object with only 'expiration', such as "
+                       "2030-01-01T12:00:00Z, and the array 'conditions'.");
+    }
+    for (size_t i = 0; i < json_array_size(conditions); i++) {
+        struct s3_verdict verdict = check_condition(&w, json_array_get(conditions, i));
+        if (verdict.error) {
+            return verdict;
+        }
+    }
+    if (c->time_ms >= expires_ms) {
+        return S3_REJECT(AccessDenied, "The policy of the form has expired.");
+    }
+    if (w.failed) {
+        return S3_REJECT(AccessDenied,
+                         http_arena_printf(c->arena, "The field %s does not satisfy the policy.", w.failed));
+    }
+    const char *extra = w.bucket_covered ? NULL : "bucket";
+    for (size_t i = 0; i < c->field_count && !extra; i++) {
+        extra = !w.covered[i] && needs_condition(c->fields[i].name) ? c->fields[i].name : NULL;
+    }
+    return extra ? S3_REJECT(AccessDenied, http_arena_printf(c->arena, "The policy has no condition for %s.", extra))
+                 : S3_ACCEPT;
+}
+
+struct s3_verdict s3_check_form_policy(struct s3_form_check *c, const char *policy) {
+    size_t size = strlen(policy);
+    uint8_t *text = http_arena_alloc(c->arena, size);
+    json_t *document = http_parse_base64(policy, size, text, &size)
+                           ? json_loadb((const char *)text, size, JSON_REJECT_DUPLICATES, NULL)
+                           : NULL;
+    struct s3_verdict verdict = check_document(c, document);
+    json_decref(document);
+    return verdict;
+}

@@ -1,0 +1,170 @@
+#include "cli/gateways/s3/auth/key_admin.h"
+
+#include <string.h>
+#include <sys/random.h>
+#include <time.h>
+
+#include "cli/gateways/http/encoding.h"
+#include "cli/term/format.h"
+
+#define UPPERCASE_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+
+/* Rejection sampling keeps the characters uniform. */
+static bool random_text(const char *alphabet, char *out, size_t size) {
+    for (size_t at = 0; at < size;) {
+        uint8_t byte;
+        if (getrandom(&byte, 1, 0) != 1) {
+            return false;
+        }
+        if (byte % 64 < strlen(alphabet)) {
+            out[at++] = alphabet[byte % 64];
+        }
+    }
+    return true;
+}
+
+bool s3_key_generate(const char *name, struct s3_key *out) {
+    *out = (struct s3_key){.access_key = "SH", .created_ms = (uint64_t)time(NULL) * 1000};
+    (void)snprintf(out->name, sizeof(out->name), "%s", name);
+    return random_text(UPPERCASE_AND_DIGITS, out->access_key + 2, S3_ACCESS_KEY_SIZE - 2) &&
+           random_text(UPPERCASE_AND_DIGITS "abcdefghijklmnopqrstuvwxyz", out->secret_key, S3_SECRET_KEY_SIZE);
+}
+
+bool s3_key_read_target(const char *text, char bucket[SHOAL_BUCKET_MAX + 1], const char **ret_prefix,
+                        char why[S3_TARGET_ERROR_SIZE]) {
+    char probe[SHOAL_NAME_MAX + 2];
+    text += strncmp(text, "s3://", 5) == 0 ? 5 : 0;
+    const int size = (int)strcspn(text, "/");
+    const char *prefix = text + size + (text[size] == '/');
+    (void)snprintf(probe, sizeof(probe), "%.*s/%s", size, text, prefix[0] ? prefix : "x");
+    if (strcmp(text, S3_ALL_BUCKETS) != 0 && (size == 0 || shoal_check_name(probe, strlen(probe), NULL) != 0)) {
+        (void)snprintf(why, S3_TARGET_ERROR_SIZE, "'%.300s' is not BUCKET, BUCKET/PREFIX or '*'", text);
+        return false;
+    }
+    if (prefix[0] && prefix[strlen(prefix) - 1] == '*') {
+        (void)snprintf(why, S3_TARGET_ERROR_SIZE, "a prefix is not a pattern; leave out the '*' of '%.300s'", text);
+        return false;
+    }
+    (void)snprintf(bucket, SHOAL_BUCKET_MAX + 1, "%.*s", size, text);
+    *ret_prefix = prefix;
+    return true;
+}
+
+void s3_key_apply(struct s3_key *key, const struct s3_key_change *change) {
+    key->creates_buckets = change->creates_buckets ? change->allows : key->creates_buckets;
+    if (change->rights != 0) {
+        s3_key_set_rights(key, change->bucket, change->prefix, change->rights, change->allows);
+    }
+}
+
+/* ---- rows ------------------------------------------------------------------------------------------------------- */
+
+static const char *summarize(struct http_arena *a, const struct s3_key_change *c) {
+    const char *text = c->rights == 0 && !c->creates_buckets ? "no rights" : c->allows ? "allow" : "deny";
+    for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
+        if (c->rights & right) {
+            text = http_arena_printf(a, "%s%s%s", text, c->rights & (right - 1) ? "," : " ", s3_right_name(right));
+        }
+    }
+    if (c->rights != 0) {
+        text = http_arena_printf(a, "%s on %s%s%s", text, c->bucket, c->prefix[0] ? "/" : "", c->prefix);
+    }
+    return c->creates_buckets ? http_arena_printf(a, "%s%s creating buckets", text, c->rights ? ", and" : "") : text;
+}
+
+static struct shoal_step put_step(struct http_arena *a, const char *row, const char *name, const char *value) {
+    return (struct shoal_step){.kind = SHOAL_STEP_PUT,
+                               .key = http_arena_printf(a, "%s%s", row, name),
+                               .value = value,
+                               .value_size = strlen(value)};
+}
+
+static struct shoal_op *store(struct shoal *s, const struct s3_key *key, const char *record,
+                              const struct s3_key_change *change, uint64_t revision, const char *creator) {
+    struct http_arena a = {0};
+    const struct shoal_step steps[] = {
+        {.kind = SHOAL_IF_REVISION, .key = http_arena_printf(&a, S3_KEY_ROW "%s", key->name), .number = revision},
+        put_step(&a, S3_KEY_ROW, key->name, record),
+        put_step(&a, S3_KEY_CHANGE_ROW, key->name, summarize(&a, change)),
+        put_step(&a, S3_KEY_CREATOR_ROW, key->name, http_arena_printf(&a, "%s%s", key->access_key, creator))};
+    struct shoal_op *op = shoal_txn(s, S3_CONFIG_SPACE, steps, sizeof(steps) / sizeof(steps[0]) - (revision > 0), NULL);
+    http_arena_release(&a);
+    return op;
+}
+
+struct shoal_op *s3_key_create(struct shoal *s, const struct s3_key *key, const char *record,
+                               const struct s3_key_change *change, const char *creator) {
+    return store(s, key, record, change, 0, creator);
+}
+
+struct shoal_op *s3_key_update(struct shoal *s, const struct s3_key *key, const char *record,
+                               const struct s3_key_change *change, uint64_t revision) {
+    return store(s, key, record, change, revision, "");
+}
+
+struct shoal_op *s3_key_remove(struct shoal *s, const char *name) {
+    struct http_arena a = {0};
+    const char *row = http_arena_printf(&a, S3_KEY_ROW "%s", name);
+    const struct shoal_step steps[] = {
+        {.kind = SHOAL_IF_REVISION, .relation = SHOAL_GREATER, .key = row},
+        {.kind = SHOAL_STEP_REMOVE, .key = row},
+        {.kind = SHOAL_STEP_REMOVE, .key = http_arena_printf(&a, S3_KEY_CHANGE_ROW "%s", name)},
+        {.kind = SHOAL_STEP_REMOVE, .key = http_arena_printf(&a, S3_KEY_CREATOR_ROW "%s", name)}};
+    struct shoal_op *op = shoal_txn(s, S3_CONFIG_SPACE, steps, sizeof(steps) / sizeof(steps[0]), NULL);
+    http_arena_release(&a);
+    return op;
+}
+
+/* An earlier release can replace a key and leave the row of its creator, so the access key links the two. */
+bool s3_key_note_creator(json_t *creators, const struct shoal_key *row) {
+    const char *value = row->value;
+    if (http_starts_with(row->key, S3_KEY_CREATOR_ROW) && row->value_size > S3_ACCESS_KEY_SIZE) {
+        (void)json_object_setn_new(creators, value, S3_ACCESS_KEY_SIZE, json_string(value + S3_ACCESS_KEY_SIZE));
+    }
+    return !http_starts_with(row->key, S3_KEY_ROW);
+}
+
+const char *s3_key_creator(const json_t *creators, const struct s3_key *key) {
+    return json_string_value(json_object_get(creators, key->access_key));
+}
+
+/* ---- output ----------------------------------------------------------------------------------------------------- */
+
+void s3_print_rights(FILE *out, unsigned rights, const char *quote) {
+    for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
+        if (rights & right) {
+            fprintf(out, "%s%s%s%s", rights & (right - 1) ? "," : "", quote, s3_right_name(right), quote);
+        }
+    }
+}
+
+void s3_key_print_json(FILE *out, const struct s3_key *key, const char *creator, bool with_secret) {
+    char created[FORMAT_TIME_MAX];
+    format_time(key->created_ms, created);
+    fprintf(out, "{\"name\":\"%s\",", key->name);
+    format_json_pair(out, "access_key", key->access_key, S3_ACCESS_KEY_SIZE);
+    if (with_secret) {
+        putc(',', out);
+        format_json_pair(out, "secret_key", key->secret_key, S3_SECRET_KEY_SIZE);
+    }
+    fprintf(out, ",\"created\":\"%s\",", created);
+    if (creator) {
+        format_json_pair(out, "created_by", creator, strlen(creator));
+    } else {
+        fputs("\"created_by\":null", out);
+    }
+    fprintf(out, ",\"create_buckets\":%s,\"rights\":[", key->creates_buckets ? "true" : "false");
+    for (size_t i = 0; i < key->rule_count; i++) {
+        const struct s3_key_rule *rule = &key->rules[i];
+        fputs(i > 0 ? ",{" : "{", out);
+        format_json_pair(out, "bucket", rule->bucket, strlen(rule->bucket));
+        putc(',', out);
+        format_json_pair(out, "prefix", rule->prefix, strlen(rule->prefix));
+        fputs(",\"allow\":[", out);
+        s3_print_rights(out, rule->allowed, "\"");
+        fputs("],\"deny\":[", out);
+        s3_print_rights(out, rule->denied, "\"");
+        fputs("]}", out);
+    }
+    fputs("]}", out);
+}

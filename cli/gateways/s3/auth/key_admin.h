@@ -1,0 +1,45 @@
+/* Creating, storing and printing access keys, for 'shoal key' and the dashboard. */
+#ifndef SHOAL_CLI_S3_KEY_ADMIN_H
+#define SHOAL_CLI_S3_KEY_ADMIN_H
+
+#include <jansson.h>
+#include <stdio.h>
+
+#include "cli/lib/shoal.h"
+#include "cli/gateways/s3/auth/access_key.h"
+
+#define S3_TARGET_ERROR_SIZE 384
+#define S3_KEY_ROWS "key" /* a listing with this prefix has the creators, and then the keys */
+
+/* Creates a key without rights, for a valid name. Returns false, with errno, if there are no random bytes. */
+bool s3_key_generate(const char *name, struct s3_key *out);
+/* Reads BUCKET, BUCKET/PREFIX or '*', also after "s3://". The prefix lies in `text`. */
+bool s3_key_read_target(const char *text, char bucket[SHOAL_BUCKET_MAX + 1], const char **ret_prefix,
+                        char why[S3_TARGET_ERROR_SIZE]);
+
+/* A change of rights, or the first rights of a new key. */
+struct s3_key_change {
+    bool allows, creates_buckets;
+    unsigned rights; /* 0: no rule changes */
+    const char *bucket, *prefix;
+};
+void s3_key_apply(struct s3_key *key, const struct s3_key_change *change);
+
+/* `record` is from s3_key_encode. The operations fail with SHOAL_ERR_PRECONDITION if the key exists, has changed since
+ * that revision, or does not exist, respectively. */
+struct shoal_op *s3_key_create(struct shoal *s, const struct s3_key *key, const char *record,
+                               const struct s3_key_change *change, const char *creator);
+struct shoal_op *s3_key_update(struct shoal *s, const struct s3_key *key, const char *record,
+                               const struct s3_key_change *change, uint64_t revision);
+struct shoal_op *s3_key_remove(struct shoal *s, const char *name);
+
+/* Returns false for the row of a key. Otherwise adds the creator to a JSON object, under its access key. */
+bool s3_key_note_creator(json_t *creators, const struct shoal_key *row);
+/* Returns NULL if an earlier release has created the key. */
+const char *s3_key_creator(const json_t *creators, const struct s3_key *key);
+
+/* Prints their names, each between two `quote`, and separated by commas. */
+void s3_print_rights(FILE *out, unsigned rights, const char *quote);
+void s3_key_print_json(FILE *out, const struct s3_key *key, const char *creator, bool with_secret);
+
+#endif

@@ -1,0 +1,376 @@
+#include "cli/gateways/s3/auth/policy.h"
+
+#include <jansson.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/gateways/s3/auth/policy_condition.h"
+
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+#define RESOURCE_PREFIX "arn:aws:s3:::"
+#define PRINCIPAL_PREFIX "arn:aws:iam::"
+#define ACTION_MATCH (S3_MATCH_WILDCARDS | S3_MATCH_ANY_CASE)
+
+struct policy_statement {
+    bool denies;
+    bool everyone, not_principal, not_resource;
+    struct s3_texts users;
+    uint64_t actions;
+    struct s3_texts resources; /* patterns of "BUCKET" and "BUCKET/KEY" */
+    struct s3_condition *conditions;
+    size_t condition_count;
+};
+
+struct s3_policy {
+    struct policy_statement *statements;
+    size_t count;
+    bool is_public;
+    const char *flaw;
+};
+
+/* Actions of S3 that a bucket policy cannot affect here, because they always fail or do not concern an existing bucket.
+ * Common policies name them. */
+static const char *const inert_actions[] = {"CreateBucket",
+                                            "DeleteBucketWebsite",
+                                            "GetAccelerateConfiguration",
+                                            "GetBucketLogging",
+                                            "GetBucketNotification",
+                                            "GetBucketWebsite",
+                                            "GetObjectTorrent",
+                                            "GetObjectVersionForReplication",
+                                            "GetObjectVersionTorrent",
+                                            "GetReplicationConfiguration",
+                                            "ListAllMyBuckets",
+                                            "PutAccelerateConfiguration",
+                                            "PutBucketLogging",
+                                            "PutBucketNotification",
+                                            "PutBucketRequestPayment",
+                                            "PutBucketWebsite",
+                                            "PutEncryptionConfiguration",
+                                            "PutReplicationConfiguration",
+                                            "ReplicateDelete",
+                                            "ReplicateObject",
+                                            "ReplicateTags",
+                                            "RestoreObject"};
+
+struct policy_parser {
+    struct http_arena *arena;
+    const char *bucket;
+    bool has_variables;
+    struct s3_refusal *why;
+};
+
+#define MALFORMED(parser, ...) s3_refuse((parser)->why, S3_MalformedPolicy, __VA_ARGS__)
+
+static const char *keep(struct policy_parser *p, const char *text) {
+    return http_arena_copy(p->arena, text, strlen(text));
+}
+
+/* `allowed` has a space before and after each name. */
+static bool expect_members(struct policy_parser *p, json_t *object, const char *what, const char *allowed) {
+    const char *name;
+    json_t *value;
+    if (!json_is_object(object) || json_object_size(object) == 0) {
+        return MALFORMED(p, "%s must be a JSON object with members.", what);
+    }
+    json_object_foreach(object, name, value) {
+        if (allowed && (strchr(name, ' ') || !strstr(allowed, http_arena_printf(p->arena, " %s ", name)))) {
+            return MALFORMED(p, "%s has the unsupported member '%s'.", what, name);
+        }
+    }
+    return true;
+}
+
+static const char *scalar_text(struct policy_parser *p, json_t *value) {
+    if (json_is_number(value)) {
+        return http_arena_printf(p->arena, "%.17g", json_number_value(value));
+    }
+    if (json_is_boolean(value)) {
+        return json_is_true(value) ? "true" : "false";
+    }
+    return json_is_string(value) ? keep(p, json_string_value(value)) : NULL;
+}
+
+/* Reads one value, or an array of them. */
+static bool read_texts(struct policy_parser *p, json_t *json, const char *what, struct s3_texts *out) {
+    out->count = json_is_array(json) ? json_array_size(json) : 1;
+    out->items = http_arena_alloc(p->arena, (out->count + 1) * sizeof(*out->items));
+    for (size_t i = 0; i < out->count; i++) {
+        out->items[i] = scalar_text(p, json_is_array(json) ? json_array_get(json, i) : json);
+        if (!out->items[i]) {
+            return MALFORMED(p, "%s must be a string or an array of strings.", what);
+        }
+        if (!s3_pattern_check(out->items[i], p->has_variables, p->why)) {
+            return false;
+        }
+    }
+    return out->count > 0 || MALFORMED(p, "%s is empty.", what);
+}
+
+/* Returns the member NAME or NotNAME, of which a statement has exactly one. */
+static json_t *member_or_negation(struct policy_parser *p, json_t *statement, const char *name, bool *ret_negated) {
+    json_t *plain = json_object_get(statement, name);
+    json_t *negation = json_object_get(statement, http_arena_printf(p->arena, "Not%s", name));
+    *ret_negated = negation != NULL;
+    if (!plain == !negation) {
+        (void)MALFORMED(p, "A statement must have either %s or Not%s.", name, name);
+        return NULL;
+    }
+    return plain ? plain : negation;
+}
+
+/* A key is NAME, arn:aws:iam::NAME:root or arn:aws:iam::ACCOUNT:user/NAME, with any account. */
+static const char *user_of(struct policy_parser *p, const char *principal) {
+    if (strncmp(principal, PRINCIPAL_PREFIX, strlen(PRINCIPAL_PREFIX)) != 0) {
+        return principal;
+    }
+    const char *account = principal + strlen(PRINCIPAL_PREFIX), *rest = account + strcspn(account, ":");
+    if (strcmp(rest, ":root") == 0) {
+        return http_arena_copy(p->arena, account, (size_t)(rest - account));
+    }
+    return strncmp(rest, ":user/", 6) == 0 ? rest + 6 : principal;
+}
+
+static bool read_principals(struct policy_parser *p, json_t *statement, struct policy_statement *s) {
+    json_t *json = member_or_negation(p, statement, "Principal", &s->not_principal), *value;
+    const char *kind;
+    if (!json || (s->not_principal && !s->denies)) {
+        return json && MALFORMED(p, "NotPrincipal needs the Effect Deny.");
+    }
+    s->everyone = json_is_string(json) && strcmp(json_string_value(json), "*") == 0;
+    if (s->everyone || !expect_members(p, json, "A Principal other than \"*\"", " AWS CanonicalUser ")) {
+        return s->everyone;
+    }
+    size_t most =
+        json_array_size(json_object_get(json, "AWS")) + json_array_size(json_object_get(json, "CanonicalUser"));
+    s->users.items = http_arena_alloc(p->arena, (most + 2) * sizeof(*s->users.items));
+    json_object_foreach(json, kind, value) {
+        struct s3_texts listed;
+        if (!read_texts(p, value, "Principal", &listed)) {
+            return false;
+        }
+        for (size_t i = 0; i < listed.count; i++) {
+            const char *user = user_of(p, listed.items[i]);
+            if (strcmp(listed.items[i], "*") == 0) {
+                s->everyone = true;
+            } else if (s3_user_is_valid(user)) {
+                s->users.items[s->users.count++] = user;
+            } else {
+                return MALFORMED(p, "The principal '%s' does not name a key; write " PRINCIPAL_PREFIX ":user/NAME.",
+                                 listed.items[i]);
+            }
+        }
+    }
+    return true;
+}
+
+static bool action_matches(const char *pattern, const char *name) {
+    char qualified[64];
+    (void)snprintf(qualified, sizeof(qualified), "s3:%s", name);
+    return s3_pattern_matches(pattern, qualified, NULL, ACTION_MATCH);
+}
+
+static bool read_actions(struct policy_parser *p, json_t *statement, struct policy_statement *s) {
+    struct s3_texts patterns;
+    bool negated;
+    json_t *json = member_or_negation(p, statement, "Action", &negated);
+    if (!json || !read_texts(p, json, "Action", &patterns)) {
+        return false;
+    }
+    for (size_t i = 0; i < patterns.count; i++) {
+        bool known = false;
+        for (unsigned action = S3_ACTION_NONE + 1; action < S3_ACTION_COUNT; action++) {
+            if (action_matches(patterns.items[i], s3_action_info(action)->name)) {
+                s->actions |= S3_ACTION_BIT(action);
+                known = true;
+            }
+        }
+        for (size_t k = 0; k < COUNT(inert_actions); k++) {
+            known = known || action_matches(patterns.items[i], inert_actions[k]);
+        }
+        if (!known) {
+            return MALFORMED(p, "The action '%s' is not supported.", patterns.items[i]);
+        }
+    }
+    s->actions = negated ? ~s->actions : s->actions;
+    return true;
+}
+
+static bool read_resources(struct policy_parser *p, json_t *statement, struct policy_statement *s) {
+    json_t *json = member_or_negation(p, statement, "Resource", &s->not_resource);
+    if (!json || !read_texts(p, json, "Resource", &s->resources)) {
+        return false;
+    }
+    for (size_t i = 0; i < s->resources.count; i++) {
+        const char *arn = s->resources.items[i];
+        bool is_arn = strncmp(arn, RESOURCE_PREFIX, strlen(RESOURCE_PREFIX)) == 0;
+        const char *pattern = arn + (is_arn ? strlen(RESOURCE_PREFIX) : 0);
+        const char *bucket = http_arena_copy(p->arena, pattern, strcspn(pattern, "/"));
+        if ((!is_arn && strcmp(arn, "*") != 0) || !s3_pattern_matches(bucket, p->bucket, NULL, S3_MATCH_WILDCARDS)) {
+            return MALFORMED(p, "The resource '%s' is not within " RESOURCE_PREFIX "%s.", arn, p->bucket);
+        }
+        s->resources.items[i] = pattern;
+    }
+    return true;
+}
+
+static bool read_conditions(struct policy_parser *p, json_t *json, struct policy_statement *s) {
+    const char *test, *key;
+    json_t *block, *value;
+    size_t count = 0;
+    if (json && !json_is_object(json)) {
+        return MALFORMED(p, "Condition must be a JSON object.");
+    }
+    json_object_foreach(json, test, block) {
+        count += json_object_size(block);
+    }
+    s->conditions = http_arena_alloc(p->arena, (count + 1) * sizeof(*s->conditions));
+    json_object_foreach(json, test, block) {
+        if (!expect_members(p, block, test, NULL)) {
+            return false;
+        }
+        json_object_foreach(block, key, value) {
+            struct s3_texts values;
+            if (!read_texts(p, value, key, &values) ||
+                !s3_condition_init(&s->conditions[s->condition_count++], test, keep(p, key), values, p->why)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+static bool has_text(json_t *object, const char *name, const char *text) {
+    const char *value = json_string_value(json_object_get(object, name));
+    return value && strcmp(value, text) == 0;
+}
+
+static bool read_statement(struct policy_parser *p, json_t *json, struct policy_statement *s) {
+    if (!expect_members(p, json, "A statement",
+                        " Sid Effect Principal NotPrincipal Action NotAction Resource NotResource Condition ")) {
+        return false;
+    }
+    s->denies = has_text(json, "Effect", "Deny");
+    if (!s->denies && !has_text(json, "Effect", "Allow")) {
+        return MALFORMED(p, "The Effect of a statement must be Allow or Deny.");
+    }
+    return read_principals(p, json, s) && read_actions(p, json, s) && read_resources(p, json, s) &&
+           read_conditions(p, json_object_get(json, "Condition"), s);
+}
+
+static bool statement_is_public(const struct policy_statement *s) {
+    bool is_public = !s->denies && s->everyone;
+    for (size_t i = 0; i < s->condition_count; i++) {
+        is_public = is_public && !s3_condition_identifies(&s->conditions[i]);
+    }
+    return is_public;
+}
+
+/* The actions of the statement that can apply to one of its resources. */
+static uint64_t possible_actions(const struct policy_parser *p, const struct policy_statement *s) {
+    bool on_bucket = s->not_resource, on_objects = s->not_resource;
+    for (size_t i = 0; i < s->resources.count; i++) {
+        on_bucket = on_bucket || s3_pattern_matches(s->resources.items[i], p->bucket, NULL, S3_MATCH_WILDCARDS);
+        on_objects = on_objects || strpbrk(s->resources.items[i], "/*");
+    }
+    return s->actions & ((on_bucket ? s3_actions_on(false) : 0) | (on_objects ? s3_actions_on(true) : 0));
+}
+
+static const char *find_flaw(const struct policy_parser *p, struct policy_statement *s) {
+    const uint64_t actions = possible_actions(p, s);
+    const char *first = NULL;
+    if (actions == 0 && s->actions != 0) {
+        return http_arena_printf(p->arena,
+                                 "No action of a statement applies to its resources; the bucket is " RESOURCE_PREFIX
+                                 "%s, and its objects are " RESOURCE_PREFIX "%s/*.",
+                                 p->bucket, p->bucket);
+    }
+    for (size_t i = 0; i < s->condition_count; i++) {
+        const char *flaw = s3_condition_bind(&s->conditions[i], actions, p->arena);
+        first = first ? first : flaw;
+    }
+    return first;
+}
+
+static bool read_policy(struct policy_parser *p, json_t *root, struct s3_policy *policy) {
+    json_t *list = json_object_get(root, "Statement");
+    if (!expect_members(p, root, "The policy", " Version Id Statement ")) {
+        return false;
+    }
+    p->has_variables = has_text(root, "Version", "2012-10-17");
+    if (json_object_get(root, "Version") && !p->has_variables && !has_text(root, "Version", "2008-10-17")) {
+        return MALFORMED(p, "The Version of the policy must be 2012-10-17.");
+    }
+    policy->count = json_is_object(list) ? 1 : json_array_size(list);
+    policy->statements = http_arena_alloc(p->arena, (policy->count + 1) * sizeof(*policy->statements));
+    for (size_t i = 0; i < policy->count; i++) {
+        if (!read_statement(p, json_is_object(list) ? list : json_array_get(list, i), &policy->statements[i])) {
+            return false;
+        }
+        const char *flaw = find_flaw(p, &policy->statements[i]);
+        policy->flaw = policy->flaw ? policy->flaw : flaw;
+        policy->is_public = policy->is_public || statement_is_public(&policy->statements[i]);
+    }
+    return policy->count > 0 || MALFORMED(p, "The policy has no Statement.");
+}
+
+const struct s3_policy *s3_policy_parse(struct http_arena *a, const char *bucket, const char *json, size_t size,
+                                        struct s3_refusal *why) {
+    struct policy_parser p = {.arena = a, .bucket = bucket, .why = why};
+    struct s3_policy *policy = http_arena_alloc(a, sizeof(*policy));
+    json_error_t error;
+    if (size > S3_POLICY_SIZE_MAX) {
+        (void)MALFORMED(&p, "The policy is larger than 20 KiB.");
+        return NULL;
+    }
+    json_t *root = json_loadb(json, size, JSON_REJECT_DUPLICATES, &error);
+    bool valid = root ? read_policy(&p, root, policy)
+                      : MALFORMED(&p, "The policy is not valid JSON: %s, in line %d.", error.text, error.line);
+    json_decref(root);
+    return valid ? policy : NULL;
+}
+
+bool s3_policy_is_public(const struct s3_policy *policy) {
+    return policy->is_public;
+}
+
+const char *s3_policy_flaw(const struct s3_policy *policy) {
+    return policy->flaw;
+}
+
+/* ---- evaluation ------------------------------------------------------------------------------------------------- */
+
+static bool statement_applies(const struct policy_statement *s, const struct s3_attempt *attempt,
+                              const char *resource) {
+    const char *user = attempt->request->caller ? attempt->request->caller->name : NULL;
+    bool names_user = s->everyone, names_resource = false;
+    for (size_t i = 0; user && !names_user && i < s->users.count; i++) {
+        names_user = strcmp(s->users.items[i], user) == 0;
+    }
+    if (!(s->actions & S3_ACTION_BIT(attempt->action)) || names_user == s->not_principal) {
+        return false;
+    }
+    for (size_t i = 0; !names_resource && i < s->resources.count; i++) {
+        names_resource = s3_pattern_matches(s->resources.items[i], resource, user, S3_MATCH_WILDCARDS);
+    }
+    bool applies = names_resource != s->not_resource;
+    for (size_t i = 0; applies && i < s->condition_count; i++) {
+        const struct s3_condition *c = &s->conditions[i];
+        applies = c->unenforceable & S3_ACTION_BIT(attempt->action) ? s->denies : s3_condition_holds(c, attempt);
+    }
+    return applies;
+}
+
+enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct s3_attempt *attempt) {
+    char resource[SHOAL_NAME_MAX + 1];
+    bool on_object = s3_action_info(attempt->action)->resource == S3_RESOURCE_OBJECT && attempt->key;
+    enum s3_decision verdict = S3_UNDECIDED;
+    (void)snprintf(resource, sizeof(resource), "%s%s%s", attempt->bucket, on_object ? "/" : "",
+                   on_object ? attempt->key : "");
+    for (size_t i = 0; i < policy->count && verdict != S3_DENIED; i++) {
+        if (statement_applies(&policy->statements[i], attempt, resource)) {
+            verdict = policy->statements[i].denies ? S3_DENIED : S3_ALLOWED;
+        }
+    }
+    return verdict;
+}

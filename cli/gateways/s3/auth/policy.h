@@ -1,0 +1,43 @@
+/* Bucket policies, in the JSON policy language of AWS IAM. Pure.
+ *
+ * The parser refuses every element, principal, action, operator, condition key and variable that the evaluation does
+ * not implement, so a policy is never applied in part. A policy that is well formed can still have a flaw: a condition
+ * that its actions cannot meet or evaluate. Release 0.3.0 has stored such policies, so they are parsed. For those
+ * actions a Deny then applies whatever the condition is, and an Allow does not. */
+#ifndef SHOAL_S3_POLICY_H
+#define SHOAL_S3_POLICY_H
+
+#include "cli/gateways/s3/auth/access_key.h"
+#include "cli/gateways/s3/auth/actions.h"
+#include "cli/gateways/s3/xml/document.h"
+#include "cli/gateways/s3/request.h"
+
+#define S3_POLICY_SIZE_MAX ((size_t)20 * 1024)
+
+struct s3_object_facts { /* any member may be NULL or empty */
+    const char *owner;   /* the default is the bucket's owner */
+    const char *acl;
+    const char *tags;     /* encoded as in x-amz-tagging */
+    const char *new_tags; /* likewise, those in the body of PutObjectTagging; "" if there are none */
+    const char *if_match; /* the ETag that a deletion requires */
+};
+
+struct s3_attempt {
+    const struct s3_request *request;
+    enum s3_action action;
+    const char *bucket;
+    const char *key; /* or the prefix of a listing; NULL if there is none */
+    const struct s3_object_facts *object;
+};
+
+struct s3_policy;
+/* Returns NULL if the policy is refused. It lives in the arena. */
+const struct s3_policy *s3_policy_parse(struct http_arena *a, const char *bucket, const char *json, size_t size,
+                                        struct s3_refusal *why);
+/* Why the policy cannot be enforced as it is written, or NULL. A new policy with a flaw must be refused. */
+const char *s3_policy_flaw(const struct s3_policy *policy);
+enum s3_decision s3_policy_verdict(const struct s3_policy *policy, const struct s3_attempt *attempt);
+/* Whether it allows anything to callers that it identifies neither by name nor by a narrow range of addresses. */
+bool s3_policy_is_public(const struct s3_policy *policy);
+
+#endif

@@ -1,0 +1,225 @@
+/* The way of a body:  HTTP server -> form or aws-chunked decoder -> the handler's sink and the digester.
+ * Each stage may take fewer bytes than it is offered. The rest stays in the connection's read buffer. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "cli/gateways/s3/auth/access.h"
+#include "cli/gateways/s3/body/body_internal.h"
+#include "cli/gateways/s3/body/digester.h"
+#include "crypto/check.h"
+
+static void body_release(void *ctx) {
+    struct s3_body *b = ctx;
+    s3_digester_free(b->digester);
+    buf_release(&b->collected);
+}
+
+struct s3_body *s3_body_of(struct s3_call *c) {
+    if (!c->body) {
+        c->body = s3_alloc(&c->request, sizeof(*c->body));
+        c->body->size_max = UINT64_MAX;
+        s3_defer(&c->request, body_release, c->body);
+    }
+    return c->body;
+}
+
+static struct s3_verdict too_large(struct s3_call *c) {
+    bool is_object = c->request.route->body == S3_BODY_STREAM || c->body->form;
+    return (struct s3_verdict){
+        is_object ? S3_EntityTooLarge : S3_MaxMessageLengthExceeded,
+        s3_printf(&c->request, "The body is larger than the limit of %" PRIu64 " bytes.", c->body->size_max)};
+}
+
+/* ---- the end ---------------------------------------------------------------------------------------------------- */
+
+static struct s3_verdict verify_framing(struct s3_call *c) {
+    struct s3_body *b = c->body;
+    struct s3_verdict verdict = b->form      ? s3_form_finish(b->form)
+                                : b->chunked ? s3_chunked_finish(b->chunked)
+                                             : S3_ACCEPT;
+    if (verdict.error) {
+        return verdict;
+    }
+    if (b->payload.size != S3_SIZE_UNKNOWN && b->size != b->payload.size) {
+        return S3_REJECT(IncompleteBody, NULL);
+    }
+    if (b->size < b->size_min) {
+        return S3_REJECT(EntityTooSmall, NULL);
+    }
+    return b->chunked && b->chunked->trailer_name
+               ? s3_parse_checksum_value(&c->request, b->chunked->trailer_value, &b->payload.checksum)
+               : S3_ACCEPT;
+}
+
+static struct s3_verdict verify_digests(struct s3_call *c, uint8_t digests[S3_ALGORITHMS][S3_HASH_MAX]) {
+    const struct s3_payload *p = &c->body->payload;
+    const struct s3_algorithm_info *info = s3_algorithm_info(p->checksum.algorithm);
+    if (p->has_sha256 && memcmp(p->sha256, digests[S3_SHA256], S3_SHA256_SIZE) != 0) {
+        return S3_REJECT(XAmzContentSHA256Mismatch, NULL);
+    }
+    if (p->has_md5 && memcmp(p->md5, digests[S3_MD5], S3_MD5_SIZE) != 0) {
+        return S3_REJECT(BadDigest, "The body does not match Content-MD5.");
+    }
+    if (p->checksum_place != S3_VALUE_ABSENT &&
+        memcmp(p->checksum.bytes, digests[p->checksum.algorithm], info->size) != 0) {
+        return S3_REJECT(BadDigest, s3_printf(&c->request, "The body does not match its %s checksum.", info->name));
+    }
+    return S3_ACCEPT;
+}
+
+static void complete_if_hashed(struct s3_call *c) {
+    struct s3_request *r = &c->request;
+    struct s3_body *b = c->body;
+    uint8_t digests[S3_ALGORITHMS][S3_HASH_MAX] = {{0}};
+    if (!s3_digester_finish(b->digester, digests)) {
+        return;
+    }
+    s3_digester_free(b->digester);
+    b->digester = NULL;
+    if (s3_rejected(r, verify_digests(c, digests))) {
+        return;
+    }
+    memcpy(b->digests.md5, digests[S3_MD5], S3_MD5_SIZE);
+    memcpy(b->digests.checksum.bytes, digests[b->digests.checksum.algorithm], S3_HASH_MAX);
+    if (b->collected.limit > 0) {
+        buf_append(&b->collected, "", 1);
+        CHECK(!b->collected.error); /* out of memory, as in arena.h */
+        r->body = b->collected.bytes;
+    }
+    r->body_size = b->size;
+    s3_authorize_again(r, b->complete);
+}
+
+static void digester_progressed(void *ctx) {
+    struct s3_call *c = ctx;
+    if (c->body->ended && !c->over) {
+        complete_if_hashed(c);
+    } else if (c->body->starved) {
+        c->body->starved = false;
+        http_resume(c->http);
+    }
+}
+
+/* A form whose file is incomplete can end before the handler has started. */
+void s3_body_ended(struct s3_call *c) {
+    c->body->ended = true;
+    if (!s3_rejected(&c->request, verify_framing(c))) {
+        CHECK(c->body->sink);
+        complete_if_hashed(c);
+    }
+}
+
+/* ---- the flow --------------------------------------------------------------------------------------------------- */
+
+static size_t data_decoded(void *ctx, const uint8_t *bytes, size_t size) {
+    struct s3_call *c = ctx;
+    struct s3_body *b = c->body;
+    size_t used = 0;
+    if (size > b->size_max - b->size) {
+        (void)s3_rejected(&c->request, too_large(c));
+    } else if (size > b->payload.size - b->size) {
+        s3_failf(&c->request, S3_IncompleteBody, "The body is longer than x-amz-decoded-content-length.");
+    }
+    while (used < size && !c->over) {
+        size_t space = s3_digester_space(b->digester), offered = size - used < space ? size - used : space;
+        size_t taken = offered > 0 ? b->sink(&c->request, bytes + used, offered) : 0;
+        CHECK(taken <= offered);
+        s3_digester_add(b->digester, bytes + used, taken);
+        used += taken;
+        b->starved = offered == 0;
+        if (b->starved || taken < offered) {
+            break;
+        }
+    }
+    b->size += used;
+    return used;
+}
+
+size_t s3_body_arrived(struct s3_call *c, const uint8_t *bytes, size_t size) {
+    struct s3_body *b = c->body;
+    size_t used = 0;
+    if (b->form && b->form->state < S3_FORM_FILE) {
+        used = s3_form_feed_fields(b->form, bytes, size);
+        if (!s3_rejected(&c->request, b->form->verdict) && b->form->state == S3_FORM_FILE) {
+            b->fields_read(&c->request);
+        }
+    }
+    if (!b->sink || c->over) {
+        return used;
+    }
+    if (b->form) {
+        used += s3_form_feed_file(b->form, bytes + used, size - used, data_decoded, c);
+        (void)s3_rejected(&c->request, b->form->verdict);
+    } else if (b->chunked) {
+        used = s3_chunked_feed(b->chunked, bytes, size, data_decoded, c);
+        (void)s3_rejected(&c->request, b->chunked->verdict);
+    } else {
+        used = data_decoded(c, bytes, size);
+    }
+    return used;
+}
+
+/* ---- the start -------------------------------------------------------------------------------------------------- */
+
+void s3_read_form_fields(struct s3_call *c, s3_step *next) {
+    struct s3_request *r = &c->request;
+    struct s3_body *b = s3_body_of(c);
+    b->form = s3_alloc(r, sizeof(*b->form));
+    b->fields_read = next;
+    s3_form_init(b->form, &r->arena, s3_header(r, "content-type"));
+    if (!s3_rejected(r, b->form->verdict)) {
+        http_read_body(c->http);
+    }
+}
+
+void s3_stream_body(struct s3_request *r, const struct s3_body_options *options, s3_sink *sink) {
+    struct s3_call *c = s3_call_of(r);
+    struct s3_body *b = c->body;
+    CHECK(b && !b->sink);
+    const struct s3_payload *p = &b->payload;
+    b->size_max = options->size_max < b->size_max ? options->size_max : b->size_max;
+    if (p->size != S3_SIZE_UNKNOWN && p->size > b->size_max) {
+        (void)s3_rejected(r, too_large(c));
+        return;
+    }
+    b->sink = sink;
+    b->complete = options->complete;
+    b->digests.checksum.algorithm = p->checksum.algorithm ? p->checksum.algorithm : options->checksum;
+    unsigned algorithms = 1U << S3_MD5 | 1U << b->digests.checksum.algorithm | (p->has_sha256 ? 1U << S3_SHA256 : 0);
+    b->digester = s3_digester_new(c->service->loop, algorithms, p->size, digester_progressed, c);
+    if (p->chunked) {
+        b->chunked = s3_alloc(r, sizeof(*b->chunked));
+        s3_chunked_init(b->chunked, p->chunks_signed ? &c->credentials : NULL,
+                        p->checksum_place == S3_VALUE_IN_TRAILER ? s3_algorithm_info(p->checksum.algorithm)->header
+                                                                 : NULL);
+    }
+    http_read_body(c->http);
+}
+
+static size_t collect(struct s3_request *r, const uint8_t *bytes, size_t size) {
+    struct s3_call *c = s3_call_of(r);
+    if (s3_reserve(c, c->body->collected.size + size)) {
+        buf_append(&c->body->collected, bytes, size);
+    } else {
+        s3_fail(r, S3_SlowDown);
+    }
+    return size;
+}
+
+void s3_read_body(struct s3_request *r, const struct s3_body_options *options) {
+    uint64_t size_max = r->body_size < options->size_max ? r->body_size : options->size_max;
+    CHECK(size_max < SIZE_MAX);
+    buf_init(&s3_body_of(s3_call_of(r))->collected, size_max + 1);
+    s3_stream_body(r, options, collect);
+}
+
+enum s3_algorithm s3_sent_checksum(const struct s3_request *r) {
+    const struct s3_body *b = s3_const_call_of(r)->body;
+    return b ? b->payload.checksum.algorithm : S3_NO_CHECKSUM;
+}
+
+const struct s3_body_digests *s3_body_digests(const struct s3_request *r) {
+    const struct s3_body *b = s3_const_call_of(r)->body;
+    CHECK(b && b->ended && !b->digester);
+    return &b->digests;
+}

@@ -1,0 +1,150 @@
+#include "cli/gateways/s3/buckets/bucket.h"
+
+#include <arpa/inet.h>
+#include <string.h>
+
+#include "cli/gateways/s3/auth/access_key.h"
+#include "cli/gateways/s3/buckets/cors.h"
+#include "cli/gateways/s3/buckets/lifecycle.h"
+#include "cli/gateways/s3/auth/policy.h"
+#include "crypto/check.h"
+
+struct s3_bucket *s3_bucket_new(const char *name, const struct shoal_bucket_record *record) {
+    struct http_arena arena = {0};
+    struct s3_bucket *b = http_arena_alloc(&arena, sizeof(*b));
+    *b = (struct s3_bucket){.arena = arena, .references = 1, .record = *record, .acl = ""};
+    b->name = http_arena_printf(&b->arena, "%s", name);
+    b->record.owner = http_arena_printf(&b->arena, "%s", record->owner[0] ? record->owner : S3_SWARM_USER);
+    return b;
+}
+
+void s3_bucket_unref(struct s3_bucket *b) {
+    if (b && --b->references == 0) {
+        struct http_arena arena = b->arena;
+        http_arena_release(&arena);
+    }
+}
+
+static void drop_reference(void *b) {
+    s3_bucket_unref(b);
+}
+
+void s3_bucket_keep(struct s3_request *r, struct s3_bucket *b) {
+    s3_defer(r, drop_reference, b);
+}
+
+struct s3_bucket *s3_bucket_draft(struct s3_request *r, const struct shoal_bucket_record *record) {
+    struct s3_bucket *b = s3_bucket_new(r->bucket, record);
+    s3_bucket_keep(r, b);
+    return b;
+}
+
+bool s3_bucket_is_visible(const struct shoal_bucket *b) {
+    return b->record.created_ms != 0 || b->files > 0;
+}
+
+bool s3_bucket_name_is_valid(const char *name) {
+    size_t size = strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789.-");
+    return name[size] == '\0' && size >= 3 && size <= SHOAL_BUCKET_MAX && !strchr(".-", name[0]) &&
+           !strchr(".-", name[size - 1]) && !strstr(name, "..") && !strstr(name, ".-") && !strstr(name, "-.") &&
+           inet_pton(AF_INET, name, &(struct in_addr){0}) != 1;
+}
+
+/* ---- settings --------------------------------------------------------------------------------------------------- */
+
+static bool read_public_access(struct s3_bucket *b, const struct s3_element *root, struct s3_refusal *why) {
+    return s3_expect_children(root, "BlockPublicAcls? IgnorePublicAcls? BlockPublicPolicy? RestrictPublicBuckets?",
+                              why) &&
+           s3_child_bool(root, "BlockPublicAcls", &b->blocks_public_acls, why) &&
+           s3_child_bool(root, "IgnorePublicAcls", &b->ignores_public_acls, why) &&
+           s3_child_bool(root, "BlockPublicPolicy", &b->blocks_public_policy, why) &&
+           s3_child_bool(root, "RestrictPublicBuckets", &b->restricts_public_policy, why);
+}
+
+static bool read_ownership(struct s3_bucket *b, const struct s3_element *root, struct s3_refusal *why) {
+    static const char *const names[] = {"ObjectWriter", "BucketOwnerPreferred", "BucketOwnerEnforced"};
+    const struct s3_element *rule = s3_xml_child(root, "Rule");
+    if (!s3_expect_children(root, "/Rule", why) || !s3_expect_children(rule, "ObjectOwnership", why)) {
+        return false;
+    }
+    for (unsigned i = 0; i <= S3_BUCKET_OWNER_ENFORCED; i++) {
+        if (strcmp(s3_xml_child_text(rule, "ObjectOwnership"), names[i]) == 0) {
+            b->ownership = i;
+            return true;
+        }
+    }
+    return s3_refuse(why, S3_InvalidArgument, "The object ownership must be %s, %s or %s.", names[0], names[1],
+                     names[2]);
+}
+
+static bool read_cors(struct s3_bucket *b, const struct s3_element *root, struct s3_refusal *why) {
+    b->cors = s3_cors_check(root, why) ? root : NULL;
+    return b->cors != NULL;
+}
+
+static bool read_lifecycle(struct s3_bucket *b, const struct s3_element *root, struct s3_refusal *why) {
+    b->lifecycle = s3_lifecycle_parse(&b->arena, root, why);
+    return b->lifecycle != NULL;
+}
+
+/* The names are stored. */
+static const struct setting_kind {
+    const char *name, *root; /* NULL: the document is not XML */
+    bool (*read)(struct s3_bucket *b, const struct s3_element *root, struct s3_refusal *why);
+} kinds[S3_SETTINGS] = {
+    [S3_SETTING_ACL] = {"acl", NULL, NULL},
+    [S3_SETTING_POLICY] = {"policy", NULL, NULL},
+    [S3_SETTING_PUBLIC_ACCESS] = {"public-access", "PublicAccessBlockConfiguration", read_public_access},
+    [S3_SETTING_OWNERSHIP] = {"ownership", "OwnershipControls", read_ownership},
+    [S3_SETTING_CORS] = {"cors", "CORSConfiguration", read_cors},
+    [S3_SETTING_LIFECYCLE] = {"lifecycle", "LifecycleConfiguration", read_lifecycle},
+    [S3_SETTING_TAGS] = {"tags", NULL, NULL},
+};
+
+const char *s3_setting_name(enum s3_setting setting) {
+    CHECK(setting < S3_SETTINGS);
+    return kinds[setting].name;
+}
+
+static bool apply_xml(struct s3_bucket *b, enum s3_setting setting, const char *document, size_t size,
+                      struct s3_refusal *why) {
+    const struct setting_kind *kind = &kinds[setting];
+    const char *cause = "it has another root";
+    const struct s3_element *root = s3_xml_parse(&b->arena, document, size, &cause);
+    struct s3_xml x;
+    /* Some SDKs prefix the root with "Bucket". */
+    if (!root || strcmp(root->name + (strncmp(root->name, "Bucket", 6) == 0 ? 6 : 0), kind->root) != 0) {
+        return s3_refuse(why, S3_MalformedXML, "The body is not a valid <%s>: %s.", kind->root, cause);
+    }
+    if (!kind->read(b, root, why)) {
+        return false;
+    }
+    s3_xml_init(&x, kind->root);
+    if (setting == S3_SETTING_LIFECYCLE) {
+        s3_lifecycle_write(&x, b->lifecycle);
+    } else {
+        s3_copy_children(&x, root);
+    }
+    s3_xml_finish(&x);
+    bool fits = !x.text.error && x.text.size <= SHOAL_VALUE_MAX;
+    b->documents[setting] = fits ? http_arena_copy(&b->arena, x.text.bytes, x.text.size) : NULL;
+    s3_xml_release(&x);
+    return fits || s3_refuse(why, S3_MaxMessageLengthExceeded, "The <%s> is larger than 32 KiB.", kind->root);
+}
+
+bool s3_bucket_apply(struct s3_bucket *b, enum s3_setting setting, const char *document, size_t size,
+                     struct s3_refusal *why) {
+    CHECK(setting < S3_SETTINGS && b->references == 1);
+    if (kinds[setting].root) {
+        return apply_xml(b, setting, document, size, why);
+    }
+    if (setting == S3_SETTING_POLICY) {
+        b->policy = s3_policy_parse(&b->arena, b->name, document, size, why);
+        if (!b->policy) {
+            return false;
+        }
+    }
+    b->documents[setting] = http_arena_copy(&b->arena, document, size);
+    b->acl = setting == S3_SETTING_ACL ? b->documents[setting] : b->acl;
+    return true;
+}

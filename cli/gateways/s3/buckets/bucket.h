@@ -1,0 +1,58 @@
+/* A bucket with its settings in parsed form.
+ *
+ * The node keeps the record, because it enforces versioning and object lock. The other settings concern only gateways,
+ * and are documents in the configuration space (config.h). */
+#ifndef SHOAL_S3_BUCKET_H
+#define SHOAL_S3_BUCKET_H
+
+#include "cli/lib/shoal.h"
+#include "cli/gateways/s3/xml/document.h"
+
+/* Those up to S3_SETTING_OWNERSHIP control access. Tags are stored as in x-amz-tagging. */
+enum s3_setting {
+    S3_SETTING_ACL,
+    S3_SETTING_POLICY,
+    S3_SETTING_PUBLIC_ACCESS,
+    S3_SETTING_OWNERSHIP,
+    S3_SETTING_CORS,
+    S3_SETTING_LIFECYCLE,
+    S3_SETTING_TAGS,
+    S3_SETTINGS
+};
+enum s3_ownership { S3_OBJECT_WRITER, S3_BUCKET_OWNER_PREFERRED, S3_BUCKET_OWNER_ENFORCED };
+
+struct s3_bucket {
+    struct http_arena arena; /* holds the bucket itself */
+    unsigned references;
+    const char *name;
+    struct shoal_bucket_record record; /* its owner is never empty */
+
+    const char *documents[S3_SETTINGS]; /* NULL if not set */
+    bool unreadable;                    /* a stored setting that controls access is corrupt, or from a later release */
+    const char *acl;                    /* never NULL */
+    const struct s3_policy *policy;
+    bool blocks_public_acls, ignores_public_acls, blocks_public_policy, restricts_public_policy;
+    enum s3_ownership ownership;
+    const struct s3_element *cors;
+    const struct s3_lifecycle *lifecycle;
+};
+
+/* Returns a bucket without settings, with one reference. */
+struct s3_bucket *s3_bucket_new(const char *name, const struct shoal_bucket_record *record);
+void s3_bucket_unref(struct s3_bucket *b); /* NULL is fine */
+/* Validates a document and adds it to a bucket that is not yet shared. b->documents then has its normalized form. */
+bool s3_bucket_apply(struct s3_bucket *b, enum s3_setting setting, const char *document, size_t size,
+                     struct s3_refusal *why);
+/* Returns a bucket with the request's name and no settings, on which to try a document. */
+struct s3_bucket *s3_bucket_draft(struct s3_request *r, const struct shoal_bucket_record *record);
+/* Passes a reference, which may be NULL, to the request. */
+void s3_bucket_keep(struct s3_request *r, struct s3_bucket *b);
+/* The last part of the setting's key in the configuration space. */
+const char *s3_setting_name(enum s3_setting setting);
+
+/* Whether S3 sees the bucket: it has a record, or files that commands have stored. */
+bool s3_bucket_is_visible(const struct shoal_bucket *b);
+/* Whether the name follows the rules of S3 for new buckets, which are stricter than the swarm's. */
+bool s3_bucket_name_is_valid(const char *name);
+
+#endif

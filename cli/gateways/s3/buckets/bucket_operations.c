@@ -1,0 +1,376 @@
+/* Creates, lists and deletes buckets, and changes their records. */
+#include <string.h>
+#include <strings.h>
+
+#include "cli/gateways/s3/auth/acl_request.h"
+#include "cli/gateways/s3/buckets/config.h"
+#include "cli/gateways/s3/buckets/lookup.h"
+#include "cli/gateways/s3/routes.h"
+
+#define DEFAULT_REGION "us-east-1"
+#define COMMANDS_BUCKET "default"
+#define JOBS_BUCKET "jobs"
+#define LISTED_BUCKETS_MAX 10000
+#define RETENTION_YEARS_MAX 100
+
+static bool may_use(const struct s3_key *key, const char *bucket, const char *owner) {
+    return strcmp(key->name, owner) == 0 || s3_key_reaches(key, bucket);
+}
+
+static bool is_signed(struct s3_request *r) {
+    if (!r->caller) {
+        s3_failf(r, S3_AccessDenied, "This request needs an access key; see 'shoal key new'.");
+    }
+    return r->caller != NULL;
+}
+
+/* ---- ListBuckets ------------------------------------------------------------------------------------------------ */
+
+struct bucket_listing {
+    struct s3_xml *xml;
+    const char *prefix, *after, *last;
+    uint64_t left;
+};
+
+static void buckets_listed(struct s3_request *r, struct shoal_op *op, int status) {
+    struct bucket_listing *l = r->state;
+    const struct shoal_bucket *b;
+    while ((status = shoal_bucket_next(op, &b)) == 0) {
+        if (!s3_bucket_is_visible(b) || !may_use(r->caller, b->name, b->record.owner) ||
+            (l->prefix && strncmp(b->name, l->prefix, strlen(l->prefix)) != 0) ||
+            (l->after && strcmp(b->name, l->after) <= 0)) {
+            continue;
+        }
+        if (l->left-- == 0) {
+            break;
+        }
+        l->last = s3_printf(r, "%s", b->name);
+        s3_xml_open(l->xml, "Bucket");
+        s3_xml_text(l->xml, "Name", b->name);
+        s3_xml_date(l->xml, "CreationDate", b->record.created_ms ? b->record.created_ms : b->settings.changed_ms);
+        s3_xml_close(l->xml);
+    }
+    if (status < 0) {
+        s3_fail_op(r, op, status);
+    } else if (status != SHOAL_PENDING) {
+        s3_xml_close(l->xml);
+        s3_xml_text(l->xml, "ContinuationToken", status == 0 ? l->last : NULL);
+        s3_xml_text(l->xml, "Prefix", l->prefix);
+        s3_send_xml(r, 200);
+    }
+}
+
+void s3_list_buckets(struct s3_request *r) {
+    struct bucket_listing *l = r->state = s3_alloc(r, sizeof(*l));
+    const char *most = s3_query(r, "max-buckets");
+    *l = (struct bucket_listing){
+        .prefix = s3_query(r, "prefix"), .after = s3_query(r, "continuation-token"), .left = LISTED_BUCKETS_MAX};
+    if (most && (!http_parse_number(most, &l->left) || l->left < 1 || l->left > LISTED_BUCKETS_MAX)) {
+        s3_failf(r, S3_InvalidArgument, "max-buckets must be from 1 to %d.", LISTED_BUCKETS_MAX);
+    } else if (is_signed(r)) {
+        l->xml = s3_begin_xml(r, "ListAllMyBucketsResult");
+        s3_xml_user(l->xml, "Owner", r->caller->name);
+        s3_xml_open(l->xml, "Buckets");
+        s3_follow(r, shoal_bucket_list(r->shoal, NULL), buckets_listed);
+    }
+}
+
+/* ---- CreateBucket ----------------------------------------------------------------------------------------------- */
+
+static void send_created(struct s3_request *r) {
+    s3_add_headerf(r, "Location", "/%s", r->bucket);
+    s3_send(r, 200);
+}
+
+static bool has_settings(const struct s3_bucket *b) {
+    return b->acl[0] != '\0' || b->documents[S3_SETTING_OWNERSHIP] || b->record.object_lock;
+}
+
+/* Clients such as rclone create their bucket before each upload, and accept only success or 409. As in us-east-1, an
+ * owner's plain request succeeds again. It never resets an ACL. */
+static void report_existing(struct s3_request *r) {
+    const struct s3_bucket *draft = r->state, *b = r->settings;
+    if (!b) {
+        s3_fail(r, S3_OperationAborted);
+    } else if (!may_use(r->caller, b->name, b->record.owner)) {
+        s3_fail(r, S3_BucketAlreadyExists);
+    } else if (strcmp(r->caller->name, b->record.owner) == 0 && r->body_size == 0 && !has_settings(draft) &&
+               !has_settings(b)) {
+        send_created(r);
+    } else {
+        s3_fail(r, S3_BucketAlreadyOwnedByYou);
+    }
+}
+
+static void store_first_settings(struct s3_request *r) {
+    const struct s3_bucket *draft = r->state;
+    struct shoal_step steps[S3_SETTINGS + 1];
+    size_t count = 0;
+    if (!r->settings || strcmp(r->settings->record.owner, r->caller->name) != 0) {
+        s3_fail(r, S3_OperationAborted);
+        return;
+    }
+    steps[count++] = s3_bucket_row_step(r, r->settings->record.created_ms, "record", "");
+    for (unsigned i = 0; i < S3_SETTINGS; i++) {
+        if (draft->documents[i] && draft->documents[i][0] != '\0') {
+            steps[count++] =
+                s3_bucket_row_step(r, r->settings->record.created_ms, s3_setting_name(i), draft->documents[i]);
+        }
+    }
+    s3_change_config(r, steps, count, send_created);
+}
+
+static void bucket_created(struct s3_request *r, struct shoal_op *op, int status) {
+    if (status < 0 && status != SHOAL_ERR_EXISTS) {
+        s3_fail_op(r, op, status);
+        return;
+    }
+    s3_config_forget_bucket(r->config, r->bucket);
+    s3_load_bucket(r, r->bucket, &r->settings, status == 0 ? store_first_settings : report_existing);
+}
+
+static bool read_first_settings(struct s3_request *r, struct s3_bucket *draft, struct s3_refusal *why) {
+    const char *ownership = s3_header(r, "x-amz-object-ownership"),
+               *lock = s3_header(r, "x-amz-bucket-object-lock-enabled");
+    char acl[S3_ACL_TEXT_MAX];
+    draft->record.object_lock = lock && strcasecmp(lock, "true") == 0;
+    if (lock && !draft->record.object_lock && strcasecmp(lock, "false") != 0) {
+        return s3_refuse(why, S3_InvalidArgument, "x-amz-bucket-object-lock-enabled must be true or false.");
+    }
+    if (ownership) {
+        const char *document =
+            s3_printf(r, "<OwnershipControls><Rule><ObjectOwnership>%s</ObjectOwnership></Rule></OwnershipControls>",
+                      http_url_encode(&r->arena, ownership, false));
+        if (!s3_bucket_apply(draft, S3_SETTING_OWNERSHIP, document, strlen(document), why)) {
+            return false;
+        }
+    }
+    if (!s3_acl_from_headers(r->headers, r->header_count, (struct s3_acl_owners){r->caller->name, r->caller->name}, acl,
+                             why)) {
+        return false;
+    }
+    if (acl[0] != '\0' && draft->ownership == S3_BUCKET_OWNER_ENFORCED) {
+        return s3_refuse(why, S3_InvalidBucketAclWithObjectOwnership, "BucketOwnerEnforced does not allow an ACL.");
+    }
+    return s3_bucket_apply(draft, S3_SETTING_ACL, acl, strlen(acl), why);
+}
+
+/* Any location is accepted, as any region is in a signature. */
+static bool accept_configuration(struct s3_request *r) {
+    const struct s3_element *root = r->body_size > 0 ? s3_read_xml(r, "CreateBucketConfiguration") : NULL;
+    struct s3_refusal why;
+    if (root && !s3_expect_children(root, "LocationConstraint?", &why)) {
+        s3_failf(r, S3_NotImplemented, "%s", why.message);
+    }
+    return !s3_is_over(r);
+}
+
+void s3_create_bucket(struct s3_request *r) {
+    struct s3_refusal why;
+    if (!is_signed(r) || !accept_configuration(r)) {
+        return;
+    }
+    struct s3_bucket *draft = r->state = s3_bucket_draft(r, &(struct shoal_bucket_record){.owner = r->caller->name});
+    enum s3_decision by_rule = s3_key_verdict(r->caller, r->bucket, "", S3_RIGHT_OWNER);
+    if (!read_first_settings(r, draft, &why)) {
+        s3_fail_as(r, &why);
+    } else if (r->settings) {
+        report_existing(r);
+    } else if (!s3_bucket_name_is_valid(r->bucket)) {
+        s3_failf(r, S3_InvalidBucketName,
+                 "A bucket name has 3 to 63 lowercase letters, digits, dots and hyphens, has a letter "
+                 "or a digit at both ends and beside each dot, and is not an IP address.");
+    } else if (by_rule == S3_DENIED || (by_rule == S3_UNDECIDED && !r->caller->creates_buckets)) {
+        s3_failf(r, S3_AccessDenied, "The key %s may not create this bucket; see 'shoal key allow --create-buckets'.",
+                 r->caller->name);
+    } else if (by_rule != S3_ALLOWED && strcmp(r->bucket, COMMANDS_BUCKET) == 0) {
+        s3_failf(r, S3_BucketAlreadyExists, "This bucket holds the files that commands store without a bucket name.");
+    } else if (by_rule != S3_ALLOWED && strcmp(r->bucket, JOBS_BUCKET) == 0) {
+        s3_failf(r, S3_BucketAlreadyExists, "This bucket holds the input, logs and state of the swarm's jobs.");
+    } else if (s3_acl_is_acceptable(r, draft, draft->acl)) {
+        const struct shoal_bucket_options *options =
+            SHOAL_OPTIONS(shoal_bucket_options, .owner = r->caller->name, .object_lock = draft->record.object_lock);
+        s3_await(r, shoal_bucket_create(r->shoal, r->bucket, options), bucket_created);
+    }
+}
+
+/* ---- DeleteBucket ----------------------------------------------------------------------------------------------- */
+
+struct upload_sweep {
+    struct shoal_op *listing;
+    bool aborting;
+};
+
+static void send_deleted(struct s3_request *r) {
+    s3_send(r, 204);
+}
+
+static void abort_next_upload(struct s3_request *r, struct shoal_op *listing, int status);
+
+static void upload_aborted(struct s3_request *r, struct shoal_op *op, int status) {
+    struct upload_sweep *sweep = r->state;
+    (void)status; /* the node sweeps an upload that remains */
+    s3_drop(r, op);
+    sweep->aborting = false;
+    abort_next_upload(r, sweep->listing, 0);
+}
+
+static void abort_next_upload(struct s3_request *r, struct shoal_op *listing, int status) {
+    struct upload_sweep *sweep = r->state;
+    const struct shoal_file *upload;
+    status = sweep->aborting ? SHOAL_PENDING : shoal_file_next(listing, &upload);
+    if (status == 0) {
+        sweep->aborting = true;
+        s3_await(r, shoal_upload_abort(r->shoal, upload->name, &upload->version), upload_aborted);
+    } else if (status != SHOAL_PENDING) {
+        const struct shoal_step step = s3_bucket_row_step(r, r->settings->record.created_ms, "", NULL);
+        s3_drop(r, listing);
+        s3_change_config(r, &step, 1, send_deleted);
+    }
+}
+
+static void bucket_deleted(struct s3_request *r, struct shoal_op *op, int status) {
+    struct upload_sweep *sweep = r->state = s3_alloc(r, sizeof(*sweep));
+    s3_config_forget_bucket(r->config, r->bucket);
+    if (status == SHOAL_ERR_IN_USE) {
+        s3_fail(r, S3_BucketNotEmpty);
+    } else if (status < 0) {
+        s3_fail_op(r, op, status);
+    } else {
+        sweep->listing =
+            shoal_list(r->shoal, s3_printf(r, "%s/", r->bucket), SHOAL_OPTIONS(shoal_list_options, .uploads = true));
+        s3_follow(r, sweep->listing, abort_next_upload);
+    }
+}
+
+void s3_delete_bucket(struct s3_request *r) {
+    const struct shoal_bucket_options *options =
+        SHOAL_OPTIONS(shoal_bucket_options, .if_created_ms = r->settings->record.created_ms);
+    s3_await(r, shoal_bucket_delete(r->shoal, r->bucket, options), bucket_deleted);
+}
+
+/* ---- the record ------------------------------------------------------------------------------------------------- */
+
+void s3_head_bucket(struct s3_request *r) {
+    s3_add_header(r, "x-amz-bucket-region", r->region);
+    s3_send(r, 200);
+}
+
+void s3_get_bucket_location(struct s3_request *r) {
+    s3_xml_content(s3_begin_xml(r, "LocationConstraint"), strcmp(r->region, DEFAULT_REGION) == 0 ? "" : r->region);
+    s3_send_xml(r, 200);
+}
+
+static void send_updated(struct s3_request *r) {
+    s3_send(r, 200);
+}
+
+static void record_updated(struct s3_request *r, struct shoal_op *op, int status) {
+    const struct shoal_step step = s3_bucket_row_step(r, r->settings->record.created_ms, "record", "");
+    s3_config_forget_bucket(r->config, r->bucket);
+    if (status == SHOAL_ERR_LOCKED || status == SHOAL_ERR_PRECONDITION) {
+        s3_failf(r, S3_InvalidBucketState, "A bucket with object lock must have versioning enabled.");
+    } else if (status < 0) {
+        s3_fail_op(r, op, status);
+    } else {
+        s3_change_config(r, &step, 1, send_updated);
+    }
+}
+
+static void update_record(struct s3_request *r, struct shoal_bucket_options *options) {
+    options->size = sizeof(*options);
+    options->if_created_ms = r->settings->record.created_ms;
+    s3_await(r, shoal_bucket_update(r->shoal, r->bucket, options), record_updated);
+}
+
+void s3_get_bucket_versioning(struct s3_request *r) {
+    int mode = r->settings->record.versioning;
+    s3_xml_text(s3_begin_xml(r, "VersioningConfiguration"), "Status",
+                mode == SHOAL_VERSIONING_ENABLED     ? "Enabled"
+                : mode == SHOAL_VERSIONING_SUSPENDED ? "Suspended"
+                                                     : NULL);
+    s3_send_xml(r, 200);
+}
+
+static bool has_text(const struct s3_element *parent, const char *name, const char *text) {
+    const char *actual = s3_xml_child_text(parent, name);
+    return actual && strcmp(actual, text) == 0;
+}
+
+void s3_put_bucket_versioning(struct s3_request *r) {
+    const struct s3_element *root = s3_read_xml(r, "VersioningConfiguration");
+    bool enables = has_text(root, "Status", "Enabled");
+    struct s3_refusal why;
+    if (!root) {
+        return;
+    }
+    if (!s3_expect_children(root, "Status? MfaDelete?", &why)) {
+        s3_fail_as(r, &why);
+    } else if (s3_xml_child(root, "MfaDelete") && !has_text(root, "MfaDelete", "Disabled")) {
+        s3_failf(r, S3_NotImplemented, "MFA delete is not supported; use object lock.");
+    } else if (!enables && !has_text(root, "Status", "Suspended")) {
+        s3_failf(r, s3_xml_child(root, "Status") ? S3_MalformedXML : S3_IllegalVersioningConfigurationException,
+                 "The <Status> must be Enabled or Suspended.");
+    } else {
+        update_record(r, &(struct shoal_bucket_options){.versioning = enables ? SHOAL_VERSIONING_ENABLED
+                                                                              : SHOAL_VERSIONING_SUSPENDED});
+    }
+}
+
+void s3_get_bucket_object_lock(struct s3_request *r) {
+    const struct shoal_bucket_record *record = &r->settings->record;
+    if (!record->object_lock) {
+        s3_fail(r, S3_ObjectLockConfigurationNotFoundError);
+        return;
+    }
+    struct s3_xml *x = s3_begin_xml(r, "ObjectLockConfiguration");
+    s3_xml_text(x, "ObjectLockEnabled", "Enabled");
+    if (record->default_retention != SHOAL_RETENTION_NONE) {
+        s3_xml_open(x, "Rule");
+        s3_xml_open(x, "DefaultRetention");
+        s3_xml_text(x, "Mode", record->default_retention == SHOAL_RETENTION_GOVERNANCE ? "GOVERNANCE" : "COMPLIANCE");
+        s3_xml_number(x, record->default_days > 0 ? "Days" : "Years", record->default_days + record->default_years);
+    }
+    s3_send_xml(r, 200);
+}
+
+static bool read_default_retention(const struct s3_element *retention, struct shoal_bucket_options *out,
+                                   struct s3_refusal *why) {
+    uint64_t days = 0, years = 0;
+    if (!s3_expect_children(retention, "Mode Days? Years?", why)) {
+        return false;
+    }
+    bool governance = has_text(retention, "Mode", "GOVERNANCE");
+    if ((!governance && !has_text(retention, "Mode", "COMPLIANCE")) ||
+        !s3_xml_child(retention, "Days") == !s3_xml_child(retention, "Years")) {
+        return s3_refuse(why, S3_MalformedXML,
+                         "A default retention has the mode GOVERNANCE or COMPLIANCE, and either days or years.");
+    }
+    if (!s3_child_number(retention, "Days", 1, UINT64_C(365) * RETENTION_YEARS_MAX, &days, why) ||
+        !s3_child_number(retention, "Years", 1, RETENTION_YEARS_MAX, &years, why)) {
+        why->error = why->error == S3_InvalidArgument ? S3_InvalidRetentionPeriod : why->error;
+        return false;
+    }
+    out->default_retention = governance ? SHOAL_RETENTION_GOVERNANCE : SHOAL_RETENTION_COMPLIANCE;
+    out->default_days = (uint32_t)days;
+    out->default_years = (uint32_t)years;
+    return true;
+}
+
+void s3_put_bucket_object_lock(struct s3_request *r) {
+    const struct s3_element *root = s3_read_xml(r, "ObjectLockConfiguration"), *rule = s3_xml_child(root, "Rule");
+    struct shoal_bucket_options options = {.object_lock = true};
+    struct s3_refusal why;
+    if (!root) {
+        return;
+    }
+    if (!s3_expect_children(root, "ObjectLockEnabled /Rule?", &why) ||
+        !s3_expect_children(rule, "/DefaultRetention", &why) ||
+        (rule && !read_default_retention(rule->children, &options, &why))) {
+        s3_fail_as(r, &why);
+    } else if (!has_text(root, "ObjectLockEnabled", "Enabled")) {
+        s3_failf(r, S3_MalformedXML, "<ObjectLockEnabled> must be Enabled; object lock cannot be turned off.");
+    } else {
+        update_record(r, &options);
+    }
+}

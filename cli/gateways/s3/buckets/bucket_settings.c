@@ -1,0 +1,129 @@
+/* The operations on the documents that configure a bucket, and CORS preflight requests. */
+#include <string.h>
+
+#include "cli/gateways/s3/auth/acl.h"
+#include "cli/gateways/s3/buckets/cors.h"
+#include "cli/gateways/s3/buckets/lookup.h"
+#include "cli/gateways/s3/auth/policy.h"
+#include "cli/gateways/s3/routes.h"
+#include "cli/gateways/s3/objects/tags.h"
+#include "node/text/text.h"
+#include "crypto/check.h"
+
+#define BUCKET_TAGS_MAX 50
+
+static const struct setting_route {
+    const char *selector;
+    enum s3_setting setting;
+    enum s3_error missing;
+} setting_routes[] = {{"policy", S3_SETTING_POLICY, S3_NoSuchBucketPolicy},
+                      {"publicAccessBlock", S3_SETTING_PUBLIC_ACCESS, S3_NoSuchPublicAccessBlockConfiguration},
+                      {"ownershipControls", S3_SETTING_OWNERSHIP, S3_OwnershipControlsNotFoundError},
+                      {"cors", S3_SETTING_CORS, S3_NoSuchCORSConfiguration},
+                      {"lifecycle", S3_SETTING_LIFECYCLE, S3_NoSuchLifecycleConfiguration},
+                      {"tagging", S3_SETTING_TAGS, S3_NoSuchTagSet}};
+
+static const struct setting_route *route_of(const struct s3_request *r) {
+    size_t i = 0;
+    while (strcmp(setting_routes[i].selector, r->route->selector) != 0) {
+        i++;
+        CHECK(i < sizeof(setting_routes) / sizeof(setting_routes[0]));
+    }
+    return &setting_routes[i];
+}
+
+void s3_get_setting(struct s3_request *r) {
+    const struct setting_route *route = route_of(r);
+    const char *document = r->settings->documents[route->setting];
+    if (!document) {
+        s3_fail(r, route->missing);
+        return;
+    }
+    s3_add_header(r, "Content-Type", route->setting == S3_SETTING_POLICY ? "application/json" : "application/xml");
+    s3_send_bytes(r, 200, document, strlen(document));
+}
+
+/* A policy is stored as UTF-8 without a byte order mark, which gateways of every release can read. */
+static bool apply_body(const struct s3_request *r, struct s3_bucket *draft, enum s3_setting setting,
+                       struct s3_refusal *why) {
+    if (setting != S3_SETTING_POLICY) {
+        return s3_bucket_apply(draft, setting, (const char *)r->body, r->body_size, why);
+    }
+    struct text text;
+    int error = text_decode(r->body, r->body_size, TEXT_EXACT, &text);
+    bool applied = error == 0 ? s3_bucket_apply(draft, setting, text.bytes, text.size, why)
+                              : s3_refuse(why, S3_MalformedPolicy, "Cannot read the policy: %s.", text_strerror(error));
+    text_release(&text);
+    return applied;
+}
+
+void s3_put_setting(struct s3_request *r) {
+    enum s3_setting setting = route_of(r)->setting;
+    struct s3_bucket *draft = s3_bucket_draft(r, &r->settings->record);
+    struct s3_refusal why;
+    if (!apply_body(r, draft, setting, &why)) {
+        s3_fail_as(r, &why);
+    } else if (draft->policy && s3_policy_flaw(draft->policy)) {
+        s3_failf(r, S3_MalformedPolicy, "%s", s3_policy_flaw(draft->policy));
+    } else if (draft->policy && s3_policy_is_public(draft->policy) && r->settings->blocks_public_policy) {
+        s3_failf(r, S3_AccessDenied, "The public access block of the bucket does not allow a public policy.");
+    } else if (draft->ownership == S3_BUCKET_OWNER_ENFORCED && r->settings->acl[0] != '\0') {
+        s3_failf(r, S3_InvalidBucketAclWithObjectOwnership, "Make the bucket's ACL private first.");
+    } else {
+        s3_store_setting(r, setting, draft->documents[setting], setting == S3_SETTING_POLICY ? 204 : 200);
+    }
+}
+
+void s3_delete_setting(struct s3_request *r) {
+    s3_store_setting(r, route_of(r)->setting, NULL, 204);
+}
+
+void s3_get_policy_status(struct s3_request *r) {
+    const struct s3_bucket *b = r->settings;
+    bool is_public =
+        (b->policy && s3_policy_is_public(b->policy)) || (s3_acl_is_public(b->acl) && !b->ignores_public_acls);
+    s3_xml_bool(s3_begin_xml(r, "PolicyStatus"), "IsPublic", is_public);
+    s3_send_xml(r, 200);
+}
+
+void s3_get_bucket_tagging(struct s3_request *r) {
+    const char *text = r->settings->documents[S3_SETTING_TAGS];
+    struct http_pair *tags;
+    size_t count;
+    if (text && http_parse_query(&r->arena, text, BUCKET_TAGS_MAX, &tags, &count)) {
+        s3_send_tags(r, tags, count);
+    } else {
+        s3_fail(r, S3_NoSuchTagSet);
+    }
+}
+
+void s3_put_bucket_tagging(struct s3_request *r) {
+    const struct s3_element *root = s3_read_xml(r, "Tagging");
+    const struct http_pair *tags;
+    size_t count;
+    if (root && s3_tags_from_xml(r, root, BUCKET_TAGS_MAX, &tags, &count)) {
+        s3_store_setting(r, S3_SETTING_TAGS, s3_tags_text(&r->arena, tags, count), 204);
+    }
+}
+
+/* s3cmd and Terraform read these two settings of every bucket. */
+void s3_get_request_payment(struct s3_request *r) {
+    s3_xml_text(s3_begin_xml(r, "RequestPaymentConfiguration"), "Payer", "BucketOwner");
+    s3_send_xml(r, 200);
+}
+
+void s3_get_bucket_encryption(struct s3_request *r) {
+    s3_fail(r, S3_ServerSideEncryptionConfigurationNotFoundError);
+}
+
+void s3_preflight(struct s3_request *r) {
+    const char *origin = s3_header(r, "origin"), *method = s3_header(r, "access-control-request-method");
+    if (!origin || !origin[0] || !method || !s3_cors_knows_method(method)) {
+        s3_failf(r, S3_BadRequest,
+                 "A preflight request needs an Origin, and a method of S3 in Access-Control-Request-Method.");
+    } else if (s3_cors_add_headers(r, r->settings->cors)) {
+        s3_send(r, 200);
+    } else {
+        s3_fail(r, S3_AccessForbidden);
+    }
+}

@@ -1,0 +1,319 @@
+#include "cli/gateways/s3/buckets/config.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <uthash.h>
+
+#include "cli/gateways/s3/auth/policy.h"
+#include "cli/term/command.h"
+#include "crypto/check.h"
+
+#define WATCH_RETRY_MS 250
+#define RECORD_REFRESH_MS 3000 /* then one request reads the record again, while others still use the cached one */
+#define RECORD_TRUST_MS 6000
+#define CACHED_BUCKETS_MAX 1024
+
+struct cached_key {
+    struct s3_key key;
+    unsigned references;
+    UT_hash_handle by_name, by_access_key;
+};
+
+struct setting_row {
+    char *key, *document;
+    char bucket[SHOAL_BUCKET_MAX + 1];
+    enum s3_setting setting;
+    bool flaw_reported;
+    UT_hash_handle hh;
+};
+
+struct cached_bucket {
+    struct s3_bucket *bucket;
+    uint64_t refresh_at_ms, expires_at_ms;
+    UT_hash_handle hh;
+};
+
+struct s3_config {
+    struct shoal *shoal;
+    struct shoal_op *watch;
+    uv_timer_t retry;
+    int failure; /* the latest one that was reported */
+    uint64_t revision, trusted_until_ms;
+    uint64_t changes, changes_of[S3_SETTINGS];
+    struct cached_key *keys_by_name, *keys_by_access_key;
+    struct setting_row *rows;
+    struct cached_bucket *buckets;
+};
+
+/* ---- keys ------------------------------------------------------------------------------------------------------- */
+
+static struct cached_key *cached_key_of(const struct s3_key *key) {
+    return (struct cached_key *)(uintptr_t)key; // NOLINT(performance-no-int-to-ptr): only the count is writable
+}
+
+void s3_key_ref(const struct s3_key *key) {
+    cached_key_of(key)->references++;
+}
+
+void s3_key_unref(const struct s3_key *key) {
+    struct cached_key *k = cached_key_of(key);
+    if (k && --k->references == 0) {
+        s3_key_release(&k->key);
+        free(k);
+    }
+}
+
+static struct cached_key *key_named(const struct s3_config *c, const char *name) {
+    struct cached_key *k;
+    HASH_FIND(by_name, c->keys_by_name, name, strlen(name), k);
+    return k;
+}
+
+bool s3_config_has_user(const struct s3_config *c, const char *name) {
+    return key_named(c, name) != NULL;
+}
+
+const struct s3_key *s3_config_key(const struct s3_config *c, const char *access_key) {
+    struct cached_key *k;
+    HASH_FIND(by_access_key, c->keys_by_access_key, access_key, strlen(access_key), k);
+    return k ? &k->key : NULL;
+}
+
+static void remove_key(struct s3_config *c, struct cached_key *k) {
+    CHECK(c->keys_by_name && c->keys_by_access_key);
+    HASH_DELETE(by_name, c->keys_by_name, k);
+    HASH_DELETE(by_access_key, c->keys_by_access_key, k);
+    s3_key_unref(&k->key);
+}
+
+static void key_changed(struct s3_config *c, const char *name, const struct shoal_key *row) {
+    struct cached_key *k = key_named(c, name);
+    if (k) {
+        remove_key(c, k);
+    }
+    if (row->version == 0) {
+        return;
+    }
+    k = calloc(1, sizeof(*k));
+    CHECK(k);
+    k->references = 1;
+    if (!s3_key_decode(row->value, row->value_size, &k->key) || strcmp(k->key.name, name) != 0) {
+        cli_error("s3: the key %s is corrupt or from a later release, and is ignored; upgrade this gateway", name);
+        s3_key_unref(&k->key);
+        return;
+    }
+    HASH_ADD(by_name, c->keys_by_name, key.name, strlen(name), k);
+    HASH_ADD(by_access_key, c->keys_by_access_key, key.access_key, S3_ACCESS_KEY_SIZE, k);
+}
+
+/* ---- buckets ---------------------------------------------------------------------------------------------------- */
+
+static void evict(struct s3_config *c, struct cached_bucket *e) {
+    HASH_DELETE(hh, c->buckets, e);
+    s3_bucket_unref(e->bucket);
+    free(e);
+}
+
+void s3_config_forget_bucket(struct s3_config *c, const char *name) {
+    struct cached_bucket *e;
+    HASH_FIND_STR(c->buckets, name, e);
+    if (e) {
+        evict(c, e);
+    }
+}
+
+static void remove_row(struct s3_config *c, struct setting_row *row) {
+    c->changes_of[row->setting]++;
+    HASH_DELETE(hh, c->rows, row);
+    free(row->key);
+    free(row->document);
+    free(row);
+}
+
+static void bucket_changed(struct s3_config *c, const char *path, const struct shoal_key *changed) {
+    char name[SHOAL_BUCKET_MAX + 1];
+    struct setting_row *row;
+    (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(path, "/"), path);
+    s3_config_forget_bucket(c, name);
+    c->changes++;
+    HASH_FIND_STR(c->rows, changed->key, row);
+    if (row) {
+        remove_row(c, row);
+    }
+    for (unsigned i = 0; i < S3_SETTINGS && changed->version > 0; i++) {
+        if (strcmp(strrchr(changed->key, '/') + 1, s3_setting_name(i)) == 0) {
+            row = malloc(sizeof(*row));
+            CHECK(row);
+            *row = (struct setting_row){.key = strdup(changed->key), .document = strdup(changed->value), .setting = i};
+            CHECK(row->key && row->document);
+            memcpy(row->bucket, name, sizeof(name));
+            HASH_ADD_KEYPTR(hh, c->rows, row->key, strlen(row->key), row);
+            c->changes_of[i]++;
+        }
+    }
+}
+
+struct s3_bucket *s3_config_bucket(struct s3_config *c, const char *name) {
+    struct cached_bucket *e;
+    uint64_t now_ms = shoal_now_ms();
+    HASH_FIND_STR(c->buckets, name, e);
+    if (!e || now_ms >= c->trusted_until_ms || now_ms >= e->expires_at_ms) {
+        return NULL;
+    }
+    if (now_ms >= e->refresh_at_ms) {
+        e->refresh_at_ms = e->expires_at_ms;
+        return NULL;
+    }
+    e->bucket->references++;
+    return e->bucket;
+}
+
+static void apply_rows(const struct s3_config *c, struct s3_bucket *b) {
+    for (unsigned i = 0; i < S3_SETTINGS; i++) {
+        char key[SHOAL_KEY_MAX];
+        struct setting_row *row;
+        struct s3_refusal why;
+        (void)snprintf(key, sizeof(key), S3_BUCKET_ROW_FORMAT, b->name, b->record.created_ms, s3_setting_name(i));
+        HASH_FIND_STR(c->rows, key, row);
+        if (row && !s3_bucket_apply(b, i, row->document, strlen(row->document), &why)) {
+            cli_error("s3: bucket %s: cannot read its %s; set it again, or upgrade this gateway: %s", b->name,
+                      s3_setting_name(i), why.message);
+            b->unreadable = b->unreadable || i <= S3_SETTING_OWNERSHIP;
+        } else if (row && i == S3_SETTING_POLICY && s3_policy_flaw(b->policy) && !row->flaw_reported) {
+            cli_error("s3: bucket %s: replace its policy, which may refuse more requests than it states: %s", b->name,
+                      s3_policy_flaw(b->policy));
+            row->flaw_reported = true;
+        }
+    }
+}
+
+struct s3_bucket *s3_config_add_bucket(struct s3_config *c, const struct shoal_bucket *found, uint64_t changes) {
+    struct s3_bucket *b = s3_bucket_new(found->name, &found->record);
+    apply_rows(c, b);
+    s3_config_forget_bucket(c, b->name);
+    if (changes != c->changes) { /* the record may be older than one of those changes */
+        return b;
+    }
+    if (HASH_COUNT(c->buckets) >= CACHED_BUCKETS_MAX) {
+        evict(c, c->buckets); /* the oldest */
+    }
+    struct cached_bucket *e = malloc(sizeof(*e));
+    CHECK(e);
+    *e = (struct cached_bucket){.bucket = b,
+                                .refresh_at_ms = shoal_now_ms() + RECORD_REFRESH_MS,
+                                .expires_at_ms = shoal_now_ms() + RECORD_TRUST_MS};
+    HASH_ADD_KEYPTR(hh, c->buckets, b->name, strlen(b->name), e);
+    b->references++;
+    return b;
+}
+
+bool s3_config_next_with(const struct s3_config *c, enum s3_setting setting, char name[SHOAL_BUCKET_MAX + 1]) {
+    const struct setting_row *first = NULL;
+    for (const struct setting_row *row = c->rows; row; row = row->hh.next) {
+        if (row->setting == setting && strcmp(row->bucket, name) > 0 &&
+            (!first || strcmp(row->bucket, first->bucket) < 0)) {
+            first = row;
+        }
+    }
+    if (first) {
+        memcpy(name, first->bucket, sizeof(first->bucket));
+    }
+    return first != NULL;
+}
+
+uint64_t s3_config_changes(const struct s3_config *c) {
+    return c->changes;
+}
+
+uint64_t s3_config_changes_of(const struct s3_config *c, enum s3_setting setting) {
+    return c->changes_of[setting];
+}
+
+/* ---- the watch -------------------------------------------------------------------------------------------------- */
+
+static void clear(struct s3_config *c) {
+    while (c->keys_by_name) {
+        remove_key(c, c->keys_by_name);
+    }
+    while (c->buckets) {
+        evict(c, c->buckets);
+    }
+    while (c->rows) {
+        remove_row(c, c->rows);
+    }
+    c->changes++;
+    c->revision = c->trusted_until_ms = 0;
+}
+
+static void take_event(struct s3_config *c, const struct shoal_watch_event *event) {
+    if (event->kind == SHOAL_WATCH_RESET) {
+        clear(c);
+    } else if (event->kind == SHOAL_WATCH_KEY && strncmp(event->key->key, S3_KEY_ROW, strlen(S3_KEY_ROW)) == 0) {
+        key_changed(c, event->key->key + strlen(S3_KEY_ROW), event->key);
+    } else if (event->kind == SHOAL_WATCH_KEY && strncmp(event->key->key, S3_BUCKET_ROW, strlen(S3_BUCKET_ROW)) == 0) {
+        bucket_changed(c, event->key->key + strlen(S3_BUCKET_ROW), event->key);
+    } else if (event->kind == SHOAL_WATCH_PROGRESS && !event->listing) {
+        c->revision = event->revision;
+        c->failure = 0;
+        if (event->age_ms < S3_CONFIG_TRUST_MS) {
+            c->trusted_until_ms = shoal_now_ms() + S3_CONFIG_TRUST_MS - event->age_ms;
+        }
+    }
+}
+
+static void start_watch(uv_timer_t *timer);
+
+static void watch_ready(struct shoal_op *op, void *ctx) {
+    struct s3_config *c = ctx;
+    const struct shoal_watch_event *event;
+    int rc;
+    while ((rc = shoal_watch_next(op, &event)) == 0) {
+        take_event(c, event);
+    }
+    if (rc == SHOAL_PENDING) {
+        return;
+    }
+    if (rc != c->failure) {
+        cli_error("s3: cannot read the access keys, and will retry: %s", shoal_op_error(op));
+    }
+    c->failure = rc;
+    c->trusted_until_ms = 0;
+    shoal_op_free(op);
+    c->watch = NULL;
+    (void)uv_timer_start(&c->retry, start_watch, WATCH_RETRY_MS, 0);
+}
+
+static void start_watch(uv_timer_t *timer) {
+    struct s3_config *c = timer->data;
+    c->watch = shoal_op_notify(shoal_watch(c->shoal, S3_CONFIG_SPACE, "", NULL), watch_ready, c);
+    CHECK(c->watch);
+}
+
+bool s3_config_is_current(const struct s3_config *c) {
+    return shoal_now_ms() < c->trusted_until_ms;
+}
+
+bool s3_config_includes(const struct s3_config *c, uint64_t revision) {
+    return c->revision >= revision && s3_config_is_current(c);
+}
+
+struct s3_config *s3_config_open(struct shoal *s, uv_loop_t *loop) {
+    struct s3_config *c = calloc(1, sizeof(*c));
+    CHECK(c);
+    c->shoal = s;
+    (void)uv_timer_init(loop, &c->retry);
+    c->retry.data = c;
+    start_watch(&c->retry);
+    return c;
+}
+
+static void timer_closed(uv_handle_t *handle) {
+    free(handle->data);
+}
+
+void s3_config_close(struct s3_config *c) {
+    shoal_op_free(c->watch);
+    clear(c);
+    uv_close((uv_handle_t *)&c->retry, timer_closed);
+}

@@ -1,0 +1,52 @@
+/* The gateway's cache of access keys and buckets.
+ *
+ * A watch keeps a copy of the space S3_CONFIG_SPACE, which has these rows:
+ *
+ *     key/NAME                      an access key (access_key.h)
+ *     bucket/NAME/CREATED/SETTING   a document (bucket.h). CREATED is the creation time in the bucket's record, so a
+ *                                   later bucket of the same name inherits nothing.
+ *     bucket/NAME/CREATED/record    empty; written after each change of the record, so that gateways read that again
+ *
+ * The copy is used only while the leader has confirmed it within S3_CONFIG_TRUST_MS. A record is cached for a few
+ * seconds, because commands change it without a gateway. */
+#ifndef SHOAL_S3_CONFIG_H
+#define SHOAL_S3_CONFIG_H
+
+#include <inttypes.h>
+#include <uv.h>
+
+#include "cli/gateways/s3/auth/access_key.h"
+#include "cli/gateways/s3/buckets/bucket.h"
+
+#define S3_CONFIG_TRUST_MS 12000 /* an idle watch is confirmed every 5 seconds */
+#define S3_BUCKET_ROW "bucket/"
+#define S3_BUCKET_ROW_FORMAT S3_BUCKET_ROW "%s/%" PRIu64 "/%s"
+
+struct s3_config;
+struct s3_config *s3_config_open(struct shoal *s, uv_loop_t *loop);
+/* Call it before shoal_close. The loop must run once more. */
+void s3_config_close(struct s3_config *c);
+bool s3_config_is_current(const struct s3_config *c);
+/* Whether it is current, and includes this revision of the space. */
+bool s3_config_includes(const struct s3_config *c, uint64_t revision);
+
+/* The result is valid until the loop runs again, unless the caller takes a reference. */
+const struct s3_key *s3_config_key(const struct s3_config *c, const char *access_key);
+bool s3_config_has_user(const struct s3_config *c, const char *name);
+void s3_key_ref(const struct s3_key *key);
+void s3_key_unref(const struct s3_key *key); /* NULL is fine */
+
+/* Returns a reference, or NULL if the caller must read the record and pass it to s3_config_add_bucket. */
+struct s3_bucket *s3_config_bucket(struct s3_config *c, const char *name);
+/* Counts the changes of buckets' rows. */
+uint64_t s3_config_changes(const struct s3_config *c);
+/* Returns a reference to the bucket with its settings. `changes` is the count from before the record was requested. */
+struct s3_bucket *s3_config_add_bucket(struct s3_config *c, const struct shoal_bucket *found, uint64_t changes);
+void s3_config_forget_bucket(struct s3_config *c, const char *name);
+
+/* Finds the first bucket after `name`, which may be empty, that has a row for the setting. Overwrites `name`. */
+bool s3_config_next_with(const struct s3_config *c, enum s3_setting setting, char name[SHOAL_BUCKET_MAX + 1]);
+/* Counts the changes of this setting in all buckets. */
+uint64_t s3_config_changes_of(const struct s3_config *c, enum s3_setting setting);
+
+#endif

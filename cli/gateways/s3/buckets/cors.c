@@ -1,0 +1,107 @@
+#include "cli/gateways/s3/buckets/cors.h"
+
+#include <string.h>
+#include <strings.h>
+
+#define CORS_RULES_MAX 100
+
+static bool check_patterns(const struct s3_element *rule, const char *name, struct s3_refusal *why) {
+    for (const struct s3_element *e = s3_xml_child(rule, name); e; e = s3_xml_next(e)) {
+        if (strchr(e->text, '*') != strrchr(e->text, '*')) {
+            return s3_refuse(why, S3_InvalidRequest, "The %s '%s' has more than one wildcard.", name, e->text);
+        }
+    }
+    return true;
+}
+
+bool s3_cors_knows_method(const char *method) {
+    static const char *const methods[] = {"GET", "HEAD", "PUT", "POST", "DELETE"};
+    bool known = false;
+    for (size_t i = 0; i < sizeof(methods) / sizeof(methods[0]); i++) {
+        known = known || strcmp(method, methods[i]) == 0;
+    }
+    return known;
+}
+
+static bool check_methods(const struct s3_element *rule, struct s3_refusal *why) {
+    for (const struct s3_element *e = s3_xml_child(rule, "AllowedMethod"); e; e = s3_xml_next(e)) {
+        if (!s3_cors_knows_method(e->text)) {
+            return s3_refuse(why, S3_InvalidRequest, "The method '%s' is not GET, HEAD, PUT, POST or DELETE.", e->text);
+        }
+    }
+    return true;
+}
+
+bool s3_cors_check(const struct s3_element *root, struct s3_refusal *why) {
+    bool valid = s3_expect_children(root, "/CORSRule+", why) &&
+                 (s3_count_children(root, "CORSRule") <= CORS_RULES_MAX ||
+                  s3_refuse(why, S3_InvalidRequest, "A bucket can have at most %d CORS rules.", CORS_RULES_MAX));
+    for (const struct s3_element *rule = root->children; valid && rule; rule = rule->next) {
+        valid = s3_expect_children(
+                    rule, "ID? AllowedOrigin+ AllowedMethod+ AllowedHeader* ExposeHeader* MaxAgeSeconds?", why) &&
+                check_patterns(rule, "AllowedOrigin", why) && check_patterns(rule, "AllowedHeader", why) &&
+                check_methods(rule, why) && s3_child_number(rule, "MaxAgeSeconds", 0, INT32_MAX, &(uint64_t){0}, why);
+    }
+    return valid;
+}
+
+/* Returns the first of the rule's patterns with this name that matches the text. */
+static const char *find_match(const struct s3_element *rule, const char *name, const char *text, size_t size) {
+    for (const struct s3_element *e = s3_xml_child(rule, name); e; e = s3_xml_next(e)) {
+        size_t head = strcspn(e->text, "*");
+        bool has_star = e->text[head] == '*';
+        size_t tail = has_star ? strlen(e->text + head + 1) : 0;
+        if ((has_star ? size >= head + tail : size == head) && strncasecmp(text, e->text, head) == 0 &&
+            strncasecmp(text + size - tail, e->text + head + has_star, tail) == 0) {
+            return e->text;
+        }
+    }
+    return NULL;
+}
+
+static bool allows_headers(const struct s3_element *rule, const char *list) {
+    while (list && *(list += strspn(list, ", \t")) != '\0') {
+        size_t size = strcspn(list, ", \t");
+        if (!find_match(rule, "AllowedHeader", list, size)) {
+            return false;
+        }
+        list += size;
+    }
+    return true;
+}
+
+static void add_list(struct s3_request *r, const char *header, const struct s3_element *first) {
+    struct buf list;
+    buf_init(&list, SHOAL_VALUE_MAX);
+    for (const struct s3_element *e = first; e; e = s3_xml_next(e)) {
+        buf_append(&list, e->text, strlen(e->text));
+        buf_append(&list, s3_xml_next(e) ? ", " : "", s3_xml_next(e) ? 2 : 1);
+    }
+    s3_add_header(r, header, list.error ? NULL : (const char *)list.bytes);
+    buf_release(&list);
+}
+
+bool s3_cors_add_headers(struct s3_request *r, const struct s3_element *root) {
+    if (!root) {
+        return false;
+    }
+    const char *origin = s3_header(r, "origin"), *requested = s3_header(r, "access-control-request-method");
+    const char *method = requested ? requested : r->method, *headers = s3_header(r, "access-control-request-headers");
+    /* A cache must not reuse even a response without CORS headers for another origin. */
+    s3_add_header(r, "Vary", "Origin, Access-Control-Request-Headers, Access-Control-Request-Method");
+    for (const struct s3_element *rule = root->children; origin && rule; rule = rule->next) {
+        const char *pattern = find_match(rule, "AllowedOrigin", origin, strlen(origin));
+        if (pattern && find_match(rule, "AllowedMethod", method, strlen(method)) && allows_headers(rule, headers)) {
+            bool any_origin = strcmp(pattern, "*") == 0;
+            s3_add_header(r, "Access-Control-Allow-Origin", any_origin ? "*" : origin);
+            s3_add_header(r, "Access-Control-Allow-Credentials", any_origin ? NULL : "true");
+            s3_add_header(r, "Access-Control-Allow-Headers",
+                          headers && headers[0] ? http_lowercase(&r->arena, headers, strlen(headers)) : NULL);
+            s3_add_header(r, "Access-Control-Max-Age", s3_xml_child_text(rule, "MaxAgeSeconds"));
+            add_list(r, "Access-Control-Allow-Methods", s3_xml_child(rule, "AllowedMethod"));
+            add_list(r, "Access-Control-Expose-Headers", s3_xml_child(rule, "ExposeHeader"));
+            return true;
+        }
+    }
+    return false;
+}

@@ -1,0 +1,262 @@
+#include "cli/gateways/s3/buckets/lifecycle.h"
+
+#include <string.h>
+
+#include "cli/gateways/s3/buckets/bucket.h"
+
+#define DAY_MS UINT64_C(86400000)
+#define RULES_MAX 1000
+#define RULE_ID_MAX 255
+#define NEWER_VERSIONS_MAX 100
+#define TAGS_MAX 50
+
+/* A count of days is 0 if the rule has no such action. */
+struct lifecycle_rule {
+    const struct s3_element *element;
+    const char *id, *prefix;
+    bool enabled;
+    const struct s3_element *tags; /* the first <Tag> */
+    uint64_t size_above, size_below;
+    bool has_size_above;
+    uint64_t days, date_ms;
+    bool removes_markers;
+    uint64_t noncurrent_days, newer_kept;
+    uint64_t upload_days;
+};
+
+struct s3_lifecycle {
+    struct lifecycle_rule *rules;
+    size_t count;
+};
+
+/* ---- parsing ---------------------------------------------------------------------------------------------------- */
+
+static bool has_one_child_at_most(const struct s3_element *e, struct s3_refusal *why) {
+    return !e || !e->children || !e->children->next ||
+           s3_refuse(why, S3_MalformedXML, "<%s> cannot have both <%s> and <%s>.", e->name, e->children->name,
+                     e->children->next->name);
+}
+
+/* Several conditions without <And> are accepted, because they have only one possible meaning. */
+static bool read_filter(const struct s3_element *element, struct lifecycle_rule *rule, struct s3_refusal *why) {
+    const struct s3_element *filter = s3_xml_child(element, "Filter"), *all = s3_xml_child(filter, "And");
+    const struct s3_element *terms = all ? all : filter;
+    if (filter && s3_xml_child(element, "Prefix")) {
+        return s3_refuse(why, S3_MalformedXML, "A rule cannot have both <Prefix> and <Filter>.");
+    }
+    if ((all && !has_one_child_at_most(filter, why)) ||
+        !s3_expect_children(terms, "Prefix? /Tag* ObjectSizeGreaterThan? ObjectSizeLessThan?", why) ||
+        !s3_child_number(terms, "ObjectSizeGreaterThan", 0, INT64_MAX, &rule->size_above, why) ||
+        !s3_child_number(terms, "ObjectSizeLessThan", rule->size_above + 1, INT64_MAX, &rule->size_below, why)) {
+        return false;
+    }
+    const char *prefix = s3_xml_child_text(filter ? terms : element, "Prefix");
+    rule->prefix = prefix ? prefix : "";
+    rule->has_size_above = s3_xml_child(terms, "ObjectSizeGreaterThan") != NULL;
+    rule->tags = s3_xml_child(terms, "Tag");
+    for (const struct s3_element *tag = rule->tags; tag; tag = s3_xml_next(tag)) {
+        if (!s3_expect_children(tag, "Key Value", why)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool read_date(const struct s3_element *action, uint64_t *ret_date_ms, struct s3_refusal *why) {
+    const char *date = s3_xml_child_text(action, "Date");
+    return !date || (http_parse_iso_date(date, ret_date_ms) && *ret_date_ms % DAY_MS == 0) ||
+           s3_refuse(why, S3_InvalidArgument, "The <Date> '%s' is not a midnight UTC in ISO 8601 format.", date);
+}
+
+static bool read_actions(const struct s3_element *element, struct lifecycle_rule *rule, struct s3_refusal *why) {
+    const struct s3_element *expiry = s3_xml_child(element, "Expiration");
+    const struct s3_element *noncurrent = s3_xml_child(element, "NoncurrentVersionExpiration");
+    const struct s3_element *uploads = s3_xml_child(element, "AbortIncompleteMultipartUpload");
+    const struct s3_element *transition = s3_xml_child(element, "Transition");
+    if (transition || s3_xml_child(element, "NoncurrentVersionTransition")) {
+        return read_date(transition, &(uint64_t){0}, why) &&
+               s3_refuse(why, S3_NotImplemented, "Transitions are not supported, because a bucket has one class.");
+    }
+    if (!expiry && !noncurrent && !uploads) {
+        return s3_refuse(why, S3_InvalidRequest, "The rule '%s' has no action.", rule->id);
+    }
+    if (s3_xml_child(expiry, "Days") && s3_xml_child(expiry, "Date")) {
+        return s3_refuse(why, S3_MalformedXML, "<Expiration> cannot have both <Days> and <Date>.");
+    }
+    return s3_expect_children(expiry, "Days? Date? ExpiredObjectDeleteMarker?", why) &&
+           s3_child_number(expiry, "Days", 1, INT32_MAX, &rule->days, why) && read_date(expiry, &rule->date_ms, why) &&
+           s3_child_bool(expiry, "ExpiredObjectDeleteMarker", &rule->removes_markers, why) &&
+           s3_expect_children(noncurrent, "NoncurrentDays NewerNoncurrentVersions?", why) &&
+           s3_child_number(noncurrent, "NoncurrentDays", 1, INT32_MAX, &rule->noncurrent_days, why) &&
+           s3_child_number(noncurrent, "NewerNoncurrentVersions", 0, NEWER_VERSIONS_MAX, &rule->newer_kept, why) &&
+           s3_expect_children(uploads, "DaysAfterInitiation", why) &&
+           s3_child_number(uploads, "DaysAfterInitiation", 1, INT32_MAX, &rule->upload_days, why);
+}
+
+static bool read_rule(const struct s3_element *element, struct lifecycle_rule *rule, struct s3_refusal *why) {
+    const char *id = s3_xml_child_text(element, "ID"), *status = s3_xml_child_text(element, "Status");
+    *rule =
+        (struct lifecycle_rule){.element = element, .id = id ? id : "", .size_below = UINT64_MAX, .date_ms = S3_NEVER};
+    if (!s3_expect_children(element,
+                            "ID? Prefix? /Filter? Status /Expiration? /NoncurrentVersionExpiration? "
+                            "/AbortIncompleteMultipartUpload? /Transition* /NoncurrentVersionTransition*",
+                            why)) {
+        return false;
+    }
+    if (strlen(rule->id) > RULE_ID_MAX) {
+        return s3_refuse(why, S3_InvalidArgument, "The ID of a rule is longer than %d bytes.", RULE_ID_MAX);
+    }
+    rule->enabled = strcmp(status, "Enabled") == 0;
+    if (!rule->enabled && strcmp(status, "Disabled") != 0) {
+        return s3_refuse(why, S3_MalformedXML, "The <Status> of a rule must be Enabled or Disabled.");
+    }
+    if (!read_filter(element, rule, why) || !read_actions(element, rule, why)) {
+        return false;
+    }
+    bool filters_objects = rule->tags || rule->has_size_above || rule->size_below != UINT64_MAX;
+    return !((filters_objects && rule->upload_days > 0) || (rule->tags && rule->removes_markers)) ||
+           s3_refuse(why, S3_InvalidRequest, "The rule '%s' can select uploads and delete markers only by prefix.",
+                     rule->id);
+}
+
+static size_t count_id(const struct s3_lifecycle *l, const char *id) {
+    size_t count = 0;
+    for (size_t i = 0; i < l->count; i++) {
+        count += strcmp(l->rules[i].id, id) == 0;
+    }
+    return count;
+}
+
+const struct s3_lifecycle *s3_lifecycle_parse(struct http_arena *a, const struct s3_element *root,
+                                              struct s3_refusal *why) {
+    struct s3_lifecycle *l = http_arena_alloc(a, sizeof(*l));
+    size_t count = s3_count_children(root, "Rule"), generated = 0;
+    if (!s3_expect_children(root, "/Rule+", why) ||
+        (count > RULES_MAX && !s3_refuse(why, S3_InvalidRequest, "A bucket can have at most %d rules.", RULES_MAX))) {
+        return NULL;
+    }
+    l->rules = http_arena_alloc(a, count * sizeof(*l->rules));
+    for (const struct s3_element *e = root->children; e; e = e->next) {
+        struct lifecycle_rule *rule = &l->rules[l->count++];
+        if (!read_rule(e, rule, why)) {
+            return NULL;
+        }
+        if (rule->id[0] != '\0' && count_id(l, rule->id) > 1) {
+            (void)s3_refuse(why, S3_InvalidArgument, "Two rules have the ID '%s'.", rule->id);
+            return NULL;
+        }
+    }
+    for (struct lifecycle_rule *rule = l->rules; rule < l->rules + l->count; rule++) {
+        while (rule->id[0] == '\0') {
+            const char *id = http_arena_printf(a, "rule-%zu", ++generated);
+            rule->id = count_id(l, id) == 0 ? id : "";
+        }
+    }
+    return l;
+}
+
+void s3_lifecycle_write(struct s3_xml *x, const struct s3_lifecycle *l) {
+    for (const struct lifecycle_rule *rule = l->rules; rule < l->rules + l->count; rule++) {
+        s3_xml_open(x, "Rule");
+        s3_xml_text(x, "ID", rule->id);
+        for (const struct s3_element *e = rule->element->children; e; e = e->next) {
+            if (strcmp(e->name, "ID") != 0) {
+                s3_xml_open(x, e->name);
+                s3_xml_content(x, e->text);
+                s3_copy_children(x, e);
+                s3_xml_close(x);
+            }
+        }
+        s3_xml_close(x);
+    }
+}
+
+/* ---- evaluation ------------------------------------------------------------------------------------------------- */
+
+static bool has_tags(const struct lifecycle_rule *rule, const char *encoded) {
+    struct http_arena scratch = {0};
+    struct http_pair *tags;
+    size_t count;
+    bool found = encoded && http_parse_query(&scratch, encoded, TAGS_MAX, &tags, &count);
+    for (const struct s3_element *wanted = rule->tags; found && wanted; wanted = s3_xml_next(wanted)) {
+        found = false;
+        for (size_t i = 0; i < count && !found; i++) {
+            found = strcmp(tags[i].name, s3_xml_child_text(wanted, "Key")) == 0 &&
+                    strcmp(tags[i].value, s3_xml_child_text(wanted, "Value")) == 0;
+        }
+    }
+    http_arena_release(&scratch);
+    return found;
+}
+
+static bool selects(const struct lifecycle_rule *rule, const struct s3_lifecycle_item *item) {
+    return rule->enabled && strncmp(item->key, rule->prefix, strlen(rule->prefix)) == 0 &&
+           (!rule->has_size_above || item->size > rule->size_above) && item->size < rule->size_below &&
+           (!rule->tags || item->any_tags || has_tags(rule, item->tags));
+}
+
+/* As in S3, the time is rounded up to the next midnight UTC. */
+static uint64_t after_days(uint64_t since_ms, uint64_t days) {
+    return days == 0 ? S3_NEVER : (since_ms / DAY_MS + days + 1) * DAY_MS;
+}
+
+static uint64_t rule_due_ms(const struct lifecycle_rule *rule, const struct s3_lifecycle_item *item) {
+    uint64_t expiry_ms = rule->days > 0 ? after_days(item->since_ms, rule->days) : rule->date_ms;
+    switch (item->kind) {
+    case S3_ITEM_CURRENT:
+        return expiry_ms;
+    case S3_ITEM_NONCURRENT:
+        return item->newer < rule->newer_kept ? S3_NEVER : after_days(item->since_ms, rule->noncurrent_days);
+    case S3_ITEM_LONE_MARKER:
+        return rule->removes_markers ? 0 : expiry_ms;
+    default:
+        return after_days(item->since_ms, rule->upload_days);
+    }
+}
+
+uint64_t s3_lifecycle_due_ms(const struct s3_lifecycle *l, const struct s3_lifecycle_item *item,
+                             const char **ret_rule_id) {
+    uint64_t earliest_ms = S3_NEVER;
+    for (size_t i = 0; l && i < l->count; i++) {
+        uint64_t due_ms = rule_due_ms(&l->rules[i], item);
+        if (due_ms < earliest_ms && selects(&l->rules[i], item)) {
+            earliest_ms = due_ms;
+            if (ret_rule_id) {
+                *ret_rule_id = l->rules[i].id;
+            }
+        }
+    }
+    return earliest_ms;
+}
+
+const char *s3_lifecycle_prefix(struct http_arena *a, const struct s3_lifecycle *l, bool uploads) {
+    char *common = NULL;
+    for (size_t i = 0; l && i < l->count; i++) {
+        const struct lifecycle_rule *rule = &l->rules[i];
+        bool on_objects =
+            rule->days > 0 || rule->date_ms != S3_NEVER || rule->removes_markers || rule->noncurrent_days > 0;
+        if (rule->enabled && (uploads ? rule->upload_days > 0 : on_objects)) {
+            size_t size = 0;
+            common = common ? common : http_arena_copy(a, rule->prefix, strlen(rule->prefix));
+            while (common[size] != '\0' && common[size] == rule->prefix[size]) {
+                size++;
+            }
+            common[size] = '\0';
+        }
+    }
+    return common;
+}
+
+void s3_lifecycle_add_header(struct s3_request *r, const char *key, uint64_t size, uint64_t modified_ms,
+                             const char *tags) {
+    const struct s3_lifecycle_item item = {
+        .kind = S3_ITEM_CURRENT, .key = key, .size = size, .since_ms = modified_ms, .tags = tags};
+    const char *id = "";
+    char date[HTTP_DATE_SIZE];
+    uint64_t due_ms = s3_lifecycle_due_ms(r->settings->lifecycle, &item, &id);
+    if (due_ms != S3_NEVER) {
+        http_format_date(due_ms, date);
+        s3_add_headerf(r, "x-amz-expiration", "expiry-date=\"%s\", rule-id=\"%s\"", date,
+                       http_url_encode(&r->arena, id, true));
+    }
+}

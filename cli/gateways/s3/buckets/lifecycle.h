@@ -1,0 +1,42 @@
+/* The lifecycle rules of a bucket, and when they remove something. Pure. */
+#ifndef SHOAL_S3_LIFECYCLE_H
+#define SHOAL_S3_LIFECYCLE_H
+
+#include "cli/gateways/s3/xml/document.h"
+#include "cli/gateways/s3/request.h"
+
+#define S3_NEVER UINT64_MAX
+
+struct s3_lifecycle;
+/* Returns NULL if the <LifecycleConfiguration> is refused. The result points into `root`, and lives in the arena. */
+const struct s3_lifecycle *s3_lifecycle_parse(struct http_arena *a, const struct s3_element *root,
+                                              struct s3_refusal *why);
+/* Writes the rules, each with an ID. */
+void s3_lifecycle_write(struct s3_xml *x, const struct s3_lifecycle *l);
+
+enum s3_item_kind {
+    S3_ITEM_CURRENT,
+    S3_ITEM_NONCURRENT,
+    S3_ITEM_LONE_MARKER, /* a delete marker without older versions */
+    S3_ITEM_UPLOAD
+};
+struct s3_lifecycle_item {
+    enum s3_item_kind kind;
+    const char *key;
+    uint64_t size;
+    uint64_t since_ms; /* its creation; for a noncurrent version, the creation of its successor */
+    uint64_t newer;    /* noncurrent versions of the key that are newer than this one */
+    const char *tags;  /* encoded as in x-amz-tagging; may be NULL */
+    bool any_tags;     /* assume that every tag filter matches */
+};
+/* Returns the time from which a rule removes the item, or S3_NEVER. `l` and `ret_rule_id` may be NULL. */
+uint64_t s3_lifecycle_due_ms(const struct s3_lifecycle *l, const struct s3_lifecycle_item *item,
+                             const char **ret_rule_id);
+/* Returns the longest prefix of all keys whose uploads, or else whose objects, a rule can remove; NULL if none can. */
+const char *s3_lifecycle_prefix(struct http_arena *a, const struct s3_lifecycle *l, bool uploads);
+
+/* Adds x-amz-expiration to the response if a rule of the request's bucket will expire this current version. */
+void s3_lifecycle_add_header(struct s3_request *r, const char *key, uint64_t size, uint64_t modified_ms,
+                             const char *tags);
+
+#endif

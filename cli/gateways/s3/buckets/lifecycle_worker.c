@@ -1,0 +1,171 @@
+#include "cli/gateways/s3/buckets/lifecycle_worker.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+#include "cli/gateways/s3/buckets/lifecycle_sweep.h"
+#include "cli/term/command.h"
+#include "crypto/check.h"
+
+#define ELECTION "s3-system/lifecycle"
+#define CLOCK_PROBE "s3-system/clock"
+#define TICK_MS 500
+#define RETRY_MS 600000
+#define DAY_MS UINT64_C(86400000)
+
+struct s3_lifecycle_worker {
+    struct shoal *shoal;
+    struct s3_config *config;
+    uv_timer_t tick;
+    struct shoal_op *election;
+    uint64_t changes, next_pass_at_ms;
+
+    /* A pass reads the swarm's clock, and then the record and the contents of one bucket after another. */
+    bool in_pass;
+    struct shoal_op *op;
+    struct s3_sweep *sweep;
+    uint64_t time_ms, bucket_changes;
+    char bucket[SHOAL_BUCKET_MAX + 1];
+};
+
+static void cancel_work(struct s3_lifecycle_worker *w) {
+    shoal_op_free(w->op);
+    s3_sweep_free(w->sweep);
+    w->op = NULL;
+    w->sweep = NULL;
+}
+
+static void start_op(struct s3_lifecycle_worker *w, struct shoal_op *op, shoal_callback *callback) {
+    cancel_work(w);
+    w->op = shoal_op_notify(op, callback, w);
+    CHECK(w->op);
+}
+
+static void schedule_pass(struct s3_lifecycle_worker *w, uint64_t delay_ms) {
+    uint64_t at_ms = shoal_now_ms() + delay_ms;
+    w->next_pass_at_ms = at_ms < w->next_pass_at_ms ? at_ms : w->next_pass_at_ms;
+}
+
+static void record_read(struct shoal_op *op, void *ctx);
+
+static void next_bucket(struct s3_lifecycle_worker *w) {
+    cancel_work(w);
+    w->in_pass = s3_config_next_with(w->config, S3_SETTING_LIFECYCLE, w->bucket);
+    w->bucket_changes = s3_config_changes(w->config);
+    if (w->in_pass) {
+        start_op(w, shoal_bucket_head(w->shoal, w->bucket), record_read);
+    }
+}
+
+static void bucket_swept(void *ctx, bool complete) {
+    if (!complete) {
+        schedule_pass(ctx, RETRY_MS);
+    }
+    next_bucket(ctx);
+}
+
+static void record_read(struct shoal_op *op, void *ctx) {
+    struct s3_lifecycle_worker *w = ctx;
+    const struct shoal_bucket *found;
+    int rc = shoal_bucket_next(op, &found);
+    if (rc == 0) {
+        struct s3_bucket *bucket = s3_config_add_bucket(w->config, found, w->bucket_changes);
+        cancel_work(w);
+        w->sweep = s3_sweep_new(w->shoal, bucket, w->time_ms, bucket_swept, w);
+        if (!w->sweep) {
+            next_bucket(w);
+        }
+    } else if (rc != SHOAL_PENDING) {
+        bucket_swept(w, rc == SHOAL_ERR_NO_BUCKET);
+    }
+}
+
+static void probe_removed(struct shoal_op *op, void *ctx) {
+    if (shoal_wait(op) != SHOAL_PENDING) {
+        next_bucket(ctx);
+    }
+}
+
+/* One wrong clock must not remove anything (I10): the pass uses the earlier of the gateway's time and the swarm's.
+ * The start of an upload, which is aborted at once, shows the swarm's time without creating a file. */
+static void clock_read(struct shoal_op *op, void *ctx) {
+    struct s3_lifecycle_worker *w = ctx;
+    const struct shoal_file *probe;
+    int rc = shoal_file_info(op, &probe);
+    if (rc == 0) {
+        uint64_t own_ms = (uint64_t)time(NULL) * 1000;
+        w->time_ms = own_ms < probe->modified_ms ? own_ms : probe->modified_ms;
+        schedule_pass(w, DAY_MS - w->time_ms % DAY_MS + RETRY_MS);
+        start_op(w, shoal_upload_abort(w->shoal, CLOCK_PROBE, &probe->version), probe_removed);
+    } else if (rc != SHOAL_PENDING) {
+        cli_error("s3: lifecycle: cannot read the swarm's time, and will retry: %s", shoal_op_error(op));
+        cancel_work(w);
+        w->in_pass = false;
+        schedule_pass(w, RETRY_MS);
+    }
+}
+
+static void stop_pass(struct s3_lifecycle_worker *w) {
+    cancel_work(w);
+    w->next_pass_at_ms = w->in_pass ? 0 : w->next_pass_at_ms;
+    w->in_pass = false;
+}
+
+/* A gateway stands for election only while some bucket has rules, so an idle one renews no lease. */
+static bool is_elected(struct s3_lifecycle_worker *w) {
+    const struct shoal_lease *lease;
+    bool wanted = s3_config_is_current(w->config) &&
+                  s3_config_next_with(w->config, S3_SETTING_LIFECYCLE, (char[SHOAL_BUCKET_MAX + 1]){""});
+    if (wanted && !w->election) {
+        w->election = shoal_op_set_wait(shoal_elect(w->shoal, ELECTION, SHOAL_FOREVER, NULL), 0);
+    }
+    int rc = wanted ? shoal_lease_state(w->election, &lease) : SHOAL_DONE;
+    if (rc != 0 && rc != SHOAL_PENDING) {
+        shoal_op_free(w->election);
+        w->election = NULL;
+    }
+    return rc == 0;
+}
+
+static void tick(uv_timer_t *timer) {
+    struct s3_lifecycle_worker *w = timer->data;
+    uint64_t changes = s3_config_changes_of(w->config, S3_SETTING_LIFECYCLE);
+    if (!is_elected(w)) {
+        stop_pass(w);
+        return;
+    }
+    if (changes != w->changes) {
+        w->changes = changes;
+        w->next_pass_at_ms = 0;
+        if (w->sweep) { /* its rules may have been withdrawn */
+            next_bucket(w);
+        }
+    }
+    if (!w->in_pass && shoal_now_ms() >= w->next_pass_at_ms) {
+        w->in_pass = true;
+        w->bucket[0] = '\0';
+        w->next_pass_at_ms = UINT64_MAX;
+        start_op(w, shoal_upload_begin(w->shoal, CLOCK_PROBE, NULL), clock_read);
+    }
+}
+
+struct s3_lifecycle_worker *s3_lifecycle_worker_open(struct shoal *s, struct s3_config *config, uv_loop_t *loop) {
+    struct s3_lifecycle_worker *w = calloc(1, sizeof(*w));
+    CHECK(w);
+    w->shoal = s;
+    w->config = config;
+    (void)uv_timer_init(loop, &w->tick);
+    w->tick.data = w;
+    (void)uv_timer_start(&w->tick, tick, TICK_MS, TICK_MS);
+    return w;
+}
+
+static void timer_closed(uv_handle_t *handle) {
+    free(handle->data);
+}
+
+void s3_lifecycle_worker_close(struct s3_lifecycle_worker *w) {
+    cancel_work(w);
+    shoal_op_free(w->election);
+    uv_close((uv_handle_t *)&w->tick, timer_closed);
+}

@@ -1,0 +1,250 @@
+/* ListObjects, ListObjectsV2 and ListObjectVersions. The node applies the delimiter, so a page is one request. */
+#include <string.h>
+
+#include "cli/gateways/s3/auth/authorize.h"
+#include "cli/gateways/s3/objects/object_record.h"
+#include "cli/gateways/s3/routes.h"
+
+#define PAGE_KEYS_MAX 1000
+
+enum listing_api { LIST_V1, LIST_V2, LIST_VERSIONS };
+
+/* NextVersionIdMarker, in hexadecimal. It has more than the last version's id, because the client may delete that
+ * version before it requests the next page. */
+struct version_marker {
+    struct shoal_version last;
+    uint8_t modified_ms[sizeof(uint64_t)];
+    struct shoal_version next; /* zeros: the key has no further version */
+};
+
+struct object_listing {
+    enum listing_api api;
+    struct s3_xml *xml;
+    struct shoal_list_options options;
+    bool url_encoded, with_owner;
+    uint64_t keys_max, count;
+    const char **folders; /* written after the objects, because some parsers need each kind in one run */
+    size_t folder_count;
+    char last_key[SHOAL_FILE_KEY_MAX + 1];
+    char last_version[S3_VERSION_ID_SIZE]; /* empty after a folder */
+    struct version_marker marker;
+};
+
+static const char *parameter(const struct s3_request *r, const char *name) {
+    const char *value = s3_query(r, name);
+    return value ? value : "";
+}
+
+/* Writes a key, or a part of one. */
+static void write_key(struct s3_request *r, const char *element, const char *text) {
+    const struct object_listing *l = r->state;
+    s3_xml_text(l->xml, element, text && l->url_encoded ? http_url_encode(&r->arena, text, true) : text);
+}
+
+static void write_object(struct s3_request *r, const struct shoal_file *file) {
+    const struct object_listing *l = r->state;
+    struct s3_summary summary;
+    char etag[S3_ETAG_SIZE];
+    /* One entry that this release cannot decode must not hide the others, or itself. */
+    bool decoded = s3_summary_decode(file, &summary) == 0;
+    s3_xml_open(l->xml, l->api != LIST_VERSIONS ? "Contents" : file->is_marker ? "DeleteMarker" : "Version");
+    write_key(r, "Key", file->key);
+    if (l->api == LIST_VERSIONS) {
+        s3_xml_text(l->xml, "VersionId", l->last_version);
+        s3_xml_bool(l->xml, "IsLatest", !file->is_old);
+    }
+    /* S3 lists whole seconds, so that the time equals Last-Modified. */
+    s3_xml_date(l->xml, "LastModified", file->modified_ms / 1000 * 1000);
+    if (!file->is_marker && decoded) {
+        s3_etag_text(&summary, etag);
+        s3_xml_text(l->xml, "ETag", etag);
+    }
+    if (decoded && summary.checksum.algorithm != S3_NO_CHECKSUM) {
+        s3_xml_text(l->xml, "ChecksumAlgorithm", s3_algorithm_info(summary.checksum.algorithm)->name);
+        s3_xml_text(l->xml, "ChecksumType", s3_checksum_type(&summary));
+    }
+    if (!file->is_marker) {
+        s3_xml_number(l->xml, "Size", decoded ? summary.size : file->size);
+        s3_xml_text(l->xml, "StorageClass", "STANDARD");
+    }
+    if (l->with_owner) {
+        s3_xml_user(l->xml, "Owner", s3_object_owner(r->settings, decoded ? summary.owner : NULL));
+    }
+    s3_xml_close(l->xml);
+}
+
+static void take_entry(struct s3_request *r, const struct shoal_file *file) {
+    struct object_listing *l = r->state;
+    size_t size = strnlen(file->key, SHOAL_FILE_KEY_MAX);
+    memcpy(l->last_key, file->key, size);
+    l->last_key[size] = l->last_version[0] = '\0';
+    l->count++;
+    if (file->is_folder) {
+        l->folders[l->folder_count++] = http_arena_copy(&r->arena, file->key, size);
+        return;
+    }
+    if (l->api == LIST_VERSIONS) {
+        s3_version_id_text(&file->version, file->is_versioned, l->last_version);
+        l->marker.last = file->version;
+        put_u64(l->marker.modified_ms, file->modified_ms);
+    }
+    write_object(r, file);
+}
+
+static void write_continuation(struct s3_request *r) {
+    const struct object_listing *l = r->state;
+    char token[HTTP_BASE64_SIZE(SHOAL_FILE_KEY_MAX)];
+    if (l->api == LIST_V2) {
+        http_base64(l->last_key, strlen(l->last_key), token);
+        s3_xml_text(l->xml, "NextContinuationToken", token);
+    } else if (l->api == LIST_VERSIONS) {
+        write_key(r, "NextKeyMarker", l->last_key);
+        http_hex(&l->marker, sizeof(l->marker), token);
+        s3_xml_text(l->xml, "NextVersionIdMarker", l->last_version[0] ? token : NULL);
+    } else if (l->options.delimiter[0] != '\0') {
+        write_key(r, "NextMarker", l->last_key);
+    }
+}
+
+static void send_page(struct s3_request *r, bool truncated) {
+    const struct object_listing *l = r->state;
+    for (size_t i = 0; i < l->folder_count; i++) {
+        s3_xml_open(l->xml, "CommonPrefixes");
+        write_key(r, "Prefix", l->folders[i]);
+        s3_xml_close(l->xml);
+    }
+    if (l->api == LIST_V2) {
+        s3_xml_number(l->xml, "KeyCount", l->count);
+    }
+    s3_xml_bool(l->xml, "IsTruncated", truncated);
+    if (truncated) {
+        write_continuation(r);
+    }
+    s3_send_xml(r, 200);
+}
+
+/* A plain version id does not locate a version that was deleted, and the node then repeats the key. */
+static bool has_lost_position(const struct object_listing *l, const struct shoal_file *file) {
+    return l->options.after && l->options.after_ms == 0 && l->count == 0 && !file->is_old &&
+           strcmp(file->key, l->options.after) == 0;
+}
+
+static void entries_ready(struct s3_request *r, struct shoal_op *op, int status) {
+    struct object_listing *l = r->state;
+    const struct shoal_file *file;
+    while ((status = shoal_file_next(op, &file)) == 0) {
+        if (s3_is_hidden(r, file->key)) {
+            continue;
+        }
+        if (has_lost_position(l, file)) {
+            s3_failf(r, S3_InvalidArgument,
+                     "The version in version-id-marker does not exist; continue with the NextVersionIdMarker of the "
+                     "previous page.");
+            return;
+        }
+        if (l->count == l->keys_max) {
+            l->marker.next = strcmp(file->key, l->last_key) == 0 ? file->version : (struct shoal_version){0};
+            break;
+        }
+        take_entry(r, file);
+    }
+    if (status < 0) {
+        s3_fail_op(r, op, status);
+    } else if (status != SHOAL_PENDING) {
+        send_page(r, status == 0);
+    }
+}
+
+/* Reads the common parameters and starts the document, or responds with an error and returns NULL. */
+static struct object_listing *begin(struct s3_request *r, enum listing_api api) {
+    struct object_listing *l = r->state = s3_alloc(r, sizeof(*l));
+    const char *most = parameter(r, "max-keys"), *encoding = parameter(r, "encoding-type");
+    uint64_t requested = PAGE_KEYS_MAX;
+    if (most[0] != '\0' && (!http_parse_number(most, &requested) || requested > INT32_MAX)) {
+        s3_failf(r, S3_InvalidArgument, "max-keys must be a number from 0 to %d.", INT32_MAX);
+        return NULL;
+    }
+    if (encoding[0] != '\0' && strcmp(encoding, "url") != 0) {
+        s3_failf(r, S3_InvalidArgument, "encoding-type must be 'url'.");
+        return NULL;
+    }
+    l->api = api;
+    l->url_encoded = encoding[0] != '\0';
+    l->with_owner = api != LIST_V2 || strcmp(parameter(r, "fetch-owner"), "true") == 0;
+    l->keys_max = requested < PAGE_KEYS_MAX ? requested : PAGE_KEYS_MAX;
+    l->folders = s3_alloc(r, (l->keys_max + 1) * sizeof(*l->folders));
+    l->options = *SHOAL_OPTIONS(shoal_list_options, .as_object = true, .old_versions = api == LIST_VERSIONS,
+                                .delimiter = parameter(r, "delimiter"), .page_size = (uint32_t)l->keys_max + 1);
+    l->xml = s3_begin_xml(r, api == LIST_VERSIONS ? "ListVersionsResult" : "ListBucketResult");
+    s3_xml_text(l->xml, "Name", r->bucket);
+    write_key(r, "Prefix", parameter(r, "prefix"));
+    write_key(r, "Delimiter", l->options.delimiter[0] != '\0' ? l->options.delimiter : NULL);
+    s3_xml_number(l->xml, "MaxKeys", requested);
+    s3_xml_text(l->xml, "EncodingType", l->url_encoded ? "url" : NULL);
+    return l;
+}
+
+static void list_after(struct s3_request *r, const char *after) {
+    struct object_listing *l = r->state;
+    const char *prefix = parameter(r, "prefix");
+    l->options.after = after[0] != '\0' ? after : NULL;
+    if (l->keys_max == 0 || strlen(prefix) > SHOAL_FILE_KEY_MAX) {
+        send_page(r, false);
+    } else {
+        s3_follow(r, shoal_list(r->shoal, s3_printf(r, "%s/%s", r->bucket, prefix), &l->options), entries_ready);
+    }
+}
+
+void s3_list_objects(struct s3_request *r) {
+    if (begin(r, LIST_V1)) {
+        write_key(r, "Marker", parameter(r, "marker"));
+        list_after(r, parameter(r, "marker"));
+    }
+}
+
+void s3_list_objects_v2(struct s3_request *r) {
+    const char *token = parameter(r, "continuation-token");
+    char *after = s3_alloc(r, SHOAL_FILE_KEY_MAX + 1);
+    size_t size = 0;
+    if (strcmp(parameter(r, "list-type"), "2") != 0) {
+        s3_list_objects(r);
+        return;
+    }
+    if (token[0] != '\0' &&
+        (!http_parse_base64(token, SHOAL_FILE_KEY_MAX, (uint8_t *)after, &size) || strlen(after) != size)) {
+        s3_failf(r, S3_InvalidArgument, "The continuation token is not from an earlier page.");
+        return;
+    }
+    struct object_listing *l = begin(r, LIST_V2);
+    if (l) {
+        s3_xml_text(l->xml, "ContinuationToken", s3_query(r, "continuation-token"));
+        write_key(r, "StartAfter", s3_query(r, "start-after"));
+        list_after(r, size > 0 ? after : parameter(r, "start-after"));
+    }
+}
+
+static bool read_version_marker(const char *text, struct shoal_list_options *o) {
+    static const struct shoal_version none;
+    struct version_marker marker;
+    if (strlen(text) != 2 * sizeof(marker) || !http_parse_hex(text, sizeof(marker), (uint8_t *)&marker)) {
+        return s3_version_id_parse(text, &o->after_version);
+    }
+    if (memcmp(&marker.next, &none, sizeof(none)) != 0) {
+        o->after_version = marker.last;
+        o->after_ms = get_u64(marker.modified_ms);
+        o->next_version = marker.next;
+    }
+    return true;
+}
+
+void s3_list_object_versions(struct s3_request *r) {
+    const char *key = parameter(r, "key-marker"), *version = parameter(r, "version-id-marker");
+    struct object_listing *l = begin(r, LIST_VERSIONS);
+    if (l && version[0] != '\0' && (key[0] == '\0' || !read_version_marker(version, &l->options))) {
+        s3_failf(r, S3_InvalidArgument, "version-id-marker must be from an earlier page, and needs a key-marker.");
+    } else if (l) {
+        write_key(r, "KeyMarker", key);
+        s3_xml_text(l->xml, "VersionIdMarker", version);
+        list_after(r, key);
+    }
+}

@@ -1,0 +1,371 @@
+/* CopyObject and UploadPartCopy. The target refers to the chunks of the source, unless its encryption differs. The
+ * gateway reads the content only to encrypt it, or to compute a digest that the source does not have. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "cli/gateways/s3/auth/authorize.h"
+#include "cli/gateways/s3/objects/conditions.h"
+#include "cli/gateways/s3/buckets/lookup.h"
+#include "cli/gateways/s3/objects/multipart.h"
+#include "cli/gateways/s3/objects/object_headers.h"
+#include "cli/gateways/s3/objects/object_writer.h"
+#include "cli/gateways/s3/routes.h"
+
+#define ATTEMPTS_MAX 8
+#define VERSION_PARAMETER "?versionId="
+
+struct s3_copy {
+    struct s3_target target;
+    struct s3_address from;
+    bool replaces_metadata, replaces_tags;
+    struct s3_object requested; /* the target, as the request describes it */
+    struct s3_cipher *requested_cipher;
+    unsigned attempts;
+
+    struct s3_object *source;
+    struct s3_cipher *source_cipher;
+    struct http_range range;
+
+    bool rewrites, is_read;
+    struct s3_reader reader;
+    struct s3_writer writer;
+    struct s3_hash md5, checksum;
+};
+
+static s3_object_step source_found;
+
+static bool is_part(const struct s3_copy *c) {
+    return c->target.options.part > 0;
+}
+
+static void respond(struct s3_request *r, struct shoal_op *op) {
+    const struct s3_copy *c = r->state;
+    const struct s3_object *o = &c->target.object;
+    s3_target_stored(r, op);
+    s3_add_version_header(r, "x-amz-copy-source-version-id", c->from.bucket, &c->source->version,
+                          c->source->is_versioned);
+    struct s3_xml *x = s3_begin_xml(r, is_part(c) ? "CopyPartResult" : "CopyObjectResult");
+    s3_xml_date(x, "LastModified", o->modified_ms);
+    s3_xml_etag(x, &o->summary);
+    if (!is_part(c) || c->requested.summary.checksum.algorithm != S3_NO_CHECKSUM) {
+        s3_xml_checksum(r, x, &o->summary);
+    }
+    if (!is_part(c) && o->summary.checksum.algorithm != S3_NO_CHECKSUM) {
+        s3_xml_text(x, "ChecksumType", s3_checksum_type(&o->summary));
+    }
+    s3_send_xml(r, 200);
+}
+
+static void drop_streams(struct s3_request *r, struct s3_copy *c) {
+    s3_drop(r, c->reader.op);
+    s3_drop(r, c->writer.op);
+    c->reader.op = c->writer.op = NULL;
+}
+
+static void find_source(struct s3_request *r) {
+    struct s3_copy *c = r->state;
+    drop_streams(r, c);
+    if (c->attempts++ == ATTEMPTS_MAX) {
+        s3_failf(r, S3_SlowDown, "The source is replaced faster than it can be copied; retry.");
+    } else {
+        s3_find_object(r, &c->from, source_found);
+    }
+}
+
+/* ---- copying by reference --------------------------------------------------------------------------------------- */
+
+static s3_step compose_target;
+
+static void upload_confirmed(struct s3_request *r, struct shoal_op *op, int status) {
+    if (s3_take_upload(r, op, status)) {
+        find_source(r);
+    }
+}
+
+static void target_composed(struct s3_request *r, struct shoal_op *op, int status) {
+    const struct s3_copy *c = r->state;
+    if (status == 0) {
+        respond(r, op);
+    } else if (status == SHOAL_ERR_NOT_FOUND && is_part(c)) {
+        s3_await(r, shoal_upload_stat(r->shoal, r->name, &c->target.options.upload, 0), upload_confirmed);
+    } else if (status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_STALE) {
+        find_source(r);
+    } else {
+        s3_target_failed(r, op, status, compose_target);
+    }
+}
+
+static void compose_target(struct s3_request *r) {
+    struct s3_copy *c = r->state;
+    const struct shoal_piece piece = {.name = c->from.name,
+                                      .version = c->source->version,
+                                      .offset = c->range.offset,
+                                      .length = c->source_cipher ? SHOAL_TO_END : c->range.length};
+    if (s3_target_encode(r, &c->target)) {
+        s3_await(r, shoal_compose_pieces(r->shoal, r->name, &piece, 1, &c->target.options), target_composed);
+    }
+}
+
+/* ---- reading the content ---------------------------------------------------------------------------------------- */
+
+static void writer_failed(struct s3_request *r, struct s3_copy *c, int status) {
+    struct shoal_op *op = c->writer.op;
+    if (status == SHOAL_REWIND) {
+        find_source(r);
+        return;
+    }
+    c->writer.op = NULL;
+    drop_streams(r, c);
+    s3_target_failed(r, op, status, find_source);
+}
+
+/* Returns true at the end of the source, and false if the copy waits or has failed. */
+static bool pass_content(struct s3_request *r, struct s3_copy *c) {
+    int rc = 0;
+    while ((rc = s3_reader_peek(&c->reader)) == 0) {
+        size_t taken = c->reader.size;
+        int written = c->rewrites ? s3_writer_write(&c->writer, c->reader.bytes, c->reader.size, &taken) : 0;
+        s3_hash_add(&c->md5, c->reader.bytes, taken);
+        if (c->checksum.algorithm != S3_NO_CHECKSUM) {
+            s3_hash_add(&c->checksum, c->reader.bytes, taken);
+        }
+        s3_reader_consume(&c->reader, taken);
+        if (written != 0) {
+            if (written != SHOAL_PENDING) {
+                writer_failed(r, c, written);
+            }
+            return false;
+        }
+    }
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        find_source(r);
+    } else if (rc < 0) {
+        s3_reader_fail(r, &c->reader, rc);
+    }
+    return rc == SHOAL_DONE;
+}
+
+static bool take_digests(struct s3_request *r, struct s3_copy *c) {
+    struct s3_checksum checksum = {.algorithm = c->checksum.algorithm};
+    uint8_t md5[S3_MD5_SIZE];
+    s3_hash_finish(&c->md5, md5);
+    if (checksum.algorithm != S3_NO_CHECKSUM) {
+        s3_hash_finish(&c->checksum, checksum.bytes);
+    }
+    s3_target_set_content(&c->target, c->range.length, md5, &checksum);
+    s3_drop(r, c->reader.op);
+    c->reader.op = NULL;
+    c->is_read = true;
+    return s3_target_encode(r, &c->target);
+}
+
+static void streams_advanced(struct s3_request *r, struct shoal_op *op, int status) {
+    struct s3_copy *c = r->state;
+    (void)op;
+    (void)status;
+    if (!c->is_read && (!pass_content(r, c) || !take_digests(r, c))) {
+        return;
+    }
+    if (!c->rewrites) {
+        compose_target(r);
+        return;
+    }
+    int rc = s3_writer_finish(&c->writer, &c->target.options.system);
+    if (rc == 0) {
+        respond(r, c->writer.op);
+    } else if (rc != SHOAL_PENDING) {
+        writer_failed(r, c, rc);
+    }
+}
+
+static void read_source(struct s3_request *r, struct s3_copy *c, enum s3_algorithm algorithm) {
+    if (c->range.length > S3_UPLOAD_SIZE_MAX) {
+        s3_failf(r, S3_InvalidRequest, "This copy can have at most 5 GiB; copy ranges with UploadPartCopy.");
+        return;
+    }
+    c->rewrites = c->target.cipher || c->source_cipher;
+    c->is_read = false;
+    c->checksum.algorithm = S3_NO_CHECKSUM;
+    s3_hash_init(&c->md5, S3_MD5);
+    if (algorithm != S3_NO_CHECKSUM) {
+        s3_hash_init(&c->checksum, algorithm);
+    }
+    if (!s3_target_encode(r, &c->target)) {
+        return;
+    }
+    if (c->rewrites) {
+        s3_writer_start(&c->writer, r, &c->target.options, c->target.cipher, c->range.length);
+        s3_follow(r, c->writer.op, streams_advanced);
+    }
+    s3_reader_start(&c->reader, r, c->from.name, c->source, c->source_cipher, c->range);
+    s3_follow(r, c->reader.op, streams_advanced);
+}
+
+/* ---- choosing the method ---------------------------------------------------------------------------------------- */
+
+/* The target has the same stored bytes as the source, so it takes the description of those bytes. */
+static void inherit_content(struct s3_copy *c) {
+    struct s3_object *o = &c->target.object;
+    o->summary = c->source->summary;
+    memcpy(o->summary.owner, c->requested.summary.owner, sizeof(o->summary.owner));
+    o->encryption = c->source->encryption;
+    o->part_table = c->source->part_table;
+    o->part_table_size = c->source->part_table_size;
+    c->target.cipher = c->source_cipher;
+}
+
+static void copy_whole(struct s3_request *r, struct s3_copy *c) {
+    const struct s3_object *source = c->source;
+    struct s3_object *o = &c->target.object;
+    enum s3_algorithm algorithm = o->summary.checksum.algorithm;
+    if (!c->replaces_metadata) {
+        o->headers = source->headers;
+        o->header_count = source->header_count;
+        o->attributes = source->attributes;
+    }
+    if (!c->replaces_tags) {
+        o->tags = source->tags;
+        o->tag_count = source->tag_count;
+        if (!s3_target_is_allowed(r, o)) {
+            return;
+        }
+    }
+    if (!c->replaces_tags && o->tag_count > 0 && !s3_allows_object(r, &c->from, S3_GET_OBJECT_TAGGING, source)) {
+        s3_failf(r, S3_AccessDenied, "Copying the tags needs the right to read them; set x-amz-tagging-directive.");
+    } else if (s3_copy_keeps_key(r) &&
+               (algorithm == S3_NO_CHECKSUM || algorithm == source->summary.checksum.algorithm)) {
+        inherit_content(c);
+        compose_target(r);
+    } else {
+        read_source(r, c, algorithm != S3_NO_CHECKSUM ? algorithm : source->summary.checksum.algorithm);
+    }
+}
+
+static bool select_range(struct s3_request *r, struct s3_copy *c) {
+    const char *text = s3_header(r, "x-amz-copy-source-range");
+    struct http_range_spec spec;
+    if (!text) {
+        return true;
+    }
+    if (!http_parse_range(text, &spec) || spec.is_suffix || spec.last == UINT64_MAX) {
+        s3_failf(r, S3_InvalidArgument, "x-amz-copy-source-range must have the form bytes=FIRST-LAST.");
+        return false;
+    }
+    if (spec.last >= c->source->summary.size) {
+        s3_failf(r, S3_InvalidArgument, "The range lies outside the source, which has %" PRIu64 " bytes.",
+                 c->source->summary.size);
+        return false;
+    }
+    return http_resolve_range(&spec, c->source->summary.size, &c->range);
+}
+
+/* The ETag of a part is its MD5, which only a whole source without parts has at hand. */
+static void copy_part(struct s3_request *r, struct s3_copy *c) {
+    const struct s3_summary *source = &c->source->summary;
+    enum s3_algorithm algorithm = c->target.object.summary.checksum.algorithm;
+    if (!select_range(r, c)) {
+        return;
+    }
+    if (c->range.length == source->size && source->part_count == 0 && !c->source_cipher && !c->target.cipher &&
+        (algorithm == S3_NO_CHECKSUM || algorithm == source->checksum.algorithm)) {
+        s3_target_set_content(&c->target, source->size, source->md5, &source->checksum);
+        compose_target(r);
+    } else {
+        read_source(r, c, algorithm);
+    }
+}
+
+static void source_found(struct s3_request *r, struct s3_object *o) {
+    struct s3_copy *c = r->state;
+    c->source = o;
+    c->range = (struct http_range){0, o->summary.size};
+    c->target.object = c->requested;
+    c->target.cipher = c->requested_cipher;
+    if (!s3_cipher_unlock(r, o, true, &c->source_cipher) || s3_check_read_conditions(r, o, true) != S3_PROCEED) {
+        return;
+    }
+    s3_cipher_mask_checksum(c->source_cipher, &o->summary);
+    if (is_part(c)) {
+        copy_part(r, c);
+    } else {
+        copy_whole(r, c);
+    }
+}
+
+/* ---- the request ------------------------------------------------------------------------------------------------ */
+
+static void source_bucket_loaded(struct s3_request *r) {
+    const struct s3_bucket *bucket = ((const struct s3_copy *)r->state)->from.bucket;
+    const char *owner = s3_header(r, "x-amz-source-expected-bucket-owner");
+    if (!bucket) {
+        s3_failf(r, S3_NoSuchBucket, "The bucket of the source does not exist.");
+    } else if (owner && strcmp(owner, bucket->record.owner) != 0) {
+        s3_failf(r, S3_AccessDenied, "The bucket of the source has another owner.");
+    } else {
+        find_source(r);
+    }
+}
+
+static void load_source_bucket(struct s3_request *r) {
+    struct s3_copy *c = r->state;
+    const char *bucket = http_arena_copy(&r->arena, c->from.name, (size_t)(c->from.key - c->from.name - 1));
+    c->requested = c->target.object;
+    c->requested_cipher = c->target.cipher;
+    s3_load_bucket(r, bucket, &c->from.bucket, source_bucket_loaded);
+}
+
+/* Unlike in a path, a plus sign stands for a space. */
+static bool parse_source(struct s3_request *r, struct s3_address *out) {
+    const char *text = s3_header(r, "x-amz-copy-source"), *version = strstr(text, VERSION_PARAMETER);
+    const char *name = http_url_decode(&r->arena, text, version ? (size_t)(version - text) : strlen(text), true);
+    name = name && name[0] == '/' ? name + 1 : name;
+    const char *slash = name ? strchr(name, '/') : NULL;
+    if (!slash || slash == name || !slash[1] || !http_is_utf8(name, strlen(name))) {
+        s3_failf(r, S3_InvalidArgument, "x-amz-copy-source must be a URL-encoded BUCKET/KEY.");
+        return false;
+    }
+    if (strlen(slash + 1) > SHOAL_FILE_KEY_MAX) {
+        s3_fail(r, S3_KeyTooLongError);
+        return false;
+    }
+    *out = (struct s3_address){.name = name, .key = slash + 1, .is_source = true};
+    return s3_address_set_version(r, out, version ? version + strlen(VERSION_PARAMETER) : NULL, S3_GET_OBJECT,
+                                  S3_GET_OBJECT_VERSION);
+}
+
+static bool parse_directive(struct s3_request *r, const char *header, bool *ret_replaces) {
+    const char *directive = s3_header(r, header);
+    *ret_replaces = directive && strcmp(directive, "REPLACE") == 0;
+    if (directive && !*ret_replaces && strcmp(directive, "COPY") != 0) {
+        s3_failf(r, S3_InvalidArgument, "%s must be COPY or REPLACE.", header);
+        return false;
+    }
+    return true;
+}
+
+static bool changes_nothing(const struct s3_request *r, const struct s3_copy *c) {
+    return strcmp(c->from.name, r->name) == 0 && !c->from.has_version && !c->replaces_metadata && !c->replaces_tags &&
+           s3_copy_keeps_key(r) && !s3_header(r, "x-amz-storage-class") && !s3_header(r, "x-amz-checksum-algorithm");
+}
+
+void s3_copy_object(struct s3_request *r) {
+    struct s3_copy *c = r->state = s3_alloc(r, sizeof(*c));
+    if (!parse_source(r, &c->from) || !parse_directive(r, "x-amz-metadata-directive", &c->replaces_metadata) ||
+        !parse_directive(r, "x-amz-tagging-directive", &c->replaces_tags) || !s3_target_from_request(r, &c->target) ||
+        !s3_algorithm_of_request(r, &c->target.object.summary.checksum.algorithm)) {
+        return;
+    }
+    if (changes_nothing(r, c)) {
+        s3_failf(r, S3_InvalidRequest,
+                 "A copy of an object onto itself must change something; set x-amz-metadata-directive to REPLACE.");
+    } else {
+        s3_target_check_conditions(r, load_source_bucket);
+    }
+}
+
+void s3_upload_part_copy(struct s3_request *r) {
+    struct s3_copy *c = r->state = s3_alloc(r, sizeof(*c));
+    if (parse_source(r, &c->from)) {
+        s3_target_from_upload(r, load_source_bucket);
+    }
+}

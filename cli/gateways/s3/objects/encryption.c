@@ -1,0 +1,223 @@
+#include "cli/gateways/s3/objects/encryption.h"
+
+#include <openssl/evp.h>
+#include <sodium.h>
+#include <string.h>
+
+#include "crypto/check.h"
+
+#define KEY_SIZE 32
+#define TAG_SIZE (S3_SEGMENT_OVERHEAD - S3_SEGMENT_NONCE_SIZE)
+#define HEADER "x-amz-server-side-encryption-customer-"
+#define SOURCE_HEADER "x-amz-copy-source-server-side-encryption-customer-"
+
+/* The program loads libcrypto only when it runs a gateway. */
+#define LIBCRYPTO_FUNCTIONS(X) \
+    X(EVP_CIPHER_CTX_new)      \
+    X(EVP_CIPHER_CTX_free)     \
+    X(EVP_CIPHER_CTX_ctrl)     \
+    X(EVP_aes_256_gcm)         \
+    X(EVP_CipherInit_ex)       \
+    X(EVP_CipherUpdate)        \
+    X(EVP_CipherFinal_ex)
+
+struct s3_cipher {
+#define FUNCTION_POINTER(name) __typeof__(name) *(name);
+    LIBCRYPTO_FUNCTIONS(FUNCTION_POINTER)
+#undef FUNCTION_POINTER
+    EVP_CIPHER_CTX *context;
+    uint8_t digest_key[KEY_SIZE];
+};
+
+/* The first byte of each input to HMAC. These numbers determine stored data. */
+enum s3_key_purpose { FOR_CONTENT = 1, FOR_CHECK, FOR_DIGESTS, FOR_ETAG, FOR_CHECKSUM };
+
+static void derive(const uint8_t key[KEY_SIZE], enum s3_key_purpose purpose, const uint8_t input[S3_SALT_SIZE],
+                   uint8_t out[S3_SHA256_SIZE]) {
+    uint8_t message[1 + S3_SALT_SIZE] = {(uint8_t)purpose};
+    _Static_assert(S3_SALT_SIZE == S3_MD5_SIZE, "the input is a salt or an MD5");
+    memcpy(message + 1, input, S3_SALT_SIZE);
+    s3_hmac(S3_SHA256, key, KEY_SIZE, message, sizeof(message), out);
+}
+
+/* ---- the client's key ------------------------------------------------------------------------------------------- */
+
+static bool has_key(const struct s3_request *r, bool is_source) {
+    return s3_header(r, is_source ? SOURCE_HEADER "algorithm" : HEADER "algorithm") ||
+           s3_header(r, is_source ? SOURCE_HEADER "key" : HEADER "key") ||
+           s3_header(r, is_source ? SOURCE_HEADER "key-md5" : HEADER "key-md5");
+}
+
+bool s3_has_customer_key(const struct s3_request *r) {
+    return has_key(r, false);
+}
+
+bool s3_copy_keeps_key(const struct s3_request *r) {
+    const char *target = s3_header(r, HEADER "key"), *source = s3_header(r, SOURCE_HEADER "key");
+    return target && source ? strcmp(target, source) == 0 : !target && !source;
+}
+
+static bool read_key(struct s3_request *r, bool is_source, uint8_t out[KEY_SIZE]) {
+    const char *prefix = is_source ? SOURCE_HEADER : HEADER;
+    const char *algorithm = s3_header(r, s3_printf(r, "%salgorithm", prefix));
+    const char *key = s3_header(r, s3_printf(r, "%skey", prefix));
+    const char *md5 = s3_header(r, s3_printf(r, "%skey-md5", prefix));
+    char expected[HTTP_BASE64_SIZE(S3_MD5_SIZE)];
+    uint8_t digest[S3_MD5_SIZE];
+    size_t size = 0;
+    if (!algorithm || !key || !md5) {
+        s3_failf(r, S3_InvalidArgument, "SSE-C needs all of %salgorithm, -key and -key-MD5.", prefix);
+    } else if (strcmp(algorithm, "AES256") != 0) {
+        s3_fail(r, S3_InvalidEncryptionAlgorithmError);
+    } else if (!http_parse_base64(key, KEY_SIZE, out, &size) || size != KEY_SIZE) {
+        s3_failf(r, S3_InvalidArgument, "%skey must be the base64 of 32 bytes.", prefix);
+    } else {
+        s3_hash_bytes(S3_MD5, out, KEY_SIZE, digest);
+        http_base64(digest, sizeof(digest), expected);
+        if (strcmp(md5, expected) == 0) {
+            return true;
+        }
+        s3_failf(r, S3_InvalidArgument, "%skey-MD5 is not the MD5 of the key.", prefix);
+    }
+    return false;
+}
+
+void s3_add_encryption_headers(struct s3_request *r) {
+    s3_add_header(r, HEADER "algorithm", s3_header(r, HEADER "algorithm"));
+    s3_add_header(r, HEADER "key-MD5", s3_header(r, HEADER "key-md5"));
+}
+
+/* ---- the object's key ------------------------------------------------------------------------------------------- */
+
+static void cipher_release(void *ctx) {
+    struct s3_cipher *c = ctx;
+    if (c->context) {
+        c->EVP_CIPHER_CTX_free(c->context);
+    }
+    sodium_memzero(c->digest_key, sizeof(c->digest_key));
+}
+
+static bool resolve(const char *name, void *ret_function) {
+    void *symbol = s3_libcrypto_symbol(name);
+    memcpy(ret_function, (const void *)&symbol, sizeof(symbol));
+    return symbol != NULL;
+}
+
+static struct s3_cipher *cipher_new(struct s3_request *r, const uint8_t key[KEY_SIZE], const uint8_t *salt) {
+    struct s3_cipher *c = s3_alloc(r, sizeof(*c));
+    uint8_t content_key[KEY_SIZE];
+    bool ready = true;
+#define RESOLVE(name) ready = resolve(#name, (void *)&c->name) && ready;
+    LIBCRYPTO_FUNCTIONS(RESOLVE)
+#undef RESOLVE
+    s3_defer(r, cipher_release, c);
+    derive(key, FOR_DIGESTS, salt, c->digest_key);
+    derive(key, FOR_CONTENT, salt, content_key);
+    c->context = ready ? c->EVP_CIPHER_CTX_new() : NULL;
+    ready = c->context && c->EVP_CipherInit_ex(c->context, c->EVP_aes_256_gcm(), NULL, content_key, NULL, 1) == 1;
+    sodium_memzero(content_key, sizeof(content_key));
+    if (!ready) {
+        s3_failf(r, S3_InternalError, "The gateway's libcrypto does not provide AES-256-GCM.");
+    }
+    return ready ? c : NULL;
+}
+
+bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_cipher **ret_cipher) {
+    uint8_t key[KEY_SIZE], check[S3_SHA256_SIZE];
+    *ret_cipher = NULL;
+    o->summary.encrypted = has_key(r, false);
+    if (s3_header(r, "x-amz-server-side-encryption")) {
+        s3_failf(r, o->summary.encrypted ? S3_InvalidArgument : S3_NotImplemented,
+                 "The gateway encrypts only with the client's key (SSE-C); omit x-amz-server-side-encryption.");
+        return false;
+    }
+    if (!o->summary.encrypted) {
+        return true;
+    }
+    if (read_key(r, false, key)) {
+        randombytes_buf(o->encryption.salt, sizeof(o->encryption.salt));
+        derive(key, FOR_CHECK, o->encryption.salt, check);
+        memcpy(o->encryption.key_check, check, sizeof(o->encryption.key_check));
+        *ret_cipher = cipher_new(r, key, o->encryption.salt);
+    }
+    sodium_memzero(key, sizeof(key));
+    return *ret_cipher != NULL;
+}
+
+bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *o, bool is_source, struct s3_cipher **ret_cipher) {
+    const char *subject = is_source ? "source" : s3_query(r, "uploadId") ? "upload" : "object";
+    uint8_t key[KEY_SIZE], check[S3_SHA256_SIZE];
+    *ret_cipher = NULL;
+    if (o->summary.encrypted != has_key(r, is_source)) {
+        s3_failf(r, S3_InvalidRequest, "The %s is %s.", subject,
+                 o->summary.encrypted ? "encrypted with SSE-C; send its key" : "not encrypted; send no SSE-C key");
+        return false;
+    }
+    if (!o->summary.encrypted) {
+        return true;
+    }
+    if (read_key(r, is_source, key)) {
+        derive(key, FOR_CHECK, o->encryption.salt, check);
+        if (s3_secrets_equal(check, o->encryption.key_check, sizeof(o->encryption.key_check))) {
+            *ret_cipher = cipher_new(r, key, o->encryption.salt);
+        } else {
+            s3_failf(r, S3_InvalidArgument, "The %s is encrypted with another SSE-C key.", subject);
+        }
+    }
+    sodium_memzero(key, sizeof(key));
+    return *ret_cipher != NULL;
+}
+
+/* ---- segments --------------------------------------------------------------------------------------------------- */
+
+static bool transform(struct s3_cipher *c, const struct s3_segment *segment, uint8_t *bytes, int encrypts) {
+    uint8_t position[13], *text = bytes + S3_SEGMENT_NONCE_SIZE, *tag = text + segment->size;
+    int size = 0;
+    CHECK(segment->size <= S3_SEGMENT_SIZE);
+    put_u32(position, segment->part);
+    put_u64(position + 4, segment->index);
+    position[12] = segment->is_last;
+    return c->EVP_CipherInit_ex(c->context, NULL, NULL, NULL, bytes, encrypts) == 1 &&
+           c->EVP_CipherUpdate(c->context, NULL, &size, position, sizeof(position)) == 1 &&
+           c->EVP_CipherUpdate(c->context, text, &size, text, (int)segment->size) == 1 &&
+           (encrypts || c->EVP_CIPHER_CTX_ctrl(c->context, EVP_CTRL_GCM_SET_TAG, TAG_SIZE, tag) == 1) &&
+           c->EVP_CipherFinal_ex(c->context, tag, &size) == 1 &&
+           (!encrypts || c->EVP_CIPHER_CTX_ctrl(c->context, EVP_CTRL_GCM_GET_TAG, TAG_SIZE, tag) == 1);
+}
+
+/* A part can be uploaded again with other content, so a counter would repeat a nonce. Random nonces are safe for 2^32
+ * segments under one key (NIST SP 800-38D §8.3), which is 256 TiB. */
+bool s3_cipher_seal(struct s3_cipher *c, const struct s3_segment *segment, uint8_t *bytes) {
+    randombytes_buf(bytes, S3_SEGMENT_NONCE_SIZE);
+    return transform(c, segment, bytes, 1);
+}
+
+bool s3_cipher_open(struct s3_cipher *c, const struct s3_segment *segment, uint8_t *bytes) {
+    return transform(c, segment, bytes, 0);
+}
+
+uint64_t s3_sealed_size(uint64_t size) {
+    return size + (size == 0 ? 1 : (size - 1) / S3_SEGMENT_SIZE + 1) * S3_SEGMENT_OVERHEAD;
+}
+
+/* ---- digests ---------------------------------------------------------------------------------------------------- */
+
+void s3_cipher_hide_md5(const struct s3_cipher *c, struct s3_summary *summary) {
+    uint8_t hash[S3_SHA256_SIZE];
+    if (c) {
+        derive(c->digest_key, FOR_ETAG, summary->md5, hash);
+        memcpy(summary->md5, hash, sizeof(summary->md5));
+    }
+}
+
+/* The mask depends on the ETag, so two contents never share one. */
+void s3_cipher_mask_checksum(const struct s3_cipher *c, struct s3_summary *summary) {
+    uint8_t mask[S3_SHA256_SIZE];
+    _Static_assert(sizeof(mask) >= sizeof(summary->checksum.bytes), "the mask covers every checksum");
+    if (c) {
+        derive(c->digest_key, FOR_CHECKSUM, summary->md5, mask);
+        for (size_t i = 0; i < sizeof(summary->checksum.bytes); i++) {
+            summary->checksum.bytes[i] ^= mask[i];
+        }
+    }
+}

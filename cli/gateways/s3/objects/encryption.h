@@ -1,0 +1,52 @@
+/* Server-side encryption with a key that the client provides (SSE-C).
+ *
+ * Each object has a random salt. HMAC-SHA256 of the client's key and that salt gives the key of the object and a check
+ * value; only the salt and the check value are stored. Each part is cut into segments of 64 KiB, so that a range can be
+ * read by itself. An empty part has one empty segment. A segment is stored as
+ *
+ *     random nonce (12 bytes) | AES-256-GCM ciphertext | tag (16 bytes)
+ *
+ * and the tag also covers its position, so segments cannot be reordered, moved to another part or cut off. */
+#ifndef SHOAL_S3_ENCRYPTION_H
+#define SHOAL_S3_ENCRYPTION_H
+
+#include "cli/gateways/s3/objects/object_record.h"
+#include "cli/gateways/s3/request.h"
+
+#define S3_SEGMENT_SIZE ((size_t)64 * 1024)
+#define S3_SEGMENT_NONCE_SIZE 12
+#define S3_SEGMENT_OVERHEAD 28
+
+/* The key of one object. It belongs to the request. */
+struct s3_cipher;
+
+bool s3_has_customer_key(const struct s3_request *r);
+/* Whether a copy names one key for its source and its target, or none for either. */
+bool s3_copy_keeps_key(const struct s3_request *r);
+
+/* Both set *ret_cipher to NULL for an object without encryption, and return false after responding with an error. The
+ * first marks a new object as encrypted if the request has a key. The second requires the key of an existing object or
+ * upload, from the x-amz-copy-source- headers if `is_source`. */
+bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_cipher **ret_cipher);
+bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *o, bool is_source, struct s3_cipher **ret_cipher);
+/* Confirms the request's key in the response, if it has one. */
+void s3_add_encryption_headers(struct s3_request *r);
+
+struct s3_segment {
+    uint32_t part; /* the number with which it was uploaded, or 0 */
+    uint64_t index;
+    bool is_last; /* of its part */
+    size_t size;  /* of the plaintext */
+};
+/* Both work in place, on size + S3_SEGMENT_OVERHEAD bytes, with the plaintext at S3_SEGMENT_NONCE_SIZE. */
+bool s3_cipher_seal(struct s3_cipher *c, const struct s3_segment *segment, uint8_t *bytes);
+bool s3_cipher_open(struct s3_cipher *c, const struct s3_segment *segment, uint8_t *bytes);
+/* The stored size of a part. */
+uint64_t s3_sealed_size(uint64_t size);
+
+/* A digest of the plaintext would let a reader without the key confirm a guess. So the ETag is a keyed hash of the MD5,
+ * and the checksum is stored masked. Masking again restores it. Both do nothing if `c` is NULL. */
+void s3_cipher_hide_md5(const struct s3_cipher *c, struct s3_summary *summary);
+void s3_cipher_mask_checksum(const struct s3_cipher *c, struct s3_summary *summary);
+
+#endif

@@ -1,0 +1,247 @@
+#include "cli/gateways/s3/objects/object_headers.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "node/base/codec.h"
+
+#define META_PREFIX "x-amz-meta-"
+#define META_PREFIX_SIZE (sizeof(META_PREFIX) - 1)
+#define HEADERS_MAX 8192 /* bytes in the values of the content headers */
+#define ARRAY_HEAD_MAX 3 /* bytes that CBOR needs for the length of the metadata array */
+#define TOKEN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789!#$%&'*+-.^_`|~"
+
+struct s3_content_header {
+    const char *name, *response_name, *override;
+    bool is_for_caches;
+};
+
+static const struct s3_content_header content_headers[] = {
+    {"content-type", "Content-Type", "response-content-type", false},
+    {"content-encoding", "Content-Encoding", "response-content-encoding", false},
+    {"content-language", "Content-Language", "response-content-language", false},
+    {"content-disposition", "Content-Disposition", "response-content-disposition", false},
+    {"cache-control", "Cache-Control", "response-cache-control", true},
+    {"expires", "Expires", "response-expires", true},
+    {"x-amz-website-redirect-location", "x-amz-website-redirect-location", NULL, false},
+};
+#define CONTENT_HEADER_COUNT (sizeof(content_headers) / sizeof(content_headers[0]))
+
+static bool is_metadata(const char *header) {
+    return strncmp(header, META_PREFIX, META_PREFIX_SIZE) == 0;
+}
+
+/* ---- requests --------------------------------------------------------------------------------------------------- */
+
+/* Appends a pair to the items of the array that `shoal stat` shows. Returns false if it is not text or does not fit. */
+static bool append_user_pair(struct buf *items, const char *key, const char *value) {
+    size_t size = items->size;
+    if (!http_is_utf8(key, strlen(key)) || !http_is_utf8(value, strlen(value))) {
+        return false;
+    }
+    cbor_put_text(items, key, strlen(key));
+    cbor_put_text(items, value, strlen(value));
+    if (items->error || items->size > SHOAL_ATTRIBUTES_MAX - ARRAY_HEAD_MAX) {
+        items->size = size;
+        return false;
+    }
+    return true;
+}
+
+static bool set_user_pairs(struct s3_request *r, struct s3_object *o, const struct buf *items, size_t count) {
+    struct buf array;
+    buf_init(&array, SHOAL_ATTRIBUTES_MAX);
+    cbor_put_array(&array, 2 * (uint64_t)count);
+    buf_append(&array, items->bytes, items->size);
+    bool ok = !array.error;
+    if (ok) {
+        o->attributes.user = (const uint8_t *)http_arena_copy(&r->arena, array.bytes, array.size);
+        o->attributes.user_size = array.size;
+    } else {
+        s3_fail(r, S3_InternalError);
+    }
+    buf_release(&array);
+    return ok;
+}
+
+/* S3 limits only the text of the pairs, and allows any bytes. So some pairs may have to be stored with the headers. */
+static bool read_user_metadata(struct s3_request *r, struct s3_object *o, struct http_pair *headers) {
+    size_t total = 0, count = 0;
+    struct buf items;
+    buf_init(&items, SIZE_MAX);
+    for (size_t i = 0; i < r->header_count && total <= S3_METADATA_MAX; i++) {
+        const struct http_pair *h = &r->headers[i];
+        if (!is_metadata(h->name)) {
+            continue;
+        }
+        total += strlen(h->name) - META_PREFIX_SIZE + strlen(h->value);
+        if (append_user_pair(&items, h->name + META_PREFIX_SIZE, h->value)) {
+            count++;
+        } else {
+            headers[o->header_count++] = *h;
+        }
+    }
+    if (total > S3_METADATA_MAX) {
+        s3_failf(r, S3_MetadataTooLarge, "The user metadata exceeds %d bytes.", S3_METADATA_MAX);
+    }
+    bool ok = total <= S3_METADATA_MAX && (count == 0 || set_user_pairs(r, o, &items, count));
+    buf_release(&items);
+    return ok;
+}
+
+bool s3_metadata_from_request(struct s3_request *r, struct s3_object *o) {
+    struct http_pair *headers = s3_alloc(r, (r->header_count + 1) * sizeof(*headers));
+    size_t total = 0;
+    o->headers = headers;
+    o->header_count = 0;
+    o->attributes = (struct shoal_attributes){0};
+    for (size_t i = 0; i < CONTENT_HEADER_COUNT; i++) {
+        const char *value = s3_header(r, content_headers[i].name);
+        if (value && value[0]) {
+            headers[o->header_count++] = (struct http_pair){content_headers[i].name, value};
+            total += strlen(value);
+        }
+    }
+    if (total > HEADERS_MAX) {
+        s3_failf(r, S3_MetadataTooLarge, "The content headers exceed %d bytes.", HEADERS_MAX);
+        return false;
+    }
+    return read_user_metadata(r, o, headers);
+}
+
+/* ---- responses -------------------------------------------------------------------------------------------------- */
+
+/* Reads the next pair of the user metadata, which `c` has been opened on. Returns false at the end. */
+static bool next_user_pair(struct s3_request *r, const struct s3_object *o, struct cbor_reader *c, uint64_t *left,
+                           struct http_pair *out) {
+    size_t key_size = 0, value_size = 0;
+    if (*left == 0) {
+        return false;
+    }
+    --*left;
+    const char *key = cbor_get_text(c, o->attributes.user_size, &key_size);
+    const char *value = cbor_get_text(c, o->attributes.user_size, &value_size);
+    if (!c->error) {
+        *out =
+            (struct http_pair){s3_printf(r, "%.*s", (int)key_size, key), s3_printf(r, "%.*s", (int)value_size, value)};
+    }
+    return !c->error;
+}
+
+/* Returns the number of pairs. */
+static uint64_t open_user_pairs(const struct s3_object *o, struct cbor_reader *out) {
+    const size_t size = o->attributes.user_size;
+    cbor_reader_init(out, o->attributes.user, size);
+    return size > 0 ? cbor_get_array(out, size) / 2 : 0;
+}
+
+/* The commands and the library have only user metadata, as in `put --meta content-type=text/html`. Their files are
+ * recognized by an ETag with the suffix -1 that no multipart upload has produced. */
+static const char *header_of_commands(struct s3_request *r, const struct s3_object *o, const char *name) {
+    static const struct shoal_version no_upload;
+    struct cbor_reader c;
+    struct http_pair pair;
+    if (o->summary.part_count != 1 || memcmp(&o->upload, &no_upload, sizeof(no_upload)) != 0) {
+        return NULL;
+    }
+    for (uint64_t left = open_user_pairs(o, &c); next_user_pair(r, o, &c, &left, &pair);) {
+        if (strcasecmp(pair.name, name) == 0 && pair.value[0] != '\0') {
+            return pair.value;
+        }
+    }
+    return NULL;
+}
+
+static const char *response_value(struct s3_request *r, const struct s3_object *o,
+                                  const struct s3_content_header *header) {
+    const char *value = header->override ? s3_query(r, header->override) : NULL;
+    for (size_t i = 0; !value && i < o->header_count; i++) {
+        value = strcmp(o->headers[i].name, header->name) == 0 ? o->headers[i].value : NULL;
+    }
+    value = value || !header->override ? value : header_of_commands(r, o, header->name);
+    if (!value && strcmp(header->name, "content-type") == 0) {
+        bool is_folder = o->summary.size == 0 && r->key[strlen(r->key) - 1] == '/';
+        return is_folder ? "application/x-directory" : "binary/octet-stream";
+    }
+    return value;
+}
+
+/* The commands and POST forms allow keys that cannot be the name of a header. Returns false for those. */
+static bool add_user_pair(struct s3_request *r, const char *name, const char *value) {
+    bool is_token = name[strspn(name, TOKEN_CHARACTERS)] == '\0';
+    if (is_token) {
+        s3_add_header(r, name, value);
+    }
+    return is_token;
+}
+
+static void add_user_metadata(struct s3_request *r, const struct s3_object *o) {
+    unsigned missing = 0;
+    struct cbor_reader c;
+    struct http_pair pair;
+    for (uint64_t left = open_user_pairs(o, &c); next_user_pair(r, o, &c, &left, &pair);) {
+        missing += !add_user_pair(r, s3_printf(r, META_PREFIX "%s", pair.name), pair.value);
+    }
+    for (size_t i = 0; i < o->header_count; i++) {
+        missing += is_metadata(o->headers[i].name) && !add_user_pair(r, o->headers[i].name, o->headers[i].value);
+    }
+    if (missing > 0) {
+        s3_add_headerf(r, "x-amz-missing-meta", "%u", missing);
+    }
+}
+
+void s3_add_metadata_headers(struct s3_request *r, const struct s3_object *o) {
+    for (size_t i = 0; i < CONTENT_HEADER_COUNT; i++) {
+        s3_add_header(r, content_headers[i].response_name, response_value(r, o, &content_headers[i]));
+    }
+    add_user_metadata(r, o);
+}
+
+void s3_add_cache_headers(struct s3_request *r, const struct s3_object *o) {
+    for (size_t i = 0; i < CONTENT_HEADER_COUNT; i++) {
+        if (content_headers[i].is_for_caches) {
+            s3_add_header(r, content_headers[i].response_name, response_value(r, o, &content_headers[i]));
+        }
+    }
+}
+
+bool s3_overrides_headers(const struct s3_request *r) {
+    for (size_t i = 0; i < CONTENT_HEADER_COUNT; i++) {
+        if (content_headers[i].override && s3_query(r, content_headers[i].override)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void s3_add_etag_header(struct s3_request *r, const struct s3_summary *summary) {
+    char etag[S3_ETAG_SIZE];
+    s3_etag_text(summary, etag);
+    s3_add_header(r, "ETag", etag);
+}
+
+void s3_add_date_header(struct s3_request *r, const struct s3_object *o) {
+    char date[HTTP_DATE_SIZE];
+    http_format_date(o->modified_ms, date);
+    s3_add_header(r, "Last-Modified", date);
+}
+
+void s3_add_checksum_header(struct s3_request *r, const struct s3_summary *summary) {
+    const char *text = s3_checksum_text(&r->arena, summary);
+    if (text) {
+        s3_add_header(r, s3_algorithm_info(summary->checksum.algorithm)->header, text);
+    }
+}
+
+void s3_xml_checksum(struct s3_request *r, struct s3_xml *x, const struct s3_summary *summary) {
+    const char *text = s3_checksum_text(&r->arena, summary);
+    if (text) {
+        s3_xml_text(x, s3_algorithm_info(summary->checksum.algorithm)->element, text);
+    }
+}
+
+void s3_xml_etag(struct s3_xml *x, const struct s3_summary *summary) {
+    char etag[S3_ETAG_SIZE];
+    s3_etag_text(summary, etag);
+    s3_xml_text(x, "ETag", etag);
+}

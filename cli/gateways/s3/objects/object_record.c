@@ -1,0 +1,221 @@
+#include "cli/gateways/s3/objects/object_record.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "node/base/codec.h"
+#include "node/base/s3_record.h"
+
+static size_t checksum_size(enum s3_algorithm algorithm) {
+    return algorithm == S3_NO_CHECKSUM ? 0 : s3_algorithm_info(algorithm)->size;
+}
+
+/* ---- decoding --------------------------------------------------------------------------------------------------- */
+
+static int decode_error(int rc) {
+    return rc == ERR_VERSION ? SHOAL_ERR_VERSION : SHOAL_ERR_CORRUPT;
+}
+
+static void copy_bytes(void *out, struct s3_record_bytes from) {
+    if (from.size > 0) {
+        memcpy(out, from.bytes, from.size);
+    }
+}
+
+/* Clients compare an ETag of 32 digits with the MD5 of the content, and do not check one with a suffix. */
+static void summarize_plain_file(const struct shoal_file *file, struct s3_summary *out) {
+    *out = (struct s3_summary){.size = file->size, .part_count = 1};
+    memcpy(out->md5, file->digest.bytes, sizeof(out->md5));
+}
+
+int s3_summary_decode(const struct shoal_file *file, struct s3_summary *out) {
+    struct s3_record_summary s;
+    if (file->system.summary_size == 0) {
+        summarize_plain_file(file, out);
+        return 0;
+    }
+    *out = (struct s3_summary){0};
+    int rc = s3_record_summary_decode(file->system.summary, file->system.summary_size, &s);
+    if (rc != 0) {
+        return decode_error(rc);
+    }
+    if (s.md5.size != sizeof(out->md5) || s.part_count > S3_PARTS_MAX || s.algorithm >= S3_ALGORITHMS ||
+        s.checksum.size != checksum_size((enum s3_algorithm)s.algorithm) || s.owner.size >= sizeof(out->owner) ||
+        (s.encrypted ? s.size > file->size : s.size != file->size)) {
+        return SHOAL_ERR_CORRUPT;
+    }
+    *out = (struct s3_summary){.size = s.size,
+                               .part_count = (uint32_t)s.part_count,
+                               .checksum.algorithm = (enum s3_algorithm)s.algorithm,
+                               .composite = s.composite,
+                               .encrypted = s.encrypted};
+    copy_bytes(out->md5, s.md5);
+    copy_bytes(out->checksum.bytes, s.checksum);
+    copy_bytes(out->owner, s.owner);
+    return 0;
+}
+
+static const char *get_string(struct http_arena *a, struct cbor_reader *c) {
+    size_t size = 0;
+    const uint8_t *bytes = cbor_get_bytes(c, c->size, &size);
+    return c->error || size == 0 ? "" : http_arena_copy(a, bytes, size);
+}
+
+/* Returns false if the list has a name without a value. */
+static bool get_pairs(struct http_arena *a, struct s3_record_bytes list, const struct http_pair **ret_pairs,
+                      size_t *ret_count) {
+    struct cbor_reader c;
+    cbor_reader_init(&c, list.bytes, list.size);
+    const size_t items = (size_t)cbor_get_array(&c, c.size), count = items / 2;
+    struct http_pair *pairs = count > 0 ? http_arena_alloc(a, count * sizeof(*pairs)) : NULL;
+    for (size_t i = 0; i < count; i++) {
+        pairs[i].name = get_string(a, &c);
+        pairs[i].value = get_string(a, &c);
+    }
+    *ret_pairs = pairs;
+    *ret_count = count;
+    return items % 2 == 0;
+}
+
+static int decode_details(struct http_arena *a, const struct shoal_system *system, struct s3_object *o) {
+    struct s3_record_details d;
+    int rc = s3_record_details_decode(system->details, system->details_size, &d);
+    if (rc != 0) {
+        return decode_error(rc);
+    }
+    if (!get_pairs(a, d.headers, &o->headers, &o->header_count) || !get_pairs(a, d.tags, &o->tags, &o->tag_count) ||
+        d.encryption.size != (o->summary.encrypted ? sizeof(o->encryption) : 0) || d.upload.size > sizeof(o->upload)) {
+        return SHOAL_ERR_CORRUPT;
+    }
+    o->acl = d.acl.size > 0 ? http_arena_copy(a, d.acl.bytes, d.acl.size) : "";
+    copy_bytes(&o->encryption, d.encryption);
+    copy_bytes(o->upload.bytes, d.upload);
+    o->part_table_size = d.part_table.size;
+    if (d.part_table.size > 0) {
+        o->part_table = (const uint8_t *)http_arena_copy(a, d.part_table.bytes, d.part_table.size);
+    }
+    return 0;
+}
+
+int s3_object_decode(struct http_arena *a, const struct shoal_file *file, struct s3_object *out) {
+    *out = (struct s3_object){.acl = "",
+                              .attributes = file->attributes,
+                              .lock = file->lock,
+                              .version = file->version,
+                              .modified_ms = file->modified_ms,
+                              .revision = file->revision,
+                              .is_versioned = file->is_versioned};
+    size_t user_size = file->attributes.user_size;
+    out->attributes.user = user_size > 0 ? (const uint8_t *)http_arena_copy(a, file->attributes.user, user_size) : NULL;
+    int rc = s3_summary_decode(file, &out->summary);
+    return rc != 0 || file->system.summary_size == 0 ? rc : decode_details(a, &file->system, out);
+}
+
+/* ---- encoding --------------------------------------------------------------------------------------------------- */
+
+static void encode_summary(struct buf *b, const struct s3_summary *s) {
+    const struct s3_record_summary record = {.md5 = {s->md5, sizeof(s->md5)},
+                                             .part_count = s->part_count,
+                                             .algorithm = s->checksum.algorithm,
+                                             .checksum = {s->checksum.bytes, checksum_size(s->checksum.algorithm)},
+                                             .composite = s->composite,
+                                             .owner = {(const uint8_t *)s->owner, strlen(s->owner)},
+                                             .encrypted = s->encrypted,
+                                             .size = s->size};
+    s3_record_summary_encode(&record, b);
+}
+
+/* Header values need not be UTF-8, so they are byte strings. */
+static void put_pairs(struct buf *b, const struct http_pair *pairs, size_t count) {
+    cbor_put_array(b, 2 * (uint64_t)count);
+    for (size_t i = 0; i < count; i++) {
+        cbor_put_bytes(b, pairs[i].name, strlen(pairs[i].name));
+        cbor_put_bytes(b, pairs[i].value, strlen(pairs[i].value));
+    }
+}
+
+static void encode_details(struct buf *b, const struct s3_object *o) {
+    struct buf headers, tags;
+    bool has_upload = memcmp(&o->upload, &(const struct shoal_version){0}, sizeof(o->upload)) != 0;
+    buf_init(&headers, SHOAL_DETAILS_MAX);
+    buf_init(&tags, SHOAL_DETAILS_MAX);
+    put_pairs(&headers, o->headers, o->header_count);
+    put_pairs(&tags, o->tags, o->tag_count);
+    const struct s3_record_details record = {
+        .headers = {headers.bytes, headers.size},
+        .tags = {tags.bytes, tags.size},
+        .acl = {(const uint8_t *)o->acl, o->acl ? strlen(o->acl) : 0},
+        .encryption = {(const uint8_t *)&o->encryption, o->summary.encrypted ? sizeof(o->encryption) : 0},
+        .upload = {o->upload.bytes, has_upload ? sizeof(o->upload) : 0},
+        .part_table = {o->part_table, o->part_table_size}};
+    s3_record_details_encode(&record, b);
+    if (headers.error || tags.error) {
+        b->error = ERR_TOO_LARGE;
+    }
+    buf_release(&headers);
+    buf_release(&tags);
+}
+
+bool s3_object_encode(struct http_arena *a, const struct s3_object *o, struct shoal_system *out) {
+    struct buf b;
+    buf_init(&b, SHOAL_SUMMARY_MAX + SHOAL_DETAILS_MAX);
+    encode_summary(&b, &o->summary);
+    size_t summary_size = b.size;
+    encode_details(&b, o);
+    bool fits = !b.error && summary_size <= SHOAL_SUMMARY_MAX && b.size - summary_size <= SHOAL_DETAILS_MAX;
+    if (fits) {
+        const uint8_t *bytes = (const uint8_t *)http_arena_copy(a, b.bytes, b.size);
+        *out = (struct shoal_system){.summary = bytes,
+                                     .summary_size = summary_size,
+                                     .details = bytes + summary_size,
+                                     .details_size = b.size - summary_size};
+    }
+    buf_release(&b);
+    return fits;
+}
+
+/* ---- texts ------------------------------------------------------------------------------------------------------ */
+
+void s3_etag_text(const struct s3_summary *summary, char out[S3_ETAG_SIZE]) {
+    char digits[2 * S3_MD5_SIZE + 1];
+    http_hex(summary->md5, sizeof(summary->md5), digits);
+    if (summary->part_count > 0) {
+        (void)snprintf(out, S3_ETAG_SIZE, "\"%s-%" PRIu32 "\"", digits, summary->part_count);
+    } else {
+        (void)snprintf(out, S3_ETAG_SIZE, "\"%s\"", digits);
+    }
+}
+
+void s3_version_id_text(const struct shoal_version *version, bool is_versioned, char out[S3_VERSION_ID_SIZE]) {
+    if (is_versioned) {
+        http_hex(version->bytes, sizeof(version->bytes), out);
+    } else {
+        memcpy(out, "null", sizeof("null"));
+    }
+}
+
+/* The library takes a version of zeros for the current one, which no version id may select. */
+bool s3_version_id_parse(const char *text, struct shoal_version *out) {
+    if (strcmp(text, "null") == 0) {
+        *out = SHOAL_VERSION_NULL;
+        return true;
+    }
+    return strlen(text) == 2 * sizeof(out->bytes) && http_parse_hex(text, sizeof(out->bytes), out->bytes) &&
+           text[strspn(text, "0")] != '\0';
+}
+
+const char *s3_checksum_text(struct http_arena *a, const struct s3_summary *summary) {
+    char text[HTTP_BASE64_SIZE(S3_HASH_MAX)];
+    if (summary->checksum.algorithm == S3_NO_CHECKSUM) {
+        return NULL;
+    }
+    http_base64(summary->checksum.bytes, checksum_size(summary->checksum.algorithm), text);
+    return summary->composite ? http_arena_printf(a, "%s-%" PRIu32, text, summary->part_count)
+                              : http_arena_copy(a, text, strlen(text));
+}
+
+const char *s3_checksum_type(const struct s3_summary *summary) {
+    return summary->composite ? "COMPOSITE" : "FULL_OBJECT";
+}

@@ -1,0 +1,121 @@
+#include "cli/gateways/s3/xml/document.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "cli/gateways/http/encoding.h"
+
+#define ELEMENT_NAME_MAX 48
+
+bool s3_refuse(struct s3_refusal *why, enum s3_error error, const char *format, ...) {
+    va_list list;
+    va_start(list, format);
+    why->error = error;
+    (void)vsnprintf(why->message, sizeof(why->message), format, list);
+    va_end(list);
+    return false;
+}
+
+void s3_fail_as(struct s3_request *r, const struct s3_refusal *why) {
+    s3_failf(r, why->error, "%s", why->message);
+}
+
+size_t s3_count_children(const struct s3_element *element, const char *name) {
+    size_t count = 0;
+    for (const struct s3_element *e = s3_xml_child(element, name); e; e = s3_xml_next(e)) {
+        count++;
+    }
+    return count;
+}
+
+struct expected_child {
+    char name[ELEMENT_NAME_MAX];
+    bool nested, optional, repeated;
+};
+
+static bool next_expected(const char **at, struct expected_child *out) {
+    const char *name = *at + strspn(*at, " ");
+    out->nested = *name == '/';
+    name += out->nested;
+    size_t size = strcspn(name, " ?*+");
+    (void)snprintf(out->name, sizeof(out->name), "%.*s", (int)size, name);
+    out->optional = name[size] == '?' || name[size] == '*';
+    out->repeated = name[size] == '+' || name[size] == '*';
+    *at = name + size + (out->optional || out->repeated);
+    return size > 0;
+}
+
+static bool is_expected(const struct s3_element *child, const char *names) {
+    struct expected_child expected;
+    while (next_expected(&names, &expected)) {
+        if (strcmp(child->name, expected.name) == 0) {
+            return expected.nested || !child->children;
+        }
+    }
+    return false;
+}
+
+bool s3_expect_children(const struct s3_element *element, const char *names, struct s3_refusal *why) {
+    struct expected_child expected;
+    if (!element) {
+        return true;
+    }
+    if (element->text[strspn(element->text, " \t\r\n")] != '\0') {
+        return s3_refuse(why, S3_MalformedXML, "<%s> must hold elements, not text.", element->name);
+    }
+    for (const struct s3_element *child = element->children; child; child = child->next) {
+        if (!is_expected(child, names)) {
+            return s3_refuse(why, S3_MalformedXML, "<%s> has an unexpected <%s>.", element->name, child->name);
+        }
+    }
+    while (next_expected(&names, &expected)) {
+        size_t count = s3_count_children(element, expected.name);
+        if ((count == 0 && !expected.optional) || (count > 1 && !expected.repeated)) {
+            return s3_refuse(why, S3_MalformedXML, "<%s> has %s <%s>.", element->name,
+                             count == 0 ? "no" : "more than one", expected.name);
+        }
+    }
+    return true;
+}
+
+bool s3_child_number(const struct s3_element *element, const char *name, uint64_t least, uint64_t most,
+                     uint64_t *ret_number, struct s3_refusal *why) {
+    const char *text = s3_xml_child_text(element, name);
+    if (text && !http_parse_number(text + (text[0] == '-'), ret_number)) {
+        return s3_refuse(why, S3_MalformedXML, "<%s> must be a whole number.", name);
+    }
+    if (text && (text[0] == '-' || *ret_number < least || *ret_number > most)) {
+        return s3_refuse(why, S3_InvalidArgument, "<%s> must be from %" PRIu64 " to %" PRIu64 ".", name, least, most);
+    }
+    return true;
+}
+
+bool s3_child_bool(const struct s3_element *element, const char *name, bool *ret_value, struct s3_refusal *why) {
+    const char *text = s3_xml_child_text(element, name);
+    if (!text) {
+        return true;
+    }
+    *ret_value = strcasecmp(text, "true") == 0;
+    return *ret_value || strcasecmp(text, "false") == 0 ||
+           s3_refuse(why, S3_MalformedXML, "<%s> must be true or false.", name);
+}
+
+void s3_copy_children(struct s3_xml *x, const struct s3_element *element) {
+    const struct s3_element *parents[S3_XML_DEPTH_MAX], *e = element->children;
+    size_t depth = 0;
+    while (e || depth > 0) {
+        if (!e) {
+            s3_xml_close(x);
+            e = parents[--depth]->next;
+        } else if (e->children) {
+            s3_xml_open(x, e->name);
+            parents[depth++] = e;
+            e = e->children;
+        } else {
+            s3_xml_text(x, e->name, e->text);
+            e = e->next;
+        }
+    }
+}

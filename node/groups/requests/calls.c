@@ -1,0 +1,408 @@
+/* Sends this node's proposals and queries to the group's leader, and retries them until their deadline.
+ *
+ *   try the known leader ──response──▶ done
+ *      │ not leader, or moved: learn the route and retry
+ *      │ busy: retry after a pause
+ *      │ unreachable or timed out: forget the leader, and try the next candidate after a pause
+ *      │   (a leader that steps down also returns a timeout; the attempt may have succeeded)
+ *      │ its node is suspected, or a newer leader is known: retry elsewhere at once
+ *      └ deadline: ERR_UNAVAILABLE */
+#include <stdlib.h>
+
+#include "node/base/container.h"
+#include "node/groups/requests/idempotency.h"
+#include "node/groups/internal.h"
+
+#define WAIT_BACKOFF_MAX_MS 160
+#define SHORT_SESSION_KEYS 1024 /* A session that ends within this many keys may have left more rows than it swept. */
+#define SEQ_PER_KEY 8           /* A command sweeps the client table if its seq is a multiple of this. */
+
+struct group_call {
+    TAILQ_ENTRY(group_call) link;
+    struct groups *groups;
+    struct timer timer;
+    uint32_t group;
+    enum peer_op op;
+    struct buf body;
+    uint64_t deadline_ms;
+    uint64_t seq; /* From groups_sequence, and released when the call ends; 0 if none. */
+    uint32_t backoff_ms;
+    uint32_t attempts;
+    uint32_t tried;      /* Node of the last attempt. */
+    uint64_t tried_term; /* Term in which that node was believed to lead, or 0. */
+    uint64_t request;    /* Handle for peers_cancel, while `asking` is set. */
+    bool asking;
+    bool unsure; /* An earlier attempt may have been applied, so a later refusal does not prove failure. */
+    int status;  /* A local error that ends the call instead of the next attempt. */
+    groups_cb *cb;
+    groups_command_cb *command_cb; /* If set, it is called instead of `cb`, with the decoded result. */
+    void *ctx;
+};
+
+static void tell_result(struct group_call *c, int status, const struct raft_config *config, const uint8_t *result,
+                        size_t size) {
+    struct command_result r = {0};
+    int rc = status ? status : command_result_decode(result, size, &r);
+    c->command_cb(c->ctx, rc ? rc : r.status, config, &r);
+}
+
+static void call_finish(struct group_call *c, int status, const struct raft_config *config, const uint8_t *result,
+                        size_t size) {
+    struct groups *g = c->groups;
+    timer_stop(g->params.timers, &c->timer);
+    TAILQ_REMOVE(&g->calls, c, link);
+    g->call_count--;
+    if (c->seq != 0) {
+        groups_sequence_done(g, c->seq);
+    }
+    if (c->command_cb) {
+        tell_result(c, status, config, result, size);
+    } else {
+        c->cb(c->ctx, status, config, result, size);
+    }
+    buf_release(&c->body);
+    free(c);
+}
+
+/* Chooses the node for the next attempt: the known leader, or else the nodes of the route and of the placement in turn.
+ * Other members are tried only if both are unknown, because reports from a node that does not serve the group are
+ * ignored. Returns 0 if no candidate is reachable. */
+static uint32_t candidate(struct group_call *c) {
+    struct groups *g = c->groups;
+    const struct route *route = routes_get(g->routes, c->group);
+    const uint32_t *placed = NULL;
+    if (route->leader && peers_reaches(g->params.peers, route->leader)) {
+        return route->leader;
+    }
+    unsigned placed_count = groups_placed(g, c->group, &placed);
+    size_t total = (size_t)route->count + placed_count;
+    total = total ? total : g->members ? members_count(g->members) : 0;
+    for (size_t i = 0; i < total; i++) {
+        size_t k = (c->attempts + i) % total;
+        uint32_t node;
+        if (k < route->count) {
+            node = route->nodes[k];
+        } else if (k < (size_t)route->count + placed_count) {
+            node = placed[k - route->count];
+        } else {
+            node = members_at(g->members, k - route->count - placed_count)->node;
+        }
+        if (peers_reaches(g->params.peers, node) && (node != c->tried || i + 1 == total)) {
+            return node;
+        }
+    }
+    return 0;
+}
+
+static void call_pause(struct group_call *c) {
+    struct groups *g = c->groups;
+    uint64_t now = clock_now_ms(g->params.clock);
+    uint64_t jitter = random_u64(g->params.random) % (c->backoff_ms + 1);
+    timer_start(g->params.timers, &c->timer, now + c->backoff_ms / 2 + jitter);
+    if (c->backoff_ms < GROUPS_BACKOFF_MAX_MS) {
+        c->backoff_ms *= 2;
+    }
+}
+
+/* Pauses briefly. The leader is known and the conflict ends soon, so a long backoff would only add latency. */
+static void call_wait(struct group_call *c) {
+    c->backoff_ms = c->backoff_ms < WAIT_BACKOFF_MAX_MS ? c->backoff_ms : WAIT_BACKOFF_MAX_MS;
+    call_pause(c);
+}
+
+/* Returns whether a cross-group transaction blocked the command, which then changed nothing and can be retried.
+ * Commands that belong to such a transaction are excluded, because their coordinator resolves the conflict. */
+static bool is_to_wait(const struct group_call *c, const struct propose_reply *reply) {
+    struct group_request req;
+    struct command_result r;
+    return command_result_decode(reply->result, reply->result_size, &r) == 0 && r.status == ERR_BUSY &&
+           group_request_decode(c->body.bytes, c->body.size, &req) == 0 &&
+           (command_traits(req.bytes, req.size) & COMMAND_OF_TXN) == 0;
+}
+
+static void finish_propose(struct group_call *c, const uint8_t *body, size_t size) {
+    struct propose_reply reply;
+    int rc = propose_reply_decode(body, size, &reply);
+    if (rc) {
+        call_finish(c, rc, NULL, NULL, 0);
+    } else if (is_to_wait(c, &reply)) {
+        call_wait(c);
+    } else {
+        call_finish(c, 0, &reply.config, reply.result, reply.result_size);
+    }
+}
+
+/* Forgets the leader that was just tried, unless the route has moved on to another term. */
+static void forget_tried(struct group_call *c) {
+    struct routes *routes = c->groups->routes;
+    if (routes_get(routes, c->group)->term == c->tried_term) {
+        routes_forget_leader(routes, c->group, c->tried);
+    }
+}
+
+static void call_redirect(struct group_call *c, const uint8_t *body, size_t size) {
+    struct groups *g = c->groups;
+    struct group_route heard;
+    uint64_t now = clock_now_ms(g->params.clock);
+    forget_tried(c);
+    if (group_route_decode(body, size, &heard) == 0 && heard.group == c->group && heard.route.leader != c->tried) {
+        groups_deny_route(g, c->group, &heard.route, c->tried);
+        groups_learn_route(g, c->group, &heard.route, c->tried);
+        if (heard.route.leader && c->attempts < 4) {
+            timer_start(g->params.timers, &c->timer, now);
+            return;
+        }
+    }
+    call_pause(c);
+}
+
+static void call_reply(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct group_call *c = ctx;
+    c->asking = false;
+    if (status == 0) {
+        if (c->op == OP_PROPOSE) {
+            finish_propose(c, body, size);
+        } else {
+            call_finish(c, 0, NULL, body, size);
+        }
+        return;
+    }
+    switch (status) {
+    case ERR_NOT_LEADER:
+    case ERR_MOVED:
+        call_redirect(c, body, size);
+        break;
+    case ERR_UNREACHABLE:
+    case ERR_TIMEOUT:
+    case ERR_CLOSED:
+        c->unsure = c->unsure || status != ERR_UNREACHABLE;
+        forget_tried(c);
+        call_pause(c);
+        break;
+    case ERR_BUSY:
+        (c->op == OP_QUERY ? call_wait : call_pause)(c);
+        break;
+    case ERR_NOMEM:
+        call_pause(c);
+        break;
+    default:
+        call_finish(c, c->unsure && c->op == OP_PROPOSE ? ERR_UNAVAILABLE : status, NULL, NULL, 0);
+    }
+}
+
+/* Marks the request as a retry, so that the leader does not answer it like a first attempt (machine_known_result). */
+static void mark_as_retry(struct group_call *c) {
+    struct group_request req;
+    struct buf body;
+    int rc = group_request_decode(c->body.bytes, c->body.size, &req);
+    CHECK(rc == 0);
+    if (req.again) {
+        return;
+    }
+    req.again = true;
+    buf_init(&body, PEER_BODY_MAX);
+    group_request_encode(&req, &body);
+    buf_release(&c->body);
+    c->body = body;
+    c->status = body.error && c->unsure ? ERR_UNAVAILABLE : body.error;
+}
+
+static void call_fire(struct timer *t) {
+    struct group_call *c = CONTAINER(t, struct group_call, timer);
+    struct groups *g = c->groups;
+    uint64_t now = clock_now_ms(g->params.clock);
+    CHECK(!c->asking);
+    if (c->status || now >= c->deadline_ms) {
+        call_finish(c, c->status ? c->status : ERR_UNAVAILABLE, NULL, NULL, 0);
+        return;
+    }
+    const struct route *route = routes_get(g->routes, c->group);
+    uint32_t node = candidate(c);
+    if (c->attempts > 0 && c->op == OP_PROPOSE) {
+        mark_as_retry(c);
+    }
+    c->attempts++;
+    if (!node) {
+        c->tried = 0;
+        call_pause(c);
+        return;
+    }
+    uint64_t left = c->deadline_ms - now;
+    c->tried = node;
+    c->tried_term = route->leader == node ? route->term : 0;
+    c->asking = true;
+    c->request = peers_request(g->params.peers, node, LANE_CONTROL, c->op, &c->body,
+                               left < GROUPS_ATTEMPT_MS ? left : GROUPS_ATTEMPT_MS, call_reply, c);
+}
+
+static struct group_call *call_begin(struct groups *g, enum peer_op op, uint32_t group, const struct buf *bytes,
+                                     uint64_t timeout_ms, groups_cb *cb, void *ctx) {
+    struct group_call *c = calloc(1, sizeof(*c));
+    uint64_t now = clock_now_ms(g->params.clock);
+    CHECK(c && group < g->count);
+    c->groups = g;
+    c->group = group;
+    c->op = op;
+    c->cb = cb;
+    c->ctx = ctx;
+    c->deadline_ms = now + timeout_ms;
+    c->backoff_ms = GROUPS_BACKOFF_MIN_MS;
+    c->timer.fire = call_fire;
+    buf_init(&c->body, PEER_BODY_MAX);
+    struct group_request req = {.group = group, .bytes = bytes->bytes, .size = bytes->size};
+    group_request_encode(&req, &c->body);
+    c->status = bytes->error ? bytes->error : c->body.error;
+    if (op == OP_PROPOSE && bytes->size > RAFT_ENTRY_MAX - STAMP_SIZE) {
+        c->status = ERR_TOO_LARGE;
+    }
+    if (g->call_count >= GROUPS_CALLS_MAX) {
+        c->status = ERR_BUSY;
+    }
+    g->call_count++;
+    TAILQ_INSERT_TAIL(&g->calls, c, link);
+    timer_start(g->params.timers, &c->timer, now);
+    return c;
+}
+
+void groups_propose(struct groups *g, uint32_t group, const struct buf *command, uint64_t timeout_ms, groups_cb *cb,
+                    void *ctx) {
+    (void)call_begin(g, OP_PROPOSE, group, command, timeout_ms, cb, ctx);
+}
+
+static struct group_call *command_begin(struct groups *g, uint32_t group, const struct command *c, uint64_t timeout_ms,
+                                        groups_command_cb *cb, void *ctx) {
+    struct buf b;
+    buf_init(&b, PEER_BODY_MAX);
+    command_encode(c, &b);
+    struct group_call *call = call_begin(g, OP_PROPOSE, group, &b, timeout_ms, NULL, ctx);
+    call->command_cb = cb;
+    buf_release(&b);
+    return call;
+}
+
+void groups_command(struct groups *g, uint32_t group, const struct command *c, uint64_t timeout_ms,
+                    groups_command_cb *cb, void *ctx) {
+    (void)command_begin(g, group, c, timeout_ms, cb, ctx);
+}
+
+void groups_query(struct groups *g, uint32_t group, const struct query *query, uint64_t timeout_ms, groups_cb *cb,
+                  void *ctx) {
+    struct buf b;
+    buf_init(&b, PEER_BODY_MAX);
+    query_encode(query, &b);
+    (void)call_begin(g, OP_QUERY, group, &b, timeout_ms, cb, ctx);
+    buf_release(&b);
+}
+
+/* ---- leader changes ---------------------------------------------------------------------------------------------- */
+
+/* Cancels the current attempt, whose outcome stays unknown, and retries at once. */
+static void call_again(struct group_call *c) {
+    struct groups *g = c->groups;
+    peers_cancel(g->params.peers, c->request);
+    c->asking = false;
+    c->unsure = true;
+    timer_start(g->params.timers, &c->timer, clock_now_ms(g->params.clock));
+}
+
+void calls_peer_suspected(struct groups *g, uint32_t node) {
+    struct group_call *c;
+    TAILQ_FOREACH(c, &g->calls, link) {
+        if (c->asking && c->tried == node) {
+            forget_tried(c);
+            call_again(c);
+        }
+    }
+}
+
+void calls_reconsider(struct groups *g) {
+    struct group_call *c;
+    g->routes_changed = false;
+    TAILQ_FOREACH(c, &g->calls, link) {
+        const struct route *route = routes_get(g->routes, c->group);
+        bool other = route->leader != c->tried && route->term >= c->tried_term;
+        bool again = !c->asking && route->term > c->tried_term;
+        if (route->leader == 0 || (!other && !again) || !peers_reaches(g->params.peers, route->leader)) {
+            continue;
+        }
+        if (c->asking) {
+            call_again(c);
+        } else if (c->attempts > 0) {
+            timer_start(g->params.timers, &c->timer, clock_now_ms(g->params.clock));
+        }
+    }
+}
+
+void calls_release(struct groups *g) {
+    while (!TAILQ_EMPTY(&g->calls)) {
+        struct group_call *c = TAILQ_FIRST(&g->calls);
+        TAILQ_REMOVE(&g->calls, c, link);
+        timer_stop(g->params.timers, &c->timer);
+        buf_release(&c->body);
+        free(c);
+    }
+}
+
+/* ---- exactly once ----------------------------------------------------------------------------------------------- */
+
+void groups_sequence(struct groups *g, struct command *c) {
+    struct open_seq *s = calloc(1, sizeof(*s));
+    CHECK(s);
+    s->seq = g->next_seq++;
+    HASH_ADD(hh, g->open_seqs, seq, sizeof(s->seq), s);
+    TAILQ_INSERT_TAIL(&g->open_seq_order, s, link);
+    c->client = g->client;
+    c->seq = s->seq;
+    c->ack_below = TAILQ_FIRST(&g->open_seq_order)->seq;
+}
+
+void groups_sequence_done(struct groups *g, uint64_t seq) {
+    struct open_seq *s;
+    HASH_FIND(hh, g->open_seqs, &seq, sizeof(seq), s);
+    CHECK(s);
+    HASH_DEL(g->open_seqs, s);
+    TAILQ_REMOVE(&g->open_seq_order, s, link);
+    free(s);
+}
+
+static bool adds_bytes(const struct command *c, int *ret_error) {
+    struct buf b;
+    buf_init(&b, PEER_BODY_MAX);
+    command_encode(c, &b);
+    bool adds = !b.error && (command_traits(b.bytes, b.size) & COMMAND_ADDS_BYTES) != 0;
+    *ret_error = b.error;
+    buf_release(&b);
+    return adds;
+}
+
+/* Every release applies these numbers alike (machine/clients.c), and a retry must get the same ones from any release.
+ *
+ * A session leaves a row in each group that it writes to, and only later commands sweep idle rows. So every command
+ * here looks at one row. The first commands of a session use an even client, which looks at four; but not a transaction
+ * that frees space, because a full disk refuses every transaction of an even client. */
+static int number_by_key(struct command *c, const struct idempotency_key *key) {
+    int rc = 0;
+    CHECK(key->floor <= key->key);
+    c->client = key->session | 3;
+    c->seq = key->key * SEQ_PER_KEY;
+    c->ack_below = key->floor * SEQ_PER_KEY;
+    if (key->key <= SHORT_SESSION_KEYS && (c->kind != COMMAND_SPACE_TXN || adds_bytes(c, &rc))) {
+        c->client--;
+    }
+    return rc;
+}
+
+void groups_command_once(struct groups *g, uint32_t group, struct command *c, const struct idempotency_key *key,
+                         uint64_t timeout_ms, groups_command_cb *cb, void *ctx) {
+    if (key->key == 0) {
+        groups_sequence(g, c);
+        command_begin(g, group, c, timeout_ms, cb, ctx)->seq = c->seq;
+        return;
+    }
+    int rc = number_by_key(c, key);
+    struct group_call *call = command_begin(g, group, c, timeout_ms, cb, ctx);
+    call->status = rc ? rc : call->status; /* with other numbers, a retry could be applied twice */
+    if (key->retry && call->status == 0) {
+        mark_as_retry(call);
+    }
+}

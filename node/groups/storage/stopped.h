@@ -1,0 +1,36 @@
+/* Offline access to the groups of a stopped node: inspects the replicas on its disk, and creates new ones for a
+ * rescue. */
+#ifndef SHOAL_GROUPS_STOPPED_H
+#define SHOAL_GROUPS_STOPPED_H
+
+#include "node/groups/groups.h"
+#include "node/groups/storage/rows.h"
+
+struct groups_row {
+    uint64_t replica; /* 0 if there is no replica, or it awaits its first snapshot. Only next_id is then set. */
+    bool stateless;   /* The log exists, but the state that it continues is lost. */
+    uint64_t last;    /* Index of the last entry. */
+    uint64_t wall_ms; /* Wall time of the newest command, since 1970; 0 if there is none. */
+    struct raft_config config; /* The configuration at the end of the log. */
+    uint64_t next_id;          /* Higher than every replica id that this node has held in the group. */
+    uint64_t last_term;
+    uint64_t stamp_ms; /* The group's time at its last entry. */
+    struct applied_row applied;
+    struct raft_entry **unapplied; /* The entries after applied.index, up to `last`. */
+};
+/* Reads one row for each group. The rows are valid until `done` returns. On ERR_NOMEM, `done` is not called. */
+typedef void groups_survey_cb(void *ctx, int status, const struct groups_row *rows, uint32_t count);
+int groups_survey(struct disk *d, unsigned bits, groups_survey_cb *done, void *ctx);
+/* Create an empty, single-voter replica for each group that has none in `rows`. Write the state to DISK_META first.
+ * Once that is durable, write the term and configuration to DISK_LOG. */
+int groups_replace_state(struct txn *t, unsigned bits, uint32_t self, const struct groups_row *rows);
+int groups_replace_logs(struct txn *t, unsigned bits, uint32_t self, const struct groups_row *rows);
+
+/* Applies the unapplied entries of a replica, committed or not, to a copy of its state. */
+int groups_replay(struct txn *t, const struct machine_arc *arc, const struct groups_row *row);
+/* Makes that copy a new replica that votes alone and continues after the last entry. If `row` is NULL, the replica is
+ * empty. The order is that of groups_replace_state and groups_replace_logs. */
+int groups_adopt_state(struct txn *t, uint32_t group, uint32_t self, const struct groups_row *row);
+int groups_adopt_log(struct txn *t, uint32_t group, uint32_t self, const struct groups_row *row);
+
+#endif

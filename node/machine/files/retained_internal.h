@@ -1,0 +1,45 @@
+/* The old versions and delete markers that versioning retains (OBJECTS.md). No limit, age or full disk removes them.
+ * A command reads every row that it needs before its first write, because one of them may be corrupt. */
+#ifndef SHOAL_MACHINE_RETAINED_H
+#define SHOAL_MACHINE_RETAINED_H
+
+#include "node/machine/command_row_internal.h"
+#include "node/machine/files/past_internal.h"
+
+/* A description of a retained row that stays valid across writes. */
+struct retained {
+    bool exists;
+    bool corrupt; /* It is corrupt and no other replica has it, so only its key and version are known. */
+    struct row_key key;
+    struct version version;
+    uint64_t size, modified_ms;
+    uint8_t flags;
+    struct object_lock lock;
+};
+
+/* Reading. A missing row is no error. `v` may be VERSION_NULL. */
+int retained_get(struct apply_context *a, const struct name *n, const struct version *v, struct retained *out);
+/* The newest row, or with `after` the next older one. `after` may be `out`. */
+int retained_next(struct apply_context *a, const struct name *n, const struct retained *after, struct retained *out);
+/* 0, or why the row may not be removed: ERR_LOCKED, or ERR_DAMAGED if its lock is unreadable. */
+int retained_refusal(const struct apply_context *a, const struct retained *row, const struct bucket_partition *s,
+                     bool bypass);
+/* The same for all rows of the name, or ERR_TOO_LARGE if there are more than PURGE_VERSIONS_MAX. */
+int retained_check_all(struct apply_context *a, const struct name *n, const struct bucket_partition *s, bool bypass,
+                       int *ret_status);
+
+/* Writing. These update the counts in `s`. */
+int retained_add(struct apply_context *a, const struct name *n, const struct name_head *head,
+                 struct bucket_partition *s);
+/* The marker is the `null` version unless versioning is enabled. */
+int retained_add_marker(struct apply_context *a, const struct name *n, struct bucket_partition *s,
+                        struct version *ret_version);
+/* Removes a row, and releases its chunks. */
+int retained_drop(struct apply_context *a, const struct name *n, const struct retained *row,
+                  struct bucket_partition *s);
+int retained_drop_all(struct apply_context *a, const struct name *n, struct bucket_partition *s);
+/* Removes a row, and appends its value to ret_value. The caller takes over its chunks. */
+int retained_take(struct apply_context *a, const struct name *n, const struct retained *row, struct bucket_partition *s,
+                  struct buf *ret_value);
+
+#endif

@@ -1,0 +1,188 @@
+/* Validates the rows of a snapshot from a peer. Each must decode, and be stored under the key that its content
+ * implies. */
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/machine/files/marks_internal.h"
+#include "dht/ring.h"
+#include "node/wire/name.h"
+#include "node/machine/root/root_clients_internal.h"
+#include "node/machine/spaces/space_internal.h"
+#include "node/machine/txns/txns_internal.h"
+#include "node/machine/files/upload_internal.h"
+#include "node/wire/peer.h"
+
+#define POSITION_SIZE 8
+#define CLIENT_ID_SIZE 8
+#define SEQ_SIZE 8
+#define NODE_SIZE 4
+
+/* Reads the bucket that follows the position in a row key. */
+static int bucket_of(struct slice key, struct name *out) {
+    size_t size = key.size > POSITION_SIZE ? key.bytes[POSITION_SIZE] : 0;
+    if (size > NAME_BUCKET_MAX || key.size < POSITION_SIZE + 1 + size) {
+        return ERR_PROTOCOL;
+    }
+    return name_set_bucket(out, (const char *)key.bytes + POSITION_SIZE + 1, size) != 0 ? ERR_PROTOCOL : 0;
+}
+
+/* Checks a row of NAMES or PAST. */
+static int check_name(enum txn_table table, struct slice key, struct slice value, struct chunk_ref *space) {
+    struct name_row row;
+    struct name name = {0};
+    struct row_key expected;
+    int rc = name_row_decode(value.bytes, value.size, space, &row);
+    if (rc == 0 && table == TABLE_NAMES && row_key_region(key) != REGION_FILES) {
+        return row.attributes.system.flags == 0 ? upload_name_of(key, value, &name) : ERR_PROTOCOL;
+    }
+    rc = rc ? rc : bucket_of(key, &name);
+    if (rc != 0 || name_set_key(&name, row.key, row.key_size) != 0) {
+        return ERR_PROTOCOL;
+    }
+    bool retained = table == TABLE_PAST && past_key_is_retained(key);
+    if ((row.attributes.system.flags & SYSTEM_MARKER) && (!retained || !row.is_inline || row.size > 0)) {
+        return ERR_PROTOCOL;
+    }
+    if (table == TABLE_PAST) {
+        if (key.size <= PAST_TAIL || (retained && past_key_ended(key) > PAST_ENDED_MAX / 2)) {
+            return ERR_PROTOCOL;
+        }
+        row_key_past(&name, past_key_ended(key) | (retained ? PAST_RETAINED : 0), &row.version, &expected);
+    } else {
+        row_key_name(&name, &expected);
+    }
+    return slice_equal(key, row_key_slice(&expected)) ? 0 : ERR_PROTOCOL;
+}
+
+static int check_bucket(struct slice key, struct slice value) {
+    struct bucket_value v;
+    struct name name = {0};
+    struct row_key expected;
+    if (bucket_value_decode(value, &v) != 0 || bucket_of(key, &name) != 0) {
+        return ERR_PROTOCOL;
+    }
+    row_key_bucket(name.bucket, name.bucket_size, v.shard, &expected);
+    return slice_equal(key, row_key_slice(&expected)) ? 0 : ERR_PROTOCOL;
+}
+
+static int check_outbox(struct slice key, struct slice value, struct chunk_ref *space) {
+    struct name name;
+    uint32_t count = 0;
+    if (key.size != POSITION_SIZE + VERSION_SIZE) {
+        return ERR_PROTOCOL;
+    }
+    int rc = outbox_value_decode(value, space, &name, &count);
+    if (rc == 0 && name_position(&name) != get_u64(key.bytes)) {
+        rc = ERR_PROTOCOL;
+    }
+    return rc;
+}
+
+static int check_version(struct slice key, struct slice value) {
+    struct version_value version;
+    struct retained_value retained;
+    if (key.size == RETAINED_KEY_SIZE && memcmp(key.bytes + POSITION_SIZE, VERSION_NULL.bytes, VERSION_SIZE) == 0) {
+        return schema_decode(&retained_value_schema, value.bytes, value.size, &retained);
+    }
+    bool is_pin = key.size == POSITION_SIZE + VERSION_SIZE + PIN_READER_SIZE;
+    return is_pin || key.size == POSITION_SIZE + VERSION_SIZE ? version_value_decode(value, &version) : ERR_PROTOCOL;
+}
+
+/* Checks a client's row or one of its results. The key's length after `head` distinguishes them. */
+static int check_client(struct slice key, size_t head, struct slice value) {
+    struct client_value client;
+    struct command_result answer;
+    if (key.size == head + CLIENT_ID_SIZE) {
+        return client_value_decode(value, &client);
+    }
+    if (key.size != head + CLIENT_ID_SIZE + SEQ_SIZE) {
+        return ERR_PROTOCOL;
+    }
+    return command_result_decode(value.bytes, value.size, &answer);
+}
+
+static int check_member(struct slice key, struct slice value) {
+    struct member row;
+    if (key.size != 1 + NODE_SIZE) {
+        return ERR_PROTOCOL;
+    }
+    int rc = member_row_decode(value.bytes, value.size, &row);
+    if (rc == 0 && (row.node == 0 || row.node != get_u32(key.bytes + 1))) {
+        rc = ERR_PROTOCOL;
+    }
+    return rc;
+}
+
+static int check_root(struct slice key, struct slice value) {
+    struct root_value root;
+    struct ticket_value ticket;
+    struct access_record record;
+    uint64_t stamp_ms = 0;
+    CHECK(key.size > 0);
+    switch (key.bytes[0]) {
+    case ROOT_CLIENT:
+        return check_client(key, 1, value);
+    case ROOT_MEMBER:
+        return check_member(key, value);
+    case ROOT_SETTINGS:
+        return key.size == 1 ? root_value_decode(value, &root) : ERR_PROTOCOL;
+    case ROOT_JOINED:
+        return key.size == 1 + NODE_SIZE ? stamp_value_decode(value, &stamp_ms) : ERR_PROTOCOL;
+    case ROOT_ACCESS:
+        return access_row_decode(key, value, &record);
+    case ROOT_REVOCATION:
+        return key.size == 1 ? stamp_value_decode(value, &stamp_ms) : ERR_PROTOCOL;
+    case ROOT_TICKET:
+        return key.size == 1 + TICKET_ID_SIZE ? ticket_value_decode(value, &ticket) : ERR_PROTOCOL;
+    default:
+        return ERR_PROTOCOL;
+    }
+}
+
+static int check_arc_row(const struct machine_arc *arc, enum txn_table table, struct slice key, struct slice value,
+                         struct chunk_ref *space) {
+    struct ref_value ref;
+    uint64_t era;
+    if (key.size < POSITION_SIZE || !machine_arc_holds(arc, get_u64(key.bytes))) {
+        return ERR_PROTOCOL;
+    }
+    switch (table) {
+    case TABLE_NAMES:
+    case TABLE_PAST:
+        return check_name(table, key, value, space);
+    case TABLE_BUCKETS:
+        return check_bucket(key, value);
+    case TABLE_SPACES:
+        return key.size == POSITION_SIZE && get_u64(key.bytes) == arc->first ? space_era_decode(value, &era)
+                                                                             : space_row_check(key, value);
+    case TABLE_FENCES:
+        return fence_row_check(value);
+    case TABLE_TXNS:
+        return txn_row_check(key, value);
+    case TABLE_LEASES:
+        return lease_row_check(key, value);
+    case TABLE_REFS:
+        return key.size == DIGEST_SIZE + VERSION_SIZE ? ref_value_decode(value, &ref) : ERR_PROTOCOL;
+    case TABLE_OUTBOX:
+        return check_outbox(key, value, space);
+    case TABLE_ABORTED:
+        return mark_is_key(key) ? mark_row_check(arc, key, value) : check_version(key, value);
+    case TABLE_CLIENTS:
+        return get_u64(key.bytes) == arc->first ? check_client(key, POSITION_SIZE, value) : ERR_PROTOCOL;
+    default:
+        return ERR_PROTOCOL;
+    }
+}
+
+int machine_row_check(const struct machine_arc *arc, enum txn_table table, struct slice key, struct slice value,
+                      struct chunk_ref *space) {
+    CHECK(space);
+    if (key.size == 0 || key.size > TXN_KEY_MAX || value.size > MACHINE_ROW_MAX) {
+        return ERR_PROTOCOL;
+    }
+    if (arc->root) {
+        return table == TABLE_ROOT ? check_root(key, value) : ERR_PROTOCOL;
+    }
+    return check_arc_row(arc, table, key, value, space);
+}

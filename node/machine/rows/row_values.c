@@ -1,0 +1,363 @@
+/* Encodes and decodes the values of the state machine's rows; see rows_internal.h. */
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/machine/rows/rows_internal.h"
+#include "node/wire/peer.h"
+
+#define NAME_ROW_FIELDS (5 + FIELDS_CONTENT) /* Optionally followed by the attributes, and then the system part. */
+#define OUTBOX_FIELDS (FIELDS_NAME + 1)
+#define BUCKET_FIELDS 6
+#define BUCKET_RECORD_FIELDS 9 /* Later fields are omitted while they are blank. */
+#define BUCKET_STORAGE_FIELDS 10
+#define TICKET_FIELDS 6
+
+static struct cbor_reader reader_of(struct slice value) {
+    struct cbor_reader r;
+    cbor_reader_init(&r, value.bytes, value.size);
+    return r;
+}
+
+/* Leaves `out` unchanged on failure. */
+static int decode(const struct schema *s, struct slice value, void *out) {
+    union {
+        struct ref_value ref;
+        struct client_value client;
+        struct root_value root;
+    } v;
+    CHECK(s->size <= sizeof(v));
+    memset(&v, 0, s->size);
+    int rc = schema_decode(s, value.bytes, value.size, &v);
+    if (rc == 0) {
+        memcpy(out, &v, s->size);
+    }
+    return rc;
+}
+
+/* ---- NAMES ---- */
+
+static void put_head(const struct name_head *head, struct buf *out) {
+    unsigned optional = !system_is_blank(&head->attributes.system) ? 2 : attributes_are_known(&head->attributes);
+    CHECK(head->key_size > 0 && head->key_size <= NAME_KEY_MAX);
+    cbor_put_array(out, NAME_ROW_FIELDS + optional);
+    cbor_put_text(out, head->key, head->key_size);
+    fields_put_version(out, &head->version);
+    cbor_put_uint(out, head->size);
+    cbor_put_uint(out, head->modified_ms);
+    fields_put_digest(out, &head->digest);
+    if (optional > 0) {
+        fields_put_attributes(out, &head->attributes);
+    }
+    if (optional > 1) {
+        schema_encode(&system_schema, &head->attributes.system, out);
+    }
+}
+
+/* Reads up to the content. */
+static void get_head(struct cbor_reader *r, struct name_head *out) {
+    uint64_t fields = cbor_get_array(r, NAME_ROW_FIELDS + 2);
+    cbor_require(r, fields >= NAME_ROW_FIELDS);
+    *out = (struct name_head){0};
+    out->key = cbor_get_text(r, NAME_KEY_MAX, &out->key_size);
+    cbor_require(r, out->key_size > 0);
+    fields_get_version(r, &out->version);
+    out->size = cbor_get_uint(r, UINT64_MAX);
+    out->modified_ms = cbor_get_uint(r, UINT64_MAX);
+    fields_get_digest(r, &out->digest);
+    if (fields > NAME_ROW_FIELDS) {
+        fields_get_attributes(r, &out->attributes);
+    }
+    if (fields > NAME_ROW_FIELDS + 1) {
+        fields_get_system(r, &out->attributes.system);
+    }
+    cbor_require(r, fields != NAME_ROW_FIELDS + 1 || attributes_are_known(&out->attributes));
+}
+
+void name_row_encode(const struct name_row *row, struct buf *out) {
+    const struct name_head head = {.key = row->key,
+                                   .key_size = row->key_size,
+                                   .version = row->version,
+                                   .size = row->size,
+                                   .modified_ms = row->modified_ms,
+                                   .digest = row->digest,
+                                   .attributes = row->attributes};
+    const struct content content = {
+        .is_inline = row->is_inline,
+        .bytes = row->bytes,
+        .chunk_count = row->chunk_count,
+        .chunks = row->chunks,
+    };
+    put_head(&head, out);
+    fields_put_content(out, &content, row->size);
+}
+
+int name_row_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct name_row *out) {
+    struct name_head head;
+    struct content content;
+    struct cbor_reader r;
+    CHECK(space);
+    cbor_reader_init(&r, bytes, size);
+    get_head(&r, &head);
+    fields_get_content(&r, head.size, space, &content);
+    int rc = cbor_finish(&r);
+    if (rc == 0) {
+        *out = (struct name_row){.key_size = head.key_size,
+                                 .version = head.version,
+                                 .size = head.size,
+                                 .modified_ms = head.modified_ms,
+                                 .digest = head.digest,
+                                 .is_inline = content.is_inline,
+                                 .bytes = content.bytes,
+                                 .chunk_count = content.chunk_count,
+                                 .chunks = content.chunks,
+                                 .attributes = head.attributes};
+        memcpy(out->key, head.key, head.key_size);
+    }
+    return rc;
+}
+
+void name_head_encode(const struct name_head *head, struct buf *out) {
+    put_head(head, out);
+    buf_append(out, head->content.bytes, head->content.size);
+}
+
+int name_head_decode(struct slice value, struct name_head *out) {
+    struct name_head head;
+    struct cbor_reader r = reader_of(value);
+    get_head(&r, &head);
+    size_t content_at = r.offset;
+    head.is_inline = cbor_get_bool(&r);
+    cbor_require(&r, r.offset < r.size);
+    if (r.error) {
+        return r.error;
+    }
+    head.content = (struct slice){value.bytes + content_at, value.size - content_at};
+    if (!head.is_inline) {
+        head.chunks = (struct slice){value.bytes + r.offset, value.size - r.offset};
+    }
+    *out = head;
+    return 0;
+}
+
+/* ---- REFS ---- */
+
+static const struct field ref_fields[] = {
+    F_UINT(struct ref_value, size), F_BOOL(struct ref_value, pending), F_UINT(struct ref_value, stamp_ms),
+    F_OWN(struct ref_value, name, field_any_name), F_UINT(struct ref_value, coded_index)};
+static const struct schema ref_schema = {SCHEMA(struct ref_value, ref_fields), .later = 1};
+
+void ref_value_encode(const struct ref_value *v, struct buf *out) {
+    schema_encode(&ref_schema, v, out);
+}
+
+int ref_value_decode(struct slice value, struct ref_value *out) {
+    return decode(&ref_schema, value, out);
+}
+
+/* ---- OUTBOX, ABORTED ---- */
+
+void outbox_value_encode(const struct name *n, struct slice chunks, struct buf *out) {
+    CHECK(chunks.size > 0);
+    cbor_put_array(out, OUTBOX_FIELDS);
+    fields_put_name(out, n);
+    buf_append(out, chunks.bytes, chunks.size);
+}
+
+void outbox_value_read(struct cbor_reader *r, struct chunk_ref *space, struct name *ret_name, uint32_t *ret_count) {
+    CHECK(space);
+    cbor_expect_array(r, OUTBOX_FIELDS);
+    fields_get_any_name(r, ret_name);
+    *ret_count = fields_get_chunks(r, FIELDS_ANY_SIZE, space);
+    cbor_require(r, *ret_count > 0);
+}
+
+int outbox_value_decode(struct slice value, struct chunk_ref *space, struct name *ret_name, uint32_t *ret_count) {
+    struct name name;
+    uint32_t count = 0;
+    struct cbor_reader r = reader_of(value);
+    outbox_value_read(&r, space, &name, &count);
+    int rc = cbor_finish(&r);
+    if (rc == 0) {
+        *ret_name = name;
+        *ret_count = count;
+    }
+    return rc;
+}
+
+void stamp_value_encode(uint64_t stamp_ms, struct buf *out) {
+    cbor_put_uint(out, stamp_ms);
+}
+
+int stamp_value_decode(struct slice value, uint64_t *ret_stamp_ms) {
+    struct cbor_reader r = reader_of(value);
+    uint64_t stamp_ms = cbor_get_uint(&r, UINT64_MAX);
+    int rc = cbor_finish(&r);
+    if (rc == 0) {
+        *ret_stamp_ms = stamp_ms;
+    }
+    return rc;
+}
+
+/* An aborted version is a bare stamp, and a kept one is a stamp in an array. */
+void version_value_encode(const struct version_value *v, struct buf *out) {
+    if (v->kept) {
+        cbor_put_array(out, 1);
+    }
+    cbor_put_uint(out, v->stamp_ms);
+}
+
+int version_value_decode(struct slice value, struct version_value *out) {
+    struct cbor_reader r = reader_of(value);
+    if (stamp_value_decode(value, &out->stamp_ms) == 0) {
+        out->kept = false;
+        return 0;
+    }
+    cbor_expect_array(&r, 1);
+    out->kept = true;
+    out->stamp_ms = cbor_get_uint(&r, UINT64_MAX);
+    return cbor_finish(&r);
+}
+
+static const struct field retained_fields[] = {F_RANGE(struct retained_value, ended, 1, PAST_ENDED_MAX),
+                                               F_FIXED(struct retained_value, version.bytes)};
+const struct schema retained_value_schema = {SCHEMA(struct retained_value, retained_fields)};
+
+/* ---- BUCKETS ---- */
+
+static unsigned bucket_fields(const struct bucket_value *v) {
+    if (v->storage.changed_ms != 0) {
+        return BUCKET_STORAGE_FIELDS;
+    }
+    return v->record.created_ms != 0 || v->count.retained != 0 ? BUCKET_RECORD_FIELDS : BUCKET_FIELDS;
+}
+
+void bucket_value_encode(const struct bucket_value *v, struct buf *out) {
+    cbor_put_array(out, bucket_fields(v));
+    cbor_put_uint(out, v->shard);
+    schema_encode(&bucket_settings_schema, &v->settings, out);
+    cbor_put_uint(out, v->count.names);
+    cbor_put_uint(out, v->count.bytes);
+    cbor_put_uint(out, v->count.past);
+    cbor_put_uint(out, v->count.past_bytes);
+    if (bucket_fields(v) >= BUCKET_RECORD_FIELDS) {
+        cbor_put_uint(out, v->count.retained);
+        cbor_put_uint(out, v->count.retained_bytes);
+        schema_encode(&bucket_record_schema, &v->record, out);
+    }
+    if (bucket_fields(v) >= BUCKET_STORAGE_FIELDS) {
+        schema_encode(&storage_policy_schema, &v->storage, out);
+    }
+}
+
+void bucket_value_read(struct cbor_reader *r, struct bucket_value *out) {
+    uint64_t fields = cbor_get_array(r, BUCKET_STORAGE_FIELDS);
+    *out = (struct bucket_value){0};
+    out->shard = (unsigned)cbor_get_uint(r, NAME_PARTITIONS - 1);
+    schema_get_array(&bucket_settings_schema, r, &out->settings);
+    out->count.names = cbor_get_uint(r, UINT64_MAX);
+    out->count.bytes = cbor_get_uint(r, UINT64_MAX);
+    out->count.past = cbor_get_uint(r, UINT64_MAX);
+    out->count.past_bytes = cbor_get_uint(r, UINT64_MAX);
+    if (fields > BUCKET_FIELDS) {
+        out->count.retained = cbor_get_uint(r, UINT64_MAX);
+        out->count.retained_bytes = cbor_get_uint(r, UINT64_MAX);
+        schema_get_array(&bucket_record_schema, r, &out->record);
+    }
+    if (fields > BUCKET_RECORD_FIELDS) {
+        schema_get_array(&storage_policy_schema, r, &out->storage);
+    }
+    cbor_require(r, fields == bucket_fields(out));
+}
+
+int bucket_value_decode(struct slice value, struct bucket_value *out) {
+    struct bucket_value v;
+    struct cbor_reader r = reader_of(value);
+    bucket_value_read(&r, &v);
+    int rc = cbor_finish(&r);
+    if (rc == 0) {
+        *out = v;
+    }
+    return rc;
+}
+
+/* ---- CLIENTS ---- */
+
+static const struct field client_fields[] = {F_UINT(struct client_value, ack_below),
+                                             F_UINT(struct client_value, stamp_ms)};
+static const struct schema client_schema = {SCHEMA(struct client_value, client_fields)};
+
+void client_value_encode(const struct client_value *v, struct buf *out) {
+    schema_encode(&client_schema, v, out);
+}
+
+int client_value_decode(struct slice value, struct client_value *out) {
+    return decode(&client_schema, value, out);
+}
+
+/* ---- ROOT ---- */
+
+static const struct field root_fields[] = {F_PART(struct root_value, settings, swarm_settings_schema),
+                                           F_UINT(struct root_value, epoch), F_NONZERO(struct root_value, next_node),
+                                           F_PROTOCOL(struct root_value, settings.protocol)};
+static const struct schema root_schema = {SCHEMA(struct root_value, root_fields), .later = 1};
+
+void root_value_encode(const struct root_value *v, struct buf *out) {
+    schema_encode(&root_schema, v, out);
+}
+
+int root_value_decode(struct slice value, struct root_value *out) {
+    return decode(&root_schema, value, out);
+}
+
+static bool ticket_has_creator(const uint8_t creator[ACCESS_KEY_SIZE]) {
+    static const uint8_t none[ACCESS_KEY_SIZE];
+    return memcmp(creator, none, sizeof(none)) != 0;
+}
+
+void ticket_value_encode(const struct ticket_value *v, struct buf *out) {
+    bool extended = v->for_client || ticket_has_creator(v->creator);
+    cbor_put_array(out, TICKET_FIELDS + extended + v->for_client);
+    cbor_put_bytes(out, v->key, sizeof(v->key));
+    cbor_put_uint(out, v->by);
+    cbor_put_uint(out, v->made_ms);
+    cbor_put_uint(out, v->lasts_ms);
+    cbor_put_uint(out, v->expires_ms);
+    cbor_put_uint(out, v->uses);
+    if (extended) {
+        cbor_put_bytes(out, v->creator, sizeof(v->creator));
+    }
+    if (v->for_client) {
+        schema_encode(&access_grant_schema, &v->grant, out);
+    }
+}
+
+void ticket_value_read(struct cbor_reader *r, struct ticket_value *out) {
+    uint64_t fields = cbor_get_array(r, TICKET_FIELDS + 2);
+    cbor_require(r, fields >= TICKET_FIELDS);
+    *out = (struct ticket_value){.for_client = fields == TICKET_FIELDS + 2};
+    cbor_get_fixed(r, out->key, sizeof(out->key));
+    out->by = field_get_u32(r);
+    out->made_ms = cbor_get_uint(r, UINT64_MAX);
+    out->lasts_ms = cbor_get_uint(r, UINT64_MAX);
+    out->expires_ms = cbor_get_uint(r, UINT64_MAX);
+    out->uses = field_get_u32(r);
+    if (fields > TICKET_FIELDS) {
+        cbor_get_fixed(r, out->creator, sizeof(out->creator));
+        cbor_require(r, out->for_client || ticket_has_creator(out->creator));
+    }
+    if (out->for_client) {
+        schema_get_array(&access_grant_schema, r, &out->grant);
+    }
+}
+
+int ticket_value_decode(struct slice value, struct ticket_value *out) {
+    struct ticket_value v;
+    struct cbor_reader r = reader_of(value);
+    ticket_value_read(&r, &v);
+    int rc = cbor_finish(&r);
+    if (rc == 0) {
+        *out = v;
+    }
+    return rc;
+}
