@@ -49,8 +49,10 @@ foreach(source ${sim_tests})
   get_filename_component(name ${source} NAME_WE)
   shoal_test(${name} ${source} shoal_scenarios sim)
 endforeach()
-# It starts no node, so nothing else asks for the ports, which precede the node on the link line.
-target_link_options(test_sim_slots PRIVATE LINKER:--undefined=drill_new)
+# These start no node, so nothing else asks for the ports, which precede the node on the link line.
+foreach(name test_rights test_sim_slots)
+  target_link_options(${name} PRIVATE LINKER:--undefined=sim_fixture_new)
+endforeach()
 
 # Seeded runs of whole swarms, in as many tests as make good use of the processors; each takes its share of the seeds.
 if(TARGET shoal-simnet)
