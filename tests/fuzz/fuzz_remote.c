@@ -78,6 +78,12 @@ void roster_find_client(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE], ui
     memcpy(r->key, key, sizeof(r->key));
 }
 
+/* This node has no replica of the root group. */
+void roster_find_client_locally(struct roster *r, const uint8_t key[ACCESS_KEY_SIZE], roster_records_cb *done,
+                                void *ctx) {
+    done(ctx, 0, &(const struct client_records){0});
+}
+
 void roster_log_in(struct roster *r, const struct access_hello *hello, roster_status_cb *done, void *ctx) {
     CHECK(memchr(hello->name, '\0', sizeof(hello->name)));
     *r = (struct roster){.logged_in = done, .ctx = ctx};
