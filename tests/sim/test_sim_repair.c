@@ -195,7 +195,7 @@ static void a_damaged_chunk_waits_for_the_node_with_the_good_copy(void **state) 
     sim_host_crash(sim_host(w.sim, 3), SIM_CRASH_PROCESS);
     struct user_request q = {.kind = USER_GET};
     name_file(&q, 1);
-    assert_int_equal(ask(&w, 1, &q)->status, ERR_CORRUPT);
+    assert_int_equal(ask(&w, 1, &q)->status, ERR_UNAVAILABLE);
     start(&w, 3);
     read_files(&w, 1);
     read_files(&w, 2);
