@@ -153,7 +153,7 @@ static void pull_fetched(void *ctx, int status, uint8_t *stored, size_t size) {
     repair_item_recount(it);
     if (it->nowhere && !it->gone) {
         pull_failed_everywhere(p, fetch);
-    } else if (status || it->gone) {
+    } else if (status || it->gone || !store_chunk_fits(p->repair->chunks, CHUNK_STORED_MAX)) {
         free(stored);
         pull_over(p, ERR_UNAVAILABLE);
     } else if (frame && (!cuts || frame->size <= shard_size(p->k, size))) {
