@@ -125,7 +125,7 @@ void repair_referenced(struct chunks *c, uint32_t group, uint64_t index, const s
 bool repair_report_corrupt(struct chunks *c, const struct digest *digest);
 bool repair_is_corrupt(const struct chunks *c, const struct digest *digest); /* whether it is known to be corrupt */
 /*
- * Reports the result of reading the local copy. `promised` means that a client reads a stored file, so the chunk's
+ * Reports the result of reading the local copy. `acknowledged` means that a client reads a stored file, so the chunk's
  * write was acknowledged. Any other request may be for a chunk of a write that never was.
  */
 void repair_note_read(struct chunks *c, const struct digest *digest, int status, bool acknowledged);

@@ -26,7 +26,7 @@
 #define ARRIVAL_WATCH_MS 500  /* extension of that timeout while a query or the barrier is running */
 
 /*
- * LOOKING ──▶ BARRIER or WAITING ──▶ WRITING. An arrival passes through CROWDED if the queued writes take all free
+ * QUERYING ──▶ BARRIER or WAITING ──▶ WRITING. An arrival passes through CROWDED if the queued writes take all free
  * space. A swap begins in WRITING, or in REFUSED if the disk is full.
  */
 enum arrival_state {

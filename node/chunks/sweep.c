@@ -2,7 +2,7 @@
  * Deletes unreferenced chunks: those of a failed put, of a group that has moved away, or of a removal whose deletion
  * was lost in a crash.
  *
- *   IDLE ──time──▶ SCANNING ──a page of digests──▶ ASKING ──unreferenced and still a candidate──▶ deleted
+ *   IDLE ──time──▶ SCANNING ──a page of digests──▶ CHECKING ──unreferenced and still a candidate──▶ deleted
  *     ▲              ▲  └─none left─┐               │
  *     │              └──── pause ───┼───────────────┘
  *     └─────────────────────────────┘

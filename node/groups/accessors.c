@@ -15,6 +15,7 @@ const char *groups_name(uint32_t group, char out[GROUP_NAME_SIZE]) {
 }
 
 unsigned groups_placed(const struct groups *g, uint32_t group, const uint32_t **ret_nodes) {
+    /* The root group is placed on the same nodes as arc 0. */
     uint32_t arc = group == GROUPS_ROOT ? 0 : group - 1;
     return g->placement ? placement_of(g->placement, arc, ret_nodes) : 0;
 }

@@ -422,13 +422,13 @@ struct query {
     char after[NAME_KEY_MAX + 1]; /* LIST: start after this key. PAST: start after `version` of this key. */
     size_t after_size;
     uint32_t limit;         /* Maximum rows in a page; 0 means as many as fit. */
-    uint64_t before_ms;     /* PENDING: the stamp limit. OVER: the group's current time. */
+    uint64_t before_ms;     /* PENDING: the stamp limit. EXPIRED: the group's current time. */
     struct digest digest;   /* REF, USED, MARK */
     struct version version; /* REF, VERSION. OUTBOX: start after (position, version). */
     uint64_t position;      /* OUTBOX */
-    bool no_room;           /* OVER: as in PAST_EXPIRE. */
-    /* For paged queries: ignore the fields that give a starting point. Otherwise OVER starts after `name`, and BUCKETS
-     * after partition `shard` of its bucket. */
+    bool no_room;           /* EXPIRED: as in PAST_EXPIRE. */
+    /* For paged queries: ignore the fields that give a starting point. Otherwise EXPIRED starts after `name`, and
+     * BUCKETS after partition `shard` of its bucket. */
     bool from_start;
     uint8_t ticket[TICKET_ID_SIZE];  /* TICKET. TICKETS: start after it. */
     uint8_t client[ACCESS_KEY_SIZE]; /* CLIENT. CLIENTS: start after it. */

@@ -1,6 +1,6 @@
 /*
- * Incarnations ("lives"): each node remembers its peers' progress, so that none can return with less than it has voted
- * for or acknowledged (I9).
+ * Incarnations: each node remembers its peers' progress, so that none can return with less than it has voted for or
+ * acknowledged (I9).
  *
  * The dialling node's handshake names its incarnation, the previous one, and the journal counter at its start. The
  * accepting node compares this claim with the highest values that it knows for that node:
@@ -9,11 +9,12 @@
  *   this incarnation    -                                  another session of it       confirmed
  *   an earlier one      follows it, with all records       a restart                   confirmed once durable
  *   an earlier one      follows a later one, likewise      restarts that were missed   confirmed once durable
- *   any                 a higher number, and INCARNATION_CLEAN    it tombstoned its replicas  confirmed once durable
- *   more records, a later incarnation, or another          an old copy, lost writes,   refused: behind
+ *   any                 a higher number, flagged CLEAN     it tombstoned its replicas  confirmed once durable
+ *   more records, a later incarnation, or another          an old copy, lost writes,   refused: BEHIND
  *     with the same number                                 or a clone
- *   one that is         another, which is behind or        a clone is running          refused: elsewhere, or beside
- *     reachable now     started on a copied directory                                  if the reachable one is a copy
+ *   one that is         another, which is behind or        a clone is running          refused: DUPLICATE, or
+ *     reachable now     started on a copied directory                                  DUPLICATE_IS_COPY if the
+ *                                                                                      reachable one is a copy
  *
  * The journal counter continues across incarnations. An old copy that was started and stopped without contacting any
  * peer therefore cannot pass for a node whose restarts were missed.

@@ -24,17 +24,17 @@
 /*
  * The purpose of a link and, on an accepted one, the state of its authentication.
  *
- *   STRANGER  accepted; has not sent a valid knock yet (crypto/knock.h)
- *   KNOCKED   accepted; the knock was valid, and the handshake is in progress
- *   MEMBER    a session between two members
- *   GUEST     accepted from a node that requests a join or a proof of the member table
- *   JOINING   dialled to the inviter (join.c)
- *   GONE      accepted from a removed or outdated member, which only receives a notice
- *   REFUSED   accepted from a member whose incarnation is refused; it receives the reason (incarnations.c)
- *   PROBING   dialled to verify a node's address (probe.c)
- *   OFFERED   dialled so that the other end can call back on it (callback.c)
- *   CIRCUIT   between a relay and one end of a circuit
- *   TRIAL     dialled to find a direct path (path.c)
+ *   UNAUTHENTICATED  accepted; has not sent a valid knock yet (crypto/knock.h)
+ *   KNOCKED          accepted; the knock was valid, and the handshake is in progress
+ *   MEMBER           a session between two members
+ *   GUEST            accepted from a node that requests a join or a proof of the member table
+ *   JOINING          dialled to the inviter (join.c)
+ *   GONE             accepted from a removed or outdated member, which only receives a notice
+ *   REFUSED          accepted from a member whose incarnation is refused; it receives the reason (incarnations.c)
+ *   PROBING          dialled to verify a node's address (probe.c)
+ *   OFFERED          dialled so that the other end can call back on it (callback.c)
+ *   CIRCUIT          between a relay and one end of a circuit
+ *   TRIAL            dialled to find a direct path (path.c)
  */
 enum link_role {
     LINK_UNAUTHENTICATED,

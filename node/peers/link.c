@@ -1,5 +1,6 @@
 /*
- * One connection: the knock, the handshake, and the sending and receiving of frames. internal.h has the state diagram.
+ * One connection: the knock, the handshake, and the sending and receiving of frames. The knock authenticates the first
+ * handshake message (crypto/knock.h). internal.h describes the roles and states of a link.
  */
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +12,7 @@ static const struct net_handler link_handler;
 
 static void link_fire(struct timer *t) {
     struct link *l = CONTAINER(t, struct link, timer);
+    /* A timeout is logged only for an accepted link, and not in a role that normally ends with one. */
     bool told = l->role == LINK_GONE || l->role == LINK_REFUSED || l->role == LINK_PROOF;
     link_close(l, l->dialled || told || l->role == LINK_CIRCUIT ? NULL : "handshake timeout");
 }
@@ -44,6 +46,7 @@ static uint32_t *place_of(struct link *l) {
     return l->role == LINK_UNAUTHENTICATED ? &l->peers->strangers : &l->peers->knocked;
 }
 
+/* Changes the link's role, and moves it to the counter for that role. */
 static void play(struct link *l, enum link_role role) {
     uint32_t *before = place_of(l);
     l->role = role;
@@ -133,6 +136,7 @@ struct buf *peers_control(struct peers *p, uint32_t node) {
         link_close(l, NULL);
         return NULL;
     }
+    /* The journal counter precedes the caller's messages, so that the peer can later detect lost writes (I9). */
     if (l->record_sent < p->record) {
         l->record_sent = p->record;
         peer_record_frame(&(const struct peer_record){p->record}, &l->out);
@@ -316,7 +320,7 @@ int link_dial_again(struct link *l, const struct link_events *events) {
     return dial_session(l);
 }
 
-/* Swaps the roles of the two ends. It frees the session, so it must not run inside a session callback. */
+/* Swaps the dialling and accepting ends. It frees the session, so it must not run inside a session callback. */
 static int turn(struct link *l) {
     struct peers *p = l->peers;
     play(l, LINK_MEMBER); /* leaves the counters of unauthenticated links before `dialled` changes */
@@ -485,7 +489,7 @@ static bool evict_oldest(struct peers *p, enum link_role role) {
     return false;
 }
 
-/* Evicts an unfinished handshake first, then a removed member, then a refused one, and a guest last. */
+/* Evicts an unfinished handshake first, then a removed member, then a refused one, and a LINK_GUEST last. */
 static bool evict_knocked(struct peers *p) {
     static const enum link_role order[] = {LINK_KNOCKED, LINK_GONE, LINK_REFUSED, LINK_GUEST};
     bool evicted = false;
@@ -507,6 +511,7 @@ void peers_accepted(struct peers *p, struct net_conn *c) {
     if (p->strangers >= most) {
         (void)evict_oldest(p, LINK_UNAUTHENTICATED);
     }
+    /* An evicted link is counted until it has closed, so the hard limits are twice the number of slots. */
     bool room = p->strangers < 2 * most && p->strangers + p->knocked < 2 * places;
     struct link *l = (p->known || p->joining.active) && room ? link_new(p, c, false, p->session_events) : NULL;
     p->strangers += l != NULL;

@@ -167,7 +167,7 @@ bool peers_take_addresses(struct peers *p, uint32_t *ret_node, struct whereabout
 
 /*
  * Adds a seed: an address that is tried for every member while no majority is reachable, or a domain that is then
- * looked up for such addresses. The last PEERS_ADDRS seeds are kept. They are stored as this node's own whereabouts,
+ * looked up for such addresses. The last PEERS_ADDRS seeds are kept. They are stored as this node's own addresses,
  * which have no other use.
  */
 void peers_add_seed(struct peers *p, const char *addr);

@@ -7,8 +7,8 @@
  * queues ahead of a ping.
  *
  * The relay reads from one connection only as much as it may queue on the other, so TCP slows the sender and nothing is
- * dropped. Each direction may always queue RELAY_BUFFER_MIN. One that fills that borrows a larger buffer from a shared
- * pool until it has drained. */
+ * dropped. Each direction may always queue PEERS_RELAY_BUFFER_MIN. One that fills that borrows a larger buffer from a
+ * shared pool until it has drained. */
 #include <inttypes.h>
 #include <stdlib.h>
 

@@ -31,7 +31,7 @@ struct bootstrap_params {
  * it is used again.
  */
 int bootstrap_new(const struct bootstrap_params *params, struct founding **ret_founding);
-/* Suppresses the `done` callback. Free the founding after the disk is closed. */
+/* Suppresses the `done` callback. Call bootstrap_free after the disk is closed. */
 void bootstrap_stop(struct founding *f);
 void bootstrap_free(struct founding *f); /* NULL is fine */
 

@@ -6,14 +6,14 @@
  *              ▲                      ▲                         │  │
  *              │                      └────piece is complete────┘  │
  *              └────────────too slow while others wait─────────────┘
- *   any ──rest──▶ RESTING (its operation accepts no more) ──▶ WAITING
+ *   any ──pause──▶ PAUSED (its operation accepts no more) ──▶ WAITING
  *
  * Data is never dropped: a source without a turn is simply not read. The node passes a complete piece on without the
  * client's help, which frees its memory. Only a source that stalls within a piece keeps memory. If such sources fill
  * the budget, a spare budget lets one source at a time continue, preferring the one closest to a full piece. When
  * others are waiting for memory, the source that has been silent for longest becomes overdue and is aborted.
  *
- * Time is counted in ticks ("looks") of INTAKE_TICK_MS, so that a stall of the node itself does not time out clients.
+ * Time is counted in ticks of INTAKE_TICK_MS, so that a stall of the node itself does not time out clients.
  */
 #ifndef SHOAL_INTAKE_H
 #define SHOAL_INTAKE_H

@@ -1,5 +1,5 @@
 /*
- * This node's incarnations ("lives"), and its recovery from lost writes.
+ * This node's incarnations, and its recovery from lost writes.
  *
  * Each start is a new incarnation, which is durable before the node sends anything. The peers compare it with their
  * record of the earlier ones, and so decide whether this node's votes and acknowledgements still hold
@@ -7,7 +7,7 @@
  * incarnations.
  *
  *   LOCAL "life"        -> this node's latest incarnation: number (8), nonce (8)
- *         "home"        -> the fingerprint ("birthmark") of this node's home directory, to recognize a copy
+ *         "home"        -> the fingerprint of this node's home directory, to recognize a copy
  *         'l' node (4)  -> the latest known state of a peer: number, nonce, journal counter (8 each)
  *
  * The replicas are passive until enough peers have confirmed the incarnation:
@@ -16,10 +16,10 @@
  *
  * A peer may refuse it instead, which makes the replicas passive again:
  *
- * - "Behind": this node has lost writes. Once the other nodes can do without its replicas, it retires (tombstones) them
+ * - BEHIND: this node has lost writes. Once the other nodes can do without its replicas, it retires (tombstones) them
  *   and starts a clean incarnation.
- * - "Elsewhere" or "beside": another process runs with this identity. If that persists for CLONE_TIMEOUT_MS, this node
- *   exits, unless the other is the one that must (gives_way).
+ * - DUPLICATE or DUPLICATE_IS_COPY: another process runs with this identity. If that persists for CLONE_TIMEOUT_MS,
+ *   this node exits, unless the other is the one that must (gives_way).
  */
 #include <inttypes.h>
 #include <stdio.h>

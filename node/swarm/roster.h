@@ -1,7 +1,7 @@
 /*
  * This node's membership in its swarm. The roster keeps the local copy of the member table current and on disk. It also
  * carries out all changes to the table: joins, tickets, drains, removals, and the automatic changes by the root group's
- * leader. Finally it manages this node's incarnations ("lives"), by which peers detect lost writes (incarnations.c).
+ * leader. Finally it manages this node's incarnations, by which peers detect lost writes (incarnations.c).
  */
 #ifndef SHOAL_ROSTER_H
 #define SHOAL_ROSTER_H

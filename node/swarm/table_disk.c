@@ -83,7 +83,10 @@ int table_load(struct txn *t, struct roster *r) {
     return load_rows(t, again, 0, &damaged, &r->table_epoch);
 }
 
-/* The result still counts as older than any other table. A row that conflicts with the journal's is skipped. */
+/*
+ * Completes a corrupt table from the spare copy. A spare that is older than the journal's copy only adds missing rows.
+ * Rows that members_apply rejects are skipped. The table keeps epoch 0, so all of it is still fetched again.
+ */
 int roster_load_spare(struct txn *t, struct roster *r) {
     struct members *spare = NULL;
     uint32_t damaged = 0;
@@ -178,7 +181,8 @@ static void save_to(struct roster *r, enum disk_env env, const struct members *t
     s->op.done = save_done;
     s->epoch = members_epoch(table);
     s->count = count;
-    s->replaces = env == DISK_META && since == 0; /* a rescue removes rows from the journal's copy alone */
+    /* A rescue deletes rows only from the journal's copy (table_replace), so a full save clears the spare first. */
+    s->replaces = env == DISK_META && since == 0;
     disk_write(r->params.disk, env, &s->op);
 }
 

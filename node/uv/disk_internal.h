@@ -3,12 +3,12 @@
  *
  *   loop ──disk_write, write_lazy, read_latest──▶ writer of the environment ──┐
  *    ▲   ──disk_read, disk_work, view_read──▶ pool ─────────────────────────────┤
- *    └──────── ran, done, by uv_async ◀── told, finished ◀─────────────────────┘
+ *    └──────── ran, done, by uv_async ◀── reported, finished ◀─────────────────┘
  *
  * A writer keeps its transaction open while that holds only lazy writes. It reports each operation to the loop once,
- * through `told`: a lazy write or a disk_read_latest() when it has run, and a plain write when it is durable.
- * Operations behind a plain write are held back until then, so `told` is in submission order. After the commit, lazy
- * writes also go into `finished`, for their `done`. An operation can be in both queues at once.
+ * through `reported`: a lazy write or a disk_read_latest() when it has run, and a plain write when it is durable.
+ * Operations behind a plain write are held back until then, so `reported` is in submission order. After the commit,
+ * lazy writes also go into `finished`, for their `done`. An operation can be in both queues at once.
  *
  * Operations on the log and the metadata are short, and most cost less than waking a thread. The loop therefore wakes
  * threads for them only once per iteration.
@@ -134,7 +134,7 @@ struct disk {
 
     uv_mutex_t finished_mutex;
     struct op_queue reported; /* finished_mutex; by_ran: `ran` of lazy writes, `done` of a writer's other operations */
-    struct op_queue finished; /* finished_mutex; delivered after `told`: `done` of lazy and pool operations */
+    struct op_queue finished; /* finished_mutex; delivered after `reported`: `done` of lazy and pool operations */
     int failure;              /* finished_mutex; the first fatal error */
 
     struct disk_view views[DISK_VIEWS_MAX]; /* loop, like all fields below */

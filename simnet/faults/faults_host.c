@@ -212,7 +212,7 @@ uint32_t fault_join_vacant(struct plan *p) {
     for (uint32_t number = 1; number <= p->swarm->count; number++) {
         struct swarm_node *n = swarm_node(p->swarm, number);
         if (swarm_present(p->swarm, number) || sim_host_up(n->host) || operator_joining(&p->sim_operator, number) ||
-            n->twin != 0 || n->exited_as_clone) { /* An ousted original will get its clone's directory. */
+            n->twin != 0 || n->exited_as_clone) { /* An original that exited will get its clone's directory. */
             continue;
         }
         if (n->left) {

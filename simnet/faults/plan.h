@@ -103,7 +103,7 @@ struct plan_fault { /* A slot for one active fault. */
     struct sim_copy *held, *older;           /* PARTS: the complete directory and an older copy, or NULL. */
     struct sim_copy *copy;                   /* OLD_COPY: the copy to roll back to. */
     unsigned copied_envs;                    /* The environments to roll back. */
-    uint32_t copied_identities;              /* The host's `lives` at the time of the copy. */
+    uint32_t copied_identities;              /* The host's `wipe_count` at the time of the copy. */
     uint32_t copied_boots;                   /* Its number of starts at that time. */
     uint32_t copied_numbers[PLAN_KNOWN_MAX]; /* Each host's member number at that time. */
 };

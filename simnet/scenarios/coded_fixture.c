@@ -10,7 +10,7 @@
 #define AWAIT_MS 120000
 #define LOOK_MS 50
 #define NARROW_BYTES_PER_MS 2
-#define NO_CHUNKS_BYTES ((uint64_t)150 << 20) /* Less than the reserve of a drill's disk. */
+#define NO_CHUNKS_BYTES ((uint64_t)150 << 20) /* Less than the reserve of a fixture's disk. */
 
 struct sim_fixture *coded_fixture_new(struct script *s, uint32_t nodes, uint32_t founders) {
     return sim_fixture_new(

@@ -53,7 +53,7 @@ struct sim_fixture {
 
 /* Forms the swarm, and waits until every arc is healthy. */
 struct sim_fixture *sim_fixture_new(struct script *s, const struct fixture_options *options);
-/* Heals all faults, starts every member, and runs the final checks of a healthy, idle swarm. Frees the drill. */
+/* Heals all faults, starts every member, and runs the final checks of a healthy, idle swarm. Frees the fixture. */
 void fixture_end(struct sim_fixture *d);
 
 /* Returns zeroed memory that lives until fixture_end, for the contexts of callbacks that may fire late. */

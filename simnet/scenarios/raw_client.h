@@ -1,5 +1,5 @@
 /* A multiplexed connection that a scenario drives frame by frame, to do what the client library never would. It and its
- * requests belong to the drill. Once the script has failed, nothing is sent and no request completes. */
+ * requests belong to the fixture. Once the script has failed, nothing is sent and no request completes. */
 #ifndef SHOAL_SIM_RAW_CLIENT_H
 #define SHOAL_SIM_RAW_CLIENT_H
 

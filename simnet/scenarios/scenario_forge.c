@@ -140,7 +140,7 @@ static uint64_t replica_on(struct sim_fixture *d, uint32_t node, uint32_t group)
 }
 
 /* The leader's first messages to a new learner may arrive before the request that creates it. The node must not report
- * that learner as tombstoned because it has a blank replica with a higher id. */
+ * that learner as tombstoned because it has a forged replica with a higher id that still awaits its first snapshot. */
 void scenario_forged_blank(struct script *s) {
     enum { TARGET = 2, LEAVING = 3 };
     struct sim_fixture *d = sim_fixture_new(s, &five);
@@ -261,6 +261,7 @@ static void expect_members(struct script *s, struct sim_fixture *d) {
     }
 }
 
+/* Restarts LIAR as a forger that follows `script`, or as an honest node if that is NULL. */
 static void stand_in(struct sim_fixture *d, const struct forger_script *script) {
     fixture_crash(d, LIAR, SIM_CRASH_PROCESS);
     swarm_node(&d->stage.swarm, LIAR)->forges = script;
@@ -466,7 +467,7 @@ void scenario_forged_root_follower(struct script *s) {
 
 /*
  * The liar reports an impossibly high incarnation or journal position for node 1. If node 1 adopted it, it could not
- * count on from there, and every start would appear to have lost data.
+ * increment it further, and every start would appear to have lost data.
  */
 static void forge_life(struct script *s, const struct incarnation_mark *heard) {
     struct sim_fixture *d = sim_fixture_new(s, &five);

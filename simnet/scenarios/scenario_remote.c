@@ -207,7 +207,7 @@ static uint64_t stored_before(struct sim_fixture *d, struct sim_driver *c, const
     return client_call_next(op, &m, NULL) == 0 ? m->u.result.before : 0;
 }
 
-/* The final audit accepts only files that the drill has stored itself. */
+/* The final audit accepts only files that the fixture has stored itself. */
 static void remove_files(struct sim_fixture *d, struct sim_driver *c, const char *const *names, size_t count) {
     for (size_t i = 0; i < count; i++) {
         const struct client_message request = {.kind = CLIENT_RM,

@@ -12,10 +12,10 @@
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/swarm/rot.h"
 
-#define CHUNKY 300000 /* Bytes. Large enough to be stored in chunks. */
-#define SMALL 4600    /* Bytes. Stored inline, in the name's row. */
-#define LARGE 32000   /* Bytes. Also inline. */
-#define FAR_US (60 * SIM_MS)
+#define CHUNKY 300000        /* Bytes. Large enough to be stored in chunks. */
+#define SMALL 4600           /* Bytes. Stored inline, in the name's row. */
+#define LARGE 32000          /* Bytes. Also inline. */
+#define FAR_US (60 * SIM_MS) /* The delay of a slow link. */
 #define SOON_MS 10000
 #define MENDED_MS 30000
 #define COMPARED_MS 90000 /* Every group has compared its replicas after this time. */
@@ -152,6 +152,7 @@ void scenario_state_silent(struct script *s) {
         uint32_t group = 1;
         fixture_crash(d, node, SIM_CRASH_POWER);
         fixture_isolate(d, node, true);
+        /* Corrupts a reference in group 1, or in group 2 if group 1 has none. */
         group += !rot_first(swarm_of(d), node, TABLE_REFS, group);
         script_require(s, group == 1 || rot_first(swarm_of(d), node, TABLE_REFS, group), "a reference rots");
         fixture_start(d, node);
@@ -385,7 +386,7 @@ void scenario_state_table(struct script *s) {
     fixture_end(d);
 }
 
-/* Corrupts each row that holds the node's identity, incarnation, terms and votes, including the root group's. */
+/* Corrupts the node's own rows in turn: terms and votes, identity, incarnations, journal counter and table epoch. */
 void scenario_state_own(struct script *s) {
     static const struct {
         enum txn_table table;

@@ -1,5 +1,5 @@
 /* Scenarios about listings, the completion and quota of multipart uploads, and the pins that keep a removed version
- * readable during a get. All use the real client (node/client). */
+ * readable during a get. All use the real client (cli/lib/core). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,7 +1,7 @@
 /*
- * Requests on spaces, for scenarios. Each ask_* function sends its request at once, on a new connection. The drill owns
- * the resulting `struct space_exchange`. Once the script has failed, nothing is sent and requests end without a
- * response.
+ * Requests on spaces, for scenarios. Each space_send_* function sends its request at once, on a new connection. The
+ * fixture owns the resulting `struct space_exchange`. Once the script has failed, nothing is sent and requests end
+ * without a response.
  */
 #ifndef SHOAL_SIM_SPACE_EXCHANGE_H
 #define SHOAL_SIM_SPACE_EXCHANGE_H

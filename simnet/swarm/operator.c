@@ -53,7 +53,7 @@ static uint32_t somebody(const struct operator_task *a, struct prng *prng) {
     return 0;
 }
 
-/* Starts the host with the ticket. If the join fails, the errand gets a new ticket, because the inviter may be gone. */
+/* Starts the host with the ticket. If the join fails, the task gets a new ticket, because the inviter may be gone. */
 static void let_in(struct operator_task *a, const struct user_result *result) {
     struct swarm *w = a->sim_operator->swarm;
     struct swarm_node *n = swarm_node(w, a->number);

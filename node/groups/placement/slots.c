@@ -1,4 +1,4 @@
-/* Assigns shard slots to replicas, and derives a group's code from its configuration; see slots.h. */
+/* Assigns shard slots to replicas, and derives a group's erasure code from its configuration; see slots.h. */
 #include "node/groups/placement/slots.h"
 
 #include "node/base/shard.h"

@@ -126,7 +126,7 @@ static uint32_t other_voters(const struct inquiry *q) {
 }
 
 /* Returns whether a majority of the replica's last configuration confirms the removal, or all its other voters if those
- * are fewer. The replica itself is no witness, because a removed replica does not learn of its removal. */
+ * are fewer. The replica itself does not count, because a removed replica does not learn of its removal. */
 static bool confirmed_by_last_config(const struct inquiry *q) {
     uint32_t others = other_voters(q), all = 0, say = 0;
     for (uint32_t i = 0; i < q->known.count; i++) {

@@ -1,5 +1,5 @@
 /* Keeps replicas passive until peers confirm that this node has lost no votes or acknowledgements (I9). A passive
- * ("silent") replica accepts no Raft messages, and does not vote, acknowledge or serve.
+ * replica accepts no Raft messages, and does not vote, acknowledge or serve.
  *
  * The only record of a replica's votes and acknowledgements is the local disk, which may be an old copy or may have
  * lost synced writes. After startup, a replica therefore waits for peers to confirm this incarnation, that is, that

@@ -1,6 +1,7 @@
 /* Watches the local disk. A node whose disk has stalled must not appear reachable to its peers. */
 #include "node/groups/internal.h"
 
+/* Counts an outstanding disk operation. Each completion restarts the timeout (health/liveness.c). */
 void watch_begin(struct groups *g, enum watch_kind kind) {
     struct watch *w = &g->watches[kind];
     if (w->under_way++ == 0) {
@@ -12,7 +13,7 @@ bool groups_disk_stuck(const struct groups *g) {
     static const uint64_t limit_ms[WATCHES] = {
         [WATCH_LOG] = GROUPS_STUCK_MS, [WATCH_STATE] = GROUPS_STATE_STUCK_MS, [WATCH_READS] = GROUPS_STATE_STUCK_MS};
     uint64_t now = clock_now_ms(g->params.clock);
-    /* Writes to a lost store can never be read back. */
+    /* A store is lost if its files were deleted or replaced while open. Writes to it do not survive a restart. */
     bool stuck = disk_lost(g->params.disk, DISK_LOG) || disk_lost(g->params.disk, DISK_META);
     for (int kind = 0; kind < WATCHES; kind++) {
         const struct watch *w = &g->watches[kind];

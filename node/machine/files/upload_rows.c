@@ -76,6 +76,7 @@ int upload_name_of(struct slice key, struct slice value, struct name *out) {
     *out = (struct name){0};
     const uint8_t region = row_key_region(key);
     const size_t tail = UPLOAD_ID_SIZE + (region == REGION_PARTS ? PART_NUMBER_SIZE : 0);
+    /* The byte before the bucket's name holds the region plus the size of that name. */
     const size_t bucket_size = region == REGION_FILES ? 0 : (size_t)(key.bytes[bucket_at - 1] - region);
     if (key.size < bucket_at + bucket_size + tail || name_head_decode(value, &head) != 0 ||
         name_set_bucket(out, (const char *)key.bytes + bucket_at, bucket_size) != 0 ||
@@ -141,7 +142,8 @@ int machine_parts(struct txn *t, const struct query *q, struct page *page) {
     }
 }
 
-/* Reads the upload whose first row has this key. Returns false if that row is corrupt, and must be repaired first. */
+/* Reads the upload whose first row has this key, and sets out->over if it needs an UPLOAD_END. Returns false if that
+ * row cannot be read or decoded. */
 static bool judge_upload(struct txn *t, const struct row_key *key, uint64_t now_ms, struct past_row *out) {
     struct upload_state state;
     struct slice value;
@@ -173,7 +175,7 @@ int machine_uploads_expired(struct txn *t, const struct machine_arc *arc, const 
             if (at.size == sizeof(at.bytes)) {
                 return ERR_CORRUPT;
             }
-            at.bytes[at.size++] = 0;
+            at.bytes[at.size++] = 0; /* Skips the row: this is the smallest key after it. */
             continue;
         }
         if (row.over || seen >= UPLOADS_SCAN_MAX) {

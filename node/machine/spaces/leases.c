@@ -120,7 +120,7 @@ static int leases(struct apply_context *a, const struct command *c, struct comma
     uint32_t count = 0;
     uint64_t removed_bytes = 0;
     int rc = leases_decode(c->u.leases.leases, all, &count);
-    CHECK(rc == 0); /* get_leases has validated it. */
+    CHECK(rc == 0); /* leases_valid has validated it. */
     if (c->u.leases.term != a->term) {
         r->status = ERR_STALE;
         return 0;

@@ -5,7 +5,7 @@
 #include "crypto/errors.h"
 #include "node/machine/spaces/space_internal.h"
 
-#define ANSWER_BYTES_MAX (1024 * 1024) /* More than one revision can change, and less than a message holds. */
+#define ANSWER_BYTES_MAX (1024 * 1024) /* Holds all changes of any one revision, and fits in a message. */
 
 struct space_reading {
     struct txn *t;
@@ -189,8 +189,8 @@ static int read_changes(struct space_reading *x) {
 
 /* ---- the response ---- */
 
-/* A read of keys needs a revision of this incarnation. A future revision is refused, because the result would not be
- * repeatable. Any query fails if its revision was trimmed. */
+/* A read of keys fails at a revision before the space was created (`incarnation`), and at a future one, whose result
+ * would not be repeatable. Revision 0 reads the current keys. Both kinds of query fail at a trimmed revision. */
 static int check_revision(const struct query *q, const struct space_state *s) {
     if (q->kind == QUERY_SPACE && q->revision == 0) {
         return 0;
@@ -247,7 +247,7 @@ int machine_spaces(struct txn *t, const struct machine_arc *arc, const struct qu
     if (!q->from_start) {
         space_key_of(&q->after_digest, SPACE_TAG_END, &at);
     }
-    int rc = txn_next(t, TABLE_SPACES, row_key_slice(&at), &row, &value); /* Starts after the era's row. */
+    int rc = txn_next(t, TABLE_SPACES, row_key_slice(&at), &row, &value); /* Skips the arc's era row (space_era.c). */
     while (rc == 0 && machine_arc_holds(arc, get_u64(row.bytes)) && page_has_space(page)) {
         struct digest id;
         CHECK(row.size > sizeof(id.bytes));

@@ -500,7 +500,7 @@ static int space_txn(struct apply_context *a, const struct command *c, struct co
     space_id_of(c->u.space.name, &id);
     struct transacting x = {.a = a, .id = &id, .name = c->u.space.name};
     int rc = space_steps_decode(c->u.space.steps, steps, &count);
-    CHECK(rc == 0); /* get_txn has validated it. */
+    CHECK(rc == 0); /* txn_valid has validated it. */
     buf_init(&x.rows, ROWS_BYTES_MAX);
     rc = transact(&x, steps, count);
     if (rc == 0 && x.answer.status != 0) {
@@ -532,7 +532,7 @@ static void claim_steps(const struct command *c, struct claims *out) {
     struct space_step steps[SPACE_STEPS_MAX];
     struct digest id;
     int rc = space_steps_decode(c->u.space.steps, steps, &out->count);
-    CHECK(rc == 0); /* get_txn has validated it. */
+    CHECK(rc == 0); /* txn_valid has validated it. */
     space_id_of(c->u.space.name, &id);
     out->position = ring_position(&id);
     for (uint32_t i = 0; i < out->count; i++) {

@@ -107,8 +107,8 @@ int machine_claim_lease(struct apply_context *a, const struct digest *space, uin
     struct txn_intent holder;
     struct row_key all;
     struct slice row;
-    /* The empty key stands for the lease itself. No real key is empty, and a command that uses a lease claims the whole
-     * space. */
+    /* The first claim, on the empty key, stands for the lease itself. No real key is empty, so it conflicts with a
+     * transaction that grants a lease or attaches a key to one, which claims the whole space. */
     struct claims mine = {.position = ring_position(space), .count = 1, .of = {{.changes = true}}};
     int rc = machine_has_txns(a->t, a->arc, ret_held), more = 0;
     if (rc != 0 || !*ret_held) {
