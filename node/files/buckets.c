@@ -72,6 +72,7 @@ static void report(struct bucket_work *w) {
     if (w->done) {
         w->done(w->ctx, &w->result);
     } else {
+        CHECK(w->listed);
         w->listed(w->ctx, &w->result, w->rows, w->result.status ? 0 : w->count, w->more);
     }
     bucket_free(w);
