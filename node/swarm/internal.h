@@ -74,6 +74,7 @@ struct rejoin {
     struct ticket ticket; /* host_count 0: none */
     bool ticket_expired, joining;
     bool base_format;         /* the host runs 361ed56, which rejects a request with a version */
+    bool omits_address;       /* the last host could not dial this node */
     uint32_t host;            /* of the ticket, to try next */
     unsigned failures_logged; /* a bit for each host */
 };

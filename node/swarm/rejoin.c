@@ -139,6 +139,10 @@ static void prove_ticket(void *ctx, const uint8_t handshake[32], struct join_req
     memcpy(out->ticket, r->rejoin.ticket.id, sizeof(out->ticket));
     ticket_prove(r->rejoin.ticket.secret, handshake, out->proof);
     out->row = r->own;
+    if (r->rejoin.omits_address) {
+        memset(out->row.addr, 0, sizeof(out->row.addr));
+        memcpy(out->row.addr, MEMBER_ADDR_NONE, sizeof(MEMBER_ADDR_NONE));
+    }
     out->protocol_newest = r->rejoin.base_format ? 0 : protocol_to_field(r->upgrade.own.newest);
 }
 
@@ -166,6 +170,8 @@ static void ticket_answered(void *ctx, int status, const uint8_t *body, size_t s
         return;
     }
     j->base_format = status == ERR_PROTOCOL && !j->base_format;
+    /* A host probes the address in the request, but leaves the row of a known member unchanged. */
+    j->omits_address = status == ERR_NOT_THERE ? !j->omits_address : j->omits_address;
     int rc = status ? status : adopt_reply(r, body, size);
     if (rc == 0) {
         drop_ticket(r);

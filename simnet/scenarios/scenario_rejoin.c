@@ -102,21 +102,32 @@ void scenario_rejoin_by_address(struct script *s) {
 }
 
 /* A swarm on the previous protocol has no signatures, so the node needs an operator's consent. */
-void scenario_rejoin_by_ticket(struct script *s) {
+static void rejoin_by_ticket(struct script *s, uint64_t behind_nat) {
     const uint32_t version = feature_version(FEATURE_TABLE_PROOFS) - 1;
     struct sim_fixture *d = sim_fixture_new(
-        s, &(const struct fixture_options){.nodes = 5, .founders = 3, .bits = 2, .protocol_cap = version});
+        s, &(const struct fixture_options){
+               .nodes = 5, .founders = 3, .bits = 2, .protocol_cap = version, .behind_nat = behind_nat});
     uint64_t replica = stop_absent(d);
     replace_pair(d, 1, 4);
     fixture_start(d, ABSENT);
     script_expect(s, !fixture_run_until(d, 30000, knows_new_members, node_of(d, ABSENT)),
                   "the node takes a table from unknown nodes without a proof");
-    script_expect(s, node_of(d, ABSENT)->wants_ticket, "the node does not log the command to run");
+    script_expect(s, node_of(d, ABSENT)->wants_ticket || behind_nat, "the node does not log the command to run");
     fixture_crash(d, ABSENT, SIM_CRASH_PROCESS);
     fixture_invite(d, ABSENT, 4, 0);
     fixture_start(d, ABSENT);
     expect_back(d, replica);
     fixture_end(d);
+}
+
+void scenario_rejoin_by_ticket(struct script *s) {
+    rejoin_by_ticket(s, 0);
+}
+
+/* The node still announces its local address, which the inviter cannot dial. No new member can dial it either,
+ * so it has no reason to advise a ticket. */
+void scenario_rejoin_behind_nat(struct script *s) {
+    rejoin_by_ticket(s, (uint64_t)1 << ABSENT);
 }
 
 /* ---- a drained member forges a table ----------------------------------------------------------------------------- */
