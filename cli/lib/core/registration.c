@@ -17,7 +17,9 @@ struct instance_key {
     uint64_t ttl_ms;
     uint64_t lease, renewed_ms;
     char grant_id[HEX_SIZE(GRANT_ID_BYTES)]; /* of a request for a lease whose response is missing; "": none */
-    uint64_t written;                        /* the version of `info` that it has; 0: none */
+    struct buf grant_info; /* which that request wrote; an id identifies only a request with the same steps */
+    uint64_t grant_version;
+    uint64_t written; /* the version of `info` that it has; 0: none */
     uint64_t retry_at_ms;
 };
 
@@ -63,22 +65,34 @@ static void renew(struct registration_keeper *r, struct instance_key *k) {
     start(r, TASK_RENEW, k, client_lease_renew(r->op.client, &r->op, &p));
 }
 
+static void prepare_grant(struct registration_keeper *r, struct instance_key *k) {
+    uint8_t id[GRANT_ID_BYTES];
+    client_random(r->op.client, id, sizeof(id));
+    hex_encode(id, sizeof(id), k->grant_id);
+    buf_clear(&k->grant_info);
+    buf_append(&k->grant_info, r->info.bytes, r->info.size);
+    k->grant_version = r->version;
+    k->renewed_ms = now_of(r); /* the lease may be as old as the first request */
+}
+
 /* With a new lease, or with the current one if the key still has it. */
 static void write_key(struct registration_keeper *r, struct instance_key *k) {
+    if (k->lease == 0 && k->grant_id[0] == '\0') {
+        prepare_grant(r, k);
+    }
+    const struct buf *info = k->lease ? &r->info : &k->grant_info;
+    if (info->error) {
+        client_op_fail(&r->op, info->error, "service %s: its description: %s", r->record_key, err_text(info->error));
+        return;
+    }
     const struct space_text key = space_text_from(r->address);
     const struct space_step steps[] = {{.kind = SPACE_IF_LEASE, .keys.key = key, .number = k->lease},
                                        {.when = SPACE_THEN,
                                         .kind = SPACE_PUT,
                                         .keys.key = key,
-                                        .value = {r->info.bytes, r->info.size},
+                                        .value = {info->bytes, info->size},
                                         .number = k->lease ? k->lease : LEASE_NEW},
                                        client_lease_step(SPACE_GRANT, k->ttl_ms)};
-    if (k->lease == 0 && k->grant_id[0] == '\0') {
-        uint8_t id[GRANT_ID_BYTES];
-        client_random(r->op.client, id, sizeof(id));
-        hex_encode(id, sizeof(id), k->grant_id);
-        k->renewed_ms = now_of(r); /* the lease may be as old as the first request */
-    }
     const struct client_txn_params p = {.space = k->space,
                                         .steps = k->lease ? steps : steps + 1,
                                         .count = 2,
@@ -86,6 +100,7 @@ static void write_key(struct registration_keeper *r, struct instance_key *k) {
                                         .idempotent = true,
                                         .timeouts = k->timeouts};
     start(r, TASK_WRITE, k, client_txn(r->op.client, &r->op, &p));
+    r->sent_version = k->lease ? r->version : k->grant_version;
 }
 
 static void verify_record(struct registration_keeper *r) {
@@ -209,7 +224,8 @@ static void request_ended(struct registration_keeper *r) {
     const int status = r->request->status;
     r->unreachable = status == ERR_UNREACHABLE;
     r->ready |= k == &r->known;
-    if (r->task == TASK_WRITE && (status == 0 || !client_is_node_failure(status))) {
+    /* A full disk refuses a retry, although an earlier attempt with this id may still commit. */
+    if (r->task == TASK_WRITE && status != ERR_NO_SPACE && !client_is_node_failure(status)) {
         k->grant_id[0] = '\0';
     }
     if (status == 0) {
@@ -235,7 +251,10 @@ static void registration_step(struct client_op *op) {
 }
 
 static void registration_release(struct client_op *op) {
-    buf_release(&((struct registration_keeper *)op)->info);
+    struct registration_keeper *r = (struct registration_keeper *)op;
+    buf_release(&r->info);
+    buf_release(&r->listed.grant_info);
+    buf_release(&r->known.grant_info);
 }
 
 static void take_params(struct registration_keeper *r, const struct client_register_params *p) {
@@ -260,6 +279,8 @@ struct client_op *client_service_register(struct client *c, struct client_op *pa
         return NULL;
     }
     buf_init(&r->info, SPACE_VALUE_MAX);
+    buf_init(&r->listed.grant_info, SPACE_VALUE_MAX);
+    buf_init(&r->known.grant_info, SPACE_VALUE_MAX);
     if (client_space_name(&r->op, CLIENT_SERVICE_KNOWN_SPACES, params->name, r->known.space) &&
         client_space_name(&r->op, CLIENT_SERVICE_SPACES, params->name, r->listed.space) &&
         client_lease_check_ttl(&r->op, params->ttl_ms) &&
