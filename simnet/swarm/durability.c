@@ -66,6 +66,17 @@ static bool is_redundant(const struct chunk_census *c) {
     return c->tally.full > c->voters / 2 || (c->has_shards && erasure_losses_to_destroy(&c->tally) > tolerated);
 }
 
+/* The count that the swarm was founded with, or a higher one that an operator has set since. */
+static uint32_t replica_count(const struct swarm *w) {
+    uint32_t count = w->replicas;
+    for (uint32_t i = 0; i < w->count; i++) {
+        const uint32_t set =
+            w->nodes[i].ready ? members_replicas(node_members(w->nodes[i].node), w->replicas).count : 0;
+        count = set > count ? set : count;
+    }
+    return count;
+}
+
 static void check_chunk(struct swarm *w, const char *name, struct acked_chunk *chunk) {
     uint32_t group = group_of(w, &chunk->digest);
     const struct raft_config *config = checker_config(w->raft_checker, group);
@@ -84,7 +95,7 @@ static void check_chunk(struct swarm *w, const char *name, struct acked_chunk *c
     }
     /* A group that has dropped a lost voter is short of a shard, also for a write that began after the loss. */
     bool hit =
-        w->raft_checker->lost_us >= chunk->checked_us || (w->raft_checker->lost_us > 0 && c.voters < w->replicas);
+        w->raft_checker->lost_us >= chunk->checked_us || (w->raft_checker->lost_us > 0 && c.voters < replica_count(w));
     chunk->degraded = c.in_doubt || ((chunk->degraded || hit) && !is_redundant(&c));
     chunk->checked_us = sim_now_us(w->sim);
     if (is_redundant(&c) || (!c.has_shards && c.tally.full + c.excused > c.voters / 2)) {
