@@ -158,12 +158,20 @@ static bool is_dead_callback(const struct peer *peer, const struct link *out) {
            clock_now_ms(peer->peers->params.clock) >= out->opened_ms + PEERS_SETTLED_MS;
 }
 
+/* A router may drop a dial silently. The dial then lasts until its timeout, and the next one begins at once. */
+static bool is_futile_dial(const struct peer *peer, const struct link *out) {
+    const struct peers *p = peer->peers;
+    return out->path == PATH_DIRECT && out->state == LINK_CONNECTING && !peer->path.direct_works &&
+           peer->path.failing_since_ms != 0 &&
+           clock_now_ms(p->params.clock) >= peer->path.failing_since_ms + p->params.detour_ms;
+}
+
 int callback_take(struct link *l, struct peer *peer, enum lane lane) {
     const struct link *out = peer ? peer->out[lane] : NULL;
     if (!peer || peer->gone) {
         return ERR_AUTH;
     }
-    if (out && (out->path == PATH_RELAYED || is_dead_callback(peer, out))) {
+    if (out && (out->path == PATH_RELAYED || is_dead_callback(peer, out) || is_futile_dial(peer, out))) {
         link_close(peer->out[lane], NULL); /* the peer's next offer takes its place */
     }
     bool relays = peers_has_feature(l->peers, FEATURE_RELAYS);

@@ -317,3 +317,19 @@ void scenario_relay_before_upgrade(struct script *s) {
     expect_path(d, 3, 4, PATH_RELAYED, SOON_MS);
     fixture_end(d);
 }
+
+/* The member table keeps the node's address, and its only possible peer keeps dialling that. */
+void scenario_nat_port_closed(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 4, .bits = 2, .behind_nat = HOST(2) | HOST(4), .detours = true});
+    script_require(s, !is_listed_behind_nat(d, 3), "node 3 is listed with its address");
+    for (uint32_t round = 0; round < 3 && !s->failed; round++) {
+        fixture_crash(d, 3, SIM_CRASH_POWER);
+        sim_host_set_router(fixture_host(d, 3), 3);
+        fixture_run_for(d, 10000 + 1700 * round);
+        fixture_start(d, 3);
+        fixture_run_for(d, 30000);
+        script_expect(s, fixture_put(d, 3, "after", 100) == 0, "the node stays cut off");
+    }
+    fixture_end(d);
+}

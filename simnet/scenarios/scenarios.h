@@ -248,6 +248,7 @@
     X(state_missing, "state-missing", "I11, a directory without its state")                                            \
     X(journal_emptied, "journal-emptied", "a journal that has lost every record is rebuilt")                           \
     X(state_emptied, "state-emptied", "a state that has lost every row is rebuilt")                                    \
+    X(nat_port_closed, "nat-port-closed", "a member with a listed address can no longer be dialled, beside one relay") \
     X(rejoin_by_proof, "rejoin-by-proof", "a member returns after two generations of members were replaced")           \
     X(rejoin_by_address, "rejoin-by-address",                                                                          \
       "a member returns at a new address with --peer, after all others were replaced")                                 \
