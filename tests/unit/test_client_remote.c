@@ -168,6 +168,26 @@ static void advance(struct fixture *f, uint64_t ms) {
     client_step(f->client, &(const struct client_event){.kind = CLIENT_EVENT_WORK, .now_ms = now_ms});
 }
 
+static void a_refused_retry_leaves_the_outcome_of_an_idempotent_change_unknown(void **state) {
+    const struct client_message access = {.kind = CLIENT_ACCESS,
+                                          .u.access = {.message = {"", 0}, .name = {"me", 2}, .prefixes = {"", 0}}};
+    const struct client_message rm = {.kind = CLIENT_RM, .u.put.name = {"a", 1}};
+    const struct client_call_params params = {
+        .request = &rm, .verb = "rm", .effect = CLIENT_EFFECT_IDEMPOTENT, .reports_unsure = true, .retry_ms = 1000};
+    struct fixture f;
+    (void)state;
+    shake_hands(&f, 1);
+    struct client_op *change = client_call(f.client, NULL, &params);
+    node_sends(&f, &access);
+    node_sends(&f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.message = {"", 0}});
+    client_call_fail_over(change, ERR_CLOSED, NULL);
+    advance(&f, 1000); /* ends the backoff */
+    assert_int_equal(change->status, CLIENT_PENDING);
+    client_call_fail_over(change, ERR_NO_SPACE, NULL);
+    assert_int_equal(change->status, ERR_UNSURE);
+    release(&f);
+}
+
 static void a_long_upload_is_retried_a_limited_number_of_times(void **state) {
     const struct client_message access = {.kind = CLIENT_ACCESS,
                                           .u.access = {.message = {"", 0}, .name = {"me", 2}, .prefixes = {"", 0}}};
@@ -209,6 +229,7 @@ int main(void) {
         cmocka_unit_test(an_impostor_does_not_learn_the_clients_identity),
         cmocka_unit_test(a_new_list_drops_removed_members_and_keeps_the_working_address),
         cmocka_unit_test(a_revocation_leaves_the_outcome_of_a_sent_change_unknown),
+        cmocka_unit_test(a_refused_retry_leaves_the_outcome_of_an_idempotent_change_unknown),
         cmocka_unit_test(a_long_upload_is_retried_a_limited_number_of_times),
     };
     return crypto_init() != 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);

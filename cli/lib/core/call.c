@@ -89,13 +89,14 @@ static void give_up(struct client_call *call, int status, const char *message) {
     char subject[SUBJECT_SIZE];
     struct client_op *op = &call->op;
     bool node_decided = call->refusal && !call->earlier_sent;
+    bool outcome_matters = call->params.effect == CLIENT_EFFECT_ONCE || call->params.reports_unsure;
     status =
         status == ERR_UNREACHABLE && call->sent ? ERR_CLOSED : status; /* UNREACHABLE promises that nothing was sent */
-    if (call->earlier_sent && call->params.effect == CLIENT_EFFECT_ONCE && leaves_earlier_open(call, status)) {
+    if (call->earlier_sent && outcome_matters && leaves_earlier_open(call, status)) {
         client_op_fail(op, ERR_UNSURE,
                        "%s: a node failed, so the change may have been applied; the retry failed with: %s",
                        subject_of(call, subject), message ? message : err_text(status));
-    } else if (call->sent && call->params.effect == CLIENT_EFFECT_ONCE && !call->refusal &&
+    } else if (call->sent && outcome_matters && !call->refusal &&
                (status == ERR_AUTH || status == ERR_NOMEM || status == ERR_PROTOCOL)) {
         client_op_fail(op, ERR_UNSURE, "%s: the connection ended, so the change may have been applied: %s",
                        subject_of(call, subject), message ? message : err_text(status));
