@@ -38,9 +38,11 @@ static uint32_t holders_needed(const struct swarm *w, uint32_t voters) {
 }
 
 /* Without this host, a majority of the voters has a good copy or shard. The chunk must also survive if each of those
- * copies becomes a shard. */
+ * copies becomes a shard. A voter that has lost writes is a failure already: the group drops it without waiting for its
+ * shard. */
 static bool spare(struct swarm *w, uint32_t host, const struct digest *d) {
-    const struct raft_config *c = checker_config(w->raft_checker, 1 + ring_arc(ring_position(d), w->bits));
+    const uint32_t group = 1 + ring_arc(ring_position(d), w->bits);
+    const struct raft_config *c = checker_config(w->raft_checker, group);
     struct erasure_tally others = {0};
     uint32_t voters = 0;
     unsigned k = 0;
@@ -50,8 +52,9 @@ static bool spare(struct swarm *w, uint32_t host, const struct digest *d) {
     for (uint32_t i = 0; i < c->count; i++) {
         uint32_t other = copies_host(w, c->replicas[i].node);
         bool votes = (c->replicas[i].flags & RAFT_VOTER) != 0;
-        struct disk_holding h =
-            votes && other != 0 && other != host ? holdings_read(w, other, d) : (struct disk_holding){0};
+        bool counts = votes && other != 0 && other != host &&
+                      !(w->coded && checker_lost_writes(w->raft_checker, other, group, c->replicas[i].id));
+        struct disk_holding h = counts ? holdings_read(w, other, d) : (struct disk_holding){0};
         voters += votes;
         others.full += h.intact && h.form == HOLDING_FULL;
         if (h.intact && h.form == HOLDING_SHARD) {
