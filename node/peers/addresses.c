@@ -267,7 +267,7 @@ static void follow(struct peer *peer) {
     for (int lane = 0; lane < LANES; lane++) {
         struct redial *rd = &peer->redial[lane];
         struct link *l = peer->out[lane];
-        bool stays = l && l->path != PATH_DIRECT && peers_has_feature(p, FEATURE_RELAYS);
+        bool stays = l && l->path != PATH_DIRECT && versions_allow_relays(p);
         if (l && !stays && strcmp(rd->addr, peer->at->is.addrs[0]) != 0) {
             rd->backoff_ms = PEERS_REDIAL_MIN_MS;
             link_close(l, NULL);

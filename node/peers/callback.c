@@ -100,7 +100,7 @@ static uint64_t uncalled_ms(struct peer *peer, uint64_t now) {
 /* Before FEATURE_RELAYS, peers dial any announced address and accept no offer meanwhile. A node behind NAT therefore
  * withdraws a local address that has proved useless. */
 static void conceal_useless_address(struct peers *p, uint64_t waited_ms) {
-    if (peers_has_feature(p, FEATURE_RELAYS)) {
+    if (versions_allow_relays(p)) {
         address_conceal(p, false);
     } else if (waited_ms >= PEERS_DETOUR_MS && address_unlisted(p) && !p->reached) {
         address_conceal(p, true);
@@ -119,7 +119,7 @@ static bool needs_offers(const struct peer *peer, uint64_t waited_ms) {
     if (in && in->path != PATH_RELAYED) {
         return in->path == PATH_CALLBACK;
     }
-    return peers_has_feature(p, FEATURE_RELAYS) && (address_unlisted(p) || waited_ms >= p->params.detour_ms);
+    return versions_allow_relays(p) && (address_unlisted(p) || waited_ms >= p->params.detour_ms);
 }
 
 /*
@@ -174,7 +174,7 @@ int callback_take(struct link *l, struct peer *peer, enum lane lane) {
     if (out && (out->path == PATH_RELAYED || is_dead_callback(peer, out) || is_futile_dial(peer, out))) {
         link_close(peer->out[lane], NULL); /* the peer's next offer takes its place */
     }
-    bool relays = peers_has_feature(l->peers, FEATURE_RELAYS);
+    bool relays = versions_allow_relays(l->peers);
     if (out || (relays && peer->path.direct_works)) {
         link_close(l, NULL);
         return ERR_CLOSED;

@@ -102,7 +102,7 @@ int circuit_frame(struct link *l, const uint8_t *frame, size_t size) {
     if (peer_circuit_decode(frame, size, &invitation)) {
         return ERR_PROTOCOL;
     }
-    if (peers_has_feature(l->peers, FEATURE_RELAYS) && answers_pending(relay) < ANSWERS_MAX &&
+    if (versions_allow_relays(l->peers) && answers_pending(relay) < ANSWERS_MAX &&
         dial_relay(relay, invitation.lane, &callee_events, &answer) == 0) {
         answer->circuit = invitation.id;
     }

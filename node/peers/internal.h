@@ -264,6 +264,7 @@ struct peers {
     uint8_t swarm[SWARM_ID_SIZE];
     uint32_t self;
     uint32_t protocol_active;
+    bool relays_reported; /* a member has reported an active version that includes FEATURE_RELAYS */
     struct incarnation_claim claim;
     uint64_t record;     /* counter of this node's newest durable journal record */
     struct heard *heard; /* by node */
@@ -354,6 +355,7 @@ void clock_monitor_tick(struct peers *p);
 /* versions.c */
 void versions_fill_hello(const struct link *l, struct hello *hello);
 /* Checks the handshake of a member that dialled. False: one of the two programs does not support the active version. */
+bool versions_allow_relays(const struct peers *p);
 bool versions_accept(struct peer *peer, const struct hello *hello);
 void versions_refused(struct peer *peer, uint32_t active); /* the peer has refused this node's hello */
 

@@ -22,7 +22,7 @@ static bool is_open(const struct link *l, enum peers_path path) {
 static bool direct_is_given_up(const struct peer *peer) {
     const struct peers *p = peer->peers;
     uint64_t failing_ms = peer->path.failing_since_ms ? clock_now_ms(p->params.clock) - peer->path.failing_since_ms : 0;
-    return peers_has_feature(p, FEATURE_RELAYS) && !peer->path.direct_works &&
+    return versions_allow_relays(p) && !peer->path.direct_works &&
            (address_behind_nat(peer) || failing_ms >= p->params.detour_ms);
 }
 
@@ -150,7 +150,7 @@ void path_bulk_closed(struct peer *peer, const struct link *l, int status) {
  * that one must look for another path. */
 static bool has_outlived_route(const struct peer *peer) {
     return is_open(peer->out[LANE_CONTROL], PATH_DIRECT) && peer->path.bulk_failures >= BULK_FAILURES_MAX &&
-           peers_has_feature(peer->peers, FEATURE_RELAYS);
+           versions_allow_relays(peer->peers);
 }
 
 /* ---- looking for a direct path ----------------------------------------------------------------------------------- */
@@ -216,7 +216,7 @@ void path_tick(struct peer *peer) {
         link_close(peer->out[LANE_CONTROL], NULL);
     }
     if (peer->gone || peer->distant || is_open(peer->out[LANE_CONTROL], PATH_DIRECT) ||
-        !peers_has_feature(peer->peers, FEATURE_RELAYS)) {
+        !versions_allow_relays(peer->peers)) {
         return;
     }
     bool running = peer->alive || relay_count(peer) > 0;

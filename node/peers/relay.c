@@ -215,7 +215,7 @@ static int accept_callee(struct link *l, const struct peer *callee, uint64_t id)
 
 int relay_accept(struct link *l, struct peer *peer, const struct hello *hello) {
     int rc = ERR_VERSION;
-    if (peer && peers_has_feature(l->peers, FEATURE_RELAYS)) {
+    if (peer && versions_allow_relays(l->peers)) {
         rc = hello->circuit != 0 ? accept_callee(l, peer, hello->circuit) : accept_caller(l, peer, hello);
     }
     if (rc) {

@@ -19,11 +19,18 @@ bool peers_has_feature(const struct peers *p, enum feature feature) {
     return p->protocol_active >= feature_version(feature);
 }
 
+/* A node that has lost its record of the active version reads it from the root group, and behind NAT it needs callbacks
+ * and circuits to get there (I12). One member's report is enough for those, because nothing is stored. */
+bool versions_allow_relays(const struct peers *p) {
+    return p->relays_reported || peers_has_feature(p, FEATURE_RELAYS);
+}
+
 void versions_fill_hello(const struct link *l, struct hello *hello) {
     const struct peers *p = l->peers;
     const struct peer *peer = l->node ? peer_find(p, l->node) : NULL;
     bool to_member = l->dialled && (peer || l->role == LINK_CIRCUIT);
-    if (to_member && (peers_has_feature(p, FEATURE_VERSION_CHECKS) || (peer && peer->wants_versions))) {
+    bool checked = peers_has_feature(p, FEATURE_VERSION_CHECKS) || p->relays_reported || (peer && peer->wants_versions);
+    if (to_member && checked) {
         hello->protocol_newest = p->params.protocol_newest;
         hello->protocol_active = p->protocol_active;
     }
@@ -63,8 +70,9 @@ bool versions_accept(struct peer *peer, const struct hello *hello) {
 }
 
 void versions_refused(struct peer *peer, uint32_t active) {
-    const struct peers *p = peer->peers;
+    struct peers *p = peer->peers;
     peer->wants_versions = active > PROTOCOL_BASE && active <= p->params.protocol_newest;
+    p->relays_reported |= peer->wants_versions && active >= feature_version(FEATURE_RELAYS);
     if (active > p->params.protocol_newest) {
         log_outdated(peer, p->self, p->params.protocol_newest, active);
     }

@@ -151,6 +151,29 @@ void scenario_relay_loses_writes(struct script *s) {
     fixture_end(d);
 }
 
+/* The node recovers only when its peers can connect to it. Without a replica of the root group, it reads the active
+ * version only after it has recovered. */
+void scenario_relay_version_lost(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(
+        s, &(const struct fixture_options){.nodes = 5, .bits = 2, .behind_nat = HOST(2) | HOST(3) | HOST(4) | HOST(5)});
+    const struct slice upgrade_row = {(const uint8_t *)"upgrade", 7};
+    uint32_t node = 2;
+    while (node < 5 && fixture_info(d, node, GROUPS_ROOT).here) {
+        node++;
+    }
+    struct sim_copy *copy = fixture_copy(d, node);
+    fixture_start_workload(d);
+    fixture_run_for(d, 3000);
+    fixture_crash(d, node, SIM_CRASH_POWER);
+    fixture_roll_back(d, node, copy, SIM_ENVS_ALL);
+    sim_copy_free(copy);
+    script_require(s, s->failed || sim_disk_rot_row(fixture_host(d, node), DISK_LOG, TABLE_LOCAL, upgrade_row, 0),
+                   "the node has stored the active version");
+    fixture_start(d, node);
+    expect_path(d, 1, node, PATH_CALLBACK, 3 * SOON_MS);
+    fixture_end(d);
+}
+
 static uint32_t relay_host(struct sim_fixture *d, uint32_t from, uint32_t to) {
     return way_of(d, from, to).relay == node_of(d, 1)->number ? 1 : 2;
 }

@@ -209,6 +209,7 @@
     X(relay_star, "relay-star", "one reachable node and four behind NAT")                                              \
     X(relay_old_copy, "relay-old-copy", "I9, a node that has lost writes recovers through a relay")                    \
     X(relay_loses_writes, "relay-loses-writes", "I9, the only relay loses journal records, then is rolled back")       \
+    X(relay_version_lost, "relay-version-lost", "I12, a node behind NAT loses writes and the active protocol version") \
     X(relay_fails, "relay-fails", "the relay in use loses power, or crashes")                                          \
     X(relay_unusable, "relay-unusable", "the callee cannot dial the relay that the caller prefers")                    \
     X(relay_direct_appears, "relay-direct-appears", "I12, a shared LAN and an open port replace a relay")              \
