@@ -167,6 +167,26 @@ void scenario_disk_full_follower(struct script *s) {
     fixture_end(d);
 }
 
+/* A snapshot may be of any size, so it must not use the space that is reserved for removals. */
+void scenario_disk_full_snapshot(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three);
+    struct sim_copy *copy = fixture_copy(d, 3);
+    script_expect(s, fixture_put(d, 3, "a", SMALL) == 0, "a put fails while there is free space");
+    fixture_run_for(d, 3000);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    fixture_roll_back(d, 3, copy, SIM_ENVS_ALL); /* All its replicas must be rebuilt. */
+    sim_copy_free(copy);
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, 3), NO_NAMES);
+    fixture_start(d, 3);
+    fixture_run_for(d, 3 * SOON_MS);
+    expect_all_up(s, d);
+    script_expect(s, s->failed || node_metrics(swarm_node(&d->stage.swarm, 3)->node)->snapshots_installed == 0,
+                  "a node with a full disk installs snapshots");
+    sim_disk_fill(fixture_host(d, 3), SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
 /* Stores files until a put fails with ERR_NO_SPACE. Returns the number stored. */
 static int fill_by_puts(struct sim_fixture *d, const char *prefix, uint64_t size, int max) {
     char name[USER_NAME_SIZE];

@@ -59,6 +59,7 @@
     X(disk_full_logs, "disk-full-logs", "all disks fill up until log entries are refused, with a power cut")           \
     X(disk_full_last_byte, "disk-full-last-byte", "all disks fill up to the last byte, and writes wait for space")     \
     X(disk_full_follower, "disk-full-follower", "one of three disks is full, and the arcs must not count as healthy")  \
+    X(disk_full_snapshot, "disk-full-snapshot", "a node whose disk is full accepts no snapshot until there is space")  \
     X(disk_filled, "disk-filled", "the nodes fill their disks, and reuse the space of removed files")                  \
     X(capacity_used, "capacity-used", "the nodes reach their capacity, and reuse the space of removed files")          \
     X(holes_for_names, "holes-for-names", "holes punched for removed chunks must free space for new names")            \

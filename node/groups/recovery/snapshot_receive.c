@@ -131,10 +131,14 @@ static void stage_done(struct disk_op *op, int status) {
 }
 
 /* Returns 0 if the piece should be staged, and ERR_EXISTS if it is already staged and the acknowledgement was lost.
- * ERR_BUSY means to retry later. ERR_STALE means that the piece is out of sequence and the transfer must restart. */
+ * ERR_BUSY means to retry later. ERR_STALE means that the piece is out of sequence and the transfer must restart.
+ * ERR_NO_SPACE ends the transfer too: the reserve of DISK_META belongs to the entries that the logs have accepted. */
 static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_piece *p) {
     if (r->installing || (r->in && r->in->staging)) {
         return ERR_BUSY;
+    }
+    if (!disk_has_space(r->groups->params.disk, DISK_META, 2 * (uint64_t)p->size)) {
+        return ERR_NO_SPACE;
     }
     if (p->number == 0) {
         free(r->in);
