@@ -24,19 +24,19 @@ void datagram_key(const void *secret, size_t size, uint8_t ret_key[DATAGRAM_KEY_
 }
 
 void datagram_seal(const uint8_t key[DATAGRAM_KEY_SIZE], const uint8_t nonce[DATAGRAM_NONCE_SIZE], const void *message,
-                   size_t size, uint8_t ret_whisper[DATAGRAM_SIZE]) {
+                   size_t size, uint8_t ret_datagram[DATAGRAM_SIZE]) {
     uint8_t plain[PLAIN_SIZE] = {(uint8_t)(size >> 8), (uint8_t)size};
     CHECK(size <= DATAGRAM_MESSAGE_MAX);
     memcpy(plain + 2, message, size);
-    memcpy(ret_whisper, nonce, DATAGRAM_NONCE_SIZE);
-    int failed = crypto_aead_xchacha20poly1305_ietf_encrypt(ret_whisper + DATAGRAM_NONCE_SIZE, NULL, plain,
+    memcpy(ret_datagram, nonce, DATAGRAM_NONCE_SIZE);
+    int failed = crypto_aead_xchacha20poly1305_ietf_encrypt(ret_datagram + DATAGRAM_NONCE_SIZE, NULL, plain,
                                                             sizeof(plain), NULL, 0, NULL, nonce, key);
     CHECK(!failed);
 }
 
-int datagram_open(const uint8_t key[DATAGRAM_KEY_SIZE], const void *whisper, size_t size,
+int datagram_open(const uint8_t key[DATAGRAM_KEY_SIZE], const void *datagram, size_t size,
                   uint8_t ret_message[DATAGRAM_MESSAGE_MAX], size_t *ret_size) {
-    const uint8_t *nonce = whisper;
+    const uint8_t *nonce = datagram;
     uint8_t plain[PLAIN_SIZE];
     if (size != DATAGRAM_SIZE ||
         crypto_aead_xchacha20poly1305_ietf_decrypt(plain, NULL, NULL, nonce + DATAGRAM_NONCE_SIZE,

@@ -15,9 +15,9 @@
 
 void datagram_key(const void *secret, size_t size, uint8_t ret_key[DATAGRAM_KEY_SIZE]);
 void datagram_seal(const uint8_t key[DATAGRAM_KEY_SIZE], const uint8_t nonce[DATAGRAM_NONCE_SIZE], const void *message,
-                   size_t size, uint8_t ret_whisper[DATAGRAM_SIZE]);
+                   size_t size, uint8_t ret_datagram[DATAGRAM_SIZE]);
 /* Returns ERR_AUTH if the datagram is malformed or was not encrypted with this key. */
-int datagram_open(const uint8_t key[DATAGRAM_KEY_SIZE], const void *whisper, size_t size,
+int datagram_open(const uint8_t key[DATAGRAM_KEY_SIZE], const void *datagram, size_t size,
                   uint8_t ret_message[DATAGRAM_MESSAGE_MAX], size_t *ret_size);
 
 #endif

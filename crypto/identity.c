@@ -118,11 +118,11 @@ int identity_decode(const char *text, size_t size, struct identity *out) {
         return ERR_INVALID;
     }
     struct identity id = {0};
-    uint8_t seed[IDENTITY_SEED_SIZE], said[IDENTITY_PUBLIC_SIZE];
+    uint8_t seed[IDENTITY_SEED_SIZE], sent[IDENTITY_PUBLIC_SIZE];
     int rc = read_hex(text + FILE_SEED, seed);
-    rc = rc ? rc : read_hex(text + FILE_ID, said);
+    rc = rc ? rc : read_hex(text + FILE_ID, sent);
     rc = rc ? rc : identity_from_seed(seed, &id);
-    if (rc == 0 && memcmp(id.public_key, said, sizeof(said)) != 0) {
+    if (rc == 0 && memcmp(id.public_key, sent, sizeof(sent)) != 0) {
         rc = ERR_CORRUPT;
     }
     if (rc == 0) {

@@ -182,12 +182,12 @@ enum session_state session_state(const struct session *s) {
 }
 
 /* Allocates output for a record of this size, and writes its length prefix. */
-static int reserve_record(struct session *s, size_t size, session_reserve *room, void *ctx, uint8_t **ret_record) {
+static int reserve_record(struct session *s, size_t size, session_reserve *reserve, void *ctx, uint8_t **ret_record) {
     uint8_t *at = NULL;
     CHECK(size > 0 && size <= SESSION_RECORD_MAX);
     CHECK(!s->sending);
     s->sending = true;
-    int rc = room(ctx, LENGTH_SIZE + size, &at);
+    int rc = reserve(ctx, LENGTH_SIZE + size, &at);
     s->sending = false;
     if (rc != 0) {
         return rc;
@@ -199,9 +199,9 @@ static int reserve_record(struct session *s, size_t size, session_reserve *room,
     return 0;
 }
 
-static int emit(struct session *s, const uint8_t *record, size_t size, session_reserve *room, void *ctx) {
+static int emit(struct session *s, const uint8_t *record, size_t size, session_reserve *reserve, void *ctx) {
     uint8_t *at;
-    int rc = reserve_record(s, size, room, ctx, &at);
+    int rc = reserve_record(s, size, reserve, ctx, &at);
     if (rc == 0) {
         memcpy(at, record, size);
     }
@@ -212,7 +212,7 @@ static int emit(struct session *s, const uint8_t *record, size_t size, session_r
  * Writes message 1. It is the same for all candidates, because they share the ephemeral key and nothing is encrypted
  * yet. Only the chosen candidate continues, so that key is used with one cipher only.
  */
-static int write_offer(struct session *s, session_reserve *room, void *ctx) {
+static int write_offer(struct session *s, session_reserve *reserve, void *ctx) {
     uint8_t offer = 0;
     uint8_t message[HANDSHAKE_RECORD_MAX];
     size_t size = 0;
@@ -224,22 +224,22 @@ static int write_offer(struct session *s, session_reserve *room, void *ctx) {
             CHECK(noise_write(s->candidates[i], &offer, sizeof(offer), message, sizeof(message), &size) == 0);
         }
     }
-    return emit(s, message, size, room, ctx);
+    return emit(s, message, size, reserve, ctx);
 }
 
 /* Writes message 2, preceded by the chosen cipher, or message 3. Both carry this side's hello. */
-static int write_handshake(struct session *s, session_reserve *room, void *ctx) {
+static int write_handshake(struct session *s, session_reserve *reserve, void *ctx) {
     uint8_t message[HANDSHAKE_RECORD_MAX];
     size_t prefix = s->initiator ? 0 : CHOICE_SIZE, size;
     message[0] = (uint8_t)s->cipher;
     int rc = noise_write(s->noise, s->hello, s->hello_size, message + prefix, sizeof(message) - prefix, &size);
-    return rc != 0 ? rc : emit(s, message, prefix + size, room, ctx);
+    return rc != 0 ? rc : emit(s, message, prefix + size, reserve, ctx);
 }
 
-int session_start(struct session *s, session_reserve *room, void *ctx) {
+int session_start(struct session *s, session_reserve *reserve, void *ctx) {
     CHECK(!s->started && s->state == SESSION_HANDSHAKE);
     s->started = true;
-    return s->initiator ? fail_on(s, write_offer(s, room, ctx)) : 0;
+    return s->initiator ? fail_on(s, write_offer(s, reserve, ctx)) : 0;
 }
 
 /* Continues with this cipher's candidate alone. Returns ERR_PROTOCOL if there is none. */
@@ -276,9 +276,9 @@ static int read_offer(struct session *s, struct input message) {
     return take_cipher(s, taken);
 }
 
-static int answer_offer(struct session *s, struct input message, const struct session_callbacks *cb) {
+static int response_offer(struct session *s, struct input message, const struct session_callbacks *cb) {
     int rc = read_offer(s, message);
-    return rc != 0 ? rc : write_handshake(s, cb->room, cb->ctx);
+    return rc != 0 ? rc : write_handshake(s, cb->reserve, cb->ctx);
 }
 
 /* Reads message 2 or 3, which carries the peer's encrypted hello. */
@@ -317,7 +317,7 @@ static int receive_last(struct session *s, struct input message, const struct se
     }
     rc = rc != 0 ? rc : read_handshake(s, message);
     if (rc == 0 && s->initiator) {
-        rc = write_handshake(s, cb->room, cb->ctx);
+        rc = write_handshake(s, cb->reserve, cb->ctx);
     }
     if (rc != 0) {
         return rc;
@@ -328,7 +328,7 @@ static int receive_last(struct session *s, struct input message, const struct se
 
 static int receive_handshake(struct session *s, struct input message, const struct session_callbacks *cb) {
     bool first = !s->initiator && !s->noise;
-    return first ? answer_offer(s, message, cb) : receive_last(s, message, cb);
+    return first ? response_offer(s, message, cb) : receive_last(s, message, cb);
 }
 
 /* The nonce counts the records, so both sides rekey at the same one. */
@@ -454,7 +454,7 @@ int session_receive(struct session *s, const uint8_t *bytes, size_t size, const 
     return rc;
 }
 
-int session_send(struct session *s, const uint8_t *plain, size_t size, session_reserve *room, void *ctx) {
+int session_send(struct session *s, const uint8_t *plain, size_t size, session_reserve *reserve, void *ctx) {
     CHECK(plain || size == 0);
     CHECK(!s->sending);
     if (s->state != SESSION_OPEN) {
@@ -463,7 +463,7 @@ int session_send(struct session *s, const uint8_t *plain, size_t size, session_r
     while (size > 0) {
         size_t piece = size < SESSION_PLAIN_MAX ? size : SESSION_PLAIN_MAX;
         uint8_t *record;
-        int rc = reserve_record(s, piece + NOISE_TAG_SIZE, room, ctx, &record);
+        int rc = reserve_record(s, piece + NOISE_TAG_SIZE, reserve, ctx, &record);
         if (rc != 0) {
             return fail_on(s, rc);
         }

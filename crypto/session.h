@@ -48,13 +48,13 @@ struct session_params {
 
 /*
  * The callbacks of a session's owner. Each returns 0 or an error, which kills the session. `plain` and `opened` may
- * call session_send. No callback may call session_receive or session_free, and `room` may call no session function at
- * all.
+ * call session_send. No callback may call session_receive or session_free, and `reserve` may call no session function
+ * at all.
  *
- * `room` provides `size` bytes of output buffer for one record, so that records are encrypted directly into the send
+ * `reserve` provides `size` bytes of output buffer for one record, so that records are encrypted directly into the send
  * buffer. The session fills all of it before it requests more, and before the current call returns.
  */
-typedef int session_reserve(void *ctx, size_t size, uint8_t **ret_room);
+typedef int session_reserve(void *ctx, size_t size, uint8_t **ret_buffer);
 /* Delivers decrypted bytes, which are valid only during the call. */
 typedef int session_plain(void *ctx, const uint8_t *bytes, size_t size);
 
@@ -62,16 +62,16 @@ typedef int session_plain(void *ctx, const uint8_t *bytes, size_t size);
 int session_new(const struct session_params *params, struct session **ret_session);
 void session_free(struct session *s); /* wipes the secrets; accepts NULL */
 enum session_state session_state(const struct session *s);
-/* Call once after session_new, on both sides. The initiator writes message 1. Returns any error from `room`. */
-int session_start(struct session *s, session_reserve *room, void *ctx);
+/* Call once after session_new, on both sides. The initiator writes message 1. Returns any error from `reserve`. */
+int session_start(struct session *s, session_reserve *reserve, void *ctx);
 /*
- * session_receive consumes bytes from the network. Handshake responses go to `room`, and decrypted bytes go to `plain`
- * in order. It buffers at most one partial record, and rejects a record by its length before any of its contents
- * arrive. ERR_AUTH, ERR_PROTOCOL and a callback's error kill the session; later calls return ERR_CLOSED. If the session
- * opens during the call, the rest of the input is delivered after `opened` (may be NULL) has returned 0.
+ * session_receive consumes bytes from the network. Handshake responses go to `reserve`, and decrypted bytes go to
+ * `plain` in order. It buffers at most one partial record, and rejects a record by its length before any of its
+ * contents arrive. ERR_AUTH, ERR_PROTOCOL and a callback's error kill the session; later calls return ERR_CLOSED. If
+ * the session opens during the call, the rest of the input is delivered after `opened` (may be NULL) has returned 0.
  */
 struct session_callbacks {
-    session_reserve *room;
+    session_reserve *reserve;
     session_plain *plain;
     int (*opened)(void *ctx);
     void *ctx;
@@ -83,10 +83,10 @@ struct session_callbacks {
 };
 int session_receive(struct session *s, const uint8_t *bytes, size_t size, const struct session_callbacks *cb);
 /*
- * Encrypts any amount of plaintext into records, calling `room` for each. Errors: ERR_PRECONDITION before OPEN,
- * ERR_CLOSED once dead, or an error from `room`, which kills the session.
+ * Encrypts any amount of plaintext into records, calling `reserve` for each. Errors: ERR_PRECONDITION before OPEN,
+ * ERR_CLOSED once dead, or an error from `reserve`, which kills the session.
  */
-int session_send(struct session *s, const uint8_t *plain, size_t size, session_reserve *room, void *ctx);
+int session_send(struct session *s, const uint8_t *plain, size_t size, session_reserve *reserve, void *ctx);
 /* Valid once the session has been OPEN: the peer's X25519 static key, its hello, the handshake hash and the cipher. */
 const uint8_t *session_remote_key(const struct session *s);
 const uint8_t *session_remote_hello(const struct session *s, size_t *ret_size);

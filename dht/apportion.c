@@ -221,7 +221,7 @@ static bool take_lowest(struct auction *a, uint32_t arc) {
 /*
  * Checks that every zone got its minimum. take_lowest misses a zone with too few offers if others have filled the list.
  */
-static bool leasts_kept(struct auction *a, uint32_t arc, unsigned leasts) {
+static bool minimums_kept(struct auction *a, uint32_t arc, unsigned minimums) {
     unsigned kept = 0;
     for (uint32_t k = a->arc_first[arc]; k < a->arc_first[arc + 1]; k++) {
         const struct offer *o = &a->offers[k];
@@ -232,19 +232,19 @@ static bool leasts_kept(struct auction *a, uint32_t arc, unsigned leasts) {
     for (uint32_t k = a->arc_first[arc]; k < a->arc_first[arc + 1]; k++) {
         a->in_zone[zone_of(a, &a->offers[k])] = 0;
     }
-    CHECK(kept <= leasts);
-    return kept == leasts;
+    CHECK(kept <= minimums);
+    return kept == minimums;
 }
 
 static bool take_all(struct auction *a) {
-    unsigned leasts = 0;
+    unsigned minimums = 0;
     for (uint32_t z = 0; z < a->shares->zone_count; z++) {
-        leasts += a->shares->zones[z].least;
+        minimums += a->shares->zones[z].least;
     }
-    CHECK(leasts <= a->replicas);
+    CHECK(minimums <= a->replicas);
     memset(a->load, 0, a->count * sizeof(a->load[0]));
     for (uint32_t arc = 0; arc < a->arcs; arc++) {
-        if (!take_lowest(a, arc) || !leasts_kept(a, arc, leasts)) {
+        if (!take_lowest(a, arc) || !minimums_kept(a, arc, minimums)) {
             return false;
         }
     }

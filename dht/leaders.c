@@ -20,7 +20,7 @@ struct balance {
     int64_t slack;
 };
 
-static uint64_t liking(uint64_t seed, uint32_t arc) {
+static uint64_t preference(uint64_t seed, uint32_t arc) {
     /* This hash differs from the one that chose the replicas, so that their order is independent of that choice. */
     return mix64(mix64(seed) ^ ~(uint64_t)arc);
 }
@@ -29,10 +29,10 @@ static void sort_list(const uint64_t *seeds, uint32_t arc, unsigned length, uint
     CHECK(length > 0);
     for (unsigned k = 1; k < length; k++) {
         uint32_t node = list[k];
-        uint64_t own = liking(seeds[node], arc);
+        uint64_t own = preference(seeds[node], arc);
         unsigned at = k;
         for (; at > 0; at--) {
-            uint64_t before = liking(seeds[list[at - 1]], arc);
+            uint64_t before = preference(seeds[list[at - 1]], arc);
             if (before < own || (before == own && list[at - 1] < node)) {
                 break;
             }

@@ -28,7 +28,7 @@ static const unsigned step_allowed[STATES] = {
 struct members {
     uint64_t epoch;
     size_t count;
-    size_t room;
+    size_t capacity;
     struct member **by_node;
     struct member **by_id;
     struct member **by_dh;
@@ -90,7 +90,7 @@ void members_free(struct members *m) {
     if (!m) {
         return;
     }
-    CHECK(m->count <= m->room);
+    CHECK(m->count <= m->capacity);
     for (size_t i = 0; i < m->count; i++) {
         free(m->by_node[i]);
     }
@@ -297,18 +297,18 @@ static int replace(struct member *old, const struct member *row) {
 
 /* A partial failure leaves arrays of different sizes, but none smaller than m->room. */
 static int grow(struct members *m) {
-    CHECK(m->count == m->room);
-    size_t room = m->room == 0 ? ROWS_FIRST : 2 * m->room;
+    CHECK(m->count == m->capacity);
+    size_t capacity = m->capacity == 0 ? ROWS_FIRST : 2 * m->capacity;
     struct member ***arrays[] = {&m->by_node, &m->by_id, &m->by_dh};
     for (size_t i = 0; i < sizeof(arrays) / sizeof(arrays[0]); i++) {
-        struct member **larger = realloc(*arrays[i], room * sizeof(struct member *));
+        struct member **larger = realloc(*arrays[i], capacity * sizeof(struct member *));
         if (!larger) {
             return ERR_NOMEM;
         }
         *arrays[i] = larger;
     }
-    m->room = room;
-    CHECK(m->count < m->room);
+    m->capacity = capacity;
+    CHECK(m->count < m->capacity);
     return 0;
 }
 
@@ -319,7 +319,7 @@ static int add(struct members *m, const struct member *row) {
     if (m->count == MEMBERS_MAX) {
         return ERR_TOO_LARGE;
     }
-    if (m->count == m->room) {
+    if (m->count == m->capacity) {
         int rc = grow(m);
         if (rc != 0) {
             return rc;

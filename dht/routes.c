@@ -44,18 +44,18 @@ static bool route_names(const struct route *route, uint32_t node) {
 }
 
 /* Routes come from peers, so an invalid one is ignored instead of failing a CHECK. */
-static bool route_plausible(const struct route *heard) {
-    return heard->count <= ROUTE_NODES_MAX && !route_names(heard, 0);
+static bool route_plausible(const struct route *reported) {
+    return reported->count <= ROUTE_NODES_MAX && !route_names(reported, 0);
 }
 
-static bool learn_voters(struct route *own, const struct route *heard) {
-    if (heard->config <= own->config) {
+static bool learn_voters(struct route *own, const struct route *reported) {
+    if (reported->config <= own->config) {
         return false;
     }
-    own->config = heard->config;
-    own->count = heard->count;
+    own->config = reported->config;
+    own->count = reported->count;
     for (unsigned i = 0; i < ROUTE_NODES_MAX; i++) {
-        own->nodes[i] = i < heard->count ? heard->nodes[i] : 0;
+        own->nodes[i] = i < reported->count ? reported->nodes[i] : 0;
     }
     /*
      * A leader outside the configuration steps down once the configuration commits (Raft §6), so a request to it would
@@ -67,27 +67,27 @@ static bool learn_voters(struct route *own, const struct route *heard) {
     return true;
 }
 
-static bool learn_leader(struct route *own, const struct route *heard) {
-    bool newer = heard->term > own->term;
-    bool fills = heard->term == own->term && own->leader == 0 && heard->leader != 0;
+static bool learn_leader(struct route *own, const struct route *reported) {
+    bool newer = reported->term > own->term;
+    bool fills = reported->term == own->term && own->leader == 0 && reported->leader != 0;
     if (!newer && !fills) {
         return false;
     }
-    own->term = heard->term;
-    own->leader = heard->leader;
+    own->term = reported->term;
+    own->leader = reported->leader;
     return true;
 }
 
-bool routes_learn(struct routes *r, uint32_t group, const struct route *heard) {
+bool routes_learn(struct routes *r, uint32_t group, const struct route *reported) {
     CHECK(r);
     CHECK(group < r->groups);
     struct route *own = &r->of[group];
-    if (!route_plausible(heard)) {
+    if (!route_plausible(reported)) {
         return false;
     }
     /* Voters are ordered by configuration and leaders by term, so a report may update either without the other. */
-    bool changed = learn_voters(own, heard);
-    changed |= learn_leader(own, heard);
+    bool changed = learn_voters(own, reported);
+    changed |= learn_leader(own, reported);
     return changed;
 }
 

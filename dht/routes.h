@@ -27,7 +27,7 @@ const struct route *routes_get(const struct routes *r, uint32_t group); /* never
  * Merges a reported route. A higher config replaces the voters. A higher term replaces the leader, as does an equal
  * term if no leader was known. Returns true if anything changed.
  */
-bool routes_learn(struct routes *r, uint32_t group, const struct route *heard);
+bool routes_learn(struct routes *r, uint32_t group, const struct route *reported);
 /* Clears the leader hint if it is `node`, which did not respond or is no longer the leader. */
 void routes_forget_leader(struct routes *r, uint32_t group, uint32_t node);
 

@@ -147,7 +147,7 @@ static uint64_t surplus(const struct share_zone *zone) {
     return zone->earned > SHARE_ONE ? zone->earned - SHARE_ONE : 0;
 }
 
-static uint64_t room(const struct share_zone *zone) {
+static uint64_t free_space(const struct share_zone *zone) {
     uint64_t to_one = zone->earned < SHARE_ONE ? SHARE_ONE - zone->earned : 0;
     uint64_t lift = zone->earned / ZONE_LIFT_DIVISOR;
     return to_one < lift ? to_one : lift;
@@ -172,12 +172,12 @@ static void spread(struct shares *s) {
     uint64_t offered = 0, taken = 0;
     for (uint32_t z = 0; z < s->zone_count; z++) {
         offered += surplus(&s->zones[z]);
-        taken += room(&s->zones[z]);
+        taken += free_space(&s->zones[z]);
     }
     uint64_t moved = offered < taken ? offered : taken;
     for (uint32_t z = 0; z < s->zone_count; z++) {
         struct share_zone *zone = &s->zones[z];
-        zone->share = zone->earned - portion(surplus(zone), moved, offered) + portion(room(zone), moved, taken);
+        zone->share = zone->earned - portion(surplus(zone), moved, offered) + portion(free_space(zone), moved, taken);
         CHECK(zone->earned <= SHARE_ONE ? zone->share <= SHARE_ONE : zone->share >= SHARE_ONE);
     }
 }

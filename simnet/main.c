@@ -100,9 +100,9 @@ static bool report(struct job_options *o, const struct run_options *run, const s
     fflush(stdout);
     if (o->verbose) {
         fprintf(stderr,
-                "seed=%" PRIu64 " events=%" PRIu64 " calls=%" PRIu64 " answered=%" PRIu64 " open=%" PRIu64
+                "seed=%" PRIu64 " events=%" PRIu64 " calls=%" PRIu64 " responded=%" PRIu64 " open=%" PRIu64
                 " put=%" PRIu64 " bytes\n",
-                seed, r->events, r->calls, r->answered, r->unanswered, r->bytes_put);
+                seed, r->events, r->calls, r->responded, r->pending, r->bytes_put);
     }
     return r->passed;
 }

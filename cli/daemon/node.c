@@ -265,7 +265,7 @@ static int host_load_settings(struct host *h) {
         cli_error("%s", h->dir.error);
     }
     if (rc == 0 && h->history.corrupt_file) {
-        log_event(&h->log, LOG_DAMAGE, NULL,
+        log_event(&h->log, LOG_CORRUPTION, NULL,
                   "%s/%s is corrupt and is replaced; the member table keeps this node's zone and capacity", h->dir.path,
                   h->history.corrupt_file);
     }
@@ -331,7 +331,7 @@ static void host_log_map_limit(struct host *h) {
 
 static void host_log_corruption(struct host *h, const struct store_report *r) {
     if (r->text[0] != '\0') {
-        log_event(&h->log, LOG_DAMAGE, NULL, "%s; %s", r->text, store_report_outcome(r));
+        log_event(&h->log, LOG_CORRUPTION, NULL, "%s; %s", r->text, store_report_outcome(r));
     }
 }
 
@@ -396,7 +396,7 @@ static int host_start_node(struct host *h) {
         .replicas = h->options.replicas,
         .clients_max = h->files.clients,
         .remote_max = h->files.remote,
-        .strangers_max = h->files.strangers,
+        .unauthenticated_max = h->files.strangers,
         .begin = h->key == PARTS_KEY_WHOLE ? NODE_START : NODE_JOIN,
         .join = h->options.joining ? &h->options.ticket : NULL,
         .joined = host_on_joined,

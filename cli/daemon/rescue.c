@@ -355,7 +355,7 @@ static int go_alone(struct rescue_run *r) {
 /* ---- inspection -------------------------------------------------------------------------------------------------- */
 
 static void show_member(const struct rescue_run *r, const struct member *row, bool self) {
-    const struct whereabouts *w = self ? NULL : rescue_addresses(r->rescue, row->node);
+    const struct address_list *w = self ? NULL : rescue_addresses(r->rescue, row->node);
     const char *first = w && w->addrs[0][0] != '\0' ? w->addrs[0] : row->addr, *before = "; also ";
     bool listed = strcmp(first, row->addr) == 0;
     printf("%s%4" PRIu32 "  %-8s  %-4s  %s", self ? "*" : " ", row->node, member_state_name(row->state),

@@ -20,7 +20,7 @@ struct lib_status_op {
     struct shoal_node *nodes;
     const struct shoal_node **node_pointers;
     struct shoal_reason reasons[VERDICT_REASONS_MAX];
-    struct shoal_corruption corruption[DAMAGE_KINDS_COUNT];
+    struct shoal_corruption corruption[CORRUPTION_KINDS_COUNT];
 };
 
 struct lib_peers_op {
@@ -92,18 +92,18 @@ static void describe_swarm(struct lib_status_op *s, const struct client_status *
                                     .copies_count = m->u.status_reply.copies_count,
                                     .clocks_differ_ms = m->u.status_reply.clocks_differ_ms,
                                     .corruption = s->corruption,
-                                    .corruption_count = DAMAGE_KINDS_COUNT,
+                                    .corruption_count = CORRUPTION_KINDS_COUNT,
                                     .nodes = s->node_pointers,
                                     .node_count = r->member_count};
     memcpy(s->swarm.id, m->u.status_reply.swarm, sizeof(s->swarm.id));
     for (size_t i = 0; i < s->swarm.reason_count; i++) {
         const struct verdict_reason *reason = &r->verdict->reasons[i];
-        s->reasons[i] = (struct shoal_reason){reason->name, (int)reason->state, reason->what, reason->remedy};
+        s->reasons[i] = (struct shoal_reason){reason->name, (int)reason->state, reason->problem, reason->remedy};
     }
     const struct fact coded = facts_sum(&r->facts, FACT_CODED);
     s->swarm.coded_chunks = coded.value;
     s->swarm.coded_bytes = coded.other;
-    for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
+    for (int kind = 0; kind < CORRUPTION_KINDS_COUNT; kind++) {
         const struct corruption_tally *count = &m->u.status_reply.damage[kind];
         s->corruption[kind] =
             (struct shoal_corruption){corruption_kind_name((enum corruption_kind)kind), count->found, count->mended};

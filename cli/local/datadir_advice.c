@@ -93,7 +93,7 @@ void advice_refused(const struct parts *seen, enum parts_verdict verdict, const 
     case PARTS_NO_KEY:
         no_key(seen, dir, out, size);
         break;
-    case PARTS_LACKING:
+    case PARTS_INCOMPLETE:
         lacking(seen, dir, out, size);
         break;
     case PARTS_UNFOUNDED:

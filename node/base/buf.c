@@ -59,9 +59,9 @@ uint8_t *buf_extend(struct buf *b, size_t size) {
     if (b->error) {
         return NULL;
     }
-    uint8_t *room = b->bytes + b->size;
+    uint8_t *buffer = b->bytes + b->size;
     b->size += size;
-    return room;
+    return buffer;
 }
 
 void buf_append(struct buf *b, const void *bytes, size_t size) {
@@ -69,9 +69,9 @@ void buf_append(struct buf *b, const void *bytes, size_t size) {
     if (size == 0) {
         return;
     }
-    uint8_t *room = buf_extend(b, size);
-    if (room) {
-        memcpy(room, bytes, size);
+    uint8_t *buffer = buf_extend(b, size);
+    if (buffer) {
+        memcpy(buffer, bytes, size);
     }
 }
 

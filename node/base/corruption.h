@@ -1,6 +1,6 @@
 /*
  * Counts the corruption that this node has found and repaired in its data since it started, and logs each case. All
- * modules of a node share one struct damage.
+ * modules of a node share one struct corruption_counts.
  */
 #ifndef SHOAL_CORRUPTION_H
 #define SHOAL_CORRUPTION_H
@@ -10,7 +10,7 @@
 #include "node/base/log.h"
 
 /* X(id, name, description). The order is part of the protocol, so add new kinds at the end. */
-#define DAMAGE_KINDS(X)                                                                    \
+#define CORRUPTION_KINDS(X)                                                                \
     X(STATE, "state", "replicas with a corrupt row")                                       \
     X(CHUNK, "chunks", "chunks that failed their digest check or were unreadable")         \
     X(JOURNAL, "journal", "corrupt journal records")                                       \
@@ -18,30 +18,30 @@
     X(LOCAL, "local", "corrupt rows of the node's local state")
 
 enum corruption_kind {
-#define DAMAGE_KIND_ENUM(id, name, counted) DAMAGE_##id,
-    DAMAGE_KINDS(DAMAGE_KIND_ENUM)
-#undef DAMAGE_KIND_ENUM
-        DAMAGE_KINDS_COUNT
+#define CORRUPTION_KIND_ENUM(id, name, counted) CORRUPTION_##id,
+    CORRUPTION_KINDS(CORRUPTION_KIND_ENUM)
+#undef CORRUPTION_KIND_ENUM
+        CORRUPTION_KINDS_COUNT
 };
 
 struct corruption_tally {
     uint64_t found, mended;
 };
 
-struct damage {
-    struct corruption_tally counts[DAMAGE_KINDS_COUNT];
+struct corruption_counts {
+    struct corruption_tally counts[CORRUPTION_KINDS_COUNT];
     struct log *log;
 };
 
-void corruption_init(struct damage *d, struct log *log);
+void corruption_init(struct corruption_counts *d, struct log *log);
 /* Counts and logs corruption. The message should name the corrupt object and the consequence. */
-void damage_found(struct damage *d, enum corruption_kind kind, const char *format, ...)
+void corruption_found(struct corruption_counts *d, enum corruption_kind kind, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Counts and logs the repair of corruption that was reported earlier. */
-void damage_mended(struct damage *d, enum corruption_kind kind, const char *format, ...)
+void corruption_repaired(struct corruption_counts *d, enum corruption_kind kind, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* The sum over all kinds. */
-struct corruption_tally corruption_total(const struct damage *d);
+struct corruption_tally corruption_total(const struct corruption_counts *d);
 const char *corruption_kind_name(enum corruption_kind kind);
 
 #endif

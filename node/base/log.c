@@ -79,13 +79,13 @@ void log_event_list(struct log *l, enum log_kind kind, enum log_level level, con
     if (now >= l->windows[kind].until_ms) {
         log_suppressed(l, kind);
         l->windows[kind].until_ms = now + LOG_WINDOW_MS;
-        l->windows[kind].said = 0;
+        l->windows[kind].logged = 0;
     }
-    if (l->windows[kind].said == kinds[kind].lines) {
+    if (l->windows[kind].logged == kinds[kind].lines) {
         l->windows[kind].suppressed++;
         return;
     }
-    l->windows[kind].said++;
+    l->windows[kind].logged++;
     (void)vsnprintf(message, sizeof(message), format, args);
     write_event(l, &(const struct log_event){kind, level, message, fields});
 }

@@ -18,35 +18,35 @@ enum log_level { LOG_ERROR, LOG_WARNING, LOG_INFO };
 #define LOG_WINDOW_MS 60000
 
 /* X(id, default level, lines per window, name). The name appears in every line and must not change. */
-#define LOG_KINDS(X)                                                                                        \
-    X(NODE, INFO, LOG_LINES, "node")            /* this node started serving, or is stopping */             \
-    X(MEMBER, INFO, LOG_LINES, "member")        /* a member changed its state or address */                 \
-    X(TICKET, INFO, LOG_LINES, "ticket")        /* a ticket was created, used or revoked here */            \
-    X(GUEST, WARNING, 1, "guest")               /* a join was refused */                                    \
-    X(HEARD, WARNING, LOG_LINES, "heard")       /* a member became unreachable or reachable */              \
-    X(RELAY, INFO, LOG_LINES, "relay")          /* NAT was detected, or the path to a member has changed */ \
-    X(DNS, WARNING, 4, "dns")                   /* a lookup of SRV records failed */                        \
-    X(QUORUM, ERROR, LOG_LINES, "quorum")       /* arcs lost or regained their quorum */                    \
-    X(USERS, WARNING, LOG_LINES, "users")       /* client requests failed */                                \
-    X(LEADERS, INFO, LOG_LINES, "leaders")      /* counts of leadership changes */                          \
-    X(SNAPSHOT, INFO, LOG_LINES, "snapshot")    /* counts of snapshots sent and installed */                \
-    X(REPAIR, INFO, LOG_LINES, "repair")        /* missing chunks were fetched */                           \
-    X(STRANGER, WARNING, LOG_LINES, "stranger") /* an unauthenticated connection was closed */              \
-    X(MOVED, INFO, 3, "moved")                  /* a replica's removal was confirmed */                     \
-    X(REPLICA, WARNING, LOG_LINES, "replica")   /* a false or unconfirmed report about a local replica */   \
-    X(CLAIM, WARNING, LOG_LINES, "claim")       /* a member made an implausible claim */                    \
-    X(TABLE, WARNING, LOG_LINES, "table")       /* a member reported an unconfirmed member table */         \
-    X(REMOVED, WARNING, LOG_LINES, "removed")   /* this node was removed, or is reported to be */           \
-    X(DISK, ERROR, LOG_LINES, "disk")           /* the disk is full, hung, lost, or has recovered */        \
-    X(SLOW, WARNING, 4, "slow")                 /* the disk became slow, or has recovered */                \
-    X(DAMAGE, WARNING, LOG_LINES, "damage")     /* corruption was found or repaired */                      \
-    X(SCRUB, INFO, LOG_LINES, "scrub")          /* a scrub has finished */                                  \
-    X(CLOCK, WARNING, LOG_LINES, "clock")       /* a clock is wrong */                                      \
-    X(IDENTITY, WARNING, LOG_LINES, "identity") /* a copied directory, or lost votes and writes */          \
-    X(LIMIT, WARNING, LOG_LINES, "limit")       /* a system resource limit may be too low */                \
-    X(UPGRADE, WARNING, LOG_LINES, "upgrade")   /* protocol versions: held, raised, or too old */           \
-    X(AUDIT, INFO, UINT32_MAX, "audit")         /* an administrative change; never suppressed */            \
-    X(CLIENT, WARNING, LOG_LINES, "client")     /* a remote client was refused or disconnected */
+#define LOG_KINDS(X)                                                                                               \
+    X(NODE, INFO, LOG_LINES, "node")                   /* this node started serving, or is stopping */             \
+    X(MEMBER, INFO, LOG_LINES, "member")               /* a member changed its state or address */                 \
+    X(TICKET, INFO, LOG_LINES, "ticket")               /* a ticket was created, used or revoked here */            \
+    X(JOIN_REFUSED, WARNING, 1, "guest")               /* a join was refused */                                    \
+    X(REACHABILITY, WARNING, LOG_LINES, "heard")       /* a member became unreachable or reachable */              \
+    X(RELAY, INFO, LOG_LINES, "relay")                 /* NAT was detected, or the path to a member has changed */ \
+    X(DNS, WARNING, 4, "dns")                          /* a lookup of SRV records failed */                        \
+    X(QUORUM, ERROR, LOG_LINES, "quorum")              /* arcs lost or regained their quorum */                    \
+    X(USERS, WARNING, LOG_LINES, "users")              /* client requests failed */                                \
+    X(LEADERS, INFO, LOG_LINES, "leaders")             /* counts of leadership changes */                          \
+    X(SNAPSHOT, INFO, LOG_LINES, "snapshot")           /* counts of snapshots sent and installed */                \
+    X(REPAIR, INFO, LOG_LINES, "repair")               /* missing chunks were fetched */                           \
+    X(UNAUTHENTICATED, WARNING, LOG_LINES, "stranger") /* an unauthenticated connection was closed */              \
+    X(MOVED, INFO, 3, "moved")                         /* a replica's removal was confirmed */                     \
+    X(REPLICA, WARNING, LOG_LINES, "replica")          /* a false or unconfirmed report about a local replica */   \
+    X(CLAIM, WARNING, LOG_LINES, "claim")              /* a member made an implausible claim */                    \
+    X(TABLE, WARNING, LOG_LINES, "table")              /* a member reported an unconfirmed member table */         \
+    X(REMOVED, WARNING, LOG_LINES, "removed")          /* this node was removed, or is reported to be */           \
+    X(DISK, ERROR, LOG_LINES, "disk")                  /* the disk is full, hung, lost, or has recovered */        \
+    X(SLOW, WARNING, 4, "slow")                        /* the disk became slow, or has recovered */                \
+    X(CORRUPTION, WARNING, LOG_LINES, "damage")        /* corruption was found or repaired */                      \
+    X(SCRUB, INFO, LOG_LINES, "scrub")                 /* a scrub has finished */                                  \
+    X(CLOCK, WARNING, LOG_LINES, "clock")              /* a clock is wrong */                                      \
+    X(IDENTITY, WARNING, LOG_LINES, "identity")        /* a copied directory, or lost votes and writes */          \
+    X(LIMIT, WARNING, LOG_LINES, "limit")              /* a system resource limit may be too low */                \
+    X(UPGRADE, WARNING, LOG_LINES, "upgrade")          /* protocol versions: held, raised, or too old */           \
+    X(AUDIT, INFO, UINT32_MAX, "audit")                /* an administrative change; never suppressed */            \
+    X(CLIENT, WARNING, LOG_LINES, "client")            /* a remote client was refused or disconnected */
 
 enum log_kind {
 #define LOG_KIND_ENUM(id, level, lines, name) LOG_##id,
@@ -89,7 +89,7 @@ struct log {
     void *ctx;
     struct {
         uint64_t until_ms;
-        uint32_t said, suppressed;
+        uint32_t logged, suppressed;
     } windows[LOG_KINDS_COUNT];
     uint64_t written; /* the serial of the last event */
     struct log_entry history[LOG_HISTORY];

@@ -14,7 +14,7 @@
 /* ---- rows ------------------------------------------------------------------------------------------------------- */
 
 enum metric_type { METRIC_COUNTER, METRIC_GAUGE, METRIC_DURATION };
-enum metric_label { LABEL_NONE, LABEL_OPERATION, LABEL_RESULT, LABEL_LANE, LABEL_STORE, LABEL_DAMAGE };
+enum metric_label { LABEL_NONE, LABEL_OPERATION, LABEL_RESULT, LABEL_LANE, LABEL_STORE, LABEL_CORRUPTION };
 
 struct metric {
     const char *name, *help;
@@ -76,11 +76,11 @@ static const struct label {
               [LABEL_RESULT] = {"result", METRIC_RESULTS, result_name},
               [LABEL_LANE] = {"lane", METRIC_LANES, lane_name},
               [LABEL_STORE] = {"store", METRIC_STORES, store_name},
-              [LABEL_DAMAGE] = {"kind", DAMAGE_KINDS_COUNT, kind_name}};
+              [LABEL_CORRUPTION] = {"kind", CORRUPTION_KINDS_COUNT, kind_name}};
 
 /* ---- text format ------------------------------------------------------------------------------------------------- */
 
-static void __attribute__((format(printf, 2, 3))) say(struct buf *out, const char *format, ...) {
+static void __attribute__((format(printf, 2, 3))) report(struct buf *out, const char *format, ...) {
     char line[LINE_MAX_SIZE];
     va_list args;
     va_start(args, format);
@@ -100,20 +100,20 @@ static bool write_label(struct buf *out, const struct metrics *m, enum metric_la
     if (!name) {
         return false;
     }
-    say(out, "%s%s=\"", out->size > 0 ? "," : "", l->key);
+    report(out, "%s%s=\"", out->size > 0 ? "," : "", l->key);
     for (; *name; name++) {
         if (*name == '\n') {
-            say(out, "\\n");
+            report(out, "\\n");
         } else {
-            say(out, "%s%c", *name == '"' || *name == '\\' ? "\\" : "", tolower((unsigned char)*name));
+            report(out, "%s%c", *name == '"' || *name == '\\' ? "\\" : "", tolower((unsigned char)*name));
         }
     }
-    say(out, "\"");
+    report(out, "\"");
     return true;
 }
 
 static void write_seconds(struct buf *out, uint64_t us) {
-    say(out, "%" PRIu64 ".%06" PRIu64, us / US_PER_SECOND, us % US_PER_SECOND);
+    report(out, "%" PRIu64 ".%06" PRIu64, us / US_PER_SECOND, us % US_PER_SECOND);
 }
 
 uint64_t durations_count(const struct durations *d) {
@@ -130,21 +130,22 @@ static void write_durations(struct buf *out, const char *name, const char *by, c
     uint64_t count = 0;
     for (unsigned i = 0; i + 1 < DURATIONS_BUCKETS; i++) {
         count += d->buckets[i];
-        say(out, "%s_bucket{%s%sle=\"", name, by, between);
+        report(out, "%s_bucket{%s%sle=\"", name, by, between);
         write_seconds(out, UINT64_C(1) << (DURATIONS_FIRST_BITS + i));
-        say(out, "\"} %" PRIu64 "\n", count);
+        report(out, "\"} %" PRIu64 "\n", count);
     }
     count = durations_count(d);
-    say(out, "%s_bucket{%s%sle=\"+Inf\"} %" PRIu64 "\n%s_sum%s%s%s ", name, by, between, count, name, open, by, close);
+    report(out, "%s_bucket{%s%sle=\"+Inf\"} %" PRIu64 "\n%s_sum%s%s%s ", name, by, between, count, name, open, by,
+           close);
     write_seconds(out, d->sum_us);
-    say(out, "\n%s_count%s%s%s %" PRIu64 "\n", name, open, by, close, count);
+    report(out, "\n%s_count%s%s%s %" PRIu64 "\n", name, open, by, close, count);
 }
 
 static void write_series(struct buf *out, const struct metric *row, const char *by, const void *value) {
     if (row->type == METRIC_DURATION) {
         write_durations(out, row->name, by, value);
     } else {
-        say(out, "%s%s%s%s %" PRIu64 "\n", row->name, *by ? "{" : "", by, *by ? "}" : "", *(const uint64_t *)value);
+        report(out, "%s%s%s%s %" PRIu64 "\n", row->name, *by ? "{" : "", by, *by ? "}" : "", *(const uint64_t *)value);
     }
 }
 
@@ -153,7 +154,7 @@ static void write_row(struct buf *out, const struct metrics *m, const struct met
     unsigned seconds = labels[row->second].values, count = labels[row->first].values * seconds;
     struct buf by;
     buf_init(&by, LABELS_MAX);
-    say(out, "# HELP %s %s\n# TYPE %s %s\n", row->name, row->help, row->name, types[row->type]);
+    report(out, "# HELP %s %s\n# TYPE %s %s\n", row->name, row->help, row->name, types[row->type]);
     for (unsigned i = 0; i < count && !out->error; i++) {
         const void *value = (const char *)m + row->at + row->size / count * i;
         buf_clear(&by);

@@ -78,8 +78,8 @@
     X(COUNTER, digest_batches, NONE, NONE, "Batches of chunks hashed together.")                                     \
     X(COUNTER, scrubbed_rows, NONE, NONE, "Rows verified by the scrub.")                                             \
     X(COUNTER, scrubbed_chunks, NONE, NONE, "Chunks verified by the scrub.")                                         \
-    X(COUNTER, damage_found, DAMAGE, NONE, "Corruption found in this node's data, by kind.")                         \
-    X(COUNTER, damage_mended, DAMAGE, NONE, "Corruption repaired in this node's data, by kind.")                     \
+    X(COUNTER, damage_found, CORRUPTION, NONE, "Corruption found in this node's data, by kind.")                     \
+    X(COUNTER, damage_mended, CORRUPTION, NONE, "Corruption repaired in this node's data, by kind.")                 \
     X(GAUGE, disk_capacity_bytes, NONE, NONE, "Bytes that this node may use.")                                       \
     X(GAUGE, disk_used_bytes, NONE, NONE, "Bytes that this node uses.")                                              \
     X(GAUGE, disk_free_bytes, NONE, NONE, "Bytes free on the file system of this node.")                             \
@@ -128,7 +128,7 @@ uint64_t durations_count(const struct durations *d);
 #define METRIC_BY_RESULT [METRIC_RESULTS]
 #define METRIC_BY_LANE [METRIC_LANES]
 #define METRIC_BY_STORE [METRIC_STORES]
-#define METRIC_BY_DAMAGE [DAMAGE_KINDS_COUNT]
+#define METRIC_BY_CORRUPTION [CORRUPTION_KINDS_COUNT]
 
 struct metrics {
 #define METRIC_FIELD(type, name, first, second, help) METRIC_OF_##type name METRIC_BY_##first METRIC_BY_##second;

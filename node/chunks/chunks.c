@@ -23,7 +23,7 @@ int chunks_new(const struct chunks_params *params, struct chunks **ret_chunks) {
     TAILQ_INIT(&c->lost_listings);
     TAILQ_INIT(&c->fetches);
     TAILQ_INIT(&c->looks);
-    TAILQ_INIT(&c->asks);
+    TAILQ_INIT(&c->requests);
     int rc = hashing_new(&c->params, &c->hashing);
     rc = rc ? rc : repair_new(c);
     rc = rc ? rc : swap_new(c);

@@ -41,7 +41,7 @@ struct chunks_params {
     struct peers *peers;
     struct groups *groups;
     struct log *log;
-    struct damage *damage; /* counts the corruption that is found and repaired */
+    struct corruption_counts *corruption; /* counts the corruption that is found and repaired */
     struct metrics *metrics;
     struct chunks_tuning tuning;
     struct chunks_hooks hooks;
@@ -182,7 +182,7 @@ void chunks_scrub_info(const struct chunks *c, struct chunks_scrub *out);
  */
 int chunks_scrub(struct chunks *c, bool now, uint64_t rate_bytes);
 
-/* The page size for background work whose buffer holds `room` rows. */
-uint32_t chunks_page_rows(const struct chunks *c, uint32_t room);
+/* The page size for background work whose buffer holds `capacity` rows. */
+uint32_t chunks_page_rows(const struct chunks *c, uint32_t capacity);
 
 #endif

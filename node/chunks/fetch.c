@@ -57,7 +57,7 @@ struct fetch_request {
     struct chunks *chunks;
     struct fetch *fetch; /* NULL: abandoned */
     uint32_t node;
-    uint64_t asked_ms, late_at_ms;
+    uint64_t requested_ms, late_at_ms;
     bool late;
 };
 
@@ -66,7 +66,7 @@ struct fetch {
     struct chunks *chunks;
     TAILQ_ENTRY(fetch) link;
     struct fetch_attempt *look; /* pending, or NULL */
-    struct fetch_request *asks[FETCH_REQUESTS_MAX];
+    struct fetch_request *requests[FETCH_REQUESTS_MAX];
     uint32_t request_count;
     struct timer timeout; /* of the local disk, or of the next request to become late */
     struct digest digest;
@@ -99,8 +99,8 @@ static void attempt_free(struct fetch_attempt *k) {
     free(k);
 }
 
-static void ask_free(struct fetch_request *k) {
-    TAILQ_REMOVE(&k->chunks->asks, k, link);
+static void request_free(struct fetch_request *k) {
+    TAILQ_REMOVE(&k->chunks->requests, k, link);
     free(k);
 }
 
@@ -116,7 +116,7 @@ static void fetch_free(struct fetch *x) {
     timer_stop(x->chunks->params.timers, &x->timeout);
     abandon_attempt(x);
     for (uint32_t i = 0; i < x->request_count; i++) {
-        x->asks[i]->fetch = NULL;
+        x->requests[i]->fetch = NULL;
     }
     shard_set_release(&x->shards);
     x->magic = 0;
@@ -220,7 +220,7 @@ static int search_run(struct txn *t, struct disk_op *op) {
     return rc ? rc : compare_run(t, op);
 }
 
-static void doubt_answered(void *ctx, int status, const uint8_t *body, size_t size) {
+static void doubt_responded(void *ctx, int status, const uint8_t *body, size_t size) {
     (void)ctx;
     (void)status;
     (void)body;
@@ -236,11 +236,11 @@ static bool report_findings(const struct fetch_attempt *k, int status) {
         c->looked(c, &k->digest, status, is_read(k->purpose));
     }
     if (k->kind == ATTEMPT_WHOLE && status == ERR_CORRUPT) {
-        send_get(c, k->from, &k->digest, true, doubt_answered, NULL);
+        send_get(c, k->from, &k->digest, true, doubt_responded, NULL);
     }
     for (uint32_t i = 0; i < k->shards.count; i++) {
         if (k->wrong & 1u << i && k->shards.at[i].from != FETCH_LOCAL) {
-            send_get(c, k->shards.at[i].from, &k->digest, true, doubt_answered, NULL);
+            send_get(c, k->shards.at[i].from, &k->digest, true, doubt_responded, NULL);
         } else if (k->wrong & 1u << i) {
             local_wrong = true;
         }
@@ -385,14 +385,14 @@ static void responded(void *ctx, int status, const uint8_t *body, size_t size) {
     struct fetch *x = k->fetch;
     struct chunks *c = k->chunks;
     uint32_t node = k->node;
-    latency_learn(c, node, clock_now_ms(c->params.clock) - k->asked_ms + (status ? CHUNKS_ATTEMPT_MS : 0));
+    latency_learn(c, node, clock_now_ms(c->params.clock) - k->requested_ms + (status ? CHUNKS_ATTEMPT_MS : 0));
     for (uint32_t i = 0; x && i < x->request_count; i++) {
-        if (x->asks[i] == k) {
-            x->asks[i] = x->asks[--x->request_count];
+        if (x->requests[i] == k) {
+            x->requests[i] = x->requests[--x->request_count];
             break;
         }
     }
-    ask_free(k);
+    request_free(k);
     if (x) {
         CHECK(x->magic == FETCH_MAGIC);
         take_response(x, node, status, body, size);
@@ -477,10 +477,11 @@ static void request_next(struct fetch *x) {
     struct chunks *c = x->chunks;
     struct fetch_request *k = calloc(1, sizeof(*k));
     CHECK(k && x->request_count < FETCH_REQUESTS_MAX);
-    *k = (struct fetch_request){.chunks = c, .fetch = x, .node = choose(x), .asked_ms = clock_now_ms(c->params.clock)};
-    k->late_at_ms = k->asked_ms + latency_late_ms(c, k->node);
-    TAILQ_INSERT_TAIL(&c->asks, k, link);
-    x->asks[x->request_count++] = k;
+    *k = (struct fetch_request){
+        .chunks = c, .fetch = x, .node = choose(x), .requested_ms = clock_now_ms(c->params.clock)};
+    k->late_at_ms = k->requested_ms + latency_late_ms(c, k->node);
+    TAILQ_INSERT_TAIL(&c->requests, k, link);
+    x->requests[x->request_count++] = k;
     send_get(c, k->node, &x->digest, false, responded, k);
 }
 
@@ -491,7 +492,7 @@ static bool may_request(const struct fetch *x, unsigned wanted) {
     const unsigned late_max = x->shards.count > 0 ? x->shards.at[0].info.k - 1u : 1;
     unsigned timely = 0;
     for (uint32_t i = 0; i < x->request_count; i++) {
-        timely += !x->asks[i]->late;
+        timely += !x->requests[i]->late;
     }
     return x->candidate_count > 0 && timely < wanted && x->request_count < wanted + late_max;
 }
@@ -499,8 +500,8 @@ static bool may_request(const struct fetch *x, unsigned wanted) {
 static void watch_lateness(struct fetch *x) {
     uint64_t first_ms = UINT64_MAX;
     for (uint32_t i = 0; i < x->request_count; i++) {
-        if (!x->asks[i]->late && x->asks[i]->late_at_ms < first_ms) {
-            first_ms = x->asks[i]->late_at_ms;
+        if (!x->requests[i]->late && x->requests[i]->late_at_ms < first_ms) {
+            first_ms = x->requests[i]->late_at_ms;
         }
     }
     timer_stop(x->chunks->params.timers, &x->timeout);
@@ -542,7 +543,7 @@ static void timeout_fire(struct timer *t) {
     }
     uint32_t before = x->request_count;
     for (uint32_t i = 0; i < x->request_count; i++) {
-        x->asks[i]->late = x->asks[i]->late_at_ms <= clock_now_ms(c->params.clock);
+        x->requests[i]->late = x->requests[i]->late_at_ms <= clock_now_ms(c->params.clock);
     }
     x->unreachable = x->unreachable || x->look;
     abandon_attempt(x);
@@ -610,8 +611,8 @@ void fetch_release(struct chunks *c) {
     while (!TAILQ_EMPTY(&c->looks)) {
         attempt_free(TAILQ_FIRST(&c->looks));
     }
-    while (!TAILQ_EMPTY(&c->asks)) {
-        ask_free(TAILQ_FIRST(&c->asks));
+    while (!TAILQ_EMPTY(&c->requests)) {
+        request_free(TAILQ_FIRST(&c->requests));
     }
     latency_release(c);
 }

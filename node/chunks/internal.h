@@ -40,7 +40,7 @@ struct chunks {
     } written[CHUNKS_WRITTEN];  /* recently durable chunks, hashed by digest */
     TAILQ_HEAD(, fetch) fetches;
     TAILQ_HEAD(, fetch_attempt) looks;
-    TAILQ_HEAD(, fetch_request) asks;
+    TAILQ_HEAD(, fetch_request) requests;
     struct latency *latencies; /* by node */
     bool compares_shard;       /* a peer doubted a local shard, and a fetch checks it */
     struct digest compared;    /* the chunk of that shard */

@@ -47,7 +47,7 @@ static void mark_committed(void *ctx, int status, const struct raft_config *conf
     marking_end(ctx, status);
 }
 
-static void claim_answered(void *ctx, int status, const uint8_t *body, size_t size) {
+static void claim_responded(void *ctx, int status, const uint8_t *body, size_t size) {
     struct marking *m = ctx;
     (void)body;
     (void)size;
@@ -75,7 +75,7 @@ static void send_claim(struct marking *m, const struct raft_replica *voter) {
     chunk_put_encode(&claim, &body);
     m->claims++;
     peers_request(m->chunks->params.peers, voter->node, LANE_BULK, OP_CHUNK_PUT, &body, CHUNKS_ATTEMPT_MS,
-                  claim_answered, m);
+                  claim_responded, m);
     buf_release(&body);
 }
 
@@ -132,8 +132,8 @@ uint8_t mark_k_for(const struct chunks *c, uint32_t group, const struct raft_con
 }
 
 bool chunks_can_mark(const struct chunks *c, uint32_t group) {
-    struct groups_glance replica;
-    groups_glance(c->params.groups, group, &replica);
+    struct groups_summary replica;
+    groups_summary(c->params.groups, group, &replica);
     return replica.raft && mark_k_for(c, group, raft_config(replica.raft)) > 0;
 }
 

@@ -100,9 +100,9 @@ static void log_corrupt(const struct repair_item *it) {
     const struct chunks *c = it->repair->chunks;
     char hex[HEX_SIZE(SHOWN_DIGEST)];
     hex_encode(it->digest.bytes, SHOWN_DIGEST, hex);
-    damage_found(c->params.damage, DAMAGE_CHUNK,
-                 "chunk %s... of arc %" PRIu32 " is corrupt; fetching an intact copy from another node", hex,
-                 it->group - 1);
+    corruption_found(c->params.corruption, CORRUPTION_CHUNK,
+                     "chunk %s... of arc %" PRIu32 " is corrupt; fetching an intact copy from another node", hex,
+                     it->group - 1);
 }
 
 bool repair_report_corrupt(struct chunks *c, const struct digest *digest) {
@@ -226,11 +226,11 @@ bool chunks_complete(struct chunks *c, uint32_t group, uint64_t index) {
 
 void chunks_measure(struct chunks *c) {
     const struct repair *r = c->repair;
-    uint64_t lacking = 0;
+    uint64_t missing = 0;
     for (uint32_t group = 0; group < r->group_count; group++) {
-        lacking += r->groups[group].lacking;
+        missing += r->groups[group].missing;
     }
-    c->params.metrics->chunk_repairs_waiting = lacking;
+    c->params.metrics->chunk_repairs_waiting = missing;
     c->params.metrics->chunks_lost = r->lost_count;
 }
 
@@ -239,7 +239,7 @@ bool chunks_are_missing(const struct chunks *c, uint32_t group) {
     if (group == GROUPS_ROOT) {
         return r->missing_count > 0;
     }
-    return group < r->group_count && (r->groups[group].lacking > 0 || r->groups[group].unverified);
+    return group < r->group_count && (r->groups[group].missing > 0 || r->groups[group].unverified);
 }
 
 int repair_new(struct chunks *c) {

@@ -58,7 +58,7 @@ struct repair_group {
     bool here;
     bool again;           /* audit once more */
     bool unverified;      /* no audit has ended since its state or the chunk store was replaced */
-    uint32_t lacking;     /* items that count as missing */
+    uint32_t missing;     /* items that count as missing */
     uint32_t lost;        /* lost items */
     bool lost_untracked;  /* it has further lost chunks, for which the table had no space */
     uint64_t reviewed_in; /* the index of the configuration for which its lost items were last retried */

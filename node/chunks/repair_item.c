@@ -47,8 +47,8 @@ void repair_item_recount(struct repair_item *it) {
                   !it->lost && !it->gone;
     if (counts != it->counted) {
         struct repair_group *g = repair_group_of(r, it->group);
-        CHECK(counts || (g->lacking > 0 && r->missing_count > 0));
-        g->lacking += counts ? 1u : (uint32_t)-1;
+        CHECK(counts || (g->missing > 0 && r->missing_count > 0));
+        g->missing += counts ? 1u : (uint32_t)-1;
         r->missing_count += counts ? 1u : (uint32_t)-1;
         it->counted = counts;
     }

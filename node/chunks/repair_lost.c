@@ -23,7 +23,7 @@ uint64_t repair_config_index(const struct repair *r, uint32_t group) {
 static void log_lost(const struct repair_item *it) {
     char hex[HEX_SIZE(SHOWN_DIGEST)];
     hex_encode(it->digest.bytes, SHOWN_DIGEST, hex);
-    log_event(it->repair->chunks->params.log, LOG_DAMAGE, NULL,
+    log_event(it->repair->chunks->params.log, LOG_CORRUPTION, NULL,
               "chunk %s... of arc %" PRIu32 " is lost: no replica can supply it; 'shoal lost' lists the files", hex,
               it->group - 1);
 }

@@ -25,11 +25,11 @@ void repair_log_repaired(const struct repair_item *it, bool is_fetched) {
     char hex[HEX_SIZE(SHOWN_DIGEST)];
     hex_encode(it->digest.bytes, SHOWN_DIGEST, hex);
     if (is_fetched) {
-        damage_mended(c->params.damage, DAMAGE_CHUNK, "repaired chunk %s... of arc %" PRIu32 " from another node", hex,
-                      it->group - 1);
+        corruption_repaired(c->params.corruption, CORRUPTION_CHUNK,
+                            "repaired chunk %s... of arc %" PRIu32 " from another node", hex, it->group - 1);
     } else {
-        damage_mended(c->params.damage, DAMAGE_CHUNK,
-                      "the corrupt chunk %s... of arc %" PRIu32 " is no longer needed here", hex, it->group - 1);
+        corruption_repaired(c->params.corruption, CORRUPTION_CHUNK,
+                            "the corrupt chunk %s... of arc %" PRIu32 " is no longer needed here", hex, it->group - 1);
     }
 }
 

@@ -56,17 +56,17 @@ struct scrub {
     enum scrub_state state;
     bool settles; /* the store may forget the loss that it reported as soon as this pass is saved */
     bool saving, save_again;
-    bool asked; /* the pass was requested, so it need not be spread over the period */
-    bool stale; /* the page being read belongs to an abandoned pass */
+    bool requested; /* the pass was requested, so it need not be spread over the period */
+    bool stale;     /* the page being read belongs to an abandoned pass */
     struct scrub_position place;
     struct chunks_scrub info; /* as reported to callers */
     uint64_t last_began_ms;   /* wall clock */
     uint64_t saved_ms, submitted_ms;
-    uint32_t tries, told; /* told: finds of the page that have been reported */
-    uint64_t undecoded;   /* shards of this pass that could not be compared with their chunk */
+    uint32_t tries, reported; /* told: finds of the page that have been reported */
+    uint64_t undecoded;       /* shards of this pass that could not be compared with their chunk */
     struct buf row;
     /* Corruption that only an operator can repair: counted as found and not yet as repaired; seen in this pass. */
-    uint32_t standing[DAMAGE_KINDS_COUNT], seen[DAMAGE_KINDS_COUNT];
+    uint32_t standing[CORRUPTION_KINDS_COUNT], seen[CORRUPTION_KINDS_COUNT];
 };
 
 static struct scrub *scrub_of(struct timer *t) {
@@ -93,7 +93,7 @@ void scrub_row_encode(const struct scrub_row *row, struct buf *b) {
     cbor_put_uint(b, i->ended_ms);
     cbor_put_uint(b, row->last_began_ms);
     cbor_put_bool(b, i->running);
-    cbor_put_bool(b, row->asked);
+    cbor_put_bool(b, row->requested);
     cbor_put_uint(b, row->place.stage);
     cbor_put_bytes(b, row->place.key, row->place.key_size);
     cbor_put_uint(b, i->rows);
@@ -114,7 +114,7 @@ int scrub_row_decode(struct slice value, struct scrub_row *out) {
     i.ended_ms = cbor_get_uint(&r, UINT64_MAX);
     uint64_t began_ms = cbor_get_uint(&r, UINT64_MAX);
     i.running = cbor_get_bool(&r);
-    bool asked = cbor_get_bool(&r);
+    bool requested = cbor_get_bool(&r);
     place.stage = (enum scrub_stage)cbor_get_uint(&r, SCRUB_STAGES); /* SCRUB_STAGES: the pass was complete */
     const uint8_t *key = cbor_get_bytes(&r, sizeof(place.key), &place.key_size);
     i.rows = cbor_get_uint(&r, UINT64_MAX);
@@ -128,13 +128,13 @@ int scrub_row_decode(struct slice value, struct scrub_row *out) {
     if (place.key_size > 0) {
         memcpy(place.key, key, place.key_size);
     }
-    *out = (struct scrub_row){.info = i, .last_began_ms = began_ms, .asked = asked, .place = place};
+    *out = (struct scrub_row){.info = i, .last_began_ms = began_ms, .requested = requested, .place = place};
     return 0;
 }
 
 static void encode(const struct scrub *s, struct buf *b) {
     const struct scrub_row row = {
-        .info = s->info, .last_began_ms = s->last_began_ms, .asked = s->asked, .place = s->place};
+        .info = s->info, .last_began_ms = s->last_began_ms, .requested = s->requested, .place = s->place};
     scrub_row_encode(&row, b);
 }
 
@@ -143,7 +143,7 @@ static int decode(struct scrub *s, struct slice value) {
     int rc = scrub_row_decode(value, &row);
     if (rc == 0) {
         s->info = row.info;
-        s->asked = row.asked;
+        s->requested = row.requested;
         s->place = row.place;
         s->last_began_ms = row.last_began_ms;
     }
@@ -200,7 +200,7 @@ static uint64_t rate(const struct scrub *s) {
     if (s->info.rate > 0) {
         return s->info.rate;
     }
-    if (s->asked) {
+    if (s->requested) {
         return SCRUB_RATE_NOW;
     }
     /* A quarter above the required rate, to allow for the time that is not spent reading. */
@@ -220,7 +220,7 @@ static void rest(struct scrub *s) {
     uint64_t ms = s->page.bytes / per_second * 1000 + s->page.bytes % per_second * 1000 / per_second;
     bool late = s->submitted_ms > s->timer.at_ms + SCRUB_LATE_MS;
     uint64_t least = clients_wait(s->chunks) || late ? SCRUB_STEP_MS + SCRUB_YIELD * took
-                     : s->asked                      ? 1
+                     : s->requested                  ? 1
                                                      : SCRUB_STEP_MS;
     s->state = SCRUB_PAUSE;
     fire_after(s, ms > least ? ms : least);
@@ -263,17 +263,17 @@ report_standing(struct scrub *s, enum corruption_kind kind, const char *format, 
     va_end(args);
     if (++s->seen[kind] > s->standing[kind]) {
         s->standing[kind]++;
-        damage_found(s->chunks->params.damage, kind, "%s", text);
+        corruption_found(s->chunks->params.corruption, kind, "%s", text);
     } else {
-        log_event(s->chunks->params.log, LOG_DAMAGE, NULL, "%s", text);
+        log_event(s->chunks->params.log, LOG_CORRUPTION, NULL, "%s", text);
     }
 }
 
 static void settle_standing(struct scrub *s) {
-    for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
+    for (int kind = 0; kind < CORRUPTION_KINDS_COUNT; kind++) {
         for (; s->standing[kind] > s->seen[kind]; s->standing[kind]--) {
-            damage_mended(s->chunks->params.damage, (enum corruption_kind)kind,
-                          "corruption that an earlier scrub found is gone");
+            corruption_repaired(s->chunks->params.corruption, (enum corruption_kind)kind,
+                                "corruption that an earlier scrub found is gone");
         }
     }
 }
@@ -284,20 +284,20 @@ static void pass_on_row(struct scrub *s, enum scrub_stage stage, const struct sc
     shown(f, key);
     if (scrub_env(stage) == DISK_LOG) {
         report_standing(
-            s, stage == SCRUB_LOCAL ? DAMAGE_LOCAL : DAMAGE_JOURNAL,
+            s, stage == SCRUB_LOCAL ? CORRUPTION_LOCAL : CORRUPTION_JOURNAL,
             "log: row %s... of table '%s' is corrupt; restart this node while the others are running, so that "
             "it can recover the missing data",
             key, scrub_table_name(stage));
     } else if (f->status == ERR_CORRUPT) {
         report_standing(
-            s, DAMAGE_STATE,
+            s, CORRUPTION_STATE,
             "meta: row %s... of table '%s' has a valid checksum, but its content does not match its digest: "
             "the file was corrupted before it was stored; put it again",
             key, scrub_table_name(stage));
     } else if (group_of_row(s, stage, f, &group)) {
         groups_report_corruption(s->chunks->params.groups, group, "during a scrub");
     } else {
-        log_event(s->chunks->params.log, LOG_DAMAGE, NULL,
+        log_event(s->chunks->params.log, LOG_CORRUPTION, NULL,
                   "meta: row %s... of table '%s' is corrupt, but belongs to no arc on this node; no action is needed",
                   key, scrub_table_name(stage));
     }
@@ -343,7 +343,7 @@ static void pass_end(struct scrub *s) {
     s->info.ended_ms = clock_wall_ms(s->chunks->params.clock);
     s->info.last_rows = s->info.rows;
     s->info.last_chunks = s->info.chunks;
-    s->asked = false;
+    s->requested = false;
     settle_standing(s);
     if (s->undecoded > 0) {
         log_event(s->chunks->params.log, LOG_SCRUB, NULL,
@@ -373,7 +373,7 @@ static void page_failed(struct scrub *s, int status) {
     }
     s->info.found++;
     report_standing(
-        s, s->place.stage == SCRUB_CHUNKS ? DAMAGE_CHUNK : DAMAGE_STATE,
+        s, s->place.stage == SCRUB_CHUNKS ? CORRUPTION_CHUNK : CORRUPTION_STATE,
         "cannot read the rest of table '%s', so it was not scrubbed: %s; while the other nodes are healthy, "
         "replace this node by joining with an empty directory",
         scrub_table_name(s->place.stage), err_text(status));
@@ -383,13 +383,13 @@ static void page_failed(struct scrub *s, int status) {
 
 static void page_over(struct scrub *s) {
     const struct scrub_page *p = &s->page;
-    while (s->told < p->find_count) {
-        if (!pass_on(s, &p->finds[s->told])) {
+    while (s->reported < p->find_count) {
+        if (!pass_on(s, &p->finds[s->reported])) {
             s->state = SCRUB_PAUSE; /* the page is then read again */
             fire_after(s, SCRUB_RETRY_MS);
             return;
         }
-        s->told++;
+        s->reported++;
     }
     s->info.rows += p->rows;
     s->info.chunks += p->chunks;
@@ -450,7 +450,7 @@ static void page_done(struct disk_op *op, int status) {
     if (s->chunks->stopped) {
         return;
     }
-    s->told = 0;
+    s->reported = 0;
     if (status && !s->stale) {
         page_failed(s, status);
     } else {
@@ -463,7 +463,7 @@ static void read_page(struct scrub *s) {
     s->state = SCRUB_READING;
     s->page.from = s->place;
     s->page.judge = s->chunks->params.hooks.judge;
-    s->page.room = chunks_page_rows(s->chunks, SCRUB_ROWS);
+    s->page.capacity = chunks_page_rows(s->chunks, SCRUB_ROWS);
     s->page.chunk_bytes = clients_wait(s->chunks) ? 0 : rate(s) / SCRUB_CHUNK_PAGES;
     s->page.op = (struct disk_op){.run = scrub_page_run, .done = page_done};
     s->submitted_ms = clock_exact_us(s->chunks->params.clock) / 1000;
@@ -476,7 +476,7 @@ static void scrub_fire(struct timer *t) {
     CHECK(s->state == SCRUB_IDLE || s->state == SCRUB_PAUSE);
     if (!s->info.running) {
         bool due = wall < s->last_began_ms || wall - s->last_began_ms >= half_period_ms(s);
-        if (!due && !s->asked) {
+        if (!due && !s->requested) {
             idle(s);
             return;
         }
@@ -513,9 +513,9 @@ static void load_done(struct disk_op *op, int status) {
         status = s->row.error ? ERR_CORRUPT : decode(s, (struct slice){s->row.bytes, s->row.size});
     }
     if (status && status != ERR_NOT_FOUND) {
-        damage_found(s->chunks->params.damage, DAMAGE_LOCAL,
-                     "log: the saved scrub position is corrupt; the scrub restarts from the beginning");
-        damage_mended(s->chunks->params.damage, DAMAGE_LOCAL, "log: replaced the saved scrub position");
+        corruption_found(s->chunks->params.corruption, CORRUPTION_LOCAL,
+                         "log: the saved scrub position is corrupt; the scrub restarts from the beginning");
+        corruption_repaired(s->chunks->params.corruption, CORRUPTION_LOCAL, "log: replaced the saved scrub position");
     }
     if (status) { /* a new node waits half a period; after corruption a pass is due at once */
         s->last_began_ms = clock_wall_ms(s->chunks->params.clock) - (status == ERR_NOT_FOUND ? 0 : half_period_ms(s));
@@ -523,11 +523,11 @@ static void load_done(struct disk_op *op, int status) {
     }
     /* The corruption may have removed later pieces of a chunk and left the first, which is all that an audit checks. */
     if (!store_report_is_clean(disk_report(s->chunks->params.disk, DISK_CHUNKS))) {
-        s->asked = s->settles = true;
+        s->requested = s->settles = true;
         pass_begin(s);
     }
     idle(s);
-    if (s->asked || s->info.running) {
+    if (s->requested || s->info.running) {
         fire_after(s, SCRUB_STEP_MS);
     }
 }
@@ -593,7 +593,7 @@ int chunks_scrub(struct chunks *c, bool now, uint64_t rate_bytes) {
     }
     s->info.rate = rate_bytes == CHUNKS_SCRUB_RATE_KEEP ? s->info.rate : rate_bytes;
     if (now) {
-        s->asked = true;
+        s->requested = true;
         pass_begin(s);
         s->stale = s->state == SCRUB_READING;
         if (!s->stale) {

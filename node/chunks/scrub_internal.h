@@ -35,7 +35,7 @@ struct scrub_position {
 struct scrub_row {
     struct chunks_scrub info;
     uint64_t last_began_ms;
-    bool asked;
+    bool requested;
     struct scrub_position place;
 };
 void scrub_row_encode(const struct scrub_row *row, struct buf *b);
@@ -53,7 +53,7 @@ struct scrub_page {
     int (*judge)(enum txn_table table, struct slice value); /* see struct chunks_hooks */
     struct scrub_position from, to;                         /* `to` is the last key that was read */
     bool end;                                               /* the end of the table was reached */
-    uint32_t room;                                          /* maximum number of rows */
+    uint32_t capacity;                                      /* maximum number of rows */
     uint64_t chunk_bytes; /* a page of chunks ends with the one that reaches this size, or with DIGEST_BATCH */
     uint32_t rows, chunks, find_count;
     uint64_t bytes;

@@ -52,7 +52,7 @@ void scrub_page_add_find(struct scrub_page *p, struct slice key, int status) {
 }
 
 static bool whole(const struct scrub_page *p) {
-    return p->rows + p->chunks == p->room || p->bytes >= SCRUB_BYTES || p->find_count == SCRUB_FINDS;
+    return p->rows + p->chunks == p->capacity || p->bytes >= SCRUB_BYTES || p->find_count == SCRUB_FINDS;
 }
 
 /* Reads each key without its value first, so that the scan can continue after an unreadable value. */
@@ -163,7 +163,7 @@ static int read_chunks(struct txn *t, struct scrub_page *p) {
 
 int scrub_page_run(struct txn *t, struct disk_op *op) {
     struct scrub_page *p = CONTAINER(op, struct scrub_page, op);
-    CHECK(p->from.stage < SCRUB_STAGES && p->room > 0 && p->room <= SCRUB_ROWS);
+    CHECK(p->from.stage < SCRUB_STAGES && p->capacity > 0 && p->capacity <= SCRUB_ROWS);
     p->to = p->from;
     p->end = false;
     p->rows = p->chunks = p->find_count = p->shard_count = 0;

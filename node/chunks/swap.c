@@ -188,9 +188,9 @@ static void attempt_done(struct disk_op *op, int status) {
 static struct swap_item *take_item(struct swaps *s) {
     struct swap_item *item;
     while ((item = TAILQ_FIRST(&s->queued)) != NULL) {
-        struct groups_glance replica;
+        struct groups_summary replica;
         TAILQ_REMOVE(&s->queued, item, link);
-        groups_glance(s->chunks->params.groups, chunks_group_of(s->chunks, &item->digest), &replica);
+        groups_summary(s->chunks->params.groups, chunks_group_of(s->chunks, &item->digest), &replica);
         if (!replica.raft) {
             item_free(s, item);
         } else if (may_swap(s->chunks, &item->digest, 0)) {

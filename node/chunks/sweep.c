@@ -27,7 +27,7 @@ struct candidate {
     struct digest digest;
     struct machine_arc arc;
     bool spared;
-    bool asked; /* a replica of its group is here, so its tables decide */
+    bool queried; /* a replica of its group is here, so its tables decide */
     bool used;
 };
 
@@ -75,27 +75,27 @@ static void page_over(struct sweep *s, bool more) {
 /* A chunk counts as used if the query fails. */
 static bool used(struct txn *t, const struct candidate *d) {
     struct query q = {.kind = QUERY_USED, .digest = d->digest};
-    struct buf query, answer;
+    struct buf query, response;
     buf_init(&query, PEER_BODY_MAX);
-    buf_init(&answer, PEER_BODY_MAX);
+    buf_init(&response, PEER_BODY_MAX);
     query_encode(&q, &query);
-    int rc = query.error ? query.error : machine_query(t, &d->arc, query.bytes, query.size, &answer);
-    rc = rc ? rc : machine_status_response(answer.bytes, answer.size);
+    int rc = query.error ? query.error : machine_query(t, &d->arc, query.bytes, query.size, &response);
+    rc = rc ? rc : machine_status_response(response.bytes, response.size);
     buf_release(&query);
-    buf_release(&answer);
+    buf_release(&response);
     return rc != ERR_NOT_FOUND;
 }
 
-static int ask_run(struct txn *t, struct disk_op *op) {
+static int query_run(struct txn *t, struct disk_op *op) {
     struct sweep *s = sweep_of(op);
     for (uint32_t i = 0; i < s->count; i++) {
         struct candidate *d = &s->page[i];
-        d->used = d->asked && used(t, d);
+        d->used = d->queried && used(t, d);
     }
     return 0;
 }
 
-static void ask_done(struct disk_op *op, int status) {
+static void query_done(struct disk_op *op, int status) {
     struct sweep *s = sweep_of(op);
     CHECK(s->state == SWEEP_CHECKING);
     if (s->chunks->stopped) {
@@ -118,7 +118,7 @@ static bool is_placed(const struct groups *g, uint32_t group) {
     return i < count;
 }
 
-static void ask(struct sweep *s) {
+static void send_request(struct sweep *s) {
     struct groups *g = s->chunks->params.groups;
     CHECK(s->state == SWEEP_SCANNING && s->count > 0);
     for (uint32_t i = 0; i < s->count; i++) {
@@ -126,19 +126,19 @@ static void ask(struct sweep *s) {
         struct groups_info info;
         uint32_t group = chunks_group_of(s->chunks, &d->digest);
         groups_info(g, group, &info);
-        d->asked = info.here;
+        d->queried = info.here;
         /*
          * A replica that awaits its first snapshot, or has yet to reapply entries that a crash undid, does not know
          * which chunks it needs. Neither does a replica that is placed here but not created yet, perhaps because this
          * node lost its Raft state. These chunks may then be the only copies apart from one other node's.
          */
         d->spared = info.here ? info.applied == 0 || !info.recovered : is_placed(g, group);
-        if (d->asked) {
+        if (d->queried) {
             groups_arc(g, group, &d->arc);
         }
     }
     s->state = SWEEP_CHECKING;
-    s->op = (struct disk_op){.run = ask_run, .done = ask_done};
+    s->op = (struct disk_op){.run = query_run, .done = query_done};
     disk_read_latest(s->chunks->params.disk, DISK_META, &s->op);
 }
 
@@ -169,7 +169,7 @@ static void scan_done(struct disk_op *op, int status) {
     if (status || s->count == 0) {
         page_over(s, false);
     } else {
-        ask(s);
+        send_request(s);
     }
 }
 

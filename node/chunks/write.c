@@ -151,7 +151,7 @@ static void note_progress(struct chunk_write *c) {
     }
 }
 
-static void answered(void *ctx, int status, bool before) {
+static void on_response(void *ctx, int status, bool before) {
     struct copy *copy = ctx;
     struct chunk_write *c = CONTAINER(copy->copies, struct chunk_write, copies);
     CHECK(c->magic == WRITE_MAGIC);
@@ -161,24 +161,24 @@ static void answered(void *ctx, int status, bool before) {
     bool spared = status == 0 && !copy->given && copy->node != groups_self(c->chunks->params.groups);
     c->chunks->params.metrics->chunks_spared_bytes += spared ? c->size : 0;
     /* A node that does not support claims reports one as corrupt bytes. */
-    bool lacks = !copy->given && (status == ERR_NOT_FOUND || status == ERR_CORRUPT);
-    copy->given = copy->given || lacks;
+    bool is_missing = !copy->given && (status == ERR_NOT_FOUND || status == ERR_CORRUPT);
+    copy->given = copy->given || is_missing;
     if (wanted(c)) {
         if (status == 0) {
             note_progress(c);
         }
         check(c);
     }
-    if (c->writer && copy->state == COPY_IDLE && (lacks || c->timer.slot == 0)) {
-        retry_after(c, lacks ? 0 : WRITE_RETRY_MS);
+    if (c->writer && copy->state == COPY_IDLE && (is_missing || c->timer.slot == 0)) {
+        retry_after(c, is_missing ? 0 : WRITE_RETRY_MS);
     }
     write_unref(c);
 }
 
 static void sent(void *ctx, int status, const uint8_t *body, size_t size) {
     struct chunk_stored stored = {0};
-    bool told = status == 0 && chunk_stored_decode(body, size, &stored) == 0;
-    answered(ctx, status, told && stored.before);
+    bool valid = status == 0 && chunk_stored_decode(body, size, &stored) == 0;
+    on_response(ctx, status, valid && stored.before);
 }
 
 static struct blob *copy_bytes(const struct chunk_write *c) {
@@ -206,7 +206,7 @@ static bool keep_copy(struct chunk_write *c, struct copy *copy) {
                                           .form = copy_form(c),
                                           .bytes = blob_ref(copy_bytes(c)),
                                           .wait = true};
-    store_chunk_as(chunks, &request, answered, copy);
+    store_chunk_as(chunks, &request, on_response, copy);
     return true;
 }
 

@@ -65,7 +65,7 @@ static void write_end(struct shard_write *w, enum shard_write_event event) {
     params.report(params.ctx, event);
 }
 
-static void mark_answered(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
+static void mark_responded(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
     (void)ctx;
     (void)status;
     (void)config;
@@ -79,7 +79,7 @@ static void write_succeed(struct shard_write *w) {
         .kind = COMMAND_CHUNK_MARK,
         .u.mark = {.digest = p->digest, .k = p->k, .config_index = w->config_index, .since = p->coded_index}};
     if (!p->marked) {
-        groups_command(w->chunks->params.groups, p->group, &mark, SHARD_MARK_MS, mark_answered, NULL);
+        groups_command(w->chunks->params.groups, p->group, &mark, SHARD_MARK_MS, mark_responded, NULL);
     }
     write_end(w, w->before ? SHARDS_FOUND : SHARDS_STORED);
 }
@@ -104,7 +104,7 @@ static void note_stored(struct shard_target *t, bool before) {
 
 static void send_shard(struct shard_target *t);
 
-static void shard_answered(void *ctx, int status, bool before) {
+static void shard_responded(void *ctx, int status, bool before) {
     struct shard_target *t = ctx;
     struct shard_write *w = t->write;
     CHECK(w->magic == SHARD_WRITE_MAGIC && t->state == COPY_REQUESTED);
@@ -125,7 +125,7 @@ static void shard_answered(void *ctx, int status, bool before) {
 static void shard_sent(void *ctx, int status, const uint8_t *body, size_t size) {
     struct chunk_stored stored = {0};
     const bool decoded = status == 0 && chunk_stored_decode(body, size, &stored) == 0;
-    shard_answered(ctx, status, decoded && stored.before);
+    shard_responded(ctx, status, decoded && stored.before);
 }
 
 static void send_request(struct shard_target *t, const struct blob *shard) {
@@ -167,7 +167,7 @@ static void send_shard(struct shard_target *t) {
                                               .form = CHUNK_SHARD,
                                               .bytes = shard,
                                               .wait = true};
-        store_chunk_as(c, &request, shard_answered, t);
+        store_chunk_as(c, &request, shard_responded, t);
     } else {
         send_request(t, shard);
         blob_unref(shard);

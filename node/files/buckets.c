@@ -40,14 +40,14 @@ struct bucket_work {
     files_buckets_cb *listed; /* either this or `done` is set */
     files_done_cb *done;
     void *ctx;
-    struct bucket_request *questions; /* array of `window` slots */
+    struct bucket_request *requests; /* array of `window` slots */
     uint32_t window;
 };
 
 static void bucket_free(struct bucket_work *w) {
     TAILQ_REMOVE(&w->files->buckets, w, link);
     timer_stop(w->files->params.timers, &w->timer);
-    free(w->questions);
+    free(w->requests);
     free(w->rows);
     free(w);
 }
@@ -149,11 +149,11 @@ static void add_row(struct bucket_work *w, const struct bucket_row *row) {
     b->count.retained_bytes += row->count.retained_bytes;
     b->count.names += row->count.names;
     b->count.bytes += row->count.bytes;
-    b->count.past += row->count.past;
-    b->count.past_bytes += row->count.past_bytes;
+    b->count.old_versions += row->count.old_versions;
+    b->count.old_bytes += row->count.old_bytes;
 }
 
-static void ask_on(struct bucket_work *w);
+static void query_next(struct bucket_work *w);
 
 /* Adds the rows of a page, and advances the query past the last one. */
 static int take_page(struct bucket_request *q, const uint8_t *result, size_t size, bool *ret_more) {
@@ -171,13 +171,13 @@ static int take_page(struct bucket_request *q, const uint8_t *result, size_t siz
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-static void answered(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
+static void on_response(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size);
 
-static void put_question(struct bucket_request *q) {
-    groups_query(q->work->files->params.groups, q->group, &q->query, q->work->timeout_ms, answered, q);
+static void put_request(struct bucket_request *q) {
+    groups_query(q->work->files->params.groups, q->group, &q->query, q->work->timeout_ms, on_response, q);
 }
 
-static void answered(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void on_response(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct bucket_request *q = ctx;
     struct bucket_work *w = q->work;
     bool more = false;
@@ -186,12 +186,12 @@ static void answered(void *ctx, int status, const struct raft_config *config, co
     if (rc) {
         fail(w, rc, NULL);
     } else if (more) {
-        put_question(q);
+        put_request(q);
         return;
     }
     q->work = NULL;
     w->open--;
-    ask_on(w);
+    query_next(w);
 }
 
 static void set_done(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
@@ -205,12 +205,12 @@ static void set_done(void *ctx, int status, const struct raft_config *config, co
     }
     q->work = NULL;
     w->open--;
-    ask_on(w);
+    query_next(w);
 }
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-static void ask_place(struct bucket_work *w, uint32_t place, struct bucket_request *q) {
+static void query_slot(struct bucket_work *w, uint32_t place, struct bucket_request *q) {
     struct groups *g = w->files->params.groups;
     const struct name *n = &w->bucket;
     q->work = w;
@@ -218,13 +218,13 @@ static void ask_place(struct bucket_work *w, uint32_t place, struct bucket_reque
     if (w->all) {
         q->group = place;
         q->query = (struct query){.kind = QUERY_BUCKETS, .from_start = true};
-        put_question(q);
+        put_request(q);
         return;
     }
     q->group = groups_of(g, name_partition_position(n->bucket, n->bucket_size, place));
     if (!w->sets) {
         q->query = (struct query){.kind = QUERY_BUCKET, .name = *n, .shard = place};
-        put_question(q);
+        put_request(q);
         return;
     }
     const struct command c = {
@@ -233,10 +233,10 @@ static void ask_place(struct bucket_work *w, uint32_t place, struct bucket_reque
     groups_command(g, q->group, &c, w->timeout_ms, set_done, q);
 }
 
-static void ask_on(struct bucket_work *w) {
+static void query_next(struct bucket_work *w) {
     for (uint32_t i = 0; i < w->window && w->next < w->places && !w->result.status; i++) {
-        if (!w->questions[i].work) {
-            ask_place(w, w->next++, &w->questions[i]);
+        if (!w->requests[i].work) {
+            query_slot(w, w->next++, &w->requests[i]);
         }
     }
     if (w->open > 0) {
@@ -277,11 +277,11 @@ static struct bucket_work *work_new(struct files *f, const char *verb, const cha
 
 static void work_begin(struct bucket_work *w) {
     w->window = w->places < BUCKETS_WINDOW ? w->places : BUCKETS_WINDOW;
-    w->questions = calloc(w->window, sizeof(*w->questions));
-    if (!w->questions || (w->listed && !w->rows)) {
+    w->requests = calloc(w->window, sizeof(*w->requests));
+    if (!w->requests || (w->listed && !w->rows)) {
         fail_later(w, ERR_NOMEM, NULL);
     } else if (!w->result.status) {
-        ask_on(w);
+        query_next(w);
     }
 }
 
@@ -345,7 +345,7 @@ static void check_decoding(struct bucket_work *w, const struct files_bucket *b) 
     if (b->storage.storage_class != STORAGE_CODED) {
         return;
     }
-    int rc = groups_check_bucket_decoding(w->files->params.groups, b->count.bytes + b->count.past_bytes, &shortage);
+    int rc = groups_check_bucket_decoding(w->files->params.groups, b->count.bytes + b->count.old_bytes, &shortage);
     if (rc == ERR_NOMEM) {
         fail(w, rc, NULL);
     }

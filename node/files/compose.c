@@ -27,7 +27,7 @@
 #include "node/wire/pieces.h"
 
 #define PARTS_AHEAD 16                       /* sources that one composition queries ahead */
-#define PARTS_ASKED_MAX 512                  /* above this total, each queries one at a time */
+#define PARTS_REQUESTED_MAX 512              /* above this total, each queries one at a time */
 #define PARTS_BYTES_MAX (32u * 1024u * 1024) /* memory for the source lists of all compositions */
 #define PARTS_KEPT_MAX (4u * 1024 * 1024)    /* buffered content; above this, one composition runs at a time */
 
@@ -55,13 +55,13 @@ struct composing {
     struct name to;
     struct buf names;
     struct composed_part *parts;
-    uint32_t count, asked, taken;  /* sources in total, and those queried and completed in this state */
-    struct sequence_reader chunks; /* reads the current source */
-    struct sequence gathered;      /* chunks for the next put_chunks() call */
-    bool referenced;               /* some chunks have been referenced */
-    size_t few;                    /* size of the chunk being fetched, or 0 */
-    uint64_t few_start;            /* its offset in the source */
-    bool completes;                /* it completes the upload in `completion` */
+    uint32_t count, requested, taken; /* sources in total, and those queried and completed in this state */
+    struct sequence_reader chunks;    /* reads the current source */
+    struct sequence gathered;         /* chunks for the next put_chunks() call */
+    bool referenced;                  /* some chunks have been referenced */
+    size_t few;                       /* size of the chunk being fetched, or 0 */
+    uint64_t few_start;               /* its offset in the source */
+    bool completes;                   /* it completes the upload in `completion` */
     struct upload_completion completion;
     size_t kept;        /* its share of files->parts_kept */
     uint64_t missed_ms; /* since when reads have been failing, or 0 */
@@ -81,7 +81,7 @@ static size_t bytes_of_parts(const struct composing *c) {
 static void composing_free(struct composing *c) {
     TAILQ_REMOVE(&c->files->compositions, c, link);
     c->files->parts -= bytes_of_parts(c);
-    c->files->parts_asked -= c->asked - c->taken;
+    c->files->parts_requested -= c->requested - c->taken;
     c->files->parts_kept -= c->kept;
     for (uint32_t i = 0; c->parts && i < c->count; i++) {
         sequence_release(&c->parts[i].chunks);
@@ -156,9 +156,9 @@ static void fail(struct composing *c, const struct composed_part *p, int status,
 }
 
 static void count_taken(struct composing *c) {
-    CHECK(c->taken < c->asked && c->files->parts_asked > 0);
+    CHECK(c->taken < c->requested && c->files->parts_requested > 0);
     c->taken++;
-    c->files->parts_asked--;
+    c->files->parts_requested--;
 }
 
 /* No client sends these bytes, so the intake does not limit them, and this count must. */
@@ -307,14 +307,15 @@ static void part_read(void *ctx, int status, const struct raft_config *config, c
     composing_unref(c);
 }
 
-static void ask_ahead(struct composing *c) {
+static void query_ahead(struct composing *c) {
     struct groups *g = c->files->params.groups;
-    while (c->asked < c->count && c->asked - c->taken < (c->files->parts_asked < PARTS_ASKED_MAX ? PARTS_AHEAD : 1)) {
-        struct composed_part *p = &c->parts[c->asked++];
+    while (c->requested < c->count &&
+           c->requested - c->taken < (c->files->parts_requested < PARTS_REQUESTED_MAX ? PARTS_AHEAD : 1)) {
+        struct composed_part *p = &c->parts[c->requested++];
         const struct name name = name_of(c, p);
         const struct version version = p->piece.part > 0 ? (struct version){0} : requested_version(p);
         const struct query q = files_query_of(&name, &version);
-        c->files->parts_asked++;
+        c->files->parts_requested++;
         c->refs++;
         groups_query(g, groups_of(g, name_position(&q.name)), &q, FILES_TIMEOUT_MS, part_read, p);
     }
@@ -483,7 +484,7 @@ static void end_state(struct composing *c) {
     }
     if (c->state == COMPOSING_READING && (c->referenced || c->count > 1)) {
         c->state = COMPOSING_CHECKING;
-        c->asked = c->taken = 0;
+        c->requested = c->taken = 0;
     } else {
         c->state = COMPOSING_PUTTING;
         files_put_end(c->put);
@@ -493,7 +494,7 @@ static void end_state(struct composing *c) {
 static void go_on(struct composing *c) {
     bool goes = c->state == COMPOSING_READING || c->state == COMPOSING_CHECKING;
     while (goes && c->put && files_put_wants(c->put) && c->few == 0) {
-        ask_ahead(c);
+        query_ahead(c);
         if (put_unconfirmed(c->put)) {
             decode(c, put_unconfirmed(c->put));
             goes = false;

@@ -1,5 +1,5 @@
 /* Brings the references of an arc in line with the storage class of their buckets, and marks the chunks that may become
- * shards (node/chunks/CODING.md). It is a duty of the leader of the chunks' group, because a reference names its
+ * shards (node/chunks/CODING.md). It is a leader task of the leader of the chunks' group, because a reference names its
  * bucket. The leader walks the references only if its arc has marks, or after a notice (convert_notice.c). */
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +25,7 @@ enum conversion_step {
 };
 
 struct conversion {
-    struct duty_item item; /* the first member */
+    struct leader_task_item item; /* the first member */
     struct convert *convert;
     uint32_t group;
     enum conversion_step step;
@@ -43,7 +43,7 @@ struct seen_policy {
 
 struct convert {
     struct files *files;
-    struct duty *duty;
+    struct leader_task *task;
     struct timer soon;
     struct seen_policy *seen; /* by bucket */
     uint64_t seen_until_ms;
@@ -119,7 +119,7 @@ static bool is_walk_wanted(void *ctx, uint32_t group) {
     return has_notice(v) || groups_has_marks(v->files->params.groups, group);
 }
 
-static void ask(void *ctx, const struct duty_page *p, struct query *out) {
+static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
     const struct convert *v = ctx;
     out->kind = QUERY_REFS;
     out->limit = chunks_page_rows(v->files->params.chunks, CHUNKS_PAGE_MAX);
@@ -139,7 +139,7 @@ static enum conversion_step first_step(struct conversion *c) {
     return seen && step_for(c, &seen->policy) == CONVERSION_NONE ? CONVERSION_NONE : CONVERSION_POLICY;
 }
 
-static int read_row(void *ctx, struct duty_page *p) {
+static int read_row(void *ctx, struct leader_task_page *p) {
     struct conversion c = {.convert = ctx, .group = p->group};
     int rc = page_ref_next(&p->rows, &c.ref);
     if (rc) {
@@ -173,17 +173,17 @@ static void policy_read(void *ctx, int status, const struct storage_policy *poli
     if (status == 0) {
         decide(c, policy);
     }
-    duty_answer(&c->item);
+    leader_task_resume(&c->item);
 }
 
 /* After a failure, the next walk tries again. */
 static void chunk_marked(void *ctx, int status) {
     struct conversion *c = ctx;
     (void)status;
-    duty_answer(&c->item);
+    leader_task_resume(&c->item);
 }
 
-static bool next_command(void *ctx, struct duty_item *i, struct command *out, uint32_t *group) {
+static bool next_command(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
     struct files *f = ((struct convert *)ctx)->files;
     struct conversion *c = (struct conversion *)i;
     struct storage_policy policy;
@@ -195,11 +195,11 @@ static bool next_command(void *ctx, struct duty_item *i, struct command *out, ui
         decide(c, &policy);
     }
     if (c->step == CONVERSION_POLICY) {
-        duty_wait(i);
-        policy_ask(f, &c->ref.name, policy_read, c);
+        leader_task_wait(i);
+        policy_fetch(f, &c->ref.name, policy_read, c);
     } else if (c->step == CONVERSION_MARK) {
         c->step = CONVERSION_NONE;
-        duty_wait(i);
+        leader_task_wait(i);
         chunk_mark(f->params.chunks, &c->ref.digest, &c->ref.version, chunk_marked, c);
     } else if (c->step != CONVERSION_NONE) {
         const bool coded = c->step == CONVERSION_ALLOW;
@@ -218,7 +218,7 @@ static bool next_command(void *ctx, struct duty_item *i, struct command *out, ui
 static void soon_fire(struct timer *t) {
     struct convert *v = CONTAINER(t, struct convert, soon);
     seen_clear(v);
-    duty_hurry(v->duty, GROUPS_ROOT);
+    leader_task_expedite(v->task, GROUPS_ROOT);
 }
 
 void files_serve_notice(struct files *f, struct peers_call *call, enum peer_op op) {
@@ -235,11 +235,11 @@ void files_serve_notice(struct files *f, struct peers_call *call, enum peer_op o
 
 void files_must_decode(struct files *f, uint32_t group) {
     CHECK(group != GROUPS_ROOT);
-    duty_hurry(f->convert->duty, group);
+    leader_task_expedite(f->convert->task, group);
 }
 
 void convert_due(struct convert *v, uint32_t group) {
-    duty_due(v->duty, group);
+    leader_task_due(v->task, group);
 }
 
 int convert_new(struct files *f) {
@@ -250,24 +250,24 @@ int convert_new(struct files *f) {
     v->files = f;
     v->soon.fire = soon_fire;
     f->convert = v;
-    const struct duty_params params = {.groups = f->params.groups,
-                                       .pages_max = CONVERT_GROUPS_MAX,
-                                       .commands_max = CONVERT_WINDOW,
-                                       .pause_ms = CONVERT_PAUSE_MS,
-                                       .retry_ms = f->params.tuning.convert_every_ms,
-                                       .every_ms = f->params.tuning.convert_every_ms,
-                                       .wanted = is_walk_wanted,
-                                       .ask = ask,
-                                       .row = read_row,
-                                       .next = next_command,
-                                       .ctx = v};
-    return duty_new(&params, &v->duty);
+    const struct leader_task_params params = {.groups = f->params.groups,
+                                              .pages_max = CONVERT_GROUPS_MAX,
+                                              .commands_max = CONVERT_WINDOW,
+                                              .pause_ms = CONVERT_PAUSE_MS,
+                                              .retry_ms = f->params.tuning.convert_every_ms,
+                                              .every_ms = f->params.tuning.convert_every_ms,
+                                              .wanted = is_walk_wanted,
+                                              .build_query = build_query,
+                                              .row = read_row,
+                                              .next = next_command,
+                                              .ctx = v};
+    return leader_task_new(&params, &v->task);
 }
 
 void convert_free(struct convert *v) {
     if (v) {
         timer_stop(v->files->params.timers, &v->soon);
-        duty_free(v->duty);
+        leader_task_free(v->task);
         seen_clear(v);
         free(v);
     }

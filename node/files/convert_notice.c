@@ -36,14 +36,14 @@ static bool is_notice_due(void *ctx, uint32_t group) {
            groups_has_feature(f->params.groups, FEATURE_CODED_CHUNKS);
 }
 
-static void ask(void *ctx, const struct duty_page *p, struct query *out) {
+static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
     (void)ctx;
     out->kind = QUERY_BUCKETS;
     out->name = p->name;
     out->shard = (uint32_t)p->position;
 }
 
-static int read_row(void *ctx, struct duty_page *p) {
+static int read_row(void *ctx, struct leader_task_page *p) {
     struct files *f = ctx;
     struct bucket_row row;
     int rc = page_bucket_next(&p->rows, &row);
@@ -61,15 +61,15 @@ static int read_row(void *ctx, struct duty_page *p) {
 }
 
 int convert_notice_new(struct files *f) {
-    const struct duty_params params = {.groups = f->params.groups,
-                                       .pages_max = NOTICE_GROUPS_MAX,
-                                       .commands_max = 1,
-                                       .pause_ms = NOTICE_PAUSE_MS,
-                                       .retry_ms = f->params.tuning.convert_every_ms,
-                                       .every_ms = f->params.tuning.convert_every_ms,
-                                       .wanted = is_notice_due,
-                                       .ask = ask,
-                                       .row = read_row,
-                                       .ctx = f};
-    return duty_new(&params, &f->convert_notice);
+    const struct leader_task_params params = {.groups = f->params.groups,
+                                              .pages_max = NOTICE_GROUPS_MAX,
+                                              .commands_max = 1,
+                                              .pause_ms = NOTICE_PAUSE_MS,
+                                              .retry_ms = f->params.tuning.convert_every_ms,
+                                              .every_ms = f->params.tuning.convert_every_ms,
+                                              .wanted = is_notice_due,
+                                              .build_query = build_query,
+                                              .row = read_row,
+                                              .ctx = f};
+    return leader_task_new(&params, &f->convert_notice);
 }

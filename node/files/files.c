@@ -13,7 +13,7 @@ int files_new(const struct files_params *params, struct files **ret_files) {
     TAILQ_INIT(&f->puts);
     TAILQ_INIT(&f->gets);
     TAILQ_INIT(&f->waiting_gets);
-    TAILQ_INIT(&f->smalls);
+    TAILQ_INIT(&f->single_commands);
     TAILQ_INIT(&f->lists);
     TAILQ_INIT(&f->compositions);
     TAILQ_INIT(&f->buckets);
@@ -21,7 +21,7 @@ int files_new(const struct files_params *params, struct files **ret_files) {
     TAILQ_INIT(&f->policy_queries);
     TAILQ_INIT(&f->stored_sizes);
     int rc = outbox_new(f);
-    rc = rc ? rc : past_new(f);
+    rc = rc ? rc : old_versions_new(f);
     rc = rc ? rc : upload_sweep_new(f);
     rc = rc ? rc : settle_new(f);
     rc = rc ? rc : convert_new(f);
@@ -38,10 +38,10 @@ void files_free(struct files *f) {
     if (!f) {
         return;
     }
-    duty_free(f->outbox);
-    duty_free(f->past);
-    duty_free(f->upload_sweep);
-    duty_free(f->convert_notice);
+    leader_task_free(f->outbox);
+    leader_task_free(f->old_versions);
+    leader_task_free(f->upload_sweep);
+    leader_task_free(f->convert_notice);
     settle_free(f->settle);
     convert_free(f->convert);
     put_release(f);
@@ -64,19 +64,19 @@ void files_stop(struct files *f) {
 void files_applied(struct files *f, uint32_t group, const struct machine_effect *effects, size_t count) {
     for (size_t i = 0; i < count; i++) {
         if (effects[i].kind == EFFECT_OUTBOX) {
-            duty_due(f->outbox, group);
+            leader_task_due(f->outbox, group);
         }
     }
 }
 
 void files_leader(struct files *f, uint32_t group, bool leading) {
     if (leading && group != GROUPS_ROOT) {
-        duty_due(f->outbox, group);
-        duty_due(f->past, group);
-        duty_due(f->upload_sweep, group);
+        leader_task_due(f->outbox, group);
+        leader_task_due(f->old_versions, group);
+        leader_task_due(f->upload_sweep, group);
         settle_due(f->settle, group);
         convert_due(f->convert, group);
-        duty_due(f->convert_notice, group);
+        leader_task_due(f->convert_notice, group);
     }
 }
 
@@ -95,7 +95,7 @@ bool files_busy(const struct files *f) {
 
 int files_verify_row(enum txn_table table, struct slice value) {
     struct name_row row;
-    if (table != TABLE_NAMES && table != TABLE_PAST) {
+    if (table != TABLE_NAMES && table != TABLE_OLD_VERSIONS) {
         return 0;
     }
     struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));

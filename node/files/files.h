@@ -26,14 +26,14 @@
 struct files;
 
 struct files_tuning {
-    uint64_t settle_ms;        /* age at which a pending reference is settled; less if space is scarce */
-    uint64_t settle_every_ms;  /* between a leader's scans for such references */
-    uint64_t past_every_ms;    /* between scans for expired old versions */
-    uint64_t convert_every_ms; /* between scans for chunks to code or decode */
-    uint32_t put_window;       /* maximum chunks in flight for one put */
-    uint32_t list_chunks;      /* entries in a chunk list, at most COMMAND_CHUNKS_MAX; more need nested lists */
-    uint32_t gets_chunks;      /* chunks buffered or in flight for all gets; beyond this, gets queue */
-    uint32_t ref_dels;         /* unanswered ref_del commands, over all groups */
+    uint64_t settle_ms;             /* age at which a pending reference is settled; less if space is scarce */
+    uint64_t settle_every_ms;       /* between a leader's scans for such references */
+    uint64_t old_versions_every_ms; /* between scans for expired old versions */
+    uint64_t convert_every_ms;      /* between scans for chunks to code or decode */
+    uint32_t put_window;            /* maximum chunks in flight for one put */
+    uint32_t list_chunks;           /* entries in a chunk list, at most COMMAND_CHUNKS_MAX; more need nested lists */
+    uint32_t gets_chunks;           /* chunks buffered or in flight for all gets; beyond this, gets queue */
+    uint32_t ref_dels;              /* unanswered ref_del commands, over all groups */
 };
 
 struct files_params {
@@ -240,16 +240,16 @@ void files_stat_upload(struct files *f, const char *name, size_t name_size, cons
                        files_stat_cb *done, void *ctx);
 
 /*
- * Returns one page of the names with the prefix, in order and strictly after `after`, as users write them. With `past`,
- * it returns their old versions instead, newest first for each name.
+ * Returns one page of the names with the prefix, in order and strictly after `after`, as users write them. With
+ * `old_versions`, it returns their old versions instead, newest first for each name.
  */
 typedef void files_list_cb(void *ctx, const struct files_result *result, const struct client_entry *entries,
                            uint32_t count, bool more);
 struct files_list_params {
     struct client_text prefix,
         after; /* prefix "" or without a slash: bucket default; "bucket/": everything in bucket */
-    bool past;
-    bool with_times;              /* past: also when each version ended; needs FEATURE_PAST_TIMES */
+    bool old_versions;
+    bool with_times;              /* past: also when each version ended; needs FEATURE_VERSION_TIMES */
     struct version after_version; /* past: with `after` */
     uint32_t limit;               /* 1 to LISTING_PAGE_MAX */
     files_list_cb *done;

@@ -57,8 +57,8 @@ struct files_get {
     uint32_t pins_missed;
     struct kept_attributes attributes;
     bool is_inline;
-    uint64_t at, end;              /* next offset to deliver, and the end of the range */
-    struct sequence_reader asking; /* positioned at the next chunk to fetch */
+    uint64_t at, end;                    /* next offset to deliver, and the end of the range */
+    struct sequence_reader fetch_cursor; /* positioned at the next chunk to fetch */
     struct chunk_slot slots[FILES_GET_WINDOW];
     uint64_t progress_ms;
     struct timer timer;
@@ -72,7 +72,7 @@ static void get_free(struct files_get *g) {
         free(g->slots[i].bytes);
     }
     attributes_release(&g->attributes);
-    sequence_reader_release(&g->asking);
+    sequence_reader_release(&g->fetch_cursor);
     g->magic = 0;
     free(g);
 }
@@ -139,7 +139,7 @@ static void slot_clear(struct files_get *g, struct chunk_slot *s) {
 
 /* Discards all fetched and pending chunks. Fetching restarts at the next byte to deliver. */
 static void drop_slots(struct files_get *g) {
-    sequence_seek(&g->asking, g->at);
+    sequence_seek(&g->fetch_cursor, g->at);
     for (int i = 0; i < FILES_GET_WINDOW; i++) {
         struct chunk_slot *s = &g->slots[i];
         bool fetching = s->state == SLOT_FETCHING;
@@ -224,7 +224,7 @@ static void slot_filled(void *ctx, int status, uint8_t *stored, size_t size) {
     struct chunk_slot *s = ctx;
     struct files_get *g = s->get;
     CHECK(g->magic == GET_MAGIC && s->state == SLOT_FETCHING);
-    CHECK(g->state == GET_READING && s->at.start < g->asking.at);
+    CHECK(g->state == GET_READING && s->at.start < g->fetch_cursor.at);
     s->lost = status && fetch_reported_lost(s->fetch);
     s->fetch = NULL;
     s->bytes = stored;
@@ -256,19 +256,19 @@ static void slot_fetch(struct files_get *g, struct chunk_slot *s, const struct s
     s->unverified =
         g->params.unverified && !g->verifies_all && at->start >= g->at && at->chunk.size <= g->end - at->start;
     s->fetch = fetch_begin(chunks, &s->at.chunk.digest, s->unverified ? FETCH_UNVERIFIED : FETCH_READ, slot_filled, s);
-    sequence_seek(&g->asking, at->start + at->chunk.size);
+    sequence_seek(&g->fetch_cursor, at->start + at->chunk.size);
 }
 
 static void list_ready(struct sequence_reader *r) {
-    get_soon(CONTAINER(r, struct files_get, asking));
+    get_soon(CONTAINER(r, struct files_get, fetch_cursor));
 }
 
 /* Starts fetches for the free slots. Returns 0, or the error of a chunk list. */
-static int ask_ahead(struct files_get *g) {
+static int query_ahead(struct files_get *g) {
     int rc = 0;
-    for (int i = 0; i < FILES_GET_WINDOW && rc == 0 && g->asking.at < g->end; i++) {
+    for (int i = 0; i < FILES_GET_WINDOW && rc == 0 && g->fetch_cursor.at < g->end; i++) {
         struct sequence_place next;
-        if (g->slots[i].state != SLOT_EMPTY || (rc = sequence_place(&g->asking, &next)) != 0) {
+        if (g->slots[i].state != SLOT_EMPTY || (rc = sequence_place(&g->fetch_cursor, &next)) != 0) {
             continue;
         }
         bool needed = next.start <= g->at && !g->paused;
@@ -367,10 +367,10 @@ static void deliver_layout(struct files_get *g) {
         get_fail(g, ERR_INVALID, "no chunk holds this offset");
         return;
     }
-    const int rc = sequence_place(&g->asking, &place);
+    const int rc = sequence_place(&g->fetch_cursor, &place);
     buf_init(&path, CHUNK_PLAIN_MAX);
     if (rc == 0) {
-        sequence_put_path(&g->asking, &path);
+        sequence_put_path(&g->fetch_cursor, &path);
     }
     if (path.error) {
         get_fail(g, path.error, NULL);
@@ -422,7 +422,7 @@ static void read_on(struct files_get *g) {
         let_next(g->files);
     }
     give_back(g);
-    int rc = g->recheck ? 0 : ask_ahead(g);
+    int rc = g->recheck ? 0 : query_ahead(g);
     if (rc && !next_slot(g)) {
         part_failed(g, rc, false);
     }
@@ -447,8 +447,8 @@ static int take_row(struct files_get *g, const struct name_row *row, struct sequ
     g->at = g->params.offset < row->size ? g->params.offset : row->size;
     uint64_t left = row->size - g->at;
     g->end = g->at + (g->params.length < left ? g->params.length : left);
-    sequence_read(&g->asking, chunks);
-    sequence_seek(&g->asking, g->at);
+    sequence_read(&g->fetch_cursor, chunks);
+    sequence_seek(&g->fetch_cursor, g->at);
     g->is_inline = row->is_inline;
     return 0;
 }
@@ -582,7 +582,7 @@ struct files_get *files_get_begin(struct files *f, const struct files_get_params
     g->params = *params;
     g->timer.fire = get_fire;
     g->pin.changed = pin_changed;
-    g->asking = (struct sequence_reader){.chunks = f->params.chunks, .ready = list_ready};
+    g->fetch_cursor = (struct sequence_reader){.chunks = f->params.chunks, .ready = list_ready};
     g->progress_ms = clock_now_ms(f->params.clock);
     TAILQ_INSERT_TAIL(&f->gets, g, link);
     if (files_name(f, params->name, params->name_size, &g->name, &g->result, "get")) {

@@ -12,7 +12,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/files/files.h"
-#include "node/groups/duty.h"
+#include "node/groups/leader_task.h"
 
 #define FILES_RETRY_MS 200     /* pause before a request is retried */
 #define FILES_WATCH_MS 500     /* between progress checks of an operation */
@@ -48,12 +48,12 @@ struct files {
     uint32_t get_chunks;                  /* chunks in the windows of all gets */
     uint32_t get_turns;                   /* slots reserved for gets that have left the queue */
     TAILQ_HEAD(, files_get) waiting_gets; /* gets waiting for a slot for their next chunk */
-    TAILQ_HEAD(, small) smalls;
+    TAILQ_HEAD(, small) single_commands;
     TAILQ_HEAD(, list) lists;
     TAILQ_HEAD(, composing) compositions;
-    size_t parts;         /* memory of all compositions for their source lists */
-    size_t parts_kept;    /* content bytes that they buffer */
-    uint32_t parts_asked; /* sources that they have queried but not processed yet */
+    size_t parts;             /* memory of all compositions for their source lists */
+    size_t parts_kept;        /* content bytes that they buffer */
+    uint32_t parts_requested; /* sources that they have queried but not processed yet */
     TAILQ_HEAD(, bucket_work) buckets;
     TAILQ_HEAD(, quota_query) quota_queries;
     struct known_quota quotas[QUOTA_SETS][QUOTA_WAYS]; /* set-associative cache, by bucket */
@@ -61,7 +61,7 @@ struct files {
     TAILQ_HEAD(, policy_query) policy_queries;
     struct cached_policy policies[POLICIES_CACHED];
     struct pin *pins; /* by version */
-    struct duty *outbox, *past, *upload_sweep, *convert_notice;
+    struct leader_task *outbox, *old_versions, *upload_sweep, *convert_notice;
     uint64_t notice_due_ms; /* see convert_notice.c */
     struct settle *settle;
     struct convert *convert;
@@ -83,7 +83,7 @@ void attributes_release(struct kept_attributes *k);
 struct slow_version {
     const struct name *name;
     const struct version *version;
-    uint64_t told_ms; /* time of the last keepalive, or of the start */
+    uint64_t keepalive_ms; /* time of the last keepalive, or of the start */
     bool kept;
 };
 typedef void slow_version_cb(void *ctx, int status, const struct raft_config *config,
@@ -151,17 +151,17 @@ void put_describe_private(struct files_put *p, const struct attributes *source);
 
 /* quota.c: `full` is the reason why the file exceeds the bucket's quota, or NULL if it fits. */
 typedef void quota_cb(void *ctx, const char *full);
-/* Returns true if the cached quota admits the file, and then charges it. Otherwise call quota_ask(). */
+/* Returns true if the cached quota admits the file, and then charges it. Otherwise call quota_fetch(). */
 bool quota_allows(struct files *f, const struct name *n, uint64_t size, bool renames);
-void quota_ask(struct files *f, const struct name *n, uint64_t size, bool renames, quota_cb *done, void *ctx);
+void quota_fetch(struct files *f, const struct name *n, uint64_t size, bool renames, quota_cb *done, void *ctx);
 /* quota_known.c: returns the cache entry for a name's bucket, and creates an empty one if there is none. */
 struct known_quota *quota_known(struct files *f, const struct name *n);
 void quota_release(struct files *f);
 
 /* policy.c: the storage policy of a name's bucket */
-bool policy_known(struct files *f, const struct name *n, struct storage_policy *out); /* false: call policy_ask */
+bool policy_known(struct files *f, const struct name *n, struct storage_policy *out); /* false: call policy_fetch */
 typedef void policy_cb(void *ctx, int status, const struct storage_policy *policy);   /* the defaults after a failure */
-void policy_ask(struct files *f, const struct name *n, policy_cb *done, void *ctx);
+void policy_fetch(struct files *f, const struct name *n, policy_cb *done, void *ctx);
 void policy_forget(struct files *f, const struct name *n);
 void policy_release(struct files *f);
 
@@ -179,7 +179,7 @@ struct query files_object_query(const struct name *name, const struct version *v
 int outbox_new(struct files *f);
 
 /* old_versions.c: expires old versions */
-int past_new(struct files *f);
+int old_versions_new(struct files *f);
 
 /* upload_sweep.c */
 int upload_sweep_new(struct files *f);

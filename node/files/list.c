@@ -14,7 +14,7 @@
 
 struct list_stream {
     struct list *list;
-    uint8_t *answer;
+    uint8_t *response;
     struct page_reader page;
     struct list_entry head; /* when there is none: the last row, from which the stream continues */
     bool has_head;
@@ -42,7 +42,7 @@ static void list_free(struct list *l) {
     TAILQ_REMOVE(&l->files->lists, l, link);
     timer_stop(l->files->params.timers, &l->timer);
     for (int i = 0; l->streams && i < NAME_PARTITIONS; i++) {
-        free(l->streams[i].answer);
+        free(l->streams[i].response);
     }
     free(l->streams);
     for (uint32_t i = 0; i < l->count; i++) {
@@ -129,7 +129,7 @@ static bool continue_dry(struct list *l) {
 /* ---- the merge --------------------------------------------------------------------------------------------------- */
 
 static int compare(const struct list *l, const struct list_entry *a, const struct list_entry *b) {
-    return l->query.kind == QUERY_PAST || l->query.kind == QUERY_PAST_TIMES
+    return l->query.kind == QUERY_OLD_VERSIONS || l->query.kind == QUERY_VERSION_TIMES
                ? name_old_version_order(a->key, a->key_size, b->key, b->key_size)
                : name_key_order(a->key, a->key_size, b->key, b->key_size);
 }
@@ -207,14 +207,14 @@ static void merge(struct list *l) {
     list_report(l, more);
 }
 
-static int take_answer(struct list_stream *s, const uint8_t *result, size_t size) {
-    free(s->answer);
-    s->answer = malloc(size ? size : 1);
-    if (!s->answer) {
+static int take_response(struct list_stream *s, const uint8_t *result, size_t size) {
+    free(s->response);
+    s->response = malloc(size ? size : 1);
+    if (!s->response) {
         return ERR_NOMEM;
     }
-    memcpy(s->answer, result, size);
-    int rc = page_open(s->answer, size, &s->page);
+    memcpy(s->response, result, size);
+    int rc = page_open(s->response, size, &s->page);
     if (rc == 0 && s->page.more && s->page.left == 0) {
         return ERR_PROTOCOL; /* the stream would not advance */
     }
@@ -225,7 +225,7 @@ static void listed(void *ctx, int status, const struct raft_config *config, cons
     struct list_stream *s = ctx;
     struct list *l = s->list;
     (void)config;
-    int rc = status ? status : take_answer(s, result, size);
+    int rc = status ? status : take_response(s, result, size);
     if (rc) {
         fail(l, rc);
     }
@@ -280,7 +280,7 @@ void files_list(struct files *f, const struct files_list_params *params) {
     if (!l) {
         return;
     }
-    l->query.kind = !params->past ? QUERY_LIST : params->with_times ? QUERY_PAST_TIMES : QUERY_PAST;
+    l->query.kind = !params->old_versions ? QUERY_LIST : params->with_times ? QUERY_VERSION_TIMES : QUERY_OLD_VERSIONS;
     int rc = name_parse_prefix(params->prefix.bytes, params->prefix.size, &l->query.name);
     rc = rc || params->after.size == 0 ? rc : name_parse(params->after.bytes, params->after.size, &after);
     if (rc) {

@@ -8,31 +8,31 @@
 #include "node/base/container.h"
 #include "node/files/internal.h"
 
-#define PAST_GROUPS_MAX 4 /* at once */
-#define PAST_WINDOW 16
-#define PAST_PAGE 256 /* names */
-#define PAST_PAUSE_MS 20
+#define OLD_VERSIONS_GROUPS_MAX 4 /* at once */
+#define OLD_VERSIONS_WINDOW 16
+#define OLD_VERSIONS_PAGE 256 /* names */
+#define OLD_VERSIONS_PAUSE_MS 20
 
 /* The range of names in one page that have expired versions. One command expires them all. */
 struct expiry {
-    struct duty_item item; /* the first member */
+    struct leader_task_item item; /* the first member */
     struct name first, last;
     bool given;
 };
 
-static void ask(void *ctx, const struct duty_page *p, struct query *out) {
+static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
     const struct files *f = ctx;
     out->kind = QUERY_EXPIRED;
-    out->limit = PAST_PAGE;
+    out->limit = OLD_VERSIONS_PAGE;
     out->before_ms = groups_stamp_ms(f->params.groups, p->group);
     out->no_room = groups_free_space_low(f->params.groups);
     out->name = p->name;
 }
 
-static int read_row(void *ctx, struct duty_page *p) {
-    struct past_row row;
+static int read_row(void *ctx, struct leader_task_page *p) {
+    struct old_version_row row;
     (void)ctx;
-    int rc = page_past_next(&p->rows, &row);
+    int rc = page_old_version_next(&p->rows, &row);
     if (rc) {
         return rc;
     }
@@ -50,7 +50,7 @@ static int read_row(void *ctx, struct duty_page *p) {
     return 0;
 }
 
-static bool next_command(void *ctx, struct duty_item *i, struct command *out, uint32_t *group) {
+static bool next_command(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
     const struct files *f = ctx;
     struct expiry *e = (struct expiry *)i;
     *group = i->page->group;
@@ -58,24 +58,24 @@ static bool next_command(void *ctx, struct duty_item *i, struct command *out, ui
         return false;
     }
     e->given = true;
-    out->kind = COMMAND_PAST_EXPIRE;
-    out->u.past.first = e->first;
-    out->u.past.last = e->last;
-    out->u.past.no_room = groups_free_space_low(f->params.groups);
+    out->kind = COMMAND_OLD_VERSIONS_EXPIRE;
+    out->u.old_versions.first = e->first;
+    out->u.old_versions.last = e->last;
+    out->u.old_versions.no_room = groups_free_space_low(f->params.groups);
     return true;
 }
 
-int past_new(struct files *f) {
+int old_versions_new(struct files *f) {
     const struct files_tuning *t = &f->params.tuning;
-    const struct duty_params params = {.groups = f->params.groups,
-                                       .pages_max = PAST_GROUPS_MAX,
-                                       .commands_max = PAST_WINDOW,
-                                       .pause_ms = PAST_PAUSE_MS,
-                                       .retry_ms = t->past_every_ms,
-                                       .every_ms = t->past_every_ms,
-                                       .ask = ask,
-                                       .row = read_row,
-                                       .next = next_command,
-                                       .ctx = f};
-    return duty_new(&params, &f->past);
+    const struct leader_task_params params = {.groups = f->params.groups,
+                                              .pages_max = OLD_VERSIONS_GROUPS_MAX,
+                                              .commands_max = OLD_VERSIONS_WINDOW,
+                                              .pause_ms = OLD_VERSIONS_PAUSE_MS,
+                                              .retry_ms = t->old_versions_every_ms,
+                                              .every_ms = t->old_versions_every_ms,
+                                              .build_query = build_query,
+                                              .row = read_row,
+                                              .next = next_command,
+                                              .ctx = f};
+    return leader_task_new(&params, &f->old_versions);
 }

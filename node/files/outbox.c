@@ -16,7 +16,7 @@
 
 /* The release of one version. */
 struct removal {
-    struct duty_item item; /* the first member */
+    struct leader_task_item item; /* the first member */
     struct walk walk;
     struct name name;
     struct version version;
@@ -24,7 +24,7 @@ struct removal {
     bool last_step; /* outbox_done has been sent */
 };
 
-static void ask(void *ctx, const struct duty_page *p, struct query *out) {
+static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
     (void)ctx;
     out->kind = QUERY_OUTBOX;
     out->limit = OUTBOX_PAGE_MAX;
@@ -36,14 +36,14 @@ static void list_ready(struct walk *w, int status) {
     struct removal *m = CONTAINER(w, struct removal, walk);
     m->waits = false;
     m->item.failed = m->item.failed || status != 0;
-    duty_answer(&m->item);
+    leader_task_resume(&m->item);
 }
 
-static void over(struct duty_item *i) {
+static void over(struct leader_task_item *i) {
     walk_release(&((struct removal *)i)->walk);
 }
 
-static int read_row(void *ctx, struct duty_page *p) {
+static int read_row(void *ctx, struct leader_task_page *p) {
     const struct files *f = ctx;
     struct outbox_row row;
     struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));
@@ -65,7 +65,7 @@ static int read_row(void *ctx, struct duty_page *p) {
     return 0;
 }
 
-static bool next_command(void *ctx, struct duty_item *i, struct command *out, uint32_t *group) {
+static bool next_command(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
     struct removal *m = (struct removal *)i;
     struct walk_batch batch;
     (void)ctx;
@@ -85,7 +85,7 @@ static bool next_command(void *ctx, struct duty_item *i, struct command *out, ui
         return true;
     case WALK_LIST:
         m->waits = true;
-        duty_wait(i);
+        leader_task_wait(i);
         return false;
     case WALK_PENDING:
         return false;
@@ -100,14 +100,14 @@ static bool next_command(void *ctx, struct duty_item *i, struct command *out, ui
 }
 
 int outbox_new(struct files *f) {
-    const struct duty_params params = {.groups = f->params.groups,
-                                       .pages_max = OUTBOX_GROUPS_MAX,
-                                       .commands_max = f->params.tuning.ref_dels,
-                                       .retry_ms = OUTBOX_RETRY_MS,
-                                       .ask = ask,
-                                       .row = read_row,
-                                       .next = next_command,
-                                       .over = over,
-                                       .ctx = f};
-    return duty_new(&params, &f->outbox);
+    const struct leader_task_params params = {.groups = f->params.groups,
+                                              .pages_max = OUTBOX_GROUPS_MAX,
+                                              .commands_max = f->params.tuning.ref_dels,
+                                              .retry_ms = OUTBOX_RETRY_MS,
+                                              .build_query = build_query,
+                                              .row = read_row,
+                                              .next = next_command,
+                                              .over = over,
+                                              .ctx = f};
+    return leader_task_new(&params, &f->outbox);
 }

@@ -67,7 +67,7 @@ static void policy_read(void *ctx, int status, const struct raft_config *config,
 }
 
 /* Every partition of a bucket has its policy. That of the name is read, because a put needs that group anyway. */
-void policy_ask(struct files *f, const struct name *n, policy_cb *done, void *ctx) {
+void policy_fetch(struct files *f, const struct name *n, policy_cb *done, void *ctx) {
     struct groups *g = f->params.groups;
     const struct query shard = {.kind = QUERY_BUCKET, .name = name_without_upload(n), .shard = name_partition(n)};
     struct policy_query *q = calloc(1, sizeof(*q));

@@ -36,7 +36,7 @@ struct put_batch {
  *
  *   FILLING ──end──▶ DRAINING ──chunks durable──▶ CLOSING ──lists durable──▶ ASKING ──quota allows──▶ NAMING ──▶ OVER
  */
-enum put_state { PUT_FILLING, PUT_DRAINING, PUT_CLOSING, PUT_ASKING, PUT_NAMING, PUT_OVER };
+enum put_state { PUT_FILLING, PUT_DRAINING, PUT_CLOSING, PUT_CHECKING_QUOTA, PUT_NAMING, PUT_OVER };
 
 /* In state OVER: the next lookup that a retry needs, to report the result of an earlier attempt. */
 enum put_lookup { LOOKUP_NOTHING, LOOKUP_OUTCOME, LOOKUP_SIZE };
@@ -228,7 +228,7 @@ static const char *remedy_of(const struct files_put *p, int status) {
     return status == ERR_INVALID && object_lock_is_set(&p->attributes.are.system.lock) ? FILES_NO_OBJECT_LOCK : NULL;
 }
 
-static void put_answered(struct files_put *p, int status, bool raced, const struct command_result *r) {
+static void put_responded(struct files_put *p, int status, bool raced, const struct command_result *r) {
     if (p->state == PUT_OVER) {
         put_unref(p);
         return;
@@ -259,12 +259,12 @@ static void put_answered(struct files_put *p, int status, bool raced, const stru
 static void put_named(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
     struct files_put *p = ctx;
     (void)config;
-    put_answered(p, status, status == ERR_PRECONDITION && p->replaces, r);
+    put_responded(p, status, status == ERR_PRECONDITION && p->replaces, r);
 }
 
 static void put_moved(void *ctx, int status, uint32_t which, const struct command_result *results) {
     bool raced = which == 0 && (status == ERR_PRECONDITION || status == ERR_NOT_FOUND);
-    put_answered(ctx, status, raced, &results[status ? which : 1]);
+    put_responded(ctx, status, raced, &results[status ? which : 1]);
 }
 
 static void put_name(struct files_put *p) {
@@ -300,27 +300,27 @@ static void put_name(struct files_put *p) {
     }
 }
 
-static void put_has_room(void *ctx, const char *full) {
+static void put_quota_checked(void *ctx, const char *full) {
     struct files_put *p = ctx;
     if (full && p->state < PUT_NAMING) {
         put_fail(p, ERR_FULL, full);
     }
-    if (p->state == PUT_ASKING) {
+    if (p->state == PUT_CHECKING_QUOTA) {
         put_progress(p);
         put_name(p);
     }
     put_unref(p);
 }
 
-static void ask_room(struct files_put *p) {
+static void check_quota(struct files_put *p) {
     const uint64_t added = p->size > p->freed ? p->size - p->freed : 0;
-    p->state = PUT_ASKING;
+    p->state = PUT_CHECKING_QUOTA;
     if ((p->in_place && added == 0) || quota_allows(p->files, &p->name, added, p->in_place)) {
         put_name(p);
         return;
     }
     p->refs++;
-    quota_ask(p->files, &p->name, added, p->in_place, put_has_room, p);
+    quota_fetch(p->files, &p->name, added, p->in_place, put_quota_checked, p);
 }
 
 /* Called when all data chunks are durable. Computes the digest and writes the last chunk lists. */
@@ -341,7 +341,7 @@ static void put_advance(struct files_put *p) {
         put_close(p);
     }
     if (p->state == PUT_CLOSING && p->active == 0) {
-        ask_room(p);
+        check_quota(p);
     }
 }
 
@@ -372,7 +372,7 @@ static bool has_policy(struct files_put *p) {
     } else if (p->policy == POLICY_UNKNOWN) {
         p->policy = POLICY_REQUESTED;
         p->refs++;
-        policy_ask(p->files, &p->name, policy_found, p);
+        policy_fetch(p->files, &p->name, policy_found, p);
     }
     return p->policy == POLICY_KNOWN;
 }
@@ -434,8 +434,8 @@ void files_put_data(struct files_put *p, const uint8_t *bytes, size_t size) {
         if (p->fill.size == 0) {
             (void)buf_extend(&p->fill, CHUNK_HEADER_SIZE);
         }
-        size_t room = CHUNK_STORED_MAX - p->fill.size;
-        size_t take = size < room ? size : room;
+        size_t free_space = CHUNK_STORED_MAX - p->fill.size;
+        size_t take = size < free_space ? size : free_space;
         buf_append(&p->fill, bytes, take);
         if (p->fill.error) {
             put_fail(p, p->fill.error, NULL);
@@ -842,11 +842,11 @@ static void put_checked(void *ctx, int status, const struct raft_config *config,
 }
 
 /* Fails a large put early if its size is known and exceeds the quota. */
-static void check_room(struct files_put *p) {
+static void check_space(struct files_put *p) {
     uint64_t size = p->params.size_hint;
     if (size > INLINE_MAX && size != UINT64_MAX && !quota_allows(p->files, &p->name, size, false)) {
         p->refs++;
-        quota_ask(p->files, &p->name, size, false, put_has_room, p);
+        quota_fetch(p->files, &p->name, size, false, put_quota_checked, p);
     }
 }
 
@@ -903,7 +903,7 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
                                       .failed = chunk_failed,
                                       .ended = chunk_ended};
     put_progress(p);
-    p->slow = (struct slow_version){.name = &p->name, .version = &p->version, .told_ms = p->writer.progress_ms};
+    p->slow = (struct slow_version){.name = &p->name, .version = &p->version, .keepalive_ms = p->writer.progress_ms};
     p->sequence = (struct sequence_writer){.list_max = f->params.tuning.list_chunks, .list = write_list};
     p->stored = (struct walk){.files = &f->params};
     TAILQ_INIT(&p->chunks);
@@ -925,7 +925,7 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     p->writer.reference = (struct command){.kind = COMMAND_REF_ADD, .u.refs = {.version = p->version, .name = p->name}};
     if (!params->key.retry) { /* the earlier attempt may be what breaks the condition or fills the bucket */
         (p->name.part > 0 ? check_upload : check_condition)(p);
-        check_room(p);
+        check_space(p);
     }
     if (params->size_hint > INLINE_MAX && params->size_hint != UINT64_MAX) {
         (void)has_policy(p); /* while the first chunk arrives */
@@ -958,15 +958,15 @@ enum files_step files_step(const struct files *f) {
     static const enum files_step steps[PUT_OVER + 1] = {[PUT_FILLING] = FILES_FILLING,
                                                         [PUT_DRAINING] = FILES_DRAINING,
                                                         [PUT_CLOSING] = FILES_CLOSING,
-                                                        [PUT_ASKING] = FILES_CLOSING,
+                                                        [PUT_CHECKING_QUOTA] = FILES_CLOSING,
                                                         [PUT_NAMING] = FILES_NAMING};
-    if (duty_busy(f->outbox)) {
+    if (leader_task_busy(f->outbox)) {
         return FILES_RELEASING;
     }
     if (!TAILQ_EMPTY(&f->puts)) {
         return steps[TAILQ_FIRST(&f->puts)->state];
     }
-    return TAILQ_EMPTY(&f->smalls) ? FILES_IDLE : FILES_NAMING;
+    return TAILQ_EMPTY(&f->single_commands) ? FILES_IDLE : FILES_NAMING;
 }
 
 void put_release(struct files *f) {

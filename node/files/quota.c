@@ -26,7 +26,7 @@ struct quota_query {
     void *ctx;
 };
 
-static struct quota_query *question_new(struct files *f, const struct name *n) {
+static struct quota_query *request_new(struct files *f, const struct name *n) {
     struct quota_query *q = calloc(1, sizeof(*q));
     CHECK(q);
     q->files = f;
@@ -35,14 +35,14 @@ static struct quota_query *question_new(struct files *f, const struct name *n) {
     return q;
 }
 
-static void question_free(struct quota_query *q) {
+static void request_free(struct quota_query *q) {
     TAILQ_REMOVE(&q->files->quota_queries, q, link);
     free(q);
 }
 
-static void answer(struct quota_query *q, const char *full) {
+static void respond(struct quota_query *q, const char *full) {
     q->done(q->ctx, full);
-    question_free(q);
+    request_free(q);
 }
 
 static struct known_quota *remember(struct files *f, const struct name *n, bool bounded, uint64_t lasts_ms) {
@@ -65,7 +65,7 @@ static void quota_learned(void *ctx, int status, const struct raft_config *confi
     if (rc == 0 && (row.settings.names_max > 0 || row.settings.bytes_max > 0)) {
         (void)remember(q->files, &q->name, true, 0);
     }
-    question_free(q);
+    request_free(q);
 }
 
 /* Every partition of a bucket has its settings, so query that of the name. */
@@ -73,7 +73,7 @@ static void learn(struct files *f, const struct name *n) {
     struct groups *g = f->params.groups;
     const struct query shard = {.kind = QUERY_BUCKET, .name = *n, .shard = name_partition(n)};
     (void)remember(f, n, false, QUOTA_LEARN_MS);
-    groups_query(g, groups_of(g, name_position(n)), &shard, QUOTA_TIMEOUT_MS, quota_learned, question_new(f, n));
+    groups_query(g, groups_of(g, name_position(n)), &shard, QUOTA_TIMEOUT_MS, quota_learned, request_new(f, n));
 }
 
 /* A part of an upload adds bytes, but no file. */
@@ -120,7 +120,7 @@ static void refuse(struct quota_query *q, bool one_more) {
                        "; remove files, or raise the quota with 'shoal bucket set'",
                        q->name.bucket, c->bytes, s->bytes_max, q->size);
     }
-    answer(q, text);
+    respond(q, text);
 }
 
 /* A file that replaces another needs quota only for its growth, unless versioning retains the old one. */
@@ -138,7 +138,7 @@ static void quota_replaced(void *ctx, int status, const struct raft_config *conf
     sequence_release(&chunks);
     if ((rc && rc != ERR_NOT_FOUND) ||
         bucket_within_quota(&q->bucket.settings, &q->bucket.count, one_more, q->size > old ? q->size - old : 0)) {
-        answer(q, NULL);
+        respond(q, NULL);
     } else {
         refuse(q, one_more);
     }
@@ -152,7 +152,7 @@ static void quota_counted(void *ctx, const struct files_result *result, const st
     (void)more;
     if (result->status || count == 0) {
         (void)remember(f, &q->name, result->status != ERR_NOT_FOUND, QUOTA_COUNT_MS);
-        answer(q, NULL);
+        respond(q, NULL);
         return;
     }
     q->bucket = *buckets;
@@ -162,7 +162,7 @@ static void quota_counted(void *ctx, const struct files_result *result, const st
     k->names = left(s->names_max, buckets->count.names);
     k->bytes = left(s->bytes_max, q->bucket.count.bytes);
     if (quota_allows(f, &q->name, q->size, q->renames)) {
-        answer(q, NULL);
+        respond(q, NULL);
         return;
     }
     const struct query name = {.kind = QUERY_NAME,
@@ -170,8 +170,8 @@ static void quota_counted(void *ctx, const struct files_result *result, const st
     groups_query(g, groups_of(g, name_position(&q->name)), &name, QUOTA_TIMEOUT_MS, quota_replaced, q);
 }
 
-void quota_ask(struct files *f, const struct name *n, uint64_t size, bool renames, quota_cb *done, void *ctx) {
-    struct quota_query *q = question_new(f, n);
+void quota_fetch(struct files *f, const struct name *n, uint64_t size, bool renames, quota_cb *done, void *ctx) {
+    struct quota_query *q = request_new(f, n);
     q->size = size;
     q->renames = renames;
     q->done = done;
@@ -185,10 +185,10 @@ bool files_quota_allows(struct files *f, const struct name *name, uint64_t size)
 
 void files_quota_check(struct files *f, const struct name *name, uint64_t size,
                        void (*done)(void *ctx, const char *full), void *ctx) {
-    quota_ask(f, name, size, false, done, ctx);
+    quota_fetch(f, name, size, false, done, ctx);
 }
 
-static void unasked(void *ctx, const char *full) {
+static void release_waiters(void *ctx, const char *full) {
     (void)ctx;
     (void)full;
 }
@@ -197,13 +197,13 @@ void files_quota_cancel(struct files *f, const void *ctx) {
     struct quota_query *q;
     TAILQ_FOREACH(q, &f->quota_queries, link) {
         if (q->ctx == ctx) {
-            q->done = unasked;
+            q->done = release_waiters;
         }
     }
 }
 
 void quota_release(struct files *f) {
     while (!TAILQ_EMPTY(&f->quota_queries)) {
-        question_free(TAILQ_FIRST(&f->quota_queries));
+        request_free(TAILQ_FIRST(&f->quota_queries));
     }
 }

@@ -9,9 +9,9 @@ void sequence_release(struct sequence *s) {
     *s = (struct sequence){0};
 }
 
-int sequence_of_response(const uint8_t *answer, size_t size, struct sequence *out, struct name_row *ret_row) {
+int sequence_of_response(const uint8_t *response, size_t size, struct sequence *out, struct name_row *ret_row) {
     struct chunk_ref space[COMMAND_CHUNKS_MAX];
-    int rc = machine_name_response(answer, size, space, ret_row);
+    int rc = machine_name_response(response, size, space, ret_row);
     *out = (struct sequence){.count = rc ? 0 : ret_row->chunk_count};
     if (out->count > 0) {
         out->chunks = malloc(out->count * sizeof(space[0]));

@@ -16,7 +16,7 @@ struct sequence {
 };
 void sequence_release(struct sequence *s);
 /* Decodes the response to QUERY_NAME into the row and its list. Release `out` even after an error. */
-int sequence_of_response(const uint8_t *answer, size_t size, struct sequence *out, struct name_row *ret_row);
+int sequence_of_response(const uint8_t *response, size_t size, struct sequence *out, struct name_row *ret_row);
 
 /* ---- writing: one chunk at a time, in order ---- */
 

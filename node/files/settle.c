@@ -30,16 +30,16 @@
 #define SLOW_KEPT_MS 600000 /* least time that a keepalive protects a put, even if space is scarce */
 #define SLOW_PART 4         /* keepalives per such period */
 
-enum verdict_state { VERDICT_OPEN, VERDICT_ASKED, VERDICT_KNOWN, VERDICT_SENT };
+enum verdict_state { VERDICT_OPEN, VERDICT_REQUESTED, VERDICT_KNOWN, VERDICT_SENT };
 
 /* One version in a page, with its references in that page. */
 struct verdict {
-    struct duty_item item; /* the first member */
+    struct leader_task_item item; /* the first member */
     struct name name;
     struct version version;
     enum verdict_state state;
     bool live;
-    uint64_t asked_ms;
+    uint64_t requested_ms;
     uint32_t count;
     struct chunk_ref chunks[SETTLE_PAGE]; /* without sizes */
 };
@@ -52,14 +52,14 @@ struct kept_verdict {
 
 struct settle {
     struct files *files;
-    struct duty *duty;
+    struct leader_task *task;
     struct kept_verdict kept[VERDICTS_KEPT];
 };
 
-/* The age at which a reference is settled. `hopeless` means that no node has its chunk. */
-static uint64_t settled_after_ms(const struct files *f, bool hopeless) {
+/* The age at which a reference is settled. `lost` means that no node has its chunk. */
+static uint64_t settled_after_ms(const struct files *f, bool lost) {
     uint64_t after_ms = f->params.tuning.settle_ms;
-    uint64_t most_ms = hopeless ? SETTLE_LOST_MS : groups_free_space_low(f->params.groups) ? SLOW_KEPT_MS : after_ms;
+    uint64_t most_ms = lost ? SETTLE_LOST_MS : groups_free_space_low(f->params.groups) ? SLOW_KEPT_MS : after_ms;
     return after_ms < most_ms ? after_ms : most_ms;
 }
 
@@ -72,12 +72,12 @@ void files_ignore_result(void *ctx, int status, const struct raft_config *config
 
 /* ---- rows ------------------------------------------------------------------------------------------------------- */
 
-static uint64_t stamp_before(const struct files *f, uint32_t group, bool hopeless) {
-    uint64_t now = groups_stamp_ms(f->params.groups, group), after_ms = settled_after_ms(f, hopeless);
+static uint64_t stamp_before(const struct files *f, uint32_t group, bool lost) {
+    uint64_t now = groups_stamp_ms(f->params.groups, group), after_ms = settled_after_ms(f, lost);
     return now > after_ms ? now - after_ms : 0;
 }
 
-static void ask(void *ctx, const struct duty_page *p, struct query *out) {
+static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
     const struct settle *s = ctx;
     out->kind = QUERY_PENDING;
     out->limit = chunks_page_rows(s->files->params.chunks, SETTLE_PAGE);
@@ -86,7 +86,7 @@ static void ask(void *ctx, const struct duty_page *p, struct query *out) {
     out->after_version = p->version;
 }
 
-static void add_reference(struct duty_page *p, const struct ref_row *row) {
+static void add_reference(struct leader_task_page *p, const struct ref_row *row) {
     struct verdict *v = (struct verdict *)TAILQ_FIRST(&p->items);
     while (v && memcmp(&v->version, &row->version, sizeof(row->version)) != 0) {
         v = (struct verdict *)TAILQ_NEXT(&v->item, link);
@@ -102,7 +102,7 @@ static void add_reference(struct duty_page *p, const struct ref_row *row) {
     v->chunks[v->count++] = (struct chunk_ref){.digest = row->digest};
 }
 
-static int read_row(void *ctx, struct duty_page *p) {
+static int read_row(void *ctx, struct leader_task_page *p) {
     const struct files *f = ((const struct settle *)ctx)->files;
     struct ref_row row;
     int rc = page_ref_next(&p->rows, &row);
@@ -125,7 +125,7 @@ static struct kept_verdict *kept_of(struct settle *s, const struct version *v) {
     return &s->kept[get_u32(v->bytes) % VERDICTS_KEPT];
 }
 
-static bool next_command(void *ctx, struct duty_item *i, struct command *out, uint32_t *group) {
+static bool next_command(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
     struct settle *s = ctx;
     struct verdict *v = (struct verdict *)i;
     const struct kept_verdict *k = kept_of(s, &v->version);
@@ -135,8 +135,8 @@ static bool next_command(void *ctx, struct duty_item *i, struct command *out, ui
         v->live = k->live;
     }
     if (v->state == VERDICT_OPEN) {
-        v->state = VERDICT_ASKED;
-        v->asked_ms = now;
+        v->state = VERDICT_REQUESTED;
+        v->requested_ms = now;
         *group = groups_of(s->files->params.groups, name_position(&v->name));
         out->kind = COMMAND_VERSION_SETTLE;
         out->u.version.name = v->name;
@@ -154,14 +154,14 @@ static bool next_command(void *ctx, struct duty_item *i, struct command *out, ui
     return true;
 }
 
-static void answered(void *ctx, struct duty_item *i, const struct command_result *result) {
+static void on_result(void *ctx, struct leader_task_item *i, const struct command_result *result) {
     struct settle *s = ctx;
     struct verdict *v = (struct verdict *)i;
-    if (v->state == VERDICT_ASKED) {
+    if (v->state == VERDICT_REQUESTED) {
         v->state = VERDICT_KNOWN;
         v->live = result->live;
         *kept_of(s, &v->version) = (struct kept_verdict){
-            .live = v->live, .until_ms = v->asked_ms + settled_after_ms(s->files, true), .version = v->version};
+            .live = v->live, .until_ms = v->requested_ms + settled_after_ms(s->files, true), .version = v->version};
     }
 }
 
@@ -170,11 +170,11 @@ static void answered(void *ctx, struct duty_item *i, const struct command_result
 /* Uses the shortest period, because a leader may be short of space even if this node is not. */
 bool slow_version_due(const struct files *f, const struct slow_version *v) {
     uint64_t settle_ms = f->params.tuning.settle_ms, least_ms = settle_ms < SLOW_KEPT_MS ? settle_ms : SLOW_KEPT_MS;
-    return clock_now_ms(f->params.clock) >= v->told_ms + least_ms / SLOW_PART;
+    return clock_now_ms(f->params.clock) >= v->keepalive_ms + least_ms / SLOW_PART;
 }
 
-static void tell_slow(struct files *f, const struct slow_version *v, uint64_t lasts_ms, slow_version_cb *done,
-                      void *ctx) {
+static void report_slow(struct files *f, const struct slow_version *v, uint64_t lasts_ms, slow_version_cb *done,
+                        void *ctx) {
     struct groups *g = f->params.groups;
     const struct command c = {.kind = COMMAND_VERSION_KEEP,
                               .u.version = {.name = *v->name, .version = *v->version, .lasts_ms = lasts_ms}};
@@ -183,13 +183,13 @@ static void tell_slow(struct files *f, const struct slow_version *v, uint64_t la
 
 void slow_version_keepalive(struct files *f, struct slow_version *v, slow_version_cb *done, void *ctx) {
     v->kept = true;
-    v->told_ms = clock_now_ms(f->params.clock);
-    tell_slow(f, v, settled_after_ms(f, false), done, ctx);
+    v->keepalive_ms = clock_now_ms(f->params.clock);
+    report_slow(f, v, settled_after_ms(f, false), done, ctx);
 }
 
 void slow_version_end(struct files *f, struct slow_version *v) {
     if (v->kept) {
-        tell_slow(f, v, 0, files_ignore_result, NULL);
+        report_slow(f, v, 0, files_ignore_result, NULL);
     }
     v->kept = false;
 }
@@ -197,7 +197,7 @@ void slow_version_end(struct files *f, struct slow_version *v) {
 /* ---- creating and destroying ------------------------------------------------------------------------------------- */
 
 void settle_due(struct settle *s, uint32_t group) {
-    duty_due(s->duty, group);
+    leader_task_due(s->task, group);
 }
 
 int settle_new(struct files *f) {
@@ -208,23 +208,23 @@ int settle_new(struct files *f) {
     }
     s->files = f;
     f->settle = s;
-    const struct duty_params params = {.groups = f->params.groups,
-                                       .pages_max = SETTLE_GROUPS_MAX,
-                                       .commands_max = SETTLE_WINDOW,
-                                       .pause_ms = SETTLE_PAUSE_MS,
-                                       .retry_ms = t->settle_every_ms,
-                                       .every_ms = t->settle_every_ms,
-                                       .ask = ask,
-                                       .row = read_row,
-                                       .next = next_command,
-                                       .answered = answered,
-                                       .ctx = s};
-    return duty_new(&params, &s->duty);
+    const struct leader_task_params params = {.groups = f->params.groups,
+                                              .pages_max = SETTLE_GROUPS_MAX,
+                                              .commands_max = SETTLE_WINDOW,
+                                              .pause_ms = SETTLE_PAUSE_MS,
+                                              .retry_ms = t->settle_every_ms,
+                                              .every_ms = t->settle_every_ms,
+                                              .build_query = build_query,
+                                              .row = read_row,
+                                              .next = next_command,
+                                              .on_result = on_result,
+                                              .ctx = s};
+    return leader_task_new(&params, &s->task);
 }
 
 void settle_free(struct settle *s) {
     if (s) {
-        duty_free(s->duty);
+        leader_task_free(s->task);
         free(s);
     }
 }

@@ -26,7 +26,7 @@ struct small {
 };
 
 static void small_free(struct small *s) {
-    TAILQ_REMOVE(&s->files->smalls, s, link);
+    TAILQ_REMOVE(&s->files->single_commands, s, link);
     timer_stop(s->files->params.timers, &s->timer);
     free(s);
 }
@@ -48,7 +48,7 @@ static struct small *small_new(struct files *f, const char *verb, const char *na
     s->files = f;
     s->verb = verb;
     s->timer.fire = small_fire;
-    TAILQ_INSERT_TAIL(&f->smalls, s, link);
+    TAILQ_INSERT_TAIL(&f->single_commands, s, link);
     if (files_name(f, name, name_size, &s->name, &s->result, verb)) {
         timer_start(f->params.timers, &s->timer, clock_now_ms(f->params.clock));
     } else {
@@ -92,7 +92,7 @@ static void changed(void *ctx, int status, const struct raft_config *config, con
 }
 
 static struct command command_of(const struct small *s, const struct files_change_params *p) {
-    struct command c = {.kind = p->change == FILES_RESTORE ? COMMAND_NAME_RESTORE : COMMAND_PAST_DROP};
+    struct command c = {.kind = p->change == FILES_RESTORE ? COMMAND_NAME_RESTORE : COMMAND_OLD_VERSION_DROP};
     const bool counts_returns = groups_has_feature(s->files->params.groups, FEATURE_RETURNS);
     if (p->change == FILES_GUARD) {
         c.kind = COMMAND_NAME_FENCE;
@@ -236,7 +236,7 @@ void files_stat_upload(struct files *f, const char *name, size_t name_size, cons
 }
 
 void small_release(struct files *f) {
-    while (!TAILQ_EMPTY(&f->smalls)) {
-        small_free(TAILQ_FIRST(&f->smalls));
+    while (!TAILQ_EMPTY(&f->single_commands)) {
+        small_free(TAILQ_FIRST(&f->single_commands));
     }
 }

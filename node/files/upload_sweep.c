@@ -10,12 +10,12 @@
 #define SWEEP_PAUSE_MS 20
 
 struct swept_upload {
-    struct duty_item item; /* the first member */
+    struct leader_task_item item; /* the first member */
     struct name name;
     bool is_done;
 };
 
-static void ask(void *ctx, const struct duty_page *p, struct query *out) {
+static void build_query(void *ctx, const struct leader_task_page *p, struct query *out) {
     const struct files *f = ctx;
     out->kind = QUERY_UPLOADS_EXPIRED;
     out->limit = SWEEP_PAGE;
@@ -23,10 +23,10 @@ static void ask(void *ctx, const struct duty_page *p, struct query *out) {
     out->name = p->name;
 }
 
-static int read_row(void *ctx, struct duty_page *p) {
-    struct past_row row;
+static int read_row(void *ctx, struct leader_task_page *p) {
+    struct old_version_row row;
     (void)ctx;
-    int rc = page_past_next(&p->rows, &row);
+    int rc = page_old_version_next(&p->rows, &row);
     if (rc) {
         return rc;
     }
@@ -40,7 +40,7 @@ static int read_row(void *ctx, struct duty_page *p) {
     return 0;
 }
 
-static bool next_command(void *ctx, struct duty_item *i, struct command *out, uint32_t *group) {
+static bool next_command(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
     const struct swept_upload *u = (struct swept_upload *)i;
     (void)ctx;
     *group = i->page->group;
@@ -49,22 +49,22 @@ static bool next_command(void *ctx, struct duty_item *i, struct command *out, ui
     return !u->is_done && i->waiting == 0;
 }
 
-static void answered(void *ctx, struct duty_item *i, const struct command_result *result) {
+static void on_result(void *ctx, struct leader_task_item *i, const struct command_result *result) {
     (void)ctx;
     ((struct swept_upload *)i)->is_done = !result->live;
 }
 
 int upload_sweep_new(struct files *f) {
-    const struct duty_params params = {.groups = f->params.groups,
-                                       .pages_max = SWEEP_GROUPS_MAX,
-                                       .commands_max = SWEEP_WINDOW,
-                                       .pause_ms = SWEEP_PAUSE_MS,
-                                       .retry_ms = f->params.tuning.past_every_ms,
-                                       .every_ms = f->params.tuning.past_every_ms,
-                                       .ask = ask,
-                                       .row = read_row,
-                                       .next = next_command,
-                                       .answered = answered,
-                                       .ctx = f};
-    return duty_new(&params, &f->upload_sweep);
+    const struct leader_task_params params = {.groups = f->params.groups,
+                                              .pages_max = SWEEP_GROUPS_MAX,
+                                              .commands_max = SWEEP_WINDOW,
+                                              .pause_ms = SWEEP_PAUSE_MS,
+                                              .retry_ms = f->params.tuning.old_versions_every_ms,
+                                              .every_ms = f->params.tuning.old_versions_every_ms,
+                                              .build_query = build_query,
+                                              .row = read_row,
+                                              .next = next_command,
+                                              .on_result = on_result,
+                                              .ctx = f};
+    return leader_task_new(&params, &f->upload_sweep);
 }

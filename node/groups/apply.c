@@ -19,7 +19,7 @@ struct apply_op {
     uint32_t generation; /* The replica's generation when the operation began. */
     bool alone;          /* No other intact replica exists, so commands may overwrite corrupt rows. */
     bool compares;       /* The last entry is a comparison entry. */
-    bool damaged;        /* An entry found a corrupt row. The `count` entries before it were applied. */
+    bool corrupt;        /* An entry found a corrupt row. The `count` entries before it were applied. */
     bool holds;          /* The result of machine_has_holds after the last entry. */
     uint64_t first;      /* The index before the first entry. */
     uint32_t count, taken;
@@ -77,12 +77,12 @@ int groups_replay(struct txn *t, const struct machine_arc *arc, const struct gro
  * effects are discarded. The state is marked as corrupt, so nothing more is applied to it. If no other replica is
  * intact and the state returns to service, the entry is applied again. */
 static int give_up(struct txn *t, struct apply_op *a, const struct applied_row *before, size_t effects, int rc) {
-    a->damaged = true;
+    a->corrupt = true;
     a->count = (uint32_t)(before->index - a->first);
     a->results.size = a->slots[a->count].result_at;
     a->effects.count = effects;
     a->row = *before;
-    a->row.lack = RAFT_CORRUPT;
+    a->row.missing = RAFT_CORRUPT;
     int put = applied_row_put(t, a->group, &a->row);
     return put && rc == ERR_CORRUPT ? rc : put; /* ERR_CORRUPT may concern the store's structure, not only one row. */
 }
@@ -110,7 +110,7 @@ static int apply_run(struct txn *t, struct disk_op *op) {
     return applied_row_put(t, a->group, &a->row);
 }
 
-static void answer(struct replica *r, struct apply_op *a, uint32_t i) {
+static void respond(struct replica *r, struct apply_op *a, uint32_t i) {
     const struct raft_entry *e = a->slots[i].entry;
     struct pending *p = TAILQ_FIRST(&r->pending);
     if (e->kind == RAFT_ENTRY_CONFIG) {
@@ -184,20 +184,20 @@ static void apply_ran(struct disk_op *op) {
         }
         r->applied_time = (struct machine_time){a->row.stamp_ms, a->row.wall_ms};
         for (uint32_t i = 0; i < a->count; i++) {
-            answer(r, a, i);
+            respond(r, a, i);
         }
         report_effects(r, a);
         read_ready(r);
-        if (a->compares && !a->damaged) {
+        if (a->compares && !a->corrupt) {
             compare_applied(r);
         }
-        if (!a->damaged) {
+        if (!a->corrupt) {
             defer_apply(r);
         }
         membership_applied(r, &before);
     }
-    if (ours && !r->dead && a->damaged) {
-        (void)rebuild_begin(r, RAFT_CORRUPT, DAMAGE_STATE, "while applying an entry");
+    if (ours && !r->dead && a->corrupt) {
+        (void)rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_STATE, "while applying an entry");
     }
     liveness_watch_end(r->groups, WATCH_STATE);
     release_results(a);
@@ -267,7 +267,7 @@ void apply_flush(struct groups *g) {
     while (!TAILQ_EMPTY(&g->apply)) {
         struct replica *r = TAILQ_FIRST(&g->apply);
         defer_apply_cancel(r);
-        if (!r->installing && !r->applying && r->lack == RAFT_INTACT && !r->compare_holds &&
+        if (!r->installing && !r->applying && r->missing == RAFT_INTACT && !r->compare_holds &&
             replica_applicable_index(r) > r->applied) {
             apply_start(r);
         }

@@ -97,7 +97,7 @@ static void put_on(struct replica *r, struct replica_list *list) {
 
 void defer_apply(struct replica *r) {
     struct groups *g = r->groups;
-    if (r->apply_list == &g->apply || r->applying || r->installing || r->dead || r->lack != RAFT_INTACT ||
+    if (r->apply_list == &g->apply || r->applying || r->installing || r->dead || r->missing != RAFT_INTACT ||
         r->compare_holds || replica_applicable_index(r) <= r->applied) {
         return;
     }
@@ -109,14 +109,14 @@ void defer_apply(struct replica *r) {
         defer_flush(g);
     } else if (!r->apply_list) {
         put_on(r, &g->apply_later);
-        if (g->patience.slot == 0) {
-            timer_start(g->params.timers, &g->patience, clock_now_ms(g->params.clock) + GROUPS_APPLY_DELAY_MS);
+        if (g->defer_timer.slot == 0) {
+            timer_start(g->params.timers, &g->defer_timer, clock_now_ms(g->params.clock) + GROUPS_APPLY_DELAY_MS);
         }
     }
 }
 
 void defer_apply_fire(struct timer *t) {
-    struct groups *g = CONTAINER(t, struct groups, patience);
+    struct groups *g = CONTAINER(t, struct groups, defer_timer);
     while (!TAILQ_EMPTY(&g->apply_later)) {
         put_on(TAILQ_FIRST(&g->apply_later), &g->apply);
     }

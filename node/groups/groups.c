@@ -17,7 +17,7 @@ static void flush_fire(struct timer *t) {
 }
 
 static void review_chunks(struct timer *t) {
-    coded_refresh(CONTAINER(t, struct groups, lacking_look));
+    coded_refresh(CONTAINER(t, struct groups, missing_check_timer));
     missing_chunks_fire(t);
 }
 
@@ -30,10 +30,10 @@ int groups_new(const struct groups_params *params, struct groups **ret_groups) {
     g->flush.fire = flush_fire;
     g->reconcile.fire = reconcile_fire;
     g->orphans.fire = membership_fire;
-    g->telling.fire = liveness_led_list_fire;
-    g->lapsing.fire = liveness_suspicion_fire;
-    g->lacking_look.fire = review_chunks;
-    g->patience.fire = defer_apply_fire;
+    g->report_timer.fire = liveness_led_list_fire;
+    g->suspicion_timer.fire = liveness_suspicion_fire;
+    g->missing_check_timer.fire = review_chunks;
+    g->defer_timer.fire = defer_apply_fire;
     g->balancing.fire = balance_fire;
     g->grace.fire = passive_grace_fire;
     g->compare.fire = compare_fire;
@@ -42,7 +42,7 @@ int groups_new(const struct groups_params *params, struct groups **ret_groups) {
     TAILQ_INIT(&g->apply_later);
     TAILQ_INIT(&g->needs_reconcile);
     TAILQ_INIT(&g->announce);
-    TAILQ_INIT(&g->asks);
+    TAILQ_INIT(&g->requests);
     TAILQ_INIT(&g->calls);
     TAILQ_INIT(&g->comparisons);
     TAILQ_INIT(&g->snapshots);
@@ -62,12 +62,12 @@ int groups_new(const struct groups_params *params, struct groups **ret_groups) {
 void groups_stop(struct groups *g) {
     g->stopped = true;
     timer_stop(g->params.timers, &g->flush);
-    timer_stop(g->params.timers, &g->patience);
+    timer_stop(g->params.timers, &g->defer_timer);
     timer_stop(g->params.timers, &g->reconcile);
     timer_stop(g->params.timers, &g->orphans);
-    timer_stop(g->params.timers, &g->telling);
-    timer_stop(g->params.timers, &g->lapsing);
-    timer_stop(g->params.timers, &g->lacking_look);
+    timer_stop(g->params.timers, &g->report_timer);
+    timer_stop(g->params.timers, &g->suspicion_timer);
+    timer_stop(g->params.timers, &g->missing_check_timer);
     timer_stop(g->params.timers, &g->balancing);
     timer_stop(g->params.timers, &g->grace);
     timer_stop(g->params.timers, &g->compare);
@@ -85,8 +85,8 @@ void groups_free(struct groups *g) {
     }
     persist_release(g);
     calls_release(g);
-    while (!TAILQ_EMPTY(&g->asks)) {
-        ask_free(TAILQ_FIRST(&g->asks));
+    while (!TAILQ_EMPTY(&g->requests)) {
+        replica_query_free(TAILQ_FIRST(&g->requests));
     }
     snapshot_send_release(g);
     missing_chunks_release(g);
@@ -218,7 +218,7 @@ static void (*const group_served[PEER_OPS])(struct groups *, struct peers_call *
 
 static void (*const replica_served[PEER_OPS])(struct groups *, struct peers_call *, const struct replica_request *) = {
     [OP_REPLICA_CREATE] = serve_replica_create,  [OP_REPLICA_REMOVE] = serve_replica_remove,
-    [OP_REPLICA_CHUNKS] = serve_replica_chunks,  [OP_REPLICA_ASK] = serve_replica_ask,
+    [OP_REPLICA_CHUNKS] = serve_replica_chunks,  [OP_REPLICA_QUERY] = serve_replica_query,
     [OP_REPLICA_DEAD] = serve_replica_dead,      [OP_REPLICA_DIGEST] = serve_replica_digest,
     [OP_REPLICA_DIFFERS] = serve_replica_differs};
 
@@ -249,9 +249,9 @@ static int serve(struct groups *g, struct peers_call *call, enum peer_op op, con
 
 void groups_request(struct groups *g, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
     /* Create no replica for a peer that has not confirmed this incarnation, because it may know of votes or
-     * acknowledgements that this node has lost. Even a passive node answers OP_REPLICA_ASK: a committed configuration
+     * acknowledgements that this node has lost. Even a passive node answers OP_REPLICA_QUERY: a committed configuration
      * stays valid. */
-    bool ready = g->running && !g->stopped && (!g->silenced || op == OP_REPLICA_ASK) &&
+    bool ready = g->running && !g->stopped && (!g->all_passive || op == OP_REPLICA_QUERY) &&
                  (op != OP_REPLICA_CREATE || peers_confirmed(g->params.peers, call->from));
     int rc = ready ? serve(g, call, op, body, size) : ERR_BUSY;
     if (rc) {
@@ -293,19 +293,19 @@ void groups_info(const struct groups *g, uint32_t group, struct groups_info *out
         out->term = st.term;
         out->applied = r->applied;
         out->saved = r->saved;
-        out->recovered = r->applied >= r->recovered && r->lack == RAFT_INTACT;
-        out->lack = r->lack;
+        out->recovered = r->applied >= r->recovered && r->missing == RAFT_INTACT;
+        out->missing = r->missing;
         out->commit = st.commit;
         out->config = *raft_config(r->raft);
         out->committed = *raft_config_committed(r->raft);
     }
 }
 
-void groups_glance(const struct groups *g, uint32_t group, struct groups_glance *out) {
+void groups_summary(const struct groups *g, uint32_t group, struct groups_summary *out) {
     const struct replica *r = g->running && group < g->count ? g->replicas[group] : NULL;
-    *out = (struct groups_glance){0};
+    *out = (struct groups_summary){0};
     if (r) {
-        *out = (struct groups_glance){.raft = r->raft, .replica = r->id, .steps = r->steps, .led_term = r->led_term};
+        *out = (struct groups_summary){.raft = r->raft, .replica = r->id, .steps = r->steps, .led_term = r->led_term};
     }
 }
 

@@ -49,14 +49,14 @@ struct groups_hooks {
     bool (*complete)(void *ctx, uint32_t group, uint64_t index);
     /* Returns whether the local replica is missing chunks, or has yet to verify that it is not. For GROUPS_ROOT,
      * returns whether any local replica is missing chunks. */
-    bool (*lacking)(void *ctx, uint32_t group);
+    bool (*missing_chunks)(void *ctx, uint32_t group);
     /* Returns whether the replica has declared chunks lost. May be NULL. */
     bool (*has_lost)(void *ctx, uint32_t group);
     /* Passes lease renewals to the group's leader. ERR_BUSY makes the sender retry. */
     int (*renewed)(void *ctx, uint32_t group, struct space_bytes leases);
     /* The local root state changed; read it with groups_query_local(QUERY_ROOT). */
     void (*root_changed)(void *ctx);
-    void (*failed)(void *ctx, int status, const char *what);
+    void (*failed)(void *ctx, int status, const char *reason);
     /* Other nodes list this replica as a voter, but this node has no record of it. The id has been tombstoned. */
     void (*retired)(void *ctx, uint32_t group, uint64_t replica);
     void *ctx;
@@ -69,7 +69,7 @@ struct groups_params {
     struct disk *disk;
     struct peers *peers;
     struct log *log;
-    struct damage *damage; /* Counts detected and repaired corruption. */
+    struct corruption_counts *corruption; /* Counts detected and repaired corruption. */
     struct metrics *metrics;
     struct groups_tuning tuning;
     struct groups_hooks hooks;
@@ -104,9 +104,9 @@ void groups_begin_copy(struct groups *g);
 void groups_end_copy(struct groups *g);
 /* Call when the set of peers that have confirmed this node's incarnation changes (peers_confirmed). */
 void groups_incarnation_confirmed(struct groups *g);
-/* While `silenced` is set, all replicas are passive: they serve no requests and exchange no Raft messages. It is set
+/* While `all_passive` is set, all replicas are passive: they serve no requests and exchange no Raft messages. It is set
  * when this node has lost votes or acknowledgements, or a clone runs with its identity. */
-void groups_set_passive(struct groups *g, bool silenced);
+void groups_set_passive(struct groups *g, bool all_passive);
 /* Removes every replica whose group has other voters: tombstones its id and wipes its state. The other voters hold the
  * committed data, and recreate the replica under a new id. Returns the number removed; *ret_kept is the number kept
  * because they are their group's only voter. The tombstones are in the log writer's queue on return. */
@@ -134,7 +134,7 @@ void groups_receive_missing(struct groups *g, uint32_t from, const uint8_t *fram
 void groups_peer_opened(struct groups *g, uint32_t node);
 void groups_peer_lost(struct groups *g, uint32_t node);
 void groups_peer_alive(struct groups *g, uint32_t node);
-void groups_peer_suspected(struct groups *g, uint32_t node, uint64_t heard_ms);
+void groups_peer_suspected(struct groups *g, uint32_t node, uint64_t contact_ms);
 /* Updates the set of nodes with which node/peers must stay connected, if it may have changed. */
 void groups_update_required_peers(struct groups *g);
 /* Returns whether the log or state store is lost, or has stopped completing operations. The node must then appear
@@ -205,7 +205,7 @@ struct groups_info {
     /* The state is intact and includes every entry that was in the log at startup, and so all that was applied before a
      * crash. */
     bool recovered;
-    enum raft_missing lack;    /* Unless RAFT_INTACT, the state must be rebuilt from another node. */
+    enum raft_missing missing; /* Unless RAFT_INTACT, the state must be rebuilt from another node. */
     struct raft_config config; /* The effective configuration; count is 0 without a local replica. */
     struct raft_config committed;
 };
@@ -213,14 +213,14 @@ struct groups_info {
 void groups_report_corruption(struct groups *g, uint32_t group, const char *when);
 void groups_info(const struct groups *g, uint32_t group, struct groups_info *out);
 /* A cheaper alternative to groups_info, for callers that poll after every event. */
-struct groups_glance {
+struct groups_summary {
     /* Valid until the next event. NULL without a local replica; the other fields are then 0. */
     const struct raft *raft;
     uint64_t replica;
     uint64_t steps;    /* Raft steps since the node started. */
     uint64_t led_term; /* Highest term in which the replica has led since then. */
 };
-void groups_glance(const struct groups *g, uint32_t group, struct groups_glance *out);
+void groups_summary(const struct groups *g, uint32_t group, struct groups_summary *out);
 uint64_t groups_steps(const struct groups *g); /* Steps of all replicas, including removed ones. */
 /* Counts the locally led arcs. An arc is healthy if every node of its placement holds a current replica, is missing no
  * chunks, and can store more. */

@@ -67,11 +67,11 @@ TAILQ_HEAD(replica_list, replica);
 struct pending {
     TAILQ_ENTRY(pending) link;
     uint64_t index, term;
-    uint64_t since_us;       /* Time of the proposal, by clock_exact_us. */
-    struct peers_call *call; /* NULL once the response is sent. */
-    size_t size;             /* Size of the entry. */
-    struct buf known_answer; /* The result, if it is known before the entry is applied. */
-    bool told;               /* known_answer was sent. */
+    uint64_t since_us;         /* Time of the proposal, by clock_exact_us. */
+    struct peers_call *call;   /* NULL once the response is sent. */
+    size_t size;               /* Size of the entry. */
+    struct buf known_response; /* The result, if it is known before the entry is applied. */
+    bool known_answer_sent;    /* known_response was sent. */
 };
 
 /* Each kind of disk operation has its own queue, and is watched separately (disk_watchdog.c). */
@@ -97,7 +97,7 @@ struct read {
     uint64_t index;   /* The read index; 0 until it is known. */
     struct machine_arc arc;
     struct machine_time applied; /* The replica's applied time when the read began; zeros without a replica. */
-    struct buf query, answer;
+    struct buf query, response;
     struct peers_call *call; /* Set for a peer's query. */
     groups_cb *cb;           /* Set for a local query. */
     void *ctx;
@@ -126,10 +126,10 @@ struct snapshot_in {
     uint64_t from, term, index, index_term;
     struct machine_time time;
     struct raft_config config;
-    uint32_t node;     /* The sender. */
-    uint32_t next;     /* Number of the next expected piece. */
-    bool staging;      /* A piece is being written. */
-    uint64_t heard_ms; /* Arrival time of the last piece. */
+    uint32_t node;       /* The sender. */
+    uint32_t next;       /* Number of the next expected piece. */
+    bool staging;        /* A piece is being written. */
+    uint64_t contact_ms; /* Arrival time of the last piece. */
 };
 
 struct removed_replica {
@@ -152,11 +152,11 @@ struct move {
     uint8_t marks_second; /* Clock second, modulo 256, in which the marks were last read. */
     bool marks_reading;
     bool decoding_requested; /* The must_decode hook was called for the marks that were read last. */
-    uint64_t asked_ms;       /* Time of the last request. */
-    bool asking;
+    uint64_t requested_ms;   /* Time of the last request. */
+    bool querying;
     bool complete; /* `deciding` has all its chunks. */
-    uint8_t asked_row;
-    uint8_t heard; /* Reachable voters when the next step became ready; 0 if no step is ready. */
+    uint8_t requested_row;
+    uint8_t reachable; /* Reachable voters when the next step became ready; 0 if no step is ready. */
     uint32_t removed_count;
     struct removed_replica removed[GROUPS_REMOVED_MAX];
 };
@@ -181,22 +181,22 @@ struct replica {
     unsigned ops; /* Outstanding disk operations. The replica is freed only at 0. */
     bool dead;    /* Removed, and waiting for its disk operations. */
     bool leading;
-    bool silent;        /* Passive: it may have lost votes, so it exchanges no Raft messages (passive.c). */
+    bool passive;       /* Passive: it may have lost votes, so it exchanges no Raft messages (passive.c). */
     bool by_table;      /* Activated by the member table's nodes, without a quorum of its own configuration. */
     bool led_elsewhere; /* Since the replica became passive, another node has claimed to lead the group. */
     bool installing;    /* The state is being replaced or put back into service. */
     bool holding;       /* The installed state is not durable yet, so log writes wait in `held`. */
     bool needs_reconcile, announced; /* Membership in the lists of struct groups. */
-    uint8_t lack;    /* An enum raft_missing. Unless RAFT_INTACT, the state is neither updated nor served. */
-    uint8_t damaged; /* 1 + the enum corruption_kind that was reported, or 0. */
+    uint8_t missing; /* An enum raft_missing. Unless RAFT_INTACT, the state is neither updated nor served. */
+    uint8_t corrupt; /* 1 + the enum corruption_kind that was reported, or 0. */
     struct replica_list *apply_list; /* `apply` or `apply_later` of struct groups, or NULL. */
     bool applying;
     bool marks_fresh;         /* The cached counts of marks are current (coded.c). */
     bool decoding;            /* Marks were removed so that the group can shrink (shard_guard.c). */
-    bool asking;              /* An inquiry is running (inquiry.c). */
+    bool querying;            /* An inquiry is running (inquiry.c). */
     bool compare_holds;       /* Applying is paused until compare.c has opened a view of the state. */
     bool handed_over;         /* Received a leadership transfer since it last led. */
-    uint64_t steps, led_term; /* For groups_glance. */
+    uint64_t steps, led_term; /* For groups_summary. */
     uint64_t log_bytes;       /* Size of the retained log, as included in the sum in struct groups. */
     struct {
         uint64_t replica, match; /* The slowest follower, and its match index at the last check. */
@@ -246,19 +246,19 @@ struct outgoing {
 };
 
 /* An outstanding request to another node about one of its replicas. */
-struct ask {
-    TAILQ_ENTRY(ask) link;
+struct replica_query {
+    TAILQ_ENTRY(replica_query) link;
     struct groups *groups;
     uint32_t group;
-    uint64_t asker;  /* Id of the local replica, or 0. */
-    uint64_t target; /* Id of the replica that the request concerns. */
-    uint32_t node;   /* The node that was queried, if the response handler needs it. */
-    uint64_t index;  /* The log index that the request concerns, if any. */
+    uint64_t sender_replica; /* Id of the local replica, or 0. */
+    uint64_t target;         /* Id of the replica that the request concerns. */
+    uint32_t node;           /* The node that was queried, if the response handler needs it. */
+    uint64_t index;          /* The log index that the request concerns, if any. */
     enum peer_op op;
     /* The remaining fields are for OP_REPLICA_DEAD. */
-    uint32_t first;   /* First node that reported the target as a voter, or 0. */
-    uint32_t witness; /* Position of the next node to query for confirmation. */
-    bool contested;   /* A node that might disagree is unreachable, or did not confirm. */
+    uint32_t first;           /* First node that reported the target as a voter, or 0. */
+    uint32_t next_to_confirm; /* Position of the next node to query for confirmation. */
+    bool contested;           /* A node that might disagree is unreachable, or did not confirm. */
 };
 
 /* Recent digests of local replicas' states, each at an index at which the group is compared. */
@@ -271,7 +271,7 @@ struct compared {
 };
 
 /* The comparison that this node leads (compare.c). */
-enum poll_state { POLL_WAITING, POLL_ASKED, POLL_RESPONDED, POLL_FAILED };
+enum poll_state { POLL_WAITING, POLL_SENT, POLL_RESPONDED, POLL_FAILED };
 struct poll_row {
     uint64_t id;
     uint32_t node;
@@ -289,7 +289,7 @@ struct poll {
 struct group_call;
 struct comparison;
 struct inquiry;
-struct lacking;
+struct missing_report;
 /* A snapshot being sent to a replica that is too far behind. */
 struct snapshot_out {
     TAILQ_ENTRY(snapshot_out) link;
@@ -328,8 +328,8 @@ struct groups {
     struct replica **replicas; /* Indexed by group; NULL without a local replica. */
     uint64_t *tombstones;      /* Indexed by group: the highest tombstoned replica id. */
     uint64_t *missed_ms; /* Indexed by group: when membership_missed last handled a message to an absent replica. */
-    bool silenced;       /* All replicas are passive, regardless of confirmations. */
-    bool forgot;         /* See groups_lost_raft_state. */
+    bool all_passive;    /* All replicas are passive, regardless of confirmations. */
+    bool lost_state;     /* See groups_lost_raft_state. */
     bool copy;           /* See groups_begin_copy. */
     bool alone;          /* See groups_force_single_node. */
     struct command rescue;
@@ -349,16 +349,16 @@ struct groups {
     uint64_t reconciled_ms;     /* Time of the last reconciliation pass that also rechecked the ready groups. */
     uint64_t takeover_until_ms; /* GROUPS_TAKEOVER_MS after the latest leadership transfer to this node. */
     struct timer orphans;
-    size_t known_answer_bytes;
-    struct timer telling;
-    struct timer lapsing; /* Paces the scan that notifies groups of suspected failures (liveness.c). */
-    uint32_t lapse_group; /* Next group of that scan. */
-    uint32_t lapse_left;  /* Number of groups left in the scan. */
-    bool lapse_again;     /* Some follower still waits for its leader, so the scan must be repeated. */
-    struct timer lacking_look;
-    struct lacking *lacking; /* By node. A node that is missing no chunks has no entry. */
-    uint8_t *lacking_told;   /* This node's bitmap of groups with missing chunks, as last sent; NULL if empty. */
-    uint64_t lacking_told_ms;
+    size_t known_response_bytes;
+    struct timer report_timer;
+    struct timer suspicion_timer; /* Paces the scan that notifies groups of suspected failures (liveness.c). */
+    uint32_t suspicion_group;     /* Next group of that scan. */
+    uint32_t suspicion_left;      /* Number of groups left in the scan. */
+    bool suspicion_rescan;        /* Some follower still waits for its leader, so the scan must be repeated. */
+    struct timer missing_check_timer;
+    struct missing_report *missing_reports; /* By node. A node that is missing no chunks has no entry. */
+    uint8_t *missing_reported; /* This node's bitmap of groups with missing chunks, as last sent; NULL if empty. */
+    uint64_t missing_reported_ms;
     struct mark_counts *marks; /* Indexed by group, for coded.c; NULL until an arc has a mark. */
     uint32_t marks_reading;    /* The arc whose counts of marks are being read, or GROUPS_ROOT. */
     struct timer balancing;
@@ -369,10 +369,10 @@ struct groups {
     uint64_t log_excess;    /* Sum of each log's excess over compact_bytes. */
     uint32_t compact_bytes; /* Compaction threshold of one log: the tuned value, or its share of logs_bytes_max. */
     struct replica_list apply, apply_later, needs_reconcile, announce;
-    struct timer patience; /* Fires when the replicas on apply_later are due. */
+    struct timer defer_timer; /* Fires when the replicas on apply_later are due. */
     struct outgoing *outgoing;
     uint64_t messages; /* Raft messages sent. */
-    TAILQ_HEAD(, ask) asks;
+    TAILQ_HEAD(, replica_query) requests;
     TAILQ_HEAD(, group_call) calls;
     uint32_t call_count;
     struct timer compare;
@@ -431,11 +431,11 @@ void defer_balance_soon(struct groups *g);   /* Reviews them within a second. */
 /* disk_watchdog.c */
 void watch_begin(struct groups *g, enum watch_kind kind);
 
-/* replica_request.c. ask_new returns NULL if it is out of memory. */
-struct ask *ask_new(struct groups *g, uint32_t group, uint64_t target, enum peer_op op);
-void ask_free(struct ask *a);
-uint64_t ask_send(struct groups *g, uint32_t node, enum peer_op op, const struct replica_request *req,
-                  uint64_t timeout_ms, peers_reply_cb *cb, void *ctx);
+/* replica_request.c. replica_query_new returns NULL if it is out of memory. */
+struct replica_query *replica_query_new(struct groups *g, uint32_t group, uint64_t target, enum peer_op op);
+void replica_query_free(struct replica_query *a);
+uint64_t replica_query_send(struct groups *g, uint32_t node, enum peer_op op, const struct replica_request *req,
+                            uint64_t timeout_ms, peers_reply_cb *cb, void *ctx);
 peers_reply_cb ignore_response; /* Ignores the response. */
 
 /* stamps.c */
@@ -456,9 +456,9 @@ bool replica_is_sole_voter(const struct replica *r); /* Whether its group has no
 void passive_grace_fire(struct timer *t);
 
 /* routing.c. `from` is the node that reported the route; it is this node if the source is a local replica. */
-void groups_learn_route(struct groups *g, uint32_t group, const struct route *heard, uint32_t from);
+void groups_learn_route(struct groups *g, uint32_t group, const struct route *reported, uint32_t from);
 /* Forgets a route that `from` reported, if `from` now responds with an older one. */
-void groups_deny_route(struct groups *g, uint32_t group, const struct route *heard, uint32_t from);
+void groups_deny_route(struct groups *g, uint32_t group, const struct route *reported, uint32_t from);
 void groups_forget_gone(struct groups *g);
 /* Records that `node`, unless 0, claims to lead. */
 void groups_led_elsewhere(struct groups *g, uint32_t group, uint32_t node);
@@ -491,7 +491,7 @@ void pending_free(struct replica *r, struct pending *p); /* Also unlinks the pro
 void pending_reply(struct groups *g, struct pending *p, const struct raft_config *config, const uint8_t *result,
                    size_t size);
 /* Responds to committed proposals whose results are known without applying them. */
-void pending_answer_known(struct replica *r);
+void pending_response_known(struct replica *r);
 void pending_fail(struct replica *r, int status); /* Fails all of the replica's proposals. */
 /* waiting.c: queries */
 void read_free(struct read *rd);
@@ -522,7 +522,7 @@ void state_wipe_leftovers(struct groups *g, uint32_t group, uint64_t id);
 /* rebuild.c */
 /* Takes a corrupt state out of service until it is rebuilt from another node. Returns false if no other replica has the
  * state, which then stays in use. `when` describes the failed operation, for the log event. */
-bool rebuild_begin(struct replica *r, enum raft_missing lack, enum corruption_kind kind, const char *when);
+bool rebuild_begin(struct replica *r, enum raft_missing missing, enum corruption_kind kind, const char *when);
 void rebuild_loaded(struct replica *r); /* Reports a state that was corrupt or missing at startup. */
 /* Returns whether the replica leads, and every other replica lacks an intact state or is on a node that is gone. */
 bool rebuild_is_last_copy(const struct replica *r);
@@ -603,7 +603,7 @@ void snapshot_receive(struct groups *g, struct peers_call *call, const struct sn
 void serve_replica_create(struct groups *g, struct peers_call *call, const struct replica_request *req);
 void serve_replica_remove(struct groups *g, struct peers_call *call, const struct replica_request *req);
 void serve_replica_chunks(struct groups *g, struct peers_call *call, const struct replica_request *req);
-void serve_replica_ask(struct groups *g, struct peers_call *call, const struct replica_request *req);
+void serve_replica_query(struct groups *g, struct peers_call *call, const struct replica_request *req);
 void membership_notify_removed(struct replica *r, uint32_t node, uint64_t id);
 /* Call when a message arrives for an absent replica. */
 void membership_missed(struct groups *g, uint32_t from, uint32_t group, uint64_t id);

@@ -84,7 +84,7 @@ void outgoing_announce_all(struct groups *g, uint32_t node) {
     struct announcement a = {.open = false};
     struct buf *out = peers_control(g->params.peers, node);
     for (uint32_t i = 0; out && i < g->count; i++) {
-        if (g->replicas[i] && g->replicas[i]->leading && !g->replicas[i]->silent) {
+        if (g->replicas[i] && g->replicas[i]->leading && !g->replicas[i]->passive) {
             announce(&a, g->replicas[i], out);
         }
     }

@@ -55,7 +55,7 @@ struct replica *replica_new(struct groups *g, uint32_t group, const struct hard_
     r->applied_config = applied->config;
     r->commit = applied->index;
     r->saved = applied->index;
-    r->lack = applied->lack;
+    r->missing = applied->missing;
     r->holds_index = applied->index + 1;
     r->base = hard->base_index;
     r->stored_last = r->recovered = hard->base_index + count;
@@ -71,7 +71,7 @@ struct replica *replica_new(struct groups *g, uint32_t group, const struct hard_
                                .base_term = hard->base_term,
                                .base_config = &hard->config,
                                .applied = applied->index,
-                               .lack = applied->lack,
+                               .missing = applied->missing,
                                .entries = entries,
                                .entry_count = count,
                                .now_ms = clock_now_ms(g->params.clock),
@@ -143,7 +143,7 @@ static void role_changed(struct replica *r) {
     replica_leads(r, leading);
     r->holds_index = st.last;
     r->groups->params.metrics->raft_elections_won += leading;
-    if (leading && r->lack != RAFT_INTACT) {
+    if (leading && r->missing != RAFT_INTACT) {
         defer_balance(r->groups);
     }
     if (!leading) {
@@ -181,7 +181,7 @@ static void do_update(struct replica *r, const struct raft_update *u) {
     if (u->commit > r->commit) {
         r->commit = u->commit;
         r->led_ms = clock_now_ms(g->params.clock);
-        pending_answer_known(r);
+        pending_response_known(r);
     }
     defer_apply(r);
     if (u->config_changed || u->role_changed) {
@@ -205,7 +205,7 @@ int replica_step(struct replica *r, struct raft_event *event) {
     if (r->dead || g->stopped) {
         return ERR_CLOSED;
     }
-    if (r->silent && !raft_event_is_report(event->kind)) {
+    if (r->passive && !raft_event_is_report(event->kind)) {
         return ERR_BUSY;
     }
     /* Read the clock afresh. The process may have been paused, and leases and vote timeouts must not use a stale
@@ -230,7 +230,7 @@ int replica_step(struct replica *r, struct raft_event *event) {
     do_update(r, &g->update);
     g->stepping = false;
     uint64_t wake = raft_wake_ms(r->raft);
-    if (wake == UINT64_MAX || r->silent) {
+    if (wake == UINT64_MAX || r->passive) {
         timer_stop(g->params.timers, &r->timer);
     } else if (r->timer.slot == 0 || r->timer.at_ms != wake) {
         timer_start(g->params.timers, &r->timer, wake);

@@ -3,23 +3,24 @@
 
 #include "node/groups/internal.h"
 
-struct ask *ask_new(struct groups *g, uint32_t group, uint64_t target, enum peer_op op) {
+struct replica_query *replica_query_new(struct groups *g, uint32_t group, uint64_t target, enum peer_op op) {
     const struct replica *r = g->replicas[group];
-    struct ask *a = calloc(1, sizeof(*a));
+    struct replica_query *a = calloc(1, sizeof(*a));
     if (a) {
-        *a = (struct ask){.groups = g, .group = group, .asker = r ? r->id : 0, .target = target, .op = op};
-        TAILQ_INSERT_TAIL(&g->asks, a, link);
+        *a = (struct replica_query){
+            .groups = g, .group = group, .sender_replica = r ? r->id : 0, .target = target, .op = op};
+        TAILQ_INSERT_TAIL(&g->requests, a, link);
     }
     return a;
 }
 
-void ask_free(struct ask *a) {
-    TAILQ_REMOVE(&a->groups->asks, a, link);
+void replica_query_free(struct replica_query *a) {
+    TAILQ_REMOVE(&a->groups->requests, a, link);
     free(a);
 }
 
-uint64_t ask_send(struct groups *g, uint32_t node, enum peer_op op, const struct replica_request *req,
-                  uint64_t timeout_ms, peers_reply_cb *cb, void *ctx) {
+uint64_t replica_query_send(struct groups *g, uint32_t node, enum peer_op op, const struct replica_request *req,
+                            uint64_t timeout_ms, peers_reply_cb *cb, void *ctx) {
     struct buf body;
     buf_init(&body, PEER_BODY_MAX);
     replica_request_encode(req, &body);

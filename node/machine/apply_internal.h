@@ -16,7 +16,7 @@ struct apply_context {
     uint64_t revision;          /* The revision that the command gives to spaces; see space_revision_load. */
     uint32_t changes;           /* Number of keys changed so far, in all spaces. */
     /* These flags are for a command that is embedded in a cross-group transaction. */
-    bool joint;    /* It is embedded, so a failed comparison refuses it. */
+    bool embedded; /* It is embedded, so a failed comparison refuses it. */
     bool prepares; /* Prepare phase: validate, but write nothing. */
     bool decided;  /* Commit phase: it was prepared, and must not be refused now. */
     struct machine_effects *effects;
@@ -93,21 +93,21 @@ int machine_partition_put(struct apply_context *a, struct bucket_partition *s);
 void machine_count_subtract(uint64_t *count, uint64_t by);
 
 /* undo.c: keeps a version for undo. `row` is its value in NAMES, and `head` points into it. */
-int machine_past_add(struct apply_context *a, const struct name *n, struct slice row, const struct name_head *head,
-                     struct bucket_partition *s);
+int machine_old_versions_add(struct apply_context *a, const struct name *n, struct slice row,
+                             const struct name_head *head, struct bucket_partition *s);
 /* Checks whether the name has an undo version that has not expired. */
-int machine_past_holds(struct apply_context *a, const struct name *n, const struct bucket_partition *s,
-                       bool *ret_holds);
+int machine_old_versions_holds(struct apply_context *a, const struct name *n, const struct bucket_partition *s,
+                               bool *ret_holds);
 /* These delete an undo version. The first releases its chunks; the second passes the row and its chunks to the
  * caller. */
-int machine_past_forget(struct apply_context *a, const struct name *n, const struct row_key *key,
-                        struct bucket_partition *s);
-int machine_past_take(struct apply_context *a, const struct name *n, const struct row_key *key,
-                      struct bucket_partition *s, struct buf *ret_row);
-/* machine_past_clear deletes all undo versions of a name. Call machine_past_look before the command's first write, to
- * find corrupt rows in time. */
-int machine_past_look(struct apply_context *a, const struct name *n, struct bucket_partition *s);
-int machine_past_clear(struct apply_context *a, const struct name *n, struct bucket_partition *s);
+int machine_old_versions_forget(struct apply_context *a, const struct name *n, const struct row_key *key,
+                                struct bucket_partition *s);
+int machine_old_versions_take(struct apply_context *a, const struct name *n, const struct row_key *key,
+                              struct bucket_partition *s, struct buf *ret_row);
+/* machine_old_versions_clear deletes all undo versions of a name. Call machine_old_versions_check before the command's
+ * first write, to find corrupt rows in time. */
+int machine_old_versions_check(struct apply_context *a, const struct name *n, struct bucket_partition *s);
+int machine_old_versions_clear(struct apply_context *a, const struct name *n, struct bucket_partition *s);
 
 /* version_remove.c: NAME_RM with a version. */
 int machine_remove_version(struct apply_context *a, const struct command *c, struct command_result *r);
@@ -115,7 +115,7 @@ int machine_remove_version(struct apply_context *a, const struct command *c, str
 /* clients.c: exactly-once execution, after Lee et al., "Implementing Linearizability at Large Scale and Low Latency"
  * (RIFL), SOSP 2015, §3. If *ret_known is set, the command is a repeat, and its result was appended to `result`. */
 int machine_client_recall(struct apply_context *a, const struct command *c, struct buf *result, bool *ret_known);
-int machine_client_record(struct apply_context *a, const struct command *c, struct slice answer);
+int machine_client_record(struct apply_context *a, const struct command *c, struct slice response);
 
 /* root.c: machine_root_get returns ERR_NOT_FOUND before ROOT_INIT. */
 int machine_root_get(struct apply_context *a, struct root_value *out);

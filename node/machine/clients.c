@@ -5,10 +5,10 @@
 #include "node/machine/apply_internal.h"
 
 #define CLIENT_IDLE_MS (24ull * 60 * 60 * 1000) /* The rows of a client that is idle for longer may be deleted. */
-#define ANSWERS_DROP_MAX 1024 /* Limit on the results that one command deletes; later commands delete the rest. */
-#define ANSWERS_DROP_EVERY 16 /* Acknowledged results are deleted in batches of this size. */
-#define SWEEP_EVERY 8         /* A command sweeps for idle clients if its seq is a multiple of this. */
-#define SWEEP_ONCE 4          /* Number of clients that each command of a short-lived client checks. */
+#define RESPONSES_DROP_MAX 1024 /* Limit on the results that one command deletes; later commands delete the rest. */
+#define RESPONSES_DROP_EVERY 16 /* Acknowledged results are deleted in batches of this size. */
+#define SWEEP_EVERY 8           /* A command sweeps for idle clients if its seq is a multiple of this. */
+#define SWEEP_ONCE 4            /* Number of clients that each command of a short-lived client checks. */
 
 /* An unknown client has acknowledged nothing. */
 static int client_get(struct apply_context *a, uint64_t client, struct client_value *out) {
@@ -26,14 +26,14 @@ static int client_get(struct apply_context *a, uint64_t client, struct client_va
     return rc;
 }
 
-static int answer_stale(struct buf *result) {
+static int response_stale(struct buf *result) {
     command_result_encode(&(struct command_result){.status = ERR_STALE}, result);
     return result->error;
 }
 
 int machine_client_recall(struct apply_context *a, const struct command *c, struct buf *result, bool *ret_known) {
     struct row_key key;
-    struct slice answer;
+    struct slice response;
     CHECK(c->client != 0);
     *ret_known = true;
     int rc = client_get(a, c->client, &a->client);
@@ -41,31 +41,31 @@ int machine_client_recall(struct apply_context *a, const struct command *c, stru
         return rc;
     }
     if (c->seq < a->client.ack_below) {
-        return answer_stale(result);
+        return response_stale(result);
     }
     row_key_result(a->arc, c->client, c->seq, &key);
-    rc = apply_get_row(a, row_client_table(a->arc), &key, &answer);
+    rc = apply_get_row(a, row_client_table(a->arc), &key, &response);
     if (rc == ERR_NOT_FOUND) {
         *ret_known = false;
         return 0;
     }
     if (rc == 0) {
-        buf_append(result, answer.bytes, answer.size);
+        buf_append(result, response.bytes, response.size);
         rc = result->error;
     }
     return rc;
 }
 
 /* Deletes a batch of the client's results with a seq in [0, last]. Sets *ret_left if some may remain. */
-static int answers_drop(struct apply_context *a, uint64_t client, uint64_t last, bool *ret_left) {
+static int responses_drop(struct apply_context *a, uint64_t client, uint64_t last, bool *ret_left) {
     struct row_key from, to;
     size_t deleted = 0;
     row_key_result(a->arc, client, 0, &from);
     row_key_result(a->arc, client, last, &to);
-    int rc = txn_del_range(a->t, row_client_table(a->arc), row_key_slice(&from), row_key_slice(&to), ANSWERS_DROP_MAX,
+    int rc = txn_del_range(a->t, row_client_table(a->arc), row_key_slice(&from), row_key_slice(&to), RESPONSES_DROP_MAX,
                            &deleted);
-    CHECK(rc != 0 || deleted <= ANSWERS_DROP_MAX);
-    *ret_left = deleted == ANSWERS_DROP_MAX;
+    CHECK(rc != 0 || deleted <= RESPONSES_DROP_MAX);
+    *ret_left = deleted == RESPONSES_DROP_MAX;
     return rc;
 }
 
@@ -105,7 +105,7 @@ static int client_sweep(struct apply_context *a, uint64_t client, uint64_t *ret_
     if (rc != 0 || a->stamp_ms <= value.stamp_ms || a->stamp_ms - value.stamp_ms <= CLIENT_IDLE_MS) {
         return rc;
     }
-    rc = answers_drop(a, neighbour, UINT64_MAX, &left);
+    rc = responses_drop(a, neighbour, UINT64_MAX, &left);
     if (rc == 0 && !left) {
         struct row_key key;
         row_key_client(a->arc, neighbour, &key);
@@ -125,14 +125,14 @@ static int client_sweep_some(struct apply_context *a, uint64_t client, int count
     return rc;
 }
 
-int machine_client_record(struct apply_context *a, const struct command *c, struct slice answer) {
+int machine_client_record(struct apply_context *a, const struct command *c, struct slice response) {
     struct client_value client = a->client;
     uint64_t before = client.ack_below;
     struct row_key key;
     bool left = false;
     CHECK(c->ack_below <= c->seq);
     row_key_result(a->arc, c->client, c->seq, &key);
-    int rc = txn_put(a->t, row_client_table(a->arc), row_key_slice(&key), answer);
+    int rc = txn_put(a->t, row_client_table(a->arc), row_key_slice(&key), response);
     if (rc != 0) {
         return rc;
     }
@@ -141,8 +141,8 @@ int machine_client_record(struct apply_context *a, const struct command *c, stru
     client_value_encode(&client, &a->row);
     row_key_client(a->arc, c->client, &key);
     rc = apply_put_row(a, row_client_table(a->arc), &key);
-    if (rc == 0 && client.ack_below / ANSWERS_DROP_EVERY > before / ANSWERS_DROP_EVERY) {
-        rc = answers_drop(a, c->client, client.ack_below - 1, &left);
+    if (rc == 0 && client.ack_below / RESPONSES_DROP_EVERY > before / RESPONSES_DROP_EVERY) {
+        rc = responses_drop(a, c->client, client.ack_below - 1, &left);
     }
     bool looks = command_is_once(c) || c->seq % SWEEP_EVERY == 0;
     return rc == 0 && looks ? client_sweep_some(a, c->client, command_is_once(c) ? SWEEP_ONCE : 1) : rc;

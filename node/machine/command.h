@@ -34,8 +34,8 @@
 #define VERSION_LATE_MS ((uint64_t)24 * 3600 * 1000)
 /* An abort is remembered for this long, which must exceed VERSION_LATE_MS. */
 #define VERSION_ABORTED_MS ((uint64_t)72 * 3600 * 1000)
-#define PAST_SCAN_MAX 4096 /* Rows that one command or query scans for expired versions. */
-#define PAST_BRIEF_MS 5000 /* A version replaced within this time is not kept for undo if an older one is. */
+#define OLD_VERSIONS_SCAN_MAX 4096 /* Rows that one command or query scans for expired versions. */
+#define UNDO_BRIEF_MS 5000         /* A version replaced within this time is not kept for undo if an older one is. */
 /* A multipart upload without a new part for this long is aborted. */
 #define UPLOAD_IDLE_MS ((uint64_t)7 * 24 * 3600 * 1000)
 #define UPLOAD_RESULT_MS ((uint64_t)24 * 3600 * 1000) /* A completion can be retried for this long. */
@@ -70,52 +70,52 @@ enum name_removal {
 
 /* The commands, in the order of their numbers. Numbers are sent to peers and stored in logs, so add new commands at the
  * end and never reuse one. Each command's row (command_row_internal.h) is in the file of its family. */
-#define COMMANDS(X)                                                                                                 \
-    X(NAME_PUT, name_put)                                                                                           \
-    X(NAME_RM, name_rm)                                                                                             \
-    X(REF_ADD, ref_add)               /* references chunks for a version; idempotent */                             \
-    X(REF_DEL, ref_del)               /* drops those references; idempotent */                                      \
-    X(REF_CONFIRM, ref_confirm)       /* marks the references of a live version as settled; idempotent */           \
-    X(OUTBOX_DONE, outbox_done)       /* all REF_DELs of a version have succeeded; idempotent */                    \
-    X(VERSION_SETTLE, version_settle) /* reports whether a version is live, and aborts it if not */                 \
-    X(ROOT_INIT, root_init)           /* a swarm's first command: its settings and founder */                       \
-    X(TICKET_ADD, ticket_add)                                                                                       \
-    X(MEMBER_JOIN, member_join)         /* admits a node with a ticket */                                           \
-    X(MEMBER_SET, member_set)           /* a member's own address, capacity, startup and first settings */          \
-    X(MEMBER_STATE, member_state)       /* changes a member's state to up, draining, out or gone */                 \
-    X(TICKET_DEL, ticket_del)           /* revokes a ticket */                                                      \
-    X(JOIN_EXPIRE, join_expire)         /* removes a member that was admitted but never came up */                  \
-    X(MEMBER_SETTINGS, member_settings) /* sets a member's name, zone, allowance or maintenance */                  \
-    X(ROOT_RESCUE, root_rescue)         /* one member continues alone, as a new swarm */                            \
-    X(VERSION_KEEP, version_keep)       /* postpones the settling of a version that is being written */             \
-    X(NAME_RESTORE, name_restore)       /* makes an old version current again */                                    \
-    X(PAST_DROP, past_drop)             /* deletes an old version */                                                \
-    X(PAST_EXPIRE, past_expire)         /* deletes the expired undo versions in a range of names */                 \
-    X(BUCKET_SET, bucket_set)           /* sets one partition's copy of a bucket's settings */                      \
-    X(SPACE_TXN, space_txn)             /* compares, reads and changes keys of a space */                           \
-    X(LEASES, leases)                   /* records the leader's verdict on leases */                                \
-    X(NAME_FENCE, name_fence)           /* records a fencing token for a name */                                    \
-    X(SPACE_SET, space_set)             /* sets a space's size limit, or removes the space */                       \
-    X(NAME_CHECK, name_check)           /* tests a name's version, for a cross-group transaction */                 \
-    X(TXN_PREPARE, txn_prepare)         /* validates an embedded command, and stores it as an intent */             \
-    X(TXN_DECIDE, txn_decide)           /* applies the deciding command, which commits the transaction */           \
-    X(TXN_RESOLVE, txn_resolve)         /* applies or discards an intent */                                         \
-    X(TXN_PUSH, txn_push)               /* reports whether it committed, and aborts it if not */                    \
-    X(TXN_FORGET, txn_forget)           /* deletes a decision that no participant needs any more */                 \
-    X(SPACE_ERA, space_era)             /* after a rescue, raises revisions above all earlier ones */               \
-    X(ROOT_UPGRADE, root_upgrade)       /* raises the active protocol version */                                    \
-    X(ROOT_REPLICAS, root_replicas)     /* changes the replica count */                                             \
-    X(CLIENT_LOGIN, client_login)       /* registers a remote client with a ticket */                               \
-    X(CLIENT_REVOKE, client_revoke)     /* deletes the record of a remote client */                                 \
-    X(ERA_RAISE, era_raise)             /* after a restore, revisions continue above those of the old swarm */      \
-    X(FENCE_LOAD, fence_load)           /* like NAME_FENCE, for a fence from a backup */                            \
-    X(NAME_UPDATE, name_update)         /* changes the attributes or the lock of a version in place */              \
-    X(BUCKET_CHANGE, bucket_change)     /* changes a partition's copy of a bucket record, in a transaction */       \
-    X(UPLOAD_END, upload_end)           /* aborts a multipart upload, or releases one that has ended */             \
-    X(VERSION_PIN, version_pin)         /* keeps the chunks of a version that a node is reading */                  \
-    X(REF_CLASS, ref_class)             /* sets whether references need whole copies; idempotent */                 \
-    X(CHUNK_MARK, chunk_mark)           /* lets replicas replace their copies of a chunk with shards; idempotent */ \
-    X(BUCKET_STORAGE, bucket_storage)   /* sets one partition's copy of a bucket's storage policy */
+#define COMMANDS(X)                                                                                                    \
+    X(NAME_PUT, name_put)                                                                                              \
+    X(NAME_RM, name_rm)                                                                                                \
+    X(REF_ADD, ref_add)               /* references chunks for a version; idempotent */                                \
+    X(REF_DEL, ref_del)               /* drops those references; idempotent */                                         \
+    X(REF_CONFIRM, ref_confirm)       /* marks the references of a live version as settled; idempotent */              \
+    X(OUTBOX_DONE, outbox_done)       /* all REF_DELs of a version have succeeded; idempotent */                       \
+    X(VERSION_SETTLE, version_settle) /* reports whether a version is live, and aborts it if not */                    \
+    X(ROOT_INIT, root_init)           /* a swarm's first command: its settings and founder */                          \
+    X(TICKET_ADD, ticket_add)                                                                                          \
+    X(MEMBER_JOIN, member_join)                 /* admits a node with a ticket */                                      \
+    X(MEMBER_SET, member_set)                   /* a member's own address, capacity, startup and first settings */     \
+    X(MEMBER_STATE, member_state)               /* changes a member's state to up, draining, out or gone */            \
+    X(TICKET_DEL, ticket_del)                   /* revokes a ticket */                                                 \
+    X(JOIN_EXPIRE, join_expire)                 /* removes a member that was admitted but never came up */             \
+    X(MEMBER_SETTINGS, member_settings)         /* sets a member's name, zone, allowance or maintenance */             \
+    X(ROOT_RESCUE, root_rescue)                 /* one member continues alone, as a new swarm */                       \
+    X(VERSION_KEEP, version_keep)               /* postpones the settling of a version that is being written */        \
+    X(NAME_RESTORE, name_restore)               /* makes an old version current again */                               \
+    X(OLD_VERSION_DROP, old_version_drop)       /* deletes an old version */                                           \
+    X(OLD_VERSIONS_EXPIRE, old_versions_expire) /* deletes the expired undo versions in a range of names */            \
+    X(BUCKET_SET, bucket_set)                   /* sets one partition's copy of a bucket's settings */                 \
+    X(SPACE_TXN, space_txn)                     /* compares, reads and changes keys of a space */                      \
+    X(LEASES, leases)                           /* records the leader's verdict on leases */                           \
+    X(NAME_FENCE, name_fence)                   /* records a fencing token for a name */                               \
+    X(SPACE_SET, space_set)                     /* sets a space's size limit, or removes the space */                  \
+    X(NAME_CHECK, name_check)                   /* tests a name's version, for a cross-group transaction */            \
+    X(TXN_PREPARE, txn_prepare)                 /* validates an embedded command, and stores it as an intent */        \
+    X(TXN_DECIDE, txn_decide)                   /* applies the deciding command, which commits the transaction */      \
+    X(TXN_RESOLVE, txn_resolve)                 /* applies or discards an intent */                                    \
+    X(TXN_PUSH, txn_push)                       /* reports whether it committed, and aborts it if not */               \
+    X(TXN_FORGET, txn_forget)                   /* deletes a decision that no participant needs any more */            \
+    X(SPACE_ERA, space_era)                     /* after a rescue, raises revisions above all earlier ones */          \
+    X(ROOT_UPGRADE, root_upgrade)               /* raises the active protocol version */                               \
+    X(ROOT_REPLICAS, root_replicas)             /* changes the replica count */                                        \
+    X(CLIENT_LOGIN, client_login)               /* registers a remote client with a ticket */                          \
+    X(CLIENT_REVOKE, client_revoke)             /* deletes the record of a remote client */                            \
+    X(ERA_RAISE, era_raise)                     /* after a restore, revisions continue above those of the old swarm */ \
+    X(FENCE_LOAD, fence_load)                   /* like NAME_FENCE, for a fence from a backup */                       \
+    X(NAME_UPDATE, name_update)                 /* changes the attributes or the lock of a version in place */         \
+    X(BUCKET_CHANGE, bucket_change)             /* changes a partition's copy of a bucket record, in a transaction */  \
+    X(UPLOAD_END, upload_end)                   /* aborts a multipart upload, or releases one that has ended */        \
+    X(VERSION_PIN, version_pin)                 /* keeps the chunks of a version that a node is reading */             \
+    X(REF_CLASS, ref_class)                     /* sets whether references need whole copies; idempotent */            \
+    X(CHUNK_MARK, chunk_mark)         /* lets replicas replace their copies of a chunk with shards; idempotent */      \
+    X(BUCKET_STORAGE, bucket_storage) /* sets one partition's copy of a bucket's storage policy */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -161,7 +161,7 @@ int txn_intent_decode(struct space_bytes encoded, struct txn_intent *out);
 struct command {
     uint64_t client, seq, ack_below;
     enum command_kind kind;
-    bool counts_return; /* NAME_RESTORE, NAME_RM and PAST_DROP: see SYSTEM_RETURN_STEP */
+    bool counts_return; /* NAME_RESTORE, NAME_RM and OLD_VERSION_DROP: see SYSTEM_RETURN_STEP */
     union {
         struct {
             struct name name;
@@ -231,13 +231,13 @@ struct command {
             /* VERSION_KEEP: counted from this command's stamp; 0 means that the writer has stopped. */
             uint64_t lasts_ms;
             bool if_gone; /* NAME_RESTORE: only if the name has no current version. */
-            /* OUTBOX_DONE, VERSION_SETTLE, VERSION_KEEP, PAST_DROP, and NAME_RESTORE, where zeros select the newest
-             * version. */
+            /* OUTBOX_DONE, VERSION_SETTLE, VERSION_KEEP, OLD_VERSION_DROP, and NAME_RESTORE, where zeros select the
+             * newest version. */
         } version;
         struct {
             struct name first, last; /* In table order. */
             bool no_room;            /* Space is low: expire all undo versions of buckets with default settings. */
-        } past;
+        } old_versions;
         struct {
             struct name bucket; /* Its key is unused. */
             unsigned shard;
@@ -349,7 +349,7 @@ unsigned command_traits(const uint8_t *bytes, size_t size); /* Returns 0 for byt
 /* The result of a command. */
 struct command_result {
     /* 0, or the reason for the refusal (see README.md). ERR_BUSY means that a prepared cross-group transaction
-     * conflicts: nothing was changed, and `answer` holds its txn_intent. */
+     * conflicts: nothing was changed, and `response` holds its txn_intent. */
     int status;
     /* NAME_PUT: the version now under the name, also after a refusal. NAME_RM: the removed version. */
     struct version version;
@@ -364,8 +364,8 @@ struct command_result {
      *   TXN_RESOLVE     the intent still existed, and was applied
      *   UPLOAD_END      parts remain to be released */
     bool live;
-    struct space_bytes answer; /* SPACE_TXN: for space_response_decode. Points into the input. */
-    uint8_t flags;             /* With as_object: the flags of the version's system part. */
+    struct space_bytes response; /* SPACE_TXN: for space_response_decode. Points into the input. */
+    uint8_t flags;               /* With as_object: the flags of the version's system part. */
 };
 void command_result_encode(const struct command_result *r, struct buf *out);
 int command_result_decode(const uint8_t *bytes, size_t size, struct command_result *out);
@@ -380,27 +380,27 @@ enum query_kind {
     /* -> page_ref_next: unconfirmed references older than before_ms. A page that hits the scan limit ends with an
      * arbitrary row as the place to resume, so check each row's `pending` and stamp. */
     QUERY_PENDING,
-    QUERY_REFS,    /* -> page_ref_next: all references */
-    QUERY_REF,     /* Status 0 if the version references the digest, else ERR_NOT_FOUND. */
-    QUERY_USED,    /* Status 0 if any version references the digest, else ERR_NOT_FOUND. */
-    QUERY_OUTBOX,  /* -> page_outbox_next */
-    QUERY_ROOT,    /* -> struct swarm_settings and every member row (root group only) */
-    QUERY_TICKET,  /* -> page_ticket_next: the ticket with this id, or none */
-    QUERY_TICKETS, /* -> page_ticket_next: all tickets, in the order of their ids */
-    QUERY_VERSION, /* Like QUERY_NAME, for a given current or old version. */
-    QUERY_PAST,    /* -> page_list_next: the old versions in one bucket partition, each name's newest first */
-    /* -> page_past_next: names with expired versions. A page that hits the scan limit ends with an arbitrary name as
-     * the place to resume, so check each row's `over`. */
+    QUERY_REFS,         /* -> page_ref_next: all references */
+    QUERY_REF,          /* Status 0 if the version references the digest, else ERR_NOT_FOUND. */
+    QUERY_USED,         /* Status 0 if any version references the digest, else ERR_NOT_FOUND. */
+    QUERY_OUTBOX,       /* -> page_outbox_next */
+    QUERY_ROOT,         /* -> struct swarm_settings and every member row (root group only) */
+    QUERY_TICKET,       /* -> page_ticket_next: the ticket with this id, or none */
+    QUERY_TICKETS,      /* -> page_ticket_next: all tickets, in the order of their ids */
+    QUERY_VERSION,      /* Like QUERY_NAME, for a given current or old version. */
+    QUERY_OLD_VERSIONS, /* -> page_list_next: the old versions in one bucket partition, each name's newest first */
+    /* -> page_old_version_next: names with expired versions. A page that hits the scan limit ends with an arbitrary
+     * name as the place to resume, so check each row's `over`. */
     QUERY_EXPIRED,
-    QUERY_BUCKET,     /* -> page_bucket_next: one bucket partition, or nothing */
-    QUERY_BUCKETS,    /* -> page_bucket_next: all bucket partitions in the arc */
-    QUERY_SPACE,      /* -> space_response_decode: keys of a space */
-    QUERY_CHANGES,    /* -> space_response_decode: a space's changes since a revision, in whole revisions */
-    QUERY_SPACES,     /* -> page_space_next: the spaces of the arc, in the order of their digests */
-    QUERY_LEASES,     /* -> page_lease_next: all leases of the arc */
-    QUERY_RENEW,      /* -> leases_decode: those of the given leases that exist. The leader also renews them. */
-    QUERY_TXNS,       /* -> page_txn_next: intents and decisions */
-    QUERY_PAST_TIMES, /* Like QUERY_PAST, with each row's ended_ms (FEATURE_PAST_TIMES). */
+    QUERY_BUCKET,        /* -> page_bucket_next: one bucket partition, or nothing */
+    QUERY_BUCKETS,       /* -> page_bucket_next: all bucket partitions in the arc */
+    QUERY_SPACE,         /* -> space_response_decode: keys of a space */
+    QUERY_CHANGES,       /* -> space_response_decode: a space's changes since a revision, in whole revisions */
+    QUERY_SPACES,        /* -> page_space_next: the spaces of the arc, in the order of their digests */
+    QUERY_LEASES,        /* -> page_lease_next: all leases of the arc */
+    QUERY_RENEW,         /* -> leases_decode: those of the given leases that exist. The leader also renews them. */
+    QUERY_TXNS,          /* -> page_txn_next: intents and decisions */
+    QUERY_VERSION_TIMES, /* Like QUERY_OLD_VERSIONS, with each row's ended_ms (FEATURE_VERSION_TIMES). */
     QUERY_CLIENT,  /* -> page_number_next: the revision of the last revocation; page_access_next: one record or none */
     QUERY_CLIENTS, /* Like QUERY_CLIENT, with a page of records in the order of their keys. */
     QUERY_FENCES,  /* -> page_fence_next: the fences of the arc, in the order of their ids (FEATURE_BACKUP) */
@@ -426,7 +426,7 @@ struct query {
     struct digest digest;   /* REF, USED, MARK */
     struct version version; /* REF, VERSION. OUTBOX: start after (position, version). */
     uint64_t position;      /* OUTBOX */
-    bool no_room;           /* EXPIRED: as in PAST_EXPIRE. */
+    bool no_room;           /* EXPIRED: as in OLD_VERSIONS_EXPIRE. */
     /* For paged queries: ignore the fields that give a starting point. Otherwise EXPIRED starts after `name`, and
      * BUCKETS after partition `shard` of its bucket. */
     bool from_start;
@@ -492,7 +492,7 @@ struct list_entry {
     uint64_t size, modified_ms;
     struct digest digest;
     struct attributes attributes; /* Without the user's attributes. */
-    uint64_t ended_ms;            /* QUERY_PAST_TIMES: the wall time of its replacement or removal. Otherwise 0. */
+    uint64_t ended_ms;            /* QUERY_VERSION_TIMES: the wall time of its replacement or removal. Otherwise 0. */
     enum entry_kind kind;         /* A folder has only a key; ENTRY_RESUME has a key, a version and a part. */
     uint32_t part;
 };
@@ -532,16 +532,16 @@ struct outbox_row {
 };
 int page_outbox_next(struct page_reader *p, struct chunk_ref *space, struct outbox_row *out);
 
-struct past_row {
+struct old_version_row {
     struct name name;
     bool over;
 };
-int page_past_next(struct page_reader *p, struct past_row *out);
+int page_old_version_next(struct page_reader *p, struct old_version_row *out);
 
 /* The usage of one bucket partition. */
 struct bucket_count {
     uint64_t names, bytes;
-    uint64_t past, past_bytes;         /* All old versions. */
+    uint64_t old_versions, old_bytes;  /* All old versions. */
     uint64_t retained, retained_bytes; /* The subset that versioning retains, including markers. */
 };
 /* Returns whether the quota allows `bytes` more, and another name if `one_more` is set. */

@@ -14,7 +14,7 @@ const struct command_row *command_row(enum command_kind kind) {
     return rows[kind];
 }
 
-static unsigned laters_of(const struct command_row *row) {
+static unsigned later_fields_of(const struct command_row *row) {
     unsigned count = 0;
     while (row->later && row->later[count].field.name) {
         count++;
@@ -38,11 +38,11 @@ static unsigned fixed_items(const struct command_row *row) {
 
 void command_encode(const struct command *c, struct buf *out) {
     const struct command_row *row = command_row(c->kind);
-    unsigned laters = laters_of(row);
-    while (laters > 0 && !later_is_set(&row->later[laters - 1], c)) {
-        laters--;
+    unsigned later_fields = later_fields_of(row);
+    while (later_fields > 0 && !later_is_set(&row->later[later_fields - 1], c)) {
+        later_fields--;
     }
-    cbor_put_array(out, fixed_items(row) + laters);
+    cbor_put_array(out, fixed_items(row) + later_fields);
     cbor_put_uint(out, c->kind);
     cbor_put_uint(out, c->client);
     cbor_put_uint(out, c->seq);
@@ -52,7 +52,7 @@ void command_encode(const struct command *c, struct buf *out) {
     } else {
         schema_put(&row->schema, c, out);
     }
-    for (unsigned i = 0; i < laters; i++) {
+    for (unsigned i = 0; i < later_fields; i++) {
         const struct schema schema = later_schema(&row->later[i]);
         schema_put(&schema, c, out);
     }
@@ -67,8 +67,8 @@ int command_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, s
     c.kind = (enum command_kind)cbor_get_uint(&r, COMMAND_KINDS - 1);
     const struct command_row *row = command_row(c.kind);
     const uint64_t fields = fixed_items(row);
-    const uint64_t laters = count > fields ? count - fields : 0;
-    cbor_require(&r, count >= fields && laters <= laters_of(row));
+    const uint64_t later_fields = count > fields ? count - fields : 0;
+    cbor_require(&r, count >= fields && later_fields <= later_fields_of(row));
     c.client = cbor_get_uint(&r, UINT64_MAX);
     c.seq = cbor_get_uint(&r, UINT64_MAX);
     c.ack_below = cbor_get_uint(&r, UINT64_MAX);
@@ -77,10 +77,10 @@ int command_decode(const uint8_t *bytes, size_t size, struct chunk_ref *space, s
     } else {
         schema_get(&row->schema, &r, &c);
     }
-    for (uint64_t i = 0; i < laters && !r.error; i++) {
+    for (uint64_t i = 0; i < later_fields && !r.error; i++) {
         const struct schema schema = later_schema(&row->later[i]);
         schema_get(&schema, &r, &c);
-        cbor_require(&r, i + 1 < laters || later_is_set(&row->later[i], &c));
+        cbor_require(&r, i + 1 < later_fields || later_is_set(&row->later[i], &c));
     }
     cbor_require(&r, !r.error && (!row->valid || row->valid(&c)));
     int rc = cbor_finish(&r);
@@ -109,6 +109,6 @@ unsigned command_traits(const uint8_t *bytes, size_t size) {
         row = row_of(bytes, size);
         traits |= row && row->claims ? row->traits & COMMAND_ADDS_BYTES : 0;
     }
-    bool asks = row && row->adds_bytes && command_decode(bytes, size, none, &c) == 0;
-    return traits | (asks && row->adds_bytes(&c) ? COMMAND_ADDS_BYTES : 0);
+    bool needs_quota = row && row->adds_bytes && command_decode(bytes, size, none, &c) == 0;
+    return traits | (needs_quota && row->adds_bytes(&c) ? COMMAND_ADDS_BYTES : 0);
 }

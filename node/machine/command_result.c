@@ -8,15 +8,15 @@
 
 void command_result_encode(const struct command_result *r, struct buf *out) {
     CHECK(err_known(r->status));
-    cbor_put_array(out, RESULT_FIELDS + (r->flags != 0 ? 2u : r->answer.size > 0));
+    cbor_put_array(out, RESULT_FIELDS + (r->flags != 0 ? 2u : r->response.size > 0));
     cbor_put_int(out, r->status);
     fields_put_version(out, &r->version);
     cbor_put_uint(out, r->modified_ms);
     cbor_put_uint(out, r->node);
     cbor_put_uint(out, r->epoch);
     cbor_put_bool(out, r->live);
-    if (r->answer.size > 0 || r->flags != 0) {
-        cbor_put_bytes(out, r->answer.bytes, r->answer.size);
+    if (r->response.size > 0 || r->flags != 0) {
+        cbor_put_bytes(out, r->response.bytes, r->response.size);
     }
     if (r->flags != 0) {
         cbor_put_uint(out, r->flags);
@@ -36,8 +36,8 @@ int command_result_decode(const uint8_t *bytes, size_t size, struct command_resu
     result.epoch = cbor_get_uint(&r, UINT64_MAX);
     result.live = cbor_get_bool(&r);
     if (fields > RESULT_FIELDS) {
-        result.answer.bytes = cbor_get_bytes(&r, MACHINE_ROW_MAX, &result.answer.size);
-        cbor_require(&r, result.answer.size > 0 || fields > RESULT_FIELDS + 1);
+        result.response.bytes = cbor_get_bytes(&r, MACHINE_ROW_MAX, &result.response.size);
+        cbor_require(&r, result.response.size > 0 || fields > RESULT_FIELDS + 1);
     }
     if (fields > RESULT_FIELDS + 1) {
         result.flags = (uint8_t)cbor_get_uint(&r, SYSTEM_FLAGS);

@@ -94,8 +94,8 @@ bool machine_known_result(const struct machine_arc *arc, struct machine_time at,
 /* Runs a query, and appends the response to `out`. Returns ERR_INVALID if the query is malformed or outside the arc, or
  * a storage error. Outcomes such as ERR_NOT_FOUND are inside the response, as its status. */
 int machine_query(struct txn *t, const struct machine_arc *arc, const uint8_t *query, size_t size, struct buf *out);
-/* Like machine_query, for a replica whose last applied entry has the time `applied`. Only QUERY_PAST_TIMES needs that,
- * to convert the group's time to the wall clock. */
+/* Like machine_query, for a replica whose last applied entry has the time `applied`. Only QUERY_VERSION_TIMES needs
+ * that, to convert the group's time to the wall clock. */
 int machine_query_at(struct txn *t, const struct machine_arc *arc, struct machine_time applied, const uint8_t *query,
                      size_t size, struct buf *out);
 /* Checks whether the arc has a hold: a cross-group transaction or a fence, either of which can block a command that

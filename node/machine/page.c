@@ -15,7 +15,7 @@
 #define OUTBOX_FIELDS 3
 #define MEMBER_ROW_MAX 512
 #define TICKET_ROW_FIELDS 2
-#define PAST_ROW_FIELDS (FIELDS_NAME + 1)
+#define OLD_VERSIONS_ROW_FIELDS (FIELDS_NAME + 1)
 #define BUCKET_ROW_FIELDS 2
 #define LEASE_ROW_FIELDS 3
 
@@ -46,8 +46,9 @@ static const struct field list_fields[] = {F_WHOLE(key_codec),
                                            F_STRUCT(struct list_entry, attributes.system, system_schema)};
 static const struct schema list_schema = {SCHEMA(struct list_entry, list_fields), .later = 2};
 
-static const struct field past_fields[] = {F_OWN(struct past_row, name, field_any_name), F_BOOL(struct past_row, over)};
-static const struct schema past_schema = {SCHEMA(struct past_row, past_fields)};
+static const struct field old_versions_fields[] = {F_OWN(struct old_version_row, name, field_any_name),
+                                                   F_BOOL(struct old_version_row, over)};
+static const struct schema old_versions_schema = {SCHEMA(struct old_version_row, old_versions_fields)};
 
 static const struct field settings_fields[] = {F_PART(struct root_value, settings, swarm_settings_schema),
                                                F_UINT(struct root_value, epoch),
@@ -135,8 +136,8 @@ void page_put_entry(struct page *p, const struct list_entry *e) {
     }
 }
 
-void page_put_upload(struct page *p, const struct past_row *row) {
-    schema_encode(&past_schema, row, begin_row(p, 0));
+void page_put_upload(struct page *p, const struct old_version_row *row) {
+    schema_encode(&old_versions_schema, row, begin_row(p, 0));
 }
 
 void page_put_ref(struct page *p, const struct digest *d, const struct version *v, const struct ref_value *value,
@@ -188,8 +189,8 @@ void page_put_ticket(struct page *p, const uint8_t id[TICKET_ID_SIZE], struct sl
     buf_append(b, value.bytes, value.size);
 }
 
-void page_put_past(struct page *p, struct slice bucket, const struct name_head *head, bool over) {
-    struct buf *b = begin_row(p, PAST_ROW_FIELDS);
+void page_put_old_version(struct page *p, struct slice bucket, const struct name_head *head, bool over) {
+    struct buf *b = begin_row(p, OLD_VERSIONS_ROW_FIELDS);
     cbor_put_text(b, (const char *)bucket.bytes, bucket.size);
     cbor_put_text(b, head->key, head->key_size);
     cbor_put_bool(b, over);
@@ -407,8 +408,8 @@ int page_ticket_next(struct page_reader *p, struct ticket_row *out) {
     return rc;
 }
 
-int page_past_next(struct page_reader *p, struct past_row *out) {
-    return row_next(p, &past_schema, out);
+int page_old_version_next(struct page_reader *p, struct old_version_row *out) {
+    return row_next(p, &old_versions_schema, out);
 }
 
 int page_bucket_next(struct page_reader *p, struct bucket_row *out) {

@@ -27,7 +27,7 @@ int page_finish(struct page *p, int status, struct buf *out);
 /* Each of these adds a row. Call page_has_space first. */
 void page_put_list(struct page *p, const struct list_entry *e);
 void page_put_entry(struct page *p, const struct list_entry *e);
-void page_put_upload(struct page *p, const struct past_row *row);
+void page_put_upload(struct page *p, const struct old_version_row *row);
 void page_put_ref(struct page *p, const struct digest *d, const struct version *v, const struct ref_value *value,
                   uint8_t k);
 /* `value` is the stored row; its name and chunks are copied in encoded form. */
@@ -38,7 +38,7 @@ void page_put_member(struct page *p, struct slice value);
 void page_put_number(struct page *p, uint64_t number);
 void page_put_encoded(struct page *p, struct slice value); /* One CBOR item. */
 void page_put_ticket(struct page *p, const uint8_t id[TICKET_ID_SIZE], struct slice value);
-void page_put_past(struct page *p, struct slice bucket, const struct name_head *head, bool over);
+void page_put_old_version(struct page *p, struct slice bucket, const struct name_head *head, bool over);
 void page_put_bucket(struct page *p, struct slice bucket, struct slice value);
 void page_put_space(struct page *p, struct slice value);
 void page_put_fence(struct page *p, const struct fence_entry *e);

@@ -6,14 +6,14 @@
 #include "dht/ring.h"
 #include "node/machine/fields_internal.h"
 #include "node/machine/files/marks_internal.h"
-#include "node/machine/files/past_internal.h"
+#include "node/machine/files/old_versions_internal.h"
 #include "node/machine/root/root_clients_internal.h"
 #include "node/machine/spaces/space_internal.h"
 #include "node/machine/txns/txns_internal.h"
 #include "node/machine/files/upload_internal.h"
 
-#define STATUS_ANSWER_FIELDS 1
-#define NAME_ANSWER_FIELDS 2 /* status, row */
+#define STATUS_RESPONSE_FIELDS 1
+#define NAME_RESPONSE_FIELDS 2 /* status, row */
 
 struct query_context {
     struct txn *t;
@@ -27,23 +27,23 @@ struct query_row {
     struct schema schema;                 /* The items after the kind. */
     bool (*valid)(const struct query *q); /* Further conditions for the decoder only; may be NULL. */
     bool (*belongs)(const struct machine_arc *arc, const struct query *q); /* NULL for a query of the root group. */
-    int (*answer)(const struct query_context *a);
+    int (*response)(const struct query_context *a);
 };
 
 /* ---- one row ---- */
 
-static int answer_status(const struct query_context *a, int status) {
-    cbor_put_array(a->out, STATUS_ANSWER_FIELDS);
+static int response_status(const struct query_context *a, int status) {
+    cbor_put_array(a->out, STATUS_RESPONSE_FIELDS);
     cbor_put_int(a->out, status);
     return a->out->error;
 }
 
-static int answer_row(const struct query_context *a, int rc, struct slice value) {
+static int response_row(const struct query_context *a, int rc, struct slice value) {
     if (rc == ERR_NOT_FOUND || rc == ERR_NO_BUCKET) {
-        return answer_status(a, rc);
+        return response_status(a, rc);
     }
     if (rc == 0) {
-        cbor_put_array(a->out, NAME_ANSWER_FIELDS);
+        cbor_put_array(a->out, NAME_RESPONSE_FIELDS);
         cbor_put_int(a->out, 0);
         buf_append(a->out, value.bytes, value.size);
         rc = a->out->error;
@@ -56,27 +56,27 @@ static int query_name(const struct query_context *a) {
     struct slice value = {0};
     row_key_name(&a->q->name, &key);
     int rc = txn_get(a->t, TABLE_NAMES, row_key_slice(&key), &value);
-    return answer_row(a, rc, value);
+    return response_row(a, rc, value);
 }
 
 static int query_version(const struct query_context *a) {
     struct slice value = {0};
     int rc = machine_version_find(a->t, &a->q->name, &a->q->version, &value);
-    return answer_row(a, rc, value);
+    return response_row(a, rc, value);
 }
 
 static int query_object(const struct query_context *a) {
     struct slice value = {0};
     int rc = machine_object_find(a->t, &a->q->name, &a->q->version, &value);
-    return answer_row(a, rc, value);
+    return response_row(a, rc, value);
 }
 
 int machine_name_response(const uint8_t *bytes, size_t size, struct chunk_ref *space, struct name_row *out) {
     struct cbor_reader r;
     cbor_reader_init(&r, bytes, size);
-    uint64_t fields = cbor_get_array(&r, NAME_ANSWER_FIELDS);
+    uint64_t fields = cbor_get_array(&r, NAME_RESPONSE_FIELDS);
     int status = field_get_status(&r);
-    cbor_require(&r, fields == (status == 0 ? NAME_ANSWER_FIELDS : STATUS_ANSWER_FIELDS));
+    cbor_require(&r, fields == (status == 0 ? NAME_RESPONSE_FIELDS : STATUS_RESPONSE_FIELDS));
     if (r.error) {
         return r.error;
     }
@@ -90,7 +90,7 @@ int machine_name_response(const uint8_t *bytes, size_t size, struct chunk_ref *s
 int machine_status_response(const uint8_t *bytes, size_t size) {
     struct cbor_reader r;
     cbor_reader_init(&r, bytes, size);
-    cbor_expect_array(&r, STATUS_ANSWER_FIELDS);
+    cbor_expect_array(&r, STATUS_RESPONSE_FIELDS);
     int status = field_get_status(&r);
     int rc = cbor_finish(&r);
     return rc == 0 ? status : rc;
@@ -101,7 +101,7 @@ static int query_ref(const struct query_context *a) {
     struct slice value;
     row_key_ref(&a->q->digest, &a->q->version, &key);
     int rc = txn_get(a->t, TABLE_REFS, row_key_slice(&key), &value);
-    return rc == 0 || rc == ERR_NOT_FOUND ? answer_status(a, rc) : rc;
+    return rc == 0 || rc == ERR_NOT_FOUND ? response_status(a, rc) : rc;
 }
 
 static int query_used(const struct query_context *a) {
@@ -112,7 +112,7 @@ static int query_used(const struct query_context *a) {
     if ((rc == 0 || rc == ERR_DAMAGED) && !slice_starts(key, row_key_slice(&at))) {
         rc = ERR_NOT_FOUND;
     }
-    return rc == 0 || rc == ERR_NOT_FOUND ? answer_status(a, rc) : rc;
+    return rc == 0 || rc == ERR_NOT_FOUND ? response_status(a, rc) : rc;
 }
 
 /* ---- pages ---- */
@@ -257,12 +257,12 @@ static int fill_clients(const struct query_context *a, struct page *page) {
     return machine_client_records(a->t, a->q, page);
 }
 
-static int fill_past(const struct query_context *a, struct page *page) {
-    return machine_past_list(a->t, a->applied, a->q, page);
+static int fill_old_versions(const struct query_context *a, struct page *page) {
+    return machine_old_versions_list(a->t, a->applied, a->q, page);
 }
 
 static int fill_over(const struct query_context *a, struct page *page) {
-    return machine_past_expired(a->t, a->arc, a->q, page);
+    return machine_old_versions_expired(a->t, a->arc, a->q, page);
 }
 
 static int fill_buckets(const struct query_context *a, struct page *page) {
@@ -271,7 +271,7 @@ static int fill_buckets(const struct query_context *a, struct page *page) {
 
 typedef int fill_page(const struct query_context *a, struct page *page);
 
-static int answer_page(const struct query_context *a, fill_page *fill, uint64_t count_max, size_t bytes_max) {
+static int response_page(const struct query_context *a, fill_page *fill, uint64_t count_max, size_t bytes_max) {
     struct page page;
     page_init(&page, count_max, bytes_max);
     int rc = fill(a, &page);
@@ -287,43 +287,43 @@ static int answer_page(const struct query_context *a, fill_page *fill, uint64_t 
 /* ---- handlers and arc checks ---- */
 
 static int page_of_names(const struct query_context *a) {
-    return answer_page(a, fill_list, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
+    return response_page(a, fill_list, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
 }
 
 static int page_of_refs(const struct query_context *a) {
-    return answer_page(a, fill_refs, page_limit(a->q, REFS_PAGE_MAX), PAGE_BYTES_MAX);
+    return response_page(a, fill_refs, page_limit(a->q, REFS_PAGE_MAX), PAGE_BYTES_MAX);
 }
 
 static int page_of_outbox(const struct query_context *a) {
-    return answer_page(a, fill_outbox, page_limit(a->q, OUTBOX_PAGE_MAX), PAGE_OUTBOX_BYTES_MAX);
+    return response_page(a, fill_outbox, page_limit(a->q, OUTBOX_PAGE_MAX), PAGE_OUTBOX_BYTES_MAX);
 }
 
 static int page_of_root(const struct query_context *a) {
-    return answer_page(a, fill_root, 1 + MEMBERS_MAX, SIZE_MAX);
+    return response_page(a, fill_root, 1 + MEMBERS_MAX, SIZE_MAX);
 }
 
 static int page_of_ticket(const struct query_context *a) {
-    return answer_page(a, fill_tickets, 1, PAGE_BYTES_MAX);
+    return response_page(a, fill_tickets, 1, PAGE_BYTES_MAX);
 }
 
 static int page_of_tickets(const struct query_context *a) {
-    return answer_page(a, fill_tickets, page_limit(a->q, TICKETS_PAGE_MAX), PAGE_BYTES_MAX);
+    return response_page(a, fill_tickets, page_limit(a->q, TICKETS_PAGE_MAX), PAGE_BYTES_MAX);
 }
 
 static int page_of_clients(const struct query_context *a) {
-    return answer_page(a, fill_clients, 1 + ACCESS_PAGE_MAX, PAGE_BYTES_MAX);
+    return response_page(a, fill_clients, 1 + ACCESS_PAGE_MAX, PAGE_BYTES_MAX);
 }
 
-static int page_of_past(const struct query_context *a) {
-    return answer_page(a, fill_past, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
+static int page_of_old_versions(const struct query_context *a) {
+    return response_page(a, fill_old_versions, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
 }
 
 static int page_of_over(const struct query_context *a) {
-    return answer_page(a, fill_over, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
+    return response_page(a, fill_over, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
 }
 
 static int page_of_buckets(const struct query_context *a) {
-    return answer_page(a, fill_buckets, page_limit(a->q, BUCKETS_PAGE_MAX), PAGE_BYTES_MAX);
+    return response_page(a, fill_buckets, page_limit(a->q, BUCKETS_PAGE_MAX), PAGE_BYTES_MAX);
 }
 
 static int fill_spaces(const struct query_context *a, struct page *page) {
@@ -331,7 +331,7 @@ static int fill_spaces(const struct query_context *a, struct page *page) {
 }
 
 static int page_of_spaces(const struct query_context *a) {
-    return answer_page(a, fill_spaces, page_limit(a->q, SPACES_PAGE_MAX), PAGE_BYTES_MAX);
+    return response_page(a, fill_spaces, page_limit(a->q, SPACES_PAGE_MAX), PAGE_BYTES_MAX);
 }
 
 static int fill_leases(const struct query_context *a, struct page *page) {
@@ -339,7 +339,7 @@ static int fill_leases(const struct query_context *a, struct page *page) {
 }
 
 static int page_of_leases(const struct query_context *a) {
-    return answer_page(a, fill_leases, page_limit(a->q, LEASES_PAGE_MAX), PAGE_BYTES_MAX);
+    return response_page(a, fill_leases, page_limit(a->q, LEASES_PAGE_MAX), PAGE_BYTES_MAX);
 }
 
 static int fill_txns(const struct query_context *a, struct page *page) {
@@ -347,7 +347,7 @@ static int fill_txns(const struct query_context *a, struct page *page) {
 }
 
 static int page_of_txns(const struct query_context *a) {
-    return answer_page(a, fill_txns, page_limit(a->q, TXNS_PAGE_MAX), PAGE_BYTES_MAX);
+    return response_page(a, fill_txns, page_limit(a->q, TXNS_PAGE_MAX), PAGE_BYTES_MAX);
 }
 
 static int leases_left(const struct query_context *a) {
@@ -426,7 +426,7 @@ static int fill_fences(const struct query_context *a, struct page *page) {
 }
 
 static int page_of_fences(const struct query_context *a) {
-    return answer_page(a, fill_fences, FENCES_PAGE_MAX, PAGE_BYTES_MAX);
+    return response_page(a, fill_fences, FENCES_PAGE_MAX, PAGE_BYTES_MAX);
 }
 
 static bool any_arc(const struct machine_arc *arc, const struct query *q) {
@@ -442,7 +442,7 @@ static int fill_era(const struct query_context *a, struct page *page) {
 }
 
 static int page_of_era(const struct query_context *a) {
-    return answer_page(a, fill_era, 1, PAGE_BYTES_MAX);
+    return response_page(a, fill_era, 1, PAGE_BYTES_MAX);
 }
 
 /* ---- listings and uploads ---- */
@@ -452,7 +452,7 @@ static int fill_entries(const struct query_context *a, struct page *page) {
 }
 
 static int page_of_entries(const struct query_context *a) {
-    return answer_page(a, fill_entries, page_limit(a->q, LISTING_PAGE_MAX) + 1, PAGE_BYTES_MAX);
+    return response_page(a, fill_entries, page_limit(a->q, LISTING_PAGE_MAX) + 1, PAGE_BYTES_MAX);
 }
 
 static int fill_uploads_over(const struct query_context *a, struct page *page) {
@@ -460,7 +460,7 @@ static int fill_uploads_over(const struct query_context *a, struct page *page) {
 }
 
 static int page_of_uploads_over(const struct query_context *a) {
-    return answer_page(a, fill_uploads_over, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
+    return response_page(a, fill_uploads_over, page_limit(a->q, LIST_ENTRIES_MAX), PAGE_BYTES_MAX);
 }
 
 /* ---- coded chunks ---- */
@@ -471,7 +471,7 @@ static int fill_mark(const struct query_context *a, struct page *page) {
 }
 
 static int page_of_mark(const struct query_context *a) {
-    return answer_page(a, fill_mark, MARK_PAGE_ROWS, PAGE_BYTES_MAX);
+    return response_page(a, fill_mark, MARK_PAGE_ROWS, PAGE_BYTES_MAX);
 }
 
 /* ---- encodings ---- */
@@ -535,9 +535,9 @@ static const struct field version_fields[] = {F_OWN(struct query, name, field_an
                                               F_FIXED(struct query, version)};
 static const struct field list_fields[] = {F_OWN(struct query, name, field_prefix), F_UINT(struct query, shard),
                                            F_WHOLE(after_codec), F_UINT(struct query, limit)};
-static const struct field past_fields[] = {F_OWN(struct query, name, field_prefix), F_UINT(struct query, shard),
-                                           F_WHOLE(after_codec), F_UINT(struct query, limit),
-                                           F_FIXED(struct query, version)};
+static const struct field old_versions_fields[] = {F_OWN(struct query, name, field_prefix), F_UINT(struct query, shard),
+                                                   F_WHOLE(after_codec), F_UINT(struct query, limit),
+                                                   F_FIXED(struct query, version)};
 static const struct field over_fields[] = {F_UINT(struct query, limit), F_UINT(struct query, before_ms),
                                            F_BOOL(struct query, no_room), F_BOOL(struct query, from_start),
                                            F_WHOLE(last_name_codec)};
@@ -616,7 +616,7 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_PARTS] = {FIELDS(parts_fields), parts_valid, name_belongs, page_of_entries},
     [QUERY_UPLOADS_EXPIRED] = {FIELDS(over_fields), NULL, over_belongs, page_of_uploads_over},
     [QUERY_OBJECT] = {FIELDS(version_fields), NULL, name_belongs, query_object},
-    [QUERY_PAST] = {FIELDS(past_fields), shard_valid, partition_belongs, page_of_past},
+    [QUERY_OLD_VERSIONS] = {FIELDS(old_versions_fields), shard_valid, partition_belongs, page_of_old_versions},
     [QUERY_EXPIRED] = {FIELDS(over_fields), NULL, over_belongs, page_of_over},
     [QUERY_BUCKET] = {FIELDS(bucket_fields), shard_valid, partition_belongs, page_of_buckets},
     [QUERY_BUCKETS] = {FIELDS(buckets_fields), NULL, buckets_belong, page_of_buckets},
@@ -632,7 +632,7 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_ERA] = {{0}, NULL, any_arc, page_of_era},
     [QUERY_MARK] = {FIELDS(digest_fields), NULL, digest_belongs, page_of_mark},
     [QUERY_MARKS] = {{0}, NULL, any_arc, page_of_mark},
-    [QUERY_PAST_TIMES] = {FIELDS(past_fields), shard_valid, partition_belongs, page_of_past},
+    [QUERY_VERSION_TIMES] = {FIELDS(old_versions_fields), shard_valid, partition_belongs, page_of_old_versions},
 };
 
 /* ---- public functions ---- */
@@ -695,7 +695,7 @@ int machine_query_at(struct txn *t, const struct machine_arc *arc, struct machin
         return ERR_INVALID;
     }
     const struct query_context a = {.t = t, .arc = arc, .applied = applied, .q = &q, .out = out};
-    int rc = row->answer(&a);
+    int rc = row->response(&a);
     CHECK(rc != ERR_NOT_FOUND);
     return rc;
 }

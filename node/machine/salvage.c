@@ -7,7 +7,7 @@
 #include "crypto/errors.h"
 #include "node/wire/name.h"
 #include "node/machine/files/marks_internal.h"
-#include "node/machine/files/past_internal.h"
+#include "node/machine/files/old_versions_internal.h"
 #include "node/machine/rows/rows_internal.h"
 #include "node/machine/spaces/space_internal.h"
 #include "node/machine/files/upload_internal.h"
@@ -40,7 +40,7 @@ static bool decode_file(const struct salvage_cursor *c, struct slice value, stru
         return false;
     }
     out->version = row.version;
-    out->is_current = !c->in_past;
+    out->is_current = !c->in_old_versions;
     out->chunk_count = row.is_inline ? 0 : row.chunk_count;
     return true;
 }
@@ -48,9 +48,9 @@ static bool decode_file(const struct salvage_cursor *c, struct slice value, stru
 int salvage_next_file(struct txn *t, struct salvage_cursor *cursor, struct salvage_file *out) {
     for (;;) {
         struct slice value;
-        int rc = next_row(t, cursor->in_past ? TABLE_PAST : TABLE_NAMES, cursor, &value);
-        if (rc == ERR_NOT_FOUND && !cursor->in_past) {
-            *cursor = (struct salvage_cursor){.in_past = true};
+        int rc = next_row(t, cursor->in_old_versions ? TABLE_OLD_VERSIONS : TABLE_NAMES, cursor, &value);
+        if (rc == ERR_NOT_FOUND && !cursor->in_old_versions) {
+            *cursor = (struct salvage_cursor){.in_old_versions = true};
         } else if (rc != 0 || decode_file(cursor, value, out)) {
             return rc;
         }
@@ -118,17 +118,17 @@ static int index_version(struct txn *t, struct slice key) {
     struct slice value;
     struct name_head head;
     struct name n;
-    if (!past_key_is_retained(key)) {
+    if (!old_version_key_is_retained(key)) {
         return 0;
     }
     txn_forget(t);
-    int rc = txn_get(t, TABLE_PAST, key, &value);
-    rc = rc ? rc : past_name_of(key, value, &n);
+    int rc = txn_get(t, TABLE_OLD_VERSIONS, key, &value);
+    rc = rc ? rc : old_version_name_of(key, value, &n);
     rc = rc ? rc : name_head_decode(value, &head);
     if (rc != 0) {
         return rc;
     }
-    const struct retained_value entry = {.ended = past_key_ended(key), .version = head.version};
+    const struct retained_value entry = {.ended = old_version_key_ended(key), .version = head.version};
     rc = put_index(t, &n, &entry.version, &entry);
     return rc == 0 && name_head_is(&head, &VERSION_NULL) ? put_index(t, &n, &VERSION_NULL, &entry) : rc;
 }
@@ -150,7 +150,7 @@ static int visit_keys(struct txn *t, const struct machine_arc *arc, enum txn_tab
 
 int salvage_index_retained(struct txn *t, const struct machine_arc *arc) {
     int rc = visit_keys(t, arc, TABLE_ABORTED, delete_index);
-    return rc ? rc : visit_keys(t, arc, TABLE_PAST, index_version);
+    return rc ? rc : visit_keys(t, arc, TABLE_OLD_VERSIONS, index_version);
 }
 
 static int delete_mark(struct txn *t, struct slice key) {

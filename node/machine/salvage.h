@@ -6,7 +6,7 @@
 
 /* A position among the rows of all arcs. All zeros is the beginning. */
 struct salvage_cursor {
-    bool in_past; /* For files: the cursor is in the old versions, which follow the current ones. */
+    bool in_old_versions; /* For files: the cursor is in the old versions, which follow the current ones. */
     uint8_t key[TXN_KEY_MAX];
     size_t key_size;
 };

@@ -3,7 +3,7 @@
 
 #include "node/peers/internal.h"
 
-unsigned address_list_find(const struct whereabouts *w, const char *addr) {
+unsigned address_list_find(const struct address_list *w, const char *addr) {
     unsigned i = 0;
     while (i < PEERS_ADDRS && strcmp(w->addrs[i], addr) != 0) {
         i++;
@@ -11,7 +11,7 @@ unsigned address_list_find(const struct whereabouts *w, const char *addr) {
     return i;
 }
 
-bool address_list_promote(struct whereabouts *w, const char *addr) {
+bool address_list_promote(struct address_list *w, const char *addr) {
     unsigned i = address_list_find(w, addr);
     if (i == 0) {
         return false;

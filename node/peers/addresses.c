@@ -163,17 +163,17 @@ struct located *located_of(struct peers *p, uint32_t node) {
     if (!at) {
         at = calloc(1, sizeof(*at));
         CHECK(at); /* one per member, so bounded by MEMBERS_MAX */
-        at->node = at->is.told.node = node;
+        at->node = at->is.announced.node = node;
         HASH_ADD(hh, p->located, node, sizeof(at->node), at);
     }
     return at;
 }
 
-void peers_set_addresses(struct peers *p, uint32_t node, const struct whereabouts *w) {
+void peers_set_addresses(struct peers *p, uint32_t node, const struct address_list *w) {
     located_of(p, node)->is = *w;
 }
 
-bool peers_take_addresses(struct peers *p, uint32_t *ret_node, struct whereabouts *ret_whereabouts) {
+bool peers_take_addresses(struct peers *p, uint32_t *ret_node, struct address_list *ret_addresses) {
     struct located *at, *next;
     if (!p->located_dirty) {
         return false;
@@ -182,7 +182,7 @@ bool peers_take_addresses(struct peers *p, uint32_t *ret_node, struct whereabout
         if (at->dirty) {
             at->dirty = false;
             *ret_node = at->node;
-            *ret_whereabouts = at->is;
+            *ret_addresses = at->is;
             return true;
         }
     }
@@ -190,7 +190,7 @@ bool peers_take_addresses(struct peers *p, uint32_t *ret_node, struct whereabout
     return false;
 }
 
-static unsigned count_of(const struct whereabouts *w) {
+static unsigned count_of(const struct address_list *w) {
     unsigned i = 0;
     while (i < PEERS_ADDRS && w->addrs[i][0] != '\0') {
         i++;
@@ -219,7 +219,7 @@ void peers_add_seed(struct peers *p, const char *addr) {
  * address.
  */
 void address_listed(struct peer *peer, const char *addr) {
-    struct whereabouts *w = &peer->at->is;
+    struct address_list *w = &peer->at->is;
     unsigned count = count_of(w);
     bool changed = peer->addr[0] != '\0';
     if (strcmp(peer->addr, addr) == 0) {
@@ -295,9 +295,9 @@ static bool is_back(const struct peer *peer, const struct peer_address *a) {
 static void take(struct peer *peer, const struct peer_address *a) {
     struct located *at = peer->at;
     bool elsewhere =
-        strcmp(a->addr, at->is.told.life != 0 ? at->is.told.addr : peer->addr) != 0 || is_findable(peer, a);
-    if (is_newer(a, &at->is.told)) {
-        at->is.told = *a;
+        strcmp(a->addr, at->is.announced.life != 0 ? at->is.announced.addr : peer->addr) != 0 || is_findable(peer, a);
+    if (is_newer(a, &at->is.announced)) {
+        at->is.announced = *a;
         mark_dirty(peer->peers, at);
         at->news = at->news || elsewhere;
     }
@@ -313,9 +313,9 @@ static bool exceeds_announce_rate(struct peer *peer) {
     uint64_t now = clock_now_ms(peer->peers->params.clock);
     if (now >= at->second_ms + 1000) {
         at->second_ms = now;
-        at->told = 0;
+        at->announced = 0;
     }
-    return ++at->told > ADDRESS_ANNOUNCEMENTS_MAX;
+    return ++at->announced > ADDRESS_ANNOUNCEMENTS_MAX;
 }
 
 /*
@@ -336,8 +336,8 @@ int address_receive(struct peers *p, const struct link *l, const uint8_t *frame,
     }
     bool itself = l && a.node == l->node;
     bool beside = peer->alive && (itself ? l->role == LINK_REFUSED : a.life != incarnation_accepted(peer));
-    bool newer = is_newer(&a, &peer->at->is.told);
-    bool same = strcmp(a.addr, peer->at->is.told.addr) == 0 && !is_findable(peer, &a);
+    bool newer = is_newer(&a, &peer->at->is.announced);
+    bool same = strcmp(a.addr, peer->at->is.announced.addr) == 0 && !is_findable(peer, &a);
     bool other = (beside || !newer) && !itself && !same && peer->alive && a.life >= incarnation_accepted(peer) &&
                  is_newer(&a, &peer->other); /* a clone's incarnation may have the same number */
     if (!other && (beside || (!newer && (!itself || same)))) {
@@ -372,11 +372,11 @@ void addresses_forward(struct peer *to) {
         return;
     }
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
-        const struct peer_address *told = &peer->at->is.told;
+        const struct peer_address *announced = &peer->at->is.announced;
         const struct member *row = members_find(p->members, peer->node);
-        bool listed = row && strcmp(row->addr, told->addr) == 0 && !behind && row->changed <= to->ping.epoch;
-        if (peer != to && !peer->gone && told->life != 0 && !listed) {
-            peer_address_frame(told, &l->out);
+        bool listed = row && strcmp(row->addr, announced->addr) == 0 && !behind && row->changed <= to->ping.epoch;
+        if (peer != to && !peer->gone && announced->life != 0 && !listed) {
+            peer_address_frame(announced, &l->out);
         }
     }
     link_queue(l);
@@ -388,7 +388,7 @@ const struct peer_address *address_next_to_forward(struct peers *p) {
         if (at->news && now >= at->passed_ms + ADDRESS_PASS_MS) {
             at->news = false;
             at->passed_ms = now;
-            return &at->is.told;
+            return &at->is.announced;
         }
     }
     return NULL;
@@ -416,24 +416,24 @@ static bool is_taken(const struct peer *peer, const char *addr) {
 }
 
 bool address_majority(const struct peers *p) {
-    uint32_t count = 1, heard = 1;
+    uint32_t count = 1, reachable = 1;
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         count += !peer->gone;
-        heard += peer->alive;
+        reachable += peer->alive;
     }
-    return 2 * heard > count;
+    return 2 * reachable > count;
 }
 
 /* Returns member k / 2's address from the table (even k) or from its announcement (odd k), or "" if it has none. */
 static const char *member_address_at(const struct peers *p, size_t k) {
     const struct member *row = members_at(p->members, k / 2);
     const struct peer *peer = k % 2 ? peer_find(p, row->node) : NULL;
-    return row->state == MEMBER_GONE ? "" : peer ? peer->at->is.told.addr : row->addr;
+    return row->state == MEMBER_GONE ? "" : peer ? peer->at->is.announced.addr : row->addr;
 }
 
 /* A seed without a port is a domain. */
 const char *address_domain(struct peers *p, size_t *at) {
-    const struct whereabouts *seeds = &located_of(p, p->self)->is;
+    const struct address_list *seeds = &located_of(p, p->self)->is;
     while (*at < PEERS_ADDRS) {
         const char *seed = seeds->addrs[(*at)++];
         if (seed[0] != '\0' && !strchr(seed, ':')) {
@@ -480,7 +480,7 @@ static const char *stray(struct peer *peer) {
 /* A peer that announces no address is not dialled where it once was. Without a majority it is still searched for: it
  * may have become the only reachable node, at an address from --peer. */
 bool address_guess(struct peer *peer, char out[MEMBER_ADDR_SIZE]) {
-    const struct whereabouts *w = &peer->at->is;
+    const struct address_list *w = &peer->at->is;
     unsigned count = strcmp(w->addrs[0], MEMBER_ADDR_NONE) == 0 ? 1 : count_of(w);
     for (unsigned i = 0; i < 2 * count; i++) {
         unsigned turn = peer->tries++, other = 1 + turn / 2 % count;
@@ -494,7 +494,7 @@ bool address_guess(struct peer *peer, char out[MEMBER_ADDR_SIZE]) {
 }
 
 bool address_choose(struct peer *peer, enum lane lane) {
-    const struct whereabouts *w = &peer->at->is;
+    const struct address_list *w = &peer->at->is;
     const struct link *control = peer->out[LANE_CONTROL];
     unsigned count = count_of(w);
     char *out = peer->redial[lane].addr;
@@ -522,16 +522,16 @@ bool peers_connection_to(const struct peers *p, uint32_t node, struct peers_conn
         return false;
     }
     const struct link *l = peer->out[LANE_CONTROL];
-    *out = (struct peers_connection){.is = &peer->at->is,
-                                     .tried = peer->redial[LANE_CONTROL].addr,
-                                     .dialling = l && l->state != LINK_OPEN,
-                                     .open = l && l->state == LINK_OPEN,
-                                     .path = l ? l->path : PATH_DIRECT,
-                                     .relay = l ? l->relay : 0,
-                                     .apart = peer->distant,
-                                     .heard = peer->alive,
-                                     .silent_ms = peer->heard_ms == 0 ? UINT64_MAX
-                                                                      : clock_now_ms(p->params.clock) - peer->heard_ms};
+    *out = (struct peers_connection){
+        .is = &peer->at->is,
+        .tried = peer->redial[LANE_CONTROL].addr,
+        .dialling = l && l->state != LINK_OPEN,
+        .open = l && l->state == LINK_OPEN,
+        .path = l ? l->path : PATH_DIRECT,
+        .relay = l ? l->relay : 0,
+        .apart = peer->distant,
+        .heard = peer->alive,
+        .silent_ms = peer->contact_ms == 0 ? UINT64_MAX : clock_now_ms(p->params.clock) - peer->contact_ms};
     return true;
 }
 

@@ -53,7 +53,7 @@ static void offer(struct peer *peer, enum lane lane, const char *addr) {
  * new one.
  */
 static bool is_stale(const struct peer *peer, const struct link *in, uint64_t now) {
-    return now >= peer->heard_ms + PEERS_STALE_MS && now >= in->opened_ms + PEERS_STALE_MS;
+    return now >= peer->contact_ms + PEERS_STALE_MS && now >= in->opened_ms + PEERS_STALE_MS;
 }
 
 /*
@@ -64,14 +64,14 @@ static bool is_stale(const struct peer *peer, const struct link *in, uint64_t no
 static const char *clone_address(const struct peer *peer, int lane) {
     const struct members *m = peer->peers->members;
     const struct member *row = m ? members_find(m, peer->node) : NULL;
-    const struct whereabouts *w = &peer->at->is;
+    const struct address_list *w = &peer->at->is;
     if (lane != LANE_CONTROL || !peer->alive) {
         return NULL;
     }
-    if (peer->other.life >= incarnation_accepted(peer) && strcmp(peer->other.addr, w->told.addr) != 0) {
+    if (peer->other.life >= incarnation_accepted(peer) && strcmp(peer->other.addr, w->announced.addr) != 0) {
         return peer->other.addr;
     }
-    bool listed = row && w->told.life != 0 && strcmp(row->addr, w->told.addr) != 0;
+    bool listed = row && w->announced.life != 0 && strcmp(row->addr, w->announced.addr) != 0;
     return listed && strcmp(row->addr, w->addrs[0]) == 0 ? w->addrs[0] : NULL;
 }
 

@@ -11,7 +11,7 @@
 
 #include "node/peers/internal.h"
 
-#define ANSWERS_MAX \
+#define RESPONSES_MAX \
     (PEERS_UNAUTHENTICATED_MAX / 2) /* invitations from one relay whose caller is not authenticated yet */
 
 /* Backpressure from a slow callee closes the caller's TCP window for seconds at a time, and the kernel counts that as a
@@ -86,7 +86,7 @@ static void callee_closed(struct link *l, int status) {
 
 static const struct link_events callee_events = {.opened = callee_opened, .closed = callee_closed};
 
-static uint32_t answers_pending(const struct peer *relay) {
+static uint32_t responses_pending(const struct peer *relay) {
     uint32_t count = 0;
     const struct link *l;
     TAILQ_FOREACH(l, &relay->peers->links, link) {
@@ -98,13 +98,13 @@ static uint32_t answers_pending(const struct peer *relay) {
 int circuit_frame(struct link *l, const uint8_t *frame, size_t size) {
     struct peer *relay = peer_find(l->peers, l->node);
     struct peer_circuit invitation;
-    struct link *answer;
+    struct link *response;
     if (peer_circuit_decode(frame, size, &invitation)) {
         return ERR_PROTOCOL;
     }
-    if (versions_allow_relays(l->peers) && answers_pending(relay) < ANSWERS_MAX &&
-        dial_relay(relay, invitation.lane, &callee_events, &answer) == 0) {
-        answer->circuit = invitation.id;
+    if (versions_allow_relays(l->peers) && responses_pending(relay) < RESPONSES_MAX &&
+        dial_relay(relay, invitation.lane, &callee_events, &response) == 0) {
+        response->circuit = invitation.id;
     }
     return 0;
 }

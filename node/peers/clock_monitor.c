@@ -27,12 +27,12 @@ static uint32_t count_members(const struct peers *p) {
 
 static void look(struct peers *p) {
     struct peer *peer, *next;
-    uint32_t count = 0, room = HASH_COUNT(p->peers) + 1;
-    if (room > p->clock_room) {
-        int64_t *larger = realloc(p->clock_list, room * sizeof(*larger));
+    uint32_t count = 0, free_space = HASH_COUNT(p->peers) + 1;
+    if (free_space > p->clock_capacity) {
+        int64_t *larger = realloc(p->clock_list, free_space * sizeof(*larger));
         CHECK(larger); /* bounded by MEMBERS_MAX */
         p->clock_list = larger;
-        p->clock_room = room;
+        p->clock_capacity = free_space;
     }
     p->clock_list[count++] = clock_monitor_own_ms(p);
     HASH_ITER(hh, p->peers, peer, next) {
@@ -105,10 +105,10 @@ static enum clock_state clock_state_of(const struct clocks *c) {
     return !c->sure && c->spread_ms > CLOCKS_NEAR_MS ? CLOCKS_DIFFER : CLOCK_FINE;
 }
 
-static void say(struct peers *p, const struct clocks *c, enum clock_state word) {
+static void report(struct peers *p, const struct clocks *c, enum clock_state reported) {
     char span[TIME_SPAN_SIZE];
     int64_t ahead_ms = c->own_ms - c->agreed_ms;
-    switch (word) {
+    switch (reported) {
     case CLOCK_WRONG:
         time_span_format(ahead_ms, span);
         log_event(p->params.log, LOG_CLOCK,
@@ -135,12 +135,12 @@ static void say(struct peers *p, const struct clocks *c, enum clock_state word) 
 void clock_monitor_tick(struct peers *p) {
     const struct clocks *c = peers_clocks(p);
     uint64_t now = clock_now_ms(p->params.clock);
-    enum clock_state word = clock_state_of(c);
-    if (word == p->clock_state) {
+    enum clock_state reported = clock_state_of(c);
+    if (reported == p->clock_state) {
         p->clock_fine_ms = now;
     } else if (now >= p->clock_fine_ms + CLOCK_DOUBT_MS) {
-        p->clock_state = word;
+        p->clock_state = reported;
         p->clock_fine_ms = now;
-        say(p, c, word);
+        report(p, c, reported);
     }
 }

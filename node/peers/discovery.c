@@ -15,7 +15,7 @@
 #include "node/peers/internal.h"
 
 #define CALL 1
-#define ANSWER 2
+#define RESPONSE 2
 #define ANNOUNCE_EVERY_MS 2000
 #define LOOKUP_EVERY_MS 5000
 #define DATAGRAMS_PER_SECOND_MAX 50 /* valid datagrams per second; each may cost a signature verification */
@@ -25,8 +25,8 @@ static bool is_loopback(const char *addr) {
     return strncmp(addr, "127.", 4) == 0 || strncmp(addr, "[::1]", 5) == 0;
 }
 
-static void say(struct peers *p, uint8_t what) {
-    uint8_t nonce[DATAGRAM_NONCE_SIZE], whisper[DATAGRAM_SIZE], message[DATAGRAM_MESSAGE_MAX] = {what};
+static void send_datagram(struct peers *p, uint8_t kind) {
+    uint8_t nonce[DATAGRAM_NONCE_SIZE], datagram[DATAGRAM_SIZE], message[DATAGRAM_MESSAGE_MAX] = {kind};
     uint64_t now = clock_now_ms(p->params.clock);
     struct buf b;
     if (now < p->discovery_ms + ANNOUNCE_EVERY_MS || is_loopback(p->own.addr) || address_none(p)) {
@@ -38,8 +38,8 @@ static void say(struct peers *p, uint8_t what) {
     if (size > 0 && size < sizeof(message)) {
         memcpy(message + 1, b.bytes + FRAME_PREFIX_SIZE, size);
         random_fill(p->params.random, nonce, sizeof(nonce));
-        datagram_seal(p->discovery_key, nonce, message, 1 + size, whisper);
-        net_discovery_send(p->params.net, whisper, sizeof(whisper));
+        datagram_seal(p->discovery_key, nonce, message, 1 + size, datagram);
+        net_discovery_send(p->params.net, datagram, sizeof(datagram));
     }
     buf_release(&b);
 }
@@ -62,7 +62,7 @@ static void discovery_received(void *ctx, const uint8_t *bytes, size_t size) {
     p->discovery_received++;
     (void)address_receive(p, NULL, message + 1, message_size - 1);
     if (message[0] == CALL) {
-        say(p, ANSWER);
+        send_datagram(p, RESPONSE);
     }
 }
 
@@ -90,10 +90,10 @@ static void lookup_failed(void *ctx, const char *name, const char *cause) {
 static void look_up_domains(struct peers *p) {
     uint64_t now = clock_now_ms(p->params.clock);
     const char *domain;
-    if (now < p->asked_ms + LOOKUP_EVERY_MS) {
+    if (now < p->requested_ms + LOOKUP_EVERY_MS) {
         return;
     }
-    p->asked_ms = now;
+    p->requested_ms = now;
     for (size_t i = 0; (domain = address_domain(p, &i)) != NULL;) {
         net_find(p->params.net, domain, found, lookup_failed, p);
     }
@@ -101,7 +101,7 @@ static void look_up_domains(struct peers *p) {
 
 void discovery_tick(struct peers *p) {
     if (!address_majority(p)) {
-        say(p, CALL);
+        send_datagram(p, CALL);
         look_up_domains(p);
     }
 }

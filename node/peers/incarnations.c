@@ -36,33 +36,33 @@
 
 #include "node/peers/internal.h"
 
-static struct heard *incarnation_of(struct peers *p, uint32_t node) {
-    struct heard *h;
-    HASH_FIND(hh, p->heard, &node, sizeof(node), h);
+static struct known_incarnation *incarnation_of(struct peers *p, uint32_t node) {
+    struct known_incarnation *h;
+    HASH_FIND(hh, p->incarnations_known, &node, sizeof(node), h);
     if (!h) {
         h = calloc(1, sizeof(*h));
         CHECK(h); /* one per member, so bounded by MEMBERS_MAX */
         h->node = node;
-        HASH_ADD(hh, p->heard, node, sizeof(h->node), h);
+        HASH_ADD(hh, p->incarnations_known, node, sizeof(h->node), h);
     }
     return h;
 }
 
-static bool same_incarnation(const struct life *a, const struct life *b) {
+static bool same_incarnation(const struct incarnation *a, const struct incarnation *b) {
     return a->number == b->number && a->nonce == b->nonce;
 }
 
 /* ---- the peers' incarnations ------------------------------------------------------------------------------------- */
 
-static bool claim_is_complete(const struct incarnation_mark *heard, const struct incarnation_claim *claim) {
-    if (claim->life.number <= heard->life.number) {
+static bool claim_is_complete(const struct incarnation_mark *known, const struct incarnation_claim *claim) {
+    if (claim->life.number <= known->life.number) {
         return false;
     }
     if (claim->flags & INCARNATION_CLEAN) {
         return true;
     }
-    bool later = claim->from.life.number > heard->life.number;
-    return (later || same_incarnation(&claim->from.life, &heard->life)) && claim->from.record >= heard->record;
+    bool later = claim->from.life.number > known->life.number;
+    return (later || same_incarnation(&claim->from.life, &known->life)) && claim->from.record >= known->record;
 }
 
 /* An incarnation of the peer is alive, on a control session that this node accepted. */
@@ -71,11 +71,12 @@ static bool is_reachable_now(const struct peer *peer) {
     return peer->alive && l && l->state == LINK_OPEN;
 }
 
-static void begin_incarnation(struct peer *peer, struct heard *h, const struct incarnation_claim *claim) {
+static void begin_incarnation(struct peer *peer, struct known_incarnation *h, const struct incarnation_claim *claim) {
     struct peers *p = peer->peers;
     if (h->mark.life.number != 0) {
-        log_event_as(p->params.log, LOG_HEARD, LOG_INFO, LOG_FIELDS({"node", peer->node}, {"life", claim->life.number}),
-                     "node %" PRIu32 " has restarted", peer->node);
+        log_event_as(p->params.log, LOG_REACHABILITY, LOG_INFO,
+                     LOG_FIELDS({"node", peer->node}, {"life", claim->life.number}), "node %" PRIu32 " has restarted",
+                     peer->node);
     }
     h->mark.life = claim->life;
     h->mark.record = claim->from.record;
@@ -90,29 +91,29 @@ static void begin_incarnation(struct peer *peer, struct heard *h, const struct i
         }
     }
     peer_suspected(peer);
-    p->params.events.reborn(p->params.events.ctx, peer->node, &claim->life);
+    p->params.events.restarted(p->params.events.ctx, peer->node, &claim->life);
 }
 
 bool incarnation_may_be_clone(struct peer *peer, const struct incarnation_claim *claim) {
-    const struct heard *h = incarnation_of(peer->peers, peer->node);
+    const struct known_incarnation *h = incarnation_of(peer->peers, peer->node);
     return !same_incarnation(&h->mark.life, &claim->life) &&
            ((claim->flags & INCARNATION_COPY) != 0 || !claim_is_complete(&h->mark, claim));
 }
 
-bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim, struct peer_life *ret_why) {
-    struct heard *h = incarnation_of(peer->peers, peer->node);
-    bool forgot = (claim->flags & INCARNATION_LOST_WRITES) != 0;
+bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim, struct peer_incarnation *ret_why) {
+    struct known_incarnation *h = incarnation_of(peer->peers, peer->node);
+    bool lost_state = (claim->flags & INCARNATION_LOST_WRITES) != 0;
     if (same_incarnation(&h->mark.life, &claim->life)) {
-        h->behind = forgot;
+        h->behind = lost_state;
         return true;
     }
     bool follows = claim_is_complete(&h->mark, claim);
-    bool twin = is_reachable_now(peer) && incarnation_may_be_clone(peer, claim);
-    h->behind = forgot || (!follows && !twin);
-    if (!follows || twin) {
+    bool clone = is_reachable_now(peer) && incarnation_may_be_clone(peer, claim);
+    h->behind = lost_state || (!follows && !clone);
+    if (!follows || clone) {
         enum incarnation_verdict elsewhere = h->copy ? INCARNATION_DUPLICATE_IS_COPY : INCARNATION_DUPLICATE;
-        *ret_why =
-            (struct peer_life){.verdict = twin ? elsewhere : INCARNATION_BEHIND, .life = claim->life, .heard = h->mark};
+        *ret_why = (struct peer_incarnation){
+            .verdict = clone ? elsewhere : INCARNATION_BEHIND, .life = claim->life, .heard = h->mark};
         return false;
     }
     begin_incarnation(peer, h, claim);
@@ -120,19 +121,19 @@ bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim
 }
 
 void incarnation_confirm(struct peer *peer) {
-    struct heard *h = incarnation_of(peer->peers, peer->node);
+    struct known_incarnation *h = incarnation_of(peer->peers, peer->node);
     struct link *l = peer->in[LANE_CONTROL];
     if (h->noted && l && l->state == LINK_OPEN) {
-        struct peer_life say = {.verdict = INCARNATION_ACCEPTED, .life = h->mark.life, .heard = h->mark};
-        peer_life_frame(&say, &l->out);
+        struct peer_incarnation verdict = {.verdict = INCARNATION_ACCEPTED, .life = h->mark.life, .heard = h->mark};
+        peer_incarnation_frame(&verdict, &l->out);
         link_queue(l);
     }
 }
 
-void peers_incarnation_durable(struct peers *p, uint32_t node, const struct life *life) {
-    struct heard *h = incarnation_of(p, node);
+void peers_incarnation_durable(struct peers *p, uint32_t node, const struct incarnation *incarnation) {
+    struct known_incarnation *h = incarnation_of(p, node);
     struct peer *peer = peer_find(p, node);
-    if (!h->noted && same_incarnation(&h->mark.life, life)) {
+    if (!h->noted && same_incarnation(&h->mark.life, incarnation)) {
         h->noted = true;
         if (peer) {
             incarnation_confirm(peer);
@@ -141,7 +142,7 @@ void peers_incarnation_durable(struct peers *p, uint32_t node, const struct life
 }
 
 int record_frame(struct link *l, const uint8_t *frame, size_t size) {
-    struct heard *h = incarnation_of(l->peers, l->node);
+    struct known_incarnation *h = incarnation_of(l->peers, l->node);
     struct peer_record newest;
     if (peer_record_decode(frame, size, &newest)) {
         return ERR_PROTOCOL;
@@ -154,14 +155,14 @@ int record_frame(struct link *l, const uint8_t *frame, size_t size) {
 }
 
 void peers_set_incarnation_mark(struct peers *p, uint32_t node, const struct incarnation_mark *mark) {
-    struct heard *h = incarnation_of(p, node);
+    struct known_incarnation *h = incarnation_of(p, node);
     h->mark = *mark;
     h->noted = true;
 }
 
 bool peers_take_incarnation_mark(struct peers *p, uint32_t *ret_node, struct incarnation_mark *ret_mark) {
-    struct heard *h, *next;
-    HASH_ITER(hh, p->heard, h, next) {
+    struct known_incarnation *h, *next;
+    HASH_ITER(hh, p->incarnations_known, h, next) {
         if (h->dirty) {
             h->dirty = false;
             *ret_node = h->node;
@@ -201,8 +202,8 @@ bool peers_confirmed(const struct peers *p, uint32_t node) {
 }
 
 bool peers_lost_writes(const struct peers *p, uint32_t node) {
-    const struct heard *h;
-    HASH_FIND(hh, p->heard, &node, sizeof(node), h);
+    const struct known_incarnation *h;
+    HASH_FIND(hh, p->incarnations_known, &node, sizeof(node), h);
     return h && h->behind;
 }
 
@@ -211,14 +212,14 @@ int incarnation_frame(struct link *l, const uint8_t *frame, size_t size) {
     struct peers *p = l->peers;
     const struct peers_events *ev = &p->params.events;
     struct peer *peer = peer_find(p, l->node);
-    struct peer_life life;
-    if (peer_life_decode(frame, size, &life)) {
+    struct peer_incarnation incarnation;
+    if (peer_incarnation_decode(frame, size, &incarnation)) {
         return ERR_PROTOCOL;
     }
-    if (!peer || !same_incarnation(&life.life, &p->claim.life)) {
+    if (!peer || !same_incarnation(&incarnation.life, &p->claim.life)) {
         return 0; /* the verdict is about an earlier incarnation */
     }
-    if (life.verdict == INCARNATION_ACCEPTED) {
+    if (incarnation.verdict == INCARNATION_ACCEPTED) {
         peer->noted = true;
         ev->noted(ev->ctx, l->node);
         return 0;
@@ -226,7 +227,7 @@ int incarnation_frame(struct link *l, const uint8_t *frame, size_t size) {
     uint32_t node = l->node;
     peer->noted = false;
     link_close(l, NULL);
-    ev->doubted(ev->ctx, node, &life);
+    ev->doubted(ev->ctx, node, &incarnation);
     return ERR_CLOSED;
 }
 
@@ -235,9 +236,9 @@ uint64_t incarnation_accepted(const struct peer *peer) {
 }
 
 void incarnations_release(struct peers *p) {
-    struct heard *h, *next;
-    HASH_ITER(hh, p->heard, h, next) {
-        HASH_DEL(p->heard, h);
+    struct known_incarnation *h, *next;
+    HASH_ITER(hh, p->incarnations_known, h, next) {
+        HASH_DEL(p->incarnations_known, h);
         free(h);
     }
 }

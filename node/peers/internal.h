@@ -40,7 +40,7 @@ enum link_role {
     LINK_UNAUTHENTICATED,
     LINK_KNOCKED,
     LINK_MEMBER,
-    LINK_GUEST,
+    LINK_JOINER,
     LINK_JOINING,
     LINK_GONE,
     LINK_REFUSED,
@@ -78,7 +78,7 @@ struct link {
     enum peers_path path;
     uint32_t relay;     /* PATH_RELAYED: the relay's node id */
     uint64_t circuit;   /* the callee's end of a circuit: the relay's id for it */
-    bool asked;         /* the link's single permitted request has arrived */
+    bool request_seen;  /* the link's single permitted request has arrived */
     bool opened;        /* the link has reached OPEN */
     uint64_t opened_ms; /* when it reached OPEN */
     uint64_t sent_ms;   /* time of the last send */
@@ -86,7 +86,7 @@ struct link {
     enum link_role role;
     enum lane lane;
     uint32_t node; /* the other end; 0 on an accepted link until it is authenticated */
-    uint8_t guest_id[32];
+    uint8_t joiner_id[32];
     uint64_t record_sent; /* dialled control link: the journal counter last sent */
     uint8_t *knock;       /* dialled: space reserved for the knock while the first message is written */
     uint8_t first[KNOCK_SIZE + SESSION_FIRST_SIZE]; /* accepted: the knock and first message received so far */
@@ -192,10 +192,10 @@ struct peer {
     int64_t knows_clock_ms;    /* distant: the local clock offset at that time, as in struct clocks */
     bool alive;                /* a ping has arrived, and the peer has not been suspected since */
     bool stayed;               /* the last suspicion was only a timeout: no broken session and no restart */
-    uint64_t heard_ms;         /* time of the last ping or batch of Raft messages; 0: never */
+    uint64_t contact_ms;       /* time of the last ping or batch of Raft messages; 0: never */
     uint64_t deaf_ms;          /* since when its pings have listed this node as unreachable, or 0 */
     uint32_t late_ms;          /* largest recent delay of its pings, by its own clock */
-    struct timer silence;
+    struct timer liveness_timer;
     struct peer_ping ping;
     int64_t clock_ms;     /* its clock offset at the last ping, as in struct clocks */
     bool noted;           /* it has confirmed this node's incarnation */
@@ -208,7 +208,7 @@ struct peer {
 };
 
 /* The latest known incarnation and journal counter of a node. It is kept after the node's removal. */
-struct heard {
+struct known_incarnation {
     uint32_t node;
     struct incarnation_mark mark;
     bool noted;  /* the incarnation is durable on the local disk */
@@ -221,9 +221,9 @@ struct heard {
 /* The known addresses of a node. */
 struct located {
     uint64_t second_ms; /* start of the current one-second window of the rate limit */
-    uint32_t told;      /* announcements from the node itself in that window */
+    uint32_t announced; /* announcements from the node itself in that window */
     uint32_t node;
-    struct whereabouts is;
+    struct address_list is;
     bool dirty;         /* `is` has changed since it was last taken for storing */
     bool news;          /* an announcement is waiting to be forwarded */
     uint64_t passed_ms; /* when one was last forwarded */
@@ -266,13 +266,13 @@ struct peers {
     uint32_t protocol_active;
     bool relays_reported; /* a member has reported an active version that includes FEATURE_RELAYS */
     struct incarnation_claim claim;
-    uint64_t record;     /* counter of this node's newest durable journal record */
-    struct heard *heard; /* by node */
+    uint64_t record;                              /* counter of this node's newest durable journal record */
+    struct known_incarnation *incarnations_known; /* by node */
     struct located *located;
     bool located_dirty;
     uint8_t discovery_key[DATAGRAM_KEY_SIZE];
     uint64_t discovery_ms;                     /* time of the last announcement on the local network */
-    uint64_t asked_ms;                         /* time of the last DNS lookup of the seed domains */
+    uint64_t requested_ms;                     /* time of the last DNS lookup of the seed domains */
     char named[PEERS_NAMED][MEMBER_ADDR_SIZE]; /* ring of addresses from those lookups */
     uint32_t named_next;                       /* next slot to overwrite in `named` */
     uint32_t discovery_received;               /* discovery datagrams accepted since discovery_second_ms */
@@ -286,7 +286,7 @@ struct peers {
     struct link_list links;
     const struct link_events *session_events; /* for members' sessions and newly accepted links */
     struct link_list dirty;                   /* links with queued output */
-    uint32_t strangers;                       /* accepted links that have not knocked */
+    uint32_t unauthenticated;                 /* accepted links that have not knocked */
     uint32_t knocked;                  /* accepted links that have knocked but are neither members' nor circuits */
     uint8_t knock_key[KNOCK_KEY_SIZE]; /* verifies the knocks of incoming connections */
     uint64_t next_serial;
@@ -298,15 +298,15 @@ struct peers {
     struct circuit *circuits; /* circuits that this node relays, by id */
     uint32_t relay_loans;     /* buffers taken from the relay's pool */
     struct timer flush, pinging;
-    uint64_t needs;        /* generation of the set of needed peers; see peers_need_none */
-    uint64_t used_ms;      /* time of the last traffic other than pings, or other activity (peers_note_activity) */
-    uint32_t pause_ms;     /* the current ping interval */
-    struct peer_ping said; /* the last ping sent */
-    uint32_t news_left;    /* distant members that may still be dialled for an update in this round of pings */
-    uint64_t unfit_ms;     /* when this node last withheld its ping */
-    uint64_t pinged_ms;    /* time of the last round of pings */
-    uint32_t late_ms;      /* largest recent delay of this node's own pings */
-    uint32_t extra_ms;     /* the resulting extension of the timeout; see peers_late_ms */
+    uint64_t needs;             /* generation of the set of needed peers; see peers_need_none */
+    uint64_t used_ms;           /* time of the last traffic other than pings, or other activity (peers_note_activity) */
+    uint32_t pause_ms;          /* the current ping interval */
+    struct peer_ping last_ping; /* the last ping sent */
+    uint32_t news_left;         /* distant members that may still be dialled for an update in this round of pings */
+    uint64_t unfit_ms;          /* when this node last withheld its ping */
+    uint64_t pinged_ms;         /* time of the last round of pings */
+    uint32_t late_ms;           /* largest recent delay of this node's own pings */
+    uint32_t extra_ms;          /* the resulting extension of the timeout; see peers_late_ms */
     struct joining joining;
     struct {
         uint64_t epoch, since_ms, last_ms;
@@ -317,8 +317,8 @@ struct peers {
     } proofs;
     struct clocks clocks;
     uint64_t clocks_ms;  /* when `clocks` was last updated */
-    int64_t *clock_list; /* scratch array of clock_room elements for that update */
-    uint32_t clock_room;
+    int64_t *clock_list; /* scratch array of clock_capacity elements for that update */
+    uint32_t clock_capacity;
     enum clock_state { CLOCK_FINE, CLOCK_WRONG, CLOCKS_DIFFER } clock_state; /* the state last logged */
     uint64_t clock_fine_ms; /* when the clocks last matched clock_state */
 };
@@ -388,7 +388,7 @@ void link_free(struct link *l);
  * Checks the incarnation that a member claims on an accepted session. Returns true if it is accepted; the sessions of
  * an older incarnation are then closed. Otherwise the caller must refuse the member and send it *ret_why.
  */
-bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim, struct peer_life *ret_why);
+bool incarnation_accept(struct peer *peer, const struct incarnation_claim *claim, struct peer_incarnation *ret_why);
 /* Returns true if the claim must be refused for as long as another incarnation of the peer is reachable. */
 bool incarnation_may_be_clone(struct peer *peer, const struct incarnation_claim *claim);
 void incarnation_confirm(
@@ -399,7 +399,7 @@ uint64_t incarnation_accepted(const struct peer *peer); /* the number of its acc
 void incarnations_release(struct peers *p);
 
 /* address_list.c. Returns the index of addr, or PEERS_ADDRS if it is absent. */
-unsigned address_list_find(const struct whereabouts *w, const char *addr);
+unsigned address_list_find(const struct address_list *w, const char *addr);
 
 /* addresses.c */
 struct located *located_of(struct peers *p, uint32_t node);

@@ -13,8 +13,8 @@ static const struct net_handler link_handler;
 static void link_fire(struct timer *t) {
     struct link *l = CONTAINER(t, struct link, timer);
     /* A timeout is logged only for an accepted link, and not in a role that normally ends with one. */
-    bool told = l->role == LINK_GONE || l->role == LINK_REFUSED || l->role == LINK_PROOF;
-    link_close(l, l->dialled || told || l->role == LINK_CIRCUIT ? NULL : "handshake timeout");
+    bool notified = l->role == LINK_GONE || l->role == LINK_REFUSED || l->role == LINK_PROOF;
+    link_close(l, l->dialled || notified || l->role == LINK_CIRCUIT ? NULL : "handshake timeout");
 }
 
 static struct link *link_new(struct peers *p, struct net_conn *c, bool dialled, const struct link_events *events) {
@@ -43,7 +43,7 @@ static uint32_t *place_of(struct link *l) {
     if (l->dialled || l->role == LINK_MEMBER || l->role == LINK_CIRCUIT) {
         return NULL;
     }
-    return l->role == LINK_UNAUTHENTICATED ? &l->peers->strangers : &l->peers->knocked;
+    return l->role == LINK_UNAUTHENTICATED ? &l->peers->unauthenticated : &l->peers->knocked;
 }
 
 /* Changes the link's role, and moves it to the counter for that role. */
@@ -97,8 +97,8 @@ void link_close(struct link *l, const char *why) {
         return;
     }
     if (why) {
-        log_event(l->peers->params.log, LOG_STRANGER, NULL, "closed the connection with %s: %s", net_peer_name(l->conn),
-                  why);
+        log_event(l->peers->params.log, LOG_UNAUTHENTICATED, NULL, "closed the connection with %s: %s",
+                  net_peer_name(l->conn), why);
     }
     l->state = LINK_CLOSING;
     net_close(l->conn);
@@ -106,10 +106,10 @@ void link_close(struct link *l, const char *why) {
 
 /* ---- sending ---------------------------------------------------------------------------------------------------- */
 
-static int link_reserve(void *ctx, size_t size, uint8_t **ret_room) {
+static int link_reserve(void *ctx, size_t size, uint8_t **ret_buffer) {
     struct link *l = ctx;
     l->peers->params.metrics->peer_sent_bytes[l->lane] += size;
-    return net_extend(l->conn, size, ret_room);
+    return net_extend(l->conn, size, ret_buffer);
 }
 
 void link_queue(struct link *l) {
@@ -257,15 +257,15 @@ static int new_session(struct link *l) {
 }
 
 /* Allocates the first handshake message, with space for the knock in front of it. */
-static int knock_reserve(void *ctx, size_t size, uint8_t **ret_room) {
+static int knock_reserve(void *ctx, size_t size, uint8_t **ret_buffer) {
     struct link *l = ctx;
-    uint8_t *room;
+    uint8_t *buffer;
     CHECK(size == SESSION_FIRST_SIZE);
-    int rc = net_extend(l->conn, KNOCK_SIZE + size, &room);
+    int rc = net_extend(l->conn, KNOCK_SIZE + size, &buffer);
     if (!rc) {
         l->peers->params.metrics->peer_sent_bytes[l->lane] += KNOCK_SIZE + size;
-        l->knock = room;
-        *ret_room = room + KNOCK_SIZE;
+        l->knock = buffer;
+        *ret_buffer = buffer + KNOCK_SIZE;
     }
     return rc;
 }
@@ -394,7 +394,7 @@ static bool knocks_for_any(const struct link *l) {
  */
 static int receive_knock(struct link *l, const uint8_t *bytes, size_t size, size_t *ret_taken) {
     struct peers *p = l->peers;
-    const struct session_callbacks cb = {.room = link_reserve, .plain = link_plain, .opened = link_opened, .ctx = l};
+    const struct session_callbacks cb = {.reserve = link_reserve, .plain = link_plain, .opened = link_opened, .ctx = l};
     size_t wanted = sizeof(l->first) - l->first_size;
     *ret_taken = wanted < size ? wanted : size;
     memcpy(l->first + l->first_size, bytes, *ret_taken);
@@ -405,7 +405,7 @@ static int receive_knock(struct link *l, const uint8_t *bytes, size_t size, size
     if (!knock_verify(p->knock_key, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, l->first) && !knocks_for_any(l)) {
         return ERR_AUTH;
     }
-    if (p->knocked >= p->params.strangers_max && !evict_knocked(p)) {
+    if (p->knocked >= p->params.unauthenticated_max && !evict_knocked(p)) {
         return ERR_BUSY;
     }
     play(l, LINK_KNOCKED);
@@ -448,7 +448,7 @@ static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes,
     }
     l->peers->params.metrics->peer_received_bytes[l->lane] += size;
     struct session_callbacks cb = {
-        .room = link_reserve, .plain = link_plain, .opened = link_opened, .ctx = l, .place = link_place};
+        .reserve = link_reserve, .plain = link_plain, .opened = link_opened, .ctx = l, .place = link_place};
     size_t taken = 0;
     int rc = l->session ? 0 : receive_knock(l, bytes, size, &taken);
     const struct peers_events *ev = &l->peers->params.events;
@@ -468,8 +468,8 @@ static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes,
         rc = rc ? rc : turned;
     }
     if (rc) {
-        bool silent = !l->session && rc == ERR_AUTH;
-        link_close(l, !silent ? err_text(rc)
+        bool quiet = !l->session && rc == ERR_AUTH;
+        link_close(l, !quiet ? err_text(rc)
                       : from_members_host(l)
                           ? NULL
                           : "it belongs to another swarm, or expected a different node at this address");
@@ -489,9 +489,9 @@ static bool evict_oldest(struct peers *p, enum link_role role) {
     return false;
 }
 
-/* Evicts an unfinished handshake first, then a removed member, then a refused one, and a LINK_GUEST last. */
+/* Evicts an unfinished handshake first, then a removed member, then a refused one, and a LINK_JOINER last. */
 static bool evict_knocked(struct peers *p) {
-    static const enum link_role order[] = {LINK_KNOCKED, LINK_GONE, LINK_REFUSED, LINK_GUEST};
+    static const enum link_role order[] = {LINK_KNOCKED, LINK_GONE, LINK_REFUSED, LINK_JOINER};
     bool evicted = false;
     for (size_t i = 0; i < sizeof(order) / sizeof(order[0]) && !evicted; i++) {
         evicted = evict_oldest(p, order[i]);
@@ -504,17 +504,17 @@ static bool evict_knocked(struct peers *p) {
  * cannot displace a member in the middle of a slow handshake.
  */
 void peers_accepted(struct peers *p, struct net_conn *c) {
-    uint32_t places = p->params.strangers_max, most = (places + 1) / 2;
+    uint32_t places = p->params.unauthenticated_max, most = (places + 1) / 2;
     if (p->stopped) {
         return;
     }
-    if (p->strangers >= most) {
+    if (p->unauthenticated >= most) {
         (void)evict_oldest(p, LINK_UNAUTHENTICATED);
     }
     /* An evicted link is counted until it has closed, so the hard limits are twice the number of slots. */
-    bool room = p->strangers < 2 * most && p->strangers + p->knocked < 2 * places;
-    struct link *l = (p->known || p->joining.active) && room ? link_new(p, c, false, p->session_events) : NULL;
-    p->strangers += l != NULL;
+    bool buffer = p->unauthenticated < 2 * most && p->unauthenticated + p->knocked < 2 * places;
+    struct link *l = (p->known || p->joining.active) && buffer ? link_new(p, c, false, p->session_events) : NULL;
+    p->unauthenticated += l != NULL;
 }
 
 static void link_connected(void *owner, struct net_conn *c) {

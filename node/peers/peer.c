@@ -24,21 +24,21 @@ bool peer_has_share(size_t own, size_t all, size_t more, size_t most) {
     return own + more <= most - all;
 }
 
-static void lapse(struct peer *peer, bool stayed) {
+static void suspect(struct peer *peer, bool stayed) {
     struct peers *p = peer->peers;
     bool news = peer->alive || (peer->stayed && !stayed); /* after a mere timeout, listeners still wait for it */
     peer->stayed = stayed;
     peer->distant = false;
-    timer_stop(p->params.timers, &peer->silence);
+    timer_stop(p->params.timers, &peer->liveness_timer);
     if (news) {
         peer->alive = false;
         peers_note_activity(p);
-        p->params.events.suspected(p->params.events.ctx, peer->node, peer->heard_ms);
+        p->params.events.suspected(p->params.events.ctx, peer->node, peer->contact_ms);
     }
 }
 
 void peer_suspected(struct peer *peer) {
-    lapse(peer, false);
+    suspect(peer, false);
 }
 
 /*
@@ -72,7 +72,7 @@ void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms) {
 }
 
 void peer_note_contact(struct peer *peer) {
-    peer->heard_ms = clock_now_ms(peer->peers->params.clock);
+    peer->contact_ms = clock_now_ms(peer->peers->params.clock);
 }
 
 void peers_note_activity(struct peers *p) {
@@ -100,11 +100,11 @@ void peer_pinged(struct peer *peer, const struct peer_ping *ping) {
         peer_note_pause(&peer->late_ms, ping->wall_ms - peer->ping.wall_ms, peer->ping.pause_ms);
     }
     peer->ping = *ping;
-    peer->clock_ms = (int64_t)ping->wall_ms - (int64_t)peer->heard_ms;
+    peer->clock_ms = (int64_t)ping->wall_ms - (int64_t)peer->contact_ms;
     if (!peer->alive) {
         peer->alive = true;
         peers_note_activity(p);
-        timer_start(p->params.timers, &peer->silence, peer->heard_ms + peer_timeout_ms(peer));
+        timer_start(p->params.timers, &peer->liveness_timer, peer->contact_ms + peer_timeout_ms(peer));
         p->params.events.alive(p->params.events.ctx, peer->node);
     }
 }
@@ -114,14 +114,14 @@ void peer_pinged(struct peer *peer, const struct peer_ping *ping) {
  * suspecting it.
  */
 void peer_timeout_fire(struct timer *t) {
-    struct peer *peer = CONTAINER(t, struct peer, silence);
+    struct peer *peer = CONTAINER(t, struct peer, liveness_timer);
     struct peers *p = peer->peers;
     uint64_t now = clock_now_ms(p->params.clock);
-    bool held_up = now >= peer->silence.at_ms + LATE_MS;
-    uint64_t next = peer->heard_ms + peer_timeout_ms(peer);
+    bool held_up = now >= peer->liveness_timer.at_ms + LATE_MS;
+    uint64_t next = peer->contact_ms + peer_timeout_ms(peer);
     if (now >= next && !held_up) {
-        lapse(peer, true);
+        suspect(peer, true);
         return;
     }
-    timer_start(p->params.timers, &peer->silence, next > now ? next : now + LATE_MS / 2);
+    timer_start(p->params.timers, &peer->liveness_timer, next > now ? next : now + LATE_MS / 2);
 }

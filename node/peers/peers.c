@@ -15,7 +15,7 @@ static void renew_dead(struct peer *peer) {
     struct link *l = peer->out[LANE_CONTROL];
     uint64_t now = clock_now_ms(peer->peers->params.clock);
     peer->deaf_ms = !reach_one_way(peer) ? 0 : peer->deaf_ms ? peer->deaf_ms : now;
-    uint64_t since_ms = peer->deaf_ms ? peer->deaf_ms : peer->heard_ms;
+    uint64_t since_ms = peer->deaf_ms ? peer->deaf_ms : peer->contact_ms;
     if (l && l->state == LINK_OPEN && now >= since_ms + PEERS_STALE_MS && now >= l->opened_ms + PEERS_STALE_MS) {
         link_close(l, NULL);
     }
@@ -68,7 +68,7 @@ static void ping_fire(struct timer *t) {
     relay_tick(p);
     discovery_tick(p);
     clock_monitor_tick(p);
-    p->said = ping;
+    p->last_ping = ping;
     timer_start(p->params.timers, &p->pinging, now + p->pause_ms);
 }
 
@@ -78,8 +78,8 @@ int peers_new(const struct peers_params *params, struct peers **ret_peers) {
         return ERR_NOMEM;
     }
     p->params = *params;
-    if (p->params.strangers_max == 0 || p->params.strangers_max > PEERS_UNAUTHENTICATED_MAX) {
-        p->params.strangers_max = PEERS_UNAUTHENTICATED_MAX;
+    if (p->params.unauthenticated_max == 0 || p->params.unauthenticated_max > PEERS_UNAUTHENTICATED_MAX) {
+        p->params.unauthenticated_max = PEERS_UNAUTHENTICATED_MAX;
     }
     p->params.unused_ms = params->unused_ms ? params->unused_ms : PEERS_UNUSED_MS;
     p->params.detour_ms = params->detour_ms ? params->detour_ms : PEERS_DETOUR_MS;
@@ -103,7 +103,7 @@ static void peer_free(struct peers *p, struct peer *peer) {
     for (int lane = 0; lane < LANES; lane++) {
         timer_stop(p->params.timers, &peer->redial[lane].timer);
     }
-    timer_stop(p->params.timers, &peer->silence);
+    timer_stop(p->params.timers, &peer->liveness_timer);
     HASH_DEL(p->peers, peer); // NOLINT(clang-analyzer-core.NullDereference): p->peers holds at least this one
     free(peer);
 }
@@ -164,7 +164,7 @@ static struct peer *peer_new(struct peers *p, const struct member *m) {
     peer->node = m->node;
     peer->at = located_of(p, m->node);
     memcpy(peer->dh, m->dh, sizeof(peer->dh));
-    peer->silence.fire = peer_timeout_fire;
+    peer->liveness_timer.fire = peer_timeout_fire;
     peer->needs = p->needs; /* needed until the next peers_need_none */
     peer->used_ms = clock_now_ms(p->params.clock);
     TAILQ_INIT(&peer->requests);
@@ -235,7 +235,7 @@ bool peers_suspected(const struct peers *p, uint32_t node) {
 
 bool peers_contacted_within(const struct peers *p, uint32_t node, uint64_t ms) {
     const struct peer *peer = peer_find(p, node);
-    return peer && peer->heard_ms != 0 && clock_now_ms(p->params.clock) - peer->heard_ms <= ms;
+    return peer && peer->contact_ms != 0 && clock_now_ms(p->params.clock) - peer->contact_ms <= ms;
 }
 
 bool peers_only_timed_out(const struct peers *p, uint32_t node) {

@@ -33,7 +33,7 @@
 #define PEERS_SETTLED_MS 2000        /* a session that lasted this long was accepted by the other end */
 #define PEERS_STALE_MS 5000          /* a session is redialled after this long without a ping */
 #define PEERS_HANDSHAKE_MS 5000      /* deadline for the handshake and a guest's request */
-#define PEERS_GUEST_MS 30000         /* deadline for the response to a join: as long as the inviter keeps trying */
+#define PEERS_JOIN_MS 30000          /* deadline for the response to a join: as long as the inviter keeps trying */
 #define PEERS_UNAUTHENTICATED_MAX 64 /* connections of non-members: unfinished handshakes and guests */
 #define PEERS_ADDRS 4                /* addresses remembered for each member */
 #define PEERS_UNUSED_MS 60000
@@ -61,7 +61,7 @@ struct peers;
 struct peers_call {
     uint32_t from; /* the member's node id, or 0 for a guest */
     enum lane lane;
-    uint8_t guest_id[32];  /* guests: their Ed25519 key, proven by the handshake */
+    uint8_t joiner_id[32]; /* guests: their Ed25519 key, proven by the handshake */
     uint8_t handshake[32]; /* guests: the hash of their session's handshake */
     struct peers *peers;
     void *opaque[4];
@@ -72,7 +72,7 @@ struct peers_events {
     void (*raft)(void *ctx, uint32_t from, const uint8_t *frame, size_t size);
     void (*routes)(void *ctx, uint32_t from, const uint8_t *frame, size_t size);
     void (*led)(void *ctx, uint32_t from, const uint8_t *frame, size_t size);
-    void (*lacks)(void *ctx, uint32_t from, const uint8_t *frame, size_t size);
+    void (*on_missing_chunks)(void *ctx, uint32_t from, const uint8_t *frame, size_t size);
     /* body is valid during the call only */
     void (*request)(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
     void (*opened)(void *ctx, uint32_t node); /* this node's control session to it has opened */
@@ -80,22 +80,22 @@ struct peers_events {
     /* The peer has become reachable, and stays so until `suspected`. */
     void (*alive)(void *ctx, uint32_t node);
     /*
-     * The peer has timed out (see peers_only_timed_out), its session has broken, or it has restarted. heard_ms is the
+     * The peer has timed out (see peers_only_timed_out), its session has broken, or it has restarted. contact_ms is the
      * time of its last ping or Raft message. A broken session or restart after a timeout is reported by a second call.
      */
-    void (*suspected)(void *ctx, uint32_t node, uint64_t heard_ms);
+    void (*suspected)(void *ctx, uint32_t node, uint64_t contact_ms);
     /* A member has confirmed this node's incarnation, and knows of no write that it has lost. */
     void (*noted)(void *ctx, uint32_t node);
     /* A member has refused this node's incarnation. All of this node's votes and acknowledgements are now in doubt. */
-    void (*doubted)(void *ctx, uint32_t node, const struct peer_life *why);
+    void (*doubted)(void *ctx, uint32_t node, const struct peer_incarnation *why);
     /* A peer has started this incarnation. Store it durably, then call peers_incarnation_durable. */
-    void (*reborn)(void *ctx, uint32_t node, const struct life *life);
+    void (*restarted)(void *ctx, uint32_t node, const struct incarnation *incarnation);
     /*
      * The node's addresses have changed. Collect them with peers_take_addresses, but not from within this callback.
      */
     void (*located)(void *ctx, uint32_t node);
     /* A member reports that this node was removed. `row` is this node's row in that member's table. */
-    void (*farewell)(void *ctx, uint32_t from, uint64_t epoch, const struct member *row);
+    void (*removal_notice)(void *ctx, uint32_t from, uint64_t epoch, const struct member *row);
     /* A new connection has sent a knock and a first handshake message that are not a member's. Returns true after it
      * has given the connection another owner. May be NULL. */
     bool (*other_knock)(void *ctx, struct net_conn *c, const uint8_t *first);
@@ -119,11 +119,11 @@ struct peers_params {
     struct metrics *metrics;
     struct log *log;
     const struct identity *identity;
-    bool aesgcm;              /* the processor supports AES-GCM; a session uses it if both ends do */
-    uint32_t strangers_max;   /* at most PEERS_UNAUTHENTICATED_MAX; 0 selects that */
-    uint32_t unused_ms;       /* idle time after which an unneeded connection closes; 0: PEERS_UNUSED_MS */
-    uint32_t detour_ms;       /* 0: PEERS_DETOUR_MS */
-    uint32_t protocol_newest; /* 0: PROTOCOL_NEWEST */
+    bool aesgcm;                  /* the processor supports AES-GCM; a session uses it if both ends do */
+    uint32_t unauthenticated_max; /* at most PEERS_UNAUTHENTICATED_MAX; 0 selects that */
+    uint32_t unused_ms;           /* idle time after which an unneeded connection closes; 0: PEERS_UNUSED_MS */
+    uint32_t detour_ms;           /* 0: PEERS_DETOUR_MS */
+    uint32_t protocol_newest;     /* 0: PROTOCOL_NEWEST */
     struct peers_events events;
 };
 
@@ -150,20 +150,20 @@ void peers_set_members(struct peers *p, const struct members *m);
 /* ---- addresses (see addresses.c) ---- */
 
 /* The addresses at which a member may be reachable. */
-struct whereabouts {
-    struct peer_address told;                  /* its newest signed announcement; life is 0 if there is none */
+struct address_list {
+    struct peer_address announced;             /* its newest signed announcement; life is 0 if there is none */
     char addrs[PEERS_ADDRS][MEMBER_ADDR_SIZE]; /* most likely first; "" ends the list */
 };
 /*
  * Moves or inserts addr at the front, dropping the last address of a full list. Returns false if it was first already.
  */
-bool address_list_promote(struct whereabouts *w, const char *addr);
+bool address_list_promote(struct address_list *w, const char *addr);
 /* Sets this node's address. Call it after peers_set_swarm, and again on every change. */
 void peers_set_addr(struct peers *p, const char *addr);
 /* Restores a node's addresses from disk. Call it before peers_set_members. */
-void peers_set_addresses(struct peers *p, uint32_t node, const struct whereabouts *w);
+void peers_set_addresses(struct peers *p, uint32_t node, const struct address_list *w);
 /* Returns the next node whose addresses have changed and need storing, or false if there is none. */
-bool peers_take_addresses(struct peers *p, uint32_t *ret_node, struct whereabouts *ret_whereabouts);
+bool peers_take_addresses(struct peers *p, uint32_t *ret_node, struct address_list *ret_addresses);
 
 /*
  * Adds a seed: an address that is tried for every member while no majority is reachable, or a domain that is then
@@ -175,7 +175,7 @@ void peers_add_seed(struct peers *p, const char *addr);
 enum peers_path { PATH_DIRECT, PATH_CALLBACK, PATH_RELAYED };
 /* The state of the connection to a peer, for diagnostics. */
 struct peers_connection {
-    const struct whereabouts *is;
+    const struct address_list *is;
     const char *tried; /* the address last dialled, or "" */
     bool dialling, open;
     enum peers_path path; /* of the control session that is dialling or open */
@@ -234,7 +234,7 @@ bool peers_lost_writes(const struct peers *p, uint32_t node);
 void peers_set_incarnation_mark(struct peers *p, uint32_t node, const struct incarnation_mark *mark);
 /* Returns the next node whose mark has changed and needs storing, or false if there is none. */
 bool peers_take_incarnation_mark(struct peers *p, uint32_t *ret_node, struct incarnation_mark *ret_mark);
-void peers_incarnation_durable(struct peers *p, uint32_t node, const struct life *life);
+void peers_incarnation_durable(struct peers *p, uint32_t node, const struct incarnation *incarnation);
 
 /*
  * Returns the output buffer of the control session to a peer, which is sent at the end of the loop iteration. Write

@@ -105,7 +105,7 @@ int proofs_accept_unlisted(struct link *l, const struct hello *hello) {
 /* The next address at which an unknown member may be: the seeds, the addresses that their domains name, and those of
  * members in whose place another node has responded. NULL if there is none. */
 static const char *next_address(struct peers *p) {
-    const struct whereabouts *seeds = &located_of(p, p->self)->is;
+    const struct address_list *seeds = &located_of(p, p->self)->is;
     size_t given = PEERS_ADDRS + PEERS_NAMED, count = given + members_count(p->members);
     for (size_t i = 0; i < count; i++) {
         size_t k = p->proofs.turn++ % count;
@@ -136,7 +136,7 @@ static bool is_from_member(const struct link *l) {
     const struct members *table = l->peers->members;
     const struct member *row = !table       ? NULL
                                : l->dialled ? members_find(table, l->node)
-                                            : members_find_id(table, l->guest_id);
+                                            : members_find_id(table, l->joiner_id);
     return row && row->state != MEMBER_GONE;
 }
 
@@ -150,10 +150,10 @@ int proofs_request_frame(struct link *l, const uint8_t *frame, size_t size) {
     if (request.op != OP_TABLE_PROOF) {
         return l->dialled ? ERR_PROTOCOL : request_frame(l, frame, size);
     }
-    if (l->asked) {
+    if (l->request_seen) {
         return ERR_PROTOCOL;
     }
-    l->asked = true;
+    l->request_seen = true;
     buf_init(&body, PEER_BODY_MAX);
     int rc = is_from_member(l) ? ev->prove_table(ev->ctx, request.body, request.body_size, &body) : ERR_AUTH;
     const struct peer_reply reply = {

@@ -32,14 +32,14 @@ void peers_need(struct peers *p, uint32_t node) {
 }
 
 bool pruning_allowed(struct peers *p) {
-    uint32_t needed = 0, heard = 0;
+    uint32_t needed = 0, reachable = 0;
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         bool counts = !peer->gone && peer->needs == p->needs;
         needed += counts;
-        heard += counts && peers_alive(p, peer->node);
+        reachable += counts && peers_alive(p, peer->node);
     }
     p->news_left = NEWS_FANOUT;
-    return needed == 0 || 2 * heard > needed;
+    return needed == 0 || 2 * reachable > needed;
 }
 
 static bool differs(const struct peer_ping *now, const struct peer_ping *before) {
@@ -84,17 +84,17 @@ void pruning_reconnect(struct peer *peer) {
     uint64_t now = clock_now_ms(p->params.clock);
     peer->distant = peer->apart = false;
     peer->met_ms = now;
-    peer->heard_ms = now; /* presumed alive; its first ping is due within PEERS_SETTLED_MS */
-    timer_start(p->params.timers, &peer->silence, now + PEERS_SETTLED_MS);
+    peer->contact_ms = now; /* presumed alive; its first ping is due within PEERS_SETTLED_MS */
+    timer_start(p->params.timers, &peer->liveness_timer, now + PEERS_SETTLED_MS);
     dial(peer, LANE_CONTROL);
 }
 
 static void part(struct peer *peer) {
     struct peers *p = peer->peers;
     peer->distant = true;
-    peer->knows = p->said;
+    peer->knows = p->last_ping;
     peer->knows_clock_ms = clock_monitor_own_ms(p);
-    timer_stop(p->params.timers, &peer->silence);
+    timer_stop(p->params.timers, &peer->liveness_timer);
     if (peer->out[LANE_CONTROL]) {
         link_close(peer->out[LANE_CONTROL], NULL);
     }
@@ -119,9 +119,9 @@ void pruning_tick(struct peer *peer, bool fair, const struct peer_ping *own) {
         look_at_distant(peer, wanted, own);
         return;
     }
-    bool told = peer->apart, quiet = now >= peer->used_ms + p->params.unused_ms && !is_busy(peer);
+    bool notified = peer->apart, quiet = now >= peer->used_ms + p->params.unused_ms && !is_busy(peer);
     peer->apart = peer->alive && !wanted && quiet && now >= peer->met_ms + PEERS_SETTLED_MS;
-    if (peer->apart && told && peer->ping.apart) {
+    if (peer->apart && notified && peer->ping.apart) {
         part(peer);
     }
 }

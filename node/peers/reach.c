@@ -46,7 +46,7 @@ bool reach_misses(const struct peer *peer, uint32_t node) {
 }
 
 /* A full list may have omitted the node. */
-static bool hears(const struct peer *peer, uint32_t node) {
+static bool reaches(const struct peer *peer, uint32_t node) {
     return !names(&peer->ping, node) && peer->ping.unheard_count < PEER_UNREACHABLE_MAX;
 }
 
@@ -59,7 +59,7 @@ bool reach_one_way(const struct peer *peer) {
     const struct link *l = peer->out[LANE_CONTROL];
     uint64_t now = clock_now_ms(p->params.clock);
     return l && l->state == LINK_OPEN && now >= l->opened_ms + DEAF_MS && now >= p->unfit_ms + DEAF_MS && peer->noted &&
-           !hears(peer, p->self) && peer->ping.unheard_count < PEER_UNREACHABLE_MAX;
+           !reaches(peer, p->self) && peer->ping.unheard_count < PEER_UNREACHABLE_MAX;
 }
 
 /* The peer was distant a moment ago, and the session is being dialled. */
@@ -70,8 +70,8 @@ static bool is_met(const struct peer *peer) {
 bool peers_alive(const struct peers *p, uint32_t node) {
     const struct peer *peer = node == p->self ? NULL : peer_find(p, node);
     const struct link *l = peer ? peer->out[LANE_CONTROL] : NULL;
-    bool told = l && l->state == LINK_OPEN && !reach_one_way(peer);
-    return node == p->self || (peer && peer->alive && (told || peer->distant || is_met(peer)));
+    bool reported = l && l->state == LINK_OPEN && !reach_one_way(peer);
+    return node == p->self || (peer && peer->alive && (reported || peer->distant || is_met(peer)));
 }
 
 /* A list that is full of UP or DRAINING members may have omitted any node, and so counts as a report. */
@@ -87,7 +87,7 @@ bool reach_missed(const struct peers *p, uint32_t node) {
 }
 
 static bool passes_on(const struct peer *peer, uint32_t node) {
-    return peer->node != node && hears(peer, node) && peers_alive(peer->peers, peer->node);
+    return peer->node != node && reaches(peer, node) && peers_alive(peer->peers, peer->node);
 }
 
 /*
@@ -95,12 +95,12 @@ static bool passes_on(const struct peer *peer, uint32_t node) {
  * for a member that is down.
  */
 static bool is_there(const struct peers *p, uint32_t node) {
-    uint32_t asked = 0, hear = 0;
+    uint32_t requested = 0, reaching = 0;
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
-        asked += peer->node != node && peers_alive(p, peer->node);
-        hear += passes_on(peer, node);
+        requested += peer->node != node && peers_alive(p, peer->node);
+        reaching += passes_on(peer, node);
     }
-    return 2 * hear > asked;
+    return 2 * reaching > requested;
 }
 
 bool peers_reaches(const struct peers *p, uint32_t node) {

@@ -56,8 +56,8 @@ static int send_on(struct link *l, struct request *r, const struct buf *body) {
 
 static struct incoming_request *call_new(struct peers *p, uint32_t from, enum lane lane, uint64_t id) {
     struct peer *peer = peer_find(p, from); /* NULL for this node and for guests, which are few */
-    bool room = peer_has_share(peer ? peer->call_count : 0, p->call_count, 1, PEERS_CALLS_MAX);
-    struct incoming_request *c = room ? calloc(1, sizeof(*c)) : NULL;
+    bool has_space = peer_has_share(peer ? peer->call_count : 0, p->call_count, 1, PEERS_CALLS_MAX);
+    struct incoming_request *c = has_space ? calloc(1, sizeof(*c)) : NULL;
     if (c) {
         c->peer = peer;
         c->pub.from = from;
@@ -222,10 +222,10 @@ void requests_lost(struct peer *peer, enum lane lane, int status) {
 /*
  * On a slow link, a bulk request waits a long time behind earlier ones. That is no failure while those keep completing.
  */
-static void restart_later_timeouts(const struct request *answered) {
-    const struct peers_params *p = &answered->peers->params;
-    for (struct request *r = TAILQ_FIRST(&answered->peer->requests); r; r = TAILQ_NEXT(r, link)) {
-        if (r->lane == LANE_BULK && r->state == REQUEST_WAITING && r->began_ms + TOGETHER_MS >= answered->began_ms) {
+static void restart_later_timeouts(const struct request *responded) {
+    const struct peers_params *p = &responded->peers->params;
+    for (struct request *r = TAILQ_FIRST(&responded->peer->requests); r; r = TAILQ_NEXT(r, link)) {
+        if (r->lane == LANE_BULK && r->state == REQUEST_WAITING && r->began_ms + TOGETHER_MS >= responded->began_ms) {
             timer_start(p->timers, &r->timer, clock_now_ms(p->clock) + r->timeout_ms);
         }
     }
@@ -239,13 +239,14 @@ int reply_frame(struct link *l, const uint8_t *frame, size_t size) {
         return ERR_PROTOCOL;
     }
     HASH_FIND(hh, p->requests, &reply.id, sizeof(reply.id), r);
-    bool heard = l->role != LINK_REFUSED || (r && (r->op == OP_MEMBERS || r->op == OP_REPLICA_ASK));
-    if (r && heard && r->node == l->node && r->state == REQUEST_WAITING) {
-        bool hearsay = r->op == OP_RELAY && reply.status != 0; /* trust redirects only from the group's own members */
+    bool reachable = l->role != LINK_REFUSED || (r && (r->op == OP_MEMBERS || r->op == OP_REPLICA_QUERY));
+    if (r && reachable && r->node == l->node && r->state == REQUEST_WAITING) {
+        bool members_only =
+            r->op == OP_RELAY && reply.status != 0; /* trust redirects only from the group's own members */
         if (r->lane == LANE_BULK && r->peer && reply.status == 0) {
             restart_later_timeouts(r);
         }
-        request_finish(r, reply.status, reply.body, hearsay ? 0 : reply.body_size);
+        request_finish(r, reply.status, reply.body, members_only ? 0 : reply.body_size);
     }
     return 0; /* a response to a request that is no longer pending is not an error */
 }
@@ -284,9 +285,9 @@ static struct link *reply_link(struct peers *p, const struct incoming_request *c
 
 /* If too much is unsent, sends ERR_BUSY instead of the response. Beyond a further FRAME_MAX, sends nothing. */
 static void send_reply(struct link *l, uint64_t id, int status, const void *body, size_t size) {
-    bool room = net_unsent(l->conn) + l->out.size <= PEERS_BULK_UNSENT_MAX;
+    bool has_space = net_unsent(l->conn) + l->out.size <= PEERS_BULK_UNSENT_MAX;
     struct peer_reply reply = {.id = id, .status = status, .body = body, .body_size = size};
-    if (!room) {
+    if (!has_space) {
         reply = (struct peer_reply){.id = id, .status = ERR_BUSY};
     }
     if (reply.status == 0 && link_seals_apart(l, size)) {
@@ -373,17 +374,17 @@ int request_frame(struct link *l, const uint8_t *frame, size_t size) {
     if (peer_request_decode(frame, size, &req)) {
         return ERR_PROTOCOL;
     }
-    if ((l->role == LINK_GUEST) != (req.op == OP_JOIN)) {
+    if ((l->role == LINK_JOINER) != (req.op == OP_JOIN)) {
         return ERR_PROTOCOL; /* a guest may send only OP_JOIN, and a member anything else */
     }
-    if (l->role == LINK_GUEST) {
-        if (l->asked) {
+    if (l->role == LINK_JOINER) {
+        if (l->request_seen) {
             return ERR_PROTOCOL;
         }
-        l->asked = true;
-        timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_GUEST_MS);
+        l->request_seen = true;
+        timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_JOIN_MS);
     }
-    struct incoming_request *c = call_new(p, l->role == LINK_GUEST ? 0 : l->node, l->lane, req.id);
+    struct incoming_request *c = call_new(p, l->role == LINK_JOINER ? 0 : l->node, l->lane, req.id);
     if (!c) {
         struct incoming_request refused = {.pub = {.from = l->node, .lane = l->lane}, .serial = l->serial};
         struct link *back = reply_link(p, &refused, 0);
@@ -392,9 +393,9 @@ int request_frame(struct link *l, const uint8_t *frame, size_t size) {
         }
         return 0;
     }
-    if (l->role == LINK_GUEST) {
+    if (l->role == LINK_JOINER) {
         c->serial = l->serial;
-        memcpy(c->pub.guest_id, l->guest_id, sizeof(c->pub.guest_id));
+        memcpy(c->pub.joiner_id, l->joiner_id, sizeof(c->pub.joiner_id));
         memcpy(c->pub.handshake, session_hash(l->session), sizeof(c->pub.handshake));
     }
     c->frames = &l->frames;

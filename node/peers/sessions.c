@@ -13,10 +13,10 @@
  * committed state are still used, because they remain true and it may be the only source. It may also be the only
  * relay, so its invitations to circuits are accepted, as are its address announcements. All else is ignored.
  */
-static int accept_refused(struct link *l, uint32_t node, const struct peer_life *why) {
+static int accept_refused(struct link *l, uint32_t node, const struct peer_incarnation *why) {
     l->node = node;
     link_open_as(l, LINK_REFUSED, FRAME_MAX);
-    peer_life_frame(why, &l->out);
+    peer_incarnation_frame(why, &l->out);
     link_queue(l);
     return l->out.error;
 }
@@ -24,7 +24,7 @@ static int accept_refused(struct link *l, uint32_t node, const struct peer_life 
 static int accept_member(struct link *l, const struct member *m, const struct hello *hello) {
     struct peer *peer = peer_find(l->peers, m->node);
     enum lane lane = hello->lane;
-    struct peer_life why;
+    struct peer_incarnation why;
     if (!peer || peer->gone || hello->claim.life.number == 0) {
         return ERR_AUTH;
     }
@@ -32,7 +32,7 @@ static int accept_member(struct link *l, const struct member *m, const struct he
     if (peer->alive && !peer->in[LANE_CONTROL] && incarnation_may_be_clone(peer, &hello->claim)) {
         return ERR_BUSY; /* the distant peer may be another incarnation; give it time to reconnect */
     }
-    if (peer->alive && clock_now_ms(l->peers->params.clock) > peer->heard_ms + peer_timeout_ms(peer)) {
+    if (peer->alive && clock_now_ms(l->peers->params.clock) > peer->contact_ms + peer_timeout_ms(peer)) {
         /* This node was stalled. The previous incarnation has either ended or has messages waiting in its socket. */
         link_close(l, NULL);
         return ERR_BUSY;
@@ -71,7 +71,7 @@ static int accept_member(struct link *l, const struct member *m, const struct he
  */
 static int accept_gone(struct link *l, const struct member *m) {
     link_open_as(l, LINK_GONE, FRAME_MAX);
-    peer_farewell_frame(&(const struct peer_farewell){members_epoch(l->peers->members), *m}, &l->out);
+    peer_removal_notice_frame(&(const struct peer_removal_notice){members_epoch(l->peers->members), *m}, &l->out);
     link_queue(l);
     return l->out.error;
 }
@@ -129,8 +129,8 @@ static int session_opened(struct link *l, const struct hello *hello, const uint8
         return dialled_opened(l, key);
     }
     if (hello->role == HELLO_JOINING) {
-        memcpy(l->guest_id, hello->id, sizeof(l->guest_id));
-        link_open_as(l, LINK_GUEST, FRAME_UNAUTHENTICATED_MAX);
+        memcpy(l->joiner_id, hello->id, sizeof(l->joiner_id));
+        link_open_as(l, LINK_JOINER, FRAME_UNAUTHENTICATED_MAX);
         return 0;
     }
     const struct member *m = members ? members_find_dh(members, key) : NULL;
@@ -163,9 +163,9 @@ static int ping_frame(struct link *l, const uint8_t *frame, size_t size) {
     if (peer_ping_decode(frame, size, &ping)) {
         return ERR_PROTOCOL;
     }
-    bool heard = peer->alive;
+    bool reachable = peer->alive;
     peer_pinged(peer, &ping);
-    if (!heard) {
+    if (!reachable) {
         addresses_forward(peer);
     }
     if (!ping.apart) {
@@ -196,9 +196,9 @@ static int led_frame(struct link *l, const uint8_t *frame, size_t size) {
     return 0;
 }
 
-static int lacks_frame(struct link *l, const uint8_t *frame, size_t size) {
+static int missing_chunks_frame(struct link *l, const uint8_t *frame, size_t size) {
     const struct peers_events *ev = &l->peers->params.events;
-    ev->lacks(ev->ctx, l->node, frame, size);
+    ev->on_missing_chunks(ev->ctx, l->node, frame, size);
     return 0;
 }
 
@@ -207,17 +207,17 @@ static int address_frame(struct link *l, const uint8_t *frame, size_t size) {
 }
 
 /* Handles the notice that this node was removed, which arrives on a session that it dialled. */
-static int farewell_frame(struct link *l, const uint8_t *frame, size_t size) {
+static int removal_notice_frame(struct link *l, const uint8_t *frame, size_t size) {
     const struct peers_events *ev = &l->peers->params.events;
     const struct identity *self = l->peers->params.identity;
-    struct peer_farewell f;
-    if (peer_farewell_decode(frame, size, &f) || f.row.node != l->peers->self ||
+    struct peer_removal_notice f;
+    if (peer_removal_notice_decode(frame, size, &f) || f.row.node != l->peers->self ||
         memcmp(f.row.id, self->public_key, sizeof(f.row.id)) != 0) {
         return ERR_PROTOCOL;
     }
     uint32_t from = l->node;
     link_close(l, NULL);
-    ev->farewell(ev->ctx, from, f.epoch, &f.row);
+    ev->removal_notice(ev->ctx, from, f.epoch, &f.row);
     return ERR_CLOSED;
 }
 
@@ -244,11 +244,11 @@ static const struct {
     [PEER_ROUTES] = {.member = routes_frame},
     [PEER_REQUEST] = {.member = request_frame, .called = proofs_request_frame, .guest = proofs_request_frame},
     [PEER_REPLY] = {.member = reply_frame, .refused = reply_frame},
-    [PEER_FAREWELL] = {.called = farewell_frame},
+    [PEER_REMOVAL_NOTICE] = {.called = removal_notice_frame},
     [PEER_LED] = {.member = led_frame},
-    [PEER_LIFE] = {.called = incarnation_frame},
+    [PEER_INCARNATION] = {.called = incarnation_frame},
     [PEER_RECORD] = {.member = record_frame},
-    [PEER_LACKS] = {.member = lacks_frame},
+    [PEER_MISSING_CHUNKS] = {.member = missing_chunks_frame},
     [PEER_ADDRESS] = {.member = address_frame, .refused = address_frame},
     [PEER_MET] = {.member = met_frame},
     [PEER_OUTDATED] = {.called = outdated_frame},
@@ -259,10 +259,10 @@ static int session_frame(struct link *l, enum peer_kind kind, const uint8_t *fra
     if (l->role == LINK_GONE || (l->role == LINK_REFUSED && !handlers[kind].refused)) {
         return 0;
     }
-    frame_handler *handler = l->role == LINK_REFUSED ? handlers[kind].refused
-                             : l->role == LINK_GUEST ? handlers[kind].guest
-                             : l->dialled            ? handlers[kind].called
-                                                     : handlers[kind].member;
+    frame_handler *handler = l->role == LINK_REFUSED  ? handlers[kind].refused
+                             : l->role == LINK_JOINER ? handlers[kind].guest
+                             : l->dialled             ? handlers[kind].called
+                                                      : handlers[kind].member;
     return handler ? handler(l, frame, size) : ERR_PROTOCOL;
 }
 

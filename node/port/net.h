@@ -72,7 +72,7 @@ void net_find(struct net *n, const char *domain, net_found_cb *found, net_not_fo
  * replaces the callback.
  */
 typedef void net_discovery_cb(void *ctx, const uint8_t *bytes, size_t size);
-void net_discovery_listen(struct net *n, net_discovery_cb *heard, void *ctx);
+void net_discovery_listen(struct net *n, net_discovery_cb *on_datagram, void *ctx);
 void net_discovery_send(struct net *n, const uint8_t *bytes, size_t size); /* at most NET_DISCOVERY_MAX */
 /*
  * Queues a copy of the bytes, all or none. Returns ERR_CLOSED if the connection is closing or closed, or ERR_NOMEM. The
@@ -82,10 +82,10 @@ int net_send(struct net_conn *c, const uint8_t *bytes, size_t size);
 /* As net_send without the copy. `bytes` lie in `buffer`, which the port passes to free(), also after an error. */
 int net_send_owned(struct net_conn *c, uint8_t *buffer, const uint8_t *bytes, size_t size);
 /*
- * Queues `size` bytes, 1 to NET_EXTEND_MAX, and returns their location in *ret_room. The caller must fill in all of
+ * Queues `size` bytes, 1 to NET_EXTEND_MAX, and returns their location in *ret_buffer. The caller must fill in all of
  * them before its next call on this connection, and before it returns to the loop. Errors as for net_send().
  */
-int net_extend(struct net_conn *c, size_t size, uint8_t **ret_room);
+int net_extend(struct net_conn *c, size_t size, uint8_t **ret_buffer);
 size_t net_unsent(const struct net_conn *c);
 /* Stop and restart reading, for back-pressure. */
 void net_pause(struct net_conn *c);

@@ -84,37 +84,37 @@ int raft_config_check(const struct raft_config *c) {
     return voter ? 0 : ERR_INVALID;
 }
 
-bool raft_config_sole_survivor(const struct raft_config *c, unsigned flag, uint64_t buried) {
+bool raft_config_sole_survivor(const struct raft_config *c, unsigned flag, uint64_t tombstoned) {
     unsigned voters = 0;
     bool found = false;
     for (uint32_t i = 0; i < c->count; i++) {
         if (c->replicas[i].flags & flag) {
             voters++;
-            found = found || (buried != 0 && c->replicas[i].id == buried);
+            found = found || (tombstoned != 0 && c->replicas[i].id == tombstoned);
         }
     }
     return voters == 2 && found;
 }
 
-static bool half_quorum(const struct raft_config *c, unsigned flag, uint64_t buried,
+static bool half_quorum(const struct raft_config *c, unsigned flag, uint64_t tombstoned,
                         bool (*has)(void *ctx, uint64_t id), void *ctx) {
-    bool alone = raft_config_sole_survivor(c, flag, buried);
+    bool alone = raft_config_sole_survivor(c, flag, tombstoned);
     unsigned voters = 0;
     unsigned held = 0;
     for (uint32_t i = 0; i < c->count; i++) {
         if (c->replicas[i].flags & flag) {
             voters++;
-            held += (alone && c->replicas[i].id == buried) || has(ctx, c->replicas[i].id) ? 1 : 0;
+            held += (alone && c->replicas[i].id == tombstoned) || has(ctx, c->replicas[i].id) ? 1 : 0;
         }
     }
     return held > voters / 2;
 }
 
-bool raft_config_quorum_without(const struct raft_config *c, uint64_t buried, bool (*has)(void *ctx, uint64_t id),
+bool raft_config_quorum_without(const struct raft_config *c, uint64_t tombstoned, bool (*has)(void *ctx, uint64_t id),
                                 void *ctx) {
     CHECK(c->count <= RAFT_REPLICAS_MAX);
-    return half_quorum(c, RAFT_VOTER, buried, has, ctx) &&
-           (!raft_config_joint(c) || half_quorum(c, RAFT_VOTER_OLD, buried, has, ctx));
+    return half_quorum(c, RAFT_VOTER, tombstoned, has, ctx) &&
+           (!raft_config_joint(c) || half_quorum(c, RAFT_VOTER_OLD, tombstoned, has, ctx));
 }
 
 bool raft_config_quorum(const struct raft_config *c, bool (*has)(void *ctx, uint64_t id), void *ctx) {

@@ -7,8 +7,8 @@
  */
 #include "node/raft/raft_internal.h"
 
-#define RANKS_PER_TIMEOUT 8 /* voters that can campaign in turn within an election timeout */
-#define HURRY_PER_TIMEOUT 4 /* the first pre-vote is repeated after this fraction of one */
+#define RANKS_PER_TIMEOUT 8         /* voters that can campaign in turn within an election timeout */
+#define EARLY_RETRIES_PER_TIMEOUT 4 /* the first pre-vote is repeated after this fraction of one */
 
 uint64_t raft_ms_since(const struct raft *r, uint64_t then_ms) {
     CHECK(then_ms <= r->now_ms);
@@ -22,8 +22,8 @@ uint64_t raft_ms_since(const struct raft *r, uint64_t then_ms) {
  */
 static uint64_t vote_allowed_ms(const struct raft *r) {
     bool lost = r->nodes && !raft_nodes_alive(r->nodes, r->leader_node);
-    uint64_t free_ms = r->heard_ms + (lost ? r->timing.vote_embargo_ms : r->timing.election_min_ms);
-    return r->heard_ms > 0 && free_ms > r->now_ms ? free_ms : r->now_ms;
+    uint64_t free_ms = r->contact_ms + (lost ? r->timing.vote_embargo_ms : r->timing.election_min_ms);
+    return r->contact_ms > 0 && free_ms > r->now_ms ? free_ms : r->now_ms;
 }
 
 /* A sole voter campaigns as soon as vote_allowed_ms permits. Any other replica draws a random timeout. */
@@ -34,7 +34,7 @@ void raft_draw_timeout(struct raft *r) {
     }
     uint64_t span = r->timing.election_max_ms - r->timing.election_min_ms;
     CHECK(span > 0);
-    uint64_t last = r->lack != RAFT_INTACT ? span : 0; /* replicas with intact state campaign first */
+    uint64_t last = r->missing != RAFT_INTACT ? span : 0; /* replicas with intact state campaign first */
     uint64_t late = r->nodes ? raft_nodes_late_ms(r->nodes) : 0;
     r->election_ms = r->now_ms + r->timing.election_min_ms + last + late + r->random % span;
 }
@@ -46,7 +46,7 @@ void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader, uint32
         r->hard = (struct raft_hard){.term = term};
         r->change.hard = true;
         r->verified = 0;
-        r->promises = (struct raft_pending_replies){0};
+        r->pending_replies = (struct raft_pending_replies){0};
     }
     if (r->role == RAFT_LEADER) {
         raft_reads_fail(r);
@@ -58,16 +58,16 @@ void raft_become_follower(struct raft *r, uint64_t term, uint64_t leader, uint32
     r->leader_node = leader_node;
     r->trust = false;
     r->transferring = false;
-    r->hurry_ms = 0;
+    r->early_retry_ms = 0;
     r->granted = 0;
-    r->votes_asked = false;
+    r->votes_requested = false;
     raft_draw_timeout(r);
 }
 
 /* Counts the reachable voters that campaign before this one. A replica with missing state ranks after all others. */
 static uint64_t rank_of(const struct raft *r) {
     const struct raft_config *config = raft_chain_effective(&r->chain);
-    uint64_t rank = r->lack != RAFT_INTACT ? config->count : 0;
+    uint64_t rank = r->missing != RAFT_INTACT ? config->count : 0;
     for (uint32_t i = 0; i < config->count && config->replicas[i].id != r->self; i++) {
         const struct raft_replica *row = &config->replicas[i];
         rank += raft_config_voter(config, row->id) && raft_nodes_alive(r->nodes, row->node) ? 1 : 0;
@@ -84,13 +84,13 @@ void raft_wake_soon(struct raft *r) {
     CHECK(r->role != RAFT_LEADER && r->nodes);
     uint64_t step = r->timing.election_min_ms / RANKS_PER_TIMEOUT + 1;
     r->trust = false;
-    r->hurry_ms = r->timing.election_min_ms / HURRY_PER_TIMEOUT + 1;
+    r->early_retry_ms = r->timing.election_min_ms / EARLY_RETRIES_PER_TIMEOUT + 1;
     r->election_ms = vote_allowed_ms(r) + rank_of(r) * step + r->random % step;
 }
 
 bool raft_follower_trusts(const struct raft *r) {
     return r->role == RAFT_FOLLOWER && r->leader != 0 && r->trust && r->commit == raft_log_last(&r->log) &&
-           r->lack == RAFT_INTACT;
+           r->missing == RAFT_INTACT;
 }
 
 /*
@@ -119,7 +119,7 @@ static bool count_vote(struct raft *r, uint64_t from) {
     if (row >= 0) {
         r->granted |= UINT32_C(1) << row;
     }
-    return raft_config_quorum_without(config, r->buried, granted_by, r);
+    return raft_config_quorum_without(config, r->tombstoned, granted_by, r);
 }
 
 static void request_votes(struct raft *r, enum raft_message_kind kind, uint64_t term, struct raft_update *out) {
@@ -143,17 +143,17 @@ static void become_candidate(struct raft *r) {
     r->hard.vote = r->self;
     r->change.hard = true;
     r->verified = 0;
-    r->promises = (struct raft_pending_replies){0};
+    r->pending_replies = (struct raft_pending_replies){0};
     r->granted = 0;
-    r->votes_asked = false;
+    r->votes_requested = false;
     raft_draw_timeout(r);
 }
 
-static void draw_hurried(struct raft *r) {
+static void draw_early_retry(struct raft *r) {
     raft_draw_timeout(r);
-    if (r->hurry_ms != 0) {
-        r->election_ms = r->now_ms + r->hurry_ms + r->random % r->hurry_ms;
-        r->hurry_ms = 2 * r->hurry_ms < r->timing.election_min_ms ? 2 * r->hurry_ms : 0;
+    if (r->early_retry_ms != 0) {
+        r->election_ms = r->now_ms + r->early_retry_ms + r->random % r->early_retry_ms;
+        r->early_retry_ms = 2 * r->early_retry_ms < r->timing.election_min_ms ? 2 * r->early_retry_ms : 0;
     }
 }
 
@@ -162,7 +162,7 @@ int raft_campaign(struct raft *r, struct raft_update *out) {
     if (!raft_may_campaign(r)) {
         return 0;
     }
-    if (r->role == RAFT_CANDIDATE && !r->votes_asked) {
+    if (r->role == RAFT_CANDIDATE && !r->votes_requested) {
         raft_draw_timeout(r); /* the last candidacy is not durable yet, and another would be no faster */
         return 0;
     }
@@ -172,8 +172,8 @@ int raft_campaign(struct raft *r, struct raft_update *out) {
     r->trust = false;
     r->transferring = false;
     r->granted = 0;
-    r->votes_asked = false;
-    draw_hurried(r);
+    r->votes_requested = false;
+    draw_early_retry(r);
     if (count_vote(r, r->self)) {
         become_candidate(r);
     } else {
@@ -192,8 +192,8 @@ static int become_leader(struct raft *r) {
     r->transfer_to = 0;
     r->heartbeat_due_ms = r->now_ms + r->timing.heartbeat_ms;
     r->granted = 0;
-    CHECK(r->promises.vote_to == 0);
-    r->promises = (struct raft_pending_replies){0};
+    CHECK(r->pending_replies.vote_to == 0);
+    r->pending_replies = (struct raft_pending_replies){0};
     r->verified = 0;
     r->pending_bytes = 0;
     for (uint64_t i = r->commit + 1; i <= raft_log_last(&r->log); i++) {
@@ -207,11 +207,11 @@ static int become_leader(struct raft *r) {
 }
 
 int raft_election_persisted(struct raft *r, struct raft_update *out) {
-    if (r->role != RAFT_CANDIDATE || r->votes_asked || !raft_durable_hard(&r->durable)) {
+    if (r->role != RAFT_CANDIDATE || r->votes_requested || !raft_durable_hard(&r->durable)) {
         return 0;
     }
     CHECK(r->hard.vote == r->self);
-    r->votes_asked = true;
+    r->votes_requested = true;
     request_votes(r, RAFT_VOTE, r->hard.term, out);
     return count_vote(r, r->self) ? become_leader(r) : 0;
 }
@@ -231,7 +231,7 @@ static bool up_to_date(const struct raft *r, const struct raft_message *m) { /* 
 static void leader_gave_up(struct raft *r) {
     r->leader = 0;
     r->leader_node = 0;
-    r->heard_ms = 0;
+    r->contact_ms = 0;
     if (r->nodes) {
         raft_wake_soon(r);
     }
@@ -244,10 +244,10 @@ static void yield_to(struct raft *r, uint64_t id) {
     const struct raft_config *config = raft_chain_effective(&r->chain);
     int row = raft_config_row(config, id);
     if (r->role == RAFT_PRECANDIDATE && row >= 0 && row < raft_config_row(config, r->self)) {
-        uint32_t hurry_ms = r->hurry_ms;
+        uint32_t early_retry_ms = r->early_retry_ms;
         raft_become_follower(r, r->hard.term, 0, 0);
-        r->hurry_ms = hurry_ms;
-        draw_hurried(r);
+        r->early_retry_ms = early_retry_ms;
+        draw_early_retry(r);
     }
 }
 
@@ -260,11 +260,11 @@ int raft_on_prevote(struct raft *r, const struct raft_message *m, struct raft_up
         p->want_heartbeat = true;
         p->commit_known = 0;
     }
-    bool promised = leader_alive(r);
-    if (promised && r->leader != 0) {
+    bool leader_holds = leader_alive(r);
+    if (leader_holds && r->leader != 0) {
         return 0;
     }
-    bool grant = !promised && m->term > r->hard.term && up_to_date(r, m);
+    bool grant = !leader_holds && m->term > r->hard.term && up_to_date(r, m);
     struct raft_message *reply = raft_send(r, out, RAFT_PREVOTE_REPLY, m->from, raft_node_of(r, m->from, m->from_node));
     reply->reject = !grant;
     if (grant) {
@@ -313,8 +313,8 @@ int raft_on_vote(struct raft *r, const struct raft_message *m, struct raft_updat
         r->change.hard = true;
     }
     raft_become_follower(r, r->hard.term, 0, 0);
-    r->promises.vote_to = m->from;
-    r->promises.vote_node = node;
+    r->pending_replies.vote_to = m->from;
+    r->pending_replies.vote_node = node;
     return 0;
 }
 
@@ -326,7 +326,7 @@ int raft_on_vote_reply(struct raft *r, const struct raft_message *m) {
         raft_become_follower(r, m->term, 0, 0);
         return 0;
     }
-    if (r->role != RAFT_CANDIDATE || !r->votes_asked || m->term != r->hard.term || m->reject) {
+    if (r->role != RAFT_CANDIDATE || !r->votes_requested || m->term != r->hard.term || m->reject) {
         return 0;
     }
     return count_vote(r, m->from) ? become_leader(r) : 0;

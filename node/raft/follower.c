@@ -65,7 +65,7 @@ static void follow_leader(struct raft *r, const struct raft_message *m) {
     uint32_t node = raft_node_of(r, m->from, m->from_node);
     raft_become_follower(r, m->term, m->from, node);
     r->trust = r->nodes && raft_nodes_alive(r->nodes, node);
-    r->heard_ms = r->now_ms;
+    r->contact_ms = r->now_ms;
     if (r->verified < r->commit) {
         r->verified = r->commit;
     }
@@ -87,7 +87,7 @@ static void reject_append(struct raft *r, const struct raft_message *m, struct r
     reply->index = hint;
     reply->log_term = raft_log_term(&r->log, hint);
     reply->context = m->context;
-    reply->lack = (uint8_t)raft_missing_reported(r);
+    reply->missing = (uint8_t)raft_missing_reported(r);
 }
 
 static void truncate_log(struct raft *r, uint64_t from) {
@@ -125,14 +125,14 @@ static int take_entries(struct raft *r, const struct raft_message *m) {
 }
 
 static void accept_commit(struct raft *r, uint64_t commit) {
-    uint64_t believed = commit < r->verified ? commit : r->verified;
-    if (believed > r->commit) {
-        raft_set_commit(r, believed);
+    uint64_t trusted = commit < r->verified ? commit : r->verified;
+    if (trusted > r->commit) {
+        raft_set_commit(r, trusted);
     }
 }
 
 static void owe_ack(struct raft *r, uint64_t to, uint32_t node, uint64_t need, uint64_t context) {
-    struct raft_pending_replies *p = &r->promises;
+    struct raft_pending_replies *p = &r->pending_replies;
     bool more = p->ack_to == to && p->ack_need > need;
     p->ack_to = to;
     p->ack_node = node;
@@ -181,7 +181,7 @@ int raft_on_heartbeat(struct raft *r, const struct raft_message *m, struct raft_
         reply->context = m->context;
         reply->index = r->verified;
         reply->commit = r->commit;
-        reply->lack = (uint8_t)raft_missing_reported(r);
+        reply->missing = (uint8_t)raft_missing_reported(r);
     }
     return 0;
 }
@@ -193,24 +193,24 @@ enum raft_missing raft_missing_reported(const struct raft *r) {
     if (r->install_index != 0 || r->restore_index != 0) {
         return RAFT_INTACT;
     }
-    return raft_chain_base(&r->chain)->count == 0 ? RAFT_EMPTY : (enum raft_missing)r->lack;
+    return raft_chain_base(&r->chain)->count == 0 ? RAFT_EMPTY : (enum raft_missing)r->missing;
 }
 
 /*
  * Reports missing state to the leader at once. If that message is lost, the next heartbeat reply repeats it. The
  * replica keeps its election timer running, so the group does not stay idle.
  */
-int raft_on_missing(struct raft *r, enum raft_missing lack, uint64_t index, struct raft_update *out) {
-    CHECK(lack <= RAFT_EMPTY);
-    CHECK(lack != RAFT_INTACT || (index >= r->log.base_index && index <= r->commit));
-    r->lack = (uint8_t)lack;
+int raft_on_missing(struct raft *r, enum raft_missing missing, uint64_t index, struct raft_update *out) {
+    CHECK(missing <= RAFT_EMPTY);
+    CHECK(missing != RAFT_INTACT || (index >= r->log.base_index && index <= r->commit));
+    r->missing = (uint8_t)missing;
     r->restore_index = 0;
-    r->applied = lack == RAFT_INTACT ? index : r->log.base_index;
-    if (lack != RAFT_INTACT && r->role == RAFT_FOLLOWER && r->leader != 0) {
+    r->applied = missing == RAFT_INTACT ? index : r->log.base_index;
+    if (missing != RAFT_INTACT && r->role == RAFT_FOLLOWER && r->leader != 0) {
         struct raft_message *m = raft_send(r, out, RAFT_HEARTBEAT_REPLY, r->leader, r->leader_node);
         m->index = r->verified;
         m->commit = r->commit;
-        m->lack = (uint8_t)lack;
+        m->missing = (uint8_t)missing;
         r->trust = false;
         raft_draw_timeout(r);
     }
@@ -234,11 +234,11 @@ static int install(struct raft *r, uint64_t index, uint64_t term, const struct r
     raft_log_reset(&r->log, index, term);
     raft_durable_reset(&r->durable);
     r->commit = index;
-    r->lack = RAFT_INTACT;
+    r->missing = RAFT_INTACT;
     r->restore_index = 0;
     r->install_index = index;
     r->verified = index;
-    r->promises.ack_need = 0;
+    r->pending_replies.ack_need = 0;
     r->change.install = true;
     r->change.config = true;
     if (r->role != RAFT_FOLLOWER) { /* votes were counted under another configuration */
@@ -274,7 +274,7 @@ int raft_on_snapshot(struct raft *r, const struct raft_event *event) {
     if (leader_term > r->hard.term) {
         raft_become_follower(r, leader_term, 0, 0);
     }
-    if (r->lack != RAFT_INTACT && r->restore_index == 0 && raft_log_matches(&r->log, index, term) &&
+    if (r->missing != RAFT_INTACT && r->restore_index == 0 && raft_log_matches(&r->log, index, term) &&
         (index <= r->commit || r->role != RAFT_LEADER)) {
         r->restore_index = index;
         r->change.restore = true;
@@ -302,7 +302,7 @@ int raft_on_snapshot(struct raft *r, const struct raft_event *event) {
  * acknowledgement stays pending until all of it is durable.
  */
 void raft_send_durable_replies(struct raft *r, struct raft_update *out) {
-    struct raft_pending_replies *p = &r->promises;
+    struct raft_pending_replies *p = &r->pending_replies;
     if (!raft_durable_hard(&r->durable)) {
         return;
     }
@@ -320,7 +320,7 @@ void raft_send_durable_replies(struct raft *r, struct raft_update *out) {
         reply->index = match;
         reply->context = p->ack_context;
         reply->commit = r->commit;
-        reply->lack = (uint8_t)raft_missing_reported(r);
+        reply->missing = (uint8_t)raft_missing_reported(r);
         p->ack_sent = match;
         if (match >= p->ack_need) {
             p->ack_to = 0;

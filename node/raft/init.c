@@ -34,7 +34,7 @@ static int check_start(const struct raft_start *start) {
     if (config->count > 0 && raft_config_check(config) != 0) {
         return ERR_CORRUPT;
     }
-    return start->applied < start->base_index || start->lack > RAFT_EMPTY ? ERR_CORRUPT : 0;
+    return start->applied < start->base_index || start->missing > RAFT_EMPTY ? ERR_CORRUPT : 0;
 }
 
 static int load(struct raft *r, const struct raft_start *start) {
@@ -76,11 +76,11 @@ int raft_new(const struct raft_start *start, struct raft **ret_raft) {
         return rc;
     }
     r->commit = r->applied = start->applied;
-    r->lack = (uint8_t)start->lack;
+    r->missing = (uint8_t)start->missing;
     raft_chain_commit(&r->chain, r->commit);
     r->durable.index = raft_log_last(&r->log);
     if (r->hard.term > 0 && !raft_config_only_voter(raft_chain_effective(&r->chain), r->self)) {
-        r->heard_ms = r->now_ms; /* a leader may hold a lease from just before the restart */
+        r->contact_ms = r->now_ms; /* a leader may hold a lease from just before the restart */
     }
     raft_draw_timeout(r);
     *ret_raft = r;
@@ -146,7 +146,7 @@ static void status_of_peers(const struct raft *r, struct raft_status *out) {
             .node = p->node,
             .flags = row->flags,
             .match = p->match,
-            .lack = (enum raft_missing)p->lack,
+            .missing = (enum raft_missing)p->missing,
             .active = raft_peer_active(r, p),
             .snapshot = p->state == RAFT_PEER_SNAPSHOT,
         };
@@ -160,7 +160,7 @@ void raft_status(const struct raft *r, struct raft_status *out) {
         .term = r->hard.term,
         .leader = r->leader,
         .leader_node = r->leader_node,
-        .lack = raft_missing_reported(r),
+        .missing = raft_missing_reported(r),
         .commit = r->commit,
         .applied = r->applied,
         .first = r->log.base_index + 1,

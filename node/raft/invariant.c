@@ -19,7 +19,7 @@ static void check_log(const struct raft *r) {
     CHECK(r->applied >= log->base_index || r->install_index != 0);
     CHECK(r->verified <= last);
     CHECK(r->restore_index <= r->commit);
-    CHECK(r->restore_index == 0 || (r->lack != RAFT_INTACT && r->restore_index >= log->base_index));
+    CHECK(r->restore_index == 0 || (r->missing != RAFT_INTACT && r->restore_index >= log->base_index));
 }
 
 static void check_durable(const struct raft *r) {
@@ -104,9 +104,9 @@ static void check_leader(const struct raft *r) {
 static void check_follower(const struct raft *r) {
     CHECK(!r->peers && r->peer_count == 0);
     CHECK(r->leader != r->self);
-    CHECK(r->reads.count == r->reads.answered);
-    CHECK(r->promises.vote_to == 0 || r->promises.vote_to == r->hard.vote);
-    CHECK(r->promises.ack_sent <= raft_log_last(&r->log));
+    CHECK(r->reads.count == r->reads.completed);
+    CHECK(r->pending_replies.vote_to == 0 || r->pending_replies.vote_to == r->hard.vote);
+    CHECK(r->pending_replies.ack_sent <= raft_log_last(&r->log));
     CHECK(r->role == RAFT_FOLLOWER || r->leader == 0);
     CHECK(!r->trust || (r->leader != 0 && r->nodes));
     CHECK(!r->transferring || r->role == RAFT_CANDIDATE);
@@ -119,7 +119,7 @@ void raft_invariant(const struct raft *r) {
     check_log(r);
     check_durable(r);
     check_chain(r);
-    CHECK(r->reads.answered + r->reads.asked <= r->reads.count);
+    CHECK(r->reads.completed + r->reads.waiting <= r->reads.count);
     if (r->role == RAFT_LEADER) {
         check_leader(r);
     } else {

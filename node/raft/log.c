@@ -74,7 +74,7 @@ static int log_resize(struct raft_log *log, size_t capacity) {
     return 0;
 }
 
-static int log_make_room(struct raft_log *log) {
+static int log_reserve(struct raft_log *log) {
     if (log->head + log->count < log->capacity) {
         return 0;
     }
@@ -89,7 +89,7 @@ static int log_make_room(struct raft_log *log) {
 int raft_log_push(struct raft_log *log, struct raft_entry *e) {
     CHECK(e->index == raft_log_last(log) + 1);
     CHECK(e->term >= raft_log_last_term(log));
-    int rc = log_make_room(log);
+    int rc = log_reserve(log);
     if (rc != 0) {
         return rc;
     }

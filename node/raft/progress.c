@@ -13,7 +13,7 @@ static void inflight_clear(struct raft_peer *p) {
 void raft_peer_init(struct raft_peer *p, const struct raft_replica *row, uint64_t next, uint64_t now_ms) {
     CHECK(next > 0);
     *p = (struct raft_peer){
-        .id = row->id, .node = row->node, .state = RAFT_PEER_PROBE, .next = next, .heard_ms = now_ms};
+        .id = row->id, .node = row->node, .state = RAFT_PEER_PROBE, .next = next, .contact_ms = now_ms};
 }
 
 void raft_peer_probe(struct raft_peer *p, uint64_t next) {

@@ -62,8 +62,8 @@ const struct raft_replica *raft_config_find_node(const struct raft_config *c, ui
 int raft_config_check(const struct raft_config *c);
 /* Returns true if the replicas that satisfy `has(ctx, id)` are a quorum; in a joint configuration, of both halves. */
 bool raft_config_quorum(const struct raft_config *c, bool (*has)(void *ctx, uint64_t id), void *ctx);
-/* The same, given that the replica `buried` (0: none) is tombstoned; see RAFT_EV_TOMBSTONED. */
-bool raft_config_quorum_without(const struct raft_config *c, uint64_t buried, bool (*has)(void *ctx, uint64_t id),
+/* The same, given that the replica `tombstoned` (0: none) is tombstoned; see RAFT_EV_TOMBSTONED. */
+bool raft_config_quorum_without(const struct raft_config *c, uint64_t tombstoned, bool (*has)(void *ctx, uint64_t id),
                                 void *ctx);
 /* Builds the configuration that follows a joint one: its new half and its learners. */
 void raft_config_leave(const struct raft_config *joint, struct raft_config *out);
@@ -134,7 +134,7 @@ enum raft_message_kind {
 struct raft_message {
     enum raft_message_kind kind;
     bool reject;
-    uint8_t lack;      /* enum raft_missing: the sender's missing state */
+    uint8_t missing;   /* enum raft_missing: the sender's missing state */
     uint64_t from, to; /* replica ids */
     uint32_t to_node;  /* set by the core for the sender's host; not sent */
     /* Set by the receiver's host, so that the core can reply to a replica outside its configuration; not sent. */
@@ -225,17 +225,17 @@ struct raft_event {
             bool ok;
         } sent;
         struct {
-            enum raft_missing lack;
+            enum raft_missing missing;
             uint64_t index; /* RAFT_INTACT: in [base, commit] */
-        } lack;
+        } missing;
         uint32_t node;
         struct {
             uint32_t node;
             bool alive;  /* false also makes just this replica suspect its leader's node */
             bool stayed; /* it only timed out: its sessions stayed open, and it did not restart */
         } liveness;
-        uint64_t transfer; /* replica id */
-        uint64_t buried;   /* replica id */
+        uint64_t transfer;   /* replica id */
+        uint64_t tombstoned; /* replica id */
     };
 };
 
@@ -353,7 +353,7 @@ struct raft_start {
      */
     const struct raft_config *base_config;
     uint64_t applied;            /* >= base_index */
-    enum raft_missing lack;      /* of the state at `applied` */
+    enum raft_missing missing;   /* of the state at `applied` */
     struct raft_entry **entries; /* base_index+1 ..., references are taken */
     size_t entry_count;
     uint64_t now_ms;
@@ -396,16 +396,16 @@ struct raft_progress {
     uint32_t node;
     uint8_t flags;
     uint64_t match;
-    enum raft_missing lack; /* as the replica reported it */
-    bool active;            /* responded within an election timeout, or is up to date on a reachable node */
-    bool snapshot;          /* receiving one, because the entries that it needs are compacted */
+    enum raft_missing missing; /* as the replica reported it */
+    bool active;               /* responded within an election timeout, or is up to date on a reachable node */
+    bool snapshot;             /* receiving one, because the entries that it needs are compacted */
 };
 
 struct raft_status {
     enum raft_role role;
     uint64_t self, term, leader; /* leader: replica id, 0 unknown */
     uint32_t leader_node;        /* 0 unknown */
-    enum raft_missing lack;
+    enum raft_missing missing;
     uint64_t commit, applied, first, last; /* first: base + 1 */
     uint64_t log_bytes;                    /* memory of the retained entries */
     bool own_term_committed;

@@ -91,8 +91,9 @@ const struct raft_config *raft_chain_effective(const struct raft_chain *chain);
 
 /* ---- config.c --------------------------------------------------------------------------------------------------- */
 
-/* Returns true if the half selected by `flag` has exactly two voters, and one is the tombstoned replica `buried`. */
-bool raft_config_sole_survivor(const struct raft_config *c, unsigned flag, uint64_t buried);
+/* Returns true if the half selected by `flag` has exactly two voters, and one is the tombstoned replica `tombstoned`.
+ */
+bool raft_config_sole_survivor(const struct raft_config *c, unsigned flag, uint64_t tombstoned);
 bool raft_config_voter(const struct raft_config *c, uint64_t id); /* in either half */
 bool raft_config_only_voter(const struct raft_config *c, uint64_t id);
 int raft_config_row(const struct raft_config *c, uint64_t id); /* -1: none */
@@ -120,20 +121,20 @@ struct raft_peer {
     bool probe_sent;     /* PROBE: wait for the reply or the next heartbeat */
     bool probe_bare;     /* PROBE: there was no reply, so repeat it without entries */
     bool want_heartbeat; /* send one at the end of this step */
-    uint8_t lack;        /* enum raft_missing, as the replica reported it */
+    uint8_t missing;     /* enum raft_missing, as the replica reported it */
     bool fed;            /* a snapshot is being sent alongside the log */
     bool poke;           /* send an append even without entries, to learn its match index */
     uint8_t beats;       /* unanswered heartbeats; each has doubled the interval */
     uint64_t match;      /* last index known to be durable on the replica */
     uint64_t next;       /* first entry not sent */
-    uint64_t heard_ms;
+    uint64_t contact_ms;
     uint64_t beat_ms;     /* earliest time of the next heartbeat */
     uint64_t round;       /* newest heartbeat round that it has replied to */
     uint64_t commit_sent; /* the commit index that it knows, unless a message was lost */
     uint64_t mark;        /* last entry sent before round mark_round; unset if mark_round is 0 */
     uint64_t mark_round;
     uint64_t commit_known;         /* the commit index that it has reported */
-    uint64_t lack_round;           /* `lack` is taken only from replies to this round or later */
+    uint64_t missing_round;        /* `missing` is taken only from replies to this round or later */
     struct raft_inflight *flights; /* unacknowledged appends, or NULL */
 };
 
@@ -164,8 +165,8 @@ void raft_peers_free_windows(struct raft *r); /* frees the empty windows */
 struct raft_reads {
     struct raft_read *slots;
     size_t count, capacity;
-    size_t answered; /* completed reads at the front: lent to the last update, dropped at the next step */
-    size_t asked;    /* the reads after those, which wait for `round` */
+    size_t completed; /* completed reads at the front: lent to the last update, dropped at the next step */
+    size_t waiting;   /* the reads after those, which wait for `round` */
     uint64_t round;
 };
 
@@ -185,9 +186,9 @@ struct raft {
     struct raft_timing timing;
     const struct raft_nodes *nodes;
     bool stays_joint;
-    uint8_t lack;         /* of enum raft_missing */
+    uint8_t missing;      /* of enum raft_missing */
     uint64_t leave_index; /* of the joint configuration that may be left */
-    uint64_t buried;      /* id of a tombstoned replica, or 0 */
+    uint64_t tombstoned;  /* id of a tombstoned replica, or 0 */
     enum raft_role role;
     uint32_t leader_node;
     uint64_t leader;
@@ -205,19 +206,19 @@ struct raft {
     uint64_t restore_index; /* index of a snapshot that is being restored under the existing log, or 0 */
 
     /* on a follower or candidate */
-    bool trust;           /* the leader's node has stayed reachable since its last message */
-    bool transferring;    /* CANDIDATE: the leader requested this election */
-    uint32_t hurry_ms;    /* shortened delay until the next pre-vote; 0: the usual timeout */
-    uint64_t election_ms; /* when to campaign */
+    bool trust;              /* the leader's node has stayed reachable since its last message */
+    bool transferring;       /* CANDIDATE: the leader requested this election */
+    uint32_t early_retry_ms; /* shortened delay until the next pre-vote; 0: the usual timeout */
+    uint64_t election_ms;    /* when to campaign */
     /*
      * Time of the leader's last message, or of the restart. No vote or pre-vote is granted for a while after it. 0: the
      * leader has stepped down.
      */
-    uint64_t heard_ms;
-    uint32_t granted;  /* votes or pre-votes, one bit for each row of the effective configuration */
-    bool votes_asked;  /* CANDIDATE: its own vote is durable, and the requests are sent */
-    uint64_t verified; /* the log matches that of this term's leader up to here */
-    struct raft_pending_replies promises;
+    uint64_t contact_ms;
+    uint32_t granted;     /* votes or pre-votes, one bit for each row of the effective configuration */
+    bool votes_requested; /* CANDIDATE: its own vote is durable, and the requests are sent */
+    uint64_t verified;    /* the log matches that of this term's leader up to here */
+    struct raft_pending_replies pending_replies;
 
     /* on a leader */
     struct raft_peer *peers;
@@ -274,7 +275,7 @@ int raft_on_timeout_now(struct raft *r, const struct raft_message *m);
 int raft_on_append(struct raft *r, const struct raft_message *m, struct raft_update *out);
 int raft_on_heartbeat(struct raft *r, const struct raft_message *m, struct raft_update *out);
 int raft_on_snapshot(struct raft *r, const struct raft_event *event);
-int raft_on_missing(struct raft *r, enum raft_missing lack, uint64_t index, struct raft_update *out);
+int raft_on_missing(struct raft *r, enum raft_missing missing, uint64_t index, struct raft_update *out);
 enum raft_missing raft_missing_reported(const struct raft *r); /* the missing state to report to the leader */
 void raft_send_durable_replies(struct raft *r, struct raft_update *out);
 
@@ -301,7 +302,7 @@ int raft_reads_add(struct raft *r, uint64_t handle, bool by_quorum);
 void raft_round_begin(struct raft *r);
 void raft_reads_settle(struct raft *r);
 void raft_reads_fail(struct raft *r); /* on loss of leadership */
-void raft_reads_drop_answered(struct raft *r);
+void raft_reads_drop_responded(struct raft *r);
 void raft_reads_release(struct raft_reads *reads);
 
 #endif

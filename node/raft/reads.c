@@ -15,15 +15,15 @@ void raft_reads_release(struct raft_reads *reads) {
     *reads = (struct raft_reads){0};
 }
 
-void raft_reads_drop_answered(struct raft *r) {
+void raft_reads_drop_responded(struct raft *r) {
     struct raft_reads *reads = &r->reads;
-    CHECK(reads->answered + reads->asked <= reads->count);
-    if (reads->answered == 0) {
+    CHECK(reads->completed + reads->waiting <= reads->count);
+    if (reads->completed == 0) {
         return;
     }
-    reads->count -= reads->answered;
-    memmove(reads->slots, reads->slots + reads->answered, reads->count * sizeof(*reads->slots));
-    reads->answered = 0;
+    reads->count -= reads->completed;
+    memmove(reads->slots, reads->slots + reads->completed, reads->count * sizeof(*reads->slots));
+    reads->completed = 0;
     if (reads->count == 0) {
         raft_reads_release(reads); /* an idle group keeps no memory */
     }
@@ -31,7 +31,7 @@ void raft_reads_drop_answered(struct raft *r) {
 
 int raft_reads_add(struct raft *r, uint64_t handle, bool by_quorum) {
     struct raft_reads *reads = &r->reads;
-    CHECK(reads->answered == 0);
+    CHECK(reads->completed == 0);
     if (r->role != RAFT_LEADER) {
         return ERR_NOT_LEADER;
     }
@@ -51,7 +51,7 @@ int raft_reads_add(struct raft *r, uint64_t handle, bool by_quorum) {
     return 0;
 }
 
-static bool answered_round(void *ctx, uint64_t id) {
+static bool responded_round(void *ctx, uint64_t id) {
     const struct raft *r = ctx;
     if (id == r->self) {
         return true;
@@ -63,11 +63,11 @@ static bool answered_round(void *ctx, uint64_t id) {
 
 static bool finish_round(struct raft *r) {
     struct raft_reads *reads = &r->reads;
-    if (!raft_config_quorum_without(raft_chain_effective(&r->chain), r->buried, answered_round, r)) {
+    if (!raft_config_quorum_without(raft_chain_effective(&r->chain), r->tombstoned, responded_round, r)) {
         return false;
     }
-    reads->answered += reads->asked;
-    reads->asked = 0;
+    reads->completed += reads->waiting;
+    reads->waiting = 0;
     return true;
 }
 
@@ -79,7 +79,7 @@ void raft_round_begin(struct raft *r) {
     }
 }
 
-static bool answered_lease(void *ctx, uint64_t id) {
+static bool responded_lease(void *ctx, uint64_t id) {
     const struct raft *r = ctx;
     const struct raft_peer *p = id == r->self ? NULL : raft_peer_find(r, id);
     CHECK(id == r->self || p);
@@ -93,7 +93,7 @@ static bool answered_lease(void *ctx, uint64_t id) {
  */
 static void renew_lease(struct raft *r) {
     if (r->lease_round != 0 &&
-        raft_config_quorum_without(raft_chain_effective(&r->chain), r->buried, answered_lease, r)) {
+        raft_config_quorum_without(raft_chain_effective(&r->chain), r->tombstoned, responded_lease, r)) {
         r->lease_ms = r->lease_round_ms + r->timing.lease_ms;
         r->lease_round = 0;
     }
@@ -105,7 +105,7 @@ static bool lease_holds(const struct raft *r) {
 
 /* Reads complete in order, so if one needs a quorum, the others share its round. */
 static bool needs_quorum(const struct raft_reads *reads) {
-    for (size_t i = reads->answered; i < reads->count; i++) {
+    for (size_t i = reads->completed; i < reads->count; i++) {
         if (reads->slots[i].by_quorum) {
             return true;
         }
@@ -113,24 +113,24 @@ static bool needs_quorum(const struct raft_reads *reads) {
     return false;
 }
 
-static void answer_by_lease(struct raft *r) {
+static void response_by_lease(struct raft *r) {
     struct raft_reads *reads = &r->reads;
-    for (size_t i = reads->answered + reads->asked; i < reads->count; i++) {
+    for (size_t i = reads->completed + reads->waiting; i < reads->count; i++) {
         reads->slots[i].index = r->commit;
     }
-    reads->answered = reads->count;
-    reads->asked = 0;
+    reads->completed = reads->count;
+    reads->waiting = 0;
 }
 
 static void start_round(struct raft *r) {
     struct raft_reads *reads = &r->reads;
-    CHECK(reads->asked == 0);
+    CHECK(reads->waiting == 0);
     raft_round_begin(r);
     reads->round = r->round;
-    for (size_t i = reads->answered; i < reads->count; i++) {
+    for (size_t i = reads->completed; i < reads->count; i++) {
         reads->slots[i].index = r->commit;
     }
-    reads->asked = reads->count - reads->answered;
+    reads->waiting = reads->count - reads->completed;
     const struct raft_config *config = raft_chain_effective(&r->chain);
     for (size_t i = 0; i < r->peer_count; i++) {
         if (raft_config_voter(config, r->peers[i].id)) {
@@ -143,13 +143,13 @@ void raft_reads_settle(struct raft *r) {
     struct raft_reads *reads = &r->reads;
     renew_lease(r);
     if (lease_holds(r) && raft_own_term_committed(r) && !needs_quorum(reads)) {
-        answer_by_lease(r);
+        response_by_lease(r);
         return;
     }
-    if (reads->asked > 0 && !finish_round(r)) {
+    if (reads->waiting > 0 && !finish_round(r)) {
         return;
     }
-    if (reads->answered < reads->count && raft_own_term_committed(r)) {
+    if (reads->completed < reads->count && raft_own_term_committed(r)) {
         start_round(r);
         (void)finish_round(r); /* a sole voter is its own quorum */
     }
@@ -157,9 +157,9 @@ void raft_reads_settle(struct raft *r) {
 
 void raft_reads_fail(struct raft *r) {
     struct raft_reads *reads = &r->reads;
-    for (size_t i = reads->answered; i < reads->count; i++) {
+    for (size_t i = reads->completed; i < reads->count; i++) {
         reads->slots[i].status = ERR_NOT_LEADER;
     }
-    reads->answered = reads->count;
-    reads->asked = 0;
+    reads->completed = reads->count;
+    reads->waiting = 0;
 }

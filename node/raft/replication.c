@@ -37,9 +37,9 @@ static bool plausible_reply(const struct raft *r, const struct raft_message *m) 
     return m->context <= r->round && m->index <= last && m->commit <= last;
 }
 
-static void heard_from(struct raft *r, struct raft_peer *p, const struct raft_message *m) {
+static void note_contact(struct raft *r, struct raft_peer *p, const struct raft_message *m) {
     CHECK(m->context <= r->round);
-    p->heard_ms = r->now_ms;
+    p->contact_ms = r->now_ms;
     if (p->beats > 0) {
         uint64_t due_ms = r->now_ms + r->timing.heartbeat_ms;
         p->beats = 0;
@@ -52,8 +52,8 @@ static void heard_from(struct raft *r, struct raft_peer *p, const struct raft_me
     if (m->commit > p->commit_known) {
         p->commit_known = m->commit;
     }
-    if (m->context >= p->lack_round) {
-        p->lack = m->lack;
+    if (m->context >= p->missing_round) {
+        p->missing = m->missing;
     }
 }
 
@@ -74,7 +74,7 @@ int raft_on_append_reply(struct raft *r, const struct raft_message *m) {
     if (!plausible_reply(r, m)) {
         return ERR_PROTOCOL;
     }
-    heard_from(r, p, m);
+    note_contact(r, p, m);
     if (m->reject) {
         peer_rejected(r, p, m);
     } else {
@@ -96,7 +96,7 @@ int raft_on_heartbeat_reply(struct raft *r, const struct raft_message *m) {
     if (!plausible_reply(r, m)) {
         return ERR_PROTOCOL;
     }
-    heard_from(r, p, m);
+    note_contact(r, p, m);
     if (p->state != RAFT_PEER_REPLICATE) {
         return 0;
     }
@@ -119,8 +119,8 @@ int raft_on_heartbeat_reply(struct raft *r, const struct raft_message *m) {
  */
 static void refresh_missing_state(struct raft *r, struct raft_peer *p) {
     raft_round_begin(r);
-    p->lack_round = r->round;
-    p->lack = RAFT_INTACT;
+    p->missing_round = r->round;
+    p->missing = RAFT_INTACT;
     p->fed = false;
     p->commit_known = 0;
 }
@@ -159,11 +159,11 @@ static bool living(const struct raft *r, const struct raft_peer *p) {
 /* The replica has the whole log and intact state, and has confirmed that all entries are committed. */
 static bool at_rest(const struct raft *r, const struct raft_peer *p) {
     uint64_t last = raft_log_last(&r->log);
-    return p->state == RAFT_PEER_REPLICATE && p->match == last && p->commit_known == last && p->lack == RAFT_INTACT;
+    return p->state == RAFT_PEER_REPLICATE && p->match == last && p->commit_known == last && p->missing == RAFT_INTACT;
 }
 
 bool raft_peer_active(const struct raft *r, const struct raft_peer *p) {
-    bool lately = raft_ms_since(r, p->heard_ms) < r->timing.election_max_ms;
+    bool lately = raft_ms_since(r, p->contact_ms) < r->timing.election_max_ms;
     return living(r, p) && (lately || (r->nodes && at_rest(r, p)));
 }
 
@@ -173,12 +173,12 @@ static const struct raft_peer *peer_of(const struct raft *r, uint64_t id) {
     return p;
 }
 
-static bool heard(void *ctx, uint64_t id) {
+static bool is_active(void *ctx, uint64_t id) {
     const struct raft *r = ctx;
     return id == r->self || living(r, peer_of(r, id));
 }
 
-static bool heard_lately(void *ctx, uint64_t id) {
+static bool responded_recently(void *ctx, uint64_t id) {
     const struct raft *r = ctx;
     if (id == r->self) {
         return true;
@@ -193,7 +193,7 @@ static bool heard_lately(void *ctx, uint64_t id) {
 
 /* Check-quorum (thesis §6.2). Followers that trust this node run no timer, so a pre-vote informs them at once. */
 static int check_quorum(struct raft *r, struct raft_update *out) {
-    if (raft_config_quorum_without(raft_chain_effective(&r->chain), r->buried, heard_lately, r)) {
+    if (raft_config_quorum_without(raft_chain_effective(&r->chain), r->tombstoned, responded_recently, r)) {
         return 0;
     }
     raft_become_follower(r, r->hard.term, 0, 0);
@@ -238,7 +238,7 @@ int raft_leader_tick(struct raft *r, struct raft_update *out) {
     raft_round_begin(r);
     for (size_t i = 0; i < r->peer_count; i++) {
         struct raft_peer *p = &r->peers[i];
-        bool idle = r->nodes && r->reads.asked == 0 && at_rest(r, p);
+        bool idle = r->nodes && r->reads.waiting == 0 && at_rest(r, p);
         if (!living(r, p) || idle) {
             continue;
         }
@@ -255,8 +255,8 @@ int raft_on_node(struct raft *r, const struct raft_event *event, struct raft_upd
     uint32_t node = event->liveness.node;
     bool alive = event->liveness.alive;
     if (r->role != RAFT_LEADER) {
-        bool lapsed = r->nodes && !alive && r->leader != 0 && r->leader_node == node;
-        if (lapsed && r->hurry_ms == 0) {
+        bool suspected = r->nodes && !alive && r->leader != 0 && r->leader_node == node;
+        if (suspected && r->early_retry_ms == 0) {
             raft_wake_soon(r); /* only once: each repeated event would postpone the election */
         }
         return 0;
@@ -284,7 +284,7 @@ int raft_on_node(struct raft *r, const struct raft_event *event, struct raft_upd
 static bool quiescent(struct raft *r) {
     uint64_t last = raft_log_last(&r->log);
     bool done = r->commit == last && r->durable.index == last && raft_leader_settled(r);
-    if (!r->nodes || !done || r->reads.count > r->reads.answered) {
+    if (!r->nodes || !done || r->reads.count > r->reads.completed) {
         return false;
     }
     for (size_t i = 0; i < r->peer_count; i++) {
@@ -293,7 +293,7 @@ static bool quiescent(struct raft *r) {
             return false;
         }
     }
-    return raft_config_quorum_without(raft_chain_effective(&r->chain), r->buried, heard, r);
+    return raft_config_quorum_without(raft_chain_effective(&r->chain), r->tombstoned, is_active, r);
 }
 
 void raft_leader_rest(struct raft *r) {
@@ -317,7 +317,7 @@ int raft_on_transfer(struct raft *r, uint64_t to) {
     if (r->role != RAFT_LEADER) {
         return ERR_NOT_LEADER;
     }
-    bool may = r->lack == RAFT_INTACT ? raft_leader_settled(r) : r->transfer_to == 0 && raft_own_term_committed(r);
+    bool may = r->missing == RAFT_INTACT ? raft_leader_settled(r) : r->transfer_to == 0 && raft_own_term_committed(r);
     if (!may) {
         return ERR_BUSY;
     }
@@ -371,13 +371,13 @@ static uint64_t match_of(const struct raft *r, uint64_t id) {
 static uint64_t half_match(const struct raft *r, const struct raft_config *config, unsigned flag) {
     uint64_t sorted[RAFT_REPLICAS_MAX]; /* descending */
     unsigned count = 0;
-    bool alone = raft_config_sole_survivor(config, flag, r->buried);
+    bool alone = raft_config_sole_survivor(config, flag, r->tombstoned);
     for (uint32_t i = 0; i < config->count; i++) {
         if (!(config->replicas[i].flags & flag)) {
             continue;
         }
         uint64_t id = config->replicas[i].id;
-        uint64_t match = alone && id == r->buried ? UINT64_MAX : match_of(r, id);
+        uint64_t match = alone && id == r->tombstoned ? UINT64_MAX : match_of(r, id);
         unsigned at = count++;
         while (at > 0 && sorted[at - 1] < match) {
             sorted[at] = sorted[at - 1];
@@ -430,7 +430,7 @@ int raft_leader_settle(struct raft *r) {
  * next.
  */
 static bool may_get_snapshot(const struct raft *r, const struct raft_peer *p) {
-    return r->lack == RAFT_INTACT && !p->fed && raft_peer_active(r, p);
+    return r->missing == RAFT_INTACT && !p->fed && raft_peer_active(r, p);
 }
 
 static void request_snapshot(const struct raft *r, struct raft_peer *p, struct raft_update *out) {
@@ -443,7 +443,7 @@ static void request_snapshot(const struct raft *r, struct raft_peer *p, struct r
 
 /* The replica has the log but not the state. It gets a snapshot while its appends continue. */
 static void send_snapshot_beside_log(const struct raft *r, struct raft_peer *p, struct raft_update *out) {
-    if (p->lack != RAFT_INTACT && p->state == RAFT_PEER_REPLICATE && may_get_snapshot(r, p)) {
+    if (p->missing != RAFT_INTACT && p->state == RAFT_PEER_REPLICATE && may_get_snapshot(r, p)) {
         p->fed = true;
         CHECK(out->snapshot_count < RAFT_REPLICAS_MAX);
         out->snapshot_to[out->snapshot_count++] = p->id;

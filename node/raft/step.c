@@ -191,7 +191,7 @@ static void on_applied(struct raft *r, uint64_t index) {
     r->applied = index > r->applied ? index : r->applied;
     if (r->restore_index != 0 && index >= r->restore_index) {
         r->restore_index = 0;
-        r->lack = RAFT_INTACT;
+        r->missing = RAFT_INTACT;
     }
 }
 
@@ -209,7 +209,7 @@ static void on_compact(struct raft *r, uint64_t index) {
 
 static void on_tombstoned(struct raft *r, uint64_t id) {
     if (id != r->self && raft_config_find(raft_chain_effective(&r->chain), id)) {
-        r->buried = id;
+        r->tombstoned = id;
     }
 }
 
@@ -247,10 +247,10 @@ static int dispatch(struct raft *r, const struct raft_event *event, struct raft_
     case RAFT_EV_NODE:
         return raft_on_node(r, event, out);
     case RAFT_EV_TOMBSTONED:
-        on_tombstoned(r, event->buried);
+        on_tombstoned(r, event->tombstoned);
         return 0;
     case RAFT_EV_MISSING:
-        return raft_on_missing(r, event->lack.lack, event->lack.index, out);
+        return raft_on_missing(r, event->missing.missing, event->missing.index, out);
     case RAFT_EV_TRANSFER:
         return raft_on_transfer(r, event->transfer);
     case RAFT_EV_CAMPAIGN:
@@ -283,7 +283,7 @@ static void begin(struct raft *r, const struct raft_event *event, struct raft_up
     memset(out, 0, offsetof(struct raft_update, messages));
     memset((char *)out + offsetof(struct raft_update, read_count), 0,
            sizeof(*out) - offsetof(struct raft_update, read_count));
-    raft_reads_drop_answered(r);
+    raft_reads_drop_responded(r);
     if (event->now_ms > r->now_ms) {
         r->now_ms = event->now_ms;
     }
@@ -337,7 +337,7 @@ static int finish(struct raft *r, struct raft_update *out) {
     out->role_changed = r->role != r->change.role_before;
     out->config_changed = r->change.config;
     out->reads = r->reads.slots;
-    out->read_count = (uint32_t)r->reads.answered;
+    out->read_count = (uint32_t)r->reads.completed;
     return 0;
 }
 

@@ -254,12 +254,12 @@ static void boot_decided(struct node *n, const struct boot_load *l) {
     } else if ((row && !boot_fits(n, l)) || open_listeners(n, self)) {
         return;
     } else if (!row) {
-        struct member guest = n->own;
+        struct member joiner = n->own;
         if (!n->params.name_chosen) {
-            memset(guest.name, 0, sizeof(guest.name)); /* it gets a free name once it is a member */
+            memset(joiner.name, 0, sizeof(joiner.name)); /* it gets a free name once it is a member */
         }
         n->state = NODE_JOINING;
-        roster_join(n->roster, &n->ticket, &guest, n->watched);
+        roster_join(n->roster, &n->ticket, &joiner, n->watched);
     } else {
         n->swarm = *row;
         if (n->params.join) {
@@ -270,12 +270,12 @@ static void boot_decided(struct node *n, const struct boot_load *l) {
 }
 
 /*
- * If corruption has destroyed an environment's part row, take it from `witness` instead of treating the environment as
- * foreign. The remaining rows are this node's, and the missing ones are fetched (node/swarm/incarnations.c).
+ * If corruption has destroyed an environment's part row, take it from `reference` instead of treating the environment
+ * as foreign. The remaining rows are this node's, and the missing ones are fetched (node/swarm/incarnations.c).
  */
-static void vouch_for_damaged(struct boot_load *l, enum disk_env env, enum disk_env witness) {
+static void vouch_for_corrupt(struct boot_load *l, enum disk_env env, enum disk_env reference) {
     const struct store_report *r = disk_report(l->node->params.disk, env);
-    const struct part_row *other = &l->parts[witness];
+    const struct part_row *other = &l->parts[reference];
     bool lossy = r->copied || r->emptied || r->range_count > 0 || r->more || r->last_record > 0;
     if (!l->parts[env].found && other->found && lossy) {
         l->parts[env] = *other;
@@ -298,9 +298,9 @@ static void load_finish(struct boot_load *l) {
     struct node *n = l->node;
     const struct store_report *log = disk_report(n->params.disk, DISK_LOG);
     if (!state_irreplaceable(l)) {
-        vouch_for_damaged(l, DISK_META, DISK_LOG);
+        vouch_for_corrupt(l, DISK_META, DISK_LOG);
     }
-    vouch_for_damaged(l, DISK_LOG, DISK_META);
+    vouch_for_corrupt(l, DISK_LOG, DISK_META);
     if (log->last_record > 0) {
         parts_without_log(l->parts);
     }

@@ -11,8 +11,8 @@ void measure(void *node) {
     groups_measure(n->groups);
     chunks_measure(n->chunks);
     disk_measure(n->params.disk, &n->metrics);
-    for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
-        n->metrics.damage_found[kind] = n->damage.counts[kind].found;
-        n->metrics.damage_mended[kind] = n->damage.counts[kind].mended;
+    for (int kind = 0; kind < CORRUPTION_KINDS_COUNT; kind++) {
+        n->metrics.damage_found[kind] = n->corruption.counts[kind].found;
+        n->metrics.damage_mended[kind] = n->corruption.counts[kind].mended;
     }
 }

@@ -61,7 +61,7 @@ struct node {
     void *may_end_ctx;
     struct monitor monitor;
     struct timers timers;
-    struct damage damage; /* corruption found and repaired on this node */
+    struct corruption_counts corruption; /* corruption found and repaired on this node */
     struct metrics metrics;
     struct peers *peers;
     struct groups *groups;

@@ -85,7 +85,8 @@ static int compare_logs(const struct merge *m, uint32_t a, uint32_t b, uint32_t 
 /* Rows may be missing or wrong in a way that reading them does not show. */
 static bool is_suspect(const struct merge *m, uint32_t source, uint32_t group) {
     const struct store_report *state = disk_report(m->params.sources[source], DISK_META);
-    return state->range_count > 0 || state->more || rescue_group(m->nodes[source], group)->applied.lack != RAFT_INTACT;
+    return state->range_count > 0 || state->more ||
+           rescue_group(m->nodes[source], group)->applied.missing != RAFT_INTACT;
 }
 
 static uint32_t choose_source(const struct merge *m, uint32_t group) {

@@ -18,7 +18,7 @@
 struct unreachable_member {
     uint32_t node;
     uint64_t since_ms;
-    bool said, excused, closed;
+    bool logged, excused, closed;
     UT_hash_handle hh;
 };
 
@@ -36,42 +36,42 @@ void monitor_init(struct monitor *m, struct log *log, void (*count_copies)(void 
  */
 static uint32_t format_replica_counts(const struct monitor *m, char out[COPIES_TEXT_MAX]) {
     struct monitor_copies copies = {0};
-    uint32_t lacking = 0, shown = 0;
+    uint32_t missing = 0, shown = 0;
     size_t used = 0;
     m->count_copies(m->ctx, &copies);
     out[0] = '\0';
-    for (unsigned heard = 0; heard < ROUTE_NODES_MAX; heard++) {
-        for (unsigned of = heard + 1; of <= ROUTE_NODES_MAX; of++) {
-            uint32_t arcs = copies.arcs[heard][of];
-            lacking += arcs;
+    for (unsigned reachable = 0; reachable < ROUTE_NODES_MAX; reachable++) {
+        for (unsigned of = reachable + 1; of <= ROUTE_NODES_MAX; of++) {
+            uint32_t arcs = copies.arcs[reachable][of];
+            missing += arcs;
             if (arcs > 0 && shown < COPIES_SHOWN) {
                 used += (size_t)snprintf(out + used, COPIES_TEXT_MAX - used, "%s%" PRIu32 " arc%s %u of %u replicas",
-                                         shown ? ", " : ": ", arcs, arcs == 1 ? " has" : "s have", heard, of);
+                                         shown ? ", " : ": ", arcs, arcs == 1 ? " has" : "s have", reachable, of);
                 shown++;
             }
         }
     }
     CHECK(used < COPIES_TEXT_MAX);
-    return lacking;
+    return missing;
 }
 
-static struct unreachable_member *find_silent(const struct monitor *m, uint32_t node) {
+static struct unreachable_member *find_unreachable(const struct monitor *m, uint32_t node) {
     struct unreachable_member *s;
-    HASH_FIND(hh, m->silent, &node, sizeof(node), s);
+    HASH_FIND(hh, m->unreachable, &node, sizeof(node), s);
     return s;
 }
 
 void monitor_forget(struct monitor *m, uint32_t node) {
-    struct unreachable_member *s = find_silent(m, node);
+    struct unreachable_member *s = find_unreachable(m, node);
     if (s) {
-        HASH_DEL(m->silent, s);
+        HASH_DEL(m->unreachable, s);
         free(s);
         m->changed = true;
     }
 }
 
 void monitor_unreachable(struct monitor *m, uint32_t node, uint64_t since_ms, bool closed) {
-    if (find_silent(m, node)) {
+    if (find_unreachable(m, node)) {
         return;
     }
     struct unreachable_member *s = calloc(1, sizeof(*s));
@@ -79,26 +79,26 @@ void monitor_unreachable(struct monitor *m, uint32_t node, uint64_t since_ms, bo
     s->node = node;
     s->since_ms = since_ms;
     s->closed = closed;
-    HASH_ADD(hh, m->silent, node, sizeof(s->node), s);
+    HASH_ADD(hh, m->unreachable, node, sizeof(s->node), s);
 }
 
 void monitor_set_maintenance(struct monitor *m, uint32_t node, bool excused) {
-    struct unreachable_member *s = find_silent(m, node);
+    struct unreachable_member *s = find_unreachable(m, node);
     if (s && s->excused != excused) {
         s->excused = excused;
-        s->said = false;
+        s->logged = false;
     }
 }
 
 void monitor_reachable(struct monitor *m, uint32_t node, uint64_t now_ms) {
-    const struct unreachable_member *s = find_silent(m, node);
+    const struct unreachable_member *s = find_unreachable(m, node);
     char copies[COPIES_TEXT_MAX], span[TIME_SPAN_SIZE];
-    if (s && s->said) {
-        uint64_t silent_ms = now_ms - s->since_ms;
+    if (s && s->logged) {
+        uint64_t idle_ms = now_ms - s->since_ms;
         uint32_t arcs = format_replica_counts(m, copies);
-        time_span_format((int64_t)silent_ms, span);
-        log_event_as(m->log, LOG_HEARD, LOG_INFO,
-                     LOG_FIELDS({"node", node}, {"silent_ms", silent_ms}, {"arcs_lacking", arcs}),
+        time_span_format((int64_t)idle_ms, span);
+        log_event_as(m->log, LOG_REACHABILITY, LOG_INFO,
+                     LOG_FIELDS({"node", node}, {"silent_ms", idle_ms}, {"arcs_lacking", arcs}),
                      "node %" PRIu32 " is reachable again after %s%s", node, span, copies);
     }
     monitor_forget(m, node);
@@ -107,12 +107,12 @@ void monitor_reachable(struct monitor *m, uint32_t node, uint64_t now_ms) {
 static void check_unreachable(struct monitor *m, uint64_t now_ms) {
     struct unreachable_member *s, *next;
     char copies[COPIES_TEXT_MAX];
-    HASH_ITER(hh, m->silent, s, next) {
-        if (!s->said && now_ms >= s->since_ms + MONITOR_UNREACHABLE_MS) {
+    HASH_ITER(hh, m->unreachable, s, next) {
+        if (!s->logged && now_ms >= s->since_ms + MONITOR_UNREACHABLE_MS) {
             uint32_t arcs = format_replica_counts(m, copies);
-            s->said = true;
+            s->logged = true;
             m->changed = true;
-            log_event_as(m->log, LOG_HEARD, s->excused ? LOG_INFO : LOG_WARNING,
+            log_event_as(m->log, LOG_REACHABILITY, s->excused ? LOG_INFO : LOG_WARNING,
                          LOG_FIELDS({"node", s->node}, {"arcs_lacking", arcs}), "node %" PRIu32 " is unreachable%s%s",
                          s->node,
                          s->excused  ? " (in maintenance)"
@@ -131,12 +131,12 @@ static void check_isolation(struct monitor *m, const struct monitor_view *v) {
         m->alone = false;
     } else if (!m->alone && v->now_ms >= m->company_ms + MONITOR_ALONE_MS) {
         m->alone = m->changed = true;
-        log_event(m->log, LOG_HEARD, LOG_FIELDS({"others", v->others}),
+        log_event(m->log, LOG_REACHABILITY, LOG_FIELDS({"others", v->others}),
                   "all %" PRIu32 " other nodes are unreachable; check that they are running and that this machine's "
                   "network works. They may continue without this node",
                   v->others);
-        HASH_ITER(hh, m->silent, s, next) {
-            s->said = true;
+        HASH_ITER(hh, m->unreachable, s, next) {
+            s->logged = true;
         }
     }
 }
@@ -172,7 +172,7 @@ static void look_for_quorums(struct monitor *m, const struct monitor_view *v) {
  * repair has finished when none is missing and none has arrived since the last check.
  */
 static void look_at_repair(struct monitor *m, const struct monitor_view *v) {
-    bool whole = !v->lacking && v->chunks == m->repair.seen;
+    bool whole = !v->missing && v->chunks == m->repair.seen;
     m->repair.seen = v->chunks;
     m->repair.since_ms = m->repair.since_ms ? m->repair.since_ms : v->now_ms;
     uint64_t chunks = v->chunks - m->repair.chunks, bytes = v->chunks_bytes - m->repair.bytes;
@@ -184,17 +184,17 @@ static void look_at_repair(struct monitor *m, const struct monitor_view *v) {
         log_event(m->log, LOG_REPAIR, fields,
                   "finished: this node has all its chunks; fetched %" PRIu64 " chunks, %" PRIu64 " MiB in %s", chunks,
                   bytes >> 20, span);
-    } else if (chunks > 0 && v->lacking && m->repair.said_ms == 0) {
+    } else if (chunks > 0 && v->missing && m->repair.logged_ms == 0) {
         log_event(m->log, LOG_REPAIR, fields, "started: fetching missing chunks from other nodes");
-        m->repair.said_ms = v->now_ms;
-    } else if (chunks > 0 && v->now_ms >= m->repair.said_ms + MONITOR_PAUSE_MS) {
+        m->repair.logged_ms = v->now_ms;
+    } else if (chunks > 0 && v->now_ms >= m->repair.logged_ms + MONITOR_PAUSE_MS) {
         log_event(m->log, LOG_REPAIR, fields, "in progress: fetched %" PRIu64 " chunks, %" PRIu64 " MiB in %s", chunks,
                   bytes >> 20, span);
-        m->repair.said_ms = v->now_ms;
+        m->repair.logged_ms = v->now_ms;
     }
     if (whole) {
         m->repair.since_ms = v->now_ms;
-        m->repair.said_ms = 0;
+        m->repair.logged_ms = 0;
         m->repair.chunks = v->chunks;
         m->repair.bytes = v->chunks_bytes;
     }
@@ -205,14 +205,14 @@ static void look_at_repair(struct monitor *m, const struct monitor_view *v) {
 /* Whether a summary is due. A change of the totals schedules one. */
 static bool is_due(struct monitor_tally *t, uint64_t now_ms, uint64_t in, uint64_t out) {
     if (t->due_ms == 0 && (in != t->in || out != t->out)) {
-        uint64_t soon = now_ms + MONITOR_GATHER_MS, later = t->said_ms + MONITOR_PAUSE_MS;
-        t->due_ms = t->said_ms == 0 || soon > later ? soon : later;
+        uint64_t soon = now_ms + MONITOR_GATHER_MS, later = t->logged_ms + MONITOR_PAUSE_MS;
+        t->due_ms = t->logged_ms == 0 || soon > later ? soon : later;
     }
     return t->due_ms != 0 && now_ms >= t->due_ms;
 }
 
-static void tally_said(struct monitor_tally *t, uint64_t now_ms, uint64_t in, uint64_t out) {
-    *t = (struct monitor_tally){.in = in, .out = out, .said_ms = now_ms};
+static void tally_logged(struct monitor_tally *t, uint64_t now_ms, uint64_t in, uint64_t out) {
+    *t = (struct monitor_tally){.in = in, .out = out, .logged_ms = now_ms};
 }
 
 void monitor_leader(struct monitor *m, bool leading) {
@@ -228,7 +228,7 @@ static void look_at_leaders(struct monitor *m, uint64_t now_ms) {
                   "this node gained leadership of %" PRIu64 " groups and lost %" PRIu64 "; it now leads %" PRIu64
                   " groups",
                   gained, lost, led);
-        tally_said(&m->leaders, now_ms, m->gained, m->lost);
+        tally_logged(&m->leaders, now_ms, m->gained, m->lost);
     }
 }
 
@@ -237,7 +237,7 @@ static void look_at_snapshots(struct monitor *m, const struct monitor_view *v) {
         uint64_t taken = v->taken - m->snapshots.in, given = v->given - m->snapshots.out;
         log_event(m->log, LOG_SNAPSHOT, LOG_FIELDS({"taken", taken}, {"given", given}),
                   "this node received %" PRIu64 " snapshots and sent %" PRIu64, taken, given);
-        tally_said(&m->snapshots, v->now_ms, v->taken, v->given);
+        tally_logged(&m->snapshots, v->now_ms, v->taken, v->given);
     }
 }
 
@@ -254,7 +254,7 @@ static void look_at_failures(struct monitor *m, const struct monitor_view *v) {
         log_event(m->log, LOG_USERS, LOG_FIELDS({"failed", all}),
                   "%" PRIu64 " client requests failed at this node, %" PRIu64 " of them with: %s", all, most,
                   err_text(why));
-        tally_said(&m->failures, v->now_ms, m->failures.in + all, 0);
+        tally_logged(&m->failures, v->now_ms, m->failures.in + all, 0);
         memcpy(m->failed, v->failed, sizeof(m->failed));
     }
 }
@@ -271,8 +271,8 @@ void monitor_check(struct monitor *m, const struct monitor_view *v) {
 
 void monitor_release(struct monitor *m) {
     struct unreachable_member *s, *next;
-    HASH_ITER(hh, m->silent, s, next) {
-        HASH_DEL(m->silent, s);
+    HASH_ITER(hh, m->unreachable, s, next) {
+        HASH_DEL(m->unreachable, s);
         free(s);
     }
 }

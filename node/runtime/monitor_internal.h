@@ -30,7 +30,7 @@ struct monitor_view {
     uint64_t now_ms;
     uint32_t others, heard;          /* other members that should be running, and the reachable ones */
     bool leaves;                     /* this node is draining or gone, so its isolation is not logged */
-    bool lacking;                    /* this node is missing chunks */
+    bool missing;                    /* this node is missing chunks */
     uint64_t chunks, chunks_bytes;   /* missing chunks that it has fetched */
     uint64_t taken, given;           /* snapshots received and sent */
     uint64_t failed[METRIC_RESULTS]; /* failed client requests by error, if the swarm was at fault */
@@ -40,21 +40,21 @@ struct monitor {
     struct log *log;
     void (*count_copies)(void *ctx, struct monitor_copies *out); /* called only when needed */
     void *ctx;
-    struct unreachable_member *silent; /* unreachable members, by node */
-    bool changed;                      /* reachability has changed since the last check */
-    uint64_t company_ms;               /* when a peer was last reachable or none was needed; 0 at first */
-    bool alone;                        /* it was logged that all other members are unreachable */
-    uint64_t unled_ms;                 /* when a loss of quorum was logged; 0: all groups have one */
+    struct unreachable_member *unreachable; /* unreachable members, by node */
+    bool changed;                           /* reachability has changed since the last check */
+    uint64_t company_ms;                    /* when a peer was last reachable or none was needed; 0 at first */
+    bool alone;                             /* it was logged that all other members are unreachable */
+    uint64_t unled_ms;                      /* when a loss of quorum was logged; 0: all groups have one */
     struct {
-        uint64_t since_ms, said_ms; /* when no chunk was last missing; when progress was last logged, or 0 */
-        uint64_t chunks, bytes;     /* as of since_ms */
-        uint64_t seen;              /* chunks fetched as of the last check */
+        uint64_t since_ms, logged_ms; /* when no chunk was last missing; when progress was last logged, or 0 */
+        uint64_t chunks, bytes;       /* as of since_ms */
+        uint64_t seen;                /* chunks fetched as of the last check */
     } repair;
     uint64_t gained, lost; /* leaderships */
     struct monitor_tally {
         uint64_t in, out; /* the totals at the last summary */
         uint64_t due_ms;  /* time of the next summary; 0: none is pending */
-        uint64_t said_ms;
+        uint64_t logged_ms;
     } leaders, snapshots, failures;
     uint64_t failed[METRIC_RESULTS]; /* the totals at the last summary */
 };

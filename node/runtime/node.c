@@ -33,7 +33,7 @@ void node_tuning_default(struct node_tuning *out) {
                                            .code_min_bytes = 128 * 1024},
                                 .files = {.settle_ms = 3600 * 1000,
                                           .settle_every_ms = 60 * 1000,
-                                          .past_every_ms = 60 * 1000,
+                                          .old_versions_every_ms = 60 * 1000,
                                           .convert_every_ms = 60 * 1000,
                                           .put_window = 16,
                                           .list_chunks = COMMAND_CHUNKS_MAX,
@@ -123,7 +123,7 @@ static void on_led(void *ctx, uint32_t from, const uint8_t *frame, size_t size) 
     groups_receive_led(n->groups, from, frame, size);
 }
 
-static void on_lacks(void *ctx, uint32_t from, const uint8_t *frame, size_t size) {
+static void on_peer_missing_chunks(void *ctx, uint32_t from, const uint8_t *frame, size_t size) {
     struct node *n = ctx;
     groups_receive_missing(n->groups, from, frame, size);
 }
@@ -159,10 +159,10 @@ static void on_alive(void *ctx, uint32_t node) {
     groups_peer_alive(n->groups, node);
 }
 
-static void on_suspected(void *ctx, uint32_t node, uint64_t heard_ms) {
+static void on_suspected(void *ctx, uint32_t node, uint64_t contact_ms) {
     struct node *n = ctx;
-    periodic_check_unreachable(n, node, heard_ms, !peers_only_timed_out(n->peers, node));
-    groups_peer_suspected(n->groups, node, heard_ms);
+    periodic_check_unreachable(n, node, contact_ms, !peers_only_timed_out(n->peers, node));
+    groups_peer_suspected(n->groups, node, contact_ms);
 }
 
 static void on_noted(void *ctx, uint32_t node) {
@@ -170,15 +170,15 @@ static void on_noted(void *ctx, uint32_t node) {
     roster_confirmed(n->roster, node);
 }
 
-static void on_doubted(void *ctx, uint32_t node, const struct peer_life *why) {
+static void on_doubted(void *ctx, uint32_t node, const struct peer_incarnation *why) {
     struct node *n = ctx;
     roster_refused(n->roster, node, why);
 }
 
-static void on_reborn(void *ctx, uint32_t node, const struct life *life) {
+static void on_restarted(void *ctx, uint32_t node, const struct incarnation *incarnation) {
     struct node *n = ctx;
     (void)node;
-    (void)life;
+    (void)incarnation;
     roster_peer_restarted(n->roster);
 }
 
@@ -196,7 +196,7 @@ static void on_retired(void *ctx, uint32_t group, uint64_t replica) {
               (unsigned)group, (unsigned long long)replica);
 }
 
-static void on_farewell(void *ctx, uint32_t from, uint64_t epoch, const struct member *row) {
+static void on_removal_notice(void *ctx, uint32_t from, uint64_t epoch, const struct member *row) {
     struct node *n = ctx;
     roster_removal_notice(n->roster, from, epoch, row);
 }
@@ -275,7 +275,7 @@ static bool on_complete(void *ctx, uint32_t group, uint64_t index) {
     return chunks_complete(n->chunks, group, index);
 }
 
-static bool on_lacking(void *ctx, uint32_t group) {
+static bool on_missing_chunks(void *ctx, uint32_t group) {
     struct node *n = ctx;
     return chunks_are_missing(n->chunks, group);
 }
@@ -321,9 +321,9 @@ static void on_change_committed(void *ctx) {
     n->params.change_committed(n->params.ctx);
 }
 
-static void on_failed(void *ctx, int status, const char *what) {
+static void on_failed(void *ctx, int status, const char *reason) {
     struct node *n = ctx;
-    report_failed(&n->report, status, "%s: %s", what, err_text(status));
+    report_failed(&n->report, status, "%s: %s", reason, err_text(status));
 }
 
 /* ---- creating and destroying ------------------------------------------------------------------------------------- */
@@ -382,7 +382,7 @@ static int make_peers(struct node *n) {
                               .log = np->log,
                               .identity = &n->identity,
                               .aesgcm = np->aesgcm,
-                              .strangers_max = np->strangers_max,
+                              .unauthenticated_max = np->unauthenticated_max,
                               .unused_ms = np->tuning.unused_ms,
                               .detour_ms = np->tuning.detour_ms,
                               .protocol_newest = np->tuning.members.protocol_newest,
@@ -390,7 +390,7 @@ static int make_peers(struct node *n) {
                                          .raft = on_raft,
                                          .routes = on_routes,
                                          .led = on_led,
-                                         .lacks = on_lacks,
+                                         .on_missing_chunks = on_peer_missing_chunks,
                                          .request = on_request,
                                          .opened = on_opened,
                                          .lost = on_lost,
@@ -398,9 +398,9 @@ static int make_peers(struct node *n) {
                                          .suspected = on_suspected,
                                          .noted = on_noted,
                                          .doubted = on_doubted,
-                                         .reborn = on_reborn,
+                                         .restarted = on_restarted,
                                          .located = on_located,
-                                         .farewell = on_farewell,
+                                         .removal_notice = on_removal_notice,
                                          .other_knock = on_other_knock,
                                          .prove_table = on_prove_table,
                                          .table_proof = on_table_proof,
@@ -420,7 +420,7 @@ static int make_roster(struct node *n) {
                                .groups = n->groups,
                                .chunks = n->chunks,
                                .log = np->log,
-                               .damage = &n->damage,
+                               .corruption = &n->corruption,
                                .report = &n->report,
                                .tuning = np->tuning.members,
                                .host = n->host,
@@ -444,7 +444,7 @@ static int make_parts(struct node *n) {
                                .disk = np->disk,
                                .peers = n->peers,
                                .log = np->log,
-                               .damage = &n->damage,
+                               .corruption = &n->corruption,
                                .metrics = &n->metrics,
                                .tuning = np->tuning.groups,
                                .hooks = {.applied = on_applied,
@@ -453,7 +453,7 @@ static int make_parts(struct node *n) {
                                          .leader = on_leader,
                                          .must_decode = on_must_decode,
                                          .complete = on_complete,
-                                         .lacking = on_lacking,
+                                         .missing_chunks = on_missing_chunks,
                                          .has_lost = on_has_lost,
                                          .renewed = on_renewed,
                                          .root_changed = on_root_changed,
@@ -469,7 +469,7 @@ static int make_parts(struct node *n) {
                                .peers = n->peers,
                                .groups = n->groups,
                                .log = np->log,
-                               .damage = &n->damage,
+                               .corruption = &n->corruption,
                                .metrics = &n->metrics,
                                .tuning = np->tuning.chunks,
                                .hooks = {.busy = on_busy, .judge = files_verify_row, .ctx = n}};
@@ -504,7 +504,7 @@ int node_new(const struct node_params *params, struct node **ret_node) {
         return ERR_NOMEM;
     }
     timers_init(&n->timers, on_arm, n);
-    corruption_init(&n->damage, params->log);
+    corruption_init(&n->corruption, params->log);
     int rc = copy_params(n, params);
     periodic_check_init(n);
     handover_init(n);
@@ -593,8 +593,8 @@ struct peers *node_peers(struct node *n) {
     return n->peers;
 }
 
-struct corruption_tally node_damage(const struct node *n) {
-    return corruption_total(&n->damage);
+struct corruption_tally node_corruption(const struct node *n) {
+    return corruption_total(&n->corruption);
 }
 
 const struct metrics *node_metrics(struct node *n) {

@@ -61,9 +61,9 @@ struct node_params {
     struct member_settings change; /* to commit to the member table, retried until it succeeds; `which` 0: none */
     uint32_t arcs, replicas;       /* the node fails if its swarm has other numbers; 0: any */
     enum node_begin begin;
-    const struct ticket *join;           /* copied; with NODE_START, NULL or a ticket of the node's own swarm */
-    uint32_t remote_max;                 /* connections of remote clients; 0: REMOTE_CONNS_MAX */
-    uint32_t clients_max, strangers_max; /* local and unauthenticated connections; 0: the default */
+    const struct ticket *join;                 /* copied; with NODE_START, NULL or a ticket of the node's own swarm */
+    uint32_t remote_max;                       /* connections of remote clients; 0: REMOTE_CONNS_MAX */
+    uint32_t clients_max, unauthenticated_max; /* local and unauthenticated connections; 0: the default */
     struct node_tuning tuning;
     /*
      * For NODE_JOIN: called when the disk holds a complete member, before it votes or acknowledges anything. An error
@@ -108,10 +108,10 @@ const struct files *node_files(const struct node *n);
 const struct node_versions *node_versions(const struct node *n);
 uint32_t node_protocol_required(const struct node *n); /* including a write that is not durable yet */
 const struct members *node_members(const struct node *n);
-struct corruption_tally node_damage(const struct node *n); /* corruption found and repaired, of all kinds */
-const struct metrics *node_metrics(struct node *n);        /* refreshed by this call; valid as long as the node */
-uint32_t node_self(const struct node *n);                  /* 0: not yet known */
-struct peers *node_peers(struct node *n);                  /* lets a test send forged messages */
+struct corruption_tally node_corruption(const struct node *n); /* corruption found and repaired, of all kinds */
+const struct metrics *node_metrics(struct node *n);            /* refreshed by this call; valid as long as the node */
+uint32_t node_self(const struct node *n);                      /* 0: not yet known */
+struct peers *node_peers(struct node *n);                      /* lets a test send forged messages */
 void node_invariant(const struct node *n);
 
 #endif

@@ -43,7 +43,7 @@ static enum parts_verdict judge_whole(const struct parts *seen, enum parts_aim a
     if (aim == PARTS_FOUND) {
         return PARTS_TAKEN;
     }
-    return seen->env[DISK_LOG] && seen->env[DISK_META] ? PARTS_OPEN : PARTS_LACKING;
+    return seen->env[DISK_LOG] && seen->env[DISK_META] ? PARTS_OPEN : PARTS_INCOMPLETE;
 }
 
 bool parts_rebuildable(const struct parts *seen) {

@@ -35,12 +35,12 @@ enum parts_verdict {
     PARTS_MAKE,   /* create all parts */
     PARTS_REMAKE, /* remove the leftovers of an interrupted attempt, except a join's key, and create */
     /* Refusals, which change nothing: */
-    PARTS_NOTHING,   /* start: there is no node */
-    PARTS_NO_KEY,    /* there are stores, but no key */
-    PARTS_LACKING,   /* the log or the state is missing */
-    PARTS_UNFOUNDED, /* start: founding was interrupted */
-    PARTS_UNJOINED,  /* start: joining was interrupted */
-    PARTS_TAKEN      /* found: the directory already holds a node */
+    PARTS_NOTHING,    /* start: there is no node */
+    PARTS_NO_KEY,     /* there are stores, but no key */
+    PARTS_INCOMPLETE, /* the log or the state is missing */
+    PARTS_UNFOUNDED,  /* start: founding was interrupted */
+    PARTS_UNJOINED,   /* start: joining was interrupted */
+    PARTS_TAKEN       /* found: the directory already holds a node */
 };
 
 /*

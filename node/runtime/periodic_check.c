@@ -11,15 +11,15 @@ static void count_copies(void *ctx, struct monitor_copies *out) {
     const struct node *n = ctx;
     for (uint32_t group = 0; group < groups_count(n->groups); group++) {
         const struct route *route = groups_route(n->groups, group);
-        unsigned heard = 0;
+        unsigned reachable = 0;
         for (unsigned i = 0; i < route->count; i++) {
-            heard += !peers_suspected(n->peers, route->nodes[i]);
+            reachable += !peers_suspected(n->peers, route->nodes[i]);
         }
-        bool unled = route->count > 0 && 2 * heard <= route->count;
+        bool unled = route->count > 0 && 2 * reachable <= route->count;
         if (group == GROUPS_ROOT) {
             out->root_unled = unled;
         } else {
-            out->arcs[heard][route->count] += heard < route->count;
+            out->arcs[reachable][route->count] += reachable < route->count;
             out->unled += unled;
         }
     }
@@ -54,8 +54,9 @@ static void count_failures(const struct node *n, uint64_t out[METRIC_RESULTS]) {
                                  ERR_NOMEM,       ERR_IO,      ERR_CORRUPT, ERR_DAMAGED,     ERR_NO_FILES};
     for (size_t i = 0; i < sizeof(causes) / sizeof(causes[0]); i++) {
         unsigned result = metric_result(causes[i]);
-        for (size_t asked = 0; asked < sizeof(n->metrics.operations) / sizeof(n->metrics.operations[0]); asked++) {
-            out[result] += n->metrics.operations[asked][result];
+        for (size_t requested = 0; requested < sizeof(n->metrics.operations) / sizeof(n->metrics.operations[0]);
+             requested++) {
+            out[result] += n->metrics.operations[requested][result];
         }
     }
 }
@@ -63,7 +64,7 @@ static void count_failures(const struct node *n, uint64_t out[METRIC_RESULTS]) {
 static void look_fire(struct timer *t) {
     struct node *n = CONTAINER(t, struct node, look);
     struct monitor_view view = {.now_ms = clock_now_ms(n->params.clock),
-                                .lacking = chunks_are_missing(n->chunks, GROUPS_ROOT),
+                                .missing = chunks_are_missing(n->chunks, GROUPS_ROOT),
                                 .chunks = n->metrics.chunks_repaired,
                                 .chunks_bytes = n->metrics.chunks_repaired_bytes,
                                 .given = n->metrics.snapshots_sent,

@@ -21,7 +21,7 @@ struct rescue {
     struct rescue_row alone; /* the row that rescue_alone() writes */
 };
 
-static void tell(struct rescue *r, int status) {
+static void report(struct rescue *r, int status) {
     if (!r->stopped) {
         r->params.done(r->params.ctx, status);
     }
@@ -29,7 +29,7 @@ static void tell(struct rescue *r, int status) {
 
 static void on_disk_failed(void *ctx, int status) {
     struct rescue *r = ctx;
-    tell(r, status);
+    report(r, status);
     r->stopped = true;
 }
 
@@ -71,7 +71,7 @@ static void groups_known(void *ctx, int status, const struct groups_row *rows, u
     for (uint32_t i = 0; !status && i < count; i++) {
         status = keep_group(r, &rows[i]);
     }
-    tell(r, status);
+    report(r, status);
 }
 
 static int read_run(struct txn *t, struct disk_op *op) {
@@ -84,7 +84,7 @@ static void read_done(struct disk_op *op, int status) {
     struct rescue *r = CONTAINER(op, struct rescue, op);
     int rc = status || r->stopped ? status : groups_survey(r->params.disk, r->row.settings.bits, groups_known, r);
     if (rc) {
-        tell(r, rc);
+        report(r, rc);
     }
 }
 
@@ -137,7 +137,7 @@ const struct groups_row *rescue_group(const struct rescue *r, uint32_t group) {
     return &r->groups[group];
 }
 
-const struct whereabouts *rescue_addresses(const struct rescue *r, uint32_t node) {
+const struct address_list *rescue_addresses(const struct rescue *r, uint32_t node) {
     return stored_place(r->stored, node);
 }
 
@@ -162,7 +162,7 @@ static int write_run(struct txn *t, struct disk_op *op) {
 }
 
 static void write_done(struct disk_op *op, int status) {
-    tell(CONTAINER(op, struct rescue, op), status);
+    report(CONTAINER(op, struct rescue, op), status);
 }
 
 void rescue_write(struct rescue *r) {
@@ -247,7 +247,7 @@ static int empty_run(struct txn *t, struct disk_op *op) {
 static void emptied(struct disk_op *op, int status) {
     struct rescue *r = CONTAINER(op, struct rescue, op);
     if (status || r->stopped) {
-        tell(r, status);
+        report(r, status);
         return;
     }
     r->op = (struct disk_op){.run = alone_run, .done = write_done};

@@ -37,7 +37,7 @@ struct rescue_swarm {
 void rescue_swarm(const struct rescue *r, struct rescue_swarm *out);
 const struct members *rescue_members(const struct rescue *r);
 /* The member's stored addresses, or NULL if only that of the member table is known. */
-const struct whereabouts *rescue_addresses(const struct rescue *r, uint32_t node);
+const struct address_list *rescue_addresses(const struct rescue *r, uint32_t node);
 /* Whether the member is a voter in this node's configuration of the root group. */
 bool rescue_votes(const struct rescue *r, uint32_t node);
 

@@ -19,8 +19,8 @@ struct commit {
     struct buf stream;
     struct client_part *parts;
     struct command *commands;
-    uint32_t count, asked; /* parts in total, and those that have passed the quota check */
-    uint32_t first;        /* original index of the part that was swapped to the front */
+    uint32_t count, request_kind; /* parts in total, and those that have passed the quota check */
+    uint32_t first;               /* original index of the part that was swapped to the front */
 };
 
 static void commit_free(struct commit *c) {
@@ -63,10 +63,10 @@ static const char *reason_of(int status) {
 }
 
 /* Returns false if memory runs out. */
-static bool answer_space(struct service_request *r, const struct command_result *result) {
+static bool response_space(struct service_request *r, const struct command_result *result) {
     struct client_message m = {.kind = CLIENT_SPACE_REPLY};
     struct rows_reader rows;
-    if (space_response_decode(result->answer, &m.u.answer, &rows) != 0) {
+    if (space_response_decode(result->response, &m.u.answer, &rows) != 0) {
         return true;
     }
     struct space_row *all = calloc(rows.left + 1, sizeof(*all));
@@ -93,15 +93,15 @@ static void committed(void *ctx, int status, uint32_t which, const struct comman
         struct space_response a;
         struct rows_reader rows;
         char reason[SPACE_REASON_SIZE];
-        bool limited = (status == ERR_FULL || status == ERR_TOO_LARGE) && results[which].answer.size > 0 &&
-                       space_response_decode(results[which].answer, &a, &rows) == 0 &&
+        bool limited = (status == ERR_FULL || status == ERR_TOO_LARGE) && results[which].response.size > 0 &&
+                       space_response_decode(results[which].response, &a, &rows) == 0 &&
                        space_excess_reason(rows, reason);
         refuse(c, status, &c->parts[which], limited ? reason : reason_of(status));
         return;
     }
-    for (uint32_t asked = 0; asked < c->count; asked++) {
-        uint32_t i = asked == 0 ? c->first : asked == c->first ? 0 : asked;
-        if (c->parts[i].kind == CLIENT_PART_SPACE && !answer_space(c->request, &results[i])) {
+    for (uint32_t queried = 0; queried < c->count; queried++) {
+        uint32_t i = queried == 0 ? c->first : queried == c->first ? 0 : queried;
+        if (c->parts[i].kind == CLIENT_PART_SPACE && !response_space(c->request, &results[i])) {
             refuse(c, ERR_UNSURE, NULL, "the transaction was applied, but the node has no memory for its results");
             return;
         }
@@ -192,29 +192,29 @@ static const char *make_command(struct files *f, const struct client_part *p, st
 
 static void go_on(struct commit *c);
 
-static void has_room(void *ctx, const char *full) {
+static void has_space(void *ctx, const char *full) {
     struct commit *c = ctx;
     if (full) {
-        refuse(c, ERR_FULL, &c->parts[c->asked], full);
+        refuse(c, ERR_FULL, &c->parts[c->request_kind], full);
         return;
     }
-    c->asked++;
+    c->request_kind++;
     go_on(c);
 }
 
-static bool needs_to_ask(const struct commit *c) {
-    const struct command *m = &c->commands[c->asked];
-    return c->parts[c->asked].kind == CLIENT_PART_PUT &&
+static bool needs_query(const struct commit *c) {
+    const struct command *m = &c->commands[c->request_kind];
+    return c->parts[c->request_kind].kind == CLIENT_PART_PUT &&
            !files_quota_allows(c->request->node->files, &m->u.put.name, m->u.put.size);
 }
 
 static void go_on(struct commit *c) {
-    while (c->asked < c->count && !needs_to_ask(c)) {
-        c->asked++;
+    while (c->request_kind < c->count && !needs_query(c)) {
+        c->request_kind++;
     }
-    if (c->asked < c->count) {
-        const struct command *put = &c->commands[c->asked];
-        files_quota_check(c->request->node->files, &put->u.put.name, put->u.put.size, has_room, c);
+    if (c->request_kind < c->count) {
+        const struct command *put = &c->commands[c->request_kind];
+        files_quota_check(c->request->node->files, &put->u.put.name, put->u.put.size, has_space, c);
     } else if (txns_commit(c->request->node->txns, c->commands, c->count, committed, c) != 0) {
         refuse(c, ERR_NOMEM, NULL, err_text(ERR_NOMEM));
     }

@@ -109,7 +109,7 @@ static void enforce_acting(struct connection *c) {
 /* ---- events of the transport ------------------------------------------------------------------------------------ */
 
 static int plain_receive(struct connection *c, const struct client_message *m) {
-    static const uint8_t nobody[ACCESS_KEY_SIZE];
+    static const uint8_t anonymous[ACCESS_KEY_SIZE];
     struct channel *channel = &c->plain.channel;
     bool between_requests = !channel->request && !channel->streams;
     if (between_requests && c->params.transport->unsent(c->params.ctx) > UNSENT_PAUSE) {
@@ -122,7 +122,7 @@ static int plain_receive(struct connection *c, const struct client_message *m) {
         return channel_receive(channel, m);
     }
     memcpy(c->client_session, m->u.multiplex.session, sizeof(c->client_session));
-    if (memcmp(m->u.multiplex.acts_for, nobody, sizeof(nobody)) == 0) {
+    if (memcmp(m->u.multiplex.acts_for, anonymous, sizeof(anonymous)) == 0) {
         start_multiplexing(c);
     } else {
         begin_acting(c, m->u.multiplex.acts_for);

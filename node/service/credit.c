@@ -64,7 +64,7 @@ void credit_grant(struct request_stream *s) {
     bool whole_turn = c->unused_credit < UNUSED_MAX && all->unused_credit < UNUSED_MAX_ALL;
     bool ahead = c->unused_credit < UNUSED_MAX / 2 && all->unused_credit < UNUSED_MAX_ALL / 2 &&
                  TAILQ_EMPTY(&all->intake.waiting);
-    uint64_t wanted = (whole_turn ? s->channel.source.promised : 0) + (ahead ? CREDIT_AHEAD : 0);
+    uint64_t wanted = (whole_turn ? s->channel.source.reserved : 0) + (ahead ? CREDIT_AHEAD : 0);
     grant_up_to(s, wanted > MULTIPLEX_INITIAL_CREDIT ? wanted : MULTIPLEX_INITIAL_CREDIT);
 }
 

@@ -400,8 +400,8 @@ static void buckets_found(void *ctx, const struct files_result *result, const st
                                                .settings = buckets[i].settings,
                                                .names = c.names,
                                                .bytes = c.bytes,
-                                               .past = c.past,
-                                               .past_bytes = c.past_bytes,
+                                               .past = c.old_versions,
+                                               .past_bytes = c.old_bytes,
                                                .record = buckets[i].record,
                                                .retained = c.retained};
         visible += coverage != BUCKET_HIDDEN;

@@ -2,9 +2,9 @@
 
 #include "crypto/check.h"
 
-void intake_init(struct intake *i, size_t room, size_t spare, size_t piece) {
+void intake_init(struct intake *i, size_t capacity, size_t spare, size_t piece) {
     CHECK(piece > 0 && spare >= piece);
-    *i = (struct intake){.room = room, .spare = spare, .piece = piece};
+    *i = (struct intake){.capacity = capacity, .spare = spare, .piece = piece};
     TAILQ_INIT(&i->quiet);
     TAILQ_INIT(&i->waiting);
     TAILQ_INIT(&i->sending);
@@ -37,10 +37,10 @@ static void move(struct intake *i, struct intake_source *s, enum intake_state to
     if (list) {
         TAILQ_INSERT_TAIL(list, s, link);
     }
-    CHECK(i->promised >= s->promised);
-    i->promised -= s->promised;
-    s->promised = to == INTAKE_SENDING && s->held < i->piece ? i->piece - s->held : 0;
-    i->promised += s->promised;
+    CHECK(i->reserved >= s->reserved);
+    i->reserved -= s->reserved;
+    s->reserved = to == INTAKE_SENDING && s->held < i->piece ? i->piece - s->held : 0;
+    i->reserved += s->reserved;
     s->state = to;
 }
 
@@ -83,14 +83,14 @@ void intake_pause(struct intake *i, struct intake_source *s, bool rests) {
 }
 
 size_t intake_read_limit(const struct intake_source *s) {
-    return s->state == INTAKE_SENDING ? s->promised + INTAKE_SLACK : s->state == INTAKE_QUIET ? INTAKE_SMALL : 0;
+    return s->state == INTAKE_SENDING ? s->reserved + INTAKE_SLACK : s->state == INTAKE_QUIET ? INTAKE_SMALL : 0;
 }
 
 /* ---- turns ------------------------------------------------------------------------------------------------------- */
 
-static bool fits(const struct intake *i, const struct intake_source *s, size_t room) {
-    size_t lacks = s->held < i->piece ? i->piece - s->held : 0;
-    return i->held + i->promised + i->passed_on + lacks <= room;
+static bool fits(const struct intake *i, const struct intake_source *s, size_t capacity) {
+    size_t shortfall = s->held < i->piece ? i->piece - s->held : 0;
+    return i->held + i->reserved + i->passed_on + shortfall <= capacity;
 }
 
 static struct intake_source *entered_last(const struct intake *i) {
@@ -122,17 +122,17 @@ static bool all_would_go_on(const struct intake *i) {
 
 /* Chooses a source for the spare budget, which allows one turn at a time. Exceeds even that if waiting cannot help. */
 static struct intake_source *spared_for(const struct intake *i, struct intake_source *s) {
-    size_t room = i->room + i->spare;
+    size_t capacity = i->capacity + i->spare;
     if (!TAILQ_EMPTY(&i->sending)) {
         return NULL;
     }
-    s = fits(i, s, room) ? s : nearest_to_its_piece(i);
-    return fits(i, s, room) || all_would_go_on(i) ? s : NULL;
+    s = fits(i, s, capacity) ? s : nearest_to_its_piece(i);
+    return fits(i, s, capacity) || all_would_go_on(i) ? s : NULL;
 }
 
 struct intake_source *intake_next(struct intake *i) {
     struct intake_source *s = i->newest ? entered_last(i) : TAILQ_FIRST(&i->waiting);
-    s = !s || fits(i, s, i->room) ? s : spared_for(i, s);
+    s = !s || fits(i, s, i->capacity) ? s : spared_for(i, s);
     if (s) {
         i->newest = !i->newest;
         s->look = s->turn = i->looks;
@@ -159,8 +159,8 @@ struct intake_source *intake_unused(struct intake *i) {
 
 /* Whether sources wait because others hold memory without progress, and not because the node is slow. */
 static bool is_short(const struct intake *i) {
-    size_t room = i->room + (TAILQ_EMPTY(&i->sending) ? i->spare : 0);
-    return !TAILQ_EMPTY(&i->waiting) && i->passed_on + i->promised + i->piece <= room;
+    size_t capacity = i->capacity + (TAILQ_EMPTY(&i->sending) ? i->spare : 0);
+    return !TAILQ_EMPTY(&i->waiting) && i->passed_on + i->reserved + i->piece <= capacity;
 }
 
 struct intake_source *intake_overdue(const struct intake *i) {

@@ -36,7 +36,7 @@ enum intake_state { INTAKE_NONE, INTAKE_QUIET, INTAKE_WAITING, INTAKE_SENDING, I
 struct intake_source { /* all zero: NONE */
     enum intake_state state;
     size_t held;     /* its buffered bytes */
-    size_t promised; /* SENDING: bytes reserved to complete its piece */
+    size_t reserved; /* SENDING: bytes reserved to complete its piece */
     uint64_t look;   /* tick of its last data, or of the start of its turn */
     uint64_t turn;   /* tick at which its turn started */
     uint64_t number; /* order of entry */
@@ -45,8 +45,8 @@ struct intake_source { /* all zero: NONE */
 TAILQ_HEAD(intake_list, intake_source);
 
 struct intake {
-    size_t room, spare, piece;
-    size_t held, promised; /* sums over all sources */
+    size_t capacity, spare, piece;
+    size_t held, reserved; /* sums over all sources */
     size_t passed_on;      /* bytes of complete pieces that the node is still storing */
     uint64_t looks;
     uint32_t count; /* number of sources */
@@ -57,9 +57,10 @@ struct intake {
 };
 
 /*
- * `room` is the budget in bytes, and `spare` the spare budget. A source can pass data on after at most `piece` bytes.
+ * `capacity` is the budget in bytes, and `spare` the spare budget. A source can pass data on after at most `piece`
+ * bytes.
  */
-void intake_init(struct intake *i, size_t room, size_t spare, size_t piece);
+void intake_init(struct intake *i, size_t capacity, size_t spare, size_t piece);
 void intake_enter(struct intake *i, struct intake_source *s);
 void intake_leave(struct intake *i, struct intake_source *s); /* safe in state NONE */
 /* The source has sent data, and now has `held` bytes buffered. */

@@ -17,7 +17,7 @@ static void listed(void *ctx, const struct files_result *result, const struct cl
         request_result(r, result);
     } else {
         request_reply_rows(
-            r, &(struct client_message){.kind = client_response_kind(r->operation->asked), .u.list.more = more},
+            r, &(struct client_message){.kind = client_response_kind(r->operation->request_kind), .u.list.more = more},
             entries, count);
     }
 }
@@ -30,7 +30,7 @@ static void list_page(struct service_request *r, const struct client_message *m,
     if (m->kind != CLIENT_ENTRIES) {
         files_list(r->node->files, &(const struct files_list_params){.prefix = prefix,
                                                                      .after = m->u.ls.after,
-                                                                     .past = m->u.ls.past,
+                                                                     .old_versions = m->u.ls.past,
                                                                      .with_times = m->kind == CLIENT_LS_TIMES,
                                                                      .after_version = after_version,
                                                                      .limit = m->u.ls.limit,
@@ -104,7 +104,7 @@ static void ls_release(struct service_request *r) {
 
 static const struct operation operations[] = {
     {OPERATION(CLIENT_LS, "ls", ls_begin, ACCESS_READ, NAMES_LISTING), .release = ls_release},
-    {OPERATION(CLIENT_LS_TIMES, "ls", ls_begin, ACCESS_READ, NAMES_LISTING), GATE(FEATURE_PAST_TIMES),
+    {OPERATION(CLIENT_LS_TIMES, "ls", ls_begin, ACCESS_READ, NAMES_LISTING), GATE(FEATURE_VERSION_TIMES),
      .release = ls_release},
     {OPERATION(CLIENT_ENTRIES, "ls", ls_begin, ACCESS_READ, NAMES_LISTING), GATE(FEATURE_DELIMITERS),
      .release = ls_release},

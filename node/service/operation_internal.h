@@ -11,7 +11,7 @@
 #define AUDIT_CHANGE_SIZE 448
 
 struct operation {
-    enum client_kind asked;
+    enum client_kind request_kind;
     const char *name; /* for messages */
     struct rights_rule rule;
     /* The audit log describes a request that needs the admin class by `audit`, or else by `name`. An empty text is not
@@ -40,14 +40,14 @@ struct operation {
 
 /* Every row begins with OPERATION. The other macros are optional. */
 #define OPERATION(kind, text, handler, class, covered) \
-    .asked = (kind), .name = (text), .begin = (handler), .rule.access = (class), .rule.names = (covered)
+    .request_kind = (kind), .name = (text), .begin = (handler), .rule.access = (class), .rule.names = (covered)
 #define GATE(needed) .gated = true, .feature = (needed)
 #define AUDIT(text, member) .audit = (text), .audit_object = offsetof(struct client_message, member)
 #define NO_AUDIT .audit = ""
 
 /* Whether the request monitors or manages the swarm. */
 static inline bool operation_is_operational(const struct operation *o) {
-    return o->rule.names == NAMES_SWARM || o->asked == CLIENT_HELLO;
+    return o->rule.names == NAMES_SWARM || o->request_kind == CLIENT_HELLO;
 }
 
 /* The last connection slots and request slots are reserved for operators. */
@@ -62,7 +62,7 @@ struct family {
 extern const struct family files_family, listing_family, spaces_family, commit_family, swarm_family, versions_family,
     access_family, backup_family, gateway_family, telemetry_family;
 /* Returns NULL for a kind that is not a request. */
-const struct operation *service_operation(enum client_kind asked);
+const struct operation *service_operation(enum client_kind request_kind);
 struct authorizer *service_authorizer(struct service *s);
 
 struct requests {

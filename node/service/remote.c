@@ -61,13 +61,13 @@ static void leave_handshake(struct remote_conn *c, enum remote_state next) {
 
 /* ---- the transport ---------------------------------------------------------------------------------------------- */
 
-static int conn_room(void *ctx, size_t size, uint8_t **ret_room) {
-    return net_extend(((struct remote_conn *)ctx)->net, size, ret_room);
+static int conn_reserve(void *ctx, size_t size, uint8_t **ret_buffer) {
+    return net_extend(((struct remote_conn *)ctx)->net, size, ret_buffer);
 }
 
 static int conn_send(void *ctx, const uint8_t *bytes, size_t size) {
     struct remote_conn *c = ctx;
-    return session_send(c->session, bytes, size, conn_room, c);
+    return session_send(c->session, bytes, size, conn_reserve, c);
 }
 
 static size_t conn_unsent(void *ctx) {
@@ -235,7 +235,7 @@ static int conn_decrypted(void *ctx, const uint8_t *bytes, size_t size) {
 static void conn_received(void *owner, struct net_conn *net, const uint8_t *bytes, size_t size) {
     struct remote_conn *c = owner;
     const struct session_callbacks callbacks = {
-        .room = conn_room, .plain = conn_decrypted, .opened = conn_key_proved, .ctx = c};
+        .reserve = conn_reserve, .plain = conn_decrypted, .opened = conn_key_proved, .ctx = c};
     (void)net;
     CHECK(c->magic == REMOTE_MAGIC);
     if (c->server->stopped) {
@@ -316,7 +316,7 @@ static int session_begin(struct remote_conn *c) {
     random_fill(s->params.random, params.ephemeral_secret, sizeof(params.ephemeral_secret));
     int rc = session_new(&params, &c->session);
     explicit_bzero(params.ephemeral_secret, sizeof(params.ephemeral_secret));
-    return rc ? rc : session_start(c->session, conn_room, c);
+    return rc ? rc : session_start(c->session, conn_reserve, c);
 }
 
 bool remote_server_take(struct remote_server *s, struct net_conn *net, const uint8_t first[REMOTE_FIRST_SIZE]) {

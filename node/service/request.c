@@ -11,7 +11,7 @@
 
 _Static_assert(FILES_MESSAGE_MAX <= CLIENT_MESSAGE_MAX, "every reason fits a message");
 
-static void answer(struct channel *a, const struct client_message *m, const void *rows, uint32_t count) {
+static void respond(struct channel *a, const struct client_message *m, const void *rows, uint32_t count) {
     if (a) {
         a->events->respond(a, m, rows, count);
     }
@@ -19,7 +19,7 @@ static void answer(struct channel *a, const struct client_message *m, const void
 
 int request_new(struct requests *all, const struct service_params *node, const struct operation *operation,
                 struct channel *a, struct service_request **ret_request) {
-    bool counts = operation->asked != CLIENT_WATCH;
+    bool counts = operation->request_kind != CLIENT_WATCH;
     if (counts &&
         all->count >= SERVICE_REQUESTS_MAX - (may_use_reserve(operation, a->principal) ? 0 : SERVICE_REQUESTS_KEPT)) {
         return ERR_BUSY;
@@ -46,7 +46,7 @@ int request_new(struct requests *all, const struct service_params *node, const s
 void request_respond_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count) {
     CHECK(r->magic == REQUEST_MAGIC);
     r->node->metrics->client_sent_bytes += m->kind == CLIENT_DATA ? m->u.data.size : 0;
-    answer(r->channel, m, rows, count);
+    respond(r->channel, m, rows, count);
 }
 
 void request_respond(struct service_request *r, const struct client_message *m) {
@@ -66,10 +66,10 @@ void request_hold(struct service_request *r, bool held) {
 
 static void count(const struct service_request *r) {
     struct metrics *m = r->node->metrics;
-    enum client_kind asked = r->operation->asked;
+    enum client_kind request_kind = r->operation->request_kind;
     m->operations_waiting--;
-    m->operations[asked][metric_result(r->status)]++;
-    durations_add(&m->operation_duration[asked], clock_exact_us(r->node->clock) - r->began_us);
+    m->operations[request_kind][metric_result(r->status)]++;
+    durations_add(&m->operation_duration[request_kind], clock_exact_us(r->node->clock) - r->began_us);
 }
 
 void request_free(struct service_request *r) {
@@ -84,7 +84,7 @@ void request_end(struct service_request *r) {
     struct channel *a = r->channel;
     count(r);
     TAILQ_REMOVE(&r->all->list, r, link);
-    r->all->count -= r->operation->asked != CLIENT_WATCH;
+    r->all->count -= r->operation->request_kind != CLIENT_WATCH;
     audit_end(r);
     request_free(r);
     if (a) {
@@ -96,7 +96,7 @@ void request_end(struct service_request *r) {
 void request_reply_rows(struct service_request *r, const struct client_message *m, const void *rows, uint32_t count) {
     struct channel *a = r->channel;
     request_end(r);
-    answer(a, m, rows, count);
+    respond(a, m, rows, count);
 }
 
 void request_reply(struct service_request *r, const struct client_message *m) {
@@ -126,7 +126,7 @@ void channel_refuse(struct channel *a, const char *name, int status, const char 
     CHECK(status != 0);
     (void)snprintf(result.message, sizeof(result.message), "%s: %s", name, why);
     struct client_message m = result_message(&result);
-    answer(a, &m, NULL, 0);
+    respond(a, &m, NULL, 0);
 }
 
 void request_refuse(struct service_request *r, int status, const char *why) {

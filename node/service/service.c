@@ -20,10 +20,10 @@ struct service {
     struct authorizer authorizer; /* of the clients that connections act for */
 };
 
-const struct operation *service_operation(enum client_kind asked) {
+const struct operation *service_operation(enum client_kind request_kind) {
     for (size_t f = 0; f < sizeof(families) / sizeof(families[0]); f++) {
         for (size_t i = 0; i < families[f]->count; i++) {
-            if (families[f]->operations[i].asked == asked) {
+            if (families[f]->operations[i].request_kind == request_kind) {
                 return &families[f]->operations[i];
             }
         }
@@ -43,7 +43,7 @@ static void begin(struct channel *a, const struct operation *op, const struct cl
     bool displaced = a->crowded && !may_use_reserve(op, a->principal);
     struct service_request *r = NULL;
     char why[CLIENT_MESSAGE_MAX] = "";
-    s->params.metrics->operation_names[op->asked] = client_kind_name(op->asked);
+    s->params.metrics->operation_names[op->request_kind] = client_kind_name(op->request_kind);
     int rc = rights_check(&a->principal->rights, &op->rule, m, why);
     if (rc) {
         log_denial(a, op, why);
@@ -53,7 +53,7 @@ static void begin(struct channel *a, const struct operation *op, const struct cl
     rc = rc ? rc : request_new(&s->requests, &s->params, op, a, &r);
     a->streams = op->input != NULL;
     if (rc) {
-        s->params.metrics->operations[op->asked][metric_result(rc)]++;
+        s->params.metrics->operations[op->request_kind][metric_result(rc)]++;
         channel_refuse(a, op->name, rc, why[0] ? why : err_text(rc));
         if (displaced) {
             a->events->cut_off(a); /* free the reserved slot for an operator */

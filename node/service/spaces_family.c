@@ -39,11 +39,11 @@ static void refuse(struct service_request *r, int status) {
 static bool validate_request(struct service_request *r, const struct client_message *m) {
     struct name name;
     bool valid = name_parse(m->u.space.name.bytes, m->u.space.name.size, &name) == 0 && !name_has_controls(&name);
-    bool asks = m->kind == CLIENT_KEYS || m->kind == CLIENT_WATCH;
+    bool is_query = m->kind == CLIENT_KEYS || m->kind == CLIENT_WATCH;
     if (!valid) {
         request_refuse(r, ERR_INVALID,
                        "invalid space name: it must be a file name of at most 96 bytes, without control characters");
-    } else if (asks && !space_keys_valid(&m->u.space.keys)) {
+    } else if (is_query && !space_keys_valid(&m->u.space.keys)) {
         request_refuse(r, ERR_INVALID, "invalid key or range: the end of a range must sort after its start");
         valid = false;
     }
@@ -52,8 +52,8 @@ static bool validate_request(struct service_request *r, const struct client_mess
 
 /* ---- single requests --------------------------------------------------------------------------------------------- */
 
-static void answer(struct service_request *r, enum client_kind kind, const struct space_response *a,
-                   struct rows_reader *rows, bool last) {
+static void response(struct service_request *r, enum client_kind kind, const struct space_response *a,
+                     struct rows_reader *rows, bool last) {
     struct space_row *all = calloc(rows->left + 1, sizeof(*all));
     uint32_t count = 0;
     const struct client_message m = {.kind = kind, .u.answer = *a};
@@ -69,7 +69,7 @@ static void answer(struct service_request *r, enum client_kind kind, const struc
     free(all);
 }
 
-static void answered(void *ctx, int status, const struct space_response *a, struct rows_reader *rows) {
+static void on_response(void *ctx, int status, const struct space_response *a, struct rows_reader *rows) {
     char reason[SPACE_REASON_SIZE];
     if (a && status == ERR_INVALID) {
         (void)snprintf(reason, sizeof(reason), "that revision does not exist yet: the space is at revision %" PRIu64,
@@ -80,7 +80,7 @@ static void answered(void *ctx, int status, const struct space_response *a, stru
     } else if (status) {
         refuse(ctx, status);
     } else {
-        answer(ctx, CLIENT_SPACE_REPLY, a, rows, true);
+        response(ctx, CLIENT_SPACE_REPLY, a, rows, true);
     }
 }
 
@@ -91,11 +91,11 @@ static void keys_begin(struct service_request *r, const struct client_message *m
                             .revision = m->u.space.revision,
                             .limit = m->u.space.limit};
     if (validate_request(r, m)) {
-        spaces_read(r->node->spaces, &q, m->u.space.stale ? SPACES_STALE : SPACES_NOW, answered, r);
+        spaces_read(r->node->spaces, &q, m->u.space.stale ? SPACES_STALE : SPACES_NOW, on_response, r);
     }
 }
 
-static void answer_status(void *ctx, int status) {
+static void response_status(void *ctx, int status) {
     const struct files_result result = {0};
     if (status) {
         refuse(ctx, status);
@@ -106,7 +106,7 @@ static void answer_status(void *ctx, int status) {
 
 static void renew_begin(struct service_request *r, const struct client_message *m) {
     if (validate_request(r, m)) {
-        spaces_renew(r->node->spaces, m->u.space.name, m->u.space.lease, answer_status, r);
+        spaces_renew(r->node->spaces, m->u.space.name, m->u.space.lease, response_status, r);
     }
 }
 
@@ -115,7 +115,7 @@ static void have_set(void *ctx, int status) {
         request_refuse(ctx, status,
                        "the space still has keys or leases; use 'shoal space rm --all' to remove the keys too");
     } else {
-        answer_status(ctx, status);
+        response_status(ctx, status);
     }
 }
 
@@ -135,7 +135,7 @@ static void transacted(void *ctx, int status, const struct space_response *a, st
         request_refuse(ctx, ERR_UNSURE,
                        "no quorum responded before the timeout: the change may have been applied, or may still be");
     } else {
-        answered(ctx, status, a, rows);
+        on_response(ctx, status, a, rows);
     }
 }
 
@@ -177,7 +177,7 @@ static void transact_abandon(struct service_request *r) {
 static void changed(void *ctx, int status, const struct space_response *a, struct rows_reader *rows) {
     struct service_request *r = ctx;
     (void)status; /* it is also in `a` */
-    answer(r, CLIENT_CHANGES, a, rows, false);
+    response(r, CLIENT_CHANGES, a, rows, false);
     if (request_is_full(r)) {
         spaces_watch_hold(r->work, true);
     }
@@ -210,7 +210,7 @@ static void watch_abandon(struct service_request *r) {
 /* ---- listing the spaces ------------------------------------------------------------------------------------------ */
 
 static bool lists_current(const struct service_request *r) {
-    return r->operation->asked == CLIENT_SPACES_CURRENT;
+    return r->operation->request_kind == CLIENT_SPACES_CURRENT;
 }
 
 static void listed(void *ctx, int status, const struct space_entry *entries, uint32_t count, bool more) {

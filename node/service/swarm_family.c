@@ -7,17 +7,17 @@
 #include "node/service/operation_internal.h"
 
 #define MEMBER_ROW_MAX 448 /* an encoded client_member: three texts, a key, sixteen numbers, and their heads */
-#define STATUS_HEAD_MAX (144 + DAMAGE_KINDS_COUNT * 2 * 9 + (PLACEMENT_REPLICAS_MAX + 1) * 5)
+#define STATUS_HEAD_MAX (144 + CORRUPTION_KINDS_COUNT * 2 * 9 + (PLACEMENT_REPLICAS_MAX + 1) * 5)
 
 _Static_assert(STATUS_HEAD_MAX + (size_t)SERVICE_MEMBERS_MAX * MEMBER_ROW_MAX <= FRAME_MAX, "a status fits a frame");
 _Static_assert(MEMBER_ROW_MAX >= MEMBER_ADDR_SIZE + MEMBER_ZONE_SIZE + MEMBER_NAME_SIZE + 32 + 15 * 9 + 3 + 10,
                "a row fits its bound");
 
-static void status_begin(struct service_request *r, const struct client_message *question) {
+static void status_begin(struct service_request *r, const struct client_message *request) {
     struct client_member *rows = calloc(SERVICE_MEMBERS_MAX, sizeof(*rows));
     struct client_message m;
     uint32_t count = 0;
-    (void)question;
+    (void)request;
     int rc = rows ? roster_status(r->node->roster, &m, rows, SERVICE_MEMBERS_MAX, &count) : ERR_NOMEM;
     if (rc) {
         request_refuse(r, rc, rc == ERR_UNAVAILABLE ? "the node is still starting; retry in a moment" : err_text(rc));
@@ -57,23 +57,23 @@ static void vouch_begin(struct service_request *r, const struct client_message *
     }
 }
 
-static void peers_begin(struct service_request *r, const struct client_message *question) {
+static void peers_begin(struct service_request *r, const struct client_message *request) {
     struct client_peer *rows = calloc(CLIENT_LIST_MAX, sizeof(*rows));
-    struct client_message m = {.kind = client_response_kind(question->kind)};
+    struct client_message m = {.kind = client_response_kind(request->kind)};
     uint32_t count = 0;
     if (!rows) {
         request_refuse(r, ERR_NOMEM, err_text(ERR_NOMEM));
         return;
     }
-    roster_peers(r->node->roster, question->u.peers.after, rows, CLIENT_LIST_MAX, &count, &m.u.list.more);
+    roster_peers(r->node->roster, request->u.peers.after, rows, CLIENT_LIST_MAX, &count, &m.u.list.more);
     request_reply_rows(r, &m, rows, count);
     free(rows);
 }
 
-static void metrics_begin(struct service_request *r, const struct client_message *question) {
+static void metrics_begin(struct service_request *r, const struct client_message *request) {
     struct client_message m = {.kind = CLIENT_TEXT};
     struct buf text;
-    (void)question;
+    (void)request;
     buf_init(&text, CLIENT_TEXT_MAX);
     r->node->measure(r->node->ctx);
     metrics_write(r->node->metrics, &text);
@@ -111,7 +111,8 @@ static void tickets_listed(void *ctx, int status, const struct client_ticket *ti
     } else {
         const struct service_request *r = ctx;
         request_reply_rows(
-            ctx, &(struct client_message){.kind = client_response_kind(r->operation->asked), .u.list.more = more},
+            ctx,
+            &(struct client_message){.kind = client_response_kind(r->operation->request_kind), .u.list.more = more},
             tickets, count);
     }
 }

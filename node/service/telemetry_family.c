@@ -164,7 +164,7 @@ static void member_responded(void *ctx, int status, const uint8_t *body, size_t 
     struct client_message m;
     uint32_t count = 0;
     int rc = status ? status : decode_frame(body, size, &m, &rows);
-    if (rc != 0 || m.kind != client_response_kind(r->operation->asked)) {
+    if (rc != 0 || m.kind != client_response_kind(r->operation->request_kind)) {
         /* Not an error that makes the client fail over, because this node works. */
         request_refuse(r, ERR_REFUSED, "the member did not respond; see 'shoal status'");
         return;

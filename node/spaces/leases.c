@@ -27,7 +27,7 @@ struct lease {
     struct lease_name name;
     UT_hash_handle hh;
     struct lease_group *group;
-    TAILQ_ENTRY(lease) link; /* In the group's `needy` list, unless `need` is LEASE_NOTHING. */
+    TAILQ_ENTRY(lease) link; /* In the group's `holders` list, unless `need` is LEASE_NOTHING. */
     struct timer timer;
     uint64_t lasts_ms, until_ms;
     uint64_t late_ms; /* An expiry that is proposed after this time counts as late. */
@@ -44,7 +44,7 @@ struct lease_group {
     TAILQ_ENTRY(lease_group) link; /* In the `gone` list, once `over` is set. */
     struct leases *all;
     struct lease *leases;
-    TAILQ_HEAD(, lease) needy;
+    TAILQ_HEAD(, lease) holders;
     struct timer timer; /* Starts the next read of the leases, or retries a command. */
     uint64_t term;
     /* The age of the last command was unknown at the election, so doubted leases get their full duration. */
@@ -75,7 +75,7 @@ static uint64_t now_of(const struct lease_group *g) {
 static void lease_free(struct lease *l) {
     struct lease_group *g = l->group;
     if (l->need != LEASE_NOTHING) {
-        TAILQ_REMOVE(&g->needy, l, link);
+        TAILQ_REMOVE(&g->holders, l, link);
     }
     timer_stop(timers_of(g), &l->timer);
     HASH_DEL(g->leases, l);
@@ -87,11 +87,11 @@ static void propose_verdicts(struct lease_group *g);
 static void lease_needs(struct lease *l, enum lease_need need) {
     struct lease_group *g = l->group;
     if (l->need != LEASE_NOTHING) {
-        TAILQ_REMOVE(&g->needy, l, link);
+        TAILQ_REMOVE(&g->holders, l, link);
     }
     l->need = need;
     if (need != LEASE_NOTHING) {
-        TAILQ_INSERT_TAIL(&g->needy, l, link);
+        TAILQ_INSERT_TAIL(&g->holders, l, link);
         propose_verdicts(g);
     }
 }
@@ -156,7 +156,7 @@ static struct lease_group *group_add(struct leases *all, uint32_t group) {
     g->term = info.term;
     g->guesses = !groups_is_timed(all->spaces->params.groups, group);
     g->timer.fire = group_fire;
-    TAILQ_INIT(&g->needy);
+    TAILQ_INIT(&g->holders);
     HASH_ADD(hh, all->groups, group, sizeof(g->group), g);
     return g;
 }
@@ -183,7 +183,7 @@ static void group_over(struct lease_group *g) {
     }
 }
 
-static void group_answered(struct lease_group *g) {
+static void group_responded(struct lease_group *g) {
     if (g->over && !g->proposing && !g->reading) {
         group_free(g);
     } else if (!g->over && g->read && !g->leases && !g->proposing) {
@@ -202,7 +202,7 @@ static void verdicts_committed(void *ctx, int status, const struct raft_config *
     (void)config;
     (void)result;
     g->proposing = false;
-    for (l = TAILQ_FIRST(&g->needy); l && !g->over; l = next) {
+    for (l = TAILQ_FIRST(&g->holders); l && !g->over; l = next) {
         next = TAILQ_NEXT(l, link);
         if (l->proposing) {
             l->proposing = false;
@@ -210,15 +210,15 @@ static void verdicts_committed(void *ctx, int status, const struct raft_config *
                 l->doubted = l->need == LEASE_DOUBT;
                 lease_needs(l, LEASE_NOTHING);
             } else if (status) { /* Move it to the back, so that it cannot block the others. */
-                TAILQ_REMOVE(&g->needy, l, link);
-                TAILQ_INSERT_TAIL(&g->needy, l, link);
+                TAILQ_REMOVE(&g->holders, l, link);
+                TAILQ_INSERT_TAIL(&g->holders, l, link);
             }
         }
     }
     if (status && !g->over) {
         timer_start(timers_of(g), &g->timer, now_of(g) + LEASES_RETRY_MS);
     } else {
-        group_answered(g);
+        group_responded(g);
     }
 }
 
@@ -233,7 +233,7 @@ static enum leases_verdict verdict_of(const struct lease *l) {
 static void propose_verdicts(struct lease_group *g) {
     struct lease_name names[LEASES_MAX];
     uint32_t count = 0;
-    struct lease *l = TAILQ_FIRST(&g->needy);
+    struct lease *l = TAILQ_FIRST(&g->holders);
     if (g->proposing || g->over || !l || g->timer.slot != 0 || g->all->spaces->stopped) {
         return;
     }
@@ -285,7 +285,7 @@ static void have_looked(void *ctx, int status, const struct raft_config *config,
     if (g->some && !g->over) {
         timer_start(timers_of(g), &g->timer, now_of(g) + (rc ? LEASES_RETRY_MS : 0));
     } else {
-        group_answered(g);
+        group_responded(g);
     }
 }
 
@@ -304,7 +304,7 @@ static void have_leases(void *ctx, int status, const struct raft_config *config,
     if (!g->read && !g->over) {
         timer_start(timers_of(g), &g->timer, now_of(g) + (rc == ERR_NOT_FOUND ? 0 : LEASES_RETRY_MS));
     } else {
-        group_answered(g);
+        group_responded(g);
     }
 }
 
@@ -352,7 +352,7 @@ void leases_applied(struct spaces *s, uint32_t group, const struct machine_effec
     struct lease *l = g ? lease_find(g, &name) : NULL;
     if (l && lasts_ms == 0) {
         lease_free(l);
-        group_answered(g);
+        group_responded(g);
         return;
     }
     if (g && !l && lasts_ms > 0) {

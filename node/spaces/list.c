@@ -25,9 +25,9 @@ static void list_end(struct space_list *l, int status, bool more) {
     list_free(l);
 }
 
-static void ask(struct space_list *l);
+static void send_request(struct space_list *l);
 
-static void answered(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void on_response(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct space_list *l = ctx;
     struct page_reader page = {0};
     (void)config;
@@ -48,15 +48,15 @@ static void answered(void *ctx, int status, const struct raft_config *config, co
         l->group++;
         l->query.from_start = true;
     }
-    ask(l);
+    send_request(l);
 }
 
-static void ask(struct space_list *l) {
+static void send_request(struct space_list *l) {
     struct groups *g = l->spaces->params.groups;
     if (!l->current && spaces_here(l->spaces, l->group)) {
-        groups_query_local(g, l->group, &l->query, answered, l);
+        groups_query_local(g, l->group, &l->query, on_response, l);
     } else {
-        groups_query(g, l->group, &l->query, SPACES_TIMEOUT_MS, answered, l);
+        groups_query(g, l->group, &l->query, SPACES_TIMEOUT_MS, on_response, l);
     }
 }
 
@@ -72,7 +72,7 @@ void spaces_list(struct spaces *s, const struct digest *after, uint32_t limit, b
         l->query.after_digest = *after;
     }
     TAILQ_INSERT_TAIL(&s->lists, l, link);
-    ask(l);
+    send_request(l);
 }
 
 void space_lists_release(struct spaces *s) {

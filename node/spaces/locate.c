@@ -9,5 +9,5 @@ uint32_t spaces_group(const struct spaces *s, struct space_text space, struct di
 bool spaces_here(const struct spaces *s, uint32_t group) {
     struct groups_info info;
     groups_info(s->params.groups, group, &info);
-    return info.here && info.lack == RAFT_INTACT && info.recovered;
+    return info.here && info.missing == RAFT_INTACT && info.recovered;
 }

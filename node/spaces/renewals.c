@@ -56,14 +56,14 @@ static void have_renewed(void *ctx, int status, const struct raft_config *config
     int rc = status ? status : leases_decode((struct space_bytes){result, size}, left, &count);
     for (uint32_t i = 0; i < r->count; i++) {
         const struct renewal *x = &r->renewals[i];
-        bool lives = rc == 0 && next < count && memcmp(&left[next], &x->name, sizeof(x->name)) == 0;
-        next += lives;
+        bool alive = rc == 0 && next < count && memcmp(&left[next], &x->name, sizeof(x->name)) == 0;
+        next += alive;
         if (rc != 0 && r->count > 1) {
             struct renewal_round *alone = round_new(r->spaces, r->group);
             round_add(alone, x);
             round_fire(&alone->timer);
         } else {
-            x->cb(x->ctx, rc ? rc : lives ? 0 : ERR_EXPIRED);
+            x->cb(x->ctx, rc ? rc : alive ? 0 : ERR_EXPIRED);
         }
     }
     round_free(r);

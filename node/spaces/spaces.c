@@ -99,7 +99,7 @@ void space_calls_release(struct spaces *s) {
     }
 }
 
-static void answer(struct space_call *c, int status, struct space_bytes encoded) {
+static void respond(struct space_call *c, int status, struct space_bytes encoded) {
     struct space_response a = {0};
     struct rows_reader rows = {0};
     int rc = status ? status : space_response_decode(encoded, &a, &rows);
@@ -113,7 +113,7 @@ static void answer(struct space_call *c, int status, struct space_bytes encoded)
 static void transacted(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
     struct space_call *c = ctx;
     (void)config;
-    answer(c, status, result->answer);
+    respond(c, status, result->response);
 }
 
 struct space_call *spaces_transact(struct spaces *s, struct space_text space, uint64_t once,
@@ -138,11 +138,12 @@ size_t spaces_steps_held(const struct space_call *c) {
 /* Derives the client id from the request, so that a retry through any node has the same (client, seq). The id is even;
  * nodes use odd ones (groups_new). */
 static void number_once(uint64_t once, const struct digest *space, struct command *c) {
-    uint8_t asked[sizeof(once)];
+    uint8_t requested[sizeof(once)];
     struct digest d;
-    put_u64(asked, once);
-    const struct digest_part parts[] = {
-        {space->bytes, sizeof(space->bytes)}, {asked, sizeof(asked)}, {c->u.space.steps.bytes, c->u.space.steps.size}};
+    put_u64(requested, once);
+    const struct digest_part parts[] = {{space->bytes, sizeof(space->bytes)},
+                                        {requested, sizeof(requested)},
+                                        {c->u.space.steps.bytes, c->u.space.steps.size}};
     digest_of_parts(parts, 3, &d);
     c->client = (get_u64(d.bytes) | 2) & ~UINT64_C(1);
     c->seq = 1;
@@ -182,7 +183,7 @@ void spaces_forget(struct space_call *c) {
 
 static void have_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     (void)config;
-    answer(ctx, status, (struct space_bytes){result, size});
+    respond(ctx, status, (struct space_bytes){result, size});
 }
 
 void spaces_read(struct spaces *s, const struct query *q, enum spaces_age age, spaces_cb *cb, void *ctx) {

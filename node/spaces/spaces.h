@@ -35,7 +35,7 @@ int spaces_renewed(struct spaces *s, uint32_t group, struct space_bytes leases);
 
 /* `status` is the response's own status, or an error if there is no response. For a transaction, ERR_UNAVAILABLE means
  * that it may have been applied, or may yet be. */
-typedef void spaces_cb(void *ctx, int status, const struct space_response *answer, struct rows_reader *rows);
+typedef void spaces_cb(void *ctx, int status, const struct space_response *response, struct rows_reader *rows);
 
 /* Runs a transaction. Pass its encoded steps to spaces_add_steps in any number of pieces, and then call
  * spaces_end_steps, which returns ERR_INVALID if they are malformed. `once` is described in client.h, and overrides

@@ -15,8 +15,8 @@
 #define WATCH_FRESH_MS 5000    /* Interval between checks with the leader. */
 #define WATCH_ELSEWHERE_MS 250 /* The same interval without a local replica. */
 #define WATCH_RETRY_MS 1000
-#define WATCH_ANSWER_MS 3000 /* Timeout after which a watch reports the leader as unreachable. */
-#define WATCH_ORIGIN 1       /* A revision older than any space. */
+#define WATCH_RESPONSE_MS 3000 /* Timeout after which a watch reports the leader as unreachable. */
+#define WATCH_ORIGIN 1         /* A revision older than any space. */
 #define WATCH_NEVER UINT64_MAX
 
 enum watch_state { WATCH_LISTING, WATCH_FOLLOWING };
@@ -30,12 +30,12 @@ struct watched {
     TAILQ_HEAD(, space_watch) watches;
     struct timer timer;
     uint32_t count;        /* Number of watches. */
-    uint64_t asked_ms;     /* Time of the last shared query to the leader. */
-    bool asking;           /* That query is outstanding. */
+    uint64_t requested_ms; /* Time of the last shared query to the leader. */
+    bool querying;         /* That query is outstanding. */
     bool feeding;          /* A shared local read of the changes is outstanding. */
     bool has_more_changes; /* More changes were applied since that read began. */
     uint64_t revision;     /* The revision that the shared reads have reached; 0 if unknown. */
-    uint64_t tell_ms;      /* Time of the watches' next progress report. */
+    uint64_t report_ms;    /* Time of the watches' next progress report. */
 };
 
 struct space_watch {
@@ -47,11 +47,11 @@ struct space_watch {
     size_t after_size;
     enum watch_state state;
     uint64_t revision; /* All changes up to here were sent. LISTING: the revision being listed; 0 means now. */
-    uint64_t told;     /* The revision of its last response. */
+    uint64_t reported; /* The revision of its last response. */
     uint64_t incarnation;
-    uint64_t asked_ms;   /* Time of its own last query. */
-    uint64_t current_ms; /* All changes before this time were sent; or WATCH_NEVER. */
-    uint32_t busy;       /* Counts outstanding queries and running deliveries, which delay freeing it. */
+    uint64_t requested_ms; /* Time of its own last query. */
+    uint64_t current_ms;   /* All changes before this time were sent; or WATCH_NEVER. */
+    uint32_t busy;         /* Counts outstanding queries and running deliveries, which delay freeing it. */
     bool again, held, ended;
     bool elsewhere; /* Its next query must go to the leader. */
     bool by_leader; /* Its last query went to the leader. */
@@ -65,7 +65,7 @@ static void watched_free(struct watched *d) {
 
 /* Frees a space that has no watches left, unless a response is outstanding. */
 static void watched_over(struct watched *d) {
-    if (!d->asking && !d->feeding) {
+    if (!d->querying && !d->feeding) {
         watched_free(d);
     }
 }
@@ -81,7 +81,7 @@ static void watch_free(struct space_watch *w) {
     }
 }
 
-static void ask(struct space_watch *w);
+static void send_request(struct space_watch *w);
 
 /* Ends one busy period, and then frees the watch or starts its next query if needed. */
 static void go_on(struct space_watch *w) {
@@ -90,7 +90,7 @@ static void go_on(struct space_watch *w) {
     if (w->ended && w->busy == 0) {
         watch_free(w);
     } else if (w->again) {
-        ask(w);
+        send_request(w);
     }
 }
 
@@ -102,8 +102,8 @@ static uint64_t now_of(const struct watched *d) {
 static void send_response(struct space_watch *w, struct space_response a, struct rows_reader *rows) {
     struct rows_reader none = {.row = &space_row_schema};
     a.incarnation = w->incarnation;
-    a.since = w->told;
-    a.revision = w->told = a.status ? w->told : w->revision;
+    a.since = w->reported;
+    a.revision = w->reported = a.status ? w->reported : w->revision;
     a.age_ms = w->current_ms == WATCH_NEVER ? SPACE_AGE_UNKNOWN : now_of(w->of) - w->current_ms;
     if (!w->ended) {
         w->params.changed(w->params.ctx, a.status, &a, rows ? rows : &none);
@@ -116,7 +116,7 @@ static void look_again(struct watched *d, uint64_t in_ms) {
     timer_start(d->spaces->params.timers, &d->timer, now_of(d) + in_ms);
 }
 
-static void begin_anew(struct space_watch *w) {
+static void begin_again(struct space_watch *w) {
     w->state = WATCH_LISTING;
     w->revision = w->after_size = 0;
     w->again = true;
@@ -127,12 +127,12 @@ static void have_keys(struct space_watch *w, const struct space_response *a, str
     struct rows_reader walk = *rows;
     struct space_row row;
     if (w->after_size > 0 && (a->status != 0 || a->incarnation != w->incarnation)) {
-        begin_anew(w);
+        begin_again(w);
         return;
     }
     if (w->after_size == 0) {
-        w->current_ms = w->asked_ms;
-        w->told = 0; /* `since` 0 marks the start of a listing. */
+        w->current_ms = w->requested_ms;
+        w->reported = 0; /* `since` 0 marks the start of a listing. */
     }
     while (rows_next(&walk, &row) == 0) {
         memcpy(w->after, row.key.bytes, row.key.size);
@@ -159,7 +159,7 @@ static void have_changes(struct space_watch *w, const struct space_response *a, 
     bool ahead = w->revision > WATCH_ORIGIN && w->revision > a->revision;
     if (a->status == ERR_STALE || ahead || is_other_space(w, a)) {
         if (w->by_leader) {
-            begin_anew(w);
+            begin_again(w);
         }
         w->elsewhere = w->again = true;
         return;
@@ -167,7 +167,7 @@ static void have_changes(struct space_watch *w, const struct space_response *a, 
     w->incarnation = a->incarnation;
     w->revision = a->status == 0 ? a->revision : w->revision;
     w->again = w->again || a->more;
-    w->current_ms = w->by_leader && !a->more ? w->asked_ms : w->current_ms;
+    w->current_ms = w->by_leader && !a->more ? w->requested_ms : w->current_ms;
     if (w->of->revision == 0 && !a->more) {
         w->of->revision = a->revision;
     }
@@ -176,7 +176,7 @@ static void have_changes(struct space_watch *w, const struct space_response *a, 
     }
 }
 
-static void answered(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+static void on_response(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct space_watch *w = ctx;
     struct space_response a;
     struct rows_reader rows;
@@ -196,7 +196,7 @@ static void answered(void *ctx, int status, const struct raft_config *config, co
     go_on(w);
 }
 
-static void ask(struct space_watch *w) {
+static void send_request(struct space_watch *w) {
     const struct spaces *s = w->of->spaces;
     struct groups *g = s->params.groups;
     w->again = true;
@@ -211,16 +211,16 @@ static void ask(struct space_watch *w) {
                             .limit = s->params.tuning.page_rows};
     w->again = false;
     w->busy++;
-    w->asked_ms = now_of(w->of);
+    w->requested_ms = now_of(w->of);
     /* A watch that knows no revision of the space must use the leader: a lagging replica might still have a removed
      * incarnation. */
     w->by_leader =
         w->state == WATCH_LISTING || w->elsewhere || w->revision <= WATCH_ORIGIN || !spaces_here(s, w->of->group);
     w->elsewhere = false;
     if (w->by_leader) {
-        groups_query(g, w->of->group, &q, WATCH_ANSWER_MS, answered, w);
+        groups_query(g, w->of->group, &q, WATCH_RESPONSE_MS, on_response, w);
     } else {
-        groups_query_local(g, w->of->group, &q, answered, w);
+        groups_query_local(g, w->of->group, &q, on_response, w);
     }
 }
 
@@ -324,7 +324,7 @@ static void confirm(struct space_watch *w, const struct space_response *page, co
     if ((w->current_ms == WATCH_NEVER && w->revision > page->revision) || !share(w, page, rows)) {
         w->elsewhere = w->again = true;
     } else if (!page->more) {
-        w->current_ms = w->of->asked_ms;
+        w->current_ms = w->of->requested_ms;
     }
 }
 
@@ -336,20 +336,20 @@ static void have_leaders_page(void *ctx, int status, const struct raft_config *c
     struct space_watch *w, *next;
     (void)config;
     int rc = status ? status : space_response_decode((struct space_bytes){result, size}, &a, &rows);
-    bool tells = rc != 0 || now_of(d) >= d->tell_ms;
-    d->tell_ms = rc ? 0 : tells ? now_of(d) + WATCH_FRESH_MS : d->tell_ms;
+    bool reports = rc != 0 || now_of(d) >= d->report_ms;
+    d->report_ms = rc ? 0 : reports ? now_of(d) + WATCH_FRESH_MS : d->report_ms;
     for (w = TAILQ_FIRST(&d->watches); w; w = next) {
         next = TAILQ_NEXT(w, link);
         w->busy++;
         if (rc == 0) {
             confirm(w, &a, &rows);
         }
-        if (tells && !w->held && (rc != 0 || w->state == WATCH_FOLLOWING)) {
+        if (reports && !w->held && (rc != 0 || w->state == WATCH_FOLLOWING)) {
             send_response(w, (struct space_response){.status = rc ? ERR_UNAVAILABLE : 0}, NULL);
         }
         go_on(w);
     }
-    d->asking = false;
+    d->querying = false;
     d->revision = a.revision > d->revision ? a.revision : d->revision;
     uint64_t pause_ms = spaces_here(d->spaces, d->group) ? WATCH_FRESH_MS : WATCH_ELSEWHERE_MS;
     if (TAILQ_EMPTY(&d->watches)) {
@@ -361,13 +361,13 @@ static void have_leaders_page(void *ctx, int status, const struct raft_config *c
 
 static void watched_fire(struct timer *t) {
     struct watched *d = CONTAINER(t, struct watched, timer);
-    if (TAILQ_EMPTY(&d->watches) || d->asking || d->spaces->stopped) {
+    if (TAILQ_EMPTY(&d->watches) || d->querying || d->spaces->stopped) {
         return;
     }
     const struct query q = next_page(d);
-    d->asking = true;
-    d->asked_ms = now_of(d);
-    groups_query(d->spaces->params.groups, d->group, &q, WATCH_ANSWER_MS, have_leaders_page, d);
+    d->querying = true;
+    d->requested_ms = now_of(d);
+    groups_query(d->spaces->params.groups, d->group, &q, WATCH_RESPONSE_MS, have_leaders_page, d);
 }
 
 /* ---- public functions -------------------------------------------------------------------------------------------- */
@@ -405,21 +405,21 @@ struct space_watch *spaces_watch(struct spaces *s, const struct spaces_watch_par
     w->params.keys.key = keep(w->key, params->keys.key);
     w->params.keys.last = keep(w->last, params->keys.last);
     w->state = params->revision > 0 ? WATCH_FOLLOWING : WATCH_LISTING;
-    w->revision = w->told = params->revision;
+    w->revision = w->reported = params->revision;
     w->current_ms = WATCH_NEVER;
     w->incarnation = params->incarnation;
     w->of = watched_of(s, w->params.space);
     TAILQ_INSERT_TAIL(&w->of->watches, w, link);
     w->of->count++;
     s->watch_count++;
-    ask(w);
+    send_request(w);
     return w;
 }
 
 void spaces_watch_hold(struct space_watch *w, bool held) {
     w->held = held;
     if (!held && w->again) {
-        ask(w);
+        send_request(w);
     }
 }
 
@@ -442,7 +442,7 @@ uint32_t spaces_watchers(const struct spaces *s, const struct digest *space) {
 void space_watches_release(struct spaces *s) {
     struct watched *d, *next;
     HASH_ITER(hh, s->watched, d, next) {
-        d->asking = true; /* Keeps watch_free from freeing `d` with the last watch. */
+        d->querying = true; /* Keeps watch_free from freeing `d` with the last watch. */
         while (!TAILQ_EMPTY(&d->watches)) {
             watch_free(TAILQ_FIRST(&d->watches));
         }

@@ -81,7 +81,7 @@ uint64_t disk_budget_headroom(uint64_t capacity, enum disk_use use) {
 }
 
 /* The space available to a write, in the file system and in the free pages of the node's own files. */
-static uint64_t room_here(const struct room *r, enum disk_use use, uint64_t size) {
+static uint64_t space_available(const struct disk_usage *r, enum disk_use use, uint64_t size) {
     uint64_t reserve = disk_budget_reserve(r->capacity);
     uint64_t spare = r->spare[use];
     if (use == DISK_USE_LOGS) {
@@ -132,23 +132,23 @@ uint64_t disk_budget_to_return(uint64_t used_bytes, uint64_t spare_bytes, bool a
     return least(above(spare_bytes, all ? 0 : kept), RETURNED_MAX);
 }
 
-bool free_space_allows(const struct room *r, enum disk_use use, uint64_t size) {
+bool free_space_allows(const struct disk_usage *r, enum disk_use use, uint64_t size) {
     CHECK(use < DISK_USES);
-    uint64_t room = room_here(r, use, size);
+    uint64_t free_space = space_available(r, use, size);
     if (use != DISK_USE_LOGS) {
         uint64_t reserve = use == DISK_USE_CHUNKS ? disk_budget_reserve(r->capacity) : 0;
         CHECK(reserve <= r->capacity);
-        room = least(room, above(r->capacity - reserve, r->used_bytes));
-        room = r->most[use] > 0 ? least(room, above(r->most[use], r->held[use])) : room;
+        free_space = least(free_space, above(r->capacity - reserve, r->used_bytes));
+        free_space = r->most[use] > 0 ? least(free_space, above(r->most[use], r->held[use])) : free_space;
     }
-    return room > 0 && size <= room;
+    return free_space > 0 && size <= free_space;
 }
 
-bool free_space_exhausted(const struct room *r) {
+bool free_space_exhausted(const struct disk_usage *r) {
     return !free_space_allows(r, DISK_USE_CHUNKS, CHUNK_STORED_MAX);
 }
 
-bool free_space_low(const struct room *r) {
+bool free_space_low(const struct disk_usage *r) {
     return !free_space_allows(r, DISK_USE_CHUNKS, least(r->capacity / SCARCE_SHARE, SCARCE_MAX));
 }
 

@@ -21,7 +21,7 @@
 
 enum disk_use { DISK_USE_LOGS, DISK_USE_NAMES, DISK_USE_CHUNKS, DISK_USES };
 
-struct room {
+struct disk_usage {
     uint64_t capacity;         /* disk_budget_capacity() */
     uint64_t free_bytes;       /* on the file system that holds the use being checked */
     uint64_t used_bytes;       /* in all stores of the node */
@@ -64,11 +64,11 @@ uint64_t disk_budget_txn(uint64_t capacity, enum disk_use use);
 uint64_t disk_budget_headroom(uint64_t capacity, enum disk_use use);
 
 /* Whether `size` bytes may be written. Logs may exceed the capacity, or a full node could not delete anything. */
-bool free_space_allows(const struct room *r, enum disk_use use, uint64_t size);
+bool free_space_allows(const struct disk_usage *r, enum disk_use use, uint64_t size);
 /* Whether there is no space for another chunk, so that the node may be unable to store its share. */
-bool free_space_exhausted(const struct room *r);
+bool free_space_exhausted(const struct disk_usage *r);
 /* Whether space for chunks is low, so that optional data should be dropped before a write has to be refused. */
-bool free_space_low(const struct room *r);
+bool free_space_low(const struct disk_usage *r);
 /*
  * Whether writes of names are about to stop, or have stopped. The chunk files must then return all their free pages to
  * the file system.

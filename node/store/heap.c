@@ -36,7 +36,7 @@ struct pointer {
 };
 
 bool heap_serves(enum txn_table table) {
-    return table == TABLE_NAMES || table == TABLE_PAST;
+    return table == TABLE_NAMES || table == TABLE_OLD_VERSIONS;
 }
 
 static MDB_val segment_key(uint8_t key[KEY_SIZE], uint64_t segment) {

@@ -96,7 +96,7 @@ static bool gather(struct holes *h, MDB_cursor *cursor, size_t oldest, struct pa
             break;
         }
         if (!is_plausible(mdb_txn_env(mdb_cursor_txn(cursor)), pages)) {
-            h->damaged = true;
+            h->corrupt = true;
         } else if (!gather_record(h, pages.mv_data, runs)) {
             return true;
         }

@@ -19,7 +19,7 @@ struct holes {
     size_t within;  /* pages already done in the next record */
     bool gained;    /* the current pass has released blocks */
     uint32_t rests; /* calls to skip, because the last pass released nothing */
-    bool damaged;   /* a corrupt free list record was skipped */
+    bool corrupt;   /* a corrupt free list record was skipped */
 };
 
 /* The bytes that the file occupies on disk. */

@@ -24,8 +24,8 @@
 #define MAP_SPARE (64u << 20)
 #define MAP_STEP 65536 /* the map is a multiple of every page size in use */
 #define ASIDE_NAME "new"
-#define DAMAGED_NAME "damaged-%u.mdb"
-#define DAMAGED_MAX 1000
+#define CORRUPT_NAME "damaged-%u.mdb"
+#define CORRUPT_MAX 1000
 #define RESTED_NAME "rested"
 #define OPENINGS_NAME "openings"
 #define OPENINGS_APART_S 600 /* the count restarts if openings are further apart */
@@ -442,12 +442,12 @@ void lmdb_env_mark_clean(const char *path) {
  * Links the corrupt file to an unused name. An earlier such file is never replaced, because it may hold the only copy
  * of some data.
  */
-static int link_damaged(const char *path, const char *data, char name[NAME_MAX_BYTES]) {
+static int link_corrupt(const char *path, const char *data, char name[NAME_MAX_BYTES]) {
     char kept[PATH_SIZE];
     struct stat own, other;
     int rc = stat(data, &own) == 0 ? 0 : lmdb_env_error(errno);
-    for (unsigned i = 1; rc == 0 && i <= DAMAGED_MAX; i++) {
-        (void)snprintf(name, NAME_MAX_BYTES, DAMAGED_NAME, i);
+    for (unsigned i = 1; rc == 0 && i <= CORRUPT_MAX; i++) {
+        (void)snprintf(name, NAME_MAX_BYTES, CORRUPT_NAME, i);
         rc = join(kept, path, name);
         if (rc == 0 && lstat(kept, &other) != 0) {
             return link(data, kept) == 0 ? 0 : lmdb_env_error(errno);
@@ -466,14 +466,14 @@ static int link_damaged(const char *path, const char *data, char name[NAME_MAX_B
 static int begin_empty(const struct lmdb_env_options *o, const char *data, struct store_report *report) {
     const struct slice none = {0};
     char name[NAME_MAX_BYTES];
-    int rc = link_damaged(o->path, data, name);
+    int rc = link_corrupt(o->path, data, name);
     rc = rc ? rc : note(o->path, STORE_LOST_NAME);
     rc = rc ? rc : make_aside(o, NULL);
     if (rc == 0) {
         store_report_lost(report, TABLE_COUNT, none, none);
         report->emptied = true;
-        size_t said = strlen(report->text);
-        (void)snprintf(report->text + said, sizeof(report->text) - said, "; the file was saved as '%s'", name);
+        size_t length = strlen(report->text);
+        (void)snprintf(report->text + length, sizeof(report->text) - length, "; the file was saved as '%s'", name);
     }
     return rc;
 }

@@ -61,7 +61,7 @@ struct page_head {
     union {
         struct {
             uint16_t lower, upper;
-        } room;
+        } free_space;
         uint32_t pages; /* length of an overflow run */
     } u;
 };
@@ -79,7 +79,7 @@ struct look {
     uint8_t *used;    /* bitmap of the pages claimed so far */
     uint8_t *kept;    /* bitmap of pages that a run's header includes but its value does not need */
     struct buf heads; /* struct page_head: replacements for corrupt overflow headers */
-    bool damaged;
+    bool corrupt;
     bool given_up;
     uint64_t until_ns, looks;
     int error;
@@ -128,15 +128,15 @@ static uint64_t now_ns(void) {
     return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
 }
 
-static void damaged(struct look *l, uint64_t offset, const char *what) {
-    if (!l->damaged && l->report) {
-        store_report_set(l->report, l->file, offset, what);
+static void corrupt(struct look *l, uint64_t offset, const char *reason) {
+    if (!l->corrupt && l->report) {
+        store_report_set(l->report, l->file, offset, reason);
     }
-    l->damaged = true;
+    l->corrupt = true;
 }
 
-static void page_damaged(struct look *l, uint64_t page, const char *what) {
-    damaged(l, page * l->page_size, what);
+static void page_corrupt(struct look *l, uint64_t page, const char *reason) {
+    corrupt(l, page * l->page_size, reason);
 }
 
 static void lost(const struct tree *t, struct key_range b) {
@@ -185,7 +185,7 @@ static struct page_head head_of(const uint8_t *page) {
 }
 
 static size_t node_count(const struct page_head *h) {
-    return (h->u.room.lower - PAGE_HEAD) / sizeof(uint16_t);
+    return (h->u.free_space.lower - PAGE_HEAD) / sizeof(uint16_t);
 }
 
 /* Checks the header of a tree page. Returns a description of the fault, or NULL. */
@@ -197,8 +197,8 @@ static const char *head_fault(const struct look *l, const uint8_t *page, uint64_
     if (h.kind != (leaf ? KIND_LEAF : KIND_BRANCH)) {
         return "the page has the wrong type";
     }
-    if (h.u.room.lower < PAGE_HEAD || h.u.room.lower > h.u.room.upper || h.u.room.upper > l->page_size ||
-        h.u.room.lower % 2 != 0 || node_count(&h) < (leaf ? 1 : 2)) {
+    if (h.u.free_space.lower < PAGE_HEAD || h.u.free_space.lower > h.u.free_space.upper ||
+        h.u.free_space.upper > l->page_size || h.u.free_space.lower % 2 != 0 || node_count(&h) < (leaf ? 1 : 2)) {
         return "the page has invalid free space bounds";
     }
     return NULL;
@@ -208,7 +208,7 @@ static const char *head_fault(const struct look *l, const uint8_t *page, uint64_
 static bool node_at(const struct look *l, const uint8_t *page, size_t index, bool leaf, struct page_node *out) {
     const struct page_head h = head_of(page);
     uint32_t at = u16_at(page + PAGE_HEAD + index * sizeof(uint16_t));
-    if (at < h.u.room.upper || at % 2 != 0 || at + NODE_HEAD > l->page_size) {
+    if (at < h.u.free_space.upper || at % 2 != 0 || at + NODE_HEAD > l->page_size) {
         return false;
     }
     const uint8_t *p = page + at;
@@ -276,7 +276,8 @@ static const char *nodes_fault(const struct tree *t, const uint8_t *page, bool l
         }
         before = n.key;
     }
-    return bytes == (size_t)(l->page_size - h.u.room.upper) ? NULL : "the entries of the page overlap or leave gaps";
+    return bytes == (size_t)(l->page_size - h.u.free_space.upper) ? NULL
+                                                                  : "the entries of the page overlap or leave gaps";
 }
 
 /* ---- trees ------------------------------------------------------------------------------------------------------- */
@@ -297,7 +298,7 @@ static void look_at_exact_head(struct look *l, uint64_t first, uint64_t count) {
     l->until_ns = 0;
     buf_append(&l->heads, &right, sizeof(right));
     if (l->heads.error) {
-        page_damaged(l, first, "too many overflow page headers are invalid");
+        page_corrupt(l, first, "too many overflow page headers are invalid");
     }
 }
 
@@ -311,11 +312,11 @@ static bool check_overflow_run(struct tree *t, uint64_t leaf, const struct page_
     uint64_t first = u64_at(n->data), count = ((uint64_t)PAGE_HEAD - 1 + n->size) / l->page_size + 1;
     *ret_offset = first * l->page_size + PAGE_HEAD;
     if (first > l->last_page || (first + count) * l->page_size > l->file_bytes) {
-        page_damaged(l, leaf, "the file is truncated within a large value");
+        page_corrupt(l, leaf, "the file is truncated within a large value");
         return false;
     }
     if (!claim(l, first, count)) {
-        page_damaged(l, leaf, "an entry refers to pages that are out of range or already in use");
+        page_corrupt(l, leaf, "an entry refers to pages that are out of range or already in use");
         return false;
     }
     if (l->options->exact_runs && t->named) {
@@ -324,11 +325,11 @@ static bool check_overflow_run(struct tree *t, uint64_t leaf, const struct page_
         return true;
     }
     if (!file_read(l->fd, &h, sizeof(h), first * l->page_size)) {
-        page_damaged(l, first, "the disk returned a read error");
+        page_corrupt(l, first, "the disk returned a read error");
         return false;
     }
     if (h.number != first || h.kind != KIND_OVERFLOW || h.u.pages < count) {
-        page_damaged(l, first, "an overflow page header is invalid");
+        page_corrupt(l, first, "an overflow page header is invalid");
         return false;
     }
     for (uint64_t page = first + count; page < first + h.u.pages && page <= l->last_page && !l->range; page++) {
@@ -343,13 +344,13 @@ static void check_free_list(struct tree *t, uint64_t leaf, const uint8_t *data, 
     struct look *l = t->look;
     uint64_t count = size >= sizeof(uint64_t) ? u64_at(data) : 0;
     if (size % sizeof(uint64_t) != 0 || size < sizeof(uint64_t) || count > size / sizeof(uint64_t) - 1) {
-        page_damaged(l, leaf, "the free page list is invalid");
+        page_corrupt(l, leaf, "the free page list is invalid");
         return;
     }
     for (uint64_t i = 1; i <= count; i++) {
         uint64_t page = u64_at(data + i * sizeof(uint64_t));
         if (!claim(l, page, 1) || is_marked(l->kept, page)) {
-            page_damaged(l, leaf, "the free page list contains a page that is in use");
+            page_corrupt(l, leaf, "the free page list contains a page that is in use");
             return;
         }
     }
@@ -360,7 +361,7 @@ static void look_at_free_run(struct tree *t, uint64_t leaf, uint64_t offset, uin
     if (!data) {
         t->look->error = ERR_NOMEM;
     } else if (!file_read(t->look->fd, data, size, offset)) {
-        damaged(t->look, offset, "the disk returned a read error");
+        corrupt(t->look, offset, "the disk returned a read error");
     } else {
         check_free_list(t, leaf, data, size);
     }
@@ -389,14 +390,14 @@ static void visit_row(struct look *l, struct pages_row *row) {
         return;
     }
     if (row->stored.size == 0 || row->stored.size > SCAN_VALUE_MAX) {
-        damaged(l, row->offset, "a large value has an invalid size");
+        corrupt(l, row->offset, "a large value has an invalid size");
         return;
     }
     uint8_t *value = malloc(row->stored.size);
     if (!value) {
         l->error = ERR_NOMEM;
     } else if (!file_read(l->fd, value, row->stored.size, row->offset)) {
-        damaged(l, row->offset, "the disk returned a read error");
+        corrupt(l, row->offset, "the disk returned a read error");
     } else {
         row->stored.bytes = value;
         l->error = v->row(v->ctx, row);
@@ -426,7 +427,7 @@ static void check_entry(struct tree *t, const uint8_t *page, uint64_t number, co
     } else if (!t->named) {
         struct tree_head head;
         if (n->flags != NODE_TREE || n->size != sizeof(head)) {
-            page_damaged(l, number, "a table has no header");
+            page_corrupt(l, number, "a table has no header");
             lost(t, (struct key_range){{0}, {0}});
             return;
         }
@@ -492,7 +493,7 @@ static void check_page(struct tree *t, uint64_t number, unsigned depth, struct k
     fault = fault ? fault : head_fault(l, page, number, leaf);
     fault = fault ? fault : nodes_fault(t, page, leaf, b);
     if (fault) {
-        page_damaged(l, number, fault);
+        page_corrupt(l, number, fault);
         lost(t, b);
     } else {
         look_below(t, page, number, depth, b);
@@ -502,11 +503,11 @@ static void check_page(struct tree *t, uint64_t number, unsigned depth, struct k
 
 static void check_tree(struct look *l, const struct tree_head *head, const struct slice *name, bool is_free) {
     struct tree t = {.look = l, .head = *head, .named = name != NULL, .is_free = is_free};
-    bool before = l->damaged;
+    bool before = l->corrupt;
     t.name = name ? *name : (struct slice){0};
     if (head->flags != (is_free ? TREE_NUMBERS : 0) || head->depth > DEPTH_MAX ||
         (head->root == NO_PAGE) != (head->depth == 0)) {
-        damaged(l, 0, "a table header is invalid");
+        corrupt(l, 0, "a table header is invalid");
         lost(&t, (struct key_range){{0}, {0}});
         return;
     }
@@ -514,8 +515,8 @@ static void check_tree(struct look *l, const struct tree_head *head, const struc
         check_page(&t, head->root, 1, (struct key_range){{0}, {0}});
     }
     bool counted = t.branches == head->branches && t.leaves == head->leaves && t.entries == head->entries;
-    if ((!counted || t.overflows != head->overflows) && !l->range && !over(l) && l->damaged == before) {
-        damaged(l, 0, "the page or row counts of a table do not match its header");
+    if ((!counted || t.overflows != head->overflows) && !l->range && !over(l) && l->corrupt == before) {
+        corrupt(l, 0, "the page or row counts of a table do not match its header");
         if (!counted) {
             lost(&t, (struct key_range){{0}, {0}});
         }
@@ -543,7 +544,7 @@ static const char *meta_fault(const struct page_head *h, const struct meta *m, u
 static bool read_meta(struct look *l, uint64_t number, uint64_t offset, struct meta *out) {
     uint8_t bytes[PAGE_HEAD + sizeof(struct meta)];
     if (!file_read(l->fd, bytes, sizeof(bytes), offset)) {
-        damaged(l, offset,
+        corrupt(l, offset,
                 offset + sizeof(bytes) > l->file_bytes ? "the file is truncated within a meta page"
                                                        : "the disk returned a read error");
         return false;
@@ -552,7 +553,7 @@ static bool read_meta(struct look *l, uint64_t number, uint64_t offset, struct m
     memcpy(out, bytes + PAGE_HEAD, sizeof(*out));
     const char *fault = meta_fault(&h, out, number);
     if (fault) {
-        damaged(l, offset, fault);
+        corrupt(l, offset, fault);
     }
     return fault == NULL;
 }
@@ -584,14 +585,14 @@ static bool read_metas(struct look *l, struct meta *out) {
     l->page_size = whole[0] ? metas[0].trees[FREE_TREE].pad : find_page_size(l);
     whole[1] = read_meta(l, 1, l->page_size, &metas[1]);
     if (whole[1] && metas[1].trees[FREE_TREE].pad != l->page_size) {
-        damaged(l, l->page_size, "the two meta pages have different page sizes");
+        corrupt(l, l->page_size, "the two meta pages have different page sizes");
         whole[1] = false;
     }
     bool newer = whole[1] && (!whole[0] || metas[1].txn > metas[0].txn);
     if (whole[0] && whole[1]) {
         uint64_t apart = newer ? metas[1].txn - metas[0].txn : metas[0].txn - metas[1].txn;
         if (metas[newer].txn > 0 && apart != 1) {
-            damaged(l, newer ? l->page_size : 0, "the two meta pages are not from consecutive transactions");
+            corrupt(l, newer ? l->page_size : 0, "the two meta pages are not from consecutive transactions");
         }
     }
     *out = metas[newer];
@@ -604,7 +605,7 @@ static void look_at_all(struct look *l) {
     const struct pages_visit *v = l->options->visit;
     struct meta meta;
     bool found = read_metas(l, &meta);
-    if (l->damaged && v && v->lost) {
+    if (l->corrupt && v && v->lost) {
         v->lost(v->ctx, NULL, none, none);
     }
     if (!found) {
@@ -616,7 +617,7 @@ static void look_at_all(struct look *l) {
      */
     uint64_t pages = l->file_bytes / l->page_size, numbers = l->file_bytes / sizeof(uint64_t);
     if (l->last_page > pages + numbers) {
-        damaged(l, 0, "the file is much shorter than its page count");
+        corrupt(l, 0, "the file is much shorter than its page count");
         l->last_page = pages + numbers;
     }
     if (l->range) {
@@ -644,7 +645,7 @@ static void rewrite_heads(struct look *l) {
     int fd = open(l->file, O_WRONLY | O_CLOEXEC);
     bool written = fd >= 0;
     uint64_t offset = 0;
-    CHECK(!l->damaged && !l->given_up);
+    CHECK(!l->corrupt && !l->given_up);
     for (size_t at = 0; at < l->heads.size && written; at += PAGE_HEAD) {
         offset = head_of(l->heads.bytes + at).number * l->page_size;
         errno = 0;
@@ -659,7 +660,7 @@ static void rewrite_heads(struct look *l) {
         written = pwrite(fd, page, l->page_size, (off_t)offset) == (ssize_t)l->page_size;
     }
     if (!written || fdatasync(fd) != 0) {
-        damaged(l, offset, "an overflow page header is invalid");
+        corrupt(l, offset, "an overflow page header is invalid");
     } else if (l->report && l->error == 0) {
         store_report_set(l->report, l->file, offset, "an overflow page header was invalid and has been repaired");
     }
@@ -684,14 +685,14 @@ static int check_file(const char *file, const struct pages_options *options, con
         l.until_ns = options->timeout_ns > 0 ? now_ns() + options->timeout_ns : 0;
         look_at_all(&l);
     }
-    if (l.heads.size > 0 && !l.damaged && !l.given_up && l.error == 0) {
+    if (l.heads.size > 0 && !l.corrupt && !l.given_up && l.error == 0) {
         rewrite_heads(&l);
     }
     buf_release(&l.heads);
     (void)close(l.fd);
     free(l.used);
     free(l.kept);
-    return l.error ? l.error : l.damaged ? ERR_CORRUPT : 0;
+    return l.error ? l.error : l.corrupt ? ERR_CORRUPT : 0;
 }
 
 int pages_check(const char *file, const struct pages_options *options, struct store_report *report) {

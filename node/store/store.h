@@ -20,12 +20,12 @@
 struct store;
 
 struct store_options {
-    const char *path;     /* the directory; created with mode 0700 if missing */
-    uint64_t map_size;    /* maximum size of the store, in bytes */
-    uint64_t file_limit;  /* the largest size of one file, in bytes; 0: unknown */
-    uint64_t patience_ms; /* time limit of the page check at opening; 0: none */
-    uint64_t rested_ms;   /* that limit after a clean close; reads detect any later corruption */
-    bool bulk;            /* values are large and seldom read, so appended data is evicted from the page cache */
+    const char *path;    /* the directory; created with mode 0700 if missing */
+    uint64_t map_size;   /* maximum size of the store, in bytes */
+    uint64_t file_limit; /* the largest size of one file, in bytes; 0: unknown */
+    uint64_t timeout_ms; /* time limit of the page check at opening; 0: none */
+    uint64_t rested_ms;  /* that limit after a clean close; reads detect any later corruption */
+    bool bulk;           /* values are large and seldom read, so appended data is evicted from the page cache */
     /* Not for store_open_log: nothing in the directory is written, locked or repaired, and no other process may write
      * there. A corrupt structure is ERR_CORRUPT, and a missing store ERR_NOT_FOUND. */
     bool read_only;

@@ -422,9 +422,9 @@ static bool lmdb_store_give_back(struct store *base, bool all) {
     if (all) {
         s->holes.rests = 0;
     }
-    bool damaged = s->holes.damaged;
+    bool corrupt = s->holes.corrupt;
     bool more = bytes > 0 && holes_punch(s->env, &s->holes, bytes);
-    if (s->holes.damaged && !damaged) {
+    if (s->holes.corrupt && !corrupt) {
         lmdb_env_suspect(s->path);
     }
     return more || holes_free_extents(s->env, &s->holes);
@@ -718,7 +718,7 @@ static int open_shared(const struct store_options *options, bool may_span, struc
     }
     const struct lmdb_env_options env = {.path = options->path,
                                          .map_size = options->map_size,
-                                         .timeout_ns = options->patience_ms * UINT64_C(1000000),
+                                         .timeout_ns = options->timeout_ms * UINT64_C(1000000),
                                          .rested_ns = options->rested_ms * UINT64_C(1000000),
                                          .exact_runs = options->bulk,
                                          .fill = fill};

@@ -106,7 +106,7 @@ static int rows_writable(struct log_store *s) {
 }
 
 struct op {
-    uint8_t what;
+    uint8_t kind;
     enum txn_table table;
     struct slice key, value;
     uint32_t value_offset; /* within the record */
@@ -127,7 +127,7 @@ static int op_next(const struct wal_record *r, uint32_t *at, struct op *out) {
         value_size > left - OP_HEAD - key_size) {
         return ERR_CORRUPT;
     }
-    *out = (struct op){.what = p[0],
+    *out = (struct op){.kind = p[0],
                        .table = (enum txn_table)p[1],
                        .key = {p + OP_HEAD, key_size},
                        .value = {p + OP_HEAD + key_size, value_size},
@@ -139,7 +139,7 @@ static int op_next(const struct wal_record *r, uint32_t *at, struct op *out) {
 static int row_again(struct log_store *s, const struct op *op) {
     int rc = rows_writable(s);
     if (rc == 0) {
-        rc = op->what == OP_PUT ? txn_put_stored(s->rows_txn, op->table, op->key, op->value, (struct slice){0})
+        rc = op->kind == OP_PUT ? txn_put_stored(s->rows_txn, op->table, op->key, op->value, (struct slice){0})
                                 : txn_del(s->rows_txn, op->table, op->key);
     }
     /* A deleted row may be absent because its put was in a lost record, which has been reported. */
@@ -225,9 +225,9 @@ static void index_settle(const struct log_txn *t, uint64_t segment) {
 }
 
 /* Appends an operation to the pending record. *ret_offset is the file offset of its value. */
-static int record_op(struct wal *w, uint8_t what, enum txn_table table, struct slice key, struct slice value,
+static int record_op(struct wal *w, uint8_t kind, enum txn_table table, struct slice key, struct slice value,
                      struct slice sum, uint32_t *ret_offset) {
-    uint8_t head[OP_HEAD] = {what, (uint8_t)table};
+    uint8_t head[OP_HEAD] = {kind, (uint8_t)table};
     uint32_t behind;
     put_u16(head + 2, (uint16_t)key.size);
     put_u32(head + 4, (uint32_t)(value.size + sum.size));
@@ -249,7 +249,7 @@ static int carry_record(void *ctx, const struct wal_record *r) {
         const struct place old = {r->segment, r->offset + op.value_offset, (uint32_t)op.value.size};
         struct place p = {wal_segment(s->wal), 0, old.size};
         struct slice stored;
-        if (op.what != OP_PUT || op.table != TABLE_LOG || txn_get_stored(t->index, TABLE_LOG, op.key, &stored) != 0) {
+        if (op.kind != OP_PUT || op.table != TABLE_LOG || txn_get_stored(t->index, TABLE_LOG, op.key, &stored) != 0) {
             continue;
         }
         const struct place has = place_decode(stored);
@@ -574,8 +574,8 @@ static int record_index(void *ctx, const struct wal_record *r) {
         if (op.table != TABLE_LOG) {
             continue;
         }
-        rc = op.what == OP_PUT ? index_put(&rec->txn, op.key, &p) : index_del(&rec->txn, op.key);
-        if (rc == 0 && op.what == OP_PUT) {
+        rc = op.kind == OP_PUT ? index_put(&rec->txn, op.key, &p) : index_del(&rec->txn, op.key);
+        if (rc == 0 && op.kind == OP_PUT) {
             wal_add_live(rec->store->wal, r->segment, VALUE_BYTES(p.size));
         }
         /* A deleted key may be absent because its put was in a segment that has been released. */

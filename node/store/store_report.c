@@ -6,9 +6,9 @@
 
 #include "crypto/check.h"
 
-void store_report_set(struct store_report *r, const char *file, uint64_t offset, const char *what) {
+void store_report_set(struct store_report *r, const char *file, uint64_t offset, const char *reason) {
     if (r->text[0] == '\0') {
-        (void)snprintf(r->text, sizeof(r->text), "%.200s is corrupt at byte %" PRIu64 ": %s", file, offset, what);
+        (void)snprintf(r->text, sizeof(r->text), "%.200s is corrupt at byte %" PRIu64 ": %s", file, offset, reason);
     }
 }
 

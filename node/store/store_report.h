@@ -41,7 +41,7 @@ struct store_report {
 };
 
 /* Sets the text, unless it is already set. */
-void store_report_set(struct store_report *r, const char *file, uint64_t offset, const char *what);
+void store_report_set(struct store_report *r, const char *file, uint64_t offset, const char *reason);
 void store_report_lost(struct store_report *r, enum txn_table table, struct slice first, struct slice last);
 void store_report_records(struct store_report *r, uint64_t first, uint64_t last);
 /* Sets the text for records that an earlier opening found lost, unless it is already set. */

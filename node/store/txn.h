@@ -39,11 +39,11 @@
     X(REFS, "refs")                                                                       \
     X(OUTBOX, "outbox")                                                                   \
     X(ABORTED, "aborted")                                                                 \
-    X(CLIENTS, "clients") /* exactly-once results */                                      \
-    X(ROOT, "root")       /* members, tickets, settings */                                \
-    X(STAGE, "stage")     /* incoming snapshots */                                        \
-    X(CHUNKS, "chunks")   /* see chunks.h */                                              \
-    X(PAST, "past")       /* meta: old versions of replaced or removed files */           \
+    X(CLIENTS, "clients")   /* exactly-once results */                                    \
+    X(ROOT, "root")         /* members, tickets, settings */                              \
+    X(STAGE, "stage")       /* incoming snapshots */                                      \
+    X(CHUNKS, "chunks")     /* see chunks.h */                                            \
+    X(OLD_VERSIONS, "past") /* meta: old versions of replaced or removed files */         \
     X(BUCKETS, "buckets")                                                                 \
     X(SPACES, "spaces")                                                                   \
     X(LEASES, "leases")                                                                   \

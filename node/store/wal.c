@@ -142,14 +142,14 @@ static uint64_t checksum(const uint8_t *head, size_t head_size, const uint8_t *b
 /* ---- corruption ---- */
 
 /* Reports lost records, unless the range is empty or settled. `slot` and `offset` locate the fault. */
-static void lost(const struct wal *w, uint64_t first, uint64_t last, uint32_t slot, uint32_t offset, const char *what) {
+static void lost(const struct wal *w, uint64_t first, uint64_t last, uint32_t slot, uint32_t offset, const char *text) {
     char path[PATH_SIZE];
     CHECK(first > 0);
     if (last < first || last <= w->settled) {
         return;
     }
     if (path_of(w, slot, path) == 0) {
-        store_report_set(w->report, path, offset, what);
+        store_report_set(w->report, path, offset, text);
     }
     store_report_records(w->report, first, last);
 }

@@ -26,18 +26,18 @@ struct admission {
     struct peers_call *call;
     struct command command;
     struct command_result result;
-    uint32_t guest_newest; /* protocol version */
+    uint32_t joiner_newest; /* protocol version */
 };
 
 /* The log limits the rate of these events and counts the rest, so that unauthenticated nodes cannot flood it. */
 static void refused(const struct roster *r, int status) {
     if (status == ERR_VERSION) {
-        log_event(r->params.log, LOG_GUEST, NULL,
+        log_event(r->params.log, LOG_JOIN_REFUSED, NULL,
                   "refused a join request: that node's program is older than the swarm's protocol version; install "
                   "release " SHOAL_VERSION " or later on it");
         return;
     }
-    log_event(r->params.log, LOG_GUEST, NULL,
+    log_event(r->params.log, LOG_JOIN_REFUSED, NULL,
               "refused a join request: %s; 'shoal invite --list' shows the valid tickets",
               status == ERR_EXISTS ? "another node already has the requested name" : err_text(status));
 }
@@ -82,16 +82,16 @@ static void admission_table(void *ctx, int status, const struct raft_config *con
     buf_release(&body);
 }
 
-static void admission_answer(void *ctx, int status, const struct raft_config *config,
-                             const struct command_result *result) {
+static void admission_response(void *ctx, int status, const struct raft_config *config,
+                               const struct command_result *result) {
     struct admission *a = ctx;
     (void)config;
     a->result = *result;
-    bool omitted_version = a->command.u.join.protocol_newest == 0 && a->guest_newest > PROTOCOL_BASE;
+    bool omitted_version = a->command.u.join.protocol_newest == 0 && a->joiner_newest > PROTOCOL_BASE;
     if (status == ERR_VERSION && omitted_version) {
         /* The refusal proves that the swarm was upgraded meanwhile, so the command may carry the version. */
-        a->command.u.join.protocol_newest = a->guest_newest;
-        groups_command(a->roster->params.groups, GROUPS_ROOT, &a->command, ROSTER_ROOT_MS, admission_answer, a);
+        a->command.u.join.protocol_newest = a->joiner_newest;
+        groups_command(a->roster->params.groups, GROUPS_ROOT, &a->command, ROSTER_ROOT_MS, admission_response, a);
     } else if (status) {
         refused(a->roster, status);
         admission_finish(a, status, NULL);
@@ -108,11 +108,11 @@ static void admission_met(struct peers_probe *probe, int status) {
     struct admission *a = CONTAINER(probe, struct admission, probe);
     struct roster *r = a->roster;
     if (status == 0 && r->state == ROSTER_RUNNING) {
-        groups_command(r->params.groups, GROUPS_ROOT, &a->command, ROSTER_ROOT_MS, admission_answer, a);
+        groups_command(r->params.groups, GROUPS_ROOT, &a->command, ROSTER_ROOT_MS, admission_response, a);
         return;
     }
     if (status) {
-        log_event(r->params.log, LOG_GUEST, NULL,
+        log_event(r->params.log, LOG_JOIN_REFUSED, NULL,
                   "refused a join request: the new node is unreachable at its advertised address %s", probe->addr);
     }
     admission_finish(a, status ? status : ERR_UNAVAILABLE, NULL);
@@ -124,9 +124,9 @@ static void admission_reach(struct admission *a) {
     if (!member_behind_nat(row)) {
         peers_probe(r->params.peers, &a->probe, row, admission_met);
     } else if (nat_conflict(r, row->id) == 0) {
-        groups_command(r->params.groups, GROUPS_ROOT, &a->command, ROSTER_ROOT_MS, admission_answer, a);
+        groups_command(r->params.groups, GROUPS_ROOT, &a->command, ROSTER_ROOT_MS, admission_response, a);
     } else {
-        log_event(r->params.log, LOG_GUEST, NULL,
+        log_event(r->params.log, LOG_JOIN_REFUSED, NULL,
                   "refused a join request: the new node is behind NAT, and only one member may be until the swarm is "
                   "upgraded; see 'shoal upgrade'");
         admission_finish(a, ERR_NOT_THERE, NULL);
@@ -143,7 +143,7 @@ static void admission_ticket(void *ctx, int status, const struct raft_config *co
     rc = rc ? rc : page_ticket_next(&page, &row);
     bool proved = rc == 0 && !row.value.for_client && memcmp(row.id, a->command.u.join.ticket, sizeof(row.id)) == 0 &&
                   ticket_proves(row.value.key, a->command.u.join.handshake, a->command.u.join.proof);
-    if (proved && a->guest_newest >= a->roster->upgrade.requiring) {
+    if (proved && a->joiner_newest >= a->roster->upgrade.requiring) {
         admission_reach(a);
         return;
     }
@@ -157,8 +157,8 @@ void admit_serve(struct roster *r, struct peers_call *call, const uint8_t *body,
     struct query q = {.kind = QUERY_TICKET};
     int rc = join_request_decode(body, size, &req);
     rc = rc == 0 && req.protocol_newest != 0 && r->upgrade.own.newest == PROTOCOL_BASE ? ERR_PROTOCOL : rc;
-    rc = rc ? rc : memcmp(req.row.id, call->guest_id, sizeof(req.row.id)) != 0 ? ERR_AUTH : 0;
-    rc = rc ? rc : identity_dh_public(call->guest_id, req.row.dh);
+    rc = rc ? rc : memcmp(req.row.id, call->joiner_id, sizeof(req.row.id)) != 0 ? ERR_AUTH : 0;
+    rc = rc ? rc : identity_dh_public(call->joiner_id, req.row.dh);
     struct admission *a = rc ? NULL : calloc(1, sizeof(*a));
     if (!a) {
         peers_reply(call, rc ? rc : ERR_NOMEM, NULL, 0);
@@ -173,9 +173,9 @@ void admit_serve(struct roster *r, struct peers_call *call, const uint8_t *body,
     memcpy(a->command.u.join.handshake, call->handshake, sizeof(a->command.u.join.handshake));
     memcpy(a->command.u.join.proof, req.proof, sizeof(req.proof));
     a->command.u.join.row = req.row;
-    a->guest_newest = req.protocol_newest > PROTOCOL_BASE ? req.protocol_newest : PROTOCOL_BASE;
+    a->joiner_newest = req.protocol_newest > PROTOCOL_BASE ? req.protocol_newest : PROTOCOL_BASE;
     if (groups_has_feature(r->params.groups, FEATURE_VERSION_CHECKS)) {
-        a->command.u.join.protocol_newest = protocol_to_field(a->guest_newest);
+        a->command.u.join.protocol_newest = protocol_to_field(a->joiner_newest);
     }
     memcpy(q.ticket, req.ticket, sizeof(q.ticket));
     groups_query(r->params.groups, GROUPS_ROOT, &q, ROSTER_ROOT_MS, admission_ticket, a);

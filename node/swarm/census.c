@@ -10,10 +10,10 @@
 #include "node/base/container.h"
 #include "node/swarm/internal.h"
 
-#define CENSUS_ANSWER_MS 3000
+#define CENSUS_RESPONSE_MS 3000
 #define TOLERANT_REPLICAS 3 /* the smallest replica count whose quorum survives the loss of one */
 
-struct census_ask {
+struct census_query {
     struct census_round *round;
     uint32_t node;
 };
@@ -28,8 +28,8 @@ struct census_round {
     uint8_t *led;       /* a bit for each group that has a leader */
     census_cb *done;
     void *ctx;
-    uint32_t asked;
-    struct census_ask asks[]; /* one for each member; no response arrives after the round is freed */
+    uint32_t requested;
+    struct census_query requests[]; /* one for each member; no response arrives after the round is freed */
 };
 
 static bool may_hold(struct roster *r, uint32_t group, uint32_t node) {
@@ -77,53 +77,54 @@ static void round_fire(struct timer *t) {
     round_free(&c->waiter);
 }
 
-static void take_answer(struct census_round *c, uint32_t from, const struct census *answer) {
+static void take_response(struct census_round *c, uint32_t from, const struct census *response) {
     uint32_t groups = groups_count(c->roster->params.groups);
     struct census_sum *sum = &c->sum;
-    if (answer->led_size != (size_t)groups / 8 + 1) {
+    if (response->led_size != (size_t)groups / 8 + 1) {
         return; /* treated as no response */
     }
-    for (size_t i = 0; i < answer->led_size; i++) {
-        c->led[i] |= answer->led[i];
+    for (size_t i = 0; i < response->led_size; i++) {
+        c->led[i] |= response->led[i];
     }
-    sum->epoch = answer->epoch < sum->epoch ? answer->epoch : sum->epoch;
-    sum->heard = sum->heard || (answer->heard && from != c->about);
-    sum->named += answer->named;
-    sum->stuck += answer->stuck;
-    sum->stranded += answer->stranded;
-    sum->unreadable += answer->unreadable;
-    sum->halting += answer->halting;
-    for (uint32_t i = 0; i < answer->listed; i++) {
-        if (answer->groups[i] < groups) {
-            list(sum, answer->groups[i]);
+    sum->epoch = response->epoch < sum->epoch ? response->epoch : sum->epoch;
+    sum->heard = sum->heard || (response->heard && from != c->about);
+    sum->named += response->named;
+    sum->stuck += response->stuck;
+    sum->stranded += response->stranded;
+    sum->unreadable += response->unreadable;
+    sum->halting += response->halting;
+    for (uint32_t i = 0; i < response->listed; i++) {
+        if (response->groups[i] < groups) {
+            list(sum, response->groups[i]);
         }
     }
 }
 
-static void round_answer(void *ctx, int status, const uint8_t *body, size_t size) {
-    struct census_ask *ask = ctx;
-    struct census_round *c = ask->round;
-    struct census answer;
+static void round_response(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct census_query *request = ctx;
+    struct census_round *c = request->round;
+    struct census response;
     CHECK(c->waiting > 0);
-    if (status == 0 && census_decode(body, size, &answer) == 0) {
-        take_answer(c, ask->node, &answer);
+    if (status == 0 && census_decode(body, size, &response) == 0) {
+        take_response(c, request->node, &response);
     }
     if (--c->waiting == 0 && c->roster->state != ROSTER_STOPPED) {
         timer_start(c->roster->params.timers, &c->timer, clock_now_ms(c->roster->params.clock));
     }
 }
 
-static void round_ask(struct census_round *c, uint32_t node, const struct buf *body) {
-    struct census_ask *ask = &c->asks[c->asked++];
-    *ask = (struct census_ask){.round = c, .node = node};
+static void round_request(struct census_round *c, uint32_t node, const struct buf *body) {
+    struct census_query *request = &c->requests[c->requested++];
+    *request = (struct census_query){.round = c, .node = node};
     c->waiting++;
-    peers_request(c->roster->params.peers, node, LANE_CONTROL, OP_CENSUS, body, CENSUS_ANSWER_MS, round_answer, ask);
+    peers_request(c->roster->params.peers, node, LANE_CONTROL, OP_CENSUS, body, CENSUS_RESPONSE_MS, round_response,
+                  request);
 }
 
 /* Unreachable members are skipped; any group that they lead counts as leaderless. */
 void census_take(struct roster *r, uint32_t about, census_cb *done, void *ctx) {
     size_t members = members_count(r->members);
-    struct census_round *c = calloc(1, sizeof(*c) + members * sizeof(c->asks[0]));
+    struct census_round *c = calloc(1, sizeof(*c) + members * sizeof(c->requests[0]));
     struct buf body;
     CHECK(c && r->state == ROSTER_RUNNING);
     c->led = calloc(1, (size_t)groups_count(r->params.groups) / 8 + 1);
@@ -141,7 +142,7 @@ void census_take(struct roster *r, uint32_t about, census_cb *done, void *ctx) {
     for (size_t i = 0; i < members; i++) {
         const struct member *m = members_at(r->members, i);
         if (m->state != MEMBER_GONE && peers_alive(r->params.peers, m->node)) {
-            round_ask(c, m->node, &body);
+            round_request(c, m->node, &body);
         }
     }
     buf_release(&body);
@@ -180,10 +181,10 @@ void census_stop_remedy(const struct roster *r, uint32_t node, char *out, size_t
  * After this node has lost writes, its replicas are passive and do not vote. The leader of an idle group does not
  * notice that, so this node itself counts each group that it may share with `about` as halting.
  */
-static uint32_t count_silent_shared(struct roster *r, uint32_t about) {
-    const bool is_silent = about != r->swarm.self && incarnations_await_rebuild(r->lives);
+static uint32_t count_unreachable_shared(struct roster *r, uint32_t about) {
+    const bool is_unreachable = about != r->swarm.self && incarnations_await_rebuild(r->incarnations);
     uint32_t count = 0;
-    for (uint32_t group = 0; is_silent && group < groups_count(r->params.groups); group++) {
+    for (uint32_t group = 0; is_unreachable && group < groups_count(r->params.groups); group++) {
         count += may_hold(r, group, r->swarm.self) && may_hold(r, group, about);
     }
     return count;
@@ -198,7 +199,7 @@ void census_serve(struct roster *r, struct peers_call *call, const uint8_t *body
     buf_init(&out, PEER_BODY_MAX);
     if (!rc) {
         groups_census(r->params.groups, request.node, &space, &census);
-        census.halting += count_silent_shared(r, request.node);
+        census.halting += count_unreachable_shared(r, request.node);
         census_encode(&census, &out);
         rc = space.error ? space.error : out.error;
     }

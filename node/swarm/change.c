@@ -274,8 +274,8 @@ static void refuse_unreadable(struct change *c, uint32_t arcs) {
 static void counted(void *ctx, const struct census_sum *sum) {
     struct change *c = ctx;
     char names[256];
-    bool asks = c->action == CLIENT_MAY_STOP;
-    if (sum->heard && !asks) {
+    bool is_query = c->action == CLIENT_MAY_STOP;
+    if (sum->heard && !is_query) {
         refuse_alive(c); /* another member reaches it */
         return;
     }
@@ -283,15 +283,15 @@ static void counted(void *ctx, const struct census_sum *sum) {
         refuse_unreadable(c, sum->unreadable);
         return;
     }
-    if (sum->stranded == 0 && asks && sum->unled == 0 && sum->halting == 0) {
+    if (sum->stranded == 0 && is_query && sum->unled == 0 && sum->halting == 0) {
         finish_plain(c, 0);
         return;
     }
-    if (sum->stranded == 0 && !asks) {
+    if (sum->stranded == 0 && !is_query) {
         propose(c);
         return;
     }
-    if (c->censuses < CHANGE_CENSUSES_MAX && (sum->unled > 0 || !asks)) {
+    if (c->censuses < CHANGE_CENSUSES_MAX && (sum->unled > 0 || !is_query)) {
         c->timer.fire = count_fire;
         timer_start(c->roster->params.timers, &c->timer,
                     clock_now_ms(c->roster->params.clock) + CHANGE_CENSUS_PAUSE_MS);
@@ -307,7 +307,7 @@ static void counted(void *ctx, const struct census_sum *sum) {
         return;
     }
     char remedy[CLIENT_MESSAGE_MAX / 2] = "start the nodes that are down, or use --force if they are lost";
-    if (asks) {
+    if (is_query) {
         census_stop_remedy(c->roster, c->target, remedy, sizeof(remedy));
     }
     finish(c, ERR_REFUSED, "without node %" PRIu32 ", there would be no quorum for %s%s; %s", c->row.node,

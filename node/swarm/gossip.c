@@ -34,10 +34,10 @@ static void pull_from(struct roster *r, uint32_t from) {
     struct table_pull *pull = NULL;
     struct buf body;
     for (uint32_t i = 0; i < TABLE_PULLS; i++) {
-        if (r->words.pulls[i].from == from) {
+        if (r->gossip.pulls[i].from == from) {
             return;
         }
-        pull = r->words.pulls[i].from == 0 ? &r->words.pulls[i] : pull;
+        pull = r->gossip.pulls[i].from == 0 ? &r->gossip.pulls[i] : pull;
     }
     if (!pull) {
         return;
@@ -99,18 +99,18 @@ static bool is_alone_in(const struct raft_config *c, uint32_t node) {
 }
 
 static bool sole_known(const struct roster *r, uint32_t node) {
-    const struct sole_root *s = &r->words.sole;
+    const struct sole_root *s = &r->gossip.sole;
     return s->node == node && s->waiting == 0 && s->alone && s->epoch == members_epoch(r->members);
 }
 
-static void sole_answer(void *ctx, int status, const uint8_t *body, size_t size) {
-    struct sole_asked *asked = ctx;
-    struct roster *r = asked->owner;
-    struct sole_root *s = &r->words.sole;
-    struct replica_answer answer;
-    bool told = status == 0 && replica_answer_decode(body, size, &answer) == 0;
-    bool fits = asked->node == s->node ? told && is_alone_in(&answer.config, s->node)
-                                       : status == ERR_MOVED || (told && answer.config.count == 0);
+static void sole_response(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct sole_requested *requested = ctx;
+    struct roster *r = requested->owner;
+    struct sole_root *s = &r->gossip.sole;
+    struct replica_response response;
+    bool valid = status == 0 && replica_response_decode(body, size, &response) == 0;
+    bool fits = requested->node == s->node ? valid && is_alone_in(&response.config, s->node)
+                                           : status == ERR_MOVED || (valid && response.config.count == 0);
     s->alone = s->alone && fits;
     CHECK(s->waiting > 0);
     if (--s->waiting == 0 && sole_known(r, s->node) && r->state != ROSTER_STOPPED) {
@@ -120,12 +120,13 @@ static void sole_answer(void *ctx, int status, const uint8_t *body, size_t size)
 
 /* Runs one such query at a time. All members must be reachable, because any of them might know otherwise. */
 static void query_sole_voter(struct roster *r, uint32_t node) {
-    struct sole_root *s = &r->words.sole;
+    struct sole_root *s = &r->gossip.sole;
     const struct replica_request req = {.group = GROUPS_ROOT, .replica = 1};
     uint32_t count = 0;
     struct groups_info info;
     groups_info(r->params.groups, GROUPS_ROOT, &info);
-    if (s->waiting > 0 || info.config.count > 0 || r->state != ROSTER_RUNNING || other_members(r) > TABLE_SOLE_ASKED) {
+    if (s->waiting > 0 || info.config.count > 0 || r->state != ROSTER_RUNNING ||
+        other_members(r) > TABLE_SOLE_REQUESTED) {
         return;
     }
     for (size_t i = 0; i < members_count(r->members); i++) {
@@ -136,7 +137,7 @@ static void query_sole_voter(struct roster *r, uint32_t node) {
         if (!peers_alive(r->params.peers, m->node)) {
             return;
         }
-        s->asked[count++] = (struct sole_asked){.owner = r, .node = m->node};
+        s->requested[count++] = (struct sole_requested){.owner = r, .node = m->node};
     }
     s->node = node;
     s->epoch = members_epoch(r->members);
@@ -146,8 +147,8 @@ static void query_sole_voter(struct roster *r, uint32_t node) {
     buf_init(&body, PEER_BODY_MAX);
     replica_request_encode(&req, &body);
     for (uint32_t i = 0; i < count; i++) {
-        peers_request(r->params.peers, s->asked[i].node, LANE_CONTROL, OP_REPLICA_ASK, &body, GOSSIP_PULL_MS,
-                      sole_answer, &s->asked[i]);
+        peers_request(r->params.peers, s->requested[i].node, LANE_CONTROL, OP_REPLICA_QUERY, &body, GOSSIP_PULL_MS,
+                      sole_response, &s->requested[i]);
     }
     buf_release(&body);
 }
@@ -173,23 +174,23 @@ static int digest_of_news(const struct roster *r, const struct members *table, s
 }
 
 /* Records a report, and returns the number of distinct nodes that have made the same one, including its sender. */
-static uint32_t count_reports(struct table_reports *w, const struct table_report *said) {
+static uint32_t count_reports(struct table_reports *w, const struct table_report *reported) {
     uint32_t count = 1, slot = w->next % TABLE_REPORTS;
     for (uint32_t i = 0; i < TABLE_REPORTS; i++) {
-        const struct table_report *other = &w->words[i];
-        bool same = other->node != 0 && other->since == said->since && other->epoch == said->epoch &&
-                    digest_equal(&other->news, &said->news);
-        count += same && other->node != said->node;
-        slot = other->node == said->node ? i : slot;
+        const struct table_report *other = &w->gossip[i];
+        bool same = other->node != 0 && other->since == reported->since && other->epoch == reported->epoch &&
+                    digest_equal(&other->news, &reported->news);
+        count += same && other->node != reported->node;
+        slot = other->node == reported->node ? i : slot;
     }
     w->next += slot == w->next % TABLE_REPORTS;
-    w->words[slot] = *said;
+    w->gossip[slot] = *reported;
     return count;
 }
 
 static bool has_reported(const struct table_reports *w, uint32_t node, uint64_t since, uint64_t epoch) {
     for (uint32_t i = 0; i < TABLE_REPORTS; i++) {
-        if (w->words[i].node == node && w->words[i].since == since && w->words[i].epoch >= epoch) {
+        if (w->gossip[i].node == node && w->gossip[i].since == since && w->gossip[i].epoch >= epoch) {
             return true;
         }
     }
@@ -204,7 +205,7 @@ static void request_second_report(struct roster *r, uint64_t epoch) {
     uint32_t refused = 0;
     unsigned count = groups_placed(r->params.groups, GROUPS_ROOT, &nodes);
     for (unsigned i = 0; i < count; i++) {
-        if (nodes[i] == r->swarm.self || has_reported(&r->words.table, nodes[i], members_epoch(r->members), epoch)) {
+        if (nodes[i] == r->swarm.self || has_reported(&r->gossip.table, nodes[i], members_epoch(r->members), epoch)) {
             continue;
         }
         if (peers_alive(r->params.peers, nodes[i])) {
@@ -219,29 +220,29 @@ static void request_second_report(struct roster *r, uint64_t epoch) {
 }
 
 static int take_report(struct roster *r, uint32_t from, struct members *table) {
-    struct table_report said = {.node = from, .since = members_epoch(r->members), .epoch = members_epoch(table)};
-    if (said.epoch <= said.since || r->state < ROSTER_STARTING || from == r->swarm.self) {
+    struct table_report reported = {.node = from, .since = members_epoch(r->members), .epoch = members_epoch(table)};
+    if (reported.epoch <= reported.since || r->state < ROSTER_STARTING || from == r->swarm.self) {
         return table_adopt(r, table);
     }
-    int rc = digest_of_news(r, table, &said.news);
-    if (rc || said.epoch > GOSSIP_EPOCH_MAX) {
+    int rc = digest_of_news(r, table, &reported.news);
+    if (rc || reported.epoch > GOSSIP_EPOCH_MAX) {
         members_free(table);
         return rc ? rc : ERR_INVALID;
     }
-    if (count_reports(&r->words.table, &said) >= gossip_reports_needed(r) || alone_with_root(r, from) ||
+    if (count_reports(&r->gossip.table, &reported) >= gossip_reports_needed(r) || alone_with_root(r, from) ||
         sole_known(r, from)) {
         return table_adopt(r, table);
     }
     const struct member *self = members_find(table, r->swarm.self);
     bool gone = self && self->state == MEMBER_GONE;
-    if (gone || said.epoch - said.since > GOSSIP_EPOCH_STEP) {
-        log_event(r->params.log, LOG_TABLE, LOG_FIELDS({"node", from}, {"epoch", said.epoch}),
+    if (gone || reported.epoch - reported.since > GOSSIP_EPOCH_STEP) {
+        log_event(r->params.log, LOG_TABLE, LOG_FIELDS({"node", from}, {"epoch", reported.epoch}),
                   "node %" PRIu32 " reports a member table of epoch %" PRIu64 "%s (local epoch %" PRIu64
                   "); waiting for a second member to confirm it",
-                  from, said.epoch, gone ? " in which this node is gone" : "", said.since);
+                  from, reported.epoch, gone ? " in which this node is gone" : "", reported.since);
     }
     members_free(table);
-    request_second_report(r, said.epoch);
+    request_second_report(r, reported.epoch);
     query_sole_voter(r, from);
     return 0;
 }
@@ -315,8 +316,8 @@ static bool removal_confirmed(struct roster *r, uint32_t from, uint64_t changed)
     if (changed > GOSSIP_EPOCH_MAX) {
         return false;
     }
-    bool again = has_reported(&r->words.farewells, from, 0, changed);
-    uint32_t count = count_reports(&r->words.farewells, &(struct table_report){.node = from, .epoch = changed});
+    bool again = has_reported(&r->gossip.removal_notices, from, 0, changed);
+    uint32_t count = count_reports(&r->gossip.removal_notices, &(struct table_report){.node = from, .epoch = changed});
     if (count >= gossip_reports_needed(r) || alone_with_root(r, from)) {
         log_event(r->params.log, LOG_REMOVED, LOG_FIELDS({"node", from}),
                   "node %" PRIu32 " reports that this node was removed from the swarm%s", from,

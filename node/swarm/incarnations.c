@@ -30,33 +30,33 @@
 #include "node/swarm/internal.h"
 #include "node/store/store_report.h"
 
-#define LIVES_SAVE_MS 1000 /* interval between writes of the peers' journal counters */
+#define INCARNATIONS_SAVE_MS 1000 /* interval between writes of the peers' journal counters */
 /* time for a connection of the previous incarnation to break, lest it pass for a clone */
 #define CLONE_TIMEOUT_MS 3000
 #define CLONE_REPORT_EXPIRY_MS \
-    10000                      /* a peer that reaches a clone reports it at every dial, within PEERS_REDIAL_MAX_MS */
-#define LIVES_COMPLAIN_MS 5000 /* after being passive for this long, log the awaited peers */
-#define LIVES_REPEAT_MS 60000  /* interval between repetitions of that message */
+    10000                         /* a peer that reaches a clone reports it at every dial, within PEERS_REDIAL_MAX_MS */
+#define INCARNATIONS_WARN_MS 5000 /* after being passive for this long, log the awaited peers */
+#define INCARNATIONS_REPEAT_MS 60000 /* interval between repetitions of that message */
 /*
  * The most by which a peer's record of this node may exceed the local one. A single member's report is enough here, so
  * without a limit it could exhaust the counters.
  */
-#define LIVES_STARTS_MAX (1u << 24) /* one start a minute for 30 years */
+#define INCARNATIONS_STARTS_MAX (1u << 24) /* one start a minute for 30 years */
 #define JOURNAL_COUNTER_LEAD_MAX \
     (1ull << 48) /* 1,000 records a second for as long, plus thousands of clean incarnations */
 /*
  * A clean incarnation starts this far above the highest reported values. A peer that is down now may know higher ones,
  * and must not take it for an older incarnation.
  */
-#define LIVES_STARTS_STEP (1u << 10)
+#define INCARNATIONS_STARTS_STEP (1u << 10)
 #define JOURNAL_COUNTER_STEP (1ull << 32)
-#define LIFE_ROW_SIZE 16
+#define OWN_ROW_SIZE 16
 #define INCARNATION_ROW_SIZE 24
 #define INCARNATION_KEY_SIZE 5
 #define WAITS_SIZE 200
-#define LIVES_AWAITED_LISTED 8
+#define INCARNATIONS_AWAITED_LISTED 8
 
-struct lives {
+struct incarnations {
     struct roster *roster;
     struct incarnation_claim claim;
     uint8_t home[DISK_FINGERPRINT_SIZE];
@@ -66,24 +66,24 @@ struct lives {
     size_t row_count, row_capacity;
     bool started, retiring, wanted; /* wanted: the replicas must be retired once the other nodes can do without them */
     uint64_t wanted_ms;             /* time spent with `wanted` set, excluding pauses of this process */
-    bool incredible;                /* an implausible report has been logged */
+    bool implausible;               /* an implausible report has been logged */
     uint32_t clone_reporter;        /* the node that reports a clone of this node, or 0 */
     uint64_t doubted_ms;            /* time since its first report, excluding pauses of this process */
     uint64_t doubt_ms;              /* time of the latest such report from any node */
-    struct peer_life why;
+    struct peer_incarnation why;
     struct timer save, complain;
 };
 
 static const struct slice HOME_KEY = {.bytes = (const uint8_t *)"home", .size = 4};
-static const struct slice LIFE_KEY = {.bytes = (const uint8_t *)"life", .size = 4};
+static const struct slice INCARNATION_KEY = {.bytes = (const uint8_t *)"life", .size = 4};
 
 /* ---- rows ------------------------------------------------------------------------------------------------------- */
 
-int incarnation_put(struct txn *t, const struct life *life) {
-    uint8_t value[LIFE_ROW_SIZE];
-    put_u64(value, life->number);
-    put_u64(value + 8, life->nonce);
-    return txn_put(t, TABLE_LOCAL, LIFE_KEY, (struct slice){value, sizeof(value)});
+int incarnation_put(struct txn *t, const struct incarnation *incarnation) {
+    uint8_t value[OWN_ROW_SIZE];
+    put_u64(value, incarnation->number);
+    put_u64(value + 8, incarnation->nonce);
+    return txn_put(t, TABLE_LOCAL, INCARNATION_KEY, (struct slice){value, sizeof(value)});
 }
 
 /* A corrupt row counts as missing. The disk has reported the corruption, so the node retires its replicas anyway. */
@@ -108,10 +108,10 @@ static int get_fixed(struct txn *t, struct slice key, uint8_t *out, size_t size,
     return 0;
 }
 
-int incarnation_get(struct txn *t, struct life *out) {
-    uint8_t value[LIFE_ROW_SIZE] = {0};
-    int rc = get_fixed(t, LIFE_KEY, value, sizeof(value), NULL);
-    *out = (struct life){.number = get_u64(value), .nonce = get_u64(value + 8)};
+int incarnation_get(struct txn *t, struct incarnation *out) {
+    uint8_t value[OWN_ROW_SIZE] = {0};
+    int rc = get_fixed(t, INCARNATION_KEY, value, sizeof(value), NULL);
+    *out = (struct incarnation){.number = get_u64(value), .nonce = get_u64(value + 8)};
     return rc;
 }
 
@@ -142,12 +142,12 @@ int incarnation_row_decode(struct slice key, struct slice value, struct incarnat
         return ERR_CORRUPT;
     }
     out->node = get_u32(key.bytes + 1);
-    out->mark.life = (struct life){.number = get_u64(value.bytes), .nonce = get_u64(value.bytes + 8)};
+    out->mark.life = (struct incarnation){.number = get_u64(value.bytes), .nonce = get_u64(value.bytes + 8)};
     out->mark.record = get_u64(value.bytes + 16);
     return 0;
 }
 
-static void add_row(struct lives *l, const struct incarnation_row *row) {
+static void add_row(struct incarnations *l, const struct incarnation_row *row) {
     if (l->row_count == l->row_capacity) {
         l->row_capacity = l->row_capacity ? 2 * l->row_capacity : 16;
         l->rows = realloc(l->rows, l->row_capacity * sizeof(*l->rows));
@@ -156,7 +156,7 @@ static void add_row(struct lives *l, const struct incarnation_row *row) {
     l->rows[l->row_count++] = *row;
 }
 
-int incarnations_load(struct txn *t, struct lives *l) {
+int incarnations_load(struct txn *t, struct incarnations *l) {
     uint8_t key[INCARNATION_KEY_SIZE];
     struct slice k = {0}, v;
     int rc = incarnation_get(t, &l->claim.from.life);
@@ -187,12 +187,12 @@ int incarnations_load(struct txn *t, struct lives *l) {
 
 struct begin_op {
     struct disk_op op;
-    struct lives *lives;
-    struct life life;
+    struct incarnations *incarnations;
+    struct incarnation life;
     uint64_t record; /* the journal counter from which the incarnation continues */
     uint8_t home[DISK_FINGERPRINT_SIZE];
     bool homes; /* also record this directory as the home directory */
-    void (*begun)(struct lives *l);
+    void (*begun)(struct incarnations *l);
 };
 
 static int begin_run(struct txn *t, struct disk_op *op) {
@@ -207,19 +207,19 @@ static void begin_done(struct disk_op *op, int status) {
     struct begin_op done = *b;
     CHECK(status == 0);
     free(b);
-    if (done.lives->roster->state != ROSTER_STOPPED) {
-        peers_set_claim(done.lives->roster->params.peers, &done.lives->claim);
-        done.begun(done.lives);
+    if (done.incarnations->roster->state != ROSTER_STOPPED) {
+        peers_set_claim(done.incarnations->roster->params.peers, &done.incarnations->claim);
+        done.begun(done.incarnations);
     }
 }
 
-static void begin_incarnation(struct lives *l, uint64_t number, void (*begun)(struct lives *l)) {
+static void begin_incarnation(struct incarnations *l, uint64_t number, void (*begun)(struct incarnations *l)) {
     struct roster *r = l->roster;
     struct begin_op *b = calloc(1, sizeof(*b));
     CHECK(b && number > 0);
-    l->claim.life = (struct life){.number = number, .nonce = random_u64(r->params.random)};
+    l->claim.life = (struct incarnation){.number = number, .nonce = random_u64(r->params.random)};
     *b = (struct begin_op){.op = {.run = begin_run, .done = begin_done},
-                           .lives = l,
+                           .incarnations = l,
                            .life = l->claim.life,
                            .record = l->claim.from.record,
                            .homes = !l->has_home || (l->claim.flags & INCARNATION_CLEAN),
@@ -228,7 +228,7 @@ static void begin_incarnation(struct lives *l, uint64_t number, void (*begun)(st
     disk_write(r->params.disk, DISK_LOG, &b->op);
 }
 
-static void first_begun(struct lives *l) {
+static void first_begun(struct incarnations *l) {
     struct roster *r = l->roster;
     uint64_t now = clock_now_ms(r->params.clock);
     for (size_t i = 0; i < l->row_count; i++) {
@@ -237,13 +237,13 @@ static void first_begun(struct lives *l) {
     free(l->rows);
     l->rows = NULL;
     l->row_count = l->row_capacity = 0;
-    timer_start(r->params.timers, &l->save, now + LIVES_SAVE_MS);
-    timer_start(r->params.timers, &l->complain, now + LIVES_COMPLAIN_MS);
+    timer_start(r->params.timers, &l->save, now + INCARNATIONS_SAVE_MS);
+    timer_start(r->params.timers, &l->complain, now + INCARNATIONS_WARN_MS);
     r->params.begun(r->params.ctx);
 }
 
 void roster_begin(struct roster *r) {
-    struct lives *l = r->lives;
+    struct incarnations *l = r->incarnations;
     uint8_t here[DISK_FINGERPRINT_SIZE], unknown[DISK_FINGERPRINT_SIZE] = {0};
     disk_fingerprint(l->roster->params.disk, here);
     if (l->has_home && memcmp(here, unknown, sizeof(here)) != 0 && memcmp(here, l->home, sizeof(here)) != 0) {
@@ -258,7 +258,7 @@ void roster_begin(struct roster *r) {
 
 /* ---- the peers' incarnations ------------------------------------------------------------------------------------- */
 
-struct lives_save {
+struct incarnations_save {
     struct disk_op op;
     struct roster *roster;
     size_t count;
@@ -266,7 +266,7 @@ struct lives_save {
 };
 
 static int save_run(struct txn *t, struct disk_op *op) {
-    struct lives_save *s = (struct lives_save *)op;
+    struct incarnations_save *s = (struct incarnations_save *)op;
     int rc = 0;
     for (size_t i = 0; !rc && i < s->count; i++) {
         rc = incarnation_row_put(t, &s->rows[i]);
@@ -275,7 +275,7 @@ static int save_run(struct txn *t, struct disk_op *op) {
 }
 
 static void save_done(struct disk_op *op, int status) {
-    struct lives_save *s = (struct lives_save *)op;
+    struct incarnations_save *s = (struct incarnations_save *)op;
     CHECK(status == 0);
     if (s->roster->state != ROSTER_STOPPED) {
         for (size_t i = 0; i < s->count; i++) {
@@ -285,10 +285,10 @@ static void save_done(struct disk_op *op, int status) {
     free(s);
 }
 
-static void save(struct lives *l) {
+static void save(struct incarnations *l) {
     struct roster *r = l->roster;
     size_t most = members_count(r->members);
-    struct lives_save *s = calloc(1, sizeof(*s) + most * sizeof(s->rows[0]));
+    struct incarnations_save *s = calloc(1, sizeof(*s) + most * sizeof(s->rows[0]));
     CHECK(s);
     s->op.run = save_run;
     s->op.done = save_done;
@@ -304,31 +304,31 @@ static void save(struct lives *l) {
     disk_write(r->params.disk, DISK_LOG, &s->op);
 }
 
-static void retire(struct lives *l);
+static void retire(struct incarnations *l);
 
-static void clear_clone_report(struct lives *l) {
+static void clear_clone_report(struct incarnations *l) {
     l->clone_reporter = 0;
     groups_set_passive(l->roster->params.groups, l->wanted);
 }
 
 /* The periodic tick. It also expires a report of a clone, because the reporter may have failed and never retract it. */
 static void save_fire(struct timer *t) {
-    struct lives *l = CONTAINER(t, struct lives, save);
+    struct incarnations *l = CONTAINER(t, struct incarnations, save);
     uint64_t now = clock_now_ms(l->roster->params.clock);
     if (l->clone_reporter != 0 && !l->retiring && now >= l->doubt_ms + CLONE_REPORT_EXPIRY_MS) {
         clear_clone_report(l);
     }
-    l->doubted_ms += LIVES_SAVE_MS;
+    l->doubted_ms += INCARNATIONS_SAVE_MS;
     if (l->wanted) {
-        l->wanted_ms += LIVES_SAVE_MS;
+        l->wanted_ms += INCARNATIONS_SAVE_MS;
         retire(l);
     }
     save(l);
-    timer_start(l->roster->params.timers, &l->save, now + LIVES_SAVE_MS);
+    timer_start(l->roster->params.timers, &l->save, now + INCARNATIONS_SAVE_MS);
 }
 
 void roster_peer_restarted(struct roster *r) {
-    save(r->lives);
+    save(r->incarnations);
 }
 
 /* ---- the home directory ------------------------------------------------------------------------------------------ */
@@ -343,7 +343,7 @@ static void home_done(struct disk_op *op, int status) {
     free(op);
 }
 
-static void make_home(struct lives *l) {
+static void make_home(struct incarnations *l) {
     struct roster *r = l->roster;
     struct begin_op *b = calloc(1, sizeof(*b));
     CHECK(b);
@@ -357,7 +357,7 @@ static void make_home(struct lives *l) {
  * Makes a copy the home directory once every member has confirmed it, and therefore refuses the original. Until then,
  * each start must check for a clone again.
  */
-static void settle_home(struct lives *l) {
+static void settle_home(struct incarnations *l) {
     struct roster *r = l->roster;
     if (!(l->claim.flags & INCARNATION_COPY) || l->homing || !l->started) {
         return;
@@ -374,7 +374,7 @@ static void settle_home(struct lives *l) {
 }
 
 int roster_vouch(struct roster *r) {
-    struct lives *l = r->lives;
+    struct incarnations *l = r->incarnations;
     if (l->wanted) {
         return ERR_STALE;
     }
@@ -391,23 +391,23 @@ int roster_vouch(struct roster *r) {
     return 0;
 }
 
-bool incarnations_await_rebuild(const struct lives *l) {
+bool incarnations_await_rebuild(const struct incarnations *l) {
     return l->wanted;
 }
 
 void incarnations_add_facts(const struct roster *r, struct facts *out) {
-    const struct lives *l = r->lives;
-    uint32_t all, alone, silent = groups_count_passive(r->params.groups, &all, &alone), listed = 0;
+    const struct incarnations *l = r->incarnations;
+    uint32_t all, alone, idle = groups_count_passive(r->params.groups, &all, &alone), listed = 0;
     if (l->wanted) {
         facts_add(out, &(struct fact){.kind = FACT_LOST_WRITES, .node = r->swarm.self});
         return;
     }
-    bool waits = (l->claim.flags & INCARNATION_COPY) && !l->homing && silent > 0;
-    for (size_t i = 0; waits && i < members_count(r->members) && listed < LIVES_AWAITED_LISTED; i++) {
+    bool waits = (l->claim.flags & INCARNATION_COPY) && !l->homing && idle > 0;
+    for (size_t i = 0; waits && i < members_count(r->members) && listed < INCARNATIONS_AWAITED_LISTED; i++) {
         const struct member *m = members_at(r->members, i);
         if (m->state != MEMBER_GONE && m->state != MEMBER_JOINING && !peers_confirmed(r->params.peers, m->node)) {
-            facts_add(out, &(struct fact){
-                               .kind = FACT_UNCONFIRMED, .node = r->swarm.self, .value = silent, .other = m->node});
+            facts_add(out,
+                      &(struct fact){.kind = FACT_UNCONFIRMED, .node = r->swarm.self, .value = idle, .other = m->node});
             listed++;
         }
     }
@@ -420,7 +420,7 @@ void incarnations_add_facts(const struct roster *r, struct facts *out) {
 /* ---- confirmation and refusal of this node ----------------------------------------------------------------------- */
 
 void roster_confirmed(struct roster *r, uint32_t node) {
-    struct lives *l = r->lives;
+    struct incarnations *l = r->incarnations;
     if (l->clone_reporter == node && !l->retiring) {
         clear_clone_report(l); /* the supposed clone was a connection of the previous incarnation */
     }
@@ -428,7 +428,7 @@ void roster_confirmed(struct roster *r, uint32_t node) {
     settle_home(l);
 }
 
-static void retired(struct lives *l) {
+static void retired(struct incarnations *l) {
     l->retiring = false;
     disk_settle(l->roster->params.disk, DISK_LOG);
     disk_settle(l->roster->params.disk, DISK_META);
@@ -449,7 +449,7 @@ static bool state_lost(const struct roster *r) {
     return state->emptied || state->range_count > 0 || state->more;
 }
 
-static void log_lost_writes(const struct lives *l) {
+static void log_lost_writes(const struct incarnations *l) {
     log_event(l->roster->params.log, LOG_IDENTITY, NULL,
               "this node has lost acknowledged writes: peers saw record %" PRIu64 " of incarnation %" PRIu64
               ", but this directory ends at record %" PRIu64 " of incarnation %" PRIu64
@@ -461,7 +461,7 @@ static void log_lost_writes(const struct lives *l) {
  * Announces to the peers that they cannot rely on this node's replicas. Otherwise two nodes could retire their replicas
  * of a group at once, each relying on the other, and the data would be lost.
  */
-static void announce_lost_writes(struct lives *l) {
+static void announce_lost_writes(struct incarnations *l) {
     if (!(l->claim.flags & INCARNATION_LOST_WRITES)) {
         l->claim.flags |= INCARNATION_LOST_WRITES;
         peers_set_claim(l->roster->params.peers, &l->claim);
@@ -471,7 +471,7 @@ static void announce_lost_writes(struct lives *l) {
 /*
  * Returns true while other nodes may still need this node's replicas. Until then it stays passive and keeps its data.
  */
-static bool must_wait(struct lives *l) {
+static bool must_wait(struct incarnations *l) {
     const struct roster *r = l->roster;
     uint64_t out_after_ms = r->params.tuning.out_after_ms;
     uint64_t epoch = r->table_corrupt ? r->table_epoch : members_epoch(r->members);
@@ -483,7 +483,7 @@ static bool must_wait(struct lives *l) {
  * Retires the replicas and starts a clean incarnation, unless must_wait. The tombstones are queued on the journal's
  * writer before the new incarnation, so they are durable when it is.
  */
-static void retire(struct lives *l) {
+static void retire(struct incarnations *l) {
     struct roster *r = l->roster;
     uint32_t kept;
     if (l->retiring) {
@@ -515,16 +515,16 @@ static void retire(struct lives *l) {
     l->claim.from = (struct incarnation_mark){.life = l->why.heard.life, .record = l->most + JOURNAL_COUNTER_STEP};
     groups_record_raise(r->params.groups, l->claim.from.record);
     l->claim.flags = (l->claim.flags | INCARNATION_CLEAN) & ~(unsigned)INCARNATION_LOST_WRITES;
-    begin_incarnation(l, l->highest + LIVES_STARTS_STEP, retired);
+    begin_incarnation(l, l->highest + INCARNATIONS_STARTS_STEP, retired);
 }
 
 static bool reaches_no_peer(const struct roster *r) {
-    bool hears = false;
+    bool reaches = false;
     for (size_t i = 0; i < members_count(r->members); i++) {
         uint32_t node = members_at(r->members, i)->node;
-        hears = hears || (node != r->swarm.self && peers_alive(r->params.peers, node));
+        reaches = reaches || (node != r->swarm.self && peers_alive(r->params.peers, node));
     }
-    return !hears;
+    return !reaches;
 }
 
 /*
@@ -537,31 +537,31 @@ static bool reaches_no_peer(const struct roster *r) {
  * In either case it exits if it reaches no peer and is the sole voter of no group. Some replicas may seem confirmed
  * only because they count removed members, and a node that every peer refuses never learns of those removals.
  */
-static bool gives_way(const struct lives *l) {
-    uint32_t all, alone, silent = groups_count_passive(l->roster->params.groups, &all, &alone);
-    bool unheard = alone == 0 && reaches_no_peer(l->roster);
-    return l->why.verdict != INCARNATION_DUPLICATE_IS_COPY || unheard || (silent == all && !l->wanted);
+static bool gives_way(const struct incarnations *l) {
+    uint32_t all, alone, idle = groups_count_passive(l->roster->params.groups, &all, &alone);
+    bool unreachable = alone == 0 && reaches_no_peer(l->roster);
+    return l->why.verdict != INCARNATION_DUPLICATE_IS_COPY || unreachable || (idle == all && !l->wanted);
 }
 
 /* Returns true if the reported incarnation or counter is beyond what any node can reach. */
-static bool is_implausible(struct lives *l, uint32_t node, const struct incarnation_mark *heard) {
+static bool is_implausible(struct incarnations *l, uint32_t node, const struct incarnation_mark *mark) {
     const struct incarnation_claim *own = &l->claim;
-    if (heard->life.number < own->life.number + LIVES_STARTS_MAX &&
-        heard->record < own->from.record + JOURNAL_COUNTER_LEAD_MAX) {
+    if (mark->life.number < own->life.number + INCARNATIONS_STARTS_MAX &&
+        mark->record < own->from.record + JOURNAL_COUNTER_LEAD_MAX) {
         return false;
     }
-    if (!l->incredible) {
-        l->incredible = true;
+    if (!l->implausible) {
+        l->implausible = true;
         log_event(l->roster->params.log, LOG_CLAIM, LOG_FIELDS({"node", node}),
                   "ignored an implausible claim: node %" PRIu32 " reports record %" PRIu64
                   " of this node's incarnation %" PRIu64 ", but the current incarnation is %" PRIu64,
-                  node, heard->record, heard->life.number, own->life.number);
+                  node, mark->record, mark->life.number, own->life.number);
     }
     return true;
 }
 
-void roster_refused(struct roster *r, uint32_t node, const struct peer_life *why) {
-    struct lives *l = r->lives;
+void roster_refused(struct roster *r, uint32_t node, const struct peer_incarnation *why) {
+    struct incarnations *l = r->incarnations;
     uint64_t now = clock_now_ms(r->params.clock);
     if (is_implausible(l, node, &why->heard)) {
         return;
@@ -606,9 +606,9 @@ void roster_refused(struct roster *r, uint32_t node, const struct peer_life *why
 /* ---- logging the wait -------------------------------------------------------------------------------------------- */
 
 static void complain_fire(struct timer *t) {
-    struct lives *l = CONTAINER(t, struct lives, complain);
+    struct incarnations *l = CONTAINER(t, struct incarnations, complain);
     struct roster *r = l->roster;
-    uint32_t all, alone, silent = groups_count_passive(r->params.groups, &all, &alone);
+    uint32_t all, alone, idle = groups_count_passive(r->params.groups, &all, &alone);
     char waits[WAITS_SIZE] = "";
     size_t used = 0;
     for (size_t i = 0; i < members_count(r->members) && used < sizeof(waits) - 12; i++) {
@@ -622,14 +622,14 @@ static void complain_fire(struct timer *t) {
                   "this node has lost acknowledged writes, and some arcs have no leader without it because other "
                   "replicas are down or have lost writes too; it keeps its data and stays passive until those arcs "
                   "have a leader. Start the nodes that are down; see 'shoal rescue --help' if they are lost");
-    } else if (silent > 0 && used > 0) {
+    } else if (idle > 0 && used > 0) {
         log_event(
-            r->params.log, LOG_IDENTITY, LOG_FIELDS({"replicas", silent}),
+            r->params.log, LOG_IDENTITY, LOG_FIELDS({"replicas", idle}),
             "%" PRIu32
             " replicas of this node are waiting for node %s to confirm that this node has lost no acknowledged writes",
-            silent, waits);
+            idle, waits);
     }
-    uint64_t pause = silent > 0 ? LIVES_REPEAT_MS : LIVES_COMPLAIN_MS;
+    uint64_t pause = idle > 0 ? INCARNATIONS_REPEAT_MS : INCARNATIONS_WARN_MS;
     timer_start(r->params.timers, &l->complain, clock_now_ms(r->params.clock) + pause);
 }
 
@@ -639,7 +639,7 @@ static void complain_fire(struct timer *t) {
  * If the stored table is lost, the local root replica may be the only source of the members, and must be read before it
  * is retired. Without that replica or a ticket, the node fails.
  */
-static bool knows_others(const struct lives *l) {
+static bool knows_others(const struct incarnations *l) {
     struct roster *r = l->roster;
     struct groups_info root;
     groups_info(r->params.groups, GROUPS_ROOT, &root);
@@ -655,13 +655,13 @@ static bool knows_others(const struct lives *l) {
     return false;
 }
 
-void incarnations_table(struct lives *l) {
+void incarnations_table(struct incarnations *l) {
     if (l->wanted && l->started) {
         retire(l);
     }
 }
 
-void incarnations_started(struct lives *l) {
+void incarnations_started(struct incarnations *l) {
     l->started = true;
     if ((journal_lost(l->roster) || state_lost(l->roster)) && !l->wanted) {
         groups_set_passive(l->roster->params.groups, true);
@@ -676,19 +676,19 @@ void incarnations_started(struct lives *l) {
     settle_home(l);
 }
 
-int incarnations_new(struct roster *r, struct lives **ret_lives) {
-    struct lives *l = calloc(1, sizeof(*l));
+int incarnations_new(struct roster *r, struct incarnations **ret_incarnations) {
+    struct incarnations *l = calloc(1, sizeof(*l));
     if (!l) {
         return ERR_NOMEM;
     }
     l->roster = r;
     l->save.fire = save_fire;
     l->complain.fire = complain_fire;
-    *ret_lives = l;
+    *ret_incarnations = l;
     return 0;
 }
 
-void incarnations_free(struct lives *l) {
+void incarnations_free(struct incarnations *l) {
     if (l) {
         free(l->rows);
         free(l);

@@ -30,13 +30,13 @@ struct waiter {
 };
 
 struct endorsements;
-struct lives;
+struct incarnations;
 struct unreadable;
 struct upkeep;
 
 #define TABLE_PULLS 3 /* concurrent fetches, so that one unresponsive peer does not block the others */
 #define TABLE_REPORTS 8
-#define TABLE_SOLE_ASKED 15 /* a larger swarm has its root group on more than one node */
+#define TABLE_SOLE_REQUESTED 15 /* a larger swarm has its root group on more than one node */
 
 /* The peers' recent reports about the member table (gossip.c). */
 struct table_gossip {
@@ -49,18 +49,18 @@ struct table_gossip {
             uint32_t node; /* the reporter; 0: an empty slot */
             uint64_t since, epoch;
             struct digest news; /* digest of the rows that changed after `since` */
-        } words[TABLE_REPORTS];
+        } gossip[TABLE_REPORTS];
         uint32_t next;
-    } table, farewells; /* in a removal notice, `epoch` is that of the removal */
+    } table, removal_notices; /* in a removal notice, `epoch` is that of the removal */
     struct sole_root {
         uint32_t node;    /* the node that is presumed to be the root group's only voter, or 0 */
         uint64_t epoch;   /* of the local table whose members were queried */
         uint32_t waiting; /* pending responses */
         bool alone;       /* no response so far contradicts it */
-        struct sole_asked {
+        struct sole_requested {
             struct roster *owner;
             uint32_t node;
-        } asked[TABLE_SOLE_ASKED];
+        } requested[TABLE_SOLE_REQUESTED];
     } sole;
 };
 
@@ -116,7 +116,7 @@ struct roster {
     uint32_t table_corrupt; /* missing or corrupt rows of the local copy, which must be fetched again */
     uint64_t table_epoch;   /* the epoch of the copy on disk */
     void (*adopted)(struct roster *r);
-    struct table_gossip words;
+    struct table_gossip gossip;
     struct endorsements *endorsements;
     struct rejoin rejoin;
     bool root_reading; /* a read of the local root replica is in progress */
@@ -129,7 +129,8 @@ struct roster {
     struct {
         const struct ticket *ticket;
         size_t host; /* index of the ticket's host that is being tried */
-        size_t said; /* the host that gave `status`; one that responded takes precedence over an unreachable one */
+        size_t
+            status_host; /* the host that gave `status`; one that responded takes precedence over an unreachable one */
         int status;
         uint32_t active;  /* the protocol version in the response; 0: this start was no join */
         bool base_format; /* that host runs 361ed56, which rejects a request with a version */
@@ -151,7 +152,7 @@ struct roster {
     } host_check;
     struct upgrade upgrade;
     struct upkeep *upkeep;
-    struct lives *lives;
+    struct incarnations *incarnations;
     struct unreadable *unreadable;
 };
 
@@ -187,7 +188,7 @@ void upgrade_start(struct roster *r); /* r->swarm is known */
 void upgrade_poll_soon(struct roster *r);
 /* The root group has committed this version. */
 void upgrade_activate(struct roster *r, uint32_t version);
-void upgrade_read_root(struct roster *r, const uint8_t *answer, size_t size); /* the response to a QUERY_ROOT */
+void upgrade_read_root(struct roster *r, const uint8_t *response, size_t size); /* the response to a QUERY_ROOT */
 void upgrade_set_hold(struct roster *r, bool held);
 void upgrade_require(struct roster *r, uint32_t version); /* ends this node's option to roll back */
 /* False: the query is for a group. */
@@ -209,7 +210,7 @@ int table_replace(struct txn *t, const struct members *table, const struct membe
 int peer_addresses_load(struct txn *t, struct roster *r); /* runs on the journal's reader thread */
 void peer_addresses_hand_over(struct roster *r); /* to node/peers, between peers_set_swarm and peers_set_members */
 /* Returns a node's loaded addresses, until they are handed over. NULL if only the table's address is known. */
-const struct whereabouts *peer_addresses_loaded(const struct roster *r, uint32_t node);
+const struct address_list *peer_addresses_loaded(const struct roster *r, uint32_t node);
 void peer_addresses_set(struct roster *r, uint32_t node, const char *addr); /* makes addr the first loaded address */
 int peer_addresses_put(struct txn *t, const struct roster *r);              /* writes all loaded addresses */
 
@@ -219,7 +220,7 @@ int table_adopt(struct roster *r, struct members *table); /* takes ownership; fr
 int table_add_missing(struct members *table, const struct members *old, uint64_t epoch);
 void table_leave(struct roster *r);
 void table_query_root(struct roster *r, groups_cb *cb, void *ctx);
-int table_take_root(const uint8_t *answer, size_t size, struct members **ret_members);
+int table_take_root(const uint8_t *response, size_t size, struct members **ret_members);
 void table_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
 
 /* settings.c: the row that this node wants in the table, and applying the row that the table has */
@@ -307,7 +308,7 @@ void upkeep_free(struct upkeep *u);
  * For an unreachable member at index `place` of the table, returns how long it has been unreachable, and the least time
  * until it is marked out. The latter is CLIENT_NEVER if being unreachable will not cause that.
  */
-void upkeep_silence(const struct upkeep *u, size_t place, uint64_t *ret_silent_ms, uint64_t *ret_out_ms);
+void upkeep_downtime(const struct upkeep *u, size_t place, uint64_t *ret_unreachable_ms, uint64_t *ret_out_ms);
 /* Returns the remaining time of a member's maintenance, or 0 if it is not in maintenance. */
 uint64_t upkeep_away_ms(const struct upkeep *u, size_t place);
 /* How long ago every arc had a leader. It is 0 during a handover between reachable nodes, when the old leader has
@@ -324,18 +325,19 @@ struct incarnation_row {
     uint32_t node;
     struct incarnation_mark mark;
 };
-int incarnation_put(struct txn *t, const struct life *life);
-int incarnation_get(struct txn *t, struct life *out); /* zero if the row is missing or corrupt */
+int incarnation_put(struct txn *t, const struct incarnation *incarnation);
+int incarnation_get(struct txn *t, struct incarnation *out); /* zero if the row is missing or corrupt */
 int home_put(struct txn *t, const uint8_t home[DISK_FINGERPRINT_SIZE]);
 int home_get(struct txn *t, uint8_t out[DISK_FINGERPRINT_SIZE], bool *ret_found);
 int incarnation_row_put(struct txn *t, const struct incarnation_row *row);
 int incarnation_row_decode(struct slice key, struct slice value, struct incarnation_row *out);
-int incarnations_new(struct roster *r, struct lives **ret_lives);
-void incarnations_free(struct lives *l);
-bool incarnations_await_rebuild(const struct lives *l); /* this node has lost writes, and its replicas are passive */
+int incarnations_new(struct roster *r, struct incarnations **ret_incarnations);
+void incarnations_free(struct incarnations *l);
+bool incarnations_await_rebuild(
+    const struct incarnations *l); /* this node has lost writes, and its replicas are passive */
 void incarnations_add_facts(const struct roster *r, struct facts *out);
-int incarnations_load(struct txn *t, struct lives *l); /* runs on the journal's reader thread */
-void incarnations_started(struct lives *l);            /* the groups are loaded */
-void incarnations_table(struct lives *l);              /* a newer member table was adopted */
+int incarnations_load(struct txn *t, struct incarnations *l); /* runs on the journal's reader thread */
+void incarnations_started(struct incarnations *l);            /* the groups are loaded */
+void incarnations_table(struct incarnations *l);              /* a newer member table was adopted */
 
 #endif

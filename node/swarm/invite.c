@@ -34,10 +34,10 @@ static struct ticket_call *call_new(struct roster *r, void *ctx) {
     return c;
 }
 
-static void tell(const struct ticket_call *c, const char *what) {
+static void report(const struct ticket_call *c, const char *reason) {
     char id[HEX_SIZE(TICKET_ID_SIZE)];
     hex_encode(c->ticket.id, sizeof(c->ticket.id), id);
-    log_event(c->roster->params.log, LOG_TICKET, NULL, "ticket %s was %s at this node", id, what);
+    log_event(c->roster->params.log, LOG_TICKET, NULL, "ticket %s was %s at this node", id, reason);
 }
 
 /* ---- creating ---------------------------------------------------------------------------------------------------- */
@@ -53,7 +53,7 @@ static void ticket_made(void *ctx, int status, const struct raft_config *config,
      */
     int rc = status && status != ERR_EXISTS ? status : ticket_encode(&c->ticket, text, sizeof(text));
     if (!rc) {
-        tell(c, "created");
+        report(c, "created");
     }
     c->made(c->ctx, rc, rc ? "" : text);
     explicit_bzero(text, sizeof(text));
@@ -167,7 +167,7 @@ static void ticket_revoked(void *ctx, int status, const struct raft_config *conf
     (void)config;
     (void)result;
     if (!status) {
-        tell(c, "revoked");
+        report(c, "revoked");
     }
     c->revoked(c->ctx, status,
                status == ERR_NOT_FOUND ? "invite: no ticket has this id; see 'shoal invite --list'" : "");

@@ -3,7 +3,7 @@
 
 #include "node/swarm/internal.h"
 
-#define JOIN_ANSWER_MS 20000
+#define JOIN_RESPONSE_MS 20000
 
 static void prove(void *ctx, const uint8_t handshake[32], struct join_request *out) {
     struct roster *r = ctx;
@@ -94,7 +94,7 @@ static void join_behind_nat(struct roster *r) {
                  "connections itself and may need a relay. For direct connections, open or forward the port",
                  r->own.addr);
     r->joining.behind_nat = true;
-    r->joining.host = r->joining.said = 0;
+    r->joining.host = r->joining.status_host = 0;
     r->joining.status = 0;
     join_next(r);
 }
@@ -112,7 +112,7 @@ static void join_unreachable(struct roster *r) {
                       "cannot join through %s: this node is unreachable from there at %s; open the port in the "
                       "firewall, pass a reachable address with --advertise HOST:PORT, or use --advertise none behind "
                       "NAT. The ticket is still valid",
-                      r->joining.ticket->hosts[r->joining.said].addr, r->own.addr);
+                      r->joining.ticket->hosts[r->joining.status_host].addr, r->own.addr);
     }
 }
 
@@ -132,7 +132,7 @@ static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
         /* Prefer a host's refusal to the failure to reach another host. */
         if (r->joining.status == 0 || !is_away(rc)) {
             r->joining.status = rc;
-            r->joining.said = r->joining.host;
+            r->joining.status_host = r->joining.host;
         }
         if (++r->joining.host < r->joining.ticket->host_count) {
             join_next(r);
@@ -151,7 +151,7 @@ static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
     }
     if (rc) {
         report_failed(r->params.report, rc, "cannot join through %s: %s",
-                      r->joining.ticket->hosts[r->joining.said].addr, join_remedy(rc));
+                      r->joining.ticket->hosts[r->joining.status_host].addr, join_remedy(rc));
         return;
     }
     r->params.admitted(r->params.ctx, &r->swarm);
@@ -159,7 +159,7 @@ static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
 
 static void join_next(struct roster *r) {
     const struct ticket_host *host = &r->joining.ticket->hosts[r->joining.host];
-    peers_join(r->params.peers, r->joining.ticket->swarm, host->addr, host->id, prove, JOIN_ANSWER_MS, joined, r);
+    peers_join(r->params.peers, r->joining.ticket->swarm, host->addr, host->id, prove, JOIN_RESPONSE_MS, joined, r);
 }
 
 void roster_join(struct roster *r, const struct ticket *ticket, const struct member *own, bool detect_nat) {

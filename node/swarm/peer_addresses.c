@@ -16,12 +16,12 @@
 
 struct place_row {
     uint32_t format, node;
-    struct whereabouts is;
+    struct address_list is;
 };
 
 static const struct field place_fields[] = {F_RANGE(struct place_row, format, 1, 1),
                                             F_NONZERO(struct place_row, node),
-                                            F_STRUCT(struct place_row, is.told, peer_address_schema),
+                                            F_STRUCT(struct place_row, is.announced, peer_address_schema),
                                             F_STRING(struct place_row, is.addrs[0]),
                                             F_STRING(struct place_row, is.addrs[1]),
                                             F_STRING(struct place_row, is.addrs[2]),
@@ -80,14 +80,14 @@ static struct place_row *loaded(const struct roster *r, uint32_t node) {
     return NULL;
 }
 
-const struct whereabouts *peer_addresses_loaded(const struct roster *r, uint32_t node) {
+const struct address_list *peer_addresses_loaded(const struct roster *r, uint32_t node) {
     const struct place_row *row = loaded(r, node);
     return row ? &row->is : NULL;
 }
 
 void peer_addresses_set(struct roster *r, uint32_t node, const char *addr) {
     if (!loaded(r, node)) {
-        add_place(r, &(struct place_row){.format = 1, .node = node, .is.told.node = node});
+        add_place(r, &(struct place_row){.format = 1, .node = node, .is.announced.node = node});
     }
     (void)address_list_promote(&loaded(r, node)->is, addr);
 }

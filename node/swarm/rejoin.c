@@ -162,7 +162,7 @@ static int adopt_reply(struct roster *r, const uint8_t *body, size_t size) {
     return table_adopt(r, table);
 }
 
-static void ticket_answered(void *ctx, int status, const uint8_t *body, size_t size) {
+static void ticket_responded(void *ctx, int status, const uint8_t *body, size_t size) {
     struct roster *r = ctx;
     struct rejoin *j = &r->rejoin;
     j->joining = false;
@@ -201,7 +201,7 @@ static void use_ticket(struct roster *r) {
         }
         j->joining = true;
         peers_join(r->params.peers, j->ticket.swarm, host->addr, host->id, prove_ticket, REJOIN_REQUEST_MS,
-                   ticket_answered, r);
+                   ticket_responded, r);
     }
 }
 

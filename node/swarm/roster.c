@@ -20,8 +20,8 @@ static void announce_again(struct roster *r) {
     timer_start(r->params.timers, &r->announce, clock_now_ms(r->params.clock) + ROSTER_ANNOUNCE_MS);
 }
 
-static void announce_answer(void *ctx, int status, const struct raft_config *config,
-                            const struct command_result *result) {
+static void announce_response(void *ctx, int status, const struct raft_config *config,
+                              const struct command_result *result) {
     struct roster *r = ctx;
     (void)config;
     (void)result;
@@ -32,14 +32,14 @@ static void announce_answer(void *ctx, int status, const struct raft_config *con
     }
 }
 
-static void change_answer(void *ctx, int status, const struct raft_config *config,
-                          const struct command_result *result) {
+static void change_response(void *ctx, int status, const struct raft_config *config,
+                            const struct command_result *result) {
     struct roster *r = ctx;
     if (status == 0) {
         r->params.change.which = 0;
         r->params.change_committed(r->params.ctx);
     }
-    announce_answer(r, status, config, result);
+    announce_response(r, status, config, result);
 }
 
 /* Proposes this node's row until the table matches it. The founder of a swarm proposes the initial table instead. */
@@ -51,7 +51,7 @@ static void announce_fire(struct timer *t) {
     }
     if (settings_change_due(r, &c)) {
         r->announcing = true;
-        groups_command(r->params.groups, GROUPS_ROOT, &c, ROSTER_ROOT_MS, change_answer, r);
+        groups_command(r->params.groups, GROUPS_ROOT, &c, ROSTER_ROOT_MS, change_response, r);
         return;
     }
     if (announced(r, &c.u.member)) {
@@ -67,7 +67,7 @@ static void announce_fire(struct timer *t) {
         c.u.init.founder = settings_wanted(r);
     }
     r->announcing = true;
-    groups_command(r->params.groups, GROUPS_ROOT, &c, ROSTER_ROOT_MS, announce_answer, r);
+    groups_command(r->params.groups, GROUPS_ROOT, &c, ROSTER_ROOT_MS, announce_response, r);
 }
 
 /* ---- events ----------------------------------------------------------------------------------------------------- */
@@ -82,7 +82,7 @@ static void adopted(struct roster *r) {
     if (r->state == ROSTER_RUNNING) {
         poll_if_upgrading(r);
         settings_take(r);
-        incarnations_table(r->lives);
+        incarnations_table(r->incarnations);
         endorsements_table(r->endorsements);
         rejoin_table(r);
         upkeep_table(r->upkeep);
@@ -114,7 +114,7 @@ void roster_trust_table(struct roster *r) {
 }
 
 int roster_load(struct txn *t, struct roster *r) {
-    int rc = incarnations_load(t, r->lives);
+    int rc = incarnations_load(t, r->incarnations);
     rc = rc ? rc : upgrade_load(t, r);
     rc = rc ? rc : peer_addresses_load(t, r);
     rc = rc ? rc : endorsements_load(t, r->endorsements);
@@ -123,10 +123,10 @@ int roster_load(struct txn *t, struct roster *r) {
 
 void roster_loaded(struct roster *r) {
     if (r->table_corrupt > 0) {
-        damage_found(r->params.damage, DAMAGE_LOCAL,
-                     "%" PRIu32
-                     " rows of the local member table are missing or corrupt; fetching the table from other members",
-                     r->table_corrupt);
+        corruption_found(
+            r->params.corruption, CORRUPTION_LOCAL,
+            "%" PRIu32 " rows of the local member table are missing or corrupt; fetching the table from other members",
+            r->table_corrupt);
     }
 }
 
@@ -171,7 +171,7 @@ void roster_run(struct roster *r) {
     r->state = ROSTER_RUNNING;
     groups_set_placement(r->params.groups, r->members, r->placement);
     settings_take(r);
-    incarnations_started(r->lives);
+    incarnations_started(r->incarnations);
     roster_root_changed(r); /* the table on disk may be older than the root replica's */
     timer_start(r->params.timers, &r->announce, clock_now_ms(r->params.clock));
     upkeep_start(r->upkeep);
@@ -194,7 +194,7 @@ int roster_new(const struct roster_params *params, struct roster **ret_roster) {
     upgrade_init(r);
     r->upgrade.polled = upgrade_requests_advance;
     int rc = members_new(&r->members);
-    rc = rc ? rc : incarnations_new(r, &r->lives);
+    rc = rc ? rc : incarnations_new(r, &r->incarnations);
     rc = rc ? rc : endorsements_new(r, &r->endorsements);
     rc = rc ? rc : upkeep_new(r, &r->upkeep);
     if (rc) {
@@ -220,7 +220,7 @@ void roster_free(struct roster *r) {
     free(r->upgrade.last.members);
     unreadable_free(r->unreadable);
     upkeep_free(r->upkeep);
-    incarnations_free(r->lives);
+    incarnations_free(r->incarnations);
     endorsements_free(r->endorsements);
     ticket_release(&r->rejoin.ticket);
     placement_free(r->placement);

@@ -48,7 +48,7 @@ struct roster_params {
     struct groups *groups;
     struct chunks *chunks;
     struct log *log;
-    struct damage *damage;
+    struct corruption_counts *corruption;
     struct report *report;
     struct members_tuning tuning;
     const char
@@ -108,7 +108,7 @@ void roster_table_proof(struct roster *r, const struct table_proof *proof);
 void roster_ping(struct roster *r, uint32_t from, uint64_t epoch);
 void roster_removal_notice(struct roster *r, uint32_t from, uint64_t epoch, const struct member *row);
 void roster_confirmed(struct roster *r, uint32_t node);
-void roster_refused(struct roster *r, uint32_t node, const struct peer_life *why);
+void roster_refused(struct roster *r, uint32_t node, const struct peer_incarnation *why);
 void roster_peer_restarted(
     struct roster *r); /* a peer has a new incarnation, which must be stored before it is confirmed */
 void roster_addresses_changed(struct roster *r); /* a peer's addresses have changed */

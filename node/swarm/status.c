@@ -6,13 +6,13 @@
 
 void roster_describe(const struct roster *r, struct peer_ping *out) {
     struct chunks_scrub s;
-    struct corruption_tally damage = corruption_total(r->params.damage);
+    struct corruption_tally corruption = corruption_total(r->params.corruption);
     chunks_scrub_info(r->params.chunks, &s);
     out->epoch = members_epoch(r->members);
     out->used = disk_used_bytes(r->params.disk);
     out->disk = groups_disk_state(r->params.groups);
-    out->damage_found = damage.found;
-    out->damage_mended = damage.mended;
+    out->damage_found = corruption.found;
+    out->damage_mended = corruption.mended;
     out->scrub = (struct scrubbed){.ended_ms = s.ended_ms,
                                    .rows = s.running ? s.rows : s.last_rows,
                                    .chunks = s.running ? s.chunks : s.last_chunks,
@@ -34,7 +34,7 @@ static void fill_row(const struct roster *r, size_t place, const struct peer_pin
     memcpy(row->zone, m->zone, sizeof(row->zone));
     row->away_ms = upkeep_away_ms(r->upkeep, place);
     if (!ping) {
-        upkeep_silence(r->upkeep, place, &row->silent_ms, &row->out_ms);
+        upkeep_downtime(r->upkeep, place, &row->silent_ms, &row->out_ms);
         return;
     }
     row->clock_off = peers_clock_off(r->params.peers, m->node);
@@ -74,7 +74,7 @@ static void fill_head(const struct roster *r, struct client_message *out) {
                                                       .clocks_differ_ms = differ ? (uint64_t)clocks->spread_ms : 0,
                                                       .copies_count = (uint8_t)(replicas + 1)}};
     memcpy(out->u.status_reply.swarm, r->swarm.settings.swarm, sizeof(out->u.status_reply.swarm));
-    memcpy(out->u.status_reply.damage, r->params.damage->counts, sizeof(out->u.status_reply.damage));
+    memcpy(out->u.status_reply.damage, r->params.corruption->counts, sizeof(out->u.status_reply.damage));
 }
 
 static bool is_readable(const struct peer_ping *ping) {
@@ -166,7 +166,7 @@ static void fill_peer_row(const struct member *m, const struct peers_connection 
     memcpy(row->name, m->name, sizeof(row->name));
     memcpy(row->tried, way->tried, strlen(way->tried));
     memcpy(row->listed, m->addr, strlen(m->addr));
-    memcpy(row->said, way->is->told.addr, strlen(way->is->told.addr));
+    memcpy(row->said, way->is->announced.addr, strlen(way->is->announced.addr));
     _Static_assert(sizeof(row->known) == sizeof(way->is->addrs), "all that are known");
     memcpy(row->known, way->is->addrs, sizeof(row->known));
 }

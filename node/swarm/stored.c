@@ -42,7 +42,7 @@ const struct members *stored_members(const struct stored *s) {
     return s->roster.members;
 }
 
-const struct whereabouts *stored_place(const struct stored *s, uint32_t node) {
+const struct address_list *stored_place(const struct stored *s, uint32_t node) {
     return peer_addresses_loaded(&s->roster, node);
 }
 

@@ -16,7 +16,7 @@ void stored_free(struct stored *s);                         /* accepts NULL */
 int stored_load(struct txn *t, struct stored *s);
 const struct members *stored_members(const struct stored *s);
 /* Returns a member's stored addresses, or NULL if only the table's address is known. */
-const struct whereabouts *stored_place(const struct stored *s, uint32_t node);
+const struct address_list *stored_place(const struct stored *s, uint32_t node);
 /*
  * Makes addr the first address at which the member is tried after the next start. stored_put_places writes the change.
  */

@@ -138,7 +138,7 @@ int table_adopt(struct roster *r, struct members *table) {
     table_save(r, table, since);
     if (r->table_corrupt) {
         r->table_corrupt = 0;
-        damage_mended(r->params.damage, DAMAGE_LOCAL, "the local member table is repaired");
+        corruption_repaired(r->params.corruption, CORRUPTION_LOCAL, "the local member table is repaired");
     }
     const struct member *self = members_find(table, r->swarm.self);
     if (self && self->state == MEMBER_GONE) {
@@ -165,13 +165,13 @@ int table_add_missing(struct members *table, const struct members *old, uint64_t
 /* ---- the root group's table -------------------------------------------------------------------------------------- */
 
 /* Decodes the response to a QUERY_ROOT. Returns ERR_NOT_FOUND if the root group has no table yet. */
-int table_take_root(const uint8_t *answer, size_t size, struct members **ret_members) {
+int table_take_root(const uint8_t *response, size_t size, struct members **ret_members) {
     struct page_reader page;
     struct swarm_settings settings;
     struct members *table = NULL;
     struct member row;
     uint64_t epoch;
-    int rc = page_open(answer, size, &page);
+    int rc = page_open(response, size, &page);
     rc = rc ? rc : page_root_settings(&page, &settings, &epoch);
     rc = rc ? rc : members_new(&table);
     if (rc) {

@@ -19,10 +19,10 @@ static void table_key(uint8_t key[TABLE_KEY_SIZE], uint32_t node) {
 static const struct slice EPOCH_KEY = {.bytes = (const uint8_t *)"epoch", .size = 5};
 
 /*
- * Loads the intact rows and counts the corrupt ones in *ret_damaged. Raises *ret_newest to the latest epoch of a
+ * Loads the intact rows and counts the corrupt ones in *ret_corrupt. Raises *ret_newest to the latest epoch of a
  * change.
  */
-static int load_rows(struct txn *t, struct members *into, uint64_t epoch, uint32_t *ret_damaged, uint64_t *ret_newest) {
+static int load_rows(struct txn *t, struct members *into, uint64_t epoch, uint32_t *ret_corrupt, uint64_t *ret_newest) {
     uint8_t key[TABLE_KEY_SIZE];
     struct slice k, v;
     table_key(key, 0);
@@ -31,7 +31,7 @@ static int load_rows(struct txn *t, struct members *into, uint64_t epoch, uint32
         struct member row;
         memcpy(key, k.bytes, sizeof(key));
         if (rc) {
-            (*ret_damaged)++;
+            (*ret_corrupt)++;
         } else if (member_row_decode(v.bytes, v.size, &row)) {
             return ERR_CORRUPT;
         } else {
@@ -56,7 +56,7 @@ static int load_rows(struct txn *t, struct members *into, uint64_t epoch, uint32
 int table_load(struct txn *t, struct roster *r) {
     struct members *again;
     struct slice v;
-    uint32_t damaged = 0;
+    uint32_t corrupt = 0;
     bool lost = !r->table_trusted && disk_report(r->params.disk, DISK_LOG)->last_record > 0;
     int rc = txn_get(t, TABLE_LOCAL, EPOCH_KEY, &v);
     if (!rc && v.size != 8) {
@@ -80,7 +80,7 @@ int table_load(struct txn *t, struct roster *r) {
     }
     members_free(r->members);
     r->members = again;
-    return load_rows(t, again, 0, &damaged, &r->table_epoch);
+    return load_rows(t, again, 0, &corrupt, &r->table_epoch);
 }
 
 /*
@@ -89,13 +89,13 @@ int table_load(struct txn *t, struct roster *r) {
  */
 int roster_load_spare(struct txn *t, struct roster *r) {
     struct members *spare = NULL;
-    uint32_t damaged = 0;
+    uint32_t corrupt = 0;
     uint64_t newest = 0;
     if (r->table_corrupt == 0) {
         return 0;
     }
     int rc = members_new(&spare);
-    rc = rc ? rc : load_rows(t, spare, 0, &damaged, &newest);
+    rc = rc ? rc : load_rows(t, spare, 0, &corrupt, &newest);
     for (size_t i = 0; !rc && i < members_count(spare); i++) {
         const struct member *row = members_at(spare, i);
         if (newest >= r->table_epoch || !members_find(r->members, row->node)) {

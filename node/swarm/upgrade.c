@@ -123,11 +123,11 @@ void upgrade_activate(struct roster *r, uint32_t version) {
     }
 }
 
-void upgrade_read_root(struct roster *r, const uint8_t *answer, size_t size) {
+void upgrade_read_root(struct roster *r, const uint8_t *response, size_t size) {
     struct page_reader page;
     struct swarm_settings settings;
     uint64_t epoch;
-    if (page_open(answer, size, &page) == 0 && page_root_settings(&page, &settings, &epoch) == 0) {
+    if (page_open(response, size, &page) == 0 && page_root_settings(&page, &settings, &epoch) == 0) {
         upgrade_activate(r, protocol_from_field(settings.protocol));
     }
 }

@@ -7,8 +7,8 @@
  *   in maintenance, and the period has expired            -> maintenance ends, and the grace period starts
  *   admitted, but not up within an hour                   -> gone
  *
- * This is a leader task (groups/duty.h) that handles one member at a time. The member's state selects the check, and
- * some checks need a census first.
+ * This is a leader task (groups/leader_task.h) that handles one member at a time. The member's state selects the check,
+ * and some checks need a census first.
  *
  * Every node records when it last reached each member, so that a new leader does not start from scratch. Reachability
  * alone moves no data: it only leads to a committed entry, and the placement follows the table.
@@ -18,7 +18,7 @@
 #include <string.h>
 
 #include "node/base/container.h"
-#include "node/groups/duty.h"
+#include "node/groups/leader_task.h"
 #include "node/swarm/internal.h"
 
 #define UPKEEP_PAUSE_PARTS 4 /* two members are marked out at least a quarter of the grace period apart */
@@ -37,21 +37,21 @@ struct member_contact {
 struct upkeep {
     struct roster *roster;
     struct timer timer;
-    struct member_contact *heard; /* parallel to the table's rows, which only grow */
+    struct member_contact *contacts; /* parallel to the table's rows, which only grow */
     size_t count;
     uint64_t looked_ms;
     uint64_t led_ms;    /* when every arc last had a leader, or when tracking began */
     uint64_t out_ms;    /* when a member was last marked out, or when tracking began */
     uint32_t out_count; /* members that are out */
     bool all_led;       /* the last tick found a leader for every arc */
-    struct duty *duty;
+    struct leader_task *task;
 };
 
 /* The action for one member: a command, which `judge` may first have to approve from a census. */
 struct care {
-    struct duty_item item; /* must be the first field */
+    struct leader_task_item item; /* must be the first field */
     struct upkeep *upkeep;
-    enum { CARE_ASKS, CARE_DECIDED, CARE_OVER } state;
+    enum { CARE_POLLING, CARE_DECIDED, CARE_OVER } state;
     uint32_t about; /* the subject of the census */
     bool (*judge)(struct care *c, const struct census_sum *sum);
     struct command command;
@@ -78,12 +78,12 @@ static void note_alive(struct upkeep *u) {
     bool away = now > u->looked_ms + r->params.tuning.look_every_ms + PEERS_DEAD_MS;
     u->looked_ms = now;
     for (size_t i = 0; i < u->count; i++) {
-        led += note_led(r, &u->heard[i]);
-        if (away || peers_alive(r->params.peers, u->heard[i].node)) {
-            u->heard[i].ms = now;
+        led += note_led(r, &u->contacts[i]);
+        if (away || peers_alive(r->params.peers, u->contacts[i].node)) {
+            u->contacts[i].ms = now;
         }
-        if (u->heard[i].away_until_ms > 0) {
-            u->heard[i].excused_ms = now;
+        if (u->contacts[i].away_until_ms > 0) {
+            u->contacts[i].excused_ms = now;
         }
     }
     u->all_led = led >= groups_count(r->params.groups) - 1;
@@ -103,18 +103,18 @@ void upkeep_table(struct upkeep *u) {
     uint32_t out = 0;
     CHECK(count >= u->count);
     if (count > u->count) {
-        struct member_contact *larger = realloc(u->heard, count * sizeof(*larger));
+        struct member_contact *larger = realloc(u->contacts, count * sizeof(*larger));
         CHECK(larger); /* bounded by MEMBERS_MAX */
-        u->heard = larger;
+        u->contacts = larger;
     }
     for (size_t i = 0; i < count; i++) {
         const struct member *row = members_at(r->members, i);
-        if (i >= u->count || u->heard[i].node != row->node) {
-            u->heard[i] = (struct member_contact){.node = row->node, .ms = now};
+        if (i >= u->count || u->contacts[i].node != row->node) {
+            u->contacts[i] = (struct member_contact){.node = row->node, .ms = now};
         }
-        if (u->heard[i].away_until_ms != row->away_until_ms) {
-            u->heard[i].away_until_ms = row->away_until_ms;
-            u->heard[i].away_end_ms = now + row->away_for_ms;
+        if (u->contacts[i].away_until_ms != row->away_until_ms) {
+            u->contacts[i].away_until_ms = row->away_until_ms;
+            u->contacts[i].away_end_ms = now + row->away_for_ms;
         }
         out += row->state == MEMBER_OUT;
     }
@@ -127,8 +127,8 @@ void upkeep_table(struct upkeep *u) {
 
 static struct member_contact *contact_of(struct upkeep *u, uint32_t node) {
     for (size_t i = 0; i < u->count; i++) {
-        if (u->heard[i].node == node) {
-            return &u->heard[i];
+        if (u->contacts[i].node == node) {
+            return &u->contacts[i];
         }
     }
     return NULL;
@@ -170,7 +170,7 @@ static bool look_at_out(struct upkeep *u, size_t place, struct care *out) {
 }
 
 /* A member that any other node reaches counts as reachable, because it may still serve that node. */
-static bool unheard(struct care *c, const struct census_sum *sum) {
+static bool unreachable(struct care *c, const struct census_sum *sum) {
     struct member_contact *h = contact_of(c->upkeep, c->about);
     if (sum->heard && h) {
         h->ms = clock_now_ms(c->upkeep->roster->params.clock);
@@ -207,7 +207,7 @@ static const struct member *unhealed(const struct upkeep *u, const struct member
     for (size_t i = 0; i < u->count; i++) {
         const struct member *row = members_at(u->roster->members, i);
         if (row->state == MEMBER_OUT && is_apart(u, row, next) &&
-            u->heard[i].moved_away < members_epoch(u->roster->members)) {
+            u->contacts[i].moved_away < members_epoch(u->roster->members)) {
             return row;
         }
     }
@@ -247,26 +247,27 @@ static bool look_at_away(const struct upkeep *u, const struct member *row, struc
 
 static bool look_at_up(struct upkeep *u, size_t place, struct care *out) {
     const struct roster *r = u->roster;
-    const struct member *silent = members_at(r->members, place);
+    const struct member *absent = members_at(r->members, place);
     uint64_t now = clock_now_ms(r->params.clock), grace = r->params.tuning.out_after_ms;
-    if (silent->away_until_ms > 0) {
-        return look_at_away(u, silent, out);
+    if (absent->away_until_ms > 0) {
+        return look_at_away(u, absent, out);
     }
-    if (grace == 0 || now < missed_ms(&u->heard[place]) + grace || !majority_stays(r) || now < next_out_ms(u, silent)) {
+    if (grace == 0 || now < missed_ms(&u->contacts[place]) + grace || !majority_stays(r) ||
+        now < next_out_ms(u, absent)) {
         return false;
     }
-    const struct member *before = unhealed(u, silent), *row = before ? before : silent;
+    const struct member *before = unhealed(u, absent), *row = before ? before : absent;
     *out = (struct care){
-        .about = row->node, .judge = before ? moved_away : unheard, .command = upkeep_step(row, MEMBER_OUT)};
+        .about = row->node, .judge = before ? moved_away : unreachable, .command = upkeep_step(row, MEMBER_OUT)};
     return true;
 }
 
 uint64_t upkeep_away_ms(const struct upkeep *u, size_t place) {
     const struct roster *r = u->roster;
-    if (place >= u->count || u->heard[place].away_until_ms == 0) {
+    if (place >= u->count || u->contacts[place].away_until_ms == 0) {
         return 0;
     }
-    const struct member_contact *h = &u->heard[place];
+    const struct member_contact *h = &u->contacts[place];
     uint64_t now = clock_now_ms(r->params.clock), end = h->away_end_ms;
     uint64_t stamp = groups_stamp_ms(r->params.groups, GROUPS_ROOT);
     if (stamp > 0) { /* this node has a root replica */
@@ -276,18 +277,18 @@ uint64_t upkeep_away_ms(const struct upkeep *u, size_t place) {
     return end > now ? end - now : 1; /* about to end */
 }
 
-void upkeep_silence(const struct upkeep *u, size_t place, uint64_t *ret_silent_ms, uint64_t *ret_out_ms) {
+void upkeep_downtime(const struct upkeep *u, size_t place, uint64_t *ret_unreachable_ms, uint64_t *ret_out_ms) {
     const struct roster *r = u->roster;
     uint64_t now = clock_now_ms(r->params.clock), grace = r->params.tuning.out_after_ms;
-    *ret_silent_ms = 0;
+    *ret_unreachable_ms = 0;
     *ret_out_ms = CLIENT_NEVER;
     if (place >= u->count) {
         return; /* a new member in the table that removed this node, which is not tracked */
     }
-    uint64_t out_ms = missed_ms(&u->heard[place]) + grace + upkeep_away_ms(u, place),
+    uint64_t out_ms = missed_ms(&u->contacts[place]) + grace + upkeep_away_ms(u, place),
              next_ms = next_out_ms(u, members_at(r->members, place));
     out_ms = out_ms > next_ms ? out_ms : next_ms;
-    *ret_silent_ms = now - u->heard[place].ms;
+    *ret_unreachable_ms = now - u->contacts[place].ms;
     if (grace && members_at(r->members, place)->state == MEMBER_UP && majority_stays(r)) {
         *ret_out_ms = out_ms > now ? out_ms - now : 0;
     }
@@ -319,7 +320,7 @@ uint64_t upkeep_leaderless_ms(const struct upkeep *u) {
  */
 static bool look_at_joining(struct upkeep *u, size_t place, struct care *out) {
     uint64_t grace = u->roster->params.tuning.join_after_ms, now = clock_now_ms(u->roster->params.clock);
-    struct member_contact *h = &u->heard[place];
+    struct member_contact *h = &u->contacts[place];
     if (grace == 0 || now < h->ms + grace) {
         return false;
     }
@@ -331,7 +332,7 @@ static bool look_at_joining(struct upkeep *u, size_t place, struct care *out) {
 
 /* ---- the leader task --------------------------------------------------------------------------------------------- */
 
-static int read_row(void *ctx, struct duty_page *p) {
+static int read_row(void *ctx, struct leader_task_page *p) {
     static bool (*const looks[])(struct upkeep *, size_t, struct care *) = {[MEMBER_JOINING] = look_at_joining,
                                                                             [MEMBER_UP] = look_at_up,
                                                                             [MEMBER_DRAINING] = look_at_draining,
@@ -357,19 +358,19 @@ static int read_row(void *ctx, struct duty_page *p) {
 static void census_taken(void *ctx, const struct census_sum *sum) {
     struct care *c = ctx;
     c->state = c->judge(c, sum) ? CARE_DECIDED : CARE_OVER;
-    duty_answer(&c->item);
+    leader_task_resume(&c->item);
 }
 
 /*
  * A refused command needs no handling: the table has changed, or too few members would remain, and the next pass
  * retries.
  */
-static bool next_command(void *ctx, struct duty_item *i, struct command *out, uint32_t *group) {
+static bool next_command(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
     const struct upkeep *u = ctx;
     struct care *c = (struct care *)i;
     bool decided = c->state == CARE_DECIDED;
-    if (c->state == CARE_ASKS) {
-        duty_wait(i);
+    if (c->state == CARE_POLLING) {
+        leader_task_wait(i);
         census_take(u->roster, c->about, census_taken, c);
     }
     c->state = CARE_OVER;
@@ -389,7 +390,7 @@ static void upkeep_fire(struct timer *t) {
     note_alive(u);
     replica_count_follow(r);
     host_check_run(r);
-    duty_due(u->duty, GROUPS_ROOT);
+    leader_task_due(u->task, GROUPS_ROOT);
     timer_start(r->params.timers, &u->timer, clock_now_ms(r->params.clock) + r->params.tuning.look_every_ms);
 }
 
@@ -401,15 +402,15 @@ int upkeep_new(struct roster *r, struct upkeep **ret_upkeep) {
     u->roster = r;
     u->timer.fire = upkeep_fire;
     *ret_upkeep = u;
-    const struct duty_params params = {.groups = r->params.groups,
-                                       .pages_max = 1,
-                                       .commands_max = 1,
-                                       .pause_ms = r->params.tuning.look_every_ms,
-                                       .retry_ms = r->params.tuning.look_every_ms,
-                                       .row = read_row,
-                                       .next = next_command,
-                                       .ctx = u};
-    return duty_new(&params, &u->duty);
+    const struct leader_task_params params = {.groups = r->params.groups,
+                                              .pages_max = 1,
+                                              .commands_max = 1,
+                                              .pause_ms = r->params.tuning.look_every_ms,
+                                              .retry_ms = r->params.tuning.look_every_ms,
+                                              .row = read_row,
+                                              .next = next_command,
+                                              .ctx = u};
+    return leader_task_new(&params, &u->task);
 }
 
 void upkeep_start(struct upkeep *u) {
@@ -422,8 +423,8 @@ void upkeep_start(struct upkeep *u) {
 void upkeep_free(struct upkeep *u) {
     if (u) {
         timer_stop(u->roster->params.timers, &u->timer);
-        duty_free(u->duty);
-        free(u->heard);
+        leader_task_free(u->task);
+        free(u->contacts);
         free(u);
     }
 }

@@ -6,7 +6,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/groups/duty.h"
+#include "node/groups/leader_task.h"
 #include "node/txns/txns.h"
 
 #define TXNS_TIMEOUT_MS 20000
@@ -18,7 +18,7 @@ struct txns {
     bool stopped;
     size_t held; /* Total size of the commands of running transactions. */
     TAILQ_HEAD(, transaction) transactions;
-    struct duty *txn_recovery;
+    struct leader_task *txn_recovery;
 };
 
 int recovery_new(struct txns *t); /* ERR_NOMEM */

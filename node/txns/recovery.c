@@ -18,24 +18,24 @@
 enum recovery_step { RECOVERY_PUSH, RECOVERY_PUSHING, RECOVERY_RESOLVE, RECOVERY_DONE };
 
 struct txn_recovery {
-    struct duty_item item; /* Must be the first member. */
+    struct leader_task_item item; /* Must be the first member. */
     struct txn_intent intent;
     bool decided; /* The row is a decision, not an intent. */
     bool commits;
     enum recovery_step step;
-    uint32_t told, count;
+    uint32_t reported, count;
     struct txn_part parts[TXN_PARTS_MAX];
 };
 
-static void recovery_query(void *ctx, const struct duty_page *p, struct query *out) {
+static void recovery_query(void *ctx, const struct leader_task_page *p, struct query *out) {
     (void)ctx;
     out->kind = QUERY_TXNS;
     out->after_txn = p->txn;
     out->after_decision = p->decided;
 }
 
-/* A row that is still too young is marked as failed, so that the duty scans it again. */
-static int recovery_row(void *ctx, struct duty_page *p) {
+/* A row that is still too young is marked as failed, so that the leader task scans it again. */
+static int recovery_row(void *ctx, struct leader_task_page *p) {
     const struct txns *t = ctx;
     struct txn_row row;
     int rc = page_txn_next(&p->rows, &row);
@@ -62,7 +62,7 @@ static int recovery_row(void *ctx, struct duty_page *p) {
     return 0;
 }
 
-static bool recovery_next(void *ctx, struct duty_item *i, struct command *out, uint32_t *group) {
+static bool recovery_next(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group) {
     const struct txns *t = ctx;
     struct txn_recovery *l = (struct txn_recovery *)i;
     if (l->step == RECOVERY_PUSH) {
@@ -72,12 +72,12 @@ static bool recovery_next(void *ctx, struct duty_item *i, struct command *out, u
         l->step = RECOVERY_PUSHING;
         return true;
     }
-    if (l->step == RECOVERY_RESOLVE && l->told < l->count) {
+    if (l->step == RECOVERY_RESOLVE && l->reported < l->count) {
         out->kind = COMMAND_TXN_RESOLVE;
         out->u.txn =
-            (struct command_txn){.intent = {.id = l->intent.id, .part = l->parts[l->told]}, .commits = l->commits};
-        *group = groups_of(t->params.groups, l->parts[l->told].position);
-        l->told++;
+            (struct command_txn){.intent = {.id = l->intent.id, .part = l->parts[l->reported]}, .commits = l->commits};
+        *group = groups_of(t->params.groups, l->parts[l->reported].position);
+        l->reported++;
         return true;
     }
     if (l->step != RECOVERY_RESOLVE || !l->decided || i->waiting > 0) {
@@ -90,7 +90,7 @@ static bool recovery_next(void *ctx, struct duty_item *i, struct command *out, u
     return true;
 }
 
-static void recovery_command_done(void *ctx, struct duty_item *i, const struct command_result *result) {
+static void recovery_command_done(void *ctx, struct leader_task_item *i, const struct command_result *result) {
     struct txn_recovery *l = (struct txn_recovery *)i;
     (void)ctx;
     if (l->step == RECOVERY_PUSHING) {
@@ -100,15 +100,15 @@ static void recovery_command_done(void *ctx, struct duty_item *i, const struct c
 }
 
 int recovery_new(struct txns *t) {
-    const struct duty_params params = {.groups = t->params.groups,
-                                       .pages_max = LATE_GROUPS_MAX,
-                                       .commands_max = LATE_COMMANDS_MAX,
-                                       .retry_ms = LATE_AGAIN_MS,
-                                       .delay_ms = LATE_LOOK_MS,
-                                       .ask = recovery_query,
-                                       .row = recovery_row,
-                                       .next = recovery_next,
-                                       .answered = recovery_command_done,
-                                       .ctx = t};
-    return duty_new(&params, &t->txn_recovery);
+    const struct leader_task_params params = {.groups = t->params.groups,
+                                              .pages_max = LATE_GROUPS_MAX,
+                                              .commands_max = LATE_COMMANDS_MAX,
+                                              .retry_ms = LATE_AGAIN_MS,
+                                              .delay_ms = LATE_LOOK_MS,
+                                              .build_query = recovery_query,
+                                              .row = recovery_row,
+                                              .next = recovery_next,
+                                              .on_result = recovery_command_done,
+                                              .ctx = t};
+    return leader_task_new(&params, &t->txn_recovery);
 }

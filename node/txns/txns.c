@@ -18,7 +18,7 @@
 #define LOOK_AGAIN_MAX_MS 64
 
 enum transaction_state { TRANSACTION_PREPARING, TRANSACTION_DECIDING, TRANSACTION_ENDING };
-enum part_state { PART_NEW, PART_ASKED, PART_BLOCKED, PART_PUSHES, PART_READY, PART_REFUSED, PART_UNKNOWN };
+enum part_state { PART_NEW, PART_SENT, PART_BLOCKED, PART_PUSHES, PART_READY, PART_REFUSED, PART_UNKNOWN };
 
 struct transaction_part {
     struct transaction *transaction;
@@ -30,7 +30,7 @@ struct transaction_part {
     uint64_t client, seq, ack_below;
     struct txn_intent holder;
     struct command_result result;
-    struct buf answer; /* Owns the bytes of result.answer. */
+    struct buf response; /* Owns the bytes of result.answer. */
 };
 
 struct transaction {
@@ -68,20 +68,20 @@ static void transaction_free(struct transaction *j) {
     for (uint32_t i = 0; i < j->count; i++) {
         j->txns->held -= j->parts[i].command.size;
         buf_release(&j->parts[i].command);
-        buf_release(&j->parts[i].answer);
+        buf_release(&j->parts[i].response);
     }
     free(j->results);
     free(j);
 }
 
-static void tell(struct transaction *j) {
+static void report(struct transaction *j) {
     struct command_result *results = j->results;
     txns_cb *done = j->done;
     int status = j->status;
     for (uint32_t i = 0; i < j->count; i++) {
         results[i] = j->parts[i].result;
-        results[i].answer = (struct space_bytes){j->parts[i].answer.bytes, j->parts[i].answer.size};
-        status = status == 0 && j->parts[i].answer.error ? ERR_UNSURE : status;
+        results[i].response = (struct space_bytes){j->parts[i].response.bytes, j->parts[i].response.size};
+        status = status == 0 && j->parts[i].response.error ? ERR_UNSURE : status;
     }
     j->done = NULL;
     if (done) {
@@ -98,12 +98,12 @@ static void refuse(struct transaction *j, uint32_t which, int status) {
 
 static void keep_result(struct transaction_part *p, const struct command_result *r) {
     p->result = *r;
-    buf_clear(&p->answer);
-    buf_append(&p->answer, r->answer.bytes, r->answer.size);
+    buf_clear(&p->response);
+    buf_append(&p->response, r->response.bytes, r->response.size);
 }
 
-static void ask_group(struct transaction *j, uint64_t position, const struct command *c, groups_command_cb *cb,
-                      void *ctx) {
+static void request_group(struct transaction *j, uint64_t position, const struct command *c, groups_command_cb *cb,
+                          void *ctx) {
     struct groups *g = j->txns->params.groups;
     j->waiting++;
     groups_command(g, groups_of(g, position), c, TXNS_TIMEOUT_MS, cb, ctx);
@@ -135,7 +135,7 @@ static void pushed(void *ctx, int status, const struct raft_config *config, cons
     (void)config;
     j->waiting--;
     if (status == 0) {
-        ask_group(j, p->holder.part.position, &resolve, unblocked, p);
+        request_group(j, p->holder.part.position, &resolve, unblocked, p);
     } else {
         p->state = PART_NEW;
         advance(j);
@@ -146,7 +146,7 @@ static void push(struct transaction_part *p) {
     const struct command c = {.kind = COMMAND_TXN_PUSH, .u.txn.intent = p->holder};
     p->transaction->txns->params.metrics->txns_pushed++;
     p->state = PART_PUSHES; /* This keeps p->holder unchanged until the push and the resolve have completed. */
-    ask_group(p->transaction, p->holder.home, &c, pushed, p);
+    request_group(p->transaction, p->holder.home, &c, pushed, p);
 }
 
 static void look_again(struct transaction *j) {
@@ -178,7 +178,7 @@ static void blocked(struct transaction_part *p, const struct command_result *r) 
     uint64_t now = now_of(j);
     j->blocked_ms = j->blocked_ms ? j->blocked_ms : now;
     p->state = PART_BLOCKED;
-    if (txn_intent_decode(r->answer, &p->holder) != 0) {
+    if (txn_intent_decode(r->response, &p->holder) != 0) {
         refuse(j, which, ERR_PROTOCOL);
     } else if (memcmp(&p->holder.id, &j->id, sizeof(j->id)) == 0) {
         refuse(j, which, ERR_INVALID);
@@ -193,7 +193,7 @@ static void blocked(struct transaction_part *p, const struct command_result *r) 
 
 /* ---- preparing and deciding -------------------------------------------------------------------------------------- */
 
-static void answered(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
+static void on_response(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
     struct transaction_part *p = ctx;
     struct transaction *j = p->transaction;
     uint32_t which = (uint32_t)(p - j->parts);
@@ -223,7 +223,7 @@ static void take_number(struct transaction_part *p) {
     }
 }
 
-static void ask(struct transaction_part *p) {
+static void send_request(struct transaction_part *p) {
     struct transaction *j = p->transaction;
     take_number(p);
     const struct command c = {
@@ -233,8 +233,8 @@ static void ask(struct transaction_part *p) {
         .kind = COMMAND_TXN_PREPARE,
         .u.txn = {.intent = {.id = j->id, .part = p->at, .home = j->parts[0].at.position, .age_ms = j->age_ms},
                   .command = {p->command.bytes, p->command.size}}};
-    p->state = PART_ASKED;
-    ask_group(j, p->at.position, &c, answered, p);
+    p->state = PART_SENT;
+    request_group(j, p->at.position, &c, on_response, p);
 }
 
 /* Only the parts that write are listed as waiting for the decision. For a read-only part, commit and abort are the
@@ -254,7 +254,7 @@ static void decide(struct transaction *j) {
         txn_parts_encode(waiting, count, &list);
     }
     j->state = TRANSACTION_DECIDING;
-    p->state = PART_ASKED;
+    p->state = PART_SENT;
     const struct command c = {.client = p->client,
                               .seq = p->seq,
                               .ack_below = p->ack_below,
@@ -262,7 +262,7 @@ static void decide(struct transaction *j) {
                               .u.txn = {.intent = {.id = j->id, .home = p->at.position, .age_ms = j->age_ms},
                                         .command = {p->command.bytes, p->command.size},
                                         .waiting = {list.bytes, list.size}}};
-    ask_group(j, p->at.position, &c, answered, p);
+    request_group(j, p->at.position, &c, on_response, p);
     buf_release(&list);
 }
 
@@ -281,7 +281,7 @@ static void over(struct transaction *j) {
         return;
     }
     j->status = j->again ? ERR_BUSY : j->status;
-    tell(j);
+    report(j);
     transaction_free(j);
 }
 
@@ -305,8 +305,8 @@ static void ended(struct transaction *j) {
     }
     const struct command c = {.kind = COMMAND_TXN_FORGET,
                               .u.txn.intent = {.id = j->id, .home = j->parts[0].at.position}};
-    tell(j);
-    ask_group(j, c.u.txn.intent.home, &c, forgotten, j);
+    report(j);
+    request_group(j, c.u.txn.intent.home, &c, forgotten, j);
 }
 
 static void resolved(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
@@ -327,14 +327,14 @@ static void end(struct transaction *j) {
     j->state = TRANSACTION_ENDING;
     timer_stop(j->txns->params.timers, &j->timer);
     if (!j->commits && !j->again) {
-        tell(j);
+        report(j);
     }
     for (uint32_t i = 1; i < j->count; i++) {
         const struct transaction_part *p = &j->parts[i];
         const struct command c = {.kind = COMMAND_TXN_RESOLVE,
                                   .u.txn = {.intent = {.id = j->id, .part = p->at}, .commits = j->commits}};
         if (p->state == PART_READY || p->state == PART_UNKNOWN) {
-            ask_group(j, p->at.position, &c, resolved, &j->parts[i]);
+            request_group(j, p->at.position, &c, resolved, &j->parts[i]);
         }
     }
     if (j->waiting == 0) {
@@ -366,7 +366,7 @@ static void withdrawn(void *ctx, int status, const struct raft_config *config, c
  * own transaction. That either aborts it, or reveals that it has committed. */
 static void withdraw(struct transaction *j) {
     const struct command c = {.kind = COMMAND_TXN_PUSH, .u.txn.intent = {.id = j->id, .home = j->parts[0].at.position}};
-    ask_group(j, c.u.txn.intent.home, &c, withdrawn, j);
+    request_group(j, c.u.txn.intent.home, &c, withdrawn, j);
 }
 
 static void fail(struct transaction *j) {
@@ -387,7 +387,7 @@ static void advance(struct transaction *j) {
     }
     for (uint32_t i = 1; i < j->count && !j->status; i++) {
         if (j->parts[i].state == PART_NEW) {
-            ask(&j->parts[i]);
+            send_request(&j->parts[i]);
         }
         ready += j->parts[i].state == PART_READY;
     }
@@ -413,7 +413,7 @@ static void begin(struct transaction *j) {
     for (uint32_t i = 0; i < j->count; i++) {
         j->parts[i].state = PART_NEW;
         j->parts[i].result = (struct command_result){0};
-        buf_clear(&j->parts[i].answer);
+        buf_clear(&j->parts[i].response);
     }
     take_number(&j->parts[0]);
     j->id = (struct txn_id){j->parts[0].client, j->parts[0].seq};
@@ -425,7 +425,7 @@ static bool take_part(struct transaction *j, uint32_t number, const struct comma
     p->transaction = j;
     p->at.number = number;
     buf_init(&p->command, COMMAND_BYTES_MAX);
-    buf_init(&p->answer, COMMAND_BYTES_MAX);
+    buf_init(&p->response, COMMAND_BYTES_MAX);
     command_encode(c, &p->command);
     j->txns->held += p->command.size;
     return txn_part_of(c, &p->at.position, &p->changes) && p->command.error == 0;
@@ -433,7 +433,7 @@ static bool take_part(struct transaction *j, uint32_t number, const struct comma
 
 static void refused(struct timer *t) {
     struct transaction *j = CONTAINER(t, struct transaction, timer);
-    tell(j);
+    report(j);
     transaction_free(j);
 }
 
@@ -485,7 +485,7 @@ void txns_cancel_callbacks(struct txns *t, const void *ctx) {
 void txns_applied(struct txns *t, uint32_t group, const struct machine_effect *effects, size_t count) {
     for (size_t i = 0; i < count; i++) {
         if (effects[i].kind == EFFECT_TXN) {
-            duty_due(t->txn_recovery, group);
+            leader_task_due(t->txn_recovery, group);
             return;
         }
     }
@@ -493,7 +493,7 @@ void txns_applied(struct txns *t, uint32_t group, const struct machine_effect *e
 
 void txns_leader(struct txns *t, uint32_t group, bool leading) {
     if (leading && group != GROUPS_ROOT) {
-        duty_due(t->txn_recovery, group);
+        leader_task_due(t->txn_recovery, group);
     }
 }
 
@@ -518,7 +518,7 @@ void txns_free(struct txns *t) {
         transaction_free(TAILQ_FIRST(&t->transactions));
     }
     if (t) {
-        duty_free(t->txn_recovery);
+        leader_task_free(t->txn_recovery);
         free(t);
     }
 }

@@ -58,20 +58,21 @@ static uint64_t most_bytes(const struct disk *d, enum disk_env env) {
 }
 
 /* Valid only for the use of `env`, because each store may have a file system of its own. */
-static struct room room_of(const struct disk *d, enum disk_env env) {
+static struct disk_usage usage_of(const struct disk *d, enum disk_env env) {
     const struct writer *w = &d->writers[env];
     enum disk_use use = use_of(env);
-    struct room room = {.capacity = d->capacity, .free_bytes = writer_free_bytes(w), .used_bytes = disk_used_bytes(d)};
-    room.spare[use] = atomic_load(&w->spare_bytes);
-    room.held[use] = atomic_load(&w->used_bytes);
-    room.most[use] = most_bytes(d, env);
-    return room;
+    struct disk_usage usage = {
+        .capacity = d->capacity, .free_bytes = writer_free_bytes(w), .used_bytes = disk_used_bytes(d)};
+    usage.spare[use] = atomic_load(&w->spare_bytes);
+    usage.held[use] = atomic_load(&w->used_bytes);
+    usage.most[use] = most_bytes(d, env);
+    return usage;
 }
 
 int disk_has_space(const struct disk *d, enum disk_env env, uint64_t size) {
-    const struct room room = room_of(d, env);
+    const struct disk_usage usage = usage_of(d, env);
     bool lost = disk_lost(d, DISK_LOG) || disk_lost(d, DISK_META) || disk_lost(d, env);
-    return !lost && free_space_allows(&room, use_of(env), size);
+    return !lost && free_space_allows(&usage, use_of(env), size);
 }
 
 uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes) {
@@ -89,8 +90,8 @@ void disk_allow_chunk_files(struct disk *d) {
 
 /* On a shared file system the chunks stop first. On a separate one, a store that is full stops their references. */
 static bool is_full_apart(const struct disk *d, enum disk_env env) {
-    const struct room room = room_of(d, env);
-    return d->writers[env].device != d->writers[DISK_CHUNKS].device && !free_space_allows(&room, use_of(env), 0);
+    const struct disk_usage usage = usage_of(d, env);
+    return d->writers[env].device != d->writers[DISK_CHUNKS].device && !free_space_allows(&usage, use_of(env), 0);
 }
 
 int disk_waits_for_space(const struct disk *d, enum disk_env env) {
@@ -99,14 +100,14 @@ int disk_waits_for_space(const struct disk *d, enum disk_env env) {
 }
 
 int disk_full(const struct disk *d) {
-    const struct room room = room_of(d, DISK_CHUNKS);
-    return free_space_exhausted(&room) || is_full_apart(d, DISK_META) || is_full_apart(d, DISK_LOG) ||
+    const struct disk_usage usage = usage_of(d, DISK_CHUNKS);
+    return free_space_exhausted(&usage) || is_full_apart(d, DISK_META) || is_full_apart(d, DISK_LOG) ||
            disk_waits_for_space(d, DISK_META) || disk_waits_for_space(d, DISK_LOG);
 }
 
 int disk_space_low(const struct disk *d) {
-    const struct room room = room_of(d, DISK_CHUNKS);
-    return free_space_low(&room);
+    const struct disk_usage usage = usage_of(d, DISK_CHUNKS);
+    return free_space_low(&usage);
 }
 
 const struct store_report *disk_report(const struct disk *d, enum disk_env env) {
@@ -166,7 +167,7 @@ void disk_measure(struct disk *d, struct metrics *out) {
 
 static void stop_threads(struct disk *d) {
     for (size_t i = 0; i < d->writers_started; i++) {
-        writer_hurry(&d->writers[i], true);
+        writer_expedite(&d->writers[i], true);
     }
     pool_stop(d);
     for (size_t i = 0; i < d->writers_started; i++) {
@@ -233,7 +234,7 @@ void uv_disk_close(struct disk *d, void (*closed)(void *ctx), void *ctx) {
     d->on_closed = closed;
     d->on_closed_ctx = ctx;
     for (size_t env = 0; env < DISK_ENVS; env++) {
-        writer_hurry(&d->writers[env], false);
+        writer_expedite(&d->writers[env], false);
     }
     /* Defer the close, because the caller may be a `done` callback that queues more operations. */
     CHECK(uv_async_send(&d->async) == 0);
@@ -320,7 +321,7 @@ static void open_store(void *arg) {
     const struct store_options options = {.path = w->dir,
                                           .map_size = d->maps.bytes[use_of(o->env)],
                                           .file_limit = w->file_limit,
-                                          .patience_ms = o->env == DISK_CHUNKS ? CHECK_CHUNKS_MS : 0,
+                                          .timeout_ms = o->env == DISK_CHUNKS ? CHECK_CHUNKS_MS : 0,
                                           .rested_ms = o->env == DISK_META ? CHECK_AFTER_CLEAN_STOP_MS : 0,
                                           .bulk = o->env == DISK_CHUNKS,
                                           .read_only = d->read_only[o->env],

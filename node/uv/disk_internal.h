@@ -51,7 +51,7 @@ struct writer {
     uv_mutex_t mutex;
     uv_cond_t wake;
     struct op_queue queue; /* mutex */
-    bool hurry;            /* mutex; commit without waiting for more operations */
+    bool urgent;           /* mutex; commit without waiting for more operations */
     bool stop;             /* mutex */
     struct {
         struct durations took;
@@ -74,7 +74,7 @@ struct writer {
     bool holds_plain;        /* the transaction contains a plain write */
     bool may_pause;          /* false while the store is being opened */
     bool refuses;            /* refusable operations fail without being run */
-    bool hurried;            /* copy of `hurry` */
+    bool was_urgent;         /* copy of `urgent` */
     uint64_t due_ns;         /* commit deadline of the first operation in `waiting` */
     struct op_queue run;     /* operations that have run but are not reported yet; by_ran */
     struct op_queue waiting; /* the lazy writes of the transaction */
@@ -175,7 +175,7 @@ uint64_t writer_free_bytes(const struct writer *w);
 void writer_refresh(struct writer *w); /* measures the store's sizes and free space */
 bool writer_pause(void *writer);       /* the callback of struct space_wait */
 void writer_main(void *writer);
-void writer_hurry(struct writer *w, bool stop); /* makes it commit at once, or exit if `stop` */
+void writer_expedite(struct writer *w, bool stop); /* makes it commit at once, or exit if `stop` */
 
 /* disk_pool.c */
 void pool_main(void *disk);

@@ -70,7 +70,7 @@ void writer_refresh(struct writer *w) {
 bool writer_pause(void *writer) {
     struct writer *w = writer;
     uv_mutex_lock(&w->mutex);
-    bool pauses = w->may_pause && !w->hurry;
+    bool pauses = w->may_pause && !w->urgent;
     uv_mutex_unlock(&w->mutex);
     if (pauses) {
         atomic_store(&w->paused, true);
@@ -86,7 +86,7 @@ static uint64_t writer_timeout_ns(const struct writer *w) {
         return w->gives_more ? GIVE_MORE_NS : REFRESH_IDLE_NS;
     }
     CHECK(w->waiting_count > 0);
-    return w->hurry || now_ns >= w->due_ns ? 0 : w->due_ns - now_ns;
+    return w->urgent || now_ns >= w->due_ns ? 0 : w->due_ns - now_ns;
 }
 
 static void writer_gather(struct writer *w) {
@@ -115,7 +115,7 @@ static bool writer_take(struct writer *w, struct op_queue *ret_ops) {
     if (w->env == DISK_LOG && count > 0) {
         w->gather_ns = count < GATHER_NS_MAX / GATHER_NS_PER_OP ? count * GATHER_NS_PER_OP : GATHER_NS_MAX;
     }
-    w->hurried = w->hurry;
+    w->was_urgent = w->urgent;
     bool stop = w->stop;
     uv_mutex_unlock(&w->mutex);
     return !stop;
@@ -210,7 +210,7 @@ static bool writer_full(const struct writer *w) {
 }
 
 static bool writer_due(const struct writer *w) {
-    return w->waiting_count > 0 && (w->hurried || uv_hrtime() >= w->due_ns);
+    return w->waiting_count > 0 && (w->was_urgent || uv_hrtime() >= w->due_ns);
 }
 
 /* Commits if that is due. Otherwise reports the operations that have run, unless they must wait for a plain write. */
@@ -343,9 +343,9 @@ static void writer_submit(struct disk *d, enum disk_env env, enum op_kind kind, 
     }
 }
 
-void writer_hurry(struct writer *w, bool stop) {
+void writer_expedite(struct writer *w, bool stop) {
     uv_mutex_lock(&w->mutex);
-    w->hurry = true;
+    w->urgent = true;
     w->stop = stop;
     uv_cond_signal(&w->wake);
     uv_mutex_unlock(&w->mutex);

@@ -19,7 +19,7 @@
 #include "node/store/store.h"
 
 #define LINE_MAX_BYTES 4352 /* a path and the fields before it */
-#define WORDS_MAX_BYTES (LINE_MAX_BYTES + 512)
+#define MESSAGE_MAX_BYTES (LINE_MAX_BYTES + 512)
 #define READ_BYTES 1024
 #define DIGITS_MAX 20
 #define FIELDS_BEFORE_PATH 5 /* addresses, permissions, offset, device, inode */
@@ -99,13 +99,13 @@ static bool find(int fd, uint64_t address, struct map_line *l, const char **ret_
  * the process.
  */
 struct fault_message {
-    char bytes[WORDS_MAX_BYTES];
+    char bytes[MESSAGE_MAX_BYTES];
     size_t size;
 };
 
 static void add(struct fault_message *w, const char *text) {
-    size_t size = strlen(text), room = sizeof(w->bytes) - w->size;
-    size = size < room ? size : room;
+    size_t size = strlen(text), free_space = sizeof(w->bytes) - w->size;
+    size = size < free_space ? size : free_space;
     memcpy(w->bytes + w->size, text, size);
     w->size += size;
 }
@@ -135,24 +135,24 @@ static void leave_suspicion(const char *path) {
 
 static void on_fault(int number, siginfo_t *info, void *context) {
     struct map_line line;
-    struct fault_message words;
+    struct fault_message message;
     const char *path = "";
     uint64_t offset = 0;
     int fd = open("/proc/self/maps", O_RDONLY | O_CLOEXEC);
     bool found = fd >= 0 && find(fd, (uint64_t)(uintptr_t)info->si_addr, &line, &path, &offset) && path[0] == '/';
     (void)number;
     (void)context;
-    words.size = 0;
-    add(&words, "shoal: ");
-    add(&words, found ? path : "a memory-mapped file");
-    add(&words, " cannot be read");
+    message.size = 0;
+    add(&message, "shoal: ");
+    add(&message, found ? path : "a memory-mapped file");
+    add(&message, " cannot be read");
     if (found) {
-        add(&words, " at byte ");
-        add_number(&words, offset);
+        add(&message, " at byte ");
+        add_number(&message, offset);
     }
-    add(&words, ": the disk failed, or the file was truncated; restart the node: it keeps the readable data and "
-                "fetches the rest from other nodes\n");
-    ssize_t n = write(STDERR_FILENO, words.bytes, words.size);
+    add(&message, ": the disk failed, or the file was truncated; restart the node: it keeps the readable data and "
+                  "fetches the rest from other nodes\n");
+    ssize_t n = write(STDERR_FILENO, message.bytes, message.size);
     (void)n;
     if (found) {
         leave_suspicion(path);

@@ -133,7 +133,7 @@ void conn_free(struct net_conn *c) {
 void conn_closed(struct net_conn *c) {
     struct net *n = c->net;
     conn_set_state(c, CONN_CLOSED);
-    if (c->handler && !c->silent && !n->shut) {
+    if (c->handler && !c->no_callbacks && !n->shut) {
         c->handler->closed(c->owner, c, c->status);
     }
     if (!c->resolving) {
@@ -302,8 +302,8 @@ static unsigned conn_out_gather(const struct net_conn *c, uv_buf_t bufs[SEND_IOV
     size_t size = 0;
     struct net_segment *s;
     STAILQ_FOREACH(s, &c->out, link) {
-        size_t room = SEND_MAX - size;
-        size_t take = s->end - s->start < room ? s->end - s->start : room;
+        size_t free_space = SEND_MAX - size;
+        size_t take = s->end - s->start < free_space ? s->end - s->start : free_space;
         if (count == SEND_IOVS || take == 0) {
             break;
         }
@@ -436,8 +436,8 @@ int net_send(struct net_conn *c, const uint8_t *bytes, size_t size) {
         return 0;
     }
     struct net_segment *tail = STAILQ_LAST(&c->out, net_segment, link);
-    size_t room = tail ? tail->capacity - tail->end : 0;
-    size_t first = size < room ? size : room;
+    size_t free_space = tail ? tail->capacity - tail->end : 0;
+    size_t first = size < free_space ? size : free_space;
     if (size > first) {
         struct net_segment *s = segment_new(size - first);
         if (!s) {
@@ -470,7 +470,7 @@ int net_send_owned(struct net_conn *c, uint8_t *buffer, const uint8_t *bytes, si
     return 0;
 }
 
-int net_extend(struct net_conn *c, size_t size, uint8_t **ret_room) {
+int net_extend(struct net_conn *c, size_t size, uint8_t **ret_buffer) {
     CHECK(c->magic == CONN_MAGIC);
     CHECK(size > 0 && size <= NET_EXTEND_MAX);
     if (c->state >= CONN_FLUSHING) {
@@ -484,7 +484,7 @@ int net_extend(struct net_conn *c, size_t size, uint8_t **ret_room) {
         }
         STAILQ_INSERT_TAIL(&c->out, tail, link);
     }
-    *ret_room = tail->bytes + tail->end;
+    *ret_buffer = tail->bytes + tail->end;
     tail->end += size;
     conn_appended(c, size);
     return 0;
@@ -536,7 +536,7 @@ void conn_opened(struct net_conn *c) {
 }
 
 void conn_start(struct net_conn *c) {
-    CHECK(!c->silent);
+    CHECK(!c->no_callbacks);
     if (c->state == CONN_OPEN) {
         conn_update_reading(c);
     }

@@ -71,7 +71,7 @@ static void discovery_on_timer(uv_timer_t *timer) {
 static void discovery_on_alloc(uv_handle_t *handle, size_t wanted, uv_buf_t *out) {
     struct net *n = handle->data;
     (void)wanted;
-    *out = uv_buf_init((char *)n->discovery.heard, sizeof(n->discovery.heard));
+    *out = uv_buf_init((char *)n->discovery.received, sizeof(n->discovery.received));
 }
 
 static void discovery_on_datagram(uv_udp_t *socket, ssize_t size, const uv_buf_t *bytes, const struct sockaddr *from,
@@ -144,10 +144,10 @@ static void find_listener(struct net *n) {
     }
 }
 
-void net_discovery_listen(struct net *n, net_discovery_cb *heard, void *ctx) {
-    CHECK(n->magic == NET_MAGIC && heard);
+void net_discovery_listen(struct net *n, net_discovery_cb *on_datagram, void *ctx) {
+    CHECK(n->magic == NET_MAGIC && on_datagram);
     bool opened = n->discovery.cb != NULL;
-    n->discovery.cb = heard;
+    n->discovery.cb = on_datagram;
     n->discovery.ctx = ctx;
     if (opened) {
         return;
@@ -162,9 +162,9 @@ void net_discovery_listen(struct net *n, net_discovery_cb *heard, void *ctx) {
     }
 }
 
-static void tell(struct net_discovery *a, bool v6, const char *interface) {
+static void report(struct net_discovery *a, bool v6, const char *interface) {
     struct net_addr to;
-    uv_buf_t bytes = uv_buf_init((char *)a->said, (unsigned)a->said_size);
+    uv_buf_t bytes = uv_buf_init((char *)a->sent, (unsigned)a->sent_size);
     CHECK(net_addr_parse(v6 ? "[" GROUP_V6 "]:" PORT : GROUP_V4 ":" PORT, &to) == 0);
     if (uv_udp_set_multicast_interface(&a->sockets[v6], interface) == 0) {
         (void)uv_udp_try_send(&a->sockets[v6], &bytes, 1, &to.sa);
@@ -173,9 +173,9 @@ static void tell(struct net_discovery *a, bool v6, const char *interface) {
 
 void net_discovery_send(struct net *n, const uint8_t *bytes, size_t size) {
     CHECK(n->magic == NET_MAGIC && n->discovery.cb && size <= NET_DISCOVERY_MAX);
-    memcpy(n->discovery.said, bytes, size);
-    n->discovery.said_size = size;
-    on_every_interface(n, tell);
+    memcpy(n->discovery.sent, bytes, size);
+    n->discovery.sent_size = size;
+    on_every_interface(n, report);
 }
 
 void net_discovery_shut(struct net *n) {

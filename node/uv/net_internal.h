@@ -82,12 +82,12 @@ struct net_conn {
     const struct net_handler *handler; /* NULL: it has no owner */
     void *owner;
     size_t read_most;
-    int status;     /* for the `closed` callback */
-    bool silent;    /* rejected at accept, so it has no callbacks */
-    bool paused;    /* by net_pause() */
-    bool reading;   /* uv_read_start() is in effect */
-    bool resolving; /* `resolve` is pending, so the struct must not be freed */
-    bool in_turn;   /* waits in net->turn to be flushed */
+    int status;        /* for the `closed` callback */
+    bool no_callbacks; /* rejected at accept, so it has no callbacks */
+    bool paused;       /* by net_pause() */
+    bool reading;      /* uv_read_start() is in effect */
+    bool resolving;    /* `resolve` is pending, so the struct must not be freed */
+    bool in_turn;      /* waits in net->turn to be flushed */
     union stream_handle handle;
     uv_connect_t connect;
     uv_write_t write;
@@ -129,8 +129,8 @@ struct net_discovery {
     uv_timer_t timer;       /* joins the group on interfaces that appear later */
     net_discovery_cb *cb;
     void *ctx;
-    uint8_t heard[NET_DISCOVERY_MAX + 1], said[NET_DISCOVERY_MAX];
-    size_t said_size;
+    uint8_t received[NET_DISCOVERY_MAX + 1], sent[NET_DISCOVERY_MAX];
+    size_t sent_size;
 };
 
 struct net {

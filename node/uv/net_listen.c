@@ -60,8 +60,8 @@ void listener_accept(struct net_listener *l) {
         return;
     }
     int uv_error = uv_accept(&l->handle.stream, &c->handle.stream);
-    c->silent = full || uv_error != 0;
-    if (c->silent) {
+    c->no_callbacks = full || uv_error != 0;
+    if (c->no_callbacks) {
         conn_destroy(c, 0);
         return;
     }

@@ -360,8 +360,8 @@ struct client_message {
             uint64_t epoch;
             uint32_t replicas;
             uint32_t arcs_total, arcs_healthy, arcs_under, arcs_leaderless;
-            uint64_t clocks_differ_ms;                          /* spread of the clocks if no majority agrees; else 0 */
-            struct corruption_tally damage[DAMAGE_KINDS_COUNT]; /* of the responding node, since its start */
+            uint64_t clocks_differ_ms; /* spread of the clocks if no majority agrees; else 0 */
+            struct corruption_tally damage[CORRUPTION_KINDS_COUNT]; /* of the responding node, since its start */
             uint64_t leaderless_ms; /* how long some arc has had no leader; 0: all have one */
             /*
              * copies[k] is the number of arcs with k readable replicas, as known to the responding node. The last
@@ -573,7 +573,7 @@ struct client_text client_text_of(const char *text);
 
 const struct schema *client_schema(enum client_kind kind);
 const char *client_kind_name(enum client_kind kind);
-enum client_kind client_response_kind(enum client_kind question); /* NOTHING if it is not a request */
+enum client_kind client_response_kind(enum client_kind request); /* NOTHING if it is not a request */
 /* Whether a node applies this request at most once for each key (multiplex.h). */
 bool client_kind_is_keyed(enum client_kind kind);
 bool client_request_is_keyed(const struct client_message *m); /* also a COPY that is not a move */

@@ -239,23 +239,24 @@ int client_parts_decode(struct space_bytes encoded, struct client_part out[CLIEN
 
 /* ---- the swarm -------------------------------------------------------------------------------------------------- */
 
-static const struct field damage_fields[] = {F_UINT(struct corruption_tally, found),
-                                             F_UINT(struct corruption_tally, mended)};
-static const struct schema damage_schema = {SCHEMA(struct corruption_tally, damage_fields)};
+static const struct field corruption_fields[] = {F_UINT(struct corruption_tally, found),
+                                                 F_UINT(struct corruption_tally, mended)};
+static const struct schema corruption_schema = {SCHEMA(struct corruption_tally, corruption_fields)};
 
-static void put_damages(const void *member, struct buf *out) {
-    cbor_put_array(out, 2 * (uint64_t)DAMAGE_KINDS_COUNT);
-    for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
-        schema_put(&damage_schema, (const struct corruption_tally *)member + kind, out);
+static void put_corruptions(const void *member, struct buf *out) {
+    cbor_put_array(out, 2 * (uint64_t)CORRUPTION_KINDS_COUNT);
+    for (int kind = 0; kind < CORRUPTION_KINDS_COUNT; kind++) {
+        schema_put(&corruption_schema, (const struct corruption_tally *)member + kind, out);
     }
 }
-static void get_damages(struct cbor_reader *r, void *member) {
-    cbor_expect_array(r, 2 * (uint64_t)DAMAGE_KINDS_COUNT);
-    for (int kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
-        schema_get(&damage_schema, r, (struct corruption_tally *)member + kind);
+static void get_corruptions(struct cbor_reader *r, void *member) {
+    cbor_expect_array(r, 2 * (uint64_t)CORRUPTION_KINDS_COUNT);
+    for (int kind = 0; kind < CORRUPTION_KINDS_COUNT; kind++) {
+        schema_get(&corruption_schema, r, (struct corruption_tally *)member + kind);
     }
 }
-static const struct field_codec damages = {"[found u64, mended u64 by kind]", 1, put_damages, get_damages};
+static const struct field_codec corruption_codec = {"[found u64, mended u64 by kind]", 1, put_corruptions,
+                                                    get_corruptions};
 
 static const struct field status_fields[] = {
     F_FIXED(message, u.status_reply.swarm),
@@ -267,7 +268,7 @@ static const struct field status_fields[] = {
     F_UINT(message, u.status_reply.arcs_under),
     F_UINT(message, u.status_reply.arcs_leaderless),
     F_UINT(message, u.status_reply.clocks_differ_ms),
-    F_OWN(message, u.status_reply.damage, damages),
+    F_OWN(message, u.status_reply.damage, corruption_codec),
     F_UINT(message, u.status_reply.leaderless_ms),
     F_NUMBERS(message, u.status_reply.copies, u.status_reply.copies_count),
 };
@@ -286,7 +287,7 @@ static const struct field member_fields[] = {
     F_UINT(struct client_member, replicas),
     F_INT(struct client_member, clock_ms),
     F_BOOL(struct client_member, clock_off),
-    F_PART(struct client_member, damage, damage_schema),
+    F_PART(struct client_member, damage, corruption_schema),
     F_PART(struct client_member, scrub, scrubbed_schema),
     F_UINT(struct client_member, silent_ms),
     F_UINT(struct client_member, away_ms),
@@ -422,7 +423,7 @@ static const struct {
     enum client_kind response;
     struct schema schema;
 } kinds[CLIENT_KINDS] = {
-#define CLIENT_KIND_ROW(id, answer, about, ...) {#id, CLIENT_##answer, {__VA_ARGS__}},
+#define CLIENT_KIND_ROW(id, response, about, ...) {#id, CLIENT_##response, {__VA_ARGS__}},
     CLIENT_MESSAGES(CLIENT_KIND_ROW)
 #undef CLIENT_KIND_ROW
 };
@@ -437,9 +438,9 @@ const char *client_kind_name(enum client_kind kind) {
     return kinds[kind].name;
 }
 
-enum client_kind client_response_kind(enum client_kind question) {
-    CHECK(question < CLIENT_KINDS);
-    return kinds[question].response;
+enum client_kind client_response_kind(enum client_kind request) {
+    CHECK(request < CLIENT_KINDS);
+    return kinds[request].response;
 }
 
 bool client_kind_is_keyed(enum client_kind kind) {

@@ -1,7 +1,7 @@
 /*
- * The LED and LACKS frames: the groups that the sender leads, or lacks chunks of, among those that the receiver has a
- * replica of. The format is [kind, first, [gap, term, ...], last]. It covers the groups first..last in ascending order,
- * and `gap` is the number of groups skipped before a row.
+ * The LED and MISSING_CHUNKS frames: the groups that the sender leads, or lacks chunks of, among those that the
+ * receiver has a replica of. The format is [kind, first, [gap, term, ...], last]. It covers the groups first..last in
+ * ascending order, and `gap` is the number of groups skipped before a row.
  */
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -22,8 +22,8 @@ void peer_led_begin(struct led_batch *b, struct buf *out, uint32_t first) {
     list_begin(b, out, PEER_LED, first);
 }
 
-void peer_lacks_begin(struct led_batch *b, struct buf *out, uint32_t first) {
-    list_begin(b, out, PEER_LACKS, first);
+void peer_missing_chunks_begin(struct led_batch *b, struct buf *out, uint32_t first) {
+    list_begin(b, out, PEER_MISSING_CHUNKS, first);
 }
 
 bool peer_led_add(struct led_batch *b, uint32_t group, uint64_t term) {
@@ -85,8 +85,8 @@ int peer_led_open(const uint8_t *frame, size_t size, struct led_reader *out) {
     return list_open(frame, size, PEER_LED, out);
 }
 
-int peer_lacks_open(const uint8_t *frame, size_t size, struct led_reader *out) {
-    return list_open(frame, size, PEER_LACKS, out);
+int peer_missing_chunks_open(const uint8_t *frame, size_t size, struct led_reader *out) {
+    return list_open(frame, size, PEER_MISSING_CHUNKS, out);
 }
 
 int peer_led_next(struct led_reader *rows, uint32_t *ret_group, uint64_t *ret_term) {

@@ -37,12 +37,12 @@ enum lane { LANE_CONTROL, LANE_BULK, LANES };
  * The journal records that hold votes and acknowledgements are numbered across incarnations. Peers remember the highest
  * number that they have seen, so they can detect a node whose disk has lost such records.
  */
-struct life {
+struct incarnation {
     uint64_t number; /* 0: none */
     uint64_t nonce;
 };
 struct incarnation_mark {
-    struct life life;
+    struct incarnation life;
     uint64_t record;
 };
 /* it holds no earlier votes or acknowledgements: all its old replica ids are tombstoned */
@@ -52,7 +52,7 @@ struct incarnation_mark {
     4 /* it lost acknowledged writes, or a peer reports so, and its replicas are not tombstoned yet */
 #define INCARNATION_FLAGS (INCARNATION_CLEAN | INCARNATION_COPY | INCARNATION_LOST_WRITES)
 struct incarnation_claim {
-    struct life life;
+    struct incarnation life;
     struct incarnation_mark from; /* the position of its journal at the start */
     unsigned flags;
 };
@@ -84,11 +84,11 @@ int hello_decode(const uint8_t *bytes, size_t size, struct hello *out);
     X(ROUTES, "the replicas of groups")                                                            \
     X(REQUEST, "a request; see below")                                                             \
     X(REPLY, "the response to a request")                                                          \
-    X(FAREWELL, "the last message to a removed member: its row")                                   \
+    X(REMOVAL_NOTICE, "the last message to a removed member: its row")                             \
     X(LED, "the groups that the sender leads")                                                     \
-    X(LIFE, "to the dialler of a control session: the verdict on its incarnation")                 \
+    X(INCARNATION, "to the dialler of a control session: the verdict on its incarnation")          \
     X(RECORD, "the sender's newest durable record; precedes the votes and acknowledgements in it") \
-    X(LACKS, "the groups whose replica on the sender is missing chunks")                           \
+    X(MISSING_CHUNKS, "the groups whose replica on the sender is missing chunks")                  \
     X(ADDRESS, "a member's signed address, which peers forward")                                   \
     X(MET, "the address at which the sender reached the receiver")                                 \
     X(OUTDATED, "refuses a handshake that does not show support for the swarm's protocol version") \
@@ -126,9 +126,9 @@ enum incarnation_verdict {
     INCARNATION_DUPLICATE_IS_COPY, /* the same, but the other runs on a copy, so the original need not yield */
     INCARNATION_VERDICTS
 };
-struct peer_life {
+struct peer_incarnation {
     enum incarnation_verdict verdict;
-    struct life life;              /* the claimed incarnation */
+    struct incarnation life;       /* the claimed incarnation */
     struct incarnation_mark heard; /* the newest mark seen from the node */
 };
 
@@ -152,7 +152,7 @@ struct peer_circuit {
     uint64_t id;
     enum lane lane;
 };
-struct peer_farewell {
+struct peer_removal_notice {
     uint64_t epoch;
     struct member row;
 };
@@ -175,7 +175,7 @@ struct peer_farewell {
     X(CHUNK_PUT, chunk_put, chunk_stored,                                                                              \
       "bulk lane; without bytes, checks whether the receiver has the chunk; NOT_FOUND: it does not")                   \
     X(CHUNK_GET, chunk_get, bytes, "the stored bytes; bulk lane. ABORTED: the chunk is lost")                          \
-    X(REPLICA_ASK, replica_request, replica_answer, "the replica's view of its group")                                 \
+    X(REPLICA_QUERY, replica_request, replica_response, "the replica's view of its group")                             \
     X(CENSUS, census_request, census, "the groups that the receiver leads, and those that include a given member")     \
     X(REPLICA_DEAD, replica_request, nothing,                                                                          \
       "the addressed replica does not exist; index: its tombstone; STALE: it is a voter that lost its state, so its "  \
@@ -194,7 +194,7 @@ struct peer_farewell {
     X(CODED_BUCKET, nothing, nothing, "some bucket is coded, so leaders should keep looking for chunks to convert")
 
 enum peer_op {
-#define PEER_OP_ENUM(id, asks, answers, about) OP_##id,
+#define PEER_OP_ENUM(id, request_type, response_type, about) OP_##id,
     PEER_REQUESTS(PEER_OP_ENUM)
 #undef PEER_OP_ENUM
         PEER_OPS
@@ -245,7 +245,7 @@ struct replica_request {
  * A replica's own view of its group. Nodes collect it to confirm reports that one node's word cannot justify: that a
  * replica was removed, that a term is very high, or that a replica is a voter.
  */
-struct replica_answer {
+struct replica_response {
     uint64_t replica; /* id of the responding replica */
     uint64_t term;
     struct raft_config config; /* committed */
@@ -340,38 +340,38 @@ struct census_request {
  * X(name, type) declares name_encode(), which appends a body, and name_decode(), which returns 0 or ERR_PROTOCOL.
  * Decoded pointers point into the input.
  */
-#define PEER_BODIES(X)                         \
-    X(hello, struct hello)                     \
-    X(relay, struct relay_request)             \
-    X(group_request, struct group_request)     \
-    X(group_route, struct group_route)         \
-    X(propose_reply, struct propose_reply)     \
-    X(replica_request, struct replica_request) \
-    X(replica_answer, struct replica_answer)   \
-    X(snapshot_piece, struct snapshot_piece)   \
-    X(chunk_put, struct chunk_put_request)     \
-    X(chunk_stored, struct chunk_stored)       \
-    X(chunk_get, struct chunk_get_request)     \
-    X(join_request, struct join_request)       \
-    X(join_reply, struct join_reply)           \
-    X(members_request, struct members_request) \
-    X(census_request, struct census_request)   \
-    X(census, struct census)                   \
-    X(proof_request, struct proof_request)     \
-    X(table_proof, struct table_proof)         \
-    X(node_versions, struct node_versions)     \
+#define PEER_BODIES(X)                           \
+    X(hello, struct hello)                       \
+    X(relay, struct relay_request)               \
+    X(group_request, struct group_request)       \
+    X(group_route, struct group_route)           \
+    X(propose_reply, struct propose_reply)       \
+    X(replica_request, struct replica_request)   \
+    X(replica_response, struct replica_response) \
+    X(snapshot_piece, struct snapshot_piece)     \
+    X(chunk_put, struct chunk_put_request)       \
+    X(chunk_stored, struct chunk_stored)         \
+    X(chunk_get, struct chunk_get_request)       \
+    X(join_request, struct join_request)         \
+    X(join_reply, struct join_reply)             \
+    X(members_request, struct members_request)   \
+    X(census_request, struct census_request)     \
+    X(census, struct census)                     \
+    X(proof_request, struct proof_request)       \
+    X(table_proof, struct table_proof)           \
+    X(node_versions, struct node_versions)       \
     X(member_row, struct member)
 /* X(id, name, type) declares name_frame() and name_decode(), the same for whole frames. */
-#define PEER_SIMPLE_FRAMES(X)                        \
-    X(PING, peer_ping, struct peer_ping)             \
-    X(REQUEST, peer_request, struct peer_request)    \
-    X(REPLY, peer_reply, struct peer_reply)          \
-    X(FAREWELL, peer_farewell, struct peer_farewell) \
-    X(LIFE, peer_life, struct peer_life)             \
-    X(RECORD, peer_record, struct peer_record)       \
-    X(ADDRESS, peer_address, struct peer_address)    \
-    X(MET, peer_met, struct peer_met)                \
-    X(OUTDATED, peer_outdated, struct peer_outdated) \
+#define PEER_SIMPLE_FRAMES(X)                                          \
+    X(PING, peer_ping, struct peer_ping)                               \
+    X(REQUEST, peer_request, struct peer_request)                      \
+    X(REPLY, peer_reply, struct peer_reply)                            \
+    X(REMOVAL_NOTICE, peer_removal_notice, struct peer_removal_notice) \
+    X(INCARNATION, peer_incarnation, struct peer_incarnation)          \
+    X(RECORD, peer_record, struct peer_record)                         \
+    X(ADDRESS, peer_address, struct peer_address)                      \
+    X(MET, peer_met, struct peer_met)                                  \
+    X(OUTDATED, peer_outdated, struct peer_outdated)                   \
     X(CIRCUIT, peer_circuit, struct peer_circuit)
 
 #define PEER_BODY_DECLARE(name, type)                   \
@@ -451,8 +451,8 @@ int peer_led_next(struct led_reader *r, uint32_t *ret_group, uint64_t *ret_term)
  * The groups whose replica on the sender is missing chunks, in the same format. Write them with peer_led_add(), passing
  * 1 as the term, and peer_led_end(). Read them with peer_led_next().
  */
-void peer_lacks_begin(struct led_batch *b, struct buf *out, uint32_t first);
-int peer_lacks_open(const uint8_t *frame, size_t size, struct led_reader *out);
+void peer_missing_chunks_begin(struct led_batch *b, struct buf *out, uint32_t first);
+int peer_missing_chunks_open(const uint8_t *frame, size_t size, struct led_reader *out);
 
 /*
  * Encodes the rows that changed after epoch `since`. If they do not fit into one message, the delta ends at an older

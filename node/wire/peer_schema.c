@@ -12,10 +12,11 @@
 
 /* ---- incarnations ------------------------------------------------------------------------------------------------ */
 
-static const struct field life_fields[] = {F_UINT(struct life, number), F_UINT(struct life, nonce)};
-static const struct schema life_schema = {SCHEMA(struct life, life_fields)};
+static const struct field incarnation_fields[] = {F_UINT(struct incarnation, number),
+                                                  F_UINT(struct incarnation, nonce)};
+static const struct schema incarnation_schema = {SCHEMA(struct incarnation, incarnation_fields)};
 
-static const struct field mark_fields[] = {F_PART(struct incarnation_mark, life, life_schema),
+static const struct field mark_fields[] = {F_PART(struct incarnation_mark, life, incarnation_schema),
                                            F_UINT(struct incarnation_mark, record)};
 static const struct schema mark_schema = {SCHEMA(struct incarnation_mark, mark_fields)};
 
@@ -23,7 +24,7 @@ static const struct field hello_fields[] = {
     F_RANGE(struct hello, role, 0, HELLO_TRIAL),
     F_RANGE(struct hello, lane, 0, LANES - 1),
     F_FIXED(struct hello, id),
-    F_PART(struct hello, claim.life, life_schema),
+    F_PART(struct hello, claim.life, incarnation_schema),
     F_PART(struct hello, claim.from, mark_schema),
     F_RANGE(struct hello, claim.flags, 0, INCARNATION_FLAGS),
     F_UINT(struct hello, protocol_newest),
@@ -37,10 +38,10 @@ static const struct field circuit_fields[] = {F_NONZERO(struct peer_circuit, id)
                                               F_RANGE(struct peer_circuit, lane, 0, LANES - 1)};
 const struct schema peer_circuit_schema = {SCHEMA(struct peer_circuit, circuit_fields)};
 
-static const struct field peer_life_fields[] = {F_RANGE(struct peer_life, verdict, 0, INCARNATION_VERDICTS - 1),
-                                                F_PART(struct peer_life, life, life_schema),
-                                                F_PART(struct peer_life, heard, mark_schema)};
-const struct schema peer_life_schema = {SCHEMA(struct peer_life, peer_life_fields)};
+static const struct field peer_incarnation_fields[] = {
+    F_RANGE(struct peer_incarnation, verdict, 0, INCARNATION_VERDICTS - 1),
+    F_PART(struct peer_incarnation, life, incarnation_schema), F_PART(struct peer_incarnation, heard, mark_schema)};
+const struct schema peer_incarnation_schema = {SCHEMA(struct peer_incarnation, peer_incarnation_fields)};
 
 static const struct field outdated_fields[] = {F_UINT(struct peer_outdated, protocol_active)};
 const struct schema peer_outdated_schema = {SCHEMA(struct peer_outdated, outdated_fields)};
@@ -115,10 +116,10 @@ static const struct field replica_request_fields[] = {F_UINT(struct replica_requ
                                                       F_UINT(struct replica_request, index)};
 const struct schema replica_request_schema = {SCHEMA(struct replica_request, replica_request_fields)};
 
-static const struct field replica_answer_fields[] = {F_NONZERO(struct replica_answer, replica),
-                                                     F_UINT(struct replica_answer, term),
-                                                     F_OWN(struct replica_answer, config, field_config)};
-const struct schema replica_answer_schema = {SCHEMA(struct replica_answer, replica_answer_fields)};
+static const struct field replica_response_fields[] = {F_NONZERO(struct replica_response, replica),
+                                                       F_UINT(struct replica_response, term),
+                                                       F_OWN(struct replica_response, config, field_config)};
+const struct schema replica_response_schema = {SCHEMA(struct replica_response, replica_response_fields)};
 
 /* A log entry's term never exceeds the current term, and the configuration is part of the snapshot. */
 static bool snapshot_valid(const void *value) {
@@ -185,14 +186,15 @@ const struct schema member_row_schema = {SCHEMA(struct member, row_fields), .lat
 static const struct schema numbered_schema = {SCHEMA(struct member, row_fields), .later = ROW_LATER,
                                               .valid = numbered_valid};
 
-static bool farewell_valid(const void *value) {
-    const struct peer_farewell *f = value;
+static bool removal_notice_valid(const void *value) {
+    const struct peer_removal_notice *f = value;
     return f->row.state == MEMBER_GONE && f->row.changed <= f->epoch;
 }
 
-static const struct field farewell_fields[] = {F_UINT(struct peer_farewell, epoch),
-                                               F_STRUCT(struct peer_farewell, row, numbered_schema)};
-const struct schema peer_farewell_schema = {SCHEMA(struct peer_farewell, farewell_fields), .valid = farewell_valid};
+static const struct field removal_notice_fields[] = {F_UINT(struct peer_removal_notice, epoch),
+                                                     F_STRUCT(struct peer_removal_notice, row, numbered_schema)};
+const struct schema peer_removal_notice_schema = {SCHEMA(struct peer_removal_notice, removal_notice_fields),
+                                                  .valid = removal_notice_valid};
 
 static bool address_valid(const void *value) {
     const struct peer_address *a = value;

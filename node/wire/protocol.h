@@ -19,7 +19,7 @@
  * its row (I16). */
 #define FEATURES(X)                                         \
     X(VERSION_CHECKS, 7, "checking the versions of peers")  \
-    X(PAST_TIMES, 7, "reading files as of a past time")     \
+    X(VERSION_TIMES, 7, "reading files as of a past time")  \
     X(CHUNK_FILES, 8, "storing chunks in several files")    \
     X(RELAYS, 8, "relaying between nodes behind NAT")       \
     X(HOSTS, 8, "placement by host")                        \

@@ -51,7 +51,7 @@ static void put_message(struct buf *out, uint32_t group, const struct raft_messa
     cbor_put_uint(out, group);
     cbor_put_uint(out, m->kind);
     cbor_put_bool(out, m->reject);
-    cbor_put_uint(out, m->lack);
+    cbor_put_uint(out, m->missing);
     cbor_put_uint(out, m->from);
     cbor_put_uint(out, m->to);
     cbor_put_uint(out, m->term);
@@ -173,7 +173,7 @@ static bool kind_is_reply(enum raft_message_kind kind) {
            kind == RAFT_HEARTBEAT_REPLY;
 }
 
-static bool kind_tells_lack(enum raft_message_kind kind) {
+static bool kind_reports_missing(enum raft_message_kind kind) {
     return kind == RAFT_APPEND_REPLY || kind == RAFT_HEARTBEAT_REPLY;
 }
 
@@ -183,7 +183,7 @@ static int get_message(struct raft_batch_reader *r, uint32_t *ret_group) {
     *ret_group = field_get_u32(&r->in);
     m->kind = (enum raft_message_kind)cbor_get_uint(&r->in, RAFT_MESSAGE_KINDS - 1);
     m->reject = cbor_get_bool(&r->in);
-    m->lack = (uint8_t)cbor_get_uint(&r->in, RAFT_EMPTY);
+    m->missing = (uint8_t)cbor_get_uint(&r->in, RAFT_EMPTY);
     m->from = cbor_get_uint(&r->in, UINT64_MAX);
     m->to = cbor_get_uint(&r->in, UINT64_MAX);
     m->term = cbor_get_uint(&r->in, UINT64_MAX);
@@ -194,7 +194,7 @@ static int get_message(struct raft_batch_reader *r, uint32_t *ret_group) {
     cbor_require(&r->in, m->from != 0);
     cbor_require(&r->in, m->to != 0);
     cbor_require(&r->in, !m->reject || kind_is_reply(m->kind));
-    cbor_require(&r->in, m->lack == RAFT_INTACT || kind_tells_lack(m->kind));
+    cbor_require(&r->in, m->missing == RAFT_INTACT || kind_reports_missing(m->kind));
     return r->in.error ? r->in.error : get_entries(r);
 }
 

@@ -146,13 +146,13 @@ static bool steps_conflict(const struct space_step *a, const struct space_step *
     return space_keys_overlap(&x, &y);
 }
 
-static bool lacks_grant(const struct space_step *steps, uint32_t count, const struct space_step *s) {
-    bool asks =
+static bool has_no_grant(const struct space_step *steps, uint32_t count, const struct space_step *s) {
+    bool has_request =
         s->when != SPACE_IF && (s->kind == SPACE_PUT || s->kind == SPACE_PUT_SEQUENTIAL) && s->number == LEASE_NEW;
-    for (uint32_t i = 0; i < count && asks; i++) {
-        asks = steps[i].when != s->when || steps[i].kind != SPACE_GRANT;
+    for (uint32_t i = 0; i < count && has_request; i++) {
+        has_request = steps[i].when != s->when || steps[i].kind != SPACE_GRANT;
     }
-    return asks;
+    return has_request;
 }
 
 static bool steps_exceed(const struct space_step *steps, uint32_t count, struct space_excess *out) {
@@ -179,7 +179,7 @@ const char *space_steps_refusal(const struct space_step *steps, uint32_t count) 
         if (!step_valid(&steps[i])) {
             return "an operation is invalid";
         }
-        if (lacks_grant(steps, count, &steps[i])) {
+        if (has_no_grant(steps, count, &steps[i])) {
             return "a key uses a new lease, but the transaction grants none";
         }
         for (uint32_t j = 0; j < i; j++) {
@@ -242,10 +242,10 @@ void space_response_encode(const struct space_response *a, struct space_bytes ro
     buf_append(out, rows.bytes, rows.size);
 }
 
-int space_response_decode(struct space_bytes answer, struct space_response *out, struct rows_reader *ret_rows) {
+int space_response_decode(struct space_bytes response, struct space_response *out, struct rows_reader *ret_rows) {
     struct cbor_reader r;
     struct space_response a = {0};
-    cbor_reader_init(&r, answer.bytes, answer.size);
+    cbor_reader_init(&r, response.bytes, response.size);
     cbor_expect_array(&r, schema_items(&encoded_schema));
     schema_get(&encoded_schema, &r, &a);
     schema_get_rows(&encoded_schema, &r, ret_rows);

@@ -161,7 +161,7 @@ struct space_response {
 /* space_response_encode() takes `count` rows as the concatenated output of space_row_encode(). */
 void space_row_encode(const struct space_row *row, struct buf *out);
 void space_response_encode(const struct space_response *a, struct space_bytes rows, uint32_t count, struct buf *out);
-int space_response_decode(struct space_bytes answer, struct space_response *out, struct rows_reader *ret_rows);
+int space_response_decode(struct space_bytes response, struct space_response *out, struct rows_reader *ret_rows);
 extern const struct schema space_response_schema, space_step_schema, space_row_schema, space_keys_schema;
 
 /* ---- the state of a space ---- */

@@ -45,7 +45,7 @@ void fault_set_pace(struct plan *p) {
     }
 }
 
-static void say_pace(struct plan_fault *f) {
+static void describe_pace(struct plan_fault *f) {
     if (f->everywhere) {
         plan_describe(f, "all nodes");
     } else {
@@ -75,7 +75,7 @@ void begin_slow_disk(struct plan_fault *f) {
     f->slow_factor = (uint32_t)prng_range(&f->prng, 2, 500);
     f->everywhere = prng_chance(&f->prng, 400000);
     fault_set_pace(f->plan);
-    say_pace(f);
+    describe_pace(f);
 }
 
 /*
@@ -88,7 +88,7 @@ void begin_ambush(struct plan_fault *f) {
     f->slow_envs = 1u << (f->plan->hunting ? DISK_LOG : draw_env(f, 600000));
     f->slow_factor = (uint32_t)prng_range(&f->prng, 1, 400);
     fault_set_pace(f->plan);
-    say_pace(f);
+    describe_pace(f);
 }
 
 /*
@@ -99,11 +99,11 @@ static void strike(struct plan_fault *f) {
     f->slow_envs = f->plan->hunting ? f->slow_envs : 0; /* A slow log delays the next leader's first commit. */
     fault_set_pace(f->plan);
     plan_describe(f, "a put is acknowledged: ");
-    uint64_t whom = prng_below(&f->prng, 100), aim = prng_u64(&f->prng);
+    uint64_t choice = prng_below(&f->prng, 100), aim = prng_u64(&f->prng);
     uint32_t any = fault_any_host(f);
-    if (f->plan->hunting || whom < 30) {
+    if (f->plan->hunting || choice < 30) {
         plan_crash(f, plan_leader(f->plan, aim, any), SIM_CRASH_POWER, plan_lasting(f));
-    } else if (whom < 80) {
+    } else if (choice < 80) {
         begin_blackout(f);
     } else {
         plan_crash(f, any, SIM_CRASH_POWER, plan_lasting(f));
@@ -146,7 +146,7 @@ void begin_commit(struct plan_fault *f) {
     f->until_us = 0;
 }
 
-static void set_room(struct plan_fault *f, uint32_t host, bool by_others, uint64_t left) {
+static void set_free_space(struct plan_fault *f, uint32_t host, bool by_others, uint64_t left) {
     if (by_others) {
         sim_disk_fill(plan_host(f->plan, host), left);
     } else {
@@ -172,7 +172,7 @@ void begin_full_disk(struct plan_fault *f) {
         if (f->everywhere || host == f->host) {
             sim_disk_pin_pages(plan_host(f->plan, host), pinned);
             sim_disk_refuse_holes(plan_host(f->plan, host), no_holes);
-            set_room(f, host, by_others, left);
+            set_free_space(f, host, by_others, left);
         }
     }
     if (f->everywhere) {

@@ -37,7 +37,7 @@ uint64_t fault_keeps_us(const struct plan_fault *f) {
     if (f->kind == PLAN_TURNOVER) {
         return FAULT_TURNOVER_US;
     }
-    return f->kind == PLAN_LOST_DISK || f->kind == PLAN_TWIN ? FAULT_LOSE_US : 0;
+    return f->kind == PLAN_LOST_DISK || f->kind == PLAN_CLONE ? FAULT_LOSE_US : 0;
 }
 
 /* ---- processes and power ----------------------------------------------------------------------------------------- */
@@ -212,7 +212,7 @@ uint32_t fault_join_vacant(struct plan *p) {
     for (uint32_t number = 1; number <= p->swarm->count; number++) {
         struct swarm_node *n = swarm_node(p->swarm, number);
         if (swarm_present(p->swarm, number) || sim_host_up(n->host) || operator_joining(&p->sim_operator, number) ||
-            n->twin != 0 || n->exited_as_clone) { /* An original that exited will get its clone's directory. */
+            n->clone_of != 0 || n->exited_as_clone) { /* An original that exited will get its clone's directory. */
             continue;
         }
         if (n->left) {
@@ -437,9 +437,9 @@ void begin_records(struct plan_fault *f) {
 /* Returns a host that is down and belongs to no member, or 0. */
 static uint32_t vacant_host(struct plan *p) {
     for (uint32_t number = 1; number <= p->swarm->count; number++) {
-        bool nobody = !swarm_present(p->swarm, number) && !operator_joining(&p->sim_operator, number) &&
-                      swarm_node(p->swarm, number)->twin == 0 && !swarm_node(p->swarm, number)->exited_as_clone;
-        if (nobody && !sim_host_up(plan_host(p, number))) {
+        bool absent = !swarm_present(p->swarm, number) && !operator_joining(&p->sim_operator, number) &&
+                      swarm_node(p->swarm, number)->clone_of == 0 && !swarm_node(p->swarm, number)->exited_as_clone;
+        if (absent && !sim_host_up(plan_host(p, number))) {
             return number;
         }
     }
@@ -450,12 +450,12 @@ static uint32_t vacant_host(struct plan *p) {
  * Starts a clone. The original keeps running, and may be isolated for a while. The only relay gets no clone, which
  * could replace it at an address that the nodes behind NAT cannot learn or reach.
  */
-static void start_twin(struct plan_fault *f) {
+static void start_clone(struct plan_fault *f) {
     struct plan *p = f->plan;
     uint32_t host = vacant_host(p);
     const struct swarm_node *n = swarm_node(p->swarm, f->host);
     if (host == 0 || !n->ready || !may_lose(p, f->host) || nat_needs(p->swarm, f->host) || fault_forging(p, f)) {
-        fault_step_after(f, start_twin, FAULT_LOSE_AGAIN_US);
+        fault_step_after(f, start_clone, FAULT_LOSE_AGAIN_US);
         return;
     }
     if (swarm_node(p->swarm, host)->left) {
@@ -475,9 +475,9 @@ static void start_twin(struct plan_fault *f) {
     plan_publish(f);
 }
 
-void begin_twin(struct plan_fault *f) {
+void begin_clone(struct plan_fault *f) {
     plan_describe(f, "of node %" PRIu32 ", when it can be spared", f->host);
-    fault_step_after(f, start_twin, 0);
+    fault_step_after(f, start_clone, 0);
 }
 
 void begin_lost_disk(struct plan_fault *f) {

@@ -170,7 +170,7 @@ void fault_set_links(struct plan *p) {
     }
 }
 
-static void say_links(struct plan_fault *f) {
+static void describe_links(struct plan_fault *f) {
     if (f->everywhere) {
         plan_describe(f, "all links");
     } else {
@@ -193,7 +193,7 @@ void begin_lossy(struct plan_fault *f) {
     f->everywhere = prng_chance(&f->prng, 300000);
     f->linked = true;
     fault_set_links(f->plan);
-    say_links(f);
+    describe_links(f);
 }
 
 /* A distant host: high latency without loss. Half of such links also have little bandwidth. */
@@ -204,7 +204,7 @@ void begin_far(struct plan_fault *f) {
     f->everywhere = false;
     f->linked = true;
     fault_set_links(f->plan);
-    say_links(f);
+    describe_links(f);
 }
 
 void begin_resets(struct plan_fault *f) {

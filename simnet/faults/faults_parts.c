@@ -21,7 +21,7 @@
 #define CHUNKS (1u << DISK_CHUNKS)
 
 static const struct {
-    const char *what;
+    const char *description;
     unsigned envs;
     bool key;
     bool older;   /* The store is replaced by an older copy, instead of removed. */
@@ -121,7 +121,7 @@ static void try_step(struct plan_fault *f) {
 static void take(struct plan_fault *f, size_t which) {
     struct swarm *w = f->plan->swarm;
     go_down(f);
-    plan_describe(f, "node %" PRIu32 ": %s", f->host, cases[which].what);
+    plan_describe(f, "node %" PRIu32 ": %s", f->host, cases[which].description);
     plan_publish(f);
     f->held = sim_disk_copy(node_of(f)->host);
     if (cases[which].older) {

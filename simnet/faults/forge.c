@@ -69,7 +69,7 @@ void forge_raft(struct swarm *w, uint32_t host, uint32_t to, uint32_t group, con
     }
 }
 
-static void heard(void *ctx, int status, const uint8_t *body, size_t size) {
+static void on_message(void *ctx, int status, const uint8_t *body, size_t size) {
     (void)ctx;
     (void)status;
     (void)body;
@@ -80,7 +80,7 @@ void forge_request(struct swarm *w, uint32_t host, uint32_t to, enum lane lane, 
                    const struct buf *body) {
     struct peers *p = forge_peers(w, host);
     if (p) {
-        (void)peers_request(p, swarm_node(w, to)->number, lane, op, body, FORGE_TIMEOUT_MS, heard, NULL);
+        (void)peers_request(p, swarm_node(w, to)->number, lane, op, body, FORGE_TIMEOUT_MS, on_message, NULL);
     }
 }
 
@@ -144,7 +144,7 @@ static struct raft_entry *an_entry(const struct drawn *d, uint64_t index, uint64
 
 static void draw_raft(struct drawn *d) {
     struct raft_message m = {.kind = (enum raft_message_kind)prng_below(d->prng, RAFT_MESSAGE_KINDS)};
-    bool answers = m.kind == RAFT_PREVOTE_REPLY || m.kind == RAFT_VOTE_REPLY || m.kind == RAFT_APPEND_REPLY;
+    bool is_reply = m.kind == RAFT_PREVOTE_REPLY || m.kind == RAFT_VOTE_REPLY || m.kind == RAFT_APPEND_REPLY;
     struct raft_entry *entries[1];
     m.from = an_id(d);
     m.to = replica_at(d);
@@ -154,7 +154,7 @@ static void draw_raft(struct drawn *d) {
     m.log_term = m.log_term < m.term ? m.log_term : m.term;
     m.commit = about(d, d->seen.commit);
     m.context = prng_chance(d->prng, 500000) ? prng_below(d->prng, 3) : far(d->prng);
-    m.reject = answers && prng_chance(d->prng, 500000);
+    m.reject = is_reply && prng_chance(d->prng, 500000);
     m.entries = entries;
     if (m.kind == RAFT_APPEND && m.index < UINT64_MAX && prng_chance(d->prng, 700000)) {
         entries[m.entry_count++] = an_entry(d, m.index + 1, m.term);
@@ -179,8 +179,8 @@ static void draw_create(struct drawn *d) {
     replica_op(d, OP_REPLICA_CREATE);
 }
 
-static void draw_question(struct drawn *d) {
-    replica_op(d, prng_chance(d->prng, 500000) ? OP_REPLICA_CHUNKS : OP_REPLICA_ASK);
+static void draw_request(struct drawn *d) {
+    replica_op(d, prng_chance(d->prng, 500000) ? OP_REPLICA_CHUNKS : OP_REPLICA_QUERY);
 }
 
 static void draw_snapshot(struct drawn *d) {
@@ -243,7 +243,7 @@ static void draw_ping(struct drawn *d) {
     }
 }
 
-static void draw_farewell(struct drawn *d) {
+static void draw_removal_notice(struct drawn *d) {
     const struct members *table = node_members(swarm_node(d->swarm, d->to)->node);
     const struct member *found = members_find(table, swarm_node(d->swarm, d->to)->number);
     struct buf *out = found ? control(d->swarm, d->host, d->to) : NULL;
@@ -252,7 +252,7 @@ static void draw_farewell(struct drawn *d) {
         uint64_t epoch = members_epoch(table) + 1;
         row.state = MEMBER_GONE;
         row.changed = epoch;
-        peer_farewell_frame(&(const struct peer_farewell){epoch, row}, out);
+        peer_removal_notice_frame(&(const struct peer_removal_notice){epoch, row}, out);
     }
 }
 
@@ -307,10 +307,10 @@ static const struct {
     const char *name;
     uint32_t weight;
     void (*draw)(struct drawn *d);
-} kinds[] = {{"raft", 30, draw_raft},        {"remove", 10, draw_remove},    {"create", 10, draw_create},
-             {"question", 2, draw_question}, {"snapshot", 8, draw_snapshot}, {"routes", 6, draw_routes},
-             {"led", 3, draw_led},           {"ping", 4, draw_ping},         {"farewell", 1, draw_farewell},
-             {"reply", 3, draw_reply},       {"chunk", 4, draw_chunk},       {"garbage", 3, draw_garbage}};
+} kinds[] = {{"raft", 30, draw_raft},       {"remove", 10, draw_remove},    {"create", 10, draw_create},
+             {"question", 2, draw_request}, {"snapshot", 8, draw_snapshot}, {"routes", 6, draw_routes},
+             {"led", 3, draw_led},          {"ping", 4, draw_ping},         {"farewell", 1, draw_removal_notice},
+             {"reply", 3, draw_reply},      {"chunk", 4, draw_chunk},       {"garbage", 3, draw_garbage}};
 
 #define KINDS (sizeof(kinds) / sizeof(kinds[0]))
 

@@ -13,8 +13,8 @@
 
 #define PLAN_WATCH_US (500 * SIM_MS)
 #define PLAN_HASTENED_US SIM_SECOND
-#define PLAN_FIERCE 120000 /* Chance, in millionths, that a seed has faults in rapid succession. */
-#define PLAN_LATE_MAX 2    /* Most hosts that join after the faults have begun. */
+#define PLAN_INTENSE 120000 /* Chance, in millionths, that a seed has faults in rapid succession. */
+#define PLAN_LATE_MAX 2     /* Most hosts that join after the faults have begun. */
 #define PLAN_LINE_SIZE (PLAN_TEXT_SIZE + 80)
 
 /* Random streams of the purpose PRNG_SCENARIO + 1. Stream 0 draws the seed's profile. */
@@ -56,10 +56,10 @@ void plan_describe(struct plan_fault *f, const char *format, ...) {
     va_end(args);
 }
 
-static void tell(struct plan *p, const char *line) {
+static void log_line(struct plan *p, const char *line) {
     sim_note(p->swarm->sim, "%s", line);
-    if (p->tell) {
-        p->tell(p->tell_ctx, sim_now_us(p->swarm->sim), line);
+    if (p->log_line) {
+        p->log_line(p->log_ctx, sim_now_us(p->swarm->sim), line);
     }
 }
 
@@ -71,7 +71,7 @@ void plan_publish(struct plan_fault *f) {
     }
     snprintf(line, sizeof(line), "#%" PRIu32 " %s: %s%s", f->number, fault_name(f->kind), f->text, until);
     f->text[0] = '\0';
-    tell(f->plan, line);
+    log_line(f->plan, line);
 }
 
 /* ---- crashes and restarts ---------------------------------------------------------------------------------------- */
@@ -235,9 +235,9 @@ static void draw_profile(struct plan *p) {
         p->weights[i] = prng_chance(&prng, 700000) ? fault_weight((enum plan_kind)i) : 0;
     }
     p->weights[PLAN_KILL]++; /* Keeps the sum of the weights above 0. */
-    bool fierce = prng_chance(&prng, PLAN_FIERCE);
+    bool intense = prng_chance(&prng, PLAN_INTENSE);
     p->pace_us =
-        fierce ? prng_range(&prng, 300 * SIM_MS, 2 * SIM_SECOND) : prng_range(&prng, 2 * SIM_SECOND, 20 * SIM_SECOND);
+        intense ? prng_range(&prng, 300 * SIM_MS, 2 * SIM_SECOND) : prng_range(&prng, 2 * SIM_SECOND, 20 * SIM_SECOND);
     p->lasting_us = prng_range(&prng, 1 * SIM_SECOND, 12 * SIM_SECOND);
     draw_founders(p, &prng);
 }
@@ -321,5 +321,5 @@ void plan_heal(struct plan *p) {
             operator_join(&p->sim_operator, number);
         }
     }
-    tell(p, "everything is healed");
+    log_line(p, "everything is healed");
 }

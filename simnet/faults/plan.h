@@ -53,7 +53,7 @@
     X(JOIN, join, "join", 3)                                                                    \
     X(DRAIN, drain, "drain", 2)                                                                 \
     X(OLD_COPY, old_copy, "old-copy", 3) /* a disk is rolled back */                            \
-    X(TWIN, twin, "twin", 3)             /* a clone starts beside the original */               \
+    X(CLONE, clone, "twin", 3)           /* a clone starts beside the original */               \
     X(RECORDS, records, "records", 3)    /* journal records fail their checksums */             \
     X(LOST_DISK, lost_disk, "lost-disk", 3)                                                     \
     X(PARTS, parts, "parts", 3)             /* parts of a directory are missing or older */     \
@@ -133,8 +133,8 @@ struct plan {
     uint32_t (*aim)(void *ctx, uint64_t random);
     void *aim_ctx;
     /* Optional. Receives each line of the schedule, such as "#7 isolate: node 3, until 12.500". */
-    void (*tell)(void *ctx, uint64_t now_us, const char *line);
-    void *tell_ctx;
+    void (*log_line)(void *ctx, uint64_t now_us, const char *line);
+    void *log_ctx;
     struct sim_link *links; /* The links' original settings. */
     uint32_t counts[PLAN_KINDS];
 };

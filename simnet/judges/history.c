@@ -75,7 +75,7 @@ size_t history_call(struct history *h, uint32_t name, const struct user_request 
 
 /* Classifies a response. Only success, ERR_NOT_FOUND and ERR_PRECONDITION determine the outcome. */
 static enum register_result outcome(const struct register_op *op, const struct user_result *result) {
-    if (!result->answered) {
+    if (!result->responded) {
         return REGISTER_UNKNOWN;
     }
     switch (result->status) {
@@ -95,14 +95,14 @@ void history_return(struct history *h, uint32_t name, size_t op_index, const str
     CHECK(name < h->name_count && op_index < n->count);
     struct register_op *op = &n->ops[op_index];
     op->result = outcome(op, result);
-    if (result->status == ERR_FULL || (!result->answered && result->status == ERR_UNREACHABLE)) {
+    if (result->status == ERR_FULL || (!result->responded && result->status == ERR_UNREACHABLE)) {
         op->kind = REGISTER_GET; /* It was rejected or never sent, so it cannot take effect. */
     }
     if (op->result == REGISTER_UNKNOWN) {
-        h->unanswered++;
+        h->pending++;
         return;
     }
-    h->answered++;
+    h->responded++;
     op->return_us = sim_now_us(h->sim);
     if (op->result == REGISTER_DONE && op->kind != REGISTER_REMOVE) {
         op->version = version_number(result->version);
@@ -116,8 +116,8 @@ void history_return(struct history *h, uint32_t name, size_t op_index, const str
 void history_acknowledge(struct history *h, uint32_t name, size_t op) {
     struct history_name *n = &h->names[name];
     CHECK(name < h->name_count && op < n->count && n->ops[op].kind == REGISTER_PUT);
-    n->promised = true;
-    n->promised_op = op;
+    n->acknowledged = true;
+    n->acknowledged_op = op;
 }
 
 bool history_stored(const struct history *h, uint32_t name, const uint8_t version[16]) {
@@ -135,18 +135,18 @@ bool history_stored(const struct history *h, uint32_t name, const uint8_t versio
 bool history_is_current(const struct history *h, uint32_t name) {
     const struct history_name *n = &h->names[name];
     CHECK(name < h->name_count);
-    uint64_t since = n->promised ? n->ops[n->promised_op].call_us : 0;
-    for (size_t i = 0; i < n->count && n->promised; i++) {
+    uint64_t since = n->acknowledged ? n->ops[n->acknowledged_op].call_us : 0;
+    for (size_t i = 0; i < n->count && n->acknowledged; i++) {
         const struct register_op *other = &n->ops[i];
-        bool answered = other->return_us != LINEAR_NEVER;
-        bool later = answered ? other->return_us >= since : other->call_us + HISTORY_LATE_US > since;
+        bool responded = other->return_us != LINEAR_NEVER;
+        bool later = responded ? other->return_us >= since : other->call_us + HISTORY_LATE_US > since;
         bool changes =
             other->kind != REGISTER_GET && other->result != REGISTER_REFUSED && other->result != REGISTER_MISSING;
-        if (i != n->promised_op && changes && later) {
+        if (i != n->acknowledged_op && changes && later) {
             return false;
         }
     }
-    return n->promised;
+    return n->acknowledged;
 }
 
 void history_listed(struct history *h, uint32_t name, uint64_t call_us, const uint8_t *version) {

@@ -14,16 +14,16 @@ struct history_name {
     char text[USER_NAME_SIZE];
     struct register_op *ops;
     size_t count, capacity;
-    uint8_t version[16]; /* The version seen last, or zeros. */
-    bool promised;       /* A put has been acknowledged. */
-    size_t promised_op;  /* Index of the last such put. */
+    uint8_t version[16];    /* The version seen last, or zeros. */
+    bool acknowledged;      /* A put has been acknowledged. */
+    size_t acknowledged_op; /* Index of the last such put. */
 };
 
 struct history {
     struct sim *sim;
     struct history_name names[HISTORY_NAMES_MAX];
     uint32_t name_count;
-    uint64_t answered, unanswered;
+    uint64_t responded, pending;
 };
 
 void history_init(struct history *h, struct sim *s);

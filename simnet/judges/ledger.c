@@ -157,10 +157,10 @@ static const char *commit_config(struct ledger *l, const struct raft_entry *e) {
     if (raft_config_decode(e->data, e->size, e->index, &next) != 0) {
         return "a configuration is committed that cannot be decoded";
     }
-    const char *trouble = l->rescued ? NULL : check_step(ledger_config(l), &next);
+    const char *violation = l->rescued ? NULL : check_step(ledger_config(l), &next);
     l->rescued = false;
     push_config(l, &next);
-    return trouble;
+    return violation;
 }
 
 /* ---- commits ----------------------------------------------------------------------------------------------------- */

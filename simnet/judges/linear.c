@@ -6,7 +6,7 @@
 #include "crypto/check.h"
 #include "simnet/world/prng.h"
 
-#define NOBODY UINT32_MAX
+#define NO_OWNER UINT32_MAX
 
 /* A call or a return, in a list ordered by time. */
 struct entry {
@@ -139,11 +139,11 @@ static void placed_flip(struct search *s, uint32_t op) {
 /* Orders interchangeable operations by call time. The earliest can replace any other, so it is placed first. */
 static void find_stand_ins(struct search *s) {
     for (uint32_t i = 0; i < s->count; i++) {
-        uint32_t found = NOBODY;
+        uint32_t found = NO_OWNER;
         for (uint32_t j = 0; j < s->count && s->model->alike && is_unknown(s, i); j++) {
             uint64_t call_us = s->spans[j].call_us;
             bool before = call_us < s->spans[i].call_us || (call_us == s->spans[i].call_us && j < i);
-            if (before && is_unknown(s, j) && (found == NOBODY || call_us >= s->spans[found].call_us) &&
+            if (before && is_unknown(s, j) && (found == NO_OWNER || call_us >= s->spans[found].call_us) &&
                 s->model->alike(s->history, i, j)) {
                 found = j;
             }
@@ -222,7 +222,7 @@ static bool try_place(struct search *s, struct entry *call) {
     uint64_t state;
     uint32_t first = s->stand_in[call->op];
     if (!step(s, s->state, call->op, &state) || wasted(s, call->op, state) || strands(s, state) ||
-        (first != NOBODY && !linear_placed(&s->row[ROW_PLACED], first))) {
+        (first != NO_OWNER && !linear_placed(&s->row[ROW_PLACED], first))) {
         return false;
     }
     bool unknown = is_unknown(s, call->op);

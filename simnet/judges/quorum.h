@@ -6,9 +6,9 @@
 
 /*
  * Returns whether `has` holds for a majority of the voters, and in a joint configuration also of the old voters. If one
- * of two voters is tombstoned (`buried`), the other alone is a majority.
+ * of two voters is tombstoned (`is_tombstoned`), the other alone is a majority.
  */
 bool quorum_has(const struct raft_config *c, bool (*has)(void *ctx, uint64_t id),
-                bool (*buried)(void *ctx, uint64_t id), void *ctx);
+                bool (*is_tombstoned)(void *ctx, uint64_t id), void *ctx);
 
 #endif

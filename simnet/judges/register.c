@@ -4,7 +4,7 @@
 
 #include "crypto/check.h"
 
-#define NOBODY UINT32_MAX /* The state of an absent file. Any other state is the index of the current put. */
+#define NO_OWNER UINT32_MAX /* The state of an absent file. Any other state is the index of the current put. */
 
 /* Facts about one operation, computed before the search. */
 struct register_hint {
@@ -32,14 +32,14 @@ static bool versions_agree(uint64_t a, uint64_t b) {
 static bool condition_may(const struct register_history *h, uint64_t state, uint32_t index, bool want_false) {
     const struct register_op *op = &h->ops[index];
     uint32_t wanted = h->hints[index].wanted;
-    bool absent = state == NOBODY;
+    bool absent = state == NO_OWNER;
     if (op->condition == REGISTER_ANY) {
         return !want_false;
     }
     if (op->condition == REGISTER_ABSENT) {
         return absent != want_false;
     }
-    if (wanted != NOBODY) {
+    if (wanted != NO_OWNER) {
         return (state == wanted) != want_false;
     }
     uint64_t there = absent ? 0 : h->ops[state].version;
@@ -58,10 +58,10 @@ static bool may_see(const struct register_op *get, const struct register_op *put
 static bool restore(const struct register_history *h, uint32_t index, uint64_t *state) {
     uint32_t wanted = h->hints[index].wanted;
     if (h->ops[index].result == REGISTER_MISSING) {
-        return *state != wanted || wanted == NOBODY;
+        return *state != wanted || wanted == NO_OWNER;
     }
     *state = wanted;
-    return wanted != NOBODY;
+    return wanted != NO_OWNER;
 }
 
 static bool step(const void *history, uint32_t index, uint64_t *state) {
@@ -72,18 +72,18 @@ static bool step(const void *history, uint32_t index, uint64_t *state) {
         return restore(h, index, state);
     }
     if (op->result == REGISTER_MISSING) {
-        return before == NOBODY;
+        return before == NO_OWNER;
     }
     if (op->kind == REGISTER_GET) {
-        return op->result != REGISTER_UNKNOWN && before != NOBODY && may_see(op, &h->ops[before]);
+        return op->result != REGISTER_UNKNOWN && before != NO_OWNER && may_see(op, &h->ops[before]);
     }
     if (op->result == REGISTER_REFUSED) {
         return condition_may(h, before, index, true);
     }
-    if (!condition_may(h, before, index, false) || (op->kind == REGISTER_REMOVE && before == NOBODY && !op->now)) {
+    if (!condition_may(h, before, index, false) || (op->kind == REGISTER_REMOVE && before == NO_OWNER && !op->now)) {
         return false;
     }
-    *state = op->kind == REGISTER_PUT ? index : NOBODY;
+    *state = op->kind == REGISTER_PUT ? index : NO_OWNER;
     return true;
 }
 
@@ -99,11 +99,11 @@ static bool alike(const void *history, uint32_t a, uint32_t b) {
  */
 static bool strands(const void *history, const uint64_t *placed, uint64_t state) {
     const struct register_history *h = history;
-    uint32_t reader = state == NOBODY || h->hints[state].restored ? NOBODY : h->hints[state].reader;
-    while (reader != NOBODY && linear_placed(placed, reader)) {
+    uint32_t reader = state == NO_OWNER || h->hints[state].restored ? NO_OWNER : h->hints[state].reader;
+    while (reader != NO_OWNER && linear_placed(placed, reader)) {
         reader = h->hints[reader].next_reader;
     }
-    return reader != NOBODY;
+    return reader != NO_OWNER;
 }
 
 /* ---- before the search ------------------------------------------------------------------------------------------- */
@@ -123,7 +123,7 @@ static bool is_unobserved(const struct register_history *h, const struct registe
 }
 
 static uint32_t find_wanted(const struct register_history *h, const struct register_op *op) {
-    uint32_t found = NOBODY;
+    uint32_t found = NO_OWNER;
     bool wants = op->condition == REGISTER_MATCH || op->kind == REGISTER_RESTORE;
     for (uint32_t i = 0; i < h->count && wants; i++) {
         if (h->ops[i].kind == REGISTER_PUT && h->ops[i].version != 0 && h->ops[i].version == op->match) {
@@ -135,7 +135,7 @@ static uint32_t find_wanted(const struct register_history *h, const struct regis
 
 static void find_source(struct register_history *h, uint32_t index) {
     const struct register_op *get = &h->ops[index];
-    uint32_t candidates = 0, source = NOBODY;
+    uint32_t candidates = 0, source = NO_OWNER;
     for (uint32_t i = 0; i < h->count && get->kind == REGISTER_GET && get->result == REGISTER_DONE; i++) {
         if (h->ops[i].kind == REGISTER_PUT && may_see(get, &h->ops[i])) {
             candidates++;
@@ -149,7 +149,7 @@ static void find_source(struct register_history *h, uint32_t index) {
 }
 
 enum linear_verdict register_check(const struct register_op *ops, size_t count, size_t steps_max, size_t *ret_deepest) {
-    static const struct linear_model model = {.initial = NOBODY, .step = step, .alike = alike, .strands = strands};
+    static const struct linear_model model = {.initial = NO_OWNER, .step = step, .alike = alike, .strands = strands};
     struct register_history h = {.ops = ops, .count = count, .hints = calloc(count + 1, sizeof(*h.hints))};
     struct linear_span *spans = calloc(count + 1, sizeof(*spans));
     CHECK(h.hints && spans);
@@ -157,13 +157,13 @@ enum linear_verdict register_check(const struct register_op *ops, size_t count, 
         CHECK((ops[i].result == REGISTER_UNKNOWN) == (ops[i].return_us == LINEAR_NEVER));
         spans[i] = (struct linear_span){.call_us = ops[i].call_us, .return_us = ops[i].return_us};
         h.hints[i] = (struct register_hint){.wanted = find_wanted(&h, &ops[i]),
-                                            .reader = NOBODY,
-                                            .next_reader = NOBODY,
+                                            .reader = NO_OWNER,
+                                            .next_reader = NO_OWNER,
                                             .unobserved = is_unobserved(&h, &ops[i])};
     }
     for (uint32_t i = 0; i < count; i++) {
         find_source(&h, i);
-        if (ops[i].kind == REGISTER_RESTORE && h.hints[i].wanted != NOBODY) {
+        if (ops[i].kind == REGISTER_RESTORE && h.hints[i].wanted != NO_OWNER) {
             h.hints[h.hints[i].wanted].restored = true;
         }
     }

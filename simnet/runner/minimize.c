@@ -21,12 +21,12 @@
 #define SLOWER_THAN_FIRST 5 /* A candidate that takes this many times longer than the first run is killed. */
 #define RUN_SECONDS_MIN 10
 #define LATE_FAULTS 2
-#define LATE_ASKS 8
+#define LATE_REQUESTS 8
 
 struct minimizer {
     const struct run_result *wanted;
     uint32_t jobs, run_seconds;
-    time_t until, said;
+    time_t until, sent;
     uint32_t runs;
     /* The current round. */
     const struct shrink_round *round;
@@ -50,7 +50,7 @@ static void extend(struct run_result *result) {
     if (result->checker == RUN_DEATH) {
         result->faults += LATE_FAULTS;
         for (uint32_t i = 0; i < RUN_USERS_MAX; i++) {
-            result->asks[i] += LATE_ASKS;
+            result->requests[i] += LATE_REQUESTS;
         }
     }
 }
@@ -101,8 +101,8 @@ static uint32_t first_failing(void *ctx, const struct shrink_round *round, struc
 /* Prints at most one line per second. */
 static void progress(void *ctx, const char *line) {
     struct minimizer *m = ctx;
-    if (m->said != now_seconds()) {
-        m->said = now_seconds();
+    if (m->sent != now_seconds()) {
+        m->sent = now_seconds();
         fprintf(stderr, "%s (%" PRIu32 " runs)\n", line, m->runs);
     }
 }

@@ -29,14 +29,14 @@ void options_copy(const struct run_options *from, struct run_options *out) {
     *out = *from;
     selection_copy(&from->faults, &out->faults);
     for (int i = 0; i < RUN_USERS_MAX; i++) {
-        selection_copy(&from->asks[i], &out->asks[i]);
+        selection_copy(&from->requests[i], &out->requests[i]);
     }
 }
 
 void options_release(struct run_options *options) {
     selection_release(&options->faults);
     for (int i = 0; i < RUN_USERS_MAX; i++) {
-        selection_release(&options->asks[i]);
+        selection_release(&options->requests[i]);
     }
 }
 
@@ -75,17 +75,17 @@ static bool selection_of_user(char *text, bool only, struct run_options *run) {
         return false;
     }
     if (colon) {
-        return selection(colon + 1, only, &run->asks[user - 1]);
+        return selection(colon + 1, only, &run->requests[user - 1]);
     }
-    selection_release(&run->asks[user - 1]);
-    run->asks[user - 1].only = !only; /* With an empty list, this selects all or none. */
+    selection_release(&run->requests[user - 1]);
+    run->requests[user - 1].only = !only; /* With an empty list, this selects all or none. */
     return true;
 }
 
 static bool selections_of_users(char *text, bool only, struct run_options *run) {
     for (int i = 0; i < RUN_USERS_MAX; i++) {
-        selection_release(&run->asks[i]);
-        run->asks[i].only = only;
+        selection_release(&run->requests[i]);
+        run->requests[i].only = only;
     }
     while (strcmp(text, "none") != 0) {
         char *slash = strchr(text, '/');
@@ -140,7 +140,7 @@ bool options_take(int option, const char *text, struct run_options *out) {
 
 struct option_words {
     char *out;
-    size_t room, size;
+    size_t capacity, size;
 };
 
 static void add(struct option_words *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -148,13 +148,13 @@ static void add(struct option_words *w, const char *format, ...) __attribute__((
 static void add(struct option_words *w, const char *format, ...) {
     va_list args;
     va_start(args, format);
-    size_t left = w->size < w->room ? w->room - w->size : 0;
+    size_t left = w->size < w->capacity ? w->capacity - w->size : 0;
     w->size += (size_t)vsnprintf(left > 0 ? w->out + w->size : NULL, left, format, args);
     va_end(args);
 }
 
 static void add_selection(struct option_words *w, const struct selection *s) {
-    size_t left = w->size < w->room ? w->room - w->size : 0;
+    size_t left = w->size < w->capacity ? w->capacity - w->size : 0;
     w->size += selection_format(s, left > 0 ? w->out + w->size : NULL, left);
 }
 
@@ -163,17 +163,18 @@ static bool is_all(const struct selection *s) {
 }
 
 /*
- * Appends --only-asks with the clients that have selected requests, or --skip-asks with those that have skipped ones.
+ * Appends --only-requests with the clients that have selected requests, or --skip-requests with those that have skipped
+ * ones.
  */
-static void add_asks(struct option_words *w, const struct selection *asks, bool only) {
-    const char *between = only ? " --only-asks " : " --skip-asks ";
+static void add_requests(struct option_words *w, const struct selection *requests, bool only) {
+    const char *between = only ? " --only-requests " : " --skip-requests ";
     bool any = false;
     for (uint32_t i = 0; i < RUN_USERS_MAX; i++) {
-        if (asks[i].count > 0) {
-            CHECK(asks[i].only == only);
+        if (requests[i].count > 0) {
+            CHECK(requests[i].only == only);
             add(w, "%s%" PRIu32 ":", between, i + 1);
-            add_selection(w, &asks[i]);
-        } else if (asks[i].only != only) {
+            add_selection(w, &requests[i]);
+        } else if (requests[i].only != only) {
             add(w, "%s%" PRIu32, between, i + 1);
         } else {
             continue;
@@ -187,7 +188,7 @@ static void add_asks(struct option_words *w, const struct selection *asks, bool 
 }
 
 size_t options_format(const struct run_options *options, char *out, size_t out_size) {
-    struct option_words w = {.room = out_size};
+    struct option_words w = {.capacity = out_size};
     struct run_options usual;
     bool all = true, only = true;
     w.out = out;
@@ -210,11 +211,11 @@ size_t options_format(const struct run_options *options, char *out, size_t out_s
         add_selection(&w, &options->faults);
     }
     for (uint32_t i = 0; i < RUN_USERS_MAX; i++) {
-        all = all && is_all(&options->asks[i]);
-        only = only && (options->asks[i].only || options->asks[i].count == 0);
+        all = all && is_all(&options->requests[i]);
+        only = only && (options->requests[i].only || options->requests[i].count == 0);
     }
     if (!all) {
-        add_asks(&w, options->asks, only);
+        add_requests(&w, options->requests, only);
     }
     return w.size;
 }

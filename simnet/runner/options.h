@@ -10,8 +10,8 @@
         {"minutes", required_argument, NULL, 'm'}, {"seconds", required_argument, NULL, 'e'},         \
         {"arcs", required_argument, NULL, 'a'}, {"replicas", required_argument, NULL, 'c'},           \
         {"skip-faults", required_argument, NULL, 'F'}, {"only-faults", required_argument, NULL, 'f'}, \
-        {"skip-asks", required_argument, NULL, 'A'}, {                                                \
-        "only-asks", required_argument, NULL, 'k'                                                     \
+        {"skip-requests", required_argument, NULL, 'A'}, {                                            \
+        "only-requests", required_argument, NULL, 'k'                                                 \
     }
 
 #define OPTIONS_HELP                                                                   \
@@ -22,7 +22,7 @@
     "  --replicas N    Keep N replicas of each arc (default 3).\n"                     \
     "  --skip-faults LIST, --only-faults LIST\n"                                       \
     "                  Skip or select drawn faults by number, as in 1-5,9, or none.\n" \
-    "  --skip-asks LIST, --only-asks LIST\n"                                           \
+    "  --skip-requests LIST, --only-requests LIST\n"                                   \
     "                  Skip or select client requests: 2 is all of client 2;\n"        \
     "                  2:1-5,9/3 is some of client 2 and all of client 3.\n"
 

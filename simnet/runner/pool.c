@@ -81,7 +81,7 @@ static bool start(const struct pool *pool, struct pool_slot *s, size_t number) {
 /*
  * Extracts the cause of a child's death: a failed assertion, a sanitizer's summary, or else the signal or exit status.
  */
-static void last_words(FILE *errors, int status, char *out, size_t out_size) {
+static void last_error_line(FILE *errors, int status, char *out, size_t out_size) {
     char line[LINE_SIZE];
     bool found = false;
     rewind(errors);
@@ -116,7 +116,7 @@ static void take_result(const struct pool *pool, struct pool_slot *s, int status
     if (!WIFEXITED(status) || WEXITSTATUS(status) != 0) {
         r->passed = false;
         r->checker = RUN_DEATH;
-        last_words(s->errors, status, r->reason, sizeof(r->reason));
+        last_error_line(s->errors, status, r->reason, sizeof(r->reason));
     }
     if (!pool->quiet) {
         pass_on(s->errors);

@@ -35,7 +35,7 @@ static bool all_idle(const void *ctx) {
 }
 
 static bool break_everything(struct run *r) {
-    r->stage.checking = RUN_ANSWER;
+    r->stage.checking = RUN_RESPONSE;
     r->stage.result->faults_from_us = sim_now_us(r->stage.swarm.sim);
     plan_start(&r->plan);
     workload_start(&r->stage.load);
@@ -50,17 +50,18 @@ static bool break_everything(struct run *r) {
            (all_idle(r) || stage_fail(&r->stage, "a request still has no response after the faults"));
 }
 
-static bool phases(struct run *r, struct user_result *first, struct user_result *answer) {
-    if (!stage_form_swarm(&r->stage, answer) || !stage_wait_healthy(&r->stage, answer) ||
-        !stage_draw_policies(&r->stage, false, answer) || !losses_store(&r->stage, answer) || !break_everything(r)) {
+static bool phases(struct run *r, struct user_result *first, struct user_result *response) {
+    if (!stage_form_swarm(&r->stage, response) || !stage_wait_healthy(&r->stage, response) ||
+        !stage_draw_policies(&r->stage, false, response) || !losses_store(&r->stage, response) ||
+        !break_everything(r)) {
         return false;
     }
     sim_note(r->stage.swarm.sim, "healed");
     /* The histories are checked even after a failure, for the trace. The first failure remains the reason. */
-    bool good = stage_wait_healthy(&r->stage, answer) && stage_write_all(&r->stage, answer) &&
-                stage_read_all_back(&r->stage, first, answer) && stage_list_all(&r->stage, answer) &&
-                stage_check_invite(&r->stage, answer) && losses_check(&r->stage, answer) &&
-                stage_draw_policies(&r->stage, true, answer);
+    bool good = stage_wait_healthy(&r->stage, response) && stage_write_all(&r->stage, response) &&
+                stage_read_all_back(&r->stage, first, response) && stage_list_all(&r->stage, response) &&
+                stage_check_invite(&r->stage, response) && losses_check(&r->stage, response) &&
+                stage_draw_policies(&r->stage, true, response);
     good = stage_check_history(&r->stage) && good;
     good = stage_check_spaces(&r->stage, &r->spaces) && good;
     return good && stage_wait_audit(&r->stage);
@@ -93,11 +94,11 @@ static void start_run(struct run *r, const struct run_options *options) {
     r->plan.aim_ctx = r;
     r->plan.select = &options->faults;
     r->stage.load.interrupts = true;
-    r->stage.load.select = options->asks;
+    r->stage.load.select = options->requests;
     r->stage.load.acknowledged = plan_acknowledged;
     r->stage.load.acknowledged_ctx = &r->plan;
-    r->plan.tell = r->stage.load.tell = options->schedule;
-    r->plan.tell_ctx = r->stage.load.tell_ctx = options->trace_ctx;
+    r->plan.log_line = r->stage.load.log_line = options->schedule;
+    r->plan.log_ctx = r->stage.load.log_ctx = options->trace_ctx;
 }
 
 static void report_spaces(const struct run *r, struct run_result *result) {
@@ -127,12 +128,12 @@ static void report_spaces(const struct run *r, struct run_result *result) {
 void run_seed(const struct run_options *options, struct run_result *result) {
     CHECK(options->nodes >= 1 && options->replicas >= 1);
     struct run *r = calloc(1, sizeof(*r));
-    struct user_result *answers = calloc(2, sizeof(*answers));
-    CHECK(r && answers);
+    struct user_result *responses = calloc(2, sizeof(*responses));
+    CHECK(r && responses);
     *result = (struct run_result){0};
     r->stage.result = result;
     start_run(r, options);
-    result->passed = phases(r, &answers[0], &answers[1]);
+    result->passed = phases(r, &responses[0], &responses[1]);
     CHECK(result->passed == (result->reason[0] == '\0'));
     result->hash = sim_hash(r->stage.swarm.sim);
     stage_record_progress(&r->stage);
@@ -143,14 +144,14 @@ void run_seed(const struct run_options *options, struct run_result *result) {
     for (uint32_t i = 0; i < r->stage.swarm.doomed_count; i++) {
         result->lost_files += r->stage.swarm.doomed[i].lost;
     }
-    result->answered = r->stage.history.answered;
-    result->unanswered = r->stage.history.unanswered;
+    result->responded = r->stage.history.responded;
+    result->pending = r->stage.history.pending;
     swarm_metrics(&r->stage.swarm, &result->metrics);
     workload_stop(&r->stage.load);
     space_load_release(&r->spaces);
     swarm_release(&r->stage.swarm);
     plan_release(&r->plan);
     history_release(&r->stage.history);
-    free(answers);
+    free(responses);
     free(r);
 }

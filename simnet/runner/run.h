@@ -17,9 +17,9 @@
 
 /* The checks that can fail a run: X(id, name) */
 #define RUN_CHECKERS(X)                                                   \
-    X(NOBODY, "nobody")                                                   \
+    X(SETUP, "setup")                                                     \
     X(GATHER, "gathering")      /* the swarm forms */                     \
-    X(ANSWER, "answers")        /* a fault explains each error */         \
+    X(RESPONSE, "responses")    /* a fault explains each error */         \
     X(INVARIANT, "invariants")  /* hold throughout the run */             \
     X(HEALTH, "health")         /* the swarm recovers in time */          \
     X(WRITING, "writing")       /* every node can store files */          \
@@ -48,7 +48,7 @@ struct run_options {
     unsigned bits;      /* The swarm has 2^bits arcs. */
     uint32_t replicas;
     struct selection faults;                                     /* The drawn faults that happen. */
-    struct selection asks[RUN_USERS_MAX];                        /* The drawn requests that each client sends. */
+    struct selection requests[RUN_USERS_MAX];                    /* The drawn requests that each client sends. */
     void (*trace)(void *ctx, uint64_t now_us, const char *line); /* Optional. Receives every event. */
     /* Optional. Receives only the faults, and the clients' requests and responses. */
     void (*schedule)(void *ctx, uint64_t now_us, const char *line);
@@ -59,17 +59,17 @@ struct run_options {
 /* Updated during the run, so that it is partly valid if the process dies. */
 struct run_result {
     bool passed;
-    enum run_checker checker;     /* RUN_NOBODY if the run passed. */
+    enum run_checker checker;     /* RUN_SETUP if the run passed. */
     char reason[RUN_REASON_SIZE]; /* One line; empty if the run passed. */
     uint64_t hash;
     uint64_t simulated_us;
-    uint64_t events, calls, answered, unanswered, bytes_put;
+    uint64_t events, calls, responded, pending, bytes_put;
     uint64_t transactions, revisions, turns, trades; /* `turns`: lock grants; `trades`: cross-space transactions. */
     uint64_t passages, deliveries, registrations;    /* Of barriers, queues and the service registry. */
     uint32_t lost_files;                             /* doomed files that were lost at the end */
     uint64_t faults_from_us;                         /* Start of the phase with faults, or 0 if not reached. */
     uint32_t faults;                                 /* Number of the last fault drawn. */
-    uint32_t asks[RUN_USERS_MAX];
+    uint32_t requests[RUN_USERS_MAX];
     struct metrics metrics; /* Summed over all nodes; zeros if the process died. */
 };
 

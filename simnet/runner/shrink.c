@@ -13,7 +13,7 @@
 #define SHRINK_LINE_SIZE 160
 
 /* The three kinds of items that can be omitted: faults, whole clients and single requests. */
-enum shrink_stage { STAGE_FAULTS, STAGE_USERS, STAGE_ASKS };
+enum shrink_stage { STAGE_FAULTS, STAGE_USERS, STAGE_REQUESTS };
 
 struct shrink_item {
     uint32_t user;   /* From 1; 0 for a fault. */
@@ -33,9 +33,9 @@ struct shrinking {
     uint32_t passes;
 };
 
-static void say(const struct shrinking *s, const char *what, uint64_t left) {
+static void report(const struct shrinking *s, const char *description, uint64_t left) {
     char line[SHRINK_LINE_SIZE];
-    snprintf(line, sizeof(line), "pass %" PRIu32 ", %s: %" PRIu64 " left", s->passes, what, left);
+    snprintf(line, sizeof(line), "pass %" PRIu32 ", %s: %" PRIu64 " left", s->passes, description, left);
     if (s->shrink->progress) {
         s->shrink->progress(s->shrink->ctx, line);
     }
@@ -79,11 +79,11 @@ static void list_items(const struct shrinking *s, struct items *out) {
         }
     }
     for (uint32_t user = 1; out->stage != STAGE_FAULTS && user <= RUN_USERS_MAX; user++) {
-        const struct selection *asks = &s->options->asks[user - 1];
+        const struct selection *requests = &s->options->requests[user - 1];
         bool any = false;
-        for (uint32_t n = 1; n <= s->result->asks[user - 1]; n++) {
-            any = any || selected(asks, n);
-            if (out->stage == STAGE_ASKS && selected(asks, n)) {
+        for (uint32_t n = 1; n <= s->result->requests[user - 1]; n++) {
+            any = any || selected(requests, n);
+            if (out->stage == STAGE_REQUESTS && selected(requests, n)) {
                 add_item(out, user, n);
             }
         }
@@ -94,7 +94,7 @@ static void list_items(const struct shrinking *s, struct items *out) {
 }
 
 static struct selection *selection_of(struct run_options *options, const struct shrink_item *item) {
-    return item->user == 0 ? &options->faults : &options->asks[item->user - 1];
+    return item->user == 0 ? &options->faults : &options->requests[item->user - 1];
 }
 
 static void select_nothing(struct selection *s) {
@@ -104,19 +104,19 @@ static void select_nothing(struct selection *s) {
 
 /* Selects exactly the listed items, except those in [first, end). */
 static void leave_out(const struct items *items, uint32_t first, uint32_t end, struct run_options *out) {
-    bool asks[RUN_USERS_MAX] = {false};
+    bool requests[RUN_USERS_MAX] = {false};
     for (uint32_t i = 0; i < items->count; i++) {
         bool left_out = i >= first && i < end;
         if (items->list[i].user > 0 && !left_out) {
-            asks[items->list[i].user - 1] = true;
+            requests[items->list[i].user - 1] = true;
         }
     }
     if (items->stage == STAGE_FAULTS) {
         select_nothing(&out->faults);
     }
     for (uint32_t i = 0; i < RUN_USERS_MAX; i++) {
-        if (items->stage == STAGE_ASKS || (items->stage == STAGE_USERS && !asks[i])) {
-            select_nothing(&out->asks[i]);
+        if (items->stage == STAGE_REQUESTS || (items->stage == STAGE_USERS && !requests[i])) {
+            select_nothing(&out->requests[i]);
         }
     }
     for (uint32_t i = 0; items->stage != STAGE_USERS && i < items->count; i++) {
@@ -165,7 +165,7 @@ static bool reduce_items(struct shrinking *s, enum shrink_stage stage, const cha
         if (try_round(s, &round, &which)) {
             bounds_of(&parts, which, &first, &end);
             drop(&items, first, end);
-            say(s, name, items.count);
+            report(s, name, items.count);
             parts.start = (parts.start + which) % parts.count;
             parts.count = parts.count > 2 ? parts.count - 1 : 2;
             any = true;
@@ -239,7 +239,7 @@ static bool reduce_time(struct shrinking *s) {
             break;
         }
         any = true;
-        say(s, "seconds", s->options->faults_us / SIM_SECOND);
+        report(s, "seconds", s->options->faults_us / SIM_SECOND);
     }
     return any;
 }
@@ -249,12 +249,12 @@ static bool reduce_swarm(struct shrinking *s) {
     struct shrink_round nodes = {.count = s->options->nodes - 1, .make = make_fewer_nodes};
     bool fewer = try_round(s, &nodes, &which);
     if (fewer) {
-        say(s, "nodes", s->options->nodes);
+        report(s, "nodes", s->options->nodes);
     }
     struct shrink_round arcs = {.count = s->options->bits, .make = make_fewer_arcs};
     bool smaller = try_round(s, &arcs, &which);
     if (smaller) {
-        say(s, "arcs", (uint64_t)1 << s->options->bits);
+        report(s, "arcs", (uint64_t)1 << s->options->bits);
     }
     return fewer || smaller;
 }
@@ -268,7 +268,7 @@ void shrink_run(const struct shrink *shrink, struct run_options *options, struct
         smaller = reduce_time(&s);
         smaller = reduce_items(&s, STAGE_FAULTS, "faults") || smaller;
         smaller = reduce_items(&s, STAGE_USERS, "users") || smaller;
-        smaller = reduce_items(&s, STAGE_ASKS, "requests") || smaller;
+        smaller = reduce_items(&s, STAGE_REQUESTS, "requests") || smaller;
         smaller = reduce_swarm(&s) || smaller;
     }
 }

@@ -52,7 +52,7 @@ void stage_record_progress(struct stage *t) {
     t->result->simulated_us = sim_now_us(t->swarm.sim);
     t->result->faults = t->plan ? t->plan->drawn : 0;
     for (uint32_t i = 0; i < RUN_USERS_MAX; i++) {
-        t->result->asks[i] = t->load.workers[i].drawn;
+        t->result->requests[i] = t->load.workers[i].drawn;
     }
 }
 
@@ -64,7 +64,7 @@ static bool sample(struct stage *t) {
     if (t->swarm.failure[0] != '\0') {
         return fail_as(t, RUN_INVARIANT, t->swarm.failure);
     }
-    return t->load.failure[0] == '\0' || fail_as(t, RUN_ANSWER, t->load.failure);
+    return t->load.failure[0] == '\0' || fail_as(t, RUN_RESPONSE, t->load.failure);
 }
 
 bool stage_run_until(struct stage *t, uint64_t limit_us, bool (*done)(const void *ctx), const void *ctx) {
@@ -128,41 +128,41 @@ bool stage_start_node(struct stage *t, uint32_t number) {
     return n->ready || stage_fail(t, "node %" PRIu32 " was not ready in time", number);
 }
 
-bool stage_invite(struct stage *t, struct user_result *answer, struct ticket *out) {
+bool stage_invite(struct stage *t, struct user_result *response, struct ticket *out) {
     struct user_request q = {.kind = USER_INVITE, .uses = 1};
     uint64_t until = sim_now_us(t->swarm.sim) + INVITE_US;
     do {
-        if (!stage_request(t, 1, &q, answer)) {
+        if (!stage_request(t, 1, &q, response)) {
             return false;
         }
-        if (answer->status != 0 && sim_now_us(t->swarm.sim) > until) {
-            return stage_fail(t, "no ticket: %s", answer->message);
+        if (response->status != 0 && sim_now_us(t->swarm.sim) > until) {
+            return stage_fail(t, "no ticket: %s", response->message);
         }
-    } while (answer->status != 0 && stage_run_until(t, POLL_US, NULL, NULL));
-    if (answer->status != 0) {
+    } while (response->status != 0 && stage_run_until(t, POLL_US, NULL, NULL));
+    if (response->status != 0) {
         return false;
     }
-    return ticket_decode(answer->ticket, strlen(answer->ticket), out) == 0 ||
+    return ticket_decode(response->ticket, strlen(response->ticket), out) == 0 ||
            stage_fail(t, "the ticket cannot be read");
 }
 
-bool stage_check_invite(struct stage *t, struct user_result *answer) {
+bool stage_check_invite(struct stage *t, struct user_result *response) {
     struct user_request q = {.kind = USER_INVITE, .uses = 1};
     uint32_t number = stage_next(t, 0);
     uint64_t until = sim_now_us(t->swarm.sim) + INVITE_US;
-    t->checking = RUN_ANSWER;
+    t->checking = RUN_RESPONSE;
     do {
-        if (!stage_request(t, number, &q, answer)) {
+        if (!stage_request(t, number, &q, response)) {
             return false;
         }
-    } while (answer->status != 0 && sim_now_us(t->swarm.sim) < until && stage_run_until(t, POLL_US, NULL, NULL));
-    return answer->status == 0 || stage_fail(t, "cannot create a ticket: %s", answer->message);
+    } while (response->status != 0 && sim_now_us(t->swarm.sim) < until && stage_run_until(t, POLL_US, NULL, NULL));
+    return response->status == 0 || stage_fail(t, "cannot create a ticket: %s", response->message);
 }
 
-bool stage_form_swarm(struct stage *t, struct user_result *answer) {
+bool stage_form_swarm(struct stage *t, struct user_result *response) {
     t->checking = RUN_GATHER;
     for (uint32_t number = 1; number <= t->founders; number++) {
-        if (number > 1 && !stage_invite(t, answer, &swarm_node(&t->swarm, number)->ticket)) {
+        if (number > 1 && !stage_invite(t, response, &swarm_node(&t->swarm, number)->ticket)) {
             return false;
         }
         if (!stage_start_node(t, number)) {
@@ -189,19 +189,19 @@ static uint32_t count_present(struct stage *t) {
 
 /* ---- recovery ---------------------------------------------------------------------------------------------------- */
 
-static bool node_says_healthy(struct stage *t, uint32_t number, struct user_result *answer, bool *ret_healthy) {
+static bool node_reports_healthy(struct stage *t, uint32_t number, struct user_result *response, bool *ret_healthy) {
     struct user_request q = {.kind = USER_STATUS};
     if (!sim_host_up(sim_host(t->swarm.sim, number))) {
         sim_host_start(sim_host(t->swarm.sim, number)); /* It exited because of a fault just before the healing. */
     }
-    if (!stage_request(t, number, &q, answer)) {
+    if (!stage_request(t, number, &q, response)) {
         return false;
     }
     uint32_t present = count_present(t);
-    *ret_healthy = answer->status == 0 && answer->arcs_total == 1u << t->swarm.bits &&
-                   answer->arcs_healthy == answer->arcs_total && answer->arcs_leaderless == 0 &&
-                   answer->members_alive == present && answer->members_up == present && answer->members_between == 0 &&
-                   (!t->plan || operator_done(&t->plan->sim_operator));
+    *ret_healthy = response->status == 0 && response->arcs_total == 1u << t->swarm.bits &&
+                   response->arcs_healthy == response->arcs_total && response->arcs_leaderless == 0 &&
+                   response->members_alive == present && response->members_up == present &&
+                   response->members_between == 0 && (!t->plan || operator_done(&t->plan->sim_operator));
     return true;
 }
 
@@ -209,7 +209,7 @@ static bool node_says_healthy(struct stage *t, uint32_t number, struct user_resu
  * Returns whether a drained node cannot learn that it is removed: it knows the current address of at most one other
  * member, and does not act on a single report. An operator would switch it off.
  */
-static bool hears_of_one(struct stage *t, uint32_t number) {
+static bool reaches_one(struct stage *t, uint32_t number) {
     const struct swarm_node *n = swarm_node(&t->swarm, number);
     uint32_t known = 0;
     bool gone = false;
@@ -225,14 +225,14 @@ static bool hears_of_one(struct stage *t, uint32_t number) {
 
 static void switch_off_drained(struct stage *t) {
     for (uint32_t number = stage_next(t, 0); number != 0; number = stage_next(t, number)) {
-        if (hears_of_one(t, number)) {
+        if (reaches_one(t, number)) {
             swarm_node(&t->swarm, number)->left = true;
             sim_host_crash(sim_host(t->swarm.sim, number), SIM_CRASH_PROCESS);
         }
     }
 }
 
-bool stage_wait_healthy(struct stage *t, struct user_result *answer) {
+bool stage_wait_healthy(struct stage *t, struct user_result *response) {
     t->checking = RUN_HEALTH;
     uint64_t from = sim_now_us(t->swarm.sim), until = from + HEALTHY_US;
     for (uint32_t number = stage_next(t, 0); number != 0;) {
@@ -241,7 +241,7 @@ bool stage_wait_healthy(struct stage *t, struct user_result *answer) {
             switch_off_drained(t);
         }
         /* A node that has exited because of its clone may stop being a member during the wait. */
-        if (swarm_present(&t->swarm, number) && !node_says_healthy(t, number, answer, &healthy)) {
+        if (swarm_present(&t->swarm, number) && !node_reports_healthy(t, number, response, &healthy)) {
             return false;
         }
         if (healthy || !swarm_present(&t->swarm, number)) {
@@ -249,12 +249,13 @@ bool stage_wait_healthy(struct stage *t, struct user_result *answer) {
             continue;
         }
         if (sim_now_us(t->swarm.sim) > until) {
-            return stage_fail(
-                t,
-                "node %" PRIu32 " sees %" PRIu32 " of %" PRIu32 " arcs healthy, %" PRIu32 " leaderless, %" PRIu32
-                " of %" PRIu32 " members alive, %" PRIu32 " neither up nor gone (%s); %" PRIu32 " hosts are members",
-                number, answer->arcs_healthy, answer->arcs_total, answer->arcs_leaderless, answer->members_alive,
-                answer->members_up, answer->members_between, err_name(answer->status), count_present(t));
+            return stage_fail(t,
+                              "node %" PRIu32 " sees %" PRIu32 " of %" PRIu32 " arcs healthy, %" PRIu32
+                              " leaderless, %" PRIu32 " of %" PRIu32 " members alive, %" PRIu32
+                              " neither up nor gone (%s); %" PRIu32 " hosts are members",
+                              number, response->arcs_healthy, response->arcs_total, response->arcs_leaderless,
+                              response->members_alive, response->members_up, response->members_between,
+                              err_name(response->status), count_present(t));
         }
         if (!stage_run_until(t, POLL_US, NULL, NULL)) {
             return false;
@@ -265,7 +266,7 @@ bool stage_wait_healthy(struct stage *t, struct user_result *answer) {
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
 
-static bool write_one(struct stage *t, uint32_t number, uint64_t size, struct user_result *answer) {
+static bool write_one(struct stage *t, uint32_t number, uint64_t size, struct user_result *response) {
     struct user_request q = {.kind = USER_PUT, .size = size, .content = prng_mix(number ^ size << 32)};
     char text[USER_NAME_SIZE];
     uint32_t name = t->history.name_count;
@@ -276,32 +277,32 @@ static bool write_one(struct stage *t, uint32_t number, uint64_t size, struct us
     history_add_name(&t->history, text);
     snprintf(q.name, sizeof(q.name), "%s", text);
     size_t op = history_call(&t->history, name, &q);
-    if (!stage_request(t, number, &q, answer)) {
+    if (!stage_request(t, number, &q, response)) {
         return false;
     }
-    history_return(&t->history, name, op, answer);
-    return answer->status == 0 || stage_fail(t, "node %" PRIu32 " cannot store %.60s: %s: %.80s", number, text,
-                                             err_name(answer->status), answer->message);
+    history_return(&t->history, name, op, response);
+    return response->status == 0 || stage_fail(t, "node %" PRIu32 " cannot store %.60s: %s: %.80s", number, text,
+                                               err_name(response->status), response->message);
 }
 
 /* Resets the buckets' settings, because the workload may have set quotas. */
-static bool forget_bounds(struct stage *t, struct user_result *answer) {
+static bool forget_bounds(struct stage *t, struct user_result *response) {
     uint32_t number = stage_next(t, 0);
     for (uint32_t i = 0; i < WORKLOAD_BUCKETS && number != 0; i++) {
         struct user_request q = {.kind = USER_BUCKET};
         snprintf(q.name, sizeof(q.name), "%sa", workload_bucket(i));
-        if (!stage_request(t, number, &q, answer)) {
+        if (!stage_request(t, number, &q, response)) {
             return false;
         }
-        if (answer->status != 0) {
+        if (response->status != 0) {
             return stage_fail(t, "node %" PRIu32 " cannot reset the settings of a bucket: %s: %.80s", number,
-                              err_name(answer->status), answer->message);
+                              err_name(response->status), response->message);
         }
     }
     return true;
 }
 
-bool stage_draw_policies(struct stage *t, bool last, struct user_result *answer) {
+bool stage_draw_policies(struct stage *t, bool last, struct user_result *response) {
     struct prng prng;
     prng_init(&prng, t->swarm.seed, PRNG_SCENARIO, (uint64_t)last << 32 | POLICY_STREAM);
     t->checking = RUN_WRITING;
@@ -309,25 +310,26 @@ bool stage_draw_policies(struct stage *t, bool last, struct user_result *answer)
         struct user_request q = {0};
         storage_draw(i, &prng, &q);
         q.storage.changed_ms = last ? LAST_POLICY_MS : 0;
-        if (!stage_request(t, stage_next(t, 0), &q, answer)) {
+        if (!stage_request(t, stage_next(t, 0), &q, response)) {
             return false;
         }
-        const bool cannot_decode = answer->status == ERR_NO_SPACE && t->swarm.low_on_disk;
-        if (answer->status != 0 && !cannot_decode && (answer->status != ERR_VERSION || !t->swarm.mixed)) {
-            return stage_fail(t, "cannot set a storage policy: %s: %.80s", err_name(answer->status), answer->message);
+        const bool cannot_decode = response->status == ERR_NO_SPACE && t->swarm.low_on_disk;
+        if (response->status != 0 && !cannot_decode && (response->status != ERR_VERSION || !t->swarm.mixed)) {
+            return stage_fail(t, "cannot set a storage policy: %s: %.80s", err_name(response->status),
+                              response->message);
         }
-        storage_record(&t->swarm, &q, answer->status);
+        storage_record(&t->swarm, &q, response->status);
     }
     return true;
 }
 
-bool stage_write_all(struct stage *t, struct user_result *answer) {
+bool stage_write_all(struct stage *t, struct user_result *response) {
     t->checking = RUN_WRITING;
-    if (!forget_bounds(t, answer)) {
+    if (!forget_bounds(t, response)) {
         return false;
     }
     for (uint32_t number = stage_next(t, 0); number != 0; number = stage_next(t, number)) {
-        if (!write_one(t, number, WRITE_SMALL, answer) || !write_one(t, number, WRITE_LARGE, answer)) {
+        if (!write_one(t, number, WRITE_SMALL, response) || !write_one(t, number, WRITE_LARGE, response)) {
             return false;
         }
     }
@@ -338,34 +340,34 @@ bool stage_write_all(struct stage *t, struct user_result *answer) {
 
 /* Reads one name through one node, and compares the result with that of the first node. */
 static bool read_back(struct stage *t, uint32_t number, uint32_t name, struct user_result *first,
-                      struct user_result *answer) {
+                      struct user_result *response) {
     struct user_request q = {.kind = USER_GET};
     const char *text = t->history.names[name].text;
     snprintf(q.name, sizeof(q.name), "%s", text);
     size_t op = history_call(&t->history, name, &q);
-    if (!stage_request(t, number, &q, answer)) {
+    if (!stage_request(t, number, &q, response)) {
         return false;
     }
-    history_return(&t->history, name, op, answer);
-    if (answer->status != 0 && answer->status != ERR_NOT_FOUND) {
-        return stage_fail(t, "node %" PRIu32 " cannot read %.60s: %s: %.80s", number, text, err_name(answer->status),
-                          answer->message);
+    history_return(&t->history, name, op, response);
+    if (response->status != 0 && response->status != ERR_NOT_FOUND) {
+        return stage_fail(t, "node %" PRIu32 " cannot read %.60s: %s: %.80s", number, text, err_name(response->status),
+                          response->message);
     }
     if (number == stage_next(t, 0)) {
-        *first = *answer;
-    } else if (first->status != answer->status || first->content != answer->content ||
-               memcmp(first->version, answer->version, sizeof(first->version)) != 0) {
+        *first = *response;
+    } else if (first->status != response->status || first->content != response->content ||
+               memcmp(first->version, response->version, sizeof(first->version)) != 0) {
         return stage_fail(t, "nodes %" PRIu32 " and %" PRIu32 " return different contents of %.60s", stage_next(t, 0),
                           number, text);
     }
     return true;
 }
 
-bool stage_read_all_back(struct stage *t, struct user_result *first, struct user_result *answer) {
+bool stage_read_all_back(struct stage *t, struct user_result *first, struct user_result *response) {
     t->checking = RUN_READING;
     for (uint32_t name = 0; name < t->history.name_count; name++) {
         for (uint32_t number = stage_next(t, 0); number != 0; number = stage_next(t, number)) {
-            if (!read_back(t, number, name, first, answer)) {
+            if (!read_back(t, number, name, first, response)) {
                 return false;
             }
         }
@@ -386,28 +388,29 @@ static bool listed_matches(struct stage *t, uint32_t number, const struct user_e
 }
 
 /* Lists all pages of a bucket, and marks the names in `seen`. */
-static bool list_bucket(struct stage *t, uint32_t number, const char *bucket, struct user_result *answer, bool *seen) {
+static bool list_bucket(struct stage *t, uint32_t number, const char *bucket, struct user_result *response,
+                        bool *seen) {
     struct user_request q = {.kind = USER_LIST, .limit = 3};
     snprintf(q.name, sizeof(q.name), "%s", bucket);
     for (uint32_t page = 0; page <= HISTORY_NAMES_MAX; page++) {
-        if (!stage_request(t, number, &q, answer)) {
+        if (!stage_request(t, number, &q, response)) {
             return false;
         }
-        if (answer->status != 0) {
-            return stage_fail(t, "node %" PRIu32 " cannot list '%s': %s", number, bucket, err_name(answer->status));
+        if (response->status != 0) {
+            return stage_fail(t, "node %" PRIu32 " cannot list '%s': %s", number, bucket, err_name(response->status));
         }
-        for (uint32_t i = 0; i < answer->entry_count; i++) {
-            if (!listed_matches(t, number, &answer->entries[i], seen)) {
+        for (uint32_t i = 0; i < response->entry_count; i++) {
+            if (!listed_matches(t, number, &response->entries[i], seen)) {
                 return false;
             }
         }
-        if (!answer->more) {
+        if (!response->more) {
             return true;
         }
-        if (answer->entry_count == 0) {
+        if (response->entry_count == 0) {
             return stage_fail(t, "node %" PRIu32 " reports more entries after an empty page", number);
         }
-        snprintf(q.after, sizeof(q.after), "%s", answer->entries[answer->entry_count - 1].name);
+        snprintf(q.after, sizeof(q.after), "%s", response->entries[response->entry_count - 1].name);
     }
     return stage_fail(t, "node %" PRIu32 " lists '%s' without end", number, bucket);
 }
@@ -417,12 +420,12 @@ static bool present(const struct history_name *n) {
     return n->ops[n->count - 1].result == REGISTER_DONE;
 }
 
-bool stage_list_all(struct stage *t, struct user_result *answer) {
+bool stage_list_all(struct stage *t, struct user_result *response) {
     t->checking = RUN_LISTING;
     for (uint32_t number = stage_next(t, 0); number != 0; number = stage_next(t, number)) {
         bool seen[HISTORY_NAMES_MAX] = {false};
         for (size_t i = 0; i < WORKLOAD_BUCKETS; i++) {
-            if (!list_bucket(t, number, workload_bucket(i), answer, seen)) {
+            if (!list_bucket(t, number, workload_bucket(i), response, seen)) {
                 return false;
             }
         }

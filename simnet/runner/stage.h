@@ -40,23 +40,23 @@ uint32_t stage_leader(struct stage *t, uint32_t group);
 uint32_t stage_group_of(struct stage *t, const char *text);
 
 /* Gets a ticket from node 1. */
-bool stage_invite(struct stage *t, struct user_result *answer, struct ticket *out);
+bool stage_invite(struct stage *t, struct user_result *response, struct ticket *out);
 bool stage_start_node(struct stage *t, uint32_t number);
 /* Starts the founders one after another, so that they form a swarm. */
-bool stage_form_swarm(struct stage *t, struct user_result *answer);
+bool stage_form_swarm(struct stage *t, struct user_result *response);
 
 /* Waits until every node reports all arcs as healthy and all members as reachable. */
-bool stage_wait_healthy(struct stage *t, struct user_result *answer);
+bool stage_wait_healthy(struct stage *t, struct user_result *response);
 /* In a run with storage policies, gives each bucket a random one. The last ones override all earlier requests. */
-bool stage_draw_policies(struct stage *t, bool last, struct user_result *answer);
+bool stage_draw_policies(struct stage *t, bool last, struct user_result *response);
 /* Stores a small and a large file through every node. Each put must succeed at the first attempt. */
-bool stage_write_all(struct stage *t, struct user_result *answer);
+bool stage_write_all(struct stage *t, struct user_result *response);
 /* Reads every name through every node, and checks that they agree. */
-bool stage_read_all_back(struct stage *t, struct user_result *first, struct user_result *answer);
+bool stage_read_all_back(struct stage *t, struct user_result *first, struct user_result *response);
 /* Checks that a ticket can still be created. */
-bool stage_check_invite(struct stage *t, struct user_result *answer);
+bool stage_check_invite(struct stage *t, struct user_result *response);
 /* Checks that every node lists exactly the files that stage_read_all_back has found. */
-bool stage_list_all(struct stage *t, struct user_result *answer);
+bool stage_list_all(struct stage *t, struct user_result *response);
 bool stage_check_history(struct stage *t);
 /* Waits until the stopped workloads have settled, and runs their final checks. */
 bool stage_check_spaces(struct stage *t, struct space_load *load);

@@ -26,9 +26,9 @@ static bool running(const struct cores *c, uint64_t id) {
 
 /* ---- safety checks ----------------------------------------------------------------------------------------------- */
 
-static void judge(struct cores *c, uint64_t id, const char *trouble) {
-    if (trouble) {
-        script_fail(c->script, RUN_INVARIANT, "core %" PRIu64 ": %s", id, trouble);
+static void judge(struct cores *c, uint64_t id, const char *violation) {
+    if (violation) {
+        script_fail(c->script, RUN_INVARIANT, "core %" PRIu64 ": %s", id, violation);
     }
 }
 
@@ -55,7 +55,7 @@ static bool has_on_disk(void *ctx, uint64_t id) {
 }
 
 /* These scenarios never tombstone a replica. */
-static bool none_buried(void *ctx, uint64_t id) {
+static bool none_tombstoned(void *ctx, uint64_t id) {
     (void)ctx;
     (void)id;
     return false;
@@ -78,7 +78,7 @@ static void show(struct cores *c, struct core *n, const struct raft_update *u) {
     }
     if (status.role == RAFT_LEADER && u->commit > n->commit && u->commit > base_index) {
         struct on_disk e = {c, u->commit, raft_entry_at(n->raft, u->commit)->term};
-        bool durable = quorum_has(raft_config(n->raft), has_on_disk, none_buried, &e);
+        bool durable = quorum_has(raft_config(n->raft), has_on_disk, none_tombstoned, &e);
         judge(c, n->id, durable ? NULL : "it commits an entry that is not durable on a quorum");
         judge(c, n->id, e.term == status.term ? NULL : "it commits an entry of an earlier term by counting replicas");
     }
@@ -313,7 +313,7 @@ static uint64_t now_us(void *ctx) {
     return ((const struct cores *)ctx)->now_ms * SIM_MS;
 }
 
-static void meet_everybody(struct cores *c, uint64_t id) {
+static void meet_all(struct cores *c, uint64_t id) {
     struct core *n = core_at(c, id);
     CHECK(raft_nodes_new(&n->nodes) == 0);
     for (uint64_t other = 1; other <= CORES_MAX; other++) {
@@ -344,7 +344,7 @@ struct cores *cores_new_leased(struct script *s, uint64_t voters, uint32_t lease
     ledger_begin(&c->ledger, 0, 0, &config);
     for (uint64_t id = 1; id <= voters; id++) {
         if (lease_ms > 0) {
-            meet_everybody(c, id);
+            meet_all(c, id);
         }
         create(c, id, &config);
     }

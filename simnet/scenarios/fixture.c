@@ -74,18 +74,19 @@ struct sim_fixture *sim_fixture_new(struct script *s, const struct fixture_optio
     d->script = s;
     d->unique = o->unique;
     d->first = calloc(1, sizeof(*d->first));
-    d->answer = calloc(1, sizeof(*d->answer));
-    CHECK(d->first && d->answer);
+    d->response = calloc(1, sizeof(*d->response));
+    CHECK(d->first && d->response);
     d->stage.result = s->result;
     d->stage.founders = o->founders > 0 ? o->founders : o->nodes;
     swarm_init(&d->stage.swarm, &so);
     history_init(&d->stage.history, sim_of(d));
     workload_init(&d->stage.load, &d->stage.swarm, &d->stage.history);
-    d->stage.load.tell = s->tell;
-    d->stage.load.tell_ctx = s->tell_ctx;
+    d->stage.load.log_line = s->log_line;
+    d->stage.load.log_ctx = s->log_ctx;
     s->now_us = now_us;
     s->now_ctx = d;
-    (void)(staged(d, stage_form_swarm(&d->stage, d->answer)) && staged(d, stage_wait_healthy(&d->stage, d->answer)));
+    (void)(staged(d, stage_form_swarm(&d->stage, d->response)) &&
+           staged(d, stage_wait_healthy(&d->stage, d->response)));
     script_log(s, "%" PRIu32 " nodes have formed a swarm", d->stage.founders);
     return d;
 }
@@ -109,8 +110,8 @@ static void release(struct sim_fixture *d) {
     s->hash = sim_hash(sim_of(d));
     s->result->events = sim_events_count(sim_of(d));
     s->result->calls = d->stage.load.calls;
-    s->result->answered = d->stage.history.answered;
-    s->result->unanswered = d->stage.history.unanswered;
+    s->result->responded = d->stage.history.responded;
+    s->result->pending = d->stage.history.pending;
     swarm_metrics(&d->stage.swarm, &s->result->metrics);
     s->now_us = NULL;
     workload_stop(&d->stage.load);
@@ -125,7 +126,7 @@ static void release(struct sim_fixture *d) {
         free(m);
     }
     free(d->first);
-    free(d->answer);
+    free(d->response);
     free(d);
 }
 
@@ -153,12 +154,12 @@ void fixture_end(struct sim_fixture *d) {
     fixture_stop_workload(d);
     script_log(d->script, "everything is healed");
     heal(d);
-    t->checking = RUN_ANSWER;
+    t->checking = RUN_RESPONSE;
     /* The history is checked even after a failure, for the trace. The first failure remains the reason. */
     bool good = !failed(d) && staged(d, stage_run_until(t, 2 * STAGE_CALL_US, idle, d)) &&
-                staged(d, stage_wait_healthy(t, d->answer)) && staged(d, stage_read_all_back(t, d->first, d->answer)) &&
-                staged(d, stage_list_all(t, d->answer)) && staged(d, losses_check(t, d->answer)) &&
-                staged(d, stage_check_invite(t, d->answer));
+                staged(d, stage_wait_healthy(t, d->response)) &&
+                staged(d, stage_read_all_back(t, d->first, d->response)) && staged(d, stage_list_all(t, d->response)) &&
+                staged(d, losses_check(t, d->response)) && staged(d, stage_check_invite(t, d->response));
     good = staged(d, stage_check_history(t)) && good;
     (void)(good && staged(d, stage_wait_audit(t)));
     release(d);
@@ -178,7 +179,7 @@ void fixture_stop_workload(struct sim_fixture *d) {
 /* ---- time -------------------------------------------------------------------------------------------------------- */
 
 bool fixture_run_until(struct sim_fixture *d, uint64_t ms, bool (*holds)(const void *ctx), const void *ctx) {
-    d->stage.checking = RUN_ANSWER;
+    d->stage.checking = RUN_RESPONSE;
     return !failed(d) && staged(d, stage_run_until(&d->stage, ms * SIM_MS, holds, ctx)) && holds(ctx);
 }
 
@@ -224,7 +225,7 @@ static void on_done(void *ctx, const struct user_result *result) {
                                 call->request.size);
     }
     if (result->broken) {
-        script_fail(d->script, RUN_ANSWER, "node %" PRIu32 ": %s", call->node, result->message);
+        script_fail(d->script, RUN_RESPONSE, "node %" PRIu32 ": %s", call->node, result->message);
     }
 }
 
@@ -284,9 +285,9 @@ bool fixture_wait_response(struct sim_fixture *d, const struct fixture_call *cal
 }
 
 static int finish(struct sim_fixture *d, const struct fixture_call *call) {
-    bool heard = fixture_wait_response(d, call, CALL_MS);
-    script_expect(d->script, heard || failed(d), "a request gets no response");
-    return heard ? call->result.status : 0;
+    bool responded = fixture_wait_response(d, call, CALL_MS);
+    script_expect(d->script, responded || failed(d), "a request gets no response");
+    return responded ? call->result.status : 0;
 }
 
 int fixture_put(struct sim_fixture *d, uint32_t node, const char *name, uint64_t size) {
@@ -347,20 +348,20 @@ static bool is_true(const void *ctx) {
     return *(const bool *)ctx;
 }
 
-static void aside_heard(void *ctx, const struct user_result *result) {
-    *(struct fixture_untracked *)ctx = (struct fixture_untracked){.heard = true, .result = *result};
+static void aside_responded(void *ctx, const struct user_result *result) {
+    *(struct fixture_untracked *)ctx = (struct fixture_untracked){.received = true, .result = *result};
 }
 
 void fixture_untracked(struct sim_fixture *d, uint32_t node, const struct user_request *request,
                        struct fixture_untracked *a) {
     struct user_request q = *request;
     q.timeout_us = STAGE_CALL_US;
-    a->heard = false;
-    user_call(fixture_host(d, node), &q, aside_heard, a);
+    a->received = false;
+    user_call(fixture_host(d, node), &q, aside_responded, a);
 }
 
 void fixture_wait_untracked(struct sim_fixture *d, const struct fixture_untracked *a) {
-    (void)fixture_run_until(d, CALL_MS, is_true, &a->heard);
+    (void)fixture_run_until(d, CALL_MS, is_true, &a->received);
 }
 
 /* ---- faults and operator actions --------------------------------------------------------------------------------- */

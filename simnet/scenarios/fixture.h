@@ -46,9 +46,9 @@ struct sim_fixture {
     struct fixture_call *calls[FIXTURE_CALLS_MAX];
     uint32_t call_count;
     bool unique;
-    unsigned random_bytes;              /* For later puts; see content_sparse(). 0: incompressible. */
-    struct user_result *first, *answer; /* Scratch buffers for the stage. */
-    struct fixture_memory *memory;      /* Allocations of fixture_alloc. */
+    unsigned random_bytes;                /* For later puts; see content_sparse(). 0: incompressible. */
+    struct user_result *first, *response; /* Scratch buffers for the stage. */
+    struct fixture_memory *memory;        /* Allocations of fixture_alloc. */
 };
 
 /* Forms the swarm, and waits until every arc is healthy. */
@@ -94,7 +94,7 @@ int fixture_member(struct sim_fixture *d, uint32_t node, enum client_action acti
 
 /* A request that is not recorded in the linearizability history, which cannot model moves and copies. */
 struct fixture_untracked {
-    bool heard;
+    bool received;
     struct user_result result;
 };
 void fixture_untracked(struct sim_fixture *d, uint32_t node, const struct user_request *request,

@@ -36,8 +36,8 @@ void scenario_play(const struct run_options *options, struct run_result *result)
     struct script s = {.options = options,
                        .seed = options->seed,
                        .result = result,
-                       .tell = options->schedule,
-                       .tell_ctx = options->trace_ctx};
+                       .log_line = options->schedule,
+                       .log_ctx = options->trace_ctx};
     scenario->play(&s);
     result->passed = !s.failed;
     result->hash = s.hash;

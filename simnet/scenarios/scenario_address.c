@@ -16,7 +16,7 @@
 static const struct fixture_options three = {.nodes = 3, .bits = 1};
 
 /* Returns whether every node is ready and reaches every other. */
-static bool all_hear(const void *ctx) {
+static bool all_reachable(const void *ctx) {
     const struct sim_fixture *d = ctx;
     const struct swarm *w = &d->stage.swarm;
     for (uint32_t i = 0; i < w->count; i++) {
@@ -30,9 +30,9 @@ static bool all_hear(const void *ctx) {
     return true;
 }
 
-static void expect_found(struct sim_fixture *d, uint64_t ms, const char *what) {
-    bool found = fixture_run_until(d, ms, all_hear, d);
-    script_expect(d->script, found, "%s: some node is still unreachable after %" PRIu64 " ms", what, ms);
+static void expect_found(struct sim_fixture *d, uint64_t ms, const char *description) {
+    bool found = fixture_run_until(d, ms, all_reachable, d);
+    script_expect(d->script, found, "%s: some node is still unreachable after %" PRIu64 " ms", description, ms);
 }
 
 /* Returns whether every member table has the current addresses. Joining and returning nodes depend on them. */
@@ -191,7 +191,7 @@ void scenario_found_by_domain(struct script *s) {
     fixture_end(d);
 }
 
-static bool two_hear(const void *ctx) {
+static bool both_reachable(const void *ctx) {
     const struct sim_fixture *d = ctx;
     const struct swarm_node *a = &d->stage.swarm.nodes[0], *b = &d->stage.swarm.nodes[1];
     return a->node && b->node && peers_alive(node_peers(a->node), b->number) &&
@@ -199,7 +199,7 @@ static bool two_hear(const void *ctx) {
 }
 
 static void expect_both(struct sim_fixture *d) {
-    script_expect(d->script, fixture_run_until(d, SOON_MS, two_hear, d),
+    script_expect(d->script, fixture_run_until(d, SOON_MS, both_reachable, d),
                   "the two running nodes do not find each other");
 }
 
@@ -207,7 +207,7 @@ static void expect_both(struct sim_fixture *d) {
  * Two of five nodes are up, so the member table cannot record that node 2 has moved. Node 1 learns the new address
  * directly, and must remember it when it restarts at a new address of its own.
  */
-void scenario_readdressed_told(struct script *s) {
+void scenario_readdressed_announced(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = 1});
     for (uint32_t node = 3; node <= 5; node++) {
         fixture_crash(d, node, SIM_CRASH_POWER);
@@ -331,14 +331,14 @@ static void hide(struct sim_fixture *d, uint32_t node, uint32_t behind) {
 
 void scenario_join_unreachable(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .founders = 3});
-    struct swarm_node *guest = swarm_node(&d->stage.swarm, 4);
+    struct swarm_node *joiner = swarm_node(&d->stage.swarm, 4);
     hide(d, 4, 5);
-    guest->advertise = sim_host_addr(guest->host); /* Otherwise it would join as a node behind NAT. */
+    joiner->advertise = sim_host_addr(joiner->host); /* Otherwise it would join as a node behind NAT. */
     fixture_invite(d, 4, 1, 0);
-    guest->newcomer = true; /* Allows it to exit without joining. */
+    joiner->newcomer = true; /* Allows it to exit without joining. */
     fixture_start(d, 4);
     fixture_run_for(d, 15000);
-    script_expect(s, s->failed || !sim_host_up(guest->host), "an unreachable node keeps trying to join");
+    script_expect(s, s->failed || !sim_host_up(joiner->host), "an unreachable node keeps trying to join");
     const struct swarm_node *inviter = swarm_node(&d->stage.swarm, 1);
     script_expect(s, s->failed || members_count(node_members(inviter->node)) == 3, "an unreachable node is admitted");
     hide(d, 4, 0);

@@ -47,7 +47,7 @@ static const struct exchange *send_request(struct sim_fixture *d, uint32_t node,
     if (!d->script->failed) {
         x->talk =
             talk_open(fixture_host(d, node),
-                      &(const struct talk_events){.heard = exchange_received, .closed = exchange_closed, .ctx = x});
+                      &(const struct talk_events){.received = exchange_received, .closed = exchange_closed, .ctx = x});
         talk_send(x->talk, m);
         script_expect(d->script, fixture_run_until(d, SPACE_TEST_TIMEOUT_MS, is_closed, x), "%s gets no response",
                       client_kind_name(m->kind));

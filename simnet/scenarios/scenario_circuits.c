@@ -33,13 +33,13 @@ struct ends {
     struct end all[ENDS_MAX];
 };
 
-static int end_room(void *ctx, size_t size, uint8_t **ret_room) {
+static int end_reserve(void *ctx, size_t size, uint8_t **ret_buffer) {
     struct end *e = ctx;
     size_t before = e->knock ? 0 : KNOCK_SIZE;
-    int rc = net_extend(e->conn, before + size, ret_room);
+    int rc = net_extend(e->conn, before + size, ret_buffer);
     if (!rc) {
-        e->knock = e->knock ? e->knock : *ret_room;
-        *ret_room += before;
+        e->knock = e->knock ? e->knock : *ret_buffer;
+        *ret_buffer += before;
     }
     return rc;
 }
@@ -47,7 +47,7 @@ static int end_room(void *ctx, size_t size, uint8_t **ret_room) {
 static void end_connected(void *owner, struct net_conn *c) {
     struct end *e = owner;
     (void)c;
-    CHECK(session_start(e->session, end_room, e) == 0);
+    CHECK(session_start(e->session, end_reserve, e) == 0);
     knock_make(e->knock_key, e->knock + KNOCK_SIZE, SESSION_FIRST_SIZE, e->knock);
 }
 
@@ -60,7 +60,7 @@ static int end_plain(void *ctx, const uint8_t *bytes, size_t size) {
 
 static void end_received(void *owner, struct net_conn *c, const uint8_t *bytes, size_t size) {
     struct end *e = owner;
-    const struct session_callbacks callbacks = {.room = end_room, .plain = end_plain, .ctx = e};
+    const struct session_callbacks callbacks = {.reserve = end_reserve, .plain = end_plain, .ctx = e};
     if (session_state(e->session) == SESSION_OPEN) {
         e->received += size;
     } else if (session_receive(e->session, bytes, size, &callbacks)) {

@@ -14,61 +14,61 @@
 #include "simnet/world/content.h"
 #include "simnet/world/user.h"
 
-#define GUESTS 24
+#define VISITORS 24
 #define BLOCKS 2                 /* A stalling client sends this many of its three blocks. */
 #define BLOCK (1000 * 1000)      /* Bytes. */
 #define INTAKE (4 * 1000 * 1000) /* The node's buffer space for uploads. */
 #define BEYOND (6 * 1000 * 1000) /* It may exceed INTAKE by at most this much. */
 #define DEAF 30                  /* Clients that never read their get: more than a node has chunk buffers. */
-#define SAID_MAX (8u << 20)      /* Most bytes that one client sends. */
+#define SENT_MAX (8u << 20)      /* Most bytes that one client sends. */
 #define SLOW_MS 64000            /* Duration of the slow put. */
 #define SLOW_BLOCKS 16           /* Its number of blocks. */
 #define TURN_MS 15000            /* A well-behaved client must be served within this time. */
 
-struct guest {
+struct visitor {
     struct sim_client *client; /* NULL if disconnected or never connected. */
-    struct buf words;          /* Sent as soon as it connects. */
+    struct buf payload;        /* Sent as soon as it connects. */
     bool deaf;                 /* It never reads. */
-    uint32_t heard;            /* Bytes received. */
+    uint32_t received;         /* Bytes received. */
 };
 
-static void guest_connected(void *ctx) {
-    struct guest *g = ctx;
-    if (g->words.size > 0) {
-        (void)sim_client_send(g->client, g->words.bytes, g->words.size);
+static void visitor_connected(void *ctx) {
+    struct visitor *g = ctx;
+    if (g->payload.size > 0) {
+        (void)sim_client_send(g->client, g->payload.bytes, g->payload.size);
     }
     if (g->deaf) {
         sim_client_pause(g->client);
     }
 }
 
-static void guest_received(void *ctx, const uint8_t *bytes, size_t size) {
-    struct guest *g = ctx;
+static void visitor_received(void *ctx, const uint8_t *bytes, size_t size) {
+    struct visitor *g = ctx;
     (void)bytes;
-    g->heard += (uint32_t)size;
+    g->received += (uint32_t)size;
 }
 
-static void guest_closed(void *ctx, int status) {
-    struct guest *g = ctx;
+static void visitor_closed(void *ctx, int status) {
+    struct visitor *g = ctx;
     (void)status;
     g->client = NULL;
 }
 
-static void guest_come(struct guest *g, struct sim_fixture *d, uint32_t node) {
+static void visitor_connect(struct visitor *g, struct sim_fixture *d, uint32_t node) {
     const struct sim_client_events events = {
-        .connected = guest_connected, .received = guest_received, .closed = guest_closed, .ctx = g};
-    CHECK(!g->words.error);
+        .connected = visitor_connected, .received = visitor_received, .closed = visitor_closed, .ctx = g};
+    CHECK(!g->payload.error);
     g->client = sim_client_open(fixture_host(d, node), &events);
 }
 
-static void guest_end(struct guest *g) {
+static void visitor_end(struct visitor *g) {
     if (g->client) {
         sim_client_close(g->client);
     }
-    buf_release(&g->words);
+    buf_release(&g->payload);
 }
 
-static void say_put(struct buf *out, const char *name, enum client_condition condition) {
+static void send_put(struct buf *out, const char *name, enum client_condition condition) {
     struct client_message put = {.kind = CLIENT_PUT};
     put.u.put.name = client_text_of(name);
     put.u.put.condition = (uint8_t)condition;
@@ -76,7 +76,7 @@ static void say_put(struct buf *out, const char *name, enum client_condition con
     client_encode(&put, out);
 }
 
-static void say_blocks(struct buf *out, uint64_t content, uint32_t from, uint32_t to) {
+static void send_blocks(struct buf *out, uint64_t content, uint32_t from, uint32_t to) {
     struct client_message data = {.kind = CLIENT_DATA};
     uint8_t *block = malloc(BLOCK);
     CHECK(block);
@@ -89,25 +89,25 @@ static void say_blocks(struct buf *out, uint64_t content, uint32_t from, uint32_
     free(block);
 }
 
-static void say_end(struct buf *out) {
+static void send_end(struct buf *out) {
     client_encode(&(struct client_message){.kind = CLIENT_END}, out);
 }
 
 /* ---- checking the result ----------------------------------------------------------------------------------------- */
 
 struct found {
-    bool heard;
+    bool received;
     struct user_result result;
 };
 
 static void found_file(void *ctx, const struct user_result *result) {
     struct found *f = ctx;
-    f->heard = true;
+    f->received = true;
     f->result = *result;
 }
 
 static bool is_found(const void *ctx) {
-    return ((const struct found *)ctx)->heard;
+    return ((const struct found *)ctx)->received;
 }
 
 /* Reads a file, and returns whether it is either absent or has exactly this content. */
@@ -116,11 +116,11 @@ static bool whole_or_absent(struct sim_fixture *d, const char *name, uint64_t co
     struct user_request q = {.kind = USER_GET, .timeout_us = 60 * (uint64_t)SIM_SECOND};
     (void)snprintf(q.name, sizeof(q.name), "%s", name);
     user_call(fixture_host(d, 1), &q, found_file, f);
-    bool heard = fixture_run_until(d, 70000, is_found, f);
+    bool received = fixture_run_until(d, 70000, is_found, f);
     const struct user_result *r = &f->result;
-    *ret_there = heard && r->status == 0;
+    *ret_there = received && r->status == 0;
     bool whole = *ret_there && r->size == size && r->content == content_identity(content, size);
-    return heard && !r->broken && (whole || r->status == ERR_NOT_FOUND);
+    return received && !r->broken && (whole || r->status == ERR_NOT_FOUND);
 }
 
 /* ---- stalled clients --------------------------------------------------------------------------------------------- */
@@ -130,31 +130,31 @@ static uint64_t clients_bytes(struct sim_fixture *d) {
     return n->node ? node_metrics(n->node)->clients_bytes : 0;
 }
 
-static struct guest *given_up(struct guest guests[GUESTS]) {
-    for (size_t i = 0; i < GUESTS; i++) {
-        if (guests[i].client && guests[i].heard > 0) {
-            return &guests[i];
+static struct visitor *given_up(struct visitor visitors[VISITORS]) {
+    for (size_t i = 0; i < VISITORS; i++) {
+        if (visitors[i].client && visitors[i].received > 0) {
+            return &visitors[i];
         }
     }
     return NULL;
 }
 
 /* A client whose put was aborted sends the rest of it anyway, followed by a complete second put. */
-static void go_on(struct script *s, struct sim_fixture *d, struct guest *g) {
+static void go_on(struct script *s, struct sim_fixture *d, struct visitor *g) {
     struct buf rest;
     bool there = false;
-    buf_init(&rest, SAID_MAX);
-    say_blocks(&rest, 1, BLOCKS, BLOCKS + 1);
-    say_end(&rest);
-    say_put(&rest, "guests/after", CLIENT_ANY);
-    say_blocks(&rest, 2, 0, 2);
-    say_end(&rest);
+    buf_init(&rest, SENT_MAX);
+    send_blocks(&rest, 1, BLOCKS, BLOCKS + 1);
+    send_end(&rest);
+    send_put(&rest, "visitors/after", CLIENT_ANY);
+    send_blocks(&rest, 2, 0, 2);
+    send_end(&rest);
     (void)sim_client_send(g->client, rest.bytes, rest.size);
     buf_release(&rest);
     fixture_run_for(d, TURN_MS);
-    script_expect(s, whole_or_absent(d, "guests/half", 1, (BLOCKS + 1) * BLOCK, &there) && !there,
+    script_expect(s, whole_or_absent(d, "visitors/half", 1, (BLOCKS + 1) * BLOCK, &there) && !there,
                   "an aborted put is stored, in part or whole");
-    script_expect(s, whole_or_absent(d, "guests/after", 2, 2 * BLOCK, &there) && there,
+    script_expect(s, whole_or_absent(d, "visitors/after", 2, 2 * BLOCK, &there) && there,
                   "a connection cannot store a file after an aborted put");
 }
 
@@ -162,14 +162,14 @@ static void go_on(struct script *s, struct sim_fixture *d, struct guest *g) {
 void scenario_crowd(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .intake_bytes = INTAKE});
-    struct guest *guests = calloc(GUESTS, sizeof(*guests));
+    struct visitor *visitors = calloc(VISITORS, sizeof(*visitors));
     uint64_t most = 0;
-    CHECK(guests);
-    for (size_t i = 0; i < GUESTS && !s->failed; i++) {
-        buf_init(&guests[i].words, SAID_MAX);
-        say_put(&guests[i].words, "guests/half", CLIENT_ANY);
-        say_blocks(&guests[i].words, 1, 0, BLOCKS);
-        guest_come(&guests[i], d, 1);
+    CHECK(visitors);
+    for (size_t i = 0; i < VISITORS && !s->failed; i++) {
+        buf_init(&visitors[i].payload, SENT_MAX);
+        send_put(&visitors[i].payload, "visitors/half", CLIENT_ANY);
+        send_blocks(&visitors[i].payload, 1, 0, BLOCKS);
+        visitor_connect(&visitors[i], d, 1);
     }
     for (int i = 0; i < 300 && !s->failed; i++) {
         uint64_t bytes = clients_bytes(d);
@@ -184,27 +184,27 @@ void scenario_crowd(struct script *s) {
     script_expect(s, s->failed || fixture_wait_response(d, status, 1000), "stalled puts delay a status request");
     script_expect(s, s->failed || fixture_wait_response(d, put, TURN_MS), "stalled puts starve another put");
     script_expect(s, s->failed || put->result.status == 0, "stalled puts make another put fail");
-    struct guest *g = s->failed ? NULL : given_up(guests);
+    struct visitor *g = s->failed ? NULL : given_up(visitors);
     script_require(s, s->failed || g, "a stalled put is aborted");
     if (g) {
         go_on(s, d, g);
     }
-    for (size_t i = 0; i < GUESTS && !s->failed; i++) {
-        guest_end(&guests[i]);
+    for (size_t i = 0; i < VISITORS && !s->failed; i++) {
+        visitor_end(&visitors[i]);
     }
     fixture_end(d);
-    free(guests);
+    free(visitors);
 }
 
 /* Clients take every connection slot at once and send nothing. A put and a status request arrive right behind them. */
 void scenario_idle_burst(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2});
-    struct guest *guests = calloc(LOCAL_CONNS_MAX, sizeof(*guests));
+    struct visitor *visitors = calloc(LOCAL_CONNS_MAX, sizeof(*visitors));
     size_t evicted = 0;
-    CHECK(guests);
+    CHECK(visitors);
     for (size_t i = 0; i < LOCAL_CONNS_MAX && !s->failed; i++) {
-        buf_init(&guests[i].words, SAID_MAX);
-        guest_come(&guests[i], d, 1);
+        buf_init(&visitors[i].payload, SENT_MAX);
+        visitor_connect(&visitors[i], d, 1);
     }
     fixture_run_for(d, 100);
     struct fixture_call *put = fixture_send(d, 1, USER_PUT, "mine", 1000, CLIENT_ANY);
@@ -213,38 +213,38 @@ void scenario_idle_burst(struct script *s) {
                   "idle clients lock out status");
     script_expect(s, fixture_wait_response(d, put, TURN_MS) && put->result.status == 0, "idle clients lock out a put");
     for (size_t i = 0; i < LOCAL_CONNS_MAX; i++) {
-        evicted += guests[i].client == NULL;
-        guest_end(&guests[i]);
+        evicted += visitors[i].client == NULL;
+        visitor_end(&visitors[i]);
     }
     script_require(s, evicted > 0, "the node runs out of connection slots");
     fixture_end(d);
-    free(guests);
+    free(visitors);
 }
 
 /* Many clients request a file and never read it. A well-behaved client must still be served. */
 void scenario_deaf(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2});
-    struct guest *guests = calloc(DEAF, sizeof(*guests));
+    struct visitor *visitors = calloc(DEAF, sizeof(*visitors));
     struct client_message get = {.kind = CLIENT_GET};
-    CHECK(guests);
+    CHECK(visitors);
     script_expect(s, fixture_put(d, 1, "large", 4 * BLOCK) == 0, "a put fails without faults");
     get.u.get.name = client_text_of("large");
     get.u.get.length = CLIENT_SIZE_UNKNOWN;
     for (size_t i = 0; i < DEAF && !s->failed; i++) {
-        guests[i].deaf = true;
-        buf_init(&guests[i].words, SAID_MAX);
-        client_encode(&get, &guests[i].words);
-        guest_come(&guests[i], d, 1);
+        visitors[i].deaf = true;
+        buf_init(&visitors[i].payload, SENT_MAX);
+        client_encode(&get, &visitors[i].payload);
+        visitor_connect(&visitors[i], d, 1);
     }
     fixture_run_for(d, 2000);
     struct fixture_call *read = fixture_send(d, 1, USER_GET, "large", 0, CLIENT_ANY);
     script_expect(s, s->failed || fixture_wait_response(d, read, TURN_MS), "clients that do not read delay a get");
     script_expect(s, s->failed || read->result.status == 0, "clients that do not read make a get fail");
     for (size_t i = 0; i < DEAF && !s->failed; i++) {
-        guest_end(&guests[i]);
+        visitor_end(&visitors[i]);
     }
     fixture_end(d);
-    free(guests);
+    free(visitors);
 }
 
 /* ---- pipelining -------------------------------------------------------------------------------------------------- */
@@ -256,36 +256,36 @@ void scenario_deaf(struct script *s) {
 void scenario_pipelines(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .intake_bytes = INTAKE / 8});
-    struct guest *guests = calloc(GUESTS, sizeof(*guests));
+    struct visitor *visitors = calloc(VISITORS, sizeof(*visitors));
     char name[16];
     uint32_t stored = 0;
-    CHECK(guests);
+    CHECK(visitors);
     script_expect(s, fixture_put(d, 1, "taken", 100) == 0, "a put fails without faults");
-    for (uint32_t i = 0; i < GUESTS && !s->failed; i++) {
-        struct buf *words = &guests[i].words;
-        buf_init(words, SAID_MAX);
-        say_put(words, i % 2 == 0 ? "taken" : "guests/free", CLIENT_ABSENT);
-        say_blocks(words, 100, 0, 3);
-        say_end(words);
-        (void)snprintf(name, sizeof(name), "guests/%" PRIu32, i);
-        say_put(words, name, CLIENT_ANY);
-        say_blocks(words, 101 + i, 0, 2);
-        say_end(words);
-        guest_come(&guests[i], d, 1);
+    for (uint32_t i = 0; i < VISITORS && !s->failed; i++) {
+        struct buf *payload = &visitors[i].payload;
+        buf_init(payload, SENT_MAX);
+        send_put(payload, i % 2 == 0 ? "taken" : "visitors/free", CLIENT_ABSENT);
+        send_blocks(payload, 100, 0, 3);
+        send_end(payload);
+        (void)snprintf(name, sizeof(name), "visitors/%" PRIu32, i);
+        send_put(payload, name, CLIENT_ANY);
+        send_blocks(payload, 101 + i, 0, 2);
+        send_end(payload);
+        visitor_connect(&visitors[i], d, 1);
     }
     fixture_run_for(d, 30000);
-    for (uint32_t i = 0; i < GUESTS && !s->failed; i++) {
+    for (uint32_t i = 0; i < VISITORS && !s->failed; i++) {
         bool there = false;
-        (void)snprintf(name, sizeof(name), "guests/%" PRIu32, i);
+        (void)snprintf(name, sizeof(name), "visitors/%" PRIu32, i);
         script_expect(s, whole_or_absent(d, name, 101 + i, 2 * BLOCK, &there), "a pipelined put stores wrong content");
         stored += there;
     }
     script_require(s, s->failed || stored > 0, "a pipelined put is stored");
-    for (size_t i = 0; i < GUESTS && !s->failed; i++) {
-        guest_end(&guests[i]);
+    for (size_t i = 0; i < VISITORS && !s->failed; i++) {
+        visitor_end(&visitors[i]);
     }
     fixture_end(d);
-    free(guests);
+    free(visitors);
 }
 
 /* ---- slow clients ------------------------------------------------------------------------------------------------ */
@@ -294,26 +294,26 @@ void scenario_pipelines(struct script *s) {
 void scenario_slow_put(struct script *s) {
     const struct fixture_options options = {.nodes = 3, .bits = 2, .settle_ms = SLOW_MS / 8};
     struct sim_fixture *d = sim_fixture_new(s, &options);
-    struct guest guest = {.client = NULL};
+    struct visitor visitor = {.client = NULL};
     bool there = false;
-    buf_init(&guest.words, SAID_MAX);
-    say_put(&guest.words, "guests/slow", CLIENT_ANY);
-    guest_come(&guest, d, 1);
+    buf_init(&visitor.payload, SENT_MAX);
+    send_put(&visitor.payload, "visitors/slow", CLIENT_ANY);
+    visitor_connect(&visitor, d, 1);
     fixture_run_for(d, 1000);
     for (uint32_t i = 0; i < SLOW_BLOCKS && !s->failed; i++) {
-        buf_clear(&guest.words);
-        say_blocks(&guest.words, 7, i, i + 1);
+        buf_clear(&visitor.payload);
+        send_blocks(&visitor.payload, 7, i, i + 1);
         if (i + 1 == SLOW_BLOCKS) {
-            say_end(&guest.words);
+            send_end(&visitor.payload);
         }
-        script_expect(s, guest.client != NULL, "a slow client is disconnected");
-        if (guest.client) {
-            (void)sim_client_send(guest.client, guest.words.bytes, guest.words.size);
+        script_expect(s, visitor.client != NULL, "a slow client is disconnected");
+        if (visitor.client) {
+            (void)sim_client_send(visitor.client, visitor.payload.bytes, visitor.payload.size);
         }
         fixture_run_for(d, SLOW_MS / SLOW_BLOCKS);
     }
-    script_expect(s, whole_or_absent(d, "guests/slow", 7, SLOW_BLOCKS * BLOCK, &there) && there,
+    script_expect(s, whole_or_absent(d, "visitors/slow", 7, SLOW_BLOCKS * BLOCK, &there) && there,
                   "a slow put is not stored");
-    guest_end(&guest);
+    visitor_end(&visitor);
     fixture_end(d);
 }

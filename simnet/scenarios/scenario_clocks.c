@@ -95,7 +95,7 @@ void scenario_clock_hands_over(struct script *s) {
     fixture_end(d);
 }
 
-void scenario_clock_guest(struct script *s) {
+void scenario_clock_joiner(struct script *s) {
     struct sim_fixture *d = begin(s, 5, 3);
     for (uint32_t node = 4; node <= 5; node++) {
         fixture_set_clock(d, node, node == 4 ? DAY_MS : -DAY_MS);
@@ -285,7 +285,7 @@ struct admitted {
 };
 
 /* Returns whether the first running founder's table has a member in this state. */
-static bool somebody_is(const void *ctx) {
+static bool some_node_is(const void *ctx) {
     const struct admitted *a = ctx;
     const struct members *m = NULL;
     for (uint32_t node = 1; node <= 3 && !m; node++) {
@@ -307,18 +307,18 @@ void scenario_never_up(struct script *s) {
     const struct admitted joining = {d, MEMBER_JOINING}, gone = {d, MEMBER_GONE};
     fixture_invite(d, 4, 1, 0);
     fixture_start(d, 4);
-    script_require(s, fixture_run_until(d, SOON_MS, somebody_is, &joining), "a newcomer is admitted");
+    script_require(s, fixture_run_until(d, SOON_MS, some_node_is, &joining), "a newcomer is admitted");
     fixture_crash(d, 4, SIM_CRASH_POWER);
     fixture_run_for(d, MINUTE_MS / 2);
     fixture_crash(d, fixture_leader(d, ROOT), SIM_CRASH_PROCESS); /* The next leader has not seen the admission. */
-    script_expect(s, somebody_is(&joining) && !somebody_is(&gone), "a joining node is removed too early");
+    script_expect(s, some_node_is(&joining) && !some_node_is(&gone), "a joining node is removed too early");
     for (uint32_t node = 1; node <= 3; node++) {
         fixture_run_for(d, 1000);
         fixture_start(d, node);
     }
-    script_expect(s, fixture_run_until(d, 3 * MINUTE_MS, somebody_is, &gone),
+    script_expect(s, fixture_run_until(d, 3 * MINUTE_MS, some_node_is, &gone),
                   "a node that never came up stays a member");
-    script_expect(s, !somebody_is(&joining), "the removed node is also listed as joining");
+    script_expect(s, !some_node_is(&joining), "the removed node is also listed as joining");
     if (!s->failed) {
         swarm_wipe_host(&d->stage.swarm, 4);
     }

@@ -105,8 +105,9 @@ void scenario_coded_full_disk(struct script *s) {
     fixture_end(d);
 }
 
-static void expect_done(struct sim_fixture *d, const struct fixture_call *call, const char *what) {
-    script_expect(d->script, fixture_wait_response(d, call, RESPONSE_MS) && call->result.status == 0, "%s fails", what);
+static void expect_done(struct sim_fixture *d, const struct fixture_call *call, const char *description) {
+    script_expect(d->script, fixture_wait_response(d, call, RESPONSE_MS) && call->result.status == 0, "%s fails",
+                  description);
 }
 
 /*
@@ -127,7 +128,7 @@ void scenario_coded_shared(struct script *s) {
     coded_await(&f, all_shards, "after the replicated file is removed");
     fixture_untracked(d, 3, &copy, copied);
     fixture_wait_untracked(d, copied);
-    script_expect(s, copied->heard && copied->result.status == 0, "a coded file cannot be copied");
+    script_expect(s, copied->received && copied->result.status == 0, "a coded file cannot be copied");
     coded_await(&f, all_copies, "after a copy into a replicated bucket");
     fixture_end(d);
 }
@@ -142,7 +143,7 @@ static int run_aside(struct sim_fixture *d, enum user_kind kind, const char *nam
     snprintf(request.after, sizeof(request.after), "%s", other);
     fixture_untracked(d, 2, &request, call);
     fixture_wait_untracked(d, call);
-    return call->heard ? call->result.status : ERR_TIMEOUT;
+    return call->received ? call->result.status : ERR_TIMEOUT;
 }
 
 static void expect_decoded(const struct coded_file *f, enum user_kind kind, const char *name, const char *other) {

@@ -326,7 +326,7 @@ void scenario_candidacy_forgotten(struct script *s) {
     cores_elect(c, 1);
     cores_pass(c, 300);
     c->cores[2].stuck = true;
-    cores_propose(c, 1, "what the disk is busy with");
+    cores_propose(c, 1, "occupies the disk");
     cores_pass(c, 20);
     script_require(s, c->cores[2].disk.batch_count == 1, "a batch is in flight");
     cores_isolate(c, 1, true);
@@ -351,7 +351,7 @@ void scenario_candidacy_forgotten(struct script *s) {
     cores_free(c);
 }
 
-static void campaigns_in_vain(struct script *s, struct cores *c, uint64_t id, const char *why) {
+static void failed_campaigns(struct script *s, struct cores *c, uint64_t id, const char *why) {
     cores_isolate(c, id, false);
     c->favourite = id;
     for (int i = 0; i < 10; i++) {
@@ -373,19 +373,19 @@ void scenario_unfit(struct script *s) {
     cores_pass(c, 300);
     cores_isolate(c, 4, true);
     for (int i = 0; i < 10; i++) {
-        (void)cores_propose(c, 4, "what nobody else hears");
+        (void)cores_propose(c, 4, "reaches no other replica");
     }
     cores_elect(c, 1);
     cores_pass(c, 300);
     cores_isolate(c, 5, true);
-    cores_propose(c, 1, "what 4 and 5 do not hear");
+    cores_propose(c, 1, "does not reach 4 and 5");
     cores_pass(c, 300);
     script_require(
         s, cores_status(c, 4).last > cores_status(c, 2).last && cores_status(c, 5).last < cores_status(c, 2).last,
         "one log that is longer, and one that is shorter");
     cores_crash(c, 1);
-    campaigns_in_vain(s, c, 4, "a log that ends in an earlier term");
-    campaigns_in_vain(s, c, 5, "a log that lacks committed entries");
+    failed_campaigns(s, c, 4, "a log that ends in an earlier term");
+    failed_campaigns(s, c, 5, "a log that lacks committed entries");
     cores_boot(c, 1);
     cores_isolate(c, 4, false);
     cores_isolate(c, 5, false);
@@ -398,7 +398,7 @@ void scenario_unfit(struct script *s) {
 #define LEASE_MS 800 /* The minimum election timeout is 1000 ms. */
 
 /* Returns whether a read result from position `from` on succeeded with an index below `index`. */
-static bool stale_answer(const struct core *n, size_t from, uint64_t index) {
+static bool stale_response(const struct core *n, size_t from, uint64_t index) {
     for (size_t i = from; i < n->read_count; i++) {
         if (n->reads[i].status == 0 && n->reads[i].index < index) {
             return true;
@@ -425,7 +425,7 @@ void scenario_lease_handed_over(struct script *s) {
     script_require(s, c->cores[1].read_count == 1 && c->cores[1].reads[0].status == 0,
                    "the lease serves a read at once");
     cores_pass(c, 100);
-    size_t answered = c->cores[1].read_count;
+    size_t responded = c->cores[1].read_count;
     script_expect(s, cores_transfer(c, 1, 2) == 0, "a leader does not transfer leadership");
     for (uint64_t id = 2; id <= 3; id++) {
         cores_hold(c, id, 1, CORES_ALL_KINDS);
@@ -440,7 +440,7 @@ void scenario_lease_handed_over(struct script *s) {
                    "another leader commits while the lease of the first would hold");
     (void)cores_read(c, 1, 2);
     cores_pass(c, 5);
-    script_expect(s, !stale_answer(&c->cores[1], answered, index),
+    script_expect(s, !stale_response(&c->cores[1], responded, index),
                   "a leader serves a read under its lease after a transfer");
     for (uint64_t id = 2; id <= 3; id++) {
         cores_hold(c, id, 1, 0);
@@ -463,12 +463,12 @@ static void deposed(struct script *s, uint32_t lease_ms) {
     for (uint64_t id = 2; id <= 3 && lease_ms > 0; id++) {
         cores_set_reachable(c, id, 1, false);
     }
-    uint64_t index = 0, answers = 0, taken_ms = 0;
+    uint64_t index = 0, responses = 0, taken_ms = 0;
     for (int ms = 0; ms < ELECTION_MS && !s->failed; ms += 10) {
-        size_t answered = c->cores[1].read_count = 0;
+        size_t responded = c->cores[1].read_count = 0;
         (void)cores_read(c, 1, (uint64_t)ms);
-        answers += c->cores[1].read_count > 0 && c->cores[1].reads[0].status == 0;
-        script_expect(s, !stale_answer(&c->cores[1], answered, index),
+        responses += c->cores[1].read_count > 0 && c->cores[1].reads[0].status == 0;
+        script_expect(s, !stale_response(&c->cores[1], responded, index),
                       "a deposed leader serves a read %" PRIu64 " ms after another took over", c->now_ms - taken_ms);
         if (ms % 100 == 0 && index == 0) {
             cores_campaign(c, 2); /* Too early: a recent follower of the leader must refuse its vote. */
@@ -479,8 +479,8 @@ static void deposed(struct script *s, uint32_t lease_ms) {
             taken_ms = c->now_ms;
         }
     }
-    script_require(s, lease_ms == 0 || answers > 10, "the lease serves reads");
-    script_expect(s, lease_ms > 0 || answers == 0, "a leader without a quorum serves reads");
+    script_require(s, lease_ms == 0 || responses > 10, "the lease serves reads");
+    script_expect(s, lease_ms > 0 || responses == 0, "a leader without a quorum serves reads");
     script_require(s, index > 0, "another leader takes over");
     cores_isolate(c, 1, false);
     for (uint64_t id = 2; id <= 3 && lease_ms > 0; id++) {
@@ -522,12 +522,12 @@ void scenario_heartbeat_commit(struct script *s) {
     cores_isolate(c, 1, true);
     uint64_t own = 0;
     for (int i = 0; i < 3; i++) {
-        own = cores_propose(c, 1, "nobody hears this");
+        own = cores_propose(c, 1, "reaches no replica");
     }
     cores_elect(c, 2);
     uint64_t common = own - 3;
     for (int i = 0; i < 5; i++) {
-        cores_propose(c, 2, "everybody else hears this");
+        cores_propose(c, 2, "reaches all other replicas");
     }
     cores_pass(c, 300);
     script_require(s, cores_status(c, 2).commit > own, "the others have committed past the end of its log");

@@ -125,7 +125,7 @@ static uint32_t rot_all(struct sim_fixture *d, uint32_t node) {
  * All copies are corrupt, and the client stores the content again. Later, one node loses all of its chunks. Neither a
  * corrupt nor a lost copy may count as stored.
  */
-void scenario_again_damaged(struct script *s) {
+void scenario_again_corrupt(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     struct fixture_call *put = put_twice(d, 1);
     fixture_run_for(d, SETTLED_MS);

@@ -40,9 +40,9 @@ static void expect_all_up(struct script *s, struct sim_fixture *d) {
 static int remove_one(struct sim_fixture *d, uint32_t node, const char *name) {
     struct script *s = d->script;
     struct fixture_call *call = fixture_send(d, node, USER_REMOVE, name, 0, CLIENT_ANY);
-    bool heard = fixture_wait_response(d, call, 60000);
-    script_expect(s, heard, "a removal from full disks gets no response");
-    return heard ? call->result.status : 0;
+    bool responded = fixture_wait_response(d, call, 60000);
+    script_expect(s, responded, "a removal from full disks gets no response");
+    return responded ? call->result.status : 0;
 }
 
 /* Returns the node's status response. */

@@ -191,7 +191,7 @@ void scenario_blackout(struct script *s) {
         start_all(d);
     }
     fixture_run_for(d, 8000);
-    script_require(s, d->stage.history.unanswered > 0, "a request is in flight when the power fails");
+    script_require(s, d->stage.history.pending > 0, "a request is in flight when the power fails");
     fixture_end(d);
 }
 
@@ -251,10 +251,10 @@ void scenario_applied_apart(struct script *s) {
     fixture_slow(d, DISK_META, 40);
     for (uint32_t i = 0; i < 30; i++) {
         const struct lag lag = {d, 1 + i % 3, group};
-        uint32_t asked = fixture_other(d, lag.node, 0);
-        struct fixture_call *calls[3] = {fixture_send(d, asked, USER_PUT, "a", 40, CLIENT_ANY),
-                                         fixture_send(d, asked, USER_PUT, "b", 40, CLIENT_ABSENT),
-                                         fixture_send(d, asked, USER_REMOVE, "b", 0, CLIENT_ANY)};
+        uint32_t requested = fixture_other(d, lag.node, 0);
+        struct fixture_call *calls[3] = {fixture_send(d, requested, USER_PUT, "a", 40, CLIENT_ANY),
+                                         fixture_send(d, requested, USER_PUT, "b", 40, CLIENT_ABSENT),
+                                         fixture_send(d, requested, USER_REMOVE, "b", 0, CLIENT_ANY)};
         hit += fixture_run_until(d, 2000, lags, &lag);
         fixture_crash(d, lag.node, i % 2 == 0 ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
         fixture_run_for(d, 50);

@@ -368,10 +368,10 @@ static bool counts_takeover_as_under(const void *ctx) {
     struct groups *g = node_groups(swarm_node(swarm_of(t->sim_fixture), 3)->node);
     uint32_t led, healthy, under;
     for (uint32_t group = 1; group < group_count(t->sim_fixture); group++) {
-        struct groups_glance glance;
+        struct groups_summary summary;
         struct raft_status st;
-        groups_glance(g, group, &glance);
-        raft_status(glance.raft, &st);
+        groups_summary(g, group, &summary);
+        raft_status(summary.raft, &st);
         *t->seen += st.role == RAFT_LEADER && !st.own_term_committed;
     }
     groups_health(g, &led, &healthy, &under);

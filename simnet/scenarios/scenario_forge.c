@@ -220,7 +220,7 @@ void scenario_forged_term(struct script *s) {
 
 struct liar {
     struct sim_fixture *sim_fixture;
-    uint32_t asked;
+    uint32_t requested;
 };
 
 /* Encodes a member table in which all nodes but the liar are removed. */
@@ -236,7 +236,7 @@ static void forge_delta(struct sim_fixture *d, struct buf *out) {
     members_free(table);
 }
 
-static bool answer_with_lies(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
+static bool response_with_lies(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
     struct liar *l = ctx;
     struct buf b;
     (void)body;
@@ -246,7 +246,7 @@ static bool answer_with_lies(void *ctx, struct peers_call *call, enum peer_op op
     }
     buf_init(&b, PEER_BODY_MAX);
     forge_delta(l->sim_fixture, &b);
-    l->asked++;
+    l->requested++;
     peers_reply(call, b.error, b.bytes, b.error ? 0 : b.size);
     buf_release(&b);
     return true;
@@ -326,14 +326,14 @@ void scenario_forged_snapshot(struct script *s) {
 void scenario_forged_table(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &five);
     struct liar liar = {.sim_fixture = d};
-    const struct forger_script tells = {.epoch = FORGED_EPOCH, .answer = answer_with_lies, .ctx = &liar};
-    const struct forger_script parts = {.farewells = true};
+    const struct forger_script reports = {.epoch = FORGED_EPOCH, .response = response_with_lies, .ctx = &liar};
+    const struct forger_script parts = {.sends_removal = true};
     script_expect(s, fixture_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
     fixture_run_for(d, 5000);
-    stand_in(d, &tells);
+    stand_in(d, &reports);
     fixture_run_for(d, 5000);
     expect_members(s, d);
-    script_require(s, s->failed || liar.asked >= NODES - 1, "every node requests the forged table");
+    script_require(s, s->failed || liar.requested >= NODES - 1, "every node requests the forged table");
     stand_in(d, &parts);
     for (uint32_t node = 1; node < LIAR; node++) {
         fixture_run_for(d, 3000);
@@ -385,7 +385,7 @@ static bool is_root_query(enum peer_op op, const uint8_t *body, size_t size) {
 }
 
 /* Sends the victim the same forged table in response to a root query and to a fetch. */
-static bool answer_as_root(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
+static bool response_as_root(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
     struct root_liar *l = ctx;
     struct swarm *w = &l->sim_fixture->stage.swarm;
     const struct swarm_node *victim = swarm_node(w, l->victim);
@@ -422,7 +422,7 @@ static bool answer_as_root(void *ctx, struct peers_call *call, enum peer_op op, 
 static void forge_root(struct script *s, bool as_leader) {
     struct sim_fixture *d = sim_fixture_new(s, &five);
     struct root_liar liar = {.sim_fixture = d, .redirects = as_leader};
-    const struct forger_script tells = {.epoch = FORGED_EPOCH, .answer = answer_as_root, .ctx = &liar};
+    const struct forger_script reports = {.epoch = FORGED_EPOCH, .response = response_as_root, .ctx = &liar};
     fixture_run_for(d, 15000);
     uint32_t leader = fixture_leader(d, GROUPS_ROOT);
     for (uint32_t node = 1; node <= NODES; node++) {
@@ -442,7 +442,7 @@ static void forge_root(struct script *s, bool as_leader) {
     fixture_isolate(d, liar.host, true); /* or it would forward the query to an honest node */
     fixture_cut(d, liar.victim, liar.host, false);
     fixture_crash(d, liar.host, SIM_CRASH_PROCESS);
-    swarm_node(&d->stage.swarm, liar.host)->forges = &tells;
+    swarm_node(&d->stage.swarm, liar.host)->forges = &reports;
     fixture_start(d, liar.host);
     fixture_run_for(d, 5000);
     (void)fixture_member(d, liar.victim, CLIENT_DRAIN_STOP, liar.victim, false); /* only reads the root's table */
@@ -469,9 +469,9 @@ void scenario_forged_root_follower(struct script *s) {
  * The liar reports an impossibly high incarnation or journal position for node 1. If node 1 adopted it, it could not
  * increment it further, and every start would appear to have lost data.
  */
-static void forge_life(struct script *s, const struct incarnation_mark *heard) {
+static void forge_incarnation(struct script *s, const struct incarnation_mark *mark) {
     struct sim_fixture *d = sim_fixture_new(s, &five);
-    const struct forger_script remembers = {.heard = *heard};
+    const struct forger_script remembers = {.heard = *mark};
     struct replicas before;
     script_expect(s, fixture_put(d, 1, "a", CHUNKY) == 0, "a put fails without faults");
     fixture_run_for(d, 5000);
@@ -497,12 +497,12 @@ static void forge_life(struct script *s, const struct incarnation_mark *heard) {
     fixture_end(d);
 }
 
-void scenario_forged_life(struct script *s) {
-    forge_life(s, &(const struct incarnation_mark){.life = {.number = UINT64_MAX - 1, .nonce = 1}});
+void scenario_forged_incarnation(struct script *s) {
+    forge_incarnation(s, &(const struct incarnation_mark){.life = {.number = UINT64_MAX - 1, .nonce = 1}});
 }
 
 void scenario_forged_record(struct script *s) {
-    forge_life(s, &(const struct incarnation_mark){.life = {.number = 1, .nonce = 1}, .record = UINT64_MAX});
+    forge_incarnation(s, &(const struct incarnation_mark){.life = {.number = 1, .nonce = 1}, .record = UINT64_MAX});
 }
 
 /* ---- request slots ----------------------------------------------------------------------------------------------- */
@@ -514,7 +514,7 @@ struct passed_on {
     int status;
 };
 
-static void passed_on_heard(void *ctx, int status, const uint8_t *body, size_t size) {
+static void passed_on_mark(void *ctx, int status, const uint8_t *body, size_t size) {
     struct passed_on *p = ctx;
     (void)body;
     (void)size;
@@ -547,7 +547,7 @@ void scenario_forged_crowd(struct script *s) {
         fixture_run_for(d, 100);
         relay_frame(w, 4, &relay);
         (void)peers_request(forge_peers(w, 3), swarm_node(w, 1)->number, LANE_CONTROL, OP_RELAY, &relay, 5000,
-                            passed_on_heard, &other);
+                            passed_on_mark, &other);
         buf_release(&relay);
     }
     fixture_run_for(d, 200);

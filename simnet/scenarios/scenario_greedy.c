@@ -97,10 +97,10 @@ static bool all_have_revision(const void *ctx) {
     return *a->next > a->client->opened;
 }
 
-static void expect_prompt(struct sim_fixture *d, enum user_kind kind, const char *name, const char *what) {
+static void expect_prompt(struct sim_fixture *d, enum user_kind kind, const char *name, const char *description) {
     const struct fixture_call *call = fixture_send(d, 1, kind, name, FILE_SIZE, CLIENT_ANY);
     script_expect(d->script, fixture_wait_response(d, call, PROMPT_MS) && call->result.status == 0,
-                  "greedy connections delay or fail %s", what);
+                  "greedy connections delay or fail %s", description);
 }
 
 void scenario_greedy(struct script *s) {

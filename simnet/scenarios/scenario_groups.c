@@ -184,9 +184,9 @@ static void drain_and_lose_leader(struct sim_fixture *d, uint32_t node) {
         fixture_run_for(d, 1);
     }
     fixture_cut(d, node, leader, true);
-    script_require(s, !call->heard, "the link is cut before the response");
+    script_require(s, !call->received, "the link is cut before the response");
     fixture_wait_untracked(d, call);
-    script_expect(s, call->heard && call->result.status == 0, "a node leaves without a response to its drain");
+    script_expect(s, call->received && call->result.status == 0, "a node leaves without a response to its drain");
     fixture_cut(d, node, leader, false);
     fixture_add_latency(d, node, false);
 }
@@ -244,25 +244,26 @@ static bool has_applied(const void *ctx) {
 }
 
 /* The leader applies a command, and its response is lost. The retry must return the first result. */
-static void lost_answer(struct script *s, bool crash) {
+static void lost_response(struct script *s, bool crash) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     uint32_t again = 0;
     for (int i = 0; i < 6; i++) {
         char name[USER_NAME_SIZE];
         snprintf(name, sizeof(name), "once %d", i);
-        uint32_t group = fixture_group(d, name), leader = fixture_leader(d, group), asked = fixture_other(d, leader, 0);
+        uint32_t group = fixture_group(d, name), leader = fixture_leader(d, group),
+                 requested = fixture_other(d, leader, 0);
         const struct moves_progress p = {d, leader, group, fixture_info(d, leader, group).applied};
-        struct fixture_call *call = fixture_send(d, asked, USER_PUT, name, 100, CLIENT_ABSENT);
+        struct fixture_call *call = fixture_send(d, requested, USER_PUT, name, 100, CLIENT_ABSENT);
         script_require(s, fixture_run_until(d, 5000, has_applied, &p), "the leader applies the command");
         again += call && !call->done;
         if (crash) {
             fixture_crash(d, leader, SIM_CRASH_POWER);
         } else {
-            fixture_cut(d, leader, asked, true);
+            fixture_cut(d, leader, requested, true);
         }
         fixture_run_for(d, 12000);
         fixture_start(d, leader);
-        fixture_cut(d, leader, asked, false);
+        fixture_cut(d, leader, requested, false);
         script_expect(s, fixture_wait_response(d, call, 90000), "a request gets no response");
         script_expect(s, !call || call->result.status == 0,
                       "a put-if-absent returns %s: it was applied twice, or its first result is lost",
@@ -273,12 +274,12 @@ static void lost_answer(struct script *s, bool crash) {
     fixture_end(d);
 }
 
-void scenario_lost_answer(struct script *s) {
-    lost_answer(s, false);
+void scenario_lost_response(struct script *s) {
+    lost_response(s, false);
 }
 
 void scenario_lost_leader(struct script *s) {
-    lost_answer(s, true);
+    lost_response(s, true);
 }
 
 /* ---- I7: an abandoned put never commits -------------------------------------------------------------------------- */
@@ -305,27 +306,27 @@ void scenario_settled(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = 4, .settle_ms = 3000});
     const struct refs some = {d, true}, none = {d, false};
-    uint32_t arose = 0;
+    uint32_t reached = 0;
     for (uint32_t i = 0; i < 10; i++) {
         char name[USER_NAME_SIZE];
         snprintf(name, sizeof(name), "given up %" PRIu32, i);
         uint32_t leader = fixture_leader(d, fixture_group(d, name));
-        uint32_t asked = fixture_other(d, leader, 0), third = fixture_other(d, leader, asked);
-        fixture_add_latency(d, asked, true);
-        struct fixture_call *call = fixture_send(d, asked, USER_PUT, name, CHUNKY, CLIENT_ANY);
+        uint32_t requested = fixture_other(d, leader, 0), third = fixture_other(d, leader, requested);
+        fixture_add_latency(d, requested, true);
+        struct fixture_call *call = fixture_send(d, requested, USER_PUT, name, CHUNKY, CLIENT_ANY);
         bool settled = fixture_run_until(d, 4000, refs_are, &some);
-        fixture_pause_one(d, asked, 25000);
+        fixture_pause_one(d, requested, 25000);
         settled = settled && fixture_run_until(d, 20000, refs_are, &none) && !call->done;
         script_log(s, settled ? "the references are settled" : "there were no references, or they stay");
-        fixture_add_latency(d, asked, false);
+        fixture_add_latency(d, requested, false);
         script_expect(s, fixture_wait_response(d, call, 90000), "a put gets no response");
         script_expect(s, !settled || call->result.status != 0,
                       "a put succeeds after its references were settled as abandoned");
-        arose += settled;
+        reached += settled;
         (void)fixture_send(d, third, USER_REMOVE, name, 0, CLIENT_ANY);
         fixture_run_for(d, 20000);
     }
-    script_require(s, arose > 0, "references are settled while their put is in progress");
+    script_require(s, reached > 0, "references are settled while their put is in progress");
     fixture_end(d);
 }
 
@@ -344,7 +345,7 @@ void scenario_rolling_restart(struct script *s) {
                       "nothing can be stored while one node restarts");
         fixture_run_for(d, 4000);
     }
-    script_require(s, d->stage.history.answered > 20, "the workload has run");
+    script_require(s, d->stage.history.responded > 20, "the workload has run");
     fixture_end(d);
 }
 
@@ -361,10 +362,11 @@ void scenario_clock_jump(struct script *s) {
             script_log(s, "the clock of node %" PRIu32 " jumps by %" PRId64 " s", node, jumps[i] / 1000);
             sim_host_step_wall(fixture_host(d, node), jumps[i]);
         }
-        for (uint32_t asked = 1; asked <= 3; asked++) {
-            struct fixture_call *call = fixture_send(d, asked, USER_PUT, "a", asked == 1 ? CHUNKY : 100, CLIENT_ANY);
+        for (uint32_t requested = 1; requested <= 3; requested++) {
+            struct fixture_call *call =
+                fixture_send(d, requested, USER_PUT, "a", requested == 1 ? CHUNKY : 100, CLIENT_ANY);
             script_expect(s, fixture_wait_response(d, call, SOON_MS) && call->result.status == 0,
-                          "a put at node %" PRIu32 " fails after a clock jumped: %s", asked,
+                          "a put at node %" PRIu32 " fails after a clock jumped: %s", requested,
                           call && call->done ? call->result.message : "no response");
         }
         fixture_run_for(d, 5000);
@@ -506,7 +508,7 @@ struct loss_case {
     uint32_t node;
 };
 
-static uint32_t group_led_by_nobody(const struct loss_case *l) {
+static uint32_t leaderless_group(const struct loss_case *l) {
     for (uint32_t group = 0; group < group_count(l->sim_fixture); group++) {
         uint32_t leader = stage_leader(&l->sim_fixture->stage, group);
         if (leader == 0 || leader == l->node) {
@@ -518,7 +520,7 @@ static uint32_t group_led_by_nobody(const struct loss_case *l) {
 
 static bool all_are_led(const void *ctx) {
     const struct loss_case *l = ctx;
-    return group_led_by_nobody(l) == group_count(l->sim_fixture);
+    return leaderless_group(l) == group_count(l->sim_fixture);
 }
 
 /*
@@ -542,7 +544,7 @@ void scenario_loss_while_moving(struct script *s) {
         fixture_crash(d, loss.node, SIM_CRASH_PROCESS);
         bool led = fixture_run_until(d, LOSS_MS, all_are_led, &loss);
         script_expect(s, led, "group %" PRIu32 " has a majority and no leader",
-                      s->failed ? 0 : group_led_by_nobody(&loss));
+                      s->failed ? 0 : leaderless_group(&loss));
         fixture_run_for(d, prng_below(&prng, 10000));
         fixture_start(d, loss.node);
         fixture_run_for(d, 5000);
@@ -565,7 +567,7 @@ void scenario_stopped(struct script *s) {
         fixture_stop(d, node);
         bool all = fixture_run_until(d, HANDED_OVER_MS, all_are_led, &loss);
         script_expect(s, all, "group %" PRIu32 " has no leader after a graceful stop",
-                      s->failed ? 0 : group_led_by_nobody(&loss));
+                      s->failed ? 0 : leaderless_group(&loss));
         fixture_start(d, node);
         fixture_run_for(d, SOON_MS);
     }
@@ -594,23 +596,23 @@ static bool awaits_state(const void *ctx) {
  * The founder replicates all groups to two new nodes, which become unreachable in turn during the transfer. When such a
  * node returns, its empty replicas must give way to their replacements.
  */
-void scenario_learner_lapses(struct script *s) {
+void scenario_learner_suspected(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .founders = 1, .bits = 6});
-    uint32_t arose = 0;
+    uint32_t reached = 0;
     fixture_add_latency(d, 2, true);
     fixture_add_latency(d, 3, true);
     fixture_join(d, 2, 1);
     fixture_join(d, 3, 1);
     for (uint32_t i = 0; i < 6; i++) {
         struct blank blank = {.sim_fixture = d, .node = 2 + i % 2};
-        arose += fixture_run_until(d, i == 0 ? 10000 : 500, awaits_state, &blank);
+        reached += fixture_run_until(d, i == 0 ? 10000 : 500, awaits_state, &blank);
         fixture_cut(d, 1, blank.node, true);
         fixture_run_for(d, 4000);
         fixture_cut(d, 1, blank.node, false);
     }
     fixture_add_latency(d, 2, false);
     fixture_add_latency(d, 3, false);
-    script_require(s, arose > 0, "a node becomes unreachable while it awaits a snapshot");
+    script_require(s, reached > 0, "a node becomes unreachable while it awaits a snapshot");
     fixture_end(d);
 }
 
@@ -704,15 +706,15 @@ static uint32_t find_idle(struct sim_fixture *d, bool keeps) {
 void scenario_counted_before(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 8, .bits = 1});
     fixture_run_for(d, SOON_MS); /* Lets the leaders spread. */
-    uint32_t moving = 0, number = 0, removed = find_idle(d, true), asked = find_idle(d, false);
-    script_require(s, removed != 0 && asked != 0, "two nodes lead nothing, and one of them has a replica");
+    uint32_t moving = 0, number = 0, removed = find_idle(d, true), requested = find_idle(d, false);
+    script_require(s, removed != 0 && requested != 0, "two nodes lead nothing, and one of them has a replica");
     number = s->failed ? 0 : swarm_node(&d->stage.swarm, removed)->number;
     fixture_crash(d, removed, SIM_CRASH_PROCESS);
     fixture_run_for(d, 10);
-    script_expect(s, fixture_member(d, asked, CLIENT_DISMISS, number, false) == 0,
+    script_expect(s, fixture_member(d, requested, CLIENT_DISMISS, number, false) == 0,
                   "a node that is down is not removed");
     for (uint32_t i = 0; i < 200 && !s->failed; i++) {
-        const struct fixture_call *call = fixture_send(d, asked, USER_STATUS, "", 0, CLIENT_ANY);
+        const struct fixture_call *call = fixture_send(d, requested, USER_STATUS, "", 0, CLIENT_ANY);
         bool healthy = fixture_wait_response(d, call, 1000) && call->result.arcs_healthy == call->result.arcs_total;
         bool named = is_voter_somewhere(d, number);
         moving += named;
@@ -726,11 +728,11 @@ void scenario_counted_before(struct script *s) {
 /* ---- I4: truncated entries --------------------------------------------------------------------------------------- */
 
 static uint64_t last_entry(struct sim_fixture *d, uint32_t node, uint32_t group) {
-    struct groups_glance now = {0};
+    struct groups_summary now = {0};
     struct raft_status st = {0};
     const struct swarm_node *n = d->script->failed ? NULL : swarm_node(&d->stage.swarm, node);
     if (n && n->ready) {
-        groups_glance(node_groups(n->node), group, &now);
+        groups_summary(node_groups(n->node), group, &now);
     }
     if (now.raft) {
         raft_status(now.raft, &st);

@@ -32,14 +32,14 @@ struct tail { /* The end of one replica's log. */
 
 static uint64_t last_of(struct sim_fixture *d, uint32_t node, uint32_t group, uint64_t *ret_durable) {
     const struct node *n = swarm_node(&d->stage.swarm, node)->node;
-    struct groups_glance glance = {0};
+    struct groups_summary summary = {0};
     struct raft_status status = {0};
     if (n) {
-        groups_glance(node_groups(n), group, &glance);
+        groups_summary(node_groups(n), group, &summary);
     }
-    if (glance.raft) {
-        raft_status(glance.raft, &status);
-        *ret_durable = raft_durable(glance.raft);
+    if (summary.raft) {
+        raft_status(summary.raft, &status);
+        *ret_durable = raft_durable(summary.raft);
     }
     return status.last;
 }

@@ -37,18 +37,18 @@ static struct raw_request *succeeds(struct raw_request *r) {
     return r;
 }
 
-static void expect_same(const struct raw_request *first, struct raw_request *retry, const char *what) {
+static void expect_same(const struct raw_request *first, struct raw_request *retry, const char *description) {
     int status = raw_status(retry);
     script_expect(first->client->sim_fixture->script,
                   status == first->status && retry->size == first->size && retry->revision == first->revision &&
                       memcmp(retry->version, first->version, sizeof(first->version)) == 0,
-                  "the retry of %s does not return the first result: %s", what, err_name(status));
+                  "the retry of %s does not return the first result: %s", description, err_name(status));
 }
 
-static void repeat_message(struct retrying_session *x, const struct client_message *m, const char *what) {
+static void repeat_message(struct retrying_session *x, const struct client_message *m, const char *description) {
     next_key(x);
     const struct raw_request *first = succeeds(raw_open(x->first, m));
-    expect_same(first, raw_open(x->second, m), what);
+    expect_same(first, raw_open(x->second, m), description);
 }
 
 static void repeat_put(struct retrying_session *x, const char *name, enum client_condition condition, size_t size) {

@@ -42,7 +42,7 @@ static void get_files(struct sim_fixture *d, uint32_t node, uint32_t count) {
 }
 
 /* Starts node 1 several times in isolation, which raises its incarnation unseen. */
-static void start_unheard(struct sim_fixture *d, uint32_t starts) {
+static void start_unreachable(struct sim_fixture *d, uint32_t starts) {
     for (uint32_t i = 0; i < starts; i++) {
         fixture_cut(d, 1, 2, true);
         fixture_cut(d, 1, 3, true);
@@ -56,10 +56,10 @@ static void start_unheard(struct sim_fixture *d, uint32_t starts) {
 
 /*
  * Node 1 is copied, while `stopped` or running. Files are then acknowledged while node 3 is down. Node 1 is rolled back
- * in `envs`, starts `unheard` times in isolation, and returns beside node `with`: 2 has the files, and 3 does not. No
- * read may report an acknowledged file as missing.
+ * in `envs`, starts `unreachable` times in isolation, and returns beside node `with`: 2 has the files, and 3 does not.
+ * No read may report an acknowledged file as missing.
  */
-static void old_copy(struct script *s, unsigned envs, bool stopped, uint32_t with, uint32_t unheard) {
+static void old_copy(struct script *s, unsigned envs, bool stopped, uint32_t with, uint32_t unreachable) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     put_files(d, 1, 0, 5);
     fixture_run_for(d, 2000);
@@ -80,7 +80,7 @@ static void old_copy(struct script *s, unsigned envs, bool stopped, uint32_t wit
         fixture_start(d, 3);
     }
     fixture_roll_back(d, 1, copy, envs);
-    start_unheard(d, unheard);
+    start_unreachable(d, unreachable);
     fixture_start(d, 1);
     fixture_run_for(d, 6000);
     for (uint32_t i = 5; i < FILES; i += 6) {
@@ -132,9 +132,9 @@ void scenario_old_copy_hidden(struct script *s) {
     fixture_crash(d, 3, SIM_CRASH_POWER);
     fixture_readdress(d, 2, 6);
     fixture_run_for(d, 5000);
-    for (uint32_t guest = 4; guest <= 5; guest++) {
-        fixture_join(d, guest, 1);
-        script_require(s, fixture_ready(d, guest, 20000), "node %" PRIu32 " joins", guest);
+    for (uint32_t joiner = 4; joiner <= 5; joiner++) {
+        fixture_join(d, joiner, 1);
+        script_require(s, fixture_ready(d, joiner, 20000), "node %" PRIu32 " joins", joiner);
     }
     fixture_run_for(d, 20000);
     fixture_roll_back(d, 3, copy, SIM_ENVS_ALL);
@@ -272,7 +272,7 @@ static void put_in(struct sim_fixture *d, uint32_t node, uint32_t group) {
  * One of those knows that it has lost data, but the copy cannot reach that node. The copy must stay passive until
  * enough voters have confirmed it.
  */
-void scenario_old_copy_unheard(struct script *s) {
+void scenario_old_copy_unreachable(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .replicas = 5, .bits = 1});
     fixture_run_for(d, 10000);
     fixture_crash(d, 3, SIM_CRASH_POWER);
@@ -516,7 +516,7 @@ void scenario_journals_both(struct script *s) {
  * Only node 4 sees the last writes of node 1, and then fails. Node 1 is rolled back, and starts a new incarnation based
  * on the other nodes' knowledge. When node 4 returns, its older mark must not force another recovery.
  */
-void scenario_clean_life(struct script *s) {
+void scenario_clean_incarnation(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .bits = 2, .out_after_ms = 8000});
     put_files(d, 1, 0, 5);
@@ -542,11 +542,11 @@ void scenario_clean_life(struct script *s) {
     fixture_crash(d, 1, SIM_CRASH_PROCESS);
     fixture_start(d, 1);
     fixture_run_for(d, 5000);
-    uint64_t life = s->failed ? 0 : copies_incarnation_mark(&d->stage.swarm, 2, 1).life.number;
-    script_require(s, s->failed || life > STARTS, "the old copy starts a new incarnation");
+    uint64_t incarnation = s->failed ? 0 : copies_incarnation_mark(&d->stage.swarm, 2, 1).life.number;
+    script_require(s, s->failed || incarnation > STARTS, "the old copy starts a new incarnation");
     fixture_start(d, 4);
     fixture_run_for(d, 8000);
-    script_expect(s, s->failed || copies_incarnation_mark(&d->stage.swarm, 2, 1).life.number == life,
+    script_expect(s, s->failed || copies_incarnation_mark(&d->stage.swarm, 2, 1).life.number == incarnation,
                   "the node recovers a second time");
     sim_copy_free(copy);
     fixture_end(d);
@@ -555,35 +555,35 @@ void scenario_clean_life(struct script *s) {
 /* ---- clones ------------------------------------------------------------------------------------------------------ */
 
 #define NAMES 12
-#define TWIN 4 /* The host that runs the clone. */
+#define CLONE_HOST 4 /* The host that runs the clone. */
 
-static const struct fixture_options three_and_a_twin = {.nodes = TWIN, .founders = 3, .bits = 2};
+static const struct fixture_options three_and_a_clone = {.nodes = CLONE_HOST, .founders = 3, .bits = 2};
 
 /* Partitions nodes 1 and 2 from node 3 and the clone of node 1. For node 3, the clone has the address of node 1. */
 static void cut_halves(struct sim_fixture *d, bool cut) {
     if (!d->script->failed) {
-        sim_link_redirect(d->stage.swarm.sim, 3, 1, cut ? TWIN : 0);
+        sim_link_redirect(d->stage.swarm.sim, 3, 1, cut ? CLONE_HOST : 0);
     }
     for (uint32_t left = 1; left <= 2; left++) {
-        for (uint32_t right = 3; right <= TWIN; right++) {
+        for (uint32_t right = 3; right <= CLONE_HOST; right++) {
             fixture_cut(d, left, right, cut);
         }
     }
 }
 
 /* Starts node 1 and its clone on opposite sides of the partition. */
-static struct sim_copy *start_twins(struct sim_fixture *d) {
+static struct sim_copy *start_clones(struct sim_fixture *d) {
     put_files(d, 1, 0, 5);
     fixture_run_for(d, 2000);
     fixture_crash(d, 1, SIM_CRASH_PROCESS);
     struct sim_copy *copy = fixture_copy(d, 1);
     cut_halves(d, true);
     fixture_start(d, 1);
-    fixture_clone(d, TWIN, 1, copy);
+    fixture_clone(d, CLONE_HOST, 1, copy);
     return copy;
 }
 
-static void ask_for_names(struct sim_fixture *d, const uint32_t nodes[2], uint64_t ms, uint32_t ret_won[2]) {
+static void request_for_names(struct sim_fixture *d, const uint32_t nodes[2], uint64_t ms, uint32_t ret_won[2]) {
     struct fixture_call *calls[2][NAMES];
     for (uint32_t i = 0; i < NAMES; i++) {
         char name[USER_NAME_SIZE];
@@ -603,30 +603,30 @@ static void ask_for_names(struct sim_fixture *d, const uint32_t nodes[2], uint64
     }
 }
 
-void scenario_twin_cut(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(s, &three_and_a_twin);
+void scenario_clone_cut(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three_and_a_clone);
     uint32_t won[2] = {0};
-    struct sim_copy *copy = start_twins(d);
+    struct sim_copy *copy = start_clones(d);
     fixture_run_for(d, 3000);
-    ask_for_names(d, (const uint32_t[2]){2, 3}, 20000, won);
+    request_for_names(d, (const uint32_t[2]){2, 3}, 20000, won);
     script_require(s, won[0] > 0, "the original and its neighbour are a majority");
     cut_halves(d, false);
     fixture_run_for(d, 20000);
-    script_expect(s, fixture_exited_as_clone(d, TWIN) && !fixture_exited_as_clone(d, 1),
+    script_expect(s, fixture_exited_as_clone(d, CLONE_HOST) && !fixture_exited_as_clone(d, 1),
                   "the clone keeps running, or the original exits");
     sim_copy_free(copy);
     fixture_end(d);
 }
 
-/* Like twin-cut, but node 2 accepts no connections. It is the only node that can report the original to the clone. */
-void scenario_twin_called_back(struct script *s) {
+/* Like clone-cut, but node 2 accepts no connections. It is the only node that can report the original to the clone. */
+void scenario_clone_called_back(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .founders = 3, .bits = 2, .hidden = 2});
-    struct sim_copy *copy = start_twins(d);
+    struct sim_copy *copy = start_clones(d);
     fixture_run_for(d, 10000);
     cut_halves(d, false);
     fixture_run_for(d, 90000);
-    script_expect(s, fixture_exited_as_clone(d, TWIN) != fixture_exited_as_clone(d, 1),
+    script_expect(s, fixture_exited_as_clone(d, CLONE_HOST) != fixture_exited_as_clone(d, 1),
                   "both the clone and the original run, or neither does");
     sim_copy_free(copy);
     fixture_end(d);
@@ -636,20 +636,20 @@ void scenario_twin_called_back(struct script *s) {
  * Node 3 has accepted the clone. When the partition heals, it reaches the original first, and the clone later. The
  * original must not exit yet: its arcs have no quorum without it until node 3 reaches node 2.
  */
-void scenario_twin_met(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(s, &three_and_a_twin);
-    struct sim_copy *copy = start_twins(d);
+void scenario_clone_met(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three_and_a_clone);
+    struct sim_copy *copy = start_clones(d);
     fixture_run_for(d, 5000);
-    fixture_cut(d, 3, TWIN, true);
+    fixture_cut(d, 3, CLONE_HOST, true);
     fixture_run_for(d, 5000);
     fixture_cut(d, 1, 3, false);
     fixture_run_for(d, 5000);
-    fixture_cut(d, 3, TWIN, false);
+    fixture_cut(d, 3, CLONE_HOST, false);
     fixture_run_for(d, 10000);
     script_expect(s, !fixture_exited_as_clone(d, 1), "the original exits while its arcs have no leader without it");
     cut_halves(d, false);
     fixture_run_for(d, 20000);
-    script_expect(s, fixture_exited_as_clone(d, TWIN) != fixture_exited_as_clone(d, 1),
+    script_expect(s, fixture_exited_as_clone(d, CLONE_HOST) != fixture_exited_as_clone(d, 1),
                   "both the clone and the original run, or neither does");
     get_files(d, 2, 5);
     sim_copy_free(copy);
@@ -660,23 +660,23 @@ void scenario_twin_met(struct script *s) {
  * Node 2 was isolated with a clone of node 3 while the swarm changed. It now rejects the original, which is the only
  * node that can give it those changes.
  */
-void scenario_refused_tells(struct script *s) {
-    const uint32_t newcomer = TWIN + 1;
+void scenario_refused_reports(struct script *s) {
+    const uint32_t newcomer = CLONE_HOST + 1;
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = newcomer, .founders = 3, .bits = 4});
     put_files(d, 1, 0, 5);
     fixture_crash(d, 3, SIM_CRASH_PROCESS);
     struct sim_copy *copy = fixture_copy(d, 3);
     fixture_isolate(d, 2, true);
-    fixture_isolate(d, TWIN, true);
+    fixture_isolate(d, CLONE_HOST, true);
     fixture_start(d, 3);
     if (!s->failed) {
-        sim_link_redirect(d->stage.swarm.sim, 2, 3, TWIN);
+        sim_link_redirect(d->stage.swarm.sim, 2, 3, CLONE_HOST);
     }
-    fixture_cut(d, 2, TWIN, false);
-    fixture_clone(d, TWIN, 3, copy);
+    fixture_cut(d, 2, CLONE_HOST, false);
+    fixture_clone(d, CLONE_HOST, 3, copy);
     fixture_run_for(d, 5000);
-    fixture_crash(d, TWIN, SIM_CRASH_PROCESS);
+    fixture_crash(d, CLONE_HOST, SIM_CRASH_PROCESS);
     fixture_join(d, newcomer, 1);
     script_expect(s, fixture_ready(d, newcomer, 30000), "the new node is not ready");
     fixture_run_for(d, 20000);
@@ -695,8 +695,8 @@ static uint64_t replica_of(struct sim_fixture *d, uint32_t node, uint32_t group)
 }
 
 /* A clone starts while the other nodes are connected to the original. The clone must exit without any effect. */
-void scenario_twin_late(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(s, &three_and_a_twin);
+void scenario_clone_late(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three_and_a_clone);
     uint32_t group = fixture_group(d, "file 0");
     put_files(d, 1, 0, 5);
     fixture_run_for(d, 2000);
@@ -705,11 +705,11 @@ void scenario_twin_late(struct script *s) {
     fixture_start(d, 3);
     fixture_run_for(d, 3000);
     uint64_t before = replica_of(d, 3, group);
-    fixture_clone(d, TWIN, 3, copy);
+    fixture_clone(d, CLONE_HOST, 3, copy);
     fixture_run_for(d, 3000);
     put_files(d, 1, 5, 5);
     fixture_run_for(d, 10000);
-    script_expect(s, fixture_exited_as_clone(d, TWIN) && !fixture_exited_as_clone(d, 3),
+    script_expect(s, fixture_exited_as_clone(d, CLONE_HOST) && !fixture_exited_as_clone(d, 3),
                   "a clone keeps running beside its original");
     script_expect(s, replica_of(d, 3, group) == before, "a clone causes the original's replica to be rebuilt");
     put_files(d, 3, 10, 5);
@@ -743,8 +743,8 @@ void scenario_old_copy_doubted(struct script *s) {
  * The original has lost journal records and is isolated, so it cannot recover. Meanwhile the swarm accepts a copy of it
  * and rebuilds that copy's replicas. The original must exit.
  */
-void scenario_twin_of_lossy(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(s, &three_and_a_twin);
+void scenario_clone_of_lossy(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &three_and_a_clone);
     fixture_keep_records(d, 3);
     put_files(d, 1, 0, FILES);
     fixture_lose_records(d, 3, 10, 5);
@@ -752,11 +752,11 @@ void scenario_twin_of_lossy(struct script *s) {
     fixture_start(d, 3);
     fixture_run_for(d, 2000);
     struct sim_copy *copy = fixture_copy(d, 3);
-    fixture_clone(d, TWIN, 3, copy);
+    fixture_clone(d, CLONE_HOST, 3, copy);
     fixture_run_for(d, 5000);
     fixture_isolate(d, 3, false);
     fixture_run_for(d, 30000);
-    script_expect(s, fixture_exited_as_clone(d, 3) && !fixture_exited_as_clone(d, TWIN),
+    script_expect(s, fixture_exited_as_clone(d, 3) && !fixture_exited_as_clone(d, CLONE_HOST),
                   "a superseded original keeps running");
     get_files(d, 2, FILES);
     sim_copy_free(copy);
@@ -820,13 +820,13 @@ void scenario_moved_held_up(struct script *s) {
 }
 
 /* Counts the node's replicas that are active, as opposed to passive until confirmed. */
-static uint32_t speaking(struct sim_fixture *d, uint32_t node) {
+static uint32_t active_hosts(struct sim_fixture *d, uint32_t node) {
     const struct swarm_node *n = swarm_node(&d->stage.swarm, node);
-    uint32_t all = 0, alone = 0, silent = 0;
+    uint32_t all = 0, alone = 0, idle = 0;
     if (!d->script->failed && n->node && n->ready) {
-        silent = groups_count_passive(node_groups(n->node), &all, &alone);
+        idle = groups_count_passive(node_groups(n->node), &all, &alone);
     }
-    return all - silent;
+    return all - idle;
 }
 
 /*
@@ -843,7 +843,7 @@ void scenario_moved_paused(struct script *s) {
     fixture_run_for(d, 150);
     fixture_pause(d, 8000);
     fixture_run_for(d, 20000);
-    script_expect(s, s->failed || speaking(d, 2) > 0, "a node stays passive after it was moved and paused");
+    script_expect(s, s->failed || active_hosts(d, 2) > 0, "a node stays passive after it was moved and paused");
     get_files(d, 2, 5);
     fixture_end(d);
 }
@@ -856,7 +856,7 @@ void scenario_moved_doubted(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = 4});
     put_files(d, 1, 0, 5);
     fixture_run_for(d, 2000);
-    uint32_t before = speaking(d, 2);
+    uint32_t before = active_hosts(d, 2);
     for (uint32_t node = 3; node <= 5; node++) {
         fixture_cut(d, 2, node, true);
     }
@@ -870,6 +870,6 @@ void scenario_moved_doubted(struct script *s) {
     }
     fixture_run_for(d, 30000);
     script_require(s, before > 0, "node 2 holds replicas");
-    script_expect(s, s->failed || speaking(d, 2) > 0, "a failed peer's report keeps a node passive forever");
+    script_expect(s, s->failed || active_hosts(d, 2) > 0, "a failed peer's report keeps a node passive forever");
     fixture_end(d);
 }

@@ -14,7 +14,7 @@
 #define OLDEST 1
 #define YOUNGEST INT64_MAX
 #define AT_ONCE_MS 500
-#define PATIENCE_MS 2000
+#define TIMEOUT_MS 2000
 #define ABANDONED 1000
 
 /* These two spaces are in different groups. */
@@ -40,7 +40,7 @@ static struct coordinator *begin(struct script *s) {
     return c;
 }
 
-static void command_answered(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
+static void command_responded(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
     struct coordinator *c = ctx;
     (void)config;
     (void)r;
@@ -87,39 +87,40 @@ static void send_part(struct coordinator *c, uint64_t number, uint32_t part, uin
         .u.txn = {.intent = intent, .command = {inner.bytes, inner.size}, .waiting = {waiting.bytes, waiting.size}}};
     c->waiting++;
     groups_command(node_groups(swarm_node(&c->d->stage.swarm, 1)->node), space_test_group(c->d, space), &command,
-                   SPACE_TEST_TIMEOUT_MS, command_answered, c);
+                   SPACE_TEST_TIMEOUT_MS, command_responded, c);
     buf_release(&steps);
     buf_release(&inner);
     buf_release(&waiting);
 }
 
-static bool is_answered(const void *ctx) {
+static bool is_responded(const void *ctx) {
     return ((const struct coordinator *)ctx)->waiting == 0;
 }
 
-static void await_answers(struct coordinator *c) {
-    script_expect(c->d->script, fixture_run_until(c->d, SPACE_TEST_TIMEOUT_MS, is_answered, c),
+static void await_responses(struct coordinator *c) {
+    script_expect(c->d->script, fixture_run_until(c->d, SPACE_TEST_TIMEOUT_MS, is_responded, c),
                   "a command gets no response");
 }
 
 static void prepare(struct coordinator *c, uint64_t number, uint32_t part, struct space_step step) {
     send_part(c, number, part, 0, step);
-    await_answers(c);
+    await_responses(c);
 }
 
 static void decide(struct coordinator *c, uint64_t number, uint32_t parts) {
     send_part(c, number, 0, parts, step_add("n", 1));
-    await_answers(c);
+    await_responses(c);
 }
 
-static void expect_at_once(const struct space_exchange *q, const char *who) {
-    script_expect(q->sim_fixture->script, space_exchange_wait(q, AT_ONCE_MS) && q->status == 0, "%s has to wait", who);
+static void expect_at_once(const struct space_exchange *q, const char *client) {
+    script_expect(q->sim_fixture->script, space_exchange_wait(q, AT_ONCE_MS) && q->status == 0, "%s has to wait",
+                  client);
 }
 
-static void expect_wait(const struct space_exchange *q, const char *who) {
+static void expect_wait(const struct space_exchange *q, const char *client) {
     struct script *s = q->sim_fixture->script;
-    script_expect(s, !space_exchange_wait(q, AT_ONCE_MS), "%s does not wait", who);
-    script_expect(s, space_exchange_wait(q, PATIENCE_MS - AT_ONCE_MS) && q->status == 0, "%s waits too long", who);
+    script_expect(s, !space_exchange_wait(q, AT_ONCE_MS), "%s does not wait", client);
+    script_expect(s, space_exchange_wait(q, TIMEOUT_MS - AT_ONCE_MS) && q->status == 0, "%s waits too long", client);
 }
 
 /* ---- scenarios --------------------------------------------------------------------------------------------------- */
@@ -152,7 +153,7 @@ void scenario_intent_repeated(struct script *s) {
     struct coordinator *c = begin(s);
     prepare(c, 1, 1, step_add("n", 1));
     decide(c, 1, 1);
-    fixture_run_for(c->d, 2 * PATIENCE_MS);
+    fixture_run_for(c->d, 2 * TIMEOUT_MS);
     prepare(c, 1, 1, step_add("n", 1));
     space_exchange_expect_text(space_send_keys(c->d, 2, PART, 0), "n=1 ");
     fixture_end(c->d);
@@ -161,7 +162,7 @@ void scenario_intent_repeated(struct script *s) {
 void scenario_intent_decided_late(struct script *s) {
     struct coordinator *c = begin(s);
     prepare(c, 1, 1, step_add("n", 1));
-    fixture_run_for(c->d, 2 * PATIENCE_MS);
+    fixture_run_for(c->d, 2 * TIMEOUT_MS);
     c->expected = ERR_ABORTED;
     decide(c, 1, 1);
     fixture_end(c->d);
@@ -175,7 +176,7 @@ void scenario_intent_hidden(struct script *s) {
     prepare(c, 2, 1, step_put("later", "1", 0));
     uint64_t between = space_put_wait(c->d, 2, PART, "b", "1");
     decide(c, 2, 1);
-    fixture_run_for(c->d, 2 * PATIENCE_MS);
+    fixture_run_for(c->d, 2 * TIMEOUT_MS);
     space_exchange_expect_text(watch, "b=1 later=1 ");
     space_exchange_expect_text(space_send_keys(c->d, 2, PART, between), "a=1 b=1 ");
     fixture_end(c->d);
@@ -208,7 +209,7 @@ void scenario_intent_abandoned(struct script *s) {
         c->space = spaces[i % count];
         send_part(c, i, 1, 0, step_put(key, "1", 0));
     }
-    await_answers(c);
+    await_responses(c);
     fixture_run_for(c->d, 1400 + 1000);
     for (size_t i = 0; i < count; i++) {
         const struct space_exchange *q = space_send_keys(c->d, 2, spaces[i], 0);

@@ -136,9 +136,9 @@ static void alter(struct job_fixture *j) {
 /* The member signs with its own key, and also writes the claim for an agent. */
 static void forge_claim(struct job_fixture *j) {
     const struct sim_job *job = sim_pool_add(&j->pool, &(const struct sim_job){.name = "untrusted"});
-    struct identity stranger;
-    CHECK(identity_from_seed((const uint8_t[IDENTITY_SEED_SIZE]){1}, &stranger) == 0);
-    script_require(j->script, job_fixture_run(j, sim_pool_submit(&j->pool, job_fixture_client(j), job, &stranger)) == 0,
+    struct identity outsider;
+    CHECK(identity_from_seed((const uint8_t[IDENTITY_SEED_SIZE]){1}, &outsider) == 0);
+    script_require(j->script, job_fixture_run(j, sim_pool_submit(&j->pool, job_fixture_client(j), job, &outsider)) == 0,
                    "an untrusted key submits a job");
     expect_refusal(j, job, 0, "does not trust");
     const struct jobs_member *m = jobs_find_member(j->view, "a1");

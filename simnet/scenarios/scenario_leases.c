@@ -146,11 +146,11 @@ struct log_end {
 
 static bool log_reaches(const void *ctx) {
     const struct log_end *e = ctx;
-    struct groups_glance glance;
+    struct groups_summary summary;
     struct raft_status st;
-    groups_glance(node_groups(swarm_node(&e->sim_fixture->stage.swarm, e->node)->node),
-                  space_test_group(e->sim_fixture, SPACE), &glance);
-    raft_status(glance.raft, &st);
+    groups_summary(node_groups(swarm_node(&e->sim_fixture->stage.swarm, e->node)->node),
+                   space_test_group(e->sim_fixture, SPACE), &summary);
+    raft_status(summary.raft, &st);
     return st.last >= e->index;
 }
 
@@ -183,7 +183,7 @@ static void renew_after_doubt(struct sim_fixture *d) {
 }
 
 /* Several times, because a leader often loses its term in such a pause. */
-void scenario_lease_doubt_unanswered(struct script *s) {
+void scenario_lease_doubt_no_response(struct script *s) {
     struct sim_fixture *d = space_fixture_new(s, 3);
     for (int i = 0; i < 4; i++) {
         renew_after_doubt(d);

@@ -29,7 +29,7 @@ static struct lost_case loss_begin(struct script *s, uint32_t nodes, uint32_t fo
     if (founders > 1) {
         script_expect(s, fixture_storage(l.sim_fixture, 1, "pieces", &coded) == 0, "the storage class cannot be set");
     }
-    l.file = s->failed ? NULL : losses_store_one(&l.sim_fixture->stage, "pieces", l.sim_fixture->answer);
+    l.file = s->failed ? NULL : losses_store_one(&l.sim_fixture->stage, "pieces", l.sim_fixture->response);
     s->failed = !l.file;
     fixture_run_for(l.sim_fixture, 5000);
     return l;
@@ -71,7 +71,7 @@ static bool is_reported(const void *ctx) {
 
 static void expect_healthy(const struct lost_case *l) {
     struct stage *t = &l->sim_fixture->stage;
-    if (!l->sim_fixture->script->failed && !stage_wait_healthy(t, l->sim_fixture->answer)) {
+    if (!l->sim_fixture->script->failed && !stage_wait_healthy(t, l->sim_fixture->response)) {
         l->sim_fixture->script->failed = true;
     }
 }
@@ -191,7 +191,7 @@ void scenario_lost_untracked(struct script *s) {
     struct sim_fixture *d = l.sim_fixture;
     struct swarm *w = &d->stage.swarm;
     while (!s->failed && w->doomed_count < SWARM_DOOMED_MAX) {
-        l.file = losses_store_one(&d->stage, "pieces", d->answer);
+        l.file = losses_store_one(&d->stage, "pieces", d->response);
         s->failed = !l.file;
         destroy(&l, 1);
     }
@@ -298,7 +298,7 @@ void scenario_lost_late_bytes(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .unique = true});
     uint32_t writer = 0;
     if (!s->failed) {
-        (void)losses_store_one(&d->stage, "pieces", d->answer);
+        (void)losses_store_one(&d->stage, "pieces", d->response);
     }
     fixture_run_for(d, 5000);
     for (uint32_t node = 1; node <= 4; node++) {

@@ -26,7 +26,7 @@
 
 /* ---- the merge --------------------------------------------------------------------------------------------------- */
 
-struct workshop {
+struct merge_fixture {
     struct sim *sim;
     struct sim_ports ports[TARGET + 1];
     struct merge *merge;
@@ -36,7 +36,7 @@ struct workshop {
 };
 
 static void host_booted(void *ctx, struct sim_host *h, const struct sim_ports *ports) {
-    struct workshop *w = ctx;
+    struct merge_fixture *w = ctx;
     w->ports[sim_host_number(h)] = *ports;
     sim_disk_make(h);
 }
@@ -48,7 +48,7 @@ static void host_died(void *ctx, struct sim_host *h) {
 
 static void file_lost(void *ctx, enum file_loss kind, const struct name *name) {
     (void)name;
-    ((struct workshop *)ctx)->lost += kind == FILE_UNREADABLE;
+    ((struct merge_fixture *)ctx)->lost += kind == FILE_UNREADABLE;
 }
 
 static bool progress_made(void *ctx, uint64_t size_bytes) {
@@ -58,13 +58,13 @@ static bool progress_made(void *ctx, uint64_t size_bytes) {
 }
 
 static void step_done(void *ctx, int status) {
-    struct workshop *w = ctx;
+    struct merge_fixture *w = ctx;
     w->is_done = true;
     w->status = status;
 }
 
 /* Returns false if the step fails or uses up the events. */
-static bool run_step(struct workshop *w, uint64_t *events_left) {
+static bool run_step(struct merge_fixture *w, uint64_t *events_left) {
     w->is_done = false;
     while (!w->is_done && *events_left > 0 && sim_step(w->sim, SIM_FOREVER)) {
         --*events_left;
@@ -73,7 +73,7 @@ static bool run_step(struct workshop *w, uint64_t *events_left) {
 }
 
 /* Runs the merge, and cuts the power after at most `events` events. Returns whether it completed. */
-static bool attempt_merge(struct workshop *w, const struct identity *identity, uint64_t events) {
+static bool attempt_merge(struct merge_fixture *w, const struct identity *identity, uint64_t events) {
     struct merge_params params = {
         .source_count = NODES, .events = {.lost = file_lost, .progress = progress_made, .done = step_done, .ctx = w}};
     sim_disk_lose(sim_host(w->sim, TARGET), DISK_LOG);
@@ -101,7 +101,7 @@ static bool attempt_merge(struct workshop *w, const struct identity *identity, u
 /* Repeats the merge with a later power cut each time, until it completes. Returns a copy of the target's stores. */
 static struct sim_copy *merge_copies(struct script *s, struct sim_copy *const *copies,
                                      const struct identity *identity) {
-    struct workshop w = {0};
+    struct merge_fixture w = {0};
     uint32_t cuts = 0;
     w.sim = sim_new(&(const struct sim_options){.seed = s->seed, .hosts = TARGET, .capacity_bytes = CAPACITY_BYTES},
                     &(const struct sim_program){.boot = host_booted, .dead = host_died, .ctx = &w});

@@ -31,24 +31,24 @@ static void note_terms(struct sim_fixture *d, struct terms *out) {
 
 /* ---- one-way links ----------------------------------------------------------------------------------------------- */
 
-static void one_sided(struct script *s, bool hears, const char *what) {
+static void one_sided(struct script *s, bool reaches, const char *description) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     uint32_t group = fixture_group(d, "a"), leader = fixture_leader(d, group), other = fixture_other(d, leader, 0);
     script_expect(s, fixture_put(d, other, "a", 100) == 0, "a put fails without faults");
     for (uint32_t node = 1; node <= 3; node++) {
-        fixture_block(d, hears ? leader : node, hears ? node : leader, true);
+        fixture_block(d, reaches ? leader : node, reaches ? node : leader, true);
     }
     uint32_t next = fixture_other_leader(d, group, leader, SOON_MS);
-    script_expect(s, next != 0, "a leader that %s keeps its leadership", what);
+    script_expect(s, next != 0, "a leader that %s keeps its leadership", description);
     fixture_run_for(d, 5000);
-    script_expect(s, !fixture_info(d, leader, group).leading, "a leader that %s does not step down", what);
+    script_expect(s, !fixture_info(d, leader, group).leading, "a leader that %s does not step down", description);
     struct fixture_call *call = fixture_send(d, other, USER_PUT, "a", 100, CLIENT_ANY);
     script_expect(s, fixture_wait_response(d, call, SOON_MS) && call->result.status == 0,
-                  "nothing can be stored while one node %s", what);
+                  "nothing can be stored while one node %s", description);
     fixture_run_for(d, 20000);
     uint64_t term = fixture_term(d, group);
     for (uint32_t node = 1; node <= 3; node++) {
-        fixture_block(d, hears ? leader : node, hears ? node : leader, false);
+        fixture_block(d, reaches ? leader : node, reaches ? node : leader, false);
     }
     fixture_run_for(d, 30000);
     script_expect(s, fixture_term(d, group) <= term + 1, "its return costs elections");
@@ -123,9 +123,9 @@ void scenario_bridge_five(struct script *s) {
     }
     fixture_run_for(d, 30000);
     note_terms(d, &before);
-    uint64_t answered = d->stage.history.answered;
+    uint64_t responded = d->stage.history.responded;
     fixture_run_for(d, 60000);
-    script_require(s, d->stage.history.answered > answered, "requests complete through the bridge");
+    script_require(s, d->stage.history.responded > responded, "requests complete through the bridge");
     uint64_t elections = 0;
     for (uint32_t group = 0; group < group_count(d); group++) {
         elections += fixture_term(d, group) - before.of[group];
@@ -140,7 +140,7 @@ void scenario_bridge_five(struct script *s) {
 #define DISTANT_MS 120000 /* All idle connections are closed after this time. */
 #define MISSED_MS 8000    /* Even unconnected members detect a failure in this time. */
 /* Connections that one put may open, counted at both ends: from its node to the file's replicas. */
-#define PAIRS_ASKED 6
+#define PAIRS_REQUESTED 6
 
 static bool serve_together(struct sim_fixture *d, uint32_t a, uint32_t b) {
     bool together = false;
@@ -192,7 +192,7 @@ void scenario_distant(struct script *s) {
         uint32_t before = count_apart(d, &wrong);
         script_expect(s, fixture_put(d, node, "a", 100) == 0, "a put at node %" PRIu32 " fails", node);
         fixture_run_for(d, 1000);
-        script_expect(s, count_apart(d, &wrong) + PAIRS_ASKED >= before,
+        script_expect(s, count_apart(d, &wrong) + PAIRS_REQUESTED >= before,
                       "a put at node %" PRIu32 " opens too many connections", node);
     }
     fixture_run_for(d, DISTANT_MS);
@@ -209,10 +209,10 @@ void scenario_distant(struct script *s) {
  * The clone dials every member. A member that is not connected to the original, and has no report of its failure, must
  * contact the original before it accepts the clone.
  */
-void scenario_distant_twin(struct script *s) {
-    const uint32_t twin = DISTANT_NODES + 1, group = GROUPS_ROOT + 2;
+void scenario_distant_clone(struct script *s) {
+    const uint32_t clone = DISTANT_NODES + 1, group = GROUPS_ROOT + 2;
     struct sim_fixture *d =
-        sim_fixture_new(s, &(const struct fixture_options){.nodes = twin, .founders = DISTANT_NODES, .bits = 1});
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = clone, .founders = DISTANT_NODES, .bits = 1});
     uint32_t original = 1;
     while (original < DISTANT_NODES &&
            (fixture_info(d, original, GROUPS_ROOT).here || !fixture_info(d, original, group).here)) {
@@ -225,9 +225,9 @@ void scenario_distant_twin(struct script *s) {
     uint32_t wrong = 0;
     script_require(s, count_apart(d, &wrong) > 0, "some connections are pruned");
     uint64_t replica = fixture_info(d, original, group).replica;
-    fixture_clone(d, twin, original, copy);
+    fixture_clone(d, clone, original, copy);
     fixture_run_for(d, 10000);
-    script_expect(s, fixture_exited_as_clone(d, twin) && !fixture_exited_as_clone(d, original),
+    script_expect(s, fixture_exited_as_clone(d, clone) && !fixture_exited_as_clone(d, original),
                   "a clone keeps running beside its original");
     for (uint32_t node = 1; node <= DISTANT_NODES; node++) {
         script_expect(s, fixture_put(d, node, "a", 100) == 0, "a put at node %" PRIu32 " fails", node);
@@ -245,15 +245,15 @@ void scenario_distant_twin(struct script *s) {
 
 /*
  * Node 5 cannot reach nodes 1 and 2. Their leaders have a majority and stay, so node 5 must relay its requests to them
- * through other nodes. If `hears`, only its outbound direction is blocked.
+ * through other nodes. If `reaches`, only its outbound direction is blocked.
  */
-static void apart(struct script *s, bool hears) {
+static void apart(struct script *s, bool reaches) {
     struct sim_fixture *d = sim_fixture_new(s, &five);
     char name[24];
     uint32_t led = 0;
     for (uint32_t node = 1; node <= 2; node++) {
         fixture_block(d, 5, node, true);
-        fixture_block(d, node, 5, !hears);
+        fixture_block(d, node, 5, !reaches);
     }
     fixture_run_for(d, 10000);
     for (int i = 0; i < 40; i++) {
@@ -275,7 +275,7 @@ void scenario_apart_from_leaders(struct script *s) {
     apart(s, false);
 }
 
-void scenario_unheard_by_leaders(struct script *s) {
+void scenario_unreachable_by_leaders(struct script *s) {
     apart(s, true);
 }
 
@@ -284,16 +284,17 @@ void scenario_unheard_by_leaders(struct script *s) {
 void scenario_flapping(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     uint32_t group = fixture_group(d, "a"), leader = fixture_leader(d, group), flappy = fixture_other(d, leader, 0);
-    uint32_t still = fixture_other(d, leader, flappy), heard = 0;
+    uint32_t still = fixture_other(d, leader, flappy), reachable = 0;
     script_expect(s, fixture_put(d, still, "a", 100) == 0, "a put fails without faults");
     uint64_t term = fixture_term(d, group);
     for (int i = 0; i < 40; i++) {
         struct fixture_call *call = fixture_send(d, still, USER_PUT, "a", 100, CLIENT_ANY);
         fixture_isolate(d, flappy, i % 2 == 0);
         fixture_run_for(d, 700 + 100 * (uint64_t)(i % 9));
-        heard += call && call->done && call->result.status == 0;
+        reachable += call && call->done && call->result.status == 0;
     }
-    script_expect(s, heard >= 38, "a flapping link delays %" PRIu32 " of 40 puts that do not need it", 40 - heard);
+    script_expect(s, reachable >= 38, "a flapping link delays %" PRIu32 " of 40 puts that do not need it",
+                  40 - reachable);
     script_expect(s, fixture_term(d, group) <= term + 3, "a flapping link costs %" PRIu64 " elections",
                   fixture_term(d, group) - term);
     fixture_end(d);
@@ -371,11 +372,11 @@ void scenario_removal_in_partition(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &five);
     fixture_start_workload(d);
     fixture_run_for(d, 5000);
-    uint32_t gone = fixture_leader(d, 1), asked = fixture_other(d, gone, 0);
+    uint32_t gone = fixture_leader(d, 1), requested = fixture_other(d, gone, 0);
     uint32_t number = s->failed ? 0 : swarm_node(&d->stage.swarm, gone)->number;
     fixture_isolate(d, gone, true);
     fixture_run_for(d, 3000);
-    script_expect(s, fixture_member(d, asked, CLIENT_DISMISS, number, true) == 0,
+    script_expect(s, fixture_member(d, requested, CLIENT_DISMISS, number, true) == 0,
                   "an isolated member cannot be removed");
     fixture_run_for(d, 20000);
     script_require(s, s->failed || (sim_host_up(fixture_host(d, gone)) && !swarm_node(&d->stage.swarm, gone)->left),

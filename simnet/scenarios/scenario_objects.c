@@ -64,7 +64,7 @@ static void fill_two_disks(struct sim_fixture *d, uint64_t free_bytes) {
 }
 
 /* Each version is replaced before its references are confirmed, because the node that stored it crashes. */
-void scenario_past_retained(struct script *s) {
+void scenario_old_versions_retained(struct script *s) {
     struct sim_fixture *d =
         sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 2, .settle_ms = 5000});
     uint8_t versions[ROUNDS][16] = {0};

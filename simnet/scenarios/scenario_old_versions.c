@@ -18,13 +18,13 @@
 #define ROUNDS 6
 /* A version that was current for this long, by any node's clock, is kept when it is replaced. */
 #define SEEN_MS 15000
-#define HEARD_MS 20000
+#define RESPONSE_MS 20000
 
 static const struct fixture_options three = {.nodes = 3, .bits = 2, .settle_ms = 5000};
 
 static const struct fixture_call *put(struct sim_fixture *d, uint32_t node, const char *name) {
     const struct fixture_call *call = fixture_send(d, node, USER_PUT, name, CHUNKY, CLIENT_ANY);
-    script_expect(d->script, fixture_wait_response(d, call, HEARD_MS) && call->result.status == 0,
+    script_expect(d->script, fixture_wait_response(d, call, RESPONSE_MS) && call->result.status == 0,
                   "a file cannot be stored");
     return call;
 }
@@ -43,21 +43,22 @@ static size_t rows(struct sim_fixture *d, enum disk_env env, enum txn_table tabl
 }
 
 /* The name's group has a new leader by the time the version expires. */
-void scenario_past_over(struct script *s) {
+void scenario_old_versions_expire(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     keep(d, 1, KEPT_MS);
     (void)put(d, 1, "a");
     (void)put(d, 2, "a");
     fixture_run_for(d, SETTLED_MS);
-    size_t kept = rows(d, DISK_META, TABLE_PAST);
+    size_t kept = rows(d, DISK_META, TABLE_OLD_VERSIONS);
     (void)fixture_remove_kept(d, 3, "a");
     uint32_t leader = fixture_leader(d, fixture_group(d, "a"));
     fixture_crash(d, leader, SIM_CRASH_PROCESS);
     fixture_run_for(d, OVER_MS);
     fixture_start(d, leader);
     fixture_run_for(d, SETTLED_MS);
-    size_t past = rows(d, DISK_META, TABLE_PAST), chunks = rows(d, DISK_CHUNKS, TABLE_CHUNKS);
-    script_expect(s, past == 0 && chunks == 0, "%zu versions and %zu chunk rows outlive their expiry", past, chunks);
+    size_t old_versions = rows(d, DISK_META, TABLE_OLD_VERSIONS), chunks = rows(d, DISK_CHUNKS, TABLE_CHUNKS);
+    script_expect(s, old_versions == 0 && chunks == 0, "%zu versions and %zu chunk rows outlive their expiry",
+                  old_versions, chunks);
     script_require(s, kept > 0, "a file that was replaced is kept");
     fixture_end(d);
 }
@@ -66,7 +67,7 @@ void scenario_past_over(struct script *s) {
  * A node crashes before its put's references are confirmed, and the file is then replaced. When the references are
  * settled, the version is no longer current, but its chunks must be kept.
  */
-void scenario_past_restored(struct script *s) {
+void scenario_old_versions_restored(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     for (uint32_t i = 0; i < ROUNDS && !s->failed; i++) {
         const struct fixture_call *first = put(d, 1, "a");
@@ -82,27 +83,28 @@ void scenario_past_restored(struct script *s) {
 }
 
 /* Fills two disks, because the other nodes would not act on one node's report. */
-static void fill(struct sim_fixture *d, uint64_t room) {
-    sim_disk_fill(fixture_host(d, 2), room);
-    sim_disk_fill(fixture_host(d, 3), room);
+static void fill(struct sim_fixture *d, uint64_t free_space) {
+    sim_disk_fill(fixture_host(d, 2), free_space);
+    sim_disk_fill(fixture_host(d, 3), free_space);
 }
 
 /* On full disks, versions that are kept only by default are dropped. Those that a bucket's settings keep must stay. */
-void scenario_past_no_room(struct script *s) {
+void scenario_old_versions_full(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
-    for (int asked = 0; asked < 2; asked++) {
-        if (asked) {
+    for (int requested = 0; requested < 2; requested++) {
+        if (requested) {
             keep(d, 2, 0);
         }
         (void)put(d, 1, "a");
         (void)fixture_remove_kept(d, 2, "a");
         fixture_run_for(d, APPLIED_MS);
-        script_expect(s, rows(d, DISK_META, TABLE_PAST) > 0, "a removed file is not kept");
+        script_expect(s, rows(d, DISK_META, TABLE_OLD_VERSIONS) > 0, "a removed file is not kept");
         d->stage.swarm.low_on_disk = true;
         fill(d, NO_CHUNKS);
         fixture_run_for(d, OVER_MS);
-        size_t past = rows(d, DISK_META, TABLE_PAST);
-        script_expect(s, s->failed || (past > 0) == asked, "%zu versions are kept while two disks are full", past);
+        size_t old_versions = rows(d, DISK_META, TABLE_OLD_VERSIONS);
+        script_expect(s, s->failed || (old_versions > 0) == requested, "%zu versions are kept while two disks are full",
+                      old_versions);
         fill(d, SIM_DISK_EMPTY);
         fixture_run_for(d, SETTLED_MS);
     }

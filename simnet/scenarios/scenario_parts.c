@@ -200,13 +200,13 @@ void scenario_chunks_missing(struct script *s) {
         fixture_hang_one(d, 1, DISK_CHUNKS, 8000);
     }
     for (int i = 0; i < 600 && !s->failed && chunks_of(d, 1) < all; i++) {
-        uint32_t asked = 1 + (uint32_t)i % 3;
+        uint32_t requested = 1 + (uint32_t)i % 3;
         fixture_run_for(d, 1500); /* An arc's leader learns of missing chunks within a second. */
-        bool healthy = arcs_healthy(d, asked);
+        bool healthy = arcs_healthy(d, requested);
         bool missing = chunks_of(d, 1) < all;
         seen += missing;
         script_expect(s, !healthy || !missing, "node %" PRIu32 " reports all arcs as healthy while chunks are missing",
-                      asked);
+                      requested);
     }
     script_require(s, seen > 0, "chunks are missing during a status request");
     fixture_slow(d, DISK_CHUNKS, 1);
@@ -218,7 +218,7 @@ void scenario_chunks_missing(struct script *s) {
 }
 
 /* A node sends nothing while its journal hangs. Its repair completes during that time, and must be reported later. */
-void scenario_chunks_back_unheard(struct script *s) {
+void scenario_chunks_back_unreachable(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     put_files(d, 2);
     fixture_run_for(d, 5000);

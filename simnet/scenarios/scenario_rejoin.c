@@ -229,23 +229,23 @@ static void expect_refused(struct forgery *f, const char *forgery) {
 
 static void try_forgeries(struct forgery *f) {
     struct sim_fixture *d = f->sim_fixture;
-    const struct swarm_node *thief = node_of(d, 1), *other = node_of(d, 2);
+    const struct swarm_node *intruder = node_of(d, 1), *other = node_of(d, 2);
     expect_refused(f, "no signature");
-    sign_table(f, thief->number, &thief->identity);
-    sign_table(f, thief->number, &thief->identity);
+    sign_table(f, intruder->number, &intruder->identity);
+    sign_table(f, intruder->number, &intruder->identity);
     expect_refused(f, "one signature twice");
-    sign_table(f, thief->number, &thief->identity);
-    sign_table(f, other->number, &thief->identity);
+    sign_table(f, intruder->number, &intruder->identity);
+    sign_table(f, other->number, &intruder->identity);
     expect_refused(f, "a signature in another member's name");
-    add_signature(f, FIRST_PUPPET, f->puppets[0].public_key, thief->number, &thief->identity);
-    add_signature(f, FIRST_PUPPET + 1, f->puppets[1].public_key, thief->number, &thief->identity);
+    add_signature(f, FIRST_PUPPET, f->puppets[0].public_key, intruder->number, &intruder->identity);
+    add_signature(f, FIRST_PUPPET + 1, f->puppets[1].public_key, intruder->number, &intruder->identity);
     add_signature(f, FIRST_PUPPET + 1, f->puppets[1].public_key, FIRST_PUPPET, &f->puppets[0]);
     sign_table(f, FIRST_PUPPET, &f->puppets[0]);
     sign_table(f, FIRST_PUPPET + 1, &f->puppets[1]);
     expect_refused(f, "the signatures of invented members");
     /* The same code with two keys makes a valid proof, so the forgeries above fail only for their flaws. */
     encode_table(f, node_members(node_of(d, 4)->node));
-    sign_table(f, thief->number, &thief->identity);
+    sign_table(f, intruder->number, &intruder->identity);
     sign_table(f, other->number, &other->identity);
     script_require(d->script, fixture_run_until(d, 10000, knows_new_members, node_of(d, ABSENT)),
                    "the node takes the true table with two signatures");
@@ -256,7 +256,7 @@ static void try_forgeries(struct forgery *f) {
 void scenario_rejoin_forged(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .founders = 3, .bits = 2});
     struct forgery *f = fixture_alloc(d, sizeof(*f));
-    *f = (struct forgery){.sim_fixture = d, .script = {.epoch = FORGED_EPOCH, .answer = serve_forgery, .ctx = f}};
+    *f = (struct forgery){.sim_fixture = d, .script = {.epoch = FORGED_EPOCH, .response = serve_forgery, .ctx = f}};
     buf_init(&f->table, PEER_BODY_MAX);
     buf_init(&f->records, PEER_BODY_MAX);
     uint64_t replica = stop_absent(d);

@@ -94,9 +94,9 @@ void scenario_relay_old_copy(struct script *s) {
                .nodes = 5, .founders = 3, .bits = 2, .behind_nat = HOST(2) | HOST(3) | HOST(4) | HOST(5)});
     struct sim_copy *copy = fixture_copy(d, 3);
     expect_transfer(d, 3, 2, "after the copy");
-    for (uint32_t guest = 4; guest <= 5; guest++) {
-        fixture_join(d, guest, 1);
-        script_require(s, fixture_ready(d, guest, SOON_MS), "node %" PRIu32 " joins", guest);
+    for (uint32_t joiner = 4; joiner <= 5; joiner++) {
+        fixture_join(d, joiner, 1);
+        script_require(s, fixture_ready(d, joiner, SOON_MS), "node %" PRIu32 " joins", joiner);
     }
     fixture_run_for(d, SOON_MS);
     fixture_crash(d, 3, SIM_CRASH_POWER);

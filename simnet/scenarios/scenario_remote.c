@@ -127,12 +127,12 @@ void scenario_remote_login(struct script *s) {
                   "a connection to another node just after the login");
     fixture_add_latency(d, 3, false);
 
-    struct login *stranger = fixture_alloc(d, sizeof(*stranger));
-    *stranger = *login;
-    CHECK(identity_from_seed((const uint8_t[IDENTITY_SEED_SIZE]){1}, &stranger->credentials.identity) == 0);
-    expect_status(d, run(d, remote_client(d, stranger, 2), NULL, NULL), ERR_AUTH, "a connection with an unknown key");
-    memcpy(stranger->credentials.identity.public_key, login->credentials.identity.public_key, IDENTITY_PUBLIC_SIZE);
-    expect_status(d, run(d, remote_client(d, stranger, 2), NULL, NULL), ERR_CLOSED,
+    struct login *outsider = fixture_alloc(d, sizeof(*outsider));
+    *outsider = *login;
+    CHECK(identity_from_seed((const uint8_t[IDENTITY_SEED_SIZE]){1}, &outsider->credentials.identity) == 0);
+    expect_status(d, run(d, remote_client(d, outsider, 2), NULL, NULL), ERR_AUTH, "a connection with an unknown key");
+    memcpy(outsider->credentials.identity.public_key, login->credentials.identity.public_key, IDENTITY_PUBLIC_SIZE);
+    expect_status(d, run(d, remote_client(d, outsider, 2), NULL, NULL), ERR_CLOSED,
                   "a connection that claims another client's key");
 
     uint32_t first = 1 + (uint32_t)(s->seed % NODES);
@@ -279,7 +279,7 @@ static int watch_status(struct sim_fixture *d, struct sim_driver *c, struct clie
 void scenario_remote_revoked(struct script *s) {
     const struct client_message revoke = {.kind = CLIENT_REVOKE_CLIENT, .u.grant.name = client_text_of("stolen")};
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 2});
-    struct sim_driver *thieves[NODES + 1];
+    struct sim_driver *intruders[NODES + 1];
     struct client_op *watches[NODES + 1];
     if (s->failed) {
         fixture_end(d);
@@ -290,14 +290,14 @@ void scenario_remote_revoked(struct script *s) {
     struct sim_driver *bystander = remote_client(d, honest, other);
     struct client_op *kept = open_watch(d, bystander);
     for (uint32_t node = 1; node <= NODES; node++) {
-        thieves[node] = remote_client(d, stolen, node);
-        watches[node] = open_watch(d, thieves[node]);
+        intruders[node] = remote_client(d, stolen, node);
+        watches[node] = open_watch(d, intruders[node]);
     }
     fixture_isolate(d, cut, true);
     expect_status(d, run(d, local_client(d, other), &revoke, NULL), 0, "the revocation");
     fixture_run_for(d, REVOKED_WITHIN_MS - NODES);
     for (uint32_t node = 1; node <= NODES; node++) {
-        int status = watch_status(d, thieves[node], watches[node]);
+        int status = watch_status(d, intruders[node], watches[node]);
         script_expect(s, status == (node == cut ? ERR_UNAVAILABLE : ERR_AUTH),
                       "5 s after the revocation, the watch on node %" PRIu32 " has the status %d", node, status);
     }

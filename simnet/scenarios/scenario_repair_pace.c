@@ -8,7 +8,7 @@
 #define PACE_BITS 6
 #define PACE_GROUPS (1 + (1 << PACE_BITS))
 #define PACE_OUT_MS 8000
-#define PACE_ASK_MS 40 /* Interval between puts, which cycle through PACE_NAMES names. */
+#define PACE_REQUEST_MS 40 /* Interval between puts, which cycle through PACE_NAMES names. */
 #define PACE_NAMES 64
 #define PACE_SOON_MS 500
 
@@ -68,13 +68,13 @@ static uint32_t passed_over(const struct losses *l, uint32_t group) {
     return 0;
 }
 
-static void ask_for_a_while(struct sim_fixture *d, uint64_t ms, uint32_t *asked) {
+static void request_for_a_while(struct sim_fixture *d, uint64_t ms, uint32_t *requested) {
     char name[16];
-    for (uint64_t passed = 0; passed < ms; passed += PACE_ASK_MS) {
-        snprintf(name, sizeof(name), "%" PRIu32, *asked % PACE_NAMES);
+    for (uint64_t passed = 0; passed < ms; passed += PACE_REQUEST_MS) {
+        snprintf(name, sizeof(name), "%" PRIu32, *requested % PACE_NAMES);
         (void)fixture_send(d, 1, USER_PUT, name, 100, CLIENT_ANY);
-        (*asked)++;
-        fixture_run_for(d, PACE_ASK_MS);
+        (*requested)++;
+        fixture_run_for(d, PACE_REQUEST_MS);
     }
 }
 
@@ -86,32 +86,32 @@ void scenario_repair_beside_users(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(
         s, &(const struct fixture_options){.nodes = 7, .bits = PACE_BITS, .replicas = 5, .out_after_ms = PACE_OUT_MS});
     struct losses l = {.sim_fixture = d, .lost = {7, 6}};
-    uint32_t asked = 0, lacking = 0, twice = 0;
+    uint32_t requested = 0, missing = 0, twice = 0;
     fixture_run_for(d, 5000);
     fixture_crash(d, l.lost[0], SIM_CRASH_PROCESS);
     fixture_run_for(d, 1000);
     fixture_crash(d, l.lost[1], SIM_CRASH_PROCESS);
-    ask_for_a_while(d, PACE_OUT_MS - 2500, &asked);
+    request_for_a_while(d, PACE_OUT_MS - 2500, &requested);
     note_losses(&l);
     for (uint32_t group = 1; group < PACE_GROUPS; group++) {
-        lacking += l.copies[group] > 0;
+        missing += l.copies[group] > 0;
         twice += l.copies[group] == 3;
     }
-    script_require(s, twice > 0 && twice < lacking, "some groups have lost more than others");
+    script_require(s, twice > 0 && twice < missing, "some groups have lost more than others");
     for (uint32_t i = 0; i < 100 && !any_begun(&l); i++) {
-        ask_for_a_while(d, PACE_ASK_MS, &asked);
+        request_for_a_while(d, PACE_REQUEST_MS, &requested);
     }
     script_require(s, any_begun(&l), "groups move");
-    for (uint32_t i = 0; i < PACE_SOON_MS / PACE_ASK_MS && !s->failed; i++) {
+    for (uint32_t i = 0; i < PACE_SOON_MS / PACE_REQUEST_MS && !s->failed; i++) {
         for (uint32_t group = 1; group < PACE_GROUPS; group++) {
             uint32_t other = l.copies[group] > 0 && has_begun(&l, group) ? passed_over(&l, group) : 0;
             script_expect(s, other == 0,
                           "group %" PRIu32 " moves before group %" PRIu32 ", which has fewer copies left", group,
                           other);
         }
-        ask_for_a_while(d, PACE_ASK_MS, &asked);
+        request_for_a_while(d, PACE_REQUEST_MS, &requested);
     }
-    script_expect(s, begun(&l) <= lacking / 2,
-                  "%" PRIu32 " of %" PRIu32 " groups move at once while clients are active", begun(&l), lacking);
+    script_expect(s, begun(&l) <= missing / 2,
+                  "%" PRIu32 " of %" PRIu32 " groups move at once while clients are active", begun(&l), missing);
     fixture_end(d);
 }

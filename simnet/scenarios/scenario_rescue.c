@@ -53,7 +53,7 @@ static void serves(struct sim_fixture *d, uint32_t node) {
     script_expect(d->script, fixture_put(d, node, "alone", CHUNKY) == 0, "the last node cannot store a file");
 }
 
-static void join_anew(struct sim_fixture *d, uint32_t node, uint32_t inviter) {
+static void join_again(struct sim_fixture *d, uint32_t node, uint32_t inviter) {
     if (!d->script->failed) {
         swarm_wipe_host(&d->stage.swarm, node);
     }
@@ -65,29 +65,29 @@ void scenario_rescued(struct script *s) {
     struct sim_fixture *d = store(s);
     fixture_start_alone(d, 2);
     serves(d, 2);
-    join_anew(d, 1, 2);
-    join_anew(d, 3, 1);
+    join_again(d, 1, 2);
+    join_again(d, 3, 1);
     fixture_end(d);
 }
 
 /* The surviving node has missed changes whose revisions clients have seen. It must not reuse these revisions. */
 void scenario_space_rescued(struct script *s) {
     struct sim_fixture *d = space_fixture_new(s, 3);
-    uint64_t heard = space_put_wait(d, 2, "tokens", "a", "kept");
+    uint64_t received = space_put_wait(d, 2, "tokens", "a", "kept");
     fixture_run_for(d, 1000);
     fixture_crash(d, 2, SIM_CRASH_POWER);
     for (int i = 0; i < 10; i++) {
-        heard = space_put_wait(d, 1, "tokens", "b", "lost");
+        received = space_put_wait(d, 1, "tokens", "b", "lost");
     }
     fixture_crash(d, 1, SIM_CRASH_POWER);
     fixture_crash(d, 3, SIM_CRASH_POWER);
     checker_discard_missed(d->stage.swarm.raft_checker, 2);
     fixture_start_alone(d, 2);
     script_expect(s, fixture_ready(d, 2, SOON_MS), "the last node does not start alone");
-    script_expect(s, space_put_wait(d, 2, "tokens", "c", "new") > heard, "a revision is reused after a rescue");
-    join_anew(d, 1, 2);
-    join_anew(d, 3, 1);
-    space_exchange_expect_text(space_send_watch(d, 3, "tokens", "", heard), "reset a=kept c=new ");
+    script_expect(s, space_put_wait(d, 2, "tokens", "c", "new") > received, "a revision is reused after a rescue");
+    join_again(d, 1, 2);
+    join_again(d, 3, 1);
+    space_exchange_expect_text(space_send_watch(d, 3, "tokens", "", received), "reset a=kept c=new ");
     (void)space_exchange_revision(
         space_send_message(d, 1, &(const struct client_message){.kind = CLIENT_SPACES, .u.spaces.from_start = true}));
     fixture_end(d);
@@ -102,7 +102,7 @@ void scenario_rescued_return(struct script *s) {
     fixture_start_alone(d, 2);
     serves(d, 2);
     fixture_start(d, 1);
-    join_anew(d, 3, 2);
+    join_again(d, 3, 2);
     fixture_run_for(d, SOON_MS);
     const struct swarm_node *old = s->failed ? NULL : swarm_node(&d->stage.swarm, 1);
     const struct fixture_call *put = fixture_send(d, 1, USER_PUT, "by an old member", 100, CLIENT_ANY);
@@ -111,7 +111,7 @@ void scenario_rescued_return(struct script *s) {
     script_expect(s, !old || (old->node && !old->left), "an old member is one of the new swarm");
     read_all(d, 3);
     fixture_crash(d, 1, SIM_CRASH_POWER);
-    join_anew(d, 1, 3);
+    join_again(d, 1, 3);
     fixture_end(d);
 }
 
@@ -128,8 +128,8 @@ void scenario_rescued_cut(struct script *s) {
     }
     fixture_start(d, 2);
     serves(d, 2);
-    join_anew(d, 1, 2);
-    join_anew(d, 3, 1);
+    join_again(d, 1, 2);
+    join_again(d, 3, 1);
     fixture_end(d);
 }
 
@@ -137,14 +137,14 @@ void scenario_rescued_cut(struct script *s) {
  * The surviving directory is a copy with lost journal records. It has only the old member table, in which all members
  * are up.
  */
-void scenario_rescued_damaged(struct script *s) {
+void scenario_rescued_corrupt(struct script *s) {
     struct sim_fixture *d = store(s);
     fixture_lose_records(d, 2, 3, 2);
     fixture_move(d, 2);
     fixture_start_alone(d, 2);
     serves(d, 2);
-    join_anew(d, 1, 2);
-    join_anew(d, 3, 1);
+    join_again(d, 1, 2);
+    join_again(d, 3, 1);
     fixture_end(d);
 }
 
@@ -181,7 +181,7 @@ void scenario_copy_vouched(struct script *s) {
     fixture_end(d);
 }
 
-static bool has_guest(const void *ctx) {
+static bool has_joiner(const void *ctx) {
     const struct members *table = node_members(((const struct swarm_node *)ctx)->node);
     return members_count(table) == 2 && members_at(table, 1)->state == MEMBER_JOINING;
 }
@@ -190,12 +190,12 @@ static bool has_guest(const void *ctx) {
  * Only the root group's leader can remove a member that never came up. If the copy waited for that member's
  * confirmation, it would wait forever.
  */
-void scenario_copy_guest(struct script *s) {
+void scenario_copy_joiner(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(
         s, &(const struct fixture_options){.nodes = 2, .founders = 1, .bits = 3, .join_after_ms = 3 * SOON_MS});
     fixture_invite(d, 2, 1, 0);
     fixture_start(d, 2);
-    script_require(s, fixture_run_until(d, SOON_MS, has_guest, swarm_node(&d->stage.swarm, 1)),
+    script_require(s, fixture_run_until(d, SOON_MS, has_joiner, swarm_node(&d->stage.swarm, 1)),
                    "a joining node is admitted");
     fixture_crash(d, 2, SIM_CRASH_POWER);
     fixture_run_for(d, 1000);

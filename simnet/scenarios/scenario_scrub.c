@@ -117,7 +117,7 @@ void scenario_scrub_rows(struct script *s) {
     bool good = false;
     for (uint64_t passed = 0; passed < PERIOD_MS && !good && !s->failed; passed += 100) {
         fixture_run_for(d, 100);
-        good = fixture_info(d, victim, group).lack == RAFT_INTACT &&
+        good = fixture_info(d, victim, group).missing == RAFT_INTACT &&
                checker_state_good(swarm_of(d)->raft_checker, victim, group);
     }
     script_expect(s, good, "an unread row stays corrupt for longer than the scrub period");

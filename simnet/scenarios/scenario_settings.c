@@ -11,19 +11,19 @@
 #define SOON_MS 10000
 #define ALLOWED ((uint64_t)64 << 20)
 
-struct told { /* One member's row, as seen by the host `node`. */
+struct reported { /* One member's row, as seen by the host `node`. */
     struct sim_fixture *sim_fixture;
     uint32_t node, member;
     enum member_state state; /* The state to wait for. */
 };
 
-static const struct member *row_of(const struct told *t) {
+static const struct member *row_of(const struct reported *t) {
     const struct swarm_node *n = swarm_node(&t->sim_fixture->stage.swarm, t->node);
     return n->ready ? members_find(node_members(n->node), t->member) : NULL;
 }
 
 static bool is_state(const void *ctx) {
-    const struct told *t = ctx;
+    const struct reported *t = ctx;
     const struct member *row = row_of(t);
     return row && row->state == t->state;
 }
@@ -71,7 +71,7 @@ void scenario_maintenance(struct script *s) {
     uint32_t resting = find_resting(d), other = fixture_other(d, resting, 0);
     uint32_t number = s->failed ? 0 : swarm_node(&d->stage.swarm, resting)->number;
     const struct leads leads = {d, resting};
-    struct told told = {d, other, number, MEMBER_OUT};
+    struct reported reported = {d, other, number, MEMBER_OUT};
     script_expect(s, fixture_set(d, other, number, &away) == 0, "a node cannot be in maintenance");
     script_expect(s, fixture_run_until(d, SOON_MS, leads_nothing, &leads), "a node in maintenance keeps leading");
     fixture_run_for(d, SOON_MS);
@@ -82,15 +82,15 @@ void scenario_maintenance(struct script *s) {
     fixture_crash(d, root, SIM_CRASH_PROCESS);
     script_require(s, fixture_other_leader(d, 0, root, SOON_MS) != 0, "the root group has another leader");
     fixture_start(d, root);
-    script_expect(s, !fixture_run_until(d, LONGER_MS, is_state, &told), "a node is out while it is in maintenance");
-    script_expect(s, s->failed || !is_over(&told), "a maintenance ends too early");
-    script_expect(s, fixture_run_until(d, AWAY_MS, is_over, &told), "a maintenance does not end");
-    script_expect(s, !fixture_run_until(d, GRACE_MS / 2, is_state, &told),
+    script_expect(s, !fixture_run_until(d, LONGER_MS, is_state, &reported), "a node is out while it is in maintenance");
+    script_expect(s, s->failed || !is_over(&reported), "a maintenance ends too early");
+    script_expect(s, fixture_run_until(d, AWAY_MS, is_over, &reported), "a maintenance does not end");
+    script_expect(s, !fixture_run_until(d, GRACE_MS / 2, is_state, &reported),
                   "a node is out as soon as its maintenance is over");
-    script_expect(s, fixture_run_until(d, 6 * GRACE_MS, is_state, &told), "a node that stays away is never out");
+    script_expect(s, fixture_run_until(d, 6 * GRACE_MS, is_state, &reported), "a node that stays away is never out");
     fixture_start(d, resting);
-    told.state = MEMBER_UP;
-    script_expect(s, fixture_run_until(d, 6 * GRACE_MS, is_state, &told), "a node that is back is not up again");
+    reported.state = MEMBER_UP;
+    script_expect(s, fixture_run_until(d, 6 * GRACE_MS, is_state, &reported), "a node that is back is not up again");
     fixture_end(d);
 }
 
@@ -109,8 +109,8 @@ void scenario_settings_kept(struct script *s) {
     fixture_start(d, changed);
     fixture_run_for(d, SOON_MS);
     for (uint32_t node = 1; node <= 3 && !s->failed; node++) {
-        const struct told told = {.sim_fixture = d, .node = node, .member = number};
-        const struct member *row = row_of(&told);
+        const struct reported reported = {.sim_fixture = d, .node = node, .member = number};
+        const struct member *row = row_of(&reported);
         bool kept = row && strcmp(row->name, "attic") == 0 && strcmp(row->zone, "cellar") == 0;
         script_expect(s, kept && row->allowed == ALLOWED, "a node reverts its settings, as seen by node %" PRIu32,
                       node);

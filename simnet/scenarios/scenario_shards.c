@@ -75,10 +75,11 @@ static uint64_t repairs(const struct coded_file *f) {
     return coded_metrics(f->sim_fixture).chunks_repaired;
 }
 
-static void expect_one_repair(const struct coded_file *f, uint64_t before, uint64_t ms, const char *what) {
+static void expect_one_repair(const struct coded_file *f, uint64_t before, uint64_t ms, const char *description) {
     struct script *s = f->sim_fixture->script;
-    script_expect(s, fully_coded_within(f, ms), "%s is not repaired", what);
-    script_expect(s, s->failed || repairs(f) == before + 1, "%s causes %" PRIu64 " repairs", what, repairs(f) - before);
+    script_expect(s, fully_coded_within(f, ms), "%s is not repaired", description);
+    script_expect(s, s->failed || repairs(f) == before + 1, "%s causes %" PRIu64 " repairs", description,
+                  repairs(f) - before);
 }
 
 void scenario_shard_wrong_read(struct script *s) {

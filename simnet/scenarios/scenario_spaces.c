@@ -16,7 +16,7 @@ void scenario_space_recreated(struct script *s) {
     (void)space_put_wait(d, 1, SPACE, "a", "2");
     const struct space_exchange *q = space_send_keys(d, 1, SPACE, 0);
     space_exchange_expect_text(q, "a=2 ");
-    script_expect(s, q->created > old && q->answer.incarnation > old, "a recreated space reuses revisions");
+    script_expect(s, q->created > old && q->response.incarnation > old, "a recreated space reuses revisions");
     script_expect(s, space_exchange_status(space_send_keys(d, 1, SPACE, old)) == ERR_STALE,
                   "a recreated space serves a revision of the old one");
     fixture_end(d);
@@ -98,7 +98,7 @@ void scenario_space_pages(struct script *s) {
     const struct space_exchange *first = space_send_message(d, 1, &page);
     space_exchange_expect_text(first, "a=1 b=1 ");
     uint64_t last = space_exchange_revision(space_send_steps(d, 1, SPACE, 0, change, 3));
-    page.u.space.revision = first->answer.revision;
+    page.u.space.revision = first->response.revision;
     page.u.space.after = space_test_text("b");
     space_exchange_expect_text(space_send_message(d, 1, &page), "c=1 d=1 ");
     script_expect(s, space_exchange_status(space_send_keys(d, 1, SPACE, last + 1)) == ERR_INVALID,
@@ -120,7 +120,8 @@ void scenario_space_stale(struct script *s) {
         fixture_run_for(d, 5000);
         const struct space_exchange *old = space_send_message(d, node, &m);
         space_exchange_expect_text(old, "a=1 ");
-        script_expect(s, fresh->answer.age_ms < 2000 && old->answer.age_ms > 4900, "a stale read has the wrong age");
+        script_expect(s, fresh->response.age_ms < 2000 && old->response.age_ms > 4900,
+                      "a stale read has the wrong age");
         fixture_isolate(d, node, false);
     }
     fixture_end(d);
@@ -134,8 +135,8 @@ void scenario_lock_fair(struct script *s) {
     uint64_t token = 0, leases[WAITERS];
     for (int round = 0; round < 2; round++) {
         for (uint32_t i = 0; i < WAITERS; i++) {
-            const char who[] = {(char)('0' + i), '\0'};
-            struct space_step steps[] = {step_put("line/", who, LEASE_NEW), step_of(SPACE_GRANT, "", 60000)};
+            const char client[] = {(char)('0' + i), '\0'};
+            struct space_step steps[] = {step_put("line/", client, LEASE_NEW), step_of(SPACE_GRANT, "", 60000)};
             steps[0].kind = SPACE_PUT_SEQUENTIAL;
             leases[i] = space_exchange_revision(space_send_steps(d, 1 + i % 3, SPACE, 0, steps, 2));
         }

@@ -73,8 +73,8 @@ static void use(struct sim_fixture *d, uint64_t ms, uint64_t elections_max) {
             calls[i] = fixture_send(d, 1 + i % 3, USER_PUT, name, PUT_BYTES, CLIENT_ANY);
         }
         for (uint32_t i = 0; i < PUTS_AT_ONCE; i++) {
-            bool heard = fixture_wait_response(d, calls[i], PUT_LONGEST_MS);
-            script_expect(d->script, heard && calls[i]->result.status == 0, "a put at a starved node fails");
+            bool responded = fixture_wait_response(d, calls[i], PUT_LONGEST_MS);
+            script_expect(d->script, responded && calls[i]->result.status == 0, "a put at a starved node fails");
         }
         uint64_t took_us = sim_now_us(s) - from_us;
         slowest_us = took_us > slowest_us ? took_us : slowest_us;
@@ -130,7 +130,7 @@ void scenario_starved_slow(struct script *s) {
 /* ---- a paused leader --------------------------------------------------------------------------------------------- */
 
 /* A request must trigger an election, instead of waiting for its paused leader to return. */
-void scenario_silent_leader(struct script *s) {
+void scenario_stalled_leader(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &three);
     fixture_run_for(d, SETTLED_MS);
     for (uint32_t i = 0; i < 3; i++) {

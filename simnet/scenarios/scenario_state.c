@@ -17,7 +17,7 @@
 #define LARGE 32000          /* Bytes. Also inline. */
 #define FAR_US (60 * SIM_MS) /* The delay of a slow link. */
 #define SOON_MS 10000
-#define MENDED_MS 30000
+#define REPAIRED_MS 30000
 #define COMPARED_MS 90000 /* Every group has compared its replicas after this time. */
 
 static const struct fixture_options three = {.nodes = 3, .bits = 1};
@@ -35,13 +35,13 @@ static struct swarm *swarm_of(struct sim_fixture *d) {
 static bool is_whole(const void *ctx) {
     const struct state_wait *w = ctx;
     struct groups_info info = fixture_info(w->sim_fixture, w->node, w->group);
-    return info.here && info.lack == RAFT_INTACT;
+    return info.here && info.missing == RAFT_INTACT;
 }
 
-static bool is_lacking(const void *ctx) {
+static bool is_missing(const void *ctx) {
     const struct state_wait *w = ctx;
     struct groups_info info = fixture_info(w->sim_fixture, w->node, w->group);
-    return info.here && info.lack != RAFT_INTACT;
+    return info.here && info.missing != RAFT_INTACT;
 }
 
 static bool is_staged(const void *ctx) {
@@ -49,7 +49,7 @@ static bool is_staged(const void *ctx) {
     return fixture_rows(w->sim_fixture, w->node, DISK_META, TABLE_STAGE) > 0;
 }
 
-static bool mended(const void *ctx) {
+static bool repaired(const void *ctx) {
     const struct state_wait *w = ctx;
     return is_whole(ctx) && checker_state_good(swarm_of(w->sim_fixture)->raft_checker, w->node, w->group);
 }
@@ -82,7 +82,7 @@ static void read_everywhere(struct script *s, struct sim_fixture *d, const char 
 
 static void expect_rebuilt(struct script *s, struct sim_fixture *d, uint32_t node, uint32_t group) {
     const struct state_wait w = {d, node, group};
-    script_expect(s, fixture_run_until(d, MENDED_MS, mended, &w), "a corrupt state is not rebuilt");
+    script_expect(s, fixture_run_until(d, REPAIRED_MS, repaired, &w), "a corrupt state is not rebuilt");
 }
 
 /* ---- corruption on one replica ----------------------------------------------------------------------------------- */
@@ -95,7 +95,7 @@ void scenario_state_follower(struct script *s) {
     const struct state_wait w = {d, victim, group};
     rot(s, d, victim, "a");
     script_expect(s, fixture_put(d, leader, "a", SMALL) == 0, "a put fails while one state is corrupt");
-    script_require(s, fixture_run_until(d, SOON_MS, is_lacking, &w), "a follower finds a corrupt row");
+    script_require(s, fixture_run_until(d, SOON_MS, is_missing, &w), "a follower finds a corrupt row");
     read_everywhere(s, d, "a");
     expect_rebuilt(s, d, victim, group);
     struct groups_info after = fixture_info(d, victim, group);
@@ -126,7 +126,7 @@ void scenario_state_crashes(struct script *s) {
         rot(s, d, leader, "a");
         script_expect(s, fixture_get(d, fixture_other(d, leader, 0), "a") == 0,
                       "a get fails while one state is corrupt");
-        hit += fixture_run_until(d, SOON_MS, is_lacking, &w);
+        hit += fixture_run_until(d, SOON_MS, is_missing, &w);
         fixture_run_for(d, i * 20);
         fixture_crash(d, leader, i % 2 == 0 ? SIM_CRASH_POWER : SIM_CRASH_PROCESS);
         fixture_run_for(d, 200);
@@ -144,7 +144,7 @@ void scenario_state_crashes(struct script *s) {
  * The node's own scan of its references finds the corruption while the replica is passive, before its peers have
  * confirmed that it has lost no writes.
  */
-void scenario_state_silent(struct script *s) {
+void scenario_state_diverged(struct script *s) {
     struct sim_fixture *d = with_names(s, &three);
     script_expect(s, fixture_put(d, 1, "chunky", CHUNKY) == 0, "a put fails without faults");
     fixture_run_for(d, SOON_MS);
@@ -157,7 +157,7 @@ void scenario_state_silent(struct script *s) {
         script_require(s, group == 1 || rot_first(swarm_of(d), node, TABLE_REFS, group), "a reference rots");
         fixture_start(d, node);
         const struct state_wait w = {d, node, group};
-        script_require(s, fixture_run_until(d, SOON_MS, is_lacking, &w), "a passive replica finds a corrupt row");
+        script_require(s, fixture_run_until(d, SOON_MS, is_missing, &w), "a passive replica finds a corrupt row");
         fixture_isolate(d, node, false);
         expect_rebuilt(s, d, node, group);
     }
@@ -172,7 +172,7 @@ void scenario_state_source(struct script *s) {
     rot(s, d, leader, "b");
     rot(s, d, victim, "a");
     script_expect(s, fixture_put(d, leader, "a", SMALL) == 0, "a put fails while two of five states are corrupt");
-    script_require(s, fixture_run_until(d, SOON_MS, is_lacking, &w),
+    script_require(s, fixture_run_until(d, SOON_MS, is_missing, &w),
                    "a leader finds a corrupt row as it reads a snapshot");
     read_everywhere(s, d, "a");
     read_everywhere(s, d, "b");
@@ -205,8 +205,9 @@ void scenario_state_twice(struct script *s) {
         const struct state_wait w = {d, victim, group};
         rot(s, d, victim, "a");
         script_expect(s, fixture_put(d, leader, "a", SMALL) == 0, "a put fails while one state is corrupt");
-        script_require(s, fixture_run_until(d, SOON_MS, is_lacking, &w), "a follower finds a corrupt row");
-        bool hit = fixture_run_until(d, MENDED_MS, is_staged, &w) && rot_first(swarm_of(d), victim, TABLE_STAGE, group);
+        script_require(s, fixture_run_until(d, SOON_MS, is_missing, &w), "a follower finds a corrupt row");
+        bool hit =
+            fixture_run_until(d, REPAIRED_MS, is_staged, &w) && rot_first(swarm_of(d), victim, TABLE_STAGE, group);
         staged += hit;
         const struct state_wait other = {d, fixture_other(d, leader, victim), group};
         script_expect(s, is_whole(&other), "the corruption spreads to another replica");
@@ -313,7 +314,7 @@ void scenario_state_differs(struct script *s) {
     uint32_t group = fixture_group(d, "a"), leader = fixture_leader(d, group), victim = fixture_other(d, leader, 0);
     const struct state_wait w = {d, victim, group};
     forge(s, d, victim, "a");
-    script_expect(s, fixture_run_until(d, COMPARED_MS, is_lacking, &w),
+    script_expect(s, fixture_run_until(d, COMPARED_MS, is_missing, &w),
                   "a state that differs from the other replicas is not detected");
     fixture_isolate(d, victim, true); /* Prevents the repair. */
     fixture_run_for(d, 50);
@@ -335,7 +336,7 @@ void scenario_state_leader_differs(struct script *s) {
     uint32_t group = fixture_group(d, "a"), leader = fixture_leader(d, group);
     const struct state_wait w = {d, leader, group};
     forge(s, d, leader, "a");
-    script_expect(s, fixture_run_until(d, COMPARED_MS, is_lacking, &w),
+    script_expect(s, fixture_run_until(d, COMPARED_MS, is_missing, &w),
                   "a leader's state that differs from the other replicas is not detected");
     read_everywhere(s, d, "a");
     expect_rebuilt(s, d, leader, group);
@@ -351,7 +352,7 @@ void scenario_state_compared(struct script *s) {
     for (uint32_t node = 1; node <= 3; node++) {
         const struct swarm_node *n = swarm_node(swarm_of(d), node);
         compared += n->node ? groups_compared(node_groups(n->node)) : 0;
-        found += n->node ? node_damage(n->node).found : 0;
+        found += n->node ? node_corruption(n->node).found : 0;
     }
     script_require(s, compared >= 3, "every group is compared");
     script_expect(s, found == 0, "corruption is reported where there is none");
@@ -380,7 +381,8 @@ void scenario_state_table(struct script *s) {
         fixture_run_for(d, SOON_MS);
         const struct swarm_node *n = swarm_node(swarm_of(d), node);
         script_expect(s, s->failed || n->ready, "a node whose member table rotted does not serve");
-        script_expect(s, s->failed || (n->ready && node_damage(n->node).mended > 0), "a member table is not repaired");
+        script_expect(s, s->failed || (n->ready && node_corruption(n->node).mended > 0),
+                      "a member table is not repaired");
         read_everywhere(s, d, "a");
     }
     fixture_end(d);

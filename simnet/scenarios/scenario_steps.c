@@ -19,7 +19,7 @@
 #define SIZE (4 * (uint64_t)CHUNK_PLAIN_MAX + 1) /* Five chunks. With two per list, the tree has three levels. */
 #define FIRST_PART (CHUNK_PLAIN_MAX + 17)
 #define SETTLE_MS 5000
-#define ANSWER_MS 30000
+#define RESPONSE_MS 30000
 #define DWELL_EVENTS 40 /* Events for which the step may continue before the crash. */
 #define NAME "steps/file"
 #define SOURCE "other/source"
@@ -38,14 +38,14 @@ enum step {
     AT_NAMING,
     AT_COMMITTED,
     AT_DECIDED,
-    AT_ANSWERED,
+    AT_RESPONDED,
     AT_RELEASING,
     STEPS
 };
 enum step_circumstance { WITH_NOTHING, WITH_PARTITION, WITH_MOVES, STEP_CIRCUMSTANCES };
 
 #define AT(step) (1u << AT_##step)
-#define NAMES (AT(NAMING) | AT(COMMITTED) | AT(ANSWERED))
+#define NAMES (AT(NAMING) | AT(COMMITTED) | AT(RESPONDED))
 #define WRITES (AT(FILLING) | AT(CLOSING) | NAMES)
 
 static const struct {
@@ -68,8 +68,8 @@ static const struct {
      CONTENT_NEW,
      {.kind = USER_MOVE, .name = SOURCE, .after = NAME}},
     {"rm", NAMES | AT(RELEASING), CONTENT_OLD, CONTENT_NONE, {.kind = USER_REMOVE, .name = NAME, .now = true}}};
-static const char *const step_names[STEPS] = {"filling",   "draining", "closing",  "naming",
-                                              "committed", "decided",  "answered", "releasing"};
+static const char *const step_names[STEPS] = {"filling",   "draining", "closing",   "naming",
+                                              "committed", "decided",  "responded", "releasing"};
 static const char *const circumstance_names[STEP_CIRCUMSTANCES] = {"alone", "partition", "moves"};
 
 struct death {
@@ -83,7 +83,7 @@ struct death {
     uint32_t group;  /* The group whose commit is awaited. */
     uint64_t commit; /* Its commit index before the step. */
     uint64_t event;  /* The event count at which the node crashes at the latest. */
-    struct fixture_untracked asked, other;
+    struct fixture_untracked requested, other;
 };
 
 static void choose(struct death *x, uint64_t seed) {
@@ -108,7 +108,7 @@ static uint64_t number_of(const struct death *x, enum step_content content) {
     return prng_mix(x->script->seed) + content;
 }
 
-static const struct user_result *ask(struct death *x, const char *name, struct user_request q) {
+static const struct user_result *send_request(struct death *x, const char *name, struct user_request q) {
     (void)snprintf(q.name, sizeof(q.name), "%s", name);
     fixture_untracked(x->sim_fixture, fixture_other(x->sim_fixture, x->victim, 0), &q, &x->other);
     fixture_wait_untracked(x->sim_fixture, &x->other);
@@ -117,11 +117,11 @@ static const struct user_result *ask(struct death *x, const char *name, struct u
 
 static void store(struct death *x, const char *name, enum step_content content, uint64_t from, uint64_t to) {
     const struct user_request q = {.kind = USER_PUT, .content = number_of(x, content), .from = from, .size = to - from};
-    script_expect(x->script, ask(x, name, q)->status == 0, "%s cannot be stored", name);
+    script_expect(x->script, send_request(x, name, q)->status == 0, "%s cannot be stored", name);
 }
 
 static enum step_content fetch(struct death *x, const char *name) {
-    const struct user_result *r = ask(x, name, (struct user_request){.kind = USER_GET});
+    const struct user_result *r = send_request(x, name, (struct user_request){.kind = USER_GET});
     for (enum step_content c = CONTENT_OLD; c <= CONTENT_NEW; c++) {
         if (r->status == 0 && !r->broken && r->content == content_identity(number_of(x, c), SIZE)) {
             return c;
@@ -168,7 +168,7 @@ static enum files_step step_at(const struct death *x, uint32_t node) {
 }
 
 /* Returns the node that is releasing references, or 0. This is the leader of the name's group. */
-static uint32_t who_releases(const struct death *x) {
+static uint32_t releasing_node(const struct death *x) {
     for (uint32_t node = 1; node <= FOUNDERS; node++) {
         if (step_at(x, node) == FILES_RELEASING) {
             return node;
@@ -193,10 +193,10 @@ static bool is_at_step(const void *ctx) {
     case AT_COMMITTED:
     case AT_DECIDED:
         return is_naming(x) && commit_of(x) > x->commit;
-    case AT_ANSWERED:
-        return x->asked.heard;
+    case AT_RESPONDED:
+        return x->requested.received;
     case AT_RELEASING:
-        return who_releases(x) != 0;
+        return releasing_node(x) != 0;
     default:
         return step_at(x, x->victim) == shown[x->step];
     }
@@ -212,19 +212,19 @@ static void run_to_step(struct death *x) {
     struct sim_fixture *d = x->sim_fixture;
     struct user_request q = operations[x->operation].request;
     q.content = number_of(x, CONTENT_NEW);
-    fixture_untracked(d, x->victim, &q, &x->asked);
-    if ((x->step == AT_COMMITTED || x->step == AT_DECIDED) && fixture_run_until(d, ANSWER_MS, is_naming, x)) {
+    fixture_untracked(d, x->victim, &q, &x->requested);
+    if ((x->step == AT_COMMITTED || x->step == AT_DECIDED) && fixture_run_until(d, RESPONSE_MS, is_naming, x)) {
         x->group = fixture_group(d, x->step == AT_DECIDED ? SOURCE : NAME);
         x->commit = commit_of(x);
     }
-    bool reached = fixture_run_until(d, ANSWER_MS, is_at_step, x);
+    bool reached = fixture_run_until(d, RESPONSE_MS, is_at_step, x);
     script_require(x->script, reached, "%s is %s", operations[x->operation].name, step_names[x->step]);
     if (reached && x->step == AT_RELEASING) {
-        x->victim = who_releases(x);
+        x->victim = releasing_node(x);
     }
     x->event = sim_events_count(d->stage.swarm.sim) +
                prng_below(&x->prng, x->step <= AT_DRAINING ? 10 * DWELL_EVENTS : DWELL_EVENTS);
-    (void)fixture_run_until(d, ANSWER_MS, has_dwelt, x);
+    (void)fixture_run_until(d, RESPONSE_MS, has_dwelt, x);
 }
 
 /* Crashes and restarts the victim. The partition ends randomly before or after its references are settled. */
@@ -242,7 +242,7 @@ static void die(struct death *x) {
     fixture_start(d, x->victim);
     fixture_run_for(d, prng_below(&x->prng, 2 * SETTLE_MS));
     fixture_isolate(d, apart, false);
-    fixture_wait_untracked(d, &x->asked);
+    fixture_wait_untracked(d, &x->requested);
 }
 
 /* Checks that the operation was atomic. The audit in fixture_end checks the chunks and their references. */
@@ -251,13 +251,13 @@ static void judge(struct death *x) {
     enum step_content before = operations[x->operation].before, after = operations[x->operation].after;
     fixture_run_for(x->sim_fixture, 2 * SETTLE_MS);
     enum step_content found = fetch(x, NAME);
-    script_expect(s, found == after || (found == before && x->asked.result.status != 0),
+    script_expect(s, found == after || (found == before && x->requested.result.status != 0),
                   "an acknowledged change is lost");
     if (x->operation == DOES_MOVE) {
         script_expect(s, fetch(x, SOURCE) != found, "a file that moved has %s", found ? "both names" : "no name");
     }
-    (void)ask(x, SOURCE, (struct user_request){.kind = USER_REMOVE, .now = true});
-    (void)ask(x, REST, (struct user_request){.kind = USER_REMOVE, .now = true});
+    (void)send_request(x, SOURCE, (struct user_request){.kind = USER_REMOVE, .now = true});
+    (void)send_request(x, REST, (struct user_request){.kind = USER_REMOVE, .now = true});
     fixture_run_for(x->sim_fixture, 4 * SETTLE_MS);
     script_expect(s, fetch(x, NAME) == found, "a name changes long after its coordinator crashed");
 }
@@ -279,7 +279,7 @@ void scenario_steps(struct script *s) {
     if (x->circumstance == WITH_MOVES) {
         fixture_add_latency(x->sim_fixture, JOINER, true); /* Makes the moves outlast the operation. */
         fixture_join(x->sim_fixture, JOINER, 1);
-        (void)fixture_run_until(x->sim_fixture, ANSWER_MS, groups_move, x);
+        (void)fixture_run_until(x->sim_fixture, RESPONSE_MS, groups_move, x);
     }
     run_to_step(x);
     die(x);

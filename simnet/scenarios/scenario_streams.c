@@ -10,7 +10,7 @@
 #define NARROW_BYTES_PER_MS 400 /* A chunk takes half of an attempt's timeout. */
 #define SMALL 40000
 #define FILES 12
-#define ANSWER_MS 90000
+#define RESPONSE_MS 90000
 
 static void narrow(struct sim_fixture *d, uint32_t bytes_per_ms) {
     struct swarm *w = &d->stage.swarm;
@@ -40,7 +40,7 @@ void scenario_narrow_put(struct script *s) {
     fixture_run_for(d, 20000); /* The large put's window has shrunk. */
     struct fixture_call *small = fixture_send(d, 1, USER_PUT, "small", SMALL, CLIENT_ANY);
     script_expect(s, succeeds(d, small, 8000), "a small file waits behind more than three chunks of a large one");
-    script_expect(s, succeeds(d, put, ANSWER_MS), "a file cannot be stored over narrow links");
+    script_expect(s, succeeds(d, put, RESPONSE_MS), "a file cannot be stored over narrow links");
     uint64_t sent = bulk_bytes(d);
     script_expect(s, sent < 3 * SIZE, "chunks are resent repeatedly: %" PRIu64 " bytes", sent);
     narrow(d, 0);
@@ -58,7 +58,7 @@ void scenario_narrow_many(struct script *s) {
         calls[i] = fixture_send(d, 1, USER_PUT, name, CHUNK_PLAIN_MAX, CLIENT_ANY);
     }
     for (int i = 0; i < FILES; i++) {
-        script_expect(s, succeeds(d, calls[i], ANSWER_MS), "one of many files cannot be stored over narrow links");
+        script_expect(s, succeeds(d, calls[i], RESPONSE_MS), "one of many files cannot be stored over narrow links");
     }
     narrow(d, 0);
     fixture_end(d);
@@ -92,6 +92,6 @@ void scenario_get_replaced(struct script *s) {
     script_require(s, get && !get->done, "a file is replaced while it is read");
     narrow(d, 0);
     sim_host_reset(fixture_host(d, reader));
-    script_expect(s, succeeds(d, get, ANSWER_MS), "a version that is kept cannot be read to its end");
+    script_expect(s, succeeds(d, get, RESPONSE_MS), "a version that is kept cannot be read to its end");
     fixture_end(d);
 }

@@ -40,7 +40,7 @@ void scenario_tree_put(struct script *s) {
         struct fixture_call *call = fixture_send(d, 1, USER_PUT, "deep", DEEP, CLIENT_ANY);
         fixture_run_for(d, STEP_MS * (i + 1));
         cut_short += call && !call->done;
-        script_log(s, "the put is %s, %" PRIu32 " ms after its start", call && call->done ? "answered" : "in progress",
+        script_log(s, "the put is %s, %" PRIu32 " ms after its start", call && call->done ? "responded" : "in progress",
                    STEP_MS * (i + 1));
         fixture_crash(d, 1, SIM_CRASH_PROCESS);
         fixture_run_for(d, 1000);
@@ -101,7 +101,8 @@ static struct user_request put_of(const char *name, uint64_t content) {
     return q;
 }
 
-static void ask(struct sim_fixture *d, uint32_t node, const struct user_request *q, struct fixture_untracked *a) {
+static void send_request(struct sim_fixture *d, uint32_t node, const struct user_request *q,
+                         struct fixture_untracked *a) {
     fixture_untracked(d, node, q, a);
     fixture_wait_untracked(d, a);
 }
@@ -110,7 +111,7 @@ static void ask(struct sim_fixture *d, uint32_t node, const struct user_request 
 static bool is_there(struct script *s, struct sim_fixture *d, const char *name, uint64_t content,
                      struct fixture_untracked *a) {
     const struct user_request q = request(USER_GET, name);
-    ask(d, 2, &q, a);
+    send_request(d, 2, &q, a);
     bool whole = a->result.status == 0 && !a->result.broken && a->result.size == MOVED;
     script_expect(s, s->failed || whole || a->result.status == ERR_NOT_FOUND, "a moved or composed file is incomplete");
     return whole && a->result.content == content_identity(content, MOVED);
@@ -119,7 +120,7 @@ static bool is_there(struct script *s, struct sim_fixture *d, const char *name, 
 static void must_put(struct script *s, struct sim_fixture *d, uint32_t node, uint64_t content,
                      struct fixture_untracked *a) {
     const struct user_request q = put_of("moves/old", content);
-    ask(d, node, &q, a);
+    send_request(d, node, &q, a);
     script_expect(s, a->result.status == 0, "a file cannot be stored");
 }
 
@@ -131,7 +132,7 @@ static void begin_move(struct sim_fixture *d, struct fixture_untracked *a) {
 
 static void remove_new(struct sim_fixture *d, struct fixture_untracked *a) {
     const struct user_request q = request(USER_REMOVE, "moves/new");
-    ask(d, 2, &q, a);
+    send_request(d, 2, &q, a);
 }
 
 /* The node that moves a file crashes a little later in each round. The file must have exactly one of the two names. */
@@ -184,7 +185,7 @@ void scenario_move_onto(struct script *s) {
         fixture_wait_untracked(d, move);
         fixture_wait_untracked(d, put);
         small.kind = USER_GET;
-        ask(d, 2, &small, a);
+        send_request(d, 2, &small, a);
         script_expect(s, put->result.status == 0, "a file cannot be stored");
         script_expect(s, s->failed || (a->result.status == 0 && a->result.size == TINY),
                       "a move to an absent name overwrites a concurrent put");
@@ -254,7 +255,7 @@ static void put_parts(struct script *s, struct sim_fixture *d, uint64_t content,
         (void)snprintf(q.name, sizeof(q.name), "moves/part%u", i);
         q.from = ends[i];
         q.size = ends[i + 1] - ends[i];
-        ask(d, 2, &q, a);
+        send_request(d, 2, &q, a);
         script_expect(s, a->result.status == 0, "a part cannot be stored");
     }
 }
@@ -270,7 +271,7 @@ static void remove_parts(struct sim_fixture *d, struct fixture_untracked *a) {
         struct user_request q = request(USER_REMOVE, "");
         (void)snprintf(q.name, sizeof(q.name), "moves/part%u", i);
         q.now = true;
-        ask(d, 2, &q, a);
+        send_request(d, 2, &q, a);
     }
 }
 

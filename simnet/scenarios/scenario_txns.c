@@ -7,7 +7,7 @@
 #include "simnet/scenarios/scenarios.h"
 
 #define ROUNDS 40
-#define UNHEARD_ROUNDS 16
+#define UNREACHABLE_ROUNDS 16
 #define LATER_MS 1 /* Each round's crash comes this much later. */
 #define SOON_MS 8000
 #define READ_MS 5000 /* An abandoned transaction is resolved within two seconds, and then read. */
@@ -29,8 +29,8 @@ static const struct space_exchange *begin_trade(struct sim_fixture *d, uint32_t 
 
 static int64_t read_one(struct sim_fixture *d, uint32_t node, int space) {
     const struct space_exchange *q = space_send_keys(d, node, names[space], 0);
-    bool answered = space_exchange_wait(q, READ_MS) && (q->status == 0 || q->status == ERR_NOT_FOUND);
-    script_expect(d->script, answered, "a space cannot be read: %s", err_name(q->status));
+    bool responded = space_exchange_wait(q, READ_MS) && (q->status == 0 || q->status == ERR_NOT_FOUND);
+    script_expect(d->script, responded, "a space cannot be read: %s", err_name(q->status));
     return q->values[0];
 }
 
@@ -47,33 +47,35 @@ static void read_in_turn(struct sim_fixture *d, uint32_t node, int64_t before) {
 /* Reads all spaces in one transaction, and checks their sum. Returns the first one's value. */
 static int64_t read_all(struct sim_fixture *d, uint32_t node) {
     const struct space_exchange *t = begin_trade(d, node, 0);
-    bool answered = space_exchange_wait(t, READ_MS) && t->status == 0;
+    bool responded = space_exchange_wait(t, READ_MS) && t->status == 0;
     int64_t first = t->values[0], sum = 0;
     for (int i = 0; i < SPACES; i++) {
         sum += t->values[i];
     }
-    script_expect(d->script, answered, "spaces cannot be read together: %s", err_name(t->status));
-    script_expect(d->script, !answered || sum == 0, "a transaction is applied in part: %lld", (long long)sum);
+    script_expect(d->script, responded, "spaces cannot be read together: %s", err_name(t->status));
+    script_expect(d->script, !responded || sum == 0, "a transaction is applied in part: %lld", (long long)sum);
     return first;
 }
 
 /* ---- scenarios --------------------------------------------------------------------------------------------------- */
 
-enum victim { WHO_BEGAN, WHO_DECIDES, WHO_HEARS };
+enum victim { VICTIM_COORDINATOR, VICTIM_DECIDER, VICTIM_PARTICIPANT };
 
 /* Crashes the chosen node a little later in each round. */
-static void story(struct script *s, enum victim who) {
+static void story(struct script *s, enum victim client) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = SPACE_TEST_BITS});
     uint32_t done = 0, undone = 0;
     int64_t before = 0;
     fixture_run_for(d, SOON_MS);
     for (uint32_t i = 0; i < ROUNDS && !s->failed; i++) {
-        uint32_t victim = who == WHO_BEGAN ? 1 : fixture_leader(d, space_test_group(d, names[who == WHO_HEARS]));
-        uint32_t node = who == WHO_BEGAN ? 1 : fixture_other(d, victim, 0);
+        uint32_t victim = client == VICTIM_COORDINATOR
+                              ? 1
+                              : fixture_leader(d, space_test_group(d, names[client == VICTIM_PARTICIPANT]));
+        uint32_t node = client == VICTIM_COORDINATOR ? 1 : fixture_other(d, victim, 0);
         const struct space_exchange *t = begin_trade(d, node, 1 + i);
         fixture_run_for(d, i * LATER_MS);
         fixture_crash(d, victim, SIM_CRASH_PROCESS);
-        bool told = space_exchange_status(t) == 0;
+        bool reported = space_exchange_status(t) == 0;
         script_expect(s, t->status != ERR_INVALID, "a retried prepare conflicts with its own intent");
         if (i % 3 == 1) {
             read_in_turn(d, fixture_other(d, victim, 0), before);
@@ -81,28 +83,28 @@ static void story(struct script *s, enum victim who) {
             fixture_run_for(d, 4000); /* No read triggers the recovery during this time. */
         }
         int64_t now = read_all(d, fixture_other(d, victim, 0));
-        script_expect(s, !told || now != before, "an acknowledged transaction is lost");
+        script_expect(s, !reported || now != before, "an acknowledged transaction is lost");
         done += now != before;
         undone += now == before;
         before = now;
         fixture_start(d, victim);
         fixture_run_for(d, 2000);
     }
-    script_require(s, s->failed || (done > 0 && (undone > 0 || who != WHO_BEGAN)),
+    script_require(s, s->failed || (done > 0 && (undone > 0 || client != VICTIM_COORDINATOR)),
                    "some transactions commit, and some abort");
     fixture_end(d);
 }
 
 void scenario_txn_began(struct script *s) {
-    story(s, WHO_BEGAN);
+    story(s, VICTIM_COORDINATOR);
 }
 
 void scenario_txn_decides(struct script *s) {
-    story(s, WHO_DECIDES);
+    story(s, VICTIM_DECIDER);
 }
 
-void scenario_txn_hears(struct script *s) {
-    story(s, WHO_HEARS);
+void scenario_txn_participant(struct script *s) {
+    story(s, VICTIM_PARTICIPANT);
 }
 
 /* Returns whether the space's group has no majority without these two nodes. */
@@ -128,12 +130,12 @@ static bool find_two(struct sim_fixture *d, uint32_t out[3]) {
 }
 
 /* A participant group is unavailable for longer than any timeout. The decision must still exist when it returns. */
-void scenario_txn_unheard(struct script *s) {
+void scenario_txn_unreachable(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 5, .bits = SPACE_TEST_BITS});
     uint32_t nodes[3] = {0};
     fixture_run_for(d, SOON_MS);
     bool found = !s->failed && find_two(d, nodes);
-    for (uint32_t i = 0; i < UNHEARD_ROUNDS && found && !s->failed; i++) {
+    for (uint32_t i = 0; i < UNREACHABLE_ROUNDS && found && !s->failed; i++) {
         const struct space_exchange *t = begin_trade(d, nodes[2], 1 + i);
         fixture_run_for(d, 2 * (uint64_t)i);
         fixture_crash(d, nodes[0], SIM_CRASH_PROCESS);

@@ -144,7 +144,7 @@ void scenario_upgrade_stale_resume(struct script *s) {
     fixture_end(d);
 }
 
-void scenario_upgrade_guests(struct script *s) {
+void scenario_upgrade_joiners(struct script *s) {
     struct sim_fixture *d = old_swarm(s, 7);
     fixture_invite(d, 4, 1, 0);
     start_program(d, 4, UNCAPPED);

@@ -47,7 +47,8 @@ void scenario_watch_filtered(struct script *s) {
         fixture_run_for(w.d, 500);
         uint64_t last = put(&w, "a", "0");
         fixture_run_for(w.d, PROGRESS_MS);
-        script_expect(s, none->answer.revision == last && none->answer.age_ms < 1000, "a watch reports no progress");
+        script_expect(s, none->response.revision == last && none->response.age_ms < 1000,
+                      "a watch reports no progress");
         space_exchange_expect_text(none, "reset ");
         space_exchange_expect_text(some, "reset a=0 a=1 a=2 a=0 ");
         space_exchange_expect_text(space_send_watch(w.d, 1 + node % 4, SPACE, "a", middle), "a=2 a=0 ");
@@ -113,7 +114,7 @@ void scenario_watch_cut_off(struct script *s) {
     (void)put(&w, "a", "3");
     fixture_run_for(w.d, CUT_OFF_MS);
     script_expect(s, first->status == ERR_UNAVAILABLE, "a watch does not report that its node is isolated");
-    script_expect(s, first->answer.age_ms > 3000 && first->answer.age_ms < CUT_OFF_MS + 1000,
+    script_expect(s, first->response.age_ms > 3000 && first->response.age_ms < CUT_OFF_MS + 1000,
                   "a watch reports the wrong age while its node is isolated");
     fixture_isolate(w.d, w.outsider, false);
     space_exchange_expect_text(first, "a=2 a=3 ");
@@ -134,8 +135,8 @@ void scenario_watch_late_replica(struct script *s) {
     fixture_end(w.d);
 }
 
-static bool has_answer(const void *ctx) {
-    return ((const struct space_exchange *)ctx)->answers > 0;
+static bool has_response(const void *ctx) {
+    return ((const struct space_exchange *)ctx)->responses > 0;
 }
 
 /* The changes and the keys fill several pages. The space is recreated in the middle of a listing. */
@@ -155,7 +156,7 @@ void scenario_watch_pages(struct script *s) {
     fixture_run_for(w.d, 2000);
     script_expect(s, changes->rows == FILLS * SPACE_STEPS_MAX, "a watch delivers only part of a revision");
     const struct space_exchange *q = space_send_watch(w.d, w.outsider, SPACE, "", 0);
-    script_require(s, fixture_run_until(w.d, SPACE_TEST_TIMEOUT_MS, has_answer, q) && q->answer.more,
+    script_require(s, fixture_run_until(w.d, SPACE_TEST_TIMEOUT_MS, has_response, q) && q->response.more,
                    "a listing has several pages");
     fixture_pause_one(w.d, w.outsider, 2000);
     space_remove_wait(w.d, w.leader, SPACE);

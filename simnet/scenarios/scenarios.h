@@ -32,7 +32,7 @@
 #define SCENARIOS_OF_SWARMS(X)                                                                                         \
     X(clock_leads, "clock-leads", "I10, the root leader's clock is 400 days ahead for half a minute")                  \
     X(clock_hands_over, "clock-hands-over", "a node whose clock is a day off hands over its leaderships")              \
-    X(clock_guest, "clock-guest", "nodes join with clocks that are a day ahead or behind")                             \
+    X(clock_joiner, "clock-joiner", "nodes join with clocks that are a day ahead or behind")                           \
     X(clock_joining, "clock-joining", "I10, a joining node that shares the wrong clock of one member of three")        \
     X(clock_restart, "clock-restart", "I10, all nodes restart while one clock is off by years")                        \
     X(clock_behind, "clock-behind", "I8, all clocks are set back while an idle swarm is down")                         \
@@ -50,7 +50,7 @@
     X(stored_again, "stored-again", "I2, content is removed and stored again just before a power cut")                 \
     X(again_interrupted, "again-interrupted", "I2, a repeated put reuses the chunks of an interrupted one")            \
     X(again_removed, "again-removed", "I2, a deduplicated put races with the removal of the same content")             \
-    X(again_damaged, "again-damaged", "I8, a put must not be deduplicated against corrupt or lost copies")             \
+    X(again_corrupt, "again-corrupt", "I8, a put must not be deduplicated against corrupt or lost copies")             \
     X(applied_apart, "applied-apart", "I1, replicas crash between committing and applying an entry")                   \
     X(stored_on_one, "stored-on-one", "I6, a put must not be acknowledged while a minority holds its chunks")          \
     X(much_to_delete, "much-to-delete", "a put must not wait for a mass deletion on slow disks")                       \
@@ -67,18 +67,18 @@
     X(chunks_scattered, "chunks-scattered", "nearly full disks whose free pages are fragmented")                       \
     X(address_space_used, "address-space-used", "nodes with little address space for their mapped files")              \
     X(distant, "distant", "idle connections are pruned again after a request and after a failure")                     \
-    X(distant_twin, "distant-twin", "a clone of a node to which most members have no connection")                      \
+    X(distant_clone, "distant-clone", "a clone of a node to which most members have no connection")                    \
     X(deaf_leader, "deaf-leader", "a leader can send but not receive")                                                 \
     X(deaf_member, "deaf-member", "a member receives nothing from one peer, but can send to it")                       \
     X(mute_leader, "mute-leader", "a leader can receive but not send")                                                 \
     X(bridge_three, "bridge-three", "a follower cannot reach the leader, but a third node reaches both")               \
     X(bridge_five, "bridge-five", "two pairs of nodes are connected only by a bridge node, under load")                \
     X(apart_from_leaders, "apart-from-leaders", "a node is partitioned from the two leaders that its requests need")   \
-    X(unheard_by_leaders, "unheard-by-leaders", "a node can receive from two leaders, but not send to them")           \
+    X(unreachable_by_leaders, "unreachable-by-leaders", "a node can receive from two leaders, but not send to them")   \
     X(starved_slices, "starved-slices", "three nodes get their CPUs in time slices, under load")                       \
     X(starved_slow, "starved-slow", "three nodes on very slow CPUs recover from broken sessions, under load")          \
     X(starved_one, "starved-one", "one of three nodes gets its CPU in time slices")                                    \
-    X(silent_leader, "silent-leader", "a put must not wait for a paused leader")                                       \
+    X(stalled_leader, "stalled-leader", "a put must not wait for a paused leader")                                     \
     X(flapping, "flapping", "a node's links repeatedly fail and recover")                                              \
     X(minority_hour, "minority-hour", "a node is isolated for an hour, and returns")                                   \
     X(join_in_partition, "join-in-partition", "nodes join while members are isolated")                                 \
@@ -94,7 +94,8 @@
     X(wandering, "wandering", "I12, every node changes its address twice an hour, for --minutes")                      \
     X(connections_forgotten, "connections-forgotten", "I12, a router silently forgets connections")                    \
     X(readdressed_lately, "readdressed-lately", "I12, a node learns new addresses just before it crashes")             \
-    X(readdressed_told, "readdressed-told", "I12, a node must remember an address that the member table lacks")        \
+    X(readdressed_announced, "readdressed-announced",                                                                  \
+      "I12, a node must remember an address that the member table lacks")                                              \
     X(join_unreachable, "join-unreachable", "I12, a joining node cannot be dialled at its advertised address")         \
     X(join_called_back_again, "join-called-back-again",                                                                \
       "a node that accepts no connections retries its join after a crash")                                             \
@@ -104,14 +105,14 @@
     X(loss_while_moving, "loss-while-moving", "a member is lost while groups move to a new node")                      \
     X(repair_beside_users, "repair-beside-users",                                                                      \
       "repair under load is paced, and starts with the groups that have lost most")                                    \
-    X(learner_lapses, "learner-lapses", "a node becomes unreachable while it receives its first replicas")             \
+    X(learner_suspected, "learner-suspected", "a node becomes unreachable while it receives its first replicas")       \
     X(removed_replica, "removed-replica", "I4, replicas that were removed in isolation restart and return")            \
     X(old_company, "old-company", "a node returns after most voters of its groups were replaced")                      \
     X(drains_itself, "drains-itself", "a node responds to its own drain before it leaves")                             \
     X(leader_drains, "leader-drains", "draining leaders hand over before they leave their groups")                     \
     X(old_messages, "old-messages", "I4, delayed messages arrive after their replica is removed")                      \
     X(old_creation, "old-creation", "I4, a delayed request must not recreate a removed replica")                       \
-    X(lost_answer, "lost-answer", "I5, a command's response is lost after the leader applied it")                      \
+    X(lost_response, "lost-response", "I5, a command's response is lost after the leader applied it")                  \
     X(lost_leader, "lost-leader", "I5, the leader crashes after it applied a command")                                 \
     X(settled, "settled", "I7, a put resumes after its references were settled as abandoned")                          \
     X(lease_restarts, "lease-restarts", "a lease survives a restart of all nodes with an uncertain downtime")          \
@@ -127,7 +128,7 @@
     X(narrow_get, "narrow-get", "I14, a large file is read over links of 3 Mbit/s")                                    \
     X(get_replaced, "get-replaced", "a file is replaced during a get whose connections then break")                    \
     X(tree_removed, "tree-removed", "a leader crashes while it releases a removed file's nested chunk lists")          \
-    X(lease_doubt_unanswered, "lease-doubt-unanswered", "a lease that is renewed after its doubt has timed out")       \
+    X(lease_doubt_no_response, "lease-doubt-no-response", "a lease that is renewed after its doubt has timed out")     \
     X(lease_clock_step, "lease-clock-step", "a lease while all wall clocks step by an hour")                           \
     X(lease_sleep, "lease-sleep", "a lease's leader is suspended for longer than the lease lasts")                     \
     X(lease_sync_hangs, "lease-sync-hangs", "a lease's leader has a hung log for longer than the lease lasts")         \
@@ -164,17 +165,20 @@
     X(intent_no_root, "intent-no-root", "cross-group transactions must not write to the root group")                   \
     X(txn_began, "txn-began", "the coordinator of a transaction on three spaces crashes at any moment")                \
     X(txn_decides, "txn-decides", "the leader of a transaction's deciding group crashes at any moment")                \
-    X(txn_hears, "txn-hears", "the leader of a transaction's participant group crashes at any moment")                 \
-    X(txn_unheard, "txn-unheard", "a transaction's participant group is unavailable for longer than any timeout")      \
+    X(txn_participant, "txn-participant", "the leader of a transaction's participant group crashes at any moment")     \
+    X(txn_unreachable, "txn-unreachable",                                                                              \
+      "a transaction's participant group is unavailable for longer than any timeout")                                  \
     X(move_onto, "move-onto", "a move to an absent name races with a put to that name")                                \
     X(move_dies, "move-dies", "the node that moves a file crashes at any moment")                                      \
     X(move_raced, "move-raced", "a move races with a put to the old name")                                             \
     X(compose_dies, "compose-dies", "the node that composes a file crashes at any moment")                             \
     X(compose_alone, "compose-alone", "the node that composes a file is isolated for a while")                         \
-    X(past_over, "past-over", "old versions expire although their leader crashes")                                     \
-    X(past_restored, "past-restored", "I7, a file replaced before its references are confirmed, and restored")         \
-    X(past_retained, "past-retained", "retained versions outlast their settings, a crash and two full disks")          \
-    X(past_no_room, "past-no-room", "the retention of removed files while two disks are full")                         \
+    X(old_versions_expire, "old-versions-expire", "old versions expire although their leader crashes")                 \
+    X(old_versions_restored, "old-versions-restored",                                                                  \
+      "I7, a file replaced before its references are confirmed, and restored")                                         \
+    X(old_versions_retained, "old-versions-retained",                                                                  \
+      "retained versions outlast their settings, a crash and two full disks")                                          \
+    X(old_versions_full, "old-versions-full", "the retention of removed files while two disks are full")               \
     X(quota, "quota", "a bucket reaches its quota")                                                                    \
     X(truncated, "truncated", "a node restarts after its uncommitted entries were truncated")                          \
     X(outbox_alone, "outbox-alone", "I7, files are removed while their chunks' groups are unavailable for a minute")   \
@@ -193,7 +197,7 @@
     X(forged_table, "forged-table", "I10, a member serves a table in which all others are removed")                    \
     X(forged_root_leader, "forged-root-leader", "I10, a former root leader that reports one false table twice")        \
     X(forged_root_follower, "forged-root-follower", "I10, a root follower that responds in place of the leader")       \
-    X(forged_life, "forged-life", "I10, a member reports an impossibly high incarnation for a peer")                   \
+    X(forged_incarnation, "forged-incarnation", "I10, a member reports an impossibly high incarnation for a peer")     \
     X(forged_record, "forged-record", "I10, a member reports an impossibly high journal position for a peer")          \
     X(forged_crowd, "forged-crowd", "I13, a member floods a node with requests to relay")                              \
     X(blink, "blink", "a leader of quiesced groups restarts before its node is suspected")                             \
@@ -203,7 +207,8 @@
     X(old_copy, "old-copy", "I9, a node is rolled back beside the node that missed the writes")                        \
     X(old_copy_holder, "old-copy-holder", "I9, a node is rolled back beside the node that has the writes")             \
     X(old_copy_restarts, "old-copy-restarts", "I9, a rolled-back node starts several times in isolation")              \
-    X(old_copy_unheard, "old-copy-unheard", "I9, a rolled-back node cannot reach the peer that knows of its loss")     \
+    X(old_copy_unreachable, "old-copy-unreachable",                                                                    \
+      "I9, a rolled-back node cannot reach the peer that knows of its loss")                                           \
     X(old_copy_doubted, "old-copy-doubted", "I9, an old copy starts at once, and a paused peer sees it much later")    \
     X(old_table, "old-table", "I9, an old copy does not know the current leaders")                                     \
     X(old_snapshot, "old-snapshot", "I9, a node is rolled back to a snapshot that was taken while it ran")             \
@@ -224,14 +229,14 @@
     X(old_copy_gone, "old-copy-gone", "I12, an old copy that accepts no connections runs before the original returns") \
     X(old_copy_of_two, "old-copy-of-two", "I9, an old copy knows none of its replicas, in groups of two voters")       \
     X(all_old_copies, "all-old-copies", "I9, all nodes are rolled back to copies taken at different times")            \
-    X(twin_cut, "twin-cut", "I9, a clone and its original run on opposite sides of a partition")                       \
-    X(twin_late, "twin-late", "I9, a clone starts while all members reach the original")                               \
-    X(twin_called_back, "twin-called-back",                                                                            \
+    X(clone_cut, "clone-cut", "I9, a clone and its original run on opposite sides of a partition")                     \
+    X(clone_late, "clone-late", "I9, a clone starts while all members reach the original")                             \
+    X(clone_called_back, "clone-called-back",                                                                          \
       "I9, a clone is partitioned from an original whose peer accepts no connections")                                 \
-    X(twin_met, "twin-met", "I9, a node reaches the original before the clone when a partition heals")                 \
-    X(refused_tells, "refused-tells", "I9, only a rejected original knows the swarm's latest changes")                 \
+    X(clone_met, "clone-met", "I9, a node reaches the original before the clone when a partition heals")               \
+    X(refused_reports, "refused-reports", "I9, only a rejected original knows the swarm's latest changes")             \
     X(moved, "moved", "I9, data directories are moved: first one, then all")                                           \
-    X(twin_of_lossy, "twin-of-lossy", "I9, a clone is accepted before its original, which has lost records")           \
+    X(clone_of_lossy, "clone-of-lossy", "I9, a clone is accepted before its original, which has lost records")         \
     X(moved_doubted, "moved-doubted", "I9, a peer takes a moved node for a clone, and then fails")                     \
     X(moved_held_up, "moved-held-up", "I9, the peers take a moved node for a clone, and are then paused")              \
     X(moved_paused, "moved-paused", "I9, a moved node starts just before all machines are paused")                     \
@@ -243,7 +248,7 @@
     X(journal_start, "journal-start", "I8, I9, all records since a node's last start are lost")                        \
     X(journal_members, "journal-members", "I8, I9, the records about a new member are lost")                           \
     X(journals_both, "journals-both", "I8, I9, both nodes of a swarm lose journal records at once")                    \
-    X(clean_life, "clean-life", "I9, the member that saw a rolled-back node's last writes returns late")               \
+    X(clean_incarnation, "clean-incarnation", "I9, the member that saw a rolled-back node's last writes returns late") \
     X(clock_jump, "clock-jump", "wall clocks that jump by hours and days")                                             \
     X(not_mounted, "not-mounted", "I11, a node is started repeatedly while its disk is not mounted")                   \
     X(log_missing, "log-missing", "I11, a directory lacks its log until it is restored")                               \
@@ -263,12 +268,12 @@
     X(state_of_another_copy, "state-of-another-copy", "a directory has the state of an older copy")                    \
     X(join_failed, "join-failed", "I11, a node whose join failed is restarted without its ticket")                     \
     X(chunks_missing, "chunks-missing", "status must not report healthy arcs while chunks are missing")                \
-    X(chunks_back_unheard, "chunks-back-unheard", "a node finishes its chunk repair while its journal hangs")          \
+    X(chunks_back_unreachable, "chunks-back-unreachable", "a node finishes its chunk repair while its journal hangs")  \
     X(chunks_never_written, "chunks-never-written",                                                                    \
       "a power cut after a put has its reference, but before it has its chunk")                                        \
     X(state_follower, "state-follower", "I8, a row of a follower's state that rots")                                   \
     X(state_leader, "state-leader", "I8, a read hits a corrupt row of a leader's state")                               \
-    X(state_silent, "state-silent", "I8, a passive replica finds a corrupt row")                                       \
+    X(state_diverged, "state-diverged", "I8, a passive replica finds a corrupt row")                                   \
     X(state_crashes, "state-crashes", "I8, crashes while a corrupt state is rebuilt")                                  \
     X(state_source, "state-source", "I8, a leader finds a corrupt row while it sends a snapshot")                      \
     X(state_twice, "state-twice", "I8, staged snapshots and applied indexes rot repeatedly")                           \
@@ -284,10 +289,10 @@
     X(journal_rots, "journal-rots", "I8, I9, records that rot in the journal of one of three, and of the only node")   \
     X(rescued, "rescued", "two of three disks are lost, and the third continues alone")                                \
     X(rescued_return, "rescued-return", "a lost node returns after a rescue")                                          \
-    X(rescued_damaged, "rescued-damaged", "a rescue from a copy that has lost journal records")                        \
+    X(rescued_corrupt, "rescued-corrupt", "a rescue from a copy that has lost journal records")                        \
     X(rescued_cut, "rescued-cut", "power cuts during a rescue")                                                        \
     X(copy_vouched, "copy-vouched", "I9, a moved directory serves without a dead member only after a vouch")           \
-    X(copy_guest, "copy-guest", "a moved directory, and a member that was admitted but never came up")                 \
+    X(copy_joiner, "copy-joiner", "a moved directory, and a member that was admitted but never came up")               \
     X(rescued_copies, "rescued-copies", "I15, a rescue from five copies of different ages, with power cuts")           \
     X(scrub_chunks, "scrub-chunks", "I8, the scrub finds unread corrupt chunks")                                       \
     X(scrub_page, "scrub-page", "I8, a broken page in the tree of a store that is too large to check at a start")      \
@@ -313,7 +318,7 @@
     X(rolling_upgrade, "rolling-upgrade", "I16, nodes upgraded in turn under load, a hold, and a rollback")            \
     X(upgrade_race, "upgrade-race", "I16, a node that is rolled back while the others begin to finalize")              \
     X(upgrade_stale_resume, "upgrade-stale-resume", "a hold, and an earlier resume on a node that was rolled back")    \
-    X(upgrade_guests, "upgrade-guests", "I16, old and new programs that join before, during and after an upgrade")     \
+    X(upgrade_joiners, "upgrade-joiners", "I16, old and new programs that join before, during and after an upgrade")   \
     X(upgrade_restored, "upgrade-restored",                                                                            \
       "I16, a directory from before the upgrade, with the old and the new program")                                    \
     X(client_locks, "client-locks", "locks, semaphores and elections of clients that crash and fail over")             \

@@ -34,10 +34,10 @@ void script_expect(struct script *s, bool holds, const char *format, ...) {
     va_end(args);
 }
 
-void script_require(struct script *s, bool arose, const char *format, ...) {
+void script_require(struct script *s, bool reached, const char *format, ...) {
     va_list args;
     va_start(args, format);
-    if (!arose) {
+    if (!reached) {
         fail(s, RUN_SITUATION, "the situation did not arise: ", format, args);
     }
     va_end(args);
@@ -46,11 +46,11 @@ void script_require(struct script *s, bool arose, const char *format, ...) {
 void script_log(struct script *s, const char *format, ...) {
     char line[LINE_SIZE];
     va_list args;
-    if (!s->tell) {
+    if (!s->log_line) {
         return;
     }
     va_start(args, format);
     vsnprintf(line, sizeof(line), format, args);
     va_end(args);
-    s->tell(s->tell_ctx, s->now_us != NULL ? s->now_us(s->now_ctx) : 0, line);
+    s->log_line(s->log_ctx, s->now_us != NULL ? s->now_us(s->now_ctx) : 0, line);
 }

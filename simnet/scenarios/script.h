@@ -16,8 +16,8 @@ struct script {
     struct run_result *result;
     bool failed;
     uint64_t hash;
-    void (*tell)(void *ctx, uint64_t now_us, const char *line); /* Prints the schedule; may be NULL. */
-    void *tell_ctx;
+    void (*log_line)(void *ctx, uint64_t now_us, const char *line); /* Prints the schedule; may be NULL. */
+    void *log_ctx;
     uint64_t (*now_us)(void *ctx); /* Virtual time; NULL while nothing runs. */
     void *now_ctx;
 };
@@ -30,6 +30,6 @@ void script_log(struct script *s, const char *format, ...) __attribute__((format
 /* Fails the script unless `holds`. The message describes the violation. */
 void script_expect(struct script *s, bool holds, const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Fails the script unless a precondition was reached. The message describes that precondition. */
-void script_require(struct script *s, bool arose, const char *format, ...) __attribute__((format(printf, 3, 4)));
+void script_require(struct script *s, bool reached, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
 #endif

@@ -53,13 +53,13 @@ struct space_step step_of(enum space_action kind, const char *prefix, uint64_t n
 
 /* ---- responses --------------------------------------------------------------------------------------------------- */
 
-static void note_answer(struct space_exchange *q, const struct space_response *a, struct rows_reader *rows) {
+static void note_response(struct space_exchange *q, const struct space_response *a, struct rows_reader *rows) {
     struct space_row row;
     if (q->kind == CLIENT_WATCH && a->held && a->since == 0) {
         (void)snprintf(q->text, sizeof(q->text), "reset ");
         q->resets++;
     } else if (q->kind == CLIENT_WATCH) {
-        script_expect(q->sim_fixture->script, a->since == q->answer.revision && a->revision >= a->since,
+        script_expect(q->sim_fixture->script, a->since == q->response.revision && a->revision >= a->since,
                       "a watch response does not start where the previous one ended");
     }
     while (rows_next(rows, &row) == 0) {
@@ -70,12 +70,12 @@ static void note_answer(struct space_exchange *q, const struct space_response *a
                        row.key.bytes, value);
         q->rows++;
         q->created = row.created;
-        if (q->answers < SPACE_TEST_SPACES_MAX) {
-            q->values[q->answers] = strtoll(value, NULL, 10);
+        if (q->responses < SPACE_TEST_SPACES_MAX) {
+            q->values[q->responses] = strtoll(value, NULL, 10);
         }
     }
-    q->answer = *a;
-    q->answers++;
+    q->response = *a;
+    q->responses++;
 }
 
 static void space_exchange_received(void *ctx, const struct client_message *m, struct rows_reader *rows) {
@@ -88,7 +88,7 @@ static void space_exchange_received(void *ctx, const struct client_message *m, s
         q->status = rows_next(rows, &first);
         q->state = first.state;
     } else {
-        note_answer(q, &m->u.answer, rows);
+        note_response(q, &m->u.answer, rows);
         q->status = q->kind == CLIENT_COMMIT ? q->status : m->u.answer.status;
     }
     if (m->kind == CLIENT_RESULT || (q->kind != CLIENT_WATCH && q->kind != CLIENT_COMMIT)) {
@@ -105,7 +105,7 @@ static void space_exchange_closed(void *ctx, int status) {
 
 static struct space_exchange *space_exchange_new(struct sim_fixture *d, uint32_t node, enum client_kind kind) {
     struct space_exchange *q = fixture_alloc(d, sizeof(*q));
-    const struct talk_events events = {.heard = space_exchange_received, .closed = space_exchange_closed, .ctx = q};
+    const struct talk_events events = {.received = space_exchange_received, .closed = space_exchange_closed, .ctx = q};
     *q = (struct space_exchange){.sim_fixture = d, .kind = kind, .status = ERR_CLOSED};
     q->talk = d->script->failed ? NULL : talk_open(fixture_host(d, node), &events);
     return q;
@@ -113,7 +113,7 @@ static struct space_exchange *space_exchange_new(struct sim_fixture *d, uint32_t
 
 struct space_exchange *space_send_message(struct sim_fixture *d, uint32_t node, const struct client_message *m) {
     struct space_exchange *q = space_exchange_new(d, node, m->kind);
-    q->answer.revision = m->kind == CLIENT_WATCH ? m->u.space.revision : 0;
+    q->response.revision = m->kind == CLIENT_WATCH ? m->u.space.revision : 0;
     if (q->talk) {
         talk_send(q->talk, m);
     }
@@ -208,7 +208,7 @@ uint64_t space_exchange_revision(const struct space_exchange *q) {
     int status = space_exchange_status(q);
     script_expect(q->sim_fixture->script, status == 0, "%s is refused: %s", client_kind_name(q->kind),
                   err_name(status));
-    return q->answer.revision;
+    return q->response.revision;
 }
 
 struct wanted_text {
@@ -218,13 +218,13 @@ struct wanted_text {
 
 static bool has_text(const void *ctx) {
     const struct wanted_text *w = ctx;
-    return w->space_exchange->answers > 0 && strcmp(w->space_exchange->text, w->text) == 0;
+    return w->space_exchange->responses > 0 && strcmp(w->space_exchange->text, w->text) == 0;
 }
 
 void space_exchange_expect_text(const struct space_exchange *q, const char *text) {
-    bool told =
+    bool reported =
         fixture_run_until(q->sim_fixture, SPACE_TEST_TIMEOUT_MS, has_text, &(const struct wanted_text){q, text});
-    script_expect(q->sim_fixture->script, told, "%s returns '%.60s' instead of '%s'", client_kind_name(q->kind),
+    script_expect(q->sim_fixture->script, reported, "%s returns '%.60s' instead of '%s'", client_kind_name(q->kind),
                   q->text, text);
 }
 

@@ -18,9 +18,9 @@ struct space_exchange {
     struct sim_fixture *sim_fixture;
     struct talk *talk; /* NULL once the request has ended. */
     enum client_kind kind;
-    int status;                   /* Of the last response, or ERR_CLOSED if there was none. */
-    struct space_response answer; /* The last response. */
-    uint32_t answers, rows, resets;
+    int status;                     /* Of the last response, or ERR_CLOSED if there was none. */
+    struct space_response response; /* The last response. */
+    uint32_t responses, rows, resets;
     /*
      * The rows received so far, as "a=1 -b ", where "-b" is a removal. A watch reset restarts the text with "reset ".
      * After an error, this is the error message.

@@ -8,7 +8,7 @@
 
 struct talk_events {
     /* The message is valid only during the callback. */
-    void (*heard)(void *ctx, const struct client_message *m, struct rows_reader *rows);
+    void (*received)(void *ctx, const struct client_message *m, struct rows_reader *rows);
     /* Called once, last; the talk is then freed. The status is ERR_PROTOCOL if a response was malformed. */
     void (*closed)(void *ctx, int status);
     void *ctx;

@@ -32,23 +32,23 @@ static void on_node(void *ctx, uint32_t node) {
     (void)node;
 }
 
-static void on_suspected(void *ctx, uint32_t node, uint64_t heard_ms) {
+static void on_suspected(void *ctx, uint32_t node, uint64_t contact_ms) {
     (void)ctx;
     (void)node;
-    (void)heard_ms;
+    (void)contact_ms;
 }
 
-static void on_doubted(void *ctx, uint32_t node, const struct peer_life *why) {
+static void on_doubted(void *ctx, uint32_t node, const struct peer_incarnation *why) {
     (void)ctx;
     (void)node;
     (void)why;
 }
 
-static void on_reborn(void *ctx, uint32_t node, const struct life *life) {
-    peers_incarnation_durable(((struct station *)ctx)->peers, node, life);
+static void on_restarted(void *ctx, uint32_t node, const struct incarnation *incarnation) {
+    peers_incarnation_durable(((struct station *)ctx)->peers, node, incarnation);
 }
 
-static void on_farewell(void *ctx, uint32_t from, uint64_t epoch, const struct member *row) {
+static void on_removal_notice(void *ctx, uint32_t from, uint64_t epoch, const struct member *row) {
     (void)ctx;
     (void)from;
     (void)epoch;
@@ -80,7 +80,7 @@ static struct peers_events complete(const struct peers_events *given, struct sta
     e.raft = e.raft ? e.raft : on_frame;
     e.routes = e.routes ? e.routes : on_frame;
     e.led = e.led ? e.led : on_frame;
-    e.lacks = e.lacks ? e.lacks : on_frame;
+    e.on_missing_chunks = e.on_missing_chunks ? e.on_missing_chunks : on_frame;
     e.request = e.request ? e.request : on_request;
     e.opened = e.opened ? e.opened : on_node;
     e.lost = e.lost ? e.lost : on_node;
@@ -88,9 +88,9 @@ static struct peers_events complete(const struct peers_events *given, struct sta
     e.suspected = e.suspected ? e.suspected : on_suspected;
     e.noted = e.noted ? e.noted : on_node;
     e.doubted = e.doubted ? e.doubted : on_doubted;
-    e.reborn = e.reborn ? e.reborn : on_reborn;
+    e.restarted = e.restarted ? e.restarted : on_restarted;
     e.located = e.located ? e.located : on_node;
-    e.farewell = e.farewell ? e.farewell : on_farewell;
+    e.removal_notice = e.removal_notice ? e.removal_notice : on_removal_notice;
     e.prove_table = e.prove_table ? e.prove_table : on_prove_table;
     e.table_proof = e.table_proof ? e.table_proof : on_table_proof;
     e.make_ping = e.make_ping ? e.make_ping : on_make_ping;

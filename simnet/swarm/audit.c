@@ -44,7 +44,7 @@ struct audit {
     struct pairs *bytes;                          /* Per node: the chunks on its disk, with zero versions. */
 };
 
-static bool trouble(struct audit *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static bool violation(struct audit *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* The disks of nodes that have left are not audited. */
 static const struct swarm_node *first_member(const struct audit *a) {
@@ -56,7 +56,7 @@ static const struct swarm_node *first_member(const struct audit *a) {
     CHECK(false);
 }
 
-static bool trouble(struct audit *a, const char *format, ...) {
+static bool violation(struct audit *a, const char *format, ...) {
     va_list args;
     va_start(args, format);
     vsnprintf(a->message, a->message_size, format, args);
@@ -108,7 +108,7 @@ static bool pairs_have_digest(const struct pairs *p, const struct digest *d) {
     return low < p->count && memcmp(&p->items[low].digest, d, sizeof(*d)) == 0;
 }
 
-static void digest_word(const struct digest *d, char out[HEX_SIZE(6)]) {
+static void digest_text(const struct digest *d, char out[HEX_SIZE(6)]) {
     hex_encode(d->bytes, 6, out);
 }
 
@@ -129,27 +129,28 @@ static bool table_empty(struct txn *t, enum txn_table table) {
  * Checks that the node has no rows of arcs that it does not serve. Each key in these tables begins with its position.
  */
 static bool rows_are_served(struct audit *a, uint32_t i, struct txn *t) {
-    static const enum txn_table tables[] = {TABLE_NAMES,   TABLE_REFS,   TABLE_ABORTED, TABLE_CLIENTS, TABLE_PAST,
-                                            TABLE_BUCKETS, TABLE_SPACES, TABLE_LEASES,  TABLE_FENCES,  TABLE_TXNS};
+    static const enum txn_table tables[] = {TABLE_NAMES,        TABLE_REFS,    TABLE_ABORTED, TABLE_CLIENTS,
+                                            TABLE_OLD_VERSIONS, TABLE_BUCKETS, TABLE_SPACES,  TABLE_LEASES,
+                                            TABLE_FENCES,       TABLE_TXNS};
     const struct groups *g = node_groups(a->swarm->nodes[i].node);
     for (size_t k = 0; k < sizeof(tables) / sizeof(tables[0]); k++) {
         uint8_t last[TXN_KEY_MAX];
         struct slice key, value;
         int rc = txn_seek(t, tables[k], (struct slice){NULL, 0}, &key, &value);
         while (rc == 0) {
-            struct groups_glance now;
+            struct groups_summary now;
             size_t size = key.size;
             if (size >= sizeof(uint64_t)) {
-                groups_glance(g, groups_of(g, get_u64(key.bytes)), &now);
+                groups_summary(g, groups_of(g, get_u64(key.bytes)), &now);
             }
             if (size < sizeof(uint64_t) || !now.raft) {
-                return trouble(a, "node %" PRIu32 ": a row of an arc that it does not serve", i + 1);
+                return violation(a, "node %" PRIu32 ": a row of an arc that it does not serve", i + 1);
             }
             memcpy(last, key.bytes, size);
             rc = txn_next(t, tables[k], (struct slice){last, size}, &key, &value);
         }
         if (rc != ERR_NOT_FOUND) {
-            return trouble(a, "node %" PRIu32 ": a row cannot be read", i + 1);
+            return violation(a, "node %" PRIu32 ": a row cannot be read", i + 1);
         }
     }
     return true;
@@ -162,7 +163,7 @@ static bool read_refs(struct audit *a, uint32_t i, struct txn *t) {
     while (rc == 0) {
         struct pair row;
         if (key.size != sizeof(row)) {
-            return trouble(a, "node %" PRIu32 ": a reference with a key of %zu bytes", i + 1, key.size);
+            return violation(a, "node %" PRIu32 ": a reference with a key of %zu bytes", i + 1, key.size);
         }
         memcpy(&row, key.bytes, sizeof(row));
         pairs_add(&a->refs[i], &row.digest, &row.version);
@@ -170,7 +171,7 @@ static bool read_refs(struct audit *a, uint32_t i, struct txn *t) {
         at = (struct slice){last, key.size};
         rc = txn_next(t, TABLE_REFS, at, &key, &value);
     }
-    return rc == ERR_NOT_FOUND || trouble(a, "node %" PRIu32 ": a row cannot be read", i + 1);
+    return rc == ERR_NOT_FOUND || violation(a, "node %" PRIu32 ": a row cannot be read", i + 1);
 }
 
 static bool add_needed(struct audit *a, const struct version *v, const struct chunk_ref *chunks, uint32_t count);
@@ -201,7 +202,7 @@ static bool add_needed(struct audit *a, const struct version *v, const struct ch
     return good;
 }
 
-/* Records the live versions in TABLE_NAMES (current files) or TABLE_PAST (kept old versions). */
+/* Records the live versions in TABLE_NAMES (current files) or TABLE_OLD_VERSIONS (kept old versions). */
 static bool read_names(struct audit *a, uint32_t i, struct txn *t, enum txn_table table, struct chunk_ref *space,
                        struct name_row *row) {
     uint8_t last[TXN_KEY_MAX];
@@ -209,29 +210,29 @@ static bool read_names(struct audit *a, uint32_t i, struct txn *t, enum txn_tabl
     int rc = txn_seek(t, table, (struct slice){NULL, 0}, &key, &value);
     while (rc == 0) {
         if (name_row_decode(value.bytes, value.size, space, row) != 0) {
-            return trouble(a, "node %" PRIu32 ": a name that cannot be decoded", i + 1);
+            return violation(a, "node %" PRIu32 ": a name that cannot be decoded", i + 1);
         }
         pairs_add(&a->live, NULL, &row->version);
         a->bucket = (struct slice){key.bytes + sizeof(uint64_t) + 1, key.bytes[sizeof(uint64_t)] & BUCKET_SIZE_MASK};
         if (!row->is_inline && !add_needed(a, &row->version, row->chunks, row->chunk_count)) {
-            return trouble(a, "node %" PRIu32 ": a chunk list of a live version is on no disk", i + 1);
+            return violation(a, "node %" PRIu32 ": a chunk list of a live version is on no disk", i + 1);
         }
         size_t size = key.size;
         memcpy(last, key.bytes, size);
         rc = txn_next(t, table, (struct slice){last, size}, &key, &value);
     }
-    return rc == ERR_NOT_FOUND || trouble(a, "node %" PRIu32 ": a row cannot be read", i + 1);
+    return rc == ERR_NOT_FOUND || violation(a, "node %" PRIu32 ": a row cannot be read", i + 1);
 }
 
 static bool read_node(struct audit *a, uint32_t i, struct chunk_ref *space, struct name_row *row) {
     struct swarm_node *n = &a->swarm->nodes[i];
     struct txn *t = begin_read(n, DISK_META);
-    bool good = table_empty(t, TABLE_OUTBOX) || trouble(a, "node %" PRIu32 ": an outbox is not empty", i + 1);
+    bool good = table_empty(t, TABLE_OUTBOX) || violation(a, "node %" PRIu32 ": an outbox is not empty", i + 1);
     good = good && (table_empty(t, TABLE_TXNS) ||
-                    trouble(a, "node %" PRIu32 ": a cross-group transaction is unresolved", i + 1));
-    good = good && (table_empty(t, TABLE_STAGE) || trouble(a, "node %" PRIu32 ": a partial snapshot is left", i + 1));
+                    violation(a, "node %" PRIu32 ": a cross-group transaction is unresolved", i + 1));
+    good = good && (table_empty(t, TABLE_STAGE) || violation(a, "node %" PRIu32 ": a partial snapshot is left", i + 1));
     good = good && rows_are_served(a, i, t) && read_refs(a, i, t);
-    good = good && read_names(a, i, t, TABLE_NAMES, space, row) && read_names(a, i, t, TABLE_PAST, space, row);
+    good = good && read_names(a, i, t, TABLE_NAMES, space, row) && read_names(a, i, t, TABLE_OLD_VERSIONS, space, row);
     store_abort(t);
     t = begin_read(n, DISK_CHUNKS);
     struct digest d, *after = NULL;
@@ -254,7 +255,7 @@ static bool digest_of_replica(struct audit *a, uint32_t i, uint32_t group, struc
     struct txn *t = begin_read(n, DISK_META);
     int rc = machine_digest(t, &arc, out);
     store_abort(t);
-    return rc == 0 || trouble(a, "node %" PRIu32 ": group %" PRIu32 " cannot be read", i + 1, group);
+    return rc == 0 || violation(a, "node %" PRIu32 ": group %" PRIu32 " cannot be read", i + 1, group);
 }
 
 static uint32_t leader_of(const struct audit *a, uint32_t group, struct groups_info *ret_info) {
@@ -292,10 +293,10 @@ static bool group_is_whole(struct audit *a, uint32_t group) {
     struct digest first, digest;
     uint32_t leading = leader_of(a, group, &leader);
     if (leading == 0) {
-        return trouble(a, "group %" PRIu32 " has no leader", group);
+        return violation(a, "group %" PRIu32 " has no leader", group);
     }
     if (group != GROUPS_ROOT && !settled_config(a, &leader)) {
-        return trouble(a, "group %" PRIu32 " has not reached its configuration", group);
+        return violation(a, "group %" PRIu32 " has not reached its configuration", group);
     }
     if (!digest_of_replica(a, leading - 1, group, &first)) {
         return false;
@@ -308,21 +309,21 @@ static bool group_is_whole(struct audit *a, uint32_t group) {
         groups_info(node_groups(n->node), group, &info);
         bool member = raft_config_find_node(&leader.config, node_self(n->node)) != NULL;
         if (info.here != member) {
-            return trouble(a, "node %" PRIu32 " %s group %" PRIu32, i + 1, member ? "lacks" : "still holds", group);
+            return violation(a, "node %" PRIu32 " %s group %" PRIu32, i + 1, member ? "lacks" : "still holds", group);
         }
-        if (member && info.lack != RAFT_INTACT) {
-            return trouble(a, "node %" PRIu32 " has yet to rebuild its state of group %" PRIu32, i + 1, group);
+        if (member && info.missing != RAFT_INTACT) {
+            return violation(a, "node %" PRIu32 " has yet to rebuild its state of group %" PRIu32, i + 1, group);
         }
         if (member && info.applied != leader.applied) {
-            return trouble(a, "node %" PRIu32 " has applied %" PRIu64 " of %" PRIu64 " in group %" PRIu32, i + 1,
-                           info.applied, leader.applied, group);
+            return violation(a, "node %" PRIu32 " has applied %" PRIu64 " of %" PRIu64 " in group %" PRIu32, i + 1,
+                             info.applied, leader.applied, group);
         }
         if (member && !digest_of_replica(a, i, group, &digest)) {
             return false;
         }
         if (member && memcmp(&digest, &first, sizeof(digest)) != 0) {
-            return trouble(a, "nodes %" PRIu32 " and %" PRIu32 " differ in group %" PRIu32 " at index %" PRIu64,
-                           leading, i + 1, group, info.applied);
+            return violation(a, "nodes %" PRIu32 " and %" PRIu32 " differ in group %" PRIu32 " at index %" PRIu64,
+                             leading, i + 1, group, info.applied);
         }
     }
     return true;
@@ -334,18 +335,18 @@ static bool node_is_consistent(struct audit *a, uint32_t i) {
     char word[HEX_SIZE(6)];
     for (size_t r = 0; r < a->refs[i].count; r++) {
         const struct pair *ref = &a->refs[i].items[r];
-        digest_word(&ref->digest, word);
+        digest_text(&ref->digest, word);
         if (!pairs_have(&a->bytes[i], &ref->digest, NULL) && !doomed_is_lost(a->swarm, &ref->digest)) {
-            return trouble(a, "node %" PRIu32 ": chunk %s is referenced but missing", i + 1, word);
+            return violation(a, "node %" PRIu32 ": chunk %s is referenced but missing", i + 1, word);
         }
         if (!pairs_have(&a->live, &ref->digest, &ref->version)) {
-            return trouble(a, "node %" PRIu32 ": chunk %s is referenced by a version that is not live", i + 1, word);
+            return violation(a, "node %" PRIu32 ": chunk %s is referenced by a version that is not live", i + 1, word);
         }
     }
     for (size_t c = 0; c < a->bytes[i].count; c++) {
-        digest_word(&a->bytes[i].items[c].digest, word);
+        digest_text(&a->bytes[i].items[c].digest, word);
         if (!pairs_have_digest(&a->refs[i], &a->bytes[i].items[c].digest)) {
-            return trouble(a, "node %" PRIu32 ": chunk %s is stored but not referenced", i + 1, word);
+            return violation(a, "node %" PRIu32 ": chunk %s is stored but not referenced", i + 1, word);
         }
     }
     return true;
@@ -368,8 +369,8 @@ static bool live_is_referenced(struct audit *a) {
             }
             groups_info(node_groups(a->swarm->nodes[i].node), group, &info);
             if (info.here && !pairs_have(&a->refs[i], &need->digest, &need->version)) {
-                digest_word(&need->digest, word);
-                return trouble(a, "node %" PRIu32 ": chunk %s of a live version is not referenced", i + 1, word);
+                digest_text(&need->digest, word);
+                return violation(a, "node %" PRIu32 ": chunk %s of a live version is not referenced", i + 1, word);
             }
         }
     }
@@ -394,8 +395,8 @@ static bool forms_are_settled(struct audit *a) {
                                     ? NULL
                                     : storage_check_forms(w, config, d, (enum storage_need)need);
             if (wrong) {
-                digest_word(d, word);
-                return trouble(a, "chunk %s %s", word, wrong);
+                digest_text(d, word);
+                return violation(a, "chunk %s %s", word, wrong);
             }
         }
     }
@@ -409,7 +410,7 @@ static bool audit_run(struct audit *a) {
     bool good = true;
     for (uint32_t i = 0; i < a->swarm->count && good; i++) {
         good =
-            a->swarm->nodes[i].left || a->swarm->nodes[i].ready || trouble(a, "node %" PRIu32 " is not ready", i + 1);
+            a->swarm->nodes[i].left || a->swarm->nodes[i].ready || violation(a, "node %" PRIu32 " is not ready", i + 1);
     }
     uint32_t groups = good ? groups_count(node_groups(first_member(a)->node)) : 0;
     for (uint32_t group = 0; group < groups && good; group++) {
@@ -455,7 +456,7 @@ static bool node_bytes_are_good(struct audit *a, uint32_t i) {
     while (good && chunk_next(t, after, &d) == 0) {
         if (!swarm_is_corrupt(a->swarm, i + 1, &d) && !doomed_is_lost(a->swarm, &d) &&
             !holdings_verify(a->swarm, i + 1, &d)) {
-            good = trouble(a, "node %" PRIu32 " holds a chunk that does not match its digest", i + 1);
+            good = violation(a, "node %" PRIu32 " holds a chunk that does not match its digest", i + 1);
         }
         after = &d;
     }

@@ -56,9 +56,9 @@ void checker_release(struct raft_checker *w) {
     *w = (struct raft_checker){0};
 }
 
-static void trouble(struct raft_checker *w, uint32_t host, uint32_t group, const char *what) {
-    if (what) {
-        swarm_fail(w->swarm, "group %" PRIu32 ", node %" PRIu32 ": %s", group, host, what);
+static void violation(struct raft_checker *w, uint32_t host, uint32_t group, const char *description) {
+    if (description) {
+        swarm_fail(w->swarm, "group %" PRIu32 ", node %" PRIu32 ": %s", group, host, description);
     }
 }
 
@@ -98,7 +98,7 @@ static bool is_elsewhere(const struct raft_checker *w, uint32_t host) {
  * Returns the id of the replica in this row if it can have voted or acknowledged, or 0. A replica that awaits its first
  * snapshot cannot have, nor can a forged one that the group never had.
  */
-static uint64_t promising(const struct raft_checker *w, uint32_t group, const struct hard_row *hard) {
+static uint64_t voted_replica(const struct raft_checker *w, uint32_t group, const struct hard_row *hard) {
     const struct raft_config *c = checker_config(w, group);
     return hard->config.count > 0 && c && hard->replica < c->next_id ? hard->replica : 0;
 }
@@ -122,14 +122,14 @@ static void read_tombstones(struct raft_checker *w, uint32_t host) {
             continue; /* A fault has destroyed the row. The replica must still get a tombstone later. */
         }
         if (rc != 0 && rc != ERR_NOT_FOUND) {
-            trouble(w, host, group, "its hard state cannot be decoded");
+            violation(w, host, group, "its hard state cannot be decoded");
         } else if (hard.tombstone < *dead) {
-            trouble(w, host, group, "a tombstone is gone");
+            violation(w, host, group, "a tombstone is gone");
         } else if (hard.replica != *held && hard.tombstone < *held) {
-            trouble(w, host, group, "a replica is gone without a tombstone");
+            violation(w, host, group, "a replica is gone without a tombstone");
         } else {
             *dead = hard.tombstone;
-            uint64_t replica = promising(w, group, &hard);
+            uint64_t replica = voted_replica(w, group, &hard);
             *held = replica > *held ? replica : *held;
         }
     }
@@ -227,7 +227,7 @@ void checker_restored(struct raft_checker *w, uint32_t host) {
         }
         h->forgotten[group] = h->held[group] > h->forgotten[group] ? h->held[group] : h->forgotten[group];
         h->dead[group] = hard.tombstone;
-        h->held[group] = promising(w, group, &hard);
+        h->held[group] = voted_replica(w, group, &hard);
         struct applied_row applied;
         struct digest digest;
         int rc = read_state(w, host, group, &applied, &digest);
@@ -259,7 +259,7 @@ bool checker_lost_writes(struct raft_checker *w, uint32_t host, uint32_t group, 
 
 /* ---- one replica ------------------------------------------------------------------------------------------------- */
 
-static void see_replica(struct raft_checker *w, uint32_t host, uint32_t group, const struct groups_glance *now) {
+static void see_replica(struct raft_checker *w, uint32_t host, uint32_t group, const struct groups_summary *now) {
     struct ledger *l = &w->ledgers[group];
     struct checker_view *v = &w->hosts[host - 1].views[group];
     uint64_t base, base_term;
@@ -271,7 +271,7 @@ static void see_replica(struct raft_checker *w, uint32_t host, uint32_t group, c
         ledger_begin(l, base, base_term, config);
     }
     if (now->replica <= w->hosts[host - 1].dead[group]) {
-        trouble(w, host, group, "a tombstoned replica is running");
+        violation(w, host, group, "a tombstoned replica is running");
     }
     /* After a restart, the term and vote must not fall behind those on the disk. */
     struct txn *t = read_disk(w, host, DISK_LOG);
@@ -354,7 +354,7 @@ static const char *check_commits(struct ledger *l, struct checker_view *v, const
     return wrong;
 }
 
-static void tell_config(const struct raft_checker *w, uint32_t group) {
+static void report_config(const struct raft_checker *w, uint32_t group) {
     const struct ledger *l = &w->ledgers[group];
     const struct raft_config *now = &l->configs[l->config_count - 1], *before = now - 1;
     for (uint32_t i = 0; i < now->count && w->promoted; i++) {
@@ -425,13 +425,13 @@ static bool on_disk(void *ctx, uint64_t id) {
         return true; /* Its disk was wiped or rolled back, so this cannot be verified. */
     }
     bool held = held_by(d, host, id);
-    for (uint32_t twin = 1; twin <= w->count && !held; twin++) {
-        held = w->nodes[twin - 1].twin == host && held_by(d, twin, id);
+    for (uint32_t clone = 1; clone <= w->count && !held; clone++) {
+        held = w->nodes[clone - 1].clone_of == host && held_by(d, clone, id);
     }
     return held;
 }
 
-static bool is_buried(void *ctx, uint64_t id) {
+static bool is_tombstoned(void *ctx, uint64_t id) {
     struct durable *d = ctx;
     const struct raft_replica *row = raft_config_find(d->config, id);
     uint32_t host = row ? copies_host(d->raft_checker->swarm, row->node) : 0;
@@ -443,7 +443,7 @@ static const char *check_votes(struct raft_checker *w, uint32_t group, const str
                                const struct raft_status *st) {
     struct durable d = {
         .raft_checker = w, .config = raft_config(r), .group = group, .leader = st->self, .term = st->term};
-    return quorum_has(d.config, on_disk, is_buried, &d) ? NULL : "a leader has no quorum of votes on disk";
+    return quorum_has(d.config, on_disk, is_tombstoned, &d) ? NULL : "a leader has no quorum of votes on disk";
 }
 
 /* Checks a leader's new commit index: the entry must be of its own term (Raft §5.4.2), and durable on a quorum. */
@@ -454,15 +454,15 @@ static const char *check_counting(struct raft_checker *w, uint32_t group, const 
         return "a leader commits an entry of an earlier term by counting";
     }
     struct durable d = {.raft_checker = w, .config = raft_config(r), .group = group, .index = commit, .term = term};
-    bool durable = quorum_has(d.config, on_disk, is_buried, &d);
+    bool durable = quorum_has(d.config, on_disk, is_tombstoned, &d);
     if (!durable && d.config->index > commit) {
         d.config = raft_config_committed(r); /* The newer one may have been appended after the commit. */
-        durable = quorum_has(d.config, on_disk, is_buried, &d);
+        durable = quorum_has(d.config, on_disk, is_tombstoned, &d);
     }
     return durable ? NULL : "an entry is committed that no quorum has on disk";
 }
 
-static const char *check_leader(struct raft_checker *w, uint32_t host, uint32_t group, const struct groups_glance *now,
+static const char *check_leader(struct raft_checker *w, uint32_t host, uint32_t group, const struct groups_summary *now,
                                 const struct raft_status *st, uint64_t commit_before) {
     struct ledger *l = &w->ledgers[group];
     struct checker_view *v = &w->hosts[host - 1].views[group];
@@ -499,7 +499,7 @@ bool checker_has_committed(struct raft_checker *w, uint32_t host, uint32_t group
 
 /* ---- the check after each step ----------------------------------------------------------------------------------- */
 
-static const char *look(struct raft_checker *w, uint32_t host, uint32_t group, const struct groups_glance *now) {
+static const char *look(struct raft_checker *w, uint32_t host, uint32_t group, const struct groups_summary *now) {
     struct ledger *l = &w->ledgers[group];
     struct checker_view *v = &w->hosts[host - 1].views[group];
     const struct raft *r = now->raft;
@@ -513,7 +513,7 @@ static const char *look(struct raft_checker *w, uint32_t host, uint32_t group, c
     v->hard = hard;
     if (!wrong && base != v->base) {
         /* Only a replica with a snapshot is bound to its host. Until then its id may be forged. */
-        uint32_t original = swarm_node(w->swarm, host)->twin;
+        uint32_t original = swarm_node(w->swarm, host)->clone_of;
         wrong = ledger_holder(l, now->replica, original != 0 ? original : host);
         wrong = wrong ? wrong : ledger_base(l, base, base_term, config);
         v->base = base;
@@ -523,7 +523,7 @@ static const char *look(struct raft_checker *w, uint32_t host, uint32_t group, c
     size_t configs = l->config_count;
     wrong = wrong ? wrong : check_commits(l, v, r, base, st.commit, hard.term);
     if (l->config_count > configs && configs > 0) {
-        tell_config(w, group);
+        report_config(w, group);
     }
     wrong = wrong ? wrong : check_pending_configs(l, r, st.last);
     if (!wrong && (now->led_term > v->led_term || v->leading)) {
@@ -541,9 +541,9 @@ void checker_check_host(struct raft_checker *w, uint32_t host) {
     }
     h->steps = groups_steps(g);
     for (uint32_t group = 0; group < w->groups; group++) {
-        struct groups_glance now;
+        struct groups_summary now;
         struct checker_view *v = &h->views[group];
-        groups_glance(g, group, &now);
+        groups_summary(g, group, &now);
         if (!now.raft || (v->replica == now.replica && v->steps == now.steps)) {
             continue;
         }
@@ -551,7 +551,7 @@ void checker_check_host(struct raft_checker *w, uint32_t host) {
             see_replica(w, host, group, &now);
         }
         v->steps = now.steps;
-        trouble(w, host, group, look(w, host, group, &now));
+        violation(w, host, group, look(w, host, group, &now));
     }
 }
 
@@ -571,7 +571,7 @@ static int read_state(struct raft_checker *w, uint32_t host, uint32_t group, str
         ring_arc_range(group - 1, w->swarm->bits, &arc.first, &arc.last);
     }
     int rc = applied_row_get(t, group, ret_applied);
-    if (rc == 0 && ret_applied->lack == RAFT_INTACT) {
+    if (rc == 0 && ret_applied->missing == RAFT_INTACT) {
         rc = machine_digest(t, &arc, ret_digest);
     }
     store_abort(t);
@@ -584,9 +584,9 @@ static bool read_table(struct raft_checker *w, uint32_t host, uint32_t group, ui
     struct applied_row applied;
     uint8_t *state = &w->hosts[host - 1].states[group];
     int rc = read_state(w, host, group, &applied, ret_digest);
-    bool there = rc == 0 && applied.lack == RAFT_INTACT;
+    bool there = rc == 0 && applied.missing == RAFT_INTACT;
     if (rc != 0 && rc != ERR_NOT_FOUND && *state == CHECKER_GOOD) {
-        trouble(w, host, group, "its tables cannot be read");
+        violation(w, host, group, "its tables cannot be read");
     }
     *state = there && *state == CHECKER_CORRUPT ? CHECKER_GOOD : *state;
     *ret_index = there ? applied.index : 0;
@@ -625,8 +625,8 @@ void checker_sample(struct raft_checker *w) {
         uint64_t index;
         struct digest digest;
         if (read_table(w, host, group, &index, &digest) && index > 0) {
-            trouble(w, host, group,
-                    compare_table(&w->tables[group], index, &digest, &w->hosts[host - 1].states[group]));
+            violation(w, host, group,
+                      compare_table(&w->tables[group], index, &digest, &w->hosts[host - 1].states[group]));
         }
         if (group == 0 && sim_host_up(swarm_node(w->swarm, host)->host)) {
             read_tombstones(w, host);

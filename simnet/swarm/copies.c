@@ -15,7 +15,7 @@
 
 uint32_t copies_host(const struct swarm *w, uint32_t node) {
     for (uint32_t i = 0; i < w->count; i++) {
-        if (w->nodes[i].number == node && w->nodes[i].twin == 0) {
+        if (w->nodes[i].number == node && w->nodes[i].clone_of == 0) {
             return i + 1;
         }
     }
@@ -24,7 +24,7 @@ uint32_t copies_host(const struct swarm *w, uint32_t node) {
 
 uint32_t copies_clone_host(const struct swarm *w, uint32_t host) {
     for (uint32_t i = 0; i < w->count; i++) {
-        if (w->nodes[i].twin == host) {
+        if (w->nodes[i].clone_of == host) {
             return i + 1;
         }
     }
@@ -127,12 +127,12 @@ static bool nothing_pends(struct swarm *w, uint32_t group) {
     const struct raft_config *c = checker_config(w->raft_checker, group);
     for (uint32_t i = 0; c && i < w->count; i++) {
         const struct swarm_node *n = &w->nodes[i];
-        struct groups_glance now;
+        struct groups_summary now;
         if (n->belongs && !n->left && !n->ready) {
             return false;
         }
         if (n->ready) {
-            groups_glance(node_groups(n->node), group, &now);
+            groups_summary(node_groups(n->node), group, &now);
             if (now.raft && raft_config(now.raft)->index > c->index) {
                 return false;
             }

@@ -23,12 +23,12 @@ static uint32_t group_of(const struct swarm *w, const struct digest *d) {
 /* Of two hosts with one identity, either may have acknowledged the chunk. Returns the one that holds more of it, or
  * the one whose shard belongs to the code `k`. */
 static uint32_t holder_of(struct swarm *w, uint32_t host, const struct digest *d, unsigned k) {
-    uint32_t twin = copies_clone_host(w, host);
-    enum holding_form form = twin == 0 ? HOLDING_NONE : holdings_form(w, twin, d);
+    uint32_t clone = copies_clone_host(w, host);
+    enum holding_form form = clone == 0 ? HOLDING_NONE : holdings_form(w, clone, d);
     if (form == HOLDING_SHARD && holdings_form(w, host, d) == HOLDING_SHARD) {
-        return holdings_read(w, host, d).k != k && holdings_read(w, twin, d).k == k ? twin : host;
+        return holdings_read(w, host, d).k != k && holdings_read(w, clone, d).k == k ? clone : host;
     }
-    return form == HOLDING_FULL || (form == HOLDING_SHARD && holdings_form(w, host, d) == HOLDING_NONE) ? twin : host;
+    return form == HOLDING_FULL || (form == HOLDING_SHARD && holdings_form(w, host, d) == HOLDING_NONE) ? clone : host;
 }
 
 /* The copies and shards of one chunk on a group's voters, including those that have rotted since they were stored. */
@@ -43,12 +43,12 @@ struct chunk_census {
 static void count_voter(struct swarm *w, uint32_t group, const struct raft_replica *voter, const struct digest *d,
                         unsigned k, struct chunk_census *out) {
     uint32_t host = copies_host(w, voter->node);
-    bool forgot = host == 0 || checker_lost_writes(w->raft_checker, host, group, voter->id);
+    bool lost_state = host == 0 || checker_lost_writes(w->raft_checker, host, group, voter->id);
     uint32_t holder = host == 0 ? 0 : holder_of(w, host, d, k);
     enum holding_form form = holder == 0 ? HOLDING_NONE : holdings_form(w, holder, d);
     out->voters++;
-    out->excused += forgot && form != HOLDING_FULL;
-    out->in_doubt = out->in_doubt || forgot || w->raft_checker->hosts[host - 1].outlived;
+    out->excused += lost_state && form != HOLDING_FULL;
+    out->in_doubt = out->in_doubt || lost_state || w->raft_checker->hosts[host - 1].outlived;
     out->tally.full += form == HOLDING_FULL;
     if (form == HOLDING_SHARD) {
         struct disk_holding shard = holdings_read(w, holder, d);
@@ -133,7 +133,7 @@ void durability_acknowledged(struct durability_checker *p, uint32_t name, uint64
         CHECK(acked_put->count < DURABILITY_CHUNKS_MAX);
         chunk_header_encode(stored, 0, part);
         content_fill(content, at, stored + CHUNK_HEADER_SIZE, part);
-        acked_put->chunks[acked_put->count].checked_us = n->ops[n->promised_op].call_us;
+        acked_put->chunks[acked_put->count].checked_us = n->ops[n->acknowledged_op].call_us;
         digest_of(stored, CHUNK_HEADER_SIZE + part, &acked_put->chunks[acked_put->count++].digest);
     }
     free(stored);

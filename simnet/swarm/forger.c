@@ -18,7 +18,7 @@ struct forger {
 
 static void on_request(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
     struct forger *f = ctx;
-    if (!f->script.answer || !f->script.answer(f->script.ctx, call, op, body, size)) {
+    if (!f->script.response || !f->script.response(f->script.ctx, call, op, body, size)) {
         peers_reply(call, ERR_BUSY, NULL, 0);
     }
 }
@@ -43,7 +43,7 @@ static void copy_table(struct forger *f) {
     }
     CHECK(newest);
     uint64_t epoch = members_epoch(newest);
-    if (f->script.farewells) {
+    if (f->script.sends_removal) {
         f->members = station_alone(newest, f->node->number, epoch + 1);
         CHECK(f->members);
         return;

@@ -12,13 +12,13 @@
 struct forger;
 
 /* Responds to a request, or returns false to have it refused with ERR_BUSY. */
-typedef bool forger_answer(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
+typedef bool forger_response(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size);
 
 struct forger_script {
-    bool farewells;                /* Send a removal notice to every node that connects. */
+    bool sends_removal;            /* Send a removal notice to every node that connects. */
     uint64_t epoch;                /* Epoch in its pings, or 0 for that of its table. */
     struct incarnation_mark heard; /* Incarnation mark that it reports for all other nodes, unless 0. */
-    forger_answer *answer;         /* May be NULL. */
+    forger_response *response;     /* May be NULL. */
     void *ctx;
 };
 

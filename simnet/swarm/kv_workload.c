@@ -20,7 +20,7 @@
 #define PAGED_READS 150000 /* Per million operations. */
 #define WITH_ID 400000     /* Per million transactions. The client retries these itself. */
 #define TRIES_MAX 8
-#define IMPATIENT_MS 500 /* Mean timeout of an attempt with an id. */
+#define SHORT_TIMEOUT_MS 500 /* Mean timeout of an attempt with an id. */
 
 struct kv_client {
     struct task task;
@@ -171,8 +171,8 @@ static struct client_op *kv_client_start(struct task *t, struct client *c) {
     }
     struct client_op *op = x->reads_pages ? read_pages(x, c) : send_op(x, c);
     CHECK(op);
-    client_op_set_deadline(op,
-                           client_now_ms(c) + 1 + (x->id[0] ? prng_exponential(&t->prng, IMPATIENT_MS) : TIMEOUT_MS));
+    client_op_set_deadline(op, client_now_ms(c) + 1 +
+                                   (x->id[0] ? prng_exponential(&t->prng, SHORT_TIMEOUT_MS) : TIMEOUT_MS));
     return op;
 }
 

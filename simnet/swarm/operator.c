@@ -26,8 +26,8 @@ static bool is_returning(const struct operator_task *a) {
 }
 
 static bool idle(const struct operator_task *a) {
-    return a->returning == 0 && a->dismiss == 0 && !operator_joining(a->sim_operator, a->number) && !a->asks &&
-           !a->twin && a->replicas == 0;
+    return a->returning == 0 && a->dismiss == 0 && !operator_joining(a->sim_operator, a->number) && !a->requests &&
+           !a->is_clone && a->replicas == 0;
 }
 
 static void soon(struct operator_task *a, struct prng *prng) {
@@ -41,7 +41,7 @@ static void draw(struct operator_task *a, struct prng *out) {
 }
 
 /* Returns a random other member that is ready, or 0. */
-static uint32_t somebody(const struct operator_task *a, struct prng *prng) {
+static uint32_t any_host(const struct operator_task *a, struct prng *prng) {
     struct swarm *w = a->sim_operator->swarm;
     uint32_t first = (uint32_t)prng_below(prng, w->count);
     for (uint32_t i = 0; i < w->count; i++) {
@@ -81,19 +81,19 @@ static void give_consent(struct operator_task *a, const struct user_result *resu
     sim_host_start(n->host);
 }
 
-static void answered(void *ctx, const struct user_result *result) {
+static void on_response(void *ctx, const struct user_result *result) {
     struct operator_task *a = ctx;
     struct prng prng;
-    a->asking = false;
+    a->requesting = false;
     if (result->broken) {
         swarm_fail(a->sim_operator->swarm, "a membership request for node %u: %s", (unsigned)a->number,
                    result->message);
-    } else if (a->asked == USER_REPLICAS) {
-        a->replicas = result->answered ? 0 : a->replicas;
+    } else if (a->requested == USER_REPLICAS) {
+        a->replicas = result->responded ? 0 : a->replicas;
     } else if (a->dismiss != 0) {
         a->dismiss = result->status == 0 ? 0 : a->dismiss;
-    } else if (a->asks) {
-        a->asks = !result->answered;
+    } else if (a->requests) {
+        a->requests = !result->responded;
     } else if (operator_joining(a->sim_operator, a->number) && result->status == 0) {
         let_in(a, result);
     } else if (is_returning(a) && result->status == 0) {
@@ -106,7 +106,7 @@ static void answered(void *ctx, const struct user_result *result) {
 }
 
 /* Returns whether a clone has long reached no peer, because all have moved since the copy. Its operator gives up. */
-static bool finds_nobody(struct operator_task *a) {
+static bool finds_no_host(struct operator_task *a) {
     struct swarm *w = a->sim_operator->swarm;
     const struct swarm_node *n = swarm_node(w, a->number);
     bool found = !n->ready;
@@ -118,18 +118,18 @@ static bool finds_nobody(struct operator_task *a) {
 }
 
 /* Resolves a clone once it or its original has exited. Returns whether that has happened. */
-static bool tend_twin(struct operator_task *a) {
+static bool tend_clone(struct operator_task *a) {
     struct swarm *w = a->sim_operator->swarm;
-    const struct swarm_node *n = swarm_node(w, a->number), *original = swarm_node(w, n->twin);
+    const struct swarm_node *n = swarm_node(w, a->number), *original = swarm_node(w, n->clone_of);
     if (n->exited_as_clone && original->exited_as_clone) {
         swarm_fail(w, "nodes %u and %u have one identity, and both have exited as clones", (unsigned)a->number,
-                   (unsigned)n->twin);
+                   (unsigned)n->clone_of);
     }
-    if (!n->left && !original->exited_as_clone && !finds_nobody(a)) {
+    if (!n->left && !original->exited_as_clone && !finds_no_host(a)) {
         return false;
     }
     swarm_resolve_clone(w, a->number);
-    a->twin = false;
+    a->is_clone = false;
     a->joins = true;
     return true;
 }
@@ -138,10 +138,10 @@ static void again_fire(struct event *e) {
     struct operator_task *a = CONTAINER(e, struct operator_task, again);
     struct prng prng;
     a->returning = is_returning(a) ? a->returning : 0;
-    if (a->asking || idle(a)) {
+    if (a->requesting || idle(a)) {
         return;
     }
-    if (a->twin && !tend_twin(a)) {
+    if (a->is_clone && !tend_clone(a)) {
         a->tries++;
         draw(a, &prng);
         soon(a, &prng);
@@ -150,11 +150,11 @@ static void again_fire(struct event *e) {
     /* The host has started with a ticket, and may still be admitted. */
     bool waits = operator_joining(a->sim_operator, a->number) &&
                  sim_host_up(swarm_node(a->sim_operator->swarm, a->number)->host);
-    waits = waits || (a->returning != 0 && !a->asks && a->waited++ < OPERATOR_CONSENT_AFTER);
+    waits = waits || (a->returning != 0 && !a->requests && a->waited++ < OPERATOR_CONSENT_AFTER);
     a->tries++;
     draw(a, &prng);
-    uint32_t asked = waits ? 0 : somebody(a, &prng);
-    if (asked == 0) {
+    uint32_t requested = waits ? 0 : any_host(a, &prng);
+    if (requested == 0) {
         a->replicas = 0; /* There may never be another member. */
         soon(a, &prng);
         return;
@@ -167,21 +167,21 @@ static void again_fire(struct event *e) {
         q.action = CLIENT_DISMISS;
         q.member = a->dismiss;
         q.force = prng_chance(&prng, 500000);
-    } else if (a->asks) {
+    } else if (a->requests) {
         q.action = a->action;
         q.member = swarm_node(a->sim_operator->swarm, a->number)->number;
     } else {
         q.kind = USER_INVITE;
         q.uses = 1;
     }
-    a->asking = true;
-    a->asked = q.kind;
-    user_call(sim_host(a->sim_operator->swarm->sim, asked), &q, answered, a);
+    a->requesting = true;
+    a->requested = q.kind;
+    user_call(sim_host(a->sim_operator->swarm->sim, requested), &q, on_response, a);
 }
 
 static void start(struct operator_task *a) {
     struct sim *s = a->sim_operator->swarm->sim;
-    if (!a->asking) {
+    if (!a->requesting) {
         sim_at(s, &a->again, sim_now_us(s));
     }
 }
@@ -202,7 +202,7 @@ void operator_request(struct sim_operator *e, uint32_t number, enum client_actio
     struct operator_task *a = operator_task_of(e, number);
     CHECK(swarm_node(e->swarm, number)->number != 0 && a->dismiss == 0);
     a->joins = false;
-    a->asks = true;
+    a->requests = true;
     a->action = action;
     start(a);
 }
@@ -218,7 +218,7 @@ void operator_replace(struct sim_operator *e, uint32_t number) {
     struct swarm_node *n = swarm_node(e->swarm, number);
     CHECK(a->dismiss == 0);
     a->dismiss = n->left ? 0 : n->number;
-    a->asks = false;
+    a->requests = false;
     a->joins = true;
     swarm_wipe_host(e->swarm, number);
     start(a);
@@ -238,9 +238,9 @@ void operator_rejoin(struct sim_operator *e, uint32_t number) {
 
 void operator_clone(struct sim_operator *e, uint32_t number, uint32_t of, const struct sim_copy *copy) {
     struct operator_task *a = operator_task_of(e, number);
-    CHECK(a->dismiss == 0 && !a->asks);
+    CHECK(a->dismiss == 0 && !a->requests);
     a->joins = false;
-    a->twin = true;
+    a->is_clone = true;
     swarm_clone(e->swarm, number, of, copy);
     sim_host_start(swarm_node(e->swarm, number)->host);
     start(a);

@@ -15,17 +15,17 @@ struct operator_task { /* The pending tasks for one host. */
     struct sim_operator *sim_operator;
     uint32_t number;
     struct event again;
-    bool asking;
-    enum user_kind asked; /* Kind of the last request. */
-    uint32_t alone;       /* For a clone: consecutive checks at which it reached no peer. */
+    bool requesting;
+    enum user_kind requested; /* Kind of the last request. */
+    uint32_t alone;           /* For a clone: consecutive checks at which it reached no peer. */
     uint32_t tries;
     uint32_t dismiss;   /* The member to remove, because this host lost its disk; or 0. */
     uint32_t returning; /* The member that has yet to learn the table of `epoch`, or 0. */
     uint64_t epoch;
     uint32_t waited; /* Attempts since it returned, or since its last ticket. */
     bool joins;
-    bool twin; /* The host runs a clone, until it or the original exits. */
-    bool asks; /* `action` is to be requested for this member. */
+    bool is_clone; /* The host runs a clone, until it or the original exits. */
+    bool requests; /* `action` is to be requested for this member. */
     enum client_action action;
     uint32_t replicas; /* The replica count to request, or 0. */
 };

@@ -52,7 +52,7 @@ void programs_choose(struct swarm_node *n) {
 
 /* A host that was removed while it was down does not know that yet. */
 static bool is_member(const struct swarm *w, struct swarm_node *n) {
-    if (n->number == 0 || n->left || n->removed || n->twin != 0) {
+    if (n->number == 0 || n->left || n->removed || n->clone_of != 0) {
         return false;
     }
     for (uint32_t i = 0; i < w->count; i++) {

@@ -69,8 +69,8 @@ static bool find(struct swarm *w, uint32_t host, enum txn_table table, struct sl
     return rc == 0;
 }
 
-static bool damage(struct swarm *w, uint32_t host, enum txn_table table, const struct row *r, uint64_t random,
-                   enum checker_state how) {
+static bool corrupt(struct swarm *w, uint32_t host, enum txn_table table, const struct row *r, uint64_t random,
+                    enum checker_state how) {
     struct sim_host *h = sim_host(w->sim, host);
     checker_note_corruption(w->raft_checker, host, group_of(w, table, r), how);
     return how == CHECKER_FORGED ? sim_disk_forge_row(h, DISK_META, table, row_key(r), random)
@@ -78,9 +78,9 @@ static bool damage(struct swarm *w, uint32_t host, enum txn_table table, const s
 }
 
 bool rot_any(struct swarm *w, uint32_t host, struct prng *prng, enum txn_table *ret_table, uint32_t *ret_group) {
-    static const enum txn_table tables[] = {TABLE_NAMES,  TABLE_REFS,   TABLE_OUTBOX,  TABLE_ABORTED, TABLE_CLIENTS,
-                                            TABLE_ROOT,   TABLE_STAGE,  TABLE_APPLIED, TABLE_PAST,    TABLE_BUCKETS,
-                                            TABLE_SPACES, TABLE_LEASES, TABLE_TXNS,    TABLE_FENCES};
+    static const enum txn_table tables[] = {
+        TABLE_NAMES,   TABLE_REFS,         TABLE_OUTBOX,  TABLE_ABORTED, TABLE_CLIENTS, TABLE_ROOT, TABLE_STAGE,
+        TABLE_APPLIED, TABLE_OLD_VERSIONS, TABLE_BUCKETS, TABLE_SPACES,  TABLE_LEASES,  TABLE_TXNS, TABLE_FENCES};
     for (int i = 0; i < ROT_TRIES; i++) {
         struct row r;
         uint8_t from[8];
@@ -92,7 +92,7 @@ bool rot_any(struct swarm *w, uint32_t host, struct prng *prng, enum txn_table *
         }
         *ret_group = group_of(w, *ret_table, &r);
         if (rot_state_expendable(w, host, *ret_group)) {
-            return damage(w, host, *ret_table, &r, random, CHECKER_CORRUPT);
+            return corrupt(w, host, *ret_table, &r, random, CHECKER_CORRUPT);
         }
     }
     return false;
@@ -127,7 +127,7 @@ bool rot_name(struct swarm *w, uint32_t host, const char *text, enum checker_sta
     store_abort(t);
     free(space);
     free(row);
-    return found && damage(w, host, TABLE_NAMES, &r, last_bit, how);
+    return found && corrupt(w, host, TABLE_NAMES, &r, last_bit, how);
 }
 
 bool rot_first(struct swarm *w, uint32_t host, enum txn_table table, uint32_t group) {
@@ -142,5 +142,5 @@ bool rot_first(struct swarm *w, uint32_t host, enum txn_table table, uint32_t gr
     }
     size_t size = table == TABLE_APPLIED || table == TABLE_STAGE ? 4 : table == TABLE_ROOT ? 0 : 8;
     return find(w, host, table, (struct slice){from, size}, &r) && group_of(w, table, &r) == group &&
-           damage(w, host, table, &r, 0, CHECKER_CORRUPT);
+           corrupt(w, host, table, &r, 0, CHECKER_CORRUPT);
 }

@@ -34,17 +34,17 @@ void swarm_fail(struct swarm *w, const char *format, ...) {
 }
 
 void swarm_note_corrupt(struct swarm *w, uint32_t host, const struct digest *d) {
-    if (w->corruption_tally == w->damage_capacity) {
-        w->damage_capacity = w->damage_capacity == 0 ? 16 : w->damage_capacity * 2;
-        w->damages = realloc(w->damages, w->damage_capacity * sizeof(*w->damages));
-        CHECK(w->damages);
+    if (w->corruption_tally == w->corruption_capacity) {
+        w->corruption_capacity = w->corruption_capacity == 0 ? 16 : w->corruption_capacity * 2;
+        w->corruptions = realloc(w->corruptions, w->corruption_capacity * sizeof(*w->corruptions));
+        CHECK(w->corruptions);
     }
-    w->damages[w->corruption_tally++] = (struct swarm_damage){.host = host, .digest = *d};
+    w->corruptions[w->corruption_tally++] = (struct swarm_corruption){.host = host, .digest = *d};
 }
 
 bool swarm_is_corrupt(const struct swarm *w, uint32_t host, const struct digest *d) {
     for (size_t i = 0; i < w->corruption_tally; i++) {
-        if (w->damages[i].host == host && digest_equal(&w->damages[i].digest, d)) {
+        if (w->corruptions[i].host == host && digest_equal(&w->corruptions[i].digest, d)) {
             return true;
         }
     }
@@ -64,10 +64,10 @@ static void on_ready(void *ctx, const struct node_ready *ready) {
     sim_note(n->swarm->sim, "%u ready as node %u", (unsigned)sim_host_number(n->host), (unsigned)ready->node);
 }
 
-static bool has_twin(struct swarm *w, uint32_t number) {
-    bool found = swarm_node(w, number)->twin != 0;
+static bool has_clone(struct swarm *w, uint32_t number) {
+    bool found = swarm_node(w, number)->clone_of != 0;
     for (uint32_t i = 0; i < w->count; i++) {
-        found = found || w->nodes[i].twin == number;
+        found = found || w->nodes[i].clone_of == number;
     }
     return found;
 }
@@ -78,7 +78,7 @@ static void on_failed(void *ctx, int status, const char *message) {
     sim_note(w->sim, "%u failed: %s: %s", (unsigned)sim_host_number(n->host), err_name(status), message);
     bool broken = sim_disk_page_broken(n->host) && status == ERR_CORRUPT;
     n->refused += n->unfit;
-    if (status == ERR_IN_USE && has_twin(w, sim_host_number(n->host))) {
+    if (status == ERR_IN_USE && has_clone(w, sim_host_number(n->host))) {
         n->left = n->exited_as_clone = true;
     } else if (!n->excused && !broken && !n->newcomer && !n->unfit) {
         swarm_fail(w, "node %u has exited: %s", (unsigned)sim_host_number(n->host), message);
@@ -418,22 +418,22 @@ bool swarm_present(struct swarm *w, uint32_t number) {
     return n->belongs && !n->left;
 }
 
-static void forget_damages(struct swarm *w, uint32_t host) {
+static void forget_corruptions(struct swarm *w, uint32_t host) {
     size_t kept = 0;
     for (size_t i = 0; i < w->corruption_tally; i++) {
-        if (w->damages[i].host != host) {
-            w->damages[kept++] = w->damages[i];
+        if (w->corruptions[i].host != host) {
+            w->corruptions[kept++] = w->corruptions[i];
         }
     }
     w->corruption_tally = kept;
 }
 
 /* A copied disk inherits the original's corrupt chunks. */
-static void copy_damages(struct swarm *w, uint32_t from, uint32_t to) {
+static void copy_corruptions(struct swarm *w, uint32_t from, uint32_t to) {
     size_t count = w->corruption_tally;
     for (size_t i = 0; i < count; i++) {
-        if (w->damages[i].host == from) {
-            const struct digest digest = w->damages[i].digest;
+        if (w->corruptions[i].host == from) {
+            const struct digest digest = w->corruptions[i].digest;
             swarm_note_corrupt(w, to, &digest);
         }
     }
@@ -444,7 +444,7 @@ void swarm_wipe_host(struct swarm *w, uint32_t number) {
     struct prng prng;
     sim_disk_wipe(n->host);
     checker_wiped(w->raft_checker, number);
-    forget_damages(w, number);
+    forget_corruptions(w, number);
     identity_release(&n->identity);
     ticket_release(&n->ticket);
     n->wipe_count++;
@@ -480,11 +480,11 @@ void swarm_clone(struct swarm *w, uint32_t number, uint32_t of, const struct sim
     struct swarm_node *n = swarm_node(w, number);
     CHECK(!n->belongs && !n->node);
     swarm_roll_back(w, number, copy, SIM_ENVS_ALL);
-    copy_damages(w, of, number);
+    copy_corruptions(w, of, number);
     identity_release(&n->identity);
     n->identity = swarm_node(w, of)->identity;
     n->key = PARTS_KEY_WHOLE;
-    n->twin = of;
+    n->clone_of = of;
     n->protocol_cap = swarm_node(w, of)->protocol_cap;
     n->number = swarm_node(w, of)->number;
     n->belongs = true;
@@ -492,7 +492,7 @@ void swarm_clone(struct swarm *w, uint32_t number, uint32_t of, const struct sim
 
 bool swarm_has_clones(const struct swarm *w) {
     for (uint32_t i = 0; i < w->count; i++) {
-        if (w->nodes[i].twin != 0) {
+        if (w->nodes[i].clone_of != 0) {
             return true;
         }
     }
@@ -500,9 +500,9 @@ bool swarm_has_clones(const struct swarm *w) {
 }
 
 void swarm_resolve_clone(struct swarm *w, uint32_t number) {
-    struct swarm_node *n = swarm_node(w, number), *original = swarm_node(w, n->twin);
+    struct swarm_node *n = swarm_node(w, number), *original = swarm_node(w, n->clone_of);
     swarm_end_now(w, number);
-    swarm_end_now(w, n->twin);
+    swarm_end_now(w, n->clone_of);
     if (sim_host_up(n->host)) {
         sim_host_crash(n->host, SIM_CRASH_POWER);
     }
@@ -514,16 +514,16 @@ void swarm_resolve_clone(struct swarm *w, uint32_t number) {
             sim_host_crash(original->host, SIM_CRASH_POWER);
         }
         struct sim_copy *copy = sim_disk_copy(n->host);
-        forget_damages(w, n->twin);
-        copy_damages(w, number, n->twin);
-        swarm_roll_back(w, n->twin, copy, SIM_ENVS_ALL);
+        forget_corruptions(w, n->clone_of);
+        copy_corruptions(w, number, n->clone_of);
+        swarm_roll_back(w, n->clone_of, copy, SIM_ENVS_ALL);
         sim_copy_free(copy);
         original->left = original->exited_as_clone = false;
         sim_host_start(original->host);
     } else {
-        checker_outlived_clone(w->raft_checker, n->twin);
+        checker_outlived_clone(w->raft_checker, n->clone_of);
     }
-    n->twin = 0;
+    n->clone_of = 0;
     n->exited_as_clone = false;
     swarm_wipe_host(w, number);
 }
@@ -542,7 +542,7 @@ void swarm_remove_parts(struct swarm *w, uint32_t number, unsigned envs, bool ke
     n->unfit = key || (envs & (1u << DISK_LOG | 1u << DISK_META)) != 0;
     n->refused = 0;
     if (!n->unfit) {
-        forget_damages(w, number);
+        forget_corruptions(w, number);
     }
 }
 
@@ -569,7 +569,7 @@ void swarm_release(struct swarm *w) {
     checker_release(w->raft_checker);
     free(w->raft_checker);
     free(w->nodes);
-    free(w->damages);
+    free(w->corruptions);
     *w = (struct swarm){0};
 }
 

@@ -49,7 +49,7 @@ struct swarm_node {
     bool belongs;                       /* It has been started with this identity, and may be restarted. */
     bool leaving;                       /* A drain was requested, or may have been. */
     uint32_t wipe_count;                /* Number of times that the host got a new identity. */
-    uint32_t twin;                      /* The host of which this is a clone, or 0. */
+    uint32_t clone_of;                  /* The host of which this is a clone, or 0. */
     bool exited_as_clone;               /* It has exited because a clone has its identity. */
     uint32_t protocol_cap;              /* Newest protocol version of its program from the next start; 0 for no cap. */
     uint32_t protocol_required;         /* Highest version that its directory has begun to require. */
@@ -60,7 +60,7 @@ struct swarm_node {
     bool newcomer;                      /* It joins under faults, so it may exit if the join fails. */
 };
 
-struct swarm_damage {
+struct swarm_corruption {
     uint32_t host;
     struct digest digest;
 };
@@ -95,9 +95,9 @@ struct swarm {
     uint32_t old_protocol; /* Protocol version of the old program in a mixed run. */
     struct prng programs;
     struct raft_checker *raft_checker;
-    struct metrics ended;         /* Sum over all nodes that have exited. */
-    struct swarm_damage *damages; /* Chunk copies that a fault has corrupted. */
-    size_t corruption_tally, damage_capacity;
+    struct metrics ended;                 /* Sum over all nodes that have exited. */
+    struct swarm_corruption *corruptions; /* Chunk copies that a fault has corrupted. */
+    size_t corruption_tally, corruption_capacity;
     struct doomed_file doomed[SWARM_DOOMED_MAX];
     uint32_t doomed_count;
     bool misreads;                    /* A disk has had misdirected reads. */

@@ -50,7 +50,7 @@ static void draw_own(struct node_tuning *t, struct prng *p) {
     g->apply_max = odd32(p, g->apply_max, 1, 4);
     g->compare_ms = odd64(p, g->compare_ms, 1000, 60000);
     t->files.settle_every_ms = odd64(p, t->files.settle_every_ms, 1000, 30000);
-    t->files.past_every_ms = odd64(p, t->files.past_every_ms, 1000, 30000);
+    t->files.old_versions_every_ms = odd64(p, t->files.old_versions_every_ms, 1000, 30000);
     t->chunks.sweep_every_ms = odd64(p, t->chunks.sweep_every_ms, 1000, 60000);
     t->chunks.scrub_period_ms = odd64(p, t->chunks.scrub_period_ms, 4000, 120000);
     t->files.put_window = odd32(p, t->files.put_window, 1, 2);

@@ -61,10 +61,10 @@ struct uploaders {
     struct uploader all[UPLOADERS];
 };
 
-static void expect(struct uploader *u, bool holds, const char *what) {
+static void expect(struct uploader *u, bool holds, const char *description) {
     if (!holds) {
         task_group_fail(u->task.group, "task %" PRIu32 ", round %" PRIu32 ", step %d: %s", u->task.number, u->round,
-                        (int)u->step, what);
+                        (int)u->step, description);
     }
 }
 

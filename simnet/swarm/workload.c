@@ -252,9 +252,9 @@ static const char *kind_name(enum user_kind kind) {
     return names[kind];
 }
 
-static void tell(struct worker *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static void log_line(struct worker *w, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-static void tell(struct worker *w, const char *format, ...) {
+static void log_line(struct worker *w, const char *format, ...) {
     char line[LINE_SIZE];
     int size = snprintf(line, sizeof(line), "user %" PRIu32 " #%" PRIu32 ": ", w->user, w->number);
     va_list args;
@@ -262,12 +262,12 @@ static void tell(struct worker *w, const char *format, ...) {
     vsnprintf(line + size, sizeof(line) - (size_t)size, format, args);
     va_end(args);
     sim_note(w->load->swarm->sim, "%s", line);
-    if (w->load->tell) {
-        w->load->tell(w->load->tell_ctx, sim_now_us(w->load->swarm->sim), line);
+    if (w->load->log_line) {
+        w->load->log_line(w->load->log_ctx, sim_now_us(w->load->swarm->sim), line);
     }
 }
 
-static void tell_request(struct worker *w, uint32_t host) {
+static void report_request(struct worker *w, uint32_t host) {
     const struct user_request *q = &w->request;
     static const char *const conditions[] = {
         [CLIENT_ANY] = "", [CLIENT_ABSENT] = " if absent", [CLIENT_MATCH] = " if unchanged"};
@@ -279,30 +279,30 @@ static void tell_request(struct worker *w, uint32_t host) {
         snprintf(size, sizeof(size), ", class %u after %" PRIu64 " ms, zstd %u", q->storage.storage_class,
                  q->storage.after_ms, q->storage.compression);
     }
-    tell(w, "%s '%s'%s%s at node %" PRIu32, kind_name(q->kind), q->name, size, conditions[q->condition], host);
+    log_line(w, "%s '%s'%s%s at node %" PRIu32, kind_name(q->kind), q->name, size, conditions[q->condition], host);
 }
 
 static void tell_result(struct worker *w, const struct user_result *r) {
     char version[HEX_SIZE(4)];
     hex_encode(r->version, 4, version);
     if (r->status != 0) {
-        tell(w, "hears %s", err_name(r->status));
+        log_line(w, "hears %s", err_name(r->status));
     } else if (w->request.kind == USER_GET || w->request.kind == USER_STAT) {
-        tell(w, "hears ok, %" PRIu64 " bytes of version %s", r->size, version);
+        log_line(w, "hears ok, %" PRIu64 " bytes of version %s", r->size, version);
     } else if (w->request.kind == USER_PUT) {
-        tell(w, "hears ok, version %s", version);
+        log_line(w, "hears ok, version %s", version);
     } else {
-        tell(w, "hears ok");
+        log_line(w, "hears ok");
     }
 }
 
 /* ---- responses --------------------------------------------------------------------------------------------------- */
 
 /* Returns whether no injected fault can explain this result. */
-static bool inexcusable(const struct swarm *w, const struct user_result *r) {
-    bool damaged = w->corruption_tally > 0 || w->misreads; /* The nodes with good copies may be unreachable. */
+static bool unexplained(const struct swarm *w, const struct user_result *r) {
+    bool corrupt = w->corruption_tally > 0 || w->misreads; /* The nodes with good copies may be unreachable. */
     return r->broken || r->status == ERR_INVALID || r->status == ERR_DAMAGED || r->status == ERR_PROTOCOL ||
-           (r->status == ERR_CORRUPT && !damaged) || r->status == ERR_TOO_LARGE || r->status == ERR_AUTH ||
+           (r->status == ERR_CORRUPT && !corrupt) || r->status == ERR_TOO_LARGE || r->status == ERR_AUTH ||
            r->status == ERR_REFUSED || (r->status == ERR_NO_SPACE && !w->low_on_disk);
 }
 
@@ -360,7 +360,7 @@ static void on_done(void *ctx, const struct user_result *result) {
     struct workload *l = w->load;
     w->busy = false;
     tell_result(w, result);
-    if (inexcusable(l->swarm, result)) {
+    if (unexplained(l->swarm, result)) {
         note_failure(l, &w->request, result);
     }
     if (is_of_name(w->request.kind)) {
@@ -379,7 +379,7 @@ static void on_done(void *ctx, const struct user_result *result) {
     }
 }
 
-static void ask(struct worker *w) {
+static void send_request(struct worker *w) {
     struct workload *l = w->load;
     struct sim *s = l->swarm->sim;
     uint32_t host = 1 + (uint32_t)prng_below(&w->prng, l->swarm->count);
@@ -397,7 +397,7 @@ static void ask(struct worker *w) {
     w->busy = true;
     w->call_us = sim_now_us(s);
     l->calls++;
-    tell_request(w, host);
+    report_request(w, host);
     if (is_of_name(w->request.kind)) {
         w->op = history_call(l->history, w->name, &w->request);
     }
@@ -421,7 +421,7 @@ static void on_think(struct event *e) {
     if (!w->busy && (!l->select || selected(&l->select[w->user - 1], number))) {
         w->prng = prng;
         w->number = number;
-        ask(w);
+        send_request(w);
     }
 }
 

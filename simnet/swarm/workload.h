@@ -51,8 +51,8 @@ struct workload {
     void (*acknowledged)(void *ctx, uint64_t size); /* Optional. Called when a put is acknowledged. */
     void *acknowledged_ctx;
     /* Optional. Receives a line for each request and response. */
-    void (*tell)(void *ctx, uint64_t now_us, const char *line);
-    void *tell_ctx;
+    void (*log_line)(void *ctx, uint64_t now_us, const char *line);
+    void *log_ctx;
     bool hot;                         /* Many requests for few names. */
     bool again;                       /* A few contents are stored repeatedly. */
     bool interrupts;                  /* Some puts and gets lose their connection halfway. */

@@ -105,9 +105,9 @@ void sim_client_close(struct sim_client *c) {
 void sim_client_kill_all(struct sim *s) {
     struct sim_client *c;
     while ((c = LIST_FIRST(&s->clients)) != NULL) {
-        bool told = c->conn == NULL;
+        bool notified = c->conn == NULL;
         c->conn = NULL;
-        if (!told) {
+        if (!notified) {
             c->events.closed(c->events.ctx, ERR_CLOSED);
         }
         sim_client_free(c);

@@ -19,7 +19,7 @@
 struct misread {
     struct txn base;
     struct txn *inner;
-    struct digest asked, given; /* The requested chunk and its substitute; valid if `drawn`. */
+    struct digest requested, given; /* The requested chunk and its substitute; valid if `drawn`. */
     bool drawn;
     bool sealed;
     uint8_t piece[CHUNK_PIECE + TXN_SUM_SIZE]; /* Buffer for the last sealed piece. */
@@ -30,10 +30,10 @@ static void draw(struct misread *m, struct slice key) {
     if (m->drawn || txn_get(m->inner, TABLE_CHUNKS, key, NULL) != 0) {
         return;
     }
-    memcpy(&m->asked, key.bytes, sizeof(m->asked));
-    int rc = chunk_next(m->inner, &m->asked, &m->given);
+    memcpy(&m->requested, key.bytes, sizeof(m->requested));
+    int rc = chunk_next(m->inner, &m->requested, &m->given);
     rc = rc == ERR_NOT_FOUND ? chunk_next(m->inner, NULL, &m->given) : rc;
-    m->drawn = rc == 0 && !digest_equal(&m->asked, &m->given);
+    m->drawn = rc == 0 && !digest_equal(&m->requested, &m->given);
 }
 
 static int seal(struct misread *m, struct slice key, struct slice *stored) {
@@ -51,9 +51,9 @@ static int misread_get(struct txn *t, enum txn_table table, struct slice key, st
     if (table != TABLE_CHUNKS) {
         return txn_get_stored(m->inner, table, key, ret_stored);
     }
-    CHECK(key.size > sizeof(m->asked));
+    CHECK(key.size > sizeof(m->requested));
     draw(m, key);
-    if (!m->drawn || memcmp(key.bytes, &m->asked, sizeof(m->asked)) != 0) {
+    if (!m->drawn || memcmp(key.bytes, &m->requested, sizeof(m->requested)) != 0) {
         return txn_get_stored(m->inner, table, key, ret_stored);
     }
     memcpy(other, &m->given, sizeof(m->given));
@@ -70,10 +70,11 @@ static int misread_seek(struct txn *t, enum txn_table table, struct slice key, s
 
 int sim_misread(struct sim_host *h, struct txn *txn, struct disk_op *op) {
     static const struct txn_ops ops = {.get = misread_get, .seek = misread_seek}; /* Read operations only. */
-    struct misread m = {.base = {.ops = &ops}, .inner = txn, .sealed = prng_chance(&h->damage_prng, PRNG_MILLION / 2)};
+    struct misread m = {
+        .base = {.ops = &ops}, .inner = txn, .sealed = prng_chance(&h->corruption_prng, PRNG_MILLION / 2)};
     int rc = op->run(&m.base, op);
     if (m.drawn) {
-        sim_record_event(h->sim, SIM_FAULT, h->number, 0, &m.asked, sizeof(m.asked));
+        sim_record_event(h->sim, SIM_FAULT, h->number, 0, &m.requested, sizeof(m.requested));
     }
     return rc;
 }

@@ -7,7 +7,7 @@
 #include "simnet/world/internal.h"
 
 #define DELAY_US 300
-#define ANSWER_US (20 * SIM_MS)
+#define RESPONSE_US (20 * SIM_MS)
 
 struct datagram {
     struct event event;
@@ -39,10 +39,10 @@ static void arrive(struct event *e) {
     if (there && d->from == 0 && h->net->found) {
         sim_record_event(s, SIM_RECEIVED, e->host, 0, d->bytes, d->size);
         h->net->found(h->net->found_ctx, (const char *)d->bytes);
-    } else if (there && d->from != 0 && h->net->heard_around &&
+    } else if (there && d->from != 0 && h->net->on_discovery &&
                (d->from == e->host || !sim_path(s, d->from, e->host)->blocked)) {
         sim_record_event(s, SIM_RECEIVED, e->host, d->from, d->bytes, d->size);
-        h->net->heard_around(h->net->heard_ctx, d->bytes, d->size);
+        h->net->on_discovery(h->net->discovery_ctx, d->bytes, d->size);
     }
     datagram_free(d);
 }
@@ -60,15 +60,15 @@ static void send_datagram(struct sim *s, uint32_t from, uint32_t to, uint64_t de
     events_add(&s->events, &d->event, s->now_us + delay_us);
 }
 
-void net_discovery_listen(struct net *n, net_discovery_cb *heard, void *ctx) {
-    CHECK(n->host && heard);
-    n->heard_around = heard;
-    n->heard_ctx = ctx;
+void net_discovery_listen(struct net *n, net_discovery_cb *on_datagram, void *ctx) {
+    CHECK(n->host && on_datagram);
+    n->on_discovery = on_datagram;
+    n->discovery_ctx = ctx;
 }
 
 void net_discovery_send(struct net *n, const uint8_t *bytes, size_t size) {
     struct sim *s = n->sim;
-    CHECK(n->heard_around && size <= NET_DISCOVERY_MAX);
+    CHECK(n->on_discovery && size <= NET_DISCOVERY_MAX);
     for (uint32_t to = 1; s->near && !n->dead && n->host->place != 0 && to <= s->host_count; to++) {
         if (s->hosts[to - 1].router == n->host->router) {
             send_datagram(s, n->host->number, to, DELAY_US, bytes, size);
@@ -83,7 +83,7 @@ void net_find(struct net *n, const char *domain, net_found_cb *found, net_not_fo
     n->found = found;
     n->found_ctx = ctx;
     for (uint32_t i = 0; s->named && strcmp(domain, SIM_DOMAIN) == 0 && !n->dead && i < s->host_count; i++) {
-        send_datagram(s, 0, n->host->number, ANSWER_US, s->hosts[i].addr, strlen(s->hosts[i].addr) + 1);
+        send_datagram(s, 0, n->host->number, RESPONSE_US, s->hosts[i].addr, strlen(s->hosts[i].addr) + 1);
     }
 }
 

@@ -449,9 +449,9 @@ static void hold_fire(struct event *e) {
 }
 
 /* Invokes the callbacks of a finished batch: `ran` for lazy writes, and `done` for the others. */
-static void tell(struct sim_op_queue *told) {
+static void report(struct sim_op_queue *reported) {
     struct disk_op *op;
-    while ((op = ops_pop(told)) != NULL) {
+    while ((op = ops_pop(reported)) != NULL) {
         if (op->kind == OP_LAZY) {
             op->kind = OP_LAZY_RAN;
             op->ran(op);
@@ -464,7 +464,7 @@ static void tell(struct sim_op_queue *told) {
 static void writer_fire(struct event *e) {
     struct sim_writer *w = CONTAINER(e, struct sim_writer, step);
     struct disk *d = w->disk;
-    struct sim_op_queue told = {.by_ran = true};
+    struct sim_op_queue reported = {.by_ran = true};
     struct sim_op_queue finished = {0};
     struct disk_op *op;
     CHECK(w->state != WRITER_IDLE);
@@ -487,7 +487,7 @@ static void writer_fire(struct event *e) {
     sim_record_event(d->host->sim, commits ? SIM_WRITTEN : SIM_RAN, d->host->number,
                      (uint64_t)w->env << 32 | w->batch.count, NULL, 0);
     while ((op = ops_pop(&w->batch)) != NULL) {
-        ops_push(&told, op);
+        ops_push(&reported, op);
         if (op->kind == OP_LAZY) {
             ops_push(&w->waiting, op);
         }
@@ -498,7 +498,7 @@ static void writer_fire(struct event *e) {
     w->state = WRITER_IDLE;
     writer_hold(w);
     writer_begin(w);
-    tell(&told);
+    report(&reported);
     while ((op = ops_pop(&finished)) != NULL) {
         finish(op, 0);
     }
@@ -586,7 +586,7 @@ static int job_run(struct disk *d, const struct job *j) {
     int rc = store_begin(d->host->stores[j->env], false, &txn);
     if (rc == 0) {
         uint32_t part = j->env == DISK_CHUNKS ? d->host->misread_millionths : 0;
-        bool misread = part > 0 && !d->host->page.broken && prng_chance(&d->host->damage_prng, part);
+        bool misread = part > 0 && !d->host->page.broken && prng_chance(&d->host->corruption_prng, part);
         rc = misread ? sim_misread(d->host, txn, j->op) : sim_op_run(d->host, txn, j->op);
         store_abort(txn);
     }
@@ -694,39 +694,40 @@ void disk_allow_chunk_files(struct disk *d) {
     (void)d; /* Simulated files have no size limit. */
 }
 
-static struct room room_now(const struct disk *d) {
+static struct disk_usage usage_now(const struct disk *d) {
     const struct sim_host *h = d->host;
-    struct room room = {.capacity = capacity_of(d), .free_bytes = sim_disk_free_bytes(h), .used_bytes = d->used_bytes};
+    struct disk_usage usage = {
+        .capacity = capacity_of(d), .free_bytes = sim_disk_free_bytes(h), .used_bytes = d->used_bytes};
     const struct disk_budget_maps maps = maps_of(h);
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         enum disk_use use = use_of(env);
-        room.spare[use] = sim_space_spare_bytes(h, env);
-        room.held[use] = store_used_bytes(h->stores[env]);
-        room.most[use] = maps.cut ? disk_budget_map_holds(maps.bytes[use]) : 0;
+        usage.spare[use] = sim_space_spare_bytes(h, env);
+        usage.held[use] = store_used_bytes(h->stores[env]);
+        usage.most[use] = maps.cut ? disk_budget_map_holds(maps.bytes[use]) : 0;
     }
-    return room;
+    return usage;
 }
 
 int disk_has_space(const struct disk *d, enum disk_env env, uint64_t size) {
-    const struct room room = room_now(d);
-    return !disk_waits_for_space(d, env) && free_space_allows(&room, use_of(env), size);
+    const struct disk_usage usage = usage_now(d);
+    return !disk_waits_for_space(d, env) && free_space_allows(&usage, use_of(env), size);
 }
 
 int disk_full(const struct disk *d) {
-    const struct room room = room_now(d);
-    return free_space_exhausted(&room);
+    const struct disk_usage usage = usage_now(d);
+    return free_space_exhausted(&usage);
 }
 
 int disk_space_low(const struct disk *d) {
-    const struct room room = room_now(d);
-    return free_space_low(&room);
+    const struct disk_usage usage = usage_now(d);
+    return free_space_low(&usage);
 }
 
 void disk_measure(struct disk *d, struct metrics *out) {
-    const struct room room = room_now(d);
-    out->disk_capacity_bytes = room.capacity;
-    out->disk_used_bytes = room.used_bytes;
-    out->disk_free_bytes = room.free_bytes;
+    const struct disk_usage usage = usage_now(d);
+    out->disk_capacity_bytes = usage.capacity;
+    out->disk_used_bytes = usage.used_bytes;
+    out->disk_free_bytes = usage.free_bytes;
     for (int env = 0; env < DISK_ENVS; env++) {
         out->disk_operations_waiting[env] = d->waits[env].under_way;
         out->disk_commit_duration[env] = d->writers[env].took;

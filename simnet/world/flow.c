@@ -161,7 +161,7 @@ uint8_t *flow_extend(struct net_conn *from, size_t size) {
     CHECK(!f->fin);
     CHECK(f->unsent + size <= SIM_UNSENT_MAX);
     struct segment *g = segment_for(f, size, from->stream->sim->now_us);
-    uint8_t *room = g->bytes + g->size;
+    uint8_t *buffer = g->bytes + g->size;
     g->size += size;
     if (g->at_us == 0) {
         f->unsent += size;
@@ -170,7 +170,7 @@ uint8_t *flow_extend(struct net_conn *from, size_t size) {
         f->last_at_us += transmission_us(stream_path(from->stream, from), size); /* Delays the next segment. */
     }
     flow_push(from);
-    return room;
+    return buffer;
 }
 
 void flow_append(struct net_conn *from, const uint8_t *bytes, size_t size) {

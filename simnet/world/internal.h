@@ -15,7 +15,7 @@
 #define SIM_TURN_US 20
 
 /* Kinds of delivered events, for the hash and the trace. */
-#define SIM_HAPPENINGS(X)         \
+#define SIM_TRACE_KINDS(X)        \
     X(NOTE, "note")               \
     X(START, "start")             \
     X(CRASH, "crash")             \
@@ -31,11 +31,11 @@
     X(DISK_FAILED, "disk-failed") \
     X(FAULT, "fault")
 
-enum sim_happening {
-#define SIM_HAPPENING_ENUM(id, name) SIM_##id,
-    SIM_HAPPENINGS(SIM_HAPPENING_ENUM)
-#undef SIM_HAPPENING_ENUM
-        SIM_HAPPENING_COUNT
+enum sim_trace_kind {
+#define SIM_TRACE_KIND_ENUM(id, name) SIM_##id,
+    SIM_TRACE_KINDS(SIM_TRACE_KIND_ENUM)
+#undef SIM_TRACE_KIND_ENUM
+        SIM_TRACE_KIND_COUNT
 };
 
 struct clock {
@@ -76,8 +76,8 @@ struct net {
     bool dead;
     net_found_cb *found;
     void *found_ctx;
-    net_discovery_cb *heard_around;
-    void *heard_ctx;
+    net_discovery_cb *on_discovery;
+    void *discovery_ctx;
 };
 
 struct sim_host {
@@ -99,7 +99,7 @@ struct sim_host {
     uint32_t moves; /* Calls of sim_disk_move; part of the directory fingerprint. */
     uint16_t next_port;
     struct prng_clocked random_prng, disk_prng, crash_prng;
-    struct prng damage_prng;
+    struct prng corruption_prng;
 
     struct store *stores[DISK_ENVS];
     bool made[DISK_ENVS]; /* The store has been created, and not lost since. */
@@ -149,14 +149,14 @@ struct sim {
     TAILQ_HEAD(, datagram) datagrams; /* In flight. */
     bool near, named;
     bool inside_event;
-    bool wall_promised;
+    bool wall_guaranteed;
     uint64_t wall_off_ms_max;
 };
 
 /* ---- world.c ----------------------------------------------------------------------------------------------------- */
 
 /* Adds an event to the hash and the trace. `number` is a detail, such as a status or count. `bytes` may be NULL. */
-void sim_record_event(struct sim *s, enum sim_happening what, uint32_t host, uint64_t number, const void *bytes,
+void sim_record_event(struct sim *s, enum sim_trace_kind kind, uint32_t host, uint64_t number, const void *bytes,
                       size_t size);
 struct path *sim_path(const struct sim *s, uint32_t from, uint32_t to);
 

@@ -135,7 +135,7 @@ static struct stream *stream_new(struct net *n, enum net_kind kind, uint32_t to,
 }
 
 static void handshake_send(struct stream *st) {
-    struct net_conn *from = &st->ends[st->answering ? 1 : 0];
+    struct net_conn *from = &st->ends[st->accepting ? 1 : 0];
     st->handshake.host = end_peer(from)->host;
     events_add(&st->sim->events, &st->handshake, st->sim->now_us + stream_delay(st, from, 0));
 }
@@ -188,7 +188,7 @@ static void handshake_accept(struct stream *st) {
         snprintf(acceptor->name, sizeof(acceptor->name), "node%u:%u", (unsigned)from->place, (unsigned)from->next_port);
     }
     end_attach(acceptor, h->net, END_OPEN);
-    st->answering = true;
+    st->accepting = true;
     st->tries = 0;
     handshake_send(st);
     sim_record_event(s, SIM_ACCEPTED, acceptor->host, dialler->host, NULL, 0);
@@ -212,13 +212,13 @@ static void handshake_connected(struct stream *st) {
 
 static void handshake_fire(struct event *e) {
     struct stream *st = CONTAINER(e, struct stream, handshake);
-    struct net_conn *from = &st->ends[st->answering ? 1 : 0];
+    struct net_conn *from = &st->ends[st->accepting ? 1 : 0];
     uint64_t clogged_until = stream_clogged_until(st, from);
     if (stream_blocked(st, from)) {
         handshake_again(st);
     } else if (clogged_until > 0) {
         events_add(&st->sim->events, e, clogged_until);
-    } else if (st->answering) {
+    } else if (st->accepting) {
         handshake_connected(st);
     } else {
         handshake_accept(st);
@@ -434,12 +434,12 @@ int net_send_owned(struct net_conn *c, uint8_t *buffer, const uint8_t *bytes, si
     return rc;
 }
 
-int net_extend(struct net_conn *c, size_t size, uint8_t **ret_room) {
+int net_extend(struct net_conn *c, size_t size, uint8_t **ret_buffer) {
     CHECK(size > 0 && size <= NET_EXTEND_MAX);
     if (c->state != END_OPEN && c->state != END_CONNECTING) {
         return ERR_CLOSED;
     }
-    *ret_room = flow_extend(c, size);
+    *ret_buffer = flow_extend(c, size);
     return 0;
 }
 

@@ -68,7 +68,7 @@ struct stream {
     enum net_kind kind;
     struct net_conn ends[2]; /* The connecting end and the accepting end. */
     struct event handshake;
-    bool answering; /* The SYN has arrived, and the SYN-ACK is in flight. */
+    bool accepting; /* The SYN has arrived, and the SYN-ACK is in flight. */
     uint16_t port;
     uint32_t places[2]; /* The hosts' addresses when the connection was made. */
     bool forgotten;     /* A router has dropped its state for this connection. */

@@ -41,17 +41,17 @@ static void call_free(struct user_call *c) {
 }
 
 /* Reports the result and frees the call. */
-static void call_finish(struct user_call *c, int status, bool answered) {
+static void call_finish(struct user_call *c, int status, bool responded) {
     c->result.status = status;
-    c->result.answered = answered;
+    c->result.responded = responded;
     sim_driver_free(c->driver);
     c->done(c->ctx, &c->result);
     call_free(c);
 }
 
-static void call_broken(struct user_call *c, const char *what) {
+static void call_broken(struct user_call *c, const char *description) {
     c->result.broken = true;
-    snprintf(c->result.message, sizeof(c->result.message), "%s", what);
+    snprintf(c->result.message, sizeof(c->result.message), "%s", description);
     call_finish(c, ERR_PROTOCOL, true);
 }
 

@@ -68,9 +68,9 @@ struct user_entry {
 };
 
 struct user_result {
-    int status;    /* The node's result, or without a response ERR_CLOSED, ERR_TIMEOUT or ERR_UNREACHABLE. */
-    bool answered; /* The node responded. */
-    bool broken;   /* The response violates the protocol, or its content is corrupt. */
+    int status;     /* The node's result, or without a response ERR_CLOSED, ERR_TIMEOUT or ERR_UNREACHABLE. */
+    bool responded; /* The node responded. */
+    bool broken;    /* The response violates the protocol, or its content is corrupt. */
     char message[256];
     uint8_t version[16];
     uint64_t size, content; /* `content` is the content_identity of the bytes read. */

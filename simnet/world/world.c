@@ -37,29 +37,29 @@ uint64_t sim_fold(uint64_t hash, const void *data, size_t size) {
     return hash;
 }
 
-static const char *const happening_names[] = {
-#define SIM_HAPPENING_NAME(id, name) name,
-    SIM_HAPPENINGS(SIM_HAPPENING_NAME)
-#undef SIM_HAPPENING_NAME
+static const char *const trace_kind_names[] = {
+#define SIM_TRACE_KIND_NAME(id, name) name,
+    SIM_TRACE_KINDS(SIM_TRACE_KIND_NAME)
+#undef SIM_TRACE_KIND_NAME
 };
 
-static void trace(const struct sim *s, enum sim_happening what, uint32_t host, uint64_t number, size_t size) {
+static void trace(const struct sim *s, enum sim_trace_kind kind, uint32_t host, uint64_t number, size_t size) {
     char line[SIM_LINE_SIZE];
-    snprintf(line, sizeof(line), "%" PRIu32 " %s %" PRId64 " %zu #%016" PRIx64, host, happening_names[what],
+    snprintf(line, sizeof(line), "%" PRIu32 " %s %" PRId64 " %zu #%016" PRIx64, host, trace_kind_names[kind],
              (int64_t)number, size, s->hash);
     s->options.trace(s->options.trace_ctx, s->now_us, line);
 }
 
-void sim_record_event(struct sim *s, enum sim_happening what, uint32_t host, uint64_t number, const void *bytes,
+void sim_record_event(struct sim *s, enum sim_trace_kind kind, uint32_t host, uint64_t number, const void *bytes,
                       size_t size) {
-    CHECK(what < SIM_HAPPENING_COUNT);
+    CHECK(kind < SIM_TRACE_KIND_COUNT);
     CHECK(bytes || size == 0);
     uint64_t hash = fold(s->hash, s->now_us);
-    hash = fold(hash, (uint64_t)what << 56 | (uint64_t)host << 40 | size);
+    hash = fold(hash, (uint64_t)kind << 56 | (uint64_t)host << 40 | size);
     hash = fold(hash, number);
     s->hash = sim_fold(hash, bytes, size);
     if (s->options.trace) {
-        trace(s, what, host, number, size);
+        trace(s, kind, host, number, size);
     }
 }
 
@@ -115,7 +115,7 @@ static void host_init(struct sim *s, uint32_t number) {
     prng_clocked_init(&h->random_prng, s->options.seed, PRNG_RANDOM, number);
     prng_clocked_init(&h->disk_prng, s->options.seed, PRNG_DISK, number);
     prng_clocked_init(&h->crash_prng, s->options.seed, PRNG_CRASH, number);
-    prng_init(&h->damage_prng, s->options.seed, PRNG_CRASH, PRNG_ASTRAY + number);
+    prng_init(&h->corruption_prng, s->options.seed, PRNG_CRASH, PRNG_ASTRAY + number);
     snprintf(h->addr, sizeof(h->addr), "node%" PRIu32 ":%u", number, SIM_PORT);
 }
 
@@ -348,10 +348,10 @@ void sim_host_set_wall(struct sim_host *h, int64_t off_ms) {
 }
 
 void sim_bound_wall_clocks(struct sim *s, uint64_t off_ms_max) {
-    s->wall_promised = true;
+    s->wall_guaranteed = true;
     s->wall_off_ms_max = off_ms_max;
 }
 
 uint64_t sim_wall_latest_ms(const struct sim *s) {
-    return s->wall_promised ? SIM_WALL_START_MS + s->now_us / SIM_MS + s->wall_off_ms_max : UINT64_MAX;
+    return s->wall_guaranteed ? SIM_WALL_START_MS + s->now_us / SIM_MS + s->wall_off_ms_max : UINT64_MAX;
 }

@@ -32,10 +32,10 @@ struct speed {
     double sealed, opened; /* records per second */
 };
 
-static int on_network(void *ctx, size_t size, uint8_t **ret_room) {
+static int on_network(void *ctx, size_t size, uint8_t **ret_buffer) {
     struct end *e = ctx;
     CHECK(size <= WIRE_MAX - e->wire_size);
-    *ret_room = e->wire + e->wire_size;
+    *ret_buffer = e->wire + e->wire_size;
     e->wire_size += size;
     return 0;
 }
@@ -65,7 +65,7 @@ static void end_free(struct end *e) {
 }
 
 static void carry(struct end *from, struct end *to) {
-    const struct session_callbacks callbacks = {.room = on_network, .plain = on_plain, .ctx = to};
+    const struct session_callbacks callbacks = {.reserve = on_network, .plain = on_plain, .ctx = to};
     CHECK(session_receive(to->session, from->wire, from->wire_size, &callbacks) == 0);
     from->wire_size = 0;
 }

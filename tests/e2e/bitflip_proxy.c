@@ -47,7 +47,7 @@ static bool send_all(int fd, const char *bytes, size_t size) {
 }
 
 /* Flips a bit at the first unused OFFSET within the block. Returns whether there was one. */
-static bool damage(const struct pipe_end *p, const struct flips *flips, char *block, long size) {
+static bool corrupt(const struct pipe_end *p, const struct flips *flips, char *block, long size) {
     for (int i = 0; i < flips->count; i++) {
         bool back = flips->texts[i][0] == 'r';
         long at = strtol(flips->texts[i] + back, NULL, 10);
@@ -63,13 +63,13 @@ static bool damage(const struct pipe_end *p, const struct flips *flips, char *bl
 }
 
 /* Returns false when the connection has ended. */
-static bool carry(struct pipe_end *p, const struct flips *flips, bool *damaged) {
+static bool carry(struct pipe_end *p, const struct flips *flips, bool *is_corrupt) {
     char block[BLOCK_SIZE];
     ssize_t got = recv(p->from, block, sizeof(block), 0);
     if (got <= 0) {
         return false;
     }
-    *damaged = *damaged || damage(p, flips, block, got);
+    *is_corrupt = *is_corrupt || corrupt(p, flips, block, got);
     p->offset += got;
     return send_all(p->to, block, (size_t)got);
 }
@@ -82,17 +82,17 @@ static void serve(int client, unsigned target, const struct flips *flips) {
     }
     struct pipe_end there = {.from = client, .to = server};
     struct pipe_end here = {.from = server, .to = client, .back = true};
-    bool damaged = false;
+    bool is_corrupt = false;
     for (bool open = true; open;) {
         struct pollfd fds[] = {{.fd = client, .events = POLLIN}, {.fd = server, .events = POLLIN}};
         if (poll(fds, 2, -1) < 0) {
             return;
         }
         if (fds[0].revents != 0) {
-            open = carry(&there, flips, &damaged);
+            open = carry(&there, flips, &is_corrupt);
         }
         if (open && fds[1].revents != 0) {
-            open = carry(&here, flips, &damaged);
+            open = carry(&here, flips, &is_corrupt);
         }
     }
 }

@@ -213,30 +213,30 @@ static int compare_ops(const void *a, const void *b) {
 }
 
 /* An operation that is known to have changed nothing and observed nothing does not constrain the order. */
-static bool tells(const struct op *op) {
+static bool reports(const struct op *op) {
     return op->writes ? op->result != RESULT_FAIL : op->result == RESULT_OK || op->result == RESULT_ABSENT;
 }
 
 /* Numbers the values of one name's operations, which are sorted by value. */
 static size_t translate(const struct op *ops, size_t count, struct zones_op *out, size_t *ret_origin) {
     uint64_t value = ZONES_ABSENT;
-    size_t told = 0;
+    size_t reported = 0;
     for (size_t i = 0; i < count; i++) {
         bool absent = ops[i].value.bytes == NULL;
         value += !absent && (i == 0 || compare_texts(ops[i].value, ops[i - 1].value) != 0);
-        if (!tells(&ops[i])) {
+        if (!reports(&ops[i])) {
             continue;
         }
-        out[told] = (struct zones_op){
+        out[reported] = (struct zones_op){
             .call = ops[i].call, .ret = ops[i].ret, .value = absent ? ZONES_ABSENT : value, .writes = ops[i].writes};
-        ret_origin[told++] = i;
+        ret_origin[reported++] = i;
     }
-    return told;
+    return reported;
 }
 
-static void show(const char *what, const struct op *op) {
+static void show(const char *description, const struct op *op) {
     int size = op->line.size < LINE_SHOWN_MAX ? (int)op->line.size : LINE_SHOWN_MAX;
-    printf("  %s\n    %.*s\n", what, size, op->line.bytes);
+    printf("  %s\n    %.*s\n", description, size, op->line.bytes);
 }
 
 static void show_fault(enum zones_verdict verdict, const struct op *ops, const size_t *origin,
@@ -265,33 +265,33 @@ static void show_fault(enum zones_verdict verdict, const struct op *ops, const s
 
 /* Linearizability is local, so each name is checked separately. Reports the violation with the earliest call. */
 static bool check_orders(const struct history *h, size_t *ret_keys) {
-    struct zones_op *told = calloc(h->count + 1, sizeof(*told));
+    struct zones_op *reported = calloc(h->count + 1, sizeof(*reported));
     size_t *origin = calloc(h->count + 1, sizeof(*origin));
     size_t bad_from = 0, bad_count = 0, bad_keys = 0;
     uint64_t earliest = UINT64_MAX;
     struct zones_fault fault;
-    CHECK(told && origin);
+    CHECK(reported && origin);
     for (size_t from = 0, to; from < h->count; from = to, ++*ret_keys) {
         for (to = from; to < h->count && compare_texts(h->ops[to].key, h->ops[from].key) == 0;) {
             to++;
         }
-        size_t count = translate(&h->ops[from], to - from, told, origin);
-        if (zones_check(told, count, &fault) != ZONES_LINEARIZABLE) {
+        size_t count = translate(&h->ops[from], to - from, reported, origin);
+        if (zones_check(reported, count, &fault) != ZONES_LINEARIZABLE) {
             bad_keys++;
-            if (told[fault.culprit].call < earliest) {
-                earliest = told[fault.culprit].call;
+            if (reported[fault.culprit].call < earliest) {
+                earliest = reported[fault.culprit].call;
                 bad_from = from;
                 bad_count = to - from;
             }
         }
     }
     if (bad_keys > 0) {
-        size_t count = translate(&h->ops[bad_from], bad_count, told, origin);
-        enum zones_verdict verdict = zones_check(told, count, &fault);
+        size_t count = translate(&h->ops[bad_from], bad_count, reported, origin);
+        enum zones_verdict verdict = zones_check(reported, count, &fault);
         show_fault(verdict, &h->ops[bad_from], origin, &fault);
         printf("%zu names are not linearizable; this was the first\n", bad_keys);
     }
-    free(told);
+    free(reported);
     free(origin);
     return bad_keys == 0;
 }

@@ -22,10 +22,10 @@
 #define HALF ((size_t)3 * 1024 * 1024 / 2)
 #define FEED_MS 100
 
-struct guest {
+struct visitor {
     int fd;
     size_t sent;
-    const struct buf *words; /* the bytes to send */
+    const struct buf *payload; /* the bytes to send */
 };
 
 static int dial(const char *path) {
@@ -40,7 +40,7 @@ static int dial(const char *path) {
     return fd;
 }
 
-static void say_put(struct buf *out) {
+static void send_put(struct buf *out) {
     struct client_message m = {.kind = CLIENT_PUT};
     m.u.put.name = client_text_of("half");
     m.u.put.size = 2 * HALF;
@@ -55,16 +55,16 @@ static void say_put(struct buf *out) {
     out->size = out->size < HALF ? out->size : HALF;
 }
 
-static void say_get(const char *name, struct buf *out) {
+static void send_get(const char *name, struct buf *out) {
     struct client_message m = {.kind = CLIENT_GET};
     m.u.get.name = client_text_of(name);
     m.u.get.length = CLIENT_SIZE_UNKNOWN;
     client_encode(&m, out);
 }
 
-static void feed(struct guest *g) {
-    while (g->words && g->sent < g->words->size) {
-        ssize_t n = send(g->fd, g->words->bytes + g->sent, g->words->size - g->sent, MSG_NOSIGNAL);
+static void feed(struct visitor *g) {
+    while (g->payload && g->sent < g->payload->size) {
+        ssize_t n = send(g->fd, g->payload->bytes + g->sent, g->payload->size - g->sent, MSG_NOSIGNAL);
         if (n <= 0) {
             return;
         }
@@ -72,12 +72,12 @@ static void feed(struct guest *g) {
     }
 }
 
-static int is_open(const struct guest *g) {
+static int is_open(const struct visitor *g) {
     struct pollfd p = {.fd = g->fd, .events = POLLRDHUP};
     return poll(&p, 1, 0) == 0 || !(p.revents & (POLLHUP | POLLERR | POLLRDHUP));
 }
 
-static unsigned count_open(const struct guest *g, size_t count) {
+static unsigned count_open(const struct visitor *g, size_t count) {
     unsigned open = 0;
     for (size_t i = 0; i < count; i++) {
         open += is_open(&g[i]) != 0;
@@ -95,16 +95,16 @@ int main(int argc, char **argv) {
     (void)setrlimit(RLIMIT_NOFILE, &files);
     size_t idle = strtoul(argv[2], NULL, 10), puts = strtoul(argv[3], NULL, 10), gets = strtoul(argv[4], NULL, 10);
     long rounds = strtol(argv[6], NULL, 10) * 1000 / FEED_MS;
-    struct guest *guests = calloc(idle + puts + gets + 1, sizeof(*guests));
+    struct visitor *visitors = calloc(idle + puts + gets + 1, sizeof(*visitors));
     struct buf put, get;
     buf_init(&put, 4 * HALF);
     buf_init(&get, CLIENT_NAME_MAX * 2);
-    say_put(&put);
-    say_get(argv[5], &get);
+    send_put(&put);
+    send_get(argv[5], &get);
     for (size_t i = 0; i < idle + puts + gets; i++) {
-        guests[i].fd = dial(argv[1]);
-        guests[i].words = i < idle ? NULL : i < idle + puts ? &put : &get;
-        feed(&guests[i]);
+        visitors[i].fd = dial(argv[1]);
+        visitors[i].payload = i < idle ? NULL : i < idle + puts ? &put : &get;
+        feed(&visitors[i]);
     }
     printf("there\n");
     (void)fflush(stdout);
@@ -112,10 +112,10 @@ int main(int argc, char **argv) {
         const struct timespec pause = {.tv_nsec = FEED_MS * 1000000L};
         (void)nanosleep(&pause, NULL);
         for (size_t k = idle; k < idle + puts; k++) {
-            feed(&guests[k]);
+            feed(&visitors[k]);
         }
     }
-    printf("open: %u idle, %u puts, %u gets\n", count_open(guests, idle), count_open(guests + idle, puts),
-           count_open(guests + idle + puts, gets));
+    printf("open: %u idle, %u puts, %u gets\n", count_open(visitors, idle), count_open(visitors + idle, puts),
+           count_open(visitors + idle + puts, gets));
     return 0;
 }

@@ -22,13 +22,13 @@ static bool forge(struct ticket *t, const char *field) {
         t->expires_ms += HOUR_MS;
     } else if (strcmp(field, "inviter") == 0) {
         /* A valid key that belongs to no member. */
-        struct identity nobody;
+        struct identity anonymous;
         uint8_t seed[IDENTITY_SEED_SIZE] = {1};
-        if (identity_from_seed(seed, &nobody) != 0) {
+        if (identity_from_seed(seed, &anonymous) != 0) {
             return false;
         }
         for (uint32_t i = 0; i < t->host_count; i++) {
-            memcpy(t->hosts[i].id, nobody.public_key, sizeof(t->hosts[i].id));
+            memcpy(t->hosts[i].id, anonymous.public_key, sizeof(t->hosts[i].id));
         }
     } else {
         return false;

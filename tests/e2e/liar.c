@@ -31,10 +31,10 @@
 
 #define GROUPS_MAX 65 /* the root group and 64 arcs */
 #define STEP_MS 500
-#define ASK_MS 2000
+#define REQUEST_MS 2000
 #define FORGED_TERM ((uint64_t)1 << 61)
 #define FORGED_EPOCH 1000000
-#define FORGED_LIFE ((uint64_t)1 << 40)
+#define FORGED_INCARNATION ((uint64_t)1 << 40)
 #define BODY_MAX 65536
 
 struct liar {
@@ -47,34 +47,34 @@ struct liar {
     uint32_t self;
     const char *kind;
     uint64_t until_ms;
-    unsigned long told;
+    unsigned long reported;
 };
 
-struct question {
+struct request {
     struct liar *liar;
     uint32_t node, group;
 };
 
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
 
-static void heard(void *ctx, int status, const uint8_t *body, size_t size) {
+static void on_message(void *ctx, int status, const uint8_t *body, size_t size) {
     (void)ctx;
     (void)status;
     (void)body;
     (void)size;
 }
 
-static void tell_replica(struct liar *l, uint32_t node, enum peer_op op, uint32_t group, uint64_t replica) {
+static void notify_replica(struct liar *l, uint32_t node, enum peer_op op, uint32_t group, uint64_t replica) {
     struct replica_request req = {.group = group, .replica = replica, .index = (uint64_t)1 << 40};
     struct buf b;
     buf_init(&b, BODY_MAX);
     replica_request_encode(&req, &b);
-    peers_request(l->station.peers, node, LANE_CONTROL, op, &b, ASK_MS, heard, NULL);
+    peers_request(l->station.peers, node, LANE_CONTROL, op, &b, REQUEST_MS, on_message, NULL);
     buf_release(&b);
-    l->told++;
+    l->reported++;
 }
 
-static void tell_term(struct liar *l, uint32_t node, uint32_t group, const struct replica_answer *a) {
+static void report_term(struct liar *l, uint32_t node, uint32_t group, const struct replica_response *a) {
     static const enum raft_message_kind kinds[] = {RAFT_HEARTBEAT, RAFT_VOTE};
     const struct raft_replica *own = raft_config_find_node(&a->config, l->self);
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
@@ -90,41 +90,41 @@ static void tell_term(struct liar *l, uint32_t node, uint32_t group, const struc
         peer_raft_begin(&batch, out);
         (void)peer_raft_add(&batch, group, &m);
         peer_raft_end(&batch);
-        l->told++;
+        l->reported++;
     }
 }
 
-static void answered(void *ctx, int status, const uint8_t *body, size_t size) {
-    struct question *q = ctx;
+static void on_response(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct request *q = ctx;
     struct liar *l = q->liar;
-    struct replica_answer a;
-    if (status == 0 && replica_answer_decode(body, size, &a) == 0) {
+    struct replica_response a;
+    if (status == 0 && replica_response_decode(body, size, &a) == 0) {
         if (strcmp(l->kind, "term") == 0) {
-            tell_term(l, q->node, q->group, &a);
+            report_term(l, q->node, q->group, &a);
         } else {
-            tell_replica(l, q->node, OP_REPLICA_REMOVE, q->group, a.replica);
-            tell_replica(l, q->node, OP_REPLICA_CREATE, q->group, a.config.next_id + 100);
+            notify_replica(l, q->node, OP_REPLICA_REMOVE, q->group, a.replica);
+            notify_replica(l, q->node, OP_REPLICA_CREATE, q->group, a.config.next_id + 100);
         }
     }
     free(q);
 }
 
 /* Queries an honest node for the details that make a lie plausible. */
-static void ask(struct liar *l, uint32_t node, uint32_t group) {
+static void send_request(struct liar *l, uint32_t node, uint32_t group) {
     struct replica_request req = {.group = group, .replica = 1};
-    struct question *q = malloc(sizeof(*q));
+    struct request *q = malloc(sizeof(*q));
     struct buf b;
     if (!q) {
         exit(2);
     }
-    *q = (struct question){l, node, group};
+    *q = (struct request){l, node, group};
     buf_init(&b, BODY_MAX);
     replica_request_encode(&req, &b);
-    peers_request(l->station.peers, node, LANE_CONTROL, OP_REPLICA_ASK, &b, ASK_MS, answered, q);
+    peers_request(l->station.peers, node, LANE_CONTROL, OP_REPLICA_QUERY, &b, REQUEST_MS, on_response, q);
     buf_release(&b);
 }
 
-static struct members *everybody_gone(const struct liar *l) {
+static struct members *all_gone(const struct liar *l) {
     struct members *m = station_alone(l->members, l->self, FORGED_EPOCH);
     if (!m) {
         exit(2);
@@ -135,12 +135,12 @@ static struct members *everybody_gone(const struct liar *l) {
 static void step(struct timer *t) {
     struct liar *l = CONTAINER(t, struct liar, step);
     uint64_t now = clock_now_ms(l->world.clock);
-    bool asks = strcmp(l->kind, "remove") == 0 || strcmp(l->kind, "term") == 0;
-    for (size_t i = 0; asks && i < members_count(l->members); i++) {
+    bool is_query = strcmp(l->kind, "remove") == 0 || strcmp(l->kind, "term") == 0;
+    for (size_t i = 0; is_query && i < members_count(l->members); i++) {
         uint32_t node = members_at(l->members, i)->node;
         for (uint32_t group = 0; node != l->self && group < GROUPS_MAX; group++) {
             if (peers_alive(l->station.peers, node)) {
-                ask(l, node, group);
+                send_request(l, node, group);
             }
         }
     }
@@ -161,14 +161,14 @@ static void on_request(void *ctx, struct peers_call *call, enum peer_op op, cons
         peers_reply(call, ERR_BUSY, NULL, 0);
         return;
     }
-    struct members *gone = everybody_gone(l);
+    struct members *gone = all_gone(l);
     struct buf b;
     buf_init(&b, PEER_BODY_MAX);
     members_delta_encode(gone, 6, 3, 0, &b);
     peers_reply(call, b.error, b.bytes, b.error ? 0 : b.size);
     buf_release(&b);
     members_free(gone);
-    l->told++;
+    l->reported++;
 }
 
 static bool on_make_ping(void *ctx, struct peer_ping *out) {
@@ -211,15 +211,15 @@ static bool begin(struct liar *l) {
         .identity = &l->identity,
         .events = {.request = on_request, .make_ping = on_make_ping},
     };
-    const struct incarnation_claim claim = {.life = {.number = FORGED_LIFE + (uint64_t)clock_wall_ms(l->world.clock)},
-                                            .flags = INCARNATION_CLEAN};
+    const struct incarnation_claim claim = {
+        .life = {.number = FORGED_INCARNATION + (uint64_t)clock_wall_ms(l->world.clock)}, .flags = INCARNATION_CLEAN};
     if (station_open(&l->station, &params) != 0 ||
         station_listen(&l->station, l->world.net, members_find(l->members, l->self)->addr) != 0) {
         return false;
     }
     peers_set_claim(l->station.peers, &claim);
     peers_set_swarm(l->station.peers, l->swarm, l->self);
-    peers_set_members(l->station.peers, strcmp(l->kind, "farewell") == 0 ? everybody_gone(l) : l->members);
+    peers_set_members(l->station.peers, strcmp(l->kind, "farewell") == 0 ? all_gone(l) : l->members);
     l->step.fire = step;
     timer_start(&l->station.timers, &l->step, clock_now_ms(l->world.clock) + STEP_MS);
     return true;
@@ -245,8 +245,8 @@ int main(int argc, char **argv) {
         return 2;
     }
     uv_world_run(&l.world);
-    l.told += strcmp(l.kind, "farewell") == 0 ? l.station.accepted : 0;
-    printf("%lu lies\n", l.told);
+    l.reported += strcmp(l.kind, "farewell") == 0 ? l.station.accepted : 0;
+    printf("%lu lies\n", l.reported);
     fflush(stdout);
-    _exit(l.told > 0 ? 0 : 1); /* skips the leak check: the system frees the rest */
+    _exit(l.reported > 0 ? 0 : 1); /* skips the leak check: the system frees the rest */
 }

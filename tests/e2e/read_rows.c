@@ -61,9 +61,9 @@ struct stopped_node {
     struct row_kinds replayed[TABLE_COUNT];
 };
 
-static void require(bool holds, const char *what) {
+static void require(bool holds, const char *description) {
     if (!holds) {
-        fprintf(stderr, "read_rows: %s\n", what);
+        fprintf(stderr, "read_rows: %s\n", description);
         exit(1);
     }
 }
@@ -308,22 +308,22 @@ static void copy_identity_rows(struct txn *t, struct txn *copy) {
     }
 }
 
-static void copy_life_rows(struct txn *t, struct txn *copy) {
-    struct life life;
+static void copy_incarnation_rows(struct txn *t, struct txn *copy) {
+    struct incarnation incarnation;
     uint8_t home[DISK_FINGERPRINT_SIZE];
-    uint64_t promises = 0;
+    uint64_t votes = 0;
     if (has_local(t, "life")) {
-        require(incarnation_get(t, &life) == 0 && incarnation_put(copy, &life) == 0, "the life row fails");
-        printf("life: number %" PRIu64 " nonce %" PRIu64 "\n", life.number, life.nonce);
+        require(incarnation_get(t, &incarnation) == 0 && incarnation_put(copy, &incarnation) == 0,
+                "the life row fails");
+        printf("life: number %" PRIu64 " nonce %" PRIu64 "\n", incarnation.number, incarnation.nonce);
     }
     if (has_local(t, "home")) {
         require(home_get(t, home, NULL) == 0 && home_put(copy, home) == 0, "the home row fails");
         printf("home: %016" PRIx64 "\n", get_u64(home));
     }
     if (has_local(t, "promises")) {
-        require(record_number_get(t, &promises) == 0 && record_number_put(copy, promises) == 0,
-                "the promises row fails");
-        printf("promises: %" PRIu64 "\n", promises);
+        require(record_number_get(t, &votes) == 0 && record_number_put(copy, votes) == 0, "the promises row fails");
+        printf("promises: %" PRIu64 "\n", votes);
     }
     struct slice key = {0}, value;
     for (int rc = txn_seek(t, TABLE_LOCAL, key, &key, &value); rc == 0;
@@ -363,15 +363,15 @@ static void copy_member_rows(struct txn *t, struct txn *copy) {
     require(peer_addresses_load(t, &r) == 0 && peer_addresses_put(copy, &r) == 0, "the a rows fail");
     for (size_t i = 0; i < members_count(r.members); i++) {
         const struct member *m = members_at(r.members, i);
-        const struct whereabouts *w = peer_addresses_loaded(&r, m->node);
+        const struct address_list *w = peer_addresses_loaded(&r, m->node);
         require(table_put_rows(copy, r.table_epoch, m, 1) == 0, "an m row cannot be written");
         printf("m %" PRIu32 ": id %016" PRIx64 " state %d capacity %" PRIu64 " allowed %" PRIu64 " changed %" PRIu64
                " of %" PRIu64 " addr %s zone %s name '%s'\n",
                m->node, get_u64(m->id), (int)m->state, m->capacity, m->allowed, m->changed, r.table_epoch, m->addr,
                m->zone, m->name);
         if (w) {
-            printf("a %" PRIu32 ": life %" PRIu64 " count %" PRIu64 " signed '%s' first '%s'\n", m->node, w->told.life,
-                   w->told.count, w->told.addr, w->addrs[0]);
+            printf("a %" PRIu32 ": life %" PRIu64 " count %" PRIu64 " signed '%s' first '%s'\n", m->node,
+                   w->announced.life, w->announced.count, w->announced.addr, w->addrs[0]);
         }
     }
     copy_endorsement_rows(t, copy, &r);
@@ -394,7 +394,7 @@ static void copy_scrub_row(struct txn *t, struct txn *copy) {
     buf_release(&b);
     printf("scrub: began %" PRIu64 " ended %" PRIu64 " rate %" PRIu64 " running %d asked %d stage %s rows %" PRIu64
            " chunks %" PRIu64 " found %" PRIu64 " last rows %" PRIu64 " last chunks %" PRIu64 "\n",
-           row.last_began_ms, row.info.ended_ms, row.info.rate, row.info.running, row.asked,
+           row.last_began_ms, row.info.ended_ms, row.info.rate, row.info.running, row.requested,
            row.place.stage < SCRUB_STAGES ? scrub_table_name(row.place.stage) : "end", row.info.rows, row.info.chunks,
            row.info.found, row.info.last_rows, row.info.last_chunks);
 }
@@ -402,7 +402,7 @@ static void copy_scrub_row(struct txn *t, struct txn *copy) {
 static void check_local(struct txn *t, const char *store) {
     struct txn *copy = open_memory();
     copy_identity_rows(t, copy);
-    copy_life_rows(t, copy);
+    copy_incarnation_rows(t, copy);
     if (has_local(t, "epoch")) {
         copy_member_rows(t, copy);
     }

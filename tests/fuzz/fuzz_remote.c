@@ -47,7 +47,7 @@ static const uint8_t swarm[SWARM_ID_SIZE] = {9};
 uint64_t clock_now_ms(const struct clock *c) { return 1000; }
 void random_fill(struct random *r, void *out, size_t size) { memset(out, 7, size); }
 void net_set_owner(struct net_conn *c, const struct net_handler *handler, void *owner) { c->handler = handler; c->owner = owner; }
-int net_extend(struct net_conn *c, size_t size, uint8_t **ret_room) { *ret_room = buf_extend(&c->sent, size); return c->sent.error; }
+int net_extend(struct net_conn *c, size_t size, uint8_t **ret_buffer) { *ret_buffer = buf_extend(&c->sent, size); return c->sent.error; }
 size_t net_unsent(const struct net_conn *c) { return 0; }
 void net_pause(struct net_conn *c) {}
 void net_resume(struct net_conn *c) {}
@@ -103,8 +103,8 @@ static void respond(struct roster *r, const struct identity *known) {
 
 /* ---- the attacker ----------------------------------------------------------------------------------------------- */
 
-static int attacker_room(void *ctx, size_t size, uint8_t **ret_room) {
-    *ret_room = buf_extend(ctx, size);
+static int attacker_reserve(void *ctx, size_t size, uint8_t **ret_buffer) {
+    *ret_buffer = buf_extend(ctx, size);
     return ((struct buf *)ctx)->error;
 }
 
@@ -151,18 +151,18 @@ static void attack(struct remote_server *server, struct net_conn *net, const str
     uint8_t first[REMOTE_FIRST_SIZE], key[KNOCK_KEY_SIZE];
     struct buf out;
     buf_init(&out, SIZE_MAX);
-    CHECK(session_start(session, attacker_room, &out) == 0);
+    CHECK(session_start(session, attacker_reserve, &out) == 0);
     overlay(&out, data + 2, target == FIRST_MESSAGE ? size - 2 : 0);
     memcpy(first + KNOCK_SIZE, out.bytes, SESSION_FIRST_SIZE);
     buf_drop_front(&out, SESSION_FIRST_SIZE);
     knock_key(prologue.bytes, sizeof(prologue.bytes), node->dh_public, key);
     knock_make(key, first + KNOCK_SIZE, SESSION_FIRST_SIZE, first);
     CHECK(remote_server_take(server, net, first));
-    const struct session_callbacks callbacks = {.room = attacker_room, .plain = attacker_plain, .ctx = &out};
+    const struct session_callbacks callbacks = {.reserve = attacker_reserve, .plain = attacker_plain, .ctx = &out};
     if (target != FIRST_MESSAGE) {
         CHECK(session_receive(session, net->sent.bytes, net->sent.size, &callbacks) == 0);
         overlay(&out, data + 2, target == LAST_MESSAGE ? size - 2 : 0);
-        CHECK(session_send(session, data + 2, target == PLAINTEXT ? size - 2 : 0, attacker_room, &out) == 0);
+        CHECK(session_send(session, data + 2, target == PLAINTEXT ? size - 2 : 0, attacker_reserve, &out) == 0);
     }
     for (size_t at = 0, step = 1 + (size_t)data[1]; at < out.size && !net->closed; at += step) {
         net->handler->received(net->owner, net, out.bytes + at, out.size - at < step ? out.size - at : step);

@@ -38,10 +38,10 @@ struct input {
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-static int on_network(void *ctx, size_t size, uint8_t **ret_room) {
+static int on_network(void *ctx, size_t size, uint8_t **ret_buffer) {
     struct end *e = ctx;
     CHECK(size <= WIRE_MAX - e->wire_size);
-    *ret_room = e->wire + e->wire_size;
+    *ret_buffer = e->wire + e->wire_size;
     e->wire_size += size;
     return 0;
 }
@@ -71,7 +71,7 @@ static void end_init(struct end *e, bool initiator, bool aesgcm) {
 }
 
 static int feed(struct end *to, struct input in) {
-    const struct session_callbacks callbacks = {.room = on_network, .plain = on_plain, .ctx = to};
+    const struct session_callbacks callbacks = {.reserve = on_network, .plain = on_plain, .ctx = to};
     int rc = 0;
     while (rc == 0 && in.size > 0) {
         size_t piece = in.size < in.step ? in.size : in.step;

@@ -19,7 +19,7 @@ struct fixture {
     int failure;         /* the status of the last one */
     uint32_t done;       /* completed operations */
     uint32_t ran;        /* lazy writes reported as run */
-    uint32_t told;       /* operations reported in either way, each counted once */
+    uint32_t reported;   /* operations reported in either way, each counted once */
     atomic_bool reading; /* a view is being read */
 };
 
@@ -28,12 +28,12 @@ struct probe {
     struct fixture *f;
     uint32_t number; /* its key */
     size_t size;     /* of the value to write */
-    int answer;      /* the result of `run` */
+    int response;    /* the result of `run` */
     bool lazy, ran;
     int status;
-    uint32_t told;  /* operations reported before this one */
-    uint32_t order; /* operations completed before this one */
-    uint32_t found; /* rows counted by a read */
+    uint32_t reported; /* operations reported before this one */
+    uint32_t order;    /* operations completed before this one */
+    uint32_t found;    /* rows counted by a read */
 };
 
 static void on_failed(void *ctx, int status) {
@@ -77,7 +77,7 @@ static int run_write(struct txn *txn, struct disk_op *op) {
     uint8_t key[4];
     CHECK(b->size <= sizeof(bytes));
     int rc = txn_put(txn, TABLE_LOG, number_key(b->number, key), (struct slice){bytes, b->size});
-    return rc ? rc : b->answer;
+    return rc ? rc : b->response;
 }
 
 /*
@@ -95,7 +95,7 @@ static int run_count(struct txn *txn, struct disk_op *op) {
         rc = txn_next(txn, TABLE_LOG, key, &key, NULL);
     }
     CHECK(rc == ERR_NOT_FOUND);
-    return b->answer;
+    return b->response;
 }
 
 /* Also checks that only one operation at a time reads the view. */
@@ -118,14 +118,14 @@ static int run_check_latest(struct txn *txn, struct disk_op *op) {
     int rc = b->found == UINT32_MAX ? 0 : txn_get(txn, TABLE_LOG, number_key(b->found, before), NULL);
     CHECK(rc == 0);
     CHECK(txn_seek(txn, TABLE_LOG, number_key(b->number, after), &key, NULL) == ERR_NOT_FOUND);
-    return b->answer;
+    return b->response;
 }
 
 static int run_work(struct txn *txn, struct disk_op *op) {
     struct probe *b = (struct probe *)op;
     CHECK(!txn);
     b->found = b->number * 2;
-    return b->answer;
+    return b->response;
 }
 
 static void on_ran(struct disk_op *op) {
@@ -134,7 +134,7 @@ static void on_ran(struct disk_op *op) {
     assert_true(b->lazy && !b->ran);
     assert_int_equal(b->status, NOT_DONE);
     b->ran = true;
-    b->told = b->f->told++;
+    b->reported = b->f->reported++;
     b->f->ran++;
 }
 
@@ -145,7 +145,7 @@ static void on_done(struct disk_op *op, int status) {
     assert_int_equal(b->ran, b->lazy);
     b->status = status;
     b->order = b->f->done++;
-    b->told = b->lazy ? b->told : b->f->told++;
+    b->reported = b->lazy ? b->reported : b->f->reported++;
 }
 
 static struct probe *probes_new(struct fixture *f, size_t count, int (*run)(struct txn *txn, struct disk_op *op)) {
@@ -231,7 +231,7 @@ static void writes_are_done_once_and_in_the_order_of_the_calls(void **state) {
 }
 
 /* Submits a random mix of plain writes, lazy writes and reads of the latest state. */
-static void ask_mixed(struct fixture *f, enum disk_env env, struct probe *b, uint32_t seed) {
+static void request_mixed(struct fixture *f, enum disk_env env, struct probe *b, uint32_t seed) {
     uint32_t last = UINT32_MAX;
     for (uint32_t i = 0; i < OPS; i++) {
         seed = seed * 1664525 + 1013904223;
@@ -239,7 +239,7 @@ static void ask_mixed(struct fixture *f, enum disk_env env, struct probe *b, uin
         if (draw < 60) {
             b[i].op.run = run_check_latest;
             b[i].found = last;
-            b[i].answer = draw < 20 ? ERR_NOT_FOUND : 0; /* a failed read does not affect other operations */
+            b[i].response = draw < 20 ? ERR_NOT_FOUND : 0; /* a failed read does not affect other operations */
             read_latest(f, env, &b[i]);
         } else if (draw < 70) {
             write_plain(f, env, &b[i]);
@@ -258,12 +258,12 @@ static void what_is_told_comes_in_the_order_of_the_calls(void **state) {
     struct fixture *f = *state;
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         struct probe *b = probes_new(f, OPS, run_write);
-        f->done = f->told = 0;
-        ask_mixed(f, env, b, env);
+        f->done = f->reported = 0;
+        request_mixed(f, env, b, env);
         wait_done(f, OPS);
         for (uint32_t i = 0; i < OPS; i++) {
-            assert_int_equal(b[i].told, i);
-            assert_int_equal(b[i].status, b[i].answer);
+            assert_int_equal(b[i].reported, i);
+            assert_int_equal(b[i].status, b[i].response);
         }
         free(b);
     }
@@ -344,7 +344,7 @@ static void work_and_reads_report_their_status_and_harm_nobody(void **state) {
     struct fixture *f = *state;
     struct probe *b = probes_new(f, 200, run_work);
     for (uint32_t i = 0; i < 200; i++) {
-        b[i].answer = i % 2 ? ERR_CORRUPT : 0;
+        b[i].response = i % 2 ? ERR_CORRUPT : 0;
         if (i >= 100) {
             b[i].op.run = run_count;
             read_committed(f, i % 3, &b[i]);
@@ -421,7 +421,7 @@ static void fail_one(struct fixture *f, bool lazy_ones, bool lazy_failing) {
     f->failures = 0;
     for (uint32_t i = 0; i < 100; i++) {
         b[i].number = found + i;
-        b[i].answer = i == 50 ? ERR_CORRUPT : 0;
+        b[i].response = i == 50 ? ERR_CORRUPT : 0;
         if (i == 50 ? lazy_failing : lazy_ones) {
             write_lazy(f, DISK_META, &b[i]);
         } else {

@@ -157,8 +157,8 @@ static void a_port_in_use_is_refused(void **state) {
 
 static void where_nobody_listens_a_connection_is_closed_and_never_connected(void **state) {
     struct fixture *f = *state;
-    struct end *near = end_dial(f->all, f->w->net, f->w->nobody_addr);
-    assert_string_equal(net_peer_name(near->conn), f->w->nobody_addr);
+    struct end *near = end_dial(f->all, f->w->net, f->w->unused_addr);
+    assert_string_equal(net_peer_name(near->conn), f->w->unused_addr);
     end_send(near, 100);
     WORLD_WAIT(f->w, near->closes == 1);
     assert_int_equal(near->connected + near->drains, 0);
@@ -177,11 +177,11 @@ static void there_are_no_more_connections_than_may_be(void **state) {
     struct net_conn *c = NULL;
     uint32_t count = 0;
     for (uint32_t i = 0; i < f->w->conns_max; i++) {
-        assert_int_equal(net_connect(f->w->net, f->w->nobody_addr, &c), 0);
+        assert_int_equal(net_connect(f->w->net, f->w->unused_addr, &c), 0);
         net_set_owner(c, &handler, &count);
     }
     c = NULL;
-    assert_int_equal(net_connect(f->w->net, f->w->nobody_addr, &c), ERR_BUSY);
+    assert_int_equal(net_connect(f->w->net, f->w->unused_addr, &c), ERR_BUSY);
     assert_null(c);
     WORLD_WAIT(f->w, count == f->w->conns_max);
     listen_peer(f, STAY_QUIET);

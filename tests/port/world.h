@@ -31,7 +31,7 @@ struct world {
     struct net *net;
     struct disk *disk;
     char peer_addr[64];   /* a listen address with any free port */
-    char nobody_addr[64]; /* an address without a listener */
+    char unused_addr[64]; /* an address without a listener */
     char local_addr[96];  /* a listen address for local clients */
     uint32_t conns_max;   /* limit of simultaneous connections */
     bool turning;         /* still set if a test failed inside a callback; such a world cannot be freed */

@@ -34,7 +34,7 @@ struct world *world_new(void) {
     const struct sim_options options = {.seed = ++seed, .hosts = 1, .capacity_bytes = WORLD_CAPACITY};
     const struct sim_program program = {.boot = boot, .dead = dead, .ctx = p};
     (void)snprintf(p->pub.peer_addr, sizeof(p->pub.peer_addr), "node1:0");
-    (void)snprintf(p->pub.nobody_addr, sizeof(p->pub.nobody_addr), "node1:9");
+    (void)snprintf(p->pub.unused_addr, sizeof(p->pub.unused_addr), "node1:9");
     (void)snprintf(p->pub.local_addr, sizeof(p->pub.local_addr), "socket");
     p->pub.conns_max = NET_CONNS_MAX;
     p->sim = sim_new(&options, &program);

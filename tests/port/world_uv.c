@@ -22,8 +22,8 @@ struct place {
     uint64_t limit_ms;
     char directory[SCRATCH_SIZE];
     bool disk_open;
-    int nobody; /* a socket that holds the port without listening */
-    int user;   /* -1: none */
+    int placeholder; /* a socket that holds the port without listening */
+    int user;        /* -1: none */
 };
 
 const int world_rounds = 1;
@@ -48,7 +48,7 @@ static void disk_close(struct place *p) {
     WORLD_WAIT(&p->pub, !p->disk_open);
 }
 
-static int bind_nobody(char *out, size_t size) {
+static int bind_placeholder(char *out, size_t size) {
     struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t sa_size = sizeof(sa);
     int fd = socket(AF_INET, SOCK_STREAM, 0);
@@ -68,7 +68,7 @@ struct world *world_new(void) {
     p->limit_ms = uv_hrtime() / 1000000 + LIMIT_MS;
     p->user = -1;
     scratch_make(p->directory);
-    p->nobody = bind_nobody(p->pub.nobody_addr, sizeof(p->pub.nobody_addr));
+    p->placeholder = bind_placeholder(p->pub.unused_addr, sizeof(p->pub.unused_addr));
     (void)snprintf(p->pub.peer_addr, sizeof(p->pub.peer_addr), "127.0.0.1:0");
     (void)snprintf(p->pub.local_addr, sizeof(p->pub.local_addr), "%s/socket", p->directory);
     p->pub.conns_max = CONNS_MAX;
@@ -88,7 +88,7 @@ void world_free(struct world *w) {
     uv_close((uv_handle_t *)&p->tick, NULL);
     uv_world_release(&p->uv);
     world_user_close(w);
-    close(p->nobody);
+    close(p->placeholder);
     scratch_remove(p->directory);
     free(p);
 }

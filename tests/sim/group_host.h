@@ -25,10 +25,10 @@
 #define LEADER 2 /* the host that sends the requests */
 #define BITS 0
 #define ARC 1 /* the only group that is not the root */
-#define ANSWERS_MAX 8
+#define RESPONSES_MAX 8
 #define BODY_MAX 65536
 
-struct answer {
+struct response {
     struct fixture *fixture;
     bool here;
     int status;
@@ -40,25 +40,25 @@ struct group_host {
     struct fixture *fixture;
     struct sim_ports ports;
     struct timers timers;
-    struct damage damage;
+    struct corruption_counts corruption;
     struct metrics metrics;
     struct identity identity;
     struct peers *peers;
     struct groups *groups;
     bool started;
     int removed;
-    int asks;        /* queries whether a replica is still a member */
-    const int *says; /* host 2's responses to successive proposals */
-    int says_count;
-    bool gone;   /* host 2 reports every queried replica as removed */
-    bool agrees; /* host 2 plays replica 2, which votes for replica 1 and acknowledges everything */
-    bool lacks;  /* that replica reports a corrupt state */
-    struct pupil {
+    int requests;        /* queries whether a replica is still a member */
+    const int *statuses; /* host 2's responses to successive proposals */
+    int status_count;
+    bool gone;          /* host 2 reports every queried replica as removed */
+    bool agrees;        /* host 2 plays replica 2, which votes for replica 1 and acknowledges everything */
+    bool missing_state; /* that replica reports a corrupt state */
+    struct learner {
         bool here;               /* host 2 plays an empty replica 2 */
-        int silent_at;           /* this snapshot piece, counted from 1, gets no response */
+        int drop_at;             /* this snapshot piece, counted from 1, gets no response */
         int pieces;              /* pieces received */
         uint32_t first, highest; /* piece numbers: the first after the unanswered one, and the highest */
-    } pupil;
+    } learner;
 };
 
 struct fixture {
@@ -66,9 +66,9 @@ struct fixture {
     struct members *members;
     uint8_t swarm[32];
     struct group_host hosts[HOSTS + 1];
-    struct answer answers[ANSWERS_MAX];
-    int asked;
-    struct answer local;
+    struct response responses[RESPONSES_MAX];
+    int requested;
+    struct response local;
     uint32_t piece_bytes, log_bytes_max, logs_bytes_max;
     struct placement *placement;
 };
@@ -76,7 +76,7 @@ struct fixture {
 /* ---- an empty replica -------------------------------------------------------------------------------------------- */
 
 /* Rejects every append. */
-static inline void pupil_hears(struct group_host *h, const uint8_t *frame, size_t size) {
+static inline void learner_receives(struct group_host *h, const uint8_t *frame, size_t size) {
     struct raft_batch_reader *reader;
     struct raft_message *m;
     uint32_t group;
@@ -98,29 +98,31 @@ static inline void pupil_hears(struct group_host *h, const uint8_t *frame, size_
 /* ---- a replica that accepts everything --------------------------------------------------------------------------- */
 
 static inline bool agrees_to(const struct raft_message *m, struct raft_message *out) {
-    static const enum raft_message_kind answers[RAFT_MESSAGE_KINDS] = {[RAFT_PREVOTE] = RAFT_PREVOTE_REPLY,
-                                                                       [RAFT_VOTE] = RAFT_VOTE_REPLY,
-                                                                       [RAFT_APPEND] = RAFT_APPEND_REPLY,
-                                                                       [RAFT_HEARTBEAT] = RAFT_HEARTBEAT_REPLY};
-    *out = (struct raft_message){.kind = answers[m->kind], .from = 2, .to = 1, .term = m->term, .context = m->context};
+    static const enum raft_message_kind responses[RAFT_MESSAGE_KINDS] = {[RAFT_PREVOTE] = RAFT_PREVOTE_REPLY,
+                                                                         [RAFT_VOTE] = RAFT_VOTE_REPLY,
+                                                                         [RAFT_APPEND] = RAFT_APPEND_REPLY,
+                                                                         [RAFT_HEARTBEAT] = RAFT_HEARTBEAT_REPLY};
+    *out =
+        (struct raft_message){.kind = responses[m->kind], .from = 2, .to = 1, .term = m->term, .context = m->context};
     out->commit = m->commit;
     out->index = m->kind == RAFT_APPEND ? m->index + m->entry_count : 0;
-    return answers[m->kind] != RAFT_PREVOTE;
+    return responses[m->kind] != RAFT_PREVOTE;
 }
 
-static inline void agreeing_hears(struct group_host *h, const uint8_t *frame, size_t size) {
+static inline void agreeing_receives(struct group_host *h, const uint8_t *frame, size_t size) {
     struct raft_batch_reader *reader;
-    struct raft_message *m, answer;
+    struct raft_message *m, response;
     uint32_t group;
     struct buf *out = peers_control(h->peers, 1);
     assert_int_equal(raft_batch_open(frame, size, &reader), 0);
     while (out && raft_batch_next(reader, &group, &m) == 0) {
         struct raft_batch batch;
-        if (agrees_to(m, &answer)) {
-            bool tells = h->lacks && (answer.kind == RAFT_APPEND_REPLY || answer.kind == RAFT_HEARTBEAT_REPLY);
-            answer.lack = tells ? RAFT_CORRUPT : RAFT_INTACT;
+        if (agrees_to(m, &response)) {
+            bool reports =
+                h->missing_state && (response.kind == RAFT_APPEND_REPLY || response.kind == RAFT_HEARTBEAT_REPLY);
+            response.missing = reports ? RAFT_CORRUPT : RAFT_INTACT;
             peer_raft_begin(&batch, out);
-            assert_true(peer_raft_add(&batch, group, &answer));
+            assert_true(peer_raft_add(&batch, group, &response));
             peer_raft_end(&batch);
         }
     }
@@ -128,23 +130,23 @@ static inline void agreeing_hears(struct group_host *h, const uint8_t *frame, si
 }
 
 /* If h->gone, responds with a very new configuration that contains only host 2. */
-static inline void says_gone(const struct group_host *h, struct peers_call *call) {
-    struct replica_answer answer = {.replica = 40, .term = 1, .config = {.index = 1000, .next_id = 50, .count = 1}};
+static inline void reports_gone(const struct group_host *h, struct peers_call *call) {
+    struct replica_response response = {.replica = 40, .term = 1, .config = {.index = 1000, .next_id = 50, .count = 1}};
     struct buf b;
-    answer.config.replicas[0] = (struct raft_replica){.id = 40, .node = LEADER, .flags = RAFT_VOTER};
+    response.config.replicas[0] = (struct raft_replica){.id = 40, .node = LEADER, .flags = RAFT_VOTER};
     if (!h->gone) {
         peers_reply(call, ERR_MOVED, NULL, 0);
         return;
     }
     buf_init(&b, BODY_MAX);
-    replica_answer_encode(&answer, &b);
+    replica_response_encode(&response, &b);
     peers_reply(call, b.error, b.bytes, b.size);
     buf_release(&b);
 }
 
-static inline void pupil_is_asked(struct group_host *h, struct peers_call *call, enum peer_op op, const uint8_t *body,
-                                  size_t size) {
-    struct pupil *pupil = &h->pupil;
+static inline void learner_is_requested(struct group_host *h, struct peers_call *call, enum peer_op op,
+                                        const uint8_t *body, size_t size) {
+    struct learner *learner = &h->learner;
     struct snapshot_piece piece;
     if (op == OP_SNAPSHOT) {
         assert_int_equal(snapshot_piece_decode(body, size, &piece), 0);
@@ -153,10 +155,10 @@ static inline void pupil_is_asked(struct group_host *h, struct peers_call *call,
         peers_reply(call, op == OP_REPLICA_CREATE ? 0 : ERR_BUSY, NULL, 0);
         return;
     }
-    pupil->pieces++;
-    pupil->first = pupil->pieces == pupil->silent_at + 1 ? piece.number : pupil->first;
-    pupil->highest = piece.number > pupil->highest ? piece.number : pupil->highest;
-    if (pupil->pieces != pupil->silent_at) {
+    learner->pieces++;
+    learner->first = learner->pieces == learner->drop_at + 1 ? piece.number : learner->first;
+    learner->highest = piece.number > learner->highest ? piece.number : learner->highest;
+    if (learner->pieces != learner->drop_at) {
         peers_reply(call, 0, NULL, 0);
     }
 }
@@ -173,10 +175,10 @@ static inline void on_raft(void *ctx, uint32_t from, const uint8_t *frame, size_
     struct group_host *h = ctx;
     if (h->groups) {
         groups_raft(h->groups, from, frame, size);
-    } else if (h->pupil.here) {
-        pupil_hears(h, frame, size);
+    } else if (h->learner.here) {
+        learner_receives(h, frame, size);
     } else if (h->agrees) {
-        agreeing_hears(h, frame, size);
+        agreeing_receives(h, frame, size);
     }
 }
 
@@ -189,16 +191,16 @@ static inline void on_routes(void *ctx, uint32_t from, const uint8_t *frame, siz
 
 static inline void on_request(void *ctx, struct peers_call *call, enum peer_op op, const uint8_t *body, size_t size) {
     struct group_host *h = ctx;
-    h->asks += op == OP_REPLICA_ASK;
+    h->requests += op == OP_REPLICA_QUERY;
     if (h->groups && h->started) {
         groups_request(h->groups, call, op, body, size);
-    } else if (op == OP_REPLICA_ASK) {
-        says_gone(h, call);
-    } else if (h->pupil.here) {
-        pupil_is_asked(h, call, op, body, size);
-    } else if (op == OP_PROPOSE && h->says_count > 0) {
-        h->says_count--;
-        peers_reply(call, *h->says++, NULL, 0);
+    } else if (op == OP_REPLICA_QUERY) {
+        reports_gone(h, call);
+    } else if (h->learner.here) {
+        learner_is_requested(h, call, op, body, size);
+    } else if (op == OP_PROPOSE && h->status_count > 0) {
+        h->status_count--;
+        peers_reply(call, *h->statuses++, NULL, 0);
     } else {
         peers_reply(call, ERR_BUSY, NULL, 0);
     }
@@ -217,7 +219,7 @@ static inline void on_noted(void *ctx, uint32_t node) {
     }
 }
 
-static inline void on_doubted(void *ctx, uint32_t node, const struct peer_life *why) {
+static inline void on_doubted(void *ctx, uint32_t node, const struct peer_incarnation *why) {
     (void)ctx;
     fail_msg("node %u doubts a life: %d", (unsigned)node, (int)why->verdict);
 }
@@ -227,11 +229,11 @@ static inline void on_located(void *ctx, uint32_t node) {
     (void)node;
 }
 
-static inline void on_reborn(void *ctx, uint32_t node, const struct life *life) {
-    peers_incarnation_durable(((struct group_host *)ctx)->peers, node, life);
+static inline void on_restarted(void *ctx, uint32_t node, const struct incarnation *incarnation) {
+    peers_incarnation_durable(((struct group_host *)ctx)->peers, node, incarnation);
 }
 
-static inline void on_lacks(void *ctx, uint32_t from, const uint8_t *frame, size_t size) {
+static inline void on_peer_missing_chunks(void *ctx, uint32_t from, const uint8_t *frame, size_t size) {
     struct group_host *h = ctx;
     if (h->groups) {
         groups_receive_missing(h->groups, from, frame, size);
@@ -252,10 +254,10 @@ static inline void on_alive(void *ctx, uint32_t node) {
     }
 }
 
-static inline void on_suspected(void *ctx, uint32_t node, uint64_t heard_ms) {
+static inline void on_suspected(void *ctx, uint32_t node, uint64_t contact_ms) {
     struct group_host *h = ctx;
     if (h->groups) {
-        groups_peer_suspected(h->groups, node, heard_ms);
+        groups_peer_suspected(h->groups, node, contact_ms);
     }
 }
 
@@ -303,7 +305,7 @@ static inline void hook_leader(void *ctx, uint32_t group, bool leading) {
     (void)leading;
 }
 
-static inline bool hook_lacking(void *ctx, uint32_t group) {
+static inline bool hook_missing(void *ctx, uint32_t group) {
     (void)ctx;
     (void)group;
     return false;
@@ -320,9 +322,9 @@ static inline void hook_root_changed(void *ctx) {
     (void)ctx;
 }
 
-static inline void hook_failed(void *ctx, int status, const char *what) {
+static inline void hook_failed(void *ctx, int status, const char *description) {
     (void)ctx;
-    fail_msg("%s: %s", what, err_text(status));
+    fail_msg("%s: %s", description, err_text(status));
 }
 
 static inline void hook_retired(void *ctx, uint32_t group, uint64_t replica) {
@@ -346,7 +348,7 @@ static inline void boot_peers(struct group_host *h) {
                                          .raft = on_raft,
                                          .routes = on_routes,
                                          .led = on_led,
-                                         .lacks = on_lacks,
+                                         .on_missing_chunks = on_peer_missing_chunks,
                                          .request = on_request,
                                          .opened = on_node,
                                          .lost = on_node,
@@ -354,7 +356,7 @@ static inline void boot_peers(struct group_host *h) {
                                          .suspected = on_suspected,
                                          .noted = on_noted,
                                          .doubted = on_doubted,
-                                         .reborn = on_reborn,
+                                         .restarted = on_restarted,
                                          .located = on_located,
                                          .make_ping = on_make_ping,
                                          .ctx = h}};
@@ -368,13 +370,13 @@ static inline void boot_peers(struct group_host *h) {
 }
 
 static inline void boot_groups(struct group_host *h) {
-    corruption_init(&h->damage, NULL);
+    corruption_init(&h->corruption, NULL);
     struct groups_params gp = {.clock = h->ports.clock,
                                .random = h->ports.random,
                                .timers = &h->timers,
                                .disk = h->ports.disk,
                                .peers = h->peers,
-                               .damage = &h->damage,
+                               .corruption = &h->corruption,
                                .metrics = &h->metrics,
                                .tuning = {.timing = {.heartbeat_ms = 150,
                                                      .election_min_ms = 500,
@@ -393,7 +395,7 @@ static inline void boot_groups(struct group_host *h) {
                                          .removed = hook_removed,
                                          .leader = hook_leader,
                                          .complete = hook_complete,
-                                         .lacking = hook_lacking,
+                                         .missing_chunks = hook_missing,
                                          .root_changed = hook_root_changed,
                                          .failed = hook_failed,
                                          .retired = hook_retired,
@@ -500,8 +502,8 @@ static inline int teardown(void **state) {
 
 /* ---- requests of the leader -------------------------------------------------------------------------------------- */
 
-static inline void on_answer(void *ctx, int status, const uint8_t *body, size_t size) {
-    struct answer *a = ctx;
+static inline void on_response(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct response *a = ctx;
     assert_false(a->here);
     assert_true(size <= sizeof(a->body));
     a->here = true;
@@ -513,35 +515,35 @@ static inline void on_answer(void *ctx, int status, const uint8_t *body, size_t 
 }
 
 /* Requests that are sent in one loop iteration arrive in one iteration, in order. */
-static inline struct answer *ask(struct fixture *f, enum peer_op op, const struct buf *body) {
-    struct answer *a = &f->answers[f->asked++ % ANSWERS_MAX];
-    *a = (struct answer){.fixture = f};
-    peers_request(f->hosts[LEADER].peers, 1, LANE_CONTROL, op, body, 10000, on_answer, a);
+static inline struct response *send_request(struct fixture *f, enum peer_op op, const struct buf *body) {
+    struct response *a = &f->responses[f->requested++ % RESPONSES_MAX];
+    *a = (struct response){.fixture = f};
+    peers_request(f->hosts[LEADER].peers, 1, LANE_CONTROL, op, body, 10000, on_response, a);
     return a;
 }
 
-static inline struct answer *ask_replica(struct fixture *f, enum peer_op op, uint64_t id, uint64_t index) {
+static inline struct response *request_replica(struct fixture *f, enum peer_op op, uint64_t id, uint64_t index) {
     struct replica_request req = {.group = ARC, .replica = id, .index = index};
     struct buf b;
     buf_init(&b, BODY_MAX);
     replica_request_encode(&req, &b);
-    struct answer *a = ask(f, op, &b);
+    struct response *a = send_request(f, op, &b);
     buf_release(&b);
     return a;
 }
 
-static inline void expect(struct fixture *f, const struct answer *a, int status) {
+static inline void expect(struct fixture *f, const struct response *a, int status) {
     run_ms(f, 500);
     assert_true(a->here);
     assert_int_equal(a->status, status);
 }
 
 static inline void expect_create(struct fixture *f, uint64_t id, int status) {
-    expect(f, ask_replica(f, OP_REPLICA_CREATE, id, 1), status);
+    expect(f, request_replica(f, OP_REPLICA_CREATE, id, 1), status);
 }
 
 static inline void expect_remove(struct fixture *f, uint64_t id, int status) {
-    expect(f, ask_replica(f, OP_REPLICA_REMOVE, id, 100), status);
+    expect(f, request_replica(f, OP_REPLICA_REMOVE, id, 100), status);
 }
 
 static inline uint64_t replica_here(struct fixture *f) {

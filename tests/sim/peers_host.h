@@ -28,19 +28,19 @@
 #define LARGE 100000 /* bytes of a response that needs the bulk lane */
 
 /* The behaviour of host RAW on a connection. */
-enum manner { SILENT, GARBAGE, AS_MEMBER, AS_GUEST, HALFWAY, UNINVITED /* knocks for the wrong key */ };
+enum behaviour { MUTE, GARBAGE, AS_MEMBER, AS_JOINER, HALFWAY, UNINVITED /* knocks for the wrong key */ };
 
 struct raw {
     struct fixture *fixture;
-    enum manner manner;
+    enum behaviour behaviour;
     struct identity *identity;
     struct net_conn *conn; /* NULL: never dialled, or closed */
     struct session *session;
-    uint8_t *knock; /* the space for the knock, while the first message is written */
-    size_t heard;   /* bytes received */
+    uint8_t *knock;  /* the space for the knock, while the first message is written */
+    size_t received; /* bytes received */
     struct frame_reader frames;
-    int replies, farewells, status;
-    struct peer_life life; /* the incarnation that the node reported to it */
+    int replies, removal_notices, status;
+    struct peer_incarnation life; /* the incarnation that the node reported to it */
     uint64_t closed_us;
 };
 
@@ -51,22 +51,22 @@ struct peer_host {
     struct log log;
     struct sim_ports ports;
     struct identity identity;
-    int requests, opened, lost, logs, farewells;
-    uint64_t farewell_epoch;
+    int requests, opened, lost, logs, removal_notices;
+    uint64_t removal_notice_epoch;
     struct incarnation_claim claim; /* number 0 is the first incarnation */
-    int noted, doubted, reborn;
-    struct peer_life why; /* of the last doubt */
-    bool forgetful;       /* never reports an incarnation as durable */
-    int alive, suspected; /* callbacks of each kind, for any peer */
-    uint64_t heard_ms;    /* as reported by the last suspected failure */
-    uint64_t lapsed_us;
+    int noted, doubted, restarted;
+    struct peer_incarnation why; /* of the last doubt */
+    bool forgetful;              /* never reports an incarnation as durable */
+    int alive, suspected;        /* callbacks of each kind, for any peer */
+    uint64_t contact_ms;         /* as reported by the last suspected failure */
+    uint64_t suspected_us;
     bool unfit;
     int pings; /* pings sent */
     uint64_t incarnation;
     uint32_t from;
     bool hold; /* do not respond */
     struct peers_call *held;
-    size_t answer_size;
+    size_t response_size;
 };
 
 struct fixture {
@@ -74,12 +74,12 @@ struct fixture {
     struct members *members;
     uint8_t swarm[32];
     struct peer_host hosts[HOSTS + 1];
-    struct identity stranger;
+    struct identity outsider;
     unsigned aes; /* bit n: the processor of host n has AES instructions */
     struct raw raws[CONNS_MAX];
     uint8_t bytes[LARGE];
-    int answers, status;
-    size_t answer_size;
+    int responses, status;
+    size_t response_size;
 };
 
 static inline bool has_aes(const struct fixture *f, uint32_t host) {
@@ -98,7 +98,7 @@ static inline void on_request(void *ctx, struct peers_call *call, enum peer_op o
     if (h->hold) {
         h->held = call;
     } else {
-        peers_reply(call, 0, h->fixture->bytes, h->answer_size);
+        peers_reply(call, 0, h->fixture->bytes, h->response_size);
     }
 }
 
@@ -117,29 +117,29 @@ static inline void on_alive(void *ctx, uint32_t node) {
     ((struct peer_host *)ctx)->alive++;
 }
 
-static inline void on_suspected(void *ctx, uint32_t node, uint64_t heard_ms) {
+static inline void on_suspected(void *ctx, uint32_t node, uint64_t contact_ms) {
     struct peer_host *h = ctx;
     (void)node;
     h->suspected++;
-    h->heard_ms = heard_ms;
-    h->lapsed_us = sim_now_us(h->fixture->sim);
+    h->contact_ms = contact_ms;
+    h->suspected_us = sim_now_us(h->fixture->sim);
 }
 
 static inline void on_event(void *ctx, const struct log_event *e) {
-    ((struct peer_host *)ctx)->logs += e->kind == LOG_STRANGER;
+    ((struct peer_host *)ctx)->logs += e->kind == LOG_UNAUTHENTICATED;
 }
 
 static inline uint64_t log_now_ms(void *ctx) {
     return clock_now_ms(((struct peer_host *)ctx)->ports.clock);
 }
 
-static inline void on_farewell(void *ctx, uint32_t from, uint64_t epoch, const struct member *row) {
+static inline void on_removal_notice(void *ctx, uint32_t from, uint64_t epoch, const struct member *row) {
     (void)from;
     struct peer_host *h = ctx;
     assert_int_equal(row->state, MEMBER_GONE);
     assert_memory_equal(row->id, h->identity.public_key, sizeof(row->id));
-    h->farewells++;
-    h->farewell_epoch = epoch;
+    h->removal_notices++;
+    h->removal_notice_epoch = epoch;
 }
 
 static inline void on_noted(void *ctx, uint32_t node) {
@@ -148,18 +148,18 @@ static inline void on_noted(void *ctx, uint32_t node) {
     h->noted++;
 }
 
-static inline void on_doubted(void *ctx, uint32_t node, const struct peer_life *why) {
+static inline void on_doubted(void *ctx, uint32_t node, const struct peer_incarnation *why) {
     struct peer_host *h = ctx;
     (void)node;
     h->doubted++;
     h->why = *why;
 }
 
-static inline void on_reborn(void *ctx, uint32_t node, const struct life *life) {
+static inline void on_restarted(void *ctx, uint32_t node, const struct incarnation *incarnation) {
     struct peer_host *h = ctx;
-    h->reborn++;
+    h->restarted++;
     if (!h->forgetful) {
-        peers_incarnation_durable(h->station.peers, node, life);
+        peers_incarnation_durable(h->station.peers, node, incarnation);
     }
 }
 
@@ -185,8 +185,8 @@ static inline void boot_peers(struct peer_host *h) {
                                          .suspected = on_suspected,
                                          .noted = on_noted,
                                          .doubted = on_doubted,
-                                         .reborn = on_reborn,
-                                         .farewell = on_farewell,
+                                         .restarted = on_restarted,
+                                         .removal_notice = on_removal_notice,
                                          .make_ping = on_make_ping}};
     assert_int_equal(station_open(&h->station, &pp), 0);
     if (h->claim.life.number == 0) {
@@ -199,12 +199,12 @@ static inline void boot_peers(struct peer_host *h) {
 /* ---- a host that sends arbitrary bytes --------------------------------------------------------------------------- */
 
 /* Reserves space for the knock before the first message. */
-static inline int raw_room(void *ctx, size_t size, uint8_t **ret_room) {
+static inline int raw_reserve(void *ctx, size_t size, uint8_t **ret_buffer) {
     struct raw *r = ctx;
     size_t before = !r->knock ? KNOCK_SIZE : 0;
-    int rc = net_extend(r->conn, before + size, ret_room);
-    r->knock = !r->knock ? *ret_room : r->knock;
-    *ret_room += before;
+    int rc = net_extend(r->conn, before + size, ret_buffer);
+    r->knock = !r->knock ? *ret_buffer : r->knock;
+    *ret_buffer += before;
     return rc;
 }
 
@@ -213,12 +213,12 @@ static inline int raw_frame(void *ctx, const uint8_t *frame, size_t size) {
     struct peer_reply reply;
     enum peer_kind kind;
     assert_int_equal(peer_kind_of(frame, size, &kind), 0);
-    if (kind == PEER_FAREWELL) {
-        r->farewells++;
+    if (kind == PEER_REMOVAL_NOTICE) {
+        r->removal_notices++;
         return 0;
     }
-    if (kind == PEER_LIFE) {
-        return peer_life_decode(frame, size, &r->life);
+    if (kind == PEER_INCARNATION) {
+        return peer_incarnation_decode(frame, size, &r->life);
     }
     assert_int_equal(peer_reply_decode(frame, size, &reply), 0);
     r->replies++;
@@ -238,9 +238,9 @@ static inline void raw_accepted(void *ctx, struct net_conn *c) {
 }
 
 static inline void raw_handshake(struct raw *r) {
-    struct hello hello = {.role = r->manner == AS_MEMBER ? HELLO_MEMBER : HELLO_JOINING,
+    struct hello hello = {.role = r->behaviour == AS_MEMBER ? HELLO_MEMBER : HELLO_JOINING,
                           .lane = LANE_CONTROL,
-                          .claim = {.life = {.number = r->manner == AS_MEMBER}}};
+                          .claim = {.life = {.number = r->behaviour == AS_MEMBER}}};
     uint8_t prologue[sizeof(WIRE_PROTOCOL) - 1 + 32];
     struct buf b;
     memcpy(prologue, WIRE_PROTOCOL, sizeof(WIRE_PROTOCOL) - 1);
@@ -257,29 +257,29 @@ static inline void raw_handshake(struct raw *r) {
                                 .hello = b.bytes,
                                 .hello_size = b.size};
     assert_int_equal(session_new(&sp, &r->session), 0);
-    assert_int_equal(session_start(r->session, raw_room, r), 0);
+    assert_int_equal(session_start(r->session, raw_reserve, r), 0);
     buf_release(&b);
     uint8_t key[KNOCK_KEY_SIZE];
-    const struct identity *called = r->manner == UNINVITED ? &r->fixture->stranger : &r->fixture->hosts[1].identity;
+    const struct identity *called = r->behaviour == UNINVITED ? &r->fixture->outsider : &r->fixture->hosts[1].identity;
     knock_key(prologue, sizeof(prologue), called->dh_public, key);
     knock_make(key, r->knock + KNOCK_SIZE, SESSION_FIRST_SIZE, r->knock);
 }
 
 static inline void raw_connected(void *owner, struct net_conn *c) {
     struct raw *r = owner;
-    if (r->manner == GARBAGE) {
+    if (r->behaviour == GARBAGE) {
         assert_int_equal(net_send(c, r->fixture->bytes, 4096), 0);
-    } else if (r->manner != SILENT) {
+    } else if (r->behaviour != MUTE) {
         raw_handshake(r);
     }
 }
 
 static inline void raw_received(void *owner, struct net_conn *c, const uint8_t *bytes, size_t size) {
     struct raw *r = owner;
-    const struct session_callbacks cb = {.room = raw_room, .plain = raw_plain, .ctx = r};
+    const struct session_callbacks cb = {.reserve = raw_reserve, .plain = raw_plain, .ctx = r};
     (void)c;
-    r->heard += size;
-    if (r->session && r->manner != HALFWAY) {
+    r->received += size;
+    if (r->session && r->behaviour != HALFWAY) {
         assert_int_equal(session_receive(r->session, bytes, size, &cb), 0);
     }
 }
@@ -295,28 +295,28 @@ static inline void raw_closed(void *owner, struct net_conn *c, int status) {
 static const struct net_handler raw_handler = {
     .connected = raw_connected, .received = raw_received, .closed = raw_closed};
 
-static inline struct raw *raw_dial(struct fixture *f, int slot, enum manner manner, struct identity *identity) {
+static inline struct raw *raw_dial(struct fixture *f, int slot, enum behaviour behaviour, struct identity *identity) {
     struct raw *r = &f->raws[slot];
-    *r = (struct raw){.fixture = f, .manner = manner, .identity = identity};
+    *r = (struct raw){.fixture = f, .behaviour = behaviour, .identity = identity};
     frame_reader_init(&r->frames, FRAME_MAX);
     assert_int_equal(net_connect(f->hosts[RAW].ports.net, sim_host_addr(sim_host(f->sim, 1)), &r->conn), 0);
     net_set_owner(r->conn, &raw_handler, r);
     return r;
 }
 
-static inline void raw_say(struct raw *r, struct buf *b) {
+static inline void raw_send(struct raw *r, struct buf *b) {
     assert_int_equal(b->error, 0);
     assert_int_equal(session_state(r->session), SESSION_OPEN);
-    assert_int_equal(session_send(r->session, b->bytes, b->size, raw_room, r), 0);
+    assert_int_equal(session_send(r->session, b->bytes, b->size, raw_reserve, r), 0);
     buf_release(b);
 }
 
-static inline void raw_ask(struct raw *r, uint64_t id, enum peer_op op, size_t body_size) {
+static inline void raw_request(struct raw *r, uint64_t id, enum peer_op op, size_t body_size) {
     struct peer_request req = {.id = id, .op = op, .body = r->fixture->bytes, .body_size = body_size};
     struct buf b;
     buf_init(&b, FRAME_MAX + 4);
     peer_request_frame(&req, &b);
-    raw_say(r, &b);
+    raw_send(r, &b);
 }
 
 /* ---- the world --------------------------------------------------------------------------------------------------- */
@@ -378,7 +378,7 @@ static inline struct fixture *fixture_new(unsigned aes) {
     f->sim = sim_new(&options, &program);
     memset(f->swarm, 0x77, sizeof(f->swarm));
     memset(f->bytes, 0xc3, sizeof(f->bytes));
-    make_identity(&f->stranger, 99);
+    make_identity(&f->outsider, 99);
     assert_int_equal(members_new(&f->members), 0);
     for (uint32_t i = 1; i <= HOSTS; i++) {
         f->hosts[i].fixture = f;
@@ -421,35 +421,35 @@ static inline struct fixture *two_members(void **state) {
     return f;
 }
 
-static inline void on_answer(void *ctx, int status, const uint8_t *body, size_t size) {
+static inline void on_response(void *ctx, int status, const uint8_t *body, size_t size) {
     struct fixture *f = ctx;
-    f->answers++;
+    f->responses++;
     f->status = status;
-    f->answer_size = size;
+    f->response_size = size;
     if (size > 0) {
         assert_memory_equal(body, f->bytes, size);
     }
 }
 
-static inline void ask(struct fixture *f, uint32_t node, enum lane lane, uint64_t timeout_ms) {
+static inline void send_request(struct fixture *f, uint32_t node, enum lane lane, uint64_t timeout_ms) {
     struct buf body;
     buf_init(&body, PEER_BODY_MAX);
     buf_append(&body, "question", 8);
-    peers_request(f->hosts[1].station.peers, node, lane, OP_MEMBERS, &body, timeout_ms, on_answer, f);
-    assert_int_equal(f->answers, 0); /* never from inside the call */
+    peers_request(f->hosts[1].station.peers, node, lane, OP_MEMBERS, &body, timeout_ms, on_response, f);
+    assert_int_equal(f->responses, 0); /* never from inside the call */
     buf_release(&body);
 }
 
-static inline void assert_answered(struct fixture *f, int status) {
-    assert_int_equal(f->answers, 1);
+static inline void assert_responded(struct fixture *f, int status) {
+    assert_int_equal(f->responses, 1);
     assert_int_equal(f->status, status);
-    f->answers = 0;
+    f->responses = 0;
 }
 
-static inline void crowd(struct fixture *f, enum manner manner) {
+static inline void crowd(struct fixture *f, enum behaviour behaviour) {
     int open = 0;
     for (int i = 0; i < CONNS_MAX; i++) {
-        raw_dial(f, i, manner, &f->stranger);
+        raw_dial(f, i, behaviour, &f->outsider);
         run_ms(f, 10);
     }
     run_ms(f, 500);
@@ -477,7 +477,7 @@ static inline void prove(void *ctx, const uint8_t handshake[32], struct join_req
 
 static inline void join(struct fixture *f, const uint8_t *swarm, const struct identity *inviter) {
     peers_join(f->hosts[2].station.peers, swarm, sim_host_addr(sim_host(f->sim, 1)), inviter->public_key, prove, 3000,
-               on_answer, f);
+               on_response, f);
     run_ms(f, 4000);
 }
 

@@ -27,28 +27,28 @@
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-struct asked {
-    struct user_result answer;
-    bool answered;
+struct requested {
+    struct user_result response;
+    bool responded;
 };
 
-static inline void on_answer(void *ctx, const struct user_result *result) {
-    struct asked *a = ctx;
-    a->answer = *result;
-    a->answered = true;
+static inline void on_response(void *ctx, const struct user_result *result) {
+    struct requested *a = ctx;
+    a->response = *result;
+    a->responded = true;
 }
 
 /* Returns the response whatever its status. It is valid until the next request. */
-static inline const struct user_result *ask(struct swarm *w, uint32_t number, struct user_request *q) {
-    static struct asked a;
+static inline const struct user_result *send_and_wait(struct swarm *w, uint32_t number, struct user_request *q) {
+    static struct requested a;
     q->timeout_us = CALL_US;
-    a.answered = false;
-    user_call(sim_host(w->sim, number), q, on_answer, &a);
-    while (!a.answered) {
+    a.responded = false;
+    user_call(sim_host(w->sim, number), q, on_response, &a);
+    while (!a.responded) {
         sim_step(w->sim, sim_now_us(w->sim) + CALL_US);
     }
-    assert_false(a.answer.broken);
-    return &a.answer;
+    assert_false(a.response.broken);
+    return &a.response;
 }
 
 static inline void name_file(struct user_request *q, uint64_t number) {
@@ -73,7 +73,7 @@ static inline void start(struct swarm *w, uint32_t number) {
 
 static inline void join(struct swarm *w, uint32_t number) {
     struct user_request q = {.kind = USER_INVITE, .uses = 1};
-    const struct user_result *r = ask(w, 1, &q);
+    const struct user_result *r = send_and_wait(w, 1, &q);
     assert_int_equal(r->status, 0);
     assert_int_equal(ticket_decode(r->ticket, strlen(r->ticket), &swarm_node(w, number)->ticket), 0);
     start(w, number);
@@ -181,7 +181,7 @@ static inline void expect_all_stored(struct load *l, uint32_t through) {
             struct user_request q = {.kind = USER_GET};
             name_file(&q, file);
             if (l->list[i].stored[f]) {
-                const struct user_result *r = ask(l->swarm, through, &q);
+                const struct user_result *r = send_and_wait(l->swarm, through, &q);
                 assert_int_equal(r->status, 0);
                 assert_true(r->content == content_identity(file, load_size(l, file)));
                 stored++;

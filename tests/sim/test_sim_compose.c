@@ -23,7 +23,7 @@ static void found_one(struct swarm *w) {
 static void put(struct swarm *w, const char *name, uint64_t content, uint64_t size) {
     struct user_request q = {.kind = USER_PUT, .content = content, .size = size};
     (void)snprintf(q.name, sizeof(q.name), "%s", name);
-    assert_int_equal(ask(w, 1, &q)->status, 0);
+    assert_int_equal(send_and_wait(w, 1, &q)->status, 0);
 }
 
 static struct user_request request_often(const char *name, const char *part) {
@@ -37,37 +37,37 @@ static struct user_request request_often(const char *name, const char *part) {
 
 static void compose_often(struct swarm *w, const char *name, const char *part) {
     struct user_request q = request_often(name, part);
-    assert_int_equal(ask(w, 1, &q)->status, 0);
+    assert_int_equal(send_and_wait(w, 1, &q)->status, 0);
 }
 
 /* ---- invalid names ----------------------------------------------------------------------------------------------- */
 
-struct question {
+struct request {
     struct sim_client *client;
     struct buf bytes;
-    bool answered;
+    bool responded;
 };
 
-static void send_question(void *ctx) {
-    struct question *q = ctx;
+static void send_request(void *ctx) {
+    struct request *q = ctx;
     assert_int_equal(sim_client_send(q->client, q->bytes.bytes, q->bytes.size), 0);
 }
 
-static void note_answer(void *ctx, const uint8_t *bytes, size_t size) {
+static void note_response(void *ctx, const uint8_t *bytes, size_t size) {
     (void)bytes;
-    ((struct question *)ctx)->answered = size > 0;
+    ((struct request *)ctx)->responded = size > 0;
 }
 
 static void forget_client(void *ctx, int status) {
     (void)status;
-    ((struct question *)ctx)->client = NULL;
+    ((struct request *)ctx)->client = NULL;
 }
 
 /* A request with a stream gets an empty one. */
-static void expect_answer(struct swarm *w, const struct client_message *m) {
-    struct question q = {.answered = false};
+static void expect_response(struct swarm *w, const struct client_message *m) {
+    struct request q = {.responded = false};
     const struct sim_client_events events = {
-        .connected = send_question, .received = note_answer, .closed = forget_client, .ctx = &q};
+        .connected = send_request, .received = note_response, .closed = forget_client, .ctx = &q};
     buf_init(&q.bytes, FRAME_MAX);
     client_encode(m, &q.bytes);
     if (q.bytes.error == ERR_TOO_LARGE) {
@@ -79,10 +79,10 @@ static void expect_answer(struct swarm *w, const struct client_message *m) {
     }
     assert_int_equal(q.bytes.error, 0);
     q.client = sim_client_open(swarm_node(w, 1)->host, &events);
-    while (!q.answered && q.client) {
+    while (!q.responded && q.client) {
         sim_step(w->sim, sim_now_us(w->sim) + CALL_US);
     }
-    assert_true(q.answered);
+    assert_true(q.responded);
     sim_client_close(q.client);
     while (q.client) {
         sim_step(w->sim, sim_now_us(w->sim) + CALL_US);
@@ -91,9 +91,9 @@ static void expect_answer(struct swarm *w, const struct client_message *m) {
 }
 
 /* Sends the request with `text` in each of its text fields in turn, and in all of them. */
-static uint32_t ask_with(struct swarm *w, enum client_kind kind, const char *text) {
+static uint32_t request_with(struct swarm *w, enum client_kind kind, const char *text) {
     const struct schema *s = client_schema(kind);
-    uint32_t asked = 0;
+    uint32_t requested = 0;
     for (unsigned place = 0; place <= s->count; place++) {
         struct client_message m = {.kind = kind};
         uint32_t texts = 0;
@@ -107,18 +107,18 @@ static uint32_t ask_with(struct swarm *w, enum client_kind kind, const char *tex
             }
         }
         if (texts > 0) {
-            expect_answer(w, &m);
-            asked++;
+            expect_response(w, &m);
+            requested++;
         }
     }
-    return asked;
+    return requested;
 }
 
 static void no_question_about_no_name_ends_a_node(void **state) {
     static char long_key[NAME_KEY_MAX + 2], long_bucket[NAME_BUCKET_MAX + 4];
     const char *const texts[] = {"", "/", "/x", "x/", "X/x", "-/x", "x\ny", "x/\x7f", "x//", long_key, long_bucket};
     struct swarm w;
-    uint32_t asked = 0;
+    uint32_t requested = 0;
     (void)state;
     memset(long_key, 'k', sizeof(long_key) - 1);
     memset(long_bucket, 'b', sizeof(long_bucket) - 1);
@@ -126,10 +126,10 @@ static void no_question_about_no_name_ends_a_node(void **state) {
     found_one(&w);
     for (enum client_kind kind = 0; kind < CLIENT_KINDS; kind++) {
         for (size_t i = 0; client_response_kind(kind) != CLIENT_NOTHING && i < sizeof(texts) / sizeof(texts[0]); i++) {
-            asked += ask_with(&w, kind, texts[i]);
+            requested += request_with(&w, kind, texts[i]);
         }
     }
-    assert_true(asked > 200);
+    assert_true(requested > 200);
     end(&w);
 }
 
@@ -150,27 +150,27 @@ static void a_large_file_moves_on_a_full_disk(void **state) {
     sim_disk_fill(swarm_node(&w, 1)->host, NO_CHUNKS);
     w.low_on_disk = true;
     struct user_request q = {.kind = USER_PUT, .name = "other", .content = 2, .size = INLINE_MAX + 1};
-    assert_int_equal(ask(&w, 1, &q)->status, ERR_NO_SPACE);
+    assert_int_equal(send_and_wait(&w, 1, &q)->status, ERR_NO_SPACE);
     q = (struct user_request){.kind = USER_MOVE, .name = "old", .after = "new"};
-    assert_int_equal(ask(&w, 1, &q)->status, 0);
+    assert_int_equal(send_and_wait(&w, 1, &q)->status, 0);
     q = (struct user_request){.kind = USER_STAT, .name = "new"};
-    assert_int_equal(ask(&w, 1, &q)->size, (uint64_t)OFTEN * OFTEN * (INLINE_MAX + 1));
+    assert_int_equal(send_and_wait(&w, 1, &q)->size, (uint64_t)OFTEN * OFTEN * (INLINE_MAX + 1));
     end(&w);
 }
 
 /* ---- concurrency ------------------------------------------------------------------------------------------------- */
 
-static void begin_to_ask(struct swarm *w, uint32_t through, struct user_request q, struct asked *a) {
+static void begin_requests(struct swarm *w, uint32_t through, struct user_request q, struct requested *a) {
     q.timeout_us = LONG_US;
-    a->answered = false;
-    user_call(swarm_node(w, through)->host, &q, on_answer, a);
+    a->responded = false;
+    user_call(swarm_node(w, through)->host, &q, on_response, a);
 }
 
 /* One of two concurrent appends may have to be retried, but neither fails on a condition that its client never gave. */
 static void who_appends_at_the_same_time_is_told_to_try_again(void **state) {
     const struct swarm_options options = {.seed = 1, .nodes = 3, .bits = 2, .replicas = 3, .capacity = CAPACITY};
     const struct user_request append = {.kind = USER_COMPOSE, .name = "log", .after = "log\nx"};
-    static struct asked a[2];
+    static struct requested a[2];
     struct swarm w;
     uint32_t again = 0;
     (void)state;
@@ -178,14 +178,14 @@ static void who_appends_at_the_same_time_is_told_to_try_again(void **state) {
     put(&w, "log", 1, SMALL_SIZE);
     put(&w, "x", 2, SMALL_SIZE);
     for (uint64_t round = 0; round < ROUNDS; round++) {
-        begin_to_ask(&w, 1, append, &a[0]);
+        begin_requests(&w, 1, append, &a[0]);
         run_ms(&w, round / 2);
-        begin_to_ask(&w, 2, append, &a[1]);
-        while (!a[0].answered || !a[1].answered) {
+        begin_requests(&w, 2, append, &a[1]);
+        while (!a[0].responded || !a[1].responded) {
             run_ms(&w, 1);
         }
         for (int i = 0; i < 2; i++) {
-            const struct user_result *r = &a[i].answer;
+            const struct user_result *r = &a[i].response;
             assert_true(r->status == 0 || (r->status == ERR_STALE && strstr(r->message, "log: the file was replaced")));
             again += r->status != 0;
         }
@@ -204,36 +204,36 @@ static void appending_costs_little_whatever_is_there(void **state) {
     put(&w, "p", 2, INLINE_MAX + 1);
     compose_often(&w, "mixed", "x\np\n");
     uint64_t before = node_metrics(swarm_node(&w, 1)->node)->raft_committed_entries;
-    assert_int_equal(ask(&w, 1, &q)->status, 0);
+    assert_int_equal(send_and_wait(&w, 1, &q)->status, 0);
     assert_in_range(node_metrics(swarm_node(&w, 1)->node)->raft_committed_entries - before, 1, APPENDING_COSTS);
     end(&w);
 }
 
 /* The small parts that compositions read are not sent anywhere, so no flow control limits their memory. */
 static void many_compositions_keep_little(void **state) {
-    static struct asked a[CROWD];
+    static struct requested a[CROWD];
     char name[USER_NAME_SIZE];
     struct swarm w;
     uint64_t most = 0;
-    uint32_t answered = 0;
+    uint32_t responded = 0;
     (void)state;
     found_one(&w);
     put(&w, "p", 1, INLINE_MAX);
     for (uint32_t i = 0; i < CROWD; i++) {
         (void)snprintf(name, sizeof(name), "all %u", (unsigned)i);
-        begin_to_ask(&w, 1, request_often(name, "p\n"), &a[i]);
+        begin_requests(&w, 1, request_often(name, "p\n"), &a[i]);
     }
-    while (answered < CROWD) {
+    while (responded < CROWD) {
         run_ms(&w, 1);
         uint64_t bytes = node_metrics(swarm_node(&w, 1)->node)->clients_bytes;
         most = bytes > most ? bytes : most;
-        answered = 0;
+        responded = 0;
         for (uint32_t i = 0; i < CROWD; i++) {
-            answered += a[i].answered;
+            responded += a[i].responded;
         }
     }
     for (uint32_t i = 0; i < CROWD; i++) {
-        assert_int_equal(a[i].answer.status, 0);
+        assert_int_equal(a[i].response.status, 0);
     }
     assert_in_range(most, CHUNK_PLAIN_MAX, CROWD_KEEPS);
     end(&w);

@@ -17,13 +17,13 @@ static void found_one(struct swarm *w) {
 static void put(struct swarm *w, uint64_t number, uint64_t size) {
     struct user_request q = {.kind = USER_PUT, .content = number, .size = size};
     name_file(&q, number);
-    assert_int_equal(ask(w, 1, &q)->status, 0);
+    assert_int_equal(send_and_wait(w, 1, &q)->status, 0);
 }
 
 static const struct user_result *get(struct swarm *w, uint64_t number) {
     struct user_request q = {.kind = USER_GET};
     name_file(&q, number);
-    return ask(w, 1, &q);
+    return send_and_wait(w, 1, &q);
 }
 
 /* Changes a byte or a chunk, and keeps the file's digest. */

@@ -20,7 +20,7 @@ struct fixture;
 
 struct read_op {
     struct disk_op op;
-    struct digest asked, found;
+    struct digest requested, found;
     int status;
 };
 
@@ -65,7 +65,7 @@ static int run_read(struct txn *t, struct disk_op *op) {
     struct read_op *r = (struct read_op *)op;
     static uint8_t bytes[CHUNK_STORED_MAX];
     size_t size;
-    int rc = chunk_get(t, &r->asked, bytes, sizeof(bytes), &size);
+    int rc = chunk_get(t, &r->requested, bytes, sizeof(bytes), &size);
     if (rc == 0) {
         digest_of(bytes, size, &r->found);
     }
@@ -79,14 +79,14 @@ static void on_read(struct disk_op *op, int status) {
 static void read_often(struct fixture *f) {
     for (int i = 0; i < READS; i++) {
         struct read_op *r = &f->reads[i];
-        *r = (struct read_op){.op = {.run = run_read, .done = on_read}, .asked = f->digests[i % 2], .status = -1};
+        *r = (struct read_op){.op = {.run = run_read, .done = on_read}, .requested = f->digests[i % 2], .status = -1};
         disk_read(f->ports.disk, DISK_CHUNKS, &r->op);
     }
     sim_run_until(f->sim, sim_now_us(f->sim) + SIM_SECOND);
 }
 
 struct wrong {
-    uint32_t told; /* detected by the store */
+    uint32_t reported; /* detected by the store */
     uint32_t unnoticed;
 };
 
@@ -95,11 +95,11 @@ static struct wrong count_wrong(struct fixture *f) {
     for (int i = 0; i < READS; i++) {
         const struct read_op *r = &f->reads[i];
         if (r->status == ERR_CORRUPT) {
-            wrong.told++;
+            wrong.reported++;
             continue;
         }
         assert_int_equal(r->status, 0);
-        if (!digest_equal(&r->asked, &r->found)) {
+        if (!digest_equal(&r->requested, &r->found)) {
             assert_true(digest_equal(&r->found, &f->digests[(i + 1) % 2]));
             wrong.unnoticed++;
         }
@@ -109,7 +109,7 @@ static struct wrong count_wrong(struct fixture *f) {
 
 static void expect_none_wrong(struct fixture *f) {
     struct wrong wrong = count_wrong(f);
-    assert_int_equal(wrong.told, 0);
+    assert_int_equal(wrong.reported, 0);
     assert_int_equal(wrong.unnoticed, 0);
 }
 
@@ -124,7 +124,7 @@ static void some_reads_find_another_chunk(void **state) {
     sim_disk_misread(f.host, 300000);
     read_often(&f);
     struct wrong wrong = count_wrong(&f);
-    assert_in_range(wrong.told, READS / 10, READS / 5);
+    assert_in_range(wrong.reported, READS / 10, READS / 5);
     assert_in_range(wrong.unnoticed, READS / 10, READS / 5);
     sim_disk_repair(f.host);
     read_often(&f);

@@ -20,7 +20,7 @@
 struct world {
     struct stage stage;
     struct run_result result;
-    struct user_result answer;
+    struct user_result response;
     uint32_t name;
 };
 
@@ -36,12 +36,12 @@ static struct world *begin(void) {
     swarm_init(&w->stage.swarm, &options);
     history_init(&w->stage.history, w->stage.swarm.sim);
     workload_init(&w->stage.load, &w->stage.swarm, &w->stage.history);
-    assert_true(stage_form_swarm(&w->stage, &w->answer) && stage_wait_healthy(&w->stage, &w->answer));
+    assert_true(stage_form_swarm(&w->stage, &w->response) && stage_wait_healthy(&w->stage, &w->response));
     w->name = history_add_name(&w->stage.history, q.name);
     size_t op = history_call(&w->stage.history, w->name, &q);
-    assert_true(stage_request(&w->stage, 1, &q, &w->answer));
-    assert_int_equal(w->answer.status, 0);
-    history_return(&w->stage.history, w->name, op, &w->answer);
+    assert_true(stage_request(&w->stage, 1, &q, &w->response));
+    assert_int_equal(w->response.status, 0);
+    history_return(&w->stage.history, w->name, op, &w->response);
     history_acknowledge(&w->stage.history, w->name, op);
     durability_acknowledged(&w->stage.load.durability_checker, w->name, q.content, q.size);
     assert_true(stage_wait_audit(&w->stage));

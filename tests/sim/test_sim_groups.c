@@ -44,7 +44,7 @@ static void a_replica_that_awaits_its_snapshot_makes_place_for_any_other(void **
     expect_create(f, 1u << 30, 0);
     expect_create(f, 5, 0);
     assert_int_equal(replica_here(f), 5);
-    struct answer *removal = ask_replica(f, OP_REPLICA_REMOVE, 5, 100);
+    struct response *removal = request_replica(f, OP_REPLICA_REMOVE, 5, 100);
     run_ms(f, 3000);
     expect(f, removal, 0);
     assert_int_equal(replica_here(f), 0);
@@ -56,8 +56,8 @@ static void a_replica_that_awaits_its_snapshot_makes_place_for_any_other(void **
 static void a_lone_voter_is_removed_by_nobody(void **state) {
     struct fixture *f = world(state, true);
     f->hosts[LEADER].gone = true;
-    struct answer *removal = ask_replica(f, OP_REPLICA_REMOVE, 1, 1000);
-    struct answer *creation = ask_replica(f, OP_REPLICA_CREATE, 7, 1000);
+    struct response *removal = request_replica(f, OP_REPLICA_REMOVE, 1, 1000);
+    struct response *creation = request_replica(f, OP_REPLICA_CREATE, 7, 1000);
     run_ms(f, 3000);
     expect(f, removal, ERR_BUSY);
     expect(f, creation, ERR_BUSY);
@@ -75,9 +75,9 @@ static struct raft_config two(void) {
 }
 
 /* Makes host 1 replica 1 of this configuration. Host 2's vote decides whether it leads. */
-static void be_one_of(struct fixture *f, const struct raft_config *c, enum raft_missing lack) {
+static void be_one_of(struct fixture *f, const struct raft_config *c, enum raft_missing missing) {
     const struct hard_row hard = {.replica = 1, .hard = {.term = 1}, .base_index = 1, .base_term = 1, .config = *c};
-    const struct applied_row applied = {.replica = 1, .index = 1, .term = 1, .config = *c, .lack = lack};
+    const struct applied_row applied = {.replica = 1, .index = 1, .term = 1, .config = *c, .missing = missing};
     struct txn *t;
     sim_host_crash(sim_host(f->sim, 1), SIM_CRASH_PROCESS);
     assert_int_equal(store_begin(sim_host_store(sim_host(f->sim, 1), DISK_META), true, &t), 0);
@@ -107,7 +107,7 @@ static bool is_joint(struct fixture *f) {
 static void a_joint_configuration_does_not_wait_for_a_buried_voter(void **state) {
     struct fixture *f = world(state, false);
     struct raft_config c = two();
-    struct answer *dead;
+    struct response *dead;
     for (uint32_t i = 0; i < 2; i++) {
         c.replicas[i].flags = RAFT_VOTER | RAFT_VOTER_OLD;
     }
@@ -120,7 +120,7 @@ static void a_joint_configuration_does_not_wait_for_a_buried_voter(void **state)
     groups_set_placement(f->hosts[1].groups, f->members, f->placement);
     run_ms(f, 4000);
     assert_true(is_joint(f));
-    dead = ask_replica(f, OP_REPLICA_DEAD, 2, 2);
+    dead = request_replica(f, OP_REPLICA_DEAD, 2, 2);
     expect(f, dead, 0);
     run_ms(f, 4000);
     assert_false(is_joint(f));
@@ -140,7 +140,7 @@ static void a_newer_replica_takes_the_place_of_the_older(void **state) {
 
 static void a_replica_in_a_newer_configuration_is_not_removed(void **state) {
     struct fixture *f = world(state, true);
-    expect(f, ask_replica(f, OP_REPLICA_REMOVE, 1, 1), ERR_STALE);
+    expect(f, request_replica(f, OP_REPLICA_REMOVE, 1, 1), ERR_STALE);
     assert_int_equal(replica_here(f), 1);
 }
 
@@ -148,13 +148,13 @@ static void nothing_is_confirmed_before_it_is_durable(void **state) {
     struct fixture *f = world(state, false);
     f->hosts[LEADER].gone = true;
     sim_disk_hang(sim_host(f->sim, 1), sim_now_us(f->sim) + 4 * SIM_SECOND);
-    struct answer *first = ask_replica(f, OP_REPLICA_CREATE, 5, 1);
+    struct response *first = request_replica(f, OP_REPLICA_CREATE, 5, 1);
     run_ms(f, 500);
-    struct answer *second = ask_replica(f, OP_REPLICA_CREATE, 5, 1);
+    struct response *second = request_replica(f, OP_REPLICA_CREATE, 5, 1);
     run_ms(f, 500);
-    struct answer *third = ask_replica(f, OP_REPLICA_REMOVE, 5, 100);
+    struct response *third = request_replica(f, OP_REPLICA_REMOVE, 5, 100);
     run_ms(f, 500);
-    struct answer *fourth = ask_replica(f, OP_REPLICA_REMOVE, 5, 100);
+    struct response *fourth = request_replica(f, OP_REPLICA_REMOVE, 5, 100);
     run_ms(f, 500);
     assert_false(first->here || second->here || third->here || fourth->here);
     run_ms(f, 3000);
@@ -168,15 +168,15 @@ static void what_is_no_group_or_no_replica_is_refused(void **state) {
     struct buf b;
     buf_init(&b, BODY_MAX);
     replica_request_encode(&req, &b);
-    expect(f, ask(f, OP_REPLICA_CREATE, &b), ERR_INVALID);
-    expect(f, ask(f, OP_REPLICA_REMOVE, &b), ERR_INVALID);
-    expect(f, ask(f, OP_REPLICA_CHUNKS, &b), ERR_MOVED);
+    expect(f, send_request(f, OP_REPLICA_CREATE, &b), ERR_INVALID);
+    expect(f, send_request(f, OP_REPLICA_REMOVE, &b), ERR_INVALID);
+    expect(f, send_request(f, OP_REPLICA_CHUNKS, &b), ERR_MOVED);
     buf_clear(&b);
     buf_append(&b, "garbage", 7);
-    expect(f, ask(f, OP_REPLICA_CREATE, &b), ERR_PROTOCOL);
-    expect(f, ask(f, OP_PROPOSE, &b), ERR_PROTOCOL);
-    expect(f, ask(f, OP_SNAPSHOT, &b), ERR_PROTOCOL);
-    expect(f, ask_replica(f, OP_REPLICA_CHUNKS, 5, 1), ERR_MOVED);
+    expect(f, send_request(f, OP_REPLICA_CREATE, &b), ERR_PROTOCOL);
+    expect(f, send_request(f, OP_PROPOSE, &b), ERR_PROTOCOL);
+    expect(f, send_request(f, OP_SNAPSHOT, &b), ERR_PROTOCOL);
+    expect(f, request_replica(f, OP_REPLICA_CHUNKS, 5, 1), ERR_MOVED);
     buf_release(&b);
 }
 
@@ -194,12 +194,12 @@ static void a_query_overtaken_by_the_removal_finds_nothing_out(void **state) {
     assert_int_equal(query.error, 0);
     struct group_request req = {.group = ARC, .bytes = query.bytes, .size = query.size};
     group_request_encode(&req, &b);
-    expect(f, ask(f, OP_QUERY, &b), 0);
+    expect(f, send_request(f, OP_QUERY, &b), 0);
     sim_disk_hang_one(sim_host(f->sim, 1), DISK_META, sim_now_us(f->sim) + 300 * SIM_MS);
-    struct answer *overtaken = ask(f, OP_QUERY, &b);
+    struct response *overtaken = send_request(f, OP_QUERY, &b);
     run_ms(f, 100);
     f->hosts[LEADER].gone = true;
-    struct answer *removal = ask_replica(f, OP_REPLICA_REMOVE, 1, 100);
+    struct response *removal = request_replica(f, OP_REPLICA_REMOVE, 1, 100);
     run_ms(f, 100);
     assert_false(overtaken->here);
     assert_int_equal(replica_here(f), 0);
@@ -258,18 +258,18 @@ static void root_piece(struct fixture *f, uint64_t from, uint64_t to, struct buf
     buf_release(&rows);
 }
 
-static struct answer *create_root(struct fixture *f, uint64_t id) {
+static struct response *create_root(struct fixture *f, uint64_t id) {
     struct replica_request req = {.group = GROUPS_ROOT, .replica = id, .index = 1};
     struct buf b;
     buf_init(&b, BODY_MAX);
     replica_request_encode(&req, &b);
-    struct answer *a = ask(f, OP_REPLICA_CREATE, &b);
+    struct response *a = send_request(f, OP_REPLICA_CREATE, &b);
     buf_release(&b);
     return a;
 }
 
 static void on_local(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct answer *a = ctx;
+    struct response *a = ctx;
     struct page_reader page;
     struct swarm_settings settings;
     uint64_t epoch;
@@ -281,7 +281,7 @@ static void on_local(void *ctx, int status, const struct raft_config *config, co
 
 static int root_status(struct fixture *f) {
     const struct query q = {.kind = QUERY_ROOT};
-    f->local = (struct answer){.fixture = f};
+    f->local = (struct response){.fixture = f};
     groups_query_local(f->hosts[1].groups, GROUPS_ROOT, &q, on_local, &f->local);
     run_ms(f, 500);
     assert_true(f->local.here);
@@ -296,7 +296,7 @@ static void a_snapshot_becomes_the_state(void **state) {
     root_piece(f, 1, 5, &b);
     expect(f, create_root(f, 5), 0);
     assert_int_equal(root_status(f), ERR_NOT_FOUND);
-    expect(f, ask(f, OP_SNAPSHOT, &b), 0);
+    expect(f, send_request(f, OP_SNAPSHOT, &b), 0);
     assert_int_equal(root_status(f), 0);
     groups_info(f->hosts[1].groups, GROUPS_ROOT, &info);
     assert_int_equal(info.applied, 10);
@@ -308,7 +308,7 @@ static void a_snapshot_becomes_the_state(void **state) {
     buf_release(&b);
 }
 
-static struct answer *send_piece(struct fixture *f, const struct snapshot_piece *whole, uint32_t number, bool last) {
+static struct response *send_piece(struct fixture *f, const struct snapshot_piece *whole, uint32_t number, bool last) {
     struct snapshot_piece piece = *whole;
     struct buf b;
     buf_init(&b, BODY_MAX);
@@ -316,7 +316,7 @@ static struct answer *send_piece(struct fixture *f, const struct snapshot_piece 
     piece.last = last;
     piece.size = number == 0 ? whole->size : 0;
     snapshot_piece_encode(&piece, &b);
-    struct answer *a = ask(f, OP_SNAPSHOT, &b);
+    struct response *a = send_request(f, OP_SNAPSHOT, &b);
     buf_release(&b);
     return a;
 }
@@ -344,11 +344,11 @@ static void a_piece_that_comes_twice_is_staged_once(void **state) {
 }
 
 static void blind_put_of(const char *name, uint8_t version, struct buf *out);
-static struct answer *space_put_wait(struct fixture *f, const struct buf *put, bool again); /* frees `put` */
+static struct response *space_put_wait(struct fixture *f, const struct buf *put, bool again); /* frees `put` */
 
 static void a_transfer_goes_on_where_its_session_broke(void **state) {
     struct fixture *f = *state;
-    struct pupil *pupil = &f->hosts[LEADER].pupil;
+    struct learner *learner = &f->hosts[LEADER].learner;
     f->piece_bytes = 1; /* one row per piece */
     (void)world(state, true);
     for (uint8_t i = 1; i <= 5; i++) {
@@ -357,19 +357,19 @@ static void a_transfer_goes_on_where_its_session_broke(void **state) {
         blind_put_of(name, i, &put);
         expect(f, space_put_wait(f, &put, false), 0);
     }
-    *pupil = (struct pupil){.here = true, .silent_at = 3};
+    *learner = (struct learner){.here = true, .drop_at = 3};
     assert_int_equal(placement_new(f->members, BITS, 2, &f->placement), 0);
     groups_set_placement(f->hosts[1].groups, f->members, f->placement);
-    for (int i = 0; i < 10000 && pupil->pieces < 3; i++) {
+    for (int i = 0; i < 10000 && learner->pieces < 3; i++) {
         run_ms(f, 1);
     }
-    assert_int_equal(pupil->pieces, 3);
-    assert_int_equal(pupil->highest, 2);
+    assert_int_equal(learner->pieces, 3);
+    assert_int_equal(learner->highest, 2);
     sim_host_crash(sim_host(f->sim, LEADER), SIM_CRASH_PROCESS);
     sim_host_start(sim_host(f->sim, LEADER));
     run_ms(f, 5000);
-    assert_int_equal(pupil->first, 2); /* resumed, not restarted */
-    assert_true(pupil->highest > 2);
+    assert_int_equal(learner->first, 2); /* resumed, not restarted */
+    assert_true(learner->highest > 2);
 }
 
 /* Removing the older replica clears the staging area. That must precede the first piece for the newer one. */
@@ -379,7 +379,7 @@ static void a_replica_created_and_fed_in_one_turn_keeps_its_first_piece(void **s
     buf_init(&b, BODY_MAX);
     root_piece(f, 1, 9, &b);
     expect(f, create_root(f, 5), 0);
-    struct answer *created = create_root(f, 9), *fed = ask(f, OP_SNAPSHOT, &b);
+    struct response *created = create_root(f, 9), *fed = send_request(f, OP_SNAPSHOT, &b);
     expect(f, created, 0);
     expect(f, fed, 0);
     assert_int_equal(root_status(f), 0);
@@ -392,7 +392,7 @@ static void a_snapshot_from_the_replica_itself_is_refused(void **state) {
     buf_init(&b, BODY_MAX);
     root_piece(f, 5, 5, &b);
     expect(f, create_root(f, 5), 0);
-    expect(f, ask(f, OP_SNAPSHOT, &b), ERR_INVALID);
+    expect(f, send_request(f, OP_SNAPSHOT, &b), ERR_INVALID);
     assert_int_equal(root_status(f), ERR_NOT_FOUND);
     buf_release(&b);
 }
@@ -405,7 +405,7 @@ static void damage_to_a_state_that_is_being_replaced_goes_with_it(void **state) 
     buf_init(&b, BODY_MAX);
     root_piece(f, 9, 1, &b);
     sim_disk_slow(sim_host(f->sim, 1), DISK_META, 5000);
-    struct answer *fed = ask(f, OP_SNAPSHOT, &b);
+    struct response *fed = send_request(f, OP_SNAPSHOT, &b);
     for (int i = 0; i < 10000 && !fed->here; i++) {
         run_ms(f, 1);
     }
@@ -417,11 +417,11 @@ static void damage_to_a_state_that_is_being_replaced_goes_with_it(void **state) 
     assert_int_equal(root_status(f), 0);
     groups_info(f->hosts[1].groups, GROUPS_ROOT, &info);
     assert_int_equal(info.applied, 10);
-    expect(f, ask(f, OP_SNAPSHOT, &b), 0); /* a repeated snapshot is accepted */
+    expect(f, send_request(f, OP_SNAPSHOT, &b), 0); /* a repeated snapshot is accepted */
     assert_int_equal(root_status(f), 0);
     restart(f);
     groups_info(f->hosts[1].groups, GROUPS_ROOT, &info);
-    assert_int_equal(info.lack, RAFT_INTACT);
+    assert_int_equal(info.missing, RAFT_INTACT);
     buf_release(&b);
 }
 
@@ -435,20 +435,20 @@ static void a_snapshot_that_a_leader_has_no_use_for_changes_nothing(void **state
     be_one_of(f, &piece.config, RAFT_CORRUPT);
     run_ms(f, 4000);
     groups_info(f->hosts[1].groups, ARC, &info);
-    assert_true(info.lack == RAFT_CORRUPT && !info.leading);
+    assert_true(info.missing == RAFT_CORRUPT && !info.leading);
     buf_init(&b, BODY_MAX);
     snapshot_piece_encode(&piece, &b);
     sim_disk_hang_one(sim_host(f->sim, 1), DISK_META, sim_now_us(f->sim) + 5 * SIM_SECOND);
-    struct answer *fed = ask(f, OP_SNAPSHOT, &b);
+    struct response *fed = send_request(f, OP_SNAPSHOT, &b);
     run_ms(f, 100);
-    f->hosts[LEADER].agrees = f->hosts[LEADER].lacks = true;
+    f->hosts[LEADER].agrees = f->hosts[LEADER].missing_state = true;
     run_ms(f, 4000);
     groups_info(f->hosts[1].groups, ARC, &info);
-    assert_true(info.leading && info.lack == RAFT_CORRUPT && !fed->here);
+    assert_true(info.leading && info.missing == RAFT_CORRUPT && !fed->here);
     run_ms(f, 4000);
     assert_true(fed->here);
     groups_info(f->hosts[1].groups, ARC, &info);
-    assert_true(info.leading && info.lack == RAFT_INTACT);
+    assert_true(info.leading && info.missing == RAFT_INTACT);
     assert_int_not_equal(info.applied, piece.index);
     buf_release(&b);
 }
@@ -473,24 +473,24 @@ static void blind_put(uint8_t version, struct buf *out) {
     blind_put_of("a/b", version, out);
 }
 
-static struct answer *space_put_wait(struct fixture *f, const struct buf *put, bool again) {
+static struct response *space_put_wait(struct fixture *f, const struct buf *put, bool again) {
     struct buf command = *put, b;
     struct group_request req = {.group = ARC, .again = again, .bytes = command.bytes, .size = command.size};
     buf_init(&b, BODY_MAX);
     group_request_encode(&req, &b);
-    struct answer *a = ask(f, OP_PROPOSE, &b);
+    struct response *a = send_request(f, OP_PROPOSE, &b);
     buf_release(&command);
     buf_release(&b);
     return a;
 }
 
-static struct answer *ask_blind_put(struct fixture *f, uint8_t version, bool again) {
+static struct response *request_blind_put(struct fixture *f, uint8_t version, bool again) {
     struct buf command;
     blind_put(version, &command);
     return space_put_wait(f, &command, again);
 }
 
-static void put_result(const struct answer *a, struct command_result *out) {
+static void put_result(const struct response *a, struct command_result *out) {
     struct propose_reply reply;
     assert_true(a->here);
     assert_int_equal(a->status, 0);
@@ -537,10 +537,10 @@ static uint64_t term(struct fixture *f) {
 static void a_put_that_was_replaced_is_not_answered_by_the_commit_of_another(void **state) {
     struct fixture *f = world(state, true);
     uint64_t before = committed(f);
-    expect(f, ask_blind_put(f, 1, false), 0);
+    expect(f, request_blind_put(f, 1, false), 0);
     assert_int_equal(committed(f), before + 1);
     sim_disk_hang(sim_host(f->sim, 1), sim_now_us(f->sim) + 800 * SIM_MS);
-    struct answer *replaced = ask_blind_put(f, 2, false);
+    struct response *replaced = request_blind_put(f, 2, false);
     run_ms(f, 300);
     assert_false(replaced->here);
     assert_int_equal(committed(f), before + 1);
@@ -558,7 +558,7 @@ static void a_put_whose_leader_leads_no_more_may_yet_be_committed(void **state) 
     struct fixture *f = world(state, true);
     uint64_t before = committed(f);
     sim_disk_hang(sim_host(f->sim, 1), sim_now_us(f->sim) + 800 * SIM_MS);
-    struct answer *replaced = ask_blind_put(f, 2, false);
+    struct response *replaced = request_blind_put(f, 2, false);
     run_ms(f, 300);
     assert_false(replaced->here);
     struct raft_entry *e = raft_entry_new(before + 1, term(f) + 1, RAFT_ENTRY_NOOP, NULL, 0);
@@ -567,7 +567,7 @@ static void a_put_whose_leader_leads_no_more_may_yet_be_committed(void **state) 
     assert_int_equal(committed(f), before);
     assert_true(replaced->here);
     assert_int_equal(replaced->status, ERR_TIMEOUT);
-    struct answer *never = ask_blind_put(f, 3, false);
+    struct response *never = request_blind_put(f, 3, false);
     run_ms(f, 100);
     assert_true(never->here);
     assert_int_equal(never->status, ERR_NOT_LEADER);
@@ -579,7 +579,7 @@ static void a_put_answered_at_commit_tells_the_time_that_it_gets(void **state) {
     struct fixture *f = world(state, true);
     struct groups_info info;
     struct buf command, data;
-    struct command_result told, is;
+    struct command_result reported, is;
     blind_put(1, &command);
     buf_init(&data, BODY_MAX);
     put_u64(buf_extend(&data, 8), clock_wall_ms(f->hosts[1].ports.clock) + 3600000);
@@ -595,17 +595,17 @@ static void a_put_answered_at_commit_tells_the_time_that_it_gets(void **state) {
         groups_info(f->hosts[1].groups, ARC, &info);
     }
     assert_true(info.leading && info.applied < e->index);
-    struct answer *a = ask_blind_put(f, 2, false);
+    struct response *a = request_blind_put(f, 2, false);
     for (int i = 0; i < 3000 && !a->here; i++) {
         run_ms(f, 1);
     }
-    put_result(a, &told);
+    put_result(a, &reported);
     sim_disk_slow(sim_host(f->sim, 1), DISK_LOG, 1);
     run_ms(f, 5000);
-    struct answer *b = ask_blind_put(f, 2, true);
+    struct response *b = request_blind_put(f, 2, true);
     run_ms(f, 5000);
     put_result(b, &is);
-    assert_int_equal(told.modified_ms, is.modified_ms);
+    assert_int_equal(reported.modified_ms, is.modified_ms);
     raft_entry_unref(e);
     buf_release(&command);
     buf_release(&data);
@@ -632,7 +632,7 @@ static void a_command_without_a_stamp_is_no_command(void **state) {
 /* ---- calls ------------------------------------------------------------------------------------------------------- */
 
 static void on_called(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct answer *a = ctx;
+    struct response *a = ctx;
     (void)config;
     (void)result;
     (void)size;
@@ -642,17 +642,17 @@ static void on_called(void *ctx, int status, const struct raft_config *config, c
 }
 
 /* Returns the result of host 1's proposal when host 2 gives these responses to its attempts. */
-static int called(struct fixture *f, const int *says, int count) {
+static int called(struct fixture *f, const int *message, int count) {
     struct buf command;
     blind_put(1, &command);
-    f->local = (struct answer){.fixture = f};
-    f->hosts[LEADER].says = says;
-    f->hosts[LEADER].says_count = count;
+    f->local = (struct response){.fixture = f};
+    f->hosts[LEADER].statuses = message;
+    f->hosts[LEADER].status_count = count;
     groups_propose(f->hosts[1].groups, ARC, &command, 20000, on_called, &f->local);
     buf_release(&command);
     run_ms(f, 5000);
     assert_true(f->local.here);
-    assert_int_equal(f->hosts[LEADER].says_count, 0);
+    assert_int_equal(f->hosts[LEADER].status_count, 0);
     return f->local.status;
 }
 
@@ -693,11 +693,11 @@ static void feed_root(struct fixture *f, uint64_t index, uint64_t log_term, stru
 }
 
 static struct raft_status root_log(struct fixture *f) {
-    struct groups_glance glance;
+    struct groups_summary summary;
     struct raft_status st;
-    groups_glance(f->hosts[1].groups, GROUPS_ROOT, &glance);
-    assert_non_null(glance.raft);
-    raft_status(glance.raft, &st);
+    groups_summary(f->hosts[1].groups, GROUPS_ROOT, &summary);
+    assert_non_null(summary.raft);
+    raft_status(summary.raft, &st);
     return st;
 }
 
@@ -713,7 +713,7 @@ static void a_made_up_time_is_not_taken_over(void **state) {
     uint8_t bytes[40];
     buf_init(&b, BODY_MAX);
     root_piece(f, 9, 1, &b);
-    expect(f, ask(f, OP_SNAPSHOT, &b), 0);
+    expect(f, send_request(f, OP_SNAPSHOT, &b), 0);
     run_ms(f, 1000);
     memset(bytes, 0xff, sizeof(bytes));
     struct raft_entry *e = raft_entry_new(11, 3, RAFT_ENTRY_COMMAND, bytes, sizeof(bytes));
@@ -736,7 +736,7 @@ static void hold_many(struct fixture *f, const uint8_t *bytes) {
     buf_init(&b, BODY_MAX);
     root_piece(f, 9, 1, &b);
     sim_disk_slow(sim_host(f->sim, 1), DISK_META, 5000);
-    struct answer *fed = ask(f, OP_SNAPSHOT, &b);
+    struct response *fed = send_request(f, OP_SNAPSHOT, &b);
     for (int i = 0; i < 10000 && !fed->here; i++) {
         run_ms(f, 1);
     }
@@ -772,7 +772,7 @@ static void a_large_batch_with_one_needed_entry_does_not_stay_for_ever(void **st
     buf_init(&b, 2 * LARGE);
     group_request_encode(&req, &b);
     for (int i = 0; i < 200; i++) {
-        struct answer *a = ask(f, OP_PROPOSE, &b);
+        struct response *a = send_request(f, OP_PROPOSE, &b);
         run_ms(f, 300);
         assert_true(a->here && a->status == 0);
     }
@@ -818,7 +818,7 @@ static void a_long_journal_that_is_needed_lies_still(void **state) {
     buf_init(&b, BODY_MAX);
     group_request_encode(&req, &b);
     for (int i = 0; i < 50; i++) {
-        struct answer *a = ask(f, OP_PROPOSE, &b);
+        struct response *a = send_request(f, OP_PROPOSE, &b);
         run_ms(f, 300);
         assert_true(a->here && a->status == 0);
         written += journal_bytes(f, next, &next);
@@ -842,14 +842,14 @@ static void hang_state(struct fixture *f, uint64_t ms) {
 
 /* Replica 9 leads the root group. It appends one entry to host 1's log, and commits all earlier ones. */
 static void feed_next(struct fixture *f, const uint8_t *bytes) {
-    struct groups_glance glance;
+    struct groups_summary summary;
     struct raft_status st = root_log(f);
     const struct raft_config *config;
     uint64_t base, log_term;
-    groups_glance(f->hosts[1].groups, GROUPS_ROOT, &glance);
-    raft_base(glance.raft, &base, &log_term, &config);
+    groups_summary(f->hosts[1].groups, GROUPS_ROOT, &summary);
+    raft_base(summary.raft, &base, &log_term, &config);
     if (st.last > base) {
-        log_term = raft_entry_at(glance.raft, st.last)->term;
+        log_term = raft_entry_at(summary.raft, st.last)->term;
     }
     uint64_t leads_in = st.leader == 9 ? st.term : st.term + 1;
     struct raft_entry *e = raft_entry_new(st.last + 1, leads_in, RAFT_ENTRY_COMMAND, bytes, LARGE);
@@ -895,11 +895,11 @@ static void a_follower_whose_state_lags_takes_no_endless_log(void **state) {
 }
 
 static uint64_t arc_log_bytes(struct fixture *f) {
-    struct groups_glance glance;
+    struct groups_summary summary;
     struct raft_status st;
-    groups_glance(f->hosts[1].groups, ARC, &glance);
-    assert_non_null(glance.raft);
-    raft_status(glance.raft, &st);
+    groups_summary(f->hosts[1].groups, ARC, &summary);
+    assert_non_null(summary.raft);
+    raft_status(summary.raft, &st);
     return st.log_bytes;
 }
 
@@ -922,7 +922,7 @@ static void a_node_whose_logs_are_long_takes_no_more(void **state) {
     struct group_request req = {.group = ARC, .bytes = bytes, .size = 1000};
     buf_init(&b, BODY_MAX);
     group_request_encode(&req, &b);
-    (void)ask(f, OP_PROPOSE, &b);
+    (void)send_request(f, OP_PROPOSE, &b);
     run_ms(f, 500);
     assert_true(arc_log_bytes(f) >= arc + 1000);
     run_ms(f, 8000);
@@ -945,22 +945,22 @@ static void a_leader_whose_state_lags_proposes_no_endless_log(void **state) {
     struct fixture *f = world(state, true);
     struct buf command;
     uint64_t most = 0;
-    int answered = 0;
+    int responded = 0;
     buf_init(&command, LARGE);
     memset(buf_extend(&command, LARGE), 0, LARGE);
     groups_set_placement(f->hosts[1].groups, f->members, NULL); /* makes host 2 known as a target */
     hang_state(f, 5000);
     for (int i = 0; i < MANY; i++) {
-        groups_propose(f->hosts[1].groups, ARC, &command, 60000, on_counted, &answered);
+        groups_propose(f->hosts[1].groups, ARC, &command, 60000, on_counted, &responded);
     }
     for (int i = 0; i < 4500; i++) {
         run_ms(f, 1);
         most = arc_log_bytes(f) > most ? arc_log_bytes(f) : most;
     }
-    assert_int_equal(answered, 0);
+    assert_int_equal(responded, 0);
     assert_in_range(most, 1u << 20, PROPOSED_MAX);
     run_ms(f, 30000);
-    assert_int_equal(answered, MANY);
+    assert_int_equal(responded, MANY);
     assert_true(arc_log_bytes(f) < LOG_MAX);
     buf_release(&command);
 }

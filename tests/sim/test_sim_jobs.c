@@ -48,7 +48,7 @@ static void a_batch_is_spread_evenly(void **state) {
     const char *agents = getenv("SHOAL_TEST_AGENTS");
     const struct run_options options = {.seed = 1};
     struct run_result result = {0};
-    struct script s = {.options = &options, .seed = options.seed, .result = &result, .tell = print_line};
+    struct script s = {.options = &options, .seed = options.seed, .result = &result, .log_line = print_line};
     (void)state;
     place_batch(&s, agents ? (uint32_t)strtoul(agents, NULL, 10) : AGENTS_DEFAULT);
     if (s.failed) {

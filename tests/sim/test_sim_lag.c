@@ -23,13 +23,13 @@ static void look(struct swarm *w, struct seen *seen) {
     for (uint32_t host = 1; host <= NODES; host++) {
         const struct groups *g = node_groups(swarm_node(w, host)->node);
         for (uint32_t group = 0; group < groups_count(g); group++) {
-            struct groups_glance glance;
+            struct groups_summary summary;
             struct raft_status st;
-            groups_glance(g, group, &glance);
-            if (!glance.raft) {
+            groups_summary(g, group, &summary);
+            if (!summary.raft) {
                 continue;
             }
-            raft_status(glance.raft, &st);
+            raft_status(summary.raft, &st);
             bool leads = st.role == RAFT_LEADER;
             seen->log_bytes_max = leads && st.log_bytes > seen->log_bytes_max ? st.log_bytes : seen->log_bytes_max;
             for (uint32_t i = 0; i < st.progress_count; i++) {
@@ -77,12 +77,12 @@ static uint32_t count_snapshots(struct swarm *w, uint32_t host, bool sends[][NOD
     for (uint32_t from = 1; from <= NODES; from++) {
         const struct groups *g = from != host ? node_groups(swarm_node(w, from)->node) : NULL;
         for (uint32_t group = 1; g && group < groups_count(g); group++) {
-            struct groups_glance glance;
+            struct groups_summary summary;
             struct raft_status st = {0};
             bool now = false;
-            groups_glance(g, group, &glance);
-            if (glance.raft) {
-                raft_status(glance.raft, &st);
+            groups_summary(g, group, &summary);
+            if (summary.raft) {
+                raft_status(summary.raft, &st);
             }
             for (uint32_t i = 0; i < st.progress_count && st.role == RAFT_LEADER; i++) {
                 now = now || st.progress[i].snapshot;

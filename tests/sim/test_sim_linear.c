@@ -232,14 +232,14 @@ static void a_known_version_is_only_that_put(void **state) {
 
 struct model_op {
     struct linear_span span;
-    uint64_t answer; /* counter: the value after the operation; lock: whether it was granted */
-    uint64_t by;     /* counter: the amount, or 0 for a read; lock: the new holder, or 0 for a release */
+    uint64_t response; /* counter: the value after the operation; lock: whether it was granted */
+    uint64_t by;       /* counter: the amount, or 0 for a read; lock: the new holder, or 0 for a release */
 };
 
 static bool counter_step(const void *history, uint32_t op, uint64_t *state) {
     const struct model_op *o = (const struct model_op *)history + op;
     uint64_t after = *state + o->by;
-    if (o->span.return_us == LINEAR_NEVER ? o->by == 0 : o->answer != after) {
+    if (o->span.return_us == LINEAR_NEVER ? o->by == 0 : o->response != after) {
         return false;
     }
     *state = after;
@@ -248,7 +248,7 @@ static bool counter_step(const void *history, uint32_t op, uint64_t *state) {
 
 static bool lock_step(const void *history, uint32_t op, uint64_t *state) {
     const struct model_op *o = (const struct model_op *)history + op;
-    if (o->by != 0 && o->answer != (*state == 0)) {
+    if (o->by != 0 && o->response != (*state == 0)) {
         return false;
     }
     *state = o->by == 0 || *state == 0 ? o->by : *state;
@@ -270,11 +270,11 @@ static void a_counter_counts_everybody(void **state) {
     (void)state;
     const struct model_op both[] = {{{0, 9}, 1, 1}, {{0, 9}, 2, 1}, {{10, 11}, 2, 0}};
     const struct model_op one_is_lost[] = {{{0, 9}, 1, 1}, {{0, 9}, 1, 1}, {{10, 11}, 1, 0}};
-    const struct model_op unheard[] = {{{0, LINEAR_NEVER}, 0, 1}, {{0, LINEAR_NEVER}, 0, 1}, {{10, 11}, 2, 0}};
+    const struct model_op unreachable[] = {{{0, LINEAR_NEVER}, 0, 1}, {{0, LINEAR_NEVER}, 0, 1}, {{10, 11}, 2, 0}};
     const struct model_op too_many[] = {{{0, LINEAR_NEVER}, 0, 1}, {{0, LINEAR_NEVER}, 0, 1}, {{10, 11}, 3, 0}};
     assert_int_equal(check_model(&counter, both, 3), LINEAR_YES);
     assert_int_equal(check_model(&counter, one_is_lost, 3), LINEAR_NO);
-    assert_int_equal(check_model(&counter, unheard, 3), LINEAR_YES);
+    assert_int_equal(check_model(&counter, unreachable, 3), LINEAR_YES);
     assert_int_equal(check_model(&counter, too_many, 3), LINEAR_NO);
 }
 
@@ -318,7 +318,7 @@ static void the_search_leaves_out_nothing_that_matters(void **state) {
             ops[i].span.call_us = call;
             ops[i].span.return_us = prng_chance(&p, 400000) ? LINEAR_NEVER : call + prng_below(&p, 8);
             ops[i].by = prng_below(&p, 3);
-            ops[i].answer = prng_below(&p, model == &counter ? 6 : 2);
+            ops[i].response = prng_below(&p, model == &counter ? 6 : 2);
         }
         bool expected = some_order_explains(model, ops, MODEL_OPS, 0, model->initial);
         assert_int_equal(check_model(model, ops, MODEL_OPS), expected ? LINEAR_YES : LINEAR_NO);

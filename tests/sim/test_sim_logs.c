@@ -42,7 +42,7 @@ static struct story *begin(uint64_t seed) {
 }
 
 /* Counts the host's log lines that contain these words. */
-static uint32_t said(const struct story *s, uint32_t host, const char *words) {
+static uint32_t logged(const struct story *s, uint32_t host, const char *words) {
     char from[32];
     uint32_t count = 0;
     (void)snprintf(from, sizeof(from), "%u log: ", (unsigned)host);
@@ -52,8 +52,8 @@ static uint32_t said(const struct story *s, uint32_t host, const char *words) {
     return count;
 }
 
-static void expect_said(const struct story *s, uint32_t host, const char *words, uint32_t times) {
-    uint32_t count = said(s, host, words);
+static void expect_logged(const struct story *s, uint32_t host, const char *words, uint32_t times) {
+    uint32_t count = logged(s, host, words);
     for (uint32_t i = 0; i < s->count && count != times; i++) {
         print_message("%s\n", s->lines[i]);
     }
@@ -71,15 +71,15 @@ static void end_story(struct story *s) {
 static void whoever_joins_is_named_and_not_complained_about(void **state) {
     (void)state;
     struct story *s = begin(1);
-    expect_said(s, 1, "member: node 2 (node2:7440) has joined", 1);
+    expect_logged(s, 1, "member: node 2 (node2:7440) has joined", 1);
     for (uint32_t host = 1; host <= NODES; host++) {
-        expect_said(s, host, "is serving at", 1);
-        expect_said(s, host, "closed the connection with", 0);
-        expect_said(s, host, "is unreachable", 0);
-        expect_said(s, host, "quorum", 0);
-        expect_said(s, host, "leaders: ", 1);
+        expect_logged(s, host, "is serving at", 1);
+        expect_logged(s, host, "closed the connection with", 0);
+        expect_logged(s, host, "is unreachable", 0);
+        expect_logged(s, host, "quorum", 0);
+        expect_logged(s, host, "leaders: ", 1);
     }
-    expect_said(s, 1, "admitted node 3 with ticket", 1);
+    expect_logged(s, 1, "admitted node 3 with ticket", 1);
     end_story(s);
 }
 
@@ -89,19 +89,19 @@ static void a_node_that_is_cut_off_is_silent_once_and_heard_once(void **state) {
     struct story *s = begin(2);
     sim_partition(s->swarm.sim, first_part);
     run_ms(&s->swarm, 20000);
-    expect_said(s, 1, "node 3 is unreachable: 16 arcs have 2 of 3 replicas", 1);
-    expect_said(s, 3, "all 2 other nodes are unreachable", 1);
-    expect_said(s, 3, "16 arcs and the member table have no quorum", 1);
+    expect_logged(s, 1, "node 3 is unreachable: 16 arcs have 2 of 3 replicas", 1);
+    expect_logged(s, 3, "all 2 other nodes are unreachable", 1);
+    expect_logged(s, 3, "16 arcs and the member table have no quorum", 1);
     sim_heal(s->swarm.sim);
     run_ms(&s->swarm, 60000);
     for (uint32_t host = 1; host < NODES; host++) {
-        expect_said(s, host, "is unreachable", 1);
-        expect_said(s, host, "node 3 is reachable again", 1);
-        expect_said(s, host, "quorum", 0);
-        expect_said(s, 3, "quorum is restored", 1);
+        expect_logged(s, host, "is unreachable", 1);
+        expect_logged(s, host, "node 3 is reachable again", 1);
+        expect_logged(s, host, "quorum", 0);
+        expect_logged(s, 3, "quorum is restored", 1);
     }
-    expect_said(s, 3, "is unreachable", 0);
-    expect_said(s, 3, "is reachable again", 2);
+    expect_logged(s, 3, "is unreachable", 0);
+    expect_logged(s, 3, "is reachable again", 2);
     end_story(s);
 }
 
@@ -109,14 +109,14 @@ static void a_drain_is_told_by_all_and_who_asked_by_one(void **state) {
     (void)state;
     struct user_request q = {.kind = USER_MEMBER, .action = CLIENT_DRAIN, .member = 3};
     struct story *s = begin(3);
-    assert_int_equal(ask(&s->swarm, 2, &q)->status, 0);
+    assert_int_equal(send_and_wait(&s->swarm, 2, &q)->status, 0);
     run_ms(&s->swarm, 60000);
-    expect_said(s, 1, "was requested at this node", 0);
-    expect_said(s, 2, "node 3: 'drain' was requested at this node", 1);
+    expect_logged(s, 1, "was requested at this node", 0);
+    expect_logged(s, 2, "node 3: 'drain' was requested at this node", 1);
     for (uint32_t host = 1; host < NODES; host++) {
-        expect_said(s, host, "is draining: ", 1);
-        expect_said(s, host, "is gone: other nodes have taken over its data", 1);
-        expect_said(s, host, "is unreachable", 0);
+        expect_logged(s, host, "is draining: ", 1);
+        expect_logged(s, host, "is gone: other nodes have taken over its data", 1);
+        expect_logged(s, host, "is unreachable", 0);
     }
     end_story(s);
 }
@@ -127,10 +127,10 @@ static void honest_moves_are_no_claims(void **state) {
     struct user_request q = {.kind = USER_MEMBER, .action = CLIENT_DRAIN, .member = 2};
     for (uint64_t seed = 1; seed <= 4; seed++) {
         struct story *s = begin_with(seed, 5);
-        assert_int_equal(ask(&s->swarm, 1, &q)->status, 0);
+        assert_int_equal(send_and_wait(&s->swarm, 1, &q)->status, 0);
         run_ms(&s->swarm, 30000);
         for (uint32_t host = 1; host <= 5; host++) {
-            expect_said(s, host, "claim: ", 0);
+            expect_logged(s, host, "claim: ", 0);
         }
         end_story(s);
     }
@@ -143,9 +143,9 @@ static void a_crash_and_a_start_are_told(void **state) {
     run_ms(&s->swarm, 1000);
     start(&s->swarm, 2);
     run_ms(&s->swarm, 10000);
-    expect_said(s, 1, "node 2 has restarted", 1);
-    expect_said(s, 1, "is unreachable", 0);
-    expect_said(s, 2, "has restarted", 0);
+    expect_logged(s, 1, "node 2 has restarted", 1);
+    expect_logged(s, 1, "is unreachable", 0);
+    expect_logged(s, 2, "has restarted", 0);
     end_story(s);
 }
 
@@ -153,7 +153,7 @@ static void put_files(struct story *s, uint32_t count) {
     for (uint32_t file = 1; file <= count; file++) {
         struct user_request q = {.kind = USER_PUT, .content = file, .size = 100000};
         name_file(&q, file);
-        assert_int_equal(ask(&s->swarm, 1, &q)->status, 0);
+        assert_int_equal(send_and_wait(&s->swarm, 1, &q)->status, 0);
     }
 }
 
@@ -166,8 +166,8 @@ static void a_repair_is_told_when_it_is_done(void **state) {
     swarm_remove_parts(&s->swarm, 2, 1u << DISK_CHUNKS, false);
     start(&s->swarm, 2);
     run_ms(&s->swarm, 30000);
-    expect_said(s, 2, "repair: finished: this node has all its chunks; fetched 20 chunks, 1 MiB", 1);
-    expect_said(s, 1, "repair: ", 0);
+    expect_logged(s, 2, "repair: finished: this node has all its chunks; fetched 20 chunks, 1 MiB", 1);
+    expect_logged(s, 1, "repair: ", 0);
     end_story(s);
 }
 
@@ -177,10 +177,10 @@ static void a_disk_that_makes_others_wait_is_told(void **state) {
     sim_disk_hang(swarm_node(&s->swarm, 2)->host, sim_now_us(s->swarm.sim) + 10 * (uint64_t)SIM_SECOND);
     put_files(s, 3);
     run_ms(&s->swarm, 20000);
-    expect_said(s, 2, "the disk is slow", 1);
-    expect_said(s, 2, "the disk is completing writes again", 1);
-    expect_said(s, 1, "node 2 is unreachable", 1);
-    expect_said(s, 1, "node 2 is reachable again", 1);
+    expect_logged(s, 2, "the disk is slow", 1);
+    expect_logged(s, 2, "the disk is completing writes again", 1);
+    expect_logged(s, 1, "node 2 is unreachable", 1);
+    expect_logged(s, 1, "node 2 is reachable again", 1);
     end_story(s);
 }
 

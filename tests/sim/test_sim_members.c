@@ -29,11 +29,11 @@ struct world {
 
 static int change(struct world *w, uint32_t through, enum client_action action, uint32_t member, bool force) {
     struct user_request q = {.kind = USER_MEMBER, .action = action, .member = member, .force = force};
-    const struct user_result *r = ask(&w->swarm, through, &q);
+    const struct user_result *r = send_and_wait(&w->swarm, through, &q);
     if (r->status != 0) {
         print_message("%s\n", r->message);
     }
-    assert_true(r->answered);
+    assert_true(r->responded);
     return r->status;
 }
 
@@ -306,7 +306,7 @@ static void no_drain_without_room_elsewhere(void **state) {
     for (uint64_t i = 1; i <= 95; i++) {
         struct user_request q = {.kind = USER_PUT, .content = i, .size = 1 << 20};
         name_file(&q, i);
-        assert_int_equal(ask(&w.swarm, 1, &q)->status, 0);
+        assert_int_equal(send_and_wait(&w.swarm, 1, &q)->status, 0);
     }
     expect_whole(&w);
     run_ms(&w.swarm, 2000); /* until every node has reported its usage */
@@ -541,14 +541,14 @@ static void one_whom_others_hear_is_not_out(void **state) {
     begin(&w, 1, 4, GRACE_MS);
     run_ms(&w.swarm, 10000); /* the founder hands the group to the node that the placement prefers */
     uint32_t leader = await_leader(&w, GROUPS_ROOT, &info);
-    uint32_t unheard = leader == 4 ? 3 : 4;
-    sim_link_block(w.swarm.sim, unheard, leader, true);
-    sim_link_block(w.swarm.sim, leader, unheard, true);
+    uint32_t unreachable = leader == 4 ? 3 : 4;
+    sim_link_block(w.swarm.sim, unreachable, leader, true);
+    sim_link_block(w.swarm.sim, leader, unreachable, true);
     run_ms(&w.swarm, 4 * GRACE_MS);
     groups_info(node_groups(swarm_node(&w.swarm, leader)->node), GROUPS_ROOT, &info);
     assert_true(info.leading);
-    assert_int_equal(state_at(&w, leader, unheard), MEMBER_UP);
-    assert_true(members_find(node_members(swarm_node(&w.swarm, leader)->node), unheard)->changed < 8);
+    assert_int_equal(state_at(&w, leader, unreachable), MEMBER_UP);
+    assert_true(members_find(node_members(swarm_node(&w.swarm, leader)->node), unreachable)->changed < 8);
     sim_heal(w.swarm.sim);
     expect_whole(&w);
     end(&w.swarm);
@@ -636,7 +636,7 @@ static void a_machine_without_its_disk_is_another_member(void **state) {
         identity_release(&n->identity);
         assert_int_equal(identity_from_seed(fresh, &n->identity), 0);
         struct user_request q = {.kind = USER_INVITE, .uses = 1};
-        const struct user_result *r = ask(&w.swarm, 1, &q);
+        const struct user_result *r = send_and_wait(&w.swarm, 1, &q);
         assert_int_equal(r->status, 0);
         ticket_release(&n->ticket);
         assert_int_equal(ticket_decode(r->ticket, strlen(r->ticket), &n->ticket), 0);
@@ -717,7 +717,7 @@ static bool serving(struct storm *s, uint32_t number) {
 static int storm_change(struct storm *s, enum client_action action, uint32_t member) {
     struct user_request q = {.kind = USER_MEMBER, .action = action, .member = member};
     uint32_t through = any_host(s);
-    return serving(s, through) ? ask(&s->w->swarm, through, &q)->status : ERR_UNREACHABLE;
+    return serving(s, through) ? send_and_wait(&s->w->swarm, through, &q)->status : ERR_UNREACHABLE;
 }
 
 static void storm_wake(struct storm *s) {
@@ -780,7 +780,7 @@ static void storm_rejoin(struct storm *s, uint32_t number) {
     if (!serving(s, through) || sim_host_up(n->host)) {
         return;
     }
-    const struct user_result *r = ask(&s->w->swarm, through, &q);
+    const struct user_result *r = send_and_wait(&s->w->swarm, through, &q);
     if (r->status != 0) {
         return;
     }

@@ -122,17 +122,17 @@ static void dialling_nobody_fails(void **state) {
     sim_host_crash(sim_host(f.sim, 2), SIM_CRASH_PROCESS);
     sim_host_crash(sim_host(f.sim, 3), SIM_CRASH_POWER);
     struct end *refused = dial(&f, 1, "node2:7440");
-    struct end *silent = dial(&f, 1, "node3:7440");
+    struct end *idle = dial(&f, 1, "node3:7440");
     run_for(&f, SIM_SECOND);
     assert_int_equal(port->closes + name->closes + padded->closes + refused->closes, 4);
-    assert_int_equal(silent->closes, 0); /* no machine is there to refuse */
+    assert_int_equal(idle->closes, 0); /* no machine is there to refuse */
     run_for(&f, 20 * SIM_SECOND);
-    assert_int_equal(silent->closes, 1);
-    assert_int_equal(silent->status, ERR_UNREACHABLE);
+    assert_int_equal(idle->closes, 1);
+    assert_int_equal(idle->status, ERR_UNREACHABLE);
     assert_int_equal(refused->status, ERR_UNREACHABLE);
     assert_int_equal(name->status, ERR_UNREACHABLE);
     assert_int_equal(port->status, ERR_UNREACHABLE);
-    assert_int_equal(refused->connected + silent->connected, 0);
+    assert_int_equal(refused->connected + idle->connected, 0);
     close_world(&f);
 }
 

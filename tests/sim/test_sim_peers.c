@@ -13,9 +13,9 @@ static void silence_of_a_stopped_peer_is_noticed_soon(void **state) {
     sim_host_pause(sim_host(f->sim, 2), stopped_us + 3 * (uint64_t)SIM_SECOND);
     run_ms(f, 2500);
     assert_int_equal(h->suspected, 1);
-    assert_true(h->lapsed_us <= stopped_us + (PEERS_DEAD_MS + 5) * SIM_MS);
-    assert_true(h->lapsed_us >= stopped_us + (PEERS_DEAD_MS - PEERS_PING_MS - 5) * SIM_MS);
-    assert_true(clock_now_ms(h->ports.clock) >= h->heard_ms + 2000);
+    assert_true(h->suspected_us <= stopped_us + (PEERS_DEAD_MS + 5) * SIM_MS);
+    assert_true(h->suspected_us >= stopped_us + (PEERS_DEAD_MS - PEERS_PING_MS - 5) * SIM_MS);
+    assert_true(clock_now_ms(h->ports.clock) >= h->contact_ms + 2000);
     assert_false(peers_alive(h->station.peers, 2));
     run_ms(f, 2000);
     assert_int_equal(h->alive, 2);
@@ -24,10 +24,10 @@ static void silence_of_a_stopped_peer_is_noticed_soon(void **state) {
 
 static uint64_t noticed_after_ms(struct fixture *f, uint64_t pause_ms) {
     uint64_t stopped_us = sim_now_us(f->sim);
-    f->hosts[1].lapsed_us = 0;
+    f->hosts[1].suspected_us = 0;
     sim_host_pause(sim_host(f->sim, 2), stopped_us + pause_ms * SIM_MS);
     run_ms(f, pause_ms + 500);
-    return f->hosts[1].lapsed_us == 0 ? 0 : (f->hosts[1].lapsed_us - stopped_us) / SIM_MS;
+    return f->hosts[1].suspected_us == 0 ? 0 : (f->hosts[1].suspected_us - stopped_us) / SIM_MS;
 }
 
 static void a_peer_that_was_late_is_waited_for(void **state) {
@@ -37,7 +37,7 @@ static void a_peer_that_was_late_is_waited_for(void **state) {
     (void)noticed_after_ms(f, 3500);
     assert_in_range(noticed_after_ms(f, 4500), PEERS_DEAD_MAX_MS - PEERS_PING_MS - 5, PEERS_DEAD_MAX_MS + 5);
     run_ms(f, 60000);
-    ask(f, 2, LANE_CONTROL, 1000);
+    send_request(f, 2, LANE_CONTROL, 1000);
     run_ms(f, 500);
     assert_in_range(noticed_after_ms(f, 1500), PEERS_DEAD_MS - PEERS_PING_MS - 5, PEERS_DEAD_MS + 5);
 }
@@ -117,9 +117,9 @@ static void who_needs_each_other_not_hangs_up(void **state) {
 
 static void who_is_distant_can_be_asked(void **state) {
     struct fixture *f = distant(state);
-    ask(f, 2, LANE_BULK, 1000);
+    send_request(f, 2, LANE_BULK, 1000);
     run_ms(f, 500);
-    assert_answered(f, 0);
+    assert_responded(f, 0);
     assert_true(way(f, 1, 2).open);
     run_ms(f, 3 * PEERS_UNUSED_MS);
     assert_true(way(f, 1, 2).apart);
@@ -142,7 +142,7 @@ static void a_broken_session_is_noticed_at_once(void **state) {
     sim_host_crash(sim_host(f->sim, 2), SIM_CRASH_PROCESS);
     run_ms(f, 100);
     assert_int_equal(f->hosts[1].suspected, 1);
-    assert_true(f->hosts[1].lapsed_us <= killed_us + 50 * SIM_MS);
+    assert_true(f->hosts[1].suspected_us <= killed_us + 50 * SIM_MS);
 }
 
 /* After its own pause, the node has unread input from its peers, so they were not unreachable. */
@@ -168,9 +168,9 @@ static void a_node_that_is_not_fit_is_not_alive(void **state) {
     run_ms(f, 1000);
     assert_false(peers_alive(f->hosts[1].station.peers, 2));
     assert_true(peers_alive(f->hosts[2].station.peers, 1));
-    ask(f, 2, LANE_CONTROL, 1000); /* its responses do not count as liveness */
+    send_request(f, 2, LANE_CONTROL, 1000); /* its responses do not count as liveness */
     run_ms(f, 500);
-    assert_answered(f, 0);
+    assert_responded(f, 0);
     assert_false(peers_alive(f->hosts[1].station.peers, 2));
 }
 
@@ -198,11 +198,11 @@ static void a_question_that_is_taken_back_is_never_answered(void **state) {
     buf_init(&body, PEER_BODY_MAX);
     for (uint32_t node = 1; node <= 2; node++) {
         uint64_t id =
-            peers_request(f->hosts[1].station.peers, node, LANE_CONTROL, OP_MEMBERS, &body, 1000, on_answer, f);
+            peers_request(f->hosts[1].station.peers, node, LANE_CONTROL, OP_MEMBERS, &body, 1000, on_response, f);
         peers_cancel(f->hosts[1].station.peers, id);
     }
     run_ms(f, 2000);
-    assert_int_equal(f->answers, 0);
+    assert_int_equal(f->responses, 0);
     assert_int_equal(f->hosts[2].requests, 1);
     buf_release(&body);
 }
@@ -211,57 +211,57 @@ static void a_question_that_is_taken_back_is_never_answered(void **state) {
 
 static void members_answer_each_other(void **state) {
     struct fixture *f = two_members(state);
-    f->hosts[2].answer_size = 10;
-    ask(f, 2, LANE_CONTROL, 1000);
+    f->hosts[2].response_size = 10;
+    send_request(f, 2, LANE_CONTROL, 1000);
     run_ms(f, 500);
-    assert_answered(f, 0);
-    assert_int_equal(f->answer_size, 10);
+    assert_responded(f, 0);
+    assert_int_equal(f->response_size, 10);
     assert_int_equal(f->hosts[2].from, 1);
 }
 
 static void a_node_answers_itself(void **state) {
     struct fixture *f = two_members(state);
-    f->hosts[1].answer_size = 20;
-    ask(f, 1, LANE_BULK, 1000);
+    f->hosts[1].response_size = 20;
+    send_request(f, 1, LANE_BULK, 1000);
     run_ms(f, 10);
-    assert_answered(f, 0);
-    assert_int_equal(f->answer_size, 20);
+    assert_responded(f, 0);
+    assert_int_equal(f->response_size, 20);
     assert_int_equal(f->hosts[1].from, 1);
 }
 
 /* The response is ready long before the session that must carry it. */
 static void a_large_answer_waits_for_its_session(void **state) {
     struct fixture *f = two_members(state);
-    f->hosts[2].answer_size = LARGE;
-    ask(f, 2, LANE_BULK, 10000);
+    f->hosts[2].response_size = LARGE;
+    send_request(f, 2, LANE_BULK, 10000);
     run_ms(f, 2000);
-    assert_answered(f, 0);
-    assert_int_equal(f->answer_size, LARGE);
+    assert_responded(f, 0);
+    assert_int_equal(f->response_size, LARGE);
 }
 
 static void a_question_without_an_answer_times_out(void **state) {
     struct fixture *f = two_members(state);
     f->hosts[2].hold = true;
-    ask(f, 2, LANE_CONTROL, 700);
+    send_request(f, 2, LANE_CONTROL, 700);
     run_ms(f, 600);
-    assert_int_equal(f->answers, 0);
+    assert_int_equal(f->responses, 0);
     run_ms(f, 200);
-    assert_answered(f, ERR_TIMEOUT);
+    assert_responded(f, ERR_TIMEOUT);
     peers_reply(f->hosts[2].held, 0, "late", 4);
     run_ms(f, 500);
-    assert_int_equal(f->answers, 0);
+    assert_int_equal(f->responses, 0);
     assert_true(peers_alive(f->hosts[1].station.peers, 2)); /* a late response does not end the session */
 }
 
 static void a_question_ends_with_the_session_it_went_out_on(void **state) {
     struct fixture *f = two_members(state);
     f->hosts[2].hold = true;
-    ask(f, 2, LANE_CONTROL, 60000);
+    send_request(f, 2, LANE_CONTROL, 60000);
     run_ms(f, 200);
     assert_int_equal(f->hosts[2].requests, 1);
     sim_host_crash(sim_host(f->sim, 2), SIM_CRASH_PROCESS);
     run_ms(f, 500);
-    assert_answered(f, ERR_CLOSED);
+    assert_responded(f, ERR_CLOSED);
     assert_false(peers_alive(f->hosts[1].station.peers, 2));
 }
 
@@ -269,12 +269,12 @@ static void nobody_is_reached_where_nobody_is(void **state) {
     struct fixture *f = *state;
     enter(f, 1);
     sim_host_crash(sim_host(f->sim, 2), SIM_CRASH_PROCESS);
-    ask(f, 2, LANE_CONTROL, 60000);
+    send_request(f, 2, LANE_CONTROL, 60000);
     run_ms(f, 1000);
-    assert_answered(f, ERR_UNREACHABLE);
-    ask(f, 77, LANE_CONTROL, 60000);
+    assert_responded(f, ERR_UNREACHABLE);
+    send_request(f, 77, LANE_CONTROL, 60000);
     run_ms(f, 1);
-    assert_answered(f, ERR_UNREACHABLE);
+    assert_responded(f, ERR_UNREACHABLE);
 }
 
 /* One member's pending requests must not cause another member's to be refused. */
@@ -288,13 +288,13 @@ static void one_member_cannot_take_all_the_room_for_questions(void **state) {
     struct buf body;
     buf_init(&body, PEER_BODY_MAX);
     for (uint32_t i = 0; i < PEERS_CALLS_MAX; i++) {
-        peers_request(f->hosts[2].station.peers, 1, LANE_CONTROL, OP_MEMBERS, &body, 5000, on_answer, f);
+        peers_request(f->hosts[2].station.peers, 1, LANE_CONTROL, OP_MEMBERS, &body, 5000, on_response, f);
     }
     run_ms(f, 2000);
     assert_int_equal(f->hosts[1].requests, PEERS_CALLS_MAX / 2);
-    assert_int_equal(f->answers, PEERS_CALLS_MAX / 2);
+    assert_int_equal(f->responses, PEERS_CALLS_MAX / 2);
     assert_int_equal(f->status, ERR_BUSY);
-    raw_ask(other, 1, OP_MEMBERS, 1);
+    raw_request(other, 1, OP_MEMBERS, 1);
     run_ms(f, 500);
     assert_int_equal(f->hosts[1].from, RAW);
     peers_reply(f->hosts[1].held, 0, NULL, 0);
@@ -302,14 +302,14 @@ static void one_member_cannot_take_all_the_room_for_questions(void **state) {
 
 static void a_question_to_a_node_that_the_table_brings_meanwhile_is_unreachable(void **state) {
     struct fixture *f = two_members(state);
-    ask(f, 3, LANE_CONTROL, 60000);
+    send_request(f, 3, LANE_CONTROL, 60000);
     set_member(f, 3, MEMBER_UP, 2);
     peers_set_members(f->hosts[1].station.peers, f->members);
     run_ms(f, 10);
-    assert_answered(f, ERR_UNREACHABLE);
-    ask(f, 2, LANE_CONTROL, 1000);
+    assert_responded(f, ERR_UNREACHABLE);
+    send_request(f, 2, LANE_CONTROL, 1000);
     run_ms(f, 500);
-    assert_answered(f, 0);
+    assert_responded(f, 0);
 }
 
 /* ---- members that join and leave --------------------------------------------------------------------------------- */
@@ -321,7 +321,7 @@ static void a_newer_session_replaces_the_older(void **state) {
     struct raw *first = raw_dial(f, 0, AS_MEMBER, &f->hosts[RAW].identity);
     run_ms(f, 500);
     assert_non_null(first->conn);
-    raw_ask(first, 1, OP_MEMBERS, 1);
+    raw_request(first, 1, OP_MEMBERS, 1);
     run_ms(f, 500);
     assert_int_equal(f->hosts[1].requests, 1);
     assert_int_equal(f->hosts[1].from, RAW);
@@ -329,7 +329,7 @@ static void a_newer_session_replaces_the_older(void **state) {
     run_ms(f, 500);
     assert_null(first->conn);
     assert_non_null(second->conn);
-    raw_ask(second, 2, OP_MEMBERS, 1);
+    raw_request(second, 2, OP_MEMBERS, 1);
     run_ms(f, 500);
     assert_int_equal(f->hosts[1].requests, 2);
 }
@@ -346,9 +346,9 @@ static void a_removed_member_is_cut_off_and_stays_out(void **state) {
     struct raw *after = raw_dial(f, 1, AS_MEMBER, &f->hosts[RAW].identity);
     run_ms(f, 1000);
     assert_null(before->conn);
-    assert_int_equal(after->farewells, 1);
+    assert_int_equal(after->removal_notices, 1);
     if (after->conn) {
-        raw_ask(after, 1, OP_MEMBERS, 1); /* the request is ignored, and the connection closes soon */
+        raw_request(after, 1, OP_MEMBERS, 1); /* the request is ignored, and the connection closes soon */
     }
     run_ms(f, PEERS_HANDSHAKE_MS);
     assert_null(after->conn);
@@ -361,19 +361,19 @@ static void a_removed_member_is_told_whenever_it_comes(void **state) {
     peers_set_members(f->hosts[1].station.peers, f->members);
     run_ms(f, 5000);
     assert_false(peers_alive(f->hosts[1].station.peers, 2));
-    assert_true(f->hosts[2].farewells >= 1);
-    assert_int_equal(f->hosts[2].farewell_epoch, 3);
-    assert_int_equal(f->hosts[1].farewells, 0);
-    ask(f, 2, LANE_CONTROL, 1000);
+    assert_true(f->hosts[2].removal_notices >= 1);
+    assert_int_equal(f->hosts[2].removal_notice_epoch, 3);
+    assert_int_equal(f->hosts[1].removal_notices, 0);
+    send_request(f, 2, LANE_CONTROL, 1000);
     run_ms(f, 1500);
-    assert_answered(f, ERR_UNREACHABLE);
+    assert_responded(f, ERR_UNREACHABLE);
 }
 
 static void gone_members_have_a_limit(void **state) {
     struct fixture *f = *state;
     set_member(f, RAW, MEMBER_GONE, 2);
     two_members(state);
-    f->stranger = f->hosts[RAW].identity;
+    f->outsider = f->hosts[RAW].identity;
     crowd(f, AS_MEMBER);
 }
 
@@ -426,7 +426,7 @@ static void nobody_says_where_another_is_but_in_its_own_words(void **state) {
     identity_sign(&f->hosts[RAW].identity, "", 0, made_up.signature);
     buf_init(&b, FRAME_MAX);
     peer_address_frame(&made_up, &b);
-    raw_say(liar, &b);
+    raw_send(liar, &b);
     run_ms(f, 3000);
     assert_null(liar->conn);
     assert_true(peers_alive(f->hosts[1].station.peers, 2));
@@ -501,17 +501,17 @@ static void any_two_machines_understand_each_other(void **state) {
         *state = f;
         enter(f, 1);
         join(f, f->swarm, &f->hosts[1].identity);
-        assert_answered(f, 0);
+        assert_responded(f, 0);
         (void)two_members(state);
-        f->hosts[2].answer_size = LARGE;
-        ask(f, 2, LANE_BULK, 1000);
+        f->hosts[2].response_size = LARGE;
+        send_request(f, 2, LANE_BULK, 1000);
         run_ms(f, 1000);
-        assert_answered(f, 0);
-        struct raw *guest = raw_dial(f, 0, AS_GUEST, &f->stranger);
+        assert_responded(f, 0);
+        struct raw *joiner = raw_dial(f, 0, AS_JOINER, &f->outsider);
         run_ms(f, 500);
-        assert_int_equal(session_state(guest->session), SESSION_OPEN);
+        assert_int_equal(session_state(joiner->session), SESSION_OPEN);
         bool both = has_aes(f, 1) && has_aes(f, RAW);
-        assert_int_equal(session_cipher(guest->session), both ? NOISE_AESGCM : NOISE_CHACHAPOLY);
+        assert_int_equal(session_cipher(joiner->session), both ? NOISE_AESGCM : NOISE_CHACHAPOLY);
         fixture_free(f);
     }
 }

@@ -98,8 +98,8 @@ static void play_plan(uint64_t seed, const struct selection *select, struct line
     }
     plan_init(&p, &w);
     p.select = select;
-    p.tell = keep_line;
-    p.tell_ctx = out;
+    p.log_line = keep_line;
+    p.log_ctx = out;
     plan_start(&p);
     sim_run_until(w.sim, SECONDS * (uint64_t)SIM_SECOND);
     swarm_release(&w);
@@ -161,7 +161,7 @@ static void play_run(struct run_options *options, struct lines *out) {
 }
 
 /* Compares up to the name, because conditions depend on earlier responses. */
-static bool is_asked(const struct lines *l, const char *line) {
+static bool is_requested(const struct lines *l, const char *line) {
     const char *end = strrchr(line, '\'');
     assert_non_null(end);
     for (uint32_t i = 0; i < l->count; i++) {
@@ -179,20 +179,20 @@ static void users_ask_the_same_when_others_do_not(void **state) {
     options.faults.only = true;
     play_run(&options, &all);
     for (int i = 0; i < RUN_USERS_MAX; i++) {
-        options.asks[i].only = true;
+        options.requests[i].only = true;
     }
-    assert_true(selection_add(&options.asks[1], 3, 12));
+    assert_true(selection_add(&options.requests[1], 3, 12));
     play_run(&options, &some);
-    uint32_t asked = 0;
+    uint32_t requested = 0;
     for (uint32_t i = 0; i < some.count; i++) {
         if (strstr(some.text[i], " at node ")) {
             assert_non_null(strstr(some.text[i], "user 2 #"));
-            assert_true(is_asked(&all, some.text[i]));
-            asked++;
+            assert_true(is_requested(&all, some.text[i]));
+            requested++;
         }
     }
-    assert_in_range(asked, 2, 10); /* a user that streams slowly skips the requests that are due meanwhile */
-    selection_release(&options.asks[1]);
+    assert_in_range(requested, 2, 10); /* a user that streams slowly skips the requests that are due meanwhile */
+    selection_release(&options.requests[1]);
 }
 
 static void nothing_happens_when_nothing_is_selected(void **state) {
@@ -201,7 +201,7 @@ static void nothing_happens_when_nothing_is_selected(void **state) {
     struct run_options options = {.seed = 3, .nodes = 3, .faults_us = 60 * SIM_SECOND, .bits = 4, .replicas = 3};
     options.faults.only = true;
     for (int i = 0; i < RUN_USERS_MAX; i++) {
-        options.asks[i].only = true;
+        options.requests[i].only = true;
     }
     play_run(&options, &lines);
     assert_int_equal(lines.count, 1);

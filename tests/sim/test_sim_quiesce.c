@@ -76,7 +76,7 @@ static void nodes_at_rest_exchange_no_raft_message(void **state) {
     run_checked_ms(&w, 60000);
     assert_int_equal(messages(&w) - before, 0);
     struct user_request q = {.kind = USER_PUT, .name = "x", .content = 1, .size = 100};
-    assert_int_equal(ask(&w.swarm, 2, &q)->status, 0);
+    assert_int_equal(send_and_wait(&w.swarm, 2, &q)->status, 0);
     run_checked_ms(&w, 1000);
     assert_true(messages(&w) > before);
     before = messages(&w);

@@ -18,7 +18,7 @@ static void put_files(struct swarm *w, uint32_t through) {
     for (uint64_t i = 1; i <= FILES; i++) {
         struct user_request q = {.kind = USER_PUT, .content = i, .size = FILE_SIZE};
         name_file(&q, i);
-        assert_int_equal(ask(w, through, &q)->status, 0);
+        assert_int_equal(send_and_wait(w, through, &q)->status, 0);
     }
 }
 
@@ -26,7 +26,7 @@ static void read_files(struct swarm *w, uint32_t through) {
     for (uint64_t i = 1; i <= FILES; i++) {
         struct user_request q = {.kind = USER_GET};
         name_file(&q, i);
-        const struct user_result *r = ask(w, through, &q);
+        const struct user_result *r = send_and_wait(w, through, &q);
         assert_int_equal(r->status, 0);
         assert_int_equal(r->size, FILE_SIZE);
         assert_true(r->content == content_identity(i, FILE_SIZE));
@@ -195,7 +195,7 @@ static void a_damaged_chunk_waits_for_the_node_with_the_good_copy(void **state) 
     sim_host_crash(sim_host(w.sim, 3), SIM_CRASH_PROCESS);
     struct user_request q = {.kind = USER_GET};
     name_file(&q, 1);
-    assert_int_equal(ask(&w, 1, &q)->status, ERR_UNAVAILABLE);
+    assert_int_equal(send_and_wait(&w, 1, &q)->status, ERR_UNAVAILABLE);
     start(&w, 3);
     read_files(&w, 1);
     read_files(&w, 2);
@@ -207,12 +207,12 @@ static void a_damaged_chunk_waits_for_the_node_with_the_good_copy(void **state) 
 
 /* For a put that died between a reference and its chunk. */
 static void referenced(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    bool *answered = ctx;
+    bool *responded = ctx;
     (void)config;
     (void)result;
     (void)size;
     assert_int_equal(status, 0);
-    *answered = true;
+    *responded = true;
 }
 
 static void a_reference_to_a_chunk_that_nobody_has_is_settled_early(void **state) {
@@ -221,7 +221,7 @@ static void a_reference_to_a_chunk_that_nobody_has_is_settled_early(void **state
     struct chunk_ref chunk = {.digest = {{0x5a}}, .size = 1};
     struct command c = {.kind = COMMAND_REF_ADD, .u.refs = {.version = {{1}}, .chunk_count = 1, .chunks = &chunk}};
     struct buf b;
-    bool answered = false;
+    bool responded = false;
     (void)state;
     begin_settling(&w, 8, NODES, HOUR_MS);
     put_files(&w, 1);
@@ -229,9 +229,9 @@ static void a_reference_to_a_chunk_that_nobody_has_is_settled_early(void **state
     assert_int_equal(name_parse("never", 5, &c.u.refs.name), 0);
     buf_init(&b, PEER_BODY_MAX);
     command_encode(&c, &b);
-    groups_propose(g, groups_of(g, ring_position(&chunk.digest)), &b, CALL_US / 1000, referenced, &answered);
+    groups_propose(g, groups_of(g, ring_position(&chunk.digest)), &b, CALL_US / 1000, referenced, &responded);
     buf_release(&b);
-    while (!answered) {
+    while (!responded) {
         sim_step(w.sim, sim_now_us(w.sim) + CALL_US);
     }
     assert_false(audit_swarm(&w, message, sizeof(message)));

@@ -14,7 +14,7 @@ static void nobody_can_propose_a_rescue(void **state) {
     assert_int_equal(bytes.error, 0);
     struct group_request req = {.group = ARC, .bytes = bytes.bytes, .size = bytes.size};
     group_request_encode(&req, &b);
-    expect(f, ask(f, OP_PROPOSE, &b), ERR_INVALID);
+    expect(f, send_request(f, OP_PROPOSE, &b), ERR_INVALID);
     buf_release(&bytes);
     buf_release(&b);
 }

@@ -90,16 +90,16 @@ struct fixture {
     struct metrics metrics;
     struct clock *clock;
     struct sim *sim;
-    int answers, status;
+    int responses, status;
     bool cut_off;
     struct timers timers;
 };
 
-static void note_answer(struct channel *a, const struct client_message *m, const void *rows, uint32_t count) {
+static void note_response(struct channel *a, const struct client_message *m, const void *rows, uint32_t count) {
     struct fixture *f = CONTAINER(a, struct fixture, channel);
     (void)rows;
     (void)count;
-    f->answers++;
+    f->responses++;
     f->status = m->kind == CLIENT_RESULT ? m->u.result.status : 0;
 }
 
@@ -138,7 +138,7 @@ static void end_nothing(void *ctx, struct sim_host *h) {
 
 static void begin(struct fixture *f, enum access_class access) {
     static const struct channel_events events = {
-        .admit = admit_all, .respond = note_answer, .is_full = never_full, .read = ignore_read, .cut_off = note_end};
+        .admit = admit_all, .respond = note_response, .is_full = never_full, .read = ignore_read, .cut_off = note_end};
     const struct sim_program program = {.boot = boot_clock, .dead = end_nothing, .ctx = f};
     *f = (struct fixture){.principal.rights.access = access};
     f->sim = sim_new(&(const struct sim_options){.hosts = 1, .capacity_bytes = 1 << 20}, &program);
@@ -154,7 +154,7 @@ static void end(struct fixture *f) {
     sim_free(f->sim);
 }
 
-static int say(struct fixture *f, enum client_kind kind) {
+static int send_message(struct fixture *f, enum client_kind kind) {
     return channel_receive(&f->channel, &(const struct client_message){.kind = kind, .u.invite = {1000, 1}});
 }
 
@@ -162,7 +162,7 @@ static void test_a_right_is_needed(void **state) {
     (void)state;
     struct fixture f;
     begin(&f, ACCESS_READ);
-    assert_int_equal(say(&f, CLIENT_INVITE), 0);
+    assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
     assert_int_equal(f.status, ERR_DENIED);
     assert_null(f.roster.invited);
     end(&f);
@@ -172,13 +172,13 @@ static void test_the_stream_of_a_refused_question_is_thrown_away(void **state) {
     (void)state;
     struct fixture f;
     begin(&f, ACCESS_READ);
-    assert_int_equal(say(&f, CLIENT_PUT), 0);
+    assert_int_equal(send_message(&f, CLIENT_PUT), 0);
     assert_int_equal(f.status, ERR_DENIED);
-    assert_int_equal(say(&f, CLIENT_DATA), 0);
-    assert_int_equal(say(&f, CLIENT_STATUS), ERR_PROTOCOL);
-    assert_int_equal(say(&f, CLIENT_END), 0);
-    assert_int_equal(say(&f, CLIENT_INVITE), 0);
-    assert_int_equal(f.answers, 2);
+    assert_int_equal(send_message(&f, CLIENT_DATA), 0);
+    assert_int_equal(send_message(&f, CLIENT_STATUS), ERR_PROTOCOL);
+    assert_int_equal(send_message(&f, CLIENT_END), 0);
+    assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
+    assert_int_equal(f.responses, 2);
     end(&f);
 }
 
@@ -187,11 +187,11 @@ static void test_the_last_places_are_for_whoever_looks_after_the_node(void **sta
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
     f.channel.crowded = true;
-    assert_int_equal(say(&f, CLIENT_INVITE), 0);
+    assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
     f.roster.invited(f.roster.ctx, 0, "ticket");
     assert_int_equal(f.status, 0);
     assert_false(f.cut_off);
-    assert_int_equal(say(&f, CLIENT_PUT), 0);
+    assert_int_equal(send_message(&f, CLIENT_PUT), 0);
     assert_int_equal(f.status, ERR_BUSY);
     assert_true(f.cut_off);
     end(&f);
@@ -201,11 +201,11 @@ static void test_one_question_at_a_time(void **state) {
     (void)state;
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
-    assert_int_equal(say(&f, CLIENT_INVITE), 0);
-    assert_int_equal(say(&f, CLIENT_INVITE), ERR_PROTOCOL);
+    assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
+    assert_int_equal(send_message(&f, CLIENT_INVITE), ERR_PROTOCOL);
     f.roster.invited(f.roster.ctx, 0, "ticket");
-    assert_int_equal(f.answers, 1);
-    assert_int_equal(say(&f, CLIENT_INVITE), 0);
+    assert_int_equal(f.responses, 1);
+    assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
     end(&f);
 }
 
@@ -213,10 +213,10 @@ static void test_answers_to_nobody_are_dropped(void **state) {
     (void)state;
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
-    assert_int_equal(say(&f, CLIENT_INVITE), 0);
+    assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
     channel_close(&f.channel);
     f.roster.invited(f.roster.ctx, ERR_TIMEOUT, NULL);
-    assert_int_equal(f.answers, 0);
+    assert_int_equal(f.responses, 0);
     end(&f);
 }
 
@@ -226,19 +226,19 @@ static void test_askers_that_go_away_are_counted(void **state) {
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
     for (int i = 0; i < SERVICE_REQUESTS_MAX; i++) {
-        assert_int_equal(say(&f, CLIENT_INVITE), 0);
+        assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
         channel_close(&f.channel);
     }
-    assert_int_equal(f.answers, 0);
+    assert_int_equal(f.responses, 0);
     struct roster last = f.roster;
-    assert_int_equal(say(&f, CLIENT_INVITE), 0);
-    assert_int_equal(f.answers, 1);
+    assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
+    assert_int_equal(f.responses, 1);
     assert_int_equal(f.status, ERR_BUSY);
     last.invited(last.ctx, ERR_TIMEOUT, NULL);
-    assert_int_equal(say(&f, CLIENT_INVITE), 0);
-    assert_int_equal(f.answers, 1);
+    assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
+    assert_int_equal(f.responses, 1);
     f.roster.invited(f.roster.ctx, 0, "ticket");
-    assert_int_equal(f.answers, 2);
+    assert_int_equal(f.responses, 2);
     assert_int_equal(f.status, 0);
     end(&f);
 }
@@ -247,13 +247,13 @@ static void test_requests_are_counted_by_their_result_and_timed(void **state) {
     (void)state;
     struct fixture f;
     begin(&f, ACCESS_READ);
-    assert_int_equal(say(&f, CLIENT_SCRUB), 0);
+    assert_int_equal(send_message(&f, CLIENT_SCRUB), 0);
     f.principal.rights.access = ACCESS_ADMIN;
-    assert_int_equal(say(&f, CLIENT_INVITE), 0);
+    assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
     assert_int_equal(f.metrics.operations_waiting, 1);
     sim_run_until(f.sim, SIM_SECOND);
     f.roster.invited(f.roster.ctx, 0, "ticket");
-    assert_int_equal(say(&f, CLIENT_INVITE), 0);
+    assert_int_equal(send_message(&f, CLIENT_INVITE), 0);
     f.roster.invited(f.roster.ctx, ERR_BUSY, NULL);
     assert_int_equal(f.metrics.operations_waiting, 0);
     assert_int_equal(f.metrics.operations[CLIENT_SCRUB][metric_result(ERR_DENIED)], 1);
@@ -270,10 +270,10 @@ static void test_answers_are_no_questions(void **state) {
     begin(&f, ACCESS_ADMIN);
     for (int kind = 0; kind < CLIENT_KINDS; kind++) {
         if (client_response_kind((enum client_kind)kind) == CLIENT_NOTHING) {
-            assert_int_equal(say(&f, (enum client_kind)kind), ERR_PROTOCOL);
+            assert_int_equal(send_message(&f, (enum client_kind)kind), ERR_PROTOCOL);
         }
     }
-    assert_int_equal(f.answers, 0);
+    assert_int_equal(f.responses, 0);
     end(&f);
 }
 

@@ -20,7 +20,7 @@
 
 #define FAULTS 200
 #define USERS 5
-#define ASKS 300
+#define REQUESTS 300
 #define FAULTS_FROM_US 2000000u
 #define TEXT_SIZE 4096
 
@@ -37,7 +37,7 @@ static void extent_of(const struct planted *p, const struct run_options *o, stru
     *out = (struct run_result){.checker = RUN_HISTORY, .faults = FAULTS, .faults_from_us = FAULTS_FROM_US};
     out->simulated_us = FAULTS_FROM_US + (p->fails_at_us > 0 ? p->fails_at_us : o->faults_us + SIM_SECOND);
     for (uint32_t i = 0; i < USERS; i++) {
-        out->asks[i] = ASKS;
+        out->requests[i] = REQUESTS;
     }
 }
 
@@ -94,13 +94,13 @@ static void two_faults_are_found_among_many(void **state) {
     char text[TEXT_SIZE];
     struct planted p = {.fails = two_faults, .runs_max = UINT32_MAX};
     shrink_to(&p, text);
-    assert_string_equal(text, "--seed 7 --nodes 1 --seconds 0 --arcs 1 --only-faults 3,11 --only-asks none");
+    assert_string_equal(text, "--seed 7 --nodes 1 --seconds 0 --arcs 1 --only-faults 3,11 --only-requests none");
     assert_in_range(p.runs, 10, 100);
     assert_string_not_equal(p.last_line, "");
 }
 
 static bool users_and_faults(const struct run_options *o) {
-    return selected(&o->asks[1], 5) && selected(&o->asks[1], 6) && selected(&o->asks[3], 299) &&
+    return selected(&o->requests[1], 5) && selected(&o->requests[1], 6) && selected(&o->requests[3], 299) &&
            selected(&o->faults, 100);
 }
 
@@ -109,7 +109,7 @@ static void requests_of_users_are_found(void **state) {
     char text[TEXT_SIZE];
     struct planted p = {.fails = users_and_faults, .runs_max = UINT32_MAX};
     shrink_to(&p, text);
-    assert_string_equal(text, "--seed 7 --nodes 1 --seconds 0 --arcs 1 --only-faults 100 --only-asks 2:5-6/4:299");
+    assert_string_equal(text, "--seed 7 --nodes 1 --seconds 0 --arcs 1 --only-faults 100 --only-requests 2:5-6/4:299");
     assert_in_range(p.runs, 10, 300);
 }
 
@@ -122,7 +122,7 @@ static void time_and_swarm_shrink_as_far_as_it_fails(void **state) {
     char text[TEXT_SIZE];
     struct planted p = {.fails = long_and_wide, .runs_max = UINT32_MAX};
     shrink_to(&p, text);
-    assert_string_equal(text, "--seed 7 --nodes 3 --seconds 34 --arcs 4 --only-faults none --only-asks none");
+    assert_string_equal(text, "--seed 7 --nodes 3 --seconds 34 --arcs 4 --only-faults none --only-requests none");
 }
 
 static void a_run_ends_where_it_fails(void **state) {
@@ -130,7 +130,7 @@ static void a_run_ends_where_it_fails(void **state) {
     char text[TEXT_SIZE];
     struct planted p = {.fails = long_and_wide, .fails_at_us = 32500000, .runs_max = UINT32_MAX};
     shrink_to(&p, text);
-    assert_string_equal(text, "--seed 7 --nodes 3 --seconds 33 --arcs 4 --only-faults none --only-asks none");
+    assert_string_equal(text, "--seed 7 --nodes 3 --seconds 33 --arcs 4 --only-faults none --only-requests none");
 }
 
 /* Every fault is needed together with its neighbour. */
@@ -203,14 +203,14 @@ static void options_are_read_as_they_are_written(void **state) {
     take(&o, 'A', "2/4:1-40,77");
     assert_true(options_format(&o, text, sizeof(text)) < sizeof(text));
     assert_string_equal(text, "--seed 12 --nodes 7 --seconds 120 --arcs 64 --replicas 5 --skip-faults 1-3,9 "
-                              "--skip-asks 2/4:1-40,77");
-    assert_false(selected(&o.asks[1], 1) || selected(&o.asks[3], 77) || !selected(&o.asks[3], 41));
+                              "--skip-requests 2/4:1-40,77");
+    assert_false(selected(&o.requests[1], 1) || selected(&o.requests[3], 77) || !selected(&o.requests[3], 41));
     take(&o, 'f', "none");
     take(&o, 'k', "3/5:9");
     assert_true(options_format(&o, text, sizeof(text)) < sizeof(text));
-    assert_non_null(strstr(text, " --only-faults none --only-asks 3/5:9"));
-    assert_true(selected(&o.asks[2], 123) && selected(&o.asks[4], 9) && !selected(&o.asks[4], 8));
-    assert_false(selected(&o.asks[0], 1) || selected(&o.faults, 1));
+    assert_non_null(strstr(text, " --only-faults none --only-requests 3/5:9"));
+    assert_true(selected(&o.requests[2], 123) && selected(&o.requests[4], 9) && !selected(&o.requests[4], 8));
+    assert_false(selected(&o.requests[0], 1) || selected(&o.faults, 1));
     assert_false(options_take('k', "17", &o));
     assert_false(options_take('k', "2:", &o));
     assert_false(options_take('a', "3", &o));
@@ -262,7 +262,7 @@ static void a_run_that_ends_its_process_failed(void **state) {
         assert_true(p.results[0].passed && p.results[1].passed && p.results[2].passed);
         assert_int_equal(p.results[2].hash, 20);
         assert_false(p.results[3].passed || p.results[4].passed || p.results[5].passed);
-        assert_int_equal(p.results[3].checker, RUN_NOBODY);
+        assert_int_equal(p.results[3].checker, RUN_SETUP);
         assert_int_equal(p.results[4].checker, RUN_DEATH);
         assert_non_null(strstr(p.results[4].reason, "check failed: options->seed != 4"));
         assert_int_equal(p.results[4].faults, 5);

@@ -27,7 +27,7 @@ static void nothing_acknowledged_is_lost_or_contradicted(void **state) {
     struct run_result result;
     for (uint64_t seed = 1; seed <= 4; seed++) {
         run_and_expect(seed, 5, 2, &result);
-        assert_true(result.answered > 50);
+        assert_true(result.responded > 50);
     }
 }
 

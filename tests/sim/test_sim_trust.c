@@ -2,7 +2,7 @@
 #include "tests/sim/group_host.h"
 
 /* Host 2 sends one heartbeat as replica 1. Replica 5 has nothing to catch up with. */
-static void lead_by_word(struct fixture *f) {
+static void lead_by_report(struct fixture *f) {
     groups_set_placement(f->hosts[1].groups, f->members, NULL); /* makes host 2 known as a target */
     struct raft_message m = {.kind = RAFT_HEARTBEAT, .from = 1, .to = 5, .term = 3};
     struct raft_batch batch;
@@ -14,7 +14,7 @@ static void lead_by_word(struct fixture *f) {
     run_ms(f, 100);
 }
 
-static void tell(struct fixture *f, uint64_t term) {
+static void report(struct fixture *f, uint64_t term) {
     struct led_batch batch;
     struct buf *out = peers_control(f->hosts[LEADER].peers, 1);
     assert_non_null(out);
@@ -27,40 +27,40 @@ static void tell(struct fixture *f, uint64_t term) {
 }
 
 /* Counts host 1's queries whether it is still a member, which a replica sends soon after losing its leader. */
-static int asks_within_ms(struct fixture *f, uint64_t ms) {
-    int before = f->hosts[LEADER].asks;
+static int requests_within_ms(struct fixture *f, uint64_t ms) {
+    int before = f->hosts[LEADER].requests;
     run_ms(f, ms);
-    return f->hosts[LEADER].asks - before;
+    return f->hosts[LEADER].requests - before;
 }
 
 static void a_leader_that_lists_the_group_is_trusted(void **state) {
     struct fixture *f = world(state, false);
     expect_create(f, 5, 0);
-    lead_by_word(f);
-    assert_int_equal(asks_within_ms(f, 30000), 0);
-    tell(f, 3);
-    tell(f, 4); /* a newer term, whose first message may still be in flight */
-    assert_int_equal(asks_within_ms(f, 30000), 0);
+    lead_by_report(f);
+    assert_int_equal(requests_within_ms(f, 30000), 0);
+    report(f, 3);
+    report(f, 4); /* a newer term, whose first message may still be in flight */
+    assert_int_equal(requests_within_ms(f, 30000), 0);
 }
 
 static void a_leader_that_does_not_list_the_group_is_trusted_no_more(void **state) {
     struct fixture *f = world(state, false);
     expect_create(f, 5, 0);
-    lead_by_word(f);
-    tell(f, 0);
-    assert_true(asks_within_ms(f, 20000) > 0);
-    lead_by_word(f);
-    assert_int_equal(asks_within_ms(f, 30000), 0);
-    tell(f, 2);
-    assert_true(asks_within_ms(f, 20000) > 0);
+    lead_by_report(f);
+    report(f, 0);
+    assert_true(requests_within_ms(f, 20000) > 0);
+    lead_by_report(f);
+    assert_int_equal(requests_within_ms(f, 30000), 0);
+    report(f, 2);
+    assert_true(requests_within_ms(f, 20000) > 0);
 }
 
 static void a_leader_whose_node_is_lost_is_trusted_no_more(void **state) {
     struct fixture *f = world(state, false);
     expect_create(f, 5, 0);
-    lead_by_word(f);
+    lead_by_report(f);
     sim_host_pause(sim_host(f->sim, LEADER), sim_now_us(f->sim) + 5 * (uint64_t)SIM_SECOND);
-    assert_true(asks_within_ms(f, 25000) > 0);
+    assert_true(requests_within_ms(f, 25000) > 0);
 }
 
 /* A node may have a thousand such replicas, and the queried node serves others too. */
@@ -68,7 +68,7 @@ static void who_has_no_leader_asks_now_and_then(void **state) {
     struct fixture *f = world(state, false);
     expect_create(f, 5, 0);
     groups_set_placement(f->hosts[1].groups, f->members, NULL);
-    assert_in_range(asks_within_ms(f, 60000), 3, 40);
+    assert_in_range(requests_within_ms(f, 60000), 3, 40);
 }
 
 static void a_disk_that_has_stopped_is_said_to_be(void **state) {
@@ -77,7 +77,7 @@ static void a_disk_that_has_stopped_is_said_to_be(void **state) {
     run_ms(f, 1500);
     assert_false(groups_disk_stuck(f->hosts[1].groups)); /* no operation has used the disk yet */
     assert_true(peers_alive(f->hosts[LEADER].peers, 1));
-    (void)ask_replica(f, OP_REPLICA_CREATE, 1, 100);
+    (void)request_replica(f, OP_REPLICA_CREATE, 1, 100);
     run_ms(f, 1900);
     assert_true(groups_disk_stuck(f->hosts[1].groups));
     assert_false(peers_alive(f->hosts[LEADER].peers, 1));
@@ -94,7 +94,7 @@ static void expect_state_disk_stuck(struct fixture *f, enum peer_op op) {
     group_request_encode(&req, &b);
     sim_disk_hang_one(sim_host(f->sim, 1), DISK_META, sim_now_us(f->sim) + 20 * (uint64_t)SIM_SECOND);
     run_ms(f, 2000);
-    const struct answer *a = ask(f, op, &b);
+    const struct response *a = send_request(f, op, &b);
     run_ms(f, 7000);
     assert_false(a->here);
     assert_false(groups_disk_stuck(f->hosts[1].groups));

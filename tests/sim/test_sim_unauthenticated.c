@@ -13,7 +13,7 @@ static void assert_cut_off(struct fixture *f, const struct raw *r) {
 static void a_key_of_no_member_is_cut_off(void **state) {
     struct fixture *f = two_members(state);
     for (size_t i = 0; i < 4; i++) {
-        struct raw *r = raw_dial(f, i, AS_MEMBER, &f->stranger);
+        struct raw *r = raw_dial(f, i, AS_MEMBER, &f->outsider);
         run_ms(f, 500);
         assert_null(r->conn);
         assert_int_equal(f->hosts[1].logs, i == 3);
@@ -24,22 +24,22 @@ static void a_key_of_no_member_is_cut_off(void **state) {
 
 static void garbage_is_cut_off_at_once_and_silence_after_a_while(void **state) {
     struct fixture *f = two_members(state);
-    struct raw *garbage = raw_dial(f, 0, GARBAGE, NULL), *silent = raw_dial(f, 1, SILENT, NULL);
+    struct raw *garbage = raw_dial(f, 0, GARBAGE, NULL), *idle = raw_dial(f, 1, MUTE, NULL);
     run_ms(f, 500);
     assert_cut_off(f, garbage);
-    assert_true(garbage->heard == 0 && silent->conn);
+    assert_true(garbage->received == 0 && idle->conn);
     run_ms(f, PEERS_HANDSHAKE_MS);
-    assert_cut_off(f, silent);
+    assert_cut_off(f, idle);
 }
 
 static void strangers_hear_nothing_and_push_out_nobody_who_has_knocked(void **state) {
     struct fixture *f = two_members(state);
-    struct raw *uninvited = raw_dial(f, 0, UNINVITED, &f->stranger), *distant = raw_dial(f, 1, HALFWAY, &f->stranger);
+    struct raw *uninvited = raw_dial(f, 0, UNINVITED, &f->outsider), *distant = raw_dial(f, 1, HALFWAY, &f->outsider);
     run_ms(f, 500);
     assert_cut_off(f, uninvited);
-    assert_true(uninvited->heard == 0 && distant->heard > 0);
+    assert_true(uninvited->received == 0 && distant->received > 0);
     for (int i = 2; i < CONNS_MAX; i++) {
-        raw_dial(f, i, SILENT, NULL);
+        raw_dial(f, i, MUTE, NULL);
         run_ms(f, 10);
     }
     assert_non_null(distant->conn);
@@ -48,50 +48,50 @@ static void strangers_hear_nothing_and_push_out_nobody_who_has_knocked(void **st
 
 static void a_guest_may_ask_to_join_and_nothing_else(void **state) {
     struct fixture *f = two_members(state);
-    struct raw *r = raw_dial(f, 0, AS_GUEST, &f->stranger);
+    struct raw *r = raw_dial(f, 0, AS_JOINER, &f->outsider);
     run_ms(f, 500);
     assert_non_null(r->conn);
-    raw_ask(r, 1, OP_MEMBERS, 1);
+    raw_request(r, 1, OP_MEMBERS, 1);
     run_ms(f, 500);
     assert_cut_off(f, r);
 }
 
 static void a_guest_may_not_send_much(void **state) {
     struct fixture *f = two_members(state);
-    struct raw *r = raw_dial(f, 0, AS_GUEST, &f->stranger);
+    struct raw *r = raw_dial(f, 0, AS_JOINER, &f->outsider);
     run_ms(f, 500);
-    raw_ask(r, 1, OP_JOIN, FRAME_UNAUTHENTICATED_MAX);
+    raw_request(r, 1, OP_JOIN, FRAME_UNAUTHENTICATED_MAX);
     run_ms(f, 500);
     assert_cut_off(f, r);
 }
 
 static void a_guest_asks_once_and_is_answered_late(void **state) {
     struct fixture *f = two_members(state);
-    struct raw *r = raw_dial(f, 0, AS_GUEST, &f->stranger);
+    struct raw *r = raw_dial(f, 0, AS_JOINER, &f->outsider);
     f->hosts[1].hold = true;
     run_ms(f, 500);
-    raw_ask(r, 1, OP_JOIN, 1);
+    raw_request(r, 1, OP_JOIN, 1);
     run_ms(f, 2 * PEERS_HANDSHAKE_MS);
     assert_int_equal(f->hosts[1].requests, 1);
     assert_int_equal(f->hosts[1].from, 0);
-    assert_memory_equal(f->hosts[1].held->guest_id, f->stranger.public_key, 32);
+    assert_memory_equal(f->hosts[1].held->joiner_id, f->outsider.public_key, 32);
     assert_non_null(r->conn);
     peers_reply(f->hosts[1].held, ERR_EXPIRED, NULL, 0);
     run_ms(f, 500);
     assert_int_equal(r->replies, 1);
     assert_int_equal(r->status, ERR_EXPIRED);
-    raw_ask(r, 2, OP_JOIN, 1);
+    raw_request(r, 2, OP_JOIN, 1);
     run_ms(f, 500);
     assert_null(r->conn);
     assert_int_equal(f->hosts[1].requests, 1);
 }
 
 static void silent_strangers_have_a_limit(void **state) {
-    crowd(two_members(state), SILENT);
+    crowd(two_members(state), MUTE);
 }
 
 static void guests_have_a_limit(void **state) {
-    crowd(two_members(state), AS_GUEST);
+    crowd(two_members(state), AS_JOINER);
 }
 
 /* ---- joining ----------------------------------------------------------------------------------------------------- */
@@ -99,10 +99,10 @@ static void guests_have_a_limit(void **state) {
 static void a_guest_with_the_inviters_key_is_heard(void **state) {
     struct fixture *f = *state;
     enter(f, 1);
-    f->hosts[1].answer_size = 30;
+    f->hosts[1].response_size = 30;
     join(f, f->swarm, &f->hosts[1].identity);
-    assert_answered(f, 0);
-    assert_int_equal(f->answer_size, 30);
+    assert_responded(f, 0);
+    assert_int_equal(f->response_size, 30);
     assert_int_equal(f->hosts[1].requests, 1);
     assert_int_equal(f->hosts[1].from, 0);
 }
@@ -110,8 +110,8 @@ static void a_guest_with_the_inviters_key_is_heard(void **state) {
 static void a_guest_tells_nothing_to_another_key_than_the_inviters(void **state) {
     struct fixture *f = *state;
     enter(f, 1);
-    join(f, f->swarm, &f->stranger);
-    assert_answered(f, ERR_AUTH);
+    join(f, f->swarm, &f->outsider);
+    assert_responded(f, ERR_AUTH);
     assert_int_equal(f->hosts[1].requests, 0);
 }
 
@@ -120,7 +120,7 @@ static void a_guest_of_another_swarm_is_refused(void **state) {
     uint8_t other[32] = {1};
     enter(f, 1);
     join(f, other, &f->hosts[1].identity);
-    assert_answered(f, ERR_AUTH);
+    assert_responded(f, ERR_AUTH);
     assert_int_equal(f->hosts[1].requests, 0);
 }
 
@@ -129,10 +129,10 @@ static void an_attempt_to_join_may_follow_one_that_timed_out(void **state) {
     enter(f, 1);
     f->hosts[1].hold = true;
     join(f, f->swarm, &f->hosts[1].identity);
-    assert_answered(f, ERR_TIMEOUT);
+    assert_responded(f, ERR_TIMEOUT);
     f->hosts[1].hold = false;
     join(f, f->swarm, &f->hosts[1].identity);
-    assert_answered(f, 0);
+    assert_responded(f, 0);
 }
 
 int main(void) {

@@ -145,7 +145,7 @@ static inline void answer(struct fixture *f, const struct client_message *m) {
     send_buf(f, &b);
 }
 
-static inline void answer_result(struct fixture *f, int status, const char *message) {
+static inline void response_result(struct fixture *f, int status, const char *message) {
     const struct client_message m = {
         .kind = CLIENT_RESULT, .u.result = {.status = status, .message = {.bytes = message, .size = strlen(message)}}};
     answer(f, &m);

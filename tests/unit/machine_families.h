@@ -54,7 +54,7 @@ static inline int name_row_pass(const uint8_t *bytes, size_t size) {
 FAMILY_BODY(query, struct query)
 FAMILY_BODY(command_result, struct command_result)
 
-static inline int name_answer_pass(const uint8_t *bytes, size_t size) {
+static inline int name_response_pass(const uint8_t *bytes, size_t size) {
     struct chunk_ref *space = family_space();
     struct name_row row;
     int rc = machine_name_response(bytes, size, space, &row);
@@ -156,13 +156,13 @@ static inline int root_page_pass(const uint8_t *bytes, size_t size) {
     return open && rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-static inline int past_page_pass(const uint8_t *bytes, size_t size) {
+static inline int old_versions_page_pass(const uint8_t *bytes, size_t size) {
     struct page_reader page;
-    struct past_row row;
+    struct old_version_row row;
     int rc = page_open(bytes, size, &page);
     bool open = rc == 0;
     while (rc == 0) {
-        rc = page_past_next(&page, &row);
+        rc = page_old_version_next(&page, &row);
         CHECK(rc || row.name.key_size <= NAME_KEY_MAX);
     }
     return open && rc == ERR_NOT_FOUND ? 0 : rc;
@@ -203,11 +203,11 @@ static inline int leases_page_pass(const uint8_t *bytes, size_t size) {
     return open && rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-static inline int space_answer_pass(const uint8_t *bytes, size_t size) {
-    struct space_response answer;
+static inline int space_response_pass(const uint8_t *bytes, size_t size) {
+    struct space_response response;
     struct rows_reader rows;
     struct space_row row;
-    int rc = space_response_decode((struct space_bytes){bytes, size}, &answer, &rows);
+    int rc = space_response_decode((struct space_bytes){bytes, size}, &response, &rows);
     bool open = rc == 0;
     while (rc == 0 && (rc = rows_next(&rows, &row)) == 0) {
         family_touch(row.key.bytes, row.key.size);
@@ -217,14 +217,22 @@ static inline int space_answer_pass(const uint8_t *bytes, size_t size) {
 }
 
 static const struct wire_family machine_families[] = {
-    {"command", command_pass},           {"query", query_pass},
-    {"result", command_result_pass},     {"name-row", name_row_pass},
-    {"name-answer", name_answer_pass},   {"list-page", list_page_pass},
-    {"refs-page", refs_page_pass},       {"outbox-page", outbox_page_pass},
-    {"root-page", root_page_pass},       {"tickets-page", tickets_page_pass},
-    {"past-page", past_page_pass},       {"buckets-page", buckets_page_pass},
-    {"spaces-page", spaces_page_pass},   {"leases-page", leases_page_pass},
-    {"space-answer", space_answer_pass}, {"clients-page", clients_page_pass},
+    {"command", command_pass},
+    {"query", query_pass},
+    {"result", command_result_pass},
+    {"name-row", name_row_pass},
+    {"name-answer", name_response_pass},
+    {"list-page", list_page_pass},
+    {"refs-page", refs_page_pass},
+    {"outbox-page", outbox_page_pass},
+    {"root-page", root_page_pass},
+    {"tickets-page", tickets_page_pass},
+    {"past-page", old_versions_page_pass},
+    {"buckets-page", buckets_page_pass},
+    {"spaces-page", spaces_page_pass},
+    {"leases-page", leases_page_pass},
+    {"space-answer", space_response_pass},
+    {"clients-page", clients_page_pass},
     {"entries-page", entries_page_pass},
 };
 

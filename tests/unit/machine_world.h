@@ -24,14 +24,14 @@ struct world {
     struct machine_arc arc;
     uint64_t stamp_ms, index, term, config_index;
     struct machine_effects effects; /* of the last command */
-    struct buf command, answer;
+    struct buf command, response;
     struct chunk_ref *space;
 };
 
 static inline void world_init(struct world *w, struct store *store, struct machine_arc arc) {
     *w = (struct world){.store = store, .arc = arc, .stamp_ms = 1000};
     buf_init(&w->command, WORLD_BUF_MAX);
-    buf_init(&w->answer, WORLD_BUF_MAX);
+    buf_init(&w->response, WORLD_BUF_MAX);
     w->space = calloc(COMMAND_CHUNKS_MAX, sizeof(*w->space));
     assert_non_null(w->space);
 }
@@ -45,7 +45,7 @@ static inline void world_open(struct world *w, struct machine_arc arc) {
 static inline void world_close(struct world *w) {
     machine_effects_release(&w->effects);
     buf_release(&w->command);
-    buf_release(&w->answer);
+    buf_release(&w->response);
     free(w->space);
     store_close(w->store);
 }
@@ -76,14 +76,14 @@ static inline int world_teardown(void **state) {
 static inline struct command_result world_apply_bytes(struct world *w, const uint8_t *bytes, size_t size) {
     struct command_result r;
     w->effects.count = 0;
-    buf_clear(&w->answer);
+    buf_clear(&w->response);
     struct txn *t = begin(w->store, true);
     const struct machine_time at = {w->stamp_ms, w->stamp_ms};
     assert_int_equal(machine_apply(t, &w->arc, at, (struct machine_place){++w->index, w->term, w->config_index}, bytes,
-                                   size, &w->answer, &w->effects),
+                                   size, &w->response, &w->effects),
                      0);
     assert_int_equal(store_commit(t), 0);
-    assert_int_equal(command_result_decode(w->answer.bytes, w->answer.size, &r), 0);
+    assert_int_equal(command_result_decode(w->response.bytes, w->response.size, &r), 0);
     return r;
 }
 
@@ -97,11 +97,11 @@ static inline struct command_result world_apply(struct world *w, const struct co
 /* The response is in w->answer. */
 static inline int world_query(struct world *w, const struct query *q) {
     buf_clear(&w->command);
-    buf_clear(&w->answer);
+    buf_clear(&w->response);
     query_encode(q, &w->command);
     assert_int_equal(w->command.error, 0);
     struct txn *t = begin(w->store, false);
-    int rc = machine_query(t, &w->arc, w->command.bytes, w->command.size, &w->answer);
+    int rc = machine_query(t, &w->arc, w->command.bytes, w->command.size, &w->response);
     store_abort(t);
     return rc;
 }
@@ -109,19 +109,19 @@ static inline int world_query(struct world *w, const struct query *q) {
 static inline struct page_reader world_page(struct world *w, const struct query *q) {
     struct page_reader p;
     assert_int_equal(world_query(w, q), 0);
-    assert_int_equal(page_open(w->answer.bytes, w->answer.size, &p), 0);
+    assert_int_equal(page_open(w->response.bytes, w->response.size, &p), 0);
     return p;
 }
 
 static inline int world_status(struct world *w, const struct query *q) {
     assert_int_equal(world_query(w, q), 0);
-    return machine_status_response(w->answer.bytes, w->answer.size);
+    return machine_status_response(w->response.bytes, w->response.size);
 }
 
 static inline int world_name(struct world *w, const struct name *n, struct name_row *out) {
     const struct query q = {.kind = QUERY_NAME, .name = *n};
     assert_int_equal(world_query(w, &q), 0);
-    return machine_name_response(w->answer.bytes, w->answer.size, w->space, out);
+    return machine_name_response(w->response.bytes, w->response.size, w->space, out);
 }
 
 static inline struct digest world_digest(struct world *w) {

@@ -129,11 +129,11 @@ static inline void end_on_drained(void *owner, struct net_conn *c) {
 
 static inline void end_on_closed(void *owner, struct net_conn *c, int status) {
     struct end *e = end_reported(owner, c, NEVER);
-    uint8_t *room = NULL;
+    uint8_t *dest = NULL;
     net_close(c);
     assert_int_equal(net_send(c, (const uint8_t *)"x", 1), ERR_CLOSED);
-    assert_int_equal(net_extend(c, 1, &room), ERR_CLOSED);
-    assert_null(room);
+    assert_int_equal(net_extend(c, 1, &dest), ERR_CLOSED);
+    assert_null(dest);
     uint8_t *buffer = calloc(1, 1);
     assert_int_equal(net_send_owned(c, buffer, buffer, 1), ERR_CLOSED);
     e->closes++;
@@ -191,11 +191,11 @@ static inline void end_send(struct end *e, size_t size) {
 
 /* The same, but writes directly into the port's send buffer. */
 static inline void end_extend(struct end *e, size_t size) {
-    uint8_t *room = NULL;
+    uint8_t *buffer = NULL;
     e->all->inside = true;
-    assert_int_equal(net_extend(e->conn, size, &room), 0);
+    assert_int_equal(net_extend(e->conn, size, &buffer), 0);
     e->all->inside = false;
-    pattern_copy(e->all, e->sent, room, size);
+    pattern_copy(e->all, e->sent, buffer, size);
     e->sent += size;
 }
 

@@ -66,7 +66,7 @@ struct cluster {
 
 /* ---- trace ------------------------------------------------------------------------------------------------------ */
 
-__attribute__((format(printf, 2, 3))) static inline void cluster_say(struct cluster *c, const char *format, ...) {
+__attribute__((format(printf, 2, 3))) static inline void cluster_trace(struct cluster *c, const char *format, ...) {
     if (!c->tracing) {
         return;
     }
@@ -92,55 +92,55 @@ static inline void cluster_forget_trace(struct cluster *c) {
 
 #define U(x) ((unsigned long long)(x))
 
-static inline void cluster_say_message(struct cluster *c, const struct raft_message *m) {
+static inline void cluster_trace_message(struct cluster *c, const struct raft_message *m) {
     static const char *const names[] = {"prevote", "prevote", "vote", "vote", "append", "append", "beat", "beat-ok"};
-    cluster_say(c, "n%llu>n%llu ", U(m->from), U(m->to));
+    cluster_trace(c, "n%llu>n%llu ", U(m->from), U(m->to));
     switch (m->kind) {
     case RAFT_PREVOTE:
     case RAFT_VOTE:
-        cluster_say(c, "%s t%llu last %llu/%llu\n", names[m->kind], U(m->term), U(m->index), U(m->log_term));
+        cluster_trace(c, "%s t%llu last %llu/%llu\n", names[m->kind], U(m->term), U(m->index), U(m->log_term));
         break;
     case RAFT_PREVOTE_REPLY:
     case RAFT_VOTE_REPLY:
-        cluster_say(c, "%s-%s t%llu\n", names[m->kind], m->reject ? "no" : "ok", U(m->term));
+        cluster_trace(c, "%s-%s t%llu\n", names[m->kind], m->reject ? "no" : "ok", U(m->term));
         break;
     case RAFT_APPEND:
-        cluster_say(c, "append t%llu prev %llu/%llu n%u commit %llu\n", U(m->term), U(m->index), U(m->log_term),
-                    m->entry_count, U(m->commit));
+        cluster_trace(c, "append t%llu prev %llu/%llu n%u commit %llu\n", U(m->term), U(m->index), U(m->log_term),
+                      m->entry_count, U(m->commit));
         break;
     case RAFT_APPEND_REPLY:
         if (m->reject) {
-            cluster_say(c, "nack t%llu hint %llu/%llu\n", U(m->term), U(m->index), U(m->log_term));
+            cluster_trace(c, "nack t%llu hint %llu/%llu\n", U(m->term), U(m->index), U(m->log_term));
         } else {
-            cluster_say(c, "ack t%llu match %llu\n", U(m->term), U(m->index));
+            cluster_trace(c, "ack t%llu match %llu\n", U(m->term), U(m->index));
         }
         break;
     case RAFT_HEARTBEAT:
-        cluster_say(c, "beat t%llu commit %llu round %llu\n", U(m->term), U(m->commit), U(m->context));
+        cluster_trace(c, "beat t%llu commit %llu round %llu\n", U(m->term), U(m->commit), U(m->context));
         break;
     case RAFT_HEARTBEAT_REPLY:
-        cluster_say(c, "beat-ok t%llu at %llu round %llu\n", U(m->term), U(m->index), U(m->context));
+        cluster_trace(c, "beat-ok t%llu at %llu round %llu\n", U(m->term), U(m->index), U(m->context));
         break;
     case RAFT_TIMEOUT_NOW:
-        cluster_say(c, "take over t%llu\n", U(m->term));
+        cluster_trace(c, "take over t%llu\n", U(m->term));
         break;
     default:
         fail_msg("unknown message kind");
     }
 }
 
-static inline void cluster_say_durable(struct cluster *c, uint64_t id, const struct core_batch *b) {
-    cluster_say(c, "n%llu persist #%llu", U(id), U(b->seq));
+static inline void cluster_trace_durable(struct cluster *c, uint64_t id, const struct core_batch *b) {
+    cluster_trace(c, "n%llu persist #%llu", U(id), U(b->seq));
     if (b->install) {
-        cluster_say(c, " install %llu/%llu", U(b->base_index), U(b->base_term));
+        cluster_trace(c, " install %llu/%llu", U(b->base_index), U(b->base_term));
     }
     if (b->hard_changed) {
-        cluster_say(c, " hard t%llu v%llu", U(b->hard.term), U(b->hard.vote));
+        cluster_trace(c, " hard t%llu v%llu", U(b->hard.term), U(b->hard.vote));
     }
     if (b->append_from) {
-        cluster_say(c, " log [%llu..%llu]", U(b->append_from), U(b->append_to));
+        cluster_trace(c, " log [%llu..%llu]", U(b->append_from), U(b->append_to));
     }
-    cluster_say(c, "\n");
+    cluster_trace(c, "\n");
 }
 
 /* ---- steps ------------------------------------------------------------------------------------------------------ */
@@ -151,7 +151,7 @@ static inline struct cluster_replica *cluster_at(struct cluster *c, uint64_t id)
 }
 
 static inline void cluster_send(struct cluster *c, const struct raft_message *m) {
-    cluster_say_message(c, m);
+    cluster_trace_message(c, m);
     assert_int_equal(m->to_node, CORE_NODE(m->to));
     assert_true(c->packet_count < CLUSTER_PACKETS_MAX);
     c->packets[c->packet_count++] = core_message_copy(m);
@@ -162,33 +162,33 @@ static inline void cluster_take_update(struct cluster *c, struct cluster_replica
     if (u->role_changed) {
         struct raft_status s;
         raft_status(n->raft, &s);
-        cluster_say(c, "n%llu %s t%llu\n", U(n->id), roles[s.role], U(s.term));
+        cluster_trace(c, "n%llu %s t%llu\n", U(n->id), roles[s.role], U(s.term));
     }
     if (u->config_changed) {
-        cluster_say(c, "n%llu config %llu\n", U(n->id), U(raft_config(n->raft)->index));
+        cluster_trace(c, "n%llu config %llu\n", U(n->id), U(raft_config(n->raft)->index));
     }
     if (u->persist_seq) {
-        cluster_say_durable(c, n->id, core_disk_submit(&n->disk, n->raft, u));
+        cluster_trace_durable(c, n->id, core_disk_submit(&n->disk, n->raft, u));
     }
     for (uint32_t i = 0; i < u->message_count; i++) {
         cluster_send(c, &u->messages[i]);
     }
     if (u->commit != n->commit) {
-        cluster_say(c, "n%llu commit %llu\n", U(n->id), U(u->commit));
+        cluster_trace(c, "n%llu commit %llu\n", U(n->id), U(u->commit));
         n->commit = u->commit;
     }
     for (uint32_t i = 0; i < u->read_count; i++) {
         const struct raft_read *read = &u->reads[i];
         if (read->status == 0) {
-            cluster_say(c, "n%llu read %llu at %llu\n", U(n->id), U(read->handle), U(read->index));
+            cluster_trace(c, "n%llu read %llu at %llu\n", U(n->id), U(read->handle), U(read->index));
         } else {
-            cluster_say(c, "n%llu read %llu %s\n", U(n->id), U(read->handle), err_name(read->status));
+            cluster_trace(c, "n%llu read %llu %s\n", U(n->id), U(read->handle), err_name(read->status));
         }
         assert_true(n->read_count < CLUSTER_READS_MAX);
         n->reads[n->read_count++] = *read;
     }
     for (uint32_t i = 0; i < u->snapshot_count; i++) {
-        cluster_say(c, "n%llu snapshot for n%llu\n", U(n->id), U(u->snapshot_to[i]));
+        cluster_trace(c, "n%llu snapshot for n%llu\n", U(n->id), U(u->snapshot_to[i]));
         assert_true(n->snapshot_count < RAFT_REPLICAS_MAX);
         n->snapshot_to[n->snapshot_count++] = u->snapshot_to[i];
     }
@@ -418,7 +418,7 @@ static inline void cluster_settle(struct cluster *c) {
 /* ---- life cycle -------------------------------------------------------------------------------------------------- */
 
 /* Reports to replica `id` whether the node of replica `other` is reachable. */
-static inline void cluster_hears(struct cluster *c, uint64_t id, uint64_t other, bool alive) {
+static inline void cluster_delivers(struct cluster *c, uint64_t id, uint64_t other, bool alive) {
     struct cluster_replica *n = cluster_at(c, id);
     struct raft_event event = {.kind = RAFT_EV_NODE};
     event.liveness.node = CORE_NODE(other);

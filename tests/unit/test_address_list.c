@@ -8,14 +8,14 @@
 
 #include "node/peers/peers.h"
 
-static void is(const struct whereabouts *w, const char *const addrs[PEERS_ADDRS]) {
+static void is(const struct address_list *w, const char *const addrs[PEERS_ADDRS]) {
     for (size_t i = 0; i < PEERS_ADDRS; i++) {
         assert_string_equal(w->addrs[i], addrs[i]);
     }
 }
 
 static void the_last_that_was_named_is_the_likeliest(void **state) {
-    struct whereabouts w = {0};
+    struct address_list w = {0};
     (void)state;
     assert_true(address_list_promote(&w, "a:1"));
     assert_false(address_list_promote(&w, "a:1"));
@@ -26,14 +26,14 @@ static void the_last_that_was_named_is_the_likeliest(void **state) {
 }
 
 static void one_that_is_known_moves_to_the_front(void **state) {
-    struct whereabouts w = {.addrs = {"a:1", "b:22", "c:333", "d:4444"}};
+    struct address_list w = {.addrs = {"a:1", "b:22", "c:333", "d:4444"}};
     (void)state;
     assert_true(address_list_promote(&w, "c:333"));
     is(&w, (const char *const[]){"c:333", "a:1", "b:22", "d:4444"});
 }
 
 static void of_too_many_the_last_is_forgotten(void **state) {
-    struct whereabouts w = {.addrs = {"a:1", "b:22", "c:333", "d:4444"}};
+    struct address_list w = {.addrs = {"a:1", "b:22", "c:333", "d:4444"}};
     (void)state;
     assert_true(address_list_promote(&w, "e:5"));
     is(&w, (const char *const[]){"e:5", "a:1", "b:22", "c:333"});

@@ -130,9 +130,9 @@ static void test_storing_again_replaces_a_damaged_copy(void **state) {
     struct place *p = *state;
     struct digest d = numbered(1);
     size_t size;
-    static const size_t damaged[] = {1000, 150000, 200000, CHUNK_STORED_MAX - 1};
-    for (size_t i = 0; i < sizeof(damaged) / sizeof(damaged[0]); i++) {
-        assert_int_equal(chunk_put(p->txn, &d, p->stored + 1, damaged[i]), 0);
+    static const size_t corrupt[] = {1000, 150000, 200000, CHUNK_STORED_MAX - 1};
+    for (size_t i = 0; i < sizeof(corrupt) / sizeof(corrupt[0]); i++) {
+        assert_int_equal(chunk_put(p->txn, &d, p->stored + 1, corrupt[i]), 0);
         assert_int_equal(chunk_put(p->txn, &d, p->stored, 200000), 0);
         assert_int_equal(chunk_put(p->txn, &d, p->stored, 200000), 0);
         assert_int_equal(chunk_get(p->txn, &d, p->read, CHUNK_STORED_MAX, &size), 0);

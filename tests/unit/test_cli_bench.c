@@ -113,7 +113,7 @@ static void answer(const struct conn *c, const struct client_message *m) {
     buf_release(&b);
 }
 
-static void answer_result(const struct conn *c, int status) {
+static void response_result(const struct conn *c, int status) {
     struct client_message m = {.kind = CLIENT_RESULT, .u.result.status = status};
     if (status != 0) {
         m.u.result.message = (struct client_text){.bytes = "put: as told", .size = 12};
@@ -143,7 +143,7 @@ static bool end_put(struct conn *c) {
     }
     if (n->refusing > 0) {
         n->refusing--;
-        answer_result(c, ERR_UNAVAILABLE);
+        response_result(c, ERR_UNAVAILABLE);
         return true;
     }
     struct stored *f = find(n, c->name);
@@ -153,7 +153,7 @@ static bool end_put(struct conn *c) {
         memcpy(f->name, c->name, sizeof(f->name));
     }
     memcpy(f->content, c->content, FILE_SIZE);
-    answer_result(c, 0);
+    response_result(c, 0);
     return true;
 }
 
@@ -162,7 +162,7 @@ static void get(struct conn *c, const char *name) {
     const struct stored *f = n->forgets ? NULL : find(n, name);
     n->gets++;
     if (!f) {
-        answer_result(c, ERR_NOT_FOUND);
+        response_result(c, ERR_NOT_FOUND);
         return;
     }
     if (n->mixes_up) {

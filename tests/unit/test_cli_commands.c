@@ -79,7 +79,7 @@ static void put_sends_the_file_in_blocks_and_waits_for_the_answer(void **state) 
     assert_int_equal(m->u.data.size, 1000);
     assert_int_equal(m->u.data.bytes[999], 'a' + (size - 1) % 23);
     receive(f, CLIENT_END);
-    answer_result(f, 0, "");
+    response_result(f, 0, "");
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "");
     assert_string_equal(f->err, "");
@@ -96,7 +96,7 @@ static void put_passes_its_condition_on(void **state) {
     assert_int_equal(m->u.put.match[15], 15);
     receive(f, CLIENT_DATA);
     receive(f, CLIENT_END);
-    answer_result(f, ERR_PRECONDITION, "put docs/x: another version is stored: see shoal stat");
+    response_result(f, ERR_PRECONDITION, "put docs/x: another version is stored: see shoal stat");
     assert_int_equal(finish(f), CLI_PRECONDITION);
     assert_string_equal(f->err, "shoal: put docs/x: another version is stored: see shoal stat\n");
 }
@@ -107,7 +107,7 @@ static void put_stops_sending_when_the_node_says_no_early(void **state) {
     START(f, &command_put, f->file, "--if-absent");
     accept_command(f);
     assert_int_equal(receive(f, CLIENT_PUT)->u.put.condition, CLIENT_ABSENT);
-    answer_result(f, ERR_NO_SPACE, "put file: no space\nleft");
+    response_result(f, ERR_NO_SPACE, "put file: no space\nleft");
     assert_int_equal(finish(f), CLI_FAILED);
     assert_string_equal(f->err, "shoal: put file: no space?left\n");
 }
@@ -118,7 +118,7 @@ static void put_does_not_believe_in_success_before_the_end(void **state) {
     START(f, &command_put, f->file);
     accept_command(f);
     receive(f, CLIENT_PUT);
-    answer_result(f, 0, "");
+    response_result(f, 0, "");
     assert_int_equal(finish(f), CLI_FAILED);
 }
 
@@ -170,7 +170,7 @@ static void get_of_nothing_is_not_found(void **state) {
     START(f, &command_get, "a", f->file);
     accept_command(f);
     receive(f, CLIENT_GET);
-    answer_result(f, ERR_NOT_FOUND, "get a: no such file: see shoal ls");
+    response_result(f, ERR_NOT_FOUND, "get a: no such file: see shoal ls");
     assert_int_equal(finish(f), CLI_NOT_FOUND);
     assert_int_equal(access(f->file, F_OK), -1);
 }
@@ -195,7 +195,7 @@ static void get_that_fails_midway_leaves_no_trace(void **state) {
     receive(f, CLIENT_GET);
     answer_head(f, 10);
     answer_data(f, "01234");
-    answer_result(f, ERR_UNAVAILABLE, "get a: chunk 1: no node answers");
+    response_result(f, ERR_UNAVAILABLE, "get a: chunk 1: no node answers");
     assert_int_equal(finish(f), CLI_UNAVAILABLE);
     assert_string_equal(f->err, "shoal: get a: chunk 1: no node answers\n");
     assert_no_trace(f);
@@ -264,7 +264,7 @@ static void get_keeps_nothing_of_a_composed_file(void **state) {
     receive(f, CLIENT_GET);
     answer(f, &(const struct client_message){.kind = CLIENT_HEAD, .u.head = {.size = 10, .composed = true}});
     answer_data(f, "01234");
-    answer_result(f, ERR_UNAVAILABLE, "get a: chunk 1: no node answers");
+    response_result(f, ERR_UNAVAILABLE, "get a: chunk 1: no node answers");
     assert_int_equal(finish(f), CLI_UNAVAILABLE);
     assert_string_equal(f->err, "shoal: get a: chunk 1: no node answers\n");
     assert_no_trace(f);
@@ -315,7 +315,7 @@ static void ls_forms_folders_itself_on_an_older_swarm(void **state) {
     START(f, &command_ls, "docs/");
     accept_command(f);
     receive(f, CLIENT_ENTRIES);
-    answer_result(f, ERR_VERSION, "ls: upgrade the swarm");
+    response_result(f, ERR_VERSION, "ls: upgrade the swarm");
     assert_text(receive(f, CLIENT_LS)->u.ls.prefix, "docs/");
     answer_page(f, CLIENT_LIST, true, (const char *const[]){"docs/a/1", "docs/a/2", "docs/b"}, 3);
     assert_text(receive(f, CLIENT_LS)->u.ls.after, "docs/b");
@@ -329,9 +329,9 @@ static void rm_goes_on_after_a_name_that_is_not_there(void **state) {
     START(f, &command_rm, "a", "b");
     accept_command(f);
     assert_text(receive(f, CLIENT_RM)->u.put.name, "a");
-    answer_result(f, ERR_NOT_FOUND, "rm a: no such file");
+    response_result(f, ERR_NOT_FOUND, "rm a: no such file");
     assert_text(receive(f, CLIENT_RM)->u.put.name, "b");
-    answer_result(f, 0, "");
+    response_result(f, 0, "");
     assert_int_equal(finish(f), CLI_NOT_FOUND);
 }
 
@@ -461,7 +461,7 @@ static void status_prints_json(void **state) {
     struct client_message m = {
         .kind = CLIENT_STATUS_REPLY,
         .u.status_reply = {.self = 1, .epoch = 9, .replicas = 3, .arcs_total = 8, .arcs_healthy = 7, .arcs_under = 1}};
-    m.u.status_reply.damage[DAMAGE_CHUNK] = (struct corruption_tally){.found = 3, .mended = 2};
+    m.u.status_reply.damage[CORRUPTION_CHUNK] = (struct corruption_tally){.found = 3, .mended = 2};
     const struct client_member member = {.node = 1,
                                          .addr = "127.0.0.1:7440",
                                          .zone = "z",
@@ -501,8 +501,8 @@ static void status_tells_what_was_damaged(void **state) {
     accept_command(f);
     receive(f, CLIENT_STATUS);
     struct client_message m = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {.self = 1}};
-    m.u.status_reply.damage[DAMAGE_STATE] = (struct corruption_tally){.found = 2, .mended = 1};
-    m.u.status_reply.damage[DAMAGE_JOURNAL] = (struct corruption_tally){.found = 3};
+    m.u.status_reply.damage[CORRUPTION_STATE] = (struct corruption_tally){.found = 2, .mended = 1};
+    m.u.status_reply.damage[CORRUPTION_JOURNAL] = (struct corruption_tally){.found = 3};
     struct buf b;
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
     client_encode_rows(&m, NULL, 0, &b);
@@ -541,7 +541,7 @@ static void scrub_asks_for_a_pass_and_tells_how_far_it_is(void **state) {
     const struct client_message *asked = receive(f, CLIENT_SCRUB);
     assert_true(asked->u.scrub.now);
     assert_int_equal(asked->u.scrub.rate_bytes, 10 << 20);
-    answer_result(f, 0, "");
+    response_result(f, 0, "");
     receive(f, CLIENT_STATUS);
     const struct client_message m = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {.self = 2}};
     const struct client_member members[2] = {
@@ -614,15 +614,15 @@ static void status_shows_members_that_are_gone_when_told_to(void **state) {
     f->fd = -1;
 }
 
-static void answer_arcs(struct fixture *f, uint32_t leaderless, uint64_t silent_ms) {
+static void answer_arcs(struct fixture *f, uint32_t leaderless, uint64_t idle_ms) {
     struct buf b;
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
     receive(f, CLIENT_STATUS);
     const struct client_message m = {
         .kind = CLIENT_STATUS_REPLY,
-        .u.status_reply = {.self = 1, .arcs_total = 8, .arcs_leaderless = leaderless, .leaderless_ms = silent_ms}};
-    const struct client_member members[2] = {{.node = 1, .state = MEMBER_UP, .alive = true, .used = silent_ms},
-                                             {.node = 2, .state = MEMBER_UP, .silent_ms = silent_ms}};
+        .u.status_reply = {.self = 1, .arcs_total = 8, .arcs_leaderless = leaderless, .leaderless_ms = idle_ms}};
+    const struct client_member members[2] = {{.node = 1, .state = MEMBER_UP, .alive = true, .used = idle_ms},
+                                             {.node = 2, .state = MEMBER_UP, .silent_ms = idle_ms}};
     client_encode_rows(&m, members, 2, &b);
     send_buf(f, &b);
     answer_details(f);

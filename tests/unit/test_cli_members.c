@@ -25,7 +25,7 @@ static void drain_waits_until_the_node_is_gone(void **state) {
     struct fixture *f = *state;
     START(f, &command_drain);
     expect_change(f, CLIENT_DRAIN, 0, false);
-    answer_result(f, 0, "");
+    response_result(f, 0, "");
     answer_status(f, MEMBER_UP, 9); /* the node's table may predate the decision */
     answer_status(f, MEMBER_DRAINING, 9);
     answer_status(f, MEMBER_DRAINING, 0);
@@ -58,7 +58,7 @@ static void a_member_is_found_by_its_name(void **state) {
         assert_int_equal(asked->u.member.node, 5);
         assert_int_equal(asked->u.member.settings.which, SETTING_NAME | SETTING_ALLOWED);
         assert_string_equal(asked->u.member.settings.name, "cellar");
-        answer_result(f, 0, "");
+        response_result(f, 0, "");
         assert_int_equal(finish(f), CLI_DONE);
     }
 }
@@ -67,7 +67,7 @@ static void drain_tells_when_it_was_called_off(void **state) {
     struct fixture *f = *state;
     START(f, &command_drain, "2");
     expect_change(f, CLIENT_DRAIN, 2, false);
-    answer_result(f, 0, "");
+    response_result(f, 0, "");
     answer_status(f, MEMBER_DRAINING, 9);
     answer_status(f, MEMBER_UP, 9);
     assert_int_equal(finish(f), CLI_FAILED);
@@ -78,7 +78,7 @@ static void drain_need_not_wait(void **state) {
     struct fixture *f = *state;
     START(f, &command_drain, "--no-wait", "2");
     expect_change(f, CLIENT_DRAIN, 2, false);
-    answer_result(f, 0, "");
+    response_result(f, 0, "");
     answer_status(f, MEMBER_DRAINING, 7);
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "node 2 is draining: 7 groups remain\n");
@@ -88,7 +88,7 @@ static void drain_is_cancelled(void **state) {
     struct fixture *f = *state;
     START(f, &command_drain, "--cancel");
     expect_change(f, CLIENT_DRAIN_STOP, 0, false);
-    answer_result(f, 0, "");
+    response_result(f, 0, "");
     answer_status(f, MEMBER_UP, 7);
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "node 2 is up\n");
@@ -97,14 +97,14 @@ static void drain_is_cancelled(void **state) {
 /* Refuses STATUS_DETAILS, as a node of an earlier release does. */
 static void refuse_details(struct fixture *f) {
     receive(f, CLIENT_STATUS_DETAILS);
-    answer_result(f, ERR_VERSION, "");
+    response_result(f, ERR_VERSION, "");
 }
 
 static void a_dry_run_drains_nothing(void **state) {
     struct fixture *f = *state;
     START(f, &command_drain, "--dry-run", "2");
     expect_change(f, CLIENT_MAY_DRAIN, 2, false);
-    answer_result(f, 0, "");
+    response_result(f, 0, "");
     answer_status(f, MEMBER_UP, 7);
     refuse_details(f);
     assert_int_equal(finish(f), CLI_DONE);
@@ -127,7 +127,7 @@ static void a_dry_run_reports_when_replicas_would_be_dropped(void **state) {
         struct buf b;
         START(f, &command_drain, "--dry-run");
         expect_change(f, CLIENT_MAY_DRAIN, 0, false);
-        answer_result(f, 0, "");
+        response_result(f, 0, "");
         receive(f, CLIENT_STATUS);
         buf_init(&b, PREFIX_SIZE + FRAME_MAX);
         client_encode_rows(&m, members, 4 + spare, &b);
@@ -142,12 +142,12 @@ static void whether_a_node_may_stop_is_its_exit_status(void **state) {
     struct fixture *f = *state;
     START(f, &command_ok_to_stop, "2");
     expect_change(f, CLIENT_MAY_STOP, 2, false);
-    answer_result(f, 0, "");
+    response_result(f, 0, "");
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "node 2 may be stopped: every arc keeps a quorum\n"));
     START(f, &command_ok_to_stop, "2");
     expect_change(f, CLIENT_MAY_STOP, 2, false);
-    answer_result(f, ERR_REFUSED, "ok-to-stop: without node 2 no majority");
+    response_result(f, ERR_REFUSED, "ok-to-stop: without node 2 no majority");
     assert_int_equal(finish(f), CLI_FAILED);
     assert_string_equal(f->err, "shoal: ok-to-stop: without node 2 no majority\n");
 }
@@ -156,7 +156,7 @@ static void an_interrupted_drain_goes_on(void **state) {
     struct fixture *f = *state;
     START(f, &command_drain);
     expect_change(f, CLIENT_DRAIN, 0, false);
-    answer_result(f, 0, "");
+    response_result(f, 0, "");
     answer_status(f, MEMBER_DRAINING, 7);
     assert_int_equal(kill(f->child, SIGINT), 0);
     assert_int_equal(finish(f), -SIGINT); /* as the caller's shell expects */
@@ -167,7 +167,7 @@ static void a_refused_drain_says_why(void **state) {
     struct fixture *f = *state;
     START(f, &command_drain, "2");
     expect_change(f, CLIENT_DRAIN, 2, false);
-    answer_result(f, ERR_NO_SPACE, "drain: no room");
+    response_result(f, ERR_NO_SPACE, "drain: no room");
     assert_int_equal(finish(f), CLI_FAILED);
     assert_string_equal(f->err, "shoal: drain: no room\n");
 }
@@ -176,7 +176,7 @@ static void remove_asks_for_what_it_was_told(void **state) {
     struct fixture *f = *state;
     START(f, &command_remove, "--force", "2");
     expect_change(f, CLIENT_DISMISS, 2, true);
-    answer_result(f, 0, "");
+    response_result(f, 0, "");
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "node 2 is no longer a member\n");
 }
@@ -185,7 +185,7 @@ static void a_refused_removal_says_why(void **state) {
     struct fixture *f = *state;
     START(f, &command_remove, "2");
     expect_change(f, CLIENT_DISMISS, 2, false);
-    answer_result(f, ERR_REFUSED, "remove: node 2 is alive");
+    response_result(f, ERR_REFUSED, "remove: node 2 is alive");
     assert_int_equal(finish(f), CLI_FAILED);
     assert_string_equal(f->err, "shoal: remove: node 2 is alive\n");
 }

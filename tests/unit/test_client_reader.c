@@ -13,7 +13,7 @@
 #define STREAM_MAX (8u << 20)
 
 /* The messages received so far, and the state of the current file. */
-struct heard {
+struct received {
     uint32_t puts, ends, others;
     size_t size, files[8]; /* bytes of the current file, and of each completed one */
     uint8_t next;          /* the next expected byte */
@@ -22,8 +22,8 @@ struct heard {
     int refuse; /* the result for every message */
 };
 
-static int hear(void *ctx, const struct client_message *m) {
-    struct heard *h = ctx;
+static int receive(void *ctx, const struct client_message *m) {
+    struct received *h = ctx;
     if (m->kind == CLIENT_PUT) {
         h->puts++;
         h->size = 0;
@@ -43,7 +43,7 @@ static int hear(void *ctx, const struct client_message *m) {
 }
 
 /* Encodes a put whose DATA messages have `block` bytes. */
-static void say_put(struct buf *out, size_t size, size_t block) {
+static void send_put(struct buf *out, size_t size, size_t block) {
     struct client_message put = {.kind = CLIENT_PUT, .u.put = {.name = client_text_of("a"), .size = size}};
     uint8_t *bytes = malloc(block);
     assert_non_null(bytes);
@@ -61,13 +61,13 @@ static void say_put(struct buf *out, size_t size, size_t block) {
     free(bytes);
 }
 
-static int read_cut(const struct buf *stream, size_t cut, struct heard *h) {
+static int read_cut(const struct buf *stream, size_t cut, struct received *h) {
     struct client_reader r;
     client_reader_init(&r);
     int rc = 0;
     for (size_t at = 0; at < stream->size && rc == 0; at += cut) {
         size_t part = stream->size - at < cut ? stream->size - at : cut;
-        rc = client_reader_add(&r, stream->bytes + at, part, hear, h);
+        rc = client_reader_add(&r, stream->bytes + at, part, receive, h);
         size_t kept = r.frames.partial.size;
         h->kept_most = kept > h->kept_most ? kept : h->kept_most;
     }
@@ -83,12 +83,12 @@ static void files_that_follow_each_other_are_what_was_sent(void **state) {
         size_t size = blocks[b] * 2 + 5 < 4000 ? 4000 : blocks[b] * 2 + 5;
         struct buf stream;
         buf_init(&stream, STREAM_MAX);
-        say_put(&stream, size, blocks[b]);
+        send_put(&stream, size, blocks[b]);
         client_encode(&(struct client_message){.kind = CLIENT_STATUS}, &stream);
-        say_put(&stream, 0, blocks[b]);
-        say_put(&stream, 30, blocks[b]);
+        send_put(&stream, 0, blocks[b]);
+        send_put(&stream, 30, blocks[b]);
         for (size_t c = size > 200000 ? 4 : 0; c < sizeof(cuts) / sizeof(cuts[0]); c++) {
-            struct heard h = {.puts = 0};
+            struct received h = {.puts = 0};
             assert_int_equal(read_cut(&stream, cuts[c], &h), 0);
             assert_int_equal(h.puts, 3);
             assert_int_equal(h.ends, 3);
@@ -104,7 +104,7 @@ static void files_that_follow_each_other_are_what_was_sent(void **state) {
 
 static int read_frame(uint32_t size, const uint8_t *begin, size_t begin_size) {
     struct buf b;
-    struct heard h = {.any = true};
+    struct received h = {.any = true};
     uint8_t prefix[4];
     buf_init(&b, 100);
     put_u32(prefix, size);
@@ -130,10 +130,10 @@ static void what_is_long_and_no_data_is_refused_before_it_has_come(void **state)
 
 static void whoever_hears_may_stop_it(void **state) {
     struct buf stream;
-    struct heard h = {.refuse = ERR_CLOSED};
+    struct received h = {.refuse = ERR_CLOSED};
     (void)state;
     buf_init(&stream, STREAM_MAX);
-    say_put(&stream, 100000, 50000);
+    send_put(&stream, 100000, 50000);
     assert_int_equal(read_cut(&stream, 1000, &h), ERR_CLOSED);
     assert_int_equal(h.puts + h.ends, 1);
     buf_release(&stream);

@@ -26,8 +26,8 @@ static struct identity identity_of(uint8_t number) {
     return id;
 }
 
-static int node_room(void *ctx, size_t size, uint8_t **ret_room) {
-    *ret_room = buf_extend(ctx, size);
+static int node_reserve(void *ctx, size_t size, uint8_t **ret_buffer) {
+    *ret_buffer = buf_extend(ctx, size);
     return 0;
 }
 
@@ -40,7 +40,7 @@ static int node_plain(void *ctx, const uint8_t *bytes, size_t size) {
 
 /* The node ignores the knock, as an impostor would. */
 static void carry_out(struct fixture *f) {
-    const struct session_callbacks callbacks = {.room = node_room, .plain = node_plain, .ctx = &f->to_client};
+    const struct session_callbacks callbacks = {.reserve = node_reserve, .plain = node_plain, .ctx = &f->to_client};
     struct client_output out;
     while (client_next_output(f->client, &out)) {
         if (out.kind == CLIENT_OUTPUT_CONNECT && !f->conn) {
@@ -80,7 +80,7 @@ static void shake_hands(struct fixture *f, uint8_t actual) {
     buf_init(&f->to_client, FRAME_MAX);
     assert_int_equal(client_new(&params, &f->client), 0);
     assert_int_equal(session_new(&responder, &f->node), 0);
-    assert_int_equal(session_start(f->node, node_room, &f->to_client), 0);
+    assert_int_equal(session_start(f->node, node_reserve, &f->to_client), 0);
     assert_non_null(client_call(f->client, NULL, &(const struct client_call_params){.verb = "connect"}));
     client_step(f->client, &(const struct client_event){.kind = CLIENT_EVENT_WORK});
     carry_out(f);
@@ -116,7 +116,7 @@ static void a_new_list_drops_removed_members_and_keeps_the_working_address(void 
     memcpy(nodes[1].id, identity_of(3).public_key, IDENTITY_PUBLIC_SIZE);
     buf_init(&frame, FRAME_MAX);
     client_encode_rows(&access, nodes, 2, &frame);
-    assert_int_equal(session_send(f.node, frame.bytes, frame.size, node_room, &f.to_client), 0);
+    assert_int_equal(session_send(f.node, frame.bytes, frame.size, node_reserve, &f.to_client), 0);
     deliver(&f);
     assert_int_equal(client_endpoints(f.client, endpoints), 3);
     assert_string_equal(endpoints[0].address, "one:1");
@@ -135,7 +135,7 @@ static void node_sends(struct fixture *f, const struct client_message *m) {
     } else {
         client_encode(m, &frame);
     }
-    assert_int_equal(session_send(f->node, frame.bytes, frame.size, node_room, &f->to_client), 0);
+    assert_int_equal(session_send(f->node, frame.bytes, frame.size, node_reserve, &f->to_client), 0);
     buf_release(&frame);
     deliver(f);
 }
@@ -193,7 +193,7 @@ static void a_long_upload_is_retried_a_limited_number_of_times(void **state) {
                                           .u.access = {.message = {"", 0}, .name = {"me", 2}, .prefixes = {"", 0}}};
     const struct client_message put = {.kind = CLIENT_PUT, .u.put.name = {"a", 1}};
     const struct client_call_params params = {
-        .request = &put, .verb = "put", .streams = true, .silence_ms = CLIENT_NEVER, .retry_ms = CLIENT_RETRY_MS};
+        .request = &put, .verb = "put", .streams = true, .idle_timeout_ms = CLIENT_NEVER, .retry_ms = CLIENT_RETRY_MS};
     struct access_node node = {.addr = "one:1"};
     struct fixture f;
     struct buf frame;
@@ -203,7 +203,7 @@ static void a_long_upload_is_retried_a_limited_number_of_times(void **state) {
     memcpy(node.id, identity_of(1).public_key, IDENTITY_PUBLIC_SIZE);
     buf_init(&frame, FRAME_MAX);
     client_encode_rows(&access, &node, 1, &frame);
-    assert_int_equal(session_send(f.node, frame.bytes, frame.size, node_room, &f.to_client), 0);
+    assert_int_equal(session_send(f.node, frame.bytes, frame.size, node_reserve, &f.to_client), 0);
     deliver(&f);
     node_sends(&f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.message = {"", 0}});
     struct client_op *op = client_call(f.client, NULL, &params);

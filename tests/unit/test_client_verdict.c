@@ -14,7 +14,7 @@
 #define LINES_MAX 2048
 
 #define UP .state = MEMBER_UP, .alive = true, .replicas = 5
-#define SILENT(ms, out) .state = MEMBER_UP, .replicas = 5, .silent_ms = (ms), .out_ms = (out)
+#define MUTE(ms, out) .state = MEMBER_UP, .replicas = 5, .silent_ms = (ms), .out_ms = (out)
 #define ARCS(healthy, under, leaderless) \
     .arcs_total = 64, .arcs_healthy = (healthy), .arcs_under = (under), .arcs_leaderless = (leaderless)
 #define COPIES .replicas = 3, .copies_count = 4, .copies
@@ -33,50 +33,50 @@ static const struct situation situations[] = {
     {"nothing is wrong", STATUS(ARCS(64, 0, 0), COPIES = {0, 0, 0, 64}), {{UP}, {UP}, {UP}}, ""},
     {"a node was killed a moment ago: its arcs are about to have another leader",
      STATUS(ARCS(0, 43, 21), COPIES = {0, 0, 64, 0}, .leaderless_ms = 700),
-     {{UP}, {UP}, {SILENT(700, 10 * MINUTE)}},
+     {{UP}, {UP}, {MUTE(700, 10 * MINUTE)}},
      "degraded: all 64 arcs have 2 of 3 replicas, because node 3 has been unreachable for 1 s; check that it is "
      "running and reachable; if it is permanently lost, add a new node with 'shoal invite', then 'shoal remove' the "
      "lost one\n"
      "ok: 21 of 64 arcs are electing their leader; wait: an election takes a few seconds at most\n"},
     {"a node of more than there are copies is silent",
      STATUS(ARCS(21, 43, 0), COPIES = {0, 0, 43, 21}),
-     {{UP}, {UP}, {UP}, {UP}, {SILENT(42000, 9 * MINUTE)}},
+     {{UP}, {UP}, {UP}, {UP}, {MUTE(42000, 9 * MINUTE)}},
      "degraded: 43 of 64 arcs have 2 of 3 replicas, because node 5 has been unreachable for 42 s; check that it is "
      "running and reachable; otherwise it is marked out in 9 min, and other nodes rebuild the replicas\n"},
     {"a node is away, as somebody said it would be",
      STATUS(ARCS(0, 64, 0), COPIES = {0, 0, 64, 0}),
-     {{UP}, {UP}, {SILENT(2 * MINUTE, 60 * MINUTE), .away_ms = 52 * MINUTE}},
+     {{UP}, {UP}, {MUTE(2 * MINUTE, 60 * MINUTE), .away_ms = 52 * MINUTE}},
      "ok: node 3 is in maintenance, 52 min left; end it with 'shoal maintain NODE --end' when the node is back\n"},
     {"and another one, as nobody did",
      STATUS(ARCS(4, 60, 0), COPIES = {0, 0, 60, 4}),
-     {{UP}, {UP}, {UP}, {SILENT(42000, 9 * MINUTE)}, {SILENT(3 * MINUTE, 60 * MINUTE), .away_ms = 52 * MINUTE}},
+     {{UP}, {UP}, {UP}, {MUTE(42000, 9 * MINUTE)}, {MUTE(3 * MINUTE, 60 * MINUTE), .away_ms = 52 * MINUTE}},
      "degraded: 60 of 64 arcs have 2 of 3 replicas, because nodes 4 and 5 have been unreachable for 42 s or longer; "
      "check that they are running and reachable; otherwise the first is marked out in 9 min, and other nodes rebuild "
      "the replicas\n"
      "ok: node 5 is in maintenance, 52 min left; end it with 'shoal maintain NODE --end' when the node is back\n"},
     {"a majority was killed a moment ago",
      STATUS(ARCS(0, 0, 64), COPIES = {0, 64, 0, 0}, .leaderless_ms = 700),
-     {{UP}, {SILENT(2000, CLIENT_NEVER)}, {SILENT(5000, CLIENT_NEVER)}},
+     {{UP}, {MUTE(2000, CLIENT_NEVER)}, {MUTE(5000, CLIENT_NEVER)}},
      "unavailable: all 64 arcs have had no leader for 1 s, because nodes 2 and 3 have been unreachable for 2 s or "
      "longer; check that nodes 2 and 3 are running and reachable; until then these arcs have no quorum, and their "
      "files cannot be read or written\n"
      "degraded: all 64 arcs have 1 of 3 replicas\n"},
     {"a node is cut off, or all others are",
      STATUS(ARCS(0, 0, 64), COPIES = {0, 64, 0, 0}, .leaderless_ms = 9000, .self = 1),
-     {{UP}, {SILENT(9000, CLIENT_NEVER)}, {SILENT(9000, CLIENT_NEVER)}},
+     {{UP}, {MUTE(9000, CLIENT_NEVER)}, {MUTE(9000, CLIENT_NEVER)}},
      "unavailable: all 64 arcs have had no leader for 9 s, because all 2 other nodes are unreachable; check that they "
      "are running and that this machine's network works; they may continue without this node\n"
      "degraded: all 64 arcs have 1 of 3 replicas\n"},
     {"two of five are silent: most arcs go on",
      STATUS(ARCS(4, 40, 20), COPIES = {0, 20, 40, 4}, .leaderless_ms = 42000),
-     {{UP}, {UP}, {UP}, {SILENT(42000, 9 * MINUTE)}, {SILENT(3 * MINUTE, 7 * MINUTE)}},
+     {{UP}, {UP}, {UP}, {MUTE(42000, 9 * MINUTE)}, {MUTE(3 * MINUTE, 7 * MINUTE)}},
      "unavailable: 20 of 64 arcs have had no leader for 42 s, because nodes 4 and 5 have been unreachable for 42 s or "
      "longer; check that nodes 4 and 5 are running and reachable; until then these arcs have no quorum, and their "
      "files cannot be read or written\n"
      "degraded: 20 of 64 arcs have 1 of 3 replicas, 40 have 2\n"},
     {"two of five are silent, and every arc has a majority",
      STATUS(ARCS(4, 60, 0), COPIES = {0, 0, 60, 4}),
-     {{UP}, {UP}, {UP}, {SILENT(42000, 9 * MINUTE)}, {SILENT(3 * MINUTE, 7 * MINUTE)}},
+     {{UP}, {UP}, {UP}, {MUTE(42000, 9 * MINUTE)}, {MUTE(3 * MINUTE, 7 * MINUTE)}},
      "degraded: 60 of 64 arcs have 2 of 3 replicas, because nodes 4 and 5 have been unreachable for 42 s or longer; "
      "check that they are running and reachable; otherwise the first is marked out in 7 min, and other nodes rebuild "
      "the replicas\n"},
@@ -161,7 +161,7 @@ static void every_situation_has_its_verdict(void **state) {
         for (uint32_t k = 0; k < verdict.count; k++) {
             const struct verdict_reason *r = &verdict.reasons[k];
             size_t at = strlen(lines);
-            snprintf(lines + at, sizeof(lines) - at, "%s: %s%s%s\n", verdict_name(r->state), r->what,
+            snprintf(lines + at, sizeof(lines) - at, "%s: %s%s%s\n", verdict_name(r->state), r->problem,
                      r->remedy[0] != '\0' ? "; " : "", r->remedy);
         }
         if (strcmp(lines, situations[i].lines) != 0) {
@@ -172,7 +172,7 @@ static void every_situation_has_its_verdict(void **state) {
 }
 
 static void expect_first_reason(struct client_member members[3], uint32_t leaderless, struct facts facts,
-                                enum swarm_health state, const char *what) {
+                                enum swarm_health state, const char *description) {
     const struct client_message status = {.kind = CLIENT_STATUS_REPLY,
                                           .u.status_reply = {ARCS(64 - leaderless, 0, leaderless),
                                                              COPIES = {0, leaderless, 0, 64 - leaderless}, .self = 2}};
@@ -182,13 +182,13 @@ static void expect_first_reason(struct client_member members[3], uint32_t leader
     }
     verdict_reach(&status, members, 3, &facts, &verdict);
     assert_int_equal(verdict.state, state);
-    assert_string_equal(verdict.count > 0 ? verdict.reasons[0].what : "", what);
+    assert_string_equal(verdict.count > 0 ? verdict.reasons[0].problem : "", description);
 }
 
 static void the_only_relay_is_a_note_and_its_loss_a_cause(void **state) {
     struct client_member working[] = {{UP, .addr = "a:1"}, {UP, .addr = "none"}, {UP, .addr = "none"}};
     struct client_member cut[] = {
-        {SILENT(9000, 0), .addr = "a:1"}, {UP, .addr = "none"}, {SILENT(9000, 0), .addr = "none"}};
+        {MUTE(9000, 0), .addr = "a:1"}, {UP, .addr = "none"}, {MUTE(9000, 0), .addr = "none"}};
     struct fact alone = {.kind = FACT_NO_CONTACT, .node = 2};
     (void)state;
     expect_first_reason(working, 0, (struct facts){0}, VERDICT_OK,

@@ -252,13 +252,13 @@ static struct command sample(unsigned i) {
         c.u.version.version = (struct version){0};
         break;
     case 19:
-        c = of_version(COMMAND_PAST_DROP, "x/y", 7);
+        c = of_version(COMMAND_OLD_VERSION_DROP, "x/y", 7);
         break;
     case 20:
-        c = (struct command){.kind = COMMAND_PAST_EXPIRE};
-        c.u.past.first = named("x/y");
-        c.u.past.last = named("z");
-        c.u.past.no_room = true;
+        c = (struct command){.kind = COMMAND_OLD_VERSIONS_EXPIRE};
+        c.u.old_versions.first = named("x/y");
+        c.u.old_versions.last = named("z");
+        c.u.old_versions.no_room = true;
         break;
     case 21:
         c = bucket_of("x/y", (struct bucket_settings){.changed_ms = UINT64_MAX,
@@ -364,14 +364,14 @@ static void check_root(const struct command *a, const struct command *b) {
         assert_int_equal(a->u.rescue.next_node, b->u.rescue.next_node);
         check_member(&a->u.rescue.self, &b->u.rescue.self);
     } else {
-        struct member asked = a->u.join.row;
-        asked.node = 0;
-        asked.state = MEMBER_JOINING;
-        asked.changed = 0;
+        struct member requested = a->u.join.row;
+        requested.node = 0;
+        requested.state = MEMBER_JOINING;
+        requested.changed = 0;
         assert_memory_equal(a->u.join.ticket, b->u.join.ticket, sizeof(a->u.join.ticket));
         assert_memory_equal(a->u.join.handshake, b->u.join.handshake, sizeof(a->u.join.handshake));
         assert_memory_equal(a->u.join.proof, b->u.join.proof, sizeof(a->u.join.proof));
-        check_member(&asked, &b->u.join.row);
+        check_member(&requested, &b->u.join.row);
     }
 }
 
@@ -468,16 +468,16 @@ static void check_fields(const struct command *a, const struct command *b) {
     case COMMAND_VERSION_SETTLE:
     case COMMAND_VERSION_KEEP:
     case COMMAND_NAME_RESTORE:
-    case COMMAND_PAST_DROP:
+    case COMMAND_OLD_VERSION_DROP:
         assert_int_equal(a->u.version.lasts_ms, b->u.version.lasts_ms);
         assert_int_equal(a->u.version.if_gone, b->u.version.if_gone);
         check_name(&a->u.version.name, &b->u.version.name);
         assert_true(same_version(a->u.version.version, b->u.version.version));
         break;
-    case COMMAND_PAST_EXPIRE:
-        check_name(&a->u.past.first, &b->u.past.first);
-        check_name(&a->u.past.last, &b->u.past.last);
-        assert_int_equal(a->u.past.no_room, b->u.past.no_room);
+    case COMMAND_OLD_VERSIONS_EXPIRE:
+        check_name(&a->u.old_versions.first, &b->u.old_versions.first);
+        check_name(&a->u.old_versions.last, &b->u.old_versions.last);
+        assert_int_equal(a->u.old_versions.no_room, b->u.old_versions.no_room);
         break;
     case COMMAND_BUCKET_SET:
         assert_string_equal(a->u.bucket.bucket.bucket, b->u.bucket.bucket.bucket);
@@ -699,7 +699,7 @@ static void test_result(void **state) {
 }
 
 static bool is_of_name(enum query_kind kind) {
-    return kind == QUERY_NAME || kind == QUERY_LIST || kind == QUERY_VERSION || kind == QUERY_PAST ||
+    return kind == QUERY_NAME || kind == QUERY_LIST || kind == QUERY_VERSION || kind == QUERY_OLD_VERSIONS ||
            kind == QUERY_EXPIRED || kind == QUERY_BUCKETS;
 }
 
@@ -732,7 +732,7 @@ static struct query query_sample(enum query_kind kind) {
     if (kind >= QUERY_CLIENT) {
         return late_query_sample(kind);
     }
-    kind = kind == QUERY_PAST_TIMES ? QUERY_PAST : kind; /* it has the same fields */
+    kind = kind == QUERY_VERSION_TIMES ? QUERY_OLD_VERSIONS : kind; /* it has the same fields */
     if (is_of_name(kind)) {
         q.name = named("photos/2024");
     }
@@ -744,13 +744,13 @@ static struct query query_sample(enum query_kind kind) {
         q.no_room = true;
         q.before_ms = 12345;
     }
-    if (kind == QUERY_LIST || kind == QUERY_PAST) {
+    if (kind == QUERY_LIST || kind == QUERY_OLD_VERSIONS) {
         q.shard = NAME_PARTITIONS - 1;
         memcpy(q.after, "2024/b", 6);
         q.after_size = 6;
     }
     if (kind == QUERY_LIST || kind == QUERY_PENDING || kind == QUERY_REFS || kind == QUERY_OUTBOX ||
-        (kind >= QUERY_PAST && kind != QUERY_BUCKET)) {
+        (kind >= QUERY_OLD_VERSIONS && kind != QUERY_BUCKET)) {
         q.limit = 100;
     }
     if (kind == QUERY_PENDING || kind == QUERY_REFS) {
@@ -761,7 +761,7 @@ static struct query query_sample(enum query_kind kind) {
     if (kind == QUERY_REF || kind == QUERY_USED) {
         q.digest = chunked(3).digest;
     }
-    if (kind == QUERY_REF || kind == QUERY_OUTBOX || kind == QUERY_VERSION || kind == QUERY_PAST) {
+    if (kind == QUERY_REF || kind == QUERY_OUTBOX || kind == QUERY_VERSION || kind == QUERY_OLD_VERSIONS) {
         q.version = versioned(4);
     }
     if (kind == QUERY_TICKET || kind == QUERY_TICKETS) {

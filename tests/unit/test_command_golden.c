@@ -108,16 +108,16 @@ static void golden_name_commands(struct golden *g) {
     golden_command(g, "version-keep", &c);
 }
 
-static void golden_past_commands(struct golden *g) {
+static void golden_old_versions_commands(struct golden *g) {
     struct command c = {.kind = COMMAND_NAME_RESTORE};
     c.u.version.name = name_of("photos/a.jpg");
     golden_command(g, "name-restore", &c);
-    c.kind = COMMAND_PAST_DROP;
+    c.kind = COMMAND_OLD_VERSION_DROP;
     c.u.version.version = version_of(5);
     golden_command(g, "past-drop", &c);
-    c = (struct command){.kind = COMMAND_PAST_EXPIRE};
-    c.u.past.first = name_of("photos/a.jpg");
-    c.u.past.last = name_of("b/c");
+    c = (struct command){.kind = COMMAND_OLD_VERSIONS_EXPIRE};
+    c.u.old_versions.first = name_of("photos/a.jpg");
+    c.u.old_versions.last = name_of("b/c");
     golden_command(g, "past-expire", &c);
     c = (struct command){.kind = COMMAND_BUCKET_SET};
     c.u.bucket.bucket = name_of("photos/a.jpg");
@@ -340,7 +340,7 @@ static void golden_queries(struct golden *g) {
     buf_release(&leases);
 }
 
-static void golden_answers(struct golden *g) {
+static void golden_responses(struct golden *g) {
     struct command_result result = {.status = ERR_PRECONDITION, .version = version_of(6), .modified_ms = 7, .node = 8};
     result.epoch = 9;
     result.live = true;
@@ -416,7 +416,7 @@ static void golden_rows(struct golden *g) {
     golden_page(g, &page, "refs-page");
 }
 
-static void golden_name_answer(struct golden *g) {
+static void golden_name_response(struct golden *g) {
     struct chunk_ref chunks[2] = {{.digest = {{1}}, .size = 3}, {.digest = {{2}}, .size = 4}};
     struct name_row row = {.key = "a.jpg", .key_size = 5, .version = version_of(5), .size = 7, .modified_ms = 8};
     row.digest = (struct digest){{9}};
@@ -466,16 +466,17 @@ static void golden_more_rows(struct golden *g) {
     buf_release(&value);
 }
 
-static void golden_past_rows(struct golden *g) {
+static void golden_old_versions_rows(struct golden *g) {
     struct page page;
     struct buf value;
     struct name_head head = {.key = "a.jpg", .key_size = 5};
     const struct slice bucket = {(const uint8_t *)"photos", 6};
-    const struct bucket_value v = {
-        .shard = 3, .settings = BUCKET_SETTINGS_DEFAULT, .count = {.names = 1, .bytes = 2, .past = 3, .past_bytes = 4}};
+    const struct bucket_value v = {.shard = 3,
+                                   .settings = BUCKET_SETTINGS_DEFAULT,
+                                   .count = {.names = 1, .bytes = 2, .old_versions = 3, .old_bytes = 4}};
     page_init(&page, 2, PAGE_BYTES_MAX);
-    page_put_past(&page, bucket, &head, true);
-    page_put_past(&page, bucket, &head, false);
+    page_put_old_version(&page, bucket, &head, true);
+    page_put_old_version(&page, bucket, &head, false);
     golden_page(g, &page, "past-page");
     buf_init(&value, 4096);
     bucket_value_encode(&v, &value);
@@ -518,7 +519,7 @@ static void golden_each(struct golden *g, golden_sink *sink) {
     *g = (struct golden){.sink = sink};
     buf_init(&g->buf, FAMILY_BUF_MAX);
     golden_name_commands(g);
-    golden_past_commands(g);
+    golden_old_versions_commands(g);
     golden_clients(g);
     golden_objects(g);
     golden_uploads(g);
@@ -526,11 +527,11 @@ static void golden_each(struct golden *g, golden_sink *sink) {
     golden_space_commands(g);
     golden_txn_commands(g);
     golden_queries(g);
-    golden_answers(g);
-    golden_name_answer(g);
+    golden_responses(g);
+    golden_name_response(g);
     golden_rows(g);
     golden_more_rows(g);
-    golden_past_rows(g);
+    golden_old_versions_rows(g);
     golden_space_rows(g);
     buf_release(&g->buf);
 }
@@ -560,8 +561,8 @@ static void compare(uint8_t family, const char *name, const uint8_t *bytes, size
     }
 }
 
-static void damage(uint8_t family, const char *name, const uint8_t *bytes, size_t size,
-                   size_t *faults) { // NOLINT(readability-non-const-parameter): the type of a visitor
+static void corrupt(uint8_t family, const char *name, const uint8_t *bytes, size_t size,
+                    size_t *faults) { // NOLINT(readability-non-const-parameter): the type of a visitor
     (void)faults;
     print_message("%s.%s\n", machine_families[family].name, name);
     sweep(machine_families[family].pass, bytes, size);
@@ -578,7 +579,7 @@ static void test_encodings_are_as_checked_in(void **state) {
 static void test_commands_withstand_damage(void **state) {
     (void)state;
     struct golden g;
-    golden_each(&g, damage);
+    golden_each(&g, corrupt);
     assert_int_equal(g.count, 103);
 }
 

@@ -109,7 +109,7 @@ static void the_applied_row_is_read_as_written(void **state) {
                              .term = 5,
                              .stamp_ms = 1700000000000,
                              .wall_ms = 1600000000000,
-                             .lack = RAFT_CORRUPT,
+                             .missing = RAFT_CORRUPT,
                              .config = three_replicas(70)},
                        out;
     assert_int_equal(applied_row_put(t, GROUP, &in), 0);
@@ -119,7 +119,7 @@ static void the_applied_row_is_read_as_written(void **state) {
     assert_int_equal(out.term, in.term);
     assert_int_equal(out.stamp_ms, in.stamp_ms);
     assert_int_equal(out.wall_ms, in.wall_ms);
-    assert_int_equal(out.lack, in.lack);
+    assert_int_equal(out.missing, in.missing);
     assert_config_equal(&out.config, &in.config);
     assert_int_equal(applied_row_get(t, GROUP + 1, &out), ERR_NOT_FOUND);
 }

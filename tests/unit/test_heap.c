@@ -172,14 +172,14 @@ static void check_committed(struct world *w, const struct model *m) {
 
 static void some_writes(struct world *w, struct txn *t, struct model *m, uint32_t count) {
     for (uint32_t i = 0; i < count; i++) {
-        uint32_t what = draw(w, 20), row = draw(w, KEYS);
+        uint32_t choice = draw(w, 20), row = draw(w, KEYS);
         uint8_t key[KEY_SIZE];
         struct slice value = {0};
-        if (what < 14) {
+        if (choice < 14) {
             put(w, t, m, row, draw_size(w));
-        } else if (what < 17) {
+        } else if (choice < 17) {
             del(t, m, row);
-        } else if (what == 17) {
+        } else if (choice == 17) {
             del_some(t, m, row, row + draw(w, KEYS - row));
         } else {
             check_row(w, m, row, txn_get(t, TABLE_NAMES, key_of(key, row), &value), value);
@@ -326,7 +326,7 @@ static int open_raw(struct world *w, const char *table, MDB_env **env, MDB_txn *
 }
 
 /* Changes one byte of the first value of a table, or drops its last bytes. */
-static void damage(struct world *w, const char *table, size_t at, uint8_t with, size_t drop) {
+static void corrupt(struct world *w, const char *table, size_t at, uint8_t with, size_t drop) {
     MDB_env *env;
     MDB_txn *txn;
     MDB_dbi dbi;
@@ -360,7 +360,7 @@ static int read_first(struct world *w) {
     return rc;
 }
 
-static void damage_is_told(void **state) {
+static void corruption_is_told(void **state) {
     struct world *w = *state;
     static const struct {
         const char *table;
@@ -385,7 +385,7 @@ static void damage_is_told(void **state) {
         put(w, t, &m, 0, 5000);
         assert_int_equal(store_commit(t), 0);
         assert_int_equal(read_first(w), 0);
-        damage(w, cases[i].table, cases[i].at, 0x40, cases[i].drop);
+        corrupt(w, cases[i].table, cases[i].at, 0x40, cases[i].drop);
         assert_int_equal(open_lmdb(w->directory, MAP_SIZE, &w->store), 0);
         assert_int_equal(read_first(w), ERR_DAMAGED);
         store_close(w->store);
@@ -402,7 +402,7 @@ static void a_damaged_count_is_made_again(void **state) {
     put(w, t, &m, 0, 5000);
     assert_int_equal(store_commit(t), 0);
     for (int kind = 0; kind < 2; kind++) {
-        damage(w, "heap usage", 3, kind == 0 ? 0x10 : 0, kind == 0 ? 0 : 3);
+        corrupt(w, "heap usage", 3, kind == 0 ? 0x10 : 0, kind == 0 ? 0 : 3);
         assert_int_equal(open_lmdb(w->directory, MAP_SIZE, &w->store), 0);
         check_committed(w, &m);
     }
@@ -461,7 +461,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(leftovers_do_not_pile_up, setup, teardown),
         cmocka_unit_test_setup_teardown(removals_alone_give_space_back, setup, teardown),
         cmocka_unit_test_setup_teardown(large_values_are_not_touched_in_the_map, setup, teardown),
-        cmocka_unit_test_setup_teardown(damage_is_told, setup, teardown),
+        cmocka_unit_test_setup_teardown(corruption_is_told, setup, teardown),
         cmocka_unit_test_setup_teardown(a_damaged_count_is_made_again, setup, teardown),
         cmocka_unit_test_setup_teardown(rows_of_a_lost_segment_harm_no_other, setup, teardown),
     };

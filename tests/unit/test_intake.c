@@ -8,7 +8,7 @@
 #include "node/service/intake.h"
 
 #define PIECE ((size_t)1000000)
-#define ROOM (10 * PIECE)
+#define CAPACITY (10 * PIECE)
 #define SPARE (2 * PIECE)
 #define MANY 200
 #define READ ((size_t)200000)
@@ -27,7 +27,7 @@ struct fixture {
 };
 
 static void begin(struct fixture *f, size_t count, size_t size, size_t stops_at) {
-    intake_init(&f->intake, ROOM, SPARE, PIECE);
+    intake_init(&f->intake, CAPACITY, SPARE, PIECE);
     f->count = count;
     f->most = 0;
     for (size_t i = 0; i < count; i++) {
@@ -108,7 +108,7 @@ static void whoever_is_alone_is_read_on(void **state) {
         assert_true(f.senders[0].left == 0 || f.senders[0].source.state == INTAKE_SENDING);
     }
     assert_int_equal(finished(&f), 1);
-    assert_int_equal(f.intake.held + f.intake.promised + f.intake.count, 0);
+    assert_int_equal(f.intake.held + f.intake.reserved + f.intake.count, 0);
 }
 
 static void all_finish_however_many_and_none_is_given_up(void **state) {
@@ -122,8 +122,8 @@ static void all_finish_however_many_and_none_is_given_up(void **state) {
         }
     }
     assert_int_equal(finished(&f), MANY);
-    assert_true(f.most <= ROOM + SPARE);
-    assert_int_equal(f.intake.held + f.intake.promised + f.intake.count, 0);
+    assert_true(f.most <= CAPACITY + SPARE);
+    assert_int_equal(f.intake.held + f.intake.reserved + f.intake.count, 0);
 }
 
 /* By the time the first sender finishes, every sender has made progress. */
@@ -175,7 +175,7 @@ static void whoever_comes_late_gets_through_a_crowd_that_is_silent(void **state)
     }
     assert_int_equal(last->left, 0);
     assert_true(looks <= 2 * INTAKE_SHORT_TICKS);
-    assert_true(f.most <= ROOM + SPARE + PIECE + MANY * INTAKE_SMALL);
+    assert_true(f.most <= CAPACITY + SPARE + PIECE + MANY * INTAKE_SMALL);
 }
 
 /* All senders have stalled in the middle of a piece, and there is no buffer space for any of them to finish it. */
@@ -187,7 +187,7 @@ static void those_who_go_on_are_not_given_up_for_each_other(void **state) {
         one_round(&f);
         look_only(&f);
     }
-    assert_true(f.intake.held > ROOM);
+    assert_true(f.intake.held > CAPACITY);
     for (size_t i = 0; i < f.count; i++) {
         f.senders[i].stops_at = 0;
     }
@@ -203,7 +203,7 @@ static void nobody_is_given_up_for_what_the_node_does_not_do(void **state) {
     static struct fixture f;
     (void)state;
     begin(&f, MANY, 3 * PIECE, 0);
-    f.intake.passed_on = 2 * ROOM;
+    f.intake.passed_on = 2 * CAPACITY;
     for (int i = 0; i < 10 * INTAKE_SHORT_TICKS; i++) {
         for (size_t k = 0; k < f.count; k++) {
             send_some(&f, &f.senders[k]);

@@ -57,7 +57,7 @@ static void one_kind_does_not_drown_the_others(void **state) {
     struct log l;
     begin(&r, &l);
     for (uint32_t i = 0; i < 100; i++) {
-        log_event(&l, LOG_DAMAGE, NULL, "damage %u", (unsigned)i);
+        log_event(&l, LOG_CORRUPTION, NULL, "damage %u", (unsigned)i);
     }
     assert_int_equal(r.count, LOG_LINES);
     log_event(&l, LOG_MEMBER, NULL, "somebody joined");
@@ -70,18 +70,18 @@ static void what_was_left_out_is_counted(void **state) {
     struct log l;
     begin(&r, &l);
     for (uint32_t i = 0; i < LOG_LINES + 3; i++) {
-        log_event(&l, LOG_DAMAGE, NULL, "damage");
+        log_event(&l, LOG_CORRUPTION, NULL, "damage");
     }
     r.now_ms += LOG_WINDOW_MS - 1;
     log_flush_suppressed(&l);
     assert_int_equal(r.count, LOG_LINES);
     r.now_ms++;
-    log_event(&l, LOG_DAMAGE, NULL, "damage again");
+    log_event(&l, LOG_CORRUPTION, NULL, "damage again");
     assert_int_equal(r.count, LOG_LINES + 2);
     assert_string_equal(r.before, "suppressed 3 more lines of this kind");
     assert_string_equal(r.last, "damage again");
     for (uint32_t i = 0; i < LOG_LINES; i++) {
-        log_event(&l, LOG_DAMAGE, NULL, "damage");
+        log_event(&l, LOG_CORRUPTION, NULL, "damage");
     }
     r.now_ms += LOG_WINDOW_MS;
     log_flush_suppressed(&l); /* also without a further event */

@@ -44,7 +44,7 @@ static void test_put_then_read(void **state) {
     check_absent(w, "a/c");
 }
 
-static bool known_answer(struct world *w, const struct command *c, struct buf *out) {
+static bool known_response(struct world *w, const struct command *c, struct buf *out) {
     buf_clear(&w->command);
     command_encode(c, &w->command);
     buf_clear(out);
@@ -56,45 +56,45 @@ static bool known_answer(struct world *w, const struct command *c, struct buf *o
 static void test_the_answer_known_beforehand_is_the_one_given(void **state) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1), chunked(2)};
-    struct buf answer;
-    buf_init(&answer, WORLD_BUF_MAX);
+    struct buf response;
+    buf_init(&response, WORLD_BUF_MAX);
     for (uint8_t version = 1; version < 9; version += 2) {
         struct command c = put_inline("f", version, "hello");
         c.client = version > 4 ? 77 : 0;
         c.seq = c.client ? version : 0;
         w->stamp_ms += 10;
-        assert_true(known_answer(w, &c, &answer));
+        assert_true(known_response(w, &c, &response));
         (void)world_apply(w, &c);
-        assert_int_equal(answer.size, w->answer.size);
-        assert_memory_equal(answer.bytes, w->answer.bytes, answer.size);
+        assert_int_equal(response.size, w->response.size);
+        assert_memory_equal(response.bytes, w->response.bytes, response.size);
         assert_int_equal(apply_status(w, put_chunks("f", (uint8_t)(version + 1), chunks, 2)), 0);
     }
-    buf_release(&answer);
+    buf_release(&response);
 }
 
 static void test_what_depends_on_the_state_is_not_known_beforehand(void **state) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1)};
-    struct buf answer;
-    buf_init(&answer, WORLD_BUF_MAX);
+    struct buf response;
+    buf_init(&response, WORLD_BUF_MAX);
     struct command c = put_inline("f", 1, "hello");
     c.u.put.condition = CONDITION_ABSENT;
-    assert_false(known_answer(w, &c, &answer));
+    assert_false(known_response(w, &c, &response));
     c.u.put.condition = CONDITION_MATCH;
-    assert_false(known_answer(w, &c, &answer));
+    assert_false(known_response(w, &c, &response));
     c = put_chunks("f", 1, chunks, 1);
-    assert_false(known_answer(w, &c, &answer));
+    assert_false(known_response(w, &c, &response));
     c = (struct command){.kind = COMMAND_NAME_RM, .u.rm.name = named("f")};
-    assert_false(known_answer(w, &c, &answer));
+    assert_false(known_response(w, &c, &response));
     c = put_inline("f", 1, "hello");
     struct machine_arc arc = w->arc;
     w->arc.first = name_position(&c.u.put.name) + 1; /* outside this arc */
-    assert_false(known_answer(w, &c, &answer));
+    assert_false(known_response(w, &c, &response));
     w->arc = arc;
     assert_false(
-        machine_known_result(&w->arc, (struct machine_time){1, 1}, w->command.bytes, w->command.size - 1, &answer));
-    assert_int_equal(answer.size, 0);
-    buf_release(&answer);
+        machine_known_result(&w->arc, (struct machine_time){1, 1}, w->command.bytes, w->command.size - 1, &response));
+    assert_int_equal(response.size, 0);
+    buf_release(&response);
 }
 
 static void test_put_chunks_then_read(void **state) {

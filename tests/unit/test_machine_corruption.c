@@ -20,12 +20,12 @@ static void rot(struct world *w, enum txn_table table) {
 /* Applies a command. `commits` decides whether its changes before the corrupt row are committed. */
 static int apply_until(struct world *w, const struct command *c, bool commits) {
     buf_clear(&w->command);
-    buf_clear(&w->answer);
+    buf_clear(&w->response);
     command_encode(c, &w->command);
     struct txn *t = begin(w->store, true);
     int rc = machine_apply(t, &w->arc, (struct machine_time){w->stamp_ms, w->stamp_ms},
                            (struct machine_place){.index = ++w->index, .term = 1}, w->command.bytes, w->command.size,
-                           &w->answer, &w->effects);
+                           &w->response, &w->effects);
     if (commits) {
         assert_int_equal(store_commit(t), 0);
     } else {
@@ -82,7 +82,7 @@ static void a_snapshot_ends_at_a_damaged_row(void **state) {
     rot(w, TABLE_NAMES);
     struct txn *t = begin(w->store, false);
     machine_cursor_init(&c);
-    assert_int_equal(machine_export(t, &w->arc, &c, MACHINE_PIECE_MAX, &w->answer), ERR_DAMAGED);
+    assert_int_equal(machine_export(t, &w->arc, &c, MACHINE_PIECE_MAX, &w->response), ERR_DAMAGED);
     store_abort(t);
 }
 
@@ -139,13 +139,13 @@ static void what_meets_a_damaged_version_has_changed_nothing(void **state) {
     };
     assert_int_equal(apply_status(w, put_inline("a", 1, "first")), 0);
     assert_int_equal(apply_status(w, put_inline("a", 2, "second")), 0);
-    rot(w, TABLE_PAST);
+    rot(w, TABLE_OLD_VERSIONS);
     w->stamp_ms += (uint64_t)30 * 60 * 1000;
     for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++) {
         assert_int_equal(apply_until(w, &commands[i], true), ERR_DAMAGED);
         assert_int_equal(world_name(w, &n, &row), 0);
         assert_memory_equal(row.bytes, "second", 6);
-        assert_int_equal(world_rows(w, TABLE_PAST), 1);
+        assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 1);
     }
     w->effects.alone = true;
     assert_int_equal(apply_status(w, commands[0]), 0);
@@ -162,7 +162,7 @@ static void alone_a_bucket_whose_row_is_damaged_keeps_all(void **state) {
     for (uint8_t v = 2; v < 6; v++) {
         assert_int_equal(apply_status(w, put_inline("a", v, "more")), 0);
     }
-    assert_int_equal(world_rows(w, TABLE_PAST), 4);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 4);
 }
 
 static int restamp(struct world *w, struct machine_arc arc, bool alone) {

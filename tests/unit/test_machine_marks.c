@@ -23,14 +23,14 @@ static int mark(struct world *w, uint8_t k, uint64_t since) {
 static struct chunk_mark mark_of(struct world *w) {
     struct chunk_mark m;
     assert_int_equal(world_query(w, &(struct query){.kind = QUERY_MARK, .digest = chunked(1).digest}), 0);
-    assert_int_equal(machine_mark_response(w->answer.bytes, w->answer.size, &m), 0);
+    assert_int_equal(machine_mark_response(w->response.bytes, w->response.size, &m), 0);
     return m;
 }
 
 static struct mark_counts counts_of(struct world *w) {
     struct mark_counts counts;
     assert_int_equal(world_query(w, &(struct query){.kind = QUERY_MARKS}), 0);
-    assert_int_equal(machine_marks_response(w->answer.bytes, w->answer.size, &counts), 0);
+    assert_int_equal(machine_marks_response(w->response.bytes, w->response.size, &counts), 0);
     return counts;
 }
 
@@ -114,10 +114,10 @@ static void test_a_snapshot_carries_marks(void **state) {
     struct machine_cursor cursor;
     world_open(&copy, w->arc);
     machine_cursor_init(&cursor);
-    buf_clear(&w->answer);
+    buf_clear(&w->response);
     struct txn *from = begin(w->store, false), *to = begin(copy.store, true);
-    assert_int_equal(machine_export(from, &w->arc, &cursor, MACHINE_PIECE_MAX, &w->answer), 0);
-    assert_int_equal(machine_stage(to, 1, &w->arc, w->answer.bytes, w->answer.size), 0);
+    assert_int_equal(machine_export(from, &w->arc, &cursor, MACHINE_PIECE_MAX, &w->response), 0);
+    assert_int_equal(machine_stage(to, 1, &w->arc, w->response.bytes, w->response.size), 0);
     assert_int_equal(machine_install(to, 1, &w->arc), 0);
     store_abort(from);
     assert_int_equal(store_commit(to), 0);

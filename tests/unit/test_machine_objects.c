@@ -70,12 +70,12 @@ static struct command update(struct version v, uint8_t parts, struct system_part
 }
 
 static struct command expire_all(void) {
-    return (struct command){.kind = COMMAND_PAST_EXPIRE, .u.past = {named(NAME), named(NAME), true}};
+    return (struct command){.kind = COMMAND_OLD_VERSIONS_EXPIRE, .u.old_versions = {named(NAME), named(NAME), true}};
 }
 
 static int find(struct world *w, struct version v, struct name_row *out) {
     assert_int_equal(world_query(w, &(const struct query){.kind = QUERY_OBJECT, .name = named(NAME), .version = v}), 0);
-    return machine_name_response(w->answer.bytes, w->answer.size, w->space, out);
+    return machine_name_response(w->response.bytes, w->response.size, w->space, out);
 }
 
 static void expect_current(struct world *w, uint32_t number) {
@@ -116,7 +116,7 @@ static void undo_versions_are_invisible_and_do_not_block_a_deletion(void **state
     assert_int_equal(apply(w, put_object(1)), 0);
     assert_int_equal(apply(w, change(BUCKET_DELETE, (struct bucket_record){0})), ERR_IN_USE);
     assert_int_equal(apply(w, rm_object(VERSION_NULL)), 0);
-    assert_int_equal(world_rows(w, TABLE_PAST), 1);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 1);
     assert_int_equal(find(w, numbered(1), &row), ERR_NOT_FOUND);
     assert_int_equal(find(w, VERSION_NULL, &row), ERR_NOT_FOUND);
     assert_int_equal(apply(w, rm_object(numbered(1))), ERR_NOT_FOUND);
@@ -180,7 +180,7 @@ static void a_prepared_put_holds_back_deletions_and_promotions(void **state) {
     const struct version marker = world_apply(w, &c).version;
     assert_int_equal(prepare(w, put_object(2)), 0);
     assert_int_equal(prepare(w, change(BUCKET_DELETE, (struct bucket_record){0})), ERR_BUSY);
-    assert_int_equal(apply(w, about(COMMAND_PAST_DROP, marker)), ERR_BUSY);
+    assert_int_equal(apply(w, about(COMMAND_OLD_VERSION_DROP, marker)), ERR_BUSY);
 }
 
 /* ---- versions ---- */
@@ -203,12 +203,12 @@ static void versions_have_no_limit(void **state) {
     }
     assert_int_equal(apply(w, rm_as(REMOVAL_NOW)), 0);
     assert_int_equal(world_rows(w, TABLE_OUTBOX), MANY);
-    assert_int_equal(world_rows(w, TABLE_NAMES) + world_rows(w, TABLE_PAST) + world_rows(w, TABLE_ABORTED), 0);
+    assert_int_equal(world_rows(w, TABLE_NAMES) + world_rows(w, TABLE_OLD_VERSIONS) + world_rows(w, TABLE_ABORTED), 0);
 }
 
 static void a_listing_survives_the_removal_of_its_cursor(void **state) {
     struct world *w = *state;
-    struct query q = {.kind = QUERY_PAST, .name = named(NAME), .limit = 1};
+    struct query q = {.kind = QUERY_OLD_VERSIONS, .name = named(NAME), .limit = 1};
     struct list_entry e;
     q.shard = name_partition(&q.name);
     create(w, VERSIONING_ENABLED, false);
@@ -229,7 +229,7 @@ static void a_listing_survives_the_removal_of_its_cursor(void **state) {
 
 static void undo_versions_expire_behind_retained_ones(void **state) {
     struct world *w = *state;
-    struct past_row over;
+    struct old_version_row over;
     create(w, VERSIONING_OFF, false);
     assert_int_equal(apply(w, put_object(1)), 0);
     assert_int_equal(apply(w, put_object(2)), 0);
@@ -238,9 +238,9 @@ static void undo_versions_expire_behind_retained_ones(void **state) {
     w->stamp_ms += 2 * HOUR_MS;
     const struct query q = {.kind = QUERY_EXPIRED, .from_start = true, .before_ms = w->stamp_ms};
     struct page_reader page = world_page(w, &q);
-    assert_true(page_past_next(&page, &over) == 0 && over.over);
+    assert_true(page_old_version_next(&page, &over) == 0 && over.over);
     assert_int_equal(apply(w, expire_all()), 0);
-    assert_true(shard(w).count.past == 1 && shard(w).count.retained == 1);
+    assert_true(shard(w).count.old_versions == 1 && shard(w).count.retained == 1);
     assert_int_equal(world_page(w, &q).left, 0);
 }
 
@@ -329,7 +329,7 @@ static void a_rescue_rebuilds_the_index_of_versions(void **state) {
     lose_rows_and_reindex(w, TABLE_ABORTED);
     assert_true(same_digest(world_digest(w), before));
     assert_true(world_apply(w, &settle).live);
-    lose_rows_and_reindex(w, TABLE_PAST);
+    lose_rows_and_reindex(w, TABLE_OLD_VERSIONS);
     assert_int_equal(world_rows(w, TABLE_ABORTED), 0);
     assert_int_equal(find(w, VERSION_NULL, &row), ERR_NOT_FOUND);
     assert_int_equal(set_versioning(w, VERSIONING_SUSPENDED), 0);
@@ -449,7 +449,8 @@ static void model_remove_version(struct model *m, uint32_t i) {
     bool by_drop = draw(m, 3) == 0 && (i + 1 < m->count || m->all[i].is_marker);
     c.u.rm.bypass_governance = !by_drop && draw(m, 2);
     bool locked = is_locked(m, i, c.u.rm.bypass_governance);
-    assert_int_equal(apply(m->world, by_drop ? about(COMMAND_PAST_DROP, m->all[i].id) : c), locked ? ERR_LOCKED : 0);
+    assert_int_equal(apply(m->world, by_drop ? about(COMMAND_OLD_VERSION_DROP, m->all[i].id) : c),
+                     locked ? ERR_LOCKED : 0);
     m->refusals += locked;
     if (!locked) {
         model_drop(m, i);
@@ -529,9 +530,10 @@ static void check_view(struct model *m) {
     assert_true(m->count == 0 || same_version(row.version, m->all[m->count - 1].id));
     const struct bucket_count c = shard(w).count;
     assert_true(c.names == has_current(m) && c.names == world_rows(w, TABLE_NAMES));
-    assert_true(c.retained == m->count - c.names && c.past == world_rows(w, TABLE_PAST));
+    assert_true(c.retained == m->count - c.names && c.old_versions == world_rows(w, TABLE_OLD_VERSIONS));
     assert_int_equal(c.retained_bytes, (c.retained - markers) * chunked(1).size);
-    assert_int_equal(c.names + c.past - markers + world_rows(w, TABLE_OUTBOX), m->puts); /* no chunk is leaked */
+    assert_int_equal(c.names + c.old_versions - markers + world_rows(w, TABLE_OUTBOX),
+                     m->puts); /* no chunk is leaked */
 }
 
 static void check_snapshot(struct world *w) {

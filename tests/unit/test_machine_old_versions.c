@@ -10,7 +10,7 @@ static int apply_status(struct world *w, struct command c) {
 static void put(struct world *w, const char *name, uint8_t version) {
     char text[8];
     snprintf(text, sizeof(text), "%u", version);
-    w->stamp_ms += PAST_BRIEF_MS;
+    w->stamp_ms += UNDO_BRIEF_MS;
     assert_int_equal(apply_status(w, put_inline(name, version, text)), 0);
 }
 
@@ -27,7 +27,7 @@ static int version_status(struct world *w, const char *text, uint8_t version) {
     struct name_row row;
     const struct query q = {.kind = QUERY_VERSION, .name = named(text), .version = versioned(version)};
     assert_int_equal(world_query(w, &q), 0);
-    int rc = machine_name_response(w->answer.bytes, w->answer.size, w->space, &row);
+    int rc = machine_name_response(w->response.bytes, w->response.size, w->space, &row);
     assert_true(rc || same_version(row.version, versioned(version)));
     return rc;
 }
@@ -48,9 +48,9 @@ static void keeps(struct world *w, const char *name, uint32_t versions, uint64_t
 }
 
 static struct command expire_of(const char *first, const char *last) {
-    struct command c = {.kind = COMMAND_PAST_EXPIRE};
-    c.u.past.first = named(first);
-    c.u.past.last = named(last);
+    struct command c = {.kind = COMMAND_OLD_VERSIONS_EXPIRE};
+    c.u.old_versions.first = named(first);
+    c.u.old_versions.last = named(last);
     return c;
 }
 
@@ -66,7 +66,7 @@ static void test_the_last_version_is_kept(void **state) {
     assert_int_equal(apply_status(w, rm("f")), 0);
     assert_int_equal(version_under(w, "f"), 0);
     assert_int_equal(version_status(w, "f", 3), 0);
-    assert_int_equal(world_rows(w, TABLE_PAST), 1);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 1);
 }
 
 static void test_undo(void **state) {
@@ -88,7 +88,7 @@ static void test_undo(void **state) {
     assert_int_equal(apply_status(w, rm("f")), 0);
     assert_int_equal(apply_status(w, if_gone), 0);
     assert_int_equal(version_under(w, "f"), 2);
-    assert_int_equal(world_rows(w, TABLE_PAST), 0); /* the one kept version is current again */
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 0); /* the one kept version is current again */
 }
 
 static void test_a_version_by_its_number(void **state) {
@@ -101,10 +101,11 @@ static void test_a_version_by_its_number(void **state) {
     assert_int_equal(apply_status(w, of_version(COMMAND_NAME_RESTORE, "f", 3)), 0);
     assert_int_equal(version_under(w, "f"), 3);
     assert_int_equal(apply_status(w, of_version(COMMAND_NAME_RESTORE, "f", 3)), 0); /* a retry: it is already current */
-    assert_int_equal(apply_status(w, of_version(COMMAND_PAST_DROP, "f", 5)), 0);
-    assert_int_equal(apply_status(w, of_version(COMMAND_PAST_DROP, "f", 5)), ERR_NOT_FOUND);
-    assert_int_equal(apply_status(w, of_version(COMMAND_PAST_DROP, "f", 3)), ERR_NOT_FOUND); /* it is the current one */
-    assert_int_equal(world_rows(w, TABLE_PAST), 2);
+    assert_int_equal(apply_status(w, of_version(COMMAND_OLD_VERSION_DROP, "f", 5)), 0);
+    assert_int_equal(apply_status(w, of_version(COMMAND_OLD_VERSION_DROP, "f", 5)), ERR_NOT_FOUND);
+    assert_int_equal(apply_status(w, of_version(COMMAND_OLD_VERSION_DROP, "f", 3)),
+                     ERR_NOT_FOUND); /* it is the current one */
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 2);
 }
 
 /* The oldest version is kept until it expires, and then the next replaced one is. */
@@ -118,7 +119,7 @@ static void test_a_file_that_is_written_again_and_again(void **state) {
         assert_int_equal(version_status(w, "f", 1), 0);
     }
     assert_int_equal(shard_of(w, "f").count.names, 1);
-    assert_int_equal(shard_of(w, "f").count.past, 1);
+    assert_int_equal(shard_of(w, "f").count.old_versions, 1);
     w->stamp_ms += HOUR_MS;
     put(w, "f", 6);
     put(w, "f", 7);
@@ -127,7 +128,7 @@ static void test_a_file_that_is_written_again_and_again(void **state) {
     for (uint8_t v = 8; v <= 11; v++) {
         assert_int_equal(apply_status(w, put_inline("f", v, "x")), 0);
     }
-    assert_int_equal(world_rows(w, TABLE_PAST), 5);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 5);
 }
 
 /* A kept version retains its references. */
@@ -141,7 +142,7 @@ static void test_chunks_of_what_is_kept(void **state) {
     assert_true(world_apply(w, &settle).live);
     assert_int_equal(apply_status(w, put_chunks("f", 1, chunks, 1)), ERR_ABORTED); /* a late retry */
     assert_int_equal(apply_status(w, put_chunks("f", 2, chunks, 1)), 0);
-    w->stamp_ms += PAST_BRIEF_MS;
+    w->stamp_ms += UNDO_BRIEF_MS;
     assert_int_equal(apply_status(w, put_chunks("f", 3, chunks, 1)), 0);
     assert_int_equal(effects_of(w, EFFECT_OUTBOX), 1);
     assert_true(same_version(w->effects.items[0].version, versioned(1)));
@@ -156,12 +157,12 @@ static void test_removed_at_once(void **state) {
     assert_int_equal(apply_status(w, put_chunks("f", 2, chunks, 1)), 0);
     assert_int_equal(apply_status(w, now), 0);
     assert_int_equal(effects_of(w, EFFECT_OUTBOX), 2);
-    assert_int_equal(world_rows(w, TABLE_PAST), 0);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 0);
     assert_int_equal(apply_status(w, now), ERR_NOT_FOUND);
     put(w, "f", 3);
     assert_int_equal(apply_status(w, rm("f")), 0);
     assert_int_equal(apply_status(w, now), 0); /* purges its old versions */
-    assert_int_equal(world_rows(w, TABLE_PAST), 0);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 0);
     assert_int_equal(world_rows(w, TABLE_BUCKETS), 0);
 }
 
@@ -176,7 +177,7 @@ static void test_moved_away(void **state) {
     assert_int_equal(version_under(w, "f"), 0);
     assert_int_equal(version_status(w, "f", 1), 0);
     assert_int_equal(version_status(w, "f", 2), ERR_NOT_FOUND);
-    assert_int_equal(shard_of(w, "f").count.past, 1);
+    assert_int_equal(shard_of(w, "f").count.old_versions, 1);
 }
 
 static void test_removed_while_there_is_no_room(void **state) {
@@ -185,23 +186,23 @@ static void test_removed_while_there_is_no_room(void **state) {
     c.u.rm.removal = REMOVAL_LOW_SPACE;
     put(w, "f", 1);
     assert_int_equal(apply_status(w, c), 0);
-    assert_int_equal(world_rows(w, TABLE_PAST), 0);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 0);
     keeps(w, "f", 2, 0);
     put(w, "f", 2);
     assert_int_equal(apply_status(w, c), 0);
-    assert_int_equal(world_rows(w, TABLE_PAST), 1);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 1);
 }
 
 static size_t over(struct world *w, bool no_room, struct command *ret_expire) {
     struct query q = {.kind = QUERY_EXPIRED, .from_start = true, .before_ms = w->stamp_ms, .no_room = no_room};
-    struct past_row row;
+    struct old_version_row row;
     size_t count = 0;
     struct page_reader p = world_page(w, &q);
-    *ret_expire = (struct command){.kind = COMMAND_PAST_EXPIRE, .u.past.no_room = no_room};
-    while (page_past_next(&p, &row) == 0) {
+    *ret_expire = (struct command){.kind = COMMAND_OLD_VERSIONS_EXPIRE, .u.old_versions.no_room = no_room};
+    while (page_old_version_next(&p, &row) == 0) {
         assert_true(row.over);
-        ret_expire->u.past.first = count == 0 ? row.name : ret_expire->u.past.first;
-        ret_expire->u.past.last = row.name;
+        ret_expire->u.old_versions.first = count == 0 ? row.name : ret_expire->u.old_versions.first;
+        ret_expire->u.old_versions.last = row.name;
         count++;
     }
     return count;
@@ -221,7 +222,7 @@ static void test_what_was_kept_long_enough_goes(void **state) {
     w->stamp_ms += HOUR_MS / 2;
     assert_int_equal(over(w, false, &expire), 2);
     assert_int_equal(apply_status(w, expire), 0);
-    assert_int_equal(world_rows(w, TABLE_PAST), 1);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 1);
     assert_int_equal(version_status(w, "c/b", 3), 0);
     keeps(w, "c/b", 1, 0);
     assert_int_equal(over(w, true, &expire), 0); /* the bucket's setting keeps it */
@@ -229,9 +230,9 @@ static void test_what_was_kept_long_enough_goes(void **state) {
     put(w, "a", 5);
     assert_int_equal(over(w, true, &expire), 1);
     assert_int_equal(apply_status(w, expire), 0);
-    assert_int_equal(world_rows(w, TABLE_PAST), 1);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 1);
     assert_int_equal(apply_status(w, expire_of("c/b", "c/b")), 0);
-    assert_int_equal(world_rows(w, TABLE_PAST), 1);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 1);
 }
 
 static void test_fewer_versions_are_asked_for(void **state) {
@@ -241,11 +242,11 @@ static void test_fewer_versions_are_asked_for(void **state) {
     for (uint8_t v = 1; v <= 9; v++) {
         put(w, "f", v);
     }
-    assert_int_equal(world_rows(w, TABLE_PAST), 4);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 4);
     keeps(w, "f", 1, 0);
     assert_int_equal(over(w, false, &expire), 1);
     assert_int_equal(apply_status(w, expire), 0);
-    assert_int_equal(world_rows(w, TABLE_PAST), 1);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 1);
     assert_int_equal(version_status(w, "f", 8), 0);
 }
 
@@ -257,11 +258,11 @@ static void test_a_bucket_is_counted(void **state) {
     struct bucket_row row = shard_of(w, "b/f");
     assert_string_equal(row.bucket, "b");
     assert_true(row.count.names == 1 && row.count.bytes == 3);
-    assert_true(row.count.past == 1 && row.count.past_bytes == 5);
+    assert_true(row.count.old_versions == 1 && row.count.old_bytes == 5);
     assert_int_equal(apply_status(w, rm("b/f")), 0);
     row = shard_of(w, "b/f");
     assert_true(row.count.names == 0 && row.count.bytes == 0);
-    assert_true(row.count.past == 1 && row.count.past_bytes == 3);
+    assert_true(row.count.old_versions == 1 && row.count.old_bytes == 3);
 }
 
 /* As in data from a build that did not count. */
@@ -282,7 +283,7 @@ static void test_a_bucket_without_a_row_is_counted_anew(void **state) {
     assert_int_equal(store_commit(t), 0);
     assert_int_equal(apply_status(w, rm("f")), 0);
     struct bucket_row row = shard_of(w, "f");
-    assert_true(row.count.names == 0 && row.count.past == 1 && row.count.past_bytes == 1);
+    assert_true(row.count.names == 0 && row.count.old_versions == 1 && row.count.old_bytes == 1);
 }
 
 static void test_settings_that_changed_last_hold(void **state) {
@@ -318,7 +319,7 @@ static void test_listing_of_the_past(void **state) {
     char longest[NAME_KEY_MAX + 1];
     memset(longest, 'a', NAME_KEY_MAX);
     longest[NAME_KEY_MAX] = 0;
-    struct query q = {.kind = QUERY_PAST, .name = named("default/x"), .limit = 2};
+    struct query q = {.kind = QUERY_OLD_VERSIONS, .name = named("default/x"), .limit = 2};
     q.name.key_size = 0;
     uint32_t found = 0;
     for (size_t i = 0; i < 4; i++) {

@@ -140,7 +140,7 @@ static void test_nothing_works_before_init(void **state) {
     assert_int_equal(apply(w, step(1, 1, MEMBER_GONE)).status, ERR_NOT_FOUND);
     assert_int_equal(world_rows(w, TABLE_ROOT), 0);
     assert_int_equal(world_query(w, &q), 0);
-    assert_int_equal(page_open(w->answer.bytes, w->answer.size, &p), ERR_NOT_FOUND);
+    assert_int_equal(page_open(w->response.bytes, w->response.size, &p), ERR_NOT_FOUND);
 }
 
 static void test_arc_command_at_the_root(void **state) {
@@ -593,17 +593,17 @@ static void a_member_says_that_it_came_up_and_no_more(void **state) {
     };
     (void)state;
     for (enum member_state is = MEMBER_UP; is <= MEMBER_OUT; is++) {
-        for (enum member_state said = MEMBER_JOINING; said <= MEMBER_GONE; said++) {
+        for (enum member_state reported = MEMBER_JOINING; reported <= MEMBER_GONE; reported++) {
             void *fresh = NULL;
             uint64_t epoch = 0;
             assert_int_equal(setup(&fresh), 0);
             struct world *w = fresh;
             swarm_of(w, 4, &epoch);
             bring(w, 4, is);
-            struct member row = member_numbered(4, said);
+            struct member row = member_numbered(4, reported);
             row.capacity = 77; /* the capacity changes whatever state it reports */
             assert_int_equal(apply(w, set(row)).status, 0);
-            assert_int_equal(row_of(w, 4).state, expected[is][said]);
+            assert_int_equal(row_of(w, 4).state, expected[is][reported]);
             assert_true(row_of(w, 4).capacity == 77);
             teardown(&fresh);
         }

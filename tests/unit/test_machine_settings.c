@@ -59,7 +59,7 @@ static struct command_result join(struct world *w, uint32_t number, const char *
 }
 
 /* Applies the member's own report. */
-static int say(struct world *w, uint32_t node, const char *name, uint64_t allowed, const char *zone) {
+static int send_message(struct world *w, uint32_t node, const char *name, uint64_t allowed, const char *zone) {
     struct command c = {.kind = COMMAND_MEMBER_SET, .u.member = member_numbered(node, MEMBER_UP)};
     memcpy(c.u.member.name, name, strlen(name) + 1);
     memset(c.u.member.zone, 0, sizeof(c.u.member.zone));
@@ -82,12 +82,12 @@ static struct member_settings called(const char *name) {
 static void a_member_says_its_settings_once(void **state) {
     struct world *w = *state;
     assert_int_equal(join(w, 2, "").node, 2);
-    assert_int_equal(say(w, 2, "tin", GIB / 2, "elsewhere"), 0);
+    assert_int_equal(send_message(w, 2, "tin", GIB / 2, "elsewhere"), 0);
     struct member row = row_of(w, 2);
     assert_string_equal(row.name, "tin");
     assert_string_equal(row.zone, "rack2"); /* as it joined */
     assert_true(row.allowed == GIB / 2 && row.capacity == GIB / 2);
-    assert_int_equal(say(w, 2, "can", GIB, "elsewhere"), 0);
+    assert_int_equal(send_message(w, 2, "can", GIB, "elsewhere"), 0);
     row = row_of(w, 2);
     assert_string_equal(row.name, "tin");
     assert_true(row.allowed == GIB / 2 && row.capacity == GIB / 2);
@@ -97,7 +97,7 @@ static void what_was_set_before_it_said_anything_stays(void **state) {
     struct world *w = *state;
     assert_int_equal(join(w, 2, "").node, 2);
     assert_int_equal(set(w, 2, (struct member_settings){.which = SETTING_ALLOWED, .allowed = GIB / 4}), 0);
-    assert_int_equal(say(w, 2, "tin", GIB / 2, ""), 0);
+    assert_int_equal(send_message(w, 2, "tin", GIB / 2, ""), 0);
     assert_true(row_of(w, 2).allowed == GIB / 4);
 }
 
@@ -106,7 +106,7 @@ static void who_is_named_before_it_said_anything_offers_no_more(void **state) {
     assert_int_equal(join(w, 2, "").node, 2);
     assert_int_equal(set(w, 2, called("tin")), 0);
     assert_true(row_of(w, 2).allowed == GIB);
-    assert_int_equal(say(w, 2, "box", GIB / 2, ""), 0);
+    assert_int_equal(send_message(w, 2, "box", GIB / 2, ""), 0);
     struct member row = row_of(w, 2);
     assert_string_equal(row.name, "tin");
     assert_true(row.allowed == GIB && row.capacity == GIB);
@@ -116,7 +116,7 @@ static void members_of_one_host_get_numbers(void **state) {
     struct world *w = *state;
     for (uint32_t node = 2; node <= 3; node++) {
         assert_int_equal(join(w, node, "").node, node);
-        assert_int_equal(say(w, node, "box", 0, ""), 0);
+        assert_int_equal(send_message(w, node, "box", 0, ""), 0);
     }
     assert_string_equal(row_of(w, 1).name, "box");
     assert_string_equal(row_of(w, 2).name, "box-2");
@@ -150,11 +150,11 @@ static void a_capacity_is_never_more_than_allowed(void **state) {
     struct world *w = *state;
     assert_int_equal(set(w, 1, (struct member_settings){.which = SETTING_ALLOWED, .allowed = GIB / 2}), 0);
     assert_true(row_of(w, 1).capacity == GIB / 2);
-    assert_int_equal(say(w, 1, "box", 0, ""), 0); /* it does not know the new limit yet */
+    assert_int_equal(send_message(w, 1, "box", 0, ""), 0); /* it does not know the new limit yet */
     assert_true(row_of(w, 1).capacity == GIB / 2);
     assert_int_equal(set(w, 1, (struct member_settings){.which = SETTING_ALLOWED}), 0);
     assert_true(row_of(w, 1).capacity == GIB / 2);
-    assert_int_equal(say(w, 1, "box", 0, ""), 0); /* now it does */
+    assert_int_equal(send_message(w, 1, "box", 0, ""), 0); /* now it does */
     assert_true(row_of(w, 1).capacity == GIB);
     assert_int_equal(set(w, 1, (struct member_settings){.which = SETTING_ALLOWED, .allowed = 1}), 0);
     assert_true(row_of(w, 1).capacity == MEMBER_ALLOWED_MIN); /* with less it could not start again */
@@ -166,7 +166,7 @@ static void maintenance_goes_by_the_stamp(void **state) {
     assert_int_equal(set(w, 1, (struct member_settings){.which = SETTING_AWAY, .away_for_ms = HOUR_MS}), 0);
     struct member row = row_of(w, 1);
     assert_true(row.away_for_ms == HOUR_MS && row.away_until_ms == 6 * HOUR_MS);
-    assert_int_equal(say(w, 1, "box", 0, ""), 0);
+    assert_int_equal(send_message(w, 1, "box", 0, ""), 0);
     assert_true(row_of(w, 1).away_until_ms == 6 * HOUR_MS);
     struct command end = {.kind = COMMAND_MEMBER_SETTINGS, .u.settings = {.node = 1, .seen = row.changed - 1}};
     end.u.settings.change.which = SETTING_AWAY;
@@ -181,7 +181,7 @@ static void only_who_is_up_is_in_maintenance(void **state) {
     const struct member_settings away = {.which = SETTING_AWAY, .away_for_ms = HOUR_MS};
     assert_int_equal(join(w, 2, "tin").node, 2);
     assert_int_equal(set(w, 2, away), ERR_REFUSED);
-    assert_int_equal(say(w, 2, "tin", 0, ""), 0);
+    assert_int_equal(send_message(w, 2, "tin", 0, ""), 0);
     assert_int_equal(set(w, 2, away), 0);
     const struct command drain = {.kind = COMMAND_MEMBER_STATE,
                                   .u.state = {.node = 2, .seen = row_of(w, 2).changed, .to = MEMBER_DRAINING}};

@@ -170,8 +170,8 @@ static void test_equal_answers(void **state) {
         a.stamp_ms = b.stamp_ms += 7;
         world_apply(&a, &c);
         world_apply(&b, &c);
-        assert_int_equal(a.answer.size, b.answer.size);
-        assert_memory_equal(a.answer.bytes, b.answer.bytes, a.answer.size);
+        assert_int_equal(a.response.size, b.response.size);
+        assert_memory_equal(a.response.bytes, b.response.bytes, a.response.size);
         assert_int_equal(a.effects.count, b.effects.count);
     }
     check_equal(&a, &b);

@@ -51,7 +51,7 @@ static struct space_response transact(struct world *w, const struct space_step *
     c.u.space.steps = (struct space_bytes){encoded.bytes, encoded.size};
     const struct command_result r = world_apply(w, &c);
     assert_int_equal(r.status, 0);
-    assert_int_equal(space_response_decode(r.answer, &a, rows ? rows : &unread), 0);
+    assert_int_equal(space_response_decode(r.response, &a, rows ? rows : &unread), 0);
     buf_release(&encoded);
     return a;
 }
@@ -60,10 +60,10 @@ static struct space_response do_one(struct world *w, struct space_step step) {
     return transact(w, &step, 1, NULL);
 }
 
-static struct space_response ask(struct world *w, const struct query *q, struct rows_reader *rows) {
+static struct space_response send_request(struct world *w, const struct query *q, struct rows_reader *rows) {
     struct space_response a;
     assert_int_equal(world_query(w, q), 0);
-    assert_int_equal(space_response_decode((struct space_bytes){w->answer.bytes, w->answer.size}, &a, rows), 0);
+    assert_int_equal(space_response_decode((struct space_bytes){w->response.bytes, w->response.size}, &a, rows), 0);
     return a;
 }
 
@@ -175,7 +175,7 @@ static void a_repeat_gets_the_first_answer(void **state) {
         c.seq = 1 + i / 4;
         const struct command_result r = world_apply(w, &c);
         assert_int_equal(r.status, 0);
-        assert_int_equal(space_response_decode(r.answer, &a, &rows), 0);
+        assert_int_equal(space_response_decode(r.response, &a, &rows), 0);
         assert_int_equal(a.revision, 1 + i / 4 * 4);
         assert_row(&rows, 0, "n", (const char *[]){"1", "2", "3"}[i / 4], 1 + i / 4);
     }
@@ -204,7 +204,7 @@ static void pages_hold_whole_revisions(void **state) {
     do {
         struct rows_reader rows;
         struct space_row row;
-        a = ask(w, &q, &rows);
+        a = send_request(w, &q, &rows);
         assert_int_equal(a.status, 0);
         assert_true(a.revision > q.revision);
         while (rows_next(&rows, &row) == 0) {
@@ -225,11 +225,11 @@ static void what_is_forgotten_is_said(void **state) {
     struct rows_reader rows;
     const struct query q = {.kind = QUERY_CHANGES, .space = text_of("things"), .keys.span = SPACE_PREFIX};
     (void)do_one(w, put("a", "1"));
-    assert_int_equal(ask(w, &q, &rows).status, 0);
+    assert_int_equal(send_request(w, &q, &rows).status, 0);
     w->stamp_ms += 2 * SPACE_HISTORY_MS;
     (void)do_one(w, put("a", "2"));
     (void)do_one(w, put("a", "3"));
-    assert_int_equal(ask(w, &q, &rows).status, ERR_STALE);
+    assert_int_equal(send_request(w, &q, &rows).status, ERR_STALE);
 }
 
 /* A client may write to a removed space before all its history has been deleted. */
@@ -244,9 +244,9 @@ static void a_space_is_used_while_it_goes(void **state) {
     assert_int_equal(a.status, 0);
     assert_true(a.revision > removed);
     struct query q = {.kind = QUERY_CHANGES, .space = text_of("things"), .keys.span = SPACE_PREFIX, .revision = 1};
-    assert_int_equal(ask(w, &q, &rows).status, ERR_STALE);
+    assert_int_equal(send_request(w, &q, &rows).status, ERR_STALE);
     q.revision = removed;
-    assert_int_equal(ask(w, &q, &rows).status, 0);
+    assert_int_equal(send_request(w, &q, &rows).status, 0);
     assert_row(&rows, 0, "again", "x", 1);
     assert_int_equal(world_apply(w, &rm).status, ERR_PRECONDITION);
 }
@@ -325,7 +325,7 @@ static uint64_t grant(struct world *w, const char *key) {
     return a.revision;
 }
 
-static int say(struct world *w, enum leases_verdict verdict, uint64_t lease, uint64_t term) {
+static int send_message(struct world *w, enum leases_verdict verdict, uint64_t lease, uint64_t term) {
     struct lease_name name = {.lease = lease};
     struct buf b;
     buf_init(&b, WORLD_BUF_MAX);
@@ -364,9 +364,9 @@ static void keys_go_with_their_lease(void **state) {
     assert_int_equal(do_one(w, put("d", "free")).status, 0);
     assert_int_equal(do_one(w, put_with("c", second)).status, 0);
     assert_int_equal(count_leases(w, NULL), 2);
-    assert_int_equal(say(w, LEASES_ENDED, first, 2), ERR_STALE);
+    assert_int_equal(send_message(w, LEASES_ENDED, first, 2), ERR_STALE);
     assert_int_equal(count_leases(w, NULL), 2);
-    assert_int_equal(say(w, LEASES_ENDED, first, 3), 0);
+    assert_int_equal(send_message(w, LEASES_ENDED, first, 3), 0);
     assert_int_equal(count_leases(w, NULL), 1);
     const struct space_step all = of_keys(SPACE_GET, SPACE_PREFIX, "");
     (void)transact(w, &all, 1, &rows);
@@ -407,12 +407,12 @@ static void the_first_doubt_counts(void **state) {
     assert_int_equal(count_leases(w, &doubted_ms), 1);
     assert_int_equal(doubted_ms, 0);
     w->stamp_ms = 5000;
-    assert_int_equal(say(w, LEASES_DOUBTED, lease, 0), 0);
+    assert_int_equal(send_message(w, LEASES_DOUBTED, lease, 0), 0);
     w->stamp_ms = 6000;
-    assert_int_equal(say(w, LEASES_DOUBTED, lease, 0), 0);
+    assert_int_equal(send_message(w, LEASES_DOUBTED, lease, 0), 0);
     (void)count_leases(w, &doubted_ms);
     assert_int_equal(doubted_ms, 5000);
-    assert_int_equal(say(w, LEASES_TRUSTED, lease, 0), 0);
+    assert_int_equal(send_message(w, LEASES_TRUSTED, lease, 0), 0);
     (void)count_leases(w, &doubted_ms);
     assert_int_equal(doubted_ms, 0);
 }
@@ -478,10 +478,10 @@ static void model_step(struct world *w, struct model *m, uint64_t revision) {
     memcpy(m->at[revision], m->at[revision - 1], sizeof(m->at[revision]));
     (void)snprintf(value, sizeof(value), "%u", (unsigned)revision);
     for (int i = 0; i < KEYS; i++) {
-        int what = (int)(next_random(&m->random) % 8);
-        if (what < 2 || (what == 2 && m->at[revision][i] > 0)) {
-            steps[count++] = what < 2 ? put(names[i], value) : of_keys(SPACE_REMOVE, SPACE_ONE, names[i]);
-            m->at[revision][i] = what < 2 ? revision : 0;
+        int choice = (int)(next_random(&m->random) % 8);
+        if (choice < 2 || (choice == 2 && m->at[revision][i] > 0)) {
+            steps[count++] = choice < 2 ? put(names[i], value) : of_keys(SPACE_REMOVE, SPACE_ONE, names[i]);
+            m->at[revision][i] = choice < 2 ? revision : 0;
         }
     }
     struct space_response a = transact(w, steps, count, NULL);
@@ -509,7 +509,7 @@ static void check_as_of(struct world *w, const struct model *m, uint64_t revisio
     for (bool more = true; more;) {
         struct rows_reader rows;
         struct space_row row;
-        const struct space_response a = ask(w, &q, &rows);
+        const struct space_response a = send_request(w, &q, &rows);
         assert_int_equal(a.status, 0);
         int last = -1;
         while (rows_next(&rows, &row) == 0) {
@@ -538,7 +538,7 @@ static void check_changes(struct world *w, const struct model *m, uint64_t since
         struct rows_reader rows;
         struct space_row row;
         uint64_t revision = q.revision;
-        const struct space_response a = ask(w, &q, &rows);
+        const struct space_response a = send_request(w, &q, &rows);
         assert_int_equal(a.status, 0);
         while (rows_next(&rows, &row) == 0) {
             assert_true(row.changed >= revision && row.changed > q.revision && row.changed <= a.revision);
@@ -583,9 +583,9 @@ static void the_past_is_as_it_was(void **state) {
     struct rows_reader rows;
     struct query q = {.kind = QUERY_CHANGES, .space = text_of("things"), .keys = {.span = SPACE_PREFIX}};
     q.revision = trimmed(w) - 1;
-    assert_int_equal(ask(w, &q, &rows).status, ERR_STALE);
+    assert_int_equal(send_request(w, &q, &rows).status, ERR_STALE);
     q.kind = QUERY_SPACE;
-    assert_int_equal(ask(w, &q, &rows).status, ERR_STALE);
+    assert_int_equal(send_request(w, &q, &rows).status, ERR_STALE);
     free(m);
 }
 

@@ -125,7 +125,7 @@ static void others_wait_for_what_is_prepared(void **state) {
     assert_int_equal(prepare(w, 1, &a), 0);
     struct command_result r = world_apply(w, &b);
     assert_int_equal(r.status, ERR_BUSY);
-    assert_int_equal(txn_intent_decode(r.answer, &holder), 0);
+    assert_int_equal(txn_intent_decode(r.response, &holder), 0);
     assert_true(holder.id.client == 7 && holder.id.seq == 1 && holder.age_ms == 1);
     assert_int_equal(prepare(w, 2, &check), ERR_BUSY);
     assert_int_equal(world_apply(w, &other).status, 0);
@@ -291,7 +291,7 @@ static void keys_of_a_space_wait_one_by_one(void **state) {
     assert_int_equal(world_apply(w, &reads).status, ERR_BUSY);
     assert_int_equal(world_apply(w, &adds).status, ERR_BUSY);
     const struct command_result r = about(w, COMMAND_TXN_RESOLVE, 2, ring_position(&id), true);
-    assert_int_equal(space_response_decode(r.answer, &a, &rows), 0);
+    assert_int_equal(space_response_decode(r.response, &a, &rows), 0);
     assert_true(a.held && a.changes == 1 && a.revision == w->index);
     const struct command_result again = with_part(w, COMMAND_TXN_DECIDE, 3, &adds, NULL);
     assert_int_equal(again.status, ERR_PRECONDITION); /* the sum would be ten */

@@ -61,7 +61,7 @@ static void parts_are_bytes_of_the_bucket_but_no_files(void **state) {
     begin_upload(w);
     assert_int_equal(put_part(w, 1, 2), 0);
     assert_int_equal(put_part(w, 1, 3), 0);
-    assert_int_equal(world_rows(w, TABLE_PAST), 0);
+    assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 0);
     assert_int_equal(world_rows(w, TABLE_OUTBOX), 1);
     assert_int_equal(counted(w).bytes, 1003);
     assert_int_equal(counted(w).names, 0);

@@ -134,7 +134,7 @@ static void what_a_label_holds_is_escaped(void **state) {
 #define KEY_RESULT "`result` "
 #define KEY_LANE "`lane` "
 #define KEY_STORE "`store` "
-#define KEY_DAMAGE "`kind` "
+#define KEY_CORRUPTION "`kind` "
 
 static void the_docs_list_every_row(void **state) {
     static const char docs[] =

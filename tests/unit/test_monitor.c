@@ -68,12 +68,12 @@ static void a_silent_member_is_named_once_with_what_it_means(void **state) {
     look_for(&f, 2);
     assert_int_equal(f.lines, 0);
     look_for(&f, 60);
-    expect(&f, LOG_HEARD,
+    expect(&f, LOG_REACHABILITY,
            "node 5 is unreachable (it closed its connections; its process may have exited): 3 arcs have 1 of 2 "
            "replicas, 614 arcs have 2 of 3 replicas");
     f.copies = (struct monitor_copies){0};
     monitor_reachable(&f.monitor, 5, f.view.now_ms);
-    expect(&f, LOG_HEARD, "node 5 is reachable again after 62 s");
+    expect(&f, LOG_REACHABILITY, "node 5 is reachable again after 62 s");
     look_for(&f, 60);
     assert_int_equal(f.lines, 0);
     monitor_release(&f.monitor);
@@ -86,13 +86,13 @@ static void who_is_in_maintenance_is_missed_when_it_is_over(void **state) {
     monitor_unreachable(&f.monitor, 5, f.view.now_ms, false);
     monitor_set_maintenance(&f.monitor, 5, true);
     look_for(&f, 60);
-    expect(&f, LOG_HEARD, "node 5 is unreachable (in maintenance)");
+    expect(&f, LOG_REACHABILITY, "node 5 is unreachable (in maintenance)");
     monitor_set_maintenance(&f.monitor, 5, true);
     look_for(&f, 60);
     assert_int_equal(f.lines, 0);
     monitor_set_maintenance(&f.monitor, 5, false);
     look_for(&f, 60);
-    expect(&f, LOG_HEARD, "node 5 is unreachable");
+    expect(&f, LOG_REACHABILITY, "node 5 is unreachable");
     monitor_release(&f.monitor);
 }
 
@@ -127,13 +127,13 @@ static void whoever_hears_nobody_says_that_alone(void **state) {
     monitor_unreachable(&f.monitor, 5, f.view.now_ms, false);
     monitor_unreachable(&f.monitor, 6, f.view.now_ms, false);
     look_for(&f, 60);
-    expect(&f, LOG_HEARD,
+    expect(&f, LOG_REACHABILITY,
            "all 2 other nodes are unreachable; check that they are running and that this machine's network works. They "
            "may continue without this node");
     f.view.heard = 1;
     monitor_reachable(&f.monitor, 5, f.view.now_ms);
     look_for(&f, 60);
-    expect(&f, LOG_HEARD, "node 5 is reachable again after 60 s");
+    expect(&f, LOG_REACHABILITY, "node 5 is reachable again after 60 s");
     monitor_release(&f.monitor);
 }
 
@@ -177,7 +177,7 @@ static void a_repair_is_told_from_its_begin_to_its_end(void **state) {
     struct fixture f;
     begin(&f);
     look_for(&f, 1);
-    f.view.lacking = true;
+    f.view.missing = true;
     look_for(&f, 10);
     assert_int_equal(f.lines, 0); /* it may turn out that nothing is missing */
     f.view.chunks = 1;
@@ -187,7 +187,7 @@ static void a_repair_is_told_from_its_begin_to_its_end(void **state) {
     f.view.chunks_bytes = 40 << 20;
     look_for(&f, MONITOR_PAUSE_MS / SECOND);
     expect(&f, LOG_REPAIR, "in progress: fetched 40 chunks, 40 MiB in 71 s");
-    f.view.lacking = false;
+    f.view.missing = false;
     look_for(&f, 1);
     expect(&f, LOG_REPAIR, "finished: this node has all its chunks; fetched 40 chunks, 40 MiB in 72 s");
     look_for(&f, 100);

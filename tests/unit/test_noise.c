@@ -180,11 +180,11 @@ static void expect_refusal(const struct noise_vector *v, unsigned bad, size_t of
     int rc = noise_read(reader, message.data, message.size, payload, &size);
     if (rc == 0) {
         assert_int_equal(bad, 0); /* only message one of XX is in the clear */
-        struct bytes answer;
-        rc = noise_write(reader, NULL, 0, answer.data, sizeof(answer.data), &answer.size);
+        struct bytes response;
+        rc = noise_write(reader, NULL, 0, response.data, sizeof(response.data), &response.size);
         assert_int_equal(rc, 0);
         reader = p.ends[0];
-        rc = noise_read(reader, answer.data, answer.size, payload, &size);
+        rc = noise_read(reader, response.data, response.size, payload, &size);
     }
     assert_int_equal(rc, ERR_AUTH);
     assert_false(noise_done(reader) || noise_my_turn(reader));

@@ -60,7 +60,7 @@ static void a_node_without_its_log_or_its_state_is_not_started(void **state) {
     (void)state;
     for (unsigned envs = 0; envs <= ALL; envs++) {
         if ((envs & LOG) == 0 || (envs & META) == 0) {
-            expect(PARTS_KEY_WHOLE, envs, PARTS_TAKEN, PARTS_LACKING, PARTS_LACKING);
+            expect(PARTS_KEY_WHOLE, envs, PARTS_TAKEN, PARTS_INCOMPLETE, PARTS_INCOMPLETE);
         }
     }
 }
@@ -94,10 +94,10 @@ static enum parts_fit fit(struct fixture *f) {
     return parts_belong(f->rows, f->id, f->why);
 }
 
-static void expect_misfit(struct fixture *f, const char *says) {
+static void expect_misfit(struct fixture *f, const char *message) {
     assert_int_equal(fit(f), PARTS_MISFIT);
-    if (!strstr(f->why, says)) {
-        fail_msg("\"%s\" does not say: %s", f->why, says);
+    if (!strstr(f->why, message)) {
+        fail_msg("\"%s\" does not say: %s", f->why, message);
     }
 }
 

@@ -24,8 +24,8 @@ static void quorum_is_a_majority_of_voters(void **state) {
     assert_false(quorum(&config, "12"));
     assert_false(quorum(&config, "125"));
     assert_true(quorum(&config, "124"));
-    struct raft_config nobody = {.next_id = 1};
-    assert_false(quorum(&nobody, "1"));
+    struct raft_config no_voters = {.next_id = 1};
+    assert_false(quorum(&no_voters, "1"));
 }
 
 static void joint_quorum_is_a_majority_of_each_half(void **state) { /* §6 */
@@ -102,11 +102,11 @@ static void encoding_is_exact_and_returns(void **state) {
 
 static void empty_configuration_returns(void **state) { /* of a replica that awaits its first snapshot */
     (void)state;
-    struct raft_config nobody = {.next_id = 1};
+    struct raft_config no_voters = {.next_id = 1};
     struct raft_config back = cluster_voters(2);
     struct buf b;
     buf_init(&b, 1024);
-    raft_config_encode(&nobody, &b);
+    raft_config_encode(&no_voters, &b);
     assert_int_equal(raft_config_decode(b.bytes, b.size, 0, &back), 0);
     assert_int_equal(back.count, 0);
     buf_release(&b);
@@ -115,8 +115,8 @@ static void empty_configuration_returns(void **state) { /* of a replica that awa
 /* ---- in a group ------------------------------------------------------------------------------------------------- */
 
 static void create_awaiting(struct cluster *c, uint64_t id) {
-    struct raft_config nobody = {.next_id = 1};
-    cluster_create(c, id, &nobody);
+    struct raft_config no_voters = {.next_id = 1};
+    cluster_create(c, id, &no_voters);
     cluster_boot(c, id);
 }
 

@@ -142,11 +142,11 @@ static void prevote_changes_nothing_at_the_voter(void **state) { /* thesis §9.6
     (void)state;
     struct cluster *c = cluster_of(3);
     uint64_t wake = raft_wake_ms(cluster_at(c, 2)->raft);
-    struct raft_message ask = cluster_request(RAFT_PREVOTE, 1, 2, 7, 0, 0);
-    assert_int_equal(cluster_receive(c, 2, &ask), 0);
+    struct raft_message request = cluster_request(RAFT_PREVOTE, 1, 2, 7, 0, 0);
+    assert_int_equal(cluster_receive(c, 2, &request), 0);
     expect(c, "n2>n1 prevote-ok t7\n");
-    ask = cluster_request(RAFT_PREVOTE, 3, 2, 7, 0, 0);
-    assert_int_equal(cluster_receive(c, 2, &ask), 0);
+    request = cluster_request(RAFT_PREVOTE, 3, 2, 7, 0, 0);
+    assert_int_equal(cluster_receive(c, 2, &request), 0);
     expect(c, "n2>n3 prevote-ok t7\n");
     assert_int_equal(raft_hard(cluster_at(c, 2)->raft).term, 0);
     assert_int_equal(raft_wake_ms(cluster_at(c, 2)->raft), wake);
@@ -309,11 +309,11 @@ static void learners_are_not_asked_for_votes(void **state) {
 static void stranger_is_answered_when_it_asks_for_a_vote(void **state) { /* §6: our configuration may be older */
     (void)state;
     struct cluster *c = cluster_of(3);
-    struct raft_message ask = cluster_request(RAFT_PREVOTE, 7, 2, 1, 0, 0);
-    assert_int_equal(cluster_receive(c, 2, &ask), 0);
+    struct raft_message request = cluster_request(RAFT_PREVOTE, 7, 2, 1, 0, 0);
+    assert_int_equal(cluster_receive(c, 2, &request), 0);
     expect(c, "n2>n7 prevote-ok t1\n");
-    ask = cluster_request(RAFT_VOTE, 7, 2, 1, 0, 0);
-    assert_int_equal(cluster_receive(c, 2, &ask), 0);
+    request = cluster_request(RAFT_VOTE, 7, 2, 1, 0, 0);
+    assert_int_equal(cluster_receive(c, 2, &request), 0);
     cluster_persist(c, 2);
     expect(c, "n2 persist #1 hard t1 v7\n"
               "n2>n7 vote-ok t1\n");
@@ -323,14 +323,14 @@ static void stranger_is_answered_when_it_asks_for_a_vote(void **state) { /* §6:
 static void awaiting_replica_answers_votes_and_never_campaigns(void **state) {
     (void)state;
     struct cluster *c = cluster_new();
-    struct raft_config nobody = {.next_id = 1};
-    cluster_create(c, 4, &nobody);
+    struct raft_config no_voters = {.next_id = 1};
+    cluster_create(c, 4, &no_voters);
     cluster_boot(c, 4);
     assert_int_equal(raft_wake_ms(cluster_at(c, 4)->raft), UINT64_MAX);
     cluster_campaign(c, 4);
     expect(c, "");
-    struct raft_message ask = cluster_request(RAFT_VOTE, 1, 4, 3, 5, 2);
-    assert_int_equal(cluster_receive(c, 4, &ask), 0);
+    struct raft_message request = cluster_request(RAFT_VOTE, 1, 4, 3, 5, 2);
+    assert_int_equal(cluster_receive(c, 4, &request), 0);
     cluster_persist(c, 4);
     expect(c, "n4 persist #1 hard t3 v1\n"
               "n4>n1 vote-ok t3\n");
@@ -385,8 +385,8 @@ static void joint_configuration_needs_both_halves(void **state) {
 static void joint_left_leaderless_is_finished_by_the_one_that_leaves(void **state) {
     (void)state;
     struct cluster *c = cluster_of(1);
-    struct raft_config nobody = {.next_id = 1};
-    cluster_create(c, 2, &nobody);
+    struct raft_config no_voters = {.next_id = 1};
+    cluster_create(c, 2, &no_voters);
     cluster_boot(c, 2);
     cluster_elect(c, 1);
     struct raft_config joint = {.next_id = 1};

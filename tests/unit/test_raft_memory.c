@@ -200,7 +200,7 @@ static void follower_survives_every_failing_allocation(void **state) {
 
 /* ---- the memory of a quiesced group ------------------------------------------------------------------------------ */
 
-static void hear(struct subject *s, struct raft_message m) {
+static void receive(struct subject *s, struct raft_message m) {
     m.from_node = (uint32_t)m.from;
     m.to = s->raft->self;
     feed(s, (struct raft_event){.kind = RAFT_EV_MESSAGE, .message = &m});
@@ -216,13 +216,14 @@ static void settle(struct subject *s) {
 
 static void lead_quiesced(struct subject *s) {
     feed(s, (struct raft_event){.kind = RAFT_EV_CAMPAIGN});
-    hear(s, (struct raft_message){.kind = RAFT_PREVOTE_REPLY, .from = 2, .term = 2});
-    hear(s, (struct raft_message){.kind = RAFT_VOTE_REPLY, .from = 2, .term = 2});
+    receive(s, (struct raft_message){.kind = RAFT_PREVOTE_REPLY, .from = 2, .term = 2});
+    receive(s, (struct raft_message){.kind = RAFT_VOTE_REPLY, .from = 2, .term = 2});
     for (uint64_t from = 2; from <= 3; from++) {
-        hear(s, (struct raft_message){.kind = RAFT_APPEND_REPLY, .from = from, .term = 2, .index = 3});
-        hear(s, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .from = from, .term = 2, .index = 3, .commit = 3});
+        receive(s, (struct raft_message){.kind = RAFT_APPEND_REPLY, .from = from, .term = 2, .index = 3});
+        receive(s,
+                (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .from = from, .term = 2, .index = 3, .commit = 3});
     }
-    hear(s, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .from = 2, .term = 2, .index = 3, .commit = 3});
+    receive(s, (struct raft_message){.kind = RAFT_HEARTBEAT_REPLY, .from = 2, .term = 2, .index = 3, .commit = 3});
     assert_int_equal(s->raft->role, RAFT_LEADER);
 }
 
@@ -230,9 +231,9 @@ static void follow_quiesced(struct subject *s) {
     struct raft_entry *noop = raft_entry_new(3, 2, RAFT_ENTRY_NOOP, NULL, 0);
     struct raft_message append = {
         .kind = RAFT_APPEND, .from = 2, .term = 2, .index = 2, .log_term = 1, .entry_count = 1, .entries = &noop};
-    hear(s, append);
+    receive(s, append);
     raft_entry_unref(noop);
-    hear(s, (struct raft_message){.kind = RAFT_HEARTBEAT, .from = 2, .term = 2, .commit = 3});
+    receive(s, (struct raft_message){.kind = RAFT_HEARTBEAT, .from = 2, .term = 2, .commit = 3});
 }
 
 static size_t quiesced_bytes(void (*become)(struct subject *s)) {

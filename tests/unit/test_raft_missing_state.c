@@ -1,13 +1,13 @@
 /* Replicas whose applied state is missing or corrupt, and which receive a snapshot while their log continues. */
 #include "tests/unit/raft_cluster.h"
 
-static void lacks(struct cluster *c, uint64_t id, enum raft_missing lack) {
-    const struct raft_event event = {.kind = RAFT_EV_MISSING, .lack = {.lack = lack}};
+static void missing(struct cluster *c, uint64_t id, enum raft_missing missing_state) {
+    const struct raft_event event = {.kind = RAFT_EV_MISSING, .missing = {.missing = missing_state}};
     assert_int_equal(cluster_step(c, id, event), 0);
 }
 
-static enum raft_missing lack_of(struct cluster *c, uint64_t id) {
-    return cluster_status(c, id).lack;
+static enum raft_missing missing_of(struct cluster *c, uint64_t id) {
+    return cluster_status(c, id).missing;
 }
 
 /* Three replicas with leader 1, all committed up to index 4. */
@@ -28,11 +28,11 @@ static struct cluster *settled(bool knows_nodes) {
 static void one_that_lacks_its_state_is_fed_once(void **state) {
     (void)state;
     struct cluster *c = settled(false);
-    lacks(c, 3, RAFT_CORRUPT);
+    missing(c, 3, RAFT_CORRUPT);
     cluster_settle(c);
     assert_int_equal(cluster_at(c, 1)->snapshot_count, 1);
     assert_int_equal(cluster_at(c, 1)->snapshot_to[0], 3);
-    assert_int_equal(cluster_status(c, 1).progress[1].lack, RAFT_CORRUPT);
+    assert_int_equal(cluster_status(c, 1).progress[1].missing, RAFT_CORRUPT);
     assert_false(cluster_status(c, 1).progress[1].snapshot); /* its log is complete */
     for (int i = 0; i < 3; i++) {
         assert_int_equal(cluster_propose(c, 1, "y"), 0);
@@ -50,14 +50,14 @@ static void its_log_continues_the_snapshot(void **state) {
     (void)state;
     struct cluster *c = settled(false);
     struct raft_config config = cluster_voters(3);
-    lacks(c, 3, RAFT_CORRUPT);
+    missing(c, 3, RAFT_CORRUPT);
     assert_int_equal(cluster_propose(c, 1, "y"), 0);
     cluster_settle(c);
     assert_int_equal(cluster_install(c, 3, 1, 3, 1, 1, &config), 0);
     assert_true(c->update.restore);
     assert_false(c->update.install);
     assert_int_equal(c->update.persist_seq, 0);
-    assert_int_equal(lack_of(c, 3), RAFT_INTACT); /* although the restore takes time */
+    assert_int_equal(missing_of(c, 3), RAFT_INTACT); /* although the restore takes time */
     assert_int_equal(cluster_status(c, 3).last, 5);
     assert_int_equal(cluster_status(c, 3).first, 1);
     assert_int_equal(cluster_install(c, 3, 1, 4, 1, 1, &config), 0);
@@ -72,10 +72,10 @@ static void a_snapshot_that_turns_out_damaged_leaves_nothing(void **state) {
     (void)state;
     struct cluster *c = settled(false);
     struct raft_config config = cluster_voters(3);
-    lacks(c, 3, RAFT_CORRUPT);
+    missing(c, 3, RAFT_CORRUPT);
     assert_int_equal(cluster_install(c, 3, 1, 3, 1, 1, &config), 0);
-    lacks(c, 3, RAFT_EMPTY);
-    assert_int_equal(lack_of(c, 3), RAFT_EMPTY);
+    missing(c, 3, RAFT_EMPTY);
+    assert_int_equal(missing_of(c, 3), RAFT_EMPTY);
     assert_int_equal(cluster_install(c, 3, 1, 4, 1, 1, &config), 0);
     assert_true(c->update.restore);
     cluster_free(c);
@@ -86,10 +86,10 @@ static void a_snapshot_from_before_the_log_is_of_no_use(void **state) {
     struct cluster *c = settled(false);
     struct raft_config config = cluster_voters(3);
     cluster_compact(c, 3, 4);
-    lacks(c, 3, RAFT_CORRUPT);
+    missing(c, 3, RAFT_CORRUPT);
     assert_int_equal(cluster_install(c, 3, 1, 3, 1, 1, &config), 0);
     assert_false(c->update.restore);
-    assert_int_equal(lack_of(c, 3), RAFT_CORRUPT);
+    assert_int_equal(missing_of(c, 3), RAFT_CORRUPT);
     assert_int_equal(cluster_install(c, 3, 1, 4, 1, 1, &config), 0);
     assert_true(c->update.restore);
     cluster_free(c);
@@ -100,7 +100,7 @@ static void what_was_said_before_the_snapshot_asks_for_no_other(void **state) {
     (void)state;
     struct cluster *c = settled(false);
     struct raft_config config = cluster_voters(3);
-    lacks(c, 3, RAFT_CORRUPT);
+    missing(c, 3, RAFT_CORRUPT);
     cluster_settle(c);
     cluster_wake(c, 1);
     cluster_deliver(c, 1, 3); /* its response is delayed */
@@ -118,7 +118,7 @@ static void what_was_said_before_the_snapshot_asks_for_no_other(void **state) {
 static void one_that_lacks_it_still_is_fed_again(void **state) {
     (void)state;
     struct cluster *c = settled(false);
-    lacks(c, 3, RAFT_CORRUPT);
+    missing(c, 3, RAFT_CORRUPT);
     cluster_settle(c);
     cluster_sent(c, 1, 3, 0, false);
     cluster_settle(c);
@@ -139,7 +139,7 @@ static void a_group_does_not_sleep_while_one_lacks_its_state(void **state) {
     }
     assert_true(raft_wake_ms(cluster_at(c, 1)->raft) == UINT64_MAX);
     assert_true(raft_wake_ms(cluster_at(c, 3)->raft) == UINT64_MAX);
-    lacks(c, 3, RAFT_CORRUPT);
+    missing(c, 3, RAFT_CORRUPT);
     cluster_drop(c, 3, 1);
     assert_true(raft_wake_ms(cluster_at(c, 3)->raft) != UINT64_MAX);
     for (int i = 0; i < 4 && cluster_at(c, 1)->snapshot_count == 0; i++) {
@@ -156,8 +156,8 @@ static void a_leader_that_lacks_its_state_feeds_nobody_and_hands_over(void **sta
     (void)state;
     struct cluster *c = settled(false);
     struct raft_config joint = cluster_voters(3);
-    lacks(c, 3, RAFT_CORRUPT);
-    lacks(c, 1, RAFT_CORRUPT);
+    missing(c, 3, RAFT_CORRUPT);
+    missing(c, 1, RAFT_CORRUPT);
     cluster_settle(c);
     assert_int_equal(cluster_at(c, 1)->snapshot_count, 0);
     for (uint32_t i = 0; i < joint.count; i++) {
@@ -179,7 +179,7 @@ static void a_leader_that_lacks_its_state_feeds_nobody_and_hands_over(void **sta
 static void whoever_lacks_its_state_campaigns_after_the_others(void **state) {
     (void)state;
     struct cluster *c = settled(false);
-    lacks(c, 2, RAFT_CORRUPT);
+    missing(c, 2, RAFT_CORRUPT);
     uint64_t latest_ms = 0;
     for (c->random = 0; c->random < 1000; c->random += 37) {
         cluster_wake(c, 1);
@@ -202,16 +202,16 @@ static void it_is_remembered_over_a_restart(void **state) {
                                      .base_term = 2,
                                      .base_config = &config,
                                      .applied = 5,
-                                     .lack = RAFT_CORRUPT};
+                                     .missing = RAFT_CORRUPT};
     struct raft_status status;
     assert_int_equal(raft_new(&start, &r), 0);
     raft_status(r, &status);
-    assert_int_equal(status.lack, RAFT_CORRUPT);
+    assert_int_equal(status.missing, RAFT_CORRUPT);
     struct raft_update *update = calloc(1, sizeof(*update));
-    const struct raft_event whole = {.kind = RAFT_EV_MISSING, .lack = {.lack = RAFT_INTACT, .index = 5}};
+    const struct raft_event whole = {.kind = RAFT_EV_MISSING, .missing = {.missing = RAFT_INTACT, .index = 5}};
     assert_int_equal(raft_step(r, &whole, update), 0); /* no replica has a better state */
     raft_status(r, &status);
-    assert_int_equal(status.lack, RAFT_INTACT);
+    assert_int_equal(status.missing, RAFT_INTACT);
     free(update);
     raft_free(r);
 }

@@ -101,8 +101,8 @@ static void commit_index_that_was_lost_is_told_again(void **state) {
 static void a_dead_node_keeps_nobody_awake_and_is_probed_when_it_is_back(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
-    cluster_hears(c, 1, 3, false);
-    cluster_hears(c, 2, 3, false);
+    cluster_delivers(c, 1, 3, false);
+    cluster_delivers(c, 2, 3, false);
     assert_true(wake_of(c, 1) == UINT64_MAX);
     assert_int_equal(cluster_propose(c, 1, "x"), 0);
     for (int i = 0; i < 4; i++) {
@@ -115,7 +115,7 @@ static void a_dead_node_keeps_nobody_awake_and_is_probed_when_it_is_back(void **
     assert_true(wake_of(c, 1) == UINT64_MAX);
     assert_true(wake_of(c, 2) == UINT64_MAX);
     cluster_forget_trace(c);
-    cluster_hears(c, 1, 3, true);
+    cluster_delivers(c, 1, 3, true);
     expect(c, "n1>n3 append t1 prev 1/1 n1 commit 2\n");
     cluster_settle(c);
     assert_int_equal(cluster_status(c, 3).commit, 2);
@@ -129,9 +129,9 @@ static void voters_of_a_lost_leader_wake_by_rank(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(5);
     c->random = UINT64_MAX / 2;
-    cluster_hears(c, 4, 2, false); /* 4 is third among the nodes that it can reach */
+    cluster_delivers(c, 4, 2, false); /* 4 is third among the nodes that it can reach */
     for (uint64_t id = 2; id <= 5; id++) {
-        cluster_hears(c, id, 1, false);
+        cluster_delivers(c, id, 1, false);
     }
     uint64_t jitter = c->random % STEP_MS;
     assert_int_equal(wake_of(c, 2), c->now_ms + jitter);
@@ -148,14 +148,14 @@ static void voters_of_a_lost_leader_wake_by_rank(void **state) {
 static void whoever_still_hears_the_leader_helps_nobody_to_depose_it(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
-    cluster_hears(c, 2, 1, false);
+    cluster_delivers(c, 2, 1, false);
     cluster_wake(c, 2);
     cluster_forget_trace(c);
     cluster_deliver(c, 2, 3);
     expect(c, "");
     cluster_deliver(c, 2, 1); /* the leader itself responds, with a heartbeat */
     expect(c, "n1>n2 beat t1 commit 1 round 0\n");
-    cluster_hears(c, 2, 1, true);
+    cluster_delivers(c, 2, 1, true);
     cluster_settle(c);
     assert_true(all_sleep(c, 3));
     assert_int_equal(cluster_role(c, 1), RAFT_LEADER);
@@ -168,12 +168,12 @@ static void a_prevote_that_came_too_early_is_soon_repeated(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     cluster_crash(c, 1);
-    cluster_hears(c, 2, 1, false);
+    cluster_delivers(c, 2, 1, false);
     uint64_t lost_ms = c->now_ms;
     cluster_wake(c, 2);
     cluster_settle(c);
     assert_int_equal(cluster_role(c, 2), RAFT_PRECANDIDATE);
-    cluster_hears(c, 3, 1, false);
+    cluster_delivers(c, 3, 1, false);
     c->random = 0;
     cluster_wake(c, 2);
     cluster_settle(c);
@@ -193,8 +193,8 @@ static void a_fitter_voter_follows_at_once(void **state) {
     cluster_crash(c, 1);
     cluster_drop(c, 0, 0);
     c->now_ms += CLUSTER_TIMING.election_min_ms;
-    cluster_hears(c, 2, 1, false);
-    cluster_hears(c, 3, 1, false);
+    cluster_delivers(c, 2, 1, false);
+    cluster_delivers(c, 3, 1, false);
     uint64_t lost_ms = c->now_ms;
     cluster_wake(c, 2);
     cluster_settle(c);
@@ -233,17 +233,17 @@ static void leader_that_lost_its_quorum_tells_those_who_trust_it(void **state) {
 static void leader_bears_a_short_loss_of_its_quorum(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
-    cluster_hears(c, 1, 2, false);
-    cluster_hears(c, 1, 3, false);
+    cluster_delivers(c, 1, 2, false);
+    cluster_delivers(c, 1, 3, false);
     assert_int_equal(cluster_role(c, 1), RAFT_LEADER);
     c->now_ms += CLUSTER_TIMING.heartbeat_ms;
-    cluster_hears(c, 1, 2, true);
-    cluster_hears(c, 1, 3, true);
+    cluster_delivers(c, 1, 2, true);
+    cluster_delivers(c, 1, 3, true);
     cluster_settle(c);
     assert_int_equal(cluster_role(c, 1), RAFT_LEADER);
     assert_true(all_sleep(c, 3));
-    cluster_hears(c, 1, 2, false);
-    cluster_hears(c, 1, 3, false);
+    cluster_delivers(c, 1, 2, false);
+    cluster_delivers(c, 1, 3, false);
     for (int i = 0; cluster_role(c, 1) == RAFT_LEADER; i++) {
         assert_true(i < 12);
         cluster_wake(c, 1);
@@ -292,7 +292,7 @@ static void who_was_not_told_of_a_lapse_votes(void **state) {
     struct cluster *c = quiesced_cluster(3);
     c->now_ms += CLUSTER_TIMING.election_min_ms;
     assert_int_equal(raft_nodes_set(cluster_at(c, 3)->nodes, CORE_NODE(1), false, c->now_ms), 0);
-    cluster_hears(c, 2, 1, false);
+    cluster_delivers(c, 2, 1, false);
     cluster_wake(c, 2);
     cluster_drop(c, 0, 1);
     cluster_settle(c);
@@ -303,8 +303,8 @@ static void who_was_not_told_of_a_lapse_votes(void **state) {
 static void trust_ends_with_doubt_and_begins_with_a_word(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
-    cluster_hears(c, 2, 1, false);
-    cluster_hears(c, 2, 1, true); /* it is back, and may have forgotten that it leads */
+    cluster_delivers(c, 2, 1, false);
+    cluster_delivers(c, 2, 1, true); /* it is back, and may have forgotten that it leads */
     assert_int_equal(raft_trusted(cluster_at(c, 2)->raft), 0);
     assert_true(wake_of(c, 2) != UINT64_MAX);
     struct raft_message beat = cluster_request(RAFT_HEARTBEAT, 1, 2, 1, 0, 0);
@@ -322,7 +322,7 @@ static void no_vote_within_the_promise_to_a_leader_whose_node_is_lost(void **sta
     struct raft_message beat = cluster_request(RAFT_HEARTBEAT, 1, 2, 1, 0, 0);
     assert_int_equal(cluster_receive(c, 2, &beat), 0);
     cluster_forget_trace(c);
-    cluster_hears(c, 2, 1, false);
+    cluster_delivers(c, 2, 1, false);
     assert_true(wake_of(c, 2) >= c->now_ms + CLUSTER_TIMING.vote_embargo_ms);
     c->now_ms += CLUSTER_TIMING.vote_embargo_ms - 1;
     struct raft_message vote = cluster_request(RAFT_VOTE, 3, 2, 2, 1, 1);
@@ -420,8 +420,8 @@ static void a_lease_waits_for_the_no_op(void **state) {
     struct cluster *c = leased_cluster();
     cluster_crash(c, 1);
     c->now_ms += CLUSTER_TIMING.election_max_ms;
-    cluster_hears(c, 2, 1, false);
-    cluster_hears(c, 3, 1, false);
+    cluster_delivers(c, 2, 1, false);
+    cluster_delivers(c, 3, 1, false);
     cluster_wake(c, 2);
     cluster_until(c, cluster_role(c, 2) == RAFT_LEADER);
     cluster_wake(c, 2); /* a round that gets a response */
@@ -513,10 +513,10 @@ static void transfer_has_conditions(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     struct raft_event to_itself = {.kind = RAFT_EV_TRANSFER, .transfer = 1};
-    struct raft_event to_nobody = {.kind = RAFT_EV_TRANSFER, .transfer = 8};
+    struct raft_event to_no_peer = {.kind = RAFT_EV_TRANSFER, .transfer = 8};
     struct raft_event to_2 = {.kind = RAFT_EV_TRANSFER, .transfer = 2};
     assert_int_equal(cluster_step(c, 1, to_itself), ERR_INVALID);
-    assert_int_equal(cluster_step(c, 1, to_nobody), ERR_INVALID);
+    assert_int_equal(cluster_step(c, 1, to_no_peer), ERR_INVALID);
     assert_int_equal(cluster_step(c, 3, to_2), ERR_NOT_LEADER);
     struct raft_config wider = cluster_voters(3);
     cluster_row(&wider, 4, RAFT_LEARNER);

@@ -174,11 +174,11 @@ static void net_turn(struct history *h) {
     size_t window = c->packet_count < 6 ? c->packet_count : 6; /* mostly reorders only nearby messages */
     size_t i = below(h, 4) == 0 ? below(h, c->packet_count) : below(h, window);
     const struct raft_message *m = &c->packets[i];
-    uint64_t luck = below(h, 100);
-    if (luck < 6 || h->cut[m->from][m->to]) {
+    uint64_t roll = below(h, 100);
+    if (roll < 6 || h->cut[m->from][m->to]) {
         struct raft_message p = cluster_take(c, i);
         core_message_release(&p);
-    } else if (luck < 12) { /* delivered, and kept as a duplicate */
+    } else if (roll < 12) { /* delivered, and kept as a duplicate */
         struct raft_message copy = *m;
         if (c->replicas[m->to].raft) {
             must(h, cluster_receive(c, m->to, &copy) == 0);
@@ -194,7 +194,7 @@ static void propose(struct history *h, uint64_t id) {
     (void)cluster_propose(h->c, id, text);
 }
 
-static void ask_read(struct history *h, uint64_t id) {
+static void request_read(struct history *h, uint64_t id) {
     if (h->handles < HANDLES_MAX) {
         h->read_floor[h->handles] = h->committed_max;
         (void)cluster_read(h->c, id, h->handles++);
@@ -212,8 +212,8 @@ static void change_config(struct history *h, uint64_t id) {
             return;
         }
         if (cluster_configure(h->c, id, &want) == 0) {
-            struct raft_config nobody = {.next_id = 1};
-            cluster_create(h->c, h->next_replica, &nobody);
+            struct raft_config no_voters = {.next_id = 1};
+            cluster_create(h->c, h->next_replica, &no_voters);
             cluster_boot(h->c, h->next_replica++);
             h->changes++;
         }
@@ -271,16 +271,16 @@ static void shake(struct history *h) {
 }
 
 static void disturb(struct history *h, uint64_t id) {
-    uint64_t what = below(h, 10);
-    if (what < 3) {
+    uint64_t choice = below(h, 10);
+    if (choice < 3) {
         shake(h);
-    } else if (what < 5) {
+    } else if (choice < 5) {
         struct raft_event event = {.kind = RAFT_EV_UNREACHABLE, .node = CORE_NODE(1 + below(h, CLUSTER_MAX))};
         (void)cluster_step(h->c, id, event);
-    } else if (what < 7) { /* it may be wrong, because only elections depend on it */
+    } else if (choice < 7) { /* it may be wrong, because only elections depend on it */
         uint64_t other = 1 + below(h, CLUSTER_MAX);
         if (h->c->replicas[id].nodes && other != id) {
-            cluster_hears(h->c, id, other, below(h, 2) == 0);
+            cluster_delivers(h->c, id, other, below(h, 2) == 0);
         }
     } else {
         cluster_crash(h->c, id);
@@ -299,35 +299,35 @@ static void transfer(struct history *h, uint64_t id) {
 static void act(struct history *h) {
     struct cluster *c = h->c;
     uint64_t id = pick_running(h);
-    uint64_t what = below(h, 100);
+    uint64_t choice = below(h, 100);
     c->random = draw(h);
-    if (what < 52) {
+    if (choice < 52) {
         net_turn(h);
-    } else if (id == 0 || what < 55) {
+    } else if (id == 0 || choice < 55) {
         uint64_t down = 1 + below(h, CLUSTER_MAX);
         if (c->replicas[down].id != 0 && !c->replicas[down].raft) {
             cluster_boot(c, down);
         }
-    } else if (what < 70) {
+    } else if (choice < 70) {
         cluster_persist_some(c, id, below(h, c->replicas[id].disk.batch_count + 1));
-    } else if (what < 78) {
+    } else if (choice < 78) {
         c->now_ms += below(h, 8) == 0 ? below(h, 700) : below(h, 60);
         (void)cluster_tick(c, id);
-    } else if (what < 79) {
+    } else if (choice < 79) {
         if (raft_wake_ms(c->replicas[id].raft) != UINT64_MAX) {
             cluster_wake(c, id);
         }
-    } else if (what < 86) {
+    } else if (choice < 86) {
         propose(h, id);
-    } else if (what < 89) {
-        ask_read(h, id);
-    } else if (what < 90) {
+    } else if (choice < 89) {
+        request_read(h, id);
+    } else if (choice < 90) {
         transfer(h, id);
-    } else if (what < 92) {
+    } else if (choice < 92) {
         change_config(h, id);
-    } else if (what < 94) {
+    } else if (choice < 94) {
         cluster_compact(c, id, c->replicas[id].disk.applied);
-    } else if (what < 97) {
+    } else if (choice < 97) {
         serve_snapshot(h, id);
     } else {
         disturb(h, id);
@@ -372,12 +372,12 @@ static void show(struct cluster *c) {
 }
 
 /* Reconnects all sessions: each peer is reported unreachable, and then reachable. */
-static void hear_all(struct history *h) {
+static void receive_all(struct history *h) {
     for (uint64_t id = 1; id <= CLUSTER_MAX; id++) {
         for (uint64_t other = 1; other <= CLUSTER_MAX && h->c->replicas[id].nodes; other++) {
             if (other != id) {
-                cluster_hears(h->c, id, other, false);
-                cluster_hears(h->c, id, other, true);
+                cluster_delivers(h->c, id, other, false);
+                cluster_delivers(h->c, id, other, true);
             }
         }
     }
@@ -392,7 +392,7 @@ static void heal(struct history *h) {
             cluster_boot(c, id);
         }
     }
-    hear_all(h);
+    receive_all(h);
     for (int round = 0; round < HEAL_ROUNDS && !agreed(h); round++) {
         c->now_ms += CLUSTER_TIMING.heartbeat_ms;
         for (uint64_t id = 1; id <= CLUSTER_MAX; id++) {

@@ -135,8 +135,8 @@ static void partitioned_leader_serves_no_stale_read(void **state) {
 static void joint_read_needs_both_halves(void **state) { /* §6 */
     (void)state;
     struct cluster *c = cluster_of(1);
-    struct raft_config nobody = {.next_id = 1};
-    cluster_create(c, 2, &nobody);
+    struct raft_config no_voters = {.next_id = 1};
+    cluster_create(c, 2, &no_voters);
     cluster_boot(c, 2);
     cluster_elect(c, 1);
     struct raft_config joint = {.next_id = 1};

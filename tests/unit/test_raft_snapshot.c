@@ -15,7 +15,7 @@ static struct cluster *with_a_straggler(void) {
     return c;
 }
 
-static void ask_for_one(struct cluster *c) {
+static void request_for_one(struct cluster *c) {
     cluster_wake(c, 1);
     cluster_settle(c);
     cluster_wake(c, 1);
@@ -42,7 +42,7 @@ static void follower_too_far_behind_needs_a_snapshot_once(void **state) {
 static void install_is_acknowledged_when_durable(void **state) {
     (void)state;
     struct cluster *c = with_a_straggler();
-    ask_for_one(c);
+    request_for_one(c);
     struct raft_config config = cluster_voters(3);
     assert_int_equal(cluster_install(c, 3, 1, 4, 1, 1, &config), 0);
     expect(c, "n3 config 0\n"
@@ -64,7 +64,7 @@ static void install_is_acknowledged_when_durable(void **state) {
 static void acknowledgement_overtaking_the_report_resumes_feeding(void **state) {
     (void)state;
     struct cluster *c = with_a_straggler();
-    ask_for_one(c);
+    request_for_one(c);
     struct raft_config config = cluster_voters(3);
     assert_int_equal(cluster_install(c, 3, 1, 4, 1, 1, &config), 0);
     cluster_settle(c);
@@ -79,7 +79,7 @@ static void acknowledgement_overtaking_the_report_resumes_feeding(void **state) 
 static void report_of_a_snapshot_resumes_by_probing(void **state) {
     (void)state;
     struct cluster *c = with_a_straggler();
-    ask_for_one(c);
+    request_for_one(c);
     cluster_sent(c, 1, 3, 4, true);
     expect(c, "n1>n3 append t1 prev 4/1 n0 commit 4\n");
     cluster_free(c);
@@ -88,7 +88,7 @@ static void report_of_a_snapshot_resumes_by_probing(void **state) {
 static void failed_snapshot_is_asked_for_again_at_heartbeat_pace(void **state) {
     (void)state;
     struct cluster *c = with_a_straggler();
-    ask_for_one(c);
+    request_for_one(c);
     cluster_sent(c, 1, 3, 4, false);
     expect(c, "");
     cluster_wake(c, 1);
@@ -105,7 +105,7 @@ static void silent_replica_is_sent_no_snapshot(void **state) {
         cluster_settle(c);
     }
     assert_int_equal(cluster_at(c, 1)->snapshot_count, 0);
-    ask_for_one(c); /* it is reachable again */
+    request_for_one(c); /* it is reachable again */
     cluster_free(c);
 }
 
@@ -229,8 +229,8 @@ static void crash_before_the_install_is_durable_keeps_the_old_state(void **state
 static void awaiting_replica_takes_its_configuration_from_the_snapshot(void **state) {
     (void)state;
     struct cluster *c = with_a_straggler();
-    struct raft_config nobody = {.next_id = 1};
-    cluster_create(c, 4, &nobody);
+    struct raft_config no_voters = {.next_id = 1};
+    cluster_create(c, 4, &no_voters);
     cluster_boot(c, 4);
     struct raft_config wider = cluster_voters(3);
     cluster_row(&wider, 4, RAFT_LEARNER);
@@ -251,12 +251,12 @@ static void impossible_snapshots_are_refused(void **state) {
     (void)state;
     struct cluster *c = with_a_straggler();
     struct raft_config config = cluster_voters(3);
-    struct raft_config nobody = {.next_id = 1};
+    struct raft_config no_voters = {.next_id = 1};
     struct raft_config later = config;
     later.index = 9;
     assert_int_equal(cluster_install(c, 3, 1, 0, 1, 1, &config), ERR_PROTOCOL);
     assert_int_equal(cluster_install(c, 3, 1, 4, 2, 1, &config), ERR_PROTOCOL); /* a term from the future */
-    assert_int_equal(cluster_install(c, 3, 1, 4, 1, 1, &nobody), ERR_PROTOCOL);
+    assert_int_equal(cluster_install(c, 3, 1, 4, 1, 1, &no_voters), ERR_PROTOCOL);
     assert_int_equal(cluster_install(c, 3, 1, 4, 1, 1, &later), ERR_PROTOCOL);
     assert_int_equal(cluster_install(c, 3, 1, 4, 1, UINT64_MAX, &config), ERR_PROTOCOL);
     assert_int_equal(cluster_install(c, 1, 2, 99, 1, 1, &config), ERR_PROTOCOL); /* a leader needs no snapshot */

@@ -71,14 +71,14 @@ static int append(struct bytes *to, const uint8_t *bytes, size_t size) {
     return 0;
 }
 
-static int on_network(void *ctx, size_t size, uint8_t **ret_room) {
+static int on_network(void *ctx, size_t size, uint8_t **ret_buffer) {
     struct end *e = ctx;
     e->records++;
     if (e->fail_network != 0) {
         return e->fail_network;
     }
     assert_true(e->wire.size + size <= WIRE_MAX);
-    *ret_room = e->wire.data + e->wire.size;
+    *ret_buffer = e->wire.data + e->wire.size;
     e->wire.size += size;
     return 0;
 }
@@ -478,7 +478,7 @@ static int raw_offer(struct noise *n, struct end *to, uint8_t offer) {
     return raw_write(n, to, &offer, 1);
 }
 
-static void raw_read_answer(struct noise *n, struct end *from, enum noise_cipher expected) {
+static void raw_read_response(struct noise *n, struct end *from, enum noise_cipher expected) {
     uint8_t payload[NOISE_PAYLOAD_MAX];
     size_t size;
     assert_int_equal(from->wire.data[2], expected);
@@ -492,7 +492,7 @@ static void a_hello_that_is_too_long_is_refused(void **state) {
     end_init(&e, *state, false, PROLOGUE, HELLO_R);
     struct noise *n = raw_initiator(*state);
     assert_int_equal(raw_offer(n, &e, offer_of(*state)), 0);
-    raw_read_answer(n, &e, cipher_of(*state));
+    raw_read_response(n, &e, cipher_of(*state));
     assert_int_equal(raw_write(n, &e, hello, sizeof(hello)), ERR_PROTOCOL);
     expect_dead(&e);
     assert_int_equal(e.opened, 0);
@@ -531,7 +531,7 @@ static void ciphers_nobody_knows_yet_may_be_offered_too(void **state) {
     end_init(&e, *state, false, PROLOGUE, HELLO_R);
     struct noise *n = raw_initiator(*state);
     assert_int_equal(raw_offer(n, &e, 0xf0 | offer_of(*state)), 0);
-    raw_read_answer(n, &e, cipher_of(*state));
+    raw_read_response(n, &e, cipher_of(*state));
     assert_int_equal(raw_write(n, &e, NULL, 0), 0);
     assert_int_equal(session_state(e.session), SESSION_OPEN);
     noise_free(n);
@@ -651,7 +651,7 @@ static void the_key_changes_after_exactly_so_many_records(void **state) {
     end_init(&e, *state, false, PROLOGUE, HELLO_R);
     struct noise *n = raw_initiator(*state);
     assert_int_equal(raw_offer(n, &e, offer_of(*state)), 0);
-    raw_read_answer(n, &e, cipher_of(*state));
+    raw_read_response(n, &e, cipher_of(*state));
     assert_int_equal(raw_write(n, &e, NULL, 0), 0);
     noise_split(n, &send, &receive_key, hash);
     noise_free(n);
@@ -729,7 +729,7 @@ static void memory_stays_flat(void **state) {
         }
         l.initiator.wire.size = 0;
         assert_int_equal(session_send(l.initiator.session, data, SESSION_PLAIN_MAX, on_network, &l.initiator), 0);
-        const struct session_callbacks callbacks = {.room = on_network, .plain = discard, .ctx = &discarded};
+        const struct session_callbacks callbacks = {.reserve = on_network, .plain = discard, .ctx = &discarded};
         for (size_t at = 0; at < l.initiator.wire.size; at += 1 << 15) {
             size_t left = l.initiator.wire.size - at;
             assert_int_equal(session_receive(l.responder.session, l.initiator.wire.data + at,

@@ -408,8 +408,8 @@ static void test_table_digest_tells_differences(void **state) {
 
 /* ---- both stores agree ------------------------------------------------------------------------------------------- */
 
-#define TWIN_STEPS 6000
-#define TWIN_KEYS 400
+#define PAIR_STEPS 6000
+#define PAIR_KEYS 400
 
 static uint32_t random_next(uint64_t *seed) {
     *seed = *seed * 6364136223846793005ULL + 1442695040888963407ULL;
@@ -418,39 +418,39 @@ static uint32_t random_next(uint64_t *seed) {
 
 /* Returns short keys from a small alphabet, so that they collide and share prefixes. */
 static struct slice random_key(uint64_t *seed, uint8_t out[16]) {
-    uint32_t n = random_next(seed) % TWIN_KEYS;
+    uint32_t n = random_next(seed) % PAIR_KEYS;
     size_t size = 1 + n % 13;
     memset(out, 'p', 16);
     put_u16(out + (n % 7), (uint16_t)(n * 257));
     return (struct slice){out, size};
 }
 
-static void step_both(struct txn *twins[2], uint64_t *seed) {
+static void step_both(struct txn *pair[2], uint64_t *seed) {
     static const uint8_t bytes[6000] = {1, 2, 3};
     uint8_t key_bytes[16];
     uint8_t last_bytes[16];
     enum txn_table table = random_next(seed) % 2 ? TABLE_NAMES : TABLE_REFS;
-    uint32_t what = random_next(seed) % 100;
+    uint32_t choice = random_next(seed) % 100;
     struct slice key = random_key(seed, key_bytes);
     struct slice last = random_key(seed, last_bytes);
-    struct slice value = {bytes, random_next(seed) % (what == 0 ? sizeof(bytes) : 100)};
+    struct slice value = {bytes, random_next(seed) % (choice == 0 ? sizeof(bytes) : 100)};
     int rc[2];
     struct slice got_key[2] = {{0}, {0}};
     struct slice got_value[2] = {{0}, {0}};
     size_t deleted[2] = {0, 0};
     for (int i = 0; i < 2; i++) {
-        if (what < 50) {
-            rc[i] = txn_put(twins[i], table, key, value);
-        } else if (what < 70) {
-            rc[i] = txn_del(twins[i], table, key);
-        } else if (what < 80) {
-            rc[i] = txn_get(twins[i], table, key, &got_value[i]);
-        } else if (what < 88) {
-            rc[i] = txn_seek(twins[i], table, key, &got_key[i], &got_value[i]);
-        } else if (what < 97) {
-            rc[i] = txn_next(twins[i], table, key, &got_key[i], &got_value[i]);
+        if (choice < 50) {
+            rc[i] = txn_put(pair[i], table, key, value);
+        } else if (choice < 70) {
+            rc[i] = txn_del(pair[i], table, key);
+        } else if (choice < 80) {
+            rc[i] = txn_get(pair[i], table, key, &got_value[i]);
+        } else if (choice < 88) {
+            rc[i] = txn_seek(pair[i], table, key, &got_key[i], &got_value[i]);
+        } else if (choice < 97) {
+            rc[i] = txn_next(pair[i], table, key, &got_key[i], &got_value[i]);
         } else {
-            rc[i] = txn_del_range(twins[i], table, key, last, 1 + what % 3 * 10, &deleted[i]);
+            rc[i] = txn_del_range(pair[i], table, key, last, 1 + choice % 3 * 10, &deleted[i]);
         }
     }
     assert_int_equal(rc[0], rc[1]);
@@ -476,10 +476,10 @@ static void test_random_operations_agree(void **state) {
     uint64_t seed = 20240229;
     struct txn *snapshots[2] = {NULL, NULL};
     assert_int_equal(store_open_mem(&mem), 0);
-    for (int step = 0; step < TWIN_STEPS;) {
-        struct txn *twins[2] = {begin(p->store, true), begin(mem, true)};
+    for (int step = 0; step < PAIR_STEPS;) {
+        struct txn *pair[2] = {begin(p->store, true), begin(mem, true)};
         for (uint32_t left = random_next(&seed) % 200; left > 0; left--, step++) {
-            step_both(twins, &seed);
+            step_both(pair, &seed);
         }
         bool keep = random_next(&seed) % 3 > 0;
         if (snapshots[0]) {
@@ -491,18 +491,18 @@ static void test_random_operations_agree(void **state) {
         snapshots[1] = begin(mem, false);
         for (int i = 0; i < 2; i++) {
             if (keep) {
-                assert_int_equal(store_commit(twins[i]), 0);
+                assert_int_equal(store_commit(pair[i]), 0);
             } else {
-                store_abort(twins[i]);
+                store_abort(pair[i]);
             }
         }
     }
     store_abort(snapshots[0]);
     store_abort(snapshots[1]);
-    struct txn *twins[2] = {begin(p->store, false), begin(mem, false)};
-    expect_same_tables(twins[0], twins[1]);
-    store_abort(twins[0]);
-    store_abort(twins[1]);
+    struct txn *pair[2] = {begin(p->store, false), begin(mem, false)};
+    expect_same_tables(pair[0], pair[1]);
+    store_abort(pair[0]);
+    store_abort(pair[1]);
     store_close(mem);
 }
 

@@ -181,7 +181,7 @@ static void swap(struct world *w, enum txn_table table, const char *a, const cha
 /* ---- expectations ------------------------------------------------------------------------------------------------ */
 
 /* Checks that the middle row is corrupt, and that the others are intact. */
-static void expect_damaged(struct world *w, enum txn_table table, size_t size) {
+static void expect_corrupt(struct world *w, enum txn_table table, size_t size) {
     struct slice key = {0}, value = {0};
     struct txn *t = begin(w->store, false);
     assert_int_equal(txn_get(t, table, text("bravo"), &value), ERR_DAMAGED);
@@ -202,7 +202,7 @@ static void expect_damaged(struct world *w, enum txn_table table, size_t size) {
     store_abort(t);
 }
 
-static void expect_mended(struct world *w, enum txn_table table, size_t size) {
+static void expect_repaired(struct world *w, enum txn_table table, size_t size) {
     struct txn *t = begin(w->store, false);
     for (size_t i = 0; i < KEYS; i++) {
         expect_whole(t, table, keys[i], size);
@@ -210,7 +210,7 @@ static void expect_mended(struct world *w, enum txn_table table, size_t size) {
     store_abort(t);
 }
 
-static void mend(struct world *w, enum txn_table table, size_t size, bool delete_first) {
+static void repair(struct world *w, enum txn_table table, size_t size, bool delete_first) {
     uint8_t bytes[LARGE];
     struct slice value;
     struct txn *t = begin(w->store, true);
@@ -223,7 +223,7 @@ static void mend(struct world *w, enum txn_table table, size_t size, bool delete
     assert_int_equal(txn_put(t, table, text("bravo"), value_of("bravo", size, bytes)), 0);
     expect_whole(t, table, "bravo", size);
     assert_int_equal(store_commit(t), 0);
-    expect_mended(w, table, size);
+    expect_repaired(w, table, size);
 }
 
 static void every_bit_counts(void **state) {
@@ -234,9 +234,9 @@ static void every_bit_counts(void **state) {
         put_all(w, tables[i], 5);
         for (uint64_t bit = 0; bit < (5 + TXN_SUM_SIZE + tag) * 8; bit += w->kind == MEM ? 1 : 9) {
             flip(w, tables[i], "bravo", bit);
-            expect_damaged(w, tables[i], 5);
+            expect_corrupt(w, tables[i], 5);
             flip(w, tables[i], "bravo", bit);
-            expect_mended(w, tables[i], 5);
+            expect_repaired(w, tables[i], 5);
         }
     }
 }
@@ -262,11 +262,11 @@ static void a_row_behind_the_log_is_verified_too(void **state) {
     put_all(w, TABLE_HARD, 40);
     turn_log(w);
     flip(w, TABLE_HARD, "bravo", 77);
-    expect_damaged(w, TABLE_HARD, 40);
-    mend(w, TABLE_HARD, 40, false);
+    expect_corrupt(w, TABLE_HARD, 40);
+    repair(w, TABLE_HARD, 40, false);
     store_close(w->store);
     assert_int_equal(open_store(w), 0);
-    expect_mended(w, TABLE_HARD, 40);
+    expect_repaired(w, TABLE_HARD, 40);
 }
 
 /* A pointer into the heap is verified like any other row. */
@@ -275,8 +275,8 @@ static void large_values_are_verified(void **state) {
     for (uint64_t bit = 0; bit < (17 + TXN_SUM_SIZE) * 8; bit += 9) {
         put_all(w, TABLE_NAMES, LARGE);
         flip(w, TABLE_NAMES, "bravo", bit);
-        expect_damaged(w, TABLE_NAMES, LARGE);
-        mend(w, TABLE_NAMES, LARGE, bit % 2 == 0);
+        expect_corrupt(w, TABLE_NAMES, LARGE);
+        repair(w, TABLE_NAMES, LARGE, bit % 2 == 0);
     }
 }
 
@@ -293,7 +293,7 @@ static void a_row_of_another_key_is_damaged(void **state) {
         expect_whole(t, TABLE_NAMES, "delta", sizes[i]);
         store_abort(t);
         swap(w, TABLE_NAMES, "alpha", "bravo");
-        expect_mended(w, TABLE_NAMES, sizes[i]);
+        expect_repaired(w, TABLE_NAMES, sizes[i]);
     }
 }
 

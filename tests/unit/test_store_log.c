@@ -48,7 +48,7 @@ static int open_dir(const char *dir, struct store **ret) {
 }
 
 /* Opens a corrupt store, and expects this range of records to be reported as lost; 0: none. */
-static void open_damaged(const char *dir, uint64_t first, uint64_t last, struct store **ret) {
+static void open_corrupt(const char *dir, uint64_t first, uint64_t last, struct store **ret) {
     const struct store_options options = {.path = dir, .map_size = MAP_SIZE, .segment_bytes = SEGMENT_BYTES};
     struct store_report report = {.text = ""};
     assert_int_equal(store_open_log(&options, &report, ret), 0);
@@ -175,7 +175,7 @@ static uint64_t random_next(uint64_t *seed) {
 }
 
 /* Deletes a range of keys. The store then deletes with keys that point into its own lookup results. */
-static void random_range(struct txn *const *twins, size_t count, uint64_t *seed) {
+static void random_range(struct txn *const *pair, size_t count, uint64_t *seed) {
     static const enum txn_table tables[] = {TABLE_LOG, TABLE_HARD, TABLE_LOCAL};
     uint8_t first[2] = {7, (uint8_t)(random_next(seed) % 24)};
     uint8_t last[2] = {7, (uint8_t)(first[1] + random_next(seed) % 4)};
@@ -183,14 +183,13 @@ static void random_range(struct txn *const *twins, size_t count, uint64_t *seed)
     size_t deleted[2];
     for (size_t i = 0; i < count; i++) {
         assert_int_equal(
-            txn_del_range(twins[i], table, (struct slice){first, 2}, (struct slice){last, 2}, SIZE_MAX, &deleted[i]),
-            0);
+            txn_del_range(pair[i], table, (struct slice){first, 2}, (struct slice){last, 2}, SIZE_MAX, &deleted[i]), 0);
         assert_int_equal(deleted[i], deleted[0]);
     }
 }
 
 /* Puts a small or large value under one of a few keys, or deletes one. */
-static void random_step(struct txn *const *twins, size_t count, uint64_t *seed) {
+static void random_step(struct txn *const *pair, size_t count, uint64_t *seed) {
     static uint8_t bytes[VALUE_MAX];
     static const enum txn_table tables[] = {TABLE_LOG, TABLE_LOG, TABLE_HARD, TABLE_LOCAL};
     uint8_t key[2] = {7, (uint8_t)(random_next(seed) % 24)};
@@ -199,13 +198,13 @@ static void random_step(struct txn *const *twins, size_t count, uint64_t *seed) 
     bool del = random_next(seed) % 3 == 0;
     int first = 0;
     if (random_next(seed) % 8 == 0) {
-        random_range(twins, count, seed);
+        random_range(pair, count, seed);
         return;
     }
     memset(bytes, (int)(random_next(seed) & 0xff), size);
     for (size_t i = 0; i < count; i++) {
-        int rc = del ? txn_del(twins[i], table, (struct slice){key, 2})
-                     : txn_put(twins[i], table, (struct slice){key, 2}, (struct slice){bytes, size});
+        int rc = del ? txn_del(pair[i], table, (struct slice){key, 2})
+                     : txn_put(pair[i], table, (struct slice){key, 2}, (struct slice){bytes, size});
         assert_true(rc == 0 || (del && rc == ERR_NOT_FOUND));
         first = i == 0 ? rc : first;
         assert_int_equal(rc, first);
@@ -254,7 +253,7 @@ static void newest_file(const char *dir_path, char ret_path[2 * PATH_SIZE], off_
     assert_true(newest > 0);
 }
 
-static void damage(const char *path, off_t offset, uint8_t flip) {
+static void corrupt(const char *path, off_t offset, uint8_t flip) {
     uint8_t byte;
     int fd = open(path, O_RDWR);
     assert_true(fd >= 0);
@@ -283,16 +282,16 @@ static void test_agrees_with_the_twin(void **state) {
     uint64_t seed = 20261121;
     assert_int_equal(store_open_mem(&mem), 0);
     for (int round = 0; round < 400; round++) {
-        struct txn *twins[2] = {begin(p->store, true), begin(mem, true)};
+        struct txn *pair[2] = {begin(p->store, true), begin(mem, true)};
         for (uint64_t left = random_next(&seed) % 12; left > 0; left--) {
-            random_step(twins, 2, &seed);
+            random_step(pair, 2, &seed);
         }
         bool keep = random_next(&seed) % 4 > 0;
         for (size_t i = 0; i < 2; i++) {
             if (keep) {
-                assert_int_equal(store_commit(twins[i]), 0);
+                assert_int_equal(store_commit(pair[i]), 0);
             } else {
-                store_abort(twins[i]);
+                store_abort(pair[i]);
             }
         }
         if (random_next(&seed) % 8 == 0) {
@@ -498,11 +497,11 @@ static void test_a_torn_record_ends_the_log(void **state) {
             }
         }
         forget_acked(dir);
-        open_damaged(dir, 0, 0, &crashed);
+        open_corrupt(dir, 0, 0, &crashed);
         expect_state(crashed, &before);
         put_one(crashed, TABLE_LOG, "next", "2");
         store_close(crashed);
-        open_damaged(dir, 0, 0, &crashed); /* with a torn record in a segment that is not the last */
+        open_corrupt(dir, 0, 0, &crashed); /* with a torn record in a segment that is not the last */
         expect_one(crashed, TABLE_LOG, "next", "2");
         expect_one(crashed, TABLE_HARD, "term", "1");
         store_close(crashed);
@@ -523,8 +522,8 @@ static void test_every_damaged_byte_of_the_last_record_is_seen(void **state) {
         struct store *crashed;
         copy_dir(p, dir);
         newest_file(dir, copy, &last, &end);
-        damage(copy, last + at, 0x10);
-        open_damaged(dir, 2, 2, &crashed); /* this record was acknowledged */
+        corrupt(copy, last + at, 0x10);
+        open_corrupt(dir, 2, 2, &crashed); /* this record was acknowledged */
         expect_state(crashed, &before);
         store_close(crashed);
         scratch_remove(dir);
@@ -606,15 +605,15 @@ static void test_damage_before_the_end_is_reported(void **state) {
         copy_dir(p, dir);
         newest_file(dir, file, &last, &end);
         for (int i = 0; i < heads; i++) {
-            damage(file, 20 + i * BLOCK / 2, 1);
+            corrupt(file, 20 + i * BLOCK / 2, 1);
         }
-        open_damaged(dir, heads < 3 ? 0 : 1, heads < 3 ? 0 : 2, &s);
+        open_corrupt(dir, heads < 3 ? 0 : 1, heads < 3 ? 0 : 2, &s);
         expect_one(s, TABLE_LOG, "first", heads < 3 ? "1" : NULL);
         store_close(s);
     }
     newest_file(p->dir, path, &last, &end);
-    damage(path, BLOCK + 50, 1);
-    open_damaged(p->dir, 1, 1, &p->store);
+    corrupt(path, BLOCK + 50, 1);
+    open_corrupt(p->dir, 1, 1, &p->store);
     expect_one(p->store, TABLE_LOG, "first", NULL);
     expect_one(p->store, TABLE_LOG, "second", "2");
     put_one(p->store, TABLE_LOG, "third", "3"); /* the log continues after the loss */
@@ -630,18 +629,18 @@ static void test_loss_is_reported_until_it_is_settled(void **state) {
     put_one(p->store, TABLE_LOG, "second", "2");
     store_close(p->store);
     newest_file(p->dir, path, &last, &end);
-    damage(path, BLOCK + 50, 1);
-    open_damaged(p->dir, 1, 1, &p->store);
+    corrupt(path, BLOCK + 50, 1);
+    open_corrupt(p->dir, 1, 1, &p->store);
     store_close(p->store);
-    damage(path, BLOCK + 50, 1); /* the record is intact again, but must not be relied on */
-    open_damaged(p->dir, 1, 1, &p->store);
+    corrupt(path, BLOCK + 50, 1); /* the record is intact again, but must not be relied on */
+    open_corrupt(p->dir, 1, 1, &p->store);
     store_close(p->store);
-    damage(path, BLOCK + 50, 1);
-    open_damaged(p->dir, 1, 1, &p->store);
+    corrupt(path, BLOCK + 50, 1);
+    open_corrupt(p->dir, 1, 1, &p->store);
     store_settle(p->store);
     put_one(p->store, TABLE_LOG, "third", "3");
     store_close(p->store);
-    open_damaged(p->dir, 0, 0, &p->store);
+    open_corrupt(p->dir, 0, 0, &p->store);
     expect_one(p->store, TABLE_LOG, "third", "3");
     assert_int_equal(store_position(p->store), 3);
 }
@@ -657,12 +656,12 @@ static void test_numbers_go_on_behind_what_is_lost(void **state) {
     store_close(p->store);
     newest_file(p->dir, path, &last, &end);
     assert_int_equal(truncate(path, last - 2 * BLOCK), 0); /* the last three */
-    open_damaged(p->dir, 3, 5, &p->store);
+    open_corrupt(p->dir, 3, 5, &p->store);
     assert_int_equal(store_position(p->store), 5);
     put_one(p->store, TABLE_LOG, "key", "again");
     assert_int_equal(store_position(p->store), 6);
     store_close(p->store);
-    open_damaged(p->dir, 3, 5, &p->store);
+    open_corrupt(p->dir, 3, 5, &p->store);
     expect_one(p->store, TABLE_LOG, "key", "again");
 }
 
@@ -698,7 +697,7 @@ static void test_all_damage_is_reported(void **state) {
         if (i >= 200) {
             assert_int_equal(truncate(path, (off_t)(i - 200) / 3 * span / 14), 0);
         } else {
-            damage(path, (off_t)(i * 2654435761u % (uint32_t)span), (uint8_t)(1u << i % 8));
+            corrupt(path, (off_t)(i * 2654435761u % (uint32_t)span), (uint8_t)(1u << i % 8));
         }
         here.path = dir;
         assert_int_equal(store_open_log(&here, &report, &s), 0);
@@ -731,7 +730,7 @@ static void test_a_missing_end_or_file_is_reported(void **state) {
         copy_dir(p, dir);
         (void)snprintf(file, sizeof(file), "%s%s", dir, strrchr(path, '/'));
         if (kind == 0) {
-            damage(file, last + 50, 1);
+            corrupt(file, last + 50, 1);
         } else {
             off_t ignored[2];
             if (kind == 2) {
@@ -739,12 +738,12 @@ static void test_a_missing_end_or_file_is_reported(void **state) {
             }
             assert_int_equal(unlink(file), 0);
         }
-        open_damaged(dir, cases[kind].first, cases[kind].last, &s);
+        open_corrupt(dir, cases[kind].first, cases[kind].last, &s);
         expect_one(s, TABLE_LOG, "first", kind == 1 ? NULL : "1");
         expect_one(s, TABLE_LOG, "second", kind == 2 ? NULL : "2");
         put_one(s, TABLE_LOG, "it", "goes on");
         store_close(s);
-        open_damaged(dir, cases[kind].first, cases[kind].last, &s);
+        open_corrupt(dir, cases[kind].first, cases[kind].last, &s);
         expect_one(s, TABLE_LOG, "it", "goes on");
         store_close(s);
     }
@@ -772,7 +771,7 @@ static void test_damaged_rows_wait_for_room(void **state) {
         assert_int_equal(pread(fd, &txns[i], 1, i * BLOCK + 16 + 128), 1);
     }
     close(fd);
-    damage(path, (txns[1] > txns[0]) * BLOCK + 16 + 56, 1); /* the free list's entry count */
+    corrupt(path, (txns[1] > txns[0]) * BLOCK + 16 + 56, 1); /* the free list's entry count */
     assert_int_equal(open_log(p->dir, MAP_SMALL, SEGMENT_BYTES, &p->store), ERR_NO_SPACE);
     assert_int_equal(open_dir(p->dir, &p->store), 0);
     struct txn *t = begin(p->store, false);

@@ -36,7 +36,7 @@
 #define VALUE_MAX 70000
 #define FLIPS 100
 #define PAGES_LOST 20
-#define LIVES 40
+#define RUNS 40
 #define CHANGES 30
 #define PASSING 50
 
@@ -80,19 +80,19 @@ static struct slice value_of(struct world *w, size_t i, uint32_t row) {
     return (struct slice){w->value, tables[i].size};
 }
 
-static int open_with(struct world *w, uint64_t patience_ms, uint64_t rested_ms) {
+static int open_with(struct world *w, uint64_t timeout_ms, uint64_t rested_ms) {
     const struct store_options options = {
-        .path = w->directory, .map_size = MAP_SIZE, .patience_ms = patience_ms, .rested_ms = rested_ms};
+        .path = w->directory, .map_size = MAP_SIZE, .timeout_ms = timeout_ms, .rested_ms = rested_ms};
     memset(&w->report, 0, sizeof(w->report));
     return store_open_lmdb(&options, &w->report, &w->store);
 }
 
-static int open_patiently_for(struct world *w, uint64_t patience_ms) {
-    return open_with(w, patience_ms, 0);
+static int open_with_timeout(struct world *w, uint64_t timeout_ms) {
+    return open_with(w, timeout_ms, 0);
 }
 
 static int open_store(struct world *w) {
-    return open_patiently_for(w, 0);
+    return open_with_timeout(w, 0);
 }
 
 static void close_store(struct world *w) {
@@ -197,10 +197,10 @@ static uint32_t check_rows(struct world *w) {
 }
 
 /* Opens the corrupt store, checks every row and repairs it. Returns true if corruption was reported. */
-static bool open_damaged(struct world *w) {
+static bool open_corrupt(struct world *w) {
     assert_int_equal(open_store(w), 0);
-    bool said = w->report.text[0] != '\0';
-    assert_true(!said || strstr(w->report.text, w->file));
+    bool logged = w->report.text[0] != '\0';
+    assert_true(!logged || strstr(w->report.text, w->file));
     uint32_t bad = check_rows(w);
     bool missing = w->report.emptied || (w->report.copied && w->report.range_count > 0);
     if (missing) { /* the copy shows no trace of the loss, but it must still be reported */
@@ -217,7 +217,7 @@ static bool open_damaged(struct world *w) {
     assert_false(w->report.copied || w->report.emptied);
     assert_true(w->report.rows > 0 || store_report_is_clean(&w->report)); /* a row with a corrupt key remains */
     close_store(w);
-    return said || bad > 0;
+    return logged || bad > 0;
 }
 
 static void an_intact_one_is_called_so(void **state) {
@@ -235,7 +235,7 @@ static void an_intact_one_is_called_so(void **state) {
 static void whatever_was_done_to_it_leaves_it_whole(void **state) {
     struct world *w = *state;
     uint8_t key[KEY_SIZE];
-    for (int round = 0; round < LIVES; round++) {
+    for (int round = 0; round < RUNS; round++) {
         assert_int_equal(open_store(w), 0);
         assert_true(store_report_is_clean(&w->report));
         struct txn *t = begin(w->store, true);
@@ -281,7 +281,7 @@ static bool flip(struct world *w, size_t at, unsigned bit) {
     w->whole[at] ^= (uint8_t)(1u << bit);
     write_file(w, w->whole, w->size);
     w->whole[at] ^= (uint8_t)(1u << bit);
-    return open_damaged(w);
+    return open_corrupt(w);
 }
 
 static size_t newer_head(const struct world *w) {
@@ -300,9 +300,9 @@ static void a_bit_in_the_head_is_noticed(void **state) {
     size_t newer = newer_head(w);
     for (size_t page = 0; page < 2; page++) {
         for (size_t at = 16; at < 16 + 136; at += 5) {
-            bool nobodys = (at >= 24 && at < 40) || (at >= 88 && at < 92);
-            bool said = flip(w, page * PAGE + at, at % 8);
-            assert_true(said || nobodys || page != newer);
+            bool unowned = (at >= 24 && at < 40) || (at >= 88 && at < 92);
+            bool logged = flip(w, page * PAGE + at, at % 8);
+            assert_true(logged || unowned || page != newer);
         }
     }
 }
@@ -344,7 +344,7 @@ static void pages_that_are_lost_are_missed(void **state) {
             memcpy(bytes + page * PAGE, w->whole + other * PAGE, PAGE); /* a misdirected write */
         }
         write_file(w, bytes, w->size);
-        (void)open_damaged(w);
+        (void)open_corrupt(w);
     }
     free(bytes);
 }
@@ -353,8 +353,8 @@ static void every_truncation_is_survived(void **state) {
     struct world *w = *state;
     for (size_t size = 0; size < w->size; size += size < 3 * PAGE ? 509 : 12007) {
         write_file(w, w->whole, size);
-        bool said = open_damaged(w);
-        assert_true(said || size > w->size / 2); /* the end may hold only free pages */
+        bool logged = open_corrupt(w);
+        assert_true(logged || size > w->size / 2); /* the end may hold only free pages */
     }
 }
 
@@ -401,7 +401,7 @@ static void one_that_was_begun_and_left_is_made_anew(void **state) {
 }
 
 /* Corrupts the free list's entry count, which affects no stored row. */
-static void damage_free_list(struct world *w) {
+static void corruption_free_list(struct world *w) {
     uint8_t *at = w->whole + newer_head(w) * PAGE + FREE_ENTRIES_AT;
     uint64_t entries;
     memcpy(&entries, at, sizeof(entries));
@@ -420,7 +420,7 @@ static void limit_files(rlim_t bytes) {
 /* Without space for a copy or an empty store, the file is kept, and is copied once there is space. */
 static void a_damaged_one_waits_for_room(void **state) {
     struct world *w = *state;
-    damage_free_list(w);
+    corruption_free_list(w);
     assert_true(signal(SIGXFSZ, SIG_IGN) != SIG_ERR);
     limit_files((rlim_t)2 * PAGE);
     int rc = open_store(w);
@@ -436,7 +436,7 @@ static void a_damaged_one_waits_for_room(void **state) {
 static void one_that_began_empty_is_said_to_be_so_again(void **state) {
     struct world *w = *state;
     const struct store_options small = {.path = w->directory, .map_size = MAP_SMALL};
-    damage_free_list(w);
+    corruption_free_list(w);
     memset(&w->report, 0, sizeof(w->report));
     assert_int_equal(store_open_lmdb(&small, &w->report, &w->store), 0);
     assert_true(w->report.emptied);
@@ -456,7 +456,7 @@ static void what_was_set_aside_outlives_the_next_damage(void **state) {
     struct world *w = *state;
     const struct store_options small = {.path = w->directory, .map_size = MAP_SMALL};
     char kept[sizeof(w->file) + 16];
-    damage_free_list(w);
+    corruption_free_list(w);
     assert_int_equal(store_open_lmdb(&small, NULL, &w->store), 0);
     close_store(w);
     assert_int_equal(truncate(w->file, 1), 0);
@@ -472,7 +472,7 @@ static void what_was_set_aside_outlives_the_next_damage(void **state) {
     assert_int_equal(check_rows(w), 0);
 }
 
-static void write_damaged(struct world *w, size_t page) {
+static void write_corrupt(struct world *w, size_t page) {
     memset(w->whole + page * PAGE, 0xa5, PAGE);
     write_file(w, w->whole, w->size);
 }
@@ -483,14 +483,14 @@ static void what_is_suspected_is_looked_at(void **state) {
     size_t page = w->size / PAGE;
     do { /* finds a page that is in use */
         read_file(w);
-        write_damaged(w, --page);
+        write_corrupt(w, --page);
         assert_int_equal(open_store(w), 0);
         close_store(w);
     } while (!w->report.copied);
-    write_damaged(w, 2);
+    write_corrupt(w, 2);
     bool found = false;
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(open_patiently_for(w, 1), 0);
+        assert_int_equal(open_with_timeout(w, 1), 0);
         found = found || w->report.copied || w->report.emptied;
         store_suspect(w->store);
         close_store(w);
@@ -574,7 +574,7 @@ static bool open_and_die(struct world *w) {
     int status;
     pid_t pid = child_fork();
     if (pid == 0) {
-        _exit(open_patiently_for(w, 1) == 0 && w->report.copied);
+        _exit(open_with_timeout(w, 1) == 0 && w->report.copied);
     }
     assert_int_equal(waitpid(pid, &status, 0), pid);
     return WIFEXITED(status) && WEXITSTATUS(status) == 1;
@@ -593,12 +593,12 @@ static void a_process_that_keeps_dying_looks_further(void **state) {
     assert_int_equal(store_commit(t), 0);
     flip_in_place(w, put_last(w, (struct slice){(const uint8_t *)"z", 1}, 3000));
     close_store(w);
-    for (int life = 0; life < 8; life++) { /* a clean close resets the count */
+    for (int incarnation = 0; incarnation < 8; incarnation++) { /* a clean close resets the count */
         assert_false(open_and_die(w));
-        assert_int_equal(open_patiently_for(w, 1), 0);
+        assert_int_equal(open_with_timeout(w, 1), 0);
         close_store(w);
     }
-    for (int life = 0; life < 6 && !found; life++) {
+    for (int incarnation = 0; incarnation < 6 && !found; incarnation++) {
         found = open_and_die(w);
     }
     assert_true(found);

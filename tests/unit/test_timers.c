@@ -170,16 +170,16 @@ static void test_a_random_run_agrees_with_a_plain_list(void **state) {
     world_init(&w);
     for (int step = 0; step < 20000; step++) {
         struct probe *p = &w.probes[random_next(&seed) % PROBES];
-        uint64_t what = random_next(&seed) % 4;
-        if (what < 2) {
+        uint64_t choice = random_next(&seed) % 4;
+        if (choice < 2) {
             timer_start(&w.timers, &p->timer, now_ms + random_next(&seed) % 50);
-        } else if (what == 2) {
+        } else if (choice == 2) {
             timer_stop(&w.timers, &p->timer);
             assert_int_equal(p->timer.slot, 0);
         }
         struct probe *first = model_first(&w);
         assert_true(timers_next(&w.timers) == (first ? first->timer.at_ms : UINT64_MAX));
-        if (what == 3 && first) {
+        if (choice == 3 && first) {
             size_t count = w.timers.count;
             now_ms = first->timer.at_ms > now_ms ? first->timer.at_ms : now_ms;
             w.length = 0;

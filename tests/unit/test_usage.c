@@ -32,12 +32,12 @@ static void test_a_principal_is_limited_across_its_connections(void **state) {
     (void)state;
     struct usage node = {.limit[RESOURCE_WATCHES] = 100}, limited = {.limit[RESOURCE_WATCHES] = 5}, other = {0};
     struct account first = {.principal = &limited, .node = &node}, second = first;
-    const struct account stranger = {.principal = &other, .node = &node};
+    const struct account outsider = {.principal = &other, .node = &node};
     size_t charge = 0;
     char why[200];
     assert_int_equal(take_all(&first, &charge), 5);
     assert_int_equal(account_check(&second, RESOURCE_WATCHES, 1), ACCOUNT_OVER_PRINCIPAL);
-    assert_int_equal(account_check(&stranger, RESOURCE_WATCHES, 1), ACCOUNT_FITS);
+    assert_int_equal(account_check(&outsider, RESOURCE_WATCHES, 1), ACCOUNT_FITS);
     account_explain(&second, RESOURCE_WATCHES, ACCOUNT_OVER_PRINCIPAL, why, sizeof(why));
     assert_non_null(strstr(why, "this client has 5 watches, and the limit is 5"));
     account_charge(&first, RESOURCE_WATCHES, &charge, 0);

@@ -33,10 +33,10 @@ struct place {
     char directory[SCRATCH_SIZE];
     struct disk *disk;
     uv_timer_t limit;
-    int open;      /* disks not closed yet */
-    uint32_t done; /* completed operations */
-    uint32_t ran;  /* lazy writes reported as run */
-    uint32_t told; /* operations reported in either way, each counted once */
+    int open;          /* disks not closed yet */
+    uint32_t done;     /* completed operations */
+    uint32_t ran;      /* lazy writes reported as run */
+    uint32_t reported; /* operations reported in either way, each counted once */
 };
 
 struct probe {
@@ -46,11 +46,11 @@ struct probe {
     uint32_t order; /* operations completed before this one */
     bool lazy;
     bool ran;
-    uint32_t told;  /* operations reported before this one */
-    int status;     /* the status passed to `done`; 1 before that */
-    uint32_t found; /* rows counted by a read */
-    size_t size;    /* of the value to write */
-    uv_sem_t *gate; /* a write waits here */
+    uint32_t reported; /* operations reported before this one */
+    int status;        /* the status passed to `done`; 1 before that */
+    uint32_t found;    /* rows counted by a read */
+    size_t size;       /* of the value to write */
+    uv_sem_t *gate;    /* a write waits here */
     struct disk *then_close;
     struct probe *then_write;
 };
@@ -154,7 +154,7 @@ static void on_done(struct disk_op *op, int status) {
     b->status = status;
     b->order = b->place->done++;
     assert_int_equal(b->ran, b->lazy);
-    b->told = b->lazy ? b->told : b->place->told++;
+    b->reported = b->lazy ? b->reported : b->place->reported++;
     if (b->then_close) {
         uv_disk_close(b->then_close, on_closed, b->place);
         b->place->disk = NULL;
@@ -170,7 +170,7 @@ static void on_ran(struct disk_op *op) {
     assert_false(b->ran);
     assert_int_equal(b->status, 1); /* before done */
     b->ran = true;
-    b->told = b->place->told++;
+    b->reported = b->place->reported++;
     b->place->ran++;
 }
 
@@ -260,7 +260,7 @@ static void test_lazy_writes_are_told_at_once_and_gathered(void **state) {
         while (p->ran == i) {
             (void)uv_run(&p->loop, UV_RUN_ONCE);
         }
-        assert_int_equal(b[i].told, i);
+        assert_int_equal(b[i].reported, i);
     }
     wait_done(p, 500);
     uint64_t elapsed_ms = uv_hrtime() / 1000000 - begin_ms;
@@ -313,7 +313,7 @@ static void test_a_write_takes_the_lazy_ones_along(void **state) {
     uv_sem_post(&gate);
     wait_done(p, 201);
     for (uint32_t i = 0; i <= 200; i++) {
-        assert_int_equal(b[i].told, i);
+        assert_int_equal(b[i].reported, i);
     }
     assert_true(commits(p->disk, DISK_LOG) <= 2);
     uv_sem_destroy(&gate);

@@ -224,7 +224,7 @@ static void test_list(void **state) {
     buf_release(&b);
 }
 
-static void check_damage(const struct corruption_tally *a, const struct corruption_tally *b) {
+static void check_corruption(const struct corruption_tally *a, const struct corruption_tally *b) {
     assert_int_equal(a->found, b->found);
     assert_int_equal(a->mended, b->mended);
 }
@@ -238,7 +238,7 @@ static void check_scrub(const struct scrubbed *a, const struct scrubbed *b) {
 }
 
 static void check_health(const struct client_member *a, const struct client_member *b) {
-    check_damage(&a->damage, &b->damage);
+    check_corruption(&a->damage, &b->damage);
     check_scrub(&a->scrub, &b->scrub);
 }
 
@@ -289,7 +289,7 @@ static void test_status_reply(void **state) {
     m.u.status_reply.arcs_healthy = 5;
     m.u.status_reply.arcs_under = 6;
     m.u.status_reply.arcs_leaderless = 7;
-    for (unsigned kind = 0; kind < DAMAGE_KINDS_COUNT; kind++) {
+    for (unsigned kind = 0; kind < CORRUPTION_KINDS_COUNT; kind++) {
         m.u.status_reply.damage[kind] = (struct corruption_tally){UINT64_MAX - kind, kind};
     }
     m.u.status_reply.clocks_differ_ms = 8;

@@ -20,7 +20,7 @@
 
 static const struct schema nothing_schema, bytes_schema;
 
-static void say(struct buf *out, const char *text) {
+static void report(struct buf *out, const char *text) {
     buf_append(out, text, strlen(text));
 }
 
@@ -56,10 +56,10 @@ static void describe_field(const struct field *f, struct buf *out) {
         break;
     case FIELD_PART:
     case FIELD_STRUCT:
-        say(out, name);
-        say(out, f->type == FIELD_PART ? " {" : " [");
+        report(out, name);
+        report(out, f->type == FIELD_PART ? " {" : " [");
         describe(f->schema, out);
-        say(out, f->type == FIELD_PART ? "}" : "]");
+        report(out, f->type == FIELD_PART ? "}" : "]");
         return;
     case FIELD_OWN:
         size = snprintf(text, sizeof(text), "%s %s", name, f->codec->label);
@@ -71,39 +71,39 @@ static void describe_field(const struct field *f, struct buf *out) {
 static void describe(const struct schema *s, struct buf *out) {
     for (unsigned i = 0; i < s->count; i++) {
         if (i > 0) {
-            say(out, ", ");
+            report(out, ", ");
         }
         describe_field(&s->fields[i], out);
-        say(out, i >= (unsigned)s->count - s->later ? "?" : "");
+        report(out, i >= (unsigned)s->count - s->later ? "?" : "");
     }
     if (s->rows) {
-        say(out, s->count > 0 ? ", [" : "[");
+        report(out, s->count > 0 ? ", [" : "[");
         describe(s->rows, out);
-        say(out, "]*");
+        report(out, "]*");
     }
 }
 
 static void row(struct buf *out, unsigned number, const char *name, const struct schema *s, const char *about) {
     char head[64];
     (void)snprintf(head, sizeof(head), "| %u | %s | ", number, name);
-    say(out, head);
+    report(out, head);
     if (s) {
         describe(s, out);
     } else {
-        say(out, "see [README.md](README.md)");
+        report(out, "see [README.md](README.md)");
     }
-    say(out, " | ");
-    say(out, about);
-    say(out, " |\n");
+    report(out, " | ");
+    report(out, about);
+    report(out, " |\n");
 }
 
 static void body(struct buf *out, const struct schema *s) {
     if (s == &bytes_schema) {
-        say(out, "bytes");
+        report(out, "bytes");
     } else if (s != &nothing_schema) {
         describe(s, out);
     }
-    say(out, " | ");
+    report(out, " | ");
 }
 
 /* Returns NULL for a frame that is not a plain struct. */
@@ -120,50 +120,50 @@ static void frames(struct buf *out) {
     static const char *const names[] = {
 #define FRAME_NAME(id, about) #id,
         PEER_FRAMES(FRAME_NAME)};
-    static const char *const abouts[] = {
+    static const char *const descriptions[] = {
 #define FRAME_ABOUT(id, about) about,
         PEER_FRAMES(FRAME_ABOUT)};
-    say(out, "## Between members: `[kind, fields]`\n\n| kind | | fields | |\n|---|---|---|---|\n");
+    report(out, "## Between members: `[kind, fields]`\n\n| kind | | fields | |\n|---|---|---|---|\n");
     for (unsigned kind = 0; kind < PEER_KINDS; kind++) {
         const struct schema *s = frame_schema((enum peer_kind)kind);
-        row(out, kind, names[kind], s, abouts[kind]);
+        row(out, kind, names[kind], s, descriptions[kind]);
     }
 }
 
-static void questions(struct buf *out) {
+static void requests(struct buf *out) {
     unsigned op = 0;
     char head[64];
-    say(out, "\n"
-             "## Requests between members\n\n"
-             "| op | | body of the REQUEST | body of the REPLY | |\n"
-             "|---|---|---|---|---|\n");
-#define QUESTION(id, asks, answers, about)                         \
+    report(out, "\n"
+                "## Requests between members\n\n"
+                "| op | | body of the REQUEST | body of the REPLY | |\n"
+                "|---|---|---|---|---|\n");
+#define REQUEST(id, request_type, response_type, about)            \
     (void)snprintf(head, sizeof(head), "| %u | %s | ", op++, #id); \
-    say(out, head);                                                \
-    body(out, &asks##_schema);                                     \
-    body(out, &answers##_schema);                                  \
-    say(out, about " |\n");
-    PEER_REQUESTS(QUESTION)
-    say(out, "\nAn answer NOT_LEADER or MOVED has this as its body: ");
+    report(out, head);                                             \
+    body(out, &request_type##_schema);                             \
+    body(out, &response_type##_schema);                            \
+    report(out, about " |\n");
+    PEER_REQUESTS(REQUEST)
+    report(out, "\nAn answer NOT_LEADER or MOVED has this as its body: ");
     describe(&group_route_schema, out);
-    say(out, ".\n\nIn the handshake, not a frame, the dialling side says: ");
+    report(out, ".\n\nIn the handshake, not a frame, the dialling side says: ");
     describe(&hello_schema, out);
-    say(out, ".\n");
+    report(out, ".\n");
 }
 
 static void client_messages(struct buf *out) {
-    static const char *const abouts[] = {
-#define CLIENT_ABOUT(id, answer, about, ...) about,
+    static const char *const descriptions[] = {
+#define CLIENT_ABOUT(id, response, about, ...) about,
         CLIENT_MESSAGES(CLIENT_ABOUT)};
-    say(out, "\n"
-             "## On the local socket: `[kind, fields]`\n\n"
-             "| kind | | fields | response | |\n"
-             "|---|---|---|---|---|\n");
+    report(out, "\n"
+                "## On the local socket: `[kind, fields]`\n\n"
+                "| kind | | fields | response | |\n"
+                "|---|---|---|---|---|\n");
     for (unsigned kind = 0; kind < CLIENT_KINDS; kind++) {
-        enum client_kind answer = client_response_kind((enum client_kind)kind);
+        enum client_kind response = client_response_kind((enum client_kind)kind);
         char about[256];
-        (void)snprintf(about, sizeof(about), "%s | %s", answer == CLIENT_NOTHING ? "" : client_kind_name(answer),
-                       abouts[kind]);
+        (void)snprintf(about, sizeof(about), "%s | %s", response == CLIENT_NOTHING ? "" : client_kind_name(response),
+                       descriptions[kind]);
         row(out, kind, client_kind_name((enum client_kind)kind), client_schema((enum client_kind)kind), about);
     }
 }
@@ -174,12 +174,13 @@ static void test_docs_say_what_is_sent(void **state) {
     const char *path = TEST_DATA "/../../../node/wire/MESSAGES.md";
     (void)state;
     buf_init(&docs, DOCS_MAX);
-    say(&docs, "# Messages\n\n"
-               "Generated by `tests/unit/test_wire_docs.c` from the message schemas. `(n)`: a byte string of n bytes; "
-               "`{...}`: a group of inline fields; `[...]`: a nested array; `[...]*`: rows; `?`: an optional trailing "
-               "field, omitted when it is 0 or empty.\n\n");
+    report(&docs,
+           "# Messages\n\n"
+           "Generated by `tests/unit/test_wire_docs.c` from the message schemas. `(n)`: a byte string of n bytes; "
+           "`{...}`: a group of inline fields; `[...]`: a nested array; `[...]*`: rows; `?`: an optional trailing "
+           "field, omitted when it is 0 or empty.\n\n");
     frames(&docs);
-    questions(&docs);
+    requests(&docs);
     client_messages(&docs);
     assert_int_equal(docs.error, 0);
     if (getenv("SHOAL_WRITE_DOCS")) {

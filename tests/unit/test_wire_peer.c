@@ -304,14 +304,14 @@ static void test_replica_request(void **state) {
 static void test_replica_answer(void **state) {
     (void)state;
     struct buf b = scratch();
-    struct replica_answer in = {UINT64_MAX, 7, sample_config(40)};
-    struct replica_answer out;
-    replica_answer_encode(&in, &b);
-    assert_int_equal(replica_answer_decode(b.bytes, b.size, &out), 0);
+    struct replica_response in = {UINT64_MAX, 7, sample_config(40)};
+    struct replica_response out;
+    replica_response_encode(&in, &b);
+    assert_int_equal(replica_response_decode(b.bytes, b.size, &out), 0);
     assert_int_equal(out.replica, UINT64_MAX);
     assert_int_equal(out.term, 7);
     assert_config(&out.config, &in.config);
-    assert_int_equal(replica_answer_decode((const uint8_t[]){0x84, 0, 7, 1, 0x40}, 5, &out), ERR_PROTOCOL);
+    assert_int_equal(replica_response_decode((const uint8_t[]){0x84, 0, 7, 1, 0x40}, 5, &out), ERR_PROTOCOL);
     buf_release(&b);
 }
 

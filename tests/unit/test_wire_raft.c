@@ -12,7 +12,7 @@ static struct buf scratch(void) {
 static void assert_message(const struct raft_message *a, const struct raft_message *b) {
     assert_int_equal(a->kind, b->kind);
     assert_int_equal(a->reject, b->reject);
-    assert_int_equal(a->lack, b->lack);
+    assert_int_equal(a->missing, b->missing);
     assert_int_equal(a->from, b->from);
     assert_int_equal(a->to, b->to);
     assert_int_equal(a->term, b->term);
@@ -46,7 +46,7 @@ static void test_every_kind_and_field(void **state) {
     for (int k = 0; k < RAFT_MESSAGE_KINDS; k++) {
         struct raft_message m = message_of((enum raft_message_kind)k);
         m.reject = k % 2 == 1;
-        m.lack = k == RAFT_APPEND_REPLY ? RAFT_CORRUPT : k == RAFT_HEARTBEAT_REPLY ? RAFT_EMPTY : RAFT_INTACT;
+        m.missing = k == RAFT_APPEND_REPLY ? RAFT_CORRUPT : k == RAFT_HEARTBEAT_REPLY ? RAFT_EMPTY : RAFT_INTACT;
         assert_true(peer_raft_add(&batch, UINT32_MAX - (uint32_t)k, &m));
     }
     peer_raft_end(&batch);
@@ -57,7 +57,7 @@ static void test_every_kind_and_field(void **state) {
     for (int k = 0; k < RAFT_MESSAGE_KINDS; k++) {
         struct raft_message m = message_of((enum raft_message_kind)k);
         m.reject = k % 2 == 1;
-        m.lack = k == RAFT_APPEND_REPLY ? RAFT_CORRUPT : k == RAFT_HEARTBEAT_REPLY ? RAFT_EMPTY : RAFT_INTACT;
+        m.missing = k == RAFT_APPEND_REPLY ? RAFT_CORRUPT : k == RAFT_HEARTBEAT_REPLY ? RAFT_EMPTY : RAFT_INTACT;
         assert_int_equal(raft_batch_next(reader, &group, &got), 0);
         assert_int_equal(group, UINT32_MAX - (uint32_t)k);
         assert_message(got, &m);
@@ -202,7 +202,7 @@ static void test_a_failed_buffer_never_says_full(void **state) {
 struct forged {
     uint64_t kind, from, to, term, index, log_term;
     bool reject;
-    uint64_t lack;
+    uint64_t missing;
     uint64_t entry_count; /* claimed */
     uint64_t entry_kind, entry_term, entry_size;
     bool entry; /* the message really contains an entry */
@@ -226,7 +226,7 @@ static void put_forged(struct buf *b, const struct forged *f) {
     cbor_put_uint(b, 4);
     cbor_put_uint(b, f->kind);
     cbor_put_bool(b, f->reject);
-    cbor_put_uint(b, f->lack);
+    cbor_put_uint(b, f->missing);
     cbor_put_uint(b, f->from);
     cbor_put_uint(b, f->to);
     cbor_put_uint(b, f->term);
@@ -270,10 +270,10 @@ static void test_forged_messages_are_refused(void **state) {
     ASSERT_FORGED(ERR_PROTOCOL, f.from = 0);
     ASSERT_FORGED(ERR_PROTOCOL, f.to = 0);
     ASSERT_FORGED(ERR_PROTOCOL, f.reject = true);
-    ASSERT_FORGED(ERR_PROTOCOL, f.lack = RAFT_CORRUPT); /* only a response to the leader may report missing state */
-    ASSERT_FORGED(0, f.kind = RAFT_HEARTBEAT_REPLY, f.entry = false, f.entry_count = 0, f.lack = RAFT_EMPTY);
+    ASSERT_FORGED(ERR_PROTOCOL, f.missing = RAFT_CORRUPT); /* only a response to the leader may report missing state */
+    ASSERT_FORGED(0, f.kind = RAFT_HEARTBEAT_REPLY, f.entry = false, f.entry_count = 0, f.missing = RAFT_EMPTY);
     ASSERT_FORGED(ERR_PROTOCOL, f.kind = RAFT_HEARTBEAT_REPLY, f.entry = false, f.entry_count = 0,
-                  f.lack = RAFT_EMPTY + 1);
+                  f.missing = RAFT_EMPTY + 1);
     ASSERT_FORGED(ERR_PROTOCOL, f.kind = RAFT_HEARTBEAT);
     ASSERT_FORGED(0, f.kind = RAFT_HEARTBEAT, f.entry = false, f.entry_count = 0);
     ASSERT_FORGED(ERR_PROTOCOL, f.index = UINT64_MAX);

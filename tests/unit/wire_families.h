@@ -102,7 +102,7 @@ static inline int routes_pass(const uint8_t *bytes, size_t size) {
     return rc;
 }
 
-static inline int led_rows_pass(int rc, struct led_reader rows, bool lacks, const uint8_t *bytes, size_t size) {
+static inline int led_rows_pass(int rc, struct led_reader rows, bool missing, const uint8_t *bytes, size_t size) {
     if (rc) {
         CHECK(rc == ERR_PROTOCOL);
         return rc;
@@ -112,8 +112,8 @@ static inline int led_rows_pass(int rc, struct led_reader rows, bool lacks, cons
     uint32_t group = 0;
     uint64_t term = 0;
     buf_init(&again, FAMILY_BUF_MAX);
-    if (lacks) {
-        peer_lacks_begin(&batch, &again, rows.first);
+    if (missing) {
+        peer_missing_chunks_begin(&batch, &again, rows.first);
     } else {
         peer_led_begin(&batch, &again, rows.first);
     }
@@ -132,9 +132,9 @@ static inline int led_pass(const uint8_t *bytes, size_t size) {
     return led_rows_pass(rc, rows, false, bytes, size);
 }
 
-static inline int lacks_pass(const uint8_t *bytes, size_t size) {
+static inline int missing_chunks_pass(const uint8_t *bytes, size_t size) {
     struct led_reader rows = {0};
-    int rc = peer_lacks_open(bytes, size, &rows);
+    int rc = peer_missing_chunks_open(bytes, size, &rows);
     return led_rows_pass(rc, rows, true, bytes, size);
 }
 
@@ -269,14 +269,14 @@ static const struct wire_family peer_families[] = {
     {"members-request", members_request_pass},
     {"members-delta", members_delta_pass},
     {"routes", routes_pass},
-    {"farewell", peer_farewell_pass},
+    {"farewell", peer_removal_notice_pass},
     {"census-request", census_request_pass},
     {"census", census_pass},
     {"led", led_pass},
-    {"life", peer_life_pass},
+    {"life", peer_incarnation_pass},
     {"record", peer_record_pass},
-    {"replica-answer", replica_answer_pass},
-    {"lacks", lacks_pass},
+    {"replica-answer", replica_response_pass},
+    {"lacks", missing_chunks_pass},
     {"address", peer_address_pass},
     {"met", peer_met_pass},
     {"relay", relay_pass},

@@ -158,11 +158,11 @@ static inline void sample_frames(struct samples *s) {
     hello_encode(&hello, &s->buf);
     sample_done(s, "peer", "hello", "member", 0);
 
-    struct peer_life life = {INCARNATION_ACCEPTED, {8, 12345}, {{8, 12345}, 1000000}};
-    peer_life_frame(&life, &s->buf);
+    struct peer_incarnation incarnation = {INCARNATION_ACCEPTED, {8, 12345}, {{8, 12345}, 1000000}};
+    peer_incarnation_frame(&incarnation, &s->buf);
     sample_done(s, "peer", "life", "noted", FRAME_PREFIX);
-    life = (struct peer_life){INCARNATION_DUPLICATE, {8, 12345}, {{UINT64_MAX, UINT64_MAX}, UINT64_MAX}};
-    peer_life_frame(&life, &s->buf);
+    incarnation = (struct peer_incarnation){INCARNATION_DUPLICATE, {8, 12345}, {{UINT64_MAX, UINT64_MAX}, UINT64_MAX}};
+    peer_incarnation_frame(&incarnation, &s->buf);
     sample_done(s, "peer", "life", "elsewhere", FRAME_PREFIX);
     peer_record_frame(&(const struct peer_record){300}, &s->buf);
     sample_done(s, "peer", "record", "usual", FRAME_PREFIX);
@@ -220,8 +220,8 @@ static inline void sample_group_bodies(struct samples *s) {
     replica_request_encode(&replica, &s->buf);
     sample_done(s, "peer", "replica-request", "usual", 0);
 
-    struct replica_answer answer = {7, 12, sample_config(40)};
-    replica_answer_encode(&answer, &s->buf);
+    struct replica_response response = {7, 12, sample_config(40)};
+    replica_response_encode(&response, &s->buf);
     sample_done(s, "peer", "replica-answer", "joint", 0);
 
     struct snapshot_piece piece = {.group = 5, .from = 1, .to = 5, .term = 8, .index = 900, .index_term = 7};
@@ -265,10 +265,10 @@ static inline void sample_members(struct samples *s) {
     sample_done(s, "peer", "members-request", "max", 0);
     row = sample_member(2);
     row.state = MEMBER_GONE;
-    peer_farewell_frame(&(const struct peer_farewell){6, row}, &s->buf);
+    peer_removal_notice_frame(&(const struct peer_removal_notice){6, row}, &s->buf);
     sample_done(s, "peer", "farewell", "usual", FRAME_PREFIX);
     row = sample_member_max();
-    peer_farewell_frame(&(const struct peer_farewell){UINT64_MAX, row}, &s->buf);
+    peer_removal_notice_frame(&(const struct peer_removal_notice){UINT64_MAX, row}, &s->buf);
     sample_done(s, "peer", "farewell", "max", FRAME_PREFIX);
 
     struct members *table = NULL;
@@ -317,12 +317,12 @@ static inline void sample_members(struct samples *s) {
     sample_done(s, "peer", "led", "three", FRAME_PREFIX);
 }
 
-static inline void sample_lacks(struct samples *s) {
-    struct led_batch lacks;
-    peer_lacks_begin(&lacks, &s->buf, 0);
-    CHECK(peer_led_add(&lacks, 17, 1));
-    CHECK(peer_led_add(&lacks, 18, 1));
-    peer_led_end(&lacks, 1024);
+static inline void sample_missing_chunks(struct samples *s) {
+    struct led_batch missing;
+    peer_missing_chunks_begin(&missing, &s->buf, 0);
+    CHECK(peer_led_add(&missing, 17, 1));
+    CHECK(peer_led_add(&missing, 18, 1));
+    peer_led_end(&missing, 1024);
     sample_done(s, "peer", "lacks", "two", FRAME_PREFIX);
 }
 
@@ -385,7 +385,7 @@ static inline void sample_raft(struct samples *s) {
         m.commit = 990;
         m.context = 55;
         m.reject = kind % 2 == 1;
-        m.lack = kind == RAFT_HEARTBEAT_REPLY ? RAFT_CORRUPT : RAFT_INTACT;
+        m.missing = kind == RAFT_HEARTBEAT_REPLY ? RAFT_CORRUPT : RAFT_INTACT;
         CHECK(peer_raft_add(&batch, (uint32_t)kind * 100, &m));
     }
     peer_raft_end(&batch);
@@ -443,11 +443,11 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
         clear_later_fields(schema, &m);
     }
     if (kind == CLIENT_STATUS_REPLY) { /* set by name, so that their order on the wire is pinned */
-        m.u.status_reply.damage[DAMAGE_STATE] = (struct corruption_tally){11, 1};
-        m.u.status_reply.damage[DAMAGE_CHUNK] = (struct corruption_tally){12, 2};
-        m.u.status_reply.damage[DAMAGE_JOURNAL] = (struct corruption_tally){13, 3};
-        m.u.status_reply.damage[DAMAGE_REPLICA] = (struct corruption_tally){14, 4};
-        m.u.status_reply.damage[DAMAGE_LOCAL] = (struct corruption_tally){15, 5};
+        m.u.status_reply.damage[CORRUPTION_STATE] = (struct corruption_tally){11, 1};
+        m.u.status_reply.damage[CORRUPTION_CHUNK] = (struct corruption_tally){12, 2};
+        m.u.status_reply.damage[CORRUPTION_JOURNAL] = (struct corruption_tally){13, 3};
+        m.u.status_reply.damage[CORRUPTION_REPLICA] = (struct corruption_tally){14, 4};
+        m.u.status_reply.damage[CORRUPTION_LOCAL] = (struct corruption_tally){15, 5};
     } else if (kind == CLIENT_RESULT) {
         m.u.result.status = most ? ERR_DAMAGED : ERR_NOT_FOUND;
     } else if (kind == CLIENT_MEMBER && most) {
@@ -479,7 +479,7 @@ static inline void samples_each(sample_sink *sink, void *ctx) {
     sample_census(&s);
     sample_proof(&s);
     sample_versions(&s);
-    sample_lacks(&s);
+    sample_missing_chunks(&s);
     sample_raft(&s);
     for (int kind = 0; kind < CLIENT_KINDS; kind++) {
         const struct schema *schema = client_schema((enum client_kind)kind);

@@ -76,8 +76,8 @@ struct jobs_agent {
     uint64_t download_at_ms;
     struct jobs_slot refusal;
 
-    /* duties.c */
-    struct jobs_slot duty, erasure;
+    /* pool_tasks.c */
+    struct jobs_slot task, erasure;
     struct client_op *clock;
     uint64_t wall_offset_ms, swarm_offset_ms; /* from the client's clock, modulo 2^64 */
     bool knows_time;
@@ -110,7 +110,7 @@ void jobs_step_registration(struct jobs_agent *a);
 void jobs_step_admission(struct jobs_agent *a);
 void jobs_step_attempts(struct jobs_agent *a);
 void jobs_step_claims(struct jobs_agent *a);
-void jobs_step_duties(struct jobs_agent *a);
+void jobs_step_pool_tasks(struct jobs_agent *a);
 
 /* ---- admission.c ---- */
 

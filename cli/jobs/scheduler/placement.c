@@ -27,9 +27,9 @@ static bool __attribute__((format(printf, 2, 3))) refuse(char *reason, const cha
 
 /* Returns the first word that is neither `name` nor in the list, or NULL. */
 static const char *first_missing(struct space_bytes words, const char *name, struct space_bytes list) {
-    for (const char *word = NULL; (word = jobs_string_next(words, word)) != NULL;) {
-        if ((!name || strcmp(word, name) != 0) && !jobs_strings_contain(list, word)) {
-            return word;
+    for (const char *tag = NULL; (tag = jobs_string_next(words, tag)) != NULL;) {
+        if ((!name || strcmp(tag, name) != 0) && !jobs_strings_contain(list, tag)) {
+            return tag;
         }
     }
     return NULL;
@@ -303,7 +303,7 @@ const struct jobs_member *jobs_balance_target(struct jobs_pool *pool, const stru
     return best;
 }
 
-uint64_t jobs_duty_wait_ms(const struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_member *self) {
+uint64_t jobs_task_wait_ms(const struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_member *self) {
     uint64_t rank = 0;
     JOBS_EACH(struct jobs_member, m, pool->members) {
         rank += rank < RANKS_MAX && m->lease != 0 && mix(m->hash ^ job->hash) < mix(self->hash ^ job->hash);

@@ -35,6 +35,6 @@ uint64_t jobs_retry_at_ms(const struct jobs_job *job, const struct jobs_task *ta
 const struct jobs_member *jobs_balance_target(struct jobs_pool *pool, const struct jobs_job *job,
                                               const struct jobs_task *task);
 /* How long an agent leaves the bookkeeping of a job to others. */
-uint64_t jobs_duty_wait_ms(const struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_member *self);
+uint64_t jobs_task_wait_ms(const struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_member *self);
 
 #endif

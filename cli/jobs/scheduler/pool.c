@@ -86,7 +86,7 @@ static void find_next_tick(struct jobs_job *job) {
     const bool is_started = spec->kind == JOBS_PERIODIC && job->progress.generation == spec->generation &&
                             jobs_parse_schedule(spec, &cron, error);
     job->next_tick_ms = is_started ? cron_next(&cron, job->progress.tick_ms) : CLIENT_NEVER;
-    job->duty_ms = 0;
+    job->task_ms = 0;
 }
 
 static int apply_spec(struct jobs_job *job, const struct space_row *row) {

@@ -75,7 +75,7 @@ struct jobs_job {
     uint64_t finished_ms;
     /* Working state of the agent that owns the view: */
     struct jobs_admission admission;
-    uint64_t duty_ms; /* since when a duty has been due; 0: none is */
+    uint64_t task_ms; /* since when a pool task has been due; 0: none is */
 };
 
 struct jobs_pool {

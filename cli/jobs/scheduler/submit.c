@@ -125,8 +125,8 @@ static void job_read(struct jobs_submit *s) {
     struct rows_reader rows;
     struct space_row row;
     struct jobs_txn t;
-    const struct space_response *answer = client_txn_response(s->request, &rows);
-    if (!answer || answer->revision == 0) {
+    const struct space_response *response = client_txn_response(s->request, &rows);
+    if (!response || response->revision == 0) {
         jobs_txn_init(&t);
         jobs_txn_put(&t, jobs_path("turn"), NULL, NULL, 0);
         send_txn(s, SUBMIT_CREATING, &t);
@@ -135,7 +135,7 @@ static void job_read(struct jobs_submit *s) {
     while (rows_next(&rows, &row) == 0) {
         apply_row(s, &row);
     }
-    choose_generation(s, answer->revision);
+    choose_generation(s, response->revision);
     if (s->all) {
         select_targets(s);
     }
@@ -150,16 +150,16 @@ static void job_read(struct jobs_submit *s) {
 /* ---- the operation ---------------------------------------------------------------------------------------------- */
 
 static void job_written(struct jobs_submit *s) {
-    const struct space_response *answer = client_txn_response(s->request, NULL);
+    const struct space_response *response = client_txn_response(s->request, NULL);
     const struct client_keep_alive_params p = {
-        .space = s->pool.space.text, .lease = answer->revision, .ttl_ms = JOBS_OWNER_TTL_MS};
-    if (!answer->held) {
+        .space = s->pool.space.text, .lease = response->revision, .ttl_ms = JOBS_OWNER_TTL_MS};
+    if (!response->held) {
         read_job(s);
         return;
     }
     s->result = (struct jobs_submission){.id = s->spec.id,
                                          .generation = s->spec.generation,
-                                         .revision = answer->revision,
+                                         .revision = response->revision,
                                          .count = s->spec.count,
                                          .updated = s->replaces != 0,
                                          .files = jobs_files(s->spec.pool, s->spec.name, s->spec.id)};

@@ -169,7 +169,7 @@ static struct client_op *barrier_new(struct client_op *parent, const struct lock
         return NULL;
     }
     b->reader.slot = *slot;
-    b->reader.slot.timeouts.silence_ms = LOCK_RESPONSE_MS;
+    b->reader.slot.timeouts.idle_timeout_ms = LOCK_RESPONSE_MS;
     b->reader.reading = (struct lock_reading){.watch = LOCK_PASSED};
     b->withdraws = withdraws;
     if (withdraws) {

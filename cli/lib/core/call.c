@@ -301,20 +301,20 @@ static void channel_ended(struct client_call *call) {
     }
 }
 
-static uint64_t silence_ms(const struct client_call *call) {
+static uint64_t idle_timeout_ms(const struct client_call *call) {
     const struct client_call_params *p = &call->params;
     uint32_t nodes = call->op.client->node_count;
     if (p->failover_ms != 0 && nodes > 1) {
         return doubled(p->failover_ms, call->failures / nodes);
     }
-    return p->silence_ms                ? p->silence_ms
+    return p->idle_timeout_ms           ? p->idle_timeout_ms
            : call->channel.sends_stream ? CLIENT_STREAM_TIMEOUT_MS
                                         : CLIENT_IDLE_TIMEOUT_MS;
 }
 
 static void check_idle_timeout(struct client_call *call) {
     const struct client_channel *ch = &call->channel;
-    uint64_t limit_ms = silence_ms(call);
+    uint64_t limit_ms = idle_timeout_ms(call);
     if (limit_ms == CLIENT_NEVER || !STAILQ_EMPTY(&ch->responses)) {
         client_op_schedule_at(&call->op, CLIENT_NEVER);
     } else if (call->op.timer.slot == 0 && call->op.timer.at_ms >= ch->active_ms + limit_ms &&

@@ -5,7 +5,7 @@
 static const struct {
     const char *verb;
     enum client_effect effect;
-    uint64_t silence_ms;
+    uint64_t idle_timeout_ms;
 } requests[CLIENT_KINDS] = {
     [CLIENT_STAT] = {"stat", CLIENT_EFFECT_NONE, 0},
     [CLIENT_PUT] = {"put", CLIENT_EFFECT_ONCE, 0},
@@ -37,7 +37,7 @@ struct client_op *client_file_request(struct client *c, struct client_op *parent
                                                           .verb = moves ? "mv" : requests[kind].verb,
                                                           .effect = requests[kind].effect,
                                                           .body = body,
-                                                          .silence_ms = requests[kind].silence_ms});
+                                                          .idle_timeout_ms = requests[kind].idle_timeout_ms});
 }
 
 struct client_op *client_guard(struct client *c, struct client_op *parent, const char *name, struct space_text space,

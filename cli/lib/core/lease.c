@@ -67,7 +67,7 @@ static void send_renewal(struct lease_renewal *r, enum renewal_state state) {
                                      .u.space = {.name = space_text_from(r->target.space), .lease = r->target.lease}};
     const struct client_call_params p = {.request = &m,
                                          .verb = "renew",
-                                         .silence_ms = r->timeouts.silence_ms,
+                                         .idle_timeout_ms = r->timeouts.idle_timeout_ms,
                                          .failover_ms = r->timeouts.failover_ms,
                                          .retry_ms = r->timeouts.retry_ms};
     r->state = state;

@@ -109,7 +109,7 @@ static void start_renewing(struct client_lock *l, uint64_t renewed_ms) {
 
 /* ---- leaving ---------------------------------------------------------------------------------------------------- */
 
-static void join_anew(struct client_lock *l) {
+static void join_again(struct client_lock *l) {
     l->slot.token = l->nonce = 0;
     l->rejoins = false;
     enter_idle(l, LOCK_JOINING, 0);
@@ -118,7 +118,7 @@ static void join_anew(struct client_lock *l) {
 static void slot_left(struct client_lock *l) {
     l->slot.token = 0;
     if (l->rejoins) {
-        join_anew(l);
+        join_again(l);
     } else if (l->outcome != 0) {
         client_op_fail(&l->op, l->outcome, "%s", l->reason ? l->reason : err_text(l->outcome));
     } else {
@@ -367,7 +367,7 @@ static void resumption_ended(struct client_lock *l) {
     } else if (l->slot.kind == CLIENT_BARRIER) {
         slot_lost(l, l->request);
     } else {
-        join_anew(l); /* the old nonce could find a lease without a slot */
+        join_again(l); /* the old nonce could find a lease without a slot */
     }
 }
 

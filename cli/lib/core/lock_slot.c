@@ -120,7 +120,7 @@ struct client_op *lock_slot_scan(struct client_op *parent, const struct lock_slo
         .space = slot->space,
         .keys = {SPACE_UNTIL, space_text_from(LOCK_SLOTS), space_text_from(lock_slot_key(slot->token + 1, end))},
         .missing = CLIENT_KEYS_NEED_NOTHING,
-        .timeouts = {.silence_ms = LOCK_RESPONSE_MS, .failover_ms = slot->timeouts.failover_ms}};
+        .timeouts = {.idle_timeout_ms = LOCK_RESPONSE_MS, .failover_ms = slot->timeouts.failover_ms}};
     struct slot_scan *s = client_op_new(parent->client, parent, &type, sizeof(*s) + slot->limit * sizeof(uint64_t));
     if (!s) {
         return NULL;

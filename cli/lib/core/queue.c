@@ -167,7 +167,7 @@ static void find_receipt(struct claim_end *e) {
 }
 
 /* While the lease is certain, only an earlier attempt can have ended the claim. */
-static void end_answered(struct claim_end *e) {
+static void end_responded(struct claim_end *e) {
     struct rows_reader rows;
     const struct space_response *a = client_txn_response(e->request, &rows);
     const bool was_claimed = e->only_releases ? rows.left > 0 : a->held;
@@ -193,7 +193,7 @@ static void end_step(struct client_op *op) {
     } else if (e->state == CLAIM_PAUSING && client_now_ms(op->client) >= e->pause_until_ms) {
         pause_or_end(e);
     } else if (e->state == CLAIM_ENDING && client_op_await(op, e->request)) {
-        end_answered(e);
+        end_responded(e);
     }
 }
 

@@ -266,7 +266,7 @@ static void take_params(struct registration_keeper *r, const struct client_regis
     r->listed.lease = p->lease;
     r->listed.written = p->lease ? r->version : 0;
     r->known.ttl_ms = client_earlier(p->ttl_ms + KNOWN_EXTRA_MS, (uint64_t)LEASE_MOST_MS);
-    r->known.timeouts = (struct client_timeouts){.silence_ms = KNOWN_TIMEOUT_MS, .retry_ms = 1};
+    r->known.timeouts = (struct client_timeouts){.idle_timeout_ms = KNOWN_TIMEOUT_MS, .retry_ms = 1};
     r->known.lease = p->known_lease;
     r->known.written = p->known_lease ? r->version : 0;
 }

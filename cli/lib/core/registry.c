@@ -100,7 +100,7 @@ static struct rows_reader reader_of(const struct instance_rows *rows) {
 
 static void read_rows(struct service_list *l, struct instance_rows *rows) {
     const bool is_last_resort = l->stale && rows == &l->listed;
-    const struct client_timeouts brief = {.silence_ms = LEADER_MS, .retry_ms = 1};
+    const struct client_timeouts brief = {.idle_timeout_ms = LEADER_MS, .retry_ms = 1};
     const struct client_keys_params p = {.space = rows->space,
                                          .keys = client_prefix(""),
                                          .stale = l->stale,

@@ -166,9 +166,9 @@ int client_session_access(struct client_conn *conn, const struct client_frame *f
 
 /* ---- the session ------------------------------------------------------------------------------------------------ */
 
-static int wire_room(void *ctx, size_t size, uint8_t **ret_room) {
+static int wire_reserve(void *ctx, size_t size, uint8_t **ret_buffer) {
     struct buf *wire = &((struct client_conn *)ctx)->session->wire;
-    *ret_room = buf_extend(wire, size);
+    *ret_buffer = buf_extend(wire, size);
     return wire->error;
 }
 
@@ -204,8 +204,8 @@ void client_session_start(struct client_conn *conn) {
     buf_init(&s->wire, 2 * BATCH_MAX);
     int rc = identity_dh_public(endpoint_of(conn)->id, dh);
     rc = rc ? rc : new_noise(conn, &prologue);
-    rc = rc ? rc : wire_room(conn, KNOCK_SIZE, &knock);
-    rc = rc ? rc : session_start(s->noise, wire_room, conn);
+    rc = rc ? rc : wire_reserve(conn, KNOCK_SIZE, &knock);
+    rc = rc ? rc : session_start(s->noise, wire_reserve, conn);
     if (rc != 0) {
         client_conn_fail(conn, rc, NULL);
         return;
@@ -237,7 +237,7 @@ static int check_node_key(void *ctx) {
 /* Another node, or another connection, may still work, so a failure of the session is a failure of the node. */
 void client_session_receive(struct client_conn *conn, const uint8_t *bytes, size_t size, session_plain *plain) {
     const struct session_callbacks callbacks = {
-        .room = wire_room, .plain = plain, .opened = check_node_key, .ctx = conn};
+        .reserve = wire_reserve, .plain = plain, .opened = check_node_key, .ctx = conn};
     char message[CLIENT_ERROR_MAX];
     int rc = session_receive(conn->session->noise, bytes, size, &callbacks);
     if (rc == 0 || conn->state == CLIENT_CONN_CLOSING) {
@@ -268,7 +268,7 @@ const uint8_t *client_session_output(struct client_conn *conn, size_t *ret_size)
     size_t waiting = conn->out.size - conn->out_sent;
     if (s->wire.size == 0 && s->admitted && waiting > 0) {
         s->plain_size = waiting < BATCH_MAX ? waiting : BATCH_MAX;
-        if (session_send(s->noise, conn->out.bytes + conn->out_sent, s->plain_size, wire_room, conn) != 0) {
+        if (session_send(s->noise, conn->out.bytes + conn->out_sent, s->plain_size, wire_reserve, conn) != 0) {
             client_conn_fail(conn, ERR_NOMEM, NULL);
             return NULL;
         }

@@ -24,7 +24,7 @@ struct client_keys {
 static void request_page(struct client_keys *k) {
     const struct client_call_params params = {.request = &k->request,
                                               .verb = "kv",
-                                              .silence_ms = k->timeouts.silence_ms,
+                                              .idle_timeout_ms = k->timeouts.idle_timeout_ms,
                                               .failover_ms = k->timeouts.failover_ms,
                                               .retry_ms = k->timeouts.retry_ms};
     k->has_page = false;

@@ -28,7 +28,7 @@ static void send_steps(struct client_txn *t) {
                                          .effect = t->effect,
                                          .body = &t->steps,
                                          .reports_unsure = t->effect != CLIENT_EFFECT_NONE,
-                                         .silence_ms = t->timeouts.silence_ms,
+                                         .idle_timeout_ms = t->timeouts.idle_timeout_ms,
                                          .failover_ms = t->timeouts.failover_ms,
                                          .retry_ms = t->timeouts.retry_ms};
     (void)client_op_replace(&t->op, &t->call, client_call(t->op.client, &t->op, &p));
@@ -51,7 +51,7 @@ static void txn_failed(struct client_txn *t) {
     }
 }
 
-static void txn_answered(struct client_txn *t) {
+static void txn_responded(struct client_txn *t) {
     const struct client_message *m;
     if (client_call_next(t->call, &m, &t->rows) != 0 || m->kind != CLIENT_SPACE_REPLY) {
         client_op_fail_protocol(&t->op);
@@ -69,7 +69,7 @@ static void txn_step(struct client_op *op) {
     if (!t->call && client_now_ms(op->client) >= t->retry_at_ms) {
         send_steps(t);
     } else if (t->call && t->call->status == 0) {
-        txn_answered(t);
+        txn_responded(t);
     } else if (t->call && t->call->status < 0) {
         txn_failed(t);
     }

@@ -17,7 +17,7 @@ static inline struct space_bytes space_bytes_from(const char *text) {
 
 /* As in struct client_call_params. Zero is the default. */
 struct client_timeouts {
-    uint64_t silence_ms, failover_ms, retry_ms;
+    uint64_t idle_timeout_ms, failover_ms, retry_ms;
 };
 
 /* ---- transactions in one space ---------------------------------------------------------------------------------- */

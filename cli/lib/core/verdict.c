@@ -132,9 +132,9 @@ static void add_arcs(const struct swarm_seen *s, uint32_t count, const char *one
                      struct verdict_reason *out) {
     uint32_t total = s->status->u.status_reply.arcs_total;
     if (count == total && total > 1) {
-        add(out->what, "all %" PRIu32 " arcs %s", total, many);
+        add(out->problem, "all %" PRIu32 " arcs %s", total, many);
     } else {
-        add(out->what, "%" PRIu32 " of %" PRIu32 " arcs %s", count, total, count == 1 ? one : many);
+        add(out->problem, "%" PRIu32 " of %" PRIu32 " arcs %s", count, total, count == 1 ? one : many);
     }
 }
 
@@ -190,20 +190,20 @@ static void add_unreachable(const struct swarm_seen *s, struct verdict_reason *o
         const struct client_member *m = &s->members[i];
         least_ms = is_unreachable(m) && m->silent_ms < least_ms ? m->silent_ms : least_ms;
     }
-    add(out->what, ", because ");
-    uint32_t count = add_nodes(out->what, s, is_unreachable);
-    add(out->what, count == 1 ? " has been unreachable for " : " have been unreachable for ");
-    add_span(out->what, least_ms);
-    add(out->what, count == 1 ? "" : " or longer");
+    add(out->problem, ", because ");
+    uint32_t count = add_nodes(out->problem, s, is_unreachable);
+    add(out->problem, count == 1 ? " has been unreachable for " : " have been unreachable for ");
+    add_span(out->problem, least_ms);
+    add(out->problem, count == 1 ? "" : " or longer");
 }
 
 /* Whether this node reaches no other. That needs two unreachable nodes, because a single one may simply be down. */
 static bool is_alone(const struct swarm_seen *s) {
-    uint32_t heard = 0;
+    uint32_t reachable = 0;
     for (size_t i = 0; i < s->count; i++) {
-        heard += s->members[i].alive && s->members[i].node != s->status->u.status_reply.self;
+        reachable += s->members[i].alive && s->members[i].node != s->status->u.status_reply.self;
     }
-    return heard == 0 && count_members(s, is_unreachable) > 1;
+    return reachable == 0 && count_members(s, is_unreachable) > 1;
 }
 
 /* ---- causes that the member rows do not show ------------------------------------------------------------------- */
@@ -240,14 +240,14 @@ static bool explain_lost_writes(const struct swarm_seen *s, const char *lead, st
     if (stale.count == 0) {
         return false;
     }
-    add(out->what, "%s", lead);
-    add_list(out->what, stale);
-    add(out->what, stale.count == 1 ? " runs on an old copy of its data directory, or lost writes"
-                                    : " run on old copies of their data directories, or lost writes");
+    add(out->problem, "%s", lead);
+    add_list(out->problem, stale);
+    add(out->problem, stale.count == 1 ? " runs on an old copy of its data directory, or lost writes"
+                                       : " run on old copies of their data directories, or lost writes");
     if (down.count > 0) {
-        add(out->what, ", and ");
-        add_list(out->what, down);
-        add(out->what, down.count == 1 ? " is unreachable" : " are unreachable");
+        add(out->problem, ", and ");
+        add_list(out->problem, down);
+        add(out->problem, down.count == 1 ? " is unreachable" : " are unreachable");
         add(out->remedy, "start ");
         add_list(out->remedy, down);
         add(out->remedy, "; if that is impossible, ");
@@ -275,7 +275,7 @@ static bool explain_no_relay(const struct swarm_seen *s, const char *lead, struc
     if (count_members(s, is_behind_nat) < 2 || count_members(s, can_relay) == 0 || count_members(s, relays_now) > 0) {
         return false;
     }
-    add(out->what, "%sno relay is reachable", lead);
+    add(out->problem, "%sno relay is reachable", lead);
     add(out->remedy, "check this machine's network, and start ");
     add_nodes(out->remedy, s, can_relay);
     add(out->remedy, ", through which the nodes behind NAT connect");
@@ -287,9 +287,9 @@ static bool explain_no_contact(const struct swarm_seen *s, const char *lead, str
     if (!facts_find(s->facts, FACT_NO_CONTACT, 0) || count_members(s, is_unreachable) == 0) {
         return false;
     }
-    add(out->what, "%sthis node has reached no other node since it started", lead);
+    add(out->problem, "%sthis node has reached no other node since it started", lead);
     if (address) {
-        add(out->what, " at its new address %s", address->text);
+        add(out->problem, " at its new address %s", address->text);
     }
     add(out->remedy, "check that ");
     add(out->remedy, add_nodes(out->remedy, s, is_unreachable) == 1 ? " is running; if its address has changed"
@@ -313,11 +313,11 @@ static bool explain_unconfirmed(const struct swarm_seen *s, const char *lead, st
             list_append(&awaited, s->members[i].node);
         }
     }
-    add(out->what, "%s", lead);
-    add_list(out->what, waiting);
-    add(out->what, waiting.count == 1 ? " runs on a moved or restored directory and waits for confirmation by "
-                                      : " run on moved or restored directories and wait for confirmation by ");
-    add_list(out->what, awaited);
+    add(out->problem, "%s", lead);
+    add_list(out->problem, waiting);
+    add(out->problem, waiting.count == 1 ? " runs on a moved or restored directory and waits for confirmation by "
+                                         : " run on moved or restored directories and wait for confirmation by ");
+    add_list(out->problem, awaited);
     add(out->remedy, "start ");
     add_list(out->remedy, awaited);
     add(out->remedy, "; or, if the original directory has not run since it was copied and never will, run 'shoal "
@@ -353,16 +353,17 @@ static bool reason_unreadable(const struct swarm_seen *s, struct verdict_reason 
     if (!files) {
         return false;
     }
-    add(out->what, "%" PRIu64 " %s unreadable, because a rescue lost some of %s data", files->value,
+    add(out->problem, "%" PRIu64 " %s unreadable, because a rescue lost some of %s data", files->value,
         files->value == 1 ? "file is" : "files are", files->value == 1 ? "its" : "their");
     for (uint32_t i = 0; i < s->facts->count; i++) {
         const struct fact *f = &s->facts->items[i];
-        if (f->kind == FACT_UNREADABLE_FILE && strlen(out->what) + strlen(f->text) + LIST_TAIL_MAX < VERDICT_TEXT_MAX) {
-            add(out->what, "%s%s", named++ == 0 ? ": " : ", ", f->text);
+        if (f->kind == FACT_UNREADABLE_FILE &&
+            strlen(out->problem) + strlen(f->text) + LIST_TAIL_MAX < VERDICT_TEXT_MAX) {
+            add(out->problem, "%s%s", named++ == 0 ? ": " : ", ", f->text);
         }
     }
     if (named > 0 && named < files->value) {
-        add(out->what, " and %" PRIu64 " more", files->value - named);
+        add(out->problem, " and %" PRIu64 " more", files->value - named);
     }
     return true;
 }
@@ -378,13 +379,13 @@ static bool is_first_with_text(const struct facts *facts, const struct fact *fac
 
 static bool reason_lost_chunks(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t count = largest_value(s, FACT_LOST_CHUNKS), named = 0;
-    add(out->what, "data is lost: no replica can supply at least %" PRIu64 " %s, so some files are unreadable", count,
-        count == 1 ? "chunk" : "chunks");
+    add(out->problem, "data is lost: no replica can supply at least %" PRIu64 " %s, so some files are unreadable",
+        count, count == 1 ? "chunk" : "chunks");
     for (uint32_t i = 0; count > 0 && i < s->facts->count && named < LOST_NAMES_MAX; i++) {
         const struct fact *f = &s->facts->items[i];
         if (f->kind == FACT_LOST_FILE && is_first_with_text(s->facts, f) &&
-            strlen(out->what) + strlen(f->text) + LIST_TAIL_MAX < VERDICT_TEXT_MAX) {
-            add(out->what, "%s%s", named++ == 0 ? ", such as " : ", ", f->text);
+            strlen(out->problem) + strlen(f->text) + LIST_TAIL_MAX < VERDICT_TEXT_MAX) {
+            add(out->problem, "%s%s", named++ == 0 ? ", such as " : ", ", f->text);
         }
     }
     return count > 0;
@@ -395,8 +396,8 @@ static bool reason_only_relay(const struct swarm_seen *s, struct verdict_reason 
     if (behind_nat < 2 || count_members(s, relays_now) != 1) {
         return false;
     }
-    add_nodes(out->what, s, relays_now);
-    add(out->what, " is the only relay: the %" PRIu32 " nodes behind NAT cannot reach each other without it",
+    add_nodes(out->problem, s, relays_now);
+    add(out->problem, " is the only relay: the %" PRIu32 " nodes behind NAT cannot reach each other without it",
         behind_nat);
     return true;
 }
@@ -410,21 +411,21 @@ static bool reason_leaderless(const struct swarm_seen *s, struct verdict_reason 
         add_arcs(s, (uint32_t)blocked, "has no quorum", "have no quorum", out);
     } else {
         add_arcs(s, s->status->u.status_reply.arcs_leaderless, "has", "have", out);
-        add(out->what, " had no leader for ");
-        add_span(out->what, s->status->u.status_reply.leaderless_ms);
+        add(out->problem, " had no leader for ");
+        add_span(out->problem, s->status->u.status_reply.leaderless_ms);
     }
     if (explain_outage(s, out)) {
         return true;
     }
     if (is_alone(s)) {
-        add(out->what, ", because all %" PRIu32 " other nodes are unreachable", count_members(s, is_unreachable));
+        add(out->problem, ", because all %" PRIu32 " other nodes are unreachable", count_members(s, is_unreachable));
         add(out->remedy,
             "check that they are running and that this machine's network works; they may continue without this node");
     } else if (count_members(s, is_unreachable) > 0) {
         add_unreachable(s, out);
         add(out->remedy, "check that ");
-        uint32_t silent = add_nodes(out->remedy, s, is_unreachable);
-        add(out->remedy, silent == 1 ? " is running and reachable" : " are running and reachable");
+        uint32_t unreachable = add_nodes(out->remedy, s, is_unreachable);
+        add(out->remedy, unreachable == 1 ? " is running and reachable" : " are running and reachable");
         add(out->remedy, "; until then these arcs have no quorum, and their files cannot be read or written");
     } else {
         add(out->remedy, "if this persists, check the logs of the nodes");
@@ -470,13 +471,13 @@ static bool reason_copies(const struct swarm_seen *s, struct verdict_reason *out
     if (count_short(s) == 0 || maintenance_explains(s)) {
         return false;
     }
-    for (uint32_t k = 0, told = 0; k < expected && k < s->status->u.status_reply.copies_count; k++) {
+    for (uint32_t k = 0, reported = 0; k < expected && k < s->status->u.status_reply.copies_count; k++) {
         uint32_t count = s->status->u.status_reply.copies[k];
-        if (count > 0 && told++ == 0) {
+        if (count > 0 && reported++ == 0) {
             add_arcs(s, count, "has", "have", out);
-            add(out->what, " %" PRIu32 " of %" PRIu32 " replicas", k, s->status->u.status_reply.replicas);
+            add(out->problem, " %" PRIu32 " of %" PRIu32 " replicas", k, s->status->u.status_reply.replicas);
         } else if (count > 0) {
-            add(out->what, ", %" PRIu32 " %s %" PRIu32, count, count == 1 ? "has" : "have", k);
+            add(out->problem, ", %" PRIu32 " %s %" PRIu32, count, count == 1 ? "has" : "have", k);
         }
     }
     if (is_unavailable(s) || (nodes_down(s).count == 0 && facts_find(s->facts, FACT_LOST_WRITES, 0))) {
@@ -501,20 +502,20 @@ static bool reason_shards(const struct swarm_seen *s, struct verdict_reason *out
     struct fact few = facts_sum(s->facts, FACT_FEW_SHARDS);
     if (few.other > 0) {
         add_arcs(s, clamp_arcs(s, few.other), "has", "have", out);
-        add(out->what, " too few shards within reach, so some coded files may be unreadable");
+        add(out->problem, " too few shards within reach, so some coded files may be unreadable");
         add(out->remedy,
             "start the nodes that are down, and keep their disks: the missing shards may exist only there");
     } else if (few.value > 0 && !maintenance_explains(s)) {
         add_arcs(s, clamp_arcs(s, few.value), "has", "have", out);
-        add(out->what, " no shard to spare, so one more failure makes coded files unreadable");
+        add(out->problem, " no shard to spare, so one more failure makes coded files unreadable");
         add(out->remedy, "stop no other node until the missing replicas are back");
     }
-    return out->what[0] != '\0';
+    return out->problem[0] != '\0';
 }
 
 static bool reason_decoding(const struct swarm_seen *s, struct verdict_reason *out) {
     uint64_t count = facts_sum(s->facts, FACT_DECODING).value;
-    add(out->what, "%" PRIu64 " coded %s to be decoded, because the number of replicas has changed", count,
+    add(out->problem, "%" PRIu64 " coded %s to be decoded, because the number of replicas has changed", count,
         count == 1 ? "chunk waits" : "chunks wait");
     return count > 0;
 }
@@ -524,7 +525,7 @@ static bool reason_few_nodes(const struct swarm_seen *s, struct verdict_reason *
     if (nodes >= replicas) {
         return false;
     }
-    add(out->what, "the swarm has only %" PRIu32 " %s, but is set to keep %" PRIu32 " replicas", nodes,
+    add(out->problem, "the swarm has only %" PRIu32 " %s, but is set to keep %" PRIu32 " replicas", nodes,
         nodes == 1 ? "node" : "nodes", replicas);
     add(out->remedy, "add %" PRIu32 " more; 'shoal invite' creates a ticket", replicas - nodes);
     return true;
@@ -535,9 +536,9 @@ static bool reason_clocks(const struct swarm_seen *s, struct verdict_reason *out
     if (differ_ms == 0) {
         return false;
     }
-    add(out->what, "the clocks of the nodes differ by ");
-    add_span(out->what, differ_ms);
-    add(out->what, ", and no majority agrees");
+    add(out->problem, "the clocks of the nodes differ by ");
+    add_span(out->problem, differ_ms);
+    add(out->problem, ", and no majority agrees");
     return true;
 }
 
@@ -549,7 +550,7 @@ static bool reason_moving(const struct swarm_seen *s, struct verdict_reason *out
     }
     under -= count_short(s);
     add_arcs(s, under, "is", "are", out);
-    add(out->what, " still moving to %s assigned nodes", under == 1 ? "its" : "their");
+    add(out->problem, " still moving to %s assigned nodes", under == 1 ? "its" : "their");
     return true;
 }
 
@@ -562,12 +563,12 @@ static bool reason_maintenance(const struct swarm_seen *s, struct verdict_reason
     if (least_ms == UINT64_MAX) {
         return false;
     }
-    uint32_t count = add_nodes(out->what, s, in_maintenance);
-    add(out->what, count == 1 ? " is in maintenance, " : " are in maintenance, the first with ");
-    add_span(out->what, least_ms);
-    add(out->what, " left");
+    uint32_t count = add_nodes(out->problem, s, in_maintenance);
+    add(out->problem, count == 1 ? " is in maintenance, " : " are in maintenance, the first with ");
+    add_span(out->problem, least_ms);
+    add(out->problem, " left");
     if (maintenance_explains(s) && facts_sum(s->facts, FACT_FEW_SHARDS).value > 0) {
-        add(out->what, ", and coded files have no shard to spare meanwhile");
+        add(out->problem, ", and coded files have no shard to spare meanwhile");
     }
     return true;
 }
@@ -578,7 +579,7 @@ static bool reason_electing(const struct swarm_seen *s, struct verdict_reason *o
         return false;
     }
     add_arcs(s, leaderless, "is", "are", out);
-    add(out->what, " electing %s leader", leaderless == 1 ? "its" : "their");
+    add(out->problem, " electing %s leader", leaderless == 1 ? "its" : "their");
     return true;
 }
 
@@ -588,7 +589,7 @@ static bool reason_replicas(const struct swarm_seen *s, struct verdict_reason *o
     if (!changing || changing->value > total) {
         return false;
     }
-    add(out->what, "the replica count is changing to %" PRIu32 ": %" PRIu64 " of %" PRIu32 " arcs are done",
+    add(out->problem, "the replica count is changing to %" PRIu32 ": %" PRIu64 " of %" PRIu32 " arcs are done",
         s->status->u.status_reply.replicas, total - changing->value, total);
     return true;
 }
@@ -596,7 +597,7 @@ static bool reason_replicas(const struct swarm_seen *s, struct verdict_reason *o
 static bool reason_spread(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *small = facts_find(s->facts, FACT_HOST_TOO_SMALL, 0);
     if (small) {
-        add(out->what, "replicas are not moved to separate hosts yet, because node %" PRIu64 " has too little space",
+        add(out->problem, "replicas are not moved to separate hosts yet, because node %" PRIu64 " has too little space",
             small->other);
     }
     return small != NULL;
@@ -609,9 +610,9 @@ static bool reason_hosts(const struct swarm_seen *s, struct verdict_reason *out)
     }
     uint32_t replicas = copies_expected(s);
     if (few->value >= replicas) {
-        add(out->what, "all nodes are on one host, so its failure affects every replica");
+        add(out->problem, "all nodes are on one host, so its failure affects every replica");
     } else {
-        add(out->what,
+        add(out->problem,
             "there are fewer hosts than replicas: one host has up to %" PRIu64 " of an arc's %" PRIu32
             " replicas, and its failure %s",
             few->value, replicas,
@@ -626,8 +627,8 @@ static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) 
     if (count_members(s, disk_is_full) == 0) {
         return false;
     }
-    uint32_t count = add_nodes(out->what, s, disk_is_full);
-    add(out->what, count == 1 ? " has a full disk" : " have full disks");
+    uint32_t count = add_nodes(out->problem, s, disk_is_full);
+    add(out->problem, count == 1 ? " has a full disk" : " have full disks");
     for (size_t i = 0; i < s->count; i++) {
         const struct client_member *m = &s->members[i];
         const struct fact *full = disk_is_full(m) ? facts_find(s->facts, FACT_FULL_STORES, m->node) : NULL;
@@ -647,30 +648,30 @@ static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) 
 /* ---- all reasons ------------------------------------------------------------------------------------------------ */
 
 /*
- * Ordered by severity, worst first. A row has either `tell`, which returns whether the reason applies and writes its
- * text, or the member predicate `is`, with the texts that follow the list of one or of many matching nodes.
+ * Ordered by severity, worst first. A row has either `describe`, which returns whether the reason applies and writes
+ * its text, or the member predicate `is`, with the texts that follow the list of one or of many matching nodes.
  */
 static const struct verdict_row {
     const char *name;
     enum swarm_health state;
-    bool (*tell)(const struct swarm_seen *s, struct verdict_reason *out);
+    bool (*describe)(const struct swarm_seen *s, struct verdict_reason *out);
     member_is *is;
     const char *one, *many;
-    const char *remedy; /* NULL if `tell` writes the remedy, or there is none */
+    const char *remedy; /* NULL if `describe` writes the remedy, or there is none */
 } rows[] = {
-    {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .tell = reason_leaderless},
+    {.name = "leaderless", .state = VERDICT_UNAVAILABLE, .describe = reason_leaderless},
     {.name = "unreadable",
      .state = VERDICT_DEGRADED,
-     .tell = reason_unreadable,
+     .describe = reason_unreadable,
      .remedy = "put each file again, or remove it with 'shoal rm'"},
     {.name = "chunks",
      .state = VERDICT_DEGRADED,
-     .tell = reason_lost_chunks,
+     .describe = reason_lost_chunks,
      .remedy = "list the files with 'shoal lost'; then restore each from a backup, put it again, or remove it"},
-    {.name = "stale", .state = VERDICT_DEGRADED, .tell = reason_stale},
-    {.name = "unconfirmed", .state = VERDICT_DEGRADED, .tell = reason_unconfirmed},
-    {.name = "copies", .state = VERDICT_DEGRADED, .tell = reason_copies},
-    {.name = "shards", .state = VERDICT_DEGRADED, .tell = reason_shards},
+    {.name = "stale", .state = VERDICT_DEGRADED, .describe = reason_stale},
+    {.name = "unconfirmed", .state = VERDICT_DEGRADED, .describe = reason_unconfirmed},
+    {.name = "copies", .state = VERDICT_DEGRADED, .describe = reason_copies},
+    {.name = "shards", .state = VERDICT_DEGRADED, .describe = reason_shards},
     {.name = "lost",
      .state = VERDICT_DEGRADED,
      .is = disk_is_lost,
@@ -683,14 +684,14 @@ static const struct verdict_row {
      .one = " has a disk that does not respond",
      .many = " have disks that do not respond",
      .remedy = "check the disk, and restart the node when the disk works"},
-    {.name = "full", .state = VERDICT_DEGRADED, .tell = reason_full},
+    {.name = "full", .state = VERDICT_DEGRADED, .describe = reason_full},
     {.name = "damage",
      .state = VERDICT_DEGRADED,
      .is = has_corruption,
      .one = " has corrupt data that is not repaired yet",
      .many = " have corrupt data that is not repaired yet",
      .remedy = "if this persists, check the node's log"},
-    {.name = "few", .state = VERDICT_DEGRADED, .tell = reason_few_nodes},
+    {.name = "few", .state = VERDICT_DEGRADED, .describe = reason_few_nodes},
     {.name = "clock",
      .state = VERDICT_DEGRADED,
      .is = clock_is_off,
@@ -699,24 +700,27 @@ static const struct verdict_row {
      .remedy = "set the time there: timedatectl set-ntp true"},
     {.name = "clocks",
      .state = VERDICT_DEGRADED,
-     .tell = reason_clocks,
+     .describe = reason_clocks,
      .remedy = "set the time on all nodes: timedatectl set-ntp true"},
-    {.name = "moving", .state = VERDICT_DEGRADED, .tell = reason_moving, .remedy = "wait: rebalancing is automatic"},
+    {.name = "moving",
+     .state = VERDICT_DEGRADED,
+     .describe = reason_moving,
+     .remedy = "wait: rebalancing is automatic"},
     {.name = "replicas",
      .state = VERDICT_OK,
-     .tell = reason_replicas,
+     .describe = reason_replicas,
      .remedy = "wait: files stay readable and writable meanwhile"},
     {.name = "decoding",
      .state = VERDICT_OK,
-     .tell = reason_decoding,
+     .describe = reason_decoding,
      .remedy = "wait, and watch the free space: decoded chunks take their full size on every replica"},
     {.name = "electing",
      .state = VERDICT_OK,
-     .tell = reason_electing,
+     .describe = reason_electing,
      .remedy = "wait: an election takes a few seconds at most"},
     {.name = "maintenance",
      .state = VERDICT_OK,
-     .tell = reason_maintenance,
+     .describe = reason_maintenance,
      .remedy = "end it with 'shoal maintain NODE --end' when the node is back"},
     {.name = "drain",
      .state = VERDICT_OK,
@@ -732,7 +736,7 @@ static const struct verdict_row {
      .remedy = "start it again, or remove it with 'shoal remove'"},
     {.name = "relay",
      .state = VERDICT_OK,
-     .tell = reason_only_relay,
+     .describe = reason_only_relay,
      .remedy = "add a second node that the others can reach"},
     {.name = "mended",
      .state = VERDICT_OK,
@@ -742,11 +746,11 @@ static const struct verdict_row {
      .remedy = "if it happens again, replace the disk"},
     {.name = "spread",
      .state = VERDICT_OK,
-     .tell = reason_spread,
+     .describe = reason_spread,
      .remedy = "add a node, raise a capacity or remove files"},
     {.name = "hosts",
      .state = VERDICT_OK,
-     .tell = reason_hosts,
+     .describe = reason_hosts,
      .remedy = "add nodes on other machines; if these are separate machines with one machine id, start each node with "
                "--host NAME"},
 };
@@ -754,12 +758,12 @@ _Static_assert(sizeof(rows) / sizeof(rows[0]) <= VERDICT_REASONS_MAX, "every rea
 
 static bool row_holds(const struct verdict_row *row, const struct swarm_seen *s, struct verdict_reason *out) {
     *out = (struct verdict_reason){.name = row->name, .state = row->state};
-    if (row->tell ? !row->tell(s, out) : count_members(s, row->is) == 0) {
+    if (row->describe ? !row->describe(s, out) : count_members(s, row->is) == 0) {
         return false;
     }
     if (row->is) {
-        uint32_t count = add_nodes(out->what, s, row->is);
-        add(out->what, "%s", count == 1 ? row->one : row->many);
+        uint32_t count = add_nodes(out->problem, s, row->is);
+        add(out->problem, "%s", count == 1 ? row->one : row->many);
     }
     if (row->remedy) {
         add(out->remedy, "%s", row->remedy);

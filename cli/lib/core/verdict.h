@@ -14,7 +14,7 @@ enum swarm_health { VERDICT_OK, VERDICT_DEGRADED, VERDICT_UNAVAILABLE };
 struct verdict_reason {
     const char *name; /* a stable one-word identifier, for programs */
     enum swarm_health state;
-    char what[VERDICT_TEXT_MAX];
+    char problem[VERDICT_TEXT_MAX];
     char remedy[VERDICT_TEXT_MAX]; /* "" if there is none */
 };
 

@@ -75,7 +75,7 @@ void groups_census(const struct groups *g, uint32_t node, struct buf *space, str
 
 static bool is_whole(const struct groups *g, uint32_t group, uint32_t node) {
     const struct replica *r = node == g->self ? g->replicas[group] : NULL;
-    return (!r || r->lack == RAFT_INTACT) && !missing_chunks_at(g, node, group);
+    return (!r || r->missing == RAFT_INTACT) && !missing_chunks_at(g, node, group);
 }
 
 void groups_count_copies(const struct groups *g, struct groups_node *nodes, uint32_t size, uint32_t *copies,

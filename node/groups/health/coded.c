@@ -57,7 +57,7 @@ static void read_next(struct groups *g, uint32_t after) {
     g->marks_reading = GROUPS_ROOT;
     for (uint32_t group = after + 1; group < g->count; group++) {
         struct replica *r = g->replicas[group];
-        if (r && !r->marks_fresh && r->lack == RAFT_INTACT) {
+        if (r && !r->marks_fresh && r->missing == RAFT_INTACT) {
             r->marks_fresh = true;
             g->marks_reading = group;
             groups_query_local(g, group, &(const struct query){.kind = QUERY_MARKS}, marks_read, g);

@@ -17,23 +17,23 @@
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
-#define LAPSE_GROUPS 16      /* Groups notified in one batch. */
-#define LAPSE_PACE_MS 10     /* Pause between batches. */
-#define LAPSE_SILENT_MS 2500 /* Time for which an unused group waits for a leader whose sessions are still open. */
-#define LAPSE_AGAIN_MS 500   /* Interval at which waiting groups are rechecked. */
-#define LAPSE_LATE_MAX_MS 100
-#define LAPSE_LATE_FACTOR 4 /* The pause also grows by this multiple of the timer's lateness. */
+#define SUSPICION_GROUPS 16      /* Groups notified in one batch. */
+#define SUSPICION_PACE_MS 10     /* Pause between batches. */
+#define SUSPICION_WAIT_MS 2500   /* Time for which an unused group waits for a leader whose sessions are still open. */
+#define SUSPICION_RECHECK_MS 500 /* Interval at which waiting groups are rechecked. */
+#define SUSPICION_LATE_MAX_MS 100
+#define SUSPICION_LATE_FACTOR 4 /* The pause also grows by this multiple of the timer's lateness. */
 
-static void tell_replica(struct replica *r, uint32_t node, bool alive, bool stayed) {
+static void notify_replica(struct replica *r, uint32_t node, bool alive, bool stayed) {
     struct raft_event ev = {.kind = RAFT_EV_NODE, .liveness = {.node = node, .alive = alive, .stayed = stayed}};
     (void)replica_step(r, &ev);
 }
 
 /* Notifies the local leaders that a node is reachable. Followers need no such event. */
-static void tell_leaders(struct groups *g, uint32_t node, bool stayed) {
+static void notify_leaders(struct groups *g, uint32_t node, bool stayed) {
     for (uint32_t i = 0; g->running && i < g->count; i++) {
         if (g->replicas[i] && g->replicas[i]->leading) {
-            tell_replica(g->replicas[i], node, true, stayed);
+            notify_replica(g->replicas[i], node, true, stayed);
         }
     }
 }
@@ -51,13 +51,13 @@ static bool leader_is_suspected(const struct replica *r) {
  * soon. */
 static bool may_return(const struct groups *g, uint32_t node) {
     return peers_only_timed_out(g->params.peers, node) &&
-           clock_now_ms(g->params.clock) < raft_nodes_since_ms(g->nodes, node) + LAPSE_SILENT_MS;
+           clock_now_ms(g->params.clock) < raft_nodes_since_ms(g->nodes, node) + SUSPICION_WAIT_MS;
 }
 
-static void tell_follower(struct replica *r) {
+static void notify_follower(struct replica *r) {
     struct raft_status st;
     raft_status(r->raft, &st);
-    tell_replica(r, st.leader_node, false, false);
+    notify_replica(r, st.leader_node, false, false);
 }
 
 static void notify_suspicions(struct replica *r) {
@@ -65,51 +65,52 @@ static void notify_suspicions(struct replica *r) {
     struct raft_status st;
     raft_status(r->raft, &st);
     if (!r->leading) {
-        bool lapsed = leader_is_suspected(r), waits = lapsed && may_return(g, st.leader_node);
-        g->lapse_again = g->lapse_again || waits;
-        if (lapsed && !waits) {
-            tell_follower(r);
+        bool suspected = leader_is_suspected(r), waits = suspected && may_return(g, st.leader_node);
+        g->suspicion_rescan = g->suspicion_rescan || waits;
+        if (suspected && !waits) {
+            notify_follower(r);
         }
         return;
     }
     for (uint32_t i = 0; i < st.progress_count && r->leading; i++) {
         if (!raft_nodes_alive(g->nodes, st.progress[i].node)) {
-            tell_replica(r, st.progress[i].node, false, peers_only_timed_out(g->params.peers, st.progress[i].node));
+            notify_replica(r, st.progress[i].node, false, peers_only_timed_out(g->params.peers, st.progress[i].node));
         }
     }
 }
 
 void liveness_wanted(struct replica *r) {
     if (leader_is_suspected(r)) {
-        tell_follower(r);
+        notify_follower(r);
     }
 }
 
 static void suspicion_scan_begin(struct groups *g, uint64_t at_ms) {
-    bool under_way = g->lapsing.slot != 0 && g->lapsing.at_ms <= at_ms;
-    g->lapse_left = g->count;
-    g->lapse_again = false;
+    bool under_way = g->suspicion_timer.slot != 0 && g->suspicion_timer.at_ms <= at_ms;
+    g->suspicion_left = g->count;
+    g->suspicion_rescan = false;
     if (g->running && !g->stopped && !under_way) {
-        timer_start(g->params.timers, &g->lapsing, at_ms);
+        timer_start(g->params.timers, &g->suspicion_timer, at_ms);
     }
 }
 
 void liveness_suspicion_fire(struct timer *t) {
-    struct groups *g = CONTAINER(t, struct groups, lapsing);
+    struct groups *g = CONTAINER(t, struct groups, suspicion_timer);
     uint64_t now = clock_now_ms(g->params.clock), late_ms = now - t->at_ms;
-    late_ms = late_ms < LAPSE_LATE_MAX_MS ? late_ms : LAPSE_LATE_MAX_MS;
-    for (uint32_t told = 0; g->running && g->lapse_left > 0 && told < LAPSE_GROUPS; g->lapse_left--) {
-        struct replica *r = g->replicas[g->lapse_group];
-        g->lapse_group = (g->lapse_group + 1) % g->count;
+    late_ms = late_ms < SUSPICION_LATE_MAX_MS ? late_ms : SUSPICION_LATE_MAX_MS;
+    for (uint32_t notified = 0; g->running && g->suspicion_left > 0 && notified < SUSPICION_GROUPS;
+         g->suspicion_left--) {
+        struct replica *r = g->replicas[g->suspicion_group];
+        g->suspicion_group = (g->suspicion_group + 1) % g->count;
         if (r) {
             notify_suspicions(r);
-            told++;
+            notified++;
         }
     }
-    if (g->lapse_left > 0) {
-        timer_start(g->params.timers, &g->lapsing, now + LAPSE_PACE_MS + LAPSE_LATE_FACTOR * late_ms);
-    } else if (g->lapse_again) {
-        suspicion_scan_begin(g, now + LAPSE_AGAIN_MS);
+    if (g->suspicion_left > 0) {
+        timer_start(g->params.timers, &g->suspicion_timer, now + SUSPICION_PACE_MS + SUSPICION_LATE_FACTOR * late_ms);
+    } else if (g->suspicion_rescan) {
+        suspicion_scan_begin(g, now + SUSPICION_RECHECK_MS);
     }
 }
 
@@ -117,29 +118,29 @@ void groups_peer_alive(struct groups *g, uint32_t node) {
     g->health.calm = false;
     int rc = raft_nodes_set(g->nodes, node, true, clock_now_ms(g->params.clock));
     CHECK(rc == 0); /* The table is bounded by MEMBERS_MAX. */
-    tell_leaders(g, node, peers_only_timed_out(g->params.peers, node));
+    notify_leaders(g, node, peers_only_timed_out(g->params.peers, node));
     defer_reconcile_soon(g);
     defer_balance_soon(g);
 }
 
 /* Notifies every group of a broken session. Messages may be lost, and the node may return at once without its
  * leaderships. */
-static void tell_broken(struct groups *g, uint32_t node) {
+static void notify_broken(struct groups *g, uint32_t node) {
     for (uint32_t i = 0; g->running && i < g->count; i++) {
         if (g->replicas[i]) {
-            tell_replica(g->replicas[i], node, false, false);
+            notify_replica(g->replicas[i], node, false, false);
         }
     }
 }
 
-void groups_peer_suspected(struct groups *g, uint32_t node, uint64_t heard_ms) {
+void groups_peer_suspected(struct groups *g, uint32_t node, uint64_t contact_ms) {
     g->health.calm = false;
-    int rc = raft_nodes_set(g->nodes, node, false, heard_ms);
+    int rc = raft_nodes_set(g->nodes, node, false, contact_ms);
     CHECK(rc == 0);
     if (peers_only_timed_out(g->params.peers, node)) {
         suspicion_scan_begin(g, clock_now_ms(g->params.clock));
     } else {
-        tell_broken(g, node);
+        notify_broken(g, node);
     }
     calls_peer_suspected(g, node);
 }
@@ -150,7 +151,7 @@ void groups_peer_opened(struct groups *g, uint32_t node) {
     }
     outgoing_announce_all(g, node);
     if (raft_nodes_alive(g->nodes, node)) {
-        tell_leaders(g, node, false); /* Makes leaders resend messages that were dropped without a session. */
+        notify_leaders(g, node, false); /* Makes leaders resend messages that were dropped without a session. */
     }
     missing_chunks_send(g, node);
     defer_reconcile_soon(g);
@@ -215,7 +216,7 @@ void liveness_watch_end(struct groups *g, enum watch_kind kind) {
     for (size_t i = 0; works_again && !g->stopped && g->members && i < members_count(g->members); i++) {
         uint32_t node = members_at(g->members, i)->node;
         if (raft_nodes_alive(g->nodes, node)) {
-            tell_leaders(g, node, false);
+            notify_leaders(g, node, false);
         }
         missing_chunks_send(g, node);
     }
@@ -223,12 +224,12 @@ void liveness_watch_end(struct groups *g, enum watch_kind kind) {
 
 /* ---- lists of led groups ----------------------------------------------------------------------------------------- */
 
-static void tell_led(struct groups *g, uint32_t node, struct buf *out) {
+static void report_led(struct groups *g, uint32_t node, struct buf *out) {
     struct led_batch batch;
     peer_led_begin(&batch, out, 0);
     for (uint32_t i = 0; i < g->count; i++) {
         const struct replica *r = g->replicas[i];
-        if (!r || !r->leading || r->silent || !raft_config_find_node(raft_config(r->raft), node)) {
+        if (!r || !r->leading || r->passive || !raft_config_find_node(raft_config(r->raft), node)) {
             continue;
         }
         uint64_t term = raft_hard(r->raft).term;
@@ -243,22 +244,22 @@ static void tell_led(struct groups *g, uint32_t node, struct buf *out) {
 }
 
 void liveness_led_list_fire(struct timer *t) {
-    struct groups *g = CONTAINER(t, struct groups, telling);
+    struct groups *g = CONTAINER(t, struct groups, report_timer);
     bool stuck = groups_disk_stuck(g);
     for (size_t i = 0; g->members && !stuck && i < members_count(g->members); i++) {
         uint32_t node = members_at(g->members, i)->node;
         struct buf *out = node == g->self ? NULL : peers_control(g->params.peers, node);
         if (out) {
-            tell_led(g, node, out);
+            report_led(g, node, out);
         }
     }
-    timer_start(g->params.timers, &g->telling, clock_now_ms(g->params.clock) + GROUPS_LED_LIST_MS);
+    timer_start(g->params.timers, &g->report_timer, clock_now_ms(g->params.clock) + GROUPS_LED_LIST_MS);
 }
 
 /* Wakes a follower that trusts `from` as its leader, if the list from that node lacks the group or has an older term. A
  * leader's messages precede the list that includes its group, because both use the same session. */
-static void compare(struct replica *r, uint32_t from, uint64_t term_told) {
-    if (raft_trusted(r->raft) == from && term_told < raft_hard(r->raft).term) {
+static void compare(struct replica *r, uint32_t from, uint64_t reported_term) {
+    if (raft_trusted(r->raft) == from && reported_term < raft_hard(r->raft).term) {
         struct raft_event ev = {.kind = RAFT_EV_NODE, .liveness = {.node = from, .alive = false}};
         (void)replica_step(r, &ev);
     }
@@ -273,9 +274,9 @@ void groups_receive_led(struct groups *g, uint32_t from, const uint8_t *frame, s
     }
     bool more = peer_led_next(&rows, &group, &term) == 0;
     for (uint32_t i = rows.first; i < g->count && i <= rows.last; i++) {
-        uint64_t told = more && group == i ? term : 0;
+        uint64_t notified = more && group == i ? term : 0;
         if (g->replicas[i]) {
-            compare(g->replicas[i], from, told);
+            compare(g->replicas[i], from, notified);
         }
         if (more && group == i) {
             groups_led_elsewhere(g, i, from);

@@ -7,15 +7,15 @@
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
-#define GROUPS_LACKING_MS 1000 /* Interval between checks of the local replicas. */
+#define GROUPS_MISSING_CHECK_MS 1000 /* Interval between checks of the local replicas. */
 #define GROUPS_MISSING_VALID_MS \
     (3 * GROUPS_LED_LIST_MS) /* A peer's list expires unless it is repeated within this time. */
 
 /* A peer's list: one bit for each group in which its replica is missing chunks. It must expire, because a restarted
  * peer that is missing nothing does not retract its earlier list. */
-struct lacking {
+struct missing_report {
     uint32_t node;
-    uint64_t heard_ms;
+    uint64_t contact_ms;
     UT_hash_handle hh;
     uint8_t bits[];
 };
@@ -41,29 +41,30 @@ static bool is_zero(const uint8_t *bits, size_t size) {
     return true;
 }
 
-static bool lacking_here(const struct groups *g, uint32_t group) {
-    return g->params.hooks.lacking(g->params.hooks.ctx, group);
+static bool missing_here(const struct groups *g, uint32_t group) {
+    return g->params.hooks.missing_chunks(g->params.hooks.ctx, group);
 }
 
 bool missing_chunks_at(const struct groups *g, uint32_t node, uint32_t group) {
-    const struct lacking *l;
+    const struct missing_report *l;
     CHECK(group != GROUPS_ROOT && group < g->count);
     if (node == g->self) {
-        return lacking_here(g, group);
+        return missing_here(g, group);
     }
-    HASH_FIND(hh, g->lacking, &node, sizeof(node), l);
-    return l && clock_now_ms(g->params.clock) <= l->heard_ms + GROUPS_MISSING_VALID_MS && bit_of(l->bits, group);
+    HASH_FIND(hh, g->missing_reports, &node, sizeof(node), l);
+    return l && clock_now_ms(g->params.clock) <= l->contact_ms + GROUPS_MISSING_VALID_MS && bit_of(l->bits, group);
 }
 
 bool missing_chunks_any(const struct groups *g) {
-    return g->lacking || lacking_here(g, GROUPS_ROOT);
+    return g->missing_reports || missing_here(g, GROUPS_ROOT);
 }
 
 /* ---- sending ----------------------------------------------------------------------------------------------------- */
 
 static bool concerns(const struct groups *g, uint32_t group, uint32_t node) {
     const struct replica *r = g->replicas[group];
-    return r && g->lacking_told && bit_of(g->lacking_told, group) && raft_config_find_node(raft_config(r->raft), node);
+    return r && g->missing_reported && bit_of(g->missing_reported, group) &&
+           raft_config_find_node(raft_config(r->raft), node);
 }
 
 /* Sends a peer the result of the last check, even if it is empty. */
@@ -73,11 +74,11 @@ void missing_chunks_send(struct groups *g, uint32_t node) {
     if (!out) {
         return;
     }
-    peer_lacks_begin(&batch, out, 0);
+    peer_missing_chunks_begin(&batch, out, 0);
     for (uint32_t i = 1; i < g->count; i++) {
         if (concerns(g, i, node) && !peer_led_add(&batch, i, 1)) {
             peer_led_end(&batch, i - 1);
-            peer_lacks_begin(&batch, out, i);
+            peer_missing_chunks_begin(&batch, out, i);
             bool added = peer_led_add(&batch, i, 1);
             CHECK(added);
         }
@@ -87,50 +88,50 @@ void missing_chunks_send(struct groups *g, uint32_t node) {
 
 /* Checks the local replicas, and returns whether the list must be sent because it has changed. */
 static bool look(struct groups *g) {
-    bool any = lacking_here(g, GROUPS_ROOT);
-    if (!any && !g->lacking_told) {
+    bool any = missing_here(g, GROUPS_ROOT);
+    if (!any && !g->missing_reported) {
         return false;
     }
     uint8_t *bits = calloc(bits_size(g), 1);
     CHECK(bits);
     for (uint32_t i = 1; any && i < g->count; i++) {
-        bit_set(bits, i, g->replicas[i] && lacking_here(g, i));
+        bit_set(bits, i, g->replicas[i] && missing_here(g, i));
     }
-    bool same = g->lacking_told && memcmp(bits, g->lacking_told, bits_size(g)) == 0;
-    free(g->lacking_told);
-    g->lacking_told = bits;
+    bool same = g->missing_reported && memcmp(bits, g->missing_reported, bits_size(g)) == 0;
+    free(g->missing_reported);
+    g->missing_reported = bits;
     if (is_zero(bits, bits_size(g))) {
-        free(g->lacking_told);
-        g->lacking_told = NULL;
+        free(g->missing_reported);
+        g->missing_reported = NULL;
     }
     return !same;
 }
 
 /* A nonempty list is also resent periodically, in case it was lost with a session. */
 void missing_chunks_fire(struct timer *t) {
-    struct groups *g = CONTAINER(t, struct groups, lacking_look);
+    struct groups *g = CONTAINER(t, struct groups, missing_check_timer);
     uint64_t now = clock_now_ms(g->params.clock);
     bool changed = look(g);
-    bool again = g->lacking_told && now - g->lacking_told_ms >= GROUPS_LED_LIST_MS;
+    bool again = g->missing_reported && now - g->missing_reported_ms >= GROUPS_LED_LIST_MS;
     if (changed || again) {
-        g->lacking_told_ms = now;
+        g->missing_reported_ms = now;
         for (size_t i = 0; g->members && i < members_count(g->members); i++) {
             missing_chunks_send(g, members_at(g->members, i)->node);
         }
     }
-    timer_start(g->params.timers, &g->lacking_look, now + GROUPS_LACKING_MS);
+    timer_start(g->params.timers, &g->missing_check_timer, now + GROUPS_MISSING_CHECK_MS);
 }
 
 /* ---- receiving --------------------------------------------------------------------------------------------------- */
 
-static struct lacking *lacking_of(struct groups *g, uint32_t node) {
-    struct lacking *l;
-    HASH_FIND(hh, g->lacking, &node, sizeof(node), l);
+static struct missing_report *missing_report_of(struct groups *g, uint32_t node) {
+    struct missing_report *l;
+    HASH_FIND(hh, g->missing_reports, &node, sizeof(node), l);
     if (!l) {
         l = calloc(1, sizeof(*l) + bits_size(g));
         CHECK(l);
         l->node = node;
-        HASH_ADD(hh, g->lacking, node, sizeof(l->node), l);
+        HASH_ADD(hh, g->missing_reports, node, sizeof(l->node), l);
     }
     return l;
 }
@@ -139,11 +140,11 @@ void groups_receive_missing(struct groups *g, uint32_t from, const uint8_t *fram
     struct led_reader rows;
     uint32_t group = 0;
     uint64_t term = 0;
-    if (!g->running || g->stopped || peer_lacks_open(frame, size, &rows)) {
+    if (!g->running || g->stopped || peer_missing_chunks_open(frame, size, &rows)) {
         return;
     }
-    struct lacking *l = lacking_of(g, from);
-    l->heard_ms = clock_now_ms(g->params.clock);
+    struct missing_report *l = missing_report_of(g, from);
+    l->contact_ms = clock_now_ms(g->params.clock);
     bool more = peer_led_next(&rows, &group, &term) == 0;
     for (uint32_t i = rows.first; i < g->count && i <= rows.last; i++) {
         bit_set(l->bits, i, more && group == i);
@@ -152,16 +153,16 @@ void groups_receive_missing(struct groups *g, uint32_t from, const uint8_t *fram
         }
     }
     if (is_zero(l->bits, bits_size(g))) {
-        HASH_DEL(g->lacking, l);
+        HASH_DEL(g->missing_reports, l);
         free(l);
     }
 }
 
 void missing_chunks_release(struct groups *g) {
-    struct lacking *l, *next;
-    HASH_ITER(hh, g->lacking, l, next) {
-        HASH_DEL(g->lacking, l);
+    struct missing_report *l, *next;
+    HASH_ITER(hh, g->missing_reports, l, next) {
+        HASH_DEL(g->missing_reports, l);
         free(l);
     }
-    free(g->lacking_told);
+    free(g->missing_reported);
 }

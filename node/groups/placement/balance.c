@@ -9,7 +9,7 @@
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
-#define SCARCE_SAY 2 /* Number of peers that must report a full disk; one report is not trusted. */
+#define SCARCE_REPORTS 2 /* Number of peers that must report a full disk; one report is not trusted. */
 
 /* Returns whether the node should avoid leading. */
 static bool avoids_leading(const struct groups *g, uint32_t node) {
@@ -26,7 +26,7 @@ bool groups_free_space_low(const struct groups *g) {
     for (size_t i = 0; g->members && i < members_count(g->members); i++) {
         full += is_full(g, members_at(g->members, i)->node);
     }
-    return disk_space_low(g->params.disk) || full >= SCARCE_SAY;
+    return disk_space_low(g->params.disk) || full >= SCARCE_REPORTS;
 }
 
 /* Returns whether the replica is a voter on another node that is reachable and eligible to lead. */
@@ -52,8 +52,8 @@ static uint64_t stand_in(const struct replica *r, const struct raft_status *st) 
     return 0;
 }
 
-/* Returns whether another replica should lead. *ret_heir is its id, or 0 if it is not ready yet. */
-static bool should_go(const struct replica *r, const struct raft_status *st, uint64_t *ret_heir) {
+/* Returns whether another replica should lead. *ret_successor is its id, or 0 if it is not ready yet. */
+static bool should_go(const struct replica *r, const struct raft_status *st, uint64_t *ret_successor) {
     const struct groups *g = r->groups;
     const struct raft_config *c = raft_config(r->raft);
     const uint32_t *nodes = NULL;
@@ -62,12 +62,12 @@ static bool should_go(const struct replica *r, const struct raft_status *st, uin
     for (unsigned i = 0; i < count && nodes[i] != g->self; i++) {
         const struct raft_replica *row = raft_config_find_node(c, nodes[i]);
         if (able(g, row) && (full || !is_full(g, nodes[i]))) {
-            *ret_heir = ready(g, st, row) ? row->id : 0; /* Wait for this node rather than transfer twice. */
+            *ret_successor = ready(g, st, row) ? row->id : 0; /* Wait for this node rather than transfer twice. */
             return true;
         }
     }
     bool back = avoids_leading(g, g->self);
-    *ret_heir = back ? stand_in(r, st) : 0;
+    *ret_successor = back ? stand_in(r, st) : 0;
     return back;
 }
 
@@ -109,18 +109,18 @@ bool balance_give_up(struct replica *r) {
     const struct raft_config *c = raft_config(r->raft);
     struct raft_event ev = {.kind = RAFT_EV_TRANSFER};
     struct raft_status st;
-    uint32_t voters = 0, roomy = 0;
-    bool heir = false;
+    uint32_t voters = 0, below_limit = 0;
+    bool has_successor = false;
     raft_status(r->raft, &st);
     for (uint32_t i = 0; i < c->count; i++) {
         const struct raft_replica *row = &c->replicas[i];
-        bool room = able(g, row) && !is_full(g, row->node);
+        bool has_space = able(g, row) && !is_full(g, row->node);
         voters += (row->flags & RAFT_VOTER) != 0;
-        roomy += room;
-        heir = heir || (room && replica_caught_up(&st, row->id));
-        ev.transfer = room && ready(g, &st, row) ? row->id : ev.transfer;
+        below_limit += has_space;
+        has_successor = has_successor || (has_space && replica_caught_up(&st, row->id));
+        ev.transfer = has_space && ready(g, &st, row) ? row->id : ev.transfer;
     }
-    if (groups_disk_state(g) != DISK_FULL || 2 * roomy <= voters || !heir) {
+    if (groups_disk_state(g) != DISK_FULL || 2 * below_limit <= voters || !has_successor) {
         return false;
     }
     if (ev.transfer != 0 && !st.handing_over) {
@@ -163,9 +163,9 @@ void balance_fire(struct timer *t) {
             replica_compact(r);
         }
         if (r && r->leading) {
-            bool lacks = r->lack != RAFT_INTACT;
-            enum handover h = lacks ? STAYS : balance(r, going < GROUPS_TRANSFERS_MAX);
-            going += lacks ? rebuild_transfer_leadership(r) : h == GOES;
+            bool is_missing = r->missing != RAFT_INTACT;
+            enum handover h = is_missing ? STAYS : balance(r, going < GROUPS_TRANSFERS_MAX);
+            going += is_missing ? rebuild_transfer_leadership(r) : h == GOES;
             waiting += h == WAITS;
         }
     }

@@ -29,9 +29,9 @@ static void unregister_replica(struct replica *r, bool led) {
     struct groups *g = r->groups;
     const struct groups_hooks *hooks = &g->params.hooks;
     char name[GROUP_NAME_SIZE];
-    if (r->damaged != 0) {
-        damage_mended(g->params.damage, (enum corruption_kind)(r->damaged - 1),
-                      "%s: discarded the corrupt local replica", groups_name(r->group, name));
+    if (r->corrupt != 0) {
+        corruption_repaired(g->params.corruption, (enum corruption_kind)(r->corrupt - 1),
+                            "%s: discarded the corrupt local replica", groups_name(r->group, name));
     }
     r->dead = true;
     g->replicas[r->group] = NULL;
@@ -113,8 +113,8 @@ static void removal_judged(struct replica *r, const struct removal_claim *remova
 }
 
 /* `known` is the last configuration that included the replica; NULL takes it from the log. */
-static void ask_if_removed(struct replica *r, const struct raft_config *known, uint32_t from, uint64_t create,
-                           struct peers_call *call) {
+static void query_removal(struct replica *r, const struct raft_config *known, uint32_t from, uint64_t create,
+                          struct peers_call *call) {
     const struct removal_claim removal = {.from = from, .create = create, .call = call, .judged = removal_judged};
     inquiry_belongs(r, known, &removal);
 }
@@ -131,7 +131,7 @@ void serve_replica_create(struct groups *g, struct peers_call *call, const struc
     } else if (req->replica <= g->tombstones[req->group] || (r && r->id > req->replica && !replica_is_blank(r))) {
         peers_reply(call, ERR_STALE, NULL, 0);
     } else if (r && !replica_is_blank(r)) {
-        ask_if_removed(r, NULL, call->from, req->replica, call);
+        query_removal(r, NULL, call->from, req->replica, call);
     } else {
         if (r) {
             discard(r, NULL);
@@ -159,7 +159,7 @@ void serve_replica_remove(struct groups *g, struct peers_call *call, const struc
     } else if (r->id != req->replica) {
         peers_reply(call, 0, NULL, 0);
     } else {
-        ask_if_removed(r, NULL, call->from, 0, call);
+        query_removal(r, NULL, call->from, 0, call);
     }
 }
 
@@ -168,7 +168,7 @@ void serve_replica_chunks(struct groups *g, struct peers_call *call, const struc
     struct replica *r = req->group < g->count ? g->replicas[req->group] : NULL;
     if (!r || r->id != req->replica) {
         peers_reply(call, ERR_MOVED, NULL, 0);
-    } else if (r->lack != RAFT_INTACT || r->applied < req->index ||
+    } else if (r->missing != RAFT_INTACT || r->applied < req->index ||
                !hooks->complete(hooks->ctx, r->group, req->index)) {
         peers_reply(call, ERR_BUSY, NULL, 0);
     } else {
@@ -180,7 +180,7 @@ void serve_replica_chunks(struct groups *g, struct peers_call *call, const struc
 void membership_applied(struct replica *r, const struct raft_config *before) {
     if (!raft_config_joint(&r->applied_config) && inquiry_proves_removal(&r->applied_config, r->id)) {
         bool was = raft_config_find(before, r->id) != NULL;
-        ask_if_removed(r, was ? before : NULL, 0, 0, NULL);
+        query_removal(r, was ? before : NULL, 0, 0, NULL);
     }
 }
 
@@ -206,14 +206,14 @@ void membership_fire(struct timer *t) {
         if (r) {
             snapshot_receive_tick(r);
         }
-        if (!r || r->asking) {
+        if (!r || r->querying) {
             continue;
         }
         if (makes_progress(r)) {
             r->led_ms = now;
         } else if (now > r->led_ms + GROUPS_ORPHAN_MS) {
             r->led_ms = now;
-            ask_if_removed(r, NULL, 0, 0, NULL);
+            query_removal(r, NULL, 0, 0, NULL);
         }
     }
     timer_start(g->params.timers, &g->orphans, now + GROUPS_ORPHAN_MS / 4);
@@ -221,7 +221,7 @@ void membership_fire(struct timer *t) {
 
 /* Returns the replica's term and committed configuration. Even a passive replica may respond, because a committed
  * configuration stays valid. */
-void serve_replica_ask(struct groups *g, struct peers_call *call, const struct replica_request *req) {
+void serve_replica_query(struct groups *g, struct peers_call *call, const struct replica_request *req) {
     const struct replica *r = req->group < g->count ? g->replicas[req->group] : NULL;
     struct buf body;
     if (req->group >= g->count) {
@@ -232,10 +232,10 @@ void serve_replica_ask(struct groups *g, struct peers_call *call, const struct r
         groups_reply_route(g, call, ERR_MOVED, req->group);
         return;
     }
-    const struct replica_answer answer = {
+    const struct replica_response response = {
         .replica = r->id, .term = raft_hard(r->raft).term, .config = *raft_config_committed(r->raft)};
     buf_init(&body, PEER_BODY_MAX);
-    replica_answer_encode(&answer, &body);
+    replica_response_encode(&response, &body);
     peers_reply(call, body.error, body.bytes, body.error ? 0 : body.size);
     buf_release(&body);
 }
@@ -270,25 +270,25 @@ static void tombstone_lost_replica(struct groups *g, uint32_t group, uint64_t id
 /* Returns the next node to query about a lost replica, or 0: first those of the placement, then those of the route. A
  * tombstone is permanent, so it needs a second node's confirmation if one exists. If none of these nodes has a replica,
  * the group has two voters, and this node was the second. */
-static uint32_t next_witness(struct ask *a) {
+static uint32_t next_confirmer(struct replica_query *a) {
     const struct route *route = routes_get(a->groups->routes, a->group);
     const uint32_t *placed = NULL;
     unsigned count = groups_placed(a->groups, a->group, &placed);
-    uint32_t at = a->witness++;
+    uint32_t at = a->next_to_confirm++;
     return at < count ? placed[at] : at < count + route->count ? route->nodes[at - count] : 0;
 }
 
-static void ask_missed(struct ask *a, uint32_t node);
+static void note_no_response(struct replica_query *a, uint32_t node);
 
 /* Queries the next reachable node. Returns false if none is left. */
-static bool ask_another(struct ask *a) {
+static bool query_another(struct replica_query *a) {
     uint32_t node;
-    while ((node = next_witness(a)) != 0) {
+    while ((node = next_confirmer(a)) != 0) {
         if (node == a->groups->self || node == a->first) {
             continue;
         }
         if (peers_alive(a->groups->params.peers, node)) {
-            ask_missed(a, node);
+            note_no_response(a, node);
             return true;
         }
         a->contested = true; /* The unreachable node might disagree. */
@@ -296,8 +296,8 @@ static bool ask_another(struct ask *a) {
     return false;
 }
 
-static void missed_answer(void *ctx, int status, const uint8_t *body, size_t size) {
-    struct ask *a = ctx;
+static void missed_response(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct replica_query *a = ctx;
     struct groups *g = a->groups;
     (void)body;
     (void)size;
@@ -305,7 +305,7 @@ static void missed_answer(void *ctx, int status, const uint8_t *body, size_t siz
     a->contested = a->contested || (second && status != ERR_MOVED);
     a->first = second || status != ERR_STALE ? a->first : a->node;
     if (!sure && a->first != 0) {
-        if (ask_another(a)) {
+        if (query_another(a)) {
             return;
         }
         sure = !a->contested && (!g->replicas[a->group] || groups_other_members(g) < 2);
@@ -313,7 +313,7 @@ static void missed_answer(void *ctx, int status, const uint8_t *body, size_t siz
     if (sure) {
         tombstone_lost_replica(g, a->group, a->target);
     }
-    ask_free(a);
+    replica_query_free(a);
 }
 
 /* Handles a message to a replica that is not here. If its id is tombstoned, the sender must learn that, or it would
@@ -323,25 +323,25 @@ void membership_missed(struct groups *g, uint32_t from, uint32_t group, uint64_t
     uint64_t now = clock_now_ms(g->params.clock), since = now - g->missed_ms[group];
     uint64_t tombstone = tombstone_for(g, group, id);
     bool first = g->missed_ms[group] == 0 || since > GROUPS_FORGOTTEN_MS;
-    if (g->silenced || from == g->self || (!first && since < GROUPS_RETRY_MS)) {
+    if (g->all_passive || from == g->self || (!first && since < GROUPS_RETRY_MS)) {
         return;
     }
     g->missed_ms[group] = now;
     if (first && tombstone < id) {
         return;
     }
-    struct ask *a = ask_new(g, group, id, OP_REPLICA_DEAD);
+    struct replica_query *a = replica_query_new(g, group, id, OP_REPLICA_DEAD);
     if (a) {
-        ask_missed(a, from);
+        note_no_response(a, from);
     }
 }
 
-static void ask_missed(struct ask *a, uint32_t node) {
+static void note_no_response(struct replica_query *a, uint32_t node) {
     struct groups *g = a->groups;
     uint64_t tombstone = tombstone_for(g, a->group, a->target);
     struct replica_request req = {.group = a->group, .replica = a->target, .index = tombstone};
     a->node = node;
-    ask_send(g, node, OP_REPLICA_DEAD, &req, GROUPS_ATTEMPT_MS, missed_answer, a);
+    replica_query_send(g, node, OP_REPLICA_DEAD, &req, GROUPS_ATTEMPT_MS, missed_response, a);
 }
 
 /* Handles the request that membership_missed sends; req->index is the sender's tombstone. Returns ERR_STALE if the
@@ -354,7 +354,7 @@ void serve_replica_dead(struct groups *g, struct peers_call *call, const struct 
     if (row && row->node == call->from && row->id != r->id) {
         bool votes = (row->flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0 && c == raft_config_committed(r->raft);
         if (req->index >= req->replica) {
-            struct raft_event ev = {.kind = RAFT_EV_TOMBSTONED, .buried = req->replica};
+            struct raft_event ev = {.kind = RAFT_EV_TOMBSTONED, .tombstoned = req->replica};
             (void)replica_step(r, &ev);
             r->move.dead = req->replica;
             defer_reconcile(r);
@@ -460,5 +460,5 @@ void membership_notify_removed(struct replica *r, uint32_t node, uint64_t id) {
     }
     struct replica_request req = {.group = r->group, .replica = id, .index = c->index};
     r->removal_notice_ms = now;
-    ask_send(g, node, OP_REPLICA_REMOVE, &req, GROUPS_ATTEMPT_MS, ignore_response, NULL);
+    replica_query_send(g, node, OP_REPLICA_REMOVE, &req, GROUPS_ATTEMPT_MS, ignore_response, NULL);
 }

@@ -37,17 +37,17 @@ static bool goal_has(const struct goal *goal, uint32_t node) {
 }
 
 /* Returns whether a node of the placement has no replica. *ret_node is the first such node that is reachable, or 0. */
-static bool goal_lacking(const struct replica *r, const struct raft_config *c, const struct goal *goal,
+static bool goal_missing(const struct replica *r, const struct raft_config *c, const struct goal *goal,
                          uint32_t *ret_node) {
-    bool lacking = false;
+    bool missing = false;
     *ret_node = 0;
     for (unsigned i = 0; i < goal->count && *ret_node == 0; i++) {
         if (!raft_config_find_node(c, goal->nodes[i])) {
-            lacking = true;
+            missing = true;
             *ret_node = peers_alive(r->groups->params.peers, goal->nodes[i]) ? goal->nodes[i] : 0;
         }
     }
-    return lacking;
+    return missing;
 }
 
 /* Whether a draining node's replica can only go to a substitute, because no reachable node of the goal lacks one. */
@@ -80,7 +80,7 @@ static bool in_the_way(const struct replica *r, const struct raft_config *c, con
                        const struct goal *goal) {
     uint32_t other;
     return !peers_alive(r->groups->params.peers, learner->node) &&
-           ((goal_lacking(r, c, goal, &other) && other != 0) || substitute(r, c, goal) != 0);
+           ((goal_missing(r, c, goal, &other) && other != 0) || substitute(r, c, goal) != 0);
 }
 
 static void forget_removed(struct replica *r, uint64_t id) {
@@ -113,13 +113,13 @@ static bool is_whole(void *ctx, uint64_t id) {
     return row && (r->move.whole & 1u << (row - c->replicas));
 }
 
-static void asked(void *ctx, int status, const uint8_t *body, size_t size) {
-    struct ask *a = ctx;
+static void on_response(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct replica_query *a = ctx;
     struct replica *r = a->groups->replicas[a->group];
     (void)body;
     (void)size;
-    if (r && r->id == a->asker && r->leading) {
-        r->move.asking = false;
+    if (r && r->id == a->sender_replica && r->leading) {
+        r->move.querying = false;
         if (a->op == OP_REPLICA_CREATE && status == 0) {
             r->move.created = a->target;
         } else if (a->op == OP_REPLICA_CREATE && status == ERR_STALE) {
@@ -136,31 +136,32 @@ static void asked(void *ctx, int status, const uint8_t *body, size_t size) {
             forget_removed(r, a->target);
         }
         if (status == 0) {
-            r->move.asked_ms = 0;
+            r->move.requested_ms = 0;
             defer_reconcile(r);
         }
     }
-    ask_free(a);
+    replica_query_free(a);
 }
 
 /* Sends a request about a replica. Each group has at most one outstanding, and repeats are paced. */
-static void ask(struct replica *r, uint32_t node, enum peer_op op, uint64_t target, uint64_t index) {
+static void send_request(struct replica *r, uint32_t node, enum peer_op op, uint64_t target, uint64_t index) {
     struct groups *g = r->groups;
     uint64_t now = clock_now_ms(g->params.clock);
     /* Poll for chunks more often, because the move completes soon. */
     uint64_t pace = op == OP_REPLICA_CHUNKS ? GROUPS_MOVING_MS : GROUPS_RECONCILE_MS;
-    if (r->move.asking || (r->move.asked_ms && now < r->move.asked_ms + pace) || !peers_alive(g->params.peers, node)) {
+    if (r->move.querying || (r->move.requested_ms && now < r->move.requested_ms + pace) ||
+        !peers_alive(g->params.peers, node)) {
         return;
     }
-    struct ask *a = ask_new(g, r->group, target, op);
+    struct replica_query *a = replica_query_new(g, r->group, target, op);
     if (!a) {
         return;
     }
     a->index = index;
     struct replica_request req = {.group = r->group, .replica = target, .index = index};
-    r->move.asking = true;
-    r->move.asked_ms = now;
-    ask_send(g, node, op, &req, GROUPS_ATTEMPT_MS, asked, a);
+    r->move.querying = true;
+    r->move.requested_ms = now;
+    replica_query_send(g, node, op, &req, GROUPS_ATTEMPT_MS, on_response, a);
 }
 
 static bool propose(struct replica *r, const struct raft_config *c) {
@@ -268,7 +269,7 @@ static const struct raft_progress *progress_of(const struct raft_status *st, uin
 }
 
 static bool is_near(const struct raft_status *st, const struct raft_progress *p) {
-    return p && !p->snapshot && p->lack == RAFT_INTACT && p->match + GROUPS_SLACK >= st->commit && p->match > 0;
+    return p && !p->snapshot && p->missing == RAFT_INTACT && p->match + GROUPS_SLACK >= st->commit && p->match > 0;
 }
 
 bool replica_caught_up(const struct raft_status *st, uint64_t id) {
@@ -281,13 +282,13 @@ static void with_learner(struct replica *r, const struct raft_status *st, const 
     const struct raft_progress *p = progress_of(st, learner->id);
     /* The learner's node may have lost the replica with its disk. If it was recreated empty, the leader's match index
      * for it is too high, so it must be replaced. */
-    bool silent = !p || !p->active;
-    bool forgot = p && p->match > 0 && p->lack == RAFT_EMPTY;
-    if (!is_wanted(r, c, goal, learner->node) || r->move.refused == learner->id || forgot ||
+    bool inactive = !p || !p->active;
+    bool lost_state = p && p->match > 0 && p->missing == RAFT_EMPTY;
+    if (!is_wanted(r, c, goal, learner->node) || r->move.refused == learner->id || lost_state ||
         in_the_way(r, c, learner, goal)) {
         (void)drop_learner(r, c, learner); /* A tombstone is permanent, so a new learner gets another id. */
-    } else if (r->move.created != learner->id || silent) {
-        ask(r, learner->node, OP_REPLICA_CREATE, learner->id, c->index);
+    } else if (r->move.created != learner->id || inactive) {
+        send_request(r, learner->node, OP_REPLICA_CREATE, learner->id, c->index);
     } else if (replica_caught_up(st, learner->id)) {
         if (r->move.deciding != learner->id) {
             r->move.deciding = learner->id;
@@ -295,7 +296,7 @@ static void with_learner(struct replica *r, const struct raft_status *st, const 
             r->move.complete = false;
         }
         if (!r->move.complete) {
-            ask(r, learner->node, OP_REPLICA_CHUNKS, learner->id, r->move.decided_at);
+            send_request(r, learner->node, OP_REPLICA_CHUNKS, learner->id, r->move.decided_at);
             return;
         }
         const struct raft_replica *leaving =
@@ -316,7 +317,7 @@ static void with_joint(struct replica *r, const struct raft_config *c) {
         return;
     }
     const uint64_t index = r->move.whole_at;
-    if (r->lack == RAFT_INTACT && r->applied >= index && hooks->complete(hooks->ctx, r->group, index)) {
+    if (r->missing == RAFT_INTACT && r->applied >= index && hooks->complete(hooks->ctx, r->group, index)) {
         joint_whole(r, r->id);
     }
     raft_config_leave(c, &final);
@@ -325,10 +326,10 @@ static void with_joint(struct replica *r, const struct raft_config *c) {
         (void)replica_step(r, &ev);
         return;
     }
-    for (uint32_t i = 0; i < c->count && !r->move.asking; i++) {
-        const struct raft_replica *row = &c->replicas[r->move.asked_row++ % c->count];
+    for (uint32_t i = 0; i < c->count && !r->move.querying; i++) {
+        const struct raft_replica *row = &c->replicas[r->move.requested_row++ % c->count];
         if (row->id != r->id && (row->flags & RAFT_VOTER) && !is_whole(r, row->id)) {
-            ask(r, row->node, OP_REPLICA_CHUNKS, row->id, index);
+            send_request(r, row->node, OP_REPLICA_CHUNKS, row->id, index);
             return;
         }
     }
@@ -347,7 +348,7 @@ static void send_removals(struct replica *r, const struct raft_config *c) {
         if (groups_is_gone(r->groups, left.node)) { /* A node that is gone will never respond. */
             forget_removed(r, left.id);
         } else if (!raft_config_find(c, left.id)) {
-            ask(r, left.node, OP_REPLICA_REMOVE, left.id, c->index);
+            send_request(r, left.node, OP_REPLICA_REMOVE, left.id, c->index);
         }
     }
 }
@@ -388,7 +389,7 @@ static enum replica_progress step(struct replica *r, bool may_start) {
         with_learner(r, &st, c, learner, &goal);
         return alive ? MOVING : WAITING;
     }
-    if (goal_lacking(r, c, &goal, &missing)) {
+    if (goal_missing(r, c, &goal, &missing)) {
         missing = missing ? missing : substitute(r, c, &goal);
         return !missing ? WAITING : !may_start ? READY : add_learner(r, c, missing) ? MOVING : WAITING;
     }
@@ -405,21 +406,21 @@ static enum replica_progress step(struct replica *r, bool may_start) {
 /* Counts the reachable voters, which is how many failures would leave no replica reachable. */
 static uint8_t voters_reachable(const struct replica *r) {
     const struct raft_config *c = raft_config(r->raft);
-    uint8_t heard = 0;
+    uint8_t reachable = 0;
     for (uint32_t i = 0; i < c->count; i++) {
         bool votes = (c->replicas[i].flags & RAFT_VOTER) != 0;
-        heard += votes && peers_alive(r->groups->params.peers, c->replicas[i].node);
+        reachable += votes && peers_alive(r->groups->params.peers, c->replicas[i].node);
     }
-    return heard > 0 ? heard : 1;
+    return reachable > 0 ? reachable : 1;
 }
 
 bool reconcile_is_thin(const struct replica *r) {
     return voter_count(raft_config(r->raft)) < THIN_VOTERS;
 }
 
-/* Starts moves of the ready groups that have `heard` reachable voters, as far as moves_max and the repair budget allow.
- * Thin groups are exempt from the budget. Returns the number of groups stepped. */
-static uint32_t start_moves(struct groups *g, uint32_t heard, uint32_t *moving) {
+/* Starts moves of the ready groups that have `reachable` reachable voters, as far as moves_max and the repair budget
+ * allow. Thin groups are exempt from the budget. Returns the number of groups stepped. */
+static uint32_t start_moves(struct groups *g, uint32_t reachable, uint32_t *moving) {
     uint64_t now = clock_now_ms(g->params.clock);
     uint32_t looked = 0;
     struct replica *r;
@@ -427,8 +428,8 @@ static uint32_t start_moves(struct groups *g, uint32_t heard, uint32_t *moving) 
         if (*moving >= g->params.tuning.moves_max) {
             break;
         }
-        if (r->move.heard == heard && (reconcile_is_thin(r) || pace_wait_ms(&g->pace, now, PACE_MOVES) == 0)) {
-            r->move.heard = 0;
+        if (r->move.reachable == reachable && (reconcile_is_thin(r) || pace_wait_ms(&g->pace, now, PACE_MOVES) == 0)) {
+            r->move.reachable = 0;
             looked++;
             if (step(r, true) == MOVING) {
                 (*moving)++;
@@ -447,21 +448,21 @@ void reconcile_fire(struct timer *t) {
     struct replica *r, *next;
     for (r = TAILQ_FIRST(&g->needs_reconcile); r; r = next) {
         next = TAILQ_NEXT(r, reconcile_link);
-        if (r->leading && r->move.heard > 0 && !again) {
+        if (r->leading && r->move.reachable > 0 && !again) {
             ready++;
             continue;
         }
         enum replica_progress p = r->leading ? step(r, false) : SETTLED;
         moving += p == MOVING;
         ready += p == READY;
-        r->move.heard = p == READY ? voters_reachable(r) : 0;
+        r->move.reachable = p == READY ? voters_reachable(r) : 0;
         if (p == SETTLED) {
             defer_reconcile_cancel(r);
         }
     }
     g->reconciled_ms = again ? now : g->reconciled_ms;
-    for (uint32_t heard = 1; heard <= RAFT_REPLICAS_MAX && ready > 0; heard++) {
-        ready -= start_moves(g, heard, &moving);
+    for (uint32_t reachable = 1; reachable <= RAFT_REPLICAS_MAX && ready > 0; reachable++) {
+        ready -= start_moves(g, reachable, &moving);
     }
     if (!TAILQ_EMPTY(&g->needs_reconcile)) {
         timer_start(g->params.timers, &g->reconcile, now + (moving || ready ? GROUPS_MOVING_MS : GROUPS_RECONCILE_MS));
@@ -496,9 +497,9 @@ bool reconcile_goes_on(const struct replica *r, uint32_t without) {
 }
 
 /* A new leader knows nothing of a follower's log before its first response. */
-static bool is_unasked(const struct replica *r, const struct raft_status *st, const struct raft_replica *row) {
+static bool is_unqueried(const struct replica *r, const struct raft_status *st, const struct raft_replica *row) {
     const struct raft_progress *p = progress_of(st, row->id);
-    return p && p->match == 0 && !p->snapshot && p->lack == RAFT_INTACT &&
+    return p && p->match == 0 && !p->snapshot && p->missing == RAFT_INTACT &&
            peers_alive(r->groups->params.peers, row->node);
 }
 
@@ -507,13 +508,13 @@ static bool is_healthy(const struct replica *r, bool taking_over) {
     const struct raft_config *c = raft_config(r->raft);
     struct goal goal = goal_of(r);
     raft_status(r->raft, &st);
-    if (st.role != RAFT_LEADER || r->lack != RAFT_INTACT || (!st.own_term_committed && !taking_over) ||
+    if (st.role != RAFT_LEADER || r->missing != RAFT_INTACT || (!st.own_term_committed && !taking_over) ||
         c->index > st.commit || c->count != goal.count || raft_config_joint(c)) {
         return false;
     }
     for (uint32_t i = 0; i < c->count; i++) {
         const struct raft_replica *row = &c->replicas[i];
-        bool current = row->id == r->id || keeps_up(r, &st, row) || (taking_over && is_unasked(r, &st, row));
+        bool current = row->id == r->id || keeps_up(r, &st, row) || (taking_over && is_unqueried(r, &st, row));
         if (!(row->flags & RAFT_VOTER) || !goal_has(&goal, row->node) || groups_is_unfit(r->groups, row->node) ||
             missing_chunks_at(r->groups, row->node, r->group) || !current) {
             return false;

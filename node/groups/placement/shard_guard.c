@@ -43,7 +43,7 @@ static void marks_read_done(struct disk_op *op, int status) {
     if (r && r->id == read->replica && r->leading) {
         r->move.marks_reading = false;
         if (raft_config(r->raft)->index == read->config_index) {
-            note_marks(r, status == 0 && r->lack == RAFT_INTACT ? mark_counts_k_max(&read->counts) : SHARD_K_MAX);
+            note_marks(r, status == 0 && r->missing == RAFT_INTACT ? mark_counts_k_max(&read->counts) : SHARD_K_MAX);
         }
         defer_reconcile(r);
     }
@@ -71,7 +71,7 @@ bool shard_guard_ready(struct replica *r) {
     const uint8_t second = (uint8_t)(clock_now_ms(g->params.clock) / 1000);
     if (r->group == GROUPS_ROOT) {
         note_marks(r, 0);
-    } else if (r->lack != RAFT_INTACT) {
+    } else if (r->missing != RAFT_INTACT) {
         note_marks(r, SHARD_K_MAX); /* The corrupt state cannot be read, so assume the worst. */
     } else if (r->applied >= config_index && !m->marks_reading &&
                (m->marks_for != config_index || m->marks_second != second)) {

@@ -80,7 +80,7 @@ static void comparison_over(struct comparison *c, int status) {
     bool ours = r && r->generation == c->generation;
     keep(g, c->group, c->replica, c->index, ours ? status : ERR_STALE, &c->sum);
     if (ours && state_is_corruption(status)) {
-        (void)rebuild_begin(r, RAFT_CORRUPT, DAMAGE_STATE, "while computing its digest");
+        (void)rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_STATE, "while computing its digest");
     } else if (ours && status == 0) {
         rebuild_note_intact(r);
     }
@@ -182,7 +182,7 @@ void serve_replica_digest(struct groups *g, struct peers_call *call, const struc
     const struct compared *c = find(g, req->group, req->replica, req->index);
     if (!r || r->id != req->replica) {
         peers_reply(call, ERR_MOVED, NULL, 0);
-    } else if (r->lack != RAFT_INTACT) {
+    } else if (r->missing != RAFT_INTACT) {
         peers_reply(call, ERR_DAMAGED, NULL, 0);
     } else if (!c) {
         peers_reply(call, under_way(r, req->index) ? ERR_BUSY : ERR_STALE, NULL, 0);
@@ -207,7 +207,7 @@ void serve_replica_differs(struct groups *g, struct peers_call *call, const stru
         peers_reply(call, ERR_REFUSED, NULL, 0);
         return;
     }
-    (void)rebuild_begin(r, RAFT_CORRUPT, DAMAGE_REPLICA, "while comparing replicas");
+    (void)rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_REPLICA, "while comparing replicas");
     peers_reply(call, 0, NULL, 0);
 }
 
@@ -222,32 +222,32 @@ static struct poll_row *row_of(struct poll *p, uint64_t id) {
     return NULL;
 }
 
-static void asked(void *ctx, int status, const uint8_t *body, size_t size) {
-    struct ask *a = ctx;
+static void on_response(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct replica_query *a = ctx;
     struct poll *p = &a->groups->poll;
     struct poll_row *row = p->index == a->index && p->group == a->group ? row_of(p, a->target) : NULL;
-    if (row && row->state == POLL_ASKED) {
-        bool told = status == 0 && size == sizeof(row->digest.bytes);
-        row->state = told ? POLL_RESPONDED : status == ERR_BUSY ? POLL_WAITING : POLL_FAILED;
-        if (told) {
+    if (row && row->state == POLL_SENT) {
+        bool valid = status == 0 && size == sizeof(row->digest.bytes);
+        row->state = valid ? POLL_RESPONDED : status == ERR_BUSY ? POLL_WAITING : POLL_FAILED;
+        if (valid) {
             memcpy(row->digest.bytes, body, size);
         }
     }
-    ask_free(a);
+    replica_query_free(a);
 }
 
 static void request(struct replica *r, const struct poll_row *row, enum peer_op op, uint64_t index, peers_reply_cb *cb,
                     void *ctx) {
     struct replica_request req = {.group = r->group, .replica = row->id, .index = index};
-    ask_send(r->groups, row->node, op, &req, GROUPS_ATTEMPT_MS, cb, ctx);
+    replica_query_send(r->groups, row->node, op, &req, GROUPS_ATTEMPT_MS, cb, ctx);
 }
 
-static void ask_digest(struct replica *r, struct poll_row *row, uint64_t index) {
-    struct ask *a = ask_new(r->groups, r->group, row->id, OP_REPLICA_DIGEST);
+static void request_digest(struct replica *r, struct poll_row *row, uint64_t index) {
+    struct replica_query *a = replica_query_new(r->groups, r->group, row->id, OP_REPLICA_DIGEST);
     if (a) {
         a->index = index;
-        row->state = POLL_ASKED;
-        request(r, row, OP_REPLICA_DIGEST, index, asked, a);
+        row->state = POLL_SENT;
+        request(r, row, OP_REPLICA_DIGEST, index, on_response, a);
     }
 }
 
@@ -262,21 +262,21 @@ static uint32_t count_alike(const struct poll *p, const struct digest *d) {
 /* Returns the digest to treat as correct, or NULL if that cannot be decided. *ret_sure is set if a majority has it. */
 static const struct digest *decide(const struct replica *r, const struct poll *p, bool *ret_sure) {
     const struct digest *own = NULL;
-    uint32_t spoke = 0;
+    uint32_t responded = 0;
     *ret_sure = true;
     for (uint32_t i = 0; i < p->count; i++) {
         const struct poll_row *row = &p->rows[i];
         if (row->state != POLL_RESPONDED) {
             continue;
         }
-        spoke++;
+        responded++;
         own = row->id == r->id ? &row->digest : own;
         if (count_alike(p, &row->digest) > p->count / 2) {
             return &row->digest;
         }
     }
     *ret_sure = false;
-    return spoke == p->count ? own : NULL;
+    return responded == p->count ? own : NULL;
 }
 
 static void judge(struct replica *r, struct poll *p) {
@@ -290,7 +290,7 @@ static void judge(struct replica *r, struct poll *p) {
         if (row->state != POLL_RESPONDED || digest_equal(&row->digest, right)) {
             continue;
         }
-        log_event(g->params.log, LOG_DAMAGE, LOG_FIELDS({"node", row->node}, {"index", p->index}),
+        log_event(g->params.log, LOG_CORRUPTION, LOG_FIELDS({"node", row->node}, {"index", p->index}),
                   sure ? "%s: the state on node %" PRIu32 " differs from the majority's at index %" PRIu64
                          "; rebuilding that replica"
                        : "%s: the state on node %" PRIu32 " differs from the leader's at index %" PRIu64
@@ -304,7 +304,7 @@ static void judge(struct replica *r, struct poll *p) {
     }
     p->index = 0;
     if (own_differs) {
-        (void)rebuild_begin(r, RAFT_CORRUPT, DAMAGE_REPLICA, "while comparing replicas");
+        (void)rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_REPLICA, "while comparing replicas");
     }
 }
 
@@ -312,7 +312,7 @@ static void judge(struct replica *r, struct poll *p) {
 static bool poll_step(struct groups *g) {
     struct poll *p = &g->poll;
     struct replica *r = g->replicas[p->group];
-    if (!r || r->id != p->replica || !r->leading || r->led_term != p->term || r->lack != RAFT_INTACT) {
+    if (!r || r->id != p->replica || !r->leading || r->led_term != p->term || r->missing != RAFT_INTACT) {
         p->index = 0;
         return false;
     }
@@ -324,9 +324,9 @@ static bool poll_step(struct groups *g) {
             row->state = own->status ? POLL_FAILED : POLL_RESPONDED;
             row->digest = own->digest;
         } else if (row->state == POLL_WAITING && row->id != r->id && r->applied >= p->index) {
-            ask_digest(r, row, p->index);
+            request_digest(r, row, p->index);
         }
-        open = open || row->state == POLL_WAITING || row->state == POLL_ASKED;
+        open = open || row->state == POLL_WAITING || row->state == POLL_SENT;
     }
     if (open && !late) {
         return true;
@@ -352,7 +352,7 @@ static void poll_begin(struct replica *r, uint64_t index, uint64_t term) {
 
 static bool fit(const struct replica *r) {
     struct raft_status st;
-    if (!r || !r->leading || r->lack != RAFT_INTACT || r->installing || replica_backpressured(r) ||
+    if (!r || !r->leading || r->missing != RAFT_INTACT || r->installing || replica_backpressured(r) ||
         !disk_has_space(r->groups->params.disk, DISK_LOG, 0)) {
         return false;
     }

@@ -21,8 +21,8 @@
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
-#define INQUIRY_MS 2500     /* Deadline; shorter than the requester's timeout. */
-#define INQUIRY_ASK_MS 1000 /* Timeout of one request. */
+#define INQUIRY_MS 2500         /* Deadline; shorter than the requester's timeout. */
+#define INQUIRY_REQUEST_MS 1000 /* Timeout of one request. */
 /* The first pause is short, because followers learn of a commit within a heartbeat. The pauses then double, because a
  * thousand replicas may be running inquiries at once. */
 #define INQUIRY_AGAIN_MS 100
@@ -37,7 +37,7 @@ struct inquiry;
 struct inquired {
     struct inquiry *inquiry;
     uint32_t node;
-    bool asking, answered;
+    bool querying, responded;
     bool gone;    /* Its configuration shows that the local replica was removed. */
     bool holds;   /* Its configuration includes the local replica. */
     bool votes;   /* The node is a voter in its own configuration. */
@@ -55,7 +55,7 @@ struct inquiry {
     enum inquiry_about about;
     struct raft_config known;     /* The newest configuration that includes the replica; count is 0 if none. */
     uint32_t from;                /* Node that sent the report, or 0. */
-    uint64_t stranger;            /* For INQUIRY_UNKNOWN_REPLICA: the replica id that `from` claims. */
+    uint64_t unknown_replica;     /* For INQUIRY_UNKNOWN_REPLICA: the replica id that `from` claims. */
     struct removal_claim removal; /* For INQUIRY_BELONGS. */
     uint64_t deadline_ms;
     uint64_t pause_ms; /* Pause before the nodes that have not confirmed are queried again. */
@@ -100,8 +100,8 @@ static void add_placed(struct inquiry *q) {
 /* Falls back to all members if no node is known to serve the group. */
 static void add_members(struct inquiry *q) {
     const struct members *m = q->replica->groups->members;
-    bool nobody = q->count == 0;
-    for (size_t i = 0; nobody && m && i < members_count(m); i++) {
+    bool no_voters = q->count == 0;
+    for (size_t i = 0; no_voters && m && i < members_count(m); i++) {
         add_node(q, members_at(m, i)->node);
     }
 }
@@ -128,15 +128,15 @@ static uint32_t other_voters(const struct inquiry *q) {
 /* Returns whether a majority of the replica's last configuration confirms the removal, or all its other voters if those
  * are fewer. The replica itself does not count, because a removed replica does not learn of its removal. */
 static bool confirmed_by_last_config(const struct inquiry *q) {
-    uint32_t others = other_voters(q), all = 0, say = 0;
+    uint32_t others = other_voters(q), all = 0, confirmed = 0;
     for (uint32_t i = 0; i < q->known.count; i++) {
         const struct raft_replica *row = &q->known.replicas[i];
         const struct inquired *n = votes(row) ? find_node(q, row->node) : NULL;
         all += votes(row);
-        say += n && n->gone;
+        confirmed += n && n->gone;
     }
     uint32_t majority = all / 2 + 1;
-    return say > 0 && say >= (majority < others ? majority : others);
+    return confirmed > 0 && confirmed >= (majority < others ? majority : others);
 }
 
 static uint32_t confirmations_needed(const struct inquiry *q) {
@@ -155,12 +155,13 @@ static bool confirmed_by_newer_config(const struct inquiry *q) {
     }
     for (uint32_t i = 0; i < q->count; i++) {
         const struct inquired *n = &q->nodes[i];
-        uint32_t say = 0, majority = n->voters / 2 + 1;
+        uint32_t confirmed = 0, majority = n->voters / 2 + 1;
         for (uint32_t k = 0; n->gone && n->votes && k < q->count; k++) {
             const struct inquired *m = &q->nodes[k];
-            say += m->gone && m->votes && m->index == n->index && digest_equal(&m->config, &n->config);
+            confirmed += m->gone && m->votes && m->index == n->index && digest_equal(&m->config, &n->config);
         }
-        if (say >= majority && say >= (members < INQUIRY_CONFIRMATIONS ? members : INQUIRY_CONFIRMATIONS) && say > 0) {
+        if (confirmed >= majority && confirmed >= (members < INQUIRY_CONFIRMATIONS ? members : INQUIRY_CONFIRMATIONS) &&
+            confirmed > 0) {
             return true;
         }
     }
@@ -223,11 +224,11 @@ static uint64_t term_reached(const struct inquiry *q) {
     uint32_t needed = confirmations_needed(q);
     uint64_t best = 0;
     for (uint32_t i = 0; i < q->count; i++) {
-        uint32_t say = 0;
+        uint32_t confirmed = 0;
         for (uint32_t k = 0; k < q->count; k++) {
-            say += q->nodes[k].answered && q->nodes[k].term >= q->nodes[i].term;
+            confirmed += q->nodes[k].responded && q->nodes[k].term >= q->nodes[i].term;
         }
-        if (q->nodes[i].answered && say >= needed && q->nodes[i].term > best) {
+        if (q->nodes[i].responded && confirmed >= needed && q->nodes[i].term > best) {
             best = q->nodes[i].term;
         }
     }
@@ -244,10 +245,10 @@ bool inquiry_proves_removal(const struct raft_config *c, uint64_t id) {
 static void drop(struct inquiry *q) {
     struct groups *g = q->replica->groups;
     LIST_REMOVE(q, link);
-    q->replica->asking = false;
+    q->replica->querying = false;
     timer_stop(g->params.timers, &q->timer);
     for (uint32_t i = 0; i < q->count && !g->stopped; i++) {
-        if (q->nodes[i].asking) {
+        if (q->nodes[i].querying) {
             peers_cancel(g->params.peers, q->nodes[i].request);
         }
     }
@@ -313,7 +314,7 @@ static bool decided(struct inquiry *q) {
         return false;
     case INQUIRY_UNKNOWN_REPLICA:
         if (vouched_for(q)) {
-            facts_of(r)->voter = q->stranger;
+            facts_of(r)->voter = q->unknown_replica;
             facts_of(r)->voter_node = q->from;
             drop(q);
             return true;
@@ -330,12 +331,12 @@ static bool decided(struct inquiry *q) {
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-static void ask_all(struct inquiry *q);
+static void query_all(struct inquiry *q);
 
 static void note_config(struct inquiry *q, struct inquired *n, const struct raft_config *c) {
     const struct raft_replica *own = raft_config_find_node(c, n->node);
     const struct raft_replica *here = raft_config_find(c, q->replica->id);
-    const struct raft_replica *stranger = q->stranger ? raft_config_find(c, q->stranger) : NULL;
+    const struct raft_replica *unknown_replica = q->unknown_replica ? raft_config_find(c, q->unknown_replica) : NULL;
     struct buf b;
     buf_init(&b, PEER_BODY_MAX);
     raft_config_encode(c, &b);
@@ -349,41 +350,42 @@ static void note_config(struct inquiry *q, struct inquired *n, const struct raft
     n->votes = own && votes(own);
     n->holds = here && here->node == q->replica->groups->self;
     n->gone = c->index > q->known.index && q->replica->id < c->next_id && !n->holds;
-    n->vouches = stranger && stranger->node == q->from;
+    n->vouches = unknown_replica && unknown_replica->node == q->from;
 }
 
-static void inquiry_answer(void *ctx, int status, const uint8_t *body, size_t size) {
+static void inquiry_response(void *ctx, int status, const uint8_t *body, size_t size) {
     struct inquired *n = ctx;
     struct inquiry *q = n->inquiry;
-    struct replica_answer answer;
-    CHECK(n->asking); /* Otherwise the request was cancelled. */
-    n->asking = false;
+    struct replica_response response;
+    CHECK(n->querying); /* Otherwise the request was cancelled. */
+    n->querying = false;
     n->without = status == ERR_MOVED;
-    bool told = status == 0 && replica_answer_decode(body, size, &answer) == 0;
-    if (told) {
-        n->answered = true;
-        n->term = answer.term;
-        note_config(q, n, &answer.config);
+    bool valid = status == 0 && replica_response_decode(body, size, &response) == 0;
+    if (valid) {
+        n->responded = true;
+        n->term = response.term;
+        note_config(q, n, &response.config);
     }
-    if (!decided(q) && told && q->about != INQUIRY_TERM) {
-        add_voters(q, &answer.config);
-        ask_all(q);
+    if (!decided(q) && valid && q->about != INQUIRY_TERM) {
+        add_voters(q, &response.config);
+        query_all(q);
     }
 }
 
-static void ask_node(struct inquired *n) {
+static void query_node(struct inquired *n) {
     const struct replica *r = n->inquiry->replica;
     struct replica_request req = {.group = r->group, .replica = r->id, .index = n->inquiry->known.index};
-    n->asking = true;
-    n->request = ask_send(r->groups, n->node, OP_REPLICA_ASK, &req, INQUIRY_ASK_MS, inquiry_answer, n);
+    n->querying = true;
+    n->request =
+        replica_query_send(r->groups, n->node, OP_REPLICA_QUERY, &req, INQUIRY_REQUEST_MS, inquiry_response, n);
 }
 
 /* Queries the reachable nodes that have not responded yet. */
-static void ask_all(struct inquiry *q) {
+static void query_all(struct inquiry *q) {
     for (uint32_t i = 0; i < q->count; i++) {
         struct inquired *n = &q->nodes[i];
-        if (!n->asking && !n->answered && peers_can_serve_committed(q->replica->groups->params.peers, n->node)) {
-            ask_node(n);
+        if (!n->querying && !n->responded && peers_can_serve_committed(q->replica->groups->params.peers, n->node)) {
+            query_node(n);
         }
     }
 }
@@ -394,7 +396,7 @@ static void log_unconfirmed(const struct inquiry *q) {
     if (q->about == INQUIRY_UNKNOWN_REPLICA) {
         log_event(q->replica->groups->params.log, LOG_CLAIM, LOG_FIELDS({"node", q->from}),
                   "node %" PRIu32 " claims to be replica %" PRIu64 " of %s, but no other node confirms it; refused",
-                  q->from, q->stranger, groups_name(q->replica->group, name));
+                  q->from, q->unknown_replica, groups_name(q->replica->group, name));
     }
 }
 
@@ -413,9 +415,9 @@ static void inquiry_fire(struct timer *t) {
         drop(q);
     } else {
         for (uint32_t i = 0; i < q->count; i++) {
-            q->nodes[i].answered = q->nodes[i].answered && q->nodes[i].gone;
+            q->nodes[i].responded = q->nodes[i].responded && q->nodes[i].gone;
         }
-        ask_all(q);
+        query_all(q);
         q->pause_ms *= 2;
         timer_start(g->params.timers, &q->timer, now + q->pause_ms);
     }
@@ -439,7 +441,7 @@ static const struct raft_config *last_known(const struct replica *r) {
 static struct inquiry *begin(struct replica *r, enum inquiry_about about, uint32_t from) {
     struct groups *g = r->groups;
     const struct raft_config *known = last_known(r);
-    struct inquiry *q = r->asking ? NULL : calloc(1, sizeof(*q));
+    struct inquiry *q = r->querying ? NULL : calloc(1, sizeof(*q));
     if (!q) {
         return NULL;
     }
@@ -454,7 +456,7 @@ static struct inquiry *begin(struct replica *r, enum inquiry_about about, uint32
         q->known = *raft_config(r->raft);
         q->known.index = 0; /* Any configuration that has assigned its id and excludes it is newer. */
     }
-    r->asking = true;
+    r->querying = true;
     LIST_INSERT_HEAD(&g->inquiries, q, link);
     add_voters(q, &q->known);
     add_voters(q, raft_config(r->raft));
@@ -478,18 +480,18 @@ void inquiry_belongs(struct replica *r, const struct raft_config *known, const s
         q->known = *known;
         add_voters(q, known);
     }
-    ask_all(q);
+    query_all(q);
     q->pause_ms = INQUIRY_AGAIN_MS;
     timer_start(g->params.timers, &q->timer, clock_now_ms(g->params.clock) + q->pause_ms);
 }
 
-static void begin_once(struct replica *r, enum inquiry_about about, uint32_t from, uint64_t stranger) {
+static void begin_once(struct replica *r, enum inquiry_about about, uint32_t from, uint64_t unknown_replica) {
     struct groups *g = r->groups;
     struct inquiry *q = begin(r, about, from);
     if (q) {
-        q->stranger = stranger;
-        ask_all(q);
-        timer_start(g->params.timers, &q->timer, clock_now_ms(g->params.clock) + INQUIRY_ASK_MS);
+        q->unknown_replica = unknown_replica;
+        query_all(q);
+        timer_start(g->params.timers, &q->timer, clock_now_ms(g->params.clock) + INQUIRY_REQUEST_MS);
     }
 }
 

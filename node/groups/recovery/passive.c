@@ -118,7 +118,7 @@ static bool may_be_active(const struct replica *r) {
     const struct raft_config *c = raft_config(r->raft);
     struct view v = {.groups = g, .config = c};
     uint32_t noted, all;
-    if (g->silenced) {
+    if (g->all_passive) {
         return false;
     }
     if (g->copy) {
@@ -142,11 +142,11 @@ static bool may_be_active(const struct replica *r) {
  * once to wake the followers. */
 static void become_passive(struct replica *r) {
     struct groups *g = r->groups;
-    r->silent = true;
+    r->passive = true;
     r->led_elsewhere = false;
     timer_stop(g->params.timers, &r->timer);
     if (r->leading) {
-        timer_start(g->params.timers, &g->telling, clock_now_ms(g->params.clock));
+        timer_start(g->params.timers, &g->report_timer, clock_now_ms(g->params.clock));
     }
 }
 
@@ -154,11 +154,11 @@ static void become_passive(struct replica *r) {
 void passive_review(struct groups *g) {
     for (uint32_t i = 0; g->running && !g->stopped && i < g->count; i++) {
         struct replica *r = g->replicas[i];
-        if (r && r->silent && may_be_active(r)) {
-            r->silent = false;
+        if (r && r->passive && may_be_active(r)) {
+            r->passive = false;
             r->by_table = !g->copy && !replica_is_sole_voter(r) && !quorum_confirmed(g, raft_config(r->raft));
             timer_start(g->params.timers, &r->timer, raft_wake_ms(r->raft));
-        } else if (r && !r->silent && (g->silenced || (r->by_table && !may_be_active(r)))) {
+        } else if (r && !r->passive && (g->all_passive || (r->by_table && !may_be_active(r)))) {
             become_passive(r);
         }
     }
@@ -180,19 +180,19 @@ void groups_end_copy(struct groups *g) {
 void groups_confirmation_lost(struct groups *g) {
     for (uint32_t i = 0; g->running && !g->stopped && i < g->count; i++) {
         struct replica *r = g->replicas[i];
-        if (r && !r->silent && !may_be_active(r)) {
+        if (r && !r->passive && !may_be_active(r)) {
             become_passive(r);
         }
     }
 }
 
-void groups_set_passive(struct groups *g, bool silenced) {
-    g->silenced = silenced;
+void groups_set_passive(struct groups *g, bool all_passive) {
+    g->all_passive = all_passive;
     passive_review(g);
 }
 
 bool groups_lost_raft_state(const struct groups *g) {
-    return g->forgot;
+    return g->lost_state;
 }
 
 uint32_t groups_count_passive(const struct groups *g, uint32_t *ret_all, uint32_t *ret_alone) {
@@ -201,7 +201,7 @@ uint32_t groups_count_passive(const struct groups *g, uint32_t *ret_all, uint32_
     for (uint32_t i = 0; g->running && i < g->count; i++) {
         *ret_all += g->replicas[i] != NULL;
         *ret_alone += g->replicas[i] && replica_is_sole_voter(g->replicas[i]);
-        count += g->replicas[i] && g->replicas[i]->silent;
+        count += g->replicas[i] && g->replicas[i]->passive;
     }
     return count;
 }
@@ -210,7 +210,7 @@ uint32_t groups_blocked(const struct groups *g) {
     uint32_t count = 0;
     for (uint32_t i = 0; g->running && i < g->count; i++) {
         const struct replica *r = g->replicas[i];
-        count += i != GROUPS_ROOT && r && r->silent &&
+        count += i != GROUPS_ROOT && r && r->passive &&
                  !groups_majority_reachable(g, raft_config(r->raft), RAFT_VOTER, g->self);
     }
     return count;

@@ -20,7 +20,7 @@ bool rebuild_is_last_copy(const struct replica *r) {
     raft_status(r->raft, &st);
     bool alone = st.role == RAFT_LEADER;
     for (uint32_t i = 0; i < st.progress_count && alone; i++) {
-        alone = st.progress[i].lack != RAFT_INTACT || groups_is_gone(r->groups, st.progress[i].node);
+        alone = st.progress[i].missing != RAFT_INTACT || groups_is_gone(r->groups, st.progress[i].node);
     }
     return alone;
 }
@@ -30,19 +30,20 @@ static void log_corruption(struct replica *r, enum corruption_kind kind, const c
     char name[GROUP_NAME_SIZE];
     groups_name(r->group, name);
     if (alone) {
-        damage_found(g->params.damage, kind,
-                     "%s: found a corrupt row %s, and there is no other replica; the row's data is lost until it is "
-                     "put again or removed, and all other data stays readable",
-                     name, when);
-    } else if (kind == DAMAGE_REPLICA) {
-        damage_found(g->params.damage, kind,
-                     "%s: found that the local replica differs from the others %s; it stops serving and is rebuilt "
-                     "from another node",
-                     name, when);
+        corruption_found(
+            g->params.corruption, kind,
+            "%s: found a corrupt row %s, and there is no other replica; the row's data is lost until it is "
+            "put again or removed, and all other data stays readable",
+            name, when);
+    } else if (kind == CORRUPTION_REPLICA) {
+        corruption_found(g->params.corruption, kind,
+                         "%s: found that the local replica differs from the others %s; it stops serving and is rebuilt "
+                         "from another node",
+                         name, when);
     } else {
-        damage_found(g->params.damage, kind,
-                     "%s: found corrupt state %s; the local replica stops serving and is rebuilt from another node",
-                     name, when);
+        corruption_found(g->params.corruption, kind,
+                         "%s: found corrupt state %s; the local replica stops serving and is rebuilt from another node",
+                         name, when);
     }
 }
 
@@ -53,20 +54,20 @@ static void fail_waiting(struct replica *r) {
     read_ready(r);
 }
 
-bool rebuild_begin(struct replica *r, enum raft_missing lack, enum corruption_kind kind, const char *when) {
-    if (r->dead || r->groups->stopped || r->lack >= lack || r->installing) {
+bool rebuild_begin(struct replica *r, enum raft_missing missing, enum corruption_kind kind, const char *when) {
+    if (r->dead || r->groups->stopped || r->missing >= missing || r->installing) {
         return true; /* Nothing to do, also if the state is about to be replaced. */
     }
-    bool alone = lack == RAFT_CORRUPT && r->lack == RAFT_INTACT && rebuild_is_last_copy(r);
-    if (r->damaged == 0) {
-        r->damaged = (uint8_t)(1 + kind);
+    bool alone = missing == RAFT_CORRUPT && r->missing == RAFT_INTACT && rebuild_is_last_copy(r);
+    if (r->corrupt == 0) {
+        r->corrupt = (uint8_t)(1 + kind);
         log_corruption(r, kind, when, alone);
     }
     if (alone) {
         return false;
     }
-    struct raft_event ev = {.kind = RAFT_EV_MISSING, .lack = {.lack = lack}};
-    r->lack = lack;
+    struct raft_event ev = {.kind = RAFT_EV_MISSING, .missing = {.missing = missing}};
+    r->missing = missing;
     r->generation++;
     state_mark(r);
     fail_waiting(r);
@@ -79,24 +80,24 @@ bool rebuild_begin(struct replica *r, enum raft_missing lack, enum corruption_ki
 void groups_report_corruption(struct groups *g, uint32_t group, const char *when) {
     CHECK(group < g->count);
     if (g->replicas[group]) {
-        (void)rebuild_begin(g->replicas[group], RAFT_CORRUPT, DAMAGE_STATE, when);
+        (void)rebuild_begin(g->replicas[group], RAFT_CORRUPT, CORRUPTION_STATE, when);
     }
 }
 
 void rebuild_loaded(struct replica *r) {
-    CHECK(r->lack != RAFT_INTACT);
-    r->damaged = 1 + DAMAGE_STATE;
-    log_corruption(r, DAMAGE_STATE, "at startup", false);
+    CHECK(r->missing != RAFT_INTACT);
+    r->corrupt = 1 + CORRUPTION_STATE;
+    log_corruption(r, CORRUPTION_STATE, "at startup", false);
 }
 
 /* The corrupt rows have been overwritten or removed. */
 void rebuild_note_intact(struct replica *r) {
     struct groups *g = r->groups;
     char name[GROUP_NAME_SIZE];
-    if (r->damaged != 0 && r->lack == RAFT_INTACT) {
-        damage_mended(g->params.damage, (enum corruption_kind)(r->damaged - 1), "%s: all rows are readable again",
-                      groups_name(r->group, name));
-        r->damaged = 0;
+    if (r->corrupt != 0 && r->missing == RAFT_INTACT) {
+        corruption_repaired(g->params.corruption, (enum corruption_kind)(r->corrupt - 1),
+                            "%s: all rows are readable again", groups_name(r->group, name));
+        r->corrupt = 0;
     }
 }
 
@@ -104,12 +105,12 @@ void rebuild_note_intact(struct replica *r) {
 
 /* Returns the best active voter whose state is less corrupt than this one: the most intact, and then the most up to
  * date. Returns 0 if there is none. */
-static uint64_t heir(const struct replica *r, const struct raft_status *st) {
+static uint64_t successor(const struct replica *r, const struct raft_status *st) {
     const struct raft_progress *best = NULL;
     for (uint32_t i = 0; i < st->progress_count; i++) {
         const struct raft_progress *p = &st->progress[i];
-        bool fit = (p->flags & RAFT_VOTER) && p->active && p->lack < r->lack;
-        if (fit && (!best || p->lack < best->lack || (p->lack == best->lack && p->match > best->match))) {
+        bool fit = (p->flags & RAFT_VOTER) && p->active && p->missing < r->missing;
+        if (fit && (!best || p->missing < best->missing || (p->missing == best->missing && p->match > best->match))) {
             best = p;
         }
     }
@@ -118,16 +119,16 @@ static uint64_t heir(const struct replica *r, const struct raft_status *st) {
 
 bool rebuild_transfer_leadership(struct replica *r) {
     struct raft_status st;
-    CHECK(r->leading && r->lack != RAFT_INTACT);
+    CHECK(r->leading && r->missing != RAFT_INTACT);
     raft_status(r->raft, &st);
     if (r->installing || st.handing_over) {
         return true;
     }
-    if (r->lack == RAFT_CORRUPT && rebuild_is_last_copy(r)) {
+    if (r->missing == RAFT_CORRUPT && rebuild_is_last_copy(r)) {
         state_resume_corrupt(r);
         return true;
     }
-    struct raft_event ev = {.kind = RAFT_EV_TRANSFER, .transfer = heir(r, &st)};
+    struct raft_event ev = {.kind = RAFT_EV_TRANSFER, .transfer = successor(r, &st)};
     if (ev.transfer != 0) {
         (void)replica_step(r, &ev);
     }

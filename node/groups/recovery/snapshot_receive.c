@@ -66,7 +66,7 @@ void snapshot_clear(struct groups *g, uint32_t first, uint32_t count) {
 
 void snapshot_receive_tick(struct replica *r) {
     uint64_t now = clock_now_ms(r->groups->params.clock);
-    if (r->in && !r->in->staging && now > r->in->heard_ms + GROUPS_SNAPSHOT_MS) {
+    if (r->in && !r->in->staging && now > r->in->contact_ms + GROUPS_SNAPSHOT_MS) {
         free(r->in);
         r->in = NULL;
         snapshot_clear(r->groups, r->group, 1);
@@ -180,7 +180,7 @@ void snapshot_receive(struct groups *g, struct peers_call *call, const struct sn
     int rc = accept_piece(r, call->from, piece);
     struct stage_op *s = rc == 0 ? calloc(1, sizeof(*s) + piece->size) : NULL;
     if (rc == ERR_EXISTS) {
-        r->in->heard_ms = clock_now_ms(g->params.clock);
+        r->in->contact_ms = clock_now_ms(g->params.clock);
     }
     if (!s) {
         peers_reply(call, rc == ERR_EXISTS ? 0 : rc ? rc : ERR_NOMEM, NULL, 0);
@@ -200,7 +200,7 @@ void snapshot_receive(struct groups *g, struct peers_call *call, const struct sn
         memcpy(s->bytes, piece->bytes, piece->size);
     }
     r->in->staging = true;
-    r->in->heard_ms = clock_now_ms(g->params.clock);
+    r->in->contact_ms = clock_now_ms(g->params.clock);
     r->ops++;
     disk_write_lazy(g->params.disk, DISK_META, &s->op);
 }

@@ -28,7 +28,7 @@ static int out_run(struct txn *t, struct disk_op *op) {
     struct snapshot_out *s = CONTAINER(op, struct snapshot_out, op);
     buf_clear(&s->piece);
     int rc = s->number == 0 ? applied_row_get(t, s->group, &s->row) : 0;
-    if (rc == 0 && s->row.lack != RAFT_INTACT) {
+    if (rc == 0 && s->row.missing != RAFT_INTACT) {
         return ERR_DAMAGED;
     }
     return rc ? rc : machine_export(t, &s->arc, &s->cursor, s->piece_bytes, &s->piece);
@@ -81,7 +81,7 @@ static void out_acknowledged(void *ctx, int status, const uint8_t *body, size_t 
 static void out_send(struct snapshot_out *s) {
     struct groups *g = s->groups;
     struct replica *r = g->replicas[s->group];
-    if (s->piece.error || s->overtaken || !r || r->id != s->from || !r->leading || r->lack != RAFT_INTACT ||
+    if (s->piece.error || s->overtaken || !r || r->id != s->from || !r->leading || r->missing != RAFT_INTACT ||
         s->row.replica != s->from) {
         out_finish(s, false);
         return;
@@ -114,10 +114,10 @@ static void out_give_up_fire(struct timer *t) {
 
 /* Handles corruption found while reading: every row is verified, so a snapshot never spreads it. If no other replica is
  * intact, the follower must wait until the corrupt rows are replaced, and the next attempt is delayed. */
-static void out_damaged(struct snapshot_out *s) {
+static void out_corrupt(struct snapshot_out *s) {
     struct groups *g = s->groups;
     struct replica *r = g->replicas[s->group];
-    if (r && r->id == s->from && !rebuild_begin(r, RAFT_CORRUPT, DAMAGE_STATE, "while reading a snapshot")) {
+    if (r && r->id == s->from && !rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_STATE, "while reading a snapshot")) {
         s->again.fire = out_give_up_fire;
         timer_start(g->params.timers, &s->again, clock_now_ms(g->params.clock) + GROUPS_CORRUPT_RETRY_MS);
         return;
@@ -131,7 +131,7 @@ static void out_read(struct disk_op *op, int status) {
         return;
     }
     if (state_is_corruption(status)) {
-        out_damaged(s);
+        out_corrupt(s);
     } else if (status) {
         out_finish(s, false);
     } else {

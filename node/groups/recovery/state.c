@@ -54,7 +54,7 @@ static int install_run(struct txn *t, struct disk_op *op) {
     int rc = machine_install(t, s->group, &s->arc);
     s->failed = state_is_corruption(rc);
     if (s->failed) {
-        s->row.lack = RAFT_EMPTY;
+        s->row.missing = RAFT_EMPTY;
         rc = machine_wipe(t, &s->arc);
         rc = rc ? rc : machine_stage_clear(t, s->group);
     }
@@ -71,9 +71,9 @@ static void take_row(struct replica *r, const struct applied_row *row) {
     r->applied_config = row->config;
 }
 
-static void tell_lack(struct replica *r, enum raft_missing lack) {
-    struct raft_event ev = {.kind = RAFT_EV_MISSING, .lack = {.lack = lack, .index = r->applied}};
-    r->lack = lack;
+static void report_missing(struct replica *r, enum raft_missing missing) {
+    struct raft_event ev = {.kind = RAFT_EV_MISSING, .missing = {.missing = missing, .index = r->applied}};
+    r->missing = missing;
     (void)replica_step(r, &ev);
 }
 
@@ -81,12 +81,12 @@ static void tell_lack(struct replica *r, enum raft_missing lack) {
 static void rebuilt(struct replica *r, uint32_t node) {
     struct groups *g = r->groups;
     char name[GROUP_NAME_SIZE];
-    if (r->damaged != 0) {
-        damage_mended(g->params.damage, (enum corruption_kind)(r->damaged - 1),
-                      "%s: rebuilt the local replica from node %" PRIu32, groups_name(r->group, name), node);
+    if (r->corrupt != 0) {
+        corruption_repaired(g->params.corruption, (enum corruption_kind)(r->corrupt - 1),
+                            "%s: rebuilt the local replica from node %" PRIu32, groups_name(r->group, name), node);
     }
-    r->lack = RAFT_INTACT;
-    r->damaged = 0;
+    r->missing = RAFT_INTACT;
+    r->corrupt = 0;
     g->params.metrics->snapshots_installed++;
 }
 
@@ -104,7 +104,7 @@ static void install_done(struct disk_op *op, int status) {
         r->holding = false;
         persist_held(r, false);
         if (s->failed) {
-            tell_lack(r, RAFT_EMPTY);
+            report_missing(r, RAFT_EMPTY);
         } else {
             rebuilt(r, s->node);
         }
@@ -143,7 +143,7 @@ static void restore_done(struct disk_op *op, int status) {
         r->recovered = r->recovered > r->applied ? r->recovered : r->applied;
         take_row(r, &s->row);
         if (s->failed) {
-            tell_lack(r, RAFT_EMPTY);
+            report_missing(r, RAFT_EMPTY);
         } else {
             rebuilt(r, s->node);
             restored(r);
@@ -177,13 +177,13 @@ static int mark_run(struct txn *t, struct disk_op *op) {
     struct applied_row row;
     int rc = applied_row_get(t, s->group, &row);
     if (rc == ERR_NOT_FOUND || state_is_corruption(rc)) {
-        s->row.lack = RAFT_EMPTY;
+        s->row.missing = RAFT_EMPTY;
         return applied_row_put(t, s->group, &s->row);
     }
     if (rc || row.replica != s->row.replica) {
         return rc;
     }
-    row.lack = row.lack > s->row.lack ? row.lack : s->row.lack;
+    row.missing = row.missing > s->row.missing ? row.missing : s->row.missing;
     s->row = row;
     return applied_row_put(t, s->group, &row);
 }
@@ -194,8 +194,8 @@ static void mark_done(struct disk_op *op, int status) {
     bool dead = r->dead;
     CHECK(status == 0);
     replica_op_done(r);
-    if (!dead && !s->groups->stopped && !r->installing && r->lack != RAFT_INTACT && s->row.lack > r->lack) {
-        tell_lack(r, s->row.lack);
+    if (!dead && !s->groups->stopped && !r->installing && r->missing != RAFT_INTACT && s->row.missing > r->missing) {
+        report_missing(r, s->row.missing);
     }
     free(s);
 }
@@ -207,19 +207,19 @@ void state_mark(struct replica *r) {
     raft_base(r->raft, &base, &base_term, &config);
     s->op.run = mark_run;
     s->op.done = mark_done;
-    s->row =
-        (struct applied_row){.replica = r->id, .index = base, .term = base_term, .config = *config, .lack = r->lack};
+    s->row = (struct applied_row){
+        .replica = r->id, .index = base, .term = base_term, .config = *config, .missing = r->missing};
     disk_write(r->groups->params.disk, DISK_META, &s->op);
 }
 
 static int settle_run(struct txn *t, struct disk_op *op) {
     struct state_op *s = (struct state_op *)op;
     int rc = applied_row_get(t, s->group, &s->row);
-    s->failed = state_is_corruption(rc) || (rc == 0 && s->row.lack == RAFT_EMPTY);
+    s->failed = state_is_corruption(rc) || (rc == 0 && s->row.missing == RAFT_EMPTY);
     if (rc || s->failed) {
         return s->failed ? 0 : rc;
     }
-    s->row.lack = RAFT_INTACT;
+    s->row.missing = RAFT_INTACT;
     return applied_row_put(t, s->group, &s->row);
 }
 
@@ -233,11 +233,11 @@ static void settle_done(struct disk_op *op, int status) {
         CHECK(r->installing && !r->holding);
         r->installing = false;
         if (s->failed) {
-            tell_lack(r, RAFT_EMPTY);
+            report_missing(r, RAFT_EMPTY);
             state_mark(r);
         } else {
             take_row(r, &s->row);
-            tell_lack(r, RAFT_INTACT);
+            report_missing(r, RAFT_INTACT);
             restored(r);
         }
     }
@@ -246,7 +246,7 @@ static void settle_done(struct disk_op *op, int status) {
 
 void state_resume_corrupt(struct replica *r) {
     struct state_op *s = state_op_new(r->groups, r->group, r);
-    CHECK(r->lack == RAFT_CORRUPT && !r->installing);
+    CHECK(r->missing == RAFT_CORRUPT && !r->installing);
     r->installing = true;
     s->op.run = settle_run;
     s->op.done = settle_done;

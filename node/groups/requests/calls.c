@@ -30,8 +30,8 @@ struct group_call {
     uint32_t attempts;
     uint32_t tried;      /* Node of the last attempt. */
     uint64_t tried_term; /* Term in which that node was believed to lead, or 0. */
-    uint64_t request;    /* Handle for peers_cancel, while `asking` is set. */
-    bool asking;
+    uint64_t request;    /* Handle for peers_cancel, while `querying` is set. */
+    bool querying;
     bool unsure; /* An earlier attempt may have been applied, so a later refusal does not prove failure. */
     int status;  /* A local error that ends the call instead of the next attempt. */
     groups_cb *cb;
@@ -39,8 +39,8 @@ struct group_call {
     void *ctx;
 };
 
-static void tell_result(struct group_call *c, int status, const struct raft_config *config, const uint8_t *result,
-                        size_t size) {
+static void deliver_result(struct group_call *c, int status, const struct raft_config *config, const uint8_t *result,
+                           size_t size) {
     struct command_result r = {0};
     int rc = status ? status : command_result_decode(result, size, &r);
     c->command_cb(c->ctx, rc ? rc : r.status, config, &r);
@@ -56,7 +56,7 @@ static void call_finish(struct group_call *c, int status, const struct raft_conf
         groups_sequence_done(g, c->seq);
     }
     if (c->command_cb) {
-        tell_result(c, status, config, result, size);
+        deliver_result(c, status, config, result, size);
     } else {
         c->cb(c->ctx, status, config, result, size);
     }
@@ -142,13 +142,14 @@ static void forget_tried(struct group_call *c) {
 
 static void call_redirect(struct group_call *c, const uint8_t *body, size_t size) {
     struct groups *g = c->groups;
-    struct group_route heard;
+    struct group_route reported;
     uint64_t now = clock_now_ms(g->params.clock);
     forget_tried(c);
-    if (group_route_decode(body, size, &heard) == 0 && heard.group == c->group && heard.route.leader != c->tried) {
-        groups_deny_route(g, c->group, &heard.route, c->tried);
-        groups_learn_route(g, c->group, &heard.route, c->tried);
-        if (heard.route.leader && c->attempts < 4) {
+    if (group_route_decode(body, size, &reported) == 0 && reported.group == c->group &&
+        reported.route.leader != c->tried) {
+        groups_deny_route(g, c->group, &reported.route, c->tried);
+        groups_learn_route(g, c->group, &reported.route, c->tried);
+        if (reported.route.leader && c->attempts < 4) {
             timer_start(g->params.timers, &c->timer, now);
             return;
         }
@@ -158,7 +159,7 @@ static void call_redirect(struct group_call *c, const uint8_t *body, size_t size
 
 static void call_reply(void *ctx, int status, const uint8_t *body, size_t size) {
     struct group_call *c = ctx;
-    c->asking = false;
+    c->querying = false;
     if (status == 0) {
         if (c->op == OP_PROPOSE) {
             finish_propose(c, body, size);
@@ -211,7 +212,7 @@ static void call_fire(struct timer *t) {
     struct group_call *c = CONTAINER(t, struct group_call, timer);
     struct groups *g = c->groups;
     uint64_t now = clock_now_ms(g->params.clock);
-    CHECK(!c->asking);
+    CHECK(!c->querying);
     if (c->status || now >= c->deadline_ms) {
         call_finish(c, c->status ? c->status : ERR_UNAVAILABLE, NULL, NULL, 0);
         return;
@@ -230,7 +231,7 @@ static void call_fire(struct timer *t) {
     uint64_t left = c->deadline_ms - now;
     c->tried = node;
     c->tried_term = route->leader == node ? route->term : 0;
-    c->asking = true;
+    c->querying = true;
     c->request = peers_request(g->params.peers, node, LANE_CONTROL, c->op, &c->body,
                                left < GROUPS_ATTEMPT_MS ? left : GROUPS_ATTEMPT_MS, call_reply, c);
 }
@@ -300,7 +301,7 @@ void groups_query(struct groups *g, uint32_t group, const struct query *query, u
 static void call_again(struct group_call *c) {
     struct groups *g = c->groups;
     peers_cancel(g->params.peers, c->request);
-    c->asking = false;
+    c->querying = false;
     c->unsure = true;
     timer_start(g->params.timers, &c->timer, clock_now_ms(g->params.clock));
 }
@@ -308,7 +309,7 @@ static void call_again(struct group_call *c) {
 void calls_peer_suspected(struct groups *g, uint32_t node) {
     struct group_call *c;
     TAILQ_FOREACH(c, &g->calls, link) {
-        if (c->asking && c->tried == node) {
+        if (c->querying && c->tried == node) {
             forget_tried(c);
             call_again(c);
         }
@@ -321,11 +322,11 @@ void calls_reconsider(struct groups *g) {
     TAILQ_FOREACH(c, &g->calls, link) {
         const struct route *route = routes_get(g->routes, c->group);
         bool other = route->leader != c->tried && route->term >= c->tried_term;
-        bool again = !c->asking && route->term > c->tried_term;
+        bool again = !c->querying && route->term > c->tried_term;
         if (route->leader == 0 || (!other && !again) || !peers_reaches(g->params.peers, route->leader)) {
             continue;
         }
-        if (c->asking) {
+        if (c->querying) {
             call_again(c);
         } else if (c->attempts > 0) {
             timer_start(g->params.timers, &c->timer, clock_now_ms(g->params.clock));

@@ -2,20 +2,20 @@
  * uses the contact between nodes, because their pings replace the heartbeats of an idle group. */
 #include "node/groups/internal.h"
 
-static uint64_t silent_ms(const struct groups *g, uint32_t node) {
+static uint64_t idle_ms(const struct groups *g, uint32_t node) {
     struct peers_connection way;
     return node == g->self ? 0 : peers_connection_to(g->params.peers, node, &way) ? way.silent_ms : UINT64_MAX;
 }
 
 static bool majority_within(const struct groups *g, const struct raft_config *c, uint64_t age_ms) {
-    uint32_t voters = 0, heard = 0;
+    uint32_t voters = 0, reachable = 0;
     for (uint32_t i = 0; i < c->count; i++) {
         if (c->replicas[i].flags & RAFT_VOTER) {
             voters++;
-            heard += silent_ms(g, c->replicas[i].node) <= age_ms;
+            reachable += idle_ms(g, c->replicas[i].node) <= age_ms;
         }
     }
-    return 2 * heard > voters;
+    return 2 * reachable > voters;
 }
 
 uint64_t groups_contact_age_ms(const struct groups *g, uint32_t group) {
@@ -26,10 +26,10 @@ uint64_t groups_contact_age_ms(const struct groups *g, uint32_t group) {
     uint64_t least_ms = UINT64_MAX;
     raft_status(r->raft, &st);
     if (!r->leading && st.leader_node != 0) {
-        return silent_ms(g, st.leader_node);
+        return idle_ms(g, st.leader_node);
     }
     for (uint32_t i = 0; i < c->count; i++) {
-        uint64_t age_ms = silent_ms(g, c->replicas[i].node);
+        uint64_t age_ms = idle_ms(g, c->replicas[i].node);
         least_ms = age_ms < least_ms && majority_within(g, c, age_ms) ? age_ms : least_ms;
     }
     return least_ms;

@@ -15,29 +15,29 @@ static bool may_report_route(const struct groups *g, uint32_t group, uint32_t no
     return serves;
 }
 
-static bool leads_here(const struct groups *g, const struct route *heard) {
-    return heard->leader != 0 && (heard->leader == g->self || raft_nodes_alive(g->nodes, heard->leader));
+static bool leads_here(const struct groups *g, const struct route *reported) {
+    return reported->leader != 0 && (reported->leader == g->self || raft_nodes_alive(g->nodes, reported->leader));
 }
 
-void groups_learn_route(struct groups *g, uint32_t group, const struct route *heard, uint32_t from) {
+void groups_learn_route(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
     const struct route *own = routes_get(g->routes, group);
-    if (!may_report_route(g, group, from) || heard->term > ROUTE_TERM_MAX || heard->config > ROUTE_CONFIG_MAX) {
+    if (!may_report_route(g, group, from) || reported->term > ROUTE_TERM_MAX || reported->config > ROUTE_CONFIG_MAX) {
         return;
     }
-    if (from == g->self && g->route_from[group] != g->self && leads_here(g, heard) &&
-        (heard->term < own->term || heard->config < own->config)) {
+    if (from == g->self && g->route_from[group] != g->self && leads_here(g, reported) &&
+        (reported->term < own->term || reported->config < own->config)) {
         routes_forget(g->routes, group); /* The local replica's view wins, even with lower numbers. */
     }
-    if (routes_learn(g->routes, group, heard)) {
+    if (routes_learn(g->routes, group, reported)) {
         g->route_from[group] = from;
         g->routes_changed = true;
         defer_flush(g);
     }
 }
 
-void groups_deny_route(struct groups *g, uint32_t group, const struct route *heard, uint32_t from) {
+void groups_deny_route(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
     const struct route *own = routes_get(g->routes, group);
-    bool older = heard->term < own->term || heard->config < own->config;
+    bool older = reported->term < own->term || reported->config < own->config;
     if (older && g->route_from[group] == from && may_report_route(g, group, from)) {
         routes_forget(g->routes, group); /* The route's own source contradicts it. */
         g->route_from[group] = 0;
@@ -63,14 +63,14 @@ void groups_led_elsewhere(struct groups *g, uint32_t group, uint32_t node) {
 
 void groups_routes(struct groups *g, uint32_t from, const uint8_t *frame, size_t size) {
     struct rows_reader reader;
-    struct group_route heard;
+    struct group_route reported;
     if (!g->running || peer_routes_open(frame, size, &reader)) {
         return;
     }
-    while (rows_next(&reader, &heard) == 0) {
-        if (heard.group < g->count && (heard.route.leader == 0 || heard.route.leader == from)) {
-            groups_led_elsewhere(g, heard.group, heard.route.leader);
-            groups_learn_route(g, heard.group, &heard.route, from);
+    while (rows_next(&reader, &reported) == 0) {
+        if (reported.group < g->count && (reported.route.leader == 0 || reported.route.leader == from)) {
+            groups_led_elsewhere(g, reported.group, reported.route.leader);
+            groups_learn_route(g, reported.group, &reported.route, from);
         }
     }
 }

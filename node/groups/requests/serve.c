@@ -3,7 +3,7 @@
 
 #include "node/groups/internal.h"
 
-#define QUERY_ANSWER_MAX PEER_BODY_MAX
+#define QUERY_RESPONSE_MAX PEER_BODY_MAX
 #define SPACE_OF_STATE 2
 /* Multiple of its size that an entry needs: in the log, in the state, and as table overhead. */
 #define SPACE_OF_ENTRY 3
@@ -11,8 +11,8 @@
 /* Refuses a request to a leader whose state is corrupt. Normally another replica will lead soon. If none is intact, the
  * response is ERR_DAMAGED for a state that is entirely lost, and ERR_BUSY for one that is about to return to
  * service. */
-static void lacking(struct replica *r, struct peers_call *call) {
-    int rc = !rebuild_is_last_copy(r) ? ERR_NOT_LEADER : r->lack == RAFT_EMPTY ? ERR_DAMAGED : ERR_BUSY;
+static void serve_missing(struct replica *r, struct peers_call *call) {
+    int rc = !rebuild_is_last_copy(r) ? ERR_NOT_LEADER : r->missing == RAFT_EMPTY ? ERR_DAMAGED : ERR_BUSY;
     groups_reply_route(r->groups, call, rc, r->group);
     defer_balance(r->groups);
 }
@@ -31,8 +31,8 @@ static struct replica *serving(struct groups *g, struct peers_call *call, uint32
         groups_reply_route(g, call, r ? ERR_NOT_LEADER : ERR_MOVED, group);
         return NULL;
     }
-    if (r->lack != RAFT_INTACT) {
-        lacking(r, call);
+    if (r->missing != RAFT_INTACT) {
+        serve_missing(r, call);
         return NULL;
     }
     return r;
@@ -58,15 +58,15 @@ static void refuse(struct groups *g, struct peers_call *call, int status, uint32
 /* Returns whether the command's result is independent of the state, as it is for most writes. Such a command is
  * answered at commit, however far the state lags. A retry, or a command that a hold might block, still waits to be
  * applied. */
-static bool find_known_answer(struct replica *r, struct pending *p, const struct group_request *req,
-                              struct machine_time at) {
+static bool find_known_response(struct replica *r, struct pending *p, const struct group_request *req,
+                                struct machine_time at) {
     struct machine_arc arc;
     bool waits = r->applied < r->holds_index; /* A transaction or fence may block the command (machine_has_holds). */
-    buf_init(&p->known_answer, PEER_BODY_MAX);
+    buf_init(&p->known_response, PEER_BODY_MAX);
     groups_arc(r->groups, r->group, &arc);
-    bool known = machine_known_result(&arc, at, req->bytes, req->size, &p->known_answer);
+    bool known = machine_known_result(&arc, at, req->bytes, req->size, &p->known_response);
     if (req->again || waits || !known) {
-        buf_release(&p->known_answer);
+        buf_release(&p->known_response);
     }
     return known;
 }
@@ -105,7 +105,7 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     p->call = call;
     p->size = data.size;
     p->since_us = clock_exact_us(g->params.clock);
-    bool holds = !find_known_answer(r, p, req, at) && (command_traits(req->bytes, req->size) & COMMAND_MAY_HOLD);
+    bool holds = !find_known_response(r, p, req, at) && (command_traits(req->bytes, req->size) & COMMAND_MAY_HOLD);
     struct raft_event ev = {.kind = RAFT_EV_PROPOSE, .propose = {.data = data.bytes, .size = data.size}};
     int rc = replica_step(r, &ev);
     if (rc) {
@@ -120,7 +120,7 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     }
     TAILQ_INSERT_TAIL(&r->pending, p, link);
     p = NULL;
-    pending_answer_known(r); /* A sole voter may have committed it in the same step. */
+    pending_response_known(r); /* A sole voter may have committed it in the same step. */
 done:
     if (p) {
         pending_free(r, p);
@@ -133,8 +133,8 @@ done:
 static int query_run(struct txn *t, struct disk_op *op) {
     struct read *rd = (struct read *)op;
     int rc = rd->call ? machine_query_waits(t, &rd->arc, rd->query.bytes, rd->query.size) : 0;
-    rc = rc ? rc : machine_query_at(t, &rd->arc, rd->applied, rd->query.bytes, rd->query.size, &rd->answer);
-    return rc ? rc : rd->answer.error;
+    rc = rc ? rc : machine_query_at(t, &rd->arc, rd->applied, rd->query.bytes, rd->query.size, &rd->response);
+    return rc ? rc : rd->response.error;
 }
 
 /* Returns whether the queried replica still exists. If it was removed, the query may have run after its rows were
@@ -148,10 +148,11 @@ static bool still_here(const struct read *rd) {
  * queries that were already running and succeeded. */
 static int judge(const struct read *rd, int status) {
     struct replica *r = rd->groups->replicas[rd->group];
-    if (r && state_is_corruption(status) && !rebuild_begin(r, RAFT_CORRUPT, DAMAGE_STATE, "while serving a query")) {
+    if (r && state_is_corruption(status) &&
+        !rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_STATE, "while serving a query")) {
         return ERR_DAMAGED; /* No other replica is intact. */
     }
-    if (r && r->lack != RAFT_INTACT) {
+    if (r && r->missing != RAFT_INTACT) {
         return rd->call ? ERR_NOT_LEADER : ERR_DAMAGED;
     }
     return status;
@@ -166,9 +167,9 @@ static void query_done(struct disk_op *op, int status) {
         if (rd->call && (status == ERR_MOVED || status == ERR_NOT_LEADER)) {
             groups_reply_route(rd->groups, rd->call, status, rd->group);
         } else if (rd->call) {
-            peers_reply(rd->call, status, rd->answer.bytes, status ? 0 : rd->answer.size);
+            peers_reply(rd->call, status, rd->response.bytes, status ? 0 : rd->response.size);
         } else {
-            rd->cb(rd->ctx, status, NULL, rd->answer.bytes, status ? 0 : rd->answer.size);
+            rd->cb(rd->ctx, status, NULL, rd->response.bytes, status ? 0 : rd->response.size);
         }
     }
     read_free(rd);
@@ -184,13 +185,13 @@ static struct read *read_new(struct groups *g, uint32_t group) {
         groups_arc(g, group, &rd->arc);
         rd->applied = g->replicas[group] ? g->replicas[group]->applied_time : (struct machine_time){0};
         buf_init(&rd->query, PEER_BODY_MAX);
-        buf_init(&rd->answer, QUERY_ANSWER_MAX);
+        buf_init(&rd->response, QUERY_RESPONSE_MAX);
     }
     return rd;
 }
 
 /* Passes the lease renewals that a query carries, if any, to the `renewed` hook. */
-static int hear_query(struct groups *g, const struct group_request *req) {
+static int receive_query(struct groups *g, const struct group_request *req) {
     struct space_bytes leases;
     return query_renews(req->bytes, req->size, &leases)
                ? g->params.hooks.renewed(g->params.hooks.ctx, req->group, leases)
@@ -202,9 +203,9 @@ void serve_query(struct groups *g, struct peers_call *call, const struct group_r
     if (!r) {
         return;
     }
-    int heard = hear_query(g, req);
-    if (heard) {
-        peers_reply(call, heard, NULL, 0);
+    int status = receive_query(g, req);
+    if (status) {
+        peers_reply(call, status, NULL, 0);
         return;
     }
     struct read *rd = read_new(g, r->group);

@@ -10,11 +10,11 @@ void pending_free(struct replica *r, struct pending *p) {
     if (p->index > 0) {
         TAILQ_REMOVE(&r->pending, p, link);
     }
-    if (p->told) {
-        CHECK(r->groups->known_answer_bytes >= p->size);
-        r->groups->known_answer_bytes -= p->size;
+    if (p->known_answer_sent) {
+        CHECK(r->groups->known_response_bytes >= p->size);
+        r->groups->known_response_bytes -= p->size;
     }
-    buf_release(&p->known_answer);
+    buf_release(&p->known_response);
     free(p);
 }
 
@@ -37,18 +37,18 @@ static bool is_logged(const struct replica *r, const struct pending *p) {
     return e && e->term == p->term;
 }
 
-void pending_answer_known(struct replica *r) {
+void pending_response_known(struct replica *r) {
     struct groups *g = r->groups;
     struct pending *p;
     TAILQ_FOREACH(p, &r->pending, link) {
         if (p->index > r->commit || !is_logged(r, p)) {
             return;
         }
-        if (p->call && p->known_answer.size > 0 && g->known_answer_bytes + p->size <= GROUPS_EARLY_RESULTS_MAX) {
+        if (p->call && p->known_response.size > 0 && g->known_response_bytes + p->size <= GROUPS_EARLY_RESULTS_MAX) {
             CHECK(p->index > r->applied);
-            g->known_answer_bytes += p->size;
-            p->told = true;
-            pending_reply(g, p, raft_config_committed(r->raft), p->known_answer.bytes, p->known_answer.size);
+            g->known_response_bytes += p->size;
+            p->known_answer_sent = true;
+            pending_reply(g, p, raft_config_committed(r->raft), p->known_response.bytes, p->known_response.size);
         }
     }
 }
@@ -76,7 +76,7 @@ void pending_fail(struct replica *r, int status) {
 
 void read_free(struct read *rd) {
     buf_release(&rd->query);
-    buf_release(&rd->answer);
+    buf_release(&rd->response);
     free(rd);
 }
 
@@ -104,7 +104,7 @@ void read_indexed(struct replica *r, const struct raft_read *read) {
     struct read *rd = (struct read *)(uintptr_t)read->handle;
     CHECK(rd->replica == r->id);
     rd->index = read->index;
-    int rc = read->status ? read->status : r->lack != RAFT_INTACT ? ERR_NOT_LEADER : 0;
+    int rc = read->status ? read->status : r->missing != RAFT_INTACT ? ERR_NOT_LEADER : 0;
     if (rc) {
         read_fail(r, rd, rc);
     } else if (read->index > r->applied) {
@@ -119,7 +119,7 @@ void read_ready(struct replica *r) {
     struct read *rd, *next;
     for (rd = TAILQ_FIRST(&r->reads); rd; rd = next) {
         next = TAILQ_NEXT(rd, link);
-        if (rd->index != 0 && (rd->index <= r->applied || r->lack != RAFT_INTACT)) {
+        if (rd->index != 0 && (rd->index <= r->applied || r->missing != RAFT_INTACT)) {
             struct raft_read ready = {.handle = (uint64_t)(uintptr_t)rd, .index = rd->index};
             read_indexed(r, &ready);
         }

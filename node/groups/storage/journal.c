@@ -108,8 +108,8 @@ static void flush_part(struct journal_writer *w) {
 
 static void put(struct journal_writer *w, const uint8_t *bytes, size_t size) {
     while (size > 0 && !w->error) {
-        size_t room = JOURNAL_PART - w->used;
-        size_t n = size < room ? size : room;
+        size_t free_space = JOURNAL_PART - w->used;
+        size_t n = size < free_space ? size : free_space;
         memcpy(w->bytes + w->used, bytes, n);
         w->used += (uint32_t)n;
         bytes += n;

@@ -221,10 +221,10 @@ static void begin_without_state(struct load_row *row) {
                                         .index = row->hard.base_index,
                                         .term = row->hard.base_term,
                                         .config = row->hard.config,
-                                        .lack = RAFT_EMPTY};
+                                        .missing = RAFT_EMPTY};
 }
 
-enum load_verdict { LOAD_NOTHING, LOAD_REPLICA, LOAD_REBASED, LOAD_DAMAGED, LOAD_LEFTOVERS, LOAD_REMOVED };
+enum load_verdict { LOAD_NOTHING, LOAD_REPLICA, LOAD_REBASED, LOAD_CORRUPT, LOAD_LEFTOVERS, LOAD_REMOVED };
 
 /* Decides how to start a replica from its stored log and state.
  *
@@ -270,7 +270,7 @@ static enum load_verdict resolve(struct load_row *row, bool lossy) {
         if (!whole(row)) {
             salvage(row);
         }
-        return LOAD_DAMAGED;
+        return LOAD_CORRUPT;
     }
     if (!whole(row) || row->guessed) {
         salvage(row);
@@ -290,9 +290,9 @@ static int begin_replica(struct groups *g, uint32_t group, struct load_row *row)
         return rc;
     }
     g->replicas[group] = r;
-    r->silent = true; /* Passive until passive_review activates it. */
+    r->passive = true; /* Passive until passive_review activates it. */
     timer_stop(g->params.timers, &r->timer);
-    if (r->lack != RAFT_INTACT) {
+    if (r->missing != RAFT_INTACT) {
         rebuild_loaded(r);
     }
     replica_learn_route(r);
@@ -307,7 +307,7 @@ static void forget_state(struct groups *g, uint32_t group, struct load_row *row)
 
 /* Returns whether the row holds an initialized replica, as opposed to none or one that awaits its first snapshot. */
 static bool holds_replica(const struct load_row *row, enum load_verdict verdict) {
-    return row->hard.base_index > 0 && (verdict == LOAD_REPLICA || verdict == LOAD_REBASED || verdict == LOAD_DAMAGED);
+    return row->hard.base_index > 0 && (verdict == LOAD_REPLICA || verdict == LOAD_REBASED || verdict == LOAD_CORRUPT);
 }
 
 /* Describes the replica as of the end of its log. */
@@ -401,7 +401,7 @@ static int go_on_alone(const struct groups *g, uint32_t group, struct load_row *
 static int begin(struct groups *g, uint32_t group, struct load_row *row) {
     int rc = 0;
     enum load_verdict verdict = resolve(row, disk_report(g->params.disk, DISK_LOG)->last_record > 0);
-    g->forgot = g->forgot || row->guessed || row->salvaged;
+    g->lost_state = g->lost_state || row->guessed || row->salvaged;
     g->tombstones[group] = row->hard.tombstone;
     if (g->alone && holds_replica(row, verdict)) {
         rc = go_on_alone(g, group, row);
@@ -426,7 +426,7 @@ static int begin(struct groups *g, uint32_t group, struct load_row *row) {
     case LOAD_REPLICA:
         rc = begin_replica(g, group, row);
         break;
-    case LOAD_DAMAGED:
+    case LOAD_CORRUPT:
         rc = begin_replica(g, group, row);
         if (!rc) {
             state_mark(g->replicas[group]);
@@ -471,7 +471,7 @@ static void log_done(struct disk_op *op, int status) {
     int rc = status;
     if (!g->stopped) {
         STAILQ_SWAP(&g->journal.batches, &l->journal.batches, journal_batch);
-        g->forgot = l->journal.lost;
+        g->lost_state = l->journal.lost;
         g->journal.next = l->journal.next;
         g->record = l->record;
         g->journal.bytes = l->journal.bytes;
@@ -491,8 +491,8 @@ static void log_done(struct disk_op *op, int status) {
                 log_writer_flush(g);
             }
             timer_start(g->params.timers, &g->orphans, clock_now_ms(g->params.clock) + GROUPS_ORPHAN_MS);
-            timer_start(g->params.timers, &g->telling, clock_now_ms(g->params.clock) + GROUPS_LED_LIST_MS);
-            timer_start(g->params.timers, &g->lacking_look, clock_now_ms(g->params.clock));
+            timer_start(g->params.timers, &g->report_timer, clock_now_ms(g->params.clock) + GROUPS_LED_LIST_MS);
+            timer_start(g->params.timers, &g->missing_check_timer, clock_now_ms(g->params.clock));
             compare_start(g);
             timer_start(g->params.timers, &g->balancing, clock_now_ms(g->params.clock) + GROUPS_STEADY_MS);
         }
@@ -527,7 +527,7 @@ static void survey_logs_done(struct disk_op *op, int status) {
         last = last > stored ? last : stored;
         if (holds_replica(row, resolve(&l->rows[i], l->lossy))) {
             describe(row, &rows[i]);
-            rows[i].stateless = row->applied.lack == RAFT_EMPTY;
+            rows[i].stateless = row->applied.missing == RAFT_EMPTY;
         }
         rows[i].next_id = last + 1;
     }

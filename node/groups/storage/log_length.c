@@ -29,7 +29,7 @@ static const struct raft_progress *slowest_voter(struct replica *r, const struct
     return slowest;
 }
 
-static bool lacks_most(const struct raft_status *st, uint64_t match) {
+static bool misses_most(const struct raft_status *st, uint64_t match) {
     uint64_t base = st->first - 1;
     uint64_t has = match > base ? match - base : 0;
     return has < (st->last - base) / 2;
@@ -59,7 +59,7 @@ bool replica_held_up(struct replica *r) {
     }
     raft_status(r->raft, &st);
     const struct raft_progress *p = slowest_voter(r, &st);
-    return p && lacks_most(&st, p->match) && makes_progress(r, p, GROUPS_CATCH_UP_MS);
+    return p && misses_most(&st, p->match) && makes_progress(r, p, GROUPS_CATCH_UP_MS);
 }
 
 /* Once the log is long enough, drops the applied entries that every active follower has. A follower that lags by more
@@ -71,14 +71,14 @@ void replica_compact(struct replica *r) {
     struct raft_status st;
     raft_status(r->raft, &st);
     uint64_t base = st.first - 1, upto = r->saved;
-    if (r->lack != RAFT_INTACT || upto <= base ||
+    if (r->missing != RAFT_INTACT || upto <= base ||
         (st.last - base < tuning->compact_entries && st.log_bytes < r->groups->compact_bytes)) {
         return;
     }
     const struct raft_progress *slowest = r->leading ? slowest_voter(r, &st) : NULL;
     uint64_t stretch = slowest && makes_progress(r, slowest, GROUPS_KEEP_MS) ? GROUPS_LOG_STRETCH : 1;
-    bool roomy = st.log_bytes / stretch < tuning->log_bytes_max && r->groups->log_excess < tuning->logs_bytes_max;
-    for (uint32_t i = 0; i < st.progress_count && roomy; i++) {
+    bool below_limit = st.log_bytes / stretch < tuning->log_bytes_max && r->groups->log_excess < tuning->logs_bytes_max;
+    for (uint32_t i = 0; i < st.progress_count && below_limit; i++) {
         const struct raft_progress *p = &st.progress[i];
         if (p->active && p->match < upto) {
             upto = p->match;

@@ -128,7 +128,7 @@ void persist_create(struct replica *r, struct peers_call *call) {
     submit_in_turn(r, it);
 }
 
-static void bury(struct groups *g, struct persist_item *it) {
+static void tombstone(struct groups *g, struct persist_item *it) {
     it->write_hard = true;
     it->hard = (struct hard_row){.tombstone = g->tombstones[it->group]};
 }
@@ -138,14 +138,14 @@ static void bury(struct groups *g, struct persist_item *it) {
 void persist_remove(struct replica *r, struct peers_call *call) {
     persist_held(r, true);
     struct persist_item *it = item_new(r, 0);
-    bury(r->groups, it);
+    tombstone(r->groups, it);
     it->call = call;
     submit(r->groups, it);
 }
 
 void persist_tombstone(struct groups *g, uint32_t group, struct peers_call *call) {
     struct persist_item *it = persist_item_new(group, 0);
-    bury(g, it);
+    tombstone(g, it);
     it->call = call;
     submit(g, it);
 }

@@ -122,7 +122,7 @@ int applied_row_put(struct txn *t, uint32_t group, const struct applied_row *row
     cbor_put_uint(&b, row->stamp_ms);
     cbor_put_uint(&b, row->wall_ms);
     put_config(&b, &row->config);
-    cbor_put_uint(&b, row->lack); /* Last, so that a HARD row cannot be decoded as an APPLIED row. */
+    cbor_put_uint(&b, row->missing); /* Last, so that a HARD row cannot be decoded as an APPLIED row. */
     return put_row(t, TABLE_APPLIED, group, &b);
 }
 
@@ -140,7 +140,7 @@ int applied_row_get(struct txn *t, uint32_t group, struct applied_row *out) {
     row.stamp_ms = cbor_get_uint(&r, UINT64_MAX);
     row.wall_ms = cbor_get_uint(&r, UINT64_MAX);
     rc = get_config(&r, &row.config);
-    row.lack = (enum raft_missing)cbor_get_uint(&r, RAFT_EMPTY);
+    row.missing = (enum raft_missing)cbor_get_uint(&r, RAFT_EMPTY);
     if (rc || cbor_finish(&r)) {
         return ERR_CORRUPT;
     }

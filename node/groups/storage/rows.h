@@ -26,7 +26,7 @@ struct applied_row {
     uint64_t index; /* 0 if the replica was removed and its state wiped. */
     uint64_t term, stamp_ms, wall_ms;
     struct raft_config config;
-    enum raft_missing lack; /* Unless RAFT_INTACT, the stored state is unusable and must be rebuilt. */
+    enum raft_missing missing; /* Unless RAFT_INTACT, the stored state is unusable and must be rebuilt. */
 };
 
 int hard_row_put(struct txn *t, uint32_t group, const struct hard_row *row);

@@ -5,7 +5,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
-#include "node/machine/files/past_internal.h"
+#include "node/machine/files/old_versions_internal.h"
 
 void machine_count_subtract(uint64_t *count, uint64_t by) {
     *count -= by < *count ? by : *count;
@@ -21,9 +21,9 @@ static void count_row(struct bucket_count *c, enum txn_table table, struct slice
         c->bytes += size;
         return;
     }
-    c->past++;
-    c->past_bytes += size;
-    if (past_key_is_retained(key)) {
+    c->old_versions++;
+    c->old_bytes += size;
+    if (old_version_key_is_retained(key)) {
         c->retained++;
         c->retained_bytes += size;
     }
@@ -48,14 +48,14 @@ static int count_rows(struct apply_context *a, enum txn_table table, const struc
     return rc == ERR_DAMAGED || rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
-static int count_anew(struct apply_context *a, struct bucket_partition *s) {
+static int recount(struct apply_context *a, struct bucket_partition *s) {
     struct bucket_count *c = &s->value.count;
     *c = (struct bucket_count){0};
     struct row_key parts = s->key;
     parts.bytes[sizeof(uint64_t)] |= REGION_PARTS;
     int rc = count_rows(a, TABLE_NAMES, &s->key, c);
     rc = rc ? rc : count_rows(a, TABLE_NAMES, &parts, c);
-    return rc == 0 ? count_rows(a, TABLE_PAST, &s->key, c) : rc;
+    return rc == 0 ? count_rows(a, TABLE_OLD_VERSIONS, &s->key, c) : rc;
 }
 
 int machine_partition_get(struct apply_context *a, const char *bucket, size_t size, unsigned shard,
@@ -70,7 +70,7 @@ int machine_partition_get(struct apply_context *a, const char *bucket, size_t si
     if (rc == ERR_NOT_FOUND || apply_tolerates_corruption(a, rc)) {
         out->value = (struct bucket_value){.shard = shard, .settings = BUCKET_SETTINGS_DEFAULT};
         out->value.settings = rc == ERR_NOT_FOUND ? out->value.settings : undo_settings_if_corrupt;
-        rc = count_anew(a, out);
+        rc = recount(a, out);
     }
     return rc;
 }
@@ -81,12 +81,12 @@ int machine_partition_of(struct apply_context *a, const struct name *n, struct b
 
 int machine_partition_put(struct apply_context *a, struct bucket_partition *s) {
     const struct bucket_value *v = &s->value;
-    int rc = s->unsure ? count_anew(a, s) : 0;
+    int rc = s->unsure ? recount(a, s) : 0;
     if (rc != 0) {
         return rc;
     }
     if (v->settings.changed_ms == 0 && v->storage.changed_ms == 0 && v->record.created_ms == 0 && v->count.names == 0 &&
-        v->count.bytes == 0 && v->count.past == 0) {
+        v->count.bytes == 0 && v->count.old_versions == 0) {
         return apply_del_row(a, TABLE_BUCKETS, &s->key);
     }
     bucket_value_encode(v, &a->row);

@@ -13,21 +13,21 @@ int current_get(struct apply_context *a, const struct name *n, struct row_key *r
     if (rc == 0 && name_head_decode(out->row, &out->head) != 0) {
         rc = ERR_CORRUPT;
     }
-    out->damaged = apply_tolerates_corruption(a, rc);
-    rc = out->damaged ? 0 : rc;
+    out->corrupt = apply_tolerates_corruption(a, rc);
+    rc = out->corrupt ? 0 : rc;
     out->exists = rc == 0;
     return rc;
 }
 
 void current_report(const struct current *now, struct command_result *r) {
-    if (now->exists && !now->damaged) {
+    if (now->exists && !now->corrupt) {
         r->version = now->head.version;
         r->modified_ms = now->head.modified_ms;
     }
 }
 
 bool current_is(const struct current *now, const struct version *v) {
-    return now->exists && !now->damaged && version_equal(&now->head.version, v);
+    return now->exists && !now->corrupt && version_equal(&now->head.version, v);
 }
 
 /* A corrupt row can only be replaced or removed without a condition. */
@@ -35,7 +35,7 @@ int current_refusal(const struct current *now, enum name_condition condition, co
     if (condition == CONDITION_ANY) {
         return 0;
     }
-    if (now->damaged) {
+    if (now->corrupt) {
         return ERR_DAMAGED;
     }
     bool holds = condition == CONDITION_ABSENT ? !now->exists : current_is(now, match);
@@ -56,9 +56,9 @@ static bool uncount(const struct current *now, struct bucket_partition *s) {
     if (now->exists) {
         machine_count_subtract(&s->value.count.names, 1);
         machine_count_subtract(&s->value.count.bytes, now->head.size);
-        s->unsure = s->unsure || now->damaged;
+        s->unsure = s->unsure || now->corrupt;
     }
-    return now->exists && !now->damaged;
+    return now->exists && !now->corrupt;
 }
 
 int current_retain(struct apply_context *a, const struct name *n, const struct current *now,
@@ -76,16 +76,16 @@ int current_retire(struct apply_context *a, const struct name *n, const struct c
     if (current_is_retained(now, s)) {
         return current_retain(a, n, now, s);
     }
-    return uncount(now, s) ? machine_past_add(a, n, now->row, &now->head, s) : 0;
+    return uncount(now, s) ? machine_old_versions_add(a, n, now->row, &now->head, s) : 0;
 }
 
 int current_drop(struct apply_context *a, const struct name *n, const struct current *now, bool all,
                  struct bucket_partition *s) {
-    int rc = all ? machine_past_look(a, n, s) : 0;
+    int rc = all ? machine_old_versions_check(a, n, s) : 0;
     if (rc == 0) {
         rc = current_is_retained(now, s) ? current_retain(a, n, now, s) : current_discard(a, n, now, s);
     }
-    return rc == 0 && all ? machine_past_clear(a, n, s) : rc;
+    return rc == 0 && all ? machine_old_versions_clear(a, n, s) : rc;
 }
 
 /* With default settings, a short-lived version is not kept if an older undo version exists. For a file that is
@@ -93,9 +93,9 @@ int current_drop(struct apply_context *a, const struct name *n, const struct cur
 int current_replace(struct apply_context *a, const struct name *n, const struct current *now,
                     struct bucket_partition *s) {
     bool brief = now->exists && !undo_is_configured(&s->value.settings) && a->wall_ms >= now->head.modified_ms &&
-                 a->wall_ms - now->head.modified_ms < PAST_BRIEF_MS;
+                 a->wall_ms - now->head.modified_ms < UNDO_BRIEF_MS;
     bool has = false;
-    int rc = brief ? machine_past_holds(a, n, s, &has) : 0;
+    int rc = brief ? machine_old_versions_holds(a, n, s, &has) : 0;
     return rc ? rc : has ? current_drop(a, n, now, false, s) : current_retire(a, n, now, s);
 }
 

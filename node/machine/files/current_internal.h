@@ -6,7 +6,7 @@
 
 struct current {
     bool exists;
-    bool damaged;     /* The row is corrupt, and no other replica has it. */
+    bool corrupt;     /* The row is corrupt, and no other replica has it. */
     struct slice row; /* Valid until the next write, as are the slices of `head`. */
     struct name_head head;
 };

@@ -5,7 +5,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/files/key_cursor_internal.h"
-#include "node/machine/files/past_internal.h"
+#include "node/machine/files/old_versions_internal.h"
 
 /* More than the keys of one run that fit in a page. */
 #define RUN_KEYS_MAX (PAGE_BYTES_MAX / NAME_OLD_VERSION_KEY + 2)
@@ -56,7 +56,7 @@ static void end_page(struct listing *l) {
 }
 
 /* The last row of a page of QUERY_ENTRIES is reserved for its ENTRY_RESUME. */
-static bool has_room(struct listing *l) {
+static bool has_space(struct listing *l) {
     if (l->q->kind == QUERY_LIST) {
         return page_has_space(l->page);
     }
@@ -68,7 +68,7 @@ static bool has_room(struct listing *l) {
 
 static void put_row(struct listing *l, enum entry_kind kind, const struct name_head *head) {
     struct list_entry e;
-    if (has_room(l)) {
+    if (has_space(l)) {
         list_entry_set(&e, head);
         e.kind = kind;
         (l->q->kind == QUERY_LIST ? page_put_list : page_put_entry)(l->page, &e);
@@ -102,7 +102,7 @@ static int list_rows(struct listing *l, const struct key_cursor *c, struct row_k
     struct row_key name = c->base;
     struct slice key = {0}, value;
     struct name_head head;
-    row_key_past_in(cursor_key_slice(&l->key), &name);
+    row_key_old_version_in(cursor_key_slice(&l->key), &name);
     for (enum entry_kind kind = first; !l->page->more; kind = others) {
         txn_forget(l->t);
         int rc = txn_next(l->t, c->table, row_key_slice(&at), &key, &value);
@@ -148,7 +148,7 @@ static int list_versions(struct listing *l) {
         put_row(l, ENTRY_CURRENT, &head);
     }
     at = l->base;
-    row_key_past_in(cursor_key_slice(&l->key), &at);
+    row_key_old_version_in(cursor_key_slice(&l->key), &at);
     return list_rows(l, retained, at, rc == 0 ? ENTRY_OLD : ENTRY_CURRENT, ENTRY_OLD);
 }
 
@@ -195,7 +195,7 @@ static int list_from(struct listing *l, struct key_bound bound, const struct ver
             end_page(l);
         } else if (!l->key.is_folder) {
             rc = l->list_key(l);
-        } else if (has_room(l)) {
+        } else if (has_space(l)) {
             put_key(l, ENTRY_FOLDER);
         }
         key_bound_after(&l->filter, (struct key_bytes){l->key.bytes, l->key.size}, &bound);
@@ -243,7 +243,8 @@ int machine_entries(struct txn *t, const struct query *q, struct page *page) {
         l.list_key = q->scope == LISTING_VERSIONS ? list_versions : list_file;
     }
     if (q->scope == LISTING_VERSIONS) {
-        add_cursor(&l, TABLE_PAST, NAME_OLD_VERSION_KEY, PAST_TAIL)->is_listed = past_key_is_retained;
+        add_cursor(&l, TABLE_OLD_VERSIONS, NAME_OLD_VERSION_KEY, OLD_VERSIONS_TAIL)->is_listed =
+            old_version_key_is_retained;
     }
     key_bound_at(q->from, &bound);
     return list_from(&l, bound, &q->version);

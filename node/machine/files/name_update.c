@@ -13,7 +13,7 @@ static int find_row(struct apply_context *a, const struct name *n, const struct 
     struct current now;
     struct slice value;
     int rc = current_get(a, n, &out->key, &now);
-    if (rc != 0 || now.damaged) {
+    if (rc != 0 || now.corrupt) {
         return rc ? rc : ERR_DAMAGED;
     }
     if (now.exists && (version_is_zero(v) || name_head_is(&now.head, v))) {
@@ -21,12 +21,12 @@ static int find_row(struct apply_context *a, const struct name *n, const struct 
         out->head = now.head;
         return 0;
     }
-    out->table = TABLE_PAST;
+    out->table = TABLE_OLD_VERSIONS;
     rc = machine_retained_find(a->t, n, v, &out->key);
     if (rc != 0) {
         return rc;
     }
-    rc = apply_get_row(a, TABLE_PAST, &out->key, &value);
+    rc = apply_get_row(a, TABLE_OLD_VERSIONS, &out->key, &value);
     if (rc != 0) {
         return rc;
     }

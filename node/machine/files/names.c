@@ -24,11 +24,11 @@ static int version_record(struct apply_context *a, const struct row_key *key, co
     return apply_put_row(a, TABLE_ABORTED, key);
 }
 
-static int is_past(struct apply_context *a, const struct name *n, const struct version *v, bool *ret_past) {
+static int is_old_version(struct apply_context *a, const struct name *n, const struct version *v, bool *ret_old) {
     struct row_key key;
     int rc = machine_undo_find(a->t, n, v, &key);
     rc = rc == ERR_NOT_FOUND ? machine_retained_find(a->t, n, v, &key) : rc;
-    *ret_past = rc == 0;
+    *ret_old = rc == 0;
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
@@ -48,7 +48,7 @@ static int version_close(struct apply_context *a, const struct name *n, const st
         rc = apply_get_row(a, TABLE_OUTBOX, &key, &value);
     }
     *ret_closed = rc == 0;
-    return rc == ERR_NOT_FOUND ? is_past(a, n, v, ret_closed) : rc;
+    return rc == ERR_NOT_FOUND ? is_old_version(a, n, v, ret_closed) : rc;
 }
 
 /* The system part of a new version. */
@@ -256,10 +256,10 @@ static int refuse_rm(struct apply_context *a, const struct command *c, const str
 }
 
 static int purge(struct apply_context *a, const struct name *n, const struct current *now, struct bucket_partition *s) {
-    int rc = machine_past_look(a, n, s);
+    int rc = machine_old_versions_check(a, n, s);
     rc = rc ? rc : current_discard(a, n, now, s);
     rc = rc ? rc : retained_drop_all(a, n, s);
-    return rc ? rc : machine_past_clear(a, n, s);
+    return rc ? rc : machine_old_versions_clear(a, n, s);
 }
 
 static int remove_current(struct apply_context *a, const struct command *c, const struct current *now,
@@ -321,7 +321,7 @@ static int name_check(struct apply_context *a, const struct command *c, struct c
 
 /* The old version is taken out before the current one replaces it, because the number of undo versions is limited. It
  * counts as a new version for versioning, so a name never has two `null` versions. */
-static int restore_undo(struct apply_context *a, const struct command *c, const struct row_key *past,
+static int restore_undo(struct apply_context *a, const struct command *c, const struct row_key *old_versions,
                         struct command_result *r) {
     const struct name *n = &c->u.version.name;
     struct row_key key;
@@ -332,7 +332,7 @@ static int restore_undo(struct apply_context *a, const struct command *c, const 
     buf_init(&row, MACHINE_ROW_MAX);
     int rc = machine_partition_of(a, n, &s);
     rc = rc ? rc : find_replaced_null(a, n, &s, &null);
-    rc = rc ? rc : machine_past_take(a, n, past, &s, &row);
+    rc = rc ? rc : machine_old_versions_take(a, n, old_versions, &s, &row);
     rc = rc ? rc : current_get(a, n, &key, &now);
     rc = rc ? rc : current_retire(a, n, &now, &s);
     rc = rc == 0 && null.exists ? retained_drop(a, n, &null, &s) : rc;
@@ -365,7 +365,7 @@ static int find_restorable(struct apply_context *a, const struct name *n, const 
                            struct retained *out) {
     bool newest = version_is_zero(v);
     int rc = newest ? retained_next(a, n, NULL, out) : retained_get(a, n, v, out);
-    for (uint32_t i = 0; rc == 0 && newest && (out->flags & SYSTEM_MARKER) && i < PAST_SCAN_MAX; i++) {
+    for (uint32_t i = 0; rc == 0 && newest && (out->flags & SYSTEM_MARKER) && i < OLD_VERSIONS_SCAN_MAX; i++) {
         rc = retained_next(a, n, out, out);
     }
     out->exists = out->exists && !(out->flags & SYSTEM_MARKER);
@@ -374,12 +374,13 @@ static int find_restorable(struct apply_context *a, const struct name *n, const 
 
 /* While versioning is suspended, the last version to end may be of either kind. */
 static bool ended_later(const struct row_key *undo, const struct retained *other) {
-    return !other->exists || past_key_ended(row_key_slice(undo)) > past_key_ended(row_key_slice(&other->key));
+    return !other->exists ||
+           old_version_key_ended(row_key_slice(undo)) > old_version_key_ended(row_key_slice(&other->key));
 }
 
 static int name_restore(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.version.name;
-    struct row_key key, past;
+    struct row_key key, old_versions;
     struct current now;
     struct retained retained = {0};
     CHECK(c->kind == COMMAND_NAME_RESTORE);
@@ -393,8 +394,8 @@ static int name_restore(struct apply_context *a, const struct command *c, struct
         return 0;
     }
     rc = find_restorable(a, n, &c->u.version.version, &retained);
-    rc = rc ? rc : machine_undo_find(a->t, n, &c->u.version.version, &past);
-    bool undoes = rc == 0 && ended_later(&past, &retained);
+    rc = rc ? rc : machine_undo_find(a->t, n, &c->u.version.version, &old_versions);
+    bool undoes = rc == 0 && ended_later(&old_versions, &retained);
     if (rc == ERR_NOT_FOUND && !retained.exists) {
         r->status = rc;
         return 0;
@@ -404,7 +405,7 @@ static int name_restore(struct apply_context *a, const struct command *c, struct
     if (r->status) {
         return rc;
     }
-    return rc ? rc : undoes ? restore_undo(a, c, &past, r) : restore_retained(a, c, &retained, r);
+    return rc ? rc : undoes ? restore_undo(a, c, &old_versions, r) : restore_retained(a, c, &retained, r);
 }
 
 /* Sets *ret_used if the version's references are still needed: by a running put, or by the outbox, which finds list
@@ -434,11 +435,11 @@ static int version_settle(struct apply_context *a, const struct command *c, stru
     }
     current_report(&now, r);
     r->live = current_is(&now, &c->u.version.version);
-    r->status = now.damaged ? ERR_DAMAGED : 0; /* The corrupt row may be this version. */
-    if (r->live || now.damaged) {
+    r->status = now.corrupt ? ERR_DAMAGED : 0; /* The corrupt row may be this version. */
+    if (r->live || now.corrupt) {
         return 0;
     }
-    rc = is_past(a, &c->u.version.name, &c->u.version.version, &r->live);
+    rc = is_old_version(a, &c->u.version.name, &c->u.version.version, &r->live);
     if (rc != 0 || r->live) {
         return rc;
     }
@@ -588,7 +589,7 @@ static bool put_is_blind(const struct command *c, struct version *ret_version) {
            !object_lock_is_set(&c->u.put.attributes.system.lock);
 }
 
-static const struct command_optional put_laters[] = {
+static const struct command_optional put_later_fields[] = {
     {F_STRUCT(struct command, u.put.attributes, attributes_schema), NULL},
     {F_UINT(struct command, u.put.since_ms), NULL},
     {F_STRUCT(struct command, u.put.fence, fence_schema), has_fence},
@@ -601,7 +602,7 @@ const struct command_row command_name_put = {
     .items = FIELDS_NAME + 5 + FIELDS_CONTENT,
     .put = put_name_put,
     .get = get_name_put,
-    .later = put_laters,
+    .later = put_later_fields,
     .valid = put_valid,
     .belongs = put_belongs,
     .apply = name_put,
@@ -609,21 +610,21 @@ const struct command_row command_name_put = {
     .is_blind = put_is_blind,
     .claims = claim_put,
 };
-static const struct command_optional removal_laters[] = {
+static const struct command_optional removal_later_fields[] = {
     {F_RANGE(struct command, u.rm.removal, 0, REMOVAL_MOVED), NULL},
     {F_STRUCT(struct command, u.rm.fence, fence_schema), has_removal_fence},
     {{.name = "object", .type = FIELD_STRUCT, .schema = &object_removal_schema}, NULL},
     {F_BOOL(struct command, counts_return), NULL},
     COMMAND_LATER_END};
-static const struct command_optional restore_laters[] = {{F_BOOL(struct command, counts_return), NULL},
-                                                         COMMAND_LATER_END};
+static const struct command_optional restore_later_fields[] = {{F_BOOL(struct command, counts_return), NULL},
+                                                               COMMAND_LATER_END};
 
 const struct command_row command_name_rm = {
-    COMMAND_FIELDS(rm_fields), .later = removal_laters,    .valid = rm_valid, .belongs = rm_belongs,
-    .apply = name_rm,          .traits = COMMAND_MAY_HOLD, .claims = claim_rm};
+    COMMAND_FIELDS(rm_fields), .later = removal_later_fields, .valid = rm_valid, .belongs = rm_belongs,
+    .apply = name_rm,          .traits = COMMAND_MAY_HOLD,    .claims = claim_rm};
 const struct command_row command_name_check = {COMMAND_FIELDS(rm_fields), .belongs = rm_belongs, .apply = name_check,
                                                .claims = claim_rm};
-const struct command_row command_name_restore = {COMMAND_FIELDS(restore_fields), .later = restore_laters,
+const struct command_row command_name_restore = {COMMAND_FIELDS(restore_fields), .later = restore_later_fields,
                                                  .belongs = version_belongs, .apply = name_restore,
                                                  .claims = claim_version};
 const struct command_row command_version_settle = {COMMAND_FIELDS(settle_fields), .valid = command_has_version,

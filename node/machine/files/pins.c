@@ -7,7 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
-#include "node/machine/files/past_internal.h"
+#include "node/machine/files/old_versions_internal.h"
 
 static void pin_key(uint64_t position, const struct version *v, uint64_t reader, struct row_key *out) {
     row_key_version(position, v, out);

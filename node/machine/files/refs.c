@@ -164,7 +164,8 @@ static void get_refs(struct cbor_reader *r, struct chunk_ref *space, struct comm
     }
 }
 
-static const struct command_optional coded_laters[] = {{F_BOOL(struct command, u.refs.coded), NULL}, COMMAND_LATER_END};
+static const struct command_optional coded_later_fields[] = {{F_BOOL(struct command, u.refs.coded), NULL},
+                                                             COMMAND_LATER_END};
 
 static bool refs_belong(const struct machine_arc *arc, const struct command *c) {
     for (uint32_t i = 0; i < c->u.refs.chunk_count; i++) {
@@ -176,7 +177,7 @@ static bool refs_belong(const struct machine_arc *arc, const struct command *c) 
 }
 
 const struct command_row command_ref_add = {.items = 2 + FIELDS_NAME,
-                                            .later = coded_laters,
+                                            .later = coded_later_fields,
                                             .put = put_refs,
                                             .get = get_refs,
                                             .belongs = refs_belong,
@@ -186,5 +187,9 @@ const struct command_row command_ref_del = {
     .items = 2, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_del};
 const struct command_row command_ref_confirm = {
     .items = 2, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_confirm};
-const struct command_row command_ref_class = {
-    .items = 2, .later = coded_laters, .put = put_refs, .get = get_refs, .belongs = refs_belong, .apply = refs_class};
+const struct command_row command_ref_class = {.items = 2,
+                                              .later = coded_later_fields,
+                                              .put = put_refs,
+                                              .get = get_refs,
+                                              .belongs = refs_belong,
+                                              .apply = refs_class};

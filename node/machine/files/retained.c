@@ -10,7 +10,7 @@
 /* The index is written with its row, so a missing row is corruption. */
 static int read_row(struct apply_context *a, const struct row_key *key, struct slice *ret_value,
                     struct name_head *ret_head) {
-    int rc = apply_get_row(a, TABLE_PAST, key, ret_value);
+    int rc = apply_get_row(a, TABLE_OLD_VERSIONS, key, ret_value);
     return rc == ERR_NOT_FOUND || (rc == 0 && name_head_decode(*ret_value, ret_head) != 0) ? ERR_CORRUPT : rc;
 }
 
@@ -78,7 +78,7 @@ static int index_put(struct apply_context *a, const struct name *n, const struct
 static int next_ended(struct apply_context *a, const struct name *n, uint64_t *ret_ended) {
     struct row_key newest;
     int rc = machine_retained_next(a->t, n, NULL, &newest);
-    uint64_t last = rc == 0 ? past_key_ended(row_key_slice(&newest)) : 0;
+    uint64_t last = rc == 0 ? old_version_key_ended(row_key_slice(&newest)) : 0;
     *ret_ended = a->stamp_ms > last ? a->stamp_ms : last + 1;
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
@@ -93,13 +93,13 @@ int retained_add(struct apply_context *a, const struct name *n, const struct nam
     if (rc != 0) {
         return rc;
     }
-    count->past++;
+    count->old_versions++;
     count->retained++;
-    count->past_bytes += head->size;
+    count->old_bytes += head->size;
     count->retained_bytes += head->size;
-    row_key_past(n, entry.ended | PAST_RETAINED, &entry.version, &key);
+    row_key_old_version(n, entry.ended | OLD_VERSIONS_RETAINED, &entry.version, &key);
     name_head_encode(head, &a->row);
-    rc = apply_put_row(a, TABLE_PAST, &key);
+    rc = apply_put_row(a, TABLE_OLD_VERSIONS, &key);
     rc = rc ? rc : index_put(a, n, &entry.version, &entry);
     return rc == 0 && is_null ? index_put(a, n, &VERSION_NULL, &entry) : rc;
 }
@@ -152,14 +152,14 @@ static int remove_row(struct apply_context *a, const struct name *n, const struc
                       struct bucket_partition *s) {
     struct bucket_count *count = &s->value.count;
     CHECK(row->exists);
-    machine_count_subtract(&count->past, 1);
+    machine_count_subtract(&count->old_versions, 1);
     machine_count_subtract(&count->retained, 1);
-    machine_count_subtract(&count->past_bytes, row->size);
+    machine_count_subtract(&count->old_bytes, row->size);
     machine_count_subtract(&count->retained_bytes, row->size);
     s->unsure = s->unsure || row->corrupt;
     int rc = is_null(a, n, row) ? index_del(a, n, &VERSION_NULL) : 0;
     rc = rc ? rc : index_del(a, n, &row->version);
-    return rc ? rc : apply_del_row(a, TABLE_PAST, &row->key);
+    return rc ? rc : apply_del_row(a, TABLE_OLD_VERSIONS, &row->key);
 }
 
 /* The chunks of a corrupt row are unknown, so they stay. */

@@ -4,7 +4,7 @@
 #define SHOAL_MACHINE_RETAINED_H
 
 #include "node/machine/command_row_internal.h"
-#include "node/machine/files/past_internal.h"
+#include "node/machine/files/old_versions_internal.h"
 
 /* A description of a retained row that stays valid across writes. */
 struct retained {

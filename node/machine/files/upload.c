@@ -107,7 +107,7 @@ int machine_upload_check(struct apply_context *a, const struct command *c, struc
     if (rc != 0) {
         return rc;
     }
-    if (a->joint) {
+    if (a->embedded) {
         r->status = ERR_INVALID; /* A transaction could not keep the upload open until its decision. */
     } else if (!completes && n.part == 0) {
         r->status = state.deadline_ms > 0 ? ERR_EXISTS : 0;

@@ -144,7 +144,7 @@ int machine_parts(struct txn *t, const struct query *q, struct page *page) {
 
 /* Reads the upload whose first row has this key, and sets out->over if it needs an UPLOAD_END. Returns false if that
  * row cannot be read or decoded. */
-static bool judge_upload(struct txn *t, const struct row_key *key, uint64_t now_ms, struct past_row *out) {
+static bool judge_upload(struct txn *t, const struct row_key *key, uint64_t now_ms, struct old_version_row *out) {
     struct upload_state state;
     struct slice value;
     txn_forget(t);
@@ -161,7 +161,7 @@ static bool judge_upload(struct txn *t, const struct row_key *key, uint64_t now_
 
 int machine_uploads_expired(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
     struct row_key at, last;
-    struct past_row row;
+    struct old_version_row row;
     machine_range(arc, &at, &last);
     if (!q->from_start) {
         row_key_part(&q->name, UINT32_MAX, &at);

@@ -1,6 +1,6 @@
 /* Finds one version of a name: the current one, one that versioning retains, or one that is kept for undo. */
 #include "crypto/errors.h"
-#include "node/machine/files/past_internal.h"
+#include "node/machine/files/old_versions_internal.h"
 
 int machine_retained_find(struct txn *t, const struct name *n, const struct version *v, struct row_key *ret_key) {
     struct row_key key;
@@ -14,16 +14,16 @@ int machine_retained_find(struct txn *t, const struct name *n, const struct vers
     if (schema_decode(&retained_value_schema, value.bytes, value.size, &entry) != 0) {
         return ERR_CORRUPT;
     }
-    row_key_past(n, entry.ended | PAST_RETAINED, &entry.version, ret_key);
+    row_key_old_version(n, entry.ended | OLD_VERSIONS_RETAINED, &entry.version, ret_key);
     return 0;
 }
 
 int machine_retained_next(struct txn *t, const struct name *n, const struct row_key *after, struct row_key *ret_key) {
     struct row_key name;
     struct slice key = {0};
-    row_key_past_name(n, &name);
-    int rc = txn_next(t, TABLE_PAST, row_key_slice(after ? after : &name), &key, NULL);
-    if (rc == 0 && (!slice_starts(key, row_key_slice(&name)) || !past_key_is_retained(key))) {
+    row_key_old_version_name(n, &name);
+    int rc = txn_next(t, TABLE_OLD_VERSIONS, row_key_slice(after ? after : &name), &key, NULL);
+    if (rc == 0 && (!slice_starts(key, row_key_slice(&name)) || !old_version_key_is_retained(key))) {
         rc = ERR_NOT_FOUND;
     }
     if (rc == 0) {
@@ -36,15 +36,15 @@ int machine_retained_next(struct txn *t, const struct name *n, const struct row_
 int machine_undo_find(struct txn *t, const struct name *n, const struct version *v, struct row_key *ret_key) {
     struct row_key name, from;
     struct slice key = {0};
-    row_key_past_name(n, &name);
+    row_key_old_version_name(n, &name);
     row_key_undo(n, &from);
-    int rc = txn_seek(t, TABLE_PAST, row_key_slice(&from), &key, NULL);
+    int rc = txn_seek(t, TABLE_OLD_VERSIONS, row_key_slice(&from), &key, NULL);
     while (rc == 0 && slice_starts(key, row_key_slice(&name))) {
         if (version_is_zero(v) || slice_ends(key, (struct slice){v->bytes, sizeof(v->bytes)})) {
             row_key_set(ret_key, key);
             return 0;
         }
-        rc = txn_next(t, TABLE_PAST, key, &key, NULL);
+        rc = txn_next(t, TABLE_OLD_VERSIONS, key, &key, NULL);
     }
     return rc == 0 ? ERR_NOT_FOUND : rc;
 }
@@ -70,7 +70,7 @@ static int find_visible(struct txn *t, const struct name *n, const struct versio
         return rc;
     }
     rc = version_is_zero(v) ? machine_retained_next(t, n, NULL, &key) : machine_retained_find(t, n, v, &key);
-    return rc ? rc : read_row(t, TABLE_PAST, &key, ret_value, ret_head);
+    return rc ? rc : read_row(t, TABLE_OLD_VERSIONS, &key, ret_value, ret_head);
 }
 
 int machine_version_find(struct txn *t, const struct name *n, const struct version *v, struct slice *ret_value) {
@@ -84,7 +84,7 @@ int machine_version_find(struct txn *t, const struct name *n, const struct versi
         return rc == 0 && (head.attributes.system.flags & SYSTEM_MARKER) ? ERR_NOT_FOUND : rc;
     }
     rc = machine_undo_find(t, n, v, &key);
-    return rc ? rc : txn_get(t, TABLE_PAST, row_key_slice(&key), ret_value);
+    return rc ? rc : txn_get(t, TABLE_OLD_VERSIONS, row_key_slice(&key), ret_value);
 }
 
 int machine_object_find(struct txn *t, const struct name *n, const struct version *v, struct slice *ret_value) {

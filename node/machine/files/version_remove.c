@@ -35,7 +35,7 @@ static int plan(struct apply_context *a, const struct name *n, const struct vers
     if (rc != 0) {
         return rc;
     }
-    x->is_current = x->now.exists && !x->now.damaged && name_head_is(&x->now.head, v);
+    x->is_current = x->now.exists && !x->now.corrupt && name_head_is(&x->now.head, v);
     rc = x->is_current ? 0 : retained_get(a, n, v, &x->target);
     return rc ? rc : find_successor(a, n, x);
 }
@@ -46,7 +46,7 @@ static int refusal(const struct apply_context *a, const struct command *c, const
         return ERR_NO_BUCKET;
     }
     if (!x->is_current && !x->target.exists) {
-        return x->now.damaged ? ERR_DAMAGED : ERR_NOT_FOUND;
+        return x->now.corrupt ? ERR_DAMAGED : ERR_NOT_FOUND;
     }
     int status = x->successor.corrupt ? ERR_DAMAGED : current_refusal(&x->now, c->u.rm.condition, &c->u.rm.match);
     if (status != 0 || !x->is_current) {
@@ -86,7 +86,7 @@ static int remove_undo(struct apply_context *a, const struct command *c, struct 
         return 0;
     }
     r->version = c->u.rm.version;
-    rc = machine_past_forget(a, n, &key, &x->shard);
+    rc = machine_old_versions_forget(a, n, &key, &x->shard);
     return rc ? rc : machine_partition_put(a, &x->shard);
 }
 
@@ -118,7 +118,7 @@ int machine_remove_version(struct apply_context *a, const struct command *c, str
     return rc ? rc : machine_partition_put(a, &x.shard);
 }
 
-/* PAST_DROP has no claims of its own, but removing a marker can change the current version. */
+/* OLD_VERSION_DROP has no claims of its own, but removing a marker can change the current version. */
 static int drop_retained(struct apply_context *a, const struct command *drop, struct command_result *r) {
     const struct name *n = &drop->u.version.name;
     const struct version *v = &drop->u.version.version;
@@ -139,17 +139,17 @@ static int drop_retained(struct apply_context *a, const struct command *drop, st
     return rc || r->status ? rc : machine_remove_version(a, &c, r);
 }
 
-static int past_drop(struct apply_context *a, const struct command *c, struct command_result *r) {
+static int old_version_drop(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.version.name;
     struct bucket_partition s;
     struct row_key key;
-    CHECK(c->kind == COMMAND_PAST_DROP);
+    CHECK(c->kind == COMMAND_OLD_VERSION_DROP);
     int rc = machine_undo_find(a->t, n, &c->u.version.version, &key);
     if (rc == ERR_NOT_FOUND) {
         return drop_retained(a, c, r);
     }
     rc = rc ? rc : machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), &s);
-    rc = rc ? rc : machine_past_forget(a, n, &key, &s);
+    rc = rc ? rc : machine_old_versions_forget(a, n, &key, &s);
     return rc ? rc : machine_partition_put(a, &s);
 }
 
@@ -159,8 +159,9 @@ static bool drop_belongs(const struct machine_arc *arc, const struct command *c)
 
 static const struct field drop_fields[] = {F_OWN(struct command, u.version.name, field_any_name),
                                            F_FIXED(struct command, u.version.version)};
-static const struct command_optional drop_laters[] = {{F_BOOL(struct command, counts_return), NULL}, COMMAND_LATER_END};
+static const struct command_optional drop_later_fields[] = {{F_BOOL(struct command, counts_return), NULL},
+                                                            COMMAND_LATER_END};
 
-const struct command_row command_past_drop = {COMMAND_FIELDS(drop_fields), .later = drop_laters,
-                                              .valid = command_has_version, .belongs = drop_belongs,
-                                              .apply = past_drop};
+const struct command_row command_old_version_drop = {COMMAND_FIELDS(drop_fields), .later = drop_later_fields,
+                                                     .valid = command_has_version, .belongs = drop_belongs,
+                                                     .apply = old_version_drop};

@@ -117,9 +117,9 @@ static int member_join(struct apply_context *a, const struct command *c, struct 
 
 /* A member can change its own state only by coming up. Any other state that it reports is ignored, because it may not
  * know yet that it is draining. */
-static enum member_state set_state(enum member_state now, enum member_state said) {
+static enum member_state set_state(enum member_state now, enum member_state reported) {
     bool away = now == MEMBER_JOINING || now == MEMBER_OUT;
-    return away && said == MEMBER_UP ? MEMBER_UP : now;
+    return away && reported == MEMBER_UP ? MEMBER_UP : now;
 }
 
 static bool may_set(const struct member *now, const struct member *row) {

@@ -62,16 +62,16 @@ static int tickets_drop(struct apply_context *a, unwanted *drop, const void *by,
     int rc = txn_seek(a->t, TABLE_ROOT, row_key_slice(&tag), &key, &value);
     while ((rc == 0 || rc == ERR_DAMAGED) && slice_starts(key, row_key_slice(&tag))) {
         struct ticket_value ticket;
-        bool damaged = apply_tolerates_corruption(a, rc);
-        if (rc != 0 && !damaged) {
+        bool corrupt = apply_tolerates_corruption(a, rc);
+        if (rc != 0 && !corrupt) {
             return rc;
         }
-        if (key.size != 1 + TICKET_ID_SIZE || (!damaged && ticket_value_decode(value, &ticket) != 0)) {
+        if (key.size != 1 + TICKET_ID_SIZE || (!corrupt && ticket_value_decode(value, &ticket) != 0)) {
             return ERR_CORRUPT;
         }
         memcpy(at.bytes, key.bytes, key.size);
         at.size = key.size;
-        bool drops = damaged || drop(a, &ticket, by);
+        bool drops = corrupt || drop(a, &ticket, by);
         *ret_count += !drops;
         rc = drops ? apply_del_row(a, TABLE_ROOT, &at) : 0;
         if (rc != 0) {

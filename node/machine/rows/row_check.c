@@ -40,15 +40,16 @@ static int check_name(enum txn_table table, struct slice key, struct slice value
     if (rc != 0 || name_set_key(&name, row.key, row.key_size) != 0) {
         return ERR_PROTOCOL;
     }
-    bool retained = table == TABLE_PAST && past_key_is_retained(key);
+    bool retained = table == TABLE_OLD_VERSIONS && old_version_key_is_retained(key);
     if ((row.attributes.system.flags & SYSTEM_MARKER) && (!retained || !row.is_inline || row.size > 0)) {
         return ERR_PROTOCOL;
     }
-    if (table == TABLE_PAST) {
-        if (key.size <= PAST_TAIL || (retained && past_key_ended(key) > PAST_ENDED_MAX / 2)) {
+    if (table == TABLE_OLD_VERSIONS) {
+        if (key.size <= OLD_VERSIONS_TAIL || (retained && old_version_key_ended(key) > OLD_VERSIONS_ENDED_MAX / 2)) {
             return ERR_PROTOCOL;
         }
-        row_key_past(&name, past_key_ended(key) | (retained ? PAST_RETAINED : 0), &row.version, &expected);
+        row_key_old_version(&name, old_version_key_ended(key) | (retained ? OLD_VERSIONS_RETAINED : 0), &row.version,
+                            &expected);
     } else {
         row_key_name(&name, &expected);
     }
@@ -92,14 +93,14 @@ static int check_version(struct slice key, struct slice value) {
 /* Checks a client's row or one of its results. The key's length after `head` distinguishes them. */
 static int check_client(struct slice key, size_t head, struct slice value) {
     struct client_value client;
-    struct command_result answer;
+    struct command_result response;
     if (key.size == head + CLIENT_ID_SIZE) {
         return client_value_decode(value, &client);
     }
     if (key.size != head + CLIENT_ID_SIZE + SEQ_SIZE) {
         return ERR_PROTOCOL;
     }
-    return command_result_decode(value.bytes, value.size, &answer);
+    return command_result_decode(value.bytes, value.size, &response);
 }
 
 static int check_member(struct slice key, struct slice value) {
@@ -149,7 +150,7 @@ static int check_arc_row(const struct machine_arc *arc, enum txn_table table, st
     }
     switch (table) {
     case TABLE_NAMES:
-    case TABLE_PAST:
+    case TABLE_OLD_VERSIONS:
         return check_name(table, key, value, space);
     case TABLE_BUCKETS:
         return check_bucket(key, value);

@@ -9,7 +9,7 @@
 
 _Static_assert(POSITION_SIZE + 1 + NAME_BUCKET_MAX + NAME_INDEX_KEY + DIGEST_SIZE + 5 <= TXN_KEY_MAX,
                "the longest key fits, also behind group and table in STAGE");
-_Static_assert(POSITION_SIZE + 1 + NAME_BUCKET_MAX + NAME_OLD_VERSION_KEY + DIGEST_SIZE + 1 + PAST_TAIL + 5 <=
+_Static_assert(POSITION_SIZE + 1 + NAME_BUCKET_MAX + NAME_OLD_VERSION_KEY + DIGEST_SIZE + 1 + OLD_VERSIONS_TAIL + 5 <=
                    TXN_KEY_MAX,
                "likewise");
 
@@ -107,7 +107,7 @@ void row_key_uploads(const char *bucket, size_t bucket_size, unsigned shard, str
 }
 
 void row_key_upload_in(struct slice key, const uint8_t id[UPLOAD_ID_SIZE], struct row_key *out) {
-    row_key_past_in(key, out);
+    row_key_old_version_in(key, out);
     add_bytes(out, id, UPLOAD_ID_SIZE);
 }
 
@@ -125,7 +125,7 @@ void row_key_part(const struct name *upload, uint32_t part, struct row_key *out)
 }
 
 /* No name contains a zero byte, so the terminator keeps one name's prefix from matching another name's rows. */
-void row_key_past_in(struct slice key, struct row_key *out) {
+void row_key_old_version_in(struct slice key, struct row_key *out) {
     CHECK(key.size > 0 && key.size <= NAME_KEY_MAX);
     bool whole = key.size < NAME_OLD_VERSION_KEY;
     add_bytes(out, key.bytes, whole ? key.size : NAME_OLD_VERSION_KEY);
@@ -137,35 +137,36 @@ void row_key_past_in(struct slice key, struct row_key *out) {
     add_u8(out, 0);
 }
 
-void row_key_past_name(const struct name *n, struct row_key *out) {
+void row_key_old_version_name(const struct name *n, struct row_key *out) {
     key_bucket(name_position(n), n->bucket, n->bucket_size, out);
-    row_key_past_in((struct slice){(const uint8_t *)n->key, n->key_size}, out);
+    row_key_old_version_in((struct slice){(const uint8_t *)n->key, n->key_size}, out);
 }
 
 /* The rows of a key that continues with this byte sort after it. */
-void row_key_behind_past(const struct name *n, struct row_key *out) {
-    row_key_past_name(n, out);
+void row_key_behind_old_versions(const struct name *n, struct row_key *out) {
+    row_key_old_version_name(n, out);
     out->bytes[out->size - 1] = 1;
 }
 
-void row_key_past(const struct name *n, uint64_t ended, const struct version *v, struct row_key *out) {
-    row_key_past_name(n, out);
+void row_key_old_version(const struct name *n, uint64_t ended, const struct version *v, struct row_key *out) {
+    row_key_old_version_name(n, out);
     add_u64(out, UINT64_MAX - ended);
     add_bytes(out, v->bytes, sizeof(v->bytes));
 }
 
-uint64_t past_key_ended(struct slice key) {
-    CHECK(key.size > PAST_TAIL);
-    return (UINT64_MAX - get_u64(key.bytes + key.size - PAST_TAIL)) & ~PAST_RETAINED;
+uint64_t old_version_key_ended(struct slice key) {
+    CHECK(key.size > OLD_VERSIONS_TAIL);
+    return (UINT64_MAX - get_u64(key.bytes + key.size - OLD_VERSIONS_TAIL)) & ~OLD_VERSIONS_RETAINED;
 }
 
-bool past_key_is_retained(struct slice key) {
-    return key.size > PAST_TAIL && (get_u64(key.bytes + key.size - PAST_TAIL) & PAST_RETAINED) == 0;
+bool old_version_key_is_retained(struct slice key) {
+    return key.size > OLD_VERSIONS_TAIL &&
+           (get_u64(key.bytes + key.size - OLD_VERSIONS_TAIL) & OLD_VERSIONS_RETAINED) == 0;
 }
 
 void row_key_undo(const struct name *n, struct row_key *out) {
-    row_key_past_name(n, out);
-    add_u64(out, PAST_RETAINED);
+    row_key_old_version_name(n, out);
+    add_u64(out, OLD_VERSIONS_RETAINED);
 }
 
 void row_key_retained(const struct name *n, const struct version *v, struct row_key *out) {
@@ -225,9 +226,9 @@ void row_key_root(enum root_tag tag, const void *id, size_t id_size, struct row_
 }
 
 const enum txn_table *machine_tables(const struct machine_arc *arc, size_t *ret_count) {
-    static const enum txn_table of_arc[] = {TABLE_NAMES,   TABLE_REFS,   TABLE_OUTBOX,  TABLE_ABORTED,
-                                            TABLE_CLIENTS, TABLE_PAST,   TABLE_BUCKETS, TABLE_SPACES,
-                                            TABLE_LEASES,  TABLE_FENCES, TABLE_TXNS};
+    static const enum txn_table of_arc[] = {TABLE_NAMES,   TABLE_REFS,         TABLE_OUTBOX,  TABLE_ABORTED,
+                                            TABLE_CLIENTS, TABLE_OLD_VERSIONS, TABLE_BUCKETS, TABLE_SPACES,
+                                            TABLE_LEASES,  TABLE_FENCES,       TABLE_TXNS};
     static const enum txn_table of_root[] = {TABLE_ROOT};
     *ret_count = arc->root ? sizeof(of_root) / sizeof(of_root[0]) : sizeof(of_arc) / sizeof(of_arc[0]);
     return arc->root ? of_root : of_arc;

@@ -219,7 +219,7 @@ int version_value_decode(struct slice value, struct version_value *out) {
     return cbor_finish(&r);
 }
 
-static const struct field retained_fields[] = {F_RANGE(struct retained_value, ended, 1, PAST_ENDED_MAX),
+static const struct field retained_fields[] = {F_RANGE(struct retained_value, ended, 1, OLD_VERSIONS_ENDED_MAX),
                                                F_FIXED(struct retained_value, version.bytes)};
 const struct schema retained_value_schema = {SCHEMA(struct retained_value, retained_fields)};
 
@@ -238,8 +238,8 @@ void bucket_value_encode(const struct bucket_value *v, struct buf *out) {
     schema_encode(&bucket_settings_schema, &v->settings, out);
     cbor_put_uint(out, v->count.names);
     cbor_put_uint(out, v->count.bytes);
-    cbor_put_uint(out, v->count.past);
-    cbor_put_uint(out, v->count.past_bytes);
+    cbor_put_uint(out, v->count.old_versions);
+    cbor_put_uint(out, v->count.old_bytes);
     if (bucket_fields(v) >= BUCKET_RECORD_FIELDS) {
         cbor_put_uint(out, v->count.retained);
         cbor_put_uint(out, v->count.retained_bytes);
@@ -257,8 +257,8 @@ void bucket_value_read(struct cbor_reader *r, struct bucket_value *out) {
     schema_get_array(&bucket_settings_schema, r, &out->settings);
     out->count.names = cbor_get_uint(r, UINT64_MAX);
     out->count.bytes = cbor_get_uint(r, UINT64_MAX);
-    out->count.past = cbor_get_uint(r, UINT64_MAX);
-    out->count.past_bytes = cbor_get_uint(r, UINT64_MAX);
+    out->count.old_versions = cbor_get_uint(r, UINT64_MAX);
+    out->count.old_bytes = cbor_get_uint(r, UINT64_MAX);
     if (fields > BUCKET_FIELDS) {
         out->count.retained = cbor_get_uint(r, UINT64_MAX);
         out->count.retained_bytes = cbor_get_uint(r, UINT64_MAX);

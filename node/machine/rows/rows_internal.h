@@ -38,18 +38,19 @@ void row_key_upload_in(struct slice key, const uint8_t id[UPLOAD_ID_SIZE], struc
 void row_key_part(const struct name *upload, uint32_t part, struct row_key *out);
 /* PAST. A key ends with a tail: the end time and the version. The time is inverted, so the newest version sorts first.
  * A file's key of NAME_OLD_VERSION_KEY bytes or more is cut there, and followed by its digest. */
-#define PAST_TAIL (8 + VERSION_SIZE)
-#define PAST_ENDED_MAX (UINT64_MAX / 2) /* Beyond the reach of any clock. */
-void row_key_past_name(const struct name *n, struct row_key *out);
+#define OLD_VERSIONS_TAIL (8 + VERSION_SIZE)
+#define OLD_VERSIONS_ENDED_MAX (UINT64_MAX / 2) /* Beyond the reach of any clock. */
+void row_key_old_version_name(const struct name *n, struct row_key *out);
 /* Sorts between this name's rows and the next name's. */
-void row_key_behind_past(const struct name *n, struct row_key *out);
+void row_key_behind_old_versions(const struct name *n, struct row_key *out);
 /* Appends `key` and a zero to a partition's prefix; the key need not belong to that partition. */
-void row_key_past_in(struct slice key, struct row_key *out);
-void row_key_past(const struct name *n, uint64_t ended, const struct version *v, struct row_key *out);
-uint64_t past_key_ended(struct slice key); /* The key must exceed PAST_TAIL bytes. Strips PAST_RETAINED. */
+void row_key_old_version_in(struct slice key, struct row_key *out);
+void row_key_old_version(const struct name *n, uint64_t ended, const struct version *v, struct row_key *out);
+uint64_t old_version_key_ended(
+    struct slice key); /* The key must exceed OLD_VERSIONS_TAIL bytes. Strips OLD_VERSIONS_RETAINED. */
 /* Versioning adds this to `ended`, so a name's retained versions sort before its undo versions. */
-#define PAST_RETAINED (UINT64_C(1) << 63)
-bool past_key_is_retained(struct slice key);
+#define OLD_VERSIONS_RETAINED (UINT64_C(1) << 63)
+bool old_version_key_is_retained(struct slice key);
 void row_key_undo(const struct name *n, struct row_key *out); /* The start of a name's undo versions. */
 /* The index of retained versions. It is stored in ABORTED, after the other rows of its position. */
 #define RETAINED_KEY_SIZE (8 + VERSION_SIZE + DIGEST_SIZE)

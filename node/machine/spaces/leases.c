@@ -45,16 +45,16 @@ int machine_leases(struct txn *t, const struct machine_arc *arc, const struct qu
 }
 
 int machine_leases_left(struct txn *t, const struct query *q, struct buf *out) {
-    struct lease_name asked[LEASES_MAX], left[LEASES_MAX];
+    struct lease_name requested[LEASES_MAX], left[LEASES_MAX];
     uint32_t count = 0, found = 0;
-    int rc = leases_decode(q->leases, asked, &count);
+    int rc = leases_decode(q->leases, requested, &count);
     CHECK(rc == 0);
     for (uint32_t i = 0; i < count && (rc == 0 || rc == ERR_NOT_FOUND); i++) {
         struct row_key key;
-        lease_key_of(&asked[i].space, asked[i].lease, &key);
+        lease_key_of(&requested[i].space, requested[i].lease, &key);
         rc = txn_get(t, TABLE_LEASES, row_key_slice(&key), NULL);
         if (rc == 0) {
-            left[found++] = asked[i];
+            left[found++] = requested[i];
         }
     }
     leases_encode(left, found, out);

@@ -18,7 +18,7 @@ enum space_tag {
     SPACE_TAG_HEAD = 0,
     SPACE_TAG_HISTORY = 'h',
     SPACE_TAG_KEY = 'k',
-    SPACE_TAG_PAST = 'p',
+    SPACE_TAG_OLD_VERSION = 'p',
     SPACE_TAG_END = UINT8_MAX /* Sorts after all rows of a space. */
 };
 
@@ -52,7 +52,7 @@ extern const struct schema space_change_schema;
 
 void space_key_of(const struct digest *id, enum space_tag tag, struct row_key *out);
 void space_key_item(const struct digest *id, struct space_text key, struct row_key *out);
-void space_key_past(const struct digest *id, struct space_text key, uint64_t revision, struct row_key *out);
+void space_key_old_version(const struct digest *id, struct space_text key, uint64_t revision, struct row_key *out);
 void space_key_change(const struct digest *id, uint64_t revision, uint32_t number, struct row_key *out);
 /* Returns the user's key within the row key of an item. */
 struct space_text space_key_text(enum space_tag tag, struct slice row);

@@ -5,16 +5,16 @@
 #include "crypto/errors.h"
 #include "node/machine/spaces/space_internal.h"
 
-#define ANSWER_BYTES_MAX (1024 * 1024) /* Holds all changes of any one revision, and fits in a message. */
+#define RESPONSE_BYTES_MAX (1024 * 1024) /* Holds all changes of any one revision, and fits in a message. */
 
 struct space_reading {
     struct txn *t;
     const struct query *q;
     struct digest id;
-    struct space_response answer;
+    struct space_response response;
     struct buf rows;
     uint32_t count, count_max;
-    bool past; /* The read is as of an old revision. */
+    bool as_of; /* The read is as of an old revision. */
 };
 
 static bool is_full(const struct space_reading *x) {
@@ -35,21 +35,21 @@ static void add_row(struct space_reading *x, struct space_text key, const struct
 /* ---- as of a revision ---- */
 
 /* Finds the next old item that was valid at the requested revision. */
-static int past_next(struct space_reading *x, struct row_key *at, struct space_item *out) {
+static int old_version_next(struct space_reading *x, struct row_key *at, struct space_item *out) {
     struct row_key all;
     struct slice row, value;
-    space_key_of(&x->id, SPACE_TAG_PAST, &all);
+    space_key_of(&x->id, SPACE_TAG_OLD_VERSION, &all);
     for (;;) {
         int rc = txn_next(x->t, TABLE_SPACES, row_key_slice(at), &row, &value);
         if (rc != 0 || !slice_starts(row, row_key_slice(&all)) ||
-            !space_keys_contain(&x->q->keys, space_key_text(SPACE_TAG_PAST, row))) {
+            !space_keys_contain(&x->q->keys, space_key_text(SPACE_TAG_OLD_VERSION, row))) {
             return rc ? rc : ERR_NOT_FOUND;
         }
         row_key_set(at, row);
         if (schema_decode(&space_item_schema, value.bytes, value.size, out) != 0) {
             return ERR_CORRUPT;
         }
-        if (out->changed <= x->answer.revision && x->answer.revision < out->until) {
+        if (out->changed <= x->response.revision && x->response.revision < out->until) {
             return 0;
         }
     }
@@ -58,7 +58,7 @@ static int past_next(struct space_reading *x, struct row_key *at, struct space_i
 static int now_next(const struct space_reading *x, struct space_walk *w, struct space_text *ret_key,
                     struct space_item *out) {
     int rc = space_walk_next(w, ret_key, out);
-    while (rc == 0 && out->changed > x->answer.revision) {
+    while (rc == 0 && out->changed > x->response.revision) {
         rc = space_walk_next(w, ret_key, out);
     }
     return rc;
@@ -75,29 +75,29 @@ static int read_keys(struct space_reading *x) {
     struct space_walk w = {.t = x->t, .id = &x->id, .keys = &q->keys};
     struct space_text key = {0}, old_key = {0};
     struct space_item item, old;
-    struct row_key past;
+    struct row_key as_of;
     const struct space_text first = q->after_key.size > 0 ? q->after_key : q->keys.key;
-    space_key_past(&x->id, first, q->after_key.size > 0 ? UINT64_MAX : 0, &past);
+    space_key_old_version(&x->id, first, q->after_key.size > 0 ? UINT64_MAX : 0, &as_of);
     if (q->after_key.size > 0) {
         w.begun = true;
         space_key_item(&x->id, q->after_key, &w.at);
     }
-    int rc = now_next(x, &w, &key, &item), old_rc = x->past ? past_next(x, &past, &old) : ERR_NOT_FOUND;
+    int rc = now_next(x, &w, &key, &item), old_rc = x->as_of ? old_version_next(x, &as_of, &old) : ERR_NOT_FOUND;
     while (rc == 0 || old_rc == 0) {
         if ((rc != 0 && rc != ERR_NOT_FOUND) || (old_rc != 0 && old_rc != ERR_NOT_FOUND)) {
             break;
         }
         if (is_full(x)) {
-            x->answer.more = true;
+            x->response.more = true;
             return 0;
         }
-        old_key = old_rc == 0 ? space_key_text(SPACE_TAG_PAST, row_key_slice(&past)) : old_key;
+        old_key = old_rc == 0 ? space_key_text(SPACE_TAG_OLD_VERSION, row_key_slice(&as_of)) : old_key;
         if (rc == 0 && (old_rc != 0 || order(key, old_key) < 0)) {
             add_row(x, key, &item);
             rc = now_next(x, &w, &key, &item);
         } else {
             add_row(x, old_key, &old);
-            old_rc = past_next(x, &past, &old);
+            old_rc = old_version_next(x, &as_of, &old);
         }
     }
     return rc != ERR_NOT_FOUND && rc != 0 ? rc : old_rc == ERR_NOT_FOUND ? 0 : old_rc;
@@ -116,7 +116,7 @@ static int changed_item(const struct space_reading *x, const struct space_change
     space_key_item(&x->id, c->key, &at);
     int rc = space_item_get(x->t, &at, out);
     if (rc == ERR_NOT_FOUND || (rc == 0 && out->changed != revision)) {
-        space_key_past(&x->id, c->key, revision, &at);
+        space_key_old_version(&x->id, c->key, revision, &at);
         rc = space_item_get(x->t, &at, out);
     }
     return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc;
@@ -132,14 +132,14 @@ struct begun {
 /* Ends the page before the revision that begins at `b`, so that no revision is split. The response names the last
  * revision that it covers completely. */
 static void end_page(struct space_reading *x, const struct begun *b) {
-    x->answer.more = true;
-    x->answer.revision = b->before;
+    x->response.more = true;
+    x->response.revision = b->before;
     x->count = b->count;
     x->rows.size = b->size;
 }
 
 static bool is_overfull(const struct space_reading *x, const struct begun *b) {
-    return b->count > 0 && (x->count > SPACE_ROWS_MAX - SPACE_REMOVE_MAX || x->rows.size > ANSWER_BYTES_MAX / 2);
+    return b->count > 0 && (x->count > SPACE_ROWS_MAX - SPACE_REMOVE_MAX || x->rows.size > RESPONSE_BYTES_MAX / 2);
 }
 
 static int add_change(struct space_reading *x, uint64_t revision, struct slice value) {
@@ -204,28 +204,28 @@ static int check_revision(const struct query *q, const struct space_state *s) {
     return q->revision < s->trimmed ? ERR_STALE : 0;
 }
 
-static int answer(struct txn *t, const struct query *q, int (*fill)(struct space_reading *x), struct buf *out) {
+static int respond(struct txn *t, const struct query *q, int (*fill)(struct space_reading *x), struct buf *out) {
     struct space_head head;
     struct space_reading x = {.t = t, .q = q, .count_max = SPACE_ROWS_MAX / 2};
     x.count_max = q->limit > 0 && q->limit < x.count_max ? q->limit : x.count_max;
     space_id_of(q->space, &x.id);
-    buf_init(&x.rows, ANSWER_BYTES_MAX);
+    buf_init(&x.rows, RESPONSE_BYTES_MAX);
     int rc = space_head_get(t, &x.id, &head);
     if (rc == 0) {
-        bool past = q->revision > 0 && q->revision < head.state.revision;
-        x.answer.incarnation = head.state.incarnation;
-        x.answer.revision = past && fill == read_keys ? q->revision : head.state.revision;
-        x.answer.since = fill == read_changes ? q->revision : 0;
-        x.past = past;
-        x.answer.status = check_revision(q, &head.state);
-        rc = x.answer.status == 0 ? fill(&x) : 0;
+        bool as_of = q->revision > 0 && q->revision < head.state.revision;
+        x.response.incarnation = head.state.incarnation;
+        x.response.revision = as_of && fill == read_keys ? q->revision : head.state.revision;
+        x.response.since = fill == read_changes ? q->revision : 0;
+        x.as_of = as_of;
+        x.response.status = check_revision(q, &head.state);
+        rc = x.response.status == 0 ? fill(&x) : 0;
     } else if (rc == ERR_NOT_FOUND) {
-        x.answer.status = ERR_NOT_FOUND;
+        x.response.status = ERR_NOT_FOUND;
         rc = 0;
     }
     rc = rc ? rc : x.rows.error;
     if (rc == 0) {
-        space_response_encode(&x.answer, (struct space_bytes){x.rows.bytes, x.rows.size}, x.count, out);
+        space_response_encode(&x.response, (struct space_bytes){x.rows.bytes, x.rows.size}, x.count, out);
         rc = out->error;
     }
     buf_release(&x.rows);
@@ -233,11 +233,11 @@ static int answer(struct txn *t, const struct query *q, int (*fill)(struct space
 }
 
 int machine_space_keys(struct txn *t, const struct query *q, struct buf *out) {
-    return answer(t, q, read_keys, out);
+    return respond(t, q, read_keys, out);
 }
 
 int machine_space_changes(struct txn *t, const struct query *q, struct buf *out) {
-    return answer(t, q, read_changes, out);
+    return respond(t, q, read_changes, out);
 }
 
 int machine_spaces(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {

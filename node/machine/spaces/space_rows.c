@@ -71,8 +71,8 @@ void space_key_item(const struct digest *id, struct space_text key, struct row_k
 }
 
 /* No key contains a zero byte, so the terminator keeps one key's prefix from matching another key's rows. */
-void space_key_past(const struct digest *id, struct space_text key, uint64_t revision, struct row_key *out) {
-    space_key_of(id, SPACE_TAG_PAST, out);
+void space_key_old_version(const struct digest *id, struct space_text key, uint64_t revision, struct row_key *out) {
+    space_key_of(id, SPACE_TAG_OLD_VERSION, out);
     add(out, key.bytes, key.size);
     add(out, "", 1);
     add_revision(out, revision);
@@ -87,7 +87,7 @@ void space_key_change(const struct digest *id, uint64_t revision, uint32_t numbe
 }
 
 struct space_text space_key_text(enum space_tag tag, struct slice row) {
-    size_t tail = tag == SPACE_TAG_PAST ? 1 + REVISION_SIZE : 0;
+    size_t tail = tag == SPACE_TAG_OLD_VERSION ? 1 + REVISION_SIZE : 0;
     CHECK(row.size > KEY_AT + tail);
     return (struct space_text){(const char *)row.bytes + KEY_AT, row.size - KEY_AT - tail};
 }
@@ -176,7 +176,7 @@ int space_row_check(struct slice key, struct slice value) {
         case SPACE_TAG_KEY:
             rc = check_item(key, value, 0);
             break;
-        case SPACE_TAG_PAST:
+        case SPACE_TAG_OLD_VERSION:
             rc = check_item(key, value, 1 + REVISION_SIZE);
             break;
         default:

@@ -27,7 +27,7 @@ static int remove_space(struct apply_context *a, const struct digest *id, struct
     }
     /* Delete the old items before the changes that refer to them. */
     for (int i = 0; i < 2 && rc == 0 && !r->live; i++) {
-        space_key_of(id, i == 0 ? SPACE_TAG_PAST : SPACE_TAG_HISTORY, &all);
+        space_key_of(id, i == 0 ? SPACE_TAG_OLD_VERSION : SPACE_TAG_HISTORY, &all);
         rc = txn_del_range(a->t, TABLE_SPACES, row_key_slice(&all), row_key_slice(&all), ROWS_AT_ONCE, &deleted);
         r->live = deleted == ROWS_AT_ONCE;
     }

@@ -21,7 +21,7 @@ struct transacting {
     const struct digest *id;
     struct space_text name;
     struct space_state state;
-    struct space_response answer;
+    struct space_response response;
     struct buf rows; /* The rows of the response. */
     uint32_t row_count;
     uint64_t removals, removed_bytes; /* Number and total length of the keys to remove. */
@@ -74,19 +74,19 @@ static bool holds(const struct space_step *s, const struct space_item *item) {
     if (item->version == 0) {
         return s->relation == SPACE_UNEQUAL;
     }
-    const struct slice there = {item->value.bytes, item->value.size}, asked = {s->value.bytes, s->value.size};
-    return relates(s->relation, slice_compare(there, asked));
+    const struct slice there = {item->value.bytes, item->value.size}, requested = {s->value.bytes, s->value.size};
+    return relates(s->relation, slice_compare(there, requested));
 }
 
 static int compare(struct transacting *x, const struct space_step *steps, uint32_t count) {
-    x->answer.held = true;
-    for (uint32_t i = 0; i < count && x->answer.held; i++) {
+    x->response.held = true;
+    for (uint32_t i = 0; i < count && x->response.held; i++) {
         struct space_item item;
         int rc = steps[i].when == SPACE_IF ? get_item(x, steps[i].keys.key, &item) : 0;
         if (rc != 0) {
             return rc;
         }
-        x->answer.held = steps[i].when != SPACE_IF || holds(&steps[i], &item);
+        x->response.held = steps[i].when != SPACE_IF || holds(&steps[i], &item);
     }
     return 0;
 }
@@ -94,14 +94,14 @@ static int compare(struct transacting *x, const struct space_step *steps, uint32
 /* ---- first pass: planning and limits ---- */
 
 /* The first exceeded limit refuses the transaction. */
-static void check_limit(struct transacting *x, enum space_limit limit, uint64_t asked, uint64_t most) {
-    if (x->answer.status == 0 && asked > most) {
-        x->answer.status = limit == SPACE_LIMIT_BYTES || limit == SPACE_LIMIT_LEASES ? ERR_FULL : ERR_TOO_LARGE;
-        x->excess = (struct space_excess){(uint8_t)limit, asked, most};
+static void check_limit(struct transacting *x, enum space_limit limit, uint64_t requested, uint64_t most) {
+    if (x->response.status == 0 && requested > most) {
+        x->response.status = limit == SPACE_LIMIT_BYTES || limit == SPACE_LIMIT_LEASES ? ERR_FULL : ERR_TOO_LARGE;
+        x->excess = (struct space_excess){(uint8_t)limit, requested, most};
     }
 }
 
-static void answer_row(struct transacting *x, uint32_t step, struct space_text key, const struct space_item *item) {
+static void response_row(struct transacting *x, uint32_t step, struct space_text key, const struct space_item *item) {
     const struct space_row row = {.step = step,
                                   .key = key,
                                   .value = item->value,
@@ -123,10 +123,10 @@ static int plan_get(struct transacting *x, uint32_t step, const struct space_ste
         bool most = s->number > 0 && count == s->number;
         if (most || x->row_count >= SPACE_ROWS_MAX - SPACE_STEPS_MAX ||
             x->rows.size + space_cost(key, item.value.size) > SPACE_READ_BYTES_MAX) {
-            x->answer.more = true;
+            x->response.more = true;
             break;
         }
-        answer_row(x, step, key, &item);
+        response_row(x, step, key, &item);
         rc = space_walk_next(&w, &key, &item);
     }
     return rc == ERR_NOT_FOUND ? 0 : rc;
@@ -204,7 +204,7 @@ static int check_lease(struct transacting *x, const struct writing *w) {
     }
     int rc = lease_get(x->a, x->id, lease, &v);
     if (rc == ERR_NOT_FOUND) {
-        x->answer.status = ERR_EXPIRED;
+        x->response.status = ERR_EXPIRED;
         return 0;
     }
     if (rc != 0 || lease == w->now.lease) {
@@ -227,13 +227,13 @@ static int plan_put(struct transacting *x, uint32_t step, const struct space_ste
     struct writing w;
     int rc = write_of(x, s, &w);
     if (rc != 0) {
-        x->answer.status = rc == ERR_PRECONDITION ? rc : 0;
+        x->response.status = rc == ERR_PRECONDITION ? rc : 0;
         return rc == ERR_PRECONDITION ? 0 : rc;
     }
     x->growth += (int64_t)space_cost(w.key, w.next.value.size);
     x->growth -= w.now.version > 0 ? (int64_t)space_cost(w.key, w.now.value.size) : 0;
     if (s->kind != SPACE_PUT) {
-        answer_row(x, step, w.key, &w.next);
+        response_row(x, step, w.key, &w.next);
     }
     return check_lease(x, &w);
 }
@@ -243,7 +243,7 @@ static int plan_lease(struct transacting *x, uint32_t step, const struct space_s
     struct space_item lease = {.lease = s->kind == SPACE_GRANT ? x->granted : s->number};
     int rc = s->kind == SPACE_GRANT ? 0 : lease_get(x->a, x->id, s->number, &v);
     if (rc == 0) {
-        answer_row(x, step, (struct space_text){0}, &lease);
+        response_row(x, step, (struct space_text){0}, &lease);
         x->removals += v.keys;
         x->removed_bytes += v.bytes;
     }
@@ -268,7 +268,7 @@ static int plan_step(struct transacting *x, uint32_t step, const struct space_st
 }
 
 static bool is_done(const struct transacting *x, const struct space_step *s) {
-    return s->when == (x->answer.held ? SPACE_THEN : SPACE_ELSE);
+    return s->when == (x->response.held ? SPACE_THEN : SPACE_ELSE);
 }
 
 static int plan(struct transacting *x, const struct space_step *steps, uint32_t count) {
@@ -276,7 +276,7 @@ static int plan(struct transacting *x, const struct space_step *steps, uint32_t 
     for (uint32_t i = 0; i < count; i++) {
         x->granted = is_done(x, &steps[i]) && steps[i].kind == SPACE_GRANT ? x->a->revision : x->granted;
     }
-    for (uint32_t i = 0; i < count && rc == 0 && x->answer.status == 0; i++) {
+    for (uint32_t i = 0; i < count && rc == 0 && x->response.status == 0; i++) {
         rc = is_done(x, &steps[i]) ? plan_step(x, i, &steps[i]) : 0;
     }
     check_limit(x, SPACE_LIMIT_REMOVED_KEYS, x->removals, SPACE_REMOVE_MAX);
@@ -304,7 +304,7 @@ static int change(struct transacting *x, struct space_text key, const struct spa
     if (rc == 0 && now.version > 0) {
         now.until = x->a->revision;
         c.before = now.changed;
-        space_key_past(x->id, key, now.changed, &at);
+        space_key_old_version(x->id, key, now.changed, &at);
         rc = put_row(x, &space_item_schema, &now, &at);
         machine_count_subtract(&x->state.bytes, space_cost(key, value));
         machine_count_subtract(&x->state.keys, 1);
@@ -313,7 +313,7 @@ static int change(struct transacting *x, struct space_text key, const struct spa
     rc = rc == 0 && next && next->lease != 0 ? lease_hold(x->a, x->id, next->lease, key, true) : rc;
     c.bytes = 2 * space_cost(key, value);
     space_key_change(x->id, x->a->revision, x->a->changes++, &at);
-    x->answer.changes++;
+    x->response.changes++;
     rc = rc ? rc : put_row(x, &space_change_schema, &c, &at);
     space_key_item(x->id, key, &at);
     if (rc == 0 && next) {
@@ -405,7 +405,7 @@ static bool is_too_much(const struct transacting *x, const struct space_change *
 /* Deletes the oldest change and the item that it replaced. Returns ERR_NOT_FOUND if there is none, or it is still
  * within the history's limits. */
 static int forget_one(struct transacting *x) {
-    struct row_key all, at, past;
+    struct row_key all, at, old_versions;
     struct slice row, value;
     struct space_change c;
     space_key_of(x->id, SPACE_TAG_HISTORY, &all);
@@ -429,17 +429,17 @@ static int forget_one(struct transacting *x) {
         return rc;
     }
     row_key_set(&at, row);
-    space_key_past(x->id, c.key, c.before, &past);
+    space_key_old_version(x->id, c.key, c.before, &old_versions);
     x->state.trimmed = get_u64(row.bytes + all.size);
     machine_count_subtract(&x->state.changes, 1);
     machine_count_subtract(&x->state.past_bytes, c.bytes);
-    rc = c.before > 0 ? apply_del_row(x->a, TABLE_SPACES, &past) : 0;
+    rc = c.before > 0 ? apply_del_row(x->a, TABLE_SPACES, &old_versions) : 0;
     return rc ? rc : apply_del_row(x->a, TABLE_SPACES, &at);
 }
 
 static int forget(struct transacting *x) {
     int rc = 0;
-    for (uint32_t i = 0; i < TRIM_LEAST + TRIM_TIMES * x->answer.changes && rc == 0; i++) {
+    for (uint32_t i = 0; i < TRIM_LEAST + TRIM_TIMES * x->response.changes && rc == 0; i++) {
         rc = forget_one(x);
     }
     return rc == ERR_NOT_FOUND ? 0 : rc;
@@ -448,7 +448,7 @@ static int forget(struct transacting *x) {
 /* ---- the command ---- */
 
 static int write_state(struct transacting *x) {
-    if (x->answer.changes == 0 && !x->leases) {
+    if (x->response.changes == 0 && !x->leases) {
         return 0;
     }
     x->state.revision = x->a->revision;
@@ -468,13 +468,13 @@ static int transact(struct transacting *x, const struct space_step *steps, uint3
     rc = rc == ERR_NOT_FOUND ? 0 : rc;
     rc = rc ? rc : compare(x, steps, count);
     rc = rc ? rc : plan(x, steps, count);
-    bool refused = x->answer.status != 0 || (x->a->joint && !x->answer.held);
+    bool refused = x->response.status != 0 || (x->a->embedded && !x->response.held);
     if (rc == 0 && !refused && !x->a->prepares) {
         rc = perform(x, steps, count);
         rc = rc ? rc : write_state(x);
     }
-    x->answer.incarnation = x->state.revision > 0 ? x->state.incarnation : 0;
-    x->answer.revision = x->state.revision;
+    x->response.incarnation = x->state.revision > 0 ? x->state.incarnation : 0;
+    x->response.revision = x->state.revision;
     return rc;
 }
 
@@ -503,7 +503,7 @@ static int space_txn(struct apply_context *a, const struct command *c, struct co
     CHECK(rc == 0); /* txn_valid has validated it. */
     buf_init(&x.rows, ROWS_BYTES_MAX);
     rc = transact(&x, steps, count);
-    if (rc == 0 && x.answer.status != 0) {
+    if (rc == 0 && x.response.status != 0) {
         buf_clear(&x.rows);
         x.row_count = 0;
     }
@@ -514,13 +514,13 @@ static int space_txn(struct apply_context *a, const struct command *c, struct co
     rc = rc ? rc : x.rows.error;
     if (rc == 0) {
         buf_clear(&a->row);
-        space_response_encode(&x.answer, (struct space_bytes){x.rows.bytes, x.rows.size}, x.row_count, &a->row);
+        space_response_encode(&x.response, (struct space_bytes){x.rows.bytes, x.rows.size}, x.row_count, &a->row);
         rc = a->row.error;
         /* The caller encodes it before a->row is reused. */
-        r->answer = (struct space_bytes){a->row.bytes, a->row.size};
+        r->response = (struct space_bytes){a->row.bytes, a->row.size};
     }
-    if (a->joint) {
-        r->status = x.answer.status ? x.answer.status : x.answer.held ? 0 : ERR_PRECONDITION;
+    if (a->embedded) {
+        r->status = x.response.status ? x.response.status : x.response.held ? 0 : ERR_PRECONDITION;
     }
     buf_release(&x.rows);
     return rc;

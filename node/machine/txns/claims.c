@@ -97,7 +97,7 @@ int machine_claim(struct apply_context *a, const struct claims *mine, struct com
         buf_clear(&a->row);
         schema_encode(&txn_intent_schema, &holder, &a->row);
         r->status = ERR_BUSY;
-        r->answer = (struct space_bytes){a->row.bytes, a->row.size};
+        r->response = (struct space_bytes){a->row.bytes, a->row.size};
         rc = a->row.error;
     }
     return rc;

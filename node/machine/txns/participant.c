@@ -99,9 +99,9 @@ static int txn_prepare(struct apply_context *a, const struct command *c, struct 
     if (!begin_part(a, c, x->intent.part.position, &part, r, &rc)) {
         return rc;
     }
-    a->joint = a->prepares = true;
+    a->embedded = a->prepares = true;
     rc = part.row->apply(a, &part.command, r);
-    a->joint = a->prepares = false;
+    a->embedded = a->prepares = false;
     if (rc != 0 || r->status != 0) {
         return rc;
     }
@@ -123,9 +123,9 @@ static int txn_decide(struct apply_context *a, const struct command *c, struct c
     if (!begin_part(a, c, x->intent.home, &part, r, &rc)) {
         return rc;
     }
-    a->joint = true;
+    a->embedded = true;
     rc = part.row->apply(a, &part.command, r);
-    a->joint = false;
+    a->embedded = false;
     const struct txn_row row = {.intent = x->intent, .stamp_ms = a->stamp_ms, .decided = true, .waiting = x->waiting};
     txn_key_decision(&x->intent, &key);
     return rc || r->status || x->waiting.size == 0 ? rc : write_row(a, &key, &row);
@@ -140,9 +140,9 @@ static int carry_out(struct apply_context *a, const struct buf *encoded, struct 
     if (rc != 0) {
         return rc == ERR_PROTOCOL ? ERR_CORRUPT : rc;
     }
-    a->joint = a->decided = true;
+    a->embedded = a->decided = true;
     rc = command_row(part.kind)->apply(a, &part, r);
-    a->joint = a->decided = false;
+    a->embedded = a->decided = false;
     return rc;
 }
 

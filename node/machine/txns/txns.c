@@ -46,7 +46,7 @@ static int txn_push(struct apply_context *a, const struct command *c, struct com
     const struct command decides = {.client = id->client, .seq = id->seq};
     struct row_key key;
     struct slice value;
-    struct buf answer;
+    struct buf response;
     bool known = false;
     txn_key_decision(&c->u.txn.intent, &key);
     int rc = apply_get_row(a, TABLE_TXNS, &key, &value);
@@ -54,17 +54,17 @@ static int txn_push(struct apply_context *a, const struct command *c, struct com
         r->live = rc == 0;
         return rc;
     }
-    buf_init(&answer, MACHINE_ROW_MAX);
-    rc = machine_client_recall(a, &decides, &answer, &known);
+    buf_init(&response, MACHINE_ROW_MAX);
+    rc = machine_client_recall(a, &decides, &response, &known);
     if (rc == 0 && known) { /* If no other part writes, the stored result is the only record of the decision. */
         struct command_result was;
-        r->live = command_result_decode(answer.bytes, answer.size, &was) == 0 && was.status == 0;
+        r->live = command_result_decode(response.bytes, response.size, &was) == 0 && was.status == 0;
     } else if (rc == 0) {
-        command_result_encode(&(const struct command_result){.status = ERR_ABORTED, .live = true}, &answer);
-        rc = answer.error;
-        rc = rc ? rc : machine_client_record(a, &decides, (struct slice){answer.bytes, answer.size});
+        command_result_encode(&(const struct command_result){.status = ERR_ABORTED, .live = true}, &response);
+        rc = response.error;
+        rc = rc ? rc : machine_client_record(a, &decides, (struct slice){response.bytes, response.size});
     }
-    buf_release(&answer);
+    buf_release(&response);
     return rc;
 }
 

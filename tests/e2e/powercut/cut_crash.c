@@ -57,8 +57,8 @@ struct crash {
     long sectors_lost, sectors_kept, names_lost, sizes_lost;
 };
 
-static void die(const char *what) {
-    fprintf(stderr, "cut_crash: %s: %s\n", what, strerror(errno));
+static void die(const char *description) {
+    fprintf(stderr, "cut_crash: %s: %s\n", description, strerror(errno));
     exit(1);
 }
 

@@ -66,8 +66,8 @@ static void *next_of(const char *name) {
 
 #define REAL(name) ((__typeof__(&(name)))next_of(#name))
 
-static void die(const char *what) {
-    dprintf(2, "cut_record: %s: %s\n", what, strerror(errno));
+static void die(const char *description) {
+    dprintf(2, "cut_record: %s: %s\n", description, strerror(errno));
     _exit(97);
 }
 

@@ -45,12 +45,12 @@ ssize_t pread64(int fd, void *buf, size_t nbytes, off_t offset) {
     return pread(fd, buf, nbytes, offset);
 }
 
-ssize_t __pread_chk(int fd, void *buf, size_t nbytes, off_t offset, size_t room) {
-    return nbytes <= room ? pread(fd, buf, nbytes, offset) : -1;
+ssize_t __pread_chk(int fd, void *buf, size_t nbytes, off_t offset, size_t free_space) {
+    return nbytes <= free_space ? pread(fd, buf, nbytes, offset) : -1;
 }
 
-ssize_t __pread64_chk(int fd, void *buf, size_t nbytes, off_t offset, size_t room) {
-    return __pread_chk(fd, buf, nbytes, offset, room);
+ssize_t __pread64_chk(int fd, void *buf, size_t nbytes, off_t offset, size_t free_space) {
+    return __pread_chk(fd, buf, nbytes, offset, free_space);
 }
 
 ssize_t pwrite(int fd, const void *buf, size_t n, off_t offset) {

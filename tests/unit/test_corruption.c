@@ -9,14 +9,14 @@
 
 #include "node/base/corruption.h"
 
-struct told {
+struct reported {
     enum log_level level;
     char message[LOG_MESSAGE_SIZE];
 };
 
 static void on_event(void *ctx, const struct log_event *e) {
-    struct told *t = ctx;
-    assert_int_equal(e->kind, LOG_DAMAGE);
+    struct reported *t = ctx;
+    assert_int_equal(e->kind, LOG_CORRUPTION);
     t->level = e->level;
     (void)snprintf(t->message, sizeof(t->message), "%s", e->message);
 }
@@ -28,25 +28,25 @@ static uint64_t now_ms(void *ctx) {
 
 static void what_is_found_and_mended_is_counted_by_kind(void **state) {
     (void)state;
-    struct told told = {0};
+    struct reported reported = {0};
     struct log log;
-    struct damage d;
-    log_init(&log, on_event, now_ms, &told);
+    struct corruption_counts d;
+    log_init(&log, on_event, now_ms, &reported);
     corruption_init(&d, &log);
-    damage_found(&d, DAMAGE_STATE, "arc %d", 17);
-    assert_string_equal(told.message, "arc 17");
-    assert_int_equal(told.level, LOG_WARNING);
-    damage_found(&d, DAMAGE_CHUNK, "a chunk");
-    damage_mended(&d, DAMAGE_STATE, "arc 17 again");
-    assert_string_equal(told.message, "arc 17 again");
-    assert_int_equal(told.level, LOG_INFO);
-    assert_int_equal(d.counts[DAMAGE_STATE].found, 1);
-    assert_int_equal(d.counts[DAMAGE_STATE].mended, 1);
-    assert_int_equal(d.counts[DAMAGE_JOURNAL].found, 0);
+    corruption_found(&d, CORRUPTION_STATE, "arc %d", 17);
+    assert_string_equal(reported.message, "arc 17");
+    assert_int_equal(reported.level, LOG_WARNING);
+    corruption_found(&d, CORRUPTION_CHUNK, "a chunk");
+    corruption_repaired(&d, CORRUPTION_STATE, "arc 17 again");
+    assert_string_equal(reported.message, "arc 17 again");
+    assert_int_equal(reported.level, LOG_INFO);
+    assert_int_equal(d.counts[CORRUPTION_STATE].found, 1);
+    assert_int_equal(d.counts[CORRUPTION_STATE].mended, 1);
+    assert_int_equal(d.counts[CORRUPTION_JOURNAL].found, 0);
     struct corruption_tally total = corruption_total(&d);
     assert_int_equal(total.found, 2);
     assert_int_equal(total.mended, 1);
-    assert_string_equal(corruption_kind_name(DAMAGE_CHUNK), "chunks");
+    assert_string_equal(corruption_kind_name(CORRUPTION_CHUNK), "chunks");
 }
 
 int main(void) {

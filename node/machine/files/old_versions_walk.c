@@ -1,10 +1,10 @@
-/* Decides when an undo version expires, and iterates over an arc's old versions; see past_internal.h. */
+/* Decides when an undo version expires, and iterates over an arc's old versions; see old_versions_internal.h. */
 #include <string.h>
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/wire/name.h"
-#include "node/machine/files/past_internal.h"
+#include "node/machine/files/old_versions_internal.h"
 
 const struct bucket_settings undo_settings_if_corrupt = {.versions = BUCKET_VERSIONS_MAX};
 
@@ -23,11 +23,11 @@ static size_t partition_prefix_size(struct slice key) {
     return sizeof(uint64_t) + 1 + (key.size > sizeof(uint64_t) ? key.bytes[sizeof(uint64_t)] : 0);
 }
 
-int past_name_of(struct slice key, struct slice value, struct name *out) {
+int old_version_name_of(struct slice key, struct slice value, struct name *out) {
     struct name_head head;
     size_t size = partition_prefix_size(key);
     *out = (struct name){0};
-    if (key.size <= size + PAST_TAIL || name_head_decode(value, &head) != 0) {
+    if (key.size <= size + OLD_VERSIONS_TAIL || name_head_decode(value, &head) != 0) {
         return ERR_CORRUPT;
     }
     const char *bucket = (const char *)key.bytes + sizeof(uint64_t) + 1;
@@ -36,7 +36,7 @@ int past_name_of(struct slice key, struct slice value, struct name *out) {
     return good ? 0 : ERR_CORRUPT;
 }
 
-static int read_settings(struct past_walk *w, struct slice shard) {
+static int read_settings(struct old_versions_walk *w, struct slice shard) {
     struct slice value;
     struct bucket_value bucket = {.settings = BUCKET_SETTINGS_DEFAULT};
     if (slice_equal(shard, row_key_slice(&w->shard))) {
@@ -54,13 +54,13 @@ static int read_settings(struct past_walk *w, struct slice shard) {
 
 /* Retained rows never expire. The walk skips to the name's undo versions, or stops at one retained row if there are
  * none, so that it can count every name. */
-static int skip_retained(struct past_walk *w, struct slice *key) {
+static int skip_retained(struct old_versions_walk *w, struct slice *key) {
     struct row_key undo;
     struct slice found = {0};
-    size_t name_size = key->size - PAST_TAIL;
+    size_t name_size = key->size - OLD_VERSIONS_TAIL;
     row_key_set(&undo, (struct slice){key->bytes, name_size + sizeof(uint64_t)});
-    put_u64(undo.bytes + name_size, PAST_RETAINED);
-    int rc = txn_seek(w->t, TABLE_PAST, row_key_slice(&undo), &found, NULL);
+    put_u64(undo.bytes + name_size, OLD_VERSIONS_RETAINED);
+    int rc = txn_seek(w->t, TABLE_OLD_VERSIONS, row_key_slice(&undo), &found, NULL);
     if (rc == 0 && slice_starts(found, (struct slice){undo.bytes, name_size})) {
         *key = found;
     }
@@ -68,60 +68,60 @@ static int skip_retained(struct past_walk *w, struct slice *key) {
 }
 
 /* Moves the walk to `key`, which a search with result `rc` found. Returns ERR_NOT_FOUND beyond the arc. */
-static int stand_at(struct past_walk *w, int rc, struct slice key) {
-    rc = rc == 0 && past_key_is_retained(key) ? skip_retained(w, &key) : rc;
+static int stand_at(struct old_versions_walk *w, int rc, struct slice key) {
+    rc = rc == 0 && old_version_key_is_retained(key) ? skip_retained(w, &key) : rc;
     if (rc != 0) {
         return rc;
     }
     size_t shard = partition_prefix_size(key);
-    if (key.size <= shard + PAST_TAIL) {
+    if (key.size <= shard + OLD_VERSIONS_TAIL) {
         return ERR_CORRUPT;
     }
     if (!machine_arc_holds(w->arc, get_u64(key.bytes))) {
         return ERR_NOT_FOUND;
     }
-    const struct slice name = {key.bytes, key.size - PAST_TAIL};
+    const struct slice name = {key.bytes, key.size - OLD_VERSIONS_TAIL};
     bool same = w->key.size == key.size && slice_starts(row_key_slice(&w->key), name);
     w->nth = same ? w->nth + 1 : 0;
     row_key_set(&w->key, key);
     rc = read_settings(w, (struct slice){w->key.bytes, shard});
     const struct expiry_rules j = {.settings = w->settings, .now_ms = w->now_ms, .no_room = w->no_room};
-    w->over = !past_key_is_retained(row_key_slice(&w->key)) &&
-              old_version_is_expired(&j, w->nth, past_key_ended(row_key_slice(&w->key)));
+    w->over = !old_version_key_is_retained(row_key_slice(&w->key)) &&
+              old_version_is_expired(&j, w->nth, old_version_key_ended(row_key_slice(&w->key)));
     return rc;
 }
 
-static int seek(struct past_walk *w, const struct row_key *from) {
+static int seek(struct old_versions_walk *w, const struct row_key *from) {
     struct slice key = {0};
-    int rc = txn_seek(w->t, TABLE_PAST, row_key_slice(from), &key, NULL);
+    int rc = txn_seek(w->t, TABLE_OLD_VERSIONS, row_key_slice(from), &key, NULL);
     return stand_at(w, rc, key);
 }
 
-int past_walk_first(struct past_walk *w) {
+int old_versions_walk_first(struct old_versions_walk *w) {
     struct row_key first, last;
     machine_range(w->arc, &first, &last);
     return seek(w, &first);
 }
 
-int past_walk_from(struct past_walk *w, const struct name *n) {
+int old_versions_walk_from(struct old_versions_walk *w, const struct name *n) {
     struct row_key from;
-    row_key_past_name(n, &from);
+    row_key_old_version_name(n, &from);
     return seek(w, &from);
 }
 
-int past_walk_behind(struct past_walk *w, const struct name *n) {
+int old_versions_walk_behind(struct old_versions_walk *w, const struct name *n) {
     struct row_key from;
-    row_key_behind_past(n, &from);
+    row_key_behind_old_versions(n, &from);
     return seek(w, &from);
 }
 
-int past_walk_next(struct past_walk *w) {
+int old_versions_walk_next(struct old_versions_walk *w) {
     struct slice key = {0};
-    if (past_key_is_retained(row_key_slice(&w->key))) {
+    if (old_version_key_is_retained(row_key_slice(&w->key))) {
         struct row_key behind = w->key;
-        memset(behind.bytes + behind.size - PAST_TAIL, UINT8_MAX, PAST_TAIL);
+        memset(behind.bytes + behind.size - OLD_VERSIONS_TAIL, UINT8_MAX, OLD_VERSIONS_TAIL);
         return seek(w, &behind);
     }
-    int rc = txn_next(w->t, TABLE_PAST, row_key_slice(&w->key), &key, NULL);
+    int rc = txn_next(w->t, TABLE_OLD_VERSIONS, row_key_slice(&w->key), &key, NULL);
     return stand_at(w, rc, key);
 }

@@ -1,36 +1,36 @@
-/* A duty is a background task that a group's leader runs. Its work is normally recorded in rows of the group's state,
- * so a new leader finds it there. All its commands must be idempotent, because a new leader may repeat them. The duty's
- * callbacks supply the commands; this module schedules them, limits their concurrency and retries.
+/* A leader task is background work that a group's leader runs. Its work is normally recorded in rows of the group's
+ * state, so a new leader finds it there. All its commands must be idempotent, because a new leader may repeat them. The
+ * task's callbacks supply the commands; this module schedules them, limits their concurrency and retries.
  *
  *   due ──▶ read a page of rows ──▶ items ──▶ each item's commands ──▶ next page ... ──▶ last page
  *
  * One pass over a group's rows is a walk. A failed item does not delay the others; the walk is repeated after a
  * pause. */
-#ifndef SHOAL_DUTY_H
-#define SHOAL_DUTY_H
+#ifndef SHOAL_LEADER_TASK_H
+#define SHOAL_LEADER_TASK_H
 
 #include <bsd/sys/queue.h>
 
 #include "node/groups/groups.h"
 
-struct duty;
-struct duty_page;
+struct leader_task;
+struct leader_task_page;
 
 /* One unit of work. It must be the first member of a heap-allocated struct, which this module frees. */
-struct duty_item {
-    TAILQ_ENTRY(duty_item) link;
-    const struct duty_page *page;
+struct leader_task_item {
+    TAILQ_ENTRY(leader_task_item) link;
+    const struct leader_task_page *page;
     uint32_t waiting; /* Number of outstanding responses. */
     bool failed;
 };
-TAILQ_HEAD(duty_items, duty_item);
+TAILQ_HEAD(leader_task_items, leader_task_item);
 
 /* The position of a walk in a group's rows. */
-struct duty_page {
+struct leader_task_page {
     uint32_t group;
     struct page_reader rows;
-    struct duty_items items;
-    /* The key of the last row read, in the fields that the duty needs to resume. `position` is 0 when a walk begins. */
+    struct leader_task_items items;
+    /* The key of the last row read, in the fields that the task needs to resume. `position` is 0 when a walk begins. */
     uint64_t position;
     struct digest digest;
     struct version version;
@@ -39,7 +39,7 @@ struct duty_page {
     bool decided;
 };
 
-struct duty_params {
+struct leader_task_params {
     struct groups *groups;
     uint32_t pages_max;    /* Number of groups whose pages are processed at once. */
     uint32_t commands_max; /* Limit on outstanding commands, over all groups. */
@@ -51,31 +51,32 @@ struct duty_params {
     bool (*wanted)(void *ctx, uint32_t group);
     /* Builds the query for the next page; from_start is already set. NULL means that the rows are in memory, and a page
      * then ends at the first row that yields an item. */
-    void (*ask)(void *ctx, const struct duty_page *p, struct query *out);
+    void (*build_query)(void *ctx, const struct leader_task_page *p, struct query *out);
     /* Reads one row and records its key in `p`. If the row needs work, appends an item to p->items or extends an
      * existing item. Returns ERR_NOT_FOUND if no row is left. */
-    int (*row)(void *ctx, struct duty_page *p);
+    int (*row)(void *ctx, struct leader_task_page *p);
     /* Builds an item's next command. Returns false if there is none, or none until a response arrives. *group is preset
      * to the item's group, and may be changed to send the command elsewhere. May be NULL if `row` adds no items. */
-    bool (*next)(void *ctx, struct duty_item *i, struct command *out, uint32_t *group);
+    bool (*next)(void *ctx, struct leader_task_item *i, struct command *out, uint32_t *group);
     /* Called when a command succeeds. May be NULL. */
-    void (*answered)(void *ctx, struct duty_item *i, const struct command_result *result);
+    void (*on_result)(void *ctx, struct leader_task_item *i, const struct command_result *result);
     /* Releases an item's resources before the item is freed. May be NULL. */
-    void (*over)(struct duty_item *i);
+    void (*over)(struct leader_task_item *i);
     void *ctx;
 };
 
-int duty_new(const struct duty_params *params, struct duty **ret_duty); /* Returns 0 or ERR_NOMEM. */
-void duty_free(struct duty *d);                                         /* Call before groups_free. Accepts NULL. */
+int leader_task_new(const struct leader_task_params *params,
+                    struct leader_task **ret_task); /* Returns 0 or ERR_NOMEM. */
+void leader_task_free(struct leader_task *d);       /* Call before groups_free. Accepts NULL. */
 /* Makes the item wait for an event other than a command's response; the wait counts against commands_max. Call it from
  * `next`, which then returns no command. */
-void duty_wait(struct duty_item *i);
-void duty_answer(struct duty_item *i); /* Ends that wait. */
+void leader_task_wait(struct leader_task_item *i);
+void leader_task_resume(struct leader_task_item *i); /* Ends that wait. */
 /* Schedules a walk, because the group may have work. Does nothing if another node leads the group. No callback runs
  * from inside this call. */
-void duty_due(struct duty *d, uint32_t group);
+void leader_task_due(struct leader_task *d, uint32_t group);
 /* Starts the group's scheduled walk, if any, after only delay_ms. GROUPS_ROOT means all groups. */
-void duty_hurry(struct duty *d, uint32_t group);
-bool duty_busy(const struct duty *d); /* Whether any response is outstanding. */
+void leader_task_expedite(struct leader_task *d, uint32_t group);
+bool leader_task_busy(const struct leader_task *d); /* Whether any response is outstanding. */
 
 #endif

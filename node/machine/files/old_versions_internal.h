@@ -1,6 +1,6 @@
 /* Old versions: the rows of replaced and removed versions in PAST, and the rules for their expiry. */
-#ifndef SHOAL_MACHINE_PAST_H
-#define SHOAL_MACHINE_PAST_H
+#ifndef SHOAL_MACHINE_OLD_VERSIONS_H
+#define SHOAL_MACHINE_OLD_VERSIONS_H
 
 #include "node/machine/page_internal.h"
 
@@ -18,10 +18,10 @@ struct expiry_rules {
 bool old_version_is_expired(const struct expiry_rules *j, uint32_t nth, uint64_t ended_ms);
 
 /* Recovers the full name from a row. Returns 0 or ERR_CORRUPT. */
-int past_name_of(struct slice key, struct slice value, struct name *out);
+int old_version_name_of(struct slice key, struct slice value, struct name *out);
 
 /* Iterates over an arc's rows in PAST. The caller sets the first five members, and zeroes the others. */
-struct past_walk {
+struct old_versions_walk {
     struct txn *t;
     const struct machine_arc *arc;
     uint64_t now_ms;
@@ -34,14 +34,17 @@ struct past_walk {
     struct bucket_settings settings;
 };
 /* These return ERR_NOT_FOUND at the end, or a storage error. The caller may delete the current row. */
-int past_walk_first(struct past_walk *w);
-int past_walk_from(struct past_walk *w, const struct name *n);   /* Starts at the name's first row, or the next row. */
-int past_walk_behind(struct past_walk *w, const struct name *n); /* Starts after all rows of the name. */
-int past_walk_next(struct past_walk *w);
+int old_versions_walk_first(struct old_versions_walk *w);
+int old_versions_walk_from(struct old_versions_walk *w,
+                           const struct name *n); /* Starts at the name's first row, or the next row. */
+int old_versions_walk_behind(struct old_versions_walk *w,
+                             const struct name *n); /* Starts after all rows of the name. */
+int old_versions_walk_next(struct old_versions_walk *w);
 
-/* QUERY_PAST, QUERY_EXPIRED */
-int machine_past_list(struct txn *t, struct machine_time applied, const struct query *q, struct page *page);
-int machine_past_expired(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page);
+/* QUERY_OLD_VERSIONS, QUERY_EXPIRED */
+int machine_old_versions_list(struct txn *t, struct machine_time applied, const struct query *q, struct page *page);
+int machine_old_versions_expired(struct txn *t, const struct machine_arc *arc, const struct query *q,
+                                 struct page *page);
 
 /* version_find.c. Each returns ERR_NOT_FOUND if the name has no such version. */
 /* Finds the key in PAST of a retained version or marker. `v` may be VERSION_NULL. */

@@ -50,7 +50,8 @@ static bool has_come(struct jobs_agent *a, uint64_t at_ms) {
     return a->knows_time && wait_ms < JOBS_DURATION_MAX_MS && jobs_is_due(a, a->now_ms + wait_ms);
 }
 
-/* ---- duties ----------------------------------------------------------------------------------------------------- */
+/* ---- pool tasks -----------------------------------------------------------------------------------------------------
+ */
 
 static void write_progress(struct jobs_txn *t, const struct jobs_job *job, const struct jobs_progress *progress) {
     jobs_txn_put(t, jobs_key(job->name, "progress"), &jobs_progress_schema, progress, 0);
@@ -92,7 +93,7 @@ static bool has_expired(struct jobs_agent *a, const struct jobs_job *job) {
     return seems_expired(a, job) && has_come(a, expires_ms);
 }
 
-static bool has_duty(struct jobs_agent *a, const struct jobs_job *job) {
+static bool has_task(struct jobs_agent *a, const struct jobs_job *job) {
     const struct jobs_spec *spec = &job->job.spec;
     if (spec->kind == JOBS_PERIODIC) {
         return has_come(a, job->progress.generation == spec->generation ? job->next_tick_ms : 0);
@@ -102,11 +103,11 @@ static bool has_duty(struct jobs_agent *a, const struct jobs_job *job) {
 }
 
 static bool has_turn(struct jobs_agent *a, struct jobs_job *job) {
-    job->duty_ms = job->duty_ms ? job->duty_ms : a->now_ms;
-    return jobs_is_due(a, job->duty_ms + jobs_duty_wait_ms(&a->pool, job, a->self));
+    job->task_ms = job->task_ms ? job->task_ms : a->now_ms;
+    return jobs_is_due(a, job->task_ms + jobs_task_wait_ms(&a->pool, job, a->self));
 }
 
-static void do_duty(struct jobs_agent *a, const struct jobs_job *job) {
+static void run_task(struct jobs_agent *a, const struct jobs_job *job) {
     struct jobs_progress progress = job->progress;
     struct jobs_txn t;
     jobs_txn_init(&t);
@@ -120,7 +121,7 @@ static void do_duty(struct jobs_agent *a, const struct jobs_job *job) {
     } else {
         jobs_txn_open_tasks(&t, &job->job.spec, progress, &a->pool);
     }
-    jobs_slot_send(a, &a->duty, &t);
+    jobs_slot_send(a, &a->task, &t);
 }
 
 /* ---- history ---------------------------------------------------------------------------------------------------- */
@@ -148,7 +149,7 @@ static void remove_history(struct jobs_agent *a) {
     }
 }
 
-void jobs_step_duties(struct jobs_agent *a) {
+void jobs_step_pool_tasks(struct jobs_agent *a) {
     bool needs_clock = false;
     read_clock(a, false);
     if (!a->self) {
@@ -159,10 +160,10 @@ void jobs_step_duties(struct jobs_agent *a) {
             continue;
         }
         needs_clock |= job->job.spec.kind == JOBS_PERIODIC || seems_expired(a, job);
-        if (!has_duty(a, job)) {
-            job->duty_ms = 0;
-        } else if (has_turn(a, job) && jobs_slot_is_free(a, &a->duty)) {
-            do_duty(a, job);
+        if (!has_task(a, job)) {
+            job->task_ms = 0;
+        } else if (has_turn(a, job) && jobs_slot_is_free(a, &a->task)) {
+            run_task(a, job);
         }
     }
     read_clock(a, needs_clock);

@@ -13,7 +13,7 @@
 #define PLENTY (64 * GIB)
 
 /* Returns the largest size that fits, or UINT64_MAX if none does. */
-static uint64_t most(const struct room *r, enum disk_use use) {
+static uint64_t most(const struct disk_usage *r, enum disk_use use) {
     uint64_t fits = UINT64_MAX;
     for (uint64_t bit = (uint64_t)1 << 62; bit > 0; bit >>= 1) {
         uint64_t next = fits == UINT64_MAX ? bit : fits + bit;
@@ -58,7 +58,7 @@ static void logs_are_short_on_a_small_disk(void **state) {
 
 static void chunks_stop_first_then_names_then_logs(void **state) {
     (void)state;
-    struct room r = {.capacity = PLENTY, .free_bytes = GIB};
+    struct disk_usage r = {.capacity = PLENTY, .free_bytes = GIB};
     assert_int_equal(most(&r, DISK_USE_CHUNKS), GIB - 256 * MIB);
     assert_int_equal(most(&r, DISK_USE_NAMES), GIB - 96 * MIB);
     assert_int_equal(most(&r, DISK_USE_LOGS), GIB - 32 * MIB);
@@ -78,7 +78,7 @@ static void chunks_stop_first_then_names_then_logs(void **state) {
 static void what_is_logged_already_finds_room_below_the_names(void **state) {
     (void)state;
     for (uint64_t capacity = 64 * MIB; capacity < 1024 * GIB; capacity *= 2) {
-        struct room r = {.capacity = capacity, .free_bytes = capacity};
+        struct disk_usage r = {.capacity = capacity, .free_bytes = capacity};
         while (free_space_allows(&r, DISK_USE_NAMES, 0)) {
             r.free_bytes -= MIB / 2;
         }
@@ -89,7 +89,7 @@ static void what_is_logged_already_finds_room_below_the_names(void **state) {
 
 static void what_is_spare_in_the_files_of_chunks_is_for_chunks(void **state) {
     (void)state;
-    struct room r = {.capacity = PLENTY, .free_bytes = 200 * MIB, .spare = {[DISK_USE_CHUNKS] = 100 * MIB}};
+    struct disk_usage r = {.capacity = PLENTY, .free_bytes = 200 * MIB, .spare = {[DISK_USE_CHUNKS] = 100 * MIB}};
     assert_true(free_space_allows(&r, DISK_USE_CHUNKS, 25 * MIB)); /* fits into contiguous spare pages */
     assert_int_equal(most(&r, DISK_USE_CHUNKS), 72 * MIB); /* the files may grow until half of the reserve is left */
     assert_int_equal(most(&r, DISK_USE_NAMES), 104 * MIB); /* names have no spare pages */
@@ -105,7 +105,7 @@ static void what_is_spare_in_the_files_of_chunks_is_for_chunks(void **state) {
 /* An LMDB file always has some spare pages, also while it grows. */
 static void whatever_is_spare_removals_outlast_writes(void **state) {
     (void)state;
-    struct room r = {.capacity = 160 * MIB, .spare = {[DISK_USE_NAMES] = MIB, [DISK_USE_CHUNKS] = 8 * MIB}};
+    struct disk_usage r = {.capacity = 160 * MIB, .spare = {[DISK_USE_NAMES] = MIB, [DISK_USE_CHUNKS] = 8 * MIB}};
     r.free_bytes = r.capacity;
     while (free_space_allows(&r, DISK_USE_NAMES, 1) || free_space_allows(&r, DISK_USE_CHUNKS, 1)) {
         r.free_bytes -= 4096;
@@ -116,7 +116,7 @@ static void whatever_is_spare_removals_outlast_writes(void **state) {
 
 static void logs_may_pass_what_is_allowed(void **state) {
     (void)state;
-    struct room r = {.capacity = GIB, .free_bytes = PLENTY, .used_bytes = GIB - 100 * MIB};
+    struct disk_usage r = {.capacity = GIB, .free_bytes = PLENTY, .used_bytes = GIB - 100 * MIB};
     assert_int_equal(most(&r, DISK_USE_CHUNKS), 36 * MIB);
     assert_int_equal(most(&r, DISK_USE_NAMES), 100 * MIB);
     assert_true(free_space_allows(&r, DISK_USE_LOGS, GIB));
@@ -132,7 +132,7 @@ static void logs_may_pass_what_is_allowed(void **state) {
 
 static void a_disk_is_full_when_it_takes_no_chunk(void **state) {
     (void)state;
-    struct room r = {.capacity = PLENTY, .free_bytes = 256 * MIB + CHUNK_STORED_MAX};
+    struct disk_usage r = {.capacity = PLENTY, .free_bytes = 256 * MIB + CHUNK_STORED_MAX};
     assert_false(free_space_exhausted(&r));
     r.free_bytes--;
     assert_true(free_space_exhausted(&r));
@@ -144,7 +144,7 @@ static void a_disk_is_full_when_it_takes_no_chunk(void **state) {
 
 static void room_is_scarce_before_a_disk_is_full(void **state) {
     (void)state;
-    struct room r = {.capacity = GIB, .free_bytes = GIB};
+    struct disk_usage r = {.capacity = GIB, .free_bytes = GIB};
     assert_false(free_space_low(&r));
     r.used_bytes = GIB - disk_budget_reserve(GIB) - 128 * MIB;
     assert_false(free_space_low(&r));
@@ -154,12 +154,12 @@ static void room_is_scarce_before_a_disk_is_full(void **state) {
 }
 
 /* Less free space, more usage or a larger request never turns a refusal into a grant. */
-static void room_is_monotonic(void **state) {
+static void space_is_monotonic(void **state) {
     (void)state;
     for (enum disk_use use = 0; use < DISK_USES; use++) {
         bool before = false;
         for (uint64_t free_bytes = 0; free_bytes <= GIB; free_bytes += MIB) {
-            struct room r = {.capacity = PLENTY, .free_bytes = free_bytes, .used_bytes = 3 * GIB};
+            struct disk_usage r = {.capacity = PLENTY, .free_bytes = free_bytes, .used_bytes = 3 * GIB};
             bool now = free_space_allows(&r, use, 2 * MIB);
             assert_true(now || !before);
             assert_true(!now || free_space_allows(&r, use, MIB));
@@ -201,7 +201,7 @@ static void maps_are_cut_to_what_there_is(void **state) {
 
 static void no_use_grows_beyond_its_map(void **state) {
     (void)state;
-    struct room r = {.capacity = PLENTY, .free_bytes = PLENTY};
+    struct disk_usage r = {.capacity = PLENTY, .free_bytes = PLENTY};
     r.most[DISK_USE_CHUNKS] = GIB;
     r.held[DISK_USE_CHUNKS] = GIB - 3 * MIB;
     assert_int_equal(most(&r, DISK_USE_CHUNKS), 3 * MIB);
@@ -227,7 +227,7 @@ int main(void) {
         cmocka_unit_test(logs_may_pass_what_is_allowed),
         cmocka_unit_test(a_disk_is_full_when_it_takes_no_chunk),
         cmocka_unit_test(room_is_scarce_before_a_disk_is_full),
-        cmocka_unit_test(room_is_monotonic),
+        cmocka_unit_test(space_is_monotonic),
         cmocka_unit_test(maps_hold_the_capacity_where_there_is_address_space),
         cmocka_unit_test(maps_are_cut_to_what_there_is),
         cmocka_unit_test(no_use_grows_beyond_its_map),

@@ -1,127 +1,127 @@
-/* Schedules the walks of a leader's background task; see duty.h. */
-#include "node/groups/duty.h"
+/* Schedules the walks of a leader's background task; see leader_task.h. */
+#include "node/groups/leader_task.h"
 
 #include <stdlib.h>
 
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
-#define DUTY_TIMEOUT_MS 20000 /* Timeout of one command. */
+#define LEADER_TASK_TIMEOUT_MS 20000 /* Timeout of one command. */
 
 /* WAITING ──timer──▶ QUEUED ──▶ READING ──▶ WORKING ──▶ WAITING. A walk is freed when no work is left, or when another
  * node leads the group. */
 enum walk_state { WALK_WAITING, WALK_QUEUED, WALK_READING, WALK_WORKING };
 
 /* The walk of one group. */
-struct duty_walk {
-    struct duty_page page; /* Must be the first member. */
-    struct duty *duty;
+struct leader_task_walk {
+    struct leader_task_page page; /* Must be the first member. */
+    struct leader_task *task;
     UT_hash_handle hh;
-    TAILQ_ENTRY(duty_walk) link; /* In duty.line, unless WAITING. */
-    struct timer timer;          /* Runs while WAITING. */
+    TAILQ_ENTRY(leader_task_walk) link; /* In leader task.line, unless WAITING. */
+    struct timer timer;                 /* Runs while WAITING. */
     enum walk_state state;
     bool more;   /* More pages follow. */
     bool again;  /* The group became due again since the first page. */
     bool failed; /* Something failed since the first page. */
 };
 
-struct duty {
-    struct duty_params params;
-    struct duty_walk *walks;      /* Hashed by group. */
-    TAILQ_HEAD(, duty_walk) line; /* The running walks, followed by the QUEUED ones. */
-    uint32_t page_count;          /* Number of walks that are READING or WORKING. */
+struct leader_task {
+    struct leader_task_params params;
+    struct leader_task_walk *walks;      /* Hashed by group. */
+    TAILQ_HEAD(, leader_task_walk) line; /* The running walks, followed by the QUEUED ones. */
+    uint32_t page_count;                 /* Number of walks that are READING or WORKING. */
     uint32_t command_count;
 };
 
-static void duty_work(struct duty *d);
+static void leader_task_work(struct leader_task *d);
 
-static bool is_led(const struct duty *d, uint32_t group) {
+static bool is_led(const struct leader_task *d, uint32_t group) {
     const struct replica *r = d->params.groups->replicas[group];
     return r && r->leading;
 }
 
-static void leave_line(struct duty_walk *w) {
+static void leave_line(struct leader_task_walk *w) {
     if (w->state != WALK_WAITING) {
-        TAILQ_REMOVE(&w->duty->line, w, link);
-        w->duty->page_count -= w->state != WALK_QUEUED;
+        TAILQ_REMOVE(&w->task->line, w, link);
+        w->task->page_count -= w->state != WALK_QUEUED;
         w->state = WALK_WAITING;
     }
 }
 
-static void item_free(struct duty_walk *w, struct duty_item *i) {
+static void item_free(struct leader_task_walk *w, struct leader_task_item *i) {
     TAILQ_REMOVE(&w->page.items, i, link);
-    if (w->duty->params.over) {
-        w->duty->params.over(i);
+    if (w->task->params.over) {
+        w->task->params.over(i);
     }
     free(i);
 }
 
-static void walk_free(struct duty_walk *w) {
+static void walk_free(struct leader_task_walk *w) {
     leave_line(w);
-    timer_stop(w->duty->params.groups->params.timers, &w->timer);
+    timer_stop(w->task->params.groups->params.timers, &w->timer);
     while (!TAILQ_EMPTY(&w->page.items)) {
         item_free(w, TAILQ_FIRST(&w->page.items));
     }
-    HASH_DEL(w->duty->walks, w);
+    HASH_DEL(w->task->walks, w);
     free(w);
 }
 
-static void walk_after(struct duty_walk *w, uint64_t pause_ms) {
-    const struct groups *g = w->duty->params.groups;
+static void walk_after(struct leader_task_walk *w, uint64_t pause_ms) {
+    const struct groups *g = w->task->params.groups;
     CHECK(w->state == WALK_WAITING);
     timer_start(g->params.timers, &w->timer, clock_now_ms(g->params.clock) + pause_ms);
 }
 
 static void walk_fire(struct timer *t) {
-    struct duty_walk *w = CONTAINER(t, struct duty_walk, timer);
+    struct leader_task_walk *w = CONTAINER(t, struct leader_task_walk, timer);
     w->state = WALK_QUEUED;
-    TAILQ_INSERT_TAIL(&w->duty->line, w, link);
-    duty_work(w->duty);
+    TAILQ_INSERT_TAIL(&w->task->line, w, link);
+    leader_task_work(w->task);
 }
 
 /* ---- items ------------------------------------------------------------------------------------------------------ */
 
-static struct duty *duty_of(const struct duty_item *i) {
-    return ((const struct duty_walk *)i->page)->duty;
+static struct leader_task *leader_task_of(const struct leader_task_item *i) {
+    return ((const struct leader_task_walk *)i->page)->task;
 }
 
-void duty_wait(struct duty_item *i) {
+void leader_task_wait(struct leader_task_item *i) {
     i->waiting++;
-    duty_of(i)->command_count++;
+    leader_task_of(i)->command_count++;
 }
 
-void duty_answer(struct duty_item *i) {
-    struct duty *d = duty_of(i);
+void leader_task_resume(struct leader_task_item *i) {
+    struct leader_task *d = leader_task_of(i);
     CHECK(i->waiting > 0 && d->command_count > 0);
     i->waiting--;
     d->command_count--;
-    duty_work(d);
+    leader_task_work(d);
 }
 
 static void command_done(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
-    struct duty_item *i = ctx;
-    const struct duty_params *p = &duty_of(i)->params;
+    struct leader_task_item *i = ctx;
+    const struct leader_task_params *p = &leader_task_of(i)->params;
     (void)config;
     i->failed = i->failed || status != 0;
-    if (status == 0 && p->answered) {
-        p->answered(p->ctx, i, result);
+    if (status == 0 && p->on_result) {
+        p->on_result(p->ctx, i, result);
     }
-    duty_answer(i);
+    leader_task_resume(i);
 }
 
-static bool give_command(struct duty *d, struct duty_item *i) {
+static bool give_command(struct leader_task *d, struct leader_task_item *i) {
     struct command c = {0};
     uint32_t group = i->page->group;
     if (!d->params.next(d->params.ctx, i, &c, &group)) {
         return false;
     }
-    duty_wait(i);
-    groups_command(d->params.groups, group, &c, DUTY_TIMEOUT_MS, command_done, i);
+    leader_task_wait(i);
+    groups_command(d->params.groups, group, &c, LEADER_TASK_TIMEOUT_MS, command_done, i);
     return true;
 }
 
-static void item_work(struct duty_walk *w, struct duty_item *i) {
-    struct duty *d = w->duty;
+static void item_work(struct leader_task_walk *w, struct leader_task_item *i) {
+    struct leader_task *d = w->task;
     bool more = !i->failed && is_led(d, w->page.group);
     while (more && d->command_count < d->params.commands_max) {
         more = give_command(d, i);
@@ -134,10 +134,10 @@ static void item_work(struct duty_walk *w, struct duty_item *i) {
 
 /* ---- pages ------------------------------------------------------------------------------------------------------ */
 
-static void read_rows(struct duty_walk *w, int rc, bool more) {
-    const struct duty_params *p = &w->duty->params;
-    struct duty_item *i;
-    while (rc == 0 && (p->ask || TAILQ_EMPTY(&w->page.items))) {
+static void read_rows(struct leader_task_walk *w, int rc, bool more) {
+    const struct leader_task_params *p = &w->task->params;
+    struct leader_task_item *i;
+    while (rc == 0 && (p->build_query || TAILQ_EMPTY(&w->page.items))) {
         rc = p->row(p->ctx, &w->page);
     }
     TAILQ_FOREACH(i, &w->page.items, link) {
@@ -149,18 +149,18 @@ static void read_rows(struct duty_walk *w, int rc, bool more) {
 }
 
 static void page_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct duty_walk *w = ctx;
+    struct leader_task_walk *w = ctx;
     (void)config;
     CHECK(w->state == WALK_READING);
     int rc = status ? status : page_open(result, size, &w->page.rows);
     read_rows(w, rc, rc == 0 && w->page.rows.more && w->page.rows.left > 0);
-    duty_work(w->duty);
+    leader_task_work(w->task);
 }
 
 /* Reads from the local tables, which may lag. A row that they do not show yet makes the group due when it is applied. A
  * row that is already obsolete only causes an idempotent command to be repeated. */
-static void read_page(struct duty_walk *w) {
-    struct duty *d = w->duty;
+static void read_page(struct leader_task_walk *w) {
+    struct leader_task *d = w->task;
     struct query q = {.from_start = !w->more};
     if (!w->more) {
         w->again = w->failed = false;
@@ -172,16 +172,16 @@ static void read_page(struct duty_walk *w) {
         read_rows(w, ERR_NOT_FOUND, false);
         return;
     }
-    if (!d->params.ask) {
+    if (!d->params.build_query) {
         read_rows(w, 0, false);
         return;
     }
-    d->params.ask(d->params.ctx, &w->page, &q);
+    d->params.build_query(d->params.ctx, &w->page, &q);
     groups_query_local(d->params.groups, w->page.group, &q, page_read, w);
 }
 
-static void page_over(struct duty_walk *w) {
-    const struct duty_params *p = &w->duty->params;
+static void page_over(struct leader_task_walk *w) {
+    const struct leader_task_params *p = &w->task->params;
     leave_line(w);
     if (w->more) {
         walk_after(w, p->pause_ms);
@@ -194,8 +194,8 @@ static void page_over(struct duty_walk *w) {
     }
 }
 
-static void walk_work(struct duty_walk *w) {
-    struct duty_item *i, *next;
+static void walk_work(struct leader_task_walk *w) {
+    struct leader_task_item *i, *next;
     for (i = TAILQ_FIRST(&w->page.items); i; i = next) {
         next = TAILQ_NEXT(i, link);
         item_work(w, i);
@@ -205,8 +205,8 @@ static void walk_work(struct duty_walk *w) {
     }
 }
 
-static void duty_work(struct duty *d) {
-    struct duty_walk *w, *next;
+static void leader_task_work(struct leader_task *d) {
+    struct leader_task_walk *w, *next;
     for (w = TAILQ_FIRST(&d->line); w && !d->params.groups->stopped; w = next) {
         next = TAILQ_NEXT(w, link);
         if (w->state == WALK_QUEUED && !is_led(d, w->page.group)) {
@@ -227,12 +227,12 @@ static void duty_work(struct duty *d) {
 
 /* ---- public functions -------------------------------------------------------------------------------------------- */
 
-bool duty_busy(const struct duty *d) {
+bool leader_task_busy(const struct leader_task *d) {
     return d->command_count > 0;
 }
 
-void duty_due(struct duty *d, uint32_t group) {
-    struct duty_walk *w;
+void leader_task_due(struct leader_task *d, uint32_t group) {
+    struct leader_task_walk *w;
     HASH_FIND(hh, d->walks, &group, sizeof(group), w);
     if (w) {
         w->again = true;
@@ -244,44 +244,44 @@ void duty_due(struct duty *d, uint32_t group) {
     w = calloc(1, sizeof(*w));
     CHECK(w); /* There is at most one walk per group. */
     w->page.group = group;
-    w->duty = d;
+    w->task = d;
     w->timer.fire = walk_fire;
     TAILQ_INIT(&w->page.items);
     HASH_ADD(hh, d->walks, page.group, sizeof(w->page.group), w);
     walk_after(w, d->params.every_ms + d->params.delay_ms);
 }
 
-static void walk_hurry(struct duty_walk *w) {
+static void walk_expedite(struct leader_task_walk *w) {
     w->again = true;
     if (w->state == WALK_WAITING && !w->more) {
-        walk_after(w, w->duty->params.delay_ms);
+        walk_after(w, w->task->params.delay_ms);
     }
 }
 
-void duty_hurry(struct duty *d, uint32_t group) {
-    struct duty_walk *w;
+void leader_task_expedite(struct leader_task *d, uint32_t group) {
+    struct leader_task_walk *w;
     HASH_FIND(hh, d->walks, &group, sizeof(group), w);
     if (w) {
-        walk_hurry(w);
+        walk_expedite(w);
     }
     for (w = d->walks; w && group == GROUPS_ROOT; w = w->hh.next) {
-        walk_hurry(w);
+        walk_expedite(w);
     }
 }
 
-int duty_new(const struct duty_params *params, struct duty **ret_duty) {
-    struct duty *d = calloc(1, sizeof(*d));
+int leader_task_new(const struct leader_task_params *params, struct leader_task **ret_task) {
+    struct leader_task *d = calloc(1, sizeof(*d));
     if (!d) {
         return ERR_NOMEM;
     }
     CHECK(params->pages_max > 0 && params->commands_max > 0);
     d->params = *params;
     TAILQ_INIT(&d->line);
-    *ret_duty = d;
+    *ret_task = d;
     return 0;
 }
 
-void duty_free(struct duty *d) {
+void leader_task_free(struct leader_task *d) {
     while (d && d->walks) {
         walk_free(d->walks);
     }
