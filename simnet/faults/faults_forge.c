@@ -32,7 +32,7 @@ bool fault_forging(const struct plan *p, const struct plan_fault *but) {
 void begin_forge(struct plan_fault *f) {
     if (fault_forging(f->plan, f) || swarm_has_clones(f->plan->swarm)) {
         f->until_us = 0;
-        plan_describe(f, "somebody forges already, or has a twin");
+        plan_describe(f, "a node already forges, or has a clone");
         return;
     }
     plan_describe(f, "node %" PRIu32, f->host);

@@ -231,7 +231,7 @@ void begin_join(struct plan_fault *f) {
     if (number != 0) {
         plan_describe(f, "node %" PRIu32, number);
     } else {
-        plan_describe(f, "nobody is left");
+        plan_describe(f, "no node is left");
     }
 }
 
@@ -374,7 +374,7 @@ static void put_copy_back(struct plan_fault *f) {
     }
     plan_crash(f, f->host, SIM_CRASH_POWER, plan_lasting(f));
     swarm_roll_back(p->swarm, f->host, f->copy, f->copied_envs);
-    plan_describe(f, ", has what it held before on its disks again%s",
+    plan_describe(f, ", has its earlier disk contents again%s",
                   f->copied_envs == SIM_ENVS_ALL ? "" : ", in its journal");
     plan_publish(f);
 }

@@ -88,7 +88,7 @@ void begin_ring(struct plan_fault *f) {
             }
         }
     }
-    plan_describe(f, "every node hears its neighbours only");
+    plan_describe(f, "each node reaches only its neighbours");
 }
 
 static void unblock(struct plan_fault *f, uint32_t from, uint32_t to) {
@@ -284,7 +284,7 @@ void begin_readdress(struct plan_fault *f) {
         readdress(f, moved[i], places[(i + 1) % count], port);
     }
     if (count == 0) {
-        plan_describe(f, "nobody may move");
+        plan_describe(f, "no node may move");
     }
     f->until_us = 0;
 }

@@ -91,7 +91,7 @@ static void conclude(struct plan_fault *f) {
     if (another) {
         go_down(f);
         forget_copies(f);
-        plan_describe(f, "node %" PRIu32 " is to be somebody else", f->host);
+        plan_describe(f, "node %" PRIu32 " gets a new identity", f->host);
         operator_replace(&p->sim_operator, f->host);
     } else {
         give_back(f);

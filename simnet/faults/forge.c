@@ -307,10 +307,10 @@ static const struct {
     const char *name;
     uint32_t weight;
     void (*draw)(struct drawn *d);
-} kinds[] = {{"raft", 30, draw_raft},       {"remove", 10, draw_remove},    {"create", 10, draw_create},
-             {"question", 2, draw_request}, {"snapshot", 8, draw_snapshot}, {"routes", 6, draw_routes},
-             {"led", 3, draw_led},          {"ping", 4, draw_ping},         {"farewell", 1, draw_removal_notice},
-             {"reply", 3, draw_reply},      {"chunk", 4, draw_chunk},       {"garbage", 3, draw_garbage}};
+} kinds[] = {{"raft", 30, draw_raft},      {"remove", 10, draw_remove},    {"create", 10, draw_create},
+             {"request", 2, draw_request}, {"snapshot", 8, draw_snapshot}, {"routes", 6, draw_routes},
+             {"led", 3, draw_led},         {"ping", 4, draw_ping},         {"removal notice", 1, draw_removal_notice},
+             {"reply", 3, draw_reply},     {"chunk", 4, draw_chunk},       {"garbage", 3, draw_garbage}};
 
 #define KINDS (sizeof(kinds) / sizeof(kinds[0]))
 

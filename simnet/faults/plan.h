@@ -53,7 +53,7 @@
     X(JOIN, join, "join", 3)                                                                    \
     X(DRAIN, drain, "drain", 2)                                                                 \
     X(OLD_COPY, old_copy, "old-copy", 3) /* a disk is rolled back */                            \
-    X(CLONE, clone, "twin", 3)           /* a clone starts beside the original */               \
+    X(CLONE, clone, "clone", 3)          /* a clone starts beside the original */               \
     X(RECORDS, records, "records", 3)    /* journal records fail their checksums */             \
     X(LOST_DISK, lost_disk, "lost-disk", 3)                                                     \
     X(PARTS, parts, "parts", 3)             /* parts of a directory are missing or older */     \

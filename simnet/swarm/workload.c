@@ -286,13 +286,13 @@ static void tell_result(struct worker *w, const struct user_result *r) {
     char version[HEX_SIZE(4)];
     hex_encode(r->version, 4, version);
     if (r->status != 0) {
-        log_line(w, "hears %s", err_name(r->status));
+        log_line(w, "receives %s", err_name(r->status));
     } else if (w->request.kind == USER_GET || w->request.kind == USER_STAT) {
-        log_line(w, "hears ok, %" PRIu64 " bytes of version %s", r->size, version);
+        log_line(w, "receives ok, %" PRIu64 " bytes of version %s", r->size, version);
     } else if (w->request.kind == USER_PUT) {
-        log_line(w, "hears ok, version %s", version);
+        log_line(w, "receives ok, version %s", version);
     } else {
-        log_line(w, "hears ok");
+        log_line(w, "receives ok");
     }
 }
 

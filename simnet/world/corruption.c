@@ -196,7 +196,7 @@ void sim_disk_ruin(struct sim_host *h, enum disk_env env) {
 static void report_own(struct sim_host *h, enum txn_table table, struct slice key) {
     struct store_report *r = &h->reports[DISK_LOG];
     uint64_t records = store_position(h->stores[DISK_LOG]);
-    store_report_set(r, "log/data.mdb", 0, "a row is not what was written");
+    store_report_set(r, "log/data.mdb", 0, "a row differs from the data written");
     store_report_lost(r, table, key, key);
     store_report_records(r, 1, records > 0 ? records : 1);
     r->rows++;

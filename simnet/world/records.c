@@ -135,7 +135,7 @@ bool sim_journal_lose(struct sim_host *h, uint32_t behind, uint32_t count, bool 
     }
     if (known) {
         CHECK(store_commit(l->now) == 0);
-        store_report_set(&h->reports[DISK_LOG], "wal", first, "a record is not what was written");
+        store_report_set(&h->reports[DISK_LOG], "wal", first, "a record differs from the data written");
         store_report_records(&h->reports[DISK_LOG], first, last);
         sim_record_event(h->sim, SIM_FAULT, h->number, last, "lose records", 12);
     }
