@@ -87,7 +87,7 @@ static uint64_t space_available(const struct disk_usage *r, enum disk_use use, u
     if (use == DISK_USE_LOGS) {
         return above(r->free_bytes, RESERVE_OF_LOGS(reserve));
     }
-    if (size <= spare / SPARE_AMPLE && r->free_bytes > RESERVE_OF_SPARE(reserve)) {
+    if (spare > 0 && size <= spare / SPARE_AMPLE && r->free_bytes > RESERVE_OF_SPARE(reserve)) {
         return spare;
     }
     if (use == DISK_USE_NAMES) {
