@@ -14,6 +14,7 @@
 #include "cli/term/command.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define HEADER "shoal-backup"
 #define SNAPSHOTS "snapshots"
@@ -31,29 +32,6 @@ int archive_fail(const struct archive *a, const char *action, const char *name) 
 
 /* ---- files ------------------------------------------------------------------------------------------------------ */
 
-static bool read_all(int fd, char *bytes, size_t size) {
-    for (size_t at = 0; at < size;) {
-        ssize_t count = read(fd, bytes + at, size - at);
-        if (count <= 0) {
-            errno = count == 0 ? EIO : errno;
-            return false;
-        }
-        at += (size_t)count;
-    }
-    return true;
-}
-
-static bool write_all(int fd, const char *bytes, size_t size) {
-    for (size_t at = 0; at < size;) {
-        ssize_t count = write(fd, bytes + at, size - at);
-        if (count < 0) {
-            return false;
-        }
-        at += (size_t)count;
-    }
-    return true;
-}
-
 char *archive_read(const struct archive *a, const char *name, size_t size_max, size_t *ret_size) {
     struct stat st;
     char *bytes = NULL;
@@ -66,10 +44,10 @@ char *archive_read(const struct archive *a, const char *name, size_t size_max, s
         errno = EFBIG;
         bytes = (uint64_t)st.st_size <= size_max ? malloc(*ret_size + 1) : NULL;
     }
-    bool whole = bytes && read_all(fd, bytes, *ret_size);
-    int cause = errno;
-    (void)close(fd);
-    if (!whole) {
+    const ssize_t count = bytes ? sys_read_all(fd, bytes, *ret_size) : -1;
+    sys_close(fd);
+    if (count < 0 || (size_t)count < *ret_size) {
+        const int cause = count < 0 ? errno : EIO;
         free(bytes);
         errno = cause;
         return NULL;
@@ -79,12 +57,7 @@ char *archive_read(const struct archive *a, const char *name, size_t size_max, s
 }
 
 static int sync_directory(const struct archive *a, const char *name) {
-    int fd = openat(a->fd, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int rc = fd >= 0 && fsync(fd) == 0 ? CLI_DONE : archive_fail(a, "sync", name);
-    if (fd >= 0) {
-        (void)close(fd);
-    }
-    return rc;
+    return sys_sync_directory(a->fd, name) ? CLI_DONE : archive_fail(a, "sync", name);
 }
 
 /* One syncfs replaces an fsync for each block. It uses the descriptor that was open before all writes, because it
@@ -92,24 +65,12 @@ static int sync_directory(const struct archive *a, const char *name) {
 int archive_write(struct archive *a, const char *name, const void *bytes, size_t size, bool durable) {
     char temporary[NAME_SIZE];
     (void)snprintf(temporary, sizeof(temporary), TEMPORARY "/%" PRIu64, (uint64_t)a->temporary_count++);
-    int fd = openat(a->fd, temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd < 0) {
-        return archive_fail(a, "create", temporary);
-    }
-    bool written = write_all(fd, bytes, size) && (!durable || (syncfs(a->fd) == 0 && fsync(fd) == 0));
-    int rc = written ? CLI_DONE : archive_fail(a, "write", name);
-    if (close(fd) != 0 && rc == CLI_DONE) {
-        rc = archive_fail(a, "write", name);
-    }
-    if (rc == CLI_DONE && renameat(a->fd, temporary, a->fd, name) != 0) {
-        rc = archive_fail(a, "write", name);
-    }
-    if (rc != CLI_DONE) {
-        (void)unlinkat(a->fd, temporary, 0);
-        return rc;
+    const struct sys_file file = {.bytes = bytes, .size = size, .mode = 0600, .no_sync = !durable};
+    if ((durable && syncfs(a->fd) != 0) || !sys_replace_file(a->fd, temporary, name, &file)) {
+        return archive_fail(a, "write", name);
     }
     a->written_bytes += size;
-    return durable ? sync_directory(a, strchr(name, '/') ? SNAPSHOTS : ".") : CLI_DONE;
+    return CLI_DONE;
 }
 
 static json_t *read_sealed(const struct archive *a, const char *name, struct digest *ret_id) {
@@ -145,9 +106,7 @@ int archive_each(struct archive *a, const char *directory, archive_visitor *visi
     DIR *entries = fd >= 0 ? fdopendir(fd) : NULL;
     if (!entries) {
         int rc = errno == ENOENT ? CLI_DONE : archive_fail(a, "read", directory);
-        if (fd >= 0) {
-            (void)close(fd);
-        }
+        sys_close(fd);
         return rc;
     }
     int rc = CLI_DONE;
@@ -324,7 +283,7 @@ static int read_header(struct archive *a, enum archive_use use) {
 
 int archive_open(struct archive *a, const char *path, enum archive_use use) {
     *a = (struct archive){.path = path, .fd = -1};
-    if (use != ARCHIVE_WRITE || mkdir(path, 0700) == 0 || errno == EEXIST) {
+    if (use != ARCHIVE_WRITE || sys_make_directory(AT_FDCWD, path, 0700)) {
         a->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     }
     if (a->fd < 0) {
@@ -349,14 +308,12 @@ int archive_open(struct archive *a, const char *path, enum archive_use use) {
 }
 
 void archive_close(struct archive *a) {
-    if (a->fd >= 0) {
-        (void)close(a->fd);
-    }
+    sys_close(a->fd);
     free(a->numbers);
 }
 
 int archive_make_directory(const struct archive *a, const char *name) {
-    return mkdirat(a->fd, name, 0700) == 0 || errno == EEXIST ? CLI_DONE : archive_fail(a, "create", name);
+    return sys_make_directory(a->fd, name, 0700) ? CLI_DONE : archive_fail(a, "create", name);
 }
 
 static int remove_temporary(struct archive *a, int directory_fd, const char *name, void *ctx) {

@@ -10,6 +10,7 @@
 #include "cli/bench/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/system/system.h"
 
 #define EVENTS_MAX 64
 #define TICK_NS 5000000
@@ -186,9 +187,7 @@ static int bench_init(struct bench *b, const struct bench_params *params, struct
 
 static void bench_release(struct bench *b) {
     bench_handles_release(b);
-    if (b->epoll >= 0) {
-        close(b->epoll);
-    }
+    sys_close(b->epoll);
     free(b->clients);
     free(b->content);
     free(b->leases);

@@ -5,7 +5,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cli/backup/load.h"
@@ -14,6 +13,7 @@
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
 #include "cli/tree/node_guard.h"
+#include "node/system/system.h"
 
 enum { OPTION_JSON = 256, OPTION_VERIFY, OPTION_KEEP, OPTION_FULL };
 
@@ -72,9 +72,7 @@ static int take_snapshot(struct backup_run *b, const struct cli_args *args) {
     const struct save_params params = {
         .args = args, .shoal = b->shoal, .archive = &b->archive, .previous = &b->previous, .full = b->full};
     struct digest swarm;
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    b->snapshot.began_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    b->snapshot.began_ms = sys_wall_ms();
     int rc = read_era(b, &swarm); /* first, because its refusal names the access that a backup needs */
     rc = rc ? rc : check_not_restoring(b->shoal);
     rc = rc ? rc : archive_prepare(&b->archive, &swarm);

@@ -11,6 +11,7 @@
 #include "cli/term/interrupt.h"
 #include "cli/term/member_args.h"
 #include "node/base/time_span.h"
+#include "node/system/system.h"
 
 enum { OPTION_CANCEL = 256, OPTION_NO_WAIT, OPTION_DRY_RUN };
 
@@ -41,7 +42,7 @@ static void drain_clear(struct drain *d) {
 /* Estimates the remaining bytes and time on the assumption that all groups are of equal size. */
 static void drain_show(struct drain *d, uint32_t left) {
     char bytes[FORMAT_SIZE_MAX], span[TIME_SPAN_SIZE];
-    uint64_t left_ms = eta_update(&d->eta, eta_now_ms(), left);
+    uint64_t left_ms = eta_update(&d->eta, sys_monotonic_ms(), left);
     if (isatty(STDERR_FILENO) != 1) {
         return;
     }

@@ -1,9 +1,9 @@
 /* shoal elect: runs a command on the leader of an election. */
 #include <stdio.h>
-#include <time.h>
 
 #include "cli/coord/lock_command.h"
 #include "cli/term/format.h"
+#include "node/system/system.h"
 
 /* Standard output is the command's. A candidate has been unsure since it sent the last successful renewal. */
 static void report_state(void *ctx, enum lock_run_state state, uint64_t renewed_at_ms) {
@@ -11,9 +11,7 @@ static void report_state(void *ctx, enum lock_run_state state, uint64_t renewed_
     const struct lock_command *c = ctx;
     uint64_t ago_ms = state == LOCK_IS_UNSURE ? shoal_now_ms() - renewed_at_ms : 0;
     char since[FORMAT_TIME_MAX];
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    format_date(now.tv_sec - (int64_t)(ago_ms / 1000), since);
+    format_time(sys_wall_ms() - ago_ms, since);
     if (c->json) {
         fprintf(stderr, "{\"state\":\"%s\",\"since\":\"%s\"}\n", names[state], since);
     } else {

@@ -2,7 +2,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 #include "cli/coord/key_format.h"
 #include "cli/coord/space_args.h"
@@ -11,6 +10,7 @@
 #include "cli/term/interrupt.h"
 #include "cli/term/parse.h"
 #include "cli/term/verb_options.h"
+#include "node/system/system.h"
 
 enum {
     OPTION_JSON = 256,
@@ -162,11 +162,10 @@ static int kv_rm(struct kv *kv) {
 
 /* When the watch was last known to be current, in milliseconds since 1970. */
 static void print_time(const char *name, uint64_t age_ms) {
-    struct timespec now;
-    if (age_ms == SHOAL_AGE_UNKNOWN || clock_gettime(CLOCK_REALTIME, &now) != 0) {
+    if (age_ms == SHOAL_AGE_UNKNOWN) {
         printf(",\"%s\":null", name);
     } else {
-        printf(",\"%s\":%" PRIu64, name, (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000 - age_ms);
+        printf(",\"%s\":%" PRIu64, name, sys_wall_ms() - age_ms);
     }
 }
 

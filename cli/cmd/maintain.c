@@ -3,10 +3,10 @@
 #include <poll.h>
 
 #include "cli/term/command.h"
-#include "cli/term/eta.h"
 #include "cli/term/member_args.h"
 #include "cli/term/parse.h"
 #include "node/base/time_span.h"
+#include "node/system/system.h"
 
 enum { OPTION_FOR = 256, OPTION_END };
 
@@ -18,9 +18,9 @@ enum { OPTION_FOR = 256, OPTION_END };
 static int wait_for_leaders(const struct cli_args *args, struct shoal *s, uint32_t node, uint32_t *ret_led) {
     const struct cli_member member = {.number = node};
     struct member_reading r = {0};
-    uint64_t end_ms = eta_now_ms() + MAINTAIN_WAIT_MS;
+    uint64_t end_ms = sys_monotonic_ms() + MAINTAIN_WAIT_MS;
     int exit_code;
-    while ((exit_code = member_read(args, s, &member, &r)) == CLI_DONE && eta_now_ms() < end_ms) {
+    while ((exit_code = member_read(args, s, &member, &r)) == CLI_DONE && sys_monotonic_ms() < end_ms) {
         if (!r.node->reachable || (r.node->maintenance_ms > 0 && r.node->leaders == 0)) {
             break;
         }

@@ -14,6 +14,7 @@
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
 #include "cli/term/verb_options.h"
+#include "node/system/system.h"
 
 #define RETRY_DELAY_MS 1000
 #define TRIES_MAX 1000000
@@ -142,14 +143,12 @@ static bool pass_job(const struct shoal_queue_job *job) {
     char tries[24];
     (void)snprintf(tries, sizeof(tries), "%" PRIu64, job->tries);
     int fd = setenv("SHOAL_TRY", tries, 1) == 0 ? memfd_create("value", MFD_CLOEXEC) : -1;
-    bool passed = fd >= 0 && write(fd, job->value, job->value_size) == (ssize_t)job->value_size &&
-                  lseek(fd, 0, SEEK_SET) == 0 && dup2(fd, STDIN_FILENO) == STDIN_FILENO;
+    bool passed = fd >= 0 && sys_write_all(fd, job->value, job->value_size) && lseek(fd, 0, SEEK_SET) == 0 &&
+                  dup2(fd, STDIN_FILENO) == STDIN_FILENO;
     if (!passed) {
         cli_error("queue pop: %s", strerror(errno));
     }
-    if (fd >= 0) {
-        close(fd);
-    }
+    sys_close(fd);
     return passed;
 }
 

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/random.h>
-#include <time.h>
 
 #include "cli/coord/registration.h"
 #include "cli/coord/service_instance.h"
@@ -16,6 +15,7 @@
 #include "cli/term/verb_options.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
+#include "node/system/system.h"
 
 #define SPACES "service/"
 #define RENEWALS 3 /* within --ttl */
@@ -259,7 +259,7 @@ static int service_resolve(struct service_command *s) {
 /* ---- watch ------------------------------------------------------------------------------------------------------- */
 
 struct service_news {
-    struct timespec current; /* when the watch was last known to be current */
+    uint64_t current_ms; /* when the watch was last known to be current */
     bool cut_off;
 };
 
@@ -281,11 +281,11 @@ static void print_event(struct service_news *n, const struct shoal_watch_event *
     const bool cut_off = e->kind == SHOAL_WATCH_CUT_OFF;
     char since[FORMAT_TIME_MAX];
     if (!cut_off) {
-        (void)clock_gettime(CLOCK_REALTIME, &n->current);
+        n->current_ms = sys_wall_ms();
     }
     if (n->cut_off != cut_off) {
         n->cut_off = cut_off;
-        format_date(n->current.tv_sec, since);
+        format_time(n->current_ms, since);
         printf("{\"cut_off\":%s,\"since\":\"%s\"}\n", cut_off ? "true" : "false", since);
     }
     if (e->kind == SHOAL_WATCH_RESET) {
@@ -301,11 +301,10 @@ static void print_event(struct service_news *n, const struct shoal_watch_event *
 static int service_watch(struct service_command *s) {
     char space[SHOAL_SPACE_NAME_MAX + 1];
     const struct shoal_watch_event *event;
-    struct service_news news = {0};
+    struct service_news news = {.current_ms = sys_wall_ms()};
     struct interrupt in;
     int rc = 0;
     (void)snprintf(space, sizeof(space), SPACES "%s", s->given.name);
-    (void)clock_gettime(CLOCK_REALTIME, &news.current);
     interrupt_open(&in);
     (void)shoal_set_interrupt(s->shoal, in.fd);
     struct shoal_op *op = shoal_watch(s->shoal, space, "", NULL);

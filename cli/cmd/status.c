@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cli/term/command.h"
@@ -14,6 +13,7 @@
 #include "cli/term/screen.h"
 #include "cli/status/status_print.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 enum { OPTION_JSON = 256, OPTION_ALL, OPTION_WATCH };
 
@@ -30,13 +30,11 @@ struct status_run {
 };
 
 static int status_read(struct status_run *s, struct status_page *a) {
-    struct timespec now;
     shoal_op_free(s->op);
     s->op = shoal_status_get(s->shoal, true);
     *a = (struct status_page){0};
     int rc = shoal_status_result(s->op, &a->swarm);
-    CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
-    a->time_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    a->time_ms = sys_wall_ms();
     return rc;
 }
 
@@ -130,7 +128,7 @@ static int status_watch(struct status_run *s) {
         struct status_page a;
         rc = status_read(s, &a);
         if (!rc) {
-            a.repair_ms = eta_update(&s->eta, eta_now_ms(), a.swarm->arcs_under_replicated);
+            a.repair_ms = eta_update(&s->eta, sys_monotonic_ms(), a.swarm->arcs_under_replicated);
             exit_code = in_place ? status_replace(s, &a) : status_append(s, &a);
         }
     } while (!rc && exit_code == CLI_DONE && poll(&signals, 1, STATUS_WATCH_MS) <= 0);

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "cli/proc/process.h"
+#include "node/system/system.h"
 
 #define TCP_SCHEME "tcp://"
 #define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+-._[]:"
@@ -35,7 +36,7 @@ bool health_split_address(const char *address, char host[HEALTH_ADDRESS_MAX], ch
 }
 
 static int connect_once(const struct addrinfo *a, uint64_t until_ms) {
-    const uint64_t now_ms = process_now_ms();
+    const uint64_t now_ms = sys_boot_ms();
     int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0) {
         return errno;
@@ -52,7 +53,7 @@ static int connect_once(const struct addrinfo *a, uint64_t until_ms) {
 }
 
 int health_connect(const char *address, uint64_t timeout_ms, uint64_t *ret_ms) {
-    const uint64_t began_ms = process_now_ms();
+    const uint64_t began_ms = sys_boot_ms();
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     char host[HEALTH_ADDRESS_MAX], port[HEALTH_ADDRESS_MAX];
     struct addrinfo *all = NULL;
@@ -63,7 +64,7 @@ int health_connect(const char *address, uint64_t timeout_ms, uint64_t *ret_ms) {
         }
         freeaddrinfo(all);
     }
-    *ret_ms = process_now_ms() - began_ms;
+    *ret_ms = sys_boot_ms() - began_ms;
     return error;
 }
 
@@ -114,7 +115,7 @@ static int check_network(void *ctx) {
 
 void health_check_start(struct health_check *h, const struct health_check_params *params) {
     struct health_check_params copy = *params;
-    const uint64_t until_ms = process_now_ms() + params->timeout_ms;
+    const uint64_t until_ms = sys_boot_ms() + params->timeout_ms;
     char shell[] = "/bin/sh", option[] = "-c", *argv[] = {shell, option, strdup(params->check), NULL};
     int ends[2] = {-1, -1}, null = open("/dev/null", O_RDONLY | O_CLOEXEC);
     const bool ready = argv[2] && null >= 0 && pipe2(ends, O_CLOEXEC) == 0 && fcntl(ends[0], F_SETFL, O_NONBLOCK) == 0;
@@ -157,9 +158,7 @@ static void read_output(struct health_check *h) {
 static void finish(struct health_check *h) {
     supervisor_wait(&h->supervisor);
     read_output(h);
-    if (h->output_fd >= 0) {
-        close(h->output_fd);
-    }
+    sys_close(h->output_fd);
     const int code = process_exit_code(h->supervisor.result.status);
     h->running = false;
     h->passed = code == 0;
@@ -177,8 +176,8 @@ static void finish(struct health_check *h) {
 }
 
 bool health_check_poll(struct health_check *h, int interrupt_fd, int wait_ms) {
-    const uint64_t until_ms = process_now_ms() + (uint64_t)wait_ms;
-    for (uint64_t now_ms = until_ms - (uint64_t)wait_ms; now_ms <= until_ms; now_ms = process_now_ms()) {
+    const uint64_t until_ms = sys_boot_ms() + (uint64_t)wait_ms;
+    for (uint64_t now_ms = until_ms - (uint64_t)wait_ms; now_ms <= until_ms; now_ms = sys_boot_ms()) {
         struct pollfd fds[] = {{.fd = interrupt_fd, .events = POLLIN},
                                {.fd = h->running ? h->supervisor.fd : -1, .events = POLLIN},
                                {.fd = h->running ? h->output_fd : -1, .events = POLLIN}};

@@ -13,6 +13,7 @@
 
 #include "cli/proc/process.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define WARN_SHARE 8  /* SIGTERM comes when this fraction of the lease is left, */
 #define WARN_MS 1000  /* but at most this time */
@@ -52,12 +53,8 @@ bool lock_events_open(struct lock_events *e, struct shoal *s, int owner_fd) {
 
 void lock_events_close(const struct lock_events *e) {
     (void)shoal_set_interrupt(e->shoal, -1);
-    if (e->all >= 0) {
-        close(e->all);
-    }
-    if (e->signals >= 0) {
-        close(e->signals);
-    }
+    sys_close(e->all);
+    sys_close(e->signals);
     (void)sigprocmask(SIG_SETMASK, &e->before, NULL);
 }
 
@@ -163,7 +160,7 @@ static int read_lease(struct lock_runner *r) {
 static bool follow_lease(struct lock_runner *r) {
     const struct supervisor_deadline before = deadline_of(r);
     const int rc = read_lease(r);
-    if (rc != 0 || process_now_ms() >= before.term_ms) {
+    if (rc != 0 || sys_boot_ms() >= before.term_ms) {
         supervisor_set_deadline(&r->supervisor, (struct supervisor_deadline){.kill_ms = rc ? 0 : before.kill_ms});
         return false;
     }
@@ -237,7 +234,7 @@ int lock_run_command(const struct lock_run_params *p) {
         return LOCK_EXIT_FAILED;
     }
     const int exit_code = supervise(&r);
-    const bool was_certain = process_now_ms() < r.lease.expires_at_ms; /* else it ran out after the command ended */
+    const bool was_certain = sys_boot_ms() < r.lease.expires_at_ms; /* else it ran out after the command ended */
     const int rc = release(&r, exit_code);
     if (r.supervisor.result.cut_short || (rc == SHOAL_ERR_EXPIRED && was_certain)) {
         return report_loss(&r);

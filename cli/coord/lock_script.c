@@ -9,6 +9,7 @@
 
 #include "cli/proc/process.h"
 #include "cli/term/format.h"
+#include "node/system/system.h"
 
 #define RETRY_MS 100
 
@@ -21,7 +22,7 @@ static void print_json(uint64_t token, bool holds) {
 static void keep(const struct lock_command *c, const struct lock_events *events, uint64_t token) {
     const struct shoal_lock_options *options =
         SHOAL_OPTIONS(shoal_lock_options, .ttl_ms = c->options.ttl_ms, .shared = c->options.shared, .token = token);
-    uint64_t give_up_ms = process_now_ms() + options->ttl_ms;
+    uint64_t give_up_ms = sys_boot_ms() + options->ttl_ms;
     for (bool again = true; again && !lock_events_has_signal(events);) {
         const struct shoal_lease *lease;
         struct shoal_op *lock = shoal_lock(events->shoal, c->name, SHOAL_FOREVER, options);
@@ -31,10 +32,9 @@ static void keep(const struct lock_command *c, const struct lock_events *events,
         }
         shoal_op_free(lock);
         if (adopted != SHOAL_ERR_UNREACHABLE) {
-            give_up_ms = process_now_ms() + (adopted == 0 ? 0 : options->ttl_ms);
+            give_up_ms = sys_boot_ms() + (adopted == 0 ? 0 : options->ttl_ms);
         }
-        again =
-            rc != SHOAL_ERR_ABORTED && adopted != SHOAL_ERR_EXPIRED && (adopted == 0 || process_now_ms() < give_up_ms);
+        again = rc != SHOAL_ERR_ABORTED && adopted != SHOAL_ERR_EXPIRED && (adopted == 0 || sys_boot_ms() < give_up_ms);
         (void)poll(NULL, 0, again ? RETRY_MS : 0);
     }
 }
@@ -108,9 +108,7 @@ int lock_script_acquire(struct lock_command *c) {
         (void)shoal_finish(shoal_lock_release(s, c->name, token));
     }
     shoal_close(s);
-    if (owner_fd >= 0) {
-        close(owner_fd);
-    }
+    sys_close(owner_fd);
     return exit_code;
 }
 

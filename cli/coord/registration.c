@@ -15,6 +15,7 @@
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define PAUSE_MS 250
 #define DRAIN_POLL_MS 1000 /* a node that drains faster looks like one that has stopped */
@@ -82,9 +83,9 @@ static void take_result(struct registration *r, bool passed) {
     if (r->checked_ms == 0 || r->contrary >= (passed ? p->rise : p->fall)) {
         r->passing = passed;
         r->contrary = 0;
-        r->changed_ms = process_now_ms();
+        r->changed_ms = sys_boot_ms();
     }
-    r->checked_ms = process_now_ms();
+    r->checked_ms = sys_boot_ms();
     publish(r, passed);
 }
 
@@ -150,7 +151,7 @@ static bool is_local(const struct registration *r) {
 
 static bool node_drains(struct registration *r) {
     struct own_node node;
-    r->polled_ms = process_now_ms();
+    r->polled_ms = sys_boot_ms();
     return is_local(r) && own_node_read(r->shoal, STATUS_TIMEOUT_MS, &node) == 0 && node.drains;
 }
 
@@ -175,13 +176,13 @@ static const char *keep(struct registration *r) {
                                          : shoal_status_text(rc);
     }
     print_changes(r, now);
-    if (p->check && !r->check.running && process_now_ms() >= r->checked_ms + p->every_ms) {
+    if (p->check && !r->check.running && sys_boot_ms() >= r->checked_ms + p->every_ms) {
         start_check(r);
     }
-    if (!r->passing && process_now_ms() - r->changed_ms >= p->critical_ms) {
+    if (!r->passing && sys_boot_ms() - r->changed_ms >= p->critical_ms) {
         return "deregistered because it was critical for too long";
     }
-    if (process_now_ms() < r->polled_ms + DRAIN_POLL_MS) {
+    if (sys_boot_ms() < r->polled_ms + DRAIN_POLL_MS) {
         return NULL;
     }
     if (node_drains(r)) {

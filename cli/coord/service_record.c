@@ -13,6 +13,7 @@
 #include "cli/coord/own_node.h"
 #include "cli/proc/process.h"
 #include "crypto/digest.h"
+#include "node/system/system.h"
 
 #define CHECKS "checks" /* in the data directory */
 #define PATH_SIZE (CLI_DIR_MAX + 64)
@@ -49,18 +50,11 @@ static const char *check_path(const char *dir, const char *token, char out[PATH_
     return out;
 }
 
-static bool sync_directory(const char *path) {
-    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool synced = fd >= 0 && fsync(fd) == 0;
-    close(fd);
-    return synced;
-}
-
 static bool save_check(const struct registration_params *p, const char *token, const char *record) {
     char path[PATH_SIZE], directory[CLI_DIR_MAX];
     struct stat st;
     if (stat(p->dir, &st) != 0 || st.st_uid != geteuid() || !getcwd(directory, sizeof(directory)) ||
-        (mkdir(check_path(p->dir, "", path), 0700) != 0 && errno != EEXIST)) {
+        !sys_make_directory(AT_FDCWD, check_path(p->dir, "", path), 0700)) {
         return false;
     }
     json_t *saved = json_pack("{s:s,s:s,s:s?,s:s}", "check", p->check, "directory", directory, "path", getenv("PATH"),
@@ -68,7 +62,7 @@ static bool save_check(const struct registration_params *p, const char *token, c
     int fd = saved ? open(check_path(p->dir, token, path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
     bool written = fd >= 0 && json_dumpfd(saved, fd, 0) == 0 && fsync(fd) == 0;
     json_decref(saved);
-    return close(fd) == 0 && written && sync_directory(check_path(p->dir, "", path)) && sync_directory(p->dir);
+    return close(fd) == 0 && written && sys_sync_parent(AT_FDCWD, path) && sys_sync_directory(AT_FDCWD, p->dir);
 }
 
 /* Returns NULL unless only this user can have written the file. */

@@ -33,6 +33,7 @@
 #include "node/port/random.h"
 #include "node/store/disk_budget.h"
 #include "node/store/store_report.h"
+#include "node/system/system.h"
 #include "node/uv/uv_disk.h"
 #include "node/uv/uv_world.h"
 
@@ -73,10 +74,8 @@ static void host_on_event(void *ctx, const struct log_event *e) {
 }
 
 static uint64_t host_now_ms(void *ctx) {
-    struct timespec now;
     (void)ctx;
-    CHECK(clock_gettime(CLOCK_MONOTONIC, &now) == 0);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    return sys_monotonic_ms();
 }
 
 static int host_on_joined(void *ctx) {

@@ -19,6 +19,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/store/store_report.h"
+#include "node/system/system.h"
 #include "node/uv/uv_disk.h"
 
 #define SUBPATH_MAX (PATH_MAX + 64)
@@ -87,8 +88,8 @@ static int open_target(struct merge_run *r) {
         return rc;
     }
     (void)snprintf(r->scratch, sizeof(r->scratch), "%s/" DATADIR_RESCUE_NAME, r->dir.path);
-    return mkdir(r->scratch, 0700) == 0 || errno == EEXIST ? rescue_empty_directory(r->scratch)
-                                                           : cannot_create(r->scratch);
+    return sys_make_directory(AT_FDCWD, r->scratch, 0700) ? rescue_empty_directory(r->scratch)
+                                                          : cannot_create(r->scratch);
 }
 
 static int make_temporary(struct merge_run *r) {

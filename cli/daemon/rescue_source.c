@@ -19,6 +19,7 @@
 #include "cli/term/command.h"
 #include "crypto/errors.h"
 #include "node/store/store.h"
+#include "node/system/system.h"
 #include "node/uv/uv_disk.h"
 
 #define COPY_STEP_BYTES (64u << 20)
@@ -40,9 +41,7 @@ static int copy_file(const char *from, const char *to) {
         sent = sendfile(out, in, NULL, COPY_STEP_BYTES);
     }
     int error = sent < 0 ? errno : 0;
-    if (in >= 0) {
-        close(in);
-    }
+    sys_close(in);
     return out >= 0 && close(out) != 0 && error == 0 ? errno : error;
 }
 
@@ -178,7 +177,5 @@ void rescue_close_disk(struct uv_world *world, struct disk **disk) {
 
 void rescue_source_close(struct rescue_source *s, struct uv_world *world) {
     rescue_close_disk(world, &s->disk);
-    if (s->lock_fd >= 0) {
-        close(s->lock_fd);
-    }
+    sys_close(s->lock_fd);
 }

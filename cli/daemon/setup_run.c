@@ -15,6 +15,7 @@
 #include "cli/term/command.h"
 #include "cli/local/system_node.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define TOOL_PATH "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin" /* `su` leaves out sbin */
 #define ARGUMENTS_MAX 16
@@ -85,7 +86,7 @@ static int pipe_holding(const char *text) {
     if (pipe2(ends, O_CLOEXEC) != 0) {
         return -1;
     }
-    bool written = write(ends[1], text, size) == (ssize_t)size;
+    bool written = sys_write_all(ends[1], text, size);
     close(ends[1]);
     if (!written) {
         close(ends[0]);
@@ -115,9 +116,7 @@ bool setup_run_until_ready(const char *const *argv, const struct setup_user *use
     int out[2], in = pipe_holding(input);
     if (in < 0 || pipe2(out, O_CLOEXEC) != 0) {
         cli_error("cannot create a pipe: %s", strerror(errno));
-        if (in >= 0) {
-            close(in);
-        }
+        sys_close(in);
         return false;
     }
     pid_t pid = spawn(argv, user, (const int[]){in, out[1], out[1]});

@@ -17,6 +17,7 @@
 #include "cli/lib/system_dir.h"
 #include "cli/local/system_node.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define SYSTEMD_RUNNING "/run/systemd/system" /* sd_booted(3) */
 #define LOCAL_UNITS "/etc/systemd/system"
@@ -53,25 +54,12 @@ static bool is_quotable(const char *path) {
     return true;
 }
 
-/* Creates the missing directories above `path`. */
 static bool make_parents(const char *path) {
-    char part[PATH_MAX];
-    for (const char *slash = strchr(path + 1, '/'); slash; slash = strchr(slash + 1, '/')) {
-        (void)snprintf(part, sizeof(part), "%.*s", (int)(slash - path), path);
-        if (mkdir(part, 0755) != 0 && errno != EEXIST) {
-            cli_error("cannot create %s: %s", part, strerror(errno));
-            return false;
-        }
+    if (!sys_make_parents(path, 0755)) {
+        cli_error("cannot create the directories above %s: %s", path, strerror(errno));
+        return false;
     }
     return true;
-}
-
-static bool sync_parent(const char *path) {
-    char copy[PATH_MAX];
-    (void)snprintf(copy, sizeof(copy), "%s", path);
-    int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool synced = fd >= 0 && fsync(fd) == 0;
-    return fd >= 0 && close(fd) == 0 && synced;
 }
 
 bool setup_system_write(const char *path, const char *text) {
@@ -80,15 +68,12 @@ bool setup_system_write(const char *path, const char *text) {
     if (!make_parents(path)) {
         return false;
     }
-    FILE *f = fopen(temporary, "we");
-    bool ok = f && fputs(text, f) >= 0 && fflush(f) == 0 && fsync(fileno(f)) == 0;
-    ok = f && fclose(f) == 0 && ok;
-    if (ok && rename(temporary, path) == 0 && sync_parent(path)) {
-        return true;
+    if (!sys_replace_file(AT_FDCWD, temporary, path,
+                          &(struct sys_file){.bytes = text, .size = strlen(text), .mode = 0644})) {
+        cli_error("cannot write %s: %s", path, strerror(errno));
+        return false;
     }
-    cli_error("cannot write %s: %s", path, strerror(errno));
-    (void)unlink(temporary);
-    return false;
+    return true;
 }
 
 /* ---- the installation ------------------------------------------------------------------------------------------- */
@@ -140,9 +125,7 @@ bool setup_system_open(struct setup_system *s, const char *instance) {
 }
 
 void setup_system_close(struct setup_system *s) {
-    if (s->lock_fd >= 0) {
-        close(s->lock_fd);
-    }
+    sys_close(s->lock_fd);
     s->lock_fd = -1;
 }
 
@@ -208,7 +191,8 @@ static bool take_over(const struct setup_system *s, const char *dir, DIR *list) 
         cli_error("%s holds other files: choose a new or empty directory with -d, such as %s/shoal", dir, dir);
         return false;
     }
-    if (fchmod(fd, S_IRWXU | S_IXGRP) != 0 || fchown(fd, s->user.uid, s->user.gid) != 0 || !sync_parent(dir)) {
+    if (fchmod(fd, S_IRWXU | S_IXGRP) != 0 || fchown(fd, s->user.uid, s->user.gid) != 0 ||
+        !sys_sync_parent(AT_FDCWD, dir)) {
         cli_error("cannot give %s to user " SYSTEM_NODE_USER ": %s", dir, strerror(errno));
         return false;
     }
@@ -219,7 +203,7 @@ bool setup_system_prepare_dir(const struct setup_system *s, const char *dir) {
     if (!make_parents(dir)) {
         return false;
     }
-    DIR *list = mkdir(dir, S_IRWXU) == 0 || errno == EEXIST ? opendir(dir) : NULL;
+    DIR *list = sys_make_directory(AT_FDCWD, dir, S_IRWXU) ? opendir(dir) : NULL;
     if (!list) {
         cli_error("cannot create the data directory %s: %s", dir, strerror(errno));
         return false;

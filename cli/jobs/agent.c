@@ -22,6 +22,7 @@
 #include "cli/proc/notify.h"
 #include "cli/term/connect.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define METRICS_INTERVAL_MS 1000
 #define REPLACE_RETRY_MS 1000
@@ -83,9 +84,7 @@ static void child_free(struct agent *a, struct agent_child *c) {
     LIST_REMOVE(c, link);
     a->child_count--;
     CHECK(munmap(c->orders, sizeof(*c->orders)) == 0);
-    if (c->fd >= 0) {
-        close(c->fd);
-    }
+    sys_close(c->fd);
     free(c);
 }
 

@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "node/system/system.h"
+
 #define NEW_NAME AGENT_METRICS_FILE ".new"
 
 int agent_metrics_write(const struct agent_metrics *m, int directory, const char *pool, const char *agent) {
@@ -22,8 +24,6 @@ int agent_metrics_write(const struct agent_metrics *m, int directory, const char
             error = errno;
         }
     }
-    if (fd >= 0) {
-        close(fd);
-    }
+    sys_close(fd);
     return error == 0 && renameat(directory, NEW_NAME, directory, AGENT_METRICS_FILE) != 0 ? errno : error;
 }

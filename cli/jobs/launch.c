@@ -17,6 +17,7 @@
 
 #include "cli/proc/process.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define JOB_PATH "PATH=/usr/local/bin:/usr/bin:/bin"
 #define EXIT_CANNOT_EXECUTE 126
@@ -342,8 +343,6 @@ bool launch_run(const struct launch *l, shoal_strings command, int input, int ou
         close(ends[0]);
         close(ends[1]);
     }
-    if (null >= 0) {
-        close(null);
-    }
+    sys_close(null);
     return succeeded;
 }

@@ -5,6 +5,7 @@
 
 #include "cli/jobs/log_format.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define SPOOL_NAME "spool"
 #define FRAME_SIZE_MAX (LOG_FRAME_HEADER_SIZE + LOG_FRAME_MAX)
@@ -74,8 +75,6 @@ void log_spool_pop(struct log_spool *s, struct buf *out) {
 }
 
 void log_spool_close(struct log_spool *s) {
-    if (s->fd >= 0) {
-        close(s->fd);
-    }
+    sys_close(s->fd);
     s->fd = -1;
 }

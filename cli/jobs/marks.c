@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/tree/safe_path.h"
+#include "node/system/system.h"
 
 #define MARKS_SIZE_MAX ((size_t)1 << 30)
 #define READ_SIZE 65536
@@ -38,33 +39,24 @@ void marks_change(struct marks *m, const void *bytes, size_t size, bool replace)
     buf_append(&m->content, bytes, size);
 }
 
-static int write_from(const struct marks *m, const char *name, int flags, size_t offset) {
-    const int fd = openat(m->directory, name, O_WRONLY | O_CLOEXEC | flags, 0600);
-    if (fd < 0) {
-        return errno;
-    }
-    int error =
-        offset < m->content.size ? file_write(fd, m->content.bytes + offset, m->content.size - offset, false) : 0;
-    error = error == 0 && fdatasync(fd) != 0 ? errno : error;
-    close(fd);
-    return error;
+static bool append_new_marks(const struct marks *m) {
+    const int fd = openat(m->directory, m->name, O_WRONLY | O_APPEND | O_CLOEXEC);
+    const bool written = fd >= 0 &&
+                         sys_write_all(fd, m->content.bytes + m->durable_size, m->content.size - m->durable_size) &&
+                         fdatasync(fd) == 0;
+    sys_close(fd);
+    return written;
 }
 
 int marks_sync(struct marks *m) {
-    int error = 0;
+    const struct sys_file file = {.bytes = m->content.bytes, .size = m->content.size, .mode = 0600};
     if (m->content.error) {
         return ENOMEM;
     }
-    if (m->durable_size == SIZE_MAX) {
-        error = write_from(m, NEW_NAME, O_CREAT | O_TRUNC, 0);
-        if (error == 0 && (renameat(m->directory, NEW_NAME, m->directory, m->name) != 0 || fsync(m->directory) != 0)) {
-            error = errno;
-        }
-    } else if (m->durable_size < m->content.size) {
-        error = write_from(m, m->name, O_APPEND, m->durable_size);
-    }
-    m->durable_size = error == 0 ? m->content.size : SIZE_MAX;
-    return error;
+    const bool synced = m->durable_size == SIZE_MAX ? sys_replace_file(m->directory, NEW_NAME, m->name, &file)
+                                                    : m->durable_size >= m->content.size || append_new_marks(m);
+    m->durable_size = synced ? m->content.size : SIZE_MAX;
+    return synced ? 0 : errno;
 }
 
 void marks_release(struct marks *m) {

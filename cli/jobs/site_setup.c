@@ -18,6 +18,7 @@
 #include "cli/jobs/grant.h"
 #include "cli/term/connect.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define CGROUP_RECORD "cgroup" /* a symbolic link to the agent's cgroup */
 #define CGROUP_PREFIX "shoal-agent-"
@@ -28,7 +29,7 @@
 
 static bool open_directory(struct site *site, const char *dir) {
     char path[PATH_MAX];
-    if ((mkdir(dir, 0711) != 0 && errno != EEXIST) || !realpath(dir, path) ||
+    if (!sys_make_directory(AT_FDCWD, dir, 0711) || !realpath(dir, path) ||
         (site->dir_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
         cli_error("agent: cannot use the directory %s: %s; choose another with --dir", dir, strerror(errno));
         return false;
@@ -43,7 +44,7 @@ static bool open_directory(struct site *site, const char *dir) {
     } else if (!account_may(&site->account, path, X_OK)) {
         cli_error("agent: the user %s cannot enter %s; run 'chmod o+x' on it and on the directories above it",
                   site->account.name, path);
-    } else if ((mkdirat(site->dir_fd, "attempts", 0711) != 0 && errno != EEXIST) ||
+    } else if (!sys_make_directory(site->dir_fd, "attempts", 0711) ||
                (site->attempts_fd = openat(site->dir_fd, "attempts", O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
         cli_error("agent: cannot create %s/attempts: %s", path, strerror(errno));
     } else {
@@ -216,9 +217,7 @@ static void use_route_to(struct site *site, const char *host, const char *port) 
         getnameinfo((struct sockaddr *)&own, size, text, sizeof(text), NULL, 0, NI_NUMERICHOST) == 0) {
         set_host(site, text);
     }
-    if (fd >= 0) {
-        close(fd);
-    }
+    sys_close(fd);
     freeaddrinfo(found);
 }
 
@@ -279,10 +278,6 @@ int site_open(struct site *site, const struct agent_options *o, struct site_offe
 
 void site_close(struct site *site) {
     cgroup_remove(site->cgroup);
-    if (site->attempts_fd >= 0) {
-        close(site->attempts_fd);
-    }
-    if (site->dir_fd >= 0) {
-        close(site->dir_fd);
-    }
+    sys_close(site->attempts_fd);
+    sys_close(site->dir_fd);
 }

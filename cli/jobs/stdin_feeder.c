@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cli/jobs/polled.h"
+#include "node/system/system.h"
 
 #define SIGNATURE_SIZE sizeof(struct shoal_job_signature)
 #define DELAY_MIN_MS 5
@@ -20,9 +21,7 @@ void stdin_feeder_init(struct stdin_feeder *f, struct shoal *s, const struct sho
 }
 
 void stdin_feeder_release(struct stdin_feeder *f) {
-    if (f->fd >= 0) {
-        close(f->fd);
-    }
+    sys_close(f->fd);
     f->fd = -1;
     shoal_op_free(f->op);
     f->op = NULL;

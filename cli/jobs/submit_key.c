@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 #include <unistd.h>
 
 #include "cli/term/command.h"
+#include "node/system/system.h"
 #include "node/text/text.h"
 #include "crypto/digest.h"
 
@@ -67,33 +67,19 @@ bool submit_key_load(const char *path, struct shoal_job_secret *out) {
     return valid;
 }
 
-/* Creates the directory of the file and its parents, and opens it. */
-static int open_directory(const char *file) {
-    char copy[PATH_MAX];
-    (void)snprintf(copy, sizeof(copy), "%s", file);
-    for (char *slash = copy; (slash = strchr(slash + 1, '/')); *slash = '/') {
-        *slash = '\0';
-        (void)mkdir(copy, 0700);
-    }
-    return open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-}
-
 /* link() shows only a complete file, and never replaces the key of a concurrent command. Returns 0 or an errno. */
 static int write_key(const char *file, const struct shoal_job_secret *secret) {
     char temporary[PATH_MAX + 8], hex[HEX_SIZE(sizeof(secret->bytes))];
     (void)snprintf(temporary, sizeof(temporary), "%s.XXXXXX", file);
     hex_encode(secret->bytes, sizeof(secret->bytes), hex);
-    const int dir = open_directory(file), fd = dir < 0 ? -1 : mkostemp(temporary, O_CLOEXEC);
-    const bool written =
-        fd >= 0 && dprintf(fd, TAG " %s\n", hex) > 0 && fsync(fd) == 0 && link(temporary, file) == 0 && fsync(dir) == 0;
+    const int fd = sys_make_parents(file, 0700) ? mkostemp(temporary, O_CLOEXEC) : -1;
+    const bool written = fd >= 0 && dprintf(fd, TAG " %s\n", hex) > 0 && fsync(fd) == 0 && link(temporary, file) == 0 &&
+                         sys_sync_parent(AT_FDCWD, file);
     const int error = written ? 0 : errno;
     explicit_bzero(hex, sizeof(hex));
     if (fd >= 0) {
         close(fd);
         (void)unlink(temporary);
-    }
-    if (dir >= 0) {
-        close(dir);
     }
     return error;
 }

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "cli/tree/safe_path.h"
+#include "node/system/system.h"
 
 #define WORK_PATH_SIZE (SHOAL_NAME_MAX + 8)
 #define REMOVE_DEPTH_MAX 32
@@ -133,10 +134,8 @@ bool workspace_make_parents(const struct workspace *w, const char *path) {
         const char *base;
         *slash = '\0';
         const int parent = safe_open_parent(w->fd, full, &base);
-        error = parent < 0 || (mkdirat(parent, base, 0755) != 0 && errno != EEXIST) ? errno : 0;
-        if (parent >= 0) {
-            close(parent);
-        }
+        error = parent >= 0 && sys_make_directory(parent, base, 0755) ? 0 : errno;
+        sys_close(parent);
         *slash = '/';
     }
     account_leave(&w->site->account);
@@ -159,9 +158,7 @@ int workspace_open(const struct workspace *w, const char *path, int flags) {
         fd = -1;
         error = EINVAL;
     }
-    if (parent >= 0) {
-        close(parent);
-    }
+    sys_close(parent);
     errno = error;
     return fd;
 }

@@ -12,6 +12,7 @@
 #include "cli/lib/shoal_gateway.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/call.h"
+#include "node/system/system.h"
 
 const char *shoal_release(void) {
     return SHOAL_VERSION;
@@ -131,12 +132,8 @@ void shoal_close(struct shoal *s) {
     pthread_mutex_unlock(&s->mutex);
     client_free(s->core);
     lib_sockets_free(s, true);
-    if (s->wake_fd >= 0) {
-        close(s->wake_fd);
-    }
-    if (s->epoll_fd >= 0) {
-        close(s->epoll_fd);
-    }
+    sys_close(s->wake_fd);
+    sys_close(s->epoll_fd);
     pthread_mutex_destroy(&s->mutex);
     free(s->received);
     free(s);

@@ -6,6 +6,7 @@
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
 #include "cli/jobs/scheduler/control.h"
+#include "node/system/system.h"
 
 #define DAY_MS ((uint64_t)24 * 3600 * 1000)
 #define GRACE_DEFAULT_MS 10000
@@ -111,7 +112,7 @@ static void convert_spec(struct lib_arena *arena, const struct shoal_job_spec *o
     const uint64_t default_ms = o->kind != SHOAL_BATCH ? 0 : o->items ? 7 * DAY_MS : DAY_MS;
     const uint64_t lifetime_ms = o->lifetime_ms ? o->lifetime_ms : default_ms;
     const uint32_t count = o->items ? (uint32_t)o->item_count : o->count ? o->count : 1;
-    *out = (struct jobs_spec){.submitted_ms = lib_wall_ms(),
+    *out = (struct jobs_spec){.submitted_ms = sys_wall_ms(),
                               .kind = (uint8_t)o->kind,
                               .command = lib_arena_list(arena, o->command),
                               .environment = lib_arena_list(arena, o->environment),

@@ -6,6 +6,7 @@
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
 #include "cli/jobs/scheduler/agent.h"
+#include "node/system/system.h"
 
 #define TTL_DEFAULT_MS 10000
 #define BALANCE_DEFAULT_MS 30000
@@ -74,7 +75,7 @@ struct shoal_op *shoal_agent_join(struct shoal *s, const char *pool, const struc
         .marks = {o.marks, o.marks_size},
         .ttl_ms = o.ttl_ms ? o.ttl_ms : TTL_DEFAULT_MS,
         .balance_ms = o.balance_ms ? o.balance_ms : BALANCE_DEFAULT_MS,
-        .wall_ms = lib_wall_ms()};
+        .wall_ms = sys_wall_ms()};
     jobs_copy_text(p.record.host, sizeof(p.record.host), o.host ? o.host : o.name);
     jobs_copy_text(p.record.zone, sizeof(p.record.zone), o.zone);
     (void)lib_renewing_started(op, arena.error ? NULL : jobs_agent(s->core, NULL, &p));
@@ -120,7 +121,7 @@ static struct lib_started_attempt *attempt_new(struct lib_agent *agent, struct j
 static int take_event(struct shoal_op *op, void *ret_event) {
     struct lib_agent *agent = (struct lib_agent *)op;
     struct jobs_event e;
-    const int rc = jobs_agent_next(op->core, lib_wall_ms(), &e);
+    const int rc = jobs_agent_next(op->core, sys_wall_ms(), &e);
     if (rc != 0) {
         return rc;
     }

@@ -1,6 +1,5 @@
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "cli/lib/jobs_internal.h"
 #include "crypto/errors.h"
@@ -87,10 +86,4 @@ void lib_job_spec(struct lib_arena *arena, const struct jobs_spec *spec, const c
                                    .schedule = jobs_string_at(spec->schedule, 0),
                                    .zone = jobs_string_at(spec->schedule, 1),
                                    .zone_rules = jobs_string_at(spec->schedule, 2)};
-}
-
-uint64_t lib_wall_ms(void) {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }

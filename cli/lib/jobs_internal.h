@@ -24,6 +24,5 @@ struct space_bytes lib_arena_list(struct lib_arena *arena, shoal_strings strings
 static inline const char *lib_pool_name(const char *pool) {
     return pool ? pool : "default";
 }
-uint64_t lib_wall_ms(void);
 
 #endif

@@ -11,6 +11,7 @@
 
 #include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
+#include "node/system/system.h"
 #include "node/text/text.h"
 #include "crypto/errors.h"
 
@@ -120,22 +121,6 @@ int login_load(const char *name, struct lib_target *out) {
 
 /* ---- writing ---------------------------------------------------------------------------------------------------- */
 
-static int make_dirs(char dir[DIR_SIZE]) {
-    for (char *slash = dir; slash;) {
-        slash = strchr(slash + 1, '/');
-        if (slash) {
-            *slash = '\0';
-        }
-        if (mkdir(dir, S_IRWXU) != 0 && access(dir, F_OK) != 0) {
-            return file_failed("create the directory", dir);
-        }
-        if (slash) {
-            *slash = '/';
-        }
-    }
-    return 0;
-}
-
 /* Returns the locked directory, or a negative error. */
 static int lock_dir(const struct login_path *path, int flags) {
     int fd = open(path->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -158,28 +143,16 @@ static void unlock_dir(int fd) {
     close(fd);
 }
 
-static int write_temporary(const struct login_path *path, const char *text) {
-    (void)unlink(path->temporary);
-    int fd = open(path->temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, S_IRUSR | S_IWUSR);
-    bool written = fd >= 0 && dprintf(fd, "%s\n", text) >= 0 && fsync(fd) == 0;
-    int rc = written ? 0 : file_failed("write to", path->dir);
-    if (fd >= 0) {
-        close(fd);
-    }
-    return rc;
-}
-
-static int replace_file(int dir_fd, const struct login_path *path, const struct lib_target *target) {
+static int replace_file(const struct login_path *path, const struct lib_target *target) {
     char *text = malloc(CREDENTIALS_TEXT_SIZE);
     if (!text) {
         return lib_set_error(ERR_NOMEM, "%s", err_text(ERR_NOMEM));
     }
     credentials_format(target, '\n', text);
-    int rc = write_temporary(path, text);
-    if (rc == 0 && (rename(path->temporary, path->file) != 0 || fsync(dir_fd) != 0)) {
-        rc = file_failed("write", path->file);
-    }
-    (void)unlink(path->temporary);
+    const size_t size = strlen(text);
+    text[size] = '\n'; /* in place of the terminator */
+    const struct sys_file file = {.bytes = text, .size = size + 1, .mode = S_IRUSR | S_IWUSR};
+    int rc = sys_replace_file(AT_FDCWD, path->temporary, path->file, &file) ? 0 : file_failed("write to", path->dir);
     explicit_bzero(text, CREDENTIALS_TEXT_SIZE);
     free(text);
     return rc;
@@ -189,7 +162,9 @@ static int replace_file(int dir_fd, const struct login_path *path, const struct 
 static int create(const char *name, const struct lib_target *target) {
     struct login_path path;
     int rc = find_path(name, &path);
-    rc = rc ? rc : make_dirs(path.dir);
+    if (rc == 0 && !sys_make_parents(path.file, S_IRWXU)) {
+        return file_failed("create the directory", path.dir);
+    }
     int fd = rc ? rc : lock_dir(&path, 0);
     if (fd < 0) {
         return fd;
@@ -199,9 +174,10 @@ static int create(const char *name, const struct lib_target *target) {
                            "a login named %s exists; choose another name with --as, or run 'shoal logout %s' first",
                            name, name);
     } else if (target) {
-        rc = replace_file(fd, &path, target);
+        rc = replace_file(&path, target);
     } else {
-        rc = write_temporary(&path, "");
+        const struct sys_file probe = {.bytes = "\n", .size = 1, .mode = S_IRUSR | S_IWUSR};
+        rc = sys_create_file(AT_FDCWD, path.temporary, &probe) ? 0 : file_failed("write to", path.dir);
         (void)unlink(path.temporary);
     }
     unlock_dir(fd);
@@ -228,7 +204,7 @@ int login_update(const struct lib_target *target) {
     rc = stored ? credentials_read_file(path.file, true, stored) : ERR_NOMEM;
     if (rc == 0 && memcmp(stored->credentials.identity.public_key, target->credentials.identity.public_key,
                           IDENTITY_PUBLIC_SIZE) == 0) {
-        rc = replace_file(fd, &path, target);
+        rc = replace_file(&path, target);
     }
     lib_target_free(stored);
     unlock_dir(fd);

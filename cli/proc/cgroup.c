@@ -16,6 +16,8 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
+#include "node/system/system.h"
+
 #define WALK_DESCRIPTORS 8
 #define SETTING_SIZE 512
 #define SETTING_NAME_MAX 32
@@ -30,18 +32,14 @@ static int open_setting(const char *path, const char *name, int flags) {
 static bool write_setting(const char *path, const char *name, const char *text) {
     const int fd = open_setting(path, name, O_WRONLY);
     const bool written = fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text);
-    if (fd >= 0) {
-        close(fd);
-    }
+    sys_close(fd);
     return written;
 }
 
 static bool read_setting(const char *path, const char *name, char out[SETTING_SIZE]) {
     const int fd = open_setting(path, name, O_RDONLY);
     const ssize_t size = fd >= 0 ? read(fd, out, SETTING_SIZE - 1) : -1;
-    if (fd >= 0) {
-        close(fd);
-    }
+    sys_close(fd);
     out[size > 0 ? size : 0] = '\0';
     return size >= 0;
 }
@@ -105,7 +103,7 @@ static bool enable_controller(const char *path, const char *name) {
     (void)snprintf(text, sizeof(text), "+%s", name);
     /* The pids and cpu controllers would be accepted beside processes, but turn the children into threaded ones. */
     if (!write_setting(path, "cgroup.subtree_control", text) && is_alone(parent) &&
-        (mkdir(self, 0755) == 0 || errno == EEXIST) && cgroup_enter(self)) {
+        sys_make_directory(AT_FDCWD, self, 0755) && cgroup_enter(self)) {
         (void)write_setting(parent, "cgroup.subtree_control", text);
     }
     return write_setting(path, "cgroup.subtree_control", text);

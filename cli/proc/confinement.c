@@ -18,6 +18,7 @@
 #include "cli/proc/cgroup.h"
 #include "cli/proc/process.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 static bool report_failure(const char *action, const char *object) {
     const int error = errno;
@@ -88,7 +89,7 @@ static bool pass_privately(char *const *words) {
     const int fd = memfd_create("arguments", 0);
     bool written = fd >= 0;
     for (; written && *words; words++) {
-        written = write(fd, *words, strlen(*words) + 1) == (ssize_t)strlen(*words) + 1;
+        written = sys_write_all(fd, *words, strlen(*words) + 1);
     }
     return written && lseek(fd, 0, SEEK_SET) == 0 &&
            (fd == CONFINEMENT_PRIVATE_FD || (dup2(fd, CONFINEMENT_PRIVATE_FD) >= 0 && close(fd) == 0));

@@ -18,6 +18,7 @@
 #include "cli/proc/descendants_internal.h"
 #include "cli/proc/process.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define ORPHAN_GRACE_MS 1000 /* after the caller's death, if it set no grace period */
 #define CGROUP_NAME_SIZE 32
@@ -61,7 +62,7 @@ static _Noreturn void run_command(const struct command_monitor *m, bool shares_g
     for (int fd = 0; fd <= STDERR_FILENO; fd++) {
         ready = ready && (p->stdio[fd] == 0 || dup2(p->stdio[fd], fd) == fd);
     }
-    if (getppid() != parent || eventfd_read(m->start_fd, &go) != 0 || process_now_ms() >= m->deadline.term_ms) {
+    if (getppid() != parent || eventfd_read(m->start_fd, &go) != 0 || sys_boot_ms() >= m->deadline.term_ms) {
         _exit(EXIT_CANNOT_EXECUTE);
     }
     if (ready && p->confinement) { /* a change of user clears the parent-death signal */
@@ -84,9 +85,7 @@ static _Noreturn void run_command(const struct command_monitor *m, bool shares_g
 
 static bool has_terminal(void) {
     int fd = open("/dev/tty", O_RDONLY | O_NONBLOCK | O_CLOEXEC);
-    if (fd >= 0) {
-        close(fd);
-    }
+    sys_close(fd);
     return fd >= 0;
 }
 
@@ -135,7 +134,7 @@ static void terminate(struct command_monitor *m, struct descendants_filter filte
     descendants_signal(filter, m->own_group, SIGCONT);
     m->terminating = true;
     if (grace_ms < SUPERVISOR_NEVER / 2) {
-        m->grace_end_ms = earlier(m->grace_end_ms, process_now_ms() + grace_ms);
+        m->grace_end_ms = earlier(m->grace_end_ms, sys_boot_ms() + grace_ms);
     }
 }
 
@@ -222,7 +221,7 @@ static bool supervise(struct command_monitor *m) {
             read_requests(m);
         }
         const bool any_left = reap(m), was_cut_short = m->result.cut_short;
-        const uint64_t now_ms = process_now_ms(), kill_ms = earlier(m->deadline.kill_ms, m->grace_end_ms);
+        const uint64_t now_ms = sys_boot_ms(), kill_ms = earlier(m->deadline.kill_ms, m->grace_end_ms);
         m->result.cut_short = was_cut_short || now_ms >= m->deadline.term_ms;
         if (!any_left || now_ms >= kill_ms) {
             return any_left;

@@ -13,6 +13,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "node/system/system.h"
+
 #define PROC_PATH_SIZE 64
 #define MAP_SIZE 4096 /* the kernel takes less than a page */
 #define MAP_LINE_SIZE 64
@@ -30,13 +32,9 @@ static bool hide(const char *path) {
 }
 
 static bool show(int directory, const char *path) {
-    char source[PROC_PATH_SIZE], parent[PATH_MAX];
+    char source[PROC_PATH_SIZE];
     umask(022);
-    for (const char *slash = path; *slash != '\0';) {
-        slash = strchrnul(slash + 1, '/');
-        (void)snprintf(parent, sizeof(parent), "%.*s", (int)(slash - path), path);
-        (void)mkdir(parent, 0755); /* the mount reports a failure */
-    }
+    (void)(sys_make_parents(path, 0755) && sys_make_directory(AT_FDCWD, path, 0755)); /* the mount reports a failure */
     (void)snprintf(source, sizeof(source), "/proc/self/fd/%d", directory);
     return mount(source, path, NULL, MS_BIND | MS_REC, NULL) == 0;
 }
@@ -80,9 +78,7 @@ static bool map_ids(pid_t child, const char *name) {
     (void)fclose(own);
     const int fd = open_of(child, name, O_WRONLY);
     const bool written = fd >= 0 && write(fd, map, size) == (ssize_t)size;
-    if (fd >= 0) {
-        close(fd);
-    }
+    sys_close(fd);
     return written;
 }
 

@@ -10,10 +10,10 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define SCRIPT_HEAD_SIZE 256 /* the kernel reads no more of a #! line */
 
@@ -22,12 +22,6 @@
 
 /* Field numbers of /proc/PID/stat; see proc(5). */
 enum { STAT_STATE = 3, STAT_PARENT = 4, STAT_GROUP = 5, STAT_IGNORED = 33 };
-
-uint64_t process_now_ms(void) {
-    struct timespec t;
-    CHECK(clock_gettime(CLOCK_BOOTTIME, &t) == 0);
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
 
 int process_exit_code(int status) {
     return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
@@ -59,13 +53,10 @@ bool process_has_proc(void) {
 bool process_read(pid_t pid, struct process_info *out) {
     char path[32], text[1024] = "";
     (void)snprintf(path, sizeof(path), "/proc/%d/stat", pid);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
+    if (sys_read_file(AT_FDCWD, path, 0, text, sizeof(text) - 1) < 0) {
         return false;
     }
-    /* The program's name, in parentheses, may contain any character. */
-    const char *at = read(fd, text, sizeof(text) - 1) > 0 ? strrchr(text, ')') : NULL;
-    close(fd);
+    const char *at = strrchr(text, ')'); /* The program's name, in parentheses, may contain any character. */
     *out = (struct process_info){.pid = pid};
     for (int field = STAT_STATE; at && (at = strchr(at, ' ')); field++) {
         at++;

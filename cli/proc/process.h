@@ -12,8 +12,6 @@ struct process_info {
     bool zombie;
 };
 
-/* Milliseconds of a monotonic clock that also runs while the machine is suspended. */
-uint64_t process_now_ms(void);
 /* Converts a status of wait(2) to the exit status that a shell would report. */
 int process_exit_code(int status);
 /* Describes a failure of execvp(3). ENOENT also has causes other than a missing program, which this names. */

@@ -20,7 +20,7 @@
 
 #define SUPERVISOR_NEVER UINT64_MAX
 
-/* Times of process_now_ms(). */
+/* Times of sys_boot_ms(). */
 struct supervisor_deadline {
     uint64_t term_ms; /* all descendants get SIGTERM */
     uint64_t kill_ms; /* all descendants get SIGKILL */

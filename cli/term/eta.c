@@ -1,14 +1,6 @@
 #include "cli/term/eta.h"
 
-#include <time.h>
-
 #include "crypto/check.h"
-
-uint64_t eta_now_ms(void) {
-    struct timespec now;
-    CHECK(clock_gettime(CLOCK_MONOTONIC, &now) == 0);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 /* The measurement restarts until the count falls, so a delay before the work begins does not lower the rate. */
 uint64_t eta_update(struct eta *e, uint64_t now_ms, uint32_t left) {

@@ -12,7 +12,5 @@ struct eta {
 
 /* Records the current count. Returns the remaining milliseconds at the average rate so far, or 0 if unknown. */
 uint64_t eta_update(struct eta *e, uint64_t now_ms, uint32_t left);
-/* Reads a monotonic clock. */
-uint64_t eta_now_ms(void);
 
 #endif

@@ -2,25 +2,19 @@
 
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cli/term/format.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define PROGRESS_EVERY_MS 200
 #define PROGRESS_FIRST_MS 1000
 #define PROGRESS_NAME_WIDTH 32
 
-static uint64_t now_ms(void) {
-    struct timespec ts;
-    CHECK(clock_gettime(CLOCK_MONOTONIC, &ts) == 0);
-    return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
-}
-
 void progress_init(struct progress *p, const char *name, uint64_t total) {
     CHECK(name);
-    uint64_t now = now_ms();
+    uint64_t now = sys_monotonic_ms();
     *p = (struct progress){
         .lock = PTHREAD_MUTEX_INITIALIZER, .name = name, .total = total, .started_ms = now, .shown_ms = now};
     p->enabled = isatty(STDERR_FILENO) == 1;
@@ -68,7 +62,7 @@ static void add(struct progress *p, uint64_t bytes, uint64_t files, uint64_t fil
     p->files += files;
     p->files_bytes += files_bytes;
     if (p->enabled) {
-        uint64_t now = now_ms();
+        uint64_t now = sys_monotonic_ms();
         if (now - p->started_ms >= PROGRESS_FIRST_MS && now - p->shown_ms >= PROGRESS_EVERY_MS) {
             progress_show(p, now);
         }

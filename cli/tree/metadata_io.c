@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "cli/term/command.h"
-#include "crypto/check.h"
+#include "node/system/system.h"
 
 #define NAMES_SIZE 4096 /* more than can be stored */
 #define STAT_BLOCK_SIZE 512
@@ -172,9 +172,7 @@ struct metadata_failure metadata_apply_link(int parent, const char *parent_path,
         }
         apply_xattrs((struct metadata_file){.fd = -1, .path = path}, m, &f);
     }
-    if (fd >= 0) {
-        close(fd);
-    }
+    sys_close(fd);
     return f;
 }
 

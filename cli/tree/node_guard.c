@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "node/runtime/parts.h"
+#include "node/system/system.h"
 
 #define STORES_MIN 2 /* a key alone proves nothing: ssh also has a file called "identity" */
 #define DEPTH_MAX (PATH_MAX / 2)
@@ -60,8 +61,6 @@ bool node_guard_encloses(const struct node_guard *g, int directory) {
         at = above;
         below = st;
     }
-    if (at >= 0) {
-        close(at);
-    }
+    sys_close(at);
     return found;
 }

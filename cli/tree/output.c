@@ -15,6 +15,7 @@
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "crypto/errors.h"
+#include "node/system/system.h"
 
 #define WRITEBACK_BYTES (8 << 20)
 #define PART_SUFFIX ".shoal-part"
@@ -265,9 +266,7 @@ static int commit_file(struct output *o) {
     if (!error && (directory >= 0 ? fsync(directory) : syncfs(file)) != 0) {
         error = errno;
     }
-    if (directory >= 0) {
-        close(directory);
-    }
+    sys_close(directory);
     close(file);
     return error;
 }
@@ -294,8 +293,6 @@ void output_abandon(struct output *o) {
     if (o->directory >= 0 && o->part[0] != '\0' && !o->kept) {
         (void)unlinkat(o->directory, o->part, 0);
     }
-    if (o->directory >= 0) {
-        close(o->directory);
-    }
+    sys_close(o->directory);
     o->fd = o->directory = -1;
 }

@@ -10,14 +10,9 @@
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "cli/term/name_args.h"
+#include "node/system/system.h"
 
 #define TIME_TEXT_MAX 64
-
-static uint64_t wall_ms(void) {
-    struct timespec now;
-    CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-}
 
 /* ---- reading a time ---------------------------------------------------------------------------------------------- */
 
@@ -69,7 +64,7 @@ static bool read_epoch(const char *text, uint64_t *ret_ms) {
 static bool read_age(const char *text, uint64_t *ret_ms) {
     static const char suffix[] = " ago";
     char duration[TIME_TEXT_MAX];
-    uint64_t age_ms = 0, now_ms = wall_ms();
+    uint64_t age_ms = 0, now_ms = sys_wall_ms();
     size_t size = strlen(text), tail = sizeof(suffix) - 1;
     size -= size > tail && strcmp(text + size - tail, suffix) == 0 ? tail : 0;
     (void)snprintf(duration, sizeof(duration), "%.*s", (int)size, text);
@@ -201,7 +196,7 @@ static int read_retention(struct shoal *shoal, const char *prefix, struct snapsh
         return exit_code;
     }
     s->version_limit = keeps_all ? UINT32_MAX : b->versions;
-    s->is_incomplete = !keeps_all && (b->versions == 0 || (b->keep_ms > 0 && s->at_ms + b->keep_ms < wall_ms()));
+    s->is_incomplete = !keeps_all && (b->versions == 0 || (b->keep_ms > 0 && s->at_ms + b->keep_ms < sys_wall_ms()));
     if (s->is_incomplete) {
         format_duration(b->keep_ms, lasts);
         cli_error("warning: bucket %s keeps %u old version%s of a file%s%s, so files that have changed since that time "

@@ -7,6 +7,7 @@
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/restore_internal.h"
 #include "cli/tree/past_listing.h"
+#include "node/system/system.h"
 
 #define STAGE_TAG_SIZE 8 /* bytes of a digest */
 
@@ -157,9 +158,7 @@ int restore_file(void *ctx, struct pool_worker *w, void *action) {
     shoal_op_free(f.get);
     temp_file_close(&f.temp);
     metadata_release(&f.metadata);
-    if (f.parent >= 0) {
-        close(f.parent);
-    }
+    sys_close(f.parent);
     if (exit_code != CLI_DONE) {
         f.entry->blocked = true;
         return exit_code;
@@ -184,9 +183,7 @@ static int make_hard_link(struct tree_restoring *r, const struct tree_entry *e) 
         error = renameat(parent, temp, parent, base) == 0 ? 0 : errno;
         (void)unlinkat(parent, temp, 0); /* rename keeps both names if they are the same file already */
     }
-    if (parent >= 0) {
-        close(parent);
-    }
+    sys_close(parent);
     close(target_parent);
     return error;
 }

@@ -17,6 +17,7 @@
 #include "cli/tree/restore_internal.h"
 #include "cli/tree/scan.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 static void fail_if(struct tree_restoring *r, const struct tree_entry *e, int error) {
     if (error) {
@@ -32,9 +33,7 @@ static int at_parent(const struct tree_restoring *r, const char *path,
     const char *base;
     int parent = safe_open_parent(r->root, path, &base);
     int error = parent < 0 || call(parent, base, e) != 0 ? errno : 0;
-    if (parent >= 0) {
-        close(parent);
-    }
+    sys_close(parent);
     return error;
 }
 
@@ -43,9 +42,7 @@ static int at_parent(const struct tree_restoring *r, const char *path,
 static int change_mode(const struct tree_restoring *r, const struct tree_entry *e, mode_t mode) {
     int fd = safe_open(r->root, e->path, O_RDONLY | O_DIRECTORY);
     int error = fd < 0 || fchmod(fd, mode & ALLPERMS) != 0 ? errno : 0;
-    if (fd >= 0) {
-        close(fd);
-    }
+    sys_close(fd);
     return error;
 }
 
@@ -73,7 +70,7 @@ static void relock_directories(struct tree_restoring *r) {
 
 /* A directory stays private until it gets its own mode. */
 static int make_directory(int parent, const char *base, const struct tree_entry *e) {
-    return mkdirat(parent, base, e->metadata.mode != 0 ? S_IRWXU : ACCESSPERMS) == 0 || errno == EEXIST ? 0 : -1;
+    return sys_make_directory(parent, base, e->metadata.mode != 0 ? S_IRWXU : ACCESSPERMS) ? 0 : -1;
 }
 
 static void create_directories(struct tree_restoring *r) {
@@ -324,9 +321,7 @@ static int restore(struct tree_options *o, struct tree_entries *entries, const c
         }
     }
     exit_code = exit_code == CLI_DONE ? transfer_finish(t) : exit_code;
-    if (r->root >= 0) {
-        close(r->root);
-    }
+    sys_close(r->root);
     transfer_release(t);
     free(r);
     return exit_code;

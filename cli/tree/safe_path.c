@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define HOLE_BLOCK 4096
 #define SELF_PATH_SIZE 32
@@ -115,9 +116,7 @@ int temp_file_commit(struct temp_file *t, const char *name) {
 
 /* This runs after an error that is being reported, so a second one would add nothing. */
 void temp_file_close(struct temp_file *t) {
-    if (t->fd >= 0) {
-        close(t->fd);
-    }
+    sys_close(t->fd);
     if (t->is_named) {
         (void)unlinkat(t->directory, t->name, 0);
     }
@@ -126,18 +125,6 @@ void temp_file_close(struct temp_file *t) {
 }
 
 /* ---- writing ----------------------------------------------------------------------------------------------------- */
-
-static int write_all(int fd, const uint8_t *bytes, size_t size) {
-    while (size > 0) {
-        ssize_t wrote = write(fd, bytes, size);
-        if (wrote < 0 && errno != EINTR) {
-            return errno;
-        }
-        bytes += wrote > 0 ? wrote : 0;
-        size -= wrote > 0 ? (size_t)wrote : 0;
-    }
-    return 0;
-}
 
 /* Returns the size of the leading run of blocks that are all zeros, or that are not. */
 static size_t run_size(const uint8_t *bytes, size_t size, bool zeros) {
@@ -156,12 +143,8 @@ int file_write(int fd, const uint8_t *bytes, size_t size, bool sparse) {
     while (size > 0) {
         size_t hole = sparse ? run_size(bytes, size, true) : 0;
         size_t data = sparse ? run_size(bytes + hole, size - hole, false) : size;
-        if (hole > 0 && lseek(fd, (off_t)hole, SEEK_CUR) < 0) {
+        if ((hole > 0 && lseek(fd, (off_t)hole, SEEK_CUR) < 0) || !sys_write_all(fd, bytes + hole, data)) {
             return errno;
-        }
-        int error = write_all(fd, bytes + hole, data);
-        if (error) {
-            return error;
         }
         bytes += hole + data;
         size -= hole + data;

@@ -14,6 +14,7 @@
 #include "cli/tree/remote_index.h"
 #include "cli/tree/safe_path.h"
 #include "cli/tree/secret_file.h"
+#include "node/system/system.h"
 
 #define COARSEST_NS 2000000000u         /* FAT */
 #define PROBE_NS 1000000001999999999ull /* just before an even second */
@@ -78,9 +79,7 @@ static void read_directory(const struct scan_params *p, struct tree_entries *l, 
     DIR *directory = fd >= 0 ? fdopendir(fd) : NULL;
     if (!directory) {
         mark_unreadable(e, errno);
-        if (fd >= 0) {
-            close(fd);
-        }
+        sys_close(fd);
         return;
     }
     if (node_guard_matches(p->guard, fd, &(const struct stat){.st_dev = e->device, .st_ino = e->inode})) {
@@ -159,9 +158,7 @@ static bool digest_entry(int root, struct tree_entry *e) {
     }
     int fd = safe_open(root, e->path, O_RDONLY | O_NONBLOCK | O_NOCTTY);
     bool is_read = fd >= 0 && digest_file(fd, e->size, &e->digest) == 0;
-    if (fd >= 0) {
-        close(fd);
-    }
+    sys_close(fd);
     return is_read;
 }
 

@@ -16,6 +16,7 @@
 #include "cli/tree/upload.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/system/system.h"
 
 struct tree_storing {
     struct transfer transfer;
@@ -159,9 +160,7 @@ int tree_store(struct tree_options *o, const char *directory, const char *folder
         }
     }
     exit_code = exit_code == CLI_DONE ? transfer_finish(t) : exit_code;
-    if (s->root >= 0) {
-        close(s->root);
-    }
+    sys_close(s->root);
     transfer_release(t);
     free(s);
     return exit_code;

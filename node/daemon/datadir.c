@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "node/daemon/format_check.h"
+#include "node/system/system.h"
 #include "node/text/text.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -28,25 +29,6 @@ static int __attribute__((format(printf, 3, 4))) datadir_fail(struct datadir *d,
     vsnprintf(d->error, sizeof(d->error), format, list);
     va_end(list);
     return status;
-}
-
-/* As `mkdir -p`. Only the last directory is private. */
-static int make_path(const char *path) {
-    char part[PATH_MAX];
-    size_t size = strlen(path);
-    CHECK(size > 0 && size < sizeof(part));
-    memcpy(part, path, size + 1);
-    for (size_t i = 1; i < size; i++) {
-        if (part[i] != '/') {
-            continue;
-        }
-        part[i] = '\0';
-        if (mkdir(part, 0755) != 0 && errno != EEXIST) {
-            return -1;
-        }
-        part[i] = '/';
-    }
-    return mkdir(path, 0700) == 0 || errno == EEXIST ? 0 : -1;
 }
 
 static bool is_own_lock(const struct datadir *d) {
@@ -83,7 +65,7 @@ int datadir_mark_store_lost(struct datadir *d, enum disk_env env) {
     char file[ENTRY_MAX];
     const char *name = parts_env_name(env);
     snprintf(file, sizeof(file), "%s/" STORE_LOST_NAME, name);
-    bool made = mkdirat(d->fd, name, 0700) == 0 || errno == EEXIST;
+    bool made = sys_make_directory(d->fd, name, 0700);
     int fd = made ? openat(d->fd, file, O_WRONLY | O_CREAT | O_CLOEXEC, 0600) : -1;
     if (fd < 0 || close(fd) != 0 || fsync(d->fd) != 0) {
         return datadir_fail(d, ERR_IO, "cannot create %s/%s: %s", d->path, file, strerror(errno));
@@ -119,9 +101,7 @@ static int datadir_refuse_foreign(struct datadir *d) {
     DIR *list = fd >= 0 ? fdopendir(fd) : NULL;
     if (!list) {
         int rc = datadir_fail(d, ERR_IO, "%s: %s", d->path, strerror(errno));
-        if (fd >= 0) {
-            close(fd);
-        }
+        sys_close(fd);
         return rc;
     }
     const struct dirent *entry = readdir(list);
@@ -194,7 +174,7 @@ int datadir_open(struct datadir *d, const char *path, bool make) {
         compatibility_of_directory(path, d->error, sizeof(d->error)) != COMPATIBILITY_CURRENT) {
         return ERR_VERSION;
     }
-    if (make && make_path(path) != 0) {
+    if (make && !(sys_make_parents(path, 0755) && sys_make_directory(AT_FDCWD, path, 0700))) {
         return datadir_fail(d, ERR_IO, "%s: %s", path, strerror(errno));
     }
     d->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -209,12 +189,8 @@ int datadir_open(struct datadir *d, const char *path, bool make) {
 }
 
 void datadir_close(struct datadir *d) {
-    if (d->lock_fd >= 0) {
-        close(d->lock_fd);
-    }
-    if (d->fd >= 0) {
-        close(d->fd);
-    }
+    sys_close(d->lock_fd);
+    sys_close(d->fd);
     d->lock_fd = -1;
     d->fd = -1;
 }
@@ -265,41 +241,27 @@ int datadir_load_identity(struct datadir *d, enum parts_key key, struct identity
     return rc;
 }
 
-/* Syncs a temporary file, renames it and syncs the directory, so a crash never leaves a partial file. */
-static int file_write(const struct datadir *d, const char *name, const char *text, size_t size) {
-    unlinkat(d->fd, IDENTITY_TEMP, 0);
-    int fd = openat(d->fd, IDENTITY_TEMP, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-    if (fd < 0) {
-        return -1;
-    }
-    bool written = fchmod(fd, 0600) == 0 && write(fd, text, size) == (ssize_t)size && fsync(fd) == 0;
-    written = close(fd) == 0 && written;
-    if (written && renameat(d->fd, IDENTITY_TEMP, d->fd, name) == 0) {
-        return fsync(d->fd);
-    }
-    return -1;
+static bool write_file(const struct datadir *d, const char *name, const char *text, size_t size) {
+    const struct sys_file file = {.bytes = text, .size = size, .mode = 0600, .exact_mode = true};
+    return sys_replace_file(d->fd, IDENTITY_TEMP, name, &file);
 }
 
 int datadir_write(struct datadir *d, const char *name, const char *text, size_t size) {
     CHECK(d->fd >= 0);
-    return file_write(d, name, text, size) == 0 ? 0
-                                                : datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
+    return write_file(d, name, text, size) ? 0 : datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
 }
 
 int datadir_read(struct datadir *d, const char *name, char *out, size_t size) {
     CHECK(d->fd >= 0 && size > 0);
-    int fd = openat(d->fd, name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
-    if (fd < 0) {
+    const ssize_t got = sys_read_file(d->fd, name, O_NOFOLLOW, out, size);
+    out[got >= 0 && (size_t)got < size ? got : 0] = '\0';
+    if (got < 0) {
         return datadir_fail(d, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
     }
-    ssize_t got = read(fd, out, size);
-    int rc = got < 0 ? datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno))
-             : (size_t)got == size
-                 ? datadir_fail(d, ERR_TOO_LARGE, "%s/%s is too large to be valid: remove it", d->path, name)
-                 : 0;
-    out[rc == 0 ? got : 0] = '\0';
-    close(fd);
-    return rc;
+    if ((size_t)got == size) {
+        return datadir_fail(d, ERR_TOO_LARGE, "%s/%s is too large to be valid: remove it", d->path, name);
+    }
+    return 0;
 }
 
 int datadir_create_identity(struct datadir *d, enum parts_key key, uint8_t seed[IDENTITY_SEED_SIZE],
@@ -313,7 +275,7 @@ int datadir_create_identity(struct datadir *d, enum parts_key key, uint8_t seed[
         return datadir_fail(d, rc, "cannot generate a node key: retry the command");
     }
     size_t size = identity_encode(out, text);
-    if (file_write(d, name, text, size) != 0) {
+    if (!write_file(d, name, text, size)) {
         rc = datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
         identity_release(out);
     }
@@ -339,9 +301,7 @@ static int remove_directory(int parent, const char *name, int depth) {
     DIR *list = fd >= 0 ? fdopendir(fd) : NULL;
     if (!list) {
         int rc = errno;
-        if (fd >= 0) {
-            close(fd);
-        }
+        sys_close(fd);
         errno = rc;
         return rc == ENOENT ? 0 : -1;
     }

@@ -10,6 +10,7 @@
 #include "crypto/identity.h"
 #include "node/runtime/parts.h"
 #include "node/store/format.h"
+#include "node/system/system.h"
 
 #define FINDINGS_MAX (PARTS_KEYS + 2 * DISK_ENVS)
 
@@ -34,14 +35,9 @@ static void add_finding(struct format_findings *all, struct format_finding findi
 
 static unsigned key_file_format(const char *path) {
     char text[IDENTITY_FILE_MAX];
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0) {
-        return 0;
-    }
-    ssize_t got = read(fd, text, sizeof(text));
+    ssize_t got = sys_read_file(AT_FDCWD, path, O_NONBLOCK, text, sizeof(text));
     unsigned format = got > 0 ? identity_format(text, (size_t)got) : 0;
     explicit_bzero(text, sizeof(text));
-    close(fd);
     return format;
 }
 

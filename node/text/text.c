@@ -9,6 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "node/system/system.h"
+
 #define BOM "\xef\xbb\xbf"
 #define BOM_SIZE (sizeof(BOM) - 1)
 #define CTRL_Z '\x1a'
@@ -177,14 +179,13 @@ char *text_trim(char *text) {
 /* The buffer never moves, so it leaves no copy of a secret. Pages that are not read into take no memory. */
 int text_read(int fd, size_t size_max, enum text_form form, struct text *out) {
     struct text raw = {.bytes = malloc(size_max + 1)};
-    int error = raw.bytes ? 0 : ENOMEM;
     *out = (struct text){0};
-    for (ssize_t got = 1; error == 0 && got != 0;) {
-        got = read(fd, raw.bytes + raw.size, size_max + 1 - raw.size);
-        raw.size += got > 0 ? (size_t)got : 0;
-        error = got < 0 && errno != EINTR ? errno : raw.size > size_max ? EFBIG : 0;
+    if (!raw.bytes) {
+        return ENOMEM;
     }
-    error = error ? error : text_decode(raw.bytes, raw.size, form, out);
+    const ssize_t size = sys_read_all(fd, raw.bytes, size_max + 1);
+    raw.size = size >= 0 ? (size_t)size : size_max + 1; /* A failed read may have filled any part. */
+    const int error = size < 0 ? errno : raw.size > size_max ? EFBIG : text_decode(raw.bytes, raw.size, form, out);
     text_release(&raw);
     return error;
 }

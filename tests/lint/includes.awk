@@ -51,14 +51,15 @@ BEGIN {
     allow("node/service", "node/files node/spaces node/swarm")
     allow("node/runtime", "node/service")
     allow("node/uv", "node/runtime node/store node/port")
-    allow("node/daemon/import", "node/store dht")
-    allow("node/text", "")
+    allow("node/system", "crypto")
+    allow("node/daemon/import", "node/store node/system dht")
+    allow("node/text", "node/system")
     allow("node/daemon", "node/runtime node/text")
     allow("cli/lib/core", "node/wire")
     allow("cli/jobs/scheduler", "cli/lib/core")
     allow("cli/lib", "cli/jobs/scheduler node/text")
     allow("cli/lib/export", "crypto")
-    allow("cli/proc", "crypto")
+    allow("cli/proc", "node/system")
     allow_privately("cli/local", "node/daemon cli/lib")
     # Of cli, only lib, local and daemon reach the node's protocols. The others use libshoal, through shoal.h alone.
     allow("cli/term", "node/base dht node/text cli/local")
@@ -107,7 +108,7 @@ BEGIN {
     foreign("^(expat\\.h$|openssl/)", "cli/gateways/s3")
     foreign("^cbor(\\.h|/)", "node/base")
     # The world outside: only through a port. (bsd/sys/queue.h is a set of macros.)
-    world = commands " node/daemon node/daemon/import cli/lib cli/local cli/proc node/text " \
+    world = commands " node/daemon node/daemon/import cli/lib cli/local cli/proc node/system node/text " \
         "node/uv node/store simnet simnet/world simnet/judges simnet/swarm simnet/runner simnet/scenarios " \
         "tests/unit tests/port tests/sim tests/fuzz tests/e2e tests/e2e/powercut tests/e2e/preload tests/bench"
     foreign("^(unistd|fcntl|signal|poll|pthread|threads|dirent|netdb|time|dlfcn|syslog)\\.h$", world)

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "cli/gateways/http/internal.h"
+#include "node/system/system.h"
 
 #define LINGER_MS 10000
 #define LINGERERS_MAX 256
@@ -47,9 +48,7 @@ void http_linger(struct http_lingering *l, uv_loop_t *loop, int fd) {
     }
     *x = (struct http_lingerer){.owner = l, .fd = fcntl(fd, F_DUPFD_CLOEXEC, 0), .until_ms = uv_now(loop) + LINGER_MS};
     if (x->fd < 0 || uv_poll_init(loop, &x->poll, x->fd) != 0) {
-        if (x->fd >= 0) {
-            close(x->fd);
-        }
+        sys_close(x->fd);
         free(x);
         return;
     }

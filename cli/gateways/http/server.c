@@ -7,6 +7,7 @@
 
 #include "cli/gateways/http/eviction.h"
 #include "cli/gateways/http/internal.h"
+#include "node/system/system.h"
 #include "node/text/text.h"
 
 /* It holds the heads of a request and its response, and half of it is the read buffer. The library zeroes it more than
@@ -248,9 +249,7 @@ struct http_server *http_server_open(uv_loop_t *loop, const struct http_options 
 
 void http_server_drain(struct http_server *s) {
     int fd = s->draining ? -1 : s->mhd.quiesce_daemon(s->daemon);
-    if (fd >= 0) {
-        close(fd);
-    }
+    sys_close(fd);
     s->draining = true;
     (void)uv_timer_start(&s->timer, sweep_due, 0, SWEEP_INTERVAL_MS);
 }

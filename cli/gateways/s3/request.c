@@ -1,11 +1,11 @@
 /* The memory of a request, and the operations that it waits for. */
 #include <inttypes.h>
 #include <stdlib.h>
-#include <time.h>
 
 #include "cli/gateways/s3/body/body.h"
 #include "cli/gateways/s3/call_internal.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define LARGE_WINDOW ((uint32_t)4 << 20)
 #define SMALL_WINDOW ((uint32_t)256 << 10)
@@ -28,9 +28,7 @@ struct s3_cleanup {
 
 struct s3_call *s3_call_new(struct s3_service *service, struct http_request *http) {
     struct http_arena arena = {0};
-    struct timespec now;
     struct s3_call *c = http_arena_alloc(&arena, sizeof(*c));
-    CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
     (void)snprintf(c->id, sizeof(c->id), "%016" PRIX64, service->next_id++);
     c->service = service;
     c->http = http;
@@ -38,7 +36,7 @@ struct s3_call *s3_call_new(struct s3_service *service, struct http_request *htt
                                      .config = service->config,
                                      .arena = arena,
                                      .id = c->id,
-                                     .time_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000,
+                                     .time_ms = sys_wall_ms(),
                                      .region = service->region,
                                      .method = http->method,
                                      .client_address = http->client_address,

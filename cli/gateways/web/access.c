@@ -4,6 +4,7 @@
 #include "cli/gateways/s3/auth/key_admin.h"
 #include "cli/term/client_print.h"
 #include "cli/gateways/web/parameters.h"
+#include "node/system/system.h"
 
 #define TICKET_DEFAULT_MS ((uint64_t)3600 * 1000)
 #define TICKET_MAX_MS (30 * WEB_DAY_MS)
@@ -29,7 +30,7 @@ static void ticket_created(struct web_request *r) {
         web_put_text(
             r, ",\"command\":",
             http_arena_printf(&r->arena, "%s %s", o->client ? "shoal login" : "sudo shoal setup --join", ticket));
-        web_put_time(r, ",\"expires\":", web_wall_ms() + o->lifetime_ms);
+        web_put_time(r, ",\"expires\":", sys_wall_ms() + o->lifetime_ms);
         web_send(r, "}");
     }
 }

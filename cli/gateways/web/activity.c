@@ -5,6 +5,7 @@
 
 #include "crypto/check.h"
 #include "dht/members.h"
+#include "node/system/system.h"
 
 #define SAMPLES_MAX 900
 #define EVENTS_MAX 500
@@ -78,7 +79,7 @@ static void add_rates(struct web_activity *a, const struct shoal_activity *now, 
 
 static void end_round(struct web_activity *a) {
     if (a->has_rates) {
-        a->sum.time_ms = web_wall_ms();
+        a->sum.time_ms = sys_wall_ms();
         a->sum.p50_ms = web_latency_quantile(a->latency, 0.5);
         a->sum.p99_ms = web_latency_quantile(a->latency, 0.99);
         a->samples[a->sample_count++ % SAMPLES_MAX] = a->sum;
@@ -186,7 +187,7 @@ struct web_activity *web_activity_new(struct shoal *s) {
     struct web_activity *a = calloc(1, sizeof(*a));
     CHECK(a);
     a->shoal = s;
-    a->first_id = web_wall_ms();
+    a->first_id = sys_wall_ms();
     return a;
 }
 

@@ -6,6 +6,7 @@
 #include "cli/gateways/web/monitor.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/sessions.h"
+#include "node/system/system.h"
 
 #define RIGHTS_TIMEOUT_MS 6000 /* a node takes up to 4.5 seconds to confirm or refuse a client */
 #define RECORD_TIMEOUT_MS 10000
@@ -119,7 +120,7 @@ static bool signer_has_left(const struct web_request *r, const struct web_sessio
 
 void web_authenticate(struct web_request *r, web_step *next) {
     const char *authorization = web_header(r, "Authorization"), *cookie = find_cookie(r);
-    const struct web_session *s = cookie ? web_session_find(r->service->sessions, cookie, web_wall_ms()) : NULL;
+    const struct web_session *s = cookie ? web_session_find(r->service->sessions, cookie, sys_wall_ms()) : NULL;
     /* A browser may add the credentials of a proxy in front of the dashboard. */
     if (authorization && (!s || strncasecmp(authorization, BEARER, strlen(BEARER)) == 0)) {
         use_token(r, authorization, next);
@@ -204,7 +205,7 @@ static void record_link(struct web_request *r) {
 /* The session comes first, so that the limit on a client's sessions also limits its records. */
 static void start_session(struct web_request *r) {
     struct web_login *login = r->state;
-    const int rc = web_session_start(r->service->sessions, &login->link, web_wall_ms(), login->cookie);
+    const int rc = web_session_start(r->service->sessions, &login->link, sys_wall_ms(), login->cookie);
     if (rc == 0 && login->offline) {
         send_session(r);
     } else if (rc == 0) {

@@ -13,6 +13,7 @@
 #include "cli/gateways/web/ring.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
+#include "node/system/system.h"
 
 #define TICK_MS 1000
 #define WATCHED_MS 10000 /* after the last request of a page */
@@ -128,7 +129,7 @@ static char *print_status(const struct shoal_swarm *swarm) {
     size_t size = 0;
     FILE *out = open_memstream(&text, &size);
     CHECK(out);
-    status_print_json(out, &(const struct status_page){.swarm = swarm, .time_ms = web_wall_ms()}, false);
+    status_print_json(out, &(const struct status_page){.swarm = swarm, .time_ms = sys_wall_ms()}, false);
     CHECK(fclose(out) == 0);
     return text;
 }
@@ -247,7 +248,7 @@ struct web_monitor *web_monitor_open(struct shoal *s, struct uv_loop_s *loop) {
     m->shoal = s;
     m->timer.data = m;
     m->reading.activity = m->activity = web_activity_new(s);
-    m->reading.ring_version = web_wall_ms(); /* so that it also changes with a restart */
+    m->reading.ring_version = sys_wall_ms(); /* so that it also changes with a restart */
     CHECK(uv_timer_start(&m->timer, timer_due, 0, TICK_MS) == 0);
     return m;
 }

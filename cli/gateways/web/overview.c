@@ -2,6 +2,7 @@
 #include "cli/status/status_print.h"
 #include "cli/gateways/web/monitor.h"
 #include "cli/gateways/web/parameters.h"
+#include "node/system/system.h"
 
 #define STALE_MS 3000
 #define HISTORY_MS (15 * 60 * 1000)
@@ -24,7 +25,7 @@ static void put_status(struct web_request *r, const struct web_reading *reading)
     web_put_text(r, ",\"error\":", error);
     fputs(",\"status\":", r->out);
     if (r->user->monitor) {
-        const struct status_page page = {.swarm = reading->swarm, .time_ms = web_wall_ms(), .hides_files = true};
+        const struct status_page page = {.swarm = reading->swarm, .time_ms = sys_wall_ms(), .hides_files = true};
         status_print_json(r->out, &page, false);
     } else {
         fputs(reading->status, r->out);
@@ -131,7 +132,7 @@ static void put_sample(FILE *out, const struct web_sample *s) {
 
 static void send_charts(struct web_request *r) {
     const struct web_activity *activity = web_monitor_reading(r->service->monitor)->activity;
-    const uint64_t after_ms = web_count(r, "after", 0, 0, INT64_MAX), now_ms = web_wall_ms();
+    const uint64_t after_ms = web_count(r, "after", 0, 0, INT64_MAX), now_ms = sys_wall_ms();
     size_t count = 0;
     for (const struct web_sample *s; (s = web_activity_sample(activity, count)) != NULL && s->time_ms > after_ms &&
                                      s->time_ms + HISTORY_MS > now_ms;) {

@@ -3,7 +3,6 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <strings.h>
-#include <time.h>
 
 #include "cli/gateways/web/handles.h"
 #include "crypto/check.h"
@@ -63,12 +62,6 @@ const char *web_scheme(const struct web_request *r) {
 
 void *web_new_state(struct web_request *r, size_t size) {
     return r->state = http_arena_alloc(&r->arena, size);
-}
-
-uint64_t web_wall_ms(void) {
-    struct timespec now;
-    CHECK(clock_gettime(CLOCK_REALTIME, &now) == 0);
-    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
 /* ---- operations ------------------------------------------------------------------------------------------------- */

@@ -104,7 +104,6 @@ bool web_is_conditional(const struct web_request *r);
 const char *web_scheme(const struct web_request *r);
 /* Allocates `r->state`, zeroed. */
 void *web_new_state(struct web_request *r, size_t size);
-uint64_t web_wall_ms(void);
 
 /* ---- operations ------------------------------------------------------------------------------------------------- */
 

@@ -14,6 +14,7 @@
 
 #include "crypto/check.h"
 #include "node/base/buf.h"
+#include "node/system/system.h"
 
 #define FILE_PREFIX "wal-"
 #define FILE_NAME_SIZE 16
@@ -206,9 +207,7 @@ static void read_records(struct old_journal *j, const struct old_segment *s) {
         j->next_record = number + 1;
         offset += (RECORD_HEADER + j->buffer.size - 1) / BLOCK * BLOCK;
     }
-    if (fd >= 0) {
-        close(fd);
-    }
+    sys_close(fd);
 }
 
 static void read_segments(struct old_journal *j) {

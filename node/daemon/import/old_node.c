@@ -11,6 +11,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/store/pages.h"
+#include "node/system/system.h"
 
 #define GROUP_KEY_SIZE 4
 #define MEMBER_KEY_SIZE 5 /* 'm' and the node number */
@@ -322,7 +323,5 @@ void old_node_close(struct old_node *node) {
         replica = next;
     }
     free(node->members);
-    if (node->lock_fd >= 0) {
-        close(node->lock_fd);
-    }
+    sys_close(node->lock_fd);
 }
