@@ -26,7 +26,7 @@ struct agent_metrics {
     AGENT_METRICS(AGENT_METRIC_MEMBER)
 };
 
-/* Replaces the file atomically. The names of a pool and an agent need no escaping. Returns 0 or an errno. */
+/* Replaces the file atomically. Returns 0 or an errno. */
 int agent_metrics_write(const struct agent_metrics *m, int directory, const char *pool, const char *agent);
 
 #endif

@@ -1,15 +1,6 @@
 #include "node/base/metrics.h"
 
-#include <ctype.h>
-#include <inttypes.h>
-#include <stdarg.h>
-#include <stdbool.h>
-#include <stdio.h>
-#include <string.h>
-
-#define LINE_MAX_SIZE 512
-#define LABELS_MAX 256
-#define US_PER_SECOND 1000000u
+#include "node/base/prometheus.h"
 
 /* ---- rows ------------------------------------------------------------------------------------------------------- */
 
@@ -80,42 +71,6 @@ static const struct label {
 
 /* ---- text format ------------------------------------------------------------------------------------------------- */
 
-static void __attribute__((format(printf, 2, 3))) report(struct buf *out, const char *format, ...) {
-    char line[LINE_MAX_SIZE];
-    va_list args;
-    va_start(args, format);
-    int size = vsnprintf(line, sizeof(line), format, args);
-    va_end(args);
-    CHECK(size >= 0 && (size_t)size < sizeof(line));
-    buf_append(out, line, (size_t)size);
-}
-
-/* Appends key="value", escaped and in lower case. Returns false if the label has no such value. */
-static bool write_label(struct buf *out, const struct metrics *m, enum metric_label id, unsigned value) {
-    const struct label *l = &labels[id];
-    if (!l->name) {
-        return true;
-    }
-    const char *name = l->name(m, value);
-    if (!name) {
-        return false;
-    }
-    report(out, "%s%s=\"", out->size > 0 ? "," : "", l->key);
-    for (; *name; name++) {
-        if (*name == '\n') {
-            report(out, "\\n");
-        } else {
-            report(out, "%s%c", *name == '"' || *name == '\\' ? "\\" : "", tolower((unsigned char)*name));
-        }
-    }
-    report(out, "\"");
-    return true;
-}
-
-static void write_seconds(struct buf *out, uint64_t us) {
-    report(out, "%" PRIu64 ".%06" PRIu64, us / US_PER_SECOND, us % US_PER_SECOND);
-}
-
 uint64_t durations_count(const struct durations *d) {
     uint64_t count = 0;
     for (unsigned i = 0; i < DURATIONS_BUCKETS; i++) {
@@ -124,53 +79,39 @@ uint64_t durations_count(const struct durations *d) {
     return count;
 }
 
-/* Appends a histogram with cumulative buckets, as Prometheus requires. `by` holds the labels, and may be empty. */
-static void write_durations(struct buf *out, const char *name, const char *by, const struct durations *d) {
-    const char *between = *by ? "," : "", *open = *by ? "{" : "", *close = *by ? "}" : "";
-    uint64_t count = 0;
-    for (unsigned i = 0; i + 1 < DURATIONS_BUCKETS; i++) {
-        count += d->buckets[i];
-        report(out, "%s_bucket{%s%sle=\"", name, by, between);
-        write_seconds(out, UINT64_C(1) << (DURATIONS_FIRST_BITS + i));
-        report(out, "\"} %" PRIu64 "\n", count);
+static void write_durations(struct prometheus *p, const char *const *by, const struct durations *d) {
+    uint64_t bounds_us[DURATIONS_BUCKETS - 1];
+    for (unsigned i = 0; i < DURATIONS_BUCKETS - 1; i++) {
+        bounds_us[i] = UINT64_C(1) << (DURATIONS_FIRST_BITS + i);
     }
-    count = durations_count(d);
-    report(out, "%s_bucket{%s%sle=\"+Inf\"} %" PRIu64 "\n%s_sum%s%s%s ", name, by, between, count, name, open, by,
-           close);
-    write_seconds(out, d->sum_us);
-    report(out, "\n%s_count%s%s%s %" PRIu64 "\n", name, open, by, close, count);
+    prometheus_histogram(p, by, bounds_us, DURATIONS_BUCKETS - 1, d->buckets, d->sum_us);
 }
 
-static void write_series(struct buf *out, const struct metric *row, const char *by, const void *value) {
-    if (row->type == METRIC_DURATION) {
-        write_durations(out, row->name, by, value);
-    } else {
-        report(out, "%s%s%s%s %" PRIu64 "\n", row->name, *by ? "{" : "", by, *by ? "}" : "", *(const uint64_t *)value);
-    }
-}
-
-static void write_row(struct buf *out, const struct metrics *m, const struct metric *row) {
+static void write_row(struct prometheus *p, const struct metrics *m, const struct metric *row) {
     static const char *const types[] = {"counter", "gauge", "histogram"};
-    unsigned seconds = labels[row->second].values, count = labels[row->first].values * seconds;
-    struct buf by;
-    buf_init(&by, LABELS_MAX);
-    report(out, "# HELP %s %s\n# TYPE %s %s\n", row->name, row->help, row->name, types[row->type]);
-    for (unsigned i = 0; i < count && !out->error; i++) {
+    const struct label *first = &labels[row->first], *second = &labels[row->second];
+    const unsigned count = first->values * second->values;
+    CHECK(first->key || !second->key);
+    prometheus_family(p, row->name, types[row->type], row->help);
+    for (unsigned i = 0; i < count && !p->out->error; i++) {
         const void *value = (const char *)m + row->at + row->size / count * i;
-        buf_clear(&by);
-        bool known = write_label(&by, m, row->first, i / seconds) && write_label(&by, m, row->second, i % seconds);
-        buf_append(&by, "", 1);
-        out->error = by.error;
-        if (known && !by.error) {
-            write_series(out, row, (const char *)by.bytes, value);
+        const char *const by[] = {first->key, first->key ? first->name(m, i / second->values) : "", second->key,
+                                  second->key ? second->name(m, i % second->values) : "", NULL};
+        if (!by[1] || !by[3]) {
+            continue;
+        }
+        if (row->type == METRIC_DURATION) {
+            write_durations(p, by, value);
+        } else {
+            prometheus_sample(p, by, *(const uint64_t *)value);
         }
     }
-    buf_release(&by);
 }
 
 void metrics_write(const struct metrics *m, struct buf *out) {
+    struct prometheus p = {.out = out, .lower_case = true};
     for (size_t i = 0; i < ROWS; i++) {
-        write_row(out, m, &rows[i]);
+        write_row(&p, m, &rows[i]);
     }
 }
 

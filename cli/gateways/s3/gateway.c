@@ -17,6 +17,7 @@
 #include "cli/term/command.h"
 #include "crypto/check.h"
 
+#define METRICS_SIZE_MAX ((size_t)4 << 20)
 #define STOP_GRACE_MS 30000
 #define STOP_CHECK_MS 20
 #define HEAP_BUFFER_MAX (4 << 20) /* larger buffers get a mapping of their own */
@@ -47,20 +48,16 @@ static void send_health(struct s3_call *c) {
 }
 
 static void send_metrics(struct s3_call *c) {
-    char *text = NULL;
-    size_t size = 0;
-    FILE *out = open_memstream(&text, &size);
-    if (out) {
-        s3_metrics_print(&c->service->metrics, http_server_connections(c->service->server), is_healthy(c->service),
-                         out);
-    }
-    if (!out || fclose(out) != 0) {
+    struct buf text;
+    buf_init(&text, METRICS_SIZE_MAX);
+    s3_metrics_write(&c->service->metrics, http_server_connections(c->service->server), is_healthy(c->service), &text);
+    if (text.error) {
         s3_fail(&c->request, S3_InternalError);
     } else {
         s3_add_header(&c->request, "Content-Type", "text/plain; version=0.0.4");
-        s3_send_bytes(&c->request, 200, text, size);
+        s3_send_bytes(&c->request, 200, text.bytes, text.size);
     }
-    free(text);
+    buf_release(&text);
 }
 
 static void head_arrived(struct http_request *http, void *ctx) {

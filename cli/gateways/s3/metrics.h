@@ -2,10 +2,9 @@
 #ifndef SHOAL_S3_METRICS_H
 #define SHOAL_S3_METRICS_H
 
-#include <stdio.h>
-
 #include "cli/gateways/http/server.h"
 #include "cli/gateways/s3/routes.h"
+#include "node/base/buf.h"
 
 #define S3_LATENCY_BOUNDS 12
 #define S3_STATUS_CLASSES 6
@@ -27,6 +26,6 @@ struct s3_metrics {
 void s3_metrics_count(struct s3_metrics *m, const struct s3_route *route, enum s3_error error,
                       const struct http_request *http, uint64_t latency_us);
 /* Writes the Prometheus text format. */
-void s3_metrics_print(const struct s3_metrics *m, size_t connections, bool healthy, FILE *out);
+void s3_metrics_write(const struct s3_metrics *m, size_t connections, bool healthy, struct buf *out);
 
 #endif

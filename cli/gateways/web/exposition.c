@@ -5,9 +5,12 @@
 #include <string.h>
 
 #include "crypto/check.h"
+#include "node/base/prometheus.h"
 
 #define FAMILIES_MAX 512
 #define NAME_SIZE 128
+#define STATUS_SIZE_MAX ((size_t)1 << 30)
+#define NUMBER_SIZE 16
 #define HELP "# HELP "
 
 struct web_family {
@@ -80,75 +83,66 @@ void web_exposition_add(struct web_exposition *e, uint32_t node, const char *tex
 
 /* ---- the status ------------------------------------------------------------------------------------------------- */
 
-static void print_gauge(FILE *out, const char *name, const char *help) {
-    fprintf(out, HELP "%s %s\n# TYPE %s gauge\n", name, help, name);
-}
-
-static void print_label(FILE *out, const char *name, const char *value) {
-    fprintf(out, ",%s=\"", name);
-    for (; value && *value; value++) {
-        if (*value == '\n' || *value == '"' || *value == '\\') {
-            putc('\\', out);
-        }
-        putc(*value == '\n' ? 'n' : *value, out);
-    }
-    putc('"', out);
-}
-
-static void print_nodes(FILE *out, const struct shoal_swarm *s) {
-    print_gauge(out, "shoal_node_up", "Whether the node is reachable.");
-    for (size_t i = 0; i < s->node_count; i++) {
-        if (s->nodes[i]->state != SHOAL_NODE_GONE) {
-            fprintf(out, "shoal_node_up{node=\"%" PRIu32 "\"} %d\n", s->nodes[i]->number, s->nodes[i]->reachable);
-        }
-    }
-    print_gauge(out, "shoal_node_maintenance", "Whether the node is in maintenance.");
-    for (size_t i = 0; i < s->node_count; i++) {
-        if (s->nodes[i]->state != SHOAL_NODE_GONE) {
-            fprintf(out, "shoal_node_maintenance{node=\"%" PRIu32 "\"} %d\n", s->nodes[i]->number,
-                    s->nodes[i]->maintenance_ms > 0);
-        }
-    }
-    print_gauge(out, "shoal_node_info", "The node's settings and state, in its labels.");
-    for (size_t i = 0; i < s->node_count; i++) {
-        const struct shoal_node *n = s->nodes[i];
-        if (n->state != SHOAL_NODE_GONE) {
-            fprintf(out, "shoal_node_info{node=\"%" PRIu32 "\"", n->number);
-            print_label(out, "name", n->name);
-            print_label(out, "host", n->host);
-            print_label(out, "zone", n->zone);
-            print_label(out, "state", n->state_name);
-            fputs("} 1\n", out);
+static void write_nodes(struct prometheus *p, const struct shoal_swarm *s) {
+    enum { UP, MAINTENANCE, INFO, FAMILIES };
+    static const char *const families[FAMILIES][2] = {
+        [UP] = {"shoal_node_up", "Whether the node is reachable."},
+        [MAINTENANCE] = {"shoal_node_maintenance", "Whether the node is in maintenance."},
+        [INFO] = {"shoal_node_info", "The node's settings and state, in its labels."}};
+    for (int family = 0; family < FAMILIES; family++) {
+        prometheus_family(p, families[family][0], "gauge", families[family][1]);
+        for (size_t i = 0; i < s->node_count; i++) {
+            const struct shoal_node *n = s->nodes[i];
+            char number[NUMBER_SIZE];
+            if (n->state == SHOAL_NODE_GONE) {
+                continue;
+            }
+            (void)snprintf(number, sizeof(number), "%" PRIu32, n->number);
+            if (family == INFO) {
+                prometheus_sample(p,
+                                  PROMETHEUS_LABELS("node", number, "name", n->name, "host", n->host, "zone", n->zone,
+                                                    "state", n->state_name),
+                                  1);
+            } else {
+                prometheus_sample(p, PROMETHEUS_LABELS("node", number),
+                                  family == UP ? n->reachable : n->maintenance_ms > 0);
+            }
         }
     }
 }
 
-static void print_verdict(FILE *out, const struct shoal_swarm *s) {
-    print_gauge(out, "shoal_swarm_health", "The verdict of 'shoal status': 0 ok, 1 degraded, 2 unavailable.");
-    fprintf(out, "shoal_swarm_health %d\n", s->health);
-    print_gauge(out, "shoal_swarm_reason", "The reasons and notes of the verdict.");
+static void write_verdict(struct prometheus *p, const struct shoal_swarm *s) {
+    prometheus_family(p, "shoal_swarm_health", "gauge",
+                      "The verdict of 'shoal status': 0 ok, 1 degraded, 2 unavailable.");
+    prometheus_sample(p, NULL, (uint64_t)s->health);
+    prometheus_family(p, "shoal_swarm_reason", "gauge", "The reasons and notes of the verdict.");
     for (size_t i = 0; i < s->reason_count; i++) {
+        const struct shoal_reason *r = &s->reasons[i];
         size_t first = 0;
-        while (strcmp(s->reasons[first].name, s->reasons[i].name) != 0) {
+        while (strcmp(s->reasons[first].name, r->name) != 0) {
             first++;
         }
         if (first == i) {
-            fprintf(out, "shoal_swarm_reason{reason=\"%s\",state=\"%s\"} 1\n", s->reasons[i].name,
-                    shoal_health_name(s->reasons[i].health));
+            prometheus_sample(p, PROMETHEUS_LABELS("reason", r->name, "state", shoal_health_name(r->health)), 1);
         }
     }
-    print_gauge(out, "shoal_swarm_arcs", "Arcs of the swarm, by state.");
-    fprintf(out,
-            "shoal_swarm_arcs{state=\"healthy\"} %" PRIu32 "\nshoal_swarm_arcs{state=\"under_replicated\"} %" PRIu32
-            "\nshoal_swarm_arcs{state=\"leaderless\"} %" PRIu32 "\n",
-            s->arcs_healthy, s->arcs_under_replicated, s->arcs_leaderless);
+    prometheus_family(p, "shoal_swarm_arcs", "gauge", "Arcs of the swarm, by state.");
+    prometheus_sample(p, PROMETHEUS_LABELS("state", "healthy"), s->arcs_healthy);
+    prometheus_sample(p, PROMETHEUS_LABELS("state", "under_replicated"), s->arcs_under_replicated);
+    prometheus_sample(p, PROMETHEUS_LABELS("state", "leaderless"), s->arcs_leaderless);
 }
 
 void web_exposition_print(struct web_exposition *e, const struct shoal_swarm *swarm, FILE *out) {
+    struct buf status;
+    struct prometheus p = {.out = &status};
     for (size_t i = 0; i < e->count; i++) {
         CHECK(fflush(e->families[i].out) == 0);
         (void)fwrite(e->families[i].text, 1, e->families[i].size, out);
     }
-    print_nodes(out, swarm);
-    print_verdict(out, swarm);
+    buf_init(&status, STATUS_SIZE_MAX);
+    write_nodes(&p, swarm);
+    write_verdict(&p, swarm);
+    CHECK(!status.error);
+    (void)fwrite(status.bytes, 1, status.size, out);
+    buf_release(&status);
 }
