@@ -9,24 +9,23 @@
 #include "cli/term/format.h"
 #include "crypto/check.h"
 
-void maintain_print_snapshot(const struct saved_snapshot *s, const struct catalog_totals *t, bool json) {
+void maintain_print_snapshot(const struct saved_snapshot *s, const struct catalog_totals *t) {
     char time[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX];
     format_time(s->began_ms, time);
     format_size(t->bytes, size);
-    if (json) {
-        printf("\"snapshot\":%" PRIu64 ",\"began\":\"%s\",\"files\":%" PRIu64 ",\"bytes\":%s,\"old_versions\":%" PRIu64
-               ",\"old_bytes\":%s,\"buckets\":%" PRIu64 ",\"spaces\":%" PRIu64 ",\"keys\":%" PRIu64
-               ",\"fences\":%" PRIu64 ",\"lost_versions\":%" PRIu64,
-               s->number, time, t->files, format_json_uint(t->bytes).text, t->old_versions,
-               format_json_uint(t->old_bytes).text, t->buckets, t->spaces, t->keys, t->fences, t->lost_versions);
-    } else {
-        printf("snapshot %" PRIu64 " of %s: files %" PRIu64 " (%s), old versions %" PRIu64 ", spaces %" PRIu64
-               ", keys %" PRIu64 ", fences %" PRIu64,
-               s->number, time, t->files, size, t->old_versions, t->spaces, t->keys, t->fences);
-    }
-    if (!json && t->lost_versions > 0) {
+    printf("snapshot %" PRIu64 " of %s: files %" PRIu64 " (%s), old versions %" PRIu64 ", spaces %" PRIu64
+           ", keys %" PRIu64 ", fences %" PRIu64,
+           s->number, time, t->files, size, t->old_versions, t->spaces, t->keys, t->fences);
+    if (t->lost_versions > 0) {
         printf(", LOST versions %" PRIu64, t->lost_versions);
     }
+}
+
+void maintain_put_snapshot(struct json_writer *w, const struct saved_snapshot *s, const struct catalog_totals *t) {
+    JSON_PUT(w, json_uint("snapshot", s->number), json_time("began", s->began_ms), json_uint("files", t->files),
+             json_big_uint("bytes", t->bytes), json_uint("old_versions", t->old_versions),
+             json_big_uint("old_bytes", t->old_bytes), json_uint("buckets", t->buckets), json_uint("spaces", t->spaces),
+             json_uint("keys", t->keys), json_uint("fences", t->fences), json_uint("lost_versions", t->lost_versions));
 }
 
 struct loss_report {
@@ -147,9 +146,11 @@ uint64_t maintain_drop_corrupt(const struct archive *a, const struct saved_snaps
     return dropped;
 }
 
-/* Prints a line or a JSON object. Without a verifier it reads only the catalogue. Returns whether that is all intact.
- */
-static bool report_snapshot(const struct archive *a, struct verifier *v, uint64_t number, bool json, uint64_t *lost) {
+/* Prints a line, or else an object into `json`. Without a verifier it reads only the catalogue. Returns whether that is
+ * all intact. */
+static bool report_snapshot(const struct archive *a, struct verifier *v, uint64_t number, struct json_writer *json,
+                            uint64_t *lost) {
+    struct catalog_totals totals = {0};
     struct saved_snapshot s;
     struct catalog c = {0};
     const bool readable = snapshot_read(a, number, &s) == CLI_DONE && catalog_load(a, &s, &c) == CLI_DONE;
@@ -160,19 +161,21 @@ static bool report_snapshot(const struct archive *a, struct verifier *v, uint64_
         *lost += maintain_report_lost(&s, &c);
     }
     if (readable) {
-        struct catalog_totals totals;
         catalog_count(&c, &totals);
-        maintain_print_snapshot(&s, &totals, json);
-    } else {
-        printf(json ? "\"snapshot\":%" PRIu64 : "snapshot %" PRIu64, number);
     }
     if (json) {
-        printf(",\"readable\":%s", readable ? "true" : "false");
-        printf(v ? ",\"corrupt_versions\":%" PRIu64 "}" : "}", corrupt);
-    } else if (corrupt > 0) {
-        printf("; CORRUPT versions %" PRIu64 "\n", corrupt);
+        json_open_object(json, NULL);
+        if (readable) {
+            maintain_put_snapshot(json, &s, &totals);
+        }
+        JSON_PUT(json, json_if(!readable, json_uint("snapshot", number)), json_bool("readable", readable),
+                 json_if(v != NULL, json_uint("corrupt_versions", corrupt)));
+        json_close(json);
+    } else if (!readable) {
+        printf("snapshot %" PRIu64 ": UNREADABLE\n", number);
     } else {
-        puts(!readable ? ": UNREADABLE" : v ? "; intact" : "");
+        maintain_print_snapshot(&s, &totals);
+        printf(corrupt > 0 ? "; CORRUPT versions %" PRIu64 "\n" : v ? "; intact\n" : "\n", corrupt);
     }
     (void)fflush(stdout);
     catalog_clear(&c);
@@ -191,12 +194,18 @@ int maintain_report(const char *path, bool verify, bool json) {
     }
     bool intact = !a.header_corrupt;
     verifier_init(&v, &a);
+    struct json_writer w = json_begin_object(stdout);
+    if (json) {
+        json_open_array(&w, "snapshots");
+        json_set_gap(&w, JSON_ONE_PER_LINE);
+    }
     for (size_t i = 0; i < a.count; i++) {
-        fputs(!json ? "" : i == 0 ? "{\"snapshots\":[{" : ",\n {", stdout);
-        intact = report_snapshot(&a, verify ? &v : NULL, a.numbers[i], json, &lost) && intact;
+        intact = report_snapshot(&a, verify ? &v : NULL, a.numbers[i], json ? &w : NULL, &lost) && intact;
     }
     if (json) {
-        puts(!verify ? "]}" : intact ? "],\"intact\":true}" : "],\"intact\":false}");
+        json_close(&w);
+        JSON_PUT(&w, json_if(verify, json_bool("intact", intact)));
+        json_end(&w);
     }
     rc = cli_finish_output();
     if (!intact) {

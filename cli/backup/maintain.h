@@ -3,6 +3,7 @@
 #define SHOAL_BACKUP_MAINTAIN_H
 
 #include "cli/backup/catalog.h"
+#include "cli/term/json.h"
 #include "cli/term/progress.h"
 
 /* Reads each block once. */
@@ -29,7 +30,8 @@ void maintain_drop_lost(const struct saved_snapshot *s, struct catalog *c);
  * snapshot that stays is corrupt. */
 int maintain_prune(struct archive *a, uint64_t keep);
 
-/* Prints a snapshot's number, time and totals: as a line without its end, or as members of a JSON object. */
-void maintain_print_snapshot(const struct saved_snapshot *s, const struct catalog_totals *t, bool json);
+/* A snapshot's number, time and totals: as a line without its end, or as members of a JSON object. */
+void maintain_print_snapshot(const struct saved_snapshot *s, const struct catalog_totals *t);
+void maintain_put_snapshot(struct json_writer *w, const struct saved_snapshot *s, const struct catalog_totals *t);
 
 #endif

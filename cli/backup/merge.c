@@ -13,6 +13,7 @@
 #include "cli/backup/partial.h"
 #include "cli/backup/selection.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/tree/worker_pool.h"
 #include "crypto/check.h"
 
@@ -251,10 +252,11 @@ int partial_merge(const struct partial_params *p) {
     }
     rc = merge_all(&m, "file", &failed);
     progress_clear(&m.sender.progress);
-    if (p->json || !p->dry_run) {
-        printf(p->json ? "{\"restored\":%" PRIu64 ",\"repaired\":%" PRIu64 ",\"unchanged\":%" PRIu64
-                         ",\"failed\":%" PRIu64 "}\n"
-                       : "%" PRIu64 " restored; %" PRIu64 " repaired; %" PRIu64 " unchanged; %" PRIu64 " failed\n",
+    if (p->json) {
+        JSON_LINE(stdout, json_uint("restored", m.restored), json_uint("repaired", m.repaired),
+                  json_uint("unchanged", m.unchanged), json_uint("failed", failed + m.differing));
+    } else if (!p->dry_run) {
+        printf("%" PRIu64 " restored; %" PRIu64 " repaired; %" PRIu64 " unchanged; %" PRIu64 " failed\n",
                (uint64_t)m.restored, (uint64_t)m.repaired, (uint64_t)m.unchanged, failed + m.differing);
     }
     const int written = cli_finish_output();

@@ -114,32 +114,27 @@ void selection_apply(const struct file_selection *s, const struct catalog *c, bo
 }
 
 struct version_printer {
-    uint64_t snapshot, count;
-    bool json;
+    uint64_t snapshot;
+    struct json_writer *json;
 };
 
 static void print_version(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
-    struct version_printer *p = ctx;
-    char id[HEX_SIZE(sizeof(v->id))], digest[HEX_SIZE(DIGEST_SIZE)], modified[FORMAT_TIME_MAX];
+    const struct version_printer *p = ctx;
+    char id[HEX_SIZE(sizeof(v->id))], modified[FORMAT_TIME_MAX];
     const char *state = v->is_lost ? "lost" : v->is_marker ? "marker" : is_current ? "current" : "old";
     hex_encode(v->id.bytes, sizeof(v->id), id);
-    hex_encode(v->digest.bytes, DIGEST_SIZE, digest);
     format_time(v->modified_ms, modified);
     if (p->json) {
-        printf("%s{\"snapshot\":%" PRIu64 ",", p->count > 0 ? ",\n " : "", p->snapshot);
-        format_json_pair(stdout, "name", name, strlen(name));
-        printf(",\"size\":%s,\"modified\":\"%s\",\"version\":\"%s\",\"digest\":\"%s\",\"state\":\"%s\"}",
-               format_json_uint(v->size).text, modified, id, digest, state);
+        JSON_PUT_OBJECT(p->json, NULL, json_uint("snapshot", p->snapshot), json_text("name", name),
+                        json_big_uint("size", v->size), json_text("modified", modified), json_text("version", id),
+                        json_hex("digest", v->digest.bytes, DIGEST_SIZE), json_text("state", state));
     } else {
         printf("%-4" PRIu64 "%14" PRIu64 "  %-20s  %s  %-7s  ", p->snapshot, v->size, modified, id, state);
         format_name(stdout, name, strlen(name));
         putchar('\n');
     }
-    p->count++;
 }
 
-void selection_print(const struct catalog *c, uint64_t snapshot, bool json, uint64_t *printed) {
-    struct version_printer p = {.snapshot = snapshot, .count = *printed, .json = json};
-    catalog_each_version(c, print_version, &p);
-    *printed = p.count;
+void selection_print(const struct catalog *c, uint64_t snapshot, struct json_writer *json) {
+    catalog_each_version(c, print_version, &(struct version_printer){.snapshot = snapshot, .json = json});
 }

@@ -3,6 +3,7 @@
 #define SHOAL_BACKUP_SELECTION_H
 
 #include "cli/backup/catalog.h"
+#include "cli/term/json.h"
 
 struct file_selection {
     /* Each is a file, or else a folder or bucket, or else a prefix that ends in '*'. Without any, all are selected. */
@@ -14,8 +15,8 @@ struct file_selection {
 /* Copies the selected files and their buckets into the empty catalogue `out`. Sets matched[i] if names[i] selects a
  * file, and leaves it unchanged otherwise. */
 void selection_apply(const struct file_selection *s, const struct catalog *c, bool *matched, struct catalog *out);
-/* Prints each version as a line, or as an element of a JSON array. *printed counts them, across calls. */
-void selection_print(const struct catalog *c, uint64_t snapshot, bool json, uint64_t *printed);
+/* Prints each version as an element of the array `json`, or as a line if that is NULL. */
+void selection_print(const struct catalog *c, uint64_t snapshot, struct json_writer *json);
 
 /* Writes a listed name with its bucket. */
 #define FULL_NAME_SIZE (SHOAL_NAME_MAX + sizeof("default/"))

@@ -11,6 +11,7 @@
 #include "cli/backup/maintain.h"
 #include "cli/backup/save.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/parse.h"
 #include "cli/tree/node_guard.h"
 #include "node/system/system.h"
@@ -101,12 +102,14 @@ static int take_snapshot(struct backup_run *b, const struct cli_args *args) {
 static int print_result(const struct backup_run *b) {
     char read_size[FORMAT_SIZE_MAX], written_size[FORMAT_SIZE_MAX];
     const uint64_t written_bytes = b->archive.written_bytes;
-    fputs(b->json ? "{" : "", stdout);
-    maintain_print_snapshot(&b->snapshot, &b->totals, b->json);
     if (b->json) {
-        printf(",\"leased_keys\":%" PRIu64 ",\"read_bytes\":%s,\"written_bytes\":%s}\n", b->leased_keys,
-               format_json_uint(b->read_bytes).text, format_json_uint(written_bytes).text);
+        struct json_writer w = json_begin_object(stdout);
+        maintain_put_snapshot(&w, &b->snapshot, &b->totals);
+        JSON_PUT(&w, json_uint("leased_keys", b->leased_keys), json_big_uint("read_bytes", b->read_bytes),
+                 json_big_uint("written_bytes", written_bytes));
+        json_end(&w);
     } else {
+        maintain_print_snapshot(&b->snapshot, &b->totals);
         format_size(b->read_bytes, read_size);
         format_size(written_bytes, written_size);
         printf("; read %s, wrote %s\n", read_size, written_size);

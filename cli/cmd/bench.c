@@ -7,6 +7,7 @@
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
+#include "cli/term/json.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -217,10 +218,12 @@ static void bench_print_prefix(FILE *out, const struct bench_result *r) {
 }
 
 static void bench_print_json(const struct bench_figures *f, uint64_t errors) {
-    printf("{\"ops_per_second\":%.1f,\"mib_per_second\":%.3f,", f->operations, f->mib);
-    printf("\"latency_ms\":{\"p50\":%.3f,\"p95\":%.3f,\"p99\":%.3f,\"p999\":%.3f,\"max\":%.3f},", f->p50, f->p95,
-           f->p99, f->p999, f->max);
-    printf("\"errors\":%llu,\"seconds\":%.3f}\n", (unsigned long long)errors, f->seconds);
+    struct json_writer w = json_begin_object(stdout);
+    JSON_PUT(&w, json_fixed("ops_per_second", f->operations, 1), json_fixed("mib_per_second", f->mib, 3));
+    JSON_PUT_OBJECT(&w, "latency_ms", json_fixed("p50", f->p50, 3), json_fixed("p95", f->p95, 3),
+                    json_fixed("p99", f->p99, 3), json_fixed("p999", f->p999, 3), json_fixed("max", f->max, 3));
+    JSON_PUT(&w, json_uint("errors", errors), json_fixed("seconds", f->seconds, 3));
+    json_end(&w);
 }
 
 static void bench_print_text(const struct bench_params *p, const struct bench_result *r,

@@ -6,6 +6,7 @@
 #include "cli/term/bucket_text.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "crypto/errors.h"
 #include "cli/term/connect.h"
 #include "cli/tree/stored_sum.h"
@@ -19,7 +20,7 @@ struct bucket_command {
     struct cli_args args;
     struct shoal *shoal;
     const char *bucket;
-    bool json, stored, any;
+    bool json, stored;
     bool sets_limits, sets_storage; /* a setting of that kind was given */
     struct shoal_bucket_options record;
 };
@@ -142,14 +143,14 @@ static void print_record(const struct shoal_bucket_record *r) {
     }
 }
 
-static void print_json(const struct shoal_bucket *b, const struct shoal_storage_policy *p,
+static void print_json(struct json_writer *w, const struct shoal_bucket *b, const struct shoal_storage_policy *p,
                        const uint64_t *stored_bytes) {
-    putchar('{');
-    bucket_print_members(stdout, b, p);
+    json_open_object(w, NULL);
+    bucket_print_members(w, b, p);
     if (stored_bytes) {
-        printf(",\"stored_size\":%" PRIu64, *stored_bytes);
+        JSON_PUT(w, json_uint("stored_size", *stored_bytes));
     }
-    putchar('}');
+    json_close(w);
 }
 
 /* Returns an exit code. A missing bucket has the default policy, and so has every bucket of an earlier release. */
@@ -163,36 +164,35 @@ static int find_storage(struct bucket_command *c, const char *name, struct shoal
     return exit_code;
 }
 
-static int print_line(struct bucket_command *c, const struct shoal_bucket *b) {
+static int print_line(struct bucket_command *c, struct json_writer *list, const struct shoal_bucket *b) {
     if (c->json) {
         struct shoal_storage_policy policy;
         int exit_code = find_storage(c, b->name, &policy);
         if (exit_code != CLI_DONE) {
             return exit_code;
         }
-        fputs(c->any ? ",\n " : "[", stdout);
-        print_json(b, &policy, NULL);
+        print_json(list, b, &policy, NULL);
     } else {
         char size[FORMAT_SIZE_MAX];
         format_size(b->bytes, size);
         printf("%12" PRIu64 "  %10s  %s\n", b->files, size, b->name);
     }
-    c->any = true;
     return CLI_DONE;
 }
 
 static int bucket_ls(struct bucket_command *c) {
     struct shoal_op *op = shoal_bucket_list(c->shoal, NULL);
     const struct shoal_bucket *b;
+    struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int rc;
     while ((rc = shoal_bucket_next(op, &b)) == 0) {
-        int exit_code = print_line(c, b);
+        int exit_code = print_line(c, &list, b);
         if (exit_code != CLI_DONE) {
             return exit_code;
         }
     }
     if (rc == SHOAL_DONE && c->json) {
-        puts(c->any ? "]" : "[]");
+        json_end(&list);
     }
     return cli_report(op, rc);
 }
@@ -245,8 +245,7 @@ static int bucket_stat(struct bucket_command *c) {
         return exit_code;
     }
     if (c->json) {
-        print_json(&b, &policy, c->stored ? &stored_bytes : NULL);
-        puts("");
+        print_json(JSON_TO(stdout), &b, &policy, c->stored ? &stored_bytes : NULL);
         return 0;
     }
     format_size(b.bytes, size);

@@ -5,6 +5,7 @@
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 
 enum { OPTION_JSON = 256 };
 
@@ -21,19 +22,20 @@ static int list_clients(struct shoal *s, bool json) {
     const struct shoal_client *c;
     struct shoal_op *op = shoal_client_list(s);
     int rc = shoal_client_next(op, &c);
-    if (rc >= 0) {
-        fputs(json ? "[" : "name                      access  created               expires               prefixes\n",
-              stdout);
+    struct json_writer list = json_begin_array(stdout, NULL);
+    if (rc >= 0 && !json) {
+        puts("name                      access  created               expires               prefixes");
     }
-    for (bool first = true; rc == 0; rc = shoal_client_next(op, &c), first = false) {
-        fputs(json && !first ? "," : "", stdout);
+    for (; rc == 0; rc = shoal_client_next(op, &c)) {
         if (json) {
-            client_print_json(stdout, c);
+            client_print_json(&list, c);
         } else {
             print_row(c);
         }
     }
-    fputs(json && rc >= 0 ? "]\n" : "", stdout);
+    if (json && rc >= 0) {
+        json_end(&list);
+    }
     return cli_report(op, rc);
 }
 
@@ -48,23 +50,20 @@ static int show_client(struct shoal *s, const char *name, bool json) {
         cli_error("client show: there is no client named %s; see 'shoal client ls'", name);
         return CLI_NOT_FOUND;
     }
-    if (rc == 0) {
-        if (json) {
-            client_print_json(stdout, c);
-        } else {
-            client_print_fields(c);
-        }
-        fputs(json ? "\n" : "", stdout);
+    if (rc == 0 && json) {
+        client_print_json(JSON_TO(stdout), c);
+    } else if (rc == 0) {
+        client_print_fields(c);
     }
     return cli_report(op, rc);
 }
 
 static int revoke_client(struct shoal *s, const char *name, bool json) {
     int exit_code = cli_finish(shoal_client_revoke(s, name));
-    if (exit_code == CLI_DONE) {
-        printf(json ? "{\"name\":\"%s\",\"revoked\":true}\n"
-                    : "client %s is revoked; all nodes disconnect it within 5 s\n",
-               name);
+    if (exit_code == CLI_DONE && json) {
+        JSON_LINE(stdout, json_text("name", name), json_bool("revoked", true));
+    } else if (exit_code == CLI_DONE) {
+        printf("client %s is revoked; all nodes disconnect it within 5 s\n", name);
     }
     return exit_code;
 }

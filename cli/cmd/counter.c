@@ -8,6 +8,7 @@
 #include "cli/coord/space_args.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/verb_options.h"
 
 enum { OPTION_LEAST = 256, OPTION_MOST, OPTION_ID, OPTION_JSON };
@@ -34,7 +35,7 @@ static int execute(const struct counter_command *c, struct shoal *s) {
         return cli_report(op, rc);
     }
     if (c->given & OPTION_BIT(OPTION_JSON)) {
-        printf("{\"value\":%s,\"revision\":%s}\n", format_json_int(value).text, format_json_uint(revision).text);
+        JSON_LINE(stdout, json_big_int("value", value), json_big_uint("revision", revision));
     } else if (c->verb != COUNTER_SET) {
         printf("%" PRId64 "\n", value);
     }

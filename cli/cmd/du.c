@@ -5,6 +5,7 @@
 #include "cli/term/command.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/name_args.h"
 #include "crypto/check.h"
 #include "cli/tree/past_listing.h"
@@ -18,7 +19,8 @@ struct sum {
 
 struct du {
     const char *prefix;
-    bool json, any;
+    bool json;
+    struct json_writer list;
     bool found;               /* a name starts with the prefix */
     struct stored_sum stored; /* it has a handle only with --stored */
     int exit_code;
@@ -30,13 +32,9 @@ struct du {
 static void print(struct du *du, const char *name, size_t size, const struct sum *s) {
     char bytes[FORMAT_SIZE_MAX];
     if (du->json) {
-        fputs(du->any ? ",\n {" : "[{", stdout);
-        format_json_pair(stdout, "name", name, size);
-        printf(",\"files\":%llu,\"size\":%llu", (unsigned long long)s->files, (unsigned long long)s->bytes);
-        if (du->stored.shoal) {
-            printf(",\"stored_size\":%llu", (unsigned long long)s->stored_bytes);
-        }
-        putchar('}');
+        JSON_PUT_OBJECT(&du->list, NULL, json_sized_text("name", name, size), json_uint("files", s->files),
+                        json_uint("size", s->bytes),
+                        json_if(du->stored.shoal != NULL, json_uint("stored_size", s->stored_bytes)));
     } else {
         format_size(s->bytes, bytes);
         printf("%10s  %10llu  ", bytes, (unsigned long long)s->files);
@@ -47,7 +45,6 @@ static void print(struct du *du, const char *name, size_t size, const struct sum
         format_name(stdout, name, size);
         putchar('\n');
     }
-    du->any = true;
 }
 
 static void end_folder(struct du *du) {
@@ -82,6 +79,7 @@ static bool add(void *ctx, const struct shoal_file *e) {
 
 static int list_folders(const struct cli_args *args, struct du *du) {
     const struct listing_params listing = {.prefix = du->prefix, .each = add, .ctx = du};
+    du->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int exit_code = snapshot_list(args, &listing, SNAPSHOT_NOW, NULL);
     if (exit_code != CLI_DONE) {
         return exit_code;
@@ -95,7 +93,9 @@ static int list_folders(const struct cli_args *args, struct du *du) {
         return names_complain_of_empty_folder("du", du->prefix);
     }
     print(du, du->prefix, strlen(du->prefix), &du->all);
-    fputs(du->json ? "]\n" : "", stdout);
+    if (du->json) {
+        json_end(&du->list);
+    }
     return cli_finish_output();
 }
 

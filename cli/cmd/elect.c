@@ -3,6 +3,7 @@
 
 #include "cli/coord/lock_command.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "node/system/system.h"
 
 /* Standard output is the command's. A candidate has been unsure since it sent the last successful renewal. */
@@ -13,7 +14,7 @@ static void report_state(void *ctx, enum lock_run_state state, uint64_t renewed_
     char since[FORMAT_TIME_MAX];
     format_time(sys_wall_ms() - ago_ms, since);
     if (c->json) {
-        fprintf(stderr, "{\"state\":\"%s\",\"since\":\"%s\"}\n", names[state], since);
+        JSON_LINE(stderr, json_text("state", names[state]), json_text("since", since));
     } else {
         fprintf(stderr, "elect %s: %s since %s\n", c->name, names[state], since);
     }

@@ -6,6 +6,7 @@
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/parse.h"
 
 enum {
@@ -109,35 +110,34 @@ static int invite_read_option(struct cli_args *args, struct invite *i, int optio
     }
 }
 
-static void print_ticket(const struct shoal_ticket *t, bool json) {
+static void print_ticket(const struct shoal_ticket *t) {
     char made[FORMAT_TIME_MAX], expires[FORMAT_TIME_MAX];
     format_time(t->created_ms, made);
     format_time(t->expires_ms, expires);
-    if (!json) {
-        printf("%s  %7u  %-12s  %s  %s  %9u%s%s%s\n", t->id, t->node, t->node_name[0] != '\0' ? t->node_name : "-",
-               made, expires, t->uses, t->usable ? "" : "  over", t->client ? "  client:" : "",
-               t->client ? client_access_name(t->client) : "");
-    } else {
-        ticket_print_json(stdout, t);
-    }
+    printf("%s  %7u  %-12s  %s  %s  %9u%s%s%s\n", t->id, t->node, t->node_name[0] != '\0' ? t->node_name : "-", made,
+           expires, t->uses, t->usable ? "" : "  over", t->client ? "  client:" : "",
+           t->client ? client_access_name(t->client) : "");
 }
 
 static int list_tickets(struct shoal *s, bool json) {
     const struct shoal_ticket *t;
     struct shoal_op *op = shoal_ticket_list(s);
     int rc = shoal_ticket_next(op, &t);
-    if (rc >= 0) {
-        fputs(json ? "["
-                   : "id                                made by  name          made                  expires           "
-                     "    "
-                     "uses left\n",
-              stdout);
+    struct json_writer list = json_begin_array(stdout, NULL);
+    if (rc >= 0 && !json) {
+        puts("id                                made by  name          made                  expires               "
+             "uses left");
     }
-    for (bool first = true; rc == 0; rc = shoal_ticket_next(op, &t), first = false) {
-        fputs(json && !first ? "," : "", stdout);
-        print_ticket(t, json);
+    for (; rc == 0; rc = shoal_ticket_next(op, &t)) {
+        if (json) {
+            ticket_print_json(&list, t);
+        } else {
+            print_ticket(t);
+        }
     }
-    fputs(json && rc >= 0 ? "]\n" : "", stdout);
+    if (json && rc >= 0) {
+        json_end(&list);
+    }
     return cli_report(op, rc);
 }
 

@@ -14,6 +14,7 @@
 #include "cli/jobs/trust.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/parse.h"
 #include "cli/term/verb_options.h"
 #include "crypto/check.h"
@@ -127,7 +128,7 @@ static int print_result(struct job_command *j, int exit_code) {
 static int job_key(struct job_command *j) {
     struct shoal_job_secret secret;
     struct shoal_job_key key;
-    char path[PATH_MAX], host[HOST_NAME_MAX + 1] = "", comment[256], hex[HEX_SIZE(sizeof(key.bytes))];
+    char path[PATH_MAX], host[HOST_NAME_MAX + 1] = "", comment[256];
     bool created;
     if (!submit_key_create(j->args.key_path, path, &created) || !submit_key_load(path, &secret)) {
         return CLI_FAILED;
@@ -141,11 +142,10 @@ static int job_key(struct job_command *j) {
     (void)gethostname(host, sizeof(host) - 1);
     (void)snprintf(comment, sizeof(comment), "%.100s@%s", user ? user->pw_name : "", host);
     if (j->args.json) {
-        hex_encode(key.bytes, sizeof(key.bytes), hex);
-        printf("{\"key\":\"%s\",\"line\":\"" TRUST_LINE_TAG " %s\",\"created\":%s,", hex, hex,
-               created ? "true" : "false");
-        format_json_pair(stdout, "file", path, strlen(path));
-        puts("}");
+        char line[sizeof(TRUST_LINE_TAG) + HEX_SIZE(sizeof(key.bytes))] = TRUST_LINE_TAG " ";
+        hex_encode(key.bytes, sizeof(key.bytes), line + strlen(line));
+        JSON_LINE(stdout, json_hex("key", key.bytes, sizeof(key.bytes)), json_text("line", line),
+                  json_bool("created", created), json_text("file", path));
         return cli_finish_output();
     }
     if (created) {
@@ -279,9 +279,9 @@ static int job_move(struct job_command *j) {
         return CLI_PRECONDITION;
     }
     if (j->args.json) {
-        putchar('{');
-        job_print_task_members(stdout, task);
-        puts("}");
+        struct json_writer w = json_begin_object(stdout);
+        job_print_task_members(&w, task);
+        json_end(&w);
     } else {
         printf("task %" PRIu64 " of %s has moved to ", j->task, j->name);
         format_name(stdout, task->agent, strlen(task->agent));
@@ -293,9 +293,7 @@ static int job_move(struct job_command *j) {
 static int job_rm(struct job_command *j) {
     const int exit_code = cli_finish(shoal_job_remove(j->shoal, j->args.pool, j->name));
     if (exit_code == CLI_DONE && j->args.json) {
-        putchar('{');
-        format_json_pair(stdout, "name", j->name, strlen(j->name));
-        puts(",\"removed\":true}");
+        JSON_LINE(stdout, json_text("name", j->name), json_bool("removed", true));
     }
     return exit_code ? exit_code : cli_finish_output();
 }

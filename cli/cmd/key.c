@@ -7,6 +7,7 @@
 #include "cli/gateways/s3/auth/key_admin.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/verb_options.h"
 #include "crypto/check.h"
 
@@ -34,7 +35,7 @@ static bool has(const struct key_command *c, int option) {
 static void print_rule(const char *label, const struct s3_key_rule *rule, unsigned rights) {
     if (rights != 0) {
         printf("%-16s", label);
-        s3_print_rights(stdout, rights, "");
+        s3_print_rights(stdout, rights);
         fputs(" on ", stdout);
         format_name(stdout, rule->bucket, strlen(rule->bucket));
         fputs(rule->prefix[0] ? "/" : "", stdout);
@@ -47,8 +48,7 @@ static void print_key(const struct key_command *c, const struct s3_key *key, boo
     const char *creator = s3_key_creator(c->creators, key);
     char created[FORMAT_TIME_MAX];
     if (has(c, OPTION_JSON)) {
-        s3_key_print_json(stdout, key, creator, with_secret);
-        putchar('\n');
+        s3_key_print_json(JSON_TO(stdout), key, creator, with_secret);
         return;
     }
     format_time(key->created_ms, created);
@@ -151,7 +151,7 @@ static int new_key(const struct key_command *c) {
     if (exit_code == CLI_PRECONDITION) {
         cli_error("key new: a key named %s exists; see 'shoal key show --secret %s'", c->name, c->name);
     } else if (exit_code == CLI_DONE && has(c, OPTION_JSON)) {
-        printf("{\"access_key\":\"%s\",\"secret_key\":\"%s\"}\n", key.access_key, key.secret_key);
+        JSON_LINE(stdout, json_text("access_key", key.access_key), json_text("secret_key", key.secret_key));
     } else if (exit_code == CLI_DONE) {
         print_key(c, &key, true);
     }
@@ -171,10 +171,11 @@ static int list_keys(const struct key_command *c) {
         "name                      access key            created               create buckets  rules\n";
     const struct shoal_key *row;
     struct shoal_op *op = shoal_kv_list(c->s, S3_CONFIG_SPACE, S3_KEY_ROWS, NULL);
-    bool json = has(c, OPTION_JSON), first = true;
+    const bool json = has(c, OPTION_JSON);
+    struct json_writer list = json_begin_array(stdout, NULL);
     int exit_code = CLI_DONE, rc = shoal_key_next(op, &row);
     rc = rc == SHOAL_ERR_NOT_FOUND ? SHOAL_DONE : rc;
-    fputs(rc < 0 ? "" : json ? "[" : heading, stdout);
+    fputs(rc < 0 || json ? "" : heading, stdout);
     for (; rc == 0; rc = shoal_key_next(op, &row)) {
         struct s3_key key;
         if (s3_key_note_creator(c->creators, row)) {
@@ -183,15 +184,15 @@ static int list_keys(const struct key_command *c) {
         if (decode(row, &key) != CLI_DONE) {
             exit_code = CLI_FAILED;
         } else if (json) {
-            fputs(first ? "" : ",", stdout);
-            s3_key_print_json(stdout, &key, s3_key_creator(c->creators, &key), false);
-            first = false;
+            s3_key_print_json(&list, &key, s3_key_creator(c->creators, &key), false);
         } else {
             print_row(&key);
         }
         s3_key_release(&key);
     }
-    fputs(json && rc >= 0 ? "]\n" : "", stdout);
+    if (json && rc >= 0) {
+        json_end(&list);
+    }
     exit_code = rc < 0 ? cli_report(op, rc) : exit_code;
     shoal_op_free(op);
     return exit_code;
@@ -248,8 +249,10 @@ static int remove_key(const struct key_command *c) {
     int rc = shoal_wait(op);
     bool missing = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION;
     int exit_code = missing ? report_missing(c) : cli_report(op, rc);
-    if (exit_code == CLI_DONE) {
-        printf(has(c, OPTION_JSON) ? "{\"name\":\"%s\",\"removed\":true}\n" : "key %s is removed\n", c->name);
+    if (exit_code == CLI_DONE && has(c, OPTION_JSON)) {
+        JSON_LINE(stdout, json_text("name", c->name), json_bool("removed", true));
+    } else if (exit_code == CLI_DONE) {
+        printf("key %s is removed\n", c->name);
     }
     shoal_op_free(op);
     return exit_code;

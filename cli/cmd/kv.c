@@ -8,6 +8,7 @@
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
+#include "cli/term/json.h"
 #include "cli/term/parse.h"
 #include "cli/term/verb_options.h"
 #include "node/system/system.h"
@@ -38,20 +39,17 @@ struct kv {
 
 /* On standard error, so that the output is the same with --stale and without. */
 static void print_age(const struct kv *kv, struct shoal_op *op) {
-    char age[24] = "null";
     uint64_t revision, age_ms;
     if (!kv->stale || shoal_kv_revision(op, &revision, &age_ms) != 0) {
         return;
     }
-    if (age_ms != SHOAL_AGE_UNKNOWN) {
-        (void)snprintf(age, sizeof(age), "%" PRIu64, age_ms);
-    }
     if (kv->json) {
-        fprintf(stderr, "{\"revision\":%s,\"age_ms\":%s}\n", format_json_uint(revision).text, age);
+        JSON_LINE(stderr, json_big_uint("revision", revision),
+                  json_or_null(age_ms != SHOAL_AGE_UNKNOWN, json_uint("age_ms", age_ms)));
     } else if (age_ms == SHOAL_AGE_UNKNOWN) {
         cli_error("as of revision %" PRIu64 "; this node has not reached the leader since it started", revision);
     } else {
-        cli_error("as of revision %" PRIu64 "; last contact with the leader %s ms ago", revision, age);
+        cli_error("as of revision %" PRIu64 "; last contact with the leader %" PRIu64 " ms ago", revision, age_ms);
     }
 }
 
@@ -66,8 +64,7 @@ static int kv_get(struct kv *kv) {
     struct shoal_op *op = shoal_kv_get(kv->shoal, kv->space, kv->key, &options);
     int rc = shoal_key_next(op, &key);
     if (rc == 0 && kv->json) {
-        key_format_json(stdout, key);
-        putchar('\n');
+        key_format_json(JSON_TO(stdout), key);
     } else if (rc == 0) {
         (void)fwrite(key->value, 1, key->value_size, stdout);
     }
@@ -79,12 +76,11 @@ static int kv_ls(struct kv *kv) {
     const struct shoal_read_options options = read_options(kv);
     const struct shoal_key *key;
     struct shoal_op *op = shoal_kv_list(kv->shoal, kv->space, kv->key, &options);
-    bool any = false;
+    struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int rc;
-    for (; (rc = shoal_key_next(op, &key)) == 0; any = true) {
+    while ((rc = shoal_key_next(op, &key)) == 0) {
         if (kv->json) {
-            fputs(any ? ",\n " : "[", stdout);
-            key_format_json(stdout, key);
+            key_format_json(&list, key);
         } else {
             format_name(stdout, key->key, key->key_size);
             putchar('\n');
@@ -94,7 +90,7 @@ static int kv_ls(struct kv *kv) {
         print_age(kv, op);
     }
     if (rc == SHOAL_DONE && kv->json) {
-        puts(any ? "]" : "[]");
+        json_end(&list);
     }
     return cli_report(op, rc);
 }
@@ -122,11 +118,9 @@ static int kv_put(struct kv *kv) {
     struct shoal_op *op = shoal_kv_put(kv->shoal, kv->space, kv->key, value.bytes, value.size, &options);
     int rc = wait_for_result(op, &result);
     if (rc == 0 && kv->json) {
-        printf("{\"revision\":%s", format_json_uint(result->revision).text);
-        if (kv->lease_ms || kv->lease) {
-            printf(",\"lease\":%s", format_json_uint(kv->lease_ms ? result->revision : kv->lease).text);
-        }
-        puts("}");
+        JSON_LINE(
+            stdout, json_big_uint("revision", result->revision),
+            json_if(kv->lease_ms || kv->lease, json_big_uint("lease", kv->lease_ms ? result->revision : kv->lease)));
     } else if (rc == 0 && kv->lease_ms) {
         printf("%" PRIu64 "\n", result->revision);
     }
@@ -153,7 +147,7 @@ static int kv_rm(struct kv *kv) {
         return CLI_NOT_FOUND;
     }
     if (rc == 0 && kv->json) {
-        printf("{\"revision\":%s,\"removed\":%" PRIu32 "}\n", format_json_uint(result->revision).text, result->changes);
+        JSON_LINE(stdout, json_big_uint("revision", result->revision), json_uint("removed", result->changes));
     }
     return cli_report(op, rc);
 }
@@ -161,33 +155,26 @@ static int kv_rm(struct kv *kv) {
 /* ---- watching ---------------------------------------------------------------------------------------------------- */
 
 /* When the watch was last known to be current, in milliseconds since 1970. */
-static void print_time(const char *name, uint64_t age_ms) {
-    if (age_ms == SHOAL_AGE_UNKNOWN) {
-        printf(",\"%s\":null", name);
-    } else {
-        printf(",\"%s\":%" PRIu64, name, sys_wall_ms() - age_ms);
-    }
+static struct json_member time_of(const char *key, uint64_t age_ms) {
+    return json_or_null(age_ms != SHOAL_AGE_UNKNOWN, json_uint(key, sys_wall_ms() - age_ms));
 }
 
 static void print_event(const struct shoal_watch_event *e) {
     if (e->kind == SHOAL_WATCH_RESET) {
-        puts("{\"reset\":true}");
+        JSON_LINE(stdout, json_bool("reset", true));
         return;
     }
     if (e->kind == SHOAL_WATCH_KEY) {
-        key_format_json(stdout, e->key);
-        putchar('\n');
+        key_format_json(JSON_TO(stdout), e->key);
         return;
     }
     if (e->kind == SHOAL_WATCH_CUT_OFF) {
-        fputs("{\"cut_off\":true", stdout);
+        JSON_LINE(stdout, json_bool("cut_off", true), time_of("cut_off_since_ms", e->age_ms));
     } else {
-        printf("{\"since\":%s,\"until\":%s,\"incarnation\":%s%s%s", format_json_uint(e->since).text,
-               format_json_uint(e->revision).text, format_json_uint(e->incarnation).text,
-               e->listing ? ",\"listing\":true" : "", e->listed ? ",\"listed\":true" : "");
+        JSON_LINE(stdout, json_big_uint("since", e->since), json_big_uint("until", e->revision),
+                  json_big_uint("incarnation", e->incarnation), json_if(e->listing, json_bool("listing", true)),
+                  json_if(e->listed, json_bool("listed", true)), time_of("as_of_ms", e->age_ms));
     }
-    print_time(e->kind == SHOAL_WATCH_CUT_OFF ? "cut_off_since_ms" : "as_of_ms", e->age_ms);
-    puts("}");
     (void)fflush(stdout);
 }
 

@@ -6,6 +6,7 @@
 
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
+#include "cli/term/json.h"
 #include "cli/term/pasted_ticket.h"
 
 enum { OPTION_AS = 256, OPTION_PRINT, OPTION_STATUS, OPTION_JSON, OPTION_FORGET };
@@ -60,8 +61,7 @@ static int print_identity(struct shoal *s, const struct login_request *r) {
     struct shoal_op *op = shoal_whoami(s);
     int rc = shoal_whoami_result(op, &c);
     if (rc == 0 && r->json) {
-        client_print_json(stdout, c);
-        putchar('\n');
+        client_print_json(JSON_TO(stdout), c);
     } else if (rc == 0 && r->shows_status) {
         printf("login:       %s\n", shoal_login_name(s) ? shoal_login_name(s) : "from the environment");
         client_print_fields(c);

@@ -8,6 +8,7 @@
 #include "cli/term/command.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "crypto/digest.h"
 
 enum { OPTION_JSON = 256 };
@@ -110,13 +111,12 @@ static const char *state_of(struct shoal *s, const struct shoal_lost *lost) {
     return current ? "current" : "old";
 }
 
-static void print_version(const struct shoal_lost *lost, const char *state, uint64_t bytes, bool json) {
+static void print_version(const struct shoal_lost *lost, const char *state, uint64_t bytes, struct json_writer *json) {
     char version[HEX_SIZE(sizeof(lost->version.bytes))], size[FORMAT_SIZE_MAX];
     hex_encode(lost->version.bytes, sizeof(lost->version.bytes), version);
     if (json) {
-        putchar('{');
-        format_json_pair(stdout, "name", lost->name, strlen(lost->name));
-        printf(",\"version\":\"%s\",\"state\":\"%s\",\"lost_bytes\":%s}", version, state, format_json_uint(bytes).text);
+        JSON_PUT_OBJECT(json, NULL, json_text("name", lost->name), json_text("version", version),
+                        json_text("state", state), json_big_uint("lost_bytes", bytes));
     } else {
         format_size(bytes, size);
         printf("%s  %-7s  %10s  ", version, state, size);
@@ -130,17 +130,18 @@ static void print_rows(struct shoal *s, struct lost_rows *rows, bool json) {
     if (rows->count > 0) {
         qsort(rows->items, rows->count, sizeof(rows->items[0]), compare_rows);
     }
-    fputs(json ? "[" : "", stdout);
+    struct json_writer list = json_begin_array(stdout, NULL);
     for (size_t first = 0, end = 0; first < rows->count; first = end) {
         const struct shoal_lost *lost = &rows->items[first].lost;
         uint64_t bytes = lost->size;
         for (end = first + 1; end < rows->count && compare_versions(lost, &rows->items[end].lost) == 0; end++) {
             bytes += compare_rows(&rows->items[end - 1], &rows->items[end]) != 0 ? rows->items[end].lost.size : 0;
         }
-        fputs(json && first > 0 ? "," : "", stdout);
-        print_version(lost, state_of(s, lost), bytes, json);
+        print_version(lost, state_of(s, lost), bytes, json ? &list : NULL);
     }
-    fputs(json ? "]\n" : "", stdout);
+    if (json) {
+        json_end(&list);
+    }
 }
 
 static int list_lost(struct shoal *s, bool json) {

@@ -5,6 +5,7 @@
 
 #include "cli/term/command.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/name_args.h"
 #include "cli/term/parse.h"
 #include "cli/tree/file_json.h"
@@ -19,7 +20,7 @@ enum { OPTION_JSON = 256, OPTION_DIGEST, OPTION_VERSIONS, OPTION_AT };
 struct ls {
     bool details, digest, json, versions, human;
     uint64_t at_ms;
-    bool any; /* an entry was printed */
+    struct json_writer list;
     struct listing_params listing;
 };
 
@@ -56,12 +57,10 @@ static bool ls_each(void *ctx, const struct shoal_file *e) {
     struct ls *ls = ctx;
     CHECK(e->name[0] != '\0');
     if (ls->json) {
-        fputs(ls->any ? ",\n " : "[", stdout);
-        file_json_entry(stdout, e, is_folder(ls, e), ls->versions);
+        file_json_entry(&ls->list, e, is_folder(ls, e), ls->versions);
     } else {
         ls_print_text(ls, e);
     }
-    ls->any = true;
     return true;
 }
 
@@ -84,13 +83,14 @@ static int ls_buckets(struct ls *ls, const struct cli_args *args) {
 }
 
 static int ls_list(struct ls *ls, const struct cli_args *args) {
+    ls->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int exit_code = strcmp(ls->listing.prefix, "/") == 0 ? ls_buckets(ls, args)
                                                          : snapshot_list(args, &ls->listing, ls->at_ms, NULL);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
     if (ls->json) {
-        puts(ls->any ? "]" : "[]");
+        json_end(&ls->list);
     }
     return cli_finish_output();
 }

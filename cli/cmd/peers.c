@@ -7,6 +7,7 @@
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/connect.h"
+#include "cli/term/json.h"
 
 enum { OPTION_JSON = 256 };
 
@@ -40,18 +41,20 @@ static void print_text(const struct shoal_peer *p) {
 static int print_all(struct shoal_op *op, bool json) {
     const struct shoal_peer *p;
     int rc = shoal_peer_next(op, &p);
-    if (rc >= 0) {
-        fputs(json ? "[" : " node  name          heard        way        address\n", stdout);
+    struct json_writer list = json_begin_array(stdout, NULL);
+    if (rc >= 0 && !json) {
+        puts(" node  name          heard        way        address");
     }
-    for (bool first = true; rc == 0; rc = shoal_peer_next(op, &p), first = false) {
+    for (; rc == 0; rc = shoal_peer_next(op, &p)) {
         if (json) {
-            fputs(first ? "" : ",", stdout);
-            peer_print_json(stdout, p);
+            peer_print_json(&list, p);
         } else {
             print_text(p);
         }
     }
-    fputs(json && rc == SHOAL_DONE ? "]\n" : "", stdout);
+    if (json && rc == SHOAL_DONE) {
+        json_end(&list);
+    }
     return rc < 0 ? cli_report(op, rc) : cli_finish_output();
 }
 

@@ -9,6 +9,7 @@
 
 #include "cli/term/command.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/meta_args.h"
 #include "cli/term/name_escape.h"
 #include "cli/coord/lock_fence.h"
@@ -173,12 +174,8 @@ static int put_read_options(struct cli_args *args, struct put *p) {
 }
 
 static void print_json(const struct put *p) {
-    char version[HEX_SIZE(VERSION_SIZE)];
-    hex_encode(p->upload.version.bytes, sizeof(p->upload.version.bytes), version);
-    putchar('{');
-    format_json_pair(stdout, "name", p->name, strlen(p->name));
-    printf(",\"version\":\"%s\",\"size\":%" PRIu64 ",\"already_stored\":%" PRIu64 "}\n", version, p->upload.size,
-           p->upload.before);
+    JSON_LINE(stdout, json_text("name", p->name), json_hex("version", p->upload.version.bytes, VERSION_SIZE),
+              json_uint("size", p->upload.size), json_uint("already_stored", p->upload.before));
 }
 
 static int print_stored(const struct put *p) {

@@ -12,6 +12,7 @@
 #include "cli/coord/lock_run.h"
 #include "cli/coord/space_args.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/parse.h"
 #include "cli/term/verb_options.h"
 #include "node/system/system.h"
@@ -55,7 +56,7 @@ static int queue_push(struct queue *q) {
     struct shoal_op *op = shoal_queue_push(q->shoal, q->name, value.bytes, value.size, q->id);
     int rc = shoal_txn_result(op, &result);
     if (rc == 0 && q->json) {
-        printf("{\"revision\":%s}\n", format_json_uint(result->revision).text);
+        JSON_LINE(stdout, json_big_uint("revision", result->revision));
     }
     return rc ? cli_report(op, rc) : cli_finish_output();
 }
@@ -68,12 +69,9 @@ static void print_job(const struct queue *q, const struct shoal_queue_job *job) 
         (void)fwrite(job->value, 1, job->value_size, stdout);
         return;
     }
-    putchar('{');
-    key_format_value(stdout, job->value, job->value_size);
-    if (job->receipt != 0) {
-        printf(",\"receipt\":%s,\"try\":%" PRIu64, format_json_uint(job->receipt).text, job->tries);
-    }
-    puts("}");
+    JSON_LINE(stdout, key_format_value(job->value, job->value_size),
+              json_if(job->receipt != 0, json_big_uint("receipt", job->receipt)),
+              json_if(job->receipt != 0, json_uint("try", job->tries)));
 }
 
 static int queue_pop(struct queue *q) {
@@ -113,7 +111,7 @@ static int queue_settle(struct queue *q) {
                                              done ? SHOAL_QUEUE_DONE : SHOAL_QUEUE_FAILED, q->options.retry_delay_ms);
     int rc = shoal_wait(op);
     if (rc == 0 && q->json) {
-        printf("{\"done\":%s}\n", done ? "true" : "false");
+        JSON_LINE(stdout, json_bool("done", done));
     }
     return rc ? cli_report(op, rc == SHOAL_ERR_EXPIRED ? SHOAL_ERR_PRECONDITION : rc) : cli_finish_output();
 }
@@ -121,19 +119,18 @@ static int queue_settle(struct queue *q) {
 static int queue_ls(struct queue *q) {
     const struct shoal_key *item;
     struct shoal_op *op = shoal_queue_list(q->shoal, q->name, &q->options);
-    bool any = false;
+    struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int rc;
-    for (; (rc = shoal_key_next(op, &item)) == 0; any = true) {
+    while ((rc = shoal_key_next(op, &item)) == 0) {
         if (q->json) {
-            fputs(any ? ",\n " : "[", stdout);
-            key_format_json(stdout, item);
+            key_format_json(&list, item);
         } else {
             format_name(stdout, item->value, item->value_size);
             putchar('\n');
         }
     }
     if (rc == SHOAL_DONE && q->json) {
-        puts(any ? "]" : "[]");
+        json_end(&list);
     }
     return rc < 0 ? cli_report(op, rc) : cli_finish_output();
 }

@@ -10,6 +10,7 @@
 #include "cli/backup/selection.h"
 #include "cli/jobs/job_print.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/name_args.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
@@ -58,15 +59,17 @@ static int read_snapshot(const struct archive *a, uint64_t number, struct saved_
 
 static int print_result(const struct load_params *p, const struct catalog_totals *totals,
                         const struct load_result *result, uint64_t skipped, bool json) {
-    fputs(json ? "{" : "restored ", stdout);
-    maintain_print_snapshot(p->snapshot, totals, json);
     if (json) {
-        printf(",\"resumed\":%s,\"sent_bytes\":%s,\"corrupt_versions\":%" PRIu64 "}",
-               result->resumed ? "true" : "false", format_json_uint(result->sent_bytes).text, skipped);
-    } else if (skipped > 0) {
-        printf("; skipped corrupt versions %" PRIu64, skipped);
+        struct json_writer w = json_begin_object(stdout);
+        maintain_put_snapshot(&w, p->snapshot, totals);
+        JSON_PUT(&w, json_bool("resumed", result->resumed), json_big_uint("sent_bytes", result->sent_bytes),
+                 json_uint("corrupt_versions", skipped));
+        json_end(&w);
+    } else {
+        fputs("restored ", stdout);
+        maintain_print_snapshot(p->snapshot, totals);
+        printf(skipped > 0 ? "; skipped corrupt versions %" PRIu64 "\n" : "\n", skipped);
     }
-    putchar('\n');
     return cli_finish_output();
 }
 
@@ -159,17 +162,18 @@ static int check_matched(const struct restore_options *o, const bool *matched, u
 static int list_files(const struct archive *a, const struct restore_options *o, bool *matched) {
     struct saved_snapshot snapshot = {0};
     const bool all = o->number == ALL_SNAPSHOTS;
-    uint64_t printed = 0;
+    struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int rc = CLI_DONE;
-    fputs(o->json ? "[" : "", stdout);
     for (size_t i = 0; i < (all ? a->count : 1); i++) {
         struct catalog files = {0};
         const int selected = select_files(a, o, all ? a->numbers[i] : o->number, matched, &snapshot, &files);
         rc = rc ? rc : selected;
-        selection_print(&files, snapshot.number, o->json, &printed);
+        selection_print(&files, snapshot.number, o->json ? &list : NULL);
         catalog_clear(&files);
     }
-    fputs(o->json ? "]\n" : "", stdout);
+    if (o->json) {
+        json_end(&list);
+    }
     rc = rc ? rc : cli_finish_output();
     return rc ? rc : check_matched(o, matched, snapshot.number);
 }

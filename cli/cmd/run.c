@@ -14,6 +14,7 @@
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
+#include "cli/term/json.h"
 #include "cli/term/parse.h"
 #include "cli/term/verb_options.h"
 #include "crypto/check.h"
@@ -139,9 +140,8 @@ static int read_arguments(struct run_command *r) {
 
 static void print_submission(const struct run_command *r, const struct shoal_submission *submission) {
     if (r->args.json) {
-        fputs("{\"event\":\"submitted\",", stdout);
-        format_json_pair(stdout, "name", r->args.spec.name, strlen(r->args.spec.name));
-        printf(",\"tasks\":%s}\n", format_json_uint(submission->task_count).text);
+        JSON_LINE(stdout, json_text("event", "submitted"), json_text("name", r->args.spec.name),
+                  json_big_uint("tasks", submission->task_count));
         (void)fflush(stdout);
     } else if (r->detach) {
         puts(r->args.spec.name);

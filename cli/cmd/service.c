@@ -11,6 +11,7 @@
 #include "cli/coord/space_args.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
+#include "cli/term/json.h"
 #include "cli/term/parse.h"
 #include "cli/term/verb_options.h"
 #include "crypto/check.h"
@@ -44,7 +45,7 @@ struct service_command {
     struct registration_params given;
     const char *pick;
     uint32_t options; /* that were given */
-    bool any;
+    struct json_writer list;
 
     struct service_instance *instances; /* ls, resolve */
     uint32_t count;
@@ -85,8 +86,7 @@ static int read_instances(struct service_command *s) {
 
 static void print_instance(struct service_command *s, const struct service_instance *i) {
     if (s->given.json) {
-        fputs(s->any ? ",\n " : "[", stdout);
-        service_instance_print_json(stdout, i, s->stale);
+        service_instance_print_json(&s->list, i, s->stale);
     } else {
         printf("%-8s  %4" PRIu64 "  ", service_instance_state(i), i->weight);
         format_name(stdout, i->address, strlen(i->address));
@@ -96,7 +96,6 @@ static void print_instance(struct service_command *s, const struct service_insta
         }
         putchar('\n');
     }
-    s->any = true;
 }
 
 static void print_service(struct service_command *s, const struct shoal_space *space) {
@@ -107,15 +106,12 @@ static void print_service(struct service_command *s, const struct shoal_space *s
     const char *name = space->name + strlen(SPACES);
     const size_t size = strlen(name);
     if (s->given.json) {
-        printf(s->any ? ",\n {" : "[{");
-        format_json_pair(stdout, "name", name, size);
-        printf(",\"instances\":%" PRIu64 "}", space->keys);
+        JSON_PUT_OBJECT(&s->list, NULL, json_text("name", name), json_uint("instances", space->keys));
     } else {
         printf("%6" PRIu64 "  ", space->keys);
         format_name(stdout, name, size);
         putchar('\n');
     }
-    s->any = true;
 }
 
 static int list_services(struct service_command *s) {
@@ -129,6 +125,7 @@ static int list_services(struct service_command *s) {
 }
 
 static int service_ls(struct service_command *s) {
+    s->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int rc = s->given.name ? read_instances(s) : list_services(s);
     for (uint32_t i = 0; i < s->count && rc == 0; i++) {
         if (s->instances[i].tagged) {
@@ -136,7 +133,7 @@ static int service_ls(struct service_command *s) {
         }
     }
     if (rc == 0 && s->given.json) {
-        puts(s->any ? "]" : "[]");
+        json_end(&s->list);
     }
     return rc;
 }
@@ -247,11 +244,11 @@ static int service_resolve(struct service_command *s) {
                                            : strncmp(s->pick, "hash=", 5) == 0  ? pick_by_key(s, s->pick + 5)
                                                                                 : pick_weighted(s);
         if (s->given.json) {
-            service_instance_print_json(stdout, i, s->stale);
+            service_instance_print_json(JSON_TO(stdout), i, s->stale);
         } else {
             format_name(stdout, i->address, strlen(i->address));
+            putchar('\n');
         }
-        putchar('\n');
     }
     return rc;
 }
@@ -265,35 +262,34 @@ struct service_news {
 
 static void print_change(const struct shoal_key *key) {
     json_t *about = json_loadb(key->value, key->value_size, 0, NULL);
-    putchar('{');
-    format_json_pair(stdout, "address", key->key, key->key_size);
+    struct json_writer w = json_begin_object(stdout);
+    JSON_PUT(&w, json_sized_text("address", key->key, key->key_size));
     if (key->version > 0 && about) {
-        fputs(",\"is\":", stdout);
-        (void)json_dumpf(about, stdout, JSON_COMPACT);
+        (void)json_dumpf(about, json_start_value(&w, "is"), JSON_COMPACT);
     } else {
-        fputs(",\"gone\":true", stdout);
+        JSON_PUT(&w, json_bool("gone", true));
     }
-    puts("}");
+    json_end(&w);
     json_decref(about);
 }
 
 static void print_event(struct service_news *n, const struct shoal_watch_event *e) {
     const bool cut_off = e->kind == SHOAL_WATCH_CUT_OFF;
-    char since[FORMAT_TIME_MAX];
     if (!cut_off) {
         n->current_ms = sys_wall_ms();
     }
     if (n->cut_off != cut_off) {
         n->cut_off = cut_off;
-        format_time(n->current_ms, since);
-        printf("{\"cut_off\":%s,\"since\":\"%s\"}\n", cut_off ? "true" : "false", since);
+        JSON_LINE(stdout, json_bool("cut_off", cut_off), json_time("since", n->current_ms));
     }
     if (e->kind == SHOAL_WATCH_RESET) {
-        puts("{\"reset\":true}");
+        JSON_LINE(stdout, json_bool("reset", true));
     } else if (e->kind == SHOAL_WATCH_KEY) {
         print_change(e->key);
     } else {
-        fputs(e->listed ? "{\"listed\":true}\n" : "", stdout);
+        if (e->listed) {
+            JSON_LINE(stdout, json_bool("listed", true));
+        }
         (void)fflush(stdout);
     }
 }

@@ -7,6 +7,7 @@
 #include "cli/coord/space_args.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/parse.h"
 #include "cli/term/verb_options.h"
 
@@ -45,18 +46,17 @@ static void print_details(const struct shoal_space *s) {
 static int space_ls(struct space_command *c) {
     const struct shoal_space *space;
     struct shoal_op *op = shoal_space_list(c->shoal);
-    bool any = false;
+    struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int rc;
-    for (; (rc = shoal_space_next(op, &space)) == 0; any = true) {
+    while ((rc = shoal_space_next(op, &space)) == 0) {
         if (c->json) {
-            fputs(any ? ",\n " : "[", stdout);
-            space_format_json(stdout, space);
+            space_format_json(&list, space);
         } else {
             print_line(space);
         }
     }
     if (rc == SHOAL_DONE && c->json) {
-        puts(any ? "]" : "[]");
+        json_end(&list);
     }
     return cli_report(op, rc);
 }
@@ -72,8 +72,7 @@ static int space_stat(struct space_command *c) {
         return CLI_NOT_FOUND;
     }
     if (rc == 0 && c->json) {
-        space_format_json(stdout, space);
-        putchar('\n');
+        space_format_json(JSON_TO(stdout), space);
     } else if (rc == 0) {
         print_details(space);
     }

@@ -5,9 +5,11 @@
 
 #include "cli/term/command.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/name_args.h"
 #include "cli/term/parse.h"
 #include "cli/tree/file_json.h"
+#include "cli/tree/metadata.h"
 #include "crypto/digest.h"
 #include "cli/term/connect.h"
 
@@ -21,12 +23,23 @@ static void stat_print_replicas(const struct shoal_file *f) {
 
 static void stat_print_attributes(const struct shoal_file *f) {
     const struct shoal_attributes *a = &f->attributes;
-    char mode[FILE_MODE_SIZE], changed[FORMAT_TIME_MAX];
+    char mode[FILE_MODE_SIZE], changed[FORMAT_TIME_MAX], until[FORMAT_TIME_MAX];
+    struct file_metadata m;
     if (file_source(a, mode, changed)) {
         printf("source    a %s of mode %s, changed %s\n", file_source_type(a), mode, changed);
     }
-    file_print_owner(stdout, a, false);
-    file_print_lock(stdout, &f->lock, false);
+    metadata_decode(a, &m);
+    if (m.flags & METADATA_OWNER) {
+        printf("owner     %u:%u\n", m.uid, m.gid);
+    }
+    metadata_release(&m);
+    if (f->lock.retention != SHOAL_RETENTION_NONE) {
+        format_time(f->lock.until_ms, until);
+        printf("locked    in %s mode until %s\n", file_retention_name(&f->lock), until);
+    }
+    if (f->lock.legal_hold) {
+        puts("locked    by a legal hold");
+    }
     for (size_t i = 0; i < f->meta_count; i++) {
         printf("meta      ");
         format_name(stdout, f->meta[i].key, strlen(f->meta[i].key));
@@ -70,8 +83,9 @@ static int stat_print(struct shoal_op *op, bool json) {
     hex_encode(f->version.bytes, sizeof(f->version.bytes), version);
     format_time(f->modified_ms, modified);
     if (json) {
-        file_json_details(stdout, f);
-        putchar('\n');
+        struct json_writer w = json_begin_object(stdout);
+        file_json_details(&w, f);
+        json_end(&w);
     } else {
         stat_print_text(f, version, modified);
     }

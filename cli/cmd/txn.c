@@ -11,6 +11,7 @@
 #include "cli/coord/space_args.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/parse.h"
 #include "cli/term/verb_options.h"
 #include "node/text/text.h"
@@ -286,16 +287,18 @@ static bool take_all(struct txn_command *t, json_t *all) {
 
 /* ---- output ------------------------------------------------------------------------------------------------------ */
 
-static void print_rows(FILE *out, struct txn_command *t, struct shoal_op *op, const struct shoal_txn_result *r) {
+static void put_rows(struct json_writer *w, struct txn_command *t, struct shoal_op *op,
+                     const struct shoal_txn_result *r) {
     const struct shoal_key *key;
     t->truncated |= r->truncated;
-    fprintf(out, "\"revision\":%s,\"changes\":%" PRIu32 ",\"more\":%s,\"rows\":[", format_json_uint(r->revision).text,
-            r->changes, r->truncated ? "true" : "false");
-    for (const char *between = ""; shoal_key_next(op, &key) == 0; between = ",\n ") {
-        fputs(between, out);
-        key_format_json(out, key);
+    JSON_PUT(w, json_big_uint("revision", r->revision), json_uint("changes", r->changes),
+             json_bool("more", r->truncated));
+    json_open_array(w, "rows");
+    json_set_gap(w, JSON_ONE_PER_LINE);
+    while (shoal_key_next(op, &key) == 0) {
+        key_format_json(w, key);
     }
-    fputs("]}", out);
+    json_close(w);
 }
 
 static int report_one_space(struct txn_command *t, struct shoal_op *op) {
@@ -305,9 +308,10 @@ static int report_one_space(struct txn_command *t, struct shoal_op *op) {
         return cli_report(op, rc);
     }
     const bool held = r->succeeded;
-    printf("{\"held\":%s,", held ? "true" : "false");
-    print_rows(stdout, t, op, r);
-    putchar('\n');
+    struct json_writer w = json_begin_object(stdout);
+    JSON_PUT(&w, json_bool("held", held));
+    put_rows(&w, t, op, r);
+    json_end(&w);
     int exit_code = cli_finish_output();
     return exit_code == CLI_DONE && !held ? CLI_PRECONDITION : exit_code;
 }
@@ -319,15 +323,19 @@ static void print_committed(struct txn_command *t, struct shoal_op *op, const st
     size_t size = 0;
     FILE *out = open_memstream(&text, &size);
     CHECK(out);
-    fputs(r ? "{\"held\":true,\"spaces\":[" : "{\"held\":true}\n", out);
-    while (r) {
-        putc('{', out);
-        format_json_pair(out, "space", r->space, strlen(r->space));
-        putc(',', out);
-        print_rows(out, t, op, r);
-        r = shoal_txn_result(op, &r) == 0 ? r : NULL;
-        fputs(r ? ",\n" : "]}\n", out);
+    struct json_writer w = json_begin_object(out);
+    JSON_PUT(&w, json_bool("held", true));
+    if (r) {
+        json_open_array(&w, "spaces");
+        json_set_gap(&w, "\n");
     }
+    for (; r; r = shoal_txn_result(op, &r) == 0 ? r : NULL) {
+        json_open_object(&w, NULL);
+        JSON_PUT(&w, json_text("space", r->space));
+        put_rows(&w, t, op, r);
+        json_close(&w);
+    }
+    json_end(&w);
     CHECK(fclose(out) == 0);
     if (t->id) {
         (void)shoal_finish(shoal_txn_save_note(op, text));
@@ -340,13 +348,13 @@ static int report_commit(struct txn_command *t, struct shoal_op *op) {
     const struct shoal_txn_result *r;
     int rc = shoal_txn_result(op, &r);
     if (rc == SHOAL_ERR_PRECONDITION) {
-        fputs("{\"held\":false,", stdout);
-        format_json_pair(stdout, "why", shoal_op_error(op), strlen(shoal_op_error(op)));
-        puts("}");
+        JSON_LINE(stdout, json_bool("held", false), json_text("why", shoal_op_error(op)));
     } else if (rc < 0) {
         return cli_report(op, rc);
+    } else if (rc == 0 && r->repeated && r->note[0] != '\0') {
+        fputs(r->note, stdout);
     } else if (rc == 0 && r->repeated) {
-        fputs(r->note[0] != '\0' ? r->note : "{\"held\":true,\"repeated\":true,\"spaces\":[]}\n", stdout);
+        JSON_LINE(stdout, json_bool("held", true), json_bool("repeated", true), json_texts("spaces", NULL, 0));
     } else {
         print_committed(t, op, rc == 0 ? r : NULL);
     }

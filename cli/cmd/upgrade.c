@@ -6,6 +6,7 @@
 #include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/connect.h"
+#include "cli/term/json.h"
 
 enum { OPTION_JSON = 256 };
 
@@ -54,37 +55,34 @@ static void print_row(const struct shoal_node_release *m) {
            m->can_roll_back ? "possible" : "-");
 }
 
-static void print_json_row(const struct shoal_node_release *m, bool first) {
-    printf("%s{\"node\":%" PRIu32 ",", first ? "" : ",", m->number);
-    format_json_pair(stdout, "name", m->name, strlen(m->name));
-    if (!m->reachable) {
-        printf(",\"reachable\":false,\"release\":null,\"oldest\":null,\"newest\":null,\"rollback\":null}");
-        return;
+static void print_json(const struct shoal_upgrade *own) {
+    struct json_writer w = json_begin_object(stdout);
+    JSON_PUT(&w, json_uint("active", own->active), json_text("state", states[state_of(own)].name),
+             json_bool("held", own->held));
+    json_open_array(&w, "nodes");
+    for (size_t i = 0; i < own->node_count; i++) {
+        const struct shoal_node_release *m = own->nodes[i];
+        JSON_PUT_OBJECT(&w, NULL, json_uint("node", m->number), json_text("name", m->name),
+                        json_bool("reachable", m->reachable), json_text("release", m->reachable ? m->release : NULL),
+                        json_or_null(m->reachable, json_uint("oldest", m->oldest)),
+                        json_or_null(m->reachable, json_uint("newest", m->newest)),
+                        json_or_null(m->reachable, json_bool("rollback", m->can_roll_back)));
     }
-    printf(",\"reachable\":true,");
-    format_json_pair(stdout, "release", m->release, strlen(m->release));
-    printf(",\"oldest\":%" PRIu32 ",\"newest\":%" PRIu32 ",\"rollback\":%s}", m->oldest, m->newest,
-           m->can_roll_back ? "true" : "false");
+    json_end(&w);
 }
 
 static void print_versions(const struct shoal_upgrade *own, bool json) {
     enum upgrade_state state = state_of(own);
     if (json) {
-        printf("{\"active\":%" PRIu32 ",\"state\":\"%s\",\"held\":%s,\"nodes\":[", own->active, states[state].name,
-               own->held ? "true" : "false");
-    } else {
-        printf("%s: the swarm runs protocol version %" PRIu32 "; %s%s\n\n", states[state].name, own->active,
-               states[state].advice, state == STATE_CURRENT && own->held ? ", and the next one will be held" : "");
-        printf(" node  name              release      protocols  rollback\n");
+        print_json(own);
+        return;
     }
+    printf("%s: the swarm runs protocol version %" PRIu32 "; %s%s\n\n", states[state].name, own->active,
+           states[state].advice, state == STATE_CURRENT && own->held ? ", and the next one will be held" : "");
+    printf(" node  name              release      protocols  rollback\n");
     for (size_t i = 0; i < own->node_count; i++) {
-        if (json) {
-            print_json_row(own->nodes[i], i == 0);
-        } else {
-            print_row(own->nodes[i]);
-        }
+        print_row(own->nodes[i]);
     }
-    printf("%s", json ? "]}\n" : "");
 }
 
 static int print_result(struct shoal_op *op, bool json) {

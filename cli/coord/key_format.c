@@ -6,52 +6,33 @@
 #include "cli/term/format.h"
 #include "node/base/codec.h"
 
-void key_format_value(FILE *out, const char *value, size_t size) {
-    if (cbor_is_text((const uint8_t *)value, size)) {
-        format_json_pair(out, "value", value, size);
-        return;
-    }
-    fputs("\"hex\":\"", out);
-    for (size_t i = 0; i < size; i++) {
-        fprintf(out, "%02x", (unsigned char)value[i]);
-    }
-    putc('"', out);
+struct json_member key_format_value(const char *value, size_t size) {
+    return cbor_is_text((const uint8_t *)value, size) ? json_sized_text("value", value, size)
+                                                      : json_hex("hex", value, size);
 }
 
-void key_format_json(FILE *out, const struct shoal_key *key) {
-    putc('{', out);
-    format_json_pair(out, "key", key->key, key->key_size);
+void key_format_json(struct json_writer *w, const struct shoal_key *key) {
+    const struct json_member name = json_sized_text("key", key->key, key->key_size);
     if (key->version == 0) {
-        fprintf(out, ",\"removed\":true,\"revision\":%s}", format_json_uint(key->revision).text);
-        return;
+        JSON_PUT_OBJECT(w, NULL, name, json_bool("removed", true), json_big_uint("revision", key->revision));
+    } else {
+        JSON_PUT_OBJECT(w, NULL, name, key_format_value(key->value, key->value_size),
+                        json_big_uint("revision", key->revision), json_big_uint("created", key->created),
+                        json_big_uint("version", key->version),
+                        json_if(key->lease != 0, json_big_uint("lease", key->lease)));
     }
-    putc(',', out);
-    key_format_value(out, key->value, key->value_size);
-    fprintf(out, ",\"revision\":%s,\"created\":%s,\"version\":%s", format_json_uint(key->revision).text,
-            format_json_uint(key->created).text, format_json_uint(key->version).text);
-    if (key->lease != 0) {
-        fprintf(out, ",\"lease\":%s", format_json_uint(key->lease).text);
-    }
-    putc('}', out);
 }
 
-void space_format_json(FILE *out, const struct shoal_space *s) {
-    putc('{', out);
-    format_json_pair(out, "name", s->name, strlen(s->name));
-    fprintf(out, ",\"keys\":%" PRIu64 ",\"size\":%" PRIu64 ",\"size_max\":%s", s->keys, s->bytes,
-            format_json_uint(s->quota_bytes).text);
-    fprintf(out, ",\"revision\":%s,\"incarnation\":%s,\"oldest\":%s", format_json_uint(s->revision).text,
-            format_json_uint(s->incarnation).text, format_json_uint(s->oldest_revision).text);
-    fprintf(out, ",\"changes\":%" PRIu64 ",\"changes_size\":%" PRIu64, s->history_changes, s->history_bytes);
-    fprintf(out, ",\"leases\":%" PRIu64 ",\"late_ends\":%" PRIu64 ",\"watchers\":%" PRIu32 "}", s->leases,
-            s->late_expiries, s->watchers);
+void space_format_json(struct json_writer *w, const struct shoal_space *s) {
+    JSON_PUT_OBJECT(w, NULL, json_text("name", s->name), json_uint("keys", s->keys), json_uint("size", s->bytes),
+                    json_big_uint("size_max", s->quota_bytes), json_big_uint("revision", s->revision),
+                    json_big_uint("incarnation", s->incarnation), json_big_uint("oldest", s->oldest_revision),
+                    json_uint("changes", s->history_changes), json_uint("changes_size", s->history_bytes),
+                    json_uint("leases", s->leases), json_uint("late_ends", s->late_expiries),
+                    json_uint("watchers", s->watchers));
 }
 
-void lock_format_json(FILE *out, const struct shoal_lock_entry *e) {
-    putc('{', out);
-    format_json_pair(out, "name", e->name, strlen(e->name));
-    fprintf(out, ",\"token\":%s,\"holds\":%s,\"shared\":%s,", format_json_uint(e->token).text,
-            e->holds ? "true" : "false", e->shared ? "true" : "false");
-    format_json_pair(out, "who", e->holder, e->holder_size);
-    putc('}', out);
+void lock_format_json(struct json_writer *w, const struct shoal_lock_entry *e) {
+    JSON_PUT_OBJECT(w, NULL, json_text("name", e->name), json_big_uint("token", e->token), json_bool("holds", e->holds),
+                    json_bool("shared", e->shared), json_sized_text("who", e->holder, e->holder_size));
 }

@@ -2,15 +2,14 @@
 #ifndef SHOAL_KEY_FORMAT_H
 #define SHOAL_KEY_FORMAT_H
 
-#include <stdio.h>
-
 #include "cli/lib/shoal.h"
+#include "cli/term/json.h"
 
-/* Prints the member "value", or "hex" if the value is not UTF-8. */
-void key_format_value(FILE *out, const char *value, size_t size);
+/* The member "value", or "hex" if the value is not UTF-8. */
+struct json_member key_format_value(const char *value, size_t size);
 /* Prints {key, value, revision, created, version, lease}, or {key, removed, revision} for a deleted key. */
-void key_format_json(FILE *out, const struct shoal_key *key);
-void space_format_json(FILE *out, const struct shoal_space *s);
-void lock_format_json(FILE *out, const struct shoal_lock_entry *e);
+void key_format_json(struct json_writer *w, const struct shoal_key *key);
+void space_format_json(struct json_writer *w, const struct shoal_space *s);
+void lock_format_json(struct json_writer *w, const struct shoal_lock_entry *e);
 
 #endif

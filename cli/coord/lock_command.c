@@ -7,6 +7,7 @@
 #include "cli/coord/space_args.h"
 #include "cli/coord/key_format.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/name_args.h"
 #include "cli/term/parse.h"
 #include "node/base/codec.h"
@@ -133,6 +134,7 @@ int lock_command_list(const struct lock_command *c, enum shoal_lock_kind kind, c
     const struct shoal_lock_entry *entry;
     struct shoal *s;
     bool any = false;
+    struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int rc, exit_code = lock_command_open(c, &s);
     if (exit_code != CLI_DONE) {
         return exit_code;
@@ -140,14 +142,13 @@ int lock_command_list(const struct lock_command *c, enum shoal_lock_kind kind, c
     struct shoal_op *op = shoal_lock_list(s, (int)kind, name);
     for (; (rc = shoal_lock_next(op, &entry)) == 0; any = true) {
         if (c->json) {
-            fputs(any ? ",\n " : "[", stdout);
-            lock_format_json(stdout, entry);
+            lock_format_json(&list, entry);
         } else {
             print_line(entry, !name);
         }
     }
     if (rc == SHOAL_DONE && c->json) {
-        puts(any ? "]" : "[]");
+        json_end(&list);
     } else if (rc == SHOAL_DONE && !any && name) {
         puts("nobody");
     }

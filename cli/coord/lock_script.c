@@ -9,12 +9,13 @@
 
 #include "cli/proc/process.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "node/system/system.h"
 
 #define RETRY_MS 100
 
 static void print_json(uint64_t token, bool holds) {
-    printf("{\"token\":%s,\"holds\":%s}\n", format_json_uint(token).text, holds ? "true" : "false");
+    JSON_LINE(stdout, json_big_uint("token", token), json_bool("holds", holds));
 }
 
 /* The lease may outlast a long election, so only its end, or a node that is gone, is a reason to give up. After a

@@ -14,6 +14,7 @@
 #include "cli/proc/process.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
+#include "cli/term/json.h"
 #include "crypto/check.h"
 #include "node/system/system.h"
 
@@ -46,9 +47,7 @@ static int fail(const struct registration_params *p, const char *why) {
 
 void registration_print_state(const struct registration_params *p, const char *state) {
     if (p->json) {
-        putchar('{');
-        format_json_pair(stdout, "address", p->address, strlen(p->address));
-        printf(",\"state\":\"%s\"}\n", state);
+        JSON_LINE(stdout, json_text("address", p->address), json_text("state", state));
     } else {
         printf("%s %s: %s\n", p->name, p->address, state);
     }

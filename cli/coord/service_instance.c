@@ -43,13 +43,8 @@ const char *service_instance_state(const struct service_instance *i) {
     return i->lost ? "lost" : i->passing ? "passing" : "critical";
 }
 
-void service_instance_print_json(FILE *out, const struct service_instance *i, bool stale) {
-    putc('{', out);
-    format_json_pair(out, "address", i->address, strlen(i->address));
-    if (i->reason[0] != '\0') {
-        putc(',', out);
-        format_json_pair(out, "reason", i->reason, strlen(i->reason));
-    }
-    fprintf(out, ",\"state\":\"%s\",\"weight\":%" PRIu64 ",\"stale\":%s}", service_instance_state(i), i->weight,
-            stale ? "true" : "false");
+void service_instance_print_json(struct json_writer *w, const struct service_instance *i, bool stale) {
+    JSON_PUT_OBJECT(
+        w, NULL, json_text("address", i->address), json_if(i->reason[0] != '\0', json_text("reason", i->reason)),
+        json_text("state", service_instance_state(i)), json_uint("weight", i->weight), json_bool("stale", stale));
 }

@@ -3,10 +3,10 @@
 #define SHOAL_CLI_COORD_SERVICE_INSTANCE_H
 
 #include <jansson.h>
-#include <stdio.h>
 
 #include "cli/coord/health_check.h"
 #include "cli/lib/shoal.h"
+#include "cli/term/json.h"
 
 #define SERVICE_WEIGHT_MAX 1000
 
@@ -21,6 +21,6 @@ struct service_instance {
 /* `tagged` is set if it has all of `tags`, which may be NULL. Returns false if the info has no state. */
 bool service_instance_read(const struct shoal_instance *listed, const json_t *tags, struct service_instance *out);
 const char *service_instance_state(const struct service_instance *i);
-void service_instance_print_json(FILE *out, const struct service_instance *i, bool stale);
+void service_instance_print_json(struct json_writer *w, const struct service_instance *i, bool stale);
 
 #endif

@@ -39,24 +39,20 @@ static const struct {
 
 /* ---- files ------------------------------------------------------------------------------------------------------- */
 
-void import_report_begin(const struct import_report *r) {
+void import_report_begin(struct import_report *r) {
+    r->out = json_begin_object(stdout);
     if (r->json) {
-        fputs("{\"files\":[", stdout);
+        json_open_array(&r->out, "files");
+        json_set_gap(&r->out, "\n");
     }
 }
 
-static void print_file_json(const struct import_report *r, const struct import_transfer *t, enum import_result result) {
-    fputs(r->files > 0 ? ",\n{" : "\n{", stdout);
-    format_json_pair(stdout, "name", t->name, strlen(t->name));
-    putchar(',');
-    format_json_pair(stdout, "old_name", t->old_name, strlen(t->old_name));
-    printf(",\"size\":%" PRIu64 ",\"result\":\"%s\",\"unconfirmed\":%s", t->file->size, results[result].name,
-           t->file->unconfirmed ? "true" : "false");
-    if (result >= IMPORT_CONFLICT) {
-        putchar(',');
-        format_json_pair(stdout, "error", t->error, strlen(t->error));
-    }
-    putchar('}');
+static void print_file_json(struct import_report *r, const struct import_transfer *t, enum import_result result) {
+    fputs(r->files == 0 ? "\n" : "", stdout);
+    JSON_PUT_OBJECT(&r->out, NULL, json_text("name", t->name), json_text("old_name", t->old_name),
+                    json_uint("size", t->file->size), json_text("result", results[result].name),
+                    json_bool("unconfirmed", t->file->unconfirmed),
+                    json_if(result >= IMPORT_CONFLICT, json_text("error", t->error)));
 }
 
 static void print_file_text(const struct import_report *r, const struct import_transfer *t, enum import_result result) {
@@ -153,42 +149,42 @@ static bool explain_arcs(const struct import_report *r, const struct old_swarm *
 
 /* ---- the summary ------------------------------------------------------------------------------------------------- */
 
-static void print_gaps_json(const struct import_report *r, const struct old_swarm *swarm) {
+static void print_gaps_json(struct import_report *r, const struct old_swarm *swarm) {
     const struct old_swarm_info *info = old_swarm_info(swarm);
-    printf("\"arcs\":{\"total\":%" PRIu32, info->arcs);
+    struct json_writer *w = &r->out;
+    json_open_object(w, "arcs");
+    JSON_PUT(w, json_uint("total", info->arcs));
     for (int state = OLD_ARC_COMPLETE + 1; state < OLD_ARC_STATES; state++) {
-        const char *separator = "";
-        printf(",\"%s\":[", arc_states[state].name);
+        json_open_array(w, arc_states[state].name);
         for (uint32_t arc = 0; arc < info->arcs; arc++) {
-            if (old_swarm_arc_state(swarm, arc) == (enum old_arc_state)state) {
-                printf("%s%" PRIu32, separator, arc);
-                separator = ",";
-            }
+            JSON_PUT(w, json_if(old_swarm_arc_state(swarm, arc) == (enum old_arc_state)state, json_uint(NULL, arc)));
         }
-        putchar(']');
+        json_close(w);
     }
-    fputs("},\"incomplete_buckets\":[", stdout);
+    json_close(w);
+    json_open_array(w, "incomplete_buckets");
     for (const struct incomplete_bucket *bucket = r->incomplete; bucket; bucket = bucket->hh.next) {
-        printf("%s\"%s\"", bucket == r->incomplete ? "" : ",", bucket->name);
+        JSON_PUT(w, json_text(NULL, bucket->name));
     }
-    fputs("],\"absent_nodes\":[", stdout);
+    json_close(w);
+    json_open_array(w, "absent_nodes");
     for (size_t i = 0; i < info->absent_count; i++) {
-        printf("%s%" PRIu32, i > 0 ? "," : "", info->absent[i].node);
+        JSON_PUT(w, json_uint(NULL, info->absent[i].node));
     }
-    putchar(']');
+    json_close(w);
 }
 
-static void print_summary_json(const struct import_report *r, const struct old_swarm *swarm, bool complete) {
-    char id[HEX_SIZE(OLD_SWARM_ID_SIZE)];
-    hex_encode(old_swarm_info(swarm)->id, OLD_SWARM_ID_SIZE, id);
-    printf("\n],\"swarm\":\"%s\",\"complete\":%s,\"dry_run\":%s,", id, complete ? "true" : "false",
-           r->dry_run ? "true" : "false");
+static void print_summary_json(struct import_report *r, const struct old_swarm *swarm, bool complete) {
+    putchar('\n');
+    json_close(&r->out);
+    JSON_PUT(&r->out, json_hex("swarm", old_swarm_info(swarm)->id, OLD_SWARM_ID_SIZE), json_bool("complete", complete),
+             json_bool("dry_run", r->dry_run));
     for (int result = 0; result < IMPORT_RESULTS; result++) {
-        printf("\"%s\":%" PRIu64 ",", results[result].name, r->counts[result]);
+        JSON_PUT(&r->out, json_uint(results[result].name, r->counts[result]));
     }
-    printf("\"renamed\":%" PRIu64 ",\"size\":%s,", r->renamed, format_json_uint(r->size_bytes).text);
+    JSON_PUT(&r->out, json_uint("renamed", r->renamed), json_big_uint("size", r->size_bytes));
     print_gaps_json(r, swarm);
-    puts("}");
+    json_end(&r->out);
 }
 
 static void print_summary_text(const struct import_report *r, bool complete) {

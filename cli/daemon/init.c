@@ -12,6 +12,7 @@
 
 #include "cli/local/datadir_advice.h"
 #include "cli/term/command.h"
+#include "cli/term/json.h"
 #include "node/daemon/datadir.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
@@ -205,8 +206,8 @@ static int tell(const struct init *i) {
     hex_encode(i->identity.public_key, IDENTITY_PUBLIC_SIZE, id);
     hex_encode(i->swarm, FOUND_SWARM_SIZE, swarm);
     if (i->json) {
-        printf("{\"swarm\":\"%s\",\"node\":1,\"id\":\"%s\",\"arcs\":%u,\"replicas\":%u}\n", swarm, id, 1u << i->bits,
-               i->replicas);
+        JSON_LINE(stdout, json_text("swarm", swarm), json_uint("node", 1), json_text("id", id),
+                  json_uint("arcs", 1u << i->bits), json_uint("replicas", i->replicas));
     } else {
         printf("founded: swarm %.12s in %s, %u arcs, %u replicas; 'shoal node -d %s' starts its first node\n", swarm,
                i->dir.path, 1u << i->bits, i->replicas, i->dir.path);

@@ -6,18 +6,20 @@
 
 #include "cli/term/command.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "crypto/check.h"
 
 #define STAMP_SIZE 32
 
 static void write_json(FILE *f, const struct log_event *e, const char *stamp) {
-    fprintf(f, "{\"time\":\"%s\",\"level\":\"%s\",\"kind\":\"%s\",", stamp, log_level_name(e->level),
-            log_kind_name(e->kind));
-    format_json_pair(f, "message", e->message, strlen(e->message));
+    struct json_writer w = json_begin_object(f);
+    w.embedded = true;
+    JSON_PUT(&w, json_text("time", stamp), json_text("level", log_level_name(e->level)),
+             json_text("kind", log_kind_name(e->kind)), json_text("message", e->message));
     for (const struct log_field *field = e->fields; field && field->name; field++) {
-        fprintf(f, ",\"%s\":%" PRIu64, field->name, field->value);
+        JSON_PUT(&w, json_uint(field->name, field->value));
     }
-    putc('}', f);
+    json_end(&w);
 }
 
 void log_line(const struct log_event *e, const struct timespec *at, bool json, char out[LOG_LINE_SIZE]) {

@@ -15,19 +15,13 @@ static const char *state_of(const struct shoal_agent_info *a) {
     return a->drain == SHOAL_DRAIN_NONE ? "active" : a->attempts > 0 ? "draining" : "drained";
 }
 
-void agent_print_json(FILE *out, const struct shoal_agent_info *a) {
-    const char *const texts[][2] = {{"name", a->name}, {"state", state_of(a)}, {"host", a->host}, {"zone", a->zone}};
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-        putc(i == 0 ? '{' : ',', out);
-        format_json_pair(out, texts[i][0], texts[i][1], strlen(texts[i][1]));
-    }
-    fprintf(out, ",\"attempts\":%" PRIu32 ",\"cpus\":%g,\"cpus_reserved\":%g", a->attempts, a->cpu_milli / MILLI,
-            a->cpu_milli_reserved / MILLI);
-    fprintf(out, ",\"memory\":%s,\"memory_reserved\":%s", format_json_uint(a->memory_bytes).text,
-            format_json_uint(a->memory_bytes_reserved).text);
-    format_json_list(out, "labels", a->labels, SIZE_MAX);
-    format_json_list(out, "features", a->features, SIZE_MAX);
-    putc('}', out);
+void agent_print_json(struct json_writer *w, const struct shoal_agent_info *a) {
+    JSON_PUT_OBJECT(
+        w, NULL, json_text("name", a->name), json_text("state", state_of(a)), json_text("host", a->host),
+        json_text("zone", a->zone), json_uint("attempts", a->attempts), json_decimal("cpus", a->cpu_milli / MILLI),
+        json_decimal("cpus_reserved", a->cpu_milli_reserved / MILLI), json_big_uint("memory", a->memory_bytes),
+        json_big_uint("memory_reserved", a->memory_bytes_reserved), json_texts("labels", a->labels, SIZE_MAX),
+        json_texts("features", a->features, SIZE_MAX));
 }
 
 static void print_cell(const char *text, int width) {
@@ -71,12 +65,11 @@ int agent_admin_list(struct shoal *s, const char *pool, bool json) {
     struct shoal_op *view = shoal_op_set_timeout(shoal_pool_watch(s, pool), VIEW_TIMEOUT_MS);
     const int exit_code = cli_report(view, shoal_pool_next(view, NULL));
     if (exit_code == CLI_DONE && json) {
-        putchar('[');
+        struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
         for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
-            fputs(i > 0 ? ",\n " : "", stdout);
-            agent_print_json(stdout, a);
+            agent_print_json(&list, a);
         }
-        puts("]");
+        json_end(&list);
     } else if (exit_code == CLI_DONE) {
         print_table(view);
     }
@@ -97,9 +90,7 @@ static const struct shoal_agent_info *find_agent(struct shoal_op *view, const ch
 
 static void print_outcome(const char *name, const char *state, uint32_t attempts, bool json) {
     if (json) {
-        putchar('{');
-        format_json_pair(stdout, "name", name, strlen(name));
-        printf(",\"state\":\"%s\",\"attempts\":%" PRIu32 "}\n", state, attempts);
+        JSON_LINE(stdout, json_text("name", name), json_text("state", state), json_uint("attempts", attempts));
     } else {
         printf("agent %s is %s\n", name, state);
     }

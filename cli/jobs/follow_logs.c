@@ -10,6 +10,7 @@
 #include "cli/coord/key_format.h"
 #include "cli/term/command.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "crypto/check.h"
 #include "node/base/buf.h"
 
@@ -82,10 +83,9 @@ static bool output_arrived(void *ctx, enum log_stream stream, const uint8_t *byt
         return true;
     }
     if (f->style == FOLLOW_JSON) {
-        printf("{\"event\":\"output\",\"task\":%s,\"token\":%s,\"stream\":\"%s\",", format_json_uint(a->id.task).text,
-               format_json_uint(a->id.token).text, stream == LOG_STDERR ? "stderr" : "stdout");
-        key_format_value(stdout, (const char *)bytes, size);
-        puts("}");
+        JSON_LINE(stdout, json_text("event", "output"), json_big_uint("task", a->id.task),
+                  json_big_uint("token", a->id.token), json_text("stream", stream == LOG_STDERR ? "stderr" : "stdout"),
+                  key_format_value((const char *)bytes, size));
     } else if (f->style == FOLLOW_RAW) {
         (void)fwrite(bytes, 1, size, file_of(stream));
     } else {

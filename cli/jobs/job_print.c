@@ -84,110 +84,71 @@ bool job_print_obstacles(struct shoal_op *view, const char *name) {
 
 /* ---- JSON -------------------------------------------------------------------------------------------------------- */
 
-/* These print a further member of an object. An empty text and the time 0 are null. */
-static void json_text(FILE *out, const char *name, const char *text) {
-    putc(',', out);
-    if (text && text[0] != '\0') {
-        format_json_pair(out, name, text, strlen(text));
-    } else {
-        fprintf(out, "\"%s\":null", name);
+static struct json_member optional_text(const char *key, const char *text) {
+    return json_text(key, text && text[0] != '\0' ? text : NULL);
+}
+
+static struct json_member optional_time(const char *key, uint64_t ms) {
+    return json_or_null(ms != 0, json_time(key, ms));
+}
+
+void job_print_members(struct json_writer *w, const struct shoal_job_info *job) {
+    const struct shoal_job_spec *spec = job->spec;
+    JSON_PUT(w, json_text("name", spec->name), optional_text("kind", kind_name(spec->kind)),
+             optional_text("state", shoal_job_state_name(job->state)), json_texts("command", spec->command, SIZE_MAX),
+             json_big_uint("generation", job->generation), optional_time("submitted", job->submitted_ms));
+    JSON_PUT_OBJECT(w, "counts", json_big_uint("total", job->tasks), json_big_uint("pending", job->pending),
+                    json_big_uint("running", job->running), json_big_uint("ready", job->ready),
+                    json_big_uint("outdated", job->outdated), json_big_uint("succeeded", job->succeeded),
+                    json_big_uint("failed", job->failed), json_big_uint("lost", job->lost),
+                    json_big_uint("stopped", job->stopped));
+    if (spec->kind == SHOAL_PERIODIC) {
+        JSON_PUT(w, optional_text("schedule", spec->schedule), optional_text("time_zone", spec->zone),
+                 optional_time("next", job_next_ms(job)), json_big_uint("skipped", job->skipped));
     }
 }
 
-static void json_time(FILE *out, const char *name, uint64_t ms) {
-    char text[FORMAT_TIME_MAX];
-    format_time(ms, text);
-    json_text(out, name, ms != 0 ? text : NULL);
+void job_print_task_members(struct json_writer *w, const struct shoal_task_info *task) {
+    JSON_PUT(w, json_big_uint("task", task->task), optional_text("state", shoal_job_state_name(task->state)),
+             json_bool("ready", task->ready), json_bool("moving", task->moving), optional_text("agent", task->agent),
+             json_big_uint("token", task->token), json_big_uint("generation", task->generation),
+             optional_time("tick", task->tick_ms), optional_time("started", task->started_ms),
+             optional_time("ended", task->ended_ms), json_uint("attempts", task->attempts),
+             json_uint("failures", task->failures), json_uint("evictions", task->evictions),
+             json_or_null(task->exit_status >= 0 && task->signal == 0, json_int("exit_status", task->exit_status)),
+             json_or_null(task->signal != 0, json_int("signal", task->signal)),
+             optional_text("message", task->message));
 }
 
-static void json_number(FILE *out, const char *name, uint64_t number) {
-    fprintf(out, ",\"%s\":%s", name, format_json_uint(number).text);
-}
-
-static void json_flag(FILE *out, const char *name, bool flag) {
-    fprintf(out, ",\"%s\":%s", name, flag ? "true" : "false");
-}
-
-void job_print_members(FILE *out, const struct shoal_job_info *job) {
-    format_json_pair(out, "name", job->spec->name, strlen(job->spec->name));
-    json_text(out, "kind", kind_name(job->spec->kind));
-    json_text(out, "state", shoal_job_state_name(job->state));
-    format_json_list(out, "command", job->spec->command, SIZE_MAX);
-    json_number(out, "generation", job->generation);
-    json_time(out, "submitted", job->submitted_ms);
-    fprintf(out, ",\"counts\":{\"total\":%s", format_json_uint(job->tasks).text);
-    json_number(out, "pending", job->pending);
-    json_number(out, "running", job->running);
-    json_number(out, "ready", job->ready);
-    json_number(out, "outdated", job->outdated);
-    json_number(out, "succeeded", job->succeeded);
-    json_number(out, "failed", job->failed);
-    json_number(out, "lost", job->lost);
-    json_number(out, "stopped", job->stopped);
-    putc('}', out);
-    if (job->spec->kind == SHOAL_PERIODIC) {
-        json_text(out, "schedule", job->spec->schedule);
-        json_text(out, "time_zone", job->spec->zone);
-        json_time(out, "next", job_next_ms(job));
-        json_number(out, "skipped", job->skipped);
-    }
-}
-
-void job_print_task_members(FILE *out, const struct shoal_task_info *task) {
-    fprintf(out, "\"task\":%s", format_json_uint(task->task).text);
-    json_text(out, "state", shoal_job_state_name(task->state));
-    json_flag(out, "ready", task->ready);
-    json_flag(out, "moving", task->moving);
-    json_text(out, "agent", task->agent);
-    json_number(out, "token", task->token);
-    json_number(out, "generation", task->generation);
-    json_time(out, "tick", task->tick_ms);
-    json_time(out, "started", task->started_ms);
-    json_time(out, "ended", task->ended_ms);
-    json_number(out, "attempts", task->attempts);
-    json_number(out, "failures", task->failures);
-    json_number(out, "evictions", task->evictions);
-    fprintf(out, ",\"exit_status\":%s",
-            task->exit_status >= 0 && task->signal == 0 ? format_json_int(task->exit_status).text : "null");
-    fprintf(out, ",\"signal\":%s", task->signal != 0 ? format_json_int(task->signal).text : "null");
-    json_text(out, "message", task->message);
-}
-
-void job_print_details_json(FILE *out, struct shoal_op *view, const char *name, const struct shoal_job_info *job) {
-    char key[HEX_SIZE(sizeof(job->key.bytes))];
+void job_print_detail_members(struct json_writer *w, struct shoal_op *view, const char *name,
+                              const struct shoal_job_info *job) {
+    const struct shoal_job_spec *spec = job->spec;
     const struct shoal_task_info *task;
     const struct shoal_agent_info *agent;
-    hex_encode(job->key.bytes, sizeof(job->key.bytes), key);
-    putc('{', out);
-    job_print_members(out, job);
-    json_text(out, "key", key);
-    json_time(out, "expires", job->expires_ms);
-    format_json_list(out, "on", job->spec->selector, SIZE_MAX);
-    format_json_list(out, "environment", job->spec->environment, SIZE_MAX);
-    format_json_list(out, "inputs", job->spec->inputs, SIZE_MAX);
-    format_json_list(out, "outputs", job->spec->outputs, SIZE_MAX);
-    format_json_list(out, "settings", job->spec->settings, SIZE_MAX);
-    fprintf(out, ",\"cpus\":%g", job->spec->cpu_milli / 1000.0);
-    json_number(out, "memory", job->spec->memory_bytes);
-    json_number(out, "tries", job->spec->tries);
-    json_number(out, "grace_ms", job->spec->grace_ms);
-    json_flag(out, "movable", job->spec->movable);
-    json_flag(out, "exclusive", job->spec->exclusive);
-    fputs(",\n \"tasks\":[", out);
+    job_print_members(w, job);
+    JSON_PUT(w, json_hex("key", job->key.bytes, sizeof(job->key.bytes)), optional_time("expires", job->expires_ms),
+             json_texts("on", spec->selector, SIZE_MAX), json_texts("environment", spec->environment, SIZE_MAX),
+             json_texts("inputs", spec->inputs, SIZE_MAX), json_texts("outputs", spec->outputs, SIZE_MAX),
+             json_texts("settings", spec->settings, SIZE_MAX), json_decimal("cpus", spec->cpu_milli / 1000.0),
+             json_big_uint("memory", spec->memory_bytes), json_big_uint("tries", spec->tries),
+             json_big_uint("grace_ms", spec->grace_ms), json_bool("movable", spec->movable),
+             json_bool("exclusive", spec->exclusive));
+    json_set_gap(w, JSON_ONE_PER_LINE);
+    json_open_array(w, "tasks");
+    json_set_gap(w, JSON_ONE_PER_LINE " ");
     for (size_t i = 0; shoal_pool_task(view, name, i, &task) == 0; i++) {
-        fputs(i > 0 ? ",\n  {" : "{", out);
-        job_print_task_members(out, task);
-        putc('}', out);
+        json_open_object(w, NULL);
+        job_print_task_members(w, task);
+        json_close(w);
     }
-    fputs("],\n \"agents\":[", out);
+    json_close(w);
+    json_open_array(w, "agents");
+    json_set_gap(w, JSON_ONE_PER_LINE " ");
     for (size_t i = 0; shoal_pool_agent(view, name, i, &agent) == 0; i++) {
-        fputs(i > 0 ? ",\n  {" : "{", out);
-        format_json_pair(out, "name", agent->name, strlen(agent->name));
-        json_flag(out, "fits", agent->reason == NULL);
-        json_text(out, "reason", agent->reason);
-        putc('}', out);
+        JSON_PUT_OBJECT(w, NULL, json_text("name", agent->name), json_bool("fits", !agent->reason),
+                        optional_text("reason", agent->reason));
     }
-    fputs("]}", out);
+    json_close(w);
 }
 
 /* ---- tables ------------------------------------------------------------------------------------------------------ */
@@ -243,7 +204,7 @@ static bool is_listed(const struct shoal_job_info *job, bool all) {
 void job_print_list(struct shoal_op *view, bool all, bool json) {
     const struct shoal_job_info *job;
     int width = (int)strlen("NAME");
-    size_t count = 0;
+    struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     for (size_t i = 0; shoal_pool_job(view, NULL, i, &job) == 0; i++) {
         width = is_listed(job, all) ? wider(width, job->spec->name) : width;
     }
@@ -253,9 +214,9 @@ void job_print_list(struct shoal_op *view, bool all, bool json) {
     for (size_t i = 0; shoal_pool_job(view, NULL, i, &job) == 0; i++) {
         char progress[64];
         if (is_listed(job, all) && json) {
-            fputs(count++ > 0 ? ",\n {" : "[{", stdout);
-            job_print_members(stdout, job);
-            putchar('}');
+            json_open_object(&list, NULL);
+            job_print_members(&list, job);
+            json_close(&list);
         } else if (is_listed(job, all)) {
             describe_progress(job, progress, sizeof(progress));
             cell(job->spec->name, width);
@@ -264,7 +225,7 @@ void job_print_list(struct shoal_op *view, bool all, bool json) {
         }
     }
     if (json) {
-        puts(count > 0 ? "]" : "[]");
+        json_end(&list);
     }
 }
 
@@ -332,8 +293,9 @@ void job_print_details(struct shoal_op *view, const char *name, bool json) {
         return;
     }
     if (json) {
-        job_print_details_json(stdout, view, name, job);
-        putchar('\n');
+        struct json_writer w = json_begin_object(stdout);
+        job_print_detail_members(&w, view, name, job);
+        json_end(&w);
         return;
     }
     const bool finished = job_state_is_final(job->state);

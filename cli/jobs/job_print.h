@@ -3,9 +3,8 @@
 #ifndef SHOAL_CLI_JOBS_JOB_PRINT_H
 #define SHOAL_CLI_JOBS_JOB_PRINT_H
 
-#include <stdio.h>
-
 #include "cli/lib/shoal_jobs.h"
+#include "cli/term/json.h"
 
 #define JOB_UNNAMED_PREFIX "run-" /* of the names that 'shoal run' chooses */
 #define JOB_RESULT_SIZE 320
@@ -22,10 +21,11 @@ uint64_t job_next_ms(const struct shoal_job_info *job);
 void job_print_list(struct shoal_op *view, bool all, bool json);
 /* Prints the job, its tasks, and each agent with the reason why it does not fit. */
 void job_print_details(struct shoal_op *view, const char *name, bool json);
-void job_print_details_json(FILE *out, struct shoal_op *view, const char *name, const struct shoal_job_info *job);
 /* Print the members of a JSON object, without its braces. */
-void job_print_members(FILE *out, const struct shoal_job_info *job);
-void job_print_task_members(FILE *out, const struct shoal_task_info *task);
+void job_print_detail_members(struct json_writer *w, struct shoal_op *view, const char *name,
+                              const struct shoal_job_info *job);
+void job_print_members(struct json_writer *w, const struct shoal_job_info *job);
+void job_print_task_members(struct json_writer *w, const struct shoal_task_info *task);
 /* Prints on standard error why no agent takes the job. Prints nothing and returns false if one fits. */
 bool job_print_obstacles(struct shoal_op *view, const char *name);
 

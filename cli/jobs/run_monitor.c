@@ -11,6 +11,7 @@
 
 #include "cli/jobs/job_print.h"
 #include "cli/jobs/run_batch.h"
+#include "cli/term/json.h"
 #include "crypto/check.h"
 
 #define TICK_MS 250              /* between checks of the deadline and of standard input */
@@ -104,21 +105,22 @@ static void print_summary(struct run_monitor *m, const struct shoal_job_info *jo
                   " were lost; see 'shoal job show %s'",
                   job->succeeded, job->tasks, job->failed, job->lost, m->name);
     }
+    struct json_writer w = json_begin_object(stdout);
     if (m->p.args->json) {
-        fputs("{\"event\":\"finished\",", stdout);
-        job_print_members(stdout, job);
-        fputs(",\"tasks\":[", stdout);
+        JSON_PUT(&w, json_text("event", "finished"));
+        job_print_members(&w, job);
+        json_open_array(&w, "tasks");
     }
     for (size_t i = 0; shoal_pool_task(m->p.view, m->name, i, &task) == 0; i++) {
         m->outcome.exit_code = several ? m->outcome.exit_code : job_task_exit_code(task);
         if (m->p.args->json) {
-            fputs(i > 0 ? ",{" : "{", stdout);
-            job_print_task_members(stdout, task);
-            putchar('}');
+            json_open_object(&w, NULL);
+            job_print_task_members(&w, task);
+            json_close(&w);
         }
     }
     if (m->p.args->json) {
-        puts("]}");
+        json_end(&w);
     }
 }
 

@@ -6,37 +6,13 @@
 #include "cli/term/format.h"
 #include "node/base/shard.h"
 
-void peer_print_json(FILE *out, const struct shoal_peer *p) {
-    fprintf(out, "{\"node\":%" PRIu32 ",", p->number);
-    format_json_pair(out, "name", p->name, strlen(p->name));
-    fprintf(out, ",\"heard\":%s,\"silent_ms\":", p->reachable ? "true" : "false");
-    if (p->silent_ms == SHOAL_FOREVER) {
-        fprintf(out, "null,");
-    } else {
-        fprintf(out, "%" PRIu64 ",", p->reachable ? 0 : p->silent_ms);
-    }
-    format_json_pair(out, "way", p->state, strlen(p->state));
-    fprintf(out, ",");
-    format_json_pair(out, "tried", p->last_address, strlen(p->last_address));
-    fprintf(out, ",");
-    format_json_pair(out, "listed", p->listed_address, strlen(p->listed_address));
-    fprintf(out, ",");
-    format_json_pair(out, "said", p->reported_address, strlen(p->reported_address));
-    fprintf(out, ",\"known\":[");
-    for (size_t i = 0; i < p->address_count; i++) {
-        fprintf(out, "%s", i > 0 ? "," : "");
-        format_json(out, p->addresses[i], strlen(p->addresses[i]));
-    }
-    if (p->path) {
-        fprintf(out, "],\"path\":\"%s\",", p->path);
-    } else {
-        fprintf(out, "],\"path\":null,");
-    }
-    if (p->relay != 0) {
-        fprintf(out, "\"relay\":%" PRIu32 "}", p->relay);
-    } else {
-        fprintf(out, "\"relay\":null}");
-    }
+void peer_print_json(struct json_writer *w, const struct shoal_peer *p) {
+    JSON_PUT_OBJECT(
+        w, NULL, json_uint("node", p->number), json_text("name", p->name), json_bool("heard", p->reachable),
+        json_or_null(p->silent_ms != SHOAL_FOREVER, json_uint("silent_ms", p->reachable ? 0 : p->silent_ms)),
+        json_text("way", p->state), json_text("tried", p->last_address), json_text("listed", p->listed_address),
+        json_text("said", p->reported_address), json_texts("known", p->addresses, p->address_count),
+        json_text("path", p->path), json_or_null(p->relay != 0, json_uint("relay", p->relay)));
 }
 
 static void print_decoding(FILE *out, const struct shoal_swarm *swarm, uint32_t remaining) {

@@ -30,20 +30,14 @@ void scrubbed_print_text(FILE *out, const struct shoal_node *m) {
     }
 }
 
-void scrubbed_print_json(FILE *out, const struct shoal_node *m) {
-    char time[FORMAT_TIME_MAX];
-    bool running = m->scrubbing;
+void scrubbed_print_json(struct json_writer *w, const struct shoal_node *m) {
     if (!m->reachable) {
-        fprintf(out, "null");
+        JSON_PUT(w, json_text("scrub", NULL));
         return;
     }
-    fprintf(out, "{\"running\":%s,\"done\":%u.%03u,\"rows\":%llu,\"chunks\":%llu,\"damaged\":%llu,\"last\":",
-            running ? "true" : "false", running ? 0 : 1, running ? m->scrub_permille : 0,
-            (unsigned long long)m->scrub_rows, (unsigned long long)m->scrub_chunks,
-            (unsigned long long)m->scrub_corrupt);
-    if (m->scrubbed_ms == 0) {
-        fprintf(out, "null}");
-    } else {
-        fprintf(out, "\"%s\"}", when(m->scrubbed_ms, time));
-    }
+    JSON_PUT_OBJECT(w, "scrub", json_bool("running", m->scrubbing),
+                    json_fixed("done", m->scrubbing ? m->scrub_permille / 1000.0 : 1, 3),
+                    json_uint("rows", m->scrub_rows), json_uint("chunks", m->scrub_chunks),
+                    json_uint("damaged", m->scrub_corrupt),
+                    json_or_null(m->scrubbed_ms != 0, json_time("last", m->scrubbed_ms)));
 }

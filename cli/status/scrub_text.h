@@ -5,10 +5,11 @@
 #include <stdio.h>
 
 #include "cli/lib/shoal.h"
+#include "cli/term/json.h"
 
 /* One line, without an indent: "node 1: 42 % of a pass, ...". */
 void scrubbed_print_text(FILE *out, const struct shoal_node *m);
-/* An object, or null while the node is not alive. */
-void scrubbed_print_json(FILE *out, const struct shoal_node *m);
+/* The member "scrub": an object, or null while the node is unreachable. */
+void scrubbed_print_json(struct json_writer *w, const struct shoal_node *m);
 
 #endif

@@ -4,6 +4,7 @@
 
 #include "cli/term/format.h"
 #include "cli/status/scrub_text.h"
+#include "cli/term/json.h"
 #include "crypto/digest.h"
 #include "node/base/time_span.h"
 
@@ -124,107 +125,76 @@ void status_print_text(FILE *out, const struct status_page *a, bool all) {
 
 /* ---- JSON -------------------------------------------------------------------------------------------------------- */
 
-static void print_verdict_json(FILE *out, const struct shoal_swarm *v, bool hides_files) {
-    fprintf(out, "\"verdict\":{\"state\":\"%s\",\"reasons\":[", shoal_health_name(v->health));
+static void put_verdict(struct json_writer *w, const struct shoal_swarm *v, bool hides_files) {
+    json_open_object(w, "verdict");
+    JSON_PUT(w, json_text("state", shoal_health_name(v->health)));
+    json_open_array(w, "reasons");
     for (size_t i = 0; i < v->reason_count; i++) {
         const struct shoal_reason *r = &v->reasons[i];
         const bool names_files = strcmp(r->name, "unreadable") == 0 || strcmp(r->name, "chunks") == 0;
         const char *text = hides_files && names_files ? "data is lost, so some files are unreadable" : r->text;
-        fprintf(out, "%s{\"name\":\"%s\",\"state\":\"%s\",", i > 0 ? "," : "", r->name, shoal_health_name(r->health));
-        format_json_pair(out, "what", text, strlen(text));
-        putc(',', out);
-        format_json_pair(out, "remedy", r->remedy, strlen(r->remedy));
-        putc('}', out);
+        JSON_PUT_OBJECT(w, NULL, json_text("name", r->name), json_text("state", shoal_health_name(r->health)),
+                        json_text("what", text), json_text("remedy", r->remedy));
     }
-    fputs("]},", out);
+    json_close(w);
+    json_close(w);
 }
 
-static void print_head_json(FILE *out, const struct status_page *a) {
+static void put_corruption(struct json_writer *w, const char *key, uint64_t found, uint64_t repaired) {
+    JSON_PUT_OBJECT(w, key, json_uint("found", found), json_uint("mended", repaired));
+}
+
+static void put_swarm(struct json_writer *w, const struct status_page *a) {
     const struct shoal_swarm *s = a->swarm;
-    char swarm[HEX_SIZE(sizeof(s->id))], time[FORMAT_TIME_MAX];
-    hex_encode(s->id, sizeof(s->id), swarm);
-    format_time(a->time_ms, time);
-    fprintf(out, "\"time\":\"%s\",\"swarm\":\"%s\",\"self\":%u,\"epoch\":%llu,\"replicas\":%u,", time, swarm, s->self,
-            (unsigned long long)s->epoch, s->replicas);
-    fprintf(out, "\"clocks_differ_ms\":%llu,", (unsigned long long)s->clocks_differ_ms);
-    fprintf(out, "\"arcs\":{\"total\":%u,\"healthy\":%u,\"under_replicated\":%u,\"leaderless\":%u},\"copies\":[",
-            s->arcs, s->arcs_healthy, s->arcs_under_replicated, s->arcs_leaderless);
+    JSON_PUT(w, json_time("time", a->time_ms), json_hex("swarm", s->id, sizeof(s->id)), json_uint("self", s->self),
+             json_uint("epoch", s->epoch), json_uint("replicas", s->replicas),
+             json_uint("clocks_differ_ms", s->clocks_differ_ms));
+    JSON_PUT_OBJECT(w, "arcs", json_uint("total", s->arcs), json_uint("healthy", s->arcs_healthy),
+                    json_uint("under_replicated", s->arcs_under_replicated),
+                    json_uint("leaderless", s->arcs_leaderless));
+    json_open_array(w, "copies");
     for (unsigned k = 0; k < s->copies_count; k++) {
-        fprintf(out, "%s%u", k > 0 ? "," : "", s->copies[k]);
+        JSON_PUT(w, json_uint(NULL, s->copies[k]));
     }
-    fprintf(out, "],\"damage\":{");
-    for (size_t kind = 0; kind < s->corruption_count; kind++) {
-        const struct shoal_corruption *count = &s->corruption[kind];
-        fprintf(out, "%s\"%s\":{\"found\":%llu,\"mended\":%llu}", kind > 0 ? "," : "", s->corruption[kind].kind,
-                (unsigned long long)count->found, (unsigned long long)count->repaired);
+    json_close(w);
+    json_open_object(w, "damage");
+    for (size_t i = 0; i < s->corruption_count; i++) {
+        put_corruption(w, s->corruption[i].kind, s->corruption[i].found, s->corruption[i].repaired);
     }
-    fprintf(out, "},\"coded\":{\"chunks\":%llu,\"bytes\":%llu},", (unsigned long long)s->coded_chunks,
-            (unsigned long long)s->coded_bytes);
+    json_close(w);
+    JSON_PUT_OBJECT(w, "coded", json_uint("chunks", s->coded_chunks), json_uint("bytes", s->coded_bytes));
 }
 
-/* These fields are known only for a reachable member. */
-static void print_reachable_json(FILE *out, const struct shoal_node *m) {
-    fprintf(out, ",\"used\":%llu,\"disk\":\"%s\",\"clock_ms\":%lld,\"damage\":{\"found\":%llu,\"mended\":%llu}",
-            (unsigned long long)m->used, m->disk, (long long)m->clock_offset_ms,
-            (unsigned long long)m->corruption_found, (unsigned long long)m->corruption_repaired);
-    fprintf(out, ",\"silent_ms\":null,\"out_ms\":null");
-}
-
-static void print_unreachable_json(FILE *out, const struct shoal_node *m) {
-    fprintf(out, ",\"used\":null,\"disk\":null,\"clock_ms\":null,\"damage\":null,\"silent_ms\":%llu",
-            (unsigned long long)m->unreachable_ms);
-    if (m->out_after_ms == SHOAL_FOREVER) {
-        fprintf(out, ",\"out_ms\":null");
-    } else {
-        fprintf(out, ",\"out_ms\":%llu", (unsigned long long)m->out_after_ms);
-    }
-}
-
-static void print_member_json(FILE *out, const struct shoal_node *m) {
-    char id[HEX_SIZE(sizeof(m->id))];
-    hex_encode(m->id, sizeof(m->id), id);
-    fprintf(out, "{\"node\":%u,", m->number);
-    format_json_pair(out, "name", m->name, strlen(m->name));
-    fprintf(out, ",\"id\":\"%s\",", id);
-    format_json_pair(out, "addr", m->address, strlen(m->address));
-    putc(',', out);
-    format_json_pair(out, "zone", m->zone, strlen(m->zone));
-    fprintf(out, ",\"state\":\"%s\",\"alive\":%s,\"capacity\":%llu,\"leaders\":%u,\"replicas\":%u,\"clock_off\":%s",
-            m->state_name, m->reachable ? "true" : "false", (unsigned long long)m->capacity, m->leaders, m->replicas,
-            m->clock_ignored ? "true" : "false");
+static void put_member(struct json_writer *w, const struct shoal_node *m) {
+    json_open_object(w, NULL);
+    JSON_PUT(w, json_uint("node", m->number), json_text("name", m->name), json_hex("id", m->id, sizeof(m->id)),
+             json_text("addr", m->address), json_text("zone", m->zone), json_text("state", m->state_name),
+             json_bool("alive", m->reachable), json_uint("capacity", m->capacity), json_uint("leaders", m->leaders),
+             json_uint("replicas", m->replicas), json_bool("clock_off", m->clock_ignored),
+             json_or_null(m->reachable, json_uint("used", m->used)), json_text("disk", m->reachable ? m->disk : NULL),
+             json_or_null(m->reachable, json_int("clock_ms", m->clock_offset_ms)));
     if (m->reachable) {
-        print_reachable_json(out, m);
+        put_corruption(w, "damage", m->corruption_found, m->corruption_repaired);
     } else {
-        print_unreachable_json(out, m);
+        JSON_PUT(w, json_text("damage", NULL));
     }
-    if (m->maintenance_ms > 0) {
-        fprintf(out, ",\"maintenance_ms\":%llu", (unsigned long long)m->maintenance_ms);
-    } else {
-        fprintf(out, ",\"maintenance_ms\":null");
-    }
-    fprintf(out, ",\"scrub\":");
-    scrubbed_print_json(out, m);
-    putc(',', out);
-    if (m->host) {
-        format_json_pair(out, "host", m->host, strlen(m->host));
-    } else {
-        fputs("\"host\":null", out);
-    }
-    putc('}', out);
+    JSON_PUT(w, json_or_null(!m->reachable, json_uint("silent_ms", m->unreachable_ms)),
+             json_or_null(!m->reachable && m->out_after_ms != SHOAL_FOREVER, json_uint("out_ms", m->out_after_ms)),
+             json_or_null(m->maintenance_ms > 0, json_uint("maintenance_ms", m->maintenance_ms)));
+    scrubbed_print_json(w, m);
+    JSON_PUT(w, json_text("host", m->host));
+    json_close(w);
 }
 
 void status_print_json(FILE *out, const struct status_page *a, bool all) {
-    bool first = true;
-    putc('{', out);
-    print_verdict_json(out, a->swarm, a->hides_files);
-    print_head_json(out, a);
-    fputs("\"members\":[", out);
+    struct json_writer w = json_begin_object(out);
+    put_verdict(&w, a->swarm, a->hides_files);
+    put_swarm(&w, a);
+    json_open_array(&w, "members");
     for (size_t i = 0; i < a->swarm->node_count; i++) {
         if (is_shown(a->swarm->nodes[i], all)) {
-            fputs(first ? "" : ",", out);
-            print_member_json(out, a->swarm->nodes[i]);
-            first = false;
+            put_member(&w, a->swarm->nodes[i]);
         }
     }
-    fputs("]}\n", out);
+    json_end(&w);
 }

@@ -236,40 +236,32 @@ const char *bucket_compression_name(int compression) {
     return compression_names[compression];
 }
 
-static void print_record_json(FILE *out, const struct shoal_bucket_record *r) {
-    char created[FORMAT_TIME_MAX];
+void bucket_print_members(struct json_writer *w, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+    const struct shoal_bucket_settings *s = &b->settings;
+    const struct shoal_bucket_record *r = &b->record;
+    JSON_PUT(w, json_text("name", b->name), json_uint("files", b->files), json_uint("size", b->bytes),
+             json_uint("kept_versions", b->old_versions), json_uint("kept_size", b->old_bytes),
+             json_uint("versions", s->versions), json_uint("keep_seconds", s->keep_ms / 1000),
+             json_uint("files_max", s->files_max), json_uint("size_max", s->bytes_max),
+             json_text("class", class_names[p->storage_class]), json_uint("after_seconds", p->after_ms / 1000),
+             json_text("compress", compression_names[p->compression]));
     if (r->created_ms == 0) {
         return;
     }
-    format_time(r->created_ms, created);
-    fprintf(out, ",\"created\":\"%s\",", created);
-    format_json_pair(out, "owner", r->owner, strlen(r->owner));
-    fprintf(out, ",\"versioning\":\"%s\",\"object_lock\":%s", versioning_names[r->versioning],
-            r->object_lock ? "true" : "false");
+    JSON_PUT(w, json_time("created", r->created_ms), json_text("owner", r->owner),
+             json_text("versioning", versioning_names[r->versioning]), json_bool("object_lock", r->object_lock));
     if (r->default_retention != SHOAL_RETENTION_NONE) {
-        fprintf(out, ",\"retention\":\"%s\",\"retention_days\":%" PRIu32 ",\"retention_years\":%" PRIu32,
-                retention_names[r->default_retention], r->default_days, r->default_years);
+        JSON_PUT(w, json_text("retention", retention_names[r->default_retention]),
+                 json_uint("retention_days", r->default_days), json_uint("retention_years", r->default_years));
     }
 }
 
-void bucket_print_members(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
-    const struct shoal_bucket_settings *s = &b->settings;
-    format_json_pair(out, "name", b->name, strlen(b->name));
-    fprintf(out, ",\"files\":%" PRIu64 ",\"size\":%" PRIu64 ",\"kept_versions\":%" PRIu64 ",\"kept_size\":%" PRIu64,
-            b->files, b->bytes, b->old_versions, b->old_bytes);
-    fprintf(out,
-            ",\"versions\":%" PRIu32 ",\"keep_seconds\":%" PRIu64 ",\"files_max\":%" PRIu64 ",\"size_max\":%" PRIu64,
-            s->versions, s->keep_ms / 1000, s->files_max, s->bytes_max);
-    fprintf(out, ",\"class\":\"%s\",\"after_seconds\":%" PRIu64 ",\"compress\":\"%s\"", class_names[p->storage_class],
-            p->after_ms / 1000, compression_names[p->compression]);
-    print_record_json(out, &b->record);
-}
-
-void bucket_print_settings(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+void bucket_print_settings(struct json_writer *w, const struct shoal_bucket *b, const struct shoal_storage_policy *p) {
+    json_open_object(w, "settings");
     for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
-        fprintf(out, "%c\"%s\":\"", i == 0 ? '{' : ',', settings[i].key);
-        settings[i].show(out, b, p);
-        putc('"', out);
+        putc('"', json_start_value(w, settings[i].key));
+        settings[i].show(w->out, b, p); /* No value has a character to escape. */
+        putc('"', w->out);
     }
-    putc('}', out);
+    json_close(w);
 }

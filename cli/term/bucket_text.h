@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "cli/lib/shoal_storage.h"
+#include "cli/term/json.h"
 
 struct bucket_setting {
     const char *key, *remedy;
@@ -29,8 +30,8 @@ const char *bucket_retention_name(int retention);
 const char *bucket_compression_name(int compression);
 
 /* Prints the members of a JSON object, without its braces. */
-void bucket_print_members(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p);
-/* Prints a JSON object with the text of each setting. */
-void bucket_print_settings(FILE *out, const struct shoal_bucket *b, const struct shoal_storage_policy *p);
+void bucket_print_members(struct json_writer *w, const struct shoal_bucket *b, const struct shoal_storage_policy *p);
+/* Adds the member "settings", an object with the text of each setting. */
+void bucket_print_settings(struct json_writer *w, const struct shoal_bucket *b, const struct shoal_storage_policy *p);
 
 #endif

@@ -20,44 +20,34 @@ void client_print_prefixes(const struct shoal_client *c) {
     fputs(c->prefix_count == 0 ? "all names" : "", stdout);
 }
 
-static void print_rights_json(FILE *out, const struct shoal_client *c) {
-    format_json_pair(out, "name", c->name, strlen(c->name));
-    fprintf(out, ",\"access\":\"%s\"", client_access_name(c));
-    format_json_list(out, "prefixes", c->prefixes, c->monitor ? 0 : c->prefix_count);
+static void put_rights(struct json_writer *w, const struct shoal_client *c) {
+    JSON_PUT(w, json_text("name", c->name), json_text("access", client_access_name(c)),
+             json_texts("prefixes", c->prefixes, c->monitor ? 0 : c->prefix_count));
 }
 
-void client_print_json(FILE *out, const struct shoal_client *c) {
-    char time[FORMAT_TIME_MAX];
-    putc('{', out);
-    print_rights_json(out, c);
-    fprintf(out, ",\"key\":\"%s\",", c->key);
+void client_print_json(struct json_writer *w, const struct shoal_client *c) {
+    json_open_object(w, NULL);
+    put_rights(w, c);
+    JSON_PUT(w, json_text("key", c->key));
     if (c->ticket_id[0] != '\0') {
-        format_time(c->created_ms, time);
-        format_json_pair(out, "created_by", c->created_by, strlen(c->created_by));
-        fprintf(out, ",\"created\":\"%s\",\"ticket\":\"%s\",", time, c->ticket_id);
+        JSON_PUT(w, json_text("created_by", c->created_by), json_time("created", c->created_ms),
+                 json_text("ticket", c->ticket_id));
     }
-    if (c->expires_ms == 0) {
-        fputs("\"expires\":null}", out);
-    } else {
-        format_time(c->expires_ms, time);
-        fprintf(out, "\"expires\":\"%s\"}", time);
-    }
+    JSON_PUT(w, json_or_null(c->expires_ms != 0, json_time("expires", c->expires_ms)));
+    json_close(w);
 }
 
-void ticket_print_json(FILE *out, const struct shoal_ticket *t) {
-    char made[FORMAT_TIME_MAX], expires[FORMAT_TIME_MAX];
-    format_time(t->created_ms, made);
-    format_time(t->expires_ms, expires);
-    fprintf(out, "{\"id\":\"%s\",\"by\":%u,", t->id, t->node);
-    format_json_pair(out, "by_name", t->node_name, strlen(t->node_name));
-    fprintf(out, ",\"made\":\"%s\",\"expires\":\"%s\",\"uses\":%u,\"over\":%s", made, expires, t->uses,
-            t->usable ? "false" : "true");
+void ticket_print_json(struct json_writer *w, const struct shoal_ticket *t) {
+    json_open_object(w, NULL);
+    JSON_PUT(w, json_text("id", t->id), json_uint("by", t->node), json_text("by_name", t->node_name),
+             json_time("made", t->created_ms), json_time("expires", t->expires_ms), json_uint("uses", t->uses),
+             json_bool("over", !t->usable));
     if (t->client) {
-        fputs(",\"client\":{", out);
-        print_rights_json(out, t->client);
-        putc('}', out);
+        json_open_object(w, "client");
+        put_rights(w, t->client);
+        json_close(w);
     }
-    putc('}', out);
+    json_close(w);
 }
 
 void client_print_fields(const struct shoal_client *c) {

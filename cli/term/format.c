@@ -136,32 +136,3 @@ void format_json(FILE *out, const char *text, size_t size) {
     }
     putc('"', out);
 }
-
-void format_json_pair(FILE *out, const char *name, const char *text, size_t size) {
-    fprintf(out, "\"%s\":", name);
-    format_json(out, text, size);
-}
-
-void format_json_list(FILE *out, const char *name, const char *const *texts, size_t count_max) {
-    fprintf(out, ",\"%s\":[", name);
-    for (size_t i = 0; texts && i < count_max && texts[i]; i++) {
-        fputs(i > 0 ? "," : "", out);
-        format_json(out, texts[i], strlen(texts[i]));
-    }
-    putc(']', out);
-}
-
-static struct format_number json_number(const char *sign, uint64_t magnitude) {
-    struct format_number n;
-    const char *quote = magnitude > (uint64_t)1 << 53 ? "\"" : "";
-    (void)snprintf(n.text, sizeof(n.text), "%s%s%" PRIu64 "%s", quote, sign, magnitude, quote);
-    return n;
-}
-
-struct format_number format_json_uint(uint64_t number) {
-    return json_number("", number);
-}
-
-struct format_number format_json_int(int64_t number) {
-    return number < 0 ? json_number("-", 0 - (uint64_t)number) : json_number("", (uint64_t)number);
-}

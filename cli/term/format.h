@@ -29,16 +29,5 @@ void format_name(FILE *out, const char *text, size_t size);
 void format_planned(const char *verb, const char *name);
 /* Prints UTF-8 text as a quoted JSON string (RFC 8259 §7), with hidden characters escaped. */
 void format_json(FILE *out, const char *text, size_t size);
-/* A pair in a JSON object: "name":"text". */
-void format_json_pair(FILE *out, const char *name, const char *text, size_t size);
-/* A further member of a JSON object, with its comma: ,"name":["a","b"]. The list ends at NULL or after `count_max`. */
-void format_json_list(FILE *out, const char *name, const char *const *texts /* or NULL */, size_t count_max);
-
-/* A whole number in JSON. Beyond 2^53 it is a string, because many readers would round it (RFC 7493 §2.2). */
-struct format_number {
-    char text[24];
-};
-struct format_number format_json_uint(uint64_t number);
-struct format_number format_json_int(int64_t number);
 
 #endif

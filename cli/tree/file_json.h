@@ -6,19 +6,19 @@
 
 #include "cli/lib/shoal.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 
 #define FILE_MODE_SIZE 16
 
 /* An entry of a listing. `versions` adds whether it is a kept version. */
-void file_json_entry(FILE *out, const struct shoal_file *e, bool is_folder, bool versions);
-/* The result of shoal_stat. */
-void file_json_details(FILE *out, const struct shoal_file *f);
+void file_json_entry(struct json_writer *w, const struct shoal_file *e, bool is_folder, bool versions);
+/* Adds the result of shoal_stat to an open object. */
+void file_json_details(struct json_writer *w, const struct shoal_file *f);
 
 /* The mode and the modification time of the original file. Returns false if they were not stored. */
 bool file_source(const struct shoal_attributes *a, char mode[FILE_MODE_SIZE], char changed[FORMAT_TIME_MAX]);
 const char *file_source_type(const struct shoal_attributes *a);
-/* These print further members of an object, or else lines of text, if the file has an owner or a lock. */
-void file_print_owner(FILE *out, const struct shoal_attributes *a, bool json);
-void file_print_lock(FILE *out, const struct shoal_object_lock *lock, bool json);
+/* The mode of a lock that has a retention. */
+const char *file_retention_name(const struct shoal_object_lock *lock);
 
 #endif

@@ -160,9 +160,12 @@ static void print_action(struct transfer *t, const struct plan_action *a) {
             CHECK(name_escape(name, escaped, sizeof(escaped))); /* JSON is UTF-8 */
             name = escaped;
         }
-        printf("%s{\"action\":\"%s\",", t->has_listed ? ",\n " : "{\"actions\":[", verb);
-        format_json_pair(stdout, "name", name, strlen(name));
-        putchar('}');
+        if (!t->has_listed) {
+            t->json = json_begin_object(stdout);
+            json_open_array(&t->json, "actions");
+            json_set_gap(&t->json, JSON_ONE_PER_LINE);
+        }
+        JSON_PUT_OBJECT(&t->json, NULL, json_text("action", verb), json_text("name", name));
     } else {
         format_planned(verb, name);
     }
@@ -249,11 +252,19 @@ bool transfer_may_delete(struct transfer *t) {
 
 static void print_json_summary(const struct transfer *t) {
     const struct tree_options *o = t->options;
-    fputs(t->has_listed ? "],\n " : o->verbose || o->dry_run ? "{\"actions\":[]," : "{", stdout);
-    printf("\"%s\":%" PRIu64 ",\"failed\":%llu,\"size\":%" PRIu64 ",\"already_stored\":%llu",
-           verbs[o->plan.direction].done, t->progress.files, t->failed, t->progress.files_bytes, t->already_stored);
-    printf(",\"unchanged\":%" PRIu64 ",\"removed\":%llu,\"skipped\":%" PRIu64 "}\n", t->plan.unchanged, t->removed,
-           t->skipped);
+    struct json_writer w = t->has_listed ? t->json : json_begin_object(stdout);
+    if (t->has_listed) {
+        json_close(&w);
+        json_set_gap(&w, JSON_ONE_PER_LINE);
+    } else if (o->verbose || o->dry_run) {
+        JSON_PUT(&w, json_texts("actions", NULL, 0));
+    }
+    JSON_PUT(&w, json_uint(verbs[o->plan.direction].done, t->progress.files));
+    json_set_gap(&w, NULL);
+    JSON_PUT(&w, json_uint("failed", t->failed), json_uint("size", t->progress.files_bytes),
+             json_uint("already_stored", t->already_stored), json_uint("unchanged", t->plan.unchanged),
+             json_uint("removed", t->removed), json_uint("skipped", t->skipped));
+    json_end(&w);
 }
 
 static void print_count(unsigned long long count, const char *what) {

@@ -7,6 +7,7 @@
 
 #include <stdatomic.h>
 
+#include "cli/term/json.h"
 #include "cli/term/progress.h"
 #include "cli/tree/options.h"
 #include "cli/tree/worker_pool.h"
@@ -21,6 +22,7 @@ struct transfer {
     int interrupt_fd;
     int gave_up; /* the exit code, once the node is unreachable or the user has interrupted */
     bool has_listed, has_doubtful_pattern;
+    struct json_writer json; /* valid with --json once an action is listed */
     uint64_t skipped;
     atomic_ullong failed, removed, already_stored;
 };

@@ -10,6 +10,7 @@
 
 #include "cli/term/command.h"
 #include "cli/term/format.h"
+#include "cli/term/json.h"
 #include "cli/term/parse.h"
 #include "crypto/errors.h"
 
@@ -234,16 +235,33 @@ static void json_strings_are_escaped(void **state) {
     size_t size = 0;
     FILE *f = open_memstream(&text, &size);
     assert_non_null(f);
-    format_json_pair(f, "name", "a\"b\\c\n\x01\xc3\xa9/", 10);
-    fflush(f);
-    assert_string_equal(text, "\"name\":\"a\\\"b\\\\c\\u000a\\u0001\xc3\xa9/\"");
-    const size_t pair_size = size;
     const char *const texts[] = {"\"", "b", NULL};
-    format_json_list(f, "all", texts, SIZE_MAX);
-    format_json_list(f, "one", texts, 1);
-    format_json_list(f, "none", NULL, SIZE_MAX);
+    JSON_LINE(f, json_text("name", "a\"b\\c\n\x01\xc3\xa9/"), json_texts("all", texts, SIZE_MAX),
+              json_texts("one", texts, 1), json_texts("none", NULL, SIZE_MAX));
     fclose(f);
-    assert_string_equal(text + pair_size, ",\"all\":[\"\\\"\",\"b\"],\"one\":[\"\\\"\"],\"none\":[]");
+    assert_string_equal(
+        text,
+        "{\"name\":\"a\\\"b\\\\c\\u000a\\u0001\xc3\xa9/\",\"all\":[\"\\\"\",\"b\"],\"one\":[\"\\\"\"],\"none\":[]}\n");
+    free(text);
+}
+
+static void json_lists_start_with_their_first_element(void **state) {
+    (void)state;
+    char *text = NULL;
+    size_t size = 0;
+    FILE *f = open_memstream(&text, &size);
+    assert_non_null(f);
+    struct json_writer list = json_begin_array(f, JSON_ONE_PER_LINE);
+    fflush(f);
+    assert_int_equal(size, 0);
+    JSON_PUT_OBJECT(&list, NULL, json_if(false, json_uint("omitted", 1)), json_or_null(false, json_uint("unknown", 1)),
+                    json_big_uint("exact", UINT64_C(1) << 53), json_big_int("big", INT64_MIN));
+    json_open_object(&list, NULL);
+    json_open_array(&list, "open");
+    json_end(&list);
+    fclose(f);
+    assert_string_equal(
+        text, "[{\"unknown\":null,\"exact\":9007199254740992,\"big\":\"-9223372036854775808\"},\n {\"open\":[]}]\n");
     free(text);
 }
 
@@ -295,6 +313,7 @@ int main(void) {
         cmocka_unit_test(sizes_are_shown_with_one_decimal),
         cmocka_unit_test(times_are_shown_in_utc),
         cmocka_unit_test(json_strings_are_escaped),
+        cmocka_unit_test(json_lists_start_with_their_first_element),
         cmocka_unit_test(characters_that_cannot_be_seen_are_told),
         cmocka_unit_test(every_error_has_its_exit_code),
     };

@@ -25,13 +25,10 @@ static void ticket_created(struct web_request *r) {
     const struct shoal_invite_options *o = r->state;
     const char *ticket;
     if (web_has_result(r, shoal_invite_result(r->op, &ticket))) {
-        web_put_text(r, "{\"message\":", describe_ticket(r, o));
-        web_put_text(r, ",\"ticket\":", ticket);
-        web_put_text(
-            r, ",\"command\":",
-            http_arena_printf(&r->arena, "%s %s", o->client ? "shoal login" : "sudo shoal setup --join", ticket));
-        web_put_time(r, ",\"expires\":", sys_wall_ms() + o->lifetime_ms);
-        web_send(r, "}");
+        const char *command =
+            http_arena_printf(&r->arena, "%s %s", o->client ? "shoal login" : "sudo shoal setup --join", ticket);
+        WEB_SEND(r, json_text("message", describe_ticket(r, o)), json_text("ticket", ticket),
+                 json_text("command", command), json_time("expires", sys_wall_ms() + o->lifetime_ms));
     }
 }
 
@@ -46,8 +43,7 @@ static struct shoal_invite_options *read_invitation(struct web_request *r) {
 void web_route_invite_node(struct web_request *r) {
     const struct shoal_invite_options *o = read_invitation(r);
     if (web_flag(r, "dry_run")) {
-        web_put_text(r, "{\"message\":", describe_ticket(r, o));
-        web_send(r, ",\"safe\":true}");
+        WEB_SEND(r, json_text("message", describe_ticket(r, o)), json_bool("safe", true));
     } else if (!r->over) {
         web_follow(r, shoal_invite(r->shoal, o), ticket_created);
     }
@@ -90,15 +86,15 @@ static void tickets_arrived(struct web_request *r) {
     const struct shoal_ticket *ticket;
     int rc;
     while ((rc = shoal_ticket_next(r->op, &ticket)) == 0) {
-        ticket_print_json(web_item(r), ticket);
+        ticket_print_json(&r->json, ticket);
     }
     if (web_has_result(r, rc)) {
-        web_send(r, "]}");
+        web_send(r);
     }
 }
 
 void web_route_tickets(struct web_request *r) {
-    web_begin_list(r, "{\"tickets\":[");
+    json_open_array(&r->json, "tickets");
     web_follow(r, shoal_ticket_list(r->shoal), tickets_arrived);
 }
 
@@ -112,15 +108,15 @@ static void clients_arrived(struct web_request *r) {
     const struct shoal_client *client;
     int rc;
     while ((rc = shoal_client_next(r->op, &client)) == 0) {
-        client_print_json(web_item(r), client);
+        client_print_json(&r->json, client);
     }
     if (web_has_result(r, rc)) {
-        web_send(r, "]}");
+        web_send(r);
     }
 }
 
 void web_route_clients(struct web_request *r) {
-    web_begin_list(r, "{\"clients\":[");
+    json_open_array(&r->json, "clients");
     web_follow(r, shoal_client_list(r->shoal), clients_arrived);
 }
 
@@ -140,17 +136,16 @@ static void s3_keys_arrived(struct web_request *r) {
             continue;
         }
         if (s3_key_decode(row->value, row->value_size, &key)) {
-            s3_key_print_json(web_item(r), &key, s3_key_creator(r->state, &key), false);
+            s3_key_print_json(&r->json, &key, s3_key_creator(r->state, &key), false);
         } else {
-            putc('{', web_item(r));
-            web_put_text(r, "\"name\":", row->key + strlen(S3_KEY_ROW));
-            fputs(",\"access_key\":null,\"created\":null,\"created_by\":null,\"create_buckets\":false,\"rights\":[]}",
-                  r->out);
+            JSON_PUT_OBJECT(&r->json, NULL, json_text("name", row->key + strlen(S3_KEY_ROW)),
+                            json_text("access_key", NULL), json_text("created", NULL), json_text("created_by", NULL),
+                            json_bool("create_buckets", false), json_texts("rights", NULL, 0));
         }
         s3_key_release(&key);
     }
     if (rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc)) {
-        web_send(r, "]}");
+        web_send(r);
     }
 }
 
@@ -161,7 +156,7 @@ static void release_creators(struct web_request *r) {
 void web_route_s3_keys(struct web_request *r) {
     r->state = json_object();
     r->release = release_creators;
-    web_begin_list(r, "{\"keys\":[");
+    json_open_array(&r->json, "keys");
     web_follow(r, shoal_kv_list(r->shoal, S3_CONFIG_SPACE, S3_KEY_ROWS, NULL), s3_keys_arrived);
 }
 
@@ -179,7 +174,7 @@ static void s3_key_stored(struct web_request *r) {
     if (rc == SHOAL_ERR_PRECONDITION) {
         web_fail(r, SHOAL_ERR_EXISTS, "a key named %s exists; remove it first, or choose another name", s3_key_name(r));
     } else if (web_has_result(r, rc)) {
-        web_send(r, "");
+        web_send(r);
     }
 }
 
@@ -221,7 +216,8 @@ void web_route_create_s3_key(struct web_request *r) {
     if (!json) {
         web_fail(r, SHOAL_ERR_NOMEM, "cannot encode the key");
     } else if (!r->over) {
-        s3_key_print_json(r->out, &key, creator, true);
+        r->json = (struct json_writer){.out = r->out}; /* The key is the whole response. */
+        s3_key_print_json(&r->json, &key, creator, true);
         web_follow(r, s3_key_create(r->shoal, &key, json, &change, creator), s3_key_stored);
     }
     free(json);
@@ -233,7 +229,7 @@ static void s3_key_removed(struct web_request *r) {
     if (rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) {
         web_fail(r, SHOAL_ERR_NOT_FOUND, "there is no key named %s", s3_key_name(r));
     } else if (web_has_result(r, rc)) {
-        web_send(r, "{}");
+        web_send(r);
     }
 }
 

@@ -257,14 +257,9 @@ void web_route_login(struct web_request *r) {
 }
 
 void web_route_session(struct web_request *r) {
-    web_put_text(r, "{\"name\":", r->user->name);
-    web_put_text(r, ",\"access\":", shoal_access_name(r->user->access));
-    format_json_list(r->out, "prefixes", r->user->prefixes, r->user->prefix_count);
-    fprintf(r->out, ",\"local\":%s", r->handle ? "false" : "true");
-    web_put_text(r, ",\"csrf\":", r->csrf);
-    web_put_time(r, ",\"expires\":", r->expires_ms);
-    web_put_text(r, ",\"release\":", shoal_release());
-    web_send(r, "}");
+    WEB_SEND(r, json_text("name", r->user->name), json_text("access", shoal_access_name(r->user->access)),
+             json_texts("prefixes", r->user->prefixes, r->user->prefix_count), json_bool("local", !r->handle),
+             json_text("csrf", r->csrf), json_time("expires", r->expires_ms), json_text("release", shoal_release()));
 }
 
 void web_route_logout(struct web_request *r) {
@@ -274,5 +269,5 @@ void web_route_logout(struct web_request *r) {
     }
     web_session_end(r->service->sessions, r->cookie);
     set_cookie(r, "", 0);
-    web_send(r, "{}");
+    web_send(r);
 }

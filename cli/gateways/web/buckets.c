@@ -21,24 +21,24 @@ struct web_bucket_list {
 static void print_next_bucket(struct web_request *r);
 
 static void policy_arrived(struct web_request *r) {
-    const struct shoal_bucket *b = &((const struct web_bucket_list *)r->state)->buckets[r->count];
+    const struct shoal_bucket *b = &((const struct web_bucket_list *)r->state)->buckets[json_count(&r->json)];
     struct shoal_storage_policy policy;
     if (take_policy(r, &policy)) {
-        putc('{', web_item(r));
-        bucket_print_members(r->out, b, &policy);
-        fputs(",\"settings\":", r->out);
-        bucket_print_settings(r->out, b, &policy);
-        putc('}', r->out);
+        json_open_object(&r->json, NULL);
+        bucket_print_members(&r->json, b, &policy);
+        bucket_print_settings(&r->json, b, &policy);
+        json_close(&r->json);
         print_next_bucket(r);
     }
 }
 
 static void print_next_bucket(struct web_request *r) {
     const struct web_bucket_list *l = r->state;
-    if (r->count < l->count) {
-        web_follow(r, shoal_bucket_storage(r->shoal, l->buckets[r->count].name), policy_arrived);
+    if (json_count(&r->json) < l->count) {
+        web_follow(r, shoal_bucket_storage(r->shoal, l->buckets[json_count(&r->json)].name), policy_arrived);
     } else {
-        web_send(r, l->more ? "],\"more\":true}" : "],\"more\":false}");
+        json_close(&r->json);
+        WEB_SEND(r, json_bool("more", l->more));
     }
 }
 
@@ -64,7 +64,7 @@ static void buckets_arrived(struct web_request *r) {
 
 void web_route_buckets(struct web_request *r) {
     (void)web_new_state(r, sizeof(struct web_bucket_list));
-    web_begin_list(r, "{\"buckets\":[");
+    json_open_array(&r->json, "buckets");
     web_follow(r, shoal_bucket_list(r->shoal, NULL), buckets_arrived);
 }
 
@@ -146,7 +146,7 @@ static void send_next_change(struct web_request *r) {
     } else if (c->sets_limits) {
         web_finish(r, shoal_bucket_set(r->shoal, c->bucket.name, &c->bucket.settings));
     } else {
-        web_send(r, "{}");
+        web_send(r);
     }
 }
 

@@ -16,7 +16,7 @@
 /* ---- spaces and keys -------------------------------------------------------------------------------------------- */
 
 static bool visit_space(struct web_request *r, const struct web_walked_space *s) {
-    space_format_json(web_item(r), &s->space);
+    space_format_json(&r->json, &s->space);
     return false;
 }
 
@@ -39,15 +39,15 @@ static void put_key(struct web_request *r, const char *space, struct shoal_key k
         key.value = HIDDEN_VALUE;
         key.value_size = strlen(HIDDEN_VALUE);
     }
-    key_format_json(web_item(r), &key);
+    key_format_json(&r->json, &key);
 }
 
 static void keys_arrived(struct web_request *r) {
     struct web_key_page *p = r->state;
     const struct shoal_key *key;
     int rc;
-    while ((rc = shoal_key_next(r->op, &key)) == 0 && http_starts_with(key->key, p->prefix) && r->count < p->limit &&
-           p->bytes < PAGE_BYTES_MAX) {
+    while ((rc = shoal_key_next(r->op, &key)) == 0 && http_starts_with(key->key, p->prefix) &&
+           json_count(&r->json) < p->limit && p->bytes < PAGE_BYTES_MAX) {
         if (strcmp(key->key, p->after) != 0) {
             put_key(r, p->space, *key);
             p->bytes += key->key_size + key->value_size;
@@ -55,8 +55,8 @@ static void keys_arrived(struct web_request *r) {
         }
     }
     if (web_has_result(r, rc)) {
-        web_put_text(r, "],\"next\":", rc == 0 && http_starts_with(key->key, p->prefix) ? p->last : NULL);
-        web_send(r, "}");
+        json_close(&r->json);
+        WEB_SEND(r, json_text("next", rc == 0 && http_starts_with(key->key, p->prefix) ? p->last : NULL));
     }
 }
 
@@ -68,7 +68,7 @@ void web_route_keys(struct web_request *r) {
     p->limit = web_count(r, "limit", WEB_PAGE_DEFAULT, 1, WEB_PAGE_MAX);
     const bool continues = strcmp(p->after, p->prefix) > 0;
     if (!r->over) {
-        web_begin_list(r, "{\"keys\":[");
+        json_open_array(&r->json, "keys");
         web_follow(r,
                    shoal_kv_list(r->shoal, p->space, continues ? p->after : p->prefix,
                                  SHOAL_OPTIONS(shoal_read_options, .end = continues ? LAST_KEY : NULL)),
@@ -83,25 +83,30 @@ static bool visit_has_ended(struct web_request *r, int rc) {
     return rc == SHOAL_ERR_NOT_FOUND || web_has_result(r, rc);
 }
 
-static void lock_entries_arrived(struct web_request *r) {
-    uint64_t *count = ((struct web_walk *)r->state)->counts;
-    const struct shoal_lock_entry *entry;
-    int rc;
-    while ((rc = shoal_lock_next(r->op, &entry)) == 0 && *count < ENTRIES_MAX) {
-        fputs((*count)++ > 0 ? "," : "", r->out);
-        lock_format_json(r->out, entry);
-    }
+/* Ends the object of a lock or a service, whose list is open. */
+static void end_entries(struct web_request *r, int rc) {
     if (visit_has_ended(r, rc)) {
-        fputs(rc == 0 ? "],\"more\":true}" : "],\"more\":false}", r->out);
+        json_close(&r->json);
+        JSON_PUT(&r->json, json_bool("more", rc == 0));
+        json_close(&r->json);
         web_walk_continue(r);
     }
 }
 
+static void lock_entries_arrived(struct web_request *r) {
+    const struct shoal_lock_entry *entry;
+    int rc;
+    while ((rc = shoal_lock_next(r->op, &entry)) == 0 && json_count(&r->json) < ENTRIES_MAX) {
+        lock_format_json(&r->json, entry);
+    }
+    end_entries(r, rc);
+}
+
 static bool visit_lock(struct web_request *r, const struct web_walked_space *s) {
     static const char *const names[] = {"lock", "semaphore", "election", "barrier"};
-    fprintf(web_item(r), "{\"kind\":\"%s\"", names[s->kind]);
-    web_put_text(r, ",\"name\":", s->name);
-    fputs(",\"entries\":[", r->out);
+    json_open_object(&r->json, NULL);
+    JSON_PUT(&r->json, json_text("kind", names[s->kind]), json_text("name", s->name));
+    json_open_array(&r->json, "entries");
     web_follow(r, shoal_lock_list(r->shoal, (int)s->kind, s->name), lock_entries_arrived);
     return true;
 }
@@ -133,10 +138,9 @@ static void claims_arrived(struct web_request *r) {
     if (visit_has_ended(r, rc)) {
         const uint64_t keys = w->current->space.keys;
         const uint64_t others = w->counts[QUEUE_FAILED] + 2 * w->counts[QUEUE_TAKEN] + w->counts[QUEUE_BOOKKEEPING];
-        putc('{', web_item(r));
-        web_put_text(r, "\"name\":", w->current->name);
-        fprintf(r->out, ",\"waiting\":%" PRIu64 ",\"taken\":%" PRIu64 ",\"failed\":%" PRIu64 "}",
-                keys - MIN(keys, others), w->counts[QUEUE_TAKEN], w->counts[QUEUE_FAILED]);
+        JSON_PUT_OBJECT(&r->json, NULL, json_text("name", w->current->name),
+                        json_uint("waiting", keys - MIN(keys, others)), json_uint("taken", w->counts[QUEUE_TAKEN]),
+                        json_uint("failed", w->counts[QUEUE_FAILED]));
         web_walk_continue(r);
     }
 }
@@ -171,27 +175,22 @@ void web_route_queues(struct web_request *r) {
 /* ---- services --------------------------------------------------------------------------------------------------- */
 
 static void instances_arrived(struct web_request *r) {
-    uint64_t *count = ((struct web_walk *)r->state)->counts;
     const struct shoal_instance *listed;
     struct service_instance instance;
     bool stale = false;
     int rc = shoal_service_is_stale(r->op, &stale);
-    while (rc == 0 && (rc = shoal_service_next(r->op, &listed)) == 0 && *count < ENTRIES_MAX) {
+    while (rc == 0 && (rc = shoal_service_next(r->op, &listed)) == 0 && json_count(&r->json) < ENTRIES_MAX) {
         if (service_instance_read(listed, NULL, &instance)) {
-            fputs((*count)++ > 0 ? "," : "", r->out);
-            service_instance_print_json(r->out, &instance, stale);
+            service_instance_print_json(&r->json, &instance, stale);
         }
     }
-    if (visit_has_ended(r, rc)) {
-        fputs(rc == 0 ? "],\"more\":true}" : "],\"more\":false}", r->out);
-        web_walk_continue(r);
-    }
+    end_entries(r, rc);
 }
 
 static bool visit_service(struct web_request *r, const struct web_walked_space *s) {
-    putc('{', web_item(r));
-    web_put_text(r, "\"name\":", s->name);
-    fputs(",\"instances\":[", r->out);
+    json_open_object(&r->json, NULL);
+    JSON_PUT(&r->json, json_text("name", s->name));
+    json_open_array(&r->json, "instances");
     web_follow(r, shoal_service_list(r->shoal, s->name), instances_arrived);
     return true;
 }

@@ -200,12 +200,10 @@ static void share_signed(struct web_request *r) {
     const struct web_share *s = r->state;
     const struct shoal_attestation *a;
     if (web_has_result(r, shoal_attestation_result(r->op, &a))) {
-        web_put_text(r, "{\"url\":",
-                     http_arena_printf(&r->arena, "%s://%s/share?name=%s&version=%s%s&code=%s", web_scheme(r),
-                                       web_header(r, "Host"), http_url_encode(&r->arena, s->name, true), s->version,
-                                       returns_text(r, s->returns), a->text));
-        web_put_time(r, ",\"expires\":", a->expires_ms);
-        web_send(r, "}");
+        const char *url = http_arena_printf(&r->arena, "%s://%s/share?name=%s&version=%s%s&code=%s", web_scheme(r),
+                                            web_header(r, "Host"), http_url_encode(&r->arena, s->name, true),
+                                            s->version, returns_text(r, s->returns), a->text);
+        WEB_SEND(r, json_text("url", url), json_time("expires", a->expires_ms));
     }
 }
 

@@ -18,12 +18,12 @@ static bool take_entry(struct web_request *r, struct web_listing *l, const struc
     if (l->removed && strcmp(f->key, l->last) == 0) {
         return true; /* a further version */
     }
-    if (r->count == l->limit || l->scanned++ == REMOVED_SCAN_MAX) {
+    if (json_count(&r->json) == l->limit || l->scanned++ == REMOVED_SCAN_MAX) {
         return false;
     }
     (void)snprintf(l->last, sizeof(l->last), "%s", f->key);
     if (!l->removed || f->is_old) {
-        file_json_entry(web_item(r), f, f->is_folder, false);
+        file_json_entry(&r->json, f, f->is_folder, false);
     }
     return true;
 }
@@ -36,8 +36,8 @@ static void entries_arrived(struct web_request *r) {
         rc = shoal_file_next(r->op, &f);
     } while (rc == 0 && take_entry(r, l, f));
     if (web_has_result(r, rc)) {
-        web_put_text(r, "],\"next\":", rc == 0 ? l->last : NULL);
-        web_send(r, "}");
+        json_close(&r->json);
+        WEB_SEND(r, json_text("next", rc == 0 ? l->last : NULL));
     }
 }
 
@@ -51,7 +51,7 @@ void web_route_files(struct web_request *r) {
         return;
     }
     (void)snprintf(l->last, sizeof(l->last), "%s", after);
-    web_begin_list(r, "{\"files\":[");
+    json_open_array(&r->json, "files");
     web_follow(
         r,
         shoal_list(r->shoal, prefix,
@@ -65,8 +65,8 @@ void web_route_files(struct web_request *r) {
 static void file_described(struct web_request *r) {
     const struct shoal_file *f;
     if (web_has_result(r, shoal_file_info(r->op, &f))) {
-        file_json_details(r->out, f);
-        web_send(r, "");
+        file_json_details(&r->json, f);
+        web_send(r);
     }
 }
 
@@ -83,18 +83,20 @@ static void versions_arrived(struct web_request *r) {
     const char *name = *(const char **)r->state;
     const struct shoal_file *f;
     int rc;
-    while ((rc = shoal_file_next(r->op, &f)) == 0 && strcmp(f->name, name) == 0 && r->count < WEB_PAGE_MAX) {
-        file_json_entry(web_item(r), f, false, true);
+    while ((rc = shoal_file_next(r->op, &f)) == 0 && strcmp(f->name, name) == 0 &&
+           json_count(&r->json) < WEB_PAGE_MAX) {
+        file_json_entry(&r->json, f, false, true);
     }
     if (web_has_result(r, rc)) {
-        web_send(r, rc == 0 && strcmp(f->name, name) == 0 ? "],\"more\":true}" : "],\"more\":false}");
+        json_close(&r->json);
+        WEB_SEND(r, json_bool("more", rc == 0 && strcmp(f->name, name) == 0));
     }
 }
 
 void web_route_versions(struct web_request *r) {
     const char *name = *(const char **)web_new_state(r, sizeof(name)) = web_file_name(r);
     if (!r->over) {
-        web_begin_list(r, "{\"versions\":[");
+        json_open_array(&r->json, "versions");
         web_follow(
             r,
             shoal_list(r->shoal, name,

@@ -10,7 +10,7 @@
 #define TOKEN_DIGITS 16
 
 static bool visit_pool(struct web_request *r, const struct web_walked_space *s) {
-    format_json(web_item(r), s->name, strlen(s->name));
+    JSON_PUT(&r->json, json_text(NULL, s->name));
     return false;
 }
 
@@ -33,17 +33,18 @@ static void send_jobs(struct web_request *r) {
     if (!web_has_result(r, shoal_pool_next(r->op, NULL))) {
         return;
     }
-    web_begin_list(r, "{\"jobs\":[");
+    json_open_array(&r->json, "jobs");
     for (size_t i = 0; shoal_pool_job(r->op, NULL, i, &job) == 0; i++) {
-        putc('{', web_item(r));
-        job_print_members(r->out, job);
-        putc('}', r->out);
+        json_open_object(&r->json, NULL);
+        job_print_members(&r->json, job);
+        json_close(&r->json);
     }
-    web_begin_list(r, "],\"agents\":[");
+    json_close(&r->json);
+    json_open_array(&r->json, "agents");
     for (size_t i = 0; shoal_pool_agent(r->op, NULL, i, &agent) == 0; i++) {
-        agent_print_json(web_item(r), agent);
+        agent_print_json(&r->json, agent);
     }
-    web_send(r, "]}");
+    web_send(r);
 }
 
 void web_route_jobs(struct web_request *r) {
@@ -61,8 +62,8 @@ static const struct shoal_job_info *named_job(struct web_request *r) {
 static void send_job(struct web_request *r) {
     const struct shoal_job_info *job = named_job(r);
     if (job) {
-        job_print_details_json(r->out, r->op, web_text(r, "name", ""), job);
-        web_send(r, "");
+        job_print_detail_members(&r->json, r->op, web_text(r, "name", ""), job);
+        web_send(r);
     }
 }
 
@@ -94,10 +95,8 @@ static void release_log(struct web_request *r) {
 
 static void put_output(struct web_request *r, struct web_job_log *l) {
     if (l->text.size > 0 || l->lost > 0) {
-        fprintf(web_item(r), "{\"stream\":\"%s\",\"lost\":%" PRIu64 ",", l->stream == LOG_STDERR ? "stderr" : "stdout",
-                l->lost);
-        format_json_pair(r->out, "text", (const char *)l->text.bytes, l->text.size);
-        putc('}', r->out);
+        JSON_PUT_OBJECT(&r->json, NULL, json_text("stream", l->stream == LOG_STDERR ? "stderr" : "stdout"),
+                        json_uint("lost", l->lost), json_sized_text("text", (const char *)l->text.bytes, l->text.size));
     }
     buf_clear(&l->text);
 }
@@ -117,9 +116,10 @@ static bool take_frame(void *ctx, enum log_stream stream, const uint8_t *bytes, 
 static void send_log(struct web_request *r, bool more) {
     struct web_job_log *l = r->state;
     put_output(r, l);
-    fprintf(r->out, "],\"next\":\"%s.%" PRIu64 ".%" PRIu64 "\",\"more\":%s", l->latest, l->reader.segment,
-            l->reader.offset, more ? "true" : "false");
-    web_send(r, "}");
+    const char *next =
+        http_arena_printf(&r->arena, "%s.%" PRIu64 ".%" PRIu64, l->latest, l->reader.segment, l->reader.offset);
+    json_close(&r->json);
+    WEB_SEND(r, json_text("next", next), json_bool("more", more));
 }
 
 static void segment_arrived(struct web_request *r) {
@@ -172,7 +172,7 @@ static void find_attempt(struct web_request *r) {
     const struct shoal_job_info *job = named_job(r);
     if (job) {
         l->attempts = http_arena_printf(&r->arena, "%stask/%" PRIu64 "/", job->files, l->task);
-        web_begin_list(r, "{\"output\":[");
+        json_open_array(&r->json, "output");
         web_follow(r, shoal_list(r->shoal, l->attempts, SHOAL_OPTIONS(shoal_list_options, .folders = true)),
                    attempts_arrived);
     }

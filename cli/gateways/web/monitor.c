@@ -44,7 +44,8 @@ struct web_monitor {
     struct web_ring next_ring;
     FILE *next_peers;
     char *next_peers_text;
-    size_t next_peers_size, peer_count;
+    size_t next_peers_size;
+    struct json_writer next_peers_json;
 };
 
 static void follow(struct web_monitor *m, struct shoal_op *op, shoal_callback *callback) {
@@ -160,11 +161,10 @@ static void peers_arrived(struct shoal_op *op, void *ctx) {
     const struct shoal_peer *peer;
     int rc;
     while ((rc = shoal_peer_next(op, &peer)) == 0) {
-        fputs(m->peer_count++ > 0 ? "," : "", m->next_peers);
-        peer_print_json(m->next_peers, peer);
+        peer_print_json(&m->next_peers_json, peer);
     }
     if (has_result(m, rc)) {
-        putc(']', m->next_peers);
+        json_end(&m->next_peers_json);
         publish(m);
     }
 }
@@ -178,9 +178,9 @@ static void arcs_arrived(struct shoal_op *op, void *ctx) {
     }
     if (has_result(m, rc)) {
         m->next_peers = open_memstream(&m->next_peers_text, &m->next_peers_size);
-        m->peer_count = 0;
         CHECK(m->next_peers);
-        putc('[', m->next_peers);
+        m->next_peers_json = json_begin_array(m->next_peers, NULL);
+        m->next_peers_json.embedded = true;
         follow(m, shoal_peer_list(m->shoal), peers_arrived);
     }
 }

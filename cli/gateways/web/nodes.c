@@ -16,8 +16,7 @@ struct web_node_change {
 
 static void send_outcome(struct web_request *r, const char *message, bool safe) {
     const struct web_node_change *c = r->state;
-    web_put_text(r, "{\"message\":", message);
-    web_send(r, !c->dry_run ? "}" : safe ? ",\"safe\":true}" : ",\"safe\":false}");
+    WEB_SEND(r, json_text("message", message), json_if(c->dry_run, json_bool("safe", safe)));
 }
 
 static void change_decided(struct web_request *r) {

@@ -21,18 +21,17 @@ static const struct web_reading *reading_of(struct web_request *r) {
 static void put_status(struct web_request *r, const struct web_reading *reading) {
     const uint64_t age_ms = shoal_now_ms() - reading->confirmed_at_ms;
     const char *error = reading->error ? reading->error : age_ms > STALE_MS ? NO_RESPONSE : NULL;
-    fprintf(r->out, "{\"age_ms\":%" PRIu64 ",\"stale\":%s", age_ms, error ? "true" : "false");
-    web_put_text(r, ",\"error\":", error);
-    fputs(",\"status\":", r->out);
+    JSON_PUT(&r->json, json_uint("age_ms", age_ms), json_bool("stale", error != NULL), json_text("error", error));
+    FILE *out = json_start_value(&r->json, "status");
     if (r->user->monitor) {
         const struct status_page page = {.swarm = reading->swarm, .time_ms = sys_wall_ms(), .hides_files = true};
-        status_print_json(r->out, &page, false);
+        status_print_json(out, &page, false);
     } else {
-        fputs(reading->status, r->out);
+        fputs(reading->status, out);
     }
 }
 
-static void put_capacity(FILE *out, const struct shoal_swarm *swarm) {
+static void put_capacity(struct json_writer *w, const struct shoal_swarm *swarm) {
     uint64_t total = 0, used = 0;
     for (size_t i = 0; i < swarm->node_count; i++) {
         if (swarm->nodes[i]->reachable && swarm->nodes[i]->state != SHOAL_NODE_GONE) {
@@ -40,21 +39,20 @@ static void put_capacity(FILE *out, const struct shoal_swarm *swarm) {
             used += swarm->nodes[i]->used;
         }
     }
-    fprintf(out, ",\"capacity\":{\"total\":%" PRIu64 ",\"used\":%" PRIu64 "}", total, used);
+    JSON_PUT_OBJECT(w, "capacity", json_uint("total", total), json_uint("used", used));
 }
 
-static void put_repair(FILE *out, const struct web_reading *reading) {
+static void put_repair(struct json_writer *w, const struct web_reading *reading) {
     const struct web_sample *last = web_activity_sample(reading->activity, 0);
     const struct web_sample sample = last ? *last : (struct web_sample){0};
     if (reading->swarm->arcs_under_replicated == 0 && sample.repairs_waiting == 0) {
-        fputs(",\"repair\":null", out);
+        JSON_PUT(w, json_text("repair", NULL));
         return;
     }
-    fprintf(out,
-            ",\"repair\":{\"arcs_left\":%" PRIu32 ",\"arcs_total\":%" PRIu32 ",\"chunks_waiting\":%" PRIu64
-            ",\"bytes_per_second\":%.0f,\"eta_ms\":%s}",
-            reading->swarm->arcs_under_replicated, reading->repair_total, sample.repairs_waiting, sample.repair_bytes,
-            reading->repair_eta_ms > 0 ? format_json_uint(reading->repair_eta_ms).text : "null");
+    JSON_PUT_OBJECT(w, "repair", json_uint("arcs_left", reading->swarm->arcs_under_replicated),
+                    json_uint("arcs_total", reading->repair_total), json_uint("chunks_waiting", sample.repairs_waiting),
+                    json_fixed("bytes_per_second", sample.repair_bytes, 0),
+                    json_or_null(reading->repair_eta_ms > 0, json_big_uint("eta_ms", reading->repair_eta_ms)));
 }
 
 static bool may_see(const struct web_request *r, const struct web_event *e) {
@@ -71,11 +69,9 @@ static void send_overview(struct web_request *r) {
         back++;
     }
     put_status(r, reading);
-    put_capacity(r->out, reading->swarm);
-    put_repair(r->out, reading);
-    fprintf(r->out, ",\"ring_version\":%" PRIu64 ",\"last_event\":%" PRIu64, reading->ring_version,
-            last ? last->id : 0);
-    web_send(r, "}");
+    put_capacity(&r->json, reading->swarm);
+    put_repair(&r->json, reading);
+    WEB_SEND(r, json_uint("ring_version", reading->ring_version), json_uint("last_event", last ? last->id : 0));
 }
 
 void web_route_overview(struct web_request *r) {
@@ -85,8 +81,9 @@ void web_route_overview(struct web_request *r) {
 static void send_ring(struct web_request *r) {
     const struct web_reading *reading = reading_of(r);
     if (reading) {
-        fprintf(r->out, "{\"version\":%" PRIu64 ",%s", reading->ring_version, reading->ring);
-        web_send(r, "}");
+        JSON_PUT(&r->json, json_uint("version", reading->ring_version));
+        fputs(reading->ring, json_start_value(&r->json, NULL));
+        web_send(r);
     }
 }
 
@@ -100,34 +97,29 @@ static void send_nodes(struct web_request *r) {
         return;
     }
     put_status(r, reading);
-    fprintf(r->out, ",\"peers\":%s", reading->peers);
-    web_begin_list(r, ",\"releases\":[");
+    fputs(reading->peers, json_start_value(&r->json, "peers"));
+    json_open_array(&r->json, "releases");
     for (size_t i = 0; i < reading->swarm->node_count; i++) {
         const struct shoal_node *node = reading->swarm->nodes[i];
         if (node->state != SHOAL_NODE_GONE) {
-            fprintf(web_item(r), "{\"node\":%" PRIu32, node->number);
-            web_put_text(
-                r, ",\"release\":", node->reachable ? web_activity_release(reading->activity, node->number) : NULL);
-            putc('}', r->out);
+            JSON_PUT_OBJECT(
+                &r->json, NULL, json_uint("node", node->number),
+                json_text("release", node->reachable ? web_activity_release(reading->activity, node->number) : NULL));
         }
     }
-    web_send(r, "]}");
+    web_send(r);
 }
 
 void web_route_nodes(struct web_request *r) {
     web_monitor_await(r->service->monitor, r, send_nodes);
 }
 
-static void put_sample(FILE *out, const struct web_sample *s) {
-    fprintf(out,
-            "{\"time_ms\":%" PRIu64 ",\"read_bytes\":%.0f,\"written_bytes\":%.0f,\"repair_bytes\":%.0f,"
-            "\"requests\":%.2f,\"errors\":%.2f,",
-            s->time_ms, s->read_bytes, s->written_bytes, s->repair_bytes, s->requests, s->errors);
-    if (s->requests > 0) {
-        fprintf(out, "\"p50_ms\":%.3f,\"p99_ms\":%.3f}", s->p50_ms, s->p99_ms);
-    } else {
-        fputs("\"p50_ms\":null,\"p99_ms\":null}", out);
-    }
+static void put_sample(struct json_writer *w, const struct web_sample *s) {
+    JSON_PUT_OBJECT(w, NULL, json_uint("time_ms", s->time_ms), json_fixed("read_bytes", s->read_bytes, 0),
+                    json_fixed("written_bytes", s->written_bytes, 0), json_fixed("repair_bytes", s->repair_bytes, 0),
+                    json_fixed("requests", s->requests, 2), json_fixed("errors", s->errors, 2),
+                    json_or_null(s->requests > 0, json_fixed("p50_ms", s->p50_ms, 3)),
+                    json_or_null(s->requests > 0, json_fixed("p99_ms", s->p99_ms, 3)));
 }
 
 static void send_charts(struct web_request *r) {
@@ -138,11 +130,11 @@ static void send_charts(struct web_request *r) {
                                      s->time_ms + HISTORY_MS > now_ms;) {
         count++;
     }
-    web_begin_list(r, "{\"samples\":[");
+    json_open_array(&r->json, "samples");
     while (count-- > 0) {
-        put_sample(web_item(r), web_activity_sample(activity, count));
+        put_sample(&r->json, web_activity_sample(activity, count));
     }
-    web_send(r, "]}");
+    web_send(r);
 }
 
 void web_route_charts(struct web_request *r) {
@@ -157,19 +149,16 @@ static void send_events(struct web_request *r) {
     while ((e = web_activity_event(activity, count)) != NULL && e->id > after) {
         count++;
     }
-    web_begin_list(r, "{\"events\":[");
+    json_open_array(&r->json, "events");
     while (count-- > 0) {
         e = web_activity_event(activity, count);
         if (may_see(r, e)) {
-            fprintf(web_item(r), "{\"id\":%" PRIu64 ",\"time_ms\":%" PRIu64 ",\"node\":%" PRIu32, e->id,
-                    e->event.time_ms, e->node);
-            web_put_text(r, ",\"level\":", e->event.level);
-            web_put_text(r, ",\"kind\":", e->event.kind);
-            web_put_text(r, ",\"message\":", e->event.message);
-            putc('}', r->out);
+            JSON_PUT_OBJECT(&r->json, NULL, json_uint("id", e->id), json_uint("time_ms", e->event.time_ms),
+                            json_uint("node", e->node), json_text("level", e->event.level),
+                            json_text("kind", e->event.kind), json_text("message", e->event.message));
         }
     }
-    web_send(r, "]}");
+    web_send(r);
 }
 
 void web_route_events(struct web_request *r) {

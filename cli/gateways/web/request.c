@@ -19,6 +19,7 @@ struct web_request *web_request_new(struct web_service *service, struct http_req
     r->path = "";
     r->out = open_memstream(&r->text, &r->size);
     CHECK(r->out);
+    r->json = json_begin_object(r->out);
     buf_init(&r->body, WEB_BODY_MAX);
     return r;
 }
@@ -88,7 +89,7 @@ void web_follow(struct web_request *r, struct shoal_op *op, web_step *step) {
 
 static void op_ended(struct web_request *r) {
     if (web_has_result(r, shoal_wait(r->op))) {
-        web_send(r, "{}");
+        web_send(r);
     }
 }
 
@@ -119,31 +120,6 @@ void web_wake_all(struct web_waiters *list) {
 }
 
 /* ---- responses -------------------------------------------------------------------------------------------------- */
-
-void web_begin_list(struct web_request *r, const char *json) {
-    fputs(json, r->out);
-    r->count = 0;
-}
-
-FILE *web_item(struct web_request *r) {
-    fputs(r->count++ > 0 ? "," : "", r->out);
-    return r->out;
-}
-
-void web_put_text(struct web_request *r, const char *before, const char *text) {
-    fputs(before, r->out);
-    if (text) {
-        format_json(r->out, text, strlen(text));
-    } else {
-        fputs("null", r->out);
-    }
-}
-
-void web_put_time(struct web_request *r, const char *before, uint64_t time_ms) {
-    char text[FORMAT_TIME_MAX];
-    format_time(time_ms, text);
-    web_put_text(r, before, text);
-}
 
 void web_add_policy(struct web_request *r, const char *policy, const char *caching) {
     http_add_header(r->http, "Content-Security-Policy", policy);
@@ -176,6 +152,7 @@ static void send_json(struct web_request *r, unsigned status) {
     char *text = NULL;
     size_t size = 0;
     FILE *valid = open_memstream(&text, &size);
+    json_end(&r->json);
     CHECK(valid && fflush(r->out) == 0);
     for (size_t start = 0, at = 0; start < r->size; start = ++at) {
         for (size_t length; at < r->size && (length = http_utf8_size(r->text + at, r->size - at)) > 0;) {
@@ -184,13 +161,11 @@ static void send_json(struct web_request *r, unsigned status) {
         (void)fwrite(r->text + start, 1, at - start, valid);
         fputs(at < r->size ? REPLACEMENT : "", valid);
     }
-    putc('\n', valid);
     CHECK(fclose(valid) == 0);
     respond(r, status, "application/json", text, size);
 }
 
-void web_send(struct web_request *r, const char *json) {
-    fputs(json, r->out);
+void web_send(struct web_request *r) {
     send_json(r, 200);
 }
 
@@ -205,9 +180,8 @@ void web_fail_as(struct web_request *r, unsigned status, int error, const char *
         return;
     }
     rewind(r->out);
-    web_put_text(r, "{\"error\":{\"code\":", shoal_status_name(error));
-    web_put_text(r, ",\"message\":", message);
-    fputs("}}", r->out);
+    r->json = json_begin_object(r->out);
+    JSON_PUT_OBJECT(&r->json, "error", json_text("code", shoal_status_name(error)), json_text("message", message));
     send_json(r, status);
 }
 

@@ -4,14 +4,14 @@
  *
  *     static void spaces_arrived(struct web_request *r) {
  *         while ((rc = shoal_space_next(r->op, &space)) == 0) {
- *             space_format_json(web_item(r), space);
+ *             space_format_json(&r->json, space);
  *         }
  *         if (web_has_result(r, rc)) {
- *             web_send(r, "]}");
+ *             web_send(r);
  *         }
  *     }
  *     ...
- *     web_begin_list(r, "{\"spaces\":[");
+ *     json_open_array(&r->json, "spaces");
  *     web_follow(r, shoal_space_list(r->shoal), spaces_arrived);
  *
  * The request owns its memory and its operation, so a handler has no cleanup path. Only the first response counts. */
@@ -28,6 +28,7 @@
 #include "cli/gateways/http/encoding.h"
 #include "cli/term/format.h"
 #include "cli/gateways/web/routes.h"
+#include "cli/term/json.h"
 #include "node/base/buf.h"
 
 #define WEB_DAY_MS ((uint64_t)24 * 3600 * 1000)
@@ -78,17 +79,18 @@ struct web_request {
     void *state;       /* the handler's */
     web_step *release; /* optional: frees what the state holds outside the arena */
 
-    FILE *out; /* the body of the response */
+    FILE *out;               /* the body of the response */
+    struct json_writer json; /* writes the members of that body */
     char *text;
     size_t size;
-    size_t count; /* of the items in the current list */
-    bool over;    /* it has a response */
+    bool over; /* it has a response */
 
     /* A body or a streamed response; see struct http_handlers. */
     struct buf body;
     size_t (*sink)(struct web_request *r, const uint8_t *bytes, size_t size);
     web_step *body_ended;
     ssize_t (*source)(struct web_request *r, uint8_t *out, size_t size);
+    size_t source_offset; /* for the source to use */
 
     bool waits;
     LIST_ENTRY(web_request) link;
@@ -123,15 +125,10 @@ void web_wake_all(struct web_waiters *list);
 
 /* ---- responses -------------------------------------------------------------------------------------------------- */
 
-/* Appends JSON that ends by opening an array. */
-void web_begin_list(struct web_request *r, const char *json);
-/* Appends a comma unless this is the array's first item, and returns `r->out`. */
-FILE *web_item(struct web_request *r);
-/* Appends `before`, and then the text as a JSON string, or null. */
-void web_put_text(struct web_request *r, const char *before, const char *text);
-void web_put_time(struct web_request *r, const char *before, uint64_t time_ms);
-/* Appends the last JSON, and sends it all with status 200. Bytes that are not UTF-8 become U+FFFD. */
-void web_send(struct web_request *r, const char *json);
+/* Closes `r->json`, and sends it with status 200. Bytes that are not UTF-8 become U+FFFD. */
+void web_send(struct web_request *r);
+/* The same after adding members. */
+#define WEB_SEND(r, ...) (JSON_PUT(&(r)->json, __VA_ARGS__), web_send(r))
 /* Sends a copy of the bytes. */
 void web_send_bytes(struct web_request *r, unsigned status, const char *type, const void *bytes, size_t size);
 /* Sends an error of libshoal with its usual HTTP status, or with the given one. */

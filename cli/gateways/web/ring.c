@@ -19,7 +19,8 @@ void web_ring_init(struct web_ring *ring, const struct shoal_swarm *swarm) {
     ring->arcs_of = calloc(ring->node_max + 1, sizeof(*ring->arcs_of));
     ring->out = open_memstream(&ring->text, &ring->size);
     CHECK(ring->arcs_of && ring->out);
-    fputs("\"arcs\":[", ring->out);
+    ring->json = (struct json_writer){.out = ring->out, .embedded = true};
+    json_open_array(&ring->json, "arcs");
 }
 
 /* The quorum decides, because a node may not know the leader of an arc that it does not serve. */
@@ -31,35 +32,33 @@ static const char *state_of(const struct web_ring *ring, const struct shoal_arc 
 }
 
 void web_ring_add(struct web_ring *ring, const struct shoal_arc *arc) {
-    fprintf(ring->out, "%s{\"state\":\"%s\",\"copies\":%" PRIu32 ",\"leader\":", arc->number > 0 ? "," : "",
-            state_of(ring, arc), arc->copies);
-    if (arc->leader != 0 && arc->readable > arc->node_count / 2) {
-        fprintf(ring->out, "%" PRIu32 ",\"nodes\":[", arc->leader);
-    } else {
-        fputs("null,\"nodes\":[", ring->out);
-    }
+    const bool has_leader = arc->leader != 0 && arc->readable > arc->node_count / 2;
+    json_open_object(&ring->json, NULL);
+    JSON_PUT(&ring->json, json_text("state", state_of(ring, arc)), json_uint("copies", arc->copies),
+             json_or_null(has_leader, json_uint("leader", arc->leader)));
+    json_open_array(&ring->json, "nodes");
     for (size_t i = 0; i < arc->node_count; i++) {
-        fprintf(ring->out, "%s%" PRIu32, i > 0 ? "," : "", arc->nodes[i]);
+        JSON_PUT(&ring->json, json_uint(NULL, arc->nodes[i]));
         if (arc->nodes[i] <= ring->node_max) {
             ring->arcs_of[arc->nodes[i]]++;
             ring->replicas++;
         }
     }
-    fputs("]}", ring->out);
+    json_close(&ring->json);
+    json_close(&ring->json);
 }
 
 char *web_ring_json(struct web_ring *ring, const struct shoal_swarm *swarm) {
-    const char *comma = "";
-    fputs("],\"shares\":[", ring->out);
+    json_close(&ring->json);
+    json_open_array(&ring->json, "shares");
     for (size_t i = 0; i < swarm->node_count; i++) {
         const uint32_t node = swarm->nodes[i]->number;
         if (swarm->nodes[i]->state != SHOAL_NODE_GONE && node <= ring->node_max) {
-            fprintf(ring->out, "%s{\"node\":%" PRIu32 ",\"arcs\":%" PRIu32 ",\"share\":%.4f}", comma, node,
-                    ring->arcs_of[node], ring->arcs_of[node] / (double)MAX(ring->replicas, 1));
-            comma = ",";
+            JSON_PUT_OBJECT(&ring->json, NULL, json_uint("node", node), json_uint("arcs", ring->arcs_of[node]),
+                            json_fixed("share", ring->arcs_of[node] / (double)MAX(ring->replicas, 1), 4));
         }
     }
-    putc(']', ring->out);
+    json_end(&ring->json);
     CHECK(fclose(ring->out) == 0);
     char *text = ring->text;
     ring->out = NULL;

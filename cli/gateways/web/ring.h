@@ -5,9 +5,11 @@
 #include <stdio.h>
 
 #include "cli/lib/shoal_gateway.h"
+#include "cli/term/json.h"
 
 struct web_ring { /* all zeros: released */
     FILE *out;
+    struct json_writer json;
     char *text;
     size_t size;
     uint32_t wanted;   /* replicas of a healthy arc */

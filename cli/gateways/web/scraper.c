@@ -120,9 +120,9 @@ static void status_arrived(struct shoal_op *op, void *ctx) {
 
 static ssize_t fill_metrics(struct web_request *r, uint8_t *out, size_t size) {
     const struct web_scrape *scrape = r->state;
-    size = MIN(size, scrape->size - r->count);
-    memcpy(out, scrape->text + r->count, size);
-    r->count += size;
+    size = MIN(size, scrape->size - r->source_offset);
+    memcpy(out, scrape->text + r->source_offset, size);
+    r->source_offset += size;
     return (ssize_t)size;
 }
 

@@ -19,7 +19,8 @@ void web_walk_continue(struct web_request *r) {
             return;
         }
     }
-    web_send(r, w->more ? "],\"more\":true}" : "],\"more\":false}");
+    json_close(&r->json);
+    WEB_SEND(r, json_bool("more", w->more));
 }
 
 static void keep_space(struct web_request *r, const struct shoal_space *space) {
@@ -58,6 +59,6 @@ void web_walk(struct web_request *r, const struct web_walk_kind *kind) {
     struct web_walk *w = web_new_state(r, sizeof(*w));
     w->kind = kind;
     w->spaces = http_arena_alloc(&r->arena, kind->limit * sizeof(*w->spaces));
-    web_begin_list(r, http_arena_printf(&r->arena, "{\"%s\":[", kind->member));
+    json_open_array(&r->json, kind->member);
     web_follow(r, shoal_space_list(r->shoal), spaces_arrived);
 }

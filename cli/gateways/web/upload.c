@@ -48,9 +48,8 @@ static void finish_upload(struct web_request *r) {
     u->ended = u->ended || (u->failure == 0 && note_result(r, shoal_write_end(r->op)));
     if (u->ended && note_result(r, shoal_file_info(r->op, &f))) {
         http_add_header(r->http, "ETag", web_etag(r, &f->version));
-        web_put_text(r, "{\"name\":", u->name);
-        fprintf(r->out, ",\"size\":%" PRIu64 ",\"version\":\"%s\"", f->size, web_version_text(r, &f->version));
-        web_send(r, "}");
+        WEB_SEND(r, json_text("name", u->name), json_uint("size", f->size),
+                 json_text("version", web_version_text(r, &f->version)));
     } else if (u->failure != 0) {
         web_fail(r, u->failure, "%s", u->message);
     }

@@ -130,41 +130,37 @@ const char *s3_key_creator(const json_t *creators, const struct s3_key *key) {
 
 /* ---- output ----------------------------------------------------------------------------------------------------- */
 
-void s3_print_rights(FILE *out, unsigned rights, const char *quote) {
+void s3_print_rights(FILE *out, unsigned rights) {
     for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
         if (rights & right) {
-            fprintf(out, "%s%s%s%s", rights & (right - 1) ? "," : "", quote, s3_right_name(right), quote);
+            fprintf(out, "%s%s", rights & (right - 1) ? "," : "", s3_right_name(right));
         }
     }
 }
 
-void s3_key_print_json(FILE *out, const struct s3_key *key, const char *creator, bool with_secret) {
-    char created[FORMAT_TIME_MAX];
-    format_time(key->created_ms, created);
-    fprintf(out, "{\"name\":\"%s\",", key->name);
-    format_json_pair(out, "access_key", key->access_key, S3_ACCESS_KEY_SIZE);
-    if (with_secret) {
-        putc(',', out);
-        format_json_pair(out, "secret_key", key->secret_key, S3_SECRET_KEY_SIZE);
+static void put_rights(struct json_writer *w, const char *key, unsigned rights) {
+    json_open_array(w, key);
+    for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
+        JSON_PUT(w, json_if((rights & right) != 0, json_text(NULL, s3_right_name(right))));
     }
-    fprintf(out, ",\"created\":\"%s\",", created);
-    if (creator) {
-        format_json_pair(out, "created_by", creator, strlen(creator));
-    } else {
-        fputs("\"created_by\":null", out);
-    }
-    fprintf(out, ",\"create_buckets\":%s,\"rights\":[", key->creates_buckets ? "true" : "false");
+    json_close(w);
+}
+
+void s3_key_print_json(struct json_writer *w, const struct s3_key *key, const char *creator, bool with_secret) {
+    json_open_object(w, NULL);
+    JSON_PUT(w, json_text("name", key->name), json_sized_text("access_key", key->access_key, S3_ACCESS_KEY_SIZE),
+             json_if(with_secret, json_sized_text("secret_key", key->secret_key, S3_SECRET_KEY_SIZE)),
+             json_time("created", key->created_ms), json_text("created_by", creator),
+             json_bool("create_buckets", key->creates_buckets));
+    json_open_array(w, "rights");
     for (size_t i = 0; i < key->rule_count; i++) {
         const struct s3_key_rule *rule = &key->rules[i];
-        fputs(i > 0 ? ",{" : "{", out);
-        format_json_pair(out, "bucket", rule->bucket, strlen(rule->bucket));
-        putc(',', out);
-        format_json_pair(out, "prefix", rule->prefix, strlen(rule->prefix));
-        fputs(",\"allow\":[", out);
-        s3_print_rights(out, rule->allowed, "\"");
-        fputs("],\"deny\":[", out);
-        s3_print_rights(out, rule->denied, "\"");
-        fputs("]}", out);
+        json_open_object(w, NULL);
+        JSON_PUT(w, json_text("bucket", rule->bucket), json_text("prefix", rule->prefix));
+        put_rights(w, "allow", rule->allowed);
+        put_rights(w, "deny", rule->denied);
+        json_close(w);
     }
-    fputs("]}", out);
+    json_close(w);
+    json_close(w);
 }

@@ -7,6 +7,7 @@
 
 #include "cli/lib/shoal.h"
 #include "cli/gateways/s3/auth/access_key.h"
+#include "cli/term/json.h"
 
 #define S3_TARGET_ERROR_SIZE 384
 #define S3_KEY_ROWS "key" /* a listing with this prefix has the creators, and then the keys */
@@ -38,8 +39,8 @@ bool s3_key_note_creator(json_t *creators, const struct shoal_key *row);
 /* Returns NULL if an earlier release has created the key. */
 const char *s3_key_creator(const json_t *creators, const struct s3_key *key);
 
-/* Prints their names, each between two `quote`, and separated by commas. */
-void s3_print_rights(FILE *out, unsigned rights, const char *quote);
-void s3_key_print_json(FILE *out, const struct s3_key *key, const char *creator, bool with_secret);
+/* Prints their names, separated by commas. */
+void s3_print_rights(FILE *out, unsigned rights);
+void s3_key_print_json(struct json_writer *w, const struct s3_key *key, const char *creator, bool with_secret);
 
 #endif
