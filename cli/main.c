@@ -5,6 +5,7 @@
 
 #include "cli/term/command.h"
 #include "cli/cmd/help.h"
+#include "cli/term/run.h"
 #include "node/daemon/descriptors.h"
 #include "crypto/identity.h"
 
@@ -51,13 +52,13 @@ static int skip_data_options(int argc, char **argv) {
 
 /* Runs the command named by argv[at], as if the options before it had followed it. */
 static int run_command(const struct cli_command *command, int at, int argc, char **argv) {
-    if (command == &command_help || command == &command_version) {
-        return command->run(argc - at, argv + at); /* These use no data directory. */
+    if (command->no_options) {
+        return cli_run(command, argc - at, argv + at);
     }
     char *name = argv[at];
     memmove(argv + 2, argv + 1, (size_t)(at - 1) * sizeof(*argv));
     argv[1] = name;
-    return command->run(argc - 1, argv + 1);
+    return cli_run(command, argc - 1, argv + 1);
 }
 
 int main(int argc, char **argv) {

@@ -12,11 +12,9 @@
 #include "cli/backup/save.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
-#include "cli/term/parse.h"
+#include "cli/term/options.h"
 #include "cli/tree/node_guard.h"
 #include "node/system/system.h"
-
-enum { OPTION_JSON = 256, OPTION_VERIFY, OPTION_KEEP, OPTION_FULL };
 
 struct backup_run {
     bool json, full;
@@ -166,65 +164,43 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
     return rc;
 }
 
-static int backup_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            {"verify", no_argument, NULL, OPTION_VERIFY},
-                                            {"keep", required_argument, NULL, OPTION_KEEP},
-                                            {"full", no_argument, NULL, OPTION_FULL},
-                                            {0}};
-    struct cli_args args = {.command = &command_backup,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
+static int backup_run(struct cli_args *args) {
     struct backup_run b = {0};
-    bool verify = false;
-    for (int option; (option = cli_next(&args)) != CLI_END;) {
-        if (option == OPTION_KEEP && parse_count(optarg, 1, ARCHIVE_KEEP_MAX, &b.snapshot.keep) != 0) {
-            option = cli_refuse(&args, "backup: --keep needs a number from 1 to %d", ARCHIVE_KEEP_MAX);
-        }
-        if (option == CLI_STOP) {
-            return args.exit;
-        }
-        b.json = b.json || option == OPTION_JSON;
-        b.full = b.full || option == OPTION_FULL;
-        verify = verify || option == OPTION_VERIFY;
+    if (cli_parse(args, &b) == CLI_STOP || cli_expect_operands(args, 1, 1) == CLI_STOP) {
+        return args->exit;
     }
-    if (cli_expect_operands(&args, 1, 1) == CLI_STOP) {
-        return args.exit;
-    }
+    const bool verify = cli_given(args, "verify");
     if (verify && (b.full || b.snapshot.keep > 0)) {
-        (void)cli_refuse(&args, "backup: --verify changes nothing, so it takes neither --full nor --keep");
-        return args.exit;
+        return cli_refuse(args, "backup: --verify changes nothing, so it takes neither --full nor --keep");
     }
-    return verify ? maintain_report(args.operands[0], true, b.json) : back_up(&b, &args);
+    return verify ? maintain_report(args->operands[0], true, b.json) : back_up(&b, args);
 }
+
+static const struct cli_option options[] = {
+    {"keep", 0, "N", "Keep the newest N intact snapshots, also in later runs. The default is 7.",
+     CLI_COUNT(struct backup_run, snapshot.keep, 1, ARCHIVE_KEEP_MAX),
+     .refusal = "backup: --keep needs a number from 1 to {most}"},
+    {"full", 0, NULL, "Read all files again, and repair corrupt blocks in BACKUP.", CLI_FLAG(struct backup_run, full)},
+    {"verify", 0, NULL, "Check every snapshot in BACKUP against its checksums, without a swarm.", CLI_NO_FIELD},
+    {"json", 0, NULL, "Print the result as a JSON object.", CLI_FLAG(struct backup_run, json)},
+    {0}};
 
 const struct cli_command command_backup = {
     .name = "backup",
     .summary = "back up the whole swarm to a local directory",
-    .usage = "  shoal backup [-d DIR] [--keep N] [--full] [--json] BACKUP\n"
-             "  shoal backup --verify [--json] BACKUP\n"
-             "\n"
-             "  --keep N              Keep the newest N intact snapshots, also in later runs. The default is 7.\n"
-             "  --full                Read all files again, and repair corrupt blocks in BACKUP.\n"
-             "  --verify              Check every snapshot in BACKUP against its checksums, without a swarm.\n"
-             "  --json                Print the result as a JSON object.\n"
-             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
-             "\n"
-             "Adds a snapshot of the running swarm to the directory BACKUP: files with their old versions and\n"
-             "metadata, bucket settings, spaces and fences. Keys with a lease are left out. Only new content is\n"
-             "written. If the command is interrupted, run it again; earlier snapshots are not affected.\n"
-             "\n"
-             "If the swarm has lost the data of a file, the snapshot has all other files, and the command names\n"
-             "the lost versions. An old snapshot that has the last good copy of such a file is not removed.\n"
-             "\n"
-             "The exit code is 7 if the snapshot lacks lost versions, or if old snapshots are corrupt or could\n"
-             "not be removed. With --verify it is 1 for corruption, and otherwise 7 for lost versions.\n"
-             "See also 'shoal restore'.\n"
-             "\nExamples:\n\n"
-             "    shoal backup --keep 30 swarm-backup\n"
-             "    shoal backup --verify swarm-backup\n",
+    .synopsis = "  shoal backup [-d DIR] [--keep N] [--full] [--json] BACKUP\n"
+                "  shoal backup --verify [--json] BACKUP\n",
+    .options = options,
+    .description = "Adds a snapshot of the running swarm to the directory BACKUP: files with their old versions and\n"
+                   "metadata, bucket settings, spaces and fences. Keys with a lease are left out. Only new content is\n"
+                   "written. If the command is interrupted, run it again; earlier snapshots are not affected.\n\n"
+                   "If the swarm has lost the data of a file, the snapshot has all other files, and the command names\n"
+                   "the lost versions. An old snapshot that has the last good copy of such a file is not removed.\n\n"
+                   "The exit code is 7 if the snapshot lacks lost versions, or if old snapshots are corrupt or could\n"
+                   "not be removed. With --verify it is 1 for corruption, and otherwise 7 for lost versions.\n"
+                   "See also 'shoal restore'.\n\n"
+                   "Examples:\n\n"
+                   "    shoal backup --keep 30 swarm-backup\n"
+                   "    shoal backup --verify swarm-backup\n",
     .run = backup_run,
 };

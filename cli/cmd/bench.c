@@ -4,27 +4,12 @@
 #include <string.h>
 
 #include "cli/bench/bench.h"
-#include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/json.h"
-#include "cli/term/parse.h"
+#include "cli/term/options.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
-
-enum {
-    OPTION_NODE = 256,
-    OPTION_SIZE,
-    OPTION_CLIENTS,
-    OPTION_SECONDS,
-    OPTION_KEYS,
-    OPTION_TIMEOUT,
-    OPTION_HISTORY,
-    OPTION_SPACES,
-    OPTION_CONFLICTS,
-    OPTION_EVERY,
-    OPTION_JSON
-};
 
 #define SECONDS_MAX 86400
 #define LEASE_KEYS 100000
@@ -38,81 +23,17 @@ struct bench_options {
     uint32_t node_count;
     const char *history;
     char *history_buffer; /* HISTORY_BUFFER bytes */
+    uint64_t seconds, timeout_ms, every_ms;
     bool json;
 };
 
-static int bench_refuse(struct cli_args *args, const char *option, const char *remedy) {
-    return cli_refuse(args, "bench: --%s %s: %s", option, optarg, remedy);
-}
-
-static int bench_read_number(struct cli_args *args, struct bench_params *p, int option) {
-    uint64_t v = 0;
-    switch (option) {
-    case OPTION_SIZE:
-        if (parse_size(optarg, &v) != 0 || v < BENCH_SIZE_MIN || v > BENCH_SIZE_MAX) {
-            return bench_refuse(args, "size", "expected a size from 16B to 1MiB");
-        }
-        p->size = (uint32_t)v;
-        return CLI_END;
-    case OPTION_CLIENTS:
-        if (parse_count(optarg, 1, BENCH_CLIENTS_MAX, &v) != 0) {
-            return bench_refuse(args, "clients", "expected a number from 1 to 12000");
-        }
-        p->clients = (uint32_t)v;
-        return CLI_END;
-    case OPTION_SECONDS:
-        if (parse_count(optarg, 1, SECONDS_MAX, &v) != 0) {
-            return bench_refuse(args, "seconds", "expected a number from 1 to 86400");
-        }
-        p->duration_ns = v * NS_PER_SECOND;
-        return CLI_END;
-    case OPTION_KEYS:
-        if (parse_count(optarg, 1, BENCH_KEYS_MAX, &v) != 0) {
-            return bench_refuse(args, "keys", "expected a number from 1 to 100000000");
-        }
-        p->keys = (uint32_t)v;
-        return CLI_END;
-    case OPTION_SPACES:
-        if (parse_count(optarg, 1, BENCH_KEYS_MAX, &v) != 0) {
-            return bench_refuse(args, "spaces", "expected a number from 1 to 100000000");
-        }
-        p->spaces = (uint32_t)v;
-        return CLI_END;
-    case OPTION_CONFLICTS:
-        if (parse_count(optarg, 0, 100, &v) != 0) {
-            return bench_refuse(args, "conflicts", "expected a number from 0 to 100");
-        }
-        p->own_keys = true;
-        p->conflict_percent = (uint32_t)v;
-        return CLI_END;
-    default:
-        CHECK(option == OPTION_TIMEOUT || option == OPTION_EVERY);
-        if (parse_duration(optarg, &v) != 0 || v == 0 || v > SECONDS_MAX * 1000ull) {
-            return bench_refuse(args, option == OPTION_EVERY ? "every" : "timeout",
-                                "expected a duration such as 500ms or 10s");
-        }
-        *(option == OPTION_EVERY ? &p->every_ns : &p->timeout_ns) = v * NS_PER_MS;
-        return CLI_END;
+static int bench_read_node(const struct cli_value *v) {
+    struct bench_options *o = v->state;
+    if (v->text[0] == '\0' || o->node_count == BENCH_NODES_MAX - 1) {
+        return cli_refuse_value(v);
     }
-}
-
-static int bench_read_option(struct cli_args *args, struct bench_options *o, int option) {
-    switch (option) {
-    case OPTION_NODE:
-        if (optarg[0] == '\0' || o->node_count == BENCH_NODES_MAX - 1) {
-            return bench_refuse(args, "node", "expected a data directory; the option may be given at most 63 times");
-        }
-        o->nodes[o->node_count++] = optarg;
-        return CLI_END;
-    case OPTION_HISTORY:
-        o->history = optarg;
-        return CLI_END;
-    case OPTION_JSON:
-        o->json = true;
-        return CLI_END;
-    default:
-        return bench_read_number(args, &o->params, option);
-    }
+    o->nodes[o->node_count++] = v->text;
+    return CLI_END;
 }
 
 static int bench_read_mode(struct cli_args *args, struct bench_params *p) {
@@ -163,14 +84,13 @@ static const char *bench_refusal(const struct bench_options *o) {
 
 static int bench_read_options(struct cli_args *args, struct bench_options *o) {
     struct bench_params *p = &o->params;
-    for (int option; (option = cli_next(args)) != CLI_END;) {
-        if (option == CLI_STOP || bench_read_option(args, o, option) == CLI_STOP) {
-            return CLI_STOP;
-        }
-    }
-    if (bench_read_mode(args, p) == CLI_STOP) {
+    if (cli_parse(args, o) == CLI_STOP || bench_read_mode(args, p) == CLI_STOP) {
         return CLI_STOP;
     }
+    p->own_keys = cli_given(args, "conflicts");
+    p->duration_ns = o->seconds * NS_PER_SECOND;
+    p->every_ns = o->every_ms * NS_PER_MS;
+    p->timeout_ns = o->timeout_ms * NS_PER_MS;
     const char *refusal = args->swarm && o->node_count > 0 ? "-s and --node exclude each other" : bench_refusal(o);
     if (refusal) {
         return cli_refuse(args, "bench: %s", refusal);
@@ -350,32 +270,11 @@ static int bench_measure(struct bench_options *o, struct bench_result *r) {
     return exit_code == CLI_DONE ? closed : exit_code;
 }
 
-static int bench_command_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"node", required_argument, NULL, OPTION_NODE},
-                                            {"size", required_argument, NULL, OPTION_SIZE},
-                                            {"clients", required_argument, NULL, OPTION_CLIENTS},
-                                            {"seconds", required_argument, NULL, OPTION_SECONDS},
-                                            {"keys", required_argument, NULL, OPTION_KEYS},
-                                            {"timeout", required_argument, NULL, OPTION_TIMEOUT},
-                                            {"history", required_argument, NULL, OPTION_HISTORY},
-                                            {"spaces", required_argument, NULL, OPTION_SPACES},
-                                            {"conflicts", required_argument, NULL, OPTION_CONFLICTS},
-                                            {"every", required_argument, NULL, OPTION_EVERY},
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            {0}};
-    struct cli_args args = {.command = &command_bench,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
-    struct bench_options o = {.params = {.clients = 64,
-                                         .keys = 10000,
-                                         .size = 4096,
-                                         .duration_ns = 10 * NS_PER_SECOND,
-                                         .timeout_ns = 10 * NS_PER_SECOND}};
-    if (bench_read_options(&args, &o) == CLI_STOP) {
-        return args.exit;
+static int bench_command_run(struct cli_args *args) {
+    struct bench_options o = {
+        .params = {.clients = 64, .keys = 10000, .size = 4096}, .seconds = 10, .timeout_ms = 10000};
+    if (bench_read_options(args, &o) == CLI_STOP) {
+        return args->exit;
     }
     int exit_code = bench_find_nodes(&o.params);
     if (exit_code == CLI_DONE) {
@@ -391,44 +290,63 @@ static int bench_command_run(int argc, char **argv) {
     return exit_code;
 }
 
+#define EXPECTED(what) .refusal = "bench: --{option} {value}: expected " what
+
+static const struct cli_option options[] = {
+    {"node", 0, "DIR", "Also use this node on the same machine; clients are spread over all nodes.",
+     .read = bench_read_node, EXPECTED("a data directory; the option may be given at most 63 times")},
+    {"size", 0, "SIZE", "Set the size of each file, from 16B to 1MiB (default 4KiB).",
+     CLI_SIZE(struct bench_options, params.size, BENCH_SIZE_MIN, BENCH_SIZE_MAX), EXPECTED("a size from 16B to 1MiB")},
+    {"clients", 0, "N", "Run N clients, each with one operation in progress (default 64).",
+     CLI_COUNT(struct bench_options, params.clients, 1, BENCH_CLIENTS_MAX), EXPECTED("a number from 1 to {most}")},
+    {"seconds", 0, "N", "Run for N seconds (default 10).", CLI_COUNT(struct bench_options, seconds, 1, SECONDS_MAX),
+     EXPECTED("a number from 1 to {most}")},
+    {"keys", 0, "N", "Use N names (default 10000).", CLI_COUNT(struct bench_options, params.keys, 1, BENCH_KEYS_MAX),
+     EXPECTED("a number from 1 to {most}")},
+    {"spaces", 0, "N", "Spread the keys (txn, lease) or the watchers (watch) over N spaces.",
+     CLI_COUNT(struct bench_options, params.spaces, 1, BENCH_KEYS_MAX), EXPECTED("a number from 1 to {most}")},
+    {"conflicts", 0, "PERCENT",
+     "Make this share of transactions use one shared counter, and the rest each client's own (txn).",
+     CLI_COUNT(struct bench_options, params.conflict_percent, 0, 100), EXPECTED("a number from 0 to {most}")},
+    {"every", 0, "TIME",
+     "Start at most one operation per client in TIME. With lease, each client renews its own lease, which lasts "
+     "three times TIME.",
+     CLI_DURATION(struct bench_options, every_ms, 1, SECONDS_MAX * 1000ull),
+     EXPECTED("a duration such as 500ms or 10s")},
+    {"timeout", 0, "TIME", "Count an operation as an error after TIME (default 10s).",
+     CLI_DURATION(struct bench_options, timeout_ms, 1, SECONDS_MAX * 1000ull),
+     EXPECTED("a duration such as 500ms or 10s")},
+    {"history", 0, "FILE",
+     "Record each operation as a JSON line, for a linearizability checker: {client, op, key, value, call, return, "
+     "result}. value is a file's digest or a counter's sum. Times are monotonic nanoseconds. result is ok, absent, "
+     "fail or unknown (then return is null, and the client continues under a new number).",
+     CLI_TEXT(struct bench_options, history)},
+    {"json", 0, NULL,
+     "Print {ops_per_second, mib_per_second, latency_ms: {p50, p95, p99, p999, max}, errors, seconds}.",
+     CLI_FLAG(struct bench_options, json)},
+    {0}};
+
 const struct cli_command command_bench = {
     .name = "bench",
     .summary = "measure the throughput and latency of a running swarm",
-    .usage = "  shoal bench [-d DIR] [--node DIR]... [--size SIZE] [--clients N] [--seconds N]\n"
-             "              [--keys N] [--spaces N] [--conflicts PERCENT] [--every TIME]\n"
-             "              [--timeout TIME] [--history FILE] [--json] WORKLOAD\n\n"
-             "  --node DIR      Also use this node on the same machine; clients are spread over all nodes.\n"
-             "  --size SIZE     Set the size of each file, from 16B to 1MiB (default 4KiB).\n"
-             "  --clients N     Run N clients, each with one operation in progress (default 64).\n"
-             "  --seconds N     Run for N seconds (default 10).\n"
-             "  --keys N        Use N names (default 10000).\n"
-             "  --spaces N      Spread the keys (txn, lease) or the watchers (watch) over N spaces.\n"
-             "  --conflicts PERCENT  Make this share of transactions use one shared counter, and the rest each\n"
-             "                  client's own (txn).\n"
-             "  --every TIME    Start at most one operation per client in TIME. With lease, each client renews\n"
-             "                  its own lease, which lasts three times TIME.\n"
-             "  --timeout TIME  Count an operation as an error after TIME (default 10s).\n"
-             "  --history FILE  Record each operation as a JSON line, for a linearizability checker:\n"
-             "                  {client, op, key, value, call, return, result}. value is a file's digest or a\n"
-             "                  counter's sum. Times are monotonic nanoseconds. result is ok, absent, fail or\n"
-             "                  unknown (then return is null, and the client continues under a new number).\n"
-             "  --json          Print {ops_per_second, mib_per_second,\n"
-             "                  latency_ms: {p50, p95, p99, p999, max}, errors, seconds}.\n"
-             "  -d, --data DIR  Use the node with this data directory.\n\n"
-             "The workloads are:\n"
-             "  write           Store files durably.\n"
-             "  read            Read files that were stored before the measurement.\n"
-             "  mixed           Read or write with equal probability.\n"
-             "  counter         Increment counters, each in its own space.\n"
-             "  txn             Transfer between two counters in a transaction over both spaces.\n"
-             "  lock            Acquire and release locks, as 'shoal lock' does.\n"
-             "  handover        Like lock, but measure from a release to the next holder's acquisition.\n"
-             "  lease           Renew one-minute leases that were granted before the measurement.\n"
-             "  expiry          Write to a space while --keys leases in it expire within one second, --seconds\n"
-             "                  after the start. Measure until the last one is gone, for at most a minute.\n"
-             "  watch           Change a key from one client, and measure delivery to all the others.\n\n"
-             "A client whose node does not respond moves to the next node. Ctrl-C ends the run and prints the\n"
-             "result so far. The files are not removed: the command prints their prefix under bench/ at the end\n"
-             "(on standard error with --json).\n",
+    .synopsis = "  shoal bench [-d DIR] [--node DIR]... [--size SIZE] [--clients N] [--seconds N]\n"
+                "              [--keys N] [--spaces N] [--conflicts PERCENT] [--every TIME]\n"
+                "              [--timeout TIME] [--history FILE] [--json] WORKLOAD\n",
+    .options = options,
+    .description = "The workloads are:\n"
+                   "  write           Store files durably.\n"
+                   "  read            Read files that were stored before the measurement.\n"
+                   "  mixed           Read or write with equal probability.\n"
+                   "  counter         Increment counters, each in its own space.\n"
+                   "  txn             Transfer between two counters in a transaction over both spaces.\n"
+                   "  lock            Acquire and release locks, as 'shoal lock' does.\n"
+                   "  handover        Like lock, but measure from a release to the next holder's acquisition.\n"
+                   "  lease           Renew one-minute leases that were granted before the measurement.\n"
+                   "  expiry          Write to a space while --keys leases in it expire within one second, --seconds\n"
+                   "                  after the start. Measure until the last one is gone, for at most a minute.\n"
+                   "  watch           Change a key from one client, and measure delivery to all the others.\n\n"
+                   "A client whose node does not respond moves to the next node. Ctrl-C ends the run and prints the\n"
+                   "result so far. The files are not removed: the command prints their prefix under bench/ at the end\n"
+                   "(on standard error with --json).\n",
     .run = bench_command_run,
 };

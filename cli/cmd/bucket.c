@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "cli/term/bucket_text.h"
-#include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
+#include "cli/term/options.h"
 #include "crypto/errors.h"
 #include "cli/term/connect.h"
 #include "cli/tree/stored_sum.h"
@@ -14,10 +14,8 @@
 #define OPERANDS_MAX 11
 #define CODED_REPLICAS_MIN 3
 
-enum { OPTION_JSON = 256, OPTION_STORED };
-
 struct bucket_command {
-    struct cli_args args;
+    struct cli_args *args;
     struct shoal *shoal;
     const char *bucket;
     bool json, stored;
@@ -39,9 +37,9 @@ static const struct bucket_setting *setting_of(const char *text, const char **re
  */
 static void complete(const struct bucket_command *c, struct shoal_bucket_settings *s) {
     bool versions = false, keep = false;
-    for (int i = 2; i < c->args.operand_count; i++) {
-        versions |= strncmp(c->args.operands[i], "versions=", 9) == 0;
-        keep |= strncmp(c->args.operands[i], "keep=", 5) == 0;
+    for (int i = 2; i < c->args->operand_count; i++) {
+        versions |= strncmp(c->args->operands[i], "versions=", 9) == 0;
+        keep |= strncmp(c->args->operands[i], "keep=", 5) == 0;
     }
     if (keep && !versions) {
         s->versions = SHOAL_VERSIONS_MAX;
@@ -54,19 +52,19 @@ static void complete(const struct bucket_command *c, struct shoal_bucket_setting
 static int check_settings(struct bucket_command *c) {
     struct shoal_bucket_settings s = SHOAL_BUCKET_DEFAULTS;
     struct shoal_storage_policy policy = {0};
-    for (int i = 2; i < c->args.operand_count; i++) {
-        const char *value = NULL, *text = c->args.operands[i];
+    for (int i = 2; i < c->args->operand_count; i++) {
+        const char *value = NULL, *text = c->args->operands[i];
         const struct bucket_setting *setting = setting_of(text, &value);
         if (!setting) {
-            return cli_refuse(&c->args,
+            return cli_refuse(c->args,
                               "bucket: unknown setting '%s': use versions=, keep=, files=, size=, versioning=, "
                               "object-lock=, class=, after= or compress=",
                               text);
         }
         for (int k = 2; k < i; k++) {
-            const char *other = c->args.operands[k];
+            const char *other = c->args->operands[k];
             if (strncmp(other, text, (size_t)(value - text)) == 0 && strcmp(other, text) != 0) {
-                return cli_refuse(&c->args, "bucket: '%s' contradicts '%s': give each setting once", text, other);
+                return cli_refuse(c->args, "bucket: '%s' contradicts '%s': give each setting once", text, other);
             }
         }
         int rc;
@@ -80,11 +78,11 @@ static int check_settings(struct bucket_command *c) {
             rc = setting->take_storage(value, &policy);
         }
         if (rc != 0) {
-            return cli_refuse(&c->args, "bucket: '%s': %s", text, setting->remedy);
+            return cli_refuse(c->args, "bucket: '%s': %s", text, setting->remedy);
         }
     }
     if (!bucket_record_complete(&c->record)) {
-        return cli_refuse(&c->args, "bucket: object-lock= needs versioning=enabled");
+        return cli_refuse(c->args, "bucket: object-lock= needs versioning=enabled");
     }
     return CLI_END;
 }
@@ -92,9 +90,9 @@ static int check_settings(struct bucket_command *c) {
 static void take_settings(const struct bucket_command *c, struct shoal_bucket_settings *s) {
     const struct shoal_bucket_settings usual = SHOAL_BUCKET_DEFAULTS;
     bool unsaid = s->versions == usual.versions && s->keep_ms == usual.keep_ms;
-    for (int i = 2; i < c->args.operand_count; i++) {
+    for (int i = 2; i < c->args->operand_count; i++) {
         const char *value = NULL;
-        const struct bucket_setting *setting = setting_of(c->args.operands[i], &value);
+        const struct bucket_setting *setting = setting_of(c->args->operands[i], &value);
         if (setting->take) {
             (void)setting->take(value, s);
         }
@@ -107,9 +105,9 @@ static void take_settings(const struct bucket_command *c, struct shoal_bucket_se
 /* Returns false if a delay other than 0 is given for a bucket that is not coded. */
 static bool take_storage(const struct bucket_command *c, struct shoal_storage_policy *p) {
     bool has_delay = false;
-    for (int i = 2; i < c->args.operand_count; i++) {
+    for (int i = 2; i < c->args->operand_count; i++) {
         const char *value = NULL;
-        const struct bucket_setting *setting = setting_of(c->args.operands[i], &value);
+        const struct bucket_setting *setting = setting_of(c->args->operands[i], &value);
         if (setting->take_storage) {
             (void)setting->take_storage(value, p);
         }
@@ -284,7 +282,7 @@ static int send_settings(struct bucket_command *c, const struct shoal_bucket_set
 }
 
 static int refuse(struct bucket_command *c, int status, const char *why) {
-    cli_error("bucket %s %s: %s", c->args.operands[0], c->bucket, why);
+    cli_error("bucket %s %s: %s", c->args->operands[0], c->bucket, why);
     return cli_exit_of(status);
 }
 
@@ -331,8 +329,7 @@ static int change_storage(struct bucket_command *c) {
         return exit_code;
     }
     if (!take_storage(c, &policy)) {
-        (void)cli_refuse(&c->args, "bucket: after= needs class=coded");
-        return c->args.exit;
+        return cli_refuse(c->args, "bucket: after= needs class=coded");
     }
     exit_code = cli_finish(shoal_bucket_set_storage(c->shoal, c->bucket, &policy));
     if (exit_code == CLI_DONE && !was_coded && policy.storage_class == SHOAL_CLASS_CODED) {
@@ -426,109 +423,89 @@ static const struct bucket_verb *verb_of(const char *name) {
 
 /* Accepts the name with or without "s3://" and a final slash. */
 static int check_name(struct bucket_command *c, char name[SHOAL_BUCKET_MAX + 3]) {
-    c->args.operands[1] += strncmp(c->args.operands[1], "s3://", strlen("s3://")) == 0 ? strlen("s3://") : 0;
-    size_t size = strlen(c->args.operands[1]);
-    size -= size > 0 && c->args.operands[1][size - 1] == '/';
-    int length = snprintf(name, SHOAL_BUCKET_MAX + 3, "%.*s/x", (int)size, c->args.operands[1]);
+    c->args->operands[1] += strncmp(c->args->operands[1], "s3://", strlen("s3://")) == 0 ? strlen("s3://") : 0;
+    size_t size = strlen(c->args->operands[1]);
+    size -= size > 0 && c->args->operands[1][size - 1] == '/';
+    int length = snprintf(name, SHOAL_BUCKET_MAX + 3, "%.*s/x", (int)size, c->args->operands[1]);
     if (length > SHOAL_BUCKET_MAX + 2 || shoal_check_name(name, (size_t)length, NULL) != 0 ||
         strcspn(name, "/") != size) {
-        return cli_refuse(&c->args, "bucket: '%.70s' is not a bucket name: use at most 63 of a-z, 0-9, '.' and '-'",
-                          c->args.operands[1]);
+        return cli_refuse(c->args, "bucket: '%.70s' is not a bucket name: use at most 63 of a-z, 0-9, '.' and '-'",
+                          c->args->operands[1]);
     }
     name[size] = '\0';
     c->bucket = name;
     return CLI_END;
 }
 
-static int bucket_run(int argc, char **argv) {
-    static const struct option options[] = {
-        CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {"stored", no_argument, NULL, OPTION_STORED}, {0}};
-    struct bucket_command c = {.args = {.command = &command_bucket,
-                                        .argc = argc,
-                                        .argv = argv,
-                                        .short_options = CLI_SHORT_OPTIONS,
-                                        .long_options = options}};
+static int bucket_run(struct cli_args *args) {
+    struct bucket_command c = {.args = args};
     char name[SHOAL_BUCKET_MAX + 3];
-    for (int option; (option = cli_next(&c.args)) != CLI_END;) {
-        if (option == CLI_STOP) {
-            return c.args.exit;
-        }
-        c.json |= option == OPTION_JSON;
-        c.stored |= option == OPTION_STORED;
+    if (cli_parse(args, &c) == CLI_STOP || cli_expect_operands(args, 1, OPERANDS_MAX) == CLI_STOP) {
+        return args->exit;
     }
-    if (cli_expect_operands(&c.args, 1, OPERANDS_MAX) == CLI_STOP) {
-        return c.args.exit;
-    }
-    const struct bucket_verb *verb = verb_of(c.args.operands[0]);
+    const struct bucket_verb *verb = verb_of(args->operands[0]);
     if (!verb) {
-        (void)cli_refuse(&c.args, "bucket: unknown action '%s': use ls, stat, create, set or rm", c.args.operands[0]);
-        return c.args.exit;
+        return cli_refuse(args, "bucket: unknown action '%s': use ls, stat, create, set or rm", args->operands[0]);
     }
     if (c.stored && verb->run != bucket_stat) {
-        (void)cli_refuse(&c.args, "bucket: --stored applies only to stat");
-        return c.args.exit;
+        return cli_refuse(args, "bucket: --stored applies only to stat");
     }
-    if (cli_expect_operands(&c.args, verb->least, verb->most) == CLI_STOP ||
+    if (cli_expect_operands(args, verb->least, verb->most) == CLI_STOP ||
         (verb->most > 1 && check_name(&c, name) == CLI_STOP) || check_settings(&c) == CLI_STOP) {
-        return c.args.exit;
+        return args->exit;
     }
-    int exit_code = cli_connect(&c.args, NULL, -1, &c.shoal);
+    int exit_code = cli_connect(args, NULL, -1, &c.shoal);
     exit_code = exit_code ? exit_code : verb->run(&c);
     exit_code = exit_code ? exit_code : cli_finish_output();
     shoal_close(c.shoal);
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"json", 0, NULL,
+     "Print {name, files, size, kept_versions, kept_size, versions, keep_seconds, files_max, size_max, class, "
+     "after_seconds, compress} for each bucket. One that was created explicitly adds {created, owner, versioning, "
+     "object_lock}, and a default retention {retention, retention_days, retention_years}.",
+     CLI_FLAG(struct bucket_command, json)},
+    {"stored", 0, NULL,
+     "Add the files' disk space on all nodes together, or the field stored_size. This takes a request per file.",
+     CLI_FLAG(struct bucket_command, stored)},
+    {0}};
+
 const struct cli_command command_bucket = {
     .name = "bucket",
     .summary = "list buckets, and set their quotas, retention, coding and compression",
-    .usage = "  shoal bucket [-d DIR] [--json] ls\n"
-             "  shoal bucket [-d DIR] [--json] [--stored] stat BUCKET\n"
-             "  shoal bucket [-d DIR] create BUCKET [SETTING=VALUE...]\n"
-             "  shoal bucket [-d DIR] set BUCKET SETTING=VALUE...\n"
-             "  shoal bucket [-d DIR] rm BUCKET\n"
-             "\n"
-             "  --json                Print {name, files, size, kept_versions, kept_size, versions, keep_seconds,\n"
-             "                        files_max, size_max, class, after_seconds, compress} for each bucket.\n"
-             "                        One that was created explicitly adds {created, owner, versioning,\n"
-             "                        object_lock}, and a default retention {retention, retention_days,\n"
-             "                        retention_years}.\n"
-             "  --stored              Add the files' disk space on all nodes together, or the field stored_size.\n"
-             "                        This takes a request per file.\n"
-             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
-             "\n"
-             "A bucket is the part of a name before the first slash. Names without a slash are in bucket default.\n"
-             "A bucket exists as soon as it has a file; use 'create' to choose its settings first. 'rm' removes\n"
-             "an empty bucket, and aborts its multipart uploads.\n"
-             "\n"
-             "versions=N keeps N old versions of each replaced or removed file: 0 to 100, default 1.\n"
-             "\n"
-             "keep=TIME keeps each old version for TIME, such as 12h, 30d or forever. The default is 1h, or less\n"
-             "when a disk is nearly full. In a bucket with neither setting, versions= alone implies keep=forever,\n"
-             "and keep= alone implies versions=100.\n"
-             "\n"
-             "files=N and size=SIZE set quotas, such as size=500GB; 0 means no limit. Usage is counted every few\n"
-             "seconds, so a bucket can exceed its quota briefly.\n"
-             "\n"
-             "versioning=enabled keeps every version until it is removed explicitly, as in S3, whatever\n"
-             "versions= and keep= say. versioning=suspended stops adding such versions.\n"
-             "\n"
-             "object-lock=on enables versioning, and lets S3 clients lock versions. It cannot be turned off.\n"
-             "object-lock=MODE:PERIOD, such as governance:30d or compliance:7y, also locks every new version.\n"
-             "Nobody can remove a version in compliance mode before its date.\n"
-             "\n"
-             "class=coded stores large files as erasure-coded shards: 1.5 times their size with 3 replicas, and\n"
-             "1.67 times with 5. They survive as many node failures as with class=replicated, the default. But\n"
-             "'shoal rescue' needs a majority of a chunk's disks instead of one, and with 3 replicas, one lost\n"
-             "disk plus one bad sector loses a chunk. A change of class converts the existing files.\n"
-             "\n"
-             "after=TIME keeps the files of a coded bucket as full copies for TIME, such as 7d. The default, 0,\n"
-             "codes them as they are written.\n"
-             "\n"
-             "compress=zstd compresses the files that are written from now on, where that saves at least an\n"
-             "eighth. The default is none. Sizes, digests and quotas refer to the uncompressed content.\n"
-             "\nExamples:\n\n"
-             "    shoal bucket set backup versions=10 keep=30d\n"
-             "    shoal bucket create video class=coded\n",
+    .synopsis = "  shoal bucket [-d DIR] [--json] ls\n"
+                "  shoal bucket [-d DIR] [--json] [--stored] stat BUCKET\n"
+                "  shoal bucket [-d DIR] create BUCKET [SETTING=VALUE...]\n"
+                "  shoal bucket [-d DIR] set BUCKET SETTING=VALUE...\n"
+                "  shoal bucket [-d DIR] rm BUCKET\n",
+    .options = options,
+    .description =
+        "A bucket is the part of a name before the first slash. Names without a slash are in bucket default.\n"
+        "A bucket exists as soon as it has a file; use 'create' to choose its settings first. 'rm' removes\n"
+        "an empty bucket, and aborts its multipart uploads.\n\n"
+        "versions=N keeps N old versions of each replaced or removed file: 0 to 100, default 1.\n\n"
+        "keep=TIME keeps each old version for TIME, such as 12h, 30d or forever. The default is 1h, or less\n"
+        "when a disk is nearly full. In a bucket with neither setting, versions= alone implies keep=forever,\n"
+        "and keep= alone implies versions=100.\n\n"
+        "files=N and size=SIZE set quotas, such as size=500GB; 0 means no limit. Usage is counted every few\n"
+        "seconds, so a bucket can exceed its quota briefly.\n\n"
+        "versioning=enabled keeps every version until it is removed explicitly, as in S3, whatever\n"
+        "versions= and keep= say. versioning=suspended stops adding such versions.\n\n"
+        "object-lock=on enables versioning, and lets S3 clients lock versions. It cannot be turned off.\n"
+        "object-lock=MODE:PERIOD, such as governance:30d or compliance:7y, also locks every new version.\n"
+        "Nobody can remove a version in compliance mode before its date.\n\n"
+        "class=coded stores large files as erasure-coded shards: 1.5 times their size with 3 replicas, and\n"
+        "1.67 times with 5. They survive as many node failures as with class=replicated, the default. But\n"
+        "'shoal rescue' needs a majority of a chunk's disks instead of one, and with 3 replicas, one lost\n"
+        "disk plus one bad sector loses a chunk. A change of class converts the existing files.\n\n"
+        "after=TIME keeps the files of a coded bucket as full copies for TIME, such as 7d. The default, 0,\n"
+        "codes them as they are written.\n\n"
+        "compress=zstd compresses the files that are written from now on, where that saves at least an\n"
+        "eighth. The default is none. Sizes, digests and quotas refer to the uncompressed content.\n\n"
+        "Examples:\n\n"
+        "    shoal bucket set backup versions=10 keep=30d\n"
+        "    shoal bucket create video class=coded\n",
     .run = bucket_run,
 };

@@ -6,8 +6,7 @@
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
-
-enum { OPTION_JSON = 256 };
+#include "cli/term/options.h"
 
 static void print_row(const struct shoal_client *c) {
     char created[FORMAT_TIME_MAX], expires[FORMAT_TIME_MAX];
@@ -68,52 +67,47 @@ static int revoke_client(struct shoal *s, const char *name, bool json) {
     return exit_code;
 }
 
-static int client_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {0}};
-    struct cli_args args = {.command = &command_client,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
+static int client_run(struct cli_args *args) {
     struct shoal *s;
-    bool json = false;
-    int option;
-    while ((option = cli_next(&args)) == OPTION_JSON) {
-        json = true;
+    if (cli_parse(args, NULL) == CLI_STOP) {
+        return args->exit;
     }
-    if (option == CLI_STOP) {
-        return args.exit;
-    }
-    const char *verb = args.operand_count > 0 ? args.operands[0] : "";
+    const bool json = cli_given(args, "json");
+    const char *verb = args->operand_count > 0 ? args->operands[0] : "";
     bool lists = strcmp(verb, "ls") == 0, shows = strcmp(verb, "show") == 0;
     if (!lists && !shows && strcmp(verb, "revoke") != 0) {
-        (void)cli_refuse(&args, "client: expected ls, show or revoke");
-        return args.exit;
+        return cli_refuse(args, "client: expected ls, show or revoke");
     }
-    if (cli_expect_operands(&args, lists ? 1 : 2, lists ? 1 : 2) == CLI_STOP) {
-        return args.exit;
+    if (cli_expect_operands(args, lists ? 1 : 2, lists ? 1 : 2) == CLI_STOP) {
+        return args->exit;
     }
-    int exit_code = cli_connect(&args, NULL, -1, &s);
+    int exit_code = cli_connect(args, NULL, -1, &s);
     if (exit_code == CLI_DONE) {
-        exit_code = lists ? list_clients(s, json) : (shows ? show_client : revoke_client)(s, args.operands[1], json);
+        exit_code = lists ? list_clients(s, json) : (shows ? show_client : revoke_client)(s, args->operands[1], json);
     }
     shoal_close(s);
     return exit_code ? exit_code : cli_finish_output();
 }
 
+static const struct cli_option options[] = {
+    {"json", 0, NULL,
+     "Print {name, access, prefixes, key, created_by, created, ticket, expires}, or an array of these for ls. For "
+     "revoke, print {name, revoked}.",
+     CLI_NO_FIELD},
+    {0}};
+
 const struct cli_command command_client = {
     .name = "client",
     .summary = "list, show or revoke remote clients",
-    .usage = "  shoal client [-d DIR] ls [--json]\n"
-             "  shoal client [-d DIR] show [--json] NAME\n"
-             "  shoal client [-d DIR] revoke [--json] NAME\n\n"
-             "  --json            Print {name, access, prefixes, key, created_by, created, ticket, expires}, or\n"
-             "                    an array of these for ls. For revoke, print {name, revoked}.\n"
-             "  -d, --data DIR    Use the node with this data directory.\n\n"
-             "A remote client has logged in with a ticket from 'shoal invite --client'. These commands need admin\n"
-             "access.\n\n"
-             "After 'revoke', every node disconnects the client within 5 seconds, including its watches and\n"
-             "transfers. The ticket that it used and the tickets that it created are revoked too. Clients that\n"
-             "have already logged in with those tickets remain; 'show' prints each client's creator.\n",
+    .synopsis = "  shoal client [-d DIR] ls [--json]\n"
+                "  shoal client [-d DIR] show [--json] NAME\n"
+                "  shoal client [-d DIR] revoke [--json] NAME\n",
+    .options = options,
+    .description =
+        "A remote client has logged in with a ticket from 'shoal invite --client'. These commands need admin\n"
+        "access.\n\n"
+        "After 'revoke', every node disconnects the client within 5 seconds, including its watches and\n"
+        "transfers. The ticket that it used and the tickets that it created are revoked too. Clients that\n"
+        "have already logged in with those tickets remain; 'show' prints each client's creator.\n",
     .run = client_run,
 };

@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/term/command.h"
+#include "cli/term/options.h"
 #include "cli/tree/digest_file.h"
 #include "cli/term/format.h"
 
@@ -40,20 +40,14 @@ static int print_digest(const char *path) {
     return CLI_DONE;
 }
 
-static int digest_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS, {0}};
-    struct cli_args args = {.command = &command_digest,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .dir = ".", /* none is needed */
-                            .long_options = options};
+static int digest_run(struct cli_args *args) {
     int exit_code = CLI_DONE;
-    if (cli_next(&args) == CLI_STOP || cli_expect_operands(&args, 1, argc) == CLI_STOP) {
-        return args.exit;
+    args->dir[0] = '.'; /* none is needed */
+    if (cli_parse(args, NULL) == CLI_STOP || cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+        return args->exit;
     }
-    for (int i = 0; i < args.operand_count; i++) {
-        int failed = print_digest(args.operands[i]);
+    for (int i = 0; i < args->operand_count; i++) {
+        int failed = print_digest(args->operands[i]);
         exit_code = exit_code ? exit_code : failed;
     }
     int finished = cli_finish_output();
@@ -63,11 +57,10 @@ static int digest_run(int argc, char **argv) {
 const struct cli_command command_digest = {
     .name = "digest",
     .summary = "print the digest of a local file",
-    .usage = "  shoal digest FILE...\n"
-             "\n"
-             "  -d, --data DIR  Do nothing. Scripts may pass this option to every command.\n"
-             "\n"
-             "The digest equals the one that 'shoal stat' and 'shoal ls --digest' show for a stored file with the\n"
-             "same content. FILE may be - for standard input. No node is needed.\n",
+    .synopsis = "  shoal digest FILE...\n",
+    .location_help = "Do nothing. Scripts may pass this option to every command.",
+    .description =
+        "The digest equals the one that 'shoal stat' and 'shoal ls --digest' show for a stored file with the\n"
+        "same content. FILE may be - for standard input. No node is needed.\n",
     .run = digest_run,
 };

@@ -5,15 +5,13 @@
 #include <unistd.h>
 
 #include "cli/status/node_print.h"
-#include "cli/term/command.h"
 #include "cli/term/eta.h"
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/member_args.h"
+#include "cli/term/options.h"
 #include "node/base/time_span.h"
 #include "node/system/system.h"
-
-enum { OPTION_CANCEL = 256, OPTION_NO_WAIT, OPTION_DRY_RUN };
 
 #define DRAIN_STATUS_EVERY_MS 250 /* shorter than the time for which a node still responds after it has left */
 
@@ -133,36 +131,12 @@ static int drain_do(struct drain *d) {
     return cli_finish_output();
 }
 
-static int drain_read_options(struct cli_args *args, struct drain *d) {
-    for (int option; (option = cli_next(args)) != CLI_END;) {
-        if (option == CLI_STOP) {
-            return CLI_STOP;
-        }
-        if (option == OPTION_CANCEL) {
-            d->action = SHOAL_NODE_CANCEL_DRAIN;
-        } else if (option == OPTION_DRY_RUN) {
-            d->action = SHOAL_NODE_CHECK_DRAIN;
-        }
-        d->wait = false;
+static int drain_run(struct cli_args *args) {
+    struct drain d = {.args = args, .action = SHOAL_NODE_DRAIN};
+    if (cli_parse(args, &d) == CLI_STOP || cli_expect_member(args, 0, 1, &d.member) == CLI_STOP) {
+        return args->exit;
     }
-    return cli_expect_member(args, 0, 1, &d->member);
-}
-
-static int drain_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"cancel", no_argument, NULL, OPTION_CANCEL},
-                                            {"no-wait", no_argument, NULL, OPTION_NO_WAIT},
-                                            {"dry-run", no_argument, NULL, OPTION_DRY_RUN},
-                                            {0}};
-    struct cli_args args = {.command = &command_drain,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
-    struct drain d = {.args = &args, .action = SHOAL_NODE_DRAIN, .wait = true};
-    if (drain_read_options(&args, &d) == CLI_STOP) {
-        return args.exit;
-    }
+    d.wait = !cli_given(args, "no-wait cancel dry-run");
     interrupt_open(&d.interrupt);
     int exit_code = drain_do(&d);
     shoal_close(d.shoal);
@@ -170,23 +144,29 @@ static int drain_run(int argc, char **argv) {
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"no-wait", 0, NULL, "Return without waiting for the node to leave.", CLI_NO_FIELD},
+    {"cancel", 0, NULL, "Cancel the drain and keep the node.",
+     CLI_CONSTANT(struct drain, action, SHOAL_NODE_CANCEL_DRAIN)},
+    {"dry-run", 0, NULL, "Only report whether the node can drain, and how much data would move.",
+     CLI_CONSTANT(struct drain, action, SHOAL_NODE_CHECK_DRAIN)},
+    {0}};
+
 const struct cli_command command_drain = {
     .name = "drain",
     .summary = "move a node's data to other nodes, then remove it",
-    .usage = "  shoal drain [-d DIR] [--no-wait] [NODE]\n"
-             "  shoal drain [-d DIR] --cancel [NODE]\n"
-             "  shoal drain [-d DIR] --dry-run [NODE]\n\n"
-             "  --no-wait       Return without waiting for the node to leave.\n"
-             "  --cancel        Cancel the drain and keep the node.\n"
-             "  --dry-run       Only report whether the node can drain, and how much data would move.\n"
-             "  -d, --data DIR  Use the node with this data directory.\n\n"
-             "NODE is a number or name from 'shoal status'; the default is the local node.\n\n"
-             "Other nodes take over the node's data. The node then leaves the swarm permanently, and its process\n"
-             "exits with status 0. It may be down during the drain if the other nodes have all its data.\n"
-             "The drain waits for another unreachable node only if no reachable node can take its place.\n"
-             "Interrupting this command does not stop the drain.\n\n"
-             "A drain is refused if no other node is up, or if the remaining nodes have too little free space. If\n"
-             "fewer nodes remain than the configured number of replicas, the swarm keeps fewer replicas. It\n"
-             "first decodes the erasure-coded files that need more replicas, and they must fit too.\n",
+    .synopsis = "  shoal drain [-d DIR] [--no-wait] [NODE]\n"
+                "  shoal drain [-d DIR] --cancel [NODE]\n"
+                "  shoal drain [-d DIR] --dry-run [NODE]\n",
+    .options = options,
+    .description =
+        "NODE is a number or name from 'shoal status'; the default is the local node.\n\n"
+        "Other nodes take over the node's data. The node then leaves the swarm permanently, and its process\n"
+        "exits with status 0. It may be down during the drain if the other nodes have all its data.\n"
+        "The drain waits for another unreachable node only if no reachable node can take its place.\n"
+        "Interrupting this command does not stop the drain.\n\n"
+        "A drain is refused if no other node is up, or if the remaining nodes have too little free space. If\n"
+        "fewer nodes remain than the configured number of replicas, the swarm keeps fewer replicas. It\n"
+        "first decodes the erasure-coded files that need more replicas, and they must fit too.\n",
     .run = drain_run,
 };

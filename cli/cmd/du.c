@@ -2,16 +2,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/term/command.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/name_args.h"
+#include "cli/term/options.h"
 #include "crypto/check.h"
 #include "cli/tree/past_listing.h"
 #include "cli/tree/stored_sum.h"
-
-enum { OPTION_JSON = 256, OPTION_STORED };
 
 struct sum {
     uint64_t files, bytes, stored_bytes;
@@ -99,55 +97,41 @@ static int list_folders(const struct cli_args *args, struct du *du) {
     return cli_finish_output();
 }
 
-static int du_run(int argc, char **argv) {
-    static const struct option options[] = {
-        CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {"stored", no_argument, NULL, OPTION_STORED}, {0}};
-    struct cli_args args = {.command = &command_du,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
+static int du_run(struct cli_args *args) {
     struct du du = {.prefix = ""};
-    bool stored = false;
-    for (int option; (option = cli_next(&args)) != CLI_END;) {
-        if (option == CLI_STOP) {
-            return args.exit;
-        }
-        du.json |= option == OPTION_JSON;
-        stored |= option == OPTION_STORED;
-    }
-    if (cli_expect_operands(&args, 0, 1) == CLI_STOP) {
-        return args.exit;
+    if (cli_parse(args, &du) == CLI_STOP || cli_expect_operands(args, 0, 1) == CLI_STOP) {
+        return args->exit;
     }
     char prefix[NAMES_TEXT_SIZE];
-    if (names_find_prefix(&args, args.operand_count == 1 ? args.operands[0] : "", prefix) == CLI_STOP) {
-        return args.exit;
+    if (names_find_prefix(args, args->operand_count == 1 ? args->operands[0] : "", prefix) == CLI_STOP) {
+        return args->exit;
     }
     du.prefix = prefix;
     if (strcmp(du.prefix, "/") == 0) {
-        (void)cli_refuse(&args, "du: use 'shoal bucket ls' for the sizes of all buckets");
-        return args.exit;
+        return cli_refuse(args, "du: use 'shoal bucket ls' for the sizes of all buckets");
     }
-    int exit_code = stored ? cli_connect(&args, NULL, -1, &du.stored.shoal) : CLI_DONE;
-    exit_code = exit_code ? exit_code : list_folders(&args, &du);
+    int exit_code = cli_given(args, "stored") ? cli_connect(args, NULL, -1, &du.stored.shoal) : CLI_DONE;
+    exit_code = exit_code ? exit_code : list_folders(args, &du);
     shoal_close(du.stored.shoal);
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"json", 0, NULL, "Print an array of {name, files, size}, with sizes in bytes.", CLI_FLAG(struct du, json)},
+    {"stored", 0, NULL,
+     "Add a third column, or the field stored_size: the disk space on all nodes together, after compression and "
+     "coding. This takes a request per file.",
+     CLI_NO_FIELD},
+    {0}};
+
 const struct cli_command command_du = {
     .name = "du",
     .summary = "show the size of stored folders",
-    .usage = "  shoal du [-d DIR] [--json] [--stored] [PREFIX]\n"
-             "\n"
-             "  --json                Print an array of {name, files, size}, with sizes in bytes.\n"
-             "  --stored              Add a third column, or the field stored_size: the disk space on all nodes\n"
-             "                        together, after compression and coding. This takes a request per file.\n"
-             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
-             "\n"
-             "Prints the total size and the number of files of each folder that starts with PREFIX, and then of\n"
-             "all names that start with PREFIX (see 'shoal ls'). Kept versions are not counted, and replicas\n"
-             "only in the stored size. Content that files share counts for each of them.\n"
-             "\n"
-             "If no name starts with PREFIX, du prints zeros; with --stored it fails with status 3.\n",
+    .synopsis = "  shoal du [-d DIR] [--json] [--stored] [PREFIX]\n",
+    .options = options,
+    .description = "Prints the total size and the number of files of each folder that starts with PREFIX, and then of\n"
+                   "all names that start with PREFIX (see 'shoal ls'). Kept versions are not counted, and replicas\n"
+                   "only in the stored size. Content that files share counts for each of them.\n\n"
+                   "If no name starts with PREFIX, du prints zeros; with --stored it fails with status 3.\n",
     .run = du_run,
 };

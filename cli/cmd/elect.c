@@ -1,9 +1,12 @@
 /* shoal elect: runs a command on the leader of an election. */
 #include <stdio.h>
+#include <string.h>
 
 #include "cli/coord/lock_command.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
+#include "cli/term/options.h"
+#include "node/base/codec.h"
 #include "node/system/system.h"
 
 /* Standard output is the command's. A candidate has been unsure since it sent the last successful renewal. */
@@ -20,30 +23,39 @@ static void report_state(void *ctx, enum lock_run_state state, uint64_t renewed_
     }
 }
 
-static int elect_run(int argc, char **argv) {
-    static const struct option options[] = {
-        LOCK_COMMON_OPTIONS, LOCK_COMMAND_OPTIONS, {"as", required_argument, NULL, LOCK_OPTION_AS}, {0}};
-    struct lock_command c;
-    if (lock_command_parse(&c, &command_elect, options, argc, argv) == CLI_STOP ||
-        lock_command_take_name(&c, 1, argc, 0) == CLI_STOP ||
-        lock_command_check_options(&c, c.args.operand_count > 1) == CLI_STOP) {
-        return c.args.exit;
-    }
-    return c.args.operand_count > 1 ? lock_command_run(&c, SHOAL_KIND_ELECTION, report_state)
-                                    : lock_command_list(&c, SHOAL_KIND_ELECTION, c.name);
+static int read_holder(const struct cli_value *v) {
+    return strlen(v->text) <= SHOAL_HOLDER_MAX && cbor_is_text((const uint8_t *)v->text, strlen(v->text))
+               ? cli_read_text(v)
+               : cli_refuse(v->args, "elect: --as takes at most %d bytes of UTF-8", SHOAL_HOLDER_MAX);
 }
+
+static int elect_run(struct cli_args *args) {
+    struct lock_command c;
+    if (lock_command_parse(&c, args) == CLI_STOP || lock_command_take_name(&c, 1, args->argc, 0) == CLI_STOP ||
+        lock_command_check_options(&c, args->operand_count > 1) == CLI_STOP) {
+        return args->exit;
+    }
+    return args->operand_count > 1 ? lock_command_run(&c, SHOAL_KIND_ELECTION, report_state)
+                                   : lock_command_list(&c, SHOAL_KIND_ELECTION, c.name);
+}
+
+static const struct cli_option options[] = {
+    {"as", 0, "ID", "Show this candidate as ID in listings (default: host name and process ID).",
+     CLI_FIELD(read_holder, const char *, struct lock_command, options.holder)},
+    {.table = lock_process_options},
+    {.table = lock_common_options},
+    {0}};
 
 const struct cli_command command_elect = {
     .name = "elect",
     .summary = "elect a leader and run a command on it",
-    .usage = "  shoal elect [-d DIR] [--as ID] [--ttl TIME] [--wait TIME] NAME -- COMMAND...\n"
-             "  shoal elect [-d DIR] [--json] NAME\n\n"
-             "  --as ID            Show this candidate as ID in listings (default: host name and process "
-             "ID).\n" LOCK_COMMAND_USAGE LOCK_COMMON_USAGE "\n"
-             "Run this on every candidate machine. COMMAND runs on the first candidate, supervised as in\n"
-             "'shoal lock'. When it exits or its machine becomes unreachable, the next candidate takes over.\n"
-             "Without a COMMAND, list the leader and the other candidates.\n\n"
-             "The leader reports each change of its state on standard error: held, unsure (a renewal failed) or\n"
-             "lost. With --json the report is {state, since}.\n\n" LOCK_EXIT_USAGE,
+    .synopsis = "  shoal elect [-d DIR] [--as ID] [--ttl TIME] [--wait TIME] NAME -- COMMAND...\n"
+                "  shoal elect [-d DIR] [--json] NAME\n",
+    .options = options,
+    .description = "Run this on every candidate machine. COMMAND runs on the first candidate, supervised as in\n"
+                   "'shoal lock'. When it exits or its machine becomes unreachable, the next candidate takes over.\n"
+                   "Without a COMMAND, list the leader and the other candidates.\n\n"
+                   "The leader reports each change of its state on standard error: held, unsure (a renewal failed) or\n"
+                   "lost. With --json the report is {state, since}.\n\n" LOCK_EXIT_USAGE,
     .run = elect_run,
 };

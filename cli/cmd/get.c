@@ -6,10 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/term/command.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/name_escape.h"
 #include "cli/term/name_args.h"
+#include "cli/term/options.h"
 #include "cli/tree/output.h"
 #include "cli/term/parse.h"
 #include "cli/term/progress.h"
@@ -17,8 +17,6 @@
 #include "crypto/check.h"
 
 #define PART_SIZE 4 /* bytes of the version that identify its partial file */
-
-enum { OPTION_RANGE = 256, OPTION_RESUME, OPTION_VERSION };
 
 struct get {
     const char *name;
@@ -38,22 +36,23 @@ struct get {
 };
 
 /* Reads "100-199" or "100-". Both ends are inclusive. */
-static int get_read_range(struct cli_args *args, struct get *g) {
+static int get_read_range(const struct cli_value *v) {
+    struct get *g = v->state;
     if (g->partial) {
-        return cli_refuse(args, "get: give --range only once");
+        return cli_refuse(v->args, "get: give --range only once");
     }
-    const char *minus = strchr(optarg, '-');
+    const char *minus = strchr(v->text, '-');
     char first[32];
     uint64_t from = 0, to = UINT64_MAX - 1;
-    bool good = minus && minus > optarg && (size_t)(minus - optarg) < sizeof(first);
+    bool good = minus && minus > v->text && (size_t)(minus - v->text) < sizeof(first);
     if (good) {
-        (void)snprintf(first, sizeof(first), "%.*s", (int)(minus - optarg), optarg);
+        (void)snprintf(first, sizeof(first), "%.*s", (int)(minus - v->text), v->text);
         good = parse_count(first, 0, INT64_MAX, &from) == 0 &&
                (minus[1] == '\0' || parse_count(minus + 1, from, INT64_MAX, &to) == 0);
     }
     if (!good) {
-        return cli_refuse(args, "get: --range %s: give the first and last byte, such as 0-99, or 100- for the rest",
-                          optarg);
+        return cli_refuse(v->args, "get: --range %s: give the first and last byte, such as 0-99, or 100- for the rest",
+                          v->text);
     }
     g->partial = true;
     g->request.offset = from;
@@ -87,28 +86,16 @@ static int get_read_name(struct cli_args *args, struct get *g, const char *text,
 }
 
 static int get_read_options(struct cli_args *args, struct get *g) {
-    bool versioned = false;
-    for (int option; (option = cli_next(args)) != CLI_END;) {
-        if (tree_options_read(args, &g->options, option) == CLI_STOP) {
-            return CLI_STOP;
-        }
-        g->resumes |= option == OPTION_RESUME;
-        if (option == OPTION_RANGE && get_read_range(args, g) == CLI_STOP) {
-            return CLI_STOP;
-        }
-        if (option == OPTION_VERSION && names_check_version(args, optarg, &g->request.version) == CLI_STOP) {
-            return CLI_STOP;
-        }
-        versioned |= option == OPTION_VERSION;
-        g->recursive = g->recursive || option == 'r';
+    if (cli_parse(args, g) == CLI_STOP) {
+        return CLI_STOP;
     }
     if (g->recursive + g->partial + g->resumes > 1) {
         return cli_refuse(args, "get: -r, --range and --resume cannot be combined");
     }
-    if (g->recursive && versioned) {
+    if (g->recursive && cli_given(args, "version")) {
         return cli_refuse(args, "get: --version cannot be used with -r; use --at");
     }
-    g->options.tree_option = g->options.json ? "--json" : g->options.tree_option;
+    g->options.tree_option = g->options.json ? "json" : g->options.tree_option;
     if (tree_options_finish(args, &g->options, g->recursive) == CLI_STOP ||
         cli_expect_operands(args, 1, 2) == CLI_STOP) {
         return CLI_STOP;
@@ -295,33 +282,19 @@ static int get_transfer(struct get *g, const struct cli_args *args) {
     return exit_code;
 }
 
-static int get_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"recursive", no_argument, NULL, 'r'},
-                                            {"range", required_argument, NULL, OPTION_RANGE},
-                                            {"resume", no_argument, NULL, OPTION_RESUME},
-                                            {"version", required_argument, NULL, OPTION_VERSION},
-                                            TREE_OPTIONS,
-                                            TREE_LOCAL_OPTIONS,
-                                            TREE_RESTORE_OPTIONS,
-                                            {0}};
-    struct cli_args args = {.command = &command_get,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS TREE_SHORT_OPTIONS "rx",
-                            .long_options = options};
+static int get_run(struct cli_args *args) {
     struct get g = {0};
     int exit_code;
-    tree_options_init(&g.options, &args, PLAN_RESTORE);
-    if (get_read_options(&args, &g) == CLI_STOP) {
-        exit_code = args.exit;
+    tree_options_init(&g.options, args, PLAN_RESTORE);
+    if (get_read_options(args, &g) == CLI_STOP) {
+        exit_code = args->exit;
     } else if (g.recursive) {
         exit_code = tree_restore(&g.options, g.stored, g.path);
     } else {
         struct interrupt interrupt;
         interrupt_open(&interrupt);
         g.interrupt_fd = interrupt.fd;
-        exit_code = get_transfer(&g, &args);
+        exit_code = get_transfer(&g, args);
         interrupt_close(&interrupt);
     }
     tree_options_release(&g.options);
@@ -329,23 +302,17 @@ static int get_run(int argc, char **argv) {
 }
 
 /* Like cat(1), it continues after a file that fails. */
-static int cat_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS, {0}};
-    struct cli_args args = {.command = &command_cat,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
+static int cat_run(struct cli_args *args) {
     int exit_code = CLI_DONE;
-    if (cli_next(&args) == CLI_STOP || cli_expect_operands(&args, 1, argc) == CLI_STOP) {
-        return args.exit;
+    if (cli_parse(args, NULL) == CLI_STOP || cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+        return args->exit;
     }
-    for (int i = 0; i < args.operand_count; i++) {
+    for (int i = 0; i < args->operand_count; i++) {
         struct get g = {.base = "", .path = "-", .interrupt_fd = -1};
-        if (get_read_name(&args, &g, args.operands[i], "'shoal ls' lists its files") == CLI_STOP) {
-            return args.exit;
+        if (get_read_name(args, &g, args->operands[i], "'shoal ls' lists its files") == CLI_STOP) {
+            return args->exit;
         }
-        int failed = get_transfer(&g, &args);
+        int failed = get_transfer(&g, args);
         exit_code = exit_code ? exit_code : failed;
     }
     return exit_code;
@@ -354,37 +321,41 @@ static int cat_run(int argc, char **argv) {
 const struct cli_command command_cat = {
     .name = "cat",
     .summary = "print stored files",
-    .usage = "  shoal cat [-d DIR] NAME...\n"
-             "\n"
-             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
-             "\n"
-             "Writes the files to standard output, in order, and continues after one that fails. The exit status\n"
-             "is 0 only if all of them were complete.\n",
+    .synopsis = "  shoal cat [-d DIR] NAME...\n",
+    .description =
+        "Writes the files to standard output, in order, and continues after one that fails. The exit status\n"
+        "is 0 only if all of them were complete.\n",
     .run = cat_run,
 };
+
+static const struct cli_option get_options[] = {
+    {"version", 0, "V", "Fetch the kept version V (see 'shoal ls --versions').",
+     NAMES_VERSION(struct get, request.version)},
+    {"range", 0, "A-B", "Fetch only bytes A to B, counted from 0. 'A-' means to the end.", .read = get_read_range},
+    {"resume", 0, NULL, "Keep a partial download in a .shoal-part file, and continue from one.",
+     CLI_FLAG(struct get, resumes)},
+    {"recursive", 'r', NULL, "Restore everything in FOLDER into DIRECTORY, and never outside of it.",
+     CLI_FLAG(struct get, recursive)},
+    {CLI_INCLUDE(tree_common_options, struct get, options)},
+    {CLI_INCLUDE(tree_local_options, struct get, options)},
+    {CLI_INCLUDE(tree_restore_options, struct get, options)},
+    {"json", 0, NULL, "With -r, print the summary as {fetched, skipped, failed, size}.",
+     CLI_FLAG(struct get, options.json)},
+    {0}};
 
 const struct cli_command command_get = {
     .name = "get",
     .summary = "fetch a file or folder from the swarm",
-    .usage =
-        "  shoal get [-d DIR] [--version V] [--range A-B | --resume] [OPTION...] NAME [FILE|-]\n"
-        "  shoal get [-d DIR] [OPTION...] -r FOLDER [DIRECTORY]\n"
-        "\n"
-        "  --version V           Fetch the kept version V (see 'shoal ls --versions').\n"
-        "  --range A-B           Fetch only bytes A to B, counted from 0. 'A-' means to the end.\n"
-        "  --resume              Keep a partial download in a .shoal-part file, and continue from one.\n"
-        "  -r, --recursive       Restore everything in FOLDER into DIRECTORY, and never outside of it.\n" TREE_USAGE
-            TREE_LOCAL_USAGE TREE_RESTORE_USAGE
-        "  --json                With -r, print the summary as {fetched, skipped, failed, size}.\n"
-        "  -d, --data DIR        Use the node whose data directory is DIR.\n"
-        "\n"
+    .synopsis = "  shoal get [-d DIR] [--version V] [--range A-B | --resume] [OPTION...] NAME [FILE|-]\n"
+                "  shoal get [-d DIR] [OPTION...] -r FOLDER [DIRECTORY]\n",
+    .options = get_options,
+    .description =
         "FILE and DIRECTORY default to the last part of NAME or FOLDER. If FILE is a directory, the file is\n"
-        "written into it; - is standard output.\n"
-        "\n"
+        "written into it; - is standard output.\n\n"
         "A file appears under its name only when it is complete and its digest is verified. Without -r, a\n"
         "new file gets the stored mode less the umask, a replaced file keeps its mode and owner, and a\n"
-        "symbolic link is fetched as a file that contains its target.\n"
-        "\n" TREE_PATTERN_USAGE "\nExamples:\n\n"
+        "symbolic link is fetched as a file that contains its target.\n\n" TREE_PATTERN_USAGE "\n"
+        "Examples:\n\n"
         "    shoal get docs/report.pdf copy.pdf\n"
         "    shoal get -r backup/project/ restored\n",
     .run = get_run,

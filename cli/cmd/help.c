@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "cli/term/options.h"
+
 /* A row is either the heading of a topic or a command. */
 struct help_row {
     const char *topic;
@@ -37,12 +39,12 @@ void help_print_overview(FILE *out) {
     fputs("\nRun 'shoal help COMMAND' for the options of a command, or 'man shoal' for the full reference.\n", out);
 }
 
-static int help_run(int argc, char **argv) {
-    if (argc < 2) {
+static int help_run(struct cli_args *args) {
+    if (args->argc < 2) {
         help_print_overview(stdout);
         return cli_finish_output();
     }
-    const struct cli_command *command = help_find_command(argv[1]);
+    const struct cli_command *command = help_find_command(args->argv[1]);
     if (!command) {
         return CLI_USAGE;
     }
@@ -53,6 +55,7 @@ static int help_run(int argc, char **argv) {
 const struct cli_command command_help = {
     .name = "help",
     .summary = "list the commands, or describe one",
-    .usage = "  shoal help [COMMAND]\n",
+    .synopsis = "  shoal help [COMMAND]\n",
+    .no_options = true,
     .run = help_run,
 };

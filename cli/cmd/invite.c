@@ -7,20 +7,7 @@
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
-#include "cli/term/parse.h"
-
-enum {
-    OPTION_EXPIRES = 256,
-    OPTION_USES,
-    OPTION_LIST,
-    OPTION_REVOKE,
-    OPTION_JSON,
-    OPTION_CLIENT,
-    OPTION_NAME,
-    OPTION_ALLOW,
-    OPTION_PREFIX,
-    OPTION_VALID_FOR
-};
+#include "cli/term/options.h"
 
 #define DAY_MS ((uint64_t)86400000)
 #define EXPIRES_MAX_MS (30 * DAY_MS)
@@ -33,7 +20,7 @@ enum {
 struct invite {
     struct shoal_invite_options ticket;
     const char *prefixes[PREFIXES_MAX];
-    bool list, json, creates, limits_client;
+    bool list, json;
     const char *revoke; /* an id, or its beginning */
 };
 
@@ -42,72 +29,27 @@ static bool is_id(const char *text) {
     return size >= ID_DIGITS_MIN && size <= ID_DIGITS && strspn(text, "0123456789abcdef") == size;
 }
 
-static int read_client_option(struct cli_args *args, struct invite *i, int option) {
-    struct shoal_invite_options *t = &i->ticket;
-    i->limits_client = true;
-    switch (option) {
-    case OPTION_NAME:
-        t->client_name = optarg;
-        return CLI_END;
-    case OPTION_ALLOW:
-        for (t->access = SHOAL_ACCESS_READ; t->access <= SHOAL_ACCESS_MONITOR; t->access++) {
-            if (strcasecmp(optarg, shoal_access_name(t->access)) == 0) {
-                return CLI_END;
-            }
+static int read_access(const struct cli_value *v) {
+    struct shoal_invite_options *t = &((struct invite *)v->state)->ticket;
+    for (t->access = SHOAL_ACCESS_READ; t->access <= SHOAL_ACCESS_MONITOR; t->access++) {
+        if (strcasecmp(v->text, shoal_access_name(t->access)) == 0) {
+            return CLI_END;
         }
-        return cli_refuse(args, "--allow %s: expected monitor, read, write or admin", optarg);
-    case OPTION_PREFIX:
-        if (t->prefix_count == PREFIXES_MAX) {
-            return cli_refuse(args, "too many prefixes: give at most %d", PREFIXES_MAX);
-        }
-        i->prefixes[t->prefix_count++] = optarg;
-        return CLI_END;
-    default:
-        if (parse_duration(optarg, &t->client_lifetime_ms) != 0 || t->client_lifetime_ms < 1000 ||
-            t->client_lifetime_ms > VALID_FOR_MAX_MS) {
-            return cli_refuse(args, "--valid-for %s: expected a duration from 1s to 10 years, such as 12h or 90d",
-                              optarg);
-        }
-        return CLI_END;
     }
+    return cli_refuse(v->args, "--allow %s: expected monitor, read, write or admin", v->text);
 }
 
-static int invite_read_option(struct cli_args *args, struct invite *i, int option) {
-    uint64_t v;
-    i->creates |= option != OPTION_LIST && option != OPTION_REVOKE && option != OPTION_JSON;
-    switch (option) {
-    case OPTION_EXPIRES:
-        if (parse_duration(optarg, &v) != 0 || v < 1000 || v > EXPIRES_MAX_MS) {
-            return cli_refuse(args, "--expires %s: expected a duration from 1s to 30d, such as 30m, 1h or 7d", optarg);
-        }
-        i->ticket.lifetime_ms = v;
-        return CLI_END;
-    case OPTION_USES:
-        if (parse_count(optarg, 1, USES_MAX, &v) != 0) {
-            return cli_refuse(args, "--uses %s: expected a number from 1 to %d", optarg, USES_MAX);
-        }
-        i->ticket.uses = (uint32_t)v;
-        return CLI_END;
-    case OPTION_REVOKE:
-        i->revoke = optarg;
-        if (!is_id(optarg)) {
-            return cli_refuse(
-                args, "--revoke %s: expected a ticket id from 'shoal invite --list', or at least its first 4 digits",
-                optarg);
-        }
-        return CLI_END;
-    case OPTION_JSON:
-        i->json = true;
-        return CLI_END;
-    case OPTION_LIST:
-        i->list = true;
-        return CLI_END;
-    case OPTION_CLIENT:
-        i->ticket.client = true;
-        return CLI_END;
-    default:
-        return read_client_option(args, i, option);
+static int read_prefix(const struct cli_value *v) {
+    struct invite *i = v->state;
+    if (i->ticket.prefix_count == PREFIXES_MAX) {
+        return cli_refuse(v->args, "too many prefixes: give at most %d", PREFIXES_MAX);
     }
+    i->prefixes[i->ticket.prefix_count++] = v->text;
+    return CLI_END;
+}
+
+static int read_id(const struct cli_value *v) {
+    return is_id(v->text) ? cli_read_text(v) : cli_refuse_value(v);
 }
 
 static void print_ticket(const struct shoal_ticket *t) {
@@ -188,49 +130,28 @@ static int create_ticket(struct shoal *s, const struct invite *i) {
 }
 
 static int invite_read(struct cli_args *args, struct invite *i) {
-    for (int option; (option = cli_next(args)) != CLI_END;) {
-        if (option == CLI_STOP || invite_read_option(args, i, option) == CLI_STOP) {
-            return CLI_STOP;
-        }
-    }
-    if (cli_expect_operands(args, 0, 0) == CLI_STOP) {
+    if (cli_parse(args, i) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
         return CLI_STOP;
     }
-    if (i->list + (i->revoke != NULL) + i->creates > 1 || (i->json && !i->list)) {
+    const bool creates = cli_given_except(args, "list revoke json");
+    if (i->list + (i->revoke != NULL) + creates > 1 || (i->json && !i->list)) {
         return cli_refuse(
             args, "--list, --revoke and the options for a new ticket exclude each other, and --json needs --list");
     }
-    if (i->limits_client && !i->ticket.client) {
+    if (cli_given(args, "name allow prefix valid-for") && !i->ticket.client) {
         return cli_refuse(args,
                           "--name, --allow, --prefix and --valid-for need --client, because a node has all rights");
     }
     return CLI_END;
 }
 
-static int invite_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"expires", required_argument, NULL, OPTION_EXPIRES},
-                                            {"uses", required_argument, NULL, OPTION_USES},
-                                            {"list", no_argument, NULL, OPTION_LIST},
-                                            {"revoke", required_argument, NULL, OPTION_REVOKE},
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            {"client", no_argument, NULL, OPTION_CLIENT},
-                                            {"name", required_argument, NULL, OPTION_NAME},
-                                            {"allow", required_argument, NULL, OPTION_ALLOW},
-                                            {"prefix", required_argument, NULL, OPTION_PREFIX},
-                                            {"valid-for", required_argument, NULL, OPTION_VALID_FOR},
-                                            {0}};
-    struct cli_args args = {.command = &command_invite,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
+static int invite_run(struct cli_args *args) {
     struct invite i = {.ticket = {.size = sizeof(i.ticket), .prefixes = i.prefixes}};
     struct shoal *s;
-    if (invite_read(&args, &i) == CLI_STOP) {
-        return args.exit;
+    if (invite_read(args, &i) == CLI_STOP) {
+        return args->exit;
     }
-    int exit_code = cli_connect(&args, NULL, -1, &s);
+    int exit_code = cli_connect(args, NULL, -1, &s);
     if (exit_code == CLI_DONE) {
         exit_code = i.list ? list_tickets(s, i.json) : i.revoke ? revoke_ticket(s, i.revoke) : create_ticket(s, &i);
     }
@@ -238,35 +159,56 @@ static int invite_run(int argc, char **argv) {
     return exit_code ? exit_code : cli_finish_output();
 }
 
+static const struct cli_option options[] = {
+    {"expires", 0, "TIME", "Set the ticket's lifetime, from 1s to 30d (default 1h).",
+     CLI_DURATION(struct invite, ticket.lifetime_ms, 1000, EXPIRES_MAX_MS),
+     .refusal = "--expires {value}: expected a duration from 1s to 30d, such as 30m, 1h or 7d"},
+    {"uses", 0, "N", "Let N nodes or clients use the ticket (default 1).",
+     CLI_COUNT(struct invite, ticket.uses, 1, USES_MAX),
+     .refusal = "--uses {value}: expected a number from 1 to {most}"},
+    {"client", 0, NULL, "Create a ticket for 'shoal login' instead of one for a node.",
+     CLI_FLAG(struct invite, ticket.client)},
+    {"name", 0, "NAME", "Name the client. Further uses of the ticket add a suffix.",
+     CLI_TEXT(struct invite, ticket.client_name)},
+    {"allow", 0, "CLASS",
+     "Grant the client read, write (default) or admin access, or monitor access: only status and metrics, but also "
+     "without a quorum.",
+     .read = read_access},
+    {"prefix", 0, "PREFIX",
+     "Limit the client to names with this prefix, such as 'app/'. It covers files, spaces, locks and queues, and can "
+     "be repeated.",
+     .read = read_prefix},
+    {"valid-for", 0, "TIME", "End the client's access this long after its login (default never).",
+     CLI_DURATION(struct invite, ticket.client_lifetime_ms, 1000, VALID_FOR_MAX_MS),
+     .refusal = "--valid-for {value}: expected a duration from 1s to 10 years, such as 12h or 90d"},
+    {"list", 0, NULL, "List all tickets. 'over' marks those that can no longer be used.",
+     CLI_FLAG(struct invite, list)},
+    {"json", 0, NULL,
+     "With --list, print [{id, by, by_name, made, expires, uses, over}]. A client ticket also has client: {name, "
+     "access, prefixes}.",
+     CLI_FLAG(struct invite, json)},
+    {"revoke", 0, "ID", "Revoke a ticket. A unique prefix of at least 4 digits is enough.",
+     CLI_FIELD(read_id, const char *, struct invite, revoke),
+     .refusal = "--revoke {value}: expected a ticket id from 'shoal invite --list', or at least its first 4 digits"},
+    {0}};
+
 const struct cli_command command_invite = {
     .name = "invite",
     .summary = "create, list or revoke tickets for new nodes and remote clients",
-    .usage = "  shoal invite [-d DIR] [--expires TIME] [--uses N]\n"
-             "  shoal invite [-d DIR] --client [--name NAME] [--allow CLASS] [--prefix PREFIX]...\n"
-             "  shoal invite [-d DIR] --list [--json]\n"
-             "  shoal invite [-d DIR] --revoke ID\n\n"
-             "  --expires TIME            Set the ticket's lifetime, from 1s to 30d (default 1h).\n"
-             "  --uses N                  Let N nodes or clients use the ticket (default 1).\n"
-             "  --client                  Create a ticket for 'shoal login' instead of one for a node.\n"
-             "  --name NAME               Name the client. Further uses of the ticket add a suffix.\n"
-             "  --allow CLASS             Grant the client read, write (default) or admin access, or monitor\n"
-             "                            access: only status and metrics, but also without a quorum.\n"
-             "  --prefix PREFIX           Limit the client to names with this prefix, such as 'app/'. It covers\n"
-             "                            files, spaces, locks and queues, and can be repeated.\n"
-             "  --valid-for TIME          End the client's access this long after its login (default never).\n"
-             "  --list                    List all tickets. 'over' marks those that can no longer be used.\n"
-             "  --json                    With --list, print [{id, by, by_name, made, expires, uses, over}].\n"
-             "                            A client ticket also has client: {name, access, prefixes}.\n"
-             "  --revoke ID               Revoke a ticket. A unique prefix of at least 4 digits is enough.\n"
-             "  -d, --data DIR            Use the node with this data directory.\n\n"
-             "Prints a new ticket. Anyone who has the ticket can join the swarm, so treat it like a password. It\n"
-             "lists up to five members, and any of them can admit the new node. A node that is admitted but does\n"
-             "not come up within an hour needs a new ticket and an empty directory. 'shoal remove' revokes the\n"
-             "tickets that the removed node created.\n\n"
-             "A client ticket admits no node. Revoking it does not affect the clients that have already logged\n"
-             "in; see 'shoal client revoke'.\n"
-             "\nExamples:\n\n"
-             "    shoal invite --uses 2\n"
-             "    shoal invite --client --name laptop --prefix app/\n",
+    .synopsis = "  shoal invite [-d DIR] [--expires TIME] [--uses N]\n"
+                "  shoal invite [-d DIR] --client [--name NAME] [--allow CLASS] [--prefix PREFIX]...\n"
+                "  shoal invite [-d DIR] --list [--json]\n"
+                "  shoal invite [-d DIR] --revoke ID\n",
+    .options = options,
+    .description =
+        "Prints a new ticket. Anyone who has the ticket can join the swarm, so treat it like a password. It\n"
+        "lists up to five members, and any of them can admit the new node. A node that is admitted but does\n"
+        "not come up within an hour needs a new ticket and an empty directory. 'shoal remove' revokes the\n"
+        "tickets that the removed node created.\n\n"
+        "A client ticket admits no node. Revoking it does not affect the clients that have already logged\n"
+        "in; see 'shoal client revoke'.\n\n"
+        "Examples:\n\n"
+        "    shoal invite --uses 2\n"
+        "    shoal invite --client --name laptop --prefix app/\n",
     .run = invite_run,
 };

@@ -15,25 +15,11 @@
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
-#include "cli/term/parse.h"
-#include "cli/term/verb_options.h"
+#include "cli/term/options.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
 
 #define EXPLAIN_AFTER_MS 2000 /* without a change in the pool */
-
-enum {
-    OPTION_COUNT = SUBMIT_OPTIONS_END,
-    OPTION_CHECK,
-    OPTION_CHECK_EVERY,
-    OPTION_EXCLUSIVE,
-    OPTION_CRON,
-    OPTION_TIME_ZONE, /* the last that describes the job */
-    OPTION_ALL,
-    OPTION_FOLLOW,
-    OPTION_TASK,
-    OPTION_TO
-};
 
 struct job_command {
     struct submit_args args;
@@ -48,10 +34,6 @@ struct job_command {
     bool explained;
 };
 
-static bool is_given(const struct job_command *j, int option) {
-    return (j->args.given & OPTION_BIT(option)) != 0;
-}
-
 /* ---- the view of the pool; these and the subcommands return the exit status -------------------------------------- */
 
 static int find_job(struct job_command *j) {
@@ -65,7 +47,7 @@ static int find_job(struct job_command *j) {
 
 /* Waits for a view of at least this revision, and finds the job in it if there is a name. */
 static int open_view(struct job_command *j, uint64_t revision) {
-    int exit_code = j->shoal ? CLI_DONE : cli_connect(&j->args.cli, NULL, -1, &j->shoal), rc;
+    int exit_code = j->shoal ? CLI_DONE : cli_connect(j->args.cli, NULL, -1, &j->shoal), rc;
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
@@ -158,7 +140,7 @@ static int job_key(struct job_command *j) {
 static int job_ls(struct job_command *j) {
     const int exit_code = open_view(j, 0);
     if (exit_code == CLI_DONE) {
-        job_print_list(j->view, is_given(j, OPTION_ALL), j->args.json);
+        job_print_list(j->view, cli_given(j->args.cli, "all"), j->args.json);
     }
     return exit_code ? exit_code : cli_finish_output();
 }
@@ -170,7 +152,7 @@ static int job_show(struct job_command *j) {
 
 static int job_logs(struct job_command *j) {
     const struct job_logs_params params = {
-        .name = j->name, .task = j->task, .follow = is_given(j, OPTION_FOLLOW), .json = j->args.json};
+        .name = j->name, .task = j->task, .follow = cli_given(j->args.cli, "follow"), .json = j->args.json};
     return job_logs_print(j->shoal, j->view, j->revision, &params);
 }
 
@@ -253,7 +235,7 @@ static int choose_task(struct job_command *j) {
         }
     }
     if (count > 1) {
-        return cli_refuse(&j->args.cli, "job %s has %zu running tasks; choose one with --task", j->name, count),
+        return cli_refuse(j->args.cli, "job %s has %zu running tasks; choose one with --task", j->name, count),
                CLI_USAGE;
     }
     if (count == 0) {
@@ -301,23 +283,21 @@ static int job_rm(struct job_command *j) {
 /* ---- add --------------------------------------------------------------------------------------------------------- */
 
 static int check_kind(struct job_command *j, char zone_rules[TIME_ZONE_RULES_MAX]) {
-    const uint32_t of_service = OPTION_BIT(OPTION_COUNT) | OPTION_BIT(OPTION_CHECK) | OPTION_BIT(OPTION_CHECK_EVERY) |
-                                OPTION_BIT(OPTION_EXCLUSIVE) | OPTION_BIT(SUBMIT_WAIT);
-    const uint32_t of_periodic = OPTION_BIT(OPTION_TIME_ZONE) | OPTION_BIT(SUBMIT_TRIES) | OPTION_BIT(SUBMIT_OUT);
     struct shoal_job_spec *spec = &j->args.spec;
     uint64_t next_ms;
     spec->kind = spec->schedule ? SHOAL_PERIODIC : SHOAL_SERVICE;
-    if (verb_options_check(&j->args.cli, spec->schedule ? "with --cron" : "without --cron",
-                           j->args.given & (spec->schedule ? of_service : of_periodic), 0) == CLI_STOP) {
+    const char *refused = spec->schedule ? "count check check-every exclusive wait" : "time-zone tries out";
+    if (cli_check_options(j->args.cli, spec->schedule ? "with --cron" : "without --cron",
+                          cli_given(j->args.cli, refused), 0) == CLI_STOP) {
         return CLI_STOP;
     }
     if (spec->zone && !time_zone_rules(spec->zone, time(NULL), zone_rules)) {
-        return cli_refuse(&j->args.cli, "job: unknown time zone '%s'; use a name from tzdata, such as Europe/Berlin",
+        return cli_refuse(j->args.cli, "job: unknown time zone '%s'; use a name from tzdata, such as Europe/Berlin",
                           spec->zone);
     }
     spec->zone_rules = spec->zone ? zone_rules : NULL;
     if (spec->schedule && shoal_schedule_next(spec->schedule, spec->zone_rules, 0, &next_ms) != 0) {
-        return cli_refuse(&j->args.cli, "job: --cron: %s", shoal_error());
+        return cli_refuse(j->args.cli, "job: --cron: %s", shoal_error());
     }
     return CLI_END;
 }
@@ -334,7 +314,7 @@ static int report_added(struct job_command *j, const struct shoal_submission *su
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
-    return is_given(j, SUBMIT_WAIT) ? job_wait(j) : print_result(j, CLI_DONE);
+    return cli_given(j->args.cli, "wait") ? job_wait(j) : print_result(j, CLI_DONE);
 }
 
 static int job_add(struct job_command *j) {
@@ -346,9 +326,9 @@ static int job_add(struct job_command *j) {
     a->spec.name = j->name;
     if (check_kind(j, zone_rules) == CLI_STOP || submit_args_finish(a, 2) == CLI_STOP ||
         submit_files_check(a, NULL) == CLI_STOP) {
-        return a->cli.exit;
+        return a->cli->exit;
     }
-    int exit_code = submit_key_load(a->key_path, &secret) ? cli_connect(&a->cli, NULL, -1, &j->shoal) : CLI_FAILED;
+    int exit_code = submit_key_load(a->key_path, &secret) ? cli_connect(a->cli, NULL, -1, &j->shoal) : CLI_FAILED;
     exit_code = exit_code ? exit_code : submit_files_pin(a, NULL, j->shoal, &pins);
     if (exit_code == CLI_DONE) {
         a->spec.pins = pins;
@@ -364,59 +344,30 @@ static int job_add(struct job_command *j) {
 
 /* ---- the command ------------------------------------------------------------------------------------------------- */
 
-#define POOL_OPTIONS (OPTION_BIT(SUBMIT_POOL) | OPTION_BIT(SUBMIT_JSON))
-#define WAIT_OPTIONS (POOL_OPTIONS | OPTION_BIT(SUBMIT_WAIT))
-
 static const struct job_verb {
     const char *name;
     int (*run)(struct job_command *j);
-    uint32_t options;
+    const char *options;     /* that it takes; NULL for 'add', which takes all that describe a job */
     bool has_name, has_view; /* with the latter, the job has been found before `run` */
 } VERBS[] = {
-    {"key", job_key, OPTION_BIT(SUBMIT_KEY) | OPTION_BIT(SUBMIT_JSON), false, false},
-    {"add", job_add, OPTION_BIT(OPTION_ALL) - 1, true, false},
-    {"ls", job_ls, POOL_OPTIONS | OPTION_BIT(OPTION_ALL), false, false},
-    {"show", job_show, POOL_OPTIONS, true, true},
-    {"logs", job_logs, POOL_OPTIONS | OPTION_BIT(OPTION_FOLLOW) | OPTION_BIT(OPTION_TASK), true, true},
-    {"wait", job_wait, WAIT_OPTIONS, true, true},
-    {"stop", job_stop, WAIT_OPTIONS, true, true},
-    {"move", job_move, WAIT_OPTIONS | OPTION_BIT(OPTION_TASK) | OPTION_BIT(OPTION_TO), true, true},
-    {"rm", job_rm, POOL_OPTIONS, true, true},
+    {"key", job_key, "key json", false, false},
+    {"add", job_add, NULL, true, false},
+    {"ls", job_ls, "pool json all", false, false},
+    {"show", job_show, "pool json", true, true},
+    {"logs", job_logs, "pool json follow task", true, true},
+    {"wait", job_wait, "pool json wait", true, true},
+    {"stop", job_stop, "pool json wait", true, true},
+    {"move", job_move, "pool json wait task to", true, true},
+    {"rm", job_rm, "pool json", true, true},
 };
-
-static int take_option(struct job_command *j, int option) {
-    struct shoal_job_spec *spec = &j->args.spec;
-    uint64_t count;
-    if (submit_args_take(&j->args, option == 'f' ? OPTION_FOLLOW : option) == CLI_STOP) {
-        return CLI_STOP;
-    }
-    spec->exclusive |= option == OPTION_EXCLUSIVE;
-    spec->schedule = option == OPTION_CRON ? optarg : spec->schedule;
-    spec->zone = option == OPTION_TIME_ZONE ? optarg : spec->zone;
-    j->to = option == OPTION_TO ? optarg : j->to;
-    if (option == OPTION_CHECK || option == OPTION_CHECK_EVERY) {
-        submit_args_add_setting(&j->args, option == OPTION_CHECK ? "check" : "check-every", optarg);
-    } else if (option == OPTION_TASK && parse_count(optarg, 0, INT64_MAX, &j->task) != 0) {
-        return cli_refuse(&j->args.cli, "job: invalid value '%s': --task takes a number from 'shoal job show'", optarg);
-    } else if (option == OPTION_COUNT) {
-        if (parse_count(optarg, 1, SHOAL_JOB_INSTANCES_MAX, &count) != 0) {
-            return cli_refuse(&j->args.cli, "job: invalid value '%s': --count takes a number from 1 to %d", optarg,
-                              SHOAL_JOB_INSTANCES_MAX);
-        }
-        spec->count = (uint32_t)count;
-    }
-    return CLI_END;
-}
 
 /* Returns NULL if the command is over. */
 static const struct job_verb *read_arguments(struct job_command *j) {
-    struct cli_args *cli = &j->args.cli;
+    struct cli_args *cli = j->args.cli;
     const struct job_verb *verb = NULL;
     char where[32];
-    for (int option; (option = cli_next(cli)) != CLI_END;) {
-        if (option == CLI_STOP || take_option(j, option) == CLI_STOP) {
-            return NULL;
-        }
+    if (cli_parse(cli, j) == CLI_STOP) {
+        return NULL;
     }
     for (size_t i = 0; cli->operand_count > 0 && i < sizeof(VERBS) / sizeof(VERBS[0]); i++) {
         verb = strcmp(cli->operands[0], VERBS[i].name) == 0 ? &VERBS[i] : verb;
@@ -424,40 +375,25 @@ static const struct job_verb *read_arguments(struct job_command *j) {
     if (!verb) {
         return cli_refuse(cli, "job: expected key, add, ls, show, logs, wait, stop, move or rm"), NULL;
     }
-    if (verb->has_name && cli->operand_count - (verb->run == job_add ? j->args.command_count : 0) < 2) {
+    if (verb->has_name &&
+        cli->operand_count - (verb->run == job_add && cli->after_dashes > 0 ? cli->after_dashes : 0) < 2) {
         return cli_refuse(cli, "job %s: the name of the job is missing", verb->name), NULL;
     }
     (void)snprintf(where, sizeof(where), "with '%s'", verb->name);
     j->name = verb->has_name ? cli->operands[1] : NULL;
+    const uint64_t refused =
+        verb->options ? cli_given_except(cli, verb->options) : cli_given(cli, "all follow task to");
     return cli_expect_operands(cli, 1, verb->run == job_add ? cli->argc : 1 + verb->has_name) == CLI_END &&
-                   verb_options_check(cli, where, j->args.given & ~verb->options, 0) == CLI_END
+                   cli_check_options(cli, where, refused, 0) == CLI_END
                ? verb
                : NULL;
 }
 
-static int job_main(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            SUBMIT_LONG_OPTIONS,
-                                            {"count", required_argument, NULL, OPTION_COUNT},
-                                            {"check", required_argument, NULL, OPTION_CHECK},
-                                            {"check-every", required_argument, NULL, OPTION_CHECK_EVERY},
-                                            {"exclusive", no_argument, NULL, OPTION_EXCLUSIVE},
-                                            {"cron", required_argument, NULL, OPTION_CRON},
-                                            {"time-zone", required_argument, NULL, OPTION_TIME_ZONE},
-                                            {"all", no_argument, NULL, OPTION_ALL},
-                                            {"follow", no_argument, NULL, OPTION_FOLLOW},
-                                            {"task", required_argument, NULL, OPTION_TASK},
-                                            {"to", required_argument, NULL, OPTION_TO},
-                                            {0}};
-    struct job_command j = {.args.cli = {.command = &command_job,
-                                         .argc = argc,
-                                         .argv = argv,
-                                         .short_options = CLI_SHORT_OPTIONS "f",
-                                         .long_options = options},
-                            .task = JOB_ALL_TASKS};
-    submit_args_init(&j.args);
+static int job_main(struct cli_args *args) {
+    struct job_command j = {.task = JOB_ALL_TASKS};
+    submit_args_init(&j.args, args);
     const struct job_verb *verb = read_arguments(&j);
-    int exit_code = j.args.cli.exit;
+    int exit_code = j.args.cli->exit;
     if (verb) {
         j.deadline_ms = submit_args_deadline(&j.args);
         exit_code = verb->has_view ? open_view(&j, 0) : CLI_DONE;
@@ -468,35 +404,50 @@ static int job_main(int argc, char **argv) {
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"count", 0, "N", "Keep N instances of the service running (default 1).",
+     CLI_COUNT(struct job_command, args.spec.count, 1, SHOAL_JOB_INSTANCES_MAX),
+     SUBMIT_TAKES("a number from 1 to {most}")},
+    {"check", 0, "CHECK", "Check an instance's health: tcp, http, http:/PATH or a shell command.",
+     CLI_FIELD(submit_read_setting, struct submit_list, struct job_command, args.settings)},
+    {"check-every", 0, "TIME", "Wait TIME between checks.",
+     CLI_FIELD(submit_read_setting, struct submit_list, struct job_command, args.settings)},
+    {"exclusive", 0, NULL, "Stop an instance whose agent loses the swarm, so that two never overlap.",
+     CLI_FLAG(struct job_command, args.spec.exclusive)},
+    {"cron", 0, "SCHEDULE", "Run COMMAND periodically: '0 3 * * *', @daily or '@every 90s'.",
+     CLI_TEXT(struct job_command, args.spec.schedule)},
+    {"time-zone", 0, "ZONE", "Read the schedule in this zone, such as Europe/Berlin (default UTC).",
+     CLI_TEXT(struct job_command, args.spec.zone)},
+    {CLI_INCLUDE(submit_options, struct job_command, args)},
+    {"all", 0, NULL, "List the finished jobs of 'shoal run' too.", CLI_NO_FIELD},
+    {"follow", 'f', NULL, "Keep printing new output until the job has finished.", CLI_NO_FIELD},
+    {"task", 0, "N", "Select one task or instance, numbered from 0.", CLI_COUNT(struct job_command, task, 0, INT64_MAX),
+     SUBMIT_TAKES("a number from 'shoal job show'")},
+    {"to", 0, "AGENT", "Move the task to this agent (default: any other that fits).", CLI_TEXT(struct job_command, to)},
+    {"wait", 0, "TIME", "Exit with 75 after waiting for TIME. With 'add', wait as 'wait' does.",
+     CLI_DURATION(struct job_command, args.wait_ms, 0, UINT64_MAX), SUBMIT_TAKES("a time, such as 30s")},
+    {"json", 0, NULL, "Print JSON.", CLI_FLAG(struct job_command, args.json)},
+    {0}};
+
 const struct cli_command command_job = {
     .name = "job",
     .summary = "keep services running, schedule commands, and manage jobs",
-    .usage = "  shoal job [--json] key [--key FILE]\n"
-             "  shoal job [-d DIR] [--json] add NAME [--count N] [--check CHECK] [OPTION...] -- COMMAND...\n"
-             "  shoal job [-d DIR] [--json] add NAME --cron SCHEDULE [--time-zone ZONE] [OPTION...] -- COMMAND...\n"
-             "  shoal job [-d DIR] [--json] ls [--all]\n"
-             "  shoal job [-d DIR] [--json] show|rm NAME\n"
-             "  shoal job [-d DIR] [--json] logs NAME [-f] [--task N]\n"
-             "  shoal job [-d DIR] [--json] wait|stop NAME [--wait TIME]\n"
-             "  shoal job [-d DIR] [--json] move NAME [--task N] [--to AGENT] [--wait TIME]\n\n"
-             "  --count N           Keep N instances of the service running (default 1).\n"
-             "  --check CHECK       Check an instance's health: tcp, http, http:/PATH or a shell command.\n"
-             "  --check-every TIME  Wait TIME between checks.\n"
-             "  --exclusive         Stop an instance whose agent loses the swarm, so that two never overlap.\n"
-             "  --cron SCHEDULE     Run COMMAND periodically: '0 3 * * *', @daily or '@every 90s'.\n"
-             "  --time-zone ZONE    Read the schedule in this zone, such as Europe/Berlin (default "
-             "UTC).\n" SUBMIT_OPTIONS_HELP "  --all               List the finished jobs of 'shoal run' too.\n"
-             "  -f, --follow        Keep printing new output until the job has finished.\n"
-             "  --task N            Select one task or instance, numbered from 0.\n"
-             "  --to AGENT          Move the task to this agent (default: any other that fits).\n"
-             "  --wait TIME         Exit with 75 after waiting for TIME. With 'add', wait as 'wait' does.\n"
-             "  --json              Print JSON.\n"
-             "  -d, --data DIR      Use the node with this data directory.\n\n"
-             "'key' creates your signing key unless it exists, and prints the line for the agents' trust file.\n\n"
-             "'add' with the name of an existing job replaces all its options and resumes it. A service is updated\n"
-             "one instance at a time. With --port, service discovery lists it under NAME.\n\n"
-             "'show' lists the tasks, and the reason of each agent that cannot take one. 'wait' returns when a\n"
-             "service is ready and up to date, when a batch has finished, or after the next run of a periodic job;\n"
-             "its exit status is that of 'shoal run'. 'stop' keeps the job and its logs, and 'rm' removes both.\n",
+    .synopsis = "  shoal job [--json] key [--key FILE]\n"
+                "  shoal job [-d DIR] [--json] add NAME [--count N] [--check CHECK] [OPTION...] -- COMMAND...\n"
+                "  shoal job [-d DIR] [--json] add NAME --cron SCHEDULE [--time-zone ZONE] [OPTION...] -- COMMAND...\n"
+                "  shoal job [-d DIR] [--json] ls [--all]\n"
+                "  shoal job [-d DIR] [--json] show|rm NAME\n"
+                "  shoal job [-d DIR] [--json] logs NAME [-f] [--task N]\n"
+                "  shoal job [-d DIR] [--json] wait|stop NAME [--wait TIME]\n"
+                "  shoal job [-d DIR] [--json] move NAME [--task N] [--to AGENT] [--wait TIME]\n",
+    .options = options,
+    .description =
+        "'key' creates your signing key unless it exists, and prints the line for the agents' trust file.\n\n"
+        "'add' with the name of an existing job replaces all its options and resumes it. A service is updated\n"
+        "one instance at a time. With --port, service discovery lists it under NAME.\n\n"
+        "'show' lists the tasks, and the reason of each agent that cannot take one. 'wait' returns when a\n"
+        "service is ready and up to date, when a batch has finished, or after the next run of a periodic job;\n"
+        "its exit status is that of 'shoal run'. 'stop' keeps the job and its logs, and 'rm' removes both.\n",
     .run = job_main,
+    .nonempty_values = true,
 };

@@ -8,27 +8,20 @@
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
-#include "cli/term/verb_options.h"
+#include "cli/term/options.h"
 #include "crypto/check.h"
 
 #define UPDATE_ATTEMPTS_MAX 20
-
-enum { OPTION_JSON = 256, OPTION_CREATE_BUCKETS, OPTION_SECRET, OPTION_READ, OPTION_WRITE, OPTION_OWNER };
-#define RIGHT_OPTIONS (OPTION_BIT(OPTION_READ) | OPTION_BIT(OPTION_WRITE) | OPTION_BIT(OPTION_OWNER))
 
 struct key_command {
     struct shoal *s;
     const char *verb, *name;
     char row[sizeof(S3_KEY_ROW) + S3_USER_MAX];
-    uint32_t options;
+    bool json, create_buckets, secret, read, write, owner;
     char bucket[SHOAL_BUCKET_MAX + 1]; /* empty if the command names none */
     const char *prefix;
     json_t *creators; /* by access key */
 };
-
-static bool has(const struct key_command *c, int option) {
-    return (c->options & OPTION_BIT(option)) != 0;
-}
 
 /* ---- output ----------------------------------------------------------------------------------------------------- */
 
@@ -47,7 +40,7 @@ static void print_rule(const char *label, const struct s3_key_rule *rule, unsign
 static void print_key(const struct key_command *c, const struct s3_key *key, bool with_secret) {
     const char *creator = s3_key_creator(c->creators, key);
     char created[FORMAT_TIME_MAX];
-    if (has(c, OPTION_JSON)) {
+    if (c->json) {
         s3_key_print_json(JSON_TO(stdout), key, creator, with_secret);
         return;
     }
@@ -141,7 +134,7 @@ static int name_creator(const struct key_command *c, const struct s3_key *key) {
 
 static int new_key(const struct key_command *c) {
     struct s3_key key;
-    const struct s3_key_change change = {.allows = true, .creates_buckets = has(c, OPTION_CREATE_BUCKETS)};
+    const struct s3_key_change change = {.allows = true, .creates_buckets = c->create_buckets};
     if (!s3_key_generate(c->name, &key)) {
         cli_error("key new: cannot get random bytes: %s", strerror(errno));
         return CLI_FAILED;
@@ -150,7 +143,7 @@ static int new_key(const struct key_command *c) {
     exit_code = exit_code ? exit_code : store(c, &key, &change, 0);
     if (exit_code == CLI_PRECONDITION) {
         cli_error("key new: a key named %s exists; see 'shoal key show --secret %s'", c->name, c->name);
-    } else if (exit_code == CLI_DONE && has(c, OPTION_JSON)) {
+    } else if (exit_code == CLI_DONE && c->json) {
         JSON_LINE(stdout, json_text("access_key", key.access_key), json_text("secret_key", key.secret_key));
     } else if (exit_code == CLI_DONE) {
         print_key(c, &key, true);
@@ -171,7 +164,7 @@ static int list_keys(const struct key_command *c) {
         "name                      access key            created               create buckets  rules\n";
     const struct shoal_key *row;
     struct shoal_op *op = shoal_kv_list(c->s, S3_CONFIG_SPACE, S3_KEY_ROWS, NULL);
-    const bool json = has(c, OPTION_JSON);
+    const bool json = c->json;
     struct json_writer list = json_begin_array(stdout, NULL);
     int exit_code = CLI_DONE, rc = shoal_key_next(op, &row);
     rc = rc == SHOAL_ERR_NOT_FOUND ? SHOAL_DONE : rc;
@@ -203,7 +196,7 @@ static int show_key(const struct key_command *c) {
     uint64_t revision;
     int exit_code = load(c, &key, &revision);
     if (exit_code == CLI_DONE) {
-        print_key(c, &key, has(c, OPTION_SECRET));
+        print_key(c, &key, c->secret);
     }
     s3_key_release(&key);
     return exit_code;
@@ -211,8 +204,8 @@ static int show_key(const struct key_command *c) {
 
 /* An owner also reads and writes, so allowing that right includes the others. Denying it takes only that right. */
 static unsigned chosen_rights(const struct key_command *c, bool allows) {
-    unsigned rights = (has(c, OPTION_READ) ? S3_RIGHT_READ : 0) | (has(c, OPTION_WRITE) ? S3_RIGHT_WRITE : 0);
-    if (has(c, OPTION_OWNER)) {
+    unsigned rights = (c->read ? S3_RIGHT_READ : 0) | (c->write ? S3_RIGHT_WRITE : 0);
+    if (c->owner) {
         return allows ? S3_RIGHTS_ALL : rights | S3_RIGHT_OWNER;
     }
     return rights != 0 ? rights : allows || c->prefix[0] ? S3_RIGHT_READ | S3_RIGHT_WRITE : S3_RIGHTS_ALL;
@@ -221,7 +214,7 @@ static unsigned chosen_rights(const struct key_command *c, bool allows) {
 static int change_rights(const struct key_command *c) {
     const bool allows = strcmp(c->verb, "allow") == 0;
     const struct s3_key_change change = {.allows = allows,
-                                         .creates_buckets = has(c, OPTION_CREATE_BUCKETS),
+                                         .creates_buckets = c->create_buckets,
                                          .rights = c->bucket[0] ? chosen_rights(c, allows) : 0,
                                          .bucket = c->bucket,
                                          .prefix = c->prefix};
@@ -249,7 +242,7 @@ static int remove_key(const struct key_command *c) {
     int rc = shoal_wait(op);
     bool missing = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION;
     int exit_code = missing ? report_missing(c) : cli_report(op, rc);
-    if (exit_code == CLI_DONE && has(c, OPTION_JSON)) {
+    if (exit_code == CLI_DONE && c->json) {
         JSON_LINE(stdout, json_text("name", c->name), json_bool("removed", true));
     } else if (exit_code == CLI_DONE) {
         printf("key %s is removed\n", c->name);
@@ -263,15 +256,15 @@ static int remove_key(const struct key_command *c) {
 static const struct key_verb {
     const char *name;
     int operands_min, operands_max; /* including the verb */
-    uint32_t options;
+    const char *options;
     int (*run)(const struct key_command *c);
 } verbs[] = {
-    {"new", 2, 2, OPTION_BIT(OPTION_CREATE_BUCKETS), new_key},
-    {"ls", 1, 1, 0, list_keys},
-    {"show", 2, 2, OPTION_BIT(OPTION_SECRET), show_key},
-    {"allow", 2, 3, RIGHT_OPTIONS | OPTION_BIT(OPTION_CREATE_BUCKETS), change_rights},
-    {"deny", 2, 3, RIGHT_OPTIONS | OPTION_BIT(OPTION_CREATE_BUCKETS), change_rights},
-    {"rm", 2, 2, 0, remove_key},
+    {"new", 2, 2, "json create-buckets", new_key},
+    {"ls", 1, 1, "json", list_keys},
+    {"show", 2, 2, "json secret", show_key},
+    {"allow", 2, 3, "json create-buckets read write owner", change_rights},
+    {"deny", 2, 3, "json create-buckets read write owner", change_rights},
+    {"rm", 2, 2, "json", remove_key},
 };
 
 static int read_target(struct cli_args *args, const char *text, struct key_command *c) {
@@ -279,7 +272,7 @@ static int read_target(struct cli_args *args, const char *text, struct key_comma
     if (!s3_key_read_target(text, c->bucket, &c->prefix, why)) {
         return cli_refuse(args, "key %s: %s", c->verb, why);
     }
-    if (c->prefix[0] && has(c, OPTION_OWNER)) {
+    if (c->prefix[0] && c->owner) {
         return cli_refuse(args, "key %s: --owner applies to a whole bucket; leave out the prefix", c->verb);
     }
     return CLI_END;
@@ -289,7 +282,7 @@ static int read_operands(struct cli_args *args, const struct key_verb *verb, str
     char where[32];
     (void)snprintf(where, sizeof(where), "with '%s'", verb->name);
     if (cli_expect_operands(args, verb->operands_min, verb->operands_max) == CLI_STOP ||
-        verb_options_check(args, where, c->options & ~(verb->options | OPTION_BIT(OPTION_JSON)), 0) == CLI_STOP) {
+        cli_check_options(args, where, cli_given_except(args, verb->options), 0) == CLI_STOP) {
         return CLI_STOP;
     }
     if (args->operand_count == 1) {
@@ -305,47 +298,29 @@ static int read_operands(struct cli_args *args, const struct key_verb *verb, str
     if (args->operand_count == 3) {
         return read_target(args, args->operands[2], c);
     }
-    if (verb->run == change_rights && (!has(c, OPTION_CREATE_BUCKETS) || (c->options & RIGHT_OPTIONS))) {
+    if (verb->run == change_rights && (!c->create_buckets || c->read || c->write || c->owner)) {
         return cli_refuse(args, "key %s: expected BUCKET, BUCKET/PREFIX or '*' after the key's name", c->verb);
     }
     return CLI_END;
 }
 
-static int key_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            {"create-buckets", no_argument, NULL, OPTION_CREATE_BUCKETS},
-                                            {"secret", no_argument, NULL, OPTION_SECRET},
-                                            {"read", no_argument, NULL, OPTION_READ},
-                                            {"write", no_argument, NULL, OPTION_WRITE},
-                                            {"owner", no_argument, NULL, OPTION_OWNER},
-                                            {0}};
-    struct cli_args args = {.command = &command_key,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
+static int key_run(struct cli_args *args) {
     struct key_command c = {.prefix = ""};
     const struct key_verb *verb = NULL;
-    int option;
-    while ((option = cli_next(&args)) >= OPTION_JSON) {
-        c.options |= OPTION_BIT(option);
+    if (cli_parse(args, &c) == CLI_STOP) {
+        return args->exit;
     }
-    if (option == CLI_STOP) {
-        return args.exit;
-    }
-    c.verb = args.operand_count > 0 ? args.operands[0] : "";
+    c.verb = args->operand_count > 0 ? args->operands[0] : "";
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
         verb = strcmp(c.verb, verbs[i].name) == 0 ? &verbs[i] : verb;
     }
     if (!verb) {
-        (void)cli_refuse(&args, "key: expected new, ls, show, allow, deny or rm");
-        return args.exit;
+        return cli_refuse(args, "key: expected new, ls, show, allow, deny or rm");
     }
-    if (read_operands(&args, verb, &c) == CLI_STOP) {
-        return args.exit;
+    if (read_operands(args, verb, &c) == CLI_STOP) {
+        return args->exit;
     }
-    int exit_code = cli_connect(&args, NULL, -1, &c.s);
+    int exit_code = cli_connect(args, NULL, -1, &c.s);
     c.creators = json_object();
     exit_code = exit_code ? exit_code : verb->run(&c);
     json_decref(c.creators);
@@ -353,32 +328,39 @@ static int key_run(int argc, char **argv) {
     return exit_code ? exit_code : cli_finish_output();
 }
 
+static const struct cli_option options[] = {
+    {"create-buckets", 0, NULL, "Let the key create buckets, which it then owns.",
+     CLI_FLAG(struct key_command, create_buckets)},
+    {"read", 0, NULL, "Allow or deny getting and listing objects.", CLI_FLAG(struct key_command, read)},
+    {"write", 0, NULL, "Allow or deny putting and deleting objects.", CLI_FLAG(struct key_command, write)},
+    {"owner", 0, NULL,
+     "Allow or deny creating, configuring and deleting the bucket. Allowing this includes --read and --write.",
+     CLI_FLAG(struct key_command, owner)},
+    {"secret", 0, NULL, "Print the secret key too.", CLI_FLAG(struct key_command, secret)},
+    {"json", 0, NULL,
+     "Print {access_key, secret_key} for new, and {name, removed} for rm. Otherwise print {name, access_key, "
+     "created, created_by, create_buckets, rights}, or an array of these.",
+     CLI_FLAG(struct key_command, json)},
+    {0}};
+
 const struct cli_command command_key = {
     .name = "key",
     .summary = "manage access keys for S3 clients",
-    .usage = "  shoal key [-d DIR] new [--create-buckets] [--json] NAME\n"
-             "  shoal key [-d DIR] ls [--json]\n"
-             "  shoal key [-d DIR] show [--secret] [--json] NAME\n"
-             "  shoal key [-d DIR] allow [--read] [--write] [--owner] [--json] NAME BUCKET[/PREFIX]\n"
-             "  shoal key [-d DIR] deny [--read] [--write] [--owner] [--json] NAME BUCKET[/PREFIX]\n"
-             "  shoal key [-d DIR] allow|deny --create-buckets [--json] NAME\n"
-             "  shoal key [-d DIR] rm [--json] NAME\n\n"
-             "  --create-buckets  Let the key create buckets, which it then owns.\n"
-             "  --read            Allow or deny getting and listing objects.\n"
-             "  --write           Allow or deny putting and deleting objects.\n"
-             "  --owner           Allow or deny creating, configuring and deleting the bucket. Allowing this\n"
-             "                    includes --read and --write.\n"
-             "  --secret          Print the secret key too.\n"
-             "  --json            Print {access_key, secret_key} for new, and {name, removed} for rm. Otherwise\n"
-             "                    print {name, access_key, created, created_by, create_buckets, rights}, or an\n"
-             "                    array of these.\n"
-             "  -d, --data DIR    Use the node with this data directory.\n\n"
-             "A new key has no rights. Without options, 'allow' grants reading and writing, and 'deny' takes all\n"
-             "rights. The bucket '*' means all buckets. Each command replaces earlier rules for the same or a\n"
-             "longer prefix, and the rule with the longest matching prefix applies. A denial overrides ownership,\n"
-             "ACLs and bucket policies.\n\n"
-             "Changes reach all gateways (see 'shoal s3') within seconds. Buckets belong to a key's name, so 'rm'\n"
-             "and then 'new' replaces the secret and keeps the buckets. These commands need admin access.\n"
-             "The node logs each change as an audit event.\n",
+    .synopsis = "  shoal key [-d DIR] new [--create-buckets] [--json] NAME\n"
+                "  shoal key [-d DIR] ls [--json]\n"
+                "  shoal key [-d DIR] show [--secret] [--json] NAME\n"
+                "  shoal key [-d DIR] allow [--read] [--write] [--owner] [--json] NAME BUCKET[/PREFIX]\n"
+                "  shoal key [-d DIR] deny [--read] [--write] [--owner] [--json] NAME BUCKET[/PREFIX]\n"
+                "  shoal key [-d DIR] allow|deny --create-buckets [--json] NAME\n"
+                "  shoal key [-d DIR] rm [--json] NAME\n",
+    .options = options,
+    .description =
+        "A new key has no rights. Without options, 'allow' grants reading and writing, and 'deny' takes all\n"
+        "rights. The bucket '*' means all buckets. Each command replaces earlier rules for the same or a\n"
+        "longer prefix, and the rule with the longest matching prefix applies. A denial overrides ownership,\n"
+        "ACLs and bucket policies.\n\n"
+        "Changes reach all gateways (see 'shoal s3') within seconds. Buckets belong to a key's name, so 'rm'\n"
+        "and then 'new' replaces the secret and keeps the buckets. These commands need admin access.\n"
+        "The node logs each change as an audit event.\n",
     .run = key_run,
 };

@@ -9,28 +9,15 @@
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/json.h"
+#include "cli/term/options.h"
 #include "cli/term/parse.h"
-#include "cli/term/verb_options.h"
 #include "node/system/system.h"
 
-enum {
-    OPTION_JSON = 256,
-    OPTION_IF_ABSENT,
-    OPTION_IF_REVISION,
-    OPTION_PREFIX,
-    OPTION_AT,
-    OPTION_STALE,
-    OPTION_ID,
-    OPTION_BEFORE,
-    OPTION_LEASE
-};
-
 struct kv {
-    struct cli_args args;
+    struct cli_args *args;
     struct shoal *shoal;
     const char *space, *key, *before, *id;
-    bool json, if_absent, conditional, prefix, stale;
-    uint32_t given;           /* options */
+    bool json, if_absent, prefix, stale;
     uint64_t revision;        /* --if-revision, --at */
     uint64_t lease, lease_ms; /* --lease: an existing lease, or the TTL of a new one */
 };
@@ -111,7 +98,7 @@ static int kv_put(struct kv *kv) {
     const struct shoal_write_options options = write_options(kv);
     const struct shoal_txn_result *result;
     struct space_value value;
-    int exit_code = space_args_read_value(&kv->args, kv->args.operand_count > 3 ? kv->args.operands[3] : NULL, &value);
+    int exit_code = space_args_read_value(kv->args, kv->args->operand_count > 3 ? kv->args->operands[3] : NULL, &value);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
@@ -196,19 +183,17 @@ static int kv_watch(struct kv *kv) {
 
 /* ---- the command ------------------------------------------------------------------------------------------------- */
 
-#define CONDITIONS (OPTION_BIT(OPTION_IF_ABSENT) | OPTION_BIT(OPTION_IF_REVISION))
-
 static const struct kv_verb {
     const char *name;
-    int least, most;           /* operands, with the verb */
-    int (*run)(struct kv *kv); /* returns the exit code; shoal_close frees its operation */
-    uint32_t refused, ignored; /* options */
-} verbs[] = {{"get", 3, 3, kv_get, CONDITIONS, OPTION_BIT(OPTION_ID) | OPTION_BIT(OPTION_PREFIX)},
-             {"put", 3, 4, kv_put, OPTION_BIT(OPTION_AT), OPTION_BIT(OPTION_STALE) | OPTION_BIT(OPTION_PREFIX)},
-             {"rm", 3, 3, kv_rm, OPTION_BIT(OPTION_AT) | OPTION_BIT(OPTION_IF_ABSENT), OPTION_BIT(OPTION_STALE)},
-             {"ls", 2, 3, kv_ls, CONDITIONS, OPTION_BIT(OPTION_ID)},
-             {"watch", 2, 3, kv_watch, CONDITIONS, OPTION_BIT(OPTION_ID) | OPTION_BIT(OPTION_STALE)},
-             {"renew", 3, 3, kv_renew, CONDITIONS, ~OPTION_BIT(OPTION_JSON)}};
+    int least, most;               /* operands, with the verb */
+    int (*run)(struct kv *kv);     /* returns the exit code; shoal_close frees its operation */
+    const char *refused, *ignored; /* options */
+} verbs[] = {{"get", 3, 3, kv_get, "if-absent if-revision", "id prefix"},
+             {"put", 3, 4, kv_put, "at", "stale prefix"},
+             {"rm", 3, 3, kv_rm, "at if-absent", "stale"},
+             {"ls", 2, 3, kv_ls, "if-absent if-revision", "id"},
+             {"watch", 2, 3, kv_watch, "if-absent if-revision", "id stale"},
+             {"renew", 3, 3, kv_renew, "if-absent if-revision", "id prefix before at stale"}};
 
 static const struct kv_verb *verb_of(const char *name) {
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
@@ -220,150 +205,125 @@ static const struct kv_verb *verb_of(const char *name) {
 }
 
 /* Takes the number of an existing lease, or the TTL of a new one. */
-static int take_lease(struct kv *kv) {
+static int read_lease(const struct cli_value *v) {
+    struct kv *kv = v->state;
     kv->lease = kv->lease_ms = 0;
-    if (parse_count(optarg, 1, INT64_MAX, &kv->lease) == 0) {
-        return CLI_END;
-    }
-    return space_args_parse_ttl(optarg, &kv->lease_ms)
+    return parse_count(v->text, 1, INT64_MAX, &kv->lease) == 0 || space_args_parse_ttl(v->text, &kv->lease_ms)
                ? CLI_END
-               : cli_refuse(&kv->args, "kv: --lease %s: expected a time from 2s to 24h, or a lease number", optarg);
+               : cli_refuse(v->args, "kv: --lease %s: expected a time from 2s to 24h, or a lease number", v->text);
 }
 
-static int take_option(struct kv *kv, int option) {
-    kv->given |= OPTION_BIT(option);
-    if (option == OPTION_LEASE) {
-        return take_lease(kv);
-    }
-    if (option == OPTION_ID) {
-        kv->id = optarg;
-        return verb_options_need_value(&kv->args, "--id", optarg);
-    }
-    if (option == OPTION_BEFORE) {
-        kv->before = optarg;
-        return space_args_check_key(&kv->args, optarg);
-    }
-    kv->json |= option == OPTION_JSON;
-    kv->if_absent |= option == OPTION_IF_ABSENT;
-    kv->conditional |= option == OPTION_IF_REVISION;
-    kv->prefix |= option == OPTION_PREFIX;
-    kv->stale |= option == OPTION_STALE;
-    bool numbered = option == OPTION_IF_REVISION || option == OPTION_AT;
-    return numbered && parse_count(optarg, 1, INT64_MAX, &kv->revision) != 0
-               ? cli_refuse(&kv->args, "kv: invalid revision '%s': expected a number as shown by --json", optarg)
-               : CLI_END;
+static int read_key(const struct cli_value *v) {
+    return space_args_check_key(v->args, v->text) == CLI_STOP ? CLI_STOP : cli_read_text(v);
 }
 
 /* NULL: the command is over. */
 static const struct kv_verb *check(struct kv *kv) {
-    if (cli_expect_operands(&kv->args, 1, 4) == CLI_STOP) {
+    if (cli_expect_operands(kv->args, 1, 4) == CLI_STOP) {
         return NULL;
     }
-    const struct kv_verb *verb = verb_of(kv->args.operands[0]);
+    const struct kv_verb *verb = verb_of(kv->args->operands[0]);
     if (!verb) {
-        (void)cli_refuse(&kv->args, "kv: unknown subcommand '%s': expected get, put, rm, ls, watch or renew",
-                         kv->args.operands[0]);
+        (void)cli_refuse(kv->args, "kv: unknown subcommand '%s': expected get, put, rm, ls, watch or renew",
+                         kv->args->operands[0]);
         return NULL;
     }
-    if (cli_expect_operands(&kv->args, verb->least, verb->most) == CLI_STOP) {
+    if (cli_expect_operands(kv->args, verb->least, verb->most) == CLI_STOP) {
         return NULL;
     }
     if ((kv->lease || kv->lease_ms) && verb->run != kv_put) {
-        (void)cli_refuse(&kv->args, "kv: --lease applies only to 'put'");
+        (void)cli_refuse(kv->args, "kv: --lease applies only to 'put'");
         return NULL;
     }
-    if (kv->if_absent && kv->conditional) {
-        (void)cli_refuse(&kv->args, "kv: give --if-absent or --if-revision, not both");
+    if (kv->if_absent && cli_given(kv->args, "if-revision")) {
+        (void)cli_refuse(kv->args, "kv: give --if-absent or --if-revision, not both");
         return NULL;
     }
-    if (verb_options_check(&kv->args, "with this subcommand", kv->given & verb->refused, kv->given & verb->ignored) ==
-        CLI_STOP) {
+    if (cli_check_options(kv->args, "with this subcommand", cli_given(kv->args, verb->refused),
+                          cli_given(kv->args, verb->ignored)) == CLI_STOP) {
         return NULL;
     }
     if (kv->before && (kv->prefix || (verb->run != kv_ls && verb->run != kv_watch))) {
-        (void)cli_refuse(&kv->args, "kv: --before applies only to 'ls' and 'watch', and not with --prefix");
+        (void)cli_refuse(kv->args, "kv: --before applies only to 'ls' and 'watch', and not with --prefix");
         return NULL;
     }
-    kv->space = kv->args.operands[1];
-    kv->key = kv->args.operand_count > 2 ? kv->args.operands[2] : "";
+    kv->space = kv->args->operands[1];
+    kv->key = kv->args->operand_count > 2 ? kv->args->operands[2] : "";
     bool needs_key = kv->key[0] != '\0' || verb->least == 3;
-    return space_args_check_name(&kv->args, kv->space) == CLI_STOP             ? NULL
-           : needs_key && space_args_check_key(&kv->args, kv->key) == CLI_STOP ? NULL
-                                                                               : verb;
+    return space_args_check_name(kv->args, kv->space) == CLI_STOP             ? NULL
+           : needs_key && space_args_check_key(kv->args, kv->key) == CLI_STOP ? NULL
+                                                                              : verb;
 }
 
-static int kv_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            {"if-absent", no_argument, NULL, OPTION_IF_ABSENT},
-                                            {"if-revision", required_argument, NULL, OPTION_IF_REVISION},
-                                            {"prefix", no_argument, NULL, OPTION_PREFIX},
-                                            {"before", required_argument, NULL, OPTION_BEFORE},
-                                            {"at", required_argument, NULL, OPTION_AT},
-                                            {"stale", no_argument, NULL, OPTION_STALE},
-                                            {"id", required_argument, NULL, OPTION_ID},
-                                            {"lease", required_argument, NULL, OPTION_LEASE},
-                                            {0}};
-    struct kv kv = {.args = {.command = &command_kv,
-                             .argc = argc,
-                             .argv = argv,
-                             .short_options = CLI_SHORT_OPTIONS,
-                             .long_options = options}};
-    for (int option; (option = cli_next(&kv.args)) != CLI_END;) {
-        if (option == CLI_STOP || take_option(&kv, option) == CLI_STOP) {
-            return kv.args.exit;
-        }
-    }
-    const struct kv_verb *verb = check(&kv);
+static int kv_run(struct cli_args *args) {
+    struct kv kv = {.args = args};
+    const struct kv_verb *verb = cli_parse(args, &kv) == CLI_END ? check(&kv) : NULL;
     if (!verb) {
-        return kv.args.exit;
+        return args->exit;
     }
-    int exit_code = cli_connect(&kv.args, NULL, -1, &kv.shoal);
+    int exit_code = cli_connect(args, NULL, -1, &kv.shoal);
     exit_code = exit_code ? exit_code : verb->run(&kv);
     shoal_close(kv.shoal);
     return exit_code ? exit_code : cli_finish_output();
 }
 
+#define REVISION                                  \
+    CLI_COUNT(struct kv, revision, 1, INT64_MAX), \
+        .refusal = "kv: invalid revision '{value}': expected a number as shown by --json"
+
+static const struct cli_option options[] = {
+    {"if-absent", 0, NULL, "Write only if the key does not exist.", CLI_FLAG(struct kv, if_absent)},
+    {"if-revision", 0, "REVISION", "Write or remove only if the key was last changed at REVISION.", REVISION},
+    {"lease", 0, "TIME|LEASE",
+     "Attach the key to a new lease of TIME (2s to 24h) and print the lease's number, or attach it to an existing "
+     "lease. The key is removed when the lease expires; 'renew' restarts the lease's time.",
+     .read = read_lease},
+    {"id", 0, "ID",
+     "Set an idempotency key: a retry of the same change within 24 hours returns the first result, even if that was "
+     "a refusal.",
+     CLI_TEXT(struct kv, id), .nonempty = true},
+    {"prefix", 0, NULL, "Select all keys that start with KEY. 'rm' removes at most 4096 at once.",
+     CLI_FLAG(struct kv, prefix)},
+    {"before", 0, "END", "Select the keys from KEY up to, but not including, END.",
+     CLI_FIELD(read_key, const char *, struct kv, before)},
+    {"at", 0, "REVISION",
+     "Read as of REVISION, or watch the changes after it. A space keeps its history for 10 minutes, and at most "
+     "10000 changes.",
+     REVISION},
+    {"stale", 0, NULL,
+     "Read the local replica without a quorum, and print its age on standard error (with --json: {revision, "
+     "age_ms}).",
+     CLI_FLAG(struct kv, stale)},
+    {"json", 0, NULL, "Print {key, value, revision, created, version}.", CLI_FLAG(struct kv, json)},
+    {0}};
+
 const struct cli_command command_kv = {
     .name = "kv",
     .summary = "read, write and watch keys in a space",
-    .usage = "  shoal kv [-d DIR] [--json] get SPACE KEY [--at REVISION | --stale]\n"
-             "  shoal kv [-d DIR] [--json] put SPACE KEY [VALUE] [--if-absent | --if-revision REVISION]\n"
-             "           [--lease TIME|LEASE] [--id ID]\n"
-             "  shoal kv [-d DIR] [--json] rm SPACE KEY [--prefix] [--if-revision REVISION] [--id ID]\n"
-             "  shoal kv [-d DIR] [--json] ls SPACE [PREFIX | KEY --before END] [--at REVISION | --stale]\n"
-             "  shoal kv [-d DIR] watch SPACE [KEY [--prefix | --before END]] [--at REVISION]\n"
-             "  shoal kv [-d DIR] renew SPACE LEASE\n\n"
-             "  --if-absent             Write only if the key does not exist.\n"
-             "  --if-revision REVISION  Write or remove only if the key was last changed at REVISION.\n"
-             "  --lease TIME|LEASE      Attach the key to a new lease of TIME (2s to 24h) and print the lease's\n"
-             "                          number, or attach it to an existing lease. The key is removed when the\n"
-             "                          lease expires; 'renew' restarts the lease's time.\n"
-             "  --id ID                 Set an idempotency key: a retry of the same change within 24 hours\n"
-             "                          returns the first result, even if that was a refusal.\n"
-             "  --prefix                Select all keys that start with KEY. 'rm' removes at most 4096 at once.\n"
-             "  --before END            Select the keys from KEY up to, but not including, END.\n"
-             "  --at REVISION           Read as of REVISION, or watch the changes after it. A space keeps its\n"
-             "                          history for 10 minutes, and at most 10000 changes.\n"
-             "  --stale                 Read the local replica without a quorum, and print its age on standard\n"
-             "                          error (with --json: {revision, age_ms}).\n"
-             "  --json                  Print {key, value, revision, created, version}.\n"
-             "  -d, --data DIR          Use the node with this data directory.\n\n"
-             "A space is an ordered map of keys. It is named like a file and is created by its first write.\n"
-             "Every change gets a revision number, and all clients see the changes in that order. VALUE is at most\n"
-             "32 KiB; if it is missing or -, it is read from standard input.\n\n"
-             "'watch' prints one JSON object per change; a removed key has \"removed\": true. After each batch, and\n"
-             "every five seconds, it prints {since, until, incarnation, as_of_ms}: the output is complete up to\n"
-             "revision 'until' and time 'as_of_ms' (milliseconds since 1970, or null if unknown). 'since' is the\n"
-             "previous 'until'. While the node has no quorum, it prints {cut_off, cut_off_since_ms}. A watch ends\n"
-             "when its node stops; resume it on any node with --at and the last 'until'.\n\n"
-             "Without --at, or if that revision is no longer kept, or if the space was removed, 'watch' prints\n"
-             "{\"reset\": true} and lists all keys, ending with \"listed\": true. Discard cached keys at a reset, and\n"
-             "do not resume from an 'until' that precedes the end of the listing.\n\n"
-             "The exit status is 3 if the key or space does not exist, 4 if a condition failed, and 8 if the\n"
-             "outcome is unknown. Use --id to make a retry after status 8 safe.\n"
-             "\nExamples:\n\n"
-             "    shoal kv put app/settings colour blue\n"
-             "    shoal kv get app/settings colour\n",
+    .synopsis = "  shoal kv [-d DIR] [--json] get SPACE KEY [--at REVISION | --stale]\n"
+                "  shoal kv [-d DIR] [--json] put SPACE KEY [VALUE] [--if-absent | --if-revision REVISION]\n"
+                "           [--lease TIME|LEASE] [--id ID]\n"
+                "  shoal kv [-d DIR] [--json] rm SPACE KEY [--prefix] [--if-revision REVISION] [--id ID]\n"
+                "  shoal kv [-d DIR] [--json] ls SPACE [PREFIX | KEY --before END] [--at REVISION | --stale]\n"
+                "  shoal kv [-d DIR] watch SPACE [KEY [--prefix | --before END]] [--at REVISION]\n"
+                "  shoal kv [-d DIR] renew SPACE LEASE\n",
+    .options = options,
+    .description =
+        "A space is an ordered map of keys. It is named like a file and is created by its first write.\n"
+        "Every change gets a revision number, and all clients see the changes in that order. VALUE is at most\n"
+        "32 KiB; if it is missing or -, it is read from standard input.\n\n"
+        "'watch' prints one JSON object per change; a removed key has \"removed\": true. After each batch, and\n"
+        "every five seconds, it prints {since, until, incarnation, as_of_ms}: the output is complete up to\n"
+        "revision 'until' and time 'as_of_ms' (milliseconds since 1970, or null if unknown). 'since' is the\n"
+        "previous 'until'. While the node has no quorum, it prints {cut_off, cut_off_since_ms}. A watch ends\n"
+        "when its node stops; resume it on any node with --at and the last 'until'.\n\n"
+        "Without --at, or if that revision is no longer kept, or if the space was removed, 'watch' prints\n"
+        "{\"reset\": true} and lists all keys, ending with \"listed\": true. Discard cached keys at a reset, and\n"
+        "do not resume from an 'until' that precedes the end of the listing.\n\n"
+        "The exit status is 3 if the key or space does not exist, 4 if a condition failed, and 8 if the\n"
+        "outcome is unknown. Use --id to make a retry after status 8 safe.\n\n"
+        "Examples:\n\n"
+        "    shoal kv put app/settings colour blue\n"
+        "    shoal kv get app/settings colour\n",
     .run = kv_run,
 };

@@ -7,9 +7,8 @@
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
 #include "cli/term/json.h"
+#include "cli/term/options.h"
 #include "cli/term/pasted_ticket.h"
-
-enum { OPTION_AS = 256, OPTION_PRINT, OPTION_STATUS, OPTION_JSON, OPTION_FORGET };
 
 #define NAMES_SIZE 512
 
@@ -105,62 +104,54 @@ static int open_login(struct cli_args *args, struct shoal **ret_handle) {
     return rc == 0 ? CLI_DONE : report_failure(rc);
 }
 
-static int login_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"as", required_argument, NULL, OPTION_AS},
-                                            {"print", no_argument, NULL, OPTION_PRINT},
-                                            {"status", no_argument, NULL, OPTION_STATUS},
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            {0}};
-    struct cli_args args = {.command = &command_login,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
+static int login_run(struct cli_args *args) {
     struct login_request r = {0};
     struct shoal *s = NULL;
     char names[NAMES_SIZE];
-    for (int option; (option = cli_next(&args)) != CLI_END;) {
-        if (option == CLI_STOP) {
-            return args.exit;
-        }
-        r.name = option == OPTION_AS ? optarg : r.name;
-        r.prints |= option == OPTION_PRINT;
-        r.shows_status |= option == OPTION_STATUS;
-        r.json |= option == OPTION_JSON;
+    if (cli_parse(args, &r) == CLI_STOP) {
+        return args->exit;
     }
-    if (args.operand_count > 1) {
-        (void)cli_refuse(&args, "login: too many arguments; put the ticket in quotes if it spans several lines");
-    } else if (r.shows_status ? r.name || r.prints || args.operand_count > 0 : r.prints && r.json) {
-        (void)cli_refuse(&args, "login: --status takes no ticket, --as or --print, and --print takes no --json");
-    } else if (!r.shows_status && args.swarm) {
-        (void)cli_refuse(&args, "login: -s selects an existing login; name a new one with --as");
+    if (args->operand_count > 1) {
+        (void)cli_refuse(args, "login: too many arguments; put the ticket in quotes if it spans several lines");
+    } else if (r.shows_status ? r.name || r.prints || args->operand_count > 0 : r.prints && r.json) {
+        (void)cli_refuse(args, "login: --status takes no ticket, --as or --print, and --print takes no --json");
+    } else if (!r.shows_status && args->swarm) {
+        (void)cli_refuse(args, "login: -s selects an existing login; name a new one with --as");
     } else if (r.shows_status) {
-        (void)select_login(&args, names);
+        (void)select_login(args, names);
     }
-    int exit_code = args.exit ? args.exit : r.shows_status ? open_login(&args, &s) : log_in(&args, &r, &s);
+    int exit_code = args->exit ? args->exit : r.shows_status ? open_login(args, &s) : log_in(args, &r, &s);
     exit_code = exit_code ? exit_code : r.prints ? print_credentials(s) : print_identity(s, &r);
     shoal_close(s);
     return exit_code ? exit_code : cli_finish_output();
 }
 
+static const struct cli_option login_options[] = {
+    {"as", 0, "NAME",
+     "Store the login under this name (default 'default'). It also names the client if the ticket does not; the "
+     "default for that is the host name.",
+     CLI_TEXT(struct login_request, name)},
+    {"print", 0, NULL, "Print the credentials as one line, instead of storing them.",
+     CLI_FLAG(struct login_request, prints)},
+    {"status", 0, NULL, "Connect, and show the client's name and rights.",
+     CLI_FLAG(struct login_request, shows_status)},
+    {"json", 0, NULL, "Print {name, access, prefixes, key, expires}.", CLI_FLAG(struct login_request, json)},
+    {0}};
+
 const struct cli_command command_login = {
     .name = "login",
     .summary = "use a swarm from this machine, without running a node",
-    .usage = "  shoal login [--as NAME] [--print | --json] [TICKET]\n"
-             "  shoal login --status [-s NAME] [--json]\n\n"
-             "  --as NAME         Store the login under this name (default 'default'). It also names the client\n"
-             "                    if the ticket does not; the default for that is the host name.\n"
-             "  --print           Print the credentials as one line, instead of storing them.\n"
-             "  --status          Connect, and show the client's name and rights.\n"
-             "  --json            Print {name, access, prefixes, key, expires}.\n"
-             "  -s, --swarm NAME  With --status, use this login.\n\n"
-             "Creates a key and registers it with a ticket from 'shoal invite --client'. Without TICKET, or with\n"
-             "'-', the ticket is read from standard input. The key and the swarm's nodes are stored with mode\n"
-             "0600 in $XDG_CONFIG_HOME/shoal (default ~/.config/shoal).\n\n"
-             "Other commands use the login with -s NAME or $SHOAL_SWARM, or by themselves if it is the only login\n"
-             "and this machine has no node. For containers and CI, put the output of --print in\n"
-             "$SHOAL_CREDENTIALS, or in a file that $SHOAL_CREDENTIALS_FILE names. It contains the secret key.\n",
+    .synopsis = "  shoal login [--as NAME] [--print | --json] [TICKET]\n"
+                "  shoal login --status [-s NAME] [--json]\n",
+    .options = login_options,
+    .location_help = "With --status, use this login.",
+    .description =
+        "Creates a key and registers it with a ticket from 'shoal invite --client'. Without TICKET, or with\n"
+        "'-', the ticket is read from standard input. The key and the swarm's nodes are stored with mode\n"
+        "0600 in $XDG_CONFIG_HOME/shoal (default ~/.config/shoal).\n\n"
+        "Other commands use the login with -s NAME or $SHOAL_SWARM, or by themselves if it is the only login\n"
+        "and this machine has no node. For containers and CI, put the output of --print in\n"
+        "$SHOAL_CREDENTIALS, or in a file that $SHOAL_CREDENTIALS_FILE names. It contains the secret key.\n",
     .run = login_run,
     .manages_logins = true,
 };
@@ -181,8 +172,7 @@ static int log_out(struct cli_args *args) {
 static int forget_login(struct cli_args *args) {
     const char *name = args->swarm ? args->swarm : getenv("SHOAL_SWARM");
     if (!name || name[0] == '\0') {
-        (void)cli_refuse(args, "logout: --forget needs the name of a stored login");
-        return args->exit;
+        return cli_refuse(args, "logout: --forget needs the name of a stored login");
     }
     int rc = shoal_forget_login(name);
     if (rc == 0) {
@@ -191,38 +181,31 @@ static int forget_login(struct cli_args *args) {
     return rc == 0 ? CLI_DONE : report_failure(rc);
 }
 
-static int logout_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS, {"forget", no_argument, NULL, OPTION_FORGET}, {0}};
-    struct cli_args args = {.command = &command_logout,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
+static int logout_run(struct cli_args *args) {
     char names[NAMES_SIZE];
-    bool forgets = false;
-    int option;
-    while ((option = cli_next(&args)) == OPTION_FORGET) {
-        forgets = true;
+    if (cli_parse(args, NULL) == CLI_STOP || cli_expect_operands(args, 0, args->swarm ? 0 : 1) == CLI_STOP) {
+        return args->exit;
     }
-    if (option == CLI_STOP || cli_expect_operands(&args, 0, args.swarm ? 0 : 1) == CLI_STOP) {
-        return args.exit;
+    args->swarm = args->operand_count > 0 ? args->operands[0] : args->swarm;
+    if (select_login(args, names) == CLI_STOP) {
+        return args->exit;
     }
-    args.swarm = args.operand_count > 0 ? args.operands[0] : args.swarm;
-    if (select_login(&args, names) == CLI_STOP) {
-        return args.exit;
-    }
-    int exit_code = forgets ? forget_login(&args) : log_out(&args);
+    int exit_code = cli_given(args, "forget") ? forget_login(args) : log_out(args);
     return exit_code ? exit_code : cli_finish_output();
 }
+
+static const struct cli_option logout_options[] = {
+    {"forget", 0, NULL, "Only remove the local login, for example if the swarm no longer exists.", CLI_NO_FIELD}, {0}};
 
 const struct cli_command command_logout = {
     .name = "logout",
     .summary = "revoke this machine's key and remove the login",
-    .usage = "  shoal logout [--forget] [NAME]\n\n"
-             "  --forget          Only remove the local login, for example if the swarm no longer exists.\n"
-             "  -s, --swarm NAME  Use this login; the same as the argument.\n\n"
-             "Revokes the key of the login NAME in its swarm, and then removes the login. NAME can be omitted if\n"
-             "there is only one login, or if the environment selects one.\n",
+    .synopsis = "  shoal logout [--forget] [NAME]\n",
+    .options = logout_options,
+    .location_help = "Use this login; the same as the argument.",
+    .description =
+        "Revokes the key of the login NAME in its swarm, and then removes the login. NAME can be omitted if\n"
+        "there is only one login, or if the environment selects one.\n",
     .run = logout_run,
     .manages_logins = true,
 };

@@ -5,13 +5,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/term/command.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
+#include "cli/term/options.h"
 #include "crypto/digest.h"
-
-enum { OPTION_JSON = 256 };
 
 struct lost_entry {
     struct shoal_lost lost;
@@ -144,11 +142,11 @@ static void print_rows(struct shoal *s, struct lost_rows *rows, bool json) {
     }
 }
 
-static int list_lost(struct shoal *s, bool json) {
+static int list_lost(struct cli_args *args, struct shoal *s) {
     struct lost_rows rows = {0};
     int exit_code = read_swarm(s, &rows);
     if (exit_code == CLI_DONE || rows.count > 0) {
-        print_rows(s, &rows, json);
+        print_rows(s, &rows, cli_given(args, "json"));
         exit_code = cli_finish_output();
     }
     if (exit_code == CLI_DONE && rows.count > 0) {
@@ -158,36 +156,15 @@ static int list_lost(struct shoal *s, bool json) {
     return exit_code;
 }
 
-static int lost_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {0}};
-    struct cli_args args = {.command = &command_lost,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
-    struct shoal *s;
-    bool json = false;
-    for (int option; (option = cli_next(&args)) != CLI_END; json = true) {
-        if (option == CLI_STOP) {
-            return args.exit;
-        }
-    }
-    if (cli_expect_operands(&args, 0, 0) == CLI_STOP) {
-        return args.exit;
-    }
-    int exit_code = cli_connect(&args, NULL, -1, &s);
-    exit_code = exit_code ? exit_code : list_lost(s, json);
-    shoal_close(s);
-    return exit_code;
-}
+static const struct cli_option options[] = {
+    {"json", 0, NULL, "Print [{name, version, state, lost_bytes}].", CLI_NO_FIELD}, {0}};
 
 const struct cli_command command_lost = {
     .name = "lost",
     .summary = "list the files whose data is lost",
-    .usage =
-        "  shoal lost [-d DIR] [--json]\n\n"
-        "  --json          Print [{name, version, state, lost_bytes}].\n"
-        "  -d, --data DIR  Use the node with this data directory.\n\n"
+    .synopsis = "  shoal lost [-d DIR] [--json]\n",
+    .options = options,
+    .description =
         "Prints one line for each version that needs a chunk which no replica can supply: the version, its\n"
         "state, the amount that is lost, and the name. The state is current, old (replaced or removed, but\n"
         "still kept), upload (a part of an unfinished S3 upload) or unknown (the name has no quorum).\n\n"
@@ -195,5 +172,5 @@ const struct cli_command command_lost = {
         "version with 'shoal rm --version'. Nodes find corruption when they read, repair or scrub a chunk; run\n"
         "'shoal scrub --now' on each node to check all data.\n\n"
         "Exits with status 7 if it lists a file, 5 if it lists none but a node did not respond, and otherwise 0.\n",
-    .run = lost_run,
+    .query = list_lost,
 };

@@ -3,17 +3,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/name_args.h"
+#include "cli/term/options.h"
 #include "cli/term/parse.h"
 #include "cli/tree/file_json.h"
 #include "cli/tree/past_listing.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
-
-enum { OPTION_JSON = 256, OPTION_DIGEST, OPTION_VERSIONS, OPTION_AT };
 
 #define CLUSTER_MAX 8 /* bytes of short options in one argument */
 
@@ -116,74 +114,56 @@ static void ls_rename_h(int argc, char **argv, char cluster[CLUSTER_MAX]) {
     }
 }
 
-static int ls_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"long", no_argument, NULL, 'l'},
-                                            {"recursive", no_argument, NULL, 'r'},
-                                            {"digest", no_argument, NULL, OPTION_DIGEST},
-                                            {"versions", no_argument, NULL, OPTION_VERSIONS},
-                                            {"human-readable", no_argument, NULL, 'H'},
-                                            {"at", required_argument, NULL, OPTION_AT},
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            {0}};
-    struct cli_args args = {.command = &command_ls,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS "lrH",
-                            .long_options = options};
+static int ls_run(struct cli_args *args) {
     char cluster[CLUSTER_MAX], prefix[NAMES_TEXT_SIZE];
-    struct ls ls = {.at_ms = SNAPSHOT_NOW,
-                    .listing = {.prefix = "", .options.folders = true, .each = ls_each, .ctx = &ls}};
-    ls_rename_h(argc, argv, cluster);
-    for (int option; (option = cli_next(&args)) != CLI_END;) {
-        if (option == CLI_STOP || (option == OPTION_AT && snapshot_read_time(&args, optarg, &ls.at_ms) == CLI_STOP)) {
-            return args.exit;
-        }
-        ls.details |= option == 'l' || option == 'H';
-        ls.human |= option == 'H';
-        ls.digest |= option == OPTION_DIGEST;
-        ls.json |= option == OPTION_JSON;
-        ls.listing.options.folders &= option != 'r' && option != OPTION_VERSIONS;
-        ls.versions |= option == OPTION_VERSIONS;
-    }
-    if (cli_expect_operands(&args, 0, 1) == CLI_STOP ||
-        names_find_prefix(&args, args.operand_count == 1 ? args.operands[0] : "", prefix) == CLI_STOP) {
-        return args.exit;
+    struct ls ls = {.at_ms = SNAPSHOT_NOW, .listing = {.prefix = "", .each = ls_each, .ctx = &ls}};
+    ls_rename_h(args->argc, args->argv, cluster);
+    if (cli_parse(args, &ls) == CLI_STOP || cli_expect_operands(args, 0, 1) == CLI_STOP ||
+        names_find_prefix(args, args->operand_count == 1 ? args->operands[0] : "", prefix) == CLI_STOP) {
+        return args->exit;
     }
     ls.listing.prefix = prefix;
     bool buckets = strcmp(prefix, "/") == 0, past = ls.at_ms != SNAPSHOT_NOW;
-    ls.listing.options.folders |= buckets;
+    ls.details |= ls.human;
+    ls.listing.options.folders = buckets || !cli_given(args, "recursive versions");
     if (buckets + ls.versions + past > 1) {
-        (void)cli_refuse(&args, buckets ? "ls: --versions and --at need a bucket: give BUCKET/"
+        return cli_refuse(args, buckets ? "ls: --versions and --at need a bucket: give BUCKET/"
                                         : "ls: --at cannot be used with --versions");
-        return args.exit;
     }
     ls.listing.options.old_versions = ls.versions;
-    return ls_list(&ls, &args);
+    return ls_list(&ls, args);
 }
+
+static const struct cli_option options[] = {
+    {"recursive", 'r', NULL, "List all names. By default, each folder is one line.", CLI_NO_FIELD},
+    {"long", 'l', NULL, "Print the size in bytes and the time of storing.", CLI_FLAG(struct ls, details)},
+    {"human-readable", 'H', NULL, "Like -l, with sizes such as 1.5 GiB. -lh is the same.", CLI_FLAG(struct ls, human)},
+    {"digest", 0, NULL, "Print the digest of the content, as 'shoal digest' does.", CLI_FLAG(struct ls, digest)},
+    {"versions", 0, NULL,
+     "Print versions, and also list the kept ones of replaced or removed files. 'mark' is a delete marker of a "
+     "bucket with versioning.",
+     CLI_FLAG(struct ls, versions)},
+    {"at", 0, "TIME",
+     "List the files as they were at TIME, from kept versions: 2026-01-31, '2026-01-31 14:00' (local time), "
+     "2026-01-31T13:00:00Z or '2h ago'.",
+     CLI_FIELD(snapshot_read_time, uint64_t, struct ls, at_ms)},
+    {"json", 0, NULL,
+     "Print an array of {name, size, modified, version, digest}. A folder has only {name}. --versions adds {kept}, "
+     "and {marker} to a delete marker.",
+     CLI_FLAG(struct ls, json)},
+    {0}};
 
 const struct cli_command command_ls = {
     .name = "ls",
     .summary = "list stored files",
-    .usage = "  shoal ls [-d DIR] [-r] [-l | -lh] [--digest] [--versions | --at TIME] [--json] [PREFIX]\n"
-             "\n"
-             "  -r, --recursive       List all names. By default, each folder is one line.\n"
-             "  -l, --long            Print the size in bytes and the time of storing.\n"
-             "  -H, --human-readable  Like -l, with sizes such as 1.5 GiB. -lh is the same.\n"
-             "  --digest              Print the digest of the content, as 'shoal digest' does.\n"
-             "  --versions            Print versions, and also list the kept ones of replaced or removed files.\n"
-             "                        'mark' is a delete marker of a bucket with versioning.\n"
-             "  --at TIME             List the files as they were at TIME, from kept versions: 2026-01-31,\n"
-             "                        '2026-01-31 14:00' (local time), 2026-01-31T13:00:00Z or '2h ago'.\n"
-             "  --json                Print an array of {name, size, modified, version, digest}. A folder has only\n"
-             "                        {name}. --versions adds {kept}, and {marker} to a delete marker.\n"
-             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
-             "\n"
-             "Lists the names that start with PREFIX, in order. BUCKET/ lists a bucket, and / lists the buckets.\n"
-             "A PREFIX without a slash lists matching names in bucket default or, if there are none, the bucket\n"
-             "of that name. On a terminal and in JSON, invisible characters are printed as \\uXXXX.\n"
-             "\nExamples:\n\n"
-             "    shoal ls /\n"
-             "    shoal ls -lh docs/\n",
+    .synopsis = "  shoal ls [-d DIR] [-r] [-l | -lh] [--digest] [--versions | --at TIME] [--json] [PREFIX]\n",
+    .options = options,
+    .description =
+        "Lists the names that start with PREFIX, in order. BUCKET/ lists a bucket, and / lists the buckets.\n"
+        "A PREFIX without a slash lists matching names in bucket default or, if there are none, the bucket\n"
+        "of that name. On a terminal and in JSON, invisible characters are printed as \\uXXXX.\n\n"
+        "Examples:\n\n"
+        "    shoal ls /\n"
+        "    shoal ls -lh docs/\n",
     .run = ls_run,
 };

@@ -2,13 +2,10 @@
 #include <stdio.h>
 #include <poll.h>
 
-#include "cli/term/command.h"
 #include "cli/term/member_args.h"
-#include "cli/term/parse.h"
+#include "cli/term/options.h"
 #include "node/base/time_span.h"
 #include "node/system/system.h"
-
-enum { OPTION_FOR = 256, OPTION_END };
 
 #define MAINTAIN_LEAST_MS 1000
 #define MAINTAIN_POLL_MS 100
@@ -69,58 +66,54 @@ static int maintain_do(const struct cli_args *args, struct shoal *s, const struc
     return cli_finish_output();
 }
 
-static int maintain_read_options(struct cli_args *args, uint64_t *ret_ms, struct cli_member *member) {
-    uint32_t given = 0;
-    for (int option; (option = cli_next(args)) != CLI_END; given++) {
-        if (option == CLI_STOP) {
-            return CLI_STOP;
-        }
-        *ret_ms = 0;
-        bool valid = option == OPTION_END || parse_duration(optarg, ret_ms) == 0;
-        if (!valid || (option == OPTION_FOR && *ret_ms < MAINTAIN_LEAST_MS) || *ret_ms > SHOAL_MAINTENANCE_MAX_MS) {
-            return cli_refuse(args, "--for %s: expected a duration such as 30m or 2h, at least 1s and at most 24h",
-                              optarg);
-        }
-    }
-    if (given != 1) {
-        return cli_refuse(args, "maintain: give either --for TIME or --end");
-    }
-    return cli_expect_member(args, 1, 1, member);
+struct maintenance {
+    uint64_t lasts_ms; /* 0 ends it */
+    unsigned option_count;
+};
+
+static int read_period(const struct cli_value *v) {
+    ((struct maintenance *)v->state)->option_count++;
+    return v->text ? cli_read_duration(v) : CLI_END;
 }
 
-static int maintain_run(int argc, char **argv) {
-    static const struct option options[] = {
-        CLI_LONG_OPTIONS, {"for", required_argument, NULL, OPTION_FOR}, {"end", no_argument, NULL, OPTION_END}, {0}};
-    struct cli_args args = {.command = &command_maintain,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
-    uint64_t lasts_ms = 0;
+static int maintain_run(struct cli_args *args) {
+    struct maintenance m = {0};
     struct cli_member member;
     struct shoal *s;
-    if (maintain_read_options(&args, &lasts_ms, &member) == CLI_STOP) {
-        return args.exit;
+    if (cli_parse(args, &m) == CLI_STOP) {
+        return args->exit;
     }
-    int exit_code = cli_connect(&args, NULL, -1, &s);
-    exit_code = exit_code ? exit_code : maintain_do(&args, s, &member, lasts_ms);
+    if (m.option_count != 1) {
+        return cli_refuse(args, "maintain: give either --for TIME or --end");
+    }
+    if (cli_expect_member(args, 1, 1, &member) == CLI_STOP) {
+        return args->exit;
+    }
+    int exit_code = cli_connect(args, NULL, -1, &s);
+    exit_code = exit_code ? exit_code : maintain_do(args, s, &member, m.lasts_ms);
     shoal_close(s);
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"for", 0, "TIME", "Start maintenance for TIME, at most 24h. Repeat the command to restart the timer.",
+     CLI_INTEGER(read_period, struct maintenance, lasts_ms, MAINTAIN_LEAST_MS, SHOAL_MAINTENANCE_MAX_MS),
+     .refusal = "--for {value}: expected a duration such as 30m or 2h, at least 1s and at most 24h"},
+    {"end", 0, NULL, "End maintenance now.", .read = read_period},
+    {0}};
+
 const struct cli_command command_maintain = {
     .name = "maintain",
     .summary = "announce or end planned downtime of a node",
-    .usage = "  shoal maintain [-d DIR] NODE --for TIME\n"
-             "  shoal maintain [-d DIR] NODE --end\n\n"
-             "  --for TIME      Start maintenance for TIME, at most 24h. Repeat the command to restart the timer.\n"
-             "  --end           End maintenance now.\n"
-             "  -d, --data DIR  Use the node with this data directory.\n\n"
-             "NODE is a number or name from 'shoal status'.\n\n"
-             "The node hands over leadership, and its data stays where it is while it is down. It is not marked\n"
-             "'out' until maintenance has ended and the --out-after time has passed after that. 'shoal status'\n"
-             "shows a note, not a fault. Its arcs have one replica fewer while it is down, so run\n"
-             "'shoal ok-to-stop' before you stop it. With erasure-coded files, this command also runs that check\n"
-             "and prints a refusal as a warning.\n",
+    .synopsis = "  shoal maintain [-d DIR] NODE --for TIME\n"
+                "  shoal maintain [-d DIR] NODE --end\n",
+    .options = options,
+    .description =
+        "NODE is a number or name from 'shoal status'.\n\n"
+        "The node hands over leadership, and its data stays where it is while it is down. It is not marked\n"
+        "'out' until maintenance has ended and the --out-after time has passed after that. 'shoal status'\n"
+        "shows a note, not a fault. Its arcs have one replica fewer while it is down, so run\n"
+        "'shoal ok-to-stop' before you stop it. With erasure-coded files, this command also runs that check\n"
+        "and prints a refusal as a warning.\n",
     .run = maintain_run,
 };

@@ -4,12 +4,10 @@
 #include <string.h>
 
 #include "cli/status/node_print.h"
-#include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/connect.h"
 #include "cli/term/json.h"
-
-enum { OPTION_JSON = 256 };
+#include "cli/term/options.h"
 
 static void print_text(const struct shoal_peer *p) {
     char heard[FORMAT_SIZE_MAX * 2] = "yes";
@@ -38,7 +36,9 @@ static void print_text(const struct shoal_peer *p) {
     printf("\n");
 }
 
-static int print_all(struct shoal_op *op, bool json) {
+static int list_peers(struct cli_args *args, struct shoal *s) {
+    const bool json = cli_given(args, "json");
+    struct shoal_op *op = shoal_peer_list(s);
     const struct shoal_peer *p;
     int rc = shoal_peer_next(op, &p);
     struct json_writer list = json_begin_array(stdout, NULL);
@@ -58,43 +58,26 @@ static int print_all(struct shoal_op *op, bool json) {
     return rc < 0 ? cli_report(op, rc) : cli_finish_output();
 }
 
-static int peers_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {0}};
-    struct cli_args args = {.command = &command_peers,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
-    struct shoal *s;
-    bool json = false;
-    for (int option; (option = cli_next(&args)) != CLI_END; json = true) {
-        if (option == CLI_STOP) {
-            return args.exit;
-        }
-    }
-    if (cli_expect_operands(&args, 0, 0) == CLI_STOP) {
-        return args.exit;
-    }
-    int exit_code = cli_connect(&args, NULL, -1, &s);
-    exit_code = exit_code ? exit_code : print_all(shoal_peer_list(s), json);
-    shoal_close(s);
-    return exit_code;
-}
+static const struct cli_option options[] = {
+    {"json", 0, NULL,
+     "Print [{node, name, heard, silent_ms, way, tried, listed, said, known, path, relay}]. path is direct, "
+     "callback, relayed or null; relay is a node or null.",
+     CLI_NO_FIELD},
+    {0}};
 
 const struct cli_command command_peers = {
     .name = "peers",
     .summary = "show a node's connections to the other members",
-    .usage = "  shoal peers [-d DIR] [--json]\n\n"
-             "  --json          Print [{node, name, heard, silent_ms, way, tried, listed, said, known, path,\n"
-             "                  relay}]. path is direct, callback, relayed or null; relay is a node or null.\n"
-             "  -d, --data DIR  Use the node with this data directory.\n\n"
-             "Prints one line for each other member, and works without a quorum. The columns are:\n"
-             "  heard           'yes' if the member is reachable, otherwise the time of the last contact.\n"
-             "  way             connected, dialled (a connection attempt is in progress),\n"
-             "                  resting (no connection is needed now) or nobody (unreachable).\n"
-             "  address         The address tried last, other known addresses, and the address in the member\n"
-             "                  table if that differs. A path that is not direct follows: 'callback' (the member\n"
-             "                  is behind NAT and has opened the connection) or 'relayed through node N'.\n\n"
-             "If a node finds no member, restart it with 'shoal node --peer HOST:PORT'.\n",
-    .run = peers_run,
+    .synopsis = "  shoal peers [-d DIR] [--json]\n",
+    .options = options,
+    .description =
+        "Prints one line for each other member, and works without a quorum. The columns are:\n"
+        "  heard           'yes' if the member is reachable, otherwise the time of the last contact.\n"
+        "  way             connected, dialled (a connection attempt is in progress),\n"
+        "                  resting (no connection is needed now) or nobody (unreachable).\n"
+        "  address         The address tried last, other known addresses, and the address in the member\n"
+        "                  table if that differs. A path that is not direct follows: 'callback' (the member\n"
+        "                  is behind NAT and has opened the connection) or 'relayed through node N'.\n\n"
+        "If a node finds no member, restart it with 'shoal node --peer HOST:PORT'.\n",
+    .query = list_peers,
 };

@@ -7,21 +7,19 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/meta_args.h"
 #include "cli/term/name_escape.h"
 #include "cli/coord/lock_fence.h"
 #include "cli/term/name_args.h"
+#include "cli/term/options.h"
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/secret_file.h"
 #include "cli/tree/transfer.h"
 #include "cli/tree/upload.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
-
-enum { OPTION_IF_ABSENT = 256, OPTION_IF_VERSION, OPTION_META, OPTION_STDIN_FROM, OPTION_FENCE };
 
 struct put {
     struct shoal_change_options change; /* common to all files */
@@ -38,16 +36,14 @@ struct put {
     bool is_escaped;
 };
 
-static int put_set_condition(struct cli_args *args, struct put *p, int option) {
-    if (option != OPTION_IF_ABSENT && option != OPTION_IF_VERSION) {
-        return CLI_END;
-    }
+static int put_read_condition(const struct cli_value *v) {
+    struct put *p = v->state;
     if (p->change.if_absent || p->if_version) {
-        return cli_refuse(args, "put: give only one of --if-absent and --if-version");
+        return cli_refuse(v->args, "put: give only one of --if-absent and --if-version");
     }
-    p->change.if_absent = option == OPTION_IF_ABSENT;
-    p->if_version = option == OPTION_IF_VERSION;
-    return option == OPTION_IF_ABSENT ? CLI_END : names_check_version(args, optarg, &p->change.if_version);
+    p->if_version = v->text != NULL;
+    p->change.if_absent = !p->if_version;
+    return p->if_version ? names_read_version(v) : CLI_END;
 }
 
 /* Appends the last part of the path to the folder in p->name. */
@@ -151,23 +147,14 @@ static int put_read_operands(struct cli_args *args, struct put *p) {
 }
 
 static int put_read_options(struct cli_args *args, struct put *p) {
-    const char *fence = NULL;
-    for (int option; (option = cli_next(args)) != CLI_END;) {
-        if (tree_options_read(args, &p->options, option) == CLI_STOP ||
-            put_set_condition(args, p, option) == CLI_STOP ||
-            (option == OPTION_FENCE && names_check_fence(args, optarg, &p->fence) == CLI_STOP) ||
-            (option == OPTION_META && meta_add(args, &p->meta, optarg) == CLI_STOP)) {
-            return CLI_STOP;
-        }
-        fence = option == OPTION_FENCE ? optarg : fence;
-        p->recursive |= option == 'r';
-        p->from_command |= option == OPTION_STDIN_FROM;
+    if (cli_parse(args, p) == CLI_STOP) {
+        return CLI_STOP;
     }
     if (p->recursive && (p->change.if_absent || p->if_version || p->from_command || p->fence.token > 0)) {
         return cli_refuse(args, "put: -r cannot be used with --if-absent, --if-version, --fence or --stdin-from");
     }
     if (tree_options_finish(args, &p->options, p->recursive) == CLI_STOP || put_read_operands(args, p) == CLI_STOP ||
-        lock_fence_verify(args, fence) == CLI_STOP) {
+        lock_fence_verify(args, cli_given_value(args, "fence")) == CLI_STOP) {
         return CLI_STOP;
     }
     return meta_attach(args, &p->meta, &p->change.attributes);
@@ -285,59 +272,51 @@ static int put_sources(struct cli_args *args, struct put *p) {
     return exit_code;
 }
 
-static int put_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"recursive", no_argument, NULL, 'r'},
-                                            {"if-absent", no_argument, NULL, OPTION_IF_ABSENT},
-                                            {"if-version", required_argument, NULL, OPTION_IF_VERSION},
-                                            {"meta", required_argument, NULL, OPTION_META},
-                                            {"stdin-from", no_argument, NULL, OPTION_STDIN_FROM},
-                                            {"fence", required_argument, NULL, OPTION_FENCE},
-                                            TREE_OPTIONS,
-                                            TREE_LOCAL_OPTIONS,
-                                            {0}};
-    struct cli_args args = {.command = &command_put,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS TREE_SHORT_OPTIONS "rx",
-                            .long_options = options};
+static int put_run(struct cli_args *args) {
     struct put p = {0};
-    tree_options_init(&p.options, &args, PLAN_STORE);
-    int exit_code = put_read_options(&args, &p) == CLI_STOP ? args.exit : put_sources(&args, &p);
+    tree_options_init(&p.options, args, PLAN_STORE);
+    int exit_code = put_read_options(args, &p) == CLI_STOP ? args->exit : put_sources(args, &p);
     tree_options_release(&p.options);
     meta_release(&p.meta);
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"stdin-from", 0, NULL, "Store the output of COMMAND, but only if it exits with status 0.",
+     CLI_FLAG(struct put, from_command)},
+    {"if-absent", 0, NULL, "Fail with status 4 if NAME exists.", .read = put_read_condition},
+    {"if-version", 0, "V", "Fail with status 4 unless the current version is V (see 'shoal stat').",
+     CLI_FIELD(put_read_condition, struct shoal_version, struct put, change.if_version)},
+    {NAMES_FENCE_OPTION(struct put, fence)},
+    {"meta", 0, "KEY=VALUE",
+     "Attach metadata, such as content-type=text/html. May be repeated, up to 2048 bytes in total.",
+     CLI_FIELD(meta_read, struct metadata, struct put, meta)},
+    {"recursive", 'r', NULL, "Store every file, directory and symbolic link in DIRECTORY under FOLDER.",
+     CLI_FLAG(struct put, recursive)},
+    {CLI_INCLUDE(tree_common_options, struct put, options)},
+    {CLI_INCLUDE(tree_local_options, struct put, options)},
+    {"json", 0, NULL,
+     "Print {name, version, size, already_stored} for each file, or with -r {stored, skipped, failed, size, "
+     "already_stored}. Sizes are in bytes.",
+     CLI_FLAG(struct put, options.json)},
+    {0}};
+
 const struct cli_command command_put = {
     .name = "put",
     .summary = "store files or directories in the swarm",
-    .usage =
-        "  shoal put [-d DIR] [OPTION...] FILE|- [NAME]\n"
-        "  shoal put [-d DIR] [OPTION...] FILE... FOLDER/\n"
-        "  shoal put [-d DIR] [OPTION...] --stdin-from NAME -- COMMAND...\n"
-        "  shoal put [-d DIR] [OPTION...] -r DIRECTORY [FOLDER]\n"
-        "\n"
-        "  --stdin-from          Store the output of COMMAND, but only if it exits with status 0.\n"
-        "  --if-absent           Fail with status 4 if NAME exists.\n"
-        "  --if-version V        Fail with status 4 unless the current version is V (see 'shoal stat').\n"
-        "  --fence LOCK:TOKEN    Fail if LOCK has since been given a newer fencing token (see 'shoal lock').\n"
-        "                        '--fence none' removes the name's guard.\n"
-        "  --meta KEY=VALUE      Attach metadata, such as content-type=text/html. May be repeated, up to 2048\n"
-        "                        bytes in total.\n"
-        "  -r, --recursive       Store every file, directory and symbolic link in DIRECTORY under FOLDER.\n" TREE_USAGE
-            TREE_LOCAL_USAGE
-        "  --json                Print {name, version, size, already_stored} for each file, or with -r\n"
-        "                        {stored, skipped, failed, size, already_stored}. Sizes are in bytes.\n"
-        "  -d, --data DIR        Use the node whose data directory is DIR.\n"
-        "\n"
+    .synopsis = "  shoal put [-d DIR] [OPTION...] FILE|- [NAME]\n"
+                "  shoal put [-d DIR] [OPTION...] FILE... FOLDER/\n"
+                "  shoal put [-d DIR] [OPTION...] --stdin-from NAME -- COMMAND...\n"
+                "  shoal put [-d DIR] [OPTION...] -r DIRECTORY [FOLDER]\n",
+    .options = options,
+    .description =
         "NAME is BUCKET/KEY, or KEY in bucket default. It defaults to the last part of FILE, which is also\n"
-        "appended to a NAME that ends in a slash. FOLDER defaults to default/ and the last part of DIRECTORY.\n"
-        "\n"
+        "appended to a NAME that ends in a slash. FOLDER defaults to default/ and the last part of DIRECTORY.\n\n"
         "Exit status 0 means that the data is on the disks of a majority of its replicas. Retry an\n"
         "interrupted put within an hour, and the data that had arrived is not replicated again. A file that\n"
-        "grows while it is read is stored as it was when opened; one that is rewritten is not stored.\n"
-        "\n" TREE_PATTERN_USAGE "\nExamples:\n\n"
+        "grows while it is read is stored as it was when opened; one that is rewritten is not "
+        "stored.\n\n" TREE_PATTERN_USAGE "\n"
+        "Examples:\n\n"
         "    shoal put report.pdf docs/\n"
         "    shoal put -r project backup/project/\n"
         "    shoal put --stdin-from backup/project.tar -- tar c project\n",

@@ -13,34 +13,21 @@
 #include "cli/coord/space_args.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
+#include "cli/term/options.h"
 #include "cli/term/parse.h"
-#include "cli/term/verb_options.h"
 #include "node/system/system.h"
 
 #define RETRY_DELAY_MS 1000
 #define TRIES_MAX 1000000
 
-enum {
-    OPTION_JSON = 256,
-    OPTION_FAILED,
-    OPTION_TTL,
-    OPTION_TRIES,
-    OPTION_ID,
-    OPTION_WAIT,
-    OPTION_DELAY,
-    OPTION_GRACE,
-    OPTION_BACKGROUND
-};
-
 struct queue {
-    struct cli_args args;
+    struct cli_args *args;
     struct shoal *shoal; /* closing it frees the operation of a subcommand */
     const char *name;
     const char *id; /* of a push; NULL: none */
     struct shoal_queue_options options;
     uint64_t wait_ms, grace_ms, receipt;
     enum supervisor_background background;
-    uint32_t given; /* options */
     bool json;
 };
 
@@ -49,7 +36,7 @@ struct queue {
 static int queue_push(struct queue *q) {
     const struct shoal_txn_result *result;
     struct space_value value;
-    int exit_code = space_args_read_value(&q->args, q->args.operand_count > 2 ? q->args.operands[2] : NULL, &value);
+    int exit_code = space_args_read_value(q->args, q->args->operand_count > 2 ? q->args->operands[2] : NULL, &value);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
@@ -106,7 +93,7 @@ static int queue_take(struct queue *q) {
 
 /* Both 'ack' and 'nack'. */
 static int queue_settle(struct queue *q) {
-    const bool done = strcmp(q->args.operands[0], "ack") == 0;
+    const bool done = strcmp(q->args->operands[0], "ack") == 0;
     struct shoal_op *op = shoal_queue_settle(q->shoal, q->name, q->receipt,
                                              done ? SHOAL_QUEUE_DONE : SHOAL_QUEUE_FAILED, q->options.retry_delay_ms);
     int rc = shoal_wait(op);
@@ -162,13 +149,13 @@ static int queue_work(struct queue *q) {
                                          : LOCK_EXIT_FAILED;
     }
     if (lock_events_open(&events, q->shoal, -1) && pass_job(job)) {
-        exit_code = lock_run_command(&(const struct lock_run_params){.args = &q->args,
+        exit_code = lock_run_command(&(const struct lock_run_params){.args = q->args,
                                                                      .events = &events,
                                                                      .lock = op,
                                                                      .is_job = true,
                                                                      .name = q->name,
                                                                      .ttl_ms = q->options.ttl_ms,
-                                                                     .argv = q->args.operands + 2,
+                                                                     .argv = q->args->operands + 2,
                                                                      .grace_ms = q->grace_ms,
                                                                      .background = q->background});
     }
@@ -178,65 +165,34 @@ static int queue_work(struct queue *q) {
 
 /* ---- the command ------------------------------------------------------------------------------------------------- */
 
-static int take_option(struct queue *q, int option) {
-    int rc = 0;
-    q->json |= option == OPTION_JSON;
-    q->options.failed |= option == OPTION_FAILED;
-    q->given |= OPTION_BIT(option);
-    if (option == OPTION_ID) {
-        q->id = optarg;
-        return verb_options_need_value(&q->args, "--id", optarg);
-    }
-    if (option == OPTION_BACKGROUND) {
-        return lock_run_parse_background(&q->args, optarg, &q->background);
-    }
-    if (option == OPTION_WAIT || option == OPTION_GRACE) {
-        rc = parse_duration(optarg, option == OPTION_WAIT ? &q->wait_ms : &q->grace_ms);
-    } else if (option == OPTION_DELAY) {
-        rc = parse_duration(optarg, &q->options.retry_delay_ms) == 0 && q->options.retry_delay_ms <= SHOAL_TTL_MAX_MS
-                 ? 0
-                 : SHOAL_ERR_INVALID;
-    } else if (option == OPTION_TTL) {
-        rc = space_args_parse_ttl(optarg, &q->options.ttl_ms) ? 0 : SHOAL_ERR_INVALID;
-    } else if (option == OPTION_TRIES) {
-        rc = parse_count(optarg, 1, TRIES_MAX, &q->options.tries);
-    }
-    return rc ? cli_refuse(&q->args,
-                           "queue: invalid value '%s': --ttl takes 2s to 24h, --tries 1 to 1000000, "
-                           "--retry-delay 0s to 24h, --wait and --grace a time",
-                           optarg)
-              : CLI_END;
-}
-
 static int (*verb_of(struct queue *q))(struct queue *) {
-    const char *verb = q->args.operands[0];
+    const char *verb = q->args->operands[0];
     if (strcmp(verb, "ack") == 0 || strcmp(verb, "nack") == 0) {
         bool has_receipt =
-            q->args.operand_count == 3 && parse_count(q->args.operands[2], 1, INT64_MAX, &q->receipt) == 0;
+            q->args->operand_count == 3 && parse_count(q->args->operands[2], 1, INT64_MAX, &q->receipt) == 0;
         return has_receipt ? queue_settle : NULL;
     }
     if (strcmp(verb, "take") == 0) {
-        return q->args.operand_count == 2 && !q->options.failed ? queue_take : NULL;
+        return q->args->operand_count == 2 && !q->options.failed ? queue_take : NULL;
     }
-    return strcmp(verb, "push") == 0 && q->args.operand_count <= 3  ? queue_push
-           : strcmp(verb, "pop") == 0 && q->args.operand_count == 2 ? queue_pop
-           : strcmp(verb, "ls") == 0 && q->args.operand_count == 2  ? queue_ls
-                                                                    : NULL;
+    return strcmp(verb, "push") == 0 && q->args->operand_count <= 3  ? queue_push
+           : strcmp(verb, "pop") == 0 && q->args->operand_count == 2 ? queue_pop
+           : strcmp(verb, "ls") == 0 && q->args->operand_count == 2  ? queue_ls
+                                                                     : NULL;
 }
 
 static int check_options(struct queue *q, int (*run)(struct queue *)) {
-    const uint32_t of_taker = OPTION_BIT(OPTION_WAIT) | OPTION_BIT(OPTION_TTL) | OPTION_BIT(OPTION_TRIES);
-    const uint32_t effective = run == queue_push     ? OPTION_BIT(OPTION_ID)
-                               : run == queue_pop    ? OPTION_BIT(OPTION_FAILED) | OPTION_BIT(OPTION_WAIT)
-                               : run == queue_ls     ? OPTION_BIT(OPTION_FAILED)
-                               : run == queue_take   ? of_taker
-                               : run == queue_settle ? OPTION_BIT(OPTION_DELAY)
-                                                     : ~OPTION_BIT(OPTION_ID);
-    return verb_options_check(&q->args, "with this subcommand", 0, q->given & ~(effective | OPTION_BIT(OPTION_JSON)));
+    const char *effective = run == queue_push     ? "json id"
+                            : run == queue_pop    ? "json failed wait"
+                            : run == queue_ls     ? "json failed"
+                            : run == queue_take   ? "json wait ttl tries"
+                            : run == queue_settle ? "json retry-delay"
+                                                  : "json wait ttl tries retry-delay grace background";
+    return cli_check_options(q->args, "with this subcommand", 0, cli_given_except(q->args, effective));
 }
 
 static int execute(struct queue *q, int (*run)(struct queue *)) {
-    int exit_code = cli_connect(&q->args, &(const struct cli_connect_params){.no_thread = true}, -1, &q->shoal);
+    int exit_code = cli_connect(q->args, &(const struct cli_connect_params){.no_thread = true}, -1, &q->shoal);
     if (exit_code != CLI_DONE) {
         return run == queue_work ? (int)LOCK_EXIT_FAILED : exit_code;
     }
@@ -245,87 +201,82 @@ static int execute(struct queue *q, int (*run)(struct queue *)) {
     return exit_code;
 }
 
-static int queue_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            {"failed", no_argument, NULL, OPTION_FAILED},
-                                            {"ttl", required_argument, NULL, OPTION_TTL},
-                                            {"tries", required_argument, NULL, OPTION_TRIES},
-                                            {"id", required_argument, NULL, OPTION_ID},
-                                            {"wait", required_argument, NULL, OPTION_WAIT},
-                                            {"retry-delay", required_argument, NULL, OPTION_DELAY},
-                                            {"grace", required_argument, NULL, OPTION_GRACE},
-                                            {"background", required_argument, NULL, OPTION_BACKGROUND},
-                                            {0}};
+static int queue_run(struct cli_args *args) {
     struct queue q = {
-        .args = {.command = &command_queue,
-                 .argc = argc,
-                 .argv = argv,
-                 .short_options = CLI_SHORT_OPTIONS,
-                 .long_options = options},
+        .args = args,
         .options = {.size = sizeof(q.options), .ttl_ms = SHOAL_TTL_DEFAULT_MS, .retry_delay_ms = RETRY_DELAY_MS},
         .grace_ms = SUPERVISOR_NEVER};
-    const bool lacks_command = verb_options_lack_command(argc, argv);
-    for (int option; (option = cli_next(&q.args)) != CLI_END;) {
-        if (option == CLI_STOP || take_option(&q, option) == CLI_STOP) {
-            return q.args.exit;
-        }
+    if (cli_parse(args, &q) == CLI_STOP || cli_expect_operands(args, 2, args->argc) == CLI_STOP) {
+        return args->exit;
     }
-    if (cli_expect_operands(&q.args, 2, argc) == CLI_STOP) {
-        return q.args.exit;
-    }
-    bool works = strcmp(q.args.operands[0], "pop") == 0 && q.args.operand_count > 2 && !q.options.failed;
+    bool works = strcmp(args->operands[0], "pop") == 0 && args->operand_count > 2 && !q.options.failed;
     int (*run)(struct queue *) = works ? queue_work : verb_of(&q);
-    q.name = q.args.operands[1];
+    q.name = args->operands[1];
     if (!run) {
-        return cli_refuse(&q.args, "queue: expected 'push NAME [VALUE]', 'pop NAME [-- COMMAND...]', 'take NAME', "
-                                   "'ack|nack NAME RECEIPT' or 'ls NAME'"),
-               q.args.exit;
+        return cli_refuse(args, "queue: expected 'push NAME [VALUE]', 'pop NAME [-- COMMAND...]', 'take NAME', "
+                                "'ack|nack NAME RECEIPT' or 'ls NAME'");
     }
-    if (lacks_command && run == queue_pop) {
-        return cli_refuse(&q.args, "queue: the command after -- is missing"), q.args.exit;
+    if (args->after_dashes == 0 && run == queue_pop) {
+        return cli_refuse(args, "queue: the command after -- is missing");
     }
-    if (check_options(&q, run) == CLI_STOP || space_args_check_object(&q.args, "queue", q.name) == CLI_STOP) {
-        return q.args.exit;
+    if (check_options(&q, run) == CLI_STOP || space_args_check_object(args, "queue", q.name) == CLI_STOP) {
+        return args->exit;
     }
     return execute(&q, run);
 }
 
+#define INVALID                                                                                \
+    .refusal = "queue: invalid value '{value}': --ttl takes 2s to 24h, --tries 1 to 1000000, " \
+               "--retry-delay 0s to 24h, --wait and --grace a time"
+
+static const struct cli_option options[] = {
+    {"id", 0, "ID", "Set an idempotency key: a retry of the same push within 24 hours adds nothing.",
+     CLI_TEXT(struct queue, id), .nonempty = true},
+    {"ttl", 0, "TIME",
+     "Deliver the value again if this worker is unreachable for TIME, or does not acknowledge a 'take' within TIME "
+     "(2s to 24h; default 15s).",
+     CLI_DURATION(struct queue, options.ttl_ms, SHOAL_TTL_MIN_MS, SHOAL_TTL_MAX_MS), INVALID},
+    {"tries", 0, "N", "Move a value to the failed list after N tries (default 5).",
+     CLI_COUNT(struct queue, options.tries, 1, TRIES_MAX), INVALID},
+    {"wait", 0, "TIME", "Wait up to TIME for a value (default: do not wait).",
+     CLI_DURATION(struct queue, wait_ms, 0, UINT64_MAX), INVALID},
+    {"retry-delay", 0, "TIME",
+     "Do not deliver a value again for TIME after a failed COMMAND or a 'nack' (0s to 24h; default 1s). The worker "
+     "pauses for TIME, or 1s if TIME is 2s or more, so that a broken worker cannot fail a whole queue at once.",
+     CLI_DURATION(struct queue, options.retry_delay_ms, 0, SHOAL_TTL_MAX_MS), INVALID},
+    {"grace", 0, "TIME", "Kill COMMAND's processes TIME after a SIGTERM, as in 'shoal lock'.",
+     CLI_DURATION(struct queue, grace_ms, 0, UINT64_MAX), INVALID},
+    {"background", 0, "HOW", "Choose to 'wait' for (default), 'kill' or 'keep' processes outliving COMMAND.",
+     CLI_FIELD(lock_run_read_background, enum supervisor_background, struct queue, background)},
+    {"failed", 0, NULL, "Pop or list the failed values.", CLI_FLAG(struct queue, options.failed)},
+    {"json", 0, NULL,
+     "Print {revision} for push, {value} for pop, {value, receipt, try} for take, and {done} for ack and nack.",
+     CLI_FLAG(struct queue, json)},
+    {0}};
+
 const struct cli_command command_queue = {
     .name = "queue",
     .summary = "push values to a work queue and process them",
-    .usage = "  shoal queue [-d DIR] [--json] push NAME [VALUE] [--id ID]\n"
-             "  shoal queue [-d DIR] pop NAME [--wait TIME] [--ttl TIME] [--tries N] [--retry-delay TIME]\n"
-             "              [--grace TIME] [--background HOW] -- COMMAND...\n"
-             "  shoal queue [-d DIR] [--json] pop NAME [--wait TIME] [--failed]\n"
-             "  shoal queue [-d DIR] [--json] take NAME [--wait TIME] [--ttl TIME] [--tries N]\n"
-             "  shoal queue [-d DIR] [--json] ack|nack NAME RECEIPT [--retry-delay TIME]\n"
-             "  shoal queue [-d DIR] [--json] ls NAME [--failed]\n\n"
-             "  --id ID             Set an idempotency key: a retry of the same push within 24 hours adds nothing.\n"
-             "  --ttl TIME          Deliver the value again if this worker is unreachable for TIME, or does not\n"
-             "                      acknowledge a 'take' within TIME (2s to 24h; default 15s).\n"
-             "  --tries N           Move a value to the failed list after N tries (default 5).\n"
-             "  --wait TIME         Wait up to TIME for a value (default: do not wait).\n"
-             "  --retry-delay TIME  Do not deliver a value again for TIME after a failed COMMAND or a 'nack'\n"
-             "                      (0s to 24h; default 1s). The worker pauses for TIME, or 1s if TIME is 2s or\n"
-             "                      more, so that a broken worker cannot fail a whole queue at once.\n"
-             "  --grace TIME        Kill COMMAND's processes TIME after a SIGTERM, as in 'shoal lock'.\n"
-             "  --background HOW    Choose to 'wait' for (default), 'kill' or 'keep' processes outliving COMMAND.\n"
-             "  --failed            Pop or list the failed values.\n"
-             "  --json              Print {revision} for push, {value} for pop, {value, receipt, try} for take,\n"
-             "                      and {done} for ack and nack.\n"
-             "  -d, --data DIR      Use the node with this data directory.\n\n"
-             "Values are delivered first in, first out. VALUE is at most 32 KiB; if it is missing or -, it is read\n"
-             "from standard input.\n\n"
-             "'pop' with a COMMAND passes the value on standard input and removes it if COMMAND exits with 0.\n"
-             "Otherwise the value keeps its position and is retried. A value may thus be processed more than once,\n"
-             "but by one worker at a time. SHOAL_TRY holds the number of the try. The exit status is that of\n"
-             "COMMAND, 75 if no value is available, and otherwise as for 'shoal lock'.\n\n"
-             "'pop' without a COMMAND prints the value and removes it. 'take' prints a line with a receipt and the\n"
-             "number of the try, then the value. Both exit with 3 if no value is available. 'ack' removes a taken\n"
-             "value and 'nack' returns it for a retry; both exit with 4 if the receipt has expired.\n"
-             "\nExamples:\n\n"
-             "    shoal queue push thumbnails photos/1.raw\n"
-             "    shoal queue pop thumbnails -- ./job.sh\n",
+    .synopsis = "  shoal queue [-d DIR] [--json] push NAME [VALUE] [--id ID]\n"
+                "  shoal queue [-d DIR] pop NAME [--wait TIME] [--ttl TIME] [--tries N] [--retry-delay TIME]\n"
+                "              [--grace TIME] [--background HOW] -- COMMAND...\n"
+                "  shoal queue [-d DIR] [--json] pop NAME [--wait TIME] [--failed]\n"
+                "  shoal queue [-d DIR] [--json] take NAME [--wait TIME] [--ttl TIME] [--tries N]\n"
+                "  shoal queue [-d DIR] [--json] ack|nack NAME RECEIPT [--retry-delay TIME]\n"
+                "  shoal queue [-d DIR] [--json] ls NAME [--failed]\n",
+    .options = options,
+    .description =
+        "Values are delivered first in, first out. VALUE is at most 32 KiB; if it is missing or -, it is read\n"
+        "from standard input.\n\n"
+        "'pop' with a COMMAND passes the value on standard input and removes it if COMMAND exits with 0.\n"
+        "Otherwise the value keeps its position and is retried. A value may thus be processed more than once,\n"
+        "but by one worker at a time. SHOAL_TRY holds the number of the try. The exit status is that of\n"
+        "COMMAND, 75 if no value is available, and otherwise as for 'shoal lock'.\n\n"
+        "'pop' without a COMMAND prints the value and removes it. 'take' prints a line with a receipt and the\n"
+        "number of the try, then the value. Both exit with 3 if no value is available. 'ack' removes a taken\n"
+        "value and 'nack' returns it for a retry; both exit with 4 if the receipt has expired.\n\n"
+        "Examples:\n\n"
+        "    shoal queue push thumbnails photos/1.raw\n"
+        "    shoal queue pop thumbnails -- ./job.sh\n",
     .run = queue_run,
 };

@@ -12,23 +12,12 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/name_args.h"
-#include "cli/term/parse.h"
+#include "cli/term/options.h"
 #include "crypto/check.h"
 
 #define POOL_KEY_START "[\"space\",\"jobs/" /* of the catalogue's entries for the space of a pool */
 #define POOL_WAIT_MS 30000
 #define ALL_SNAPSHOTS UINT64_MAX
-
-enum {
-    OPTION_JSON = 256,
-    OPTION_VERIFY,
-    OPTION_SNAPSHOT,
-    OPTION_SKIP_CORRUPT,
-    OPTION_LIST,
-    OPTION_TO,
-    OPTION_VERSION,
-    OPTION_OVERWRITE
-};
 
 struct restore_options {
     bool json, verify, list, skip_corrupt, overwrite, dry_run, has_version;
@@ -237,21 +226,12 @@ static int use_selection(const struct cli_args *args, const struct restore_optio
 
 /* ---- options ---------------------------------------------------------------------------------------------------- */
 
-static int read_option(struct cli_args *args, struct restore_options *o, int option) {
-    o->json = o->json || option == OPTION_JSON;
-    o->verify = o->verify || option == OPTION_VERIFY;
-    o->list = o->list || option == OPTION_LIST;
-    o->skip_corrupt = o->skip_corrupt || option == OPTION_SKIP_CORRUPT;
-    o->overwrite = o->overwrite || option == OPTION_OVERWRITE;
-    o->dry_run = o->dry_run || option == 'n';
-    o->has_version = o->has_version || option == OPTION_VERSION;
-    o->directory = option == OPTION_TO ? optarg : o->directory;
-    if (option == OPTION_SNAPSHOT && strcmp(optarg, "all") == 0) {
-        o->number = ALL_SNAPSHOTS;
-    } else if (option == OPTION_SNAPSHOT && parse_count(optarg, 1, UINT32_MAX, &o->number) != 0) {
-        return cli_refuse(args, "restore: --snapshot needs the number of a snapshot, as --list shows it");
+static int read_number(const struct cli_value *v) {
+    if (strcmp(v->text, "all") != 0) {
+        return cli_read_count(v);
     }
-    return option == OPTION_VERSION ? names_check_version(args, optarg, &o->selection.version) : option;
+    *(uint64_t *)v->field = ALL_SNAPSHOTS;
+    return CLI_END;
 }
 
 static int check_options(struct cli_args *args, const struct restore_options *o) {
@@ -276,76 +256,63 @@ static int check_options(struct cli_args *args, const struct restore_options *o)
     return CLI_END;
 }
 
-static int restore_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            {"verify", no_argument, NULL, OPTION_VERIFY},
-                                            {"list", no_argument, NULL, OPTION_LIST},
-                                            {"snapshot", required_argument, NULL, OPTION_SNAPSHOT},
-                                            {"skip-corrupt", no_argument, NULL, OPTION_SKIP_CORRUPT},
-                                            {"to", required_argument, NULL, OPTION_TO},
-                                            {"version", required_argument, NULL, OPTION_VERSION},
-                                            {"overwrite", no_argument, NULL, OPTION_OVERWRITE},
-                                            {"dry-run", no_argument, NULL, 'n'},
-                                            {0}};
-    struct cli_args args = {.command = &command_restore,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS "n",
-                            .long_options = options};
+static int restore_run(struct cli_args *args) {
     struct restore_options o = {0};
-    for (int option; (option = cli_next(&args)) != CLI_END;) {
-        if (read_option(&args, &o, option) == CLI_STOP) {
-            return args.exit;
-        }
+    if (cli_parse(args, &o) == CLI_STOP || cli_expect_operands(args, 1, args->argc) == CLI_STOP) {
+        return args->exit;
     }
-    if (cli_expect_operands(&args, 1, argc) == CLI_STOP) {
-        return args.exit;
-    }
-    o.selection.names = args.operands + 1;
-    o.selection.count = (size_t)args.operand_count - 1;
-    if (check_options(&args, &o) == CLI_STOP) {
-        return args.exit;
+    o.has_version = cli_given(args, "version");
+    o.selection.names = args->operands + 1;
+    o.selection.count = (size_t)args->operand_count - 1;
+    if (check_options(args, &o) == CLI_STOP) {
+        return args->exit;
     }
     if (o.verify || (o.list && o.number == 0 && o.selection.count == 0)) {
-        return maintain_report(args.operands[0], o.verify, o.json);
+        return maintain_report(args->operands[0], o.verify, o.json);
     }
-    return o.list || o.selection.count > 0 || o.directory ? use_selection(&args, &o) : restore_all(&args, &o);
+    return o.list || o.selection.count > 0 || o.directory ? use_selection(args, &o) : restore_all(args, &o);
 }
+
+static const struct cli_option options[] = {
+    {"snapshot", 0, "N", "Use snapshot N instead of the newest one.",
+     CLI_INTEGER(read_number, struct restore_options, number, 1, UINT32_MAX),
+     .refusal = "restore: --snapshot needs the number of a snapshot, as --list shows it"},
+    {"version", 0, "ID", "Restore this version of NAME instead of the snapshot's current one.",
+     NAMES_VERSION(struct restore_options, selection.version)},
+    {"to", 0, "PATH", "Write the files to PATH/BUCKET/KEY on this machine, without a swarm.",
+     CLI_TEXT(struct restore_options, directory)},
+    {"overwrite", 0, NULL, "Replace files that differ from the snapshot.", CLI_FLAG(struct restore_options, overwrite)},
+    {"dry-run", 'n', NULL, "Print what would be done, and change nothing.", CLI_FLAG(struct restore_options, dry_run)},
+    {"skip-corrupt", 0, NULL, "Leave out file versions that are corrupt in BACKUP, and exit with 7 if any.",
+     CLI_FLAG(struct restore_options, skip_corrupt)},
+    {"list", 0, NULL, "List the snapshots. With --snapshot or NAME, list the files in them.",
+     CLI_FLAG(struct restore_options, list)},
+    {"verify", 0, NULL, "Check every snapshot in BACKUP against its checksums, without a swarm.",
+     CLI_FLAG(struct restore_options, verify)},
+    {"json", 0, NULL, "Print the result as JSON.", CLI_FLAG(struct restore_options, json)},
+    {0}};
 
 const struct cli_command command_restore = {
     .name = "restore",
     .summary = "list a backup, and restore files or a whole swarm from it",
-    .usage = "  shoal restore [-d DIR] [--snapshot N] [--version ID] [--overwrite] [-n] [--json] BACKUP NAME...\n"
-             "  shoal restore --to PATH [--snapshot N] [--version ID] [--overwrite] [-n] [--json] BACKUP [NAME...]\n"
-             "  shoal restore [-d DIR] [--snapshot N] [--skip-corrupt] [--json] BACKUP\n"
-             "  shoal restore --list [--snapshot N|all] [--json] BACKUP [NAME...]\n"
-             "  shoal restore --verify [--json] BACKUP\n"
-             "\n"
-             "  --snapshot N          Use snapshot N instead of the newest one.\n"
-             "  --version ID          Restore this version of NAME instead of the snapshot's current one.\n"
-             "  --to PATH             Write the files to PATH/BUCKET/KEY on this machine, without a swarm.\n"
-             "  --overwrite           Replace files that differ from the snapshot.\n"
-             "  -n, --dry-run         Print what would be done, and change nothing.\n"
-             "  --skip-corrupt        Leave out file versions that are corrupt in BACKUP, and exit with 7 if any.\n"
-             "  --list                List the snapshots. With --snapshot or NAME, list the files in them.\n"
-             "  --verify              Check every snapshot in BACKUP against its checksums, without a swarm.\n"
-             "  --json                Print the result as JSON.\n"
-             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
-             "\n"
-             "BACKUP is a directory that 'shoal backup' wrote. NAME is a file, a folder, a bucket, or a prefix\n"
-             "that ends in '*'. With NAME, the command stores the files that the running swarm lacks, and repairs\n"
-             "those that it cannot read. It reports each file with other content, and leaves it unchanged.\n"
-             "\n"
-             "Without NAME and --to, it loads the whole snapshot into an empty swarm of any size. Revisions and\n"
-             "lock tokens continue above those of the old swarm. Files get new version ids and storage times.\n"
-             "Start other clients only afterwards. If the command is interrupted, run it again to resume. Jobs\n"
-             "are signed for one swarm, so submit them again; the command lists those that were active.\n"
-             "\n"
-             "The exit code is 7 if the snapshot lacks versions that the swarm had lost. To bring back a file\n"
-             "that was just removed or replaced, use 'shoal undo'.\n"
-             "\nExamples:\n\n"
-             "    shoal restore --list swarm-backup\n"
-             "    shoal restore --overwrite swarm-backup docs/report.pdf\n",
+    .synopsis = "  shoal restore [-d DIR] [--snapshot N] [--version ID] [--overwrite] [-n] [--json] BACKUP NAME...\n"
+                "  shoal restore --to PATH [--snapshot N] [--version ID] [--overwrite] [-n] [--json] BACKUP [NAME...]\n"
+                "  shoal restore [-d DIR] [--snapshot N] [--skip-corrupt] [--json] BACKUP\n"
+                "  shoal restore --list [--snapshot N|all] [--json] BACKUP [NAME...]\n"
+                "  shoal restore --verify [--json] BACKUP\n",
+    .options = options,
+    .description =
+        "BACKUP is a directory that 'shoal backup' wrote. NAME is a file, a folder, a bucket, or a prefix\n"
+        "that ends in '*'. With NAME, the command stores the files that the running swarm lacks, and repairs\n"
+        "those that it cannot read. It reports each file with other content, and leaves it unchanged.\n\n"
+        "Without NAME and --to, it loads the whole snapshot into an empty swarm of any size. Revisions and\n"
+        "lock tokens continue above those of the old swarm. Files get new version ids and storage times.\n"
+        "Start other clients only afterwards. If the command is interrupted, run it again to resume. Jobs\n"
+        "are signed for one swarm, so submit them again; the command lists those that were active.\n\n"
+        "The exit code is 7 if the snapshot lacks versions that the swarm had lost. To bring back a file\n"
+        "that was just removed or replaced, use 'shoal undo'.\n\n"
+        "Examples:\n\n"
+        "    shoal restore --list swarm-backup\n"
+        "    shoal restore --overwrite swarm-backup docs/report.pdf\n",
     .run = restore_run,
 };

@@ -1,11 +1,10 @@
 /* shoal rm: removes files, one after another. */
 #include <string.h>
 
+#include "cli/term/options.h"
 #include "cli/tree/batch.h"
 #include "cli/coord/lock_fence.h"
 #include "cli/term/name_args.h"
-
-enum { OPTION_NOW = 256, OPTION_VERSION, OPTION_FENCE, OPTION_BYPASS };
 
 struct rm_tree {
     bool now, bypass;
@@ -68,88 +67,81 @@ static int rm_recursive(struct cli_args *args, struct rm_tree t, bool dry_run) {
                                                                     .ctx = &t});
 }
 
-static int rm_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"recursive", no_argument, NULL, 'r'},
-                                            {"dry-run", no_argument, NULL, 'n'},
-                                            {"now", no_argument, NULL, OPTION_NOW},
-                                            {"version", required_argument, NULL, OPTION_VERSION},
-                                            {"fence", required_argument, NULL, OPTION_FENCE},
-                                            {"bypass-governance", no_argument, NULL, OPTION_BYPASS},
-                                            {0}};
-    struct cli_args args = {.command = &command_rm,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS "rn",
-                            .long_options = options};
-    struct shoal_change_options how = {.size = sizeof(how)};
-    struct name_fence guard = {0};
-    const char *fence = NULL;
-    bool recursive = false, now = false, versioned = false, dry_run = false;
-    for (int option; (option = cli_next(&args)) != CLI_END;) {
-        if (option == CLI_STOP ||
-            (option == OPTION_VERSION && names_check_version(&args, optarg, &how.version) == CLI_STOP) ||
-            (option == OPTION_FENCE && names_check_fence(&args, optarg, &guard) == CLI_STOP)) {
-            return args.exit;
-        }
-        fence = option == OPTION_FENCE ? optarg : fence;
-        recursive |= option == 'r';
-        dry_run |= option == 'n';
-        how.bypass_governance |= option == OPTION_BYPASS;
-        now |= option == OPTION_NOW;
-        versioned |= option == OPTION_VERSION;
+struct rm_command {
+    struct shoal_change_options how;
+    struct name_fence guard;
+    bool recursive, now, dry_run;
+};
+
+static int rm_read_options(struct cli_args *args, struct rm_command *c) {
+    if (cli_parse(args, c) == CLI_STOP) {
+        return CLI_STOP;
     }
-    const char *conflict = guard.token > 0 && (recursive || versioned) ? "--fence cannot be used with -r or --version"
-                           : versioned && (recursive || now)           ? "--version cannot be used with -r or --now"
-                           : dry_run && !recursive                     ? "--dry-run requires -r"
-                           : how.bypass_governance && !now && !versioned
-                               ? "--bypass-governance requires --now or --version"
-                               : NULL;
-    if (conflict) {
-        (void)cli_refuse(&args, "rm: %s", conflict);
-        return args.exit;
+    const bool versioned = cli_given(args, "version");
+    if (c->guard.token > 0 && (c->recursive || versioned)) {
+        return cli_refuse(args, "rm: --fence cannot be used with -r or --version");
     }
-    if (cli_expect_operands(&args, 1, recursive || versioned ? 1 : argc) == CLI_STOP ||
-        lock_fence_verify(&args, fence) == CLI_STOP) {
-        return args.exit;
+    if (versioned && (c->recursive || c->now)) {
+        return cli_refuse(args, "rm: --version cannot be used with -r or --now");
     }
-    if (recursive) {
-        return rm_recursive(&args, (struct rm_tree){.now = now, .bypass = how.bypass_governance}, dry_run);
+    if (c->dry_run && !c->recursive) {
+        return cli_refuse(args, "rm: --dry-run requires -r");
     }
-    how.purge = now || how.bypass_governance;
-    how.fence_lock = guard.token ? guard.lock : NULL;
-    how.fence_token = guard.token;
-    int exit_code = batch_run_operands(&args, shoal_remove, &how);
-    if (!versioned && (exit_code == CLI_DONE || exit_code == CLI_NOT_FOUND)) {
-        rm_warn_of_folders(&args);
+    if (c->how.bypass_governance && !c->now && !versioned) {
+        return cli_refuse(args, "rm: --bypass-governance requires --now or --version");
+    }
+    if (cli_expect_operands(args, 1, c->recursive || versioned ? 1 : args->argc) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    return lock_fence_verify(args, cli_given_value(args, "fence"));
+}
+
+static int rm_run(struct cli_args *args) {
+    struct rm_command c = {.how.size = sizeof(c.how)};
+    if (rm_read_options(args, &c) == CLI_STOP) {
+        return args->exit;
+    }
+    if (c.recursive) {
+        return rm_recursive(args, (struct rm_tree){.now = c.now, .bypass = c.how.bypass_governance}, c.dry_run);
+    }
+    c.how.purge = c.now || c.how.bypass_governance;
+    c.how.fence_lock = c.guard.token ? c.guard.lock : NULL;
+    c.how.fence_token = c.guard.token;
+    int exit_code = batch_run_operands(args, shoal_remove, &c.how);
+    if (!cli_given(args, "version") && (exit_code == CLI_DONE || exit_code == CLI_NOT_FOUND)) {
+        rm_warn_of_folders(args);
     }
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"recursive", 'r', NULL, "Remove everything in FOLDER. Exit with status 3 if it is empty.",
+     CLI_FLAG(struct rm_command, recursive)},
+    {"dry-run", 'n', NULL, "With -r, print what would be removed, and change nothing.",
+     CLI_FLAG(struct rm_command, dry_run)},
+    {"now", 0, NULL, "Also remove all kept versions, and free their space. This cannot be undone.",
+     CLI_FLAG(struct rm_command, now)},
+    {"version", 0, "V", "Remove only the kept version V, and leave the current file.",
+     NAMES_VERSION(struct rm_command, how.version)},
+    {"bypass-governance", 0, NULL,
+     "Override a governance retention; needs admin access. With --version, V may also be the current version.",
+     CLI_FLAG(struct rm_command, how.bypass_governance)},
+    {NAMES_FENCE_OPTION(struct rm_command, guard)},
+    {0}};
+
 const struct cli_command command_rm = {
     .name = "rm",
     .summary = "remove stored files",
-    .usage = "  shoal rm [-d DIR] [--now [--bypass-governance]] [--fence LOCK:TOKEN] NAME...\n"
-             "  shoal rm [-d DIR] [--now [--bypass-governance]] [-n] -r FOLDER\n"
-             "  shoal rm [-d DIR] [--bypass-governance] --version V NAME\n"
-             "\n"
-             "  -r, --recursive       Remove everything in FOLDER. Exit with status 3 if it is empty.\n"
-             "  -n, --dry-run         With -r, print what would be removed, and change nothing.\n"
-             "  --now                 Also remove all kept versions, and free their space. This cannot be undone.\n"
-             "  --version V           Remove only the kept version V, and leave the current file.\n"
-             "  --bypass-governance   Override a governance retention; needs admin access. With --version, V may\n"
-             "                        also be the current version.\n"
-             "  --fence LOCK:TOKEN    Fail if LOCK has since been given a newer fencing token (see 'shoal lock').\n"
-             "                        '--fence none' removes the name's guard.\n"
-             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
-             "\n"
-             "A removed file is kept for one hour, unless its bucket has another setting or a disk is nearly\n"
-             "full. Until then, 'shoal undo' restores it. If one name fails, rm continues with the next.\n"
-             "\n"
-             "In a bucket with versioning, rm adds a delete marker and keeps every version. Removing the marker\n"
-             "with --version brings the file back. A version with an object lock cannot be removed.\n"
-             "\nExamples:\n\n"
-             "    shoal rm docs/report.pdf\n"
-             "    shoal rm -r --now archive/\n",
+    .synopsis = "  shoal rm [-d DIR] [--now [--bypass-governance]] [--fence LOCK:TOKEN] NAME...\n"
+                "  shoal rm [-d DIR] [--now [--bypass-governance]] [-n] -r FOLDER\n"
+                "  shoal rm [-d DIR] [--bypass-governance] --version V NAME\n",
+    .options = options,
+    .description = "A removed file is kept for one hour, unless its bucket has another setting or a disk is nearly\n"
+                   "full. Until then, 'shoal undo' restores it. If one name fails, rm continues with the next.\n\n"
+                   "In a bucket with versioning, rm adds a delete marker and keeps every version. Removing the marker\n"
+                   "with --version brings the file back. A version with an object lock cannot be removed.\n\n"
+                   "Examples:\n\n"
+                   "    shoal rm docs/report.pdf\n"
+                   "    shoal rm -r --now archive/\n",
     .run = rm_run,
 };

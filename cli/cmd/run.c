@@ -15,14 +15,11 @@
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/json.h"
-#include "cli/term/parse.h"
-#include "cli/term/verb_options.h"
+#include "cli/term/options.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
 
 #define NAME_RANDOM_BYTES 6
-
-enum { OPTION_ALL = SUBMIT_OPTIONS_END, OPTION_EACH, OPTION_NULL, OPTION_NAME, OPTION_DETACH, OPTION_EXPIRES };
 
 struct run_command {
     struct submit_args args;
@@ -39,23 +36,6 @@ struct run_command {
 
 /* ---- arguments --------------------------------------------------------------------------------------------------- */
 
-static int take_option(struct run_command *r, int option) {
-    struct shoal_job_spec *spec = &r->args.spec;
-    if (submit_args_take(&r->args, option) == CLI_STOP) {
-        return CLI_STOP;
-    }
-    spec->all |= option == OPTION_ALL;
-    spec->name = option == OPTION_NAME ? optarg : spec->name;
-    r->list_path = option == OPTION_EACH ? optarg : r->list_path;
-    r->nul_separated |= option == OPTION_NULL;
-    r->detach |= option == OPTION_DETACH;
-    r->no_stdin |= option == 'n';
-    if (option == OPTION_EXPIRES && (parse_duration(optarg, &spec->lifetime_ms) != 0 || spec->lifetime_ms == 0)) {
-        return cli_refuse(&r->args.cli, "run: invalid value '%s': --expires takes a time, such as 2h", optarg);
-    }
-    return CLI_END;
-}
-
 static bool any_has_placeholder(shoal_strings list) {
     while (list && *list && !strstr(*list, TASK_PLACEHOLDER)) {
         list++;
@@ -66,20 +46,20 @@ static bool any_has_placeholder(shoal_strings list) {
 static int read_list(struct run_command *r) {
     struct shoal_job_spec *spec = &r->args.spec;
     char error[TASK_LIST_ERROR_SIZE];
-    if (task_reaches_shell(spec->command, (size_t)r->args.command_count)) {
-        return cli_refuse(&r->args.cli, "run: {} is inside a shell script, where an item would run as code; pass it as "
-                                        "an argument: sh -c '... \"$1\" ...' sh {}");
+    if (task_reaches_shell(spec->command, (size_t)r->args.cli->after_dashes)) {
+        return cli_refuse(r->args.cli, "run: {} is inside a shell script, where an item would run as code; pass it as "
+                                       "an argument: sh -c '... \"$1\" ...' sh {}");
     }
     if (!any_has_placeholder(spec->command) && !any_has_placeholder(spec->inputs) &&
         !any_has_placeholder(spec->outputs)) {
-        return cli_refuse(&r->args.cli, "run: --each needs {} in the command, which each item replaces");
+        return cli_refuse(r->args.cli, "run: --each needs {} in the command, which each item replaces");
     }
     const bool is_stdin = strcmp(r->list_path, "-") == 0;
     const int fd = is_stdin ? STDIN_FILENO : open(r->list_path, O_RDONLY | O_CLOEXEC);
     const bool valid = fd >= 0 && task_list_read(&r->list, fd, r->nul_separated, error);
     if (!valid) {
         cli_error("run: cannot read the list %s: %s", r->list_path, fd < 0 ? strerror(errno) : error);
-        r->args.cli.exit = CLI_USAGE;
+        r->args.cli->exit = CLI_USAGE;
     }
     if (fd >= 0 && !is_stdin) {
         close(fd);
@@ -109,17 +89,11 @@ static void request_stdin(struct submit_args *a) {
 
 static int read_arguments(struct run_command *r) {
     struct submit_args *a = &r->args;
-    for (int option; (option = cli_next(&a->cli)) != CLI_END;) {
-        if (option == CLI_STOP || take_option(r, option) == CLI_STOP) {
-            return CLI_STOP;
-        }
-    }
-    const uint32_t not_with_all = OPTION_BIT(OPTION_EACH) | OPTION_BIT(SUBMIT_OUT) | OPTION_BIT(SUBMIT_MOVABLE);
-    if (verb_options_check(&a->cli, "with --all", a->spec.all ? a->given & not_with_all : 0, 0) == CLI_STOP ||
-        verb_options_check(&a->cli, "with --detach", r->detach ? a->given & OPTION_BIT(SUBMIT_WAIT) : 0, 0) ==
+    if (cli_parse(a->cli, r) == CLI_STOP ||
+        cli_check_options(a->cli, "with --all", a->spec.all ? cli_given(a->cli, "each out movable") : 0, 0) ==
             CLI_STOP ||
-        verb_options_check(&a->cli, "without --each", r->list_path ? 0 : a->given & OPTION_BIT(OPTION_NULL), 0) ==
-            CLI_STOP) {
+        cli_check_options(a->cli, "with --detach", r->detach ? cli_given(a->cli, "wait") : 0, 0) == CLI_STOP ||
+        cli_check_options(a->cli, "without --each", r->list_path ? 0 : cli_given(a->cli, "null"), 0) == CLI_STOP) {
         return CLI_STOP;
     }
     /* A list may take days, and must outlast an outage between this command and the swarm. */
@@ -188,7 +162,7 @@ static int execute(struct run_command *r) {
         cli_error("run: warning: the list %s is empty, so nothing was run", r->list_path);
         return CLI_DONE;
     }
-    int exit_code = cli_connect(&r->args.cli, NULL, -1, &r->shoal);
+    int exit_code = cli_connect(r->args.cli, NULL, -1, &r->shoal);
     exit_code = exit_code ? exit_code : submit_files_pin(&r->args, r->list_path ? &r->list : NULL, r->shoal, &r->pins);
     if (exit_code != CLI_DONE) {
         shoal_close(r->shoal);
@@ -208,24 +182,10 @@ static int execute(struct run_command *r) {
     return r->signal != 0 ? 128 + r->signal : exit_code;
 }
 
-static int run_main(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            SUBMIT_LONG_OPTIONS,
-                                            {"all", no_argument, NULL, OPTION_ALL},
-                                            {"each", required_argument, NULL, OPTION_EACH},
-                                            {"null", no_argument, NULL, OPTION_NULL},
-                                            {"name", required_argument, NULL, OPTION_NAME},
-                                            {"detach", no_argument, NULL, OPTION_DETACH},
-                                            {"expires", required_argument, NULL, OPTION_EXPIRES},
-                                            {"no-stdin", no_argument, NULL, 'n'},
-                                            {0}};
-    struct run_command r = {.args.cli = {.command = &command_run,
-                                         .argc = argc,
-                                         .argv = argv,
-                                         .short_options = CLI_SHORT_OPTIONS "n",
-                                         .long_options = options}};
-    submit_args_init(&r.args);
-    const int exit_code = read_arguments(&r) == CLI_STOP ? r.args.cli.exit : execute(&r);
+static int run_main(struct cli_args *args) {
+    struct run_command r = {0};
+    submit_args_init(&r.args, args);
+    const int exit_code = read_arguments(&r) == CLI_STOP ? r.args.cli->exit : execute(&r);
     explicit_bzero(&r.secret, sizeof(r.secret));
     free(r.pins);
     free(r.items);
@@ -234,30 +194,44 @@ static int run_main(int argc, char **argv) {
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"all", 0, NULL, "Run COMMAND on every agent, and prefix its lines with the agent's name.",
+     CLI_FLAG(struct run_command, args.spec.all)},
+    {"each", 0, "LIST",
+     "Run one task for each line of the local file LIST, or of standard input for -. The line replaces {} in "
+     "COMMAND, --in and --out.",
+     CLI_TEXT(struct run_command, list_path)},
+    {"null", 0, NULL, "Separate the items of LIST by NUL bytes, and keep their blanks.",
+     CLI_FLAG(struct run_command, nul_separated)},
+    {CLI_INCLUDE(submit_options, struct run_command, args)},
+    {"name", 0, "NAME", "Name the job (default: run- and a random suffix).",
+     CLI_TEXT(struct run_command, args.spec.name)},
+    {"detach", 0, NULL, "Print the job's name and exit; see 'shoal job wait' and 'shoal job logs'.",
+     CLI_FLAG(struct run_command, detach)},
+    {"wait", 0, "TIME", "Cancel the job and exit with 75 if it has not started within TIME.",
+     CLI_DURATION(struct run_command, args.wait_ms, 0, UINT64_MAX), SUBMIT_TAKES("a time, such as 30s")},
+    {"expires", 0, "TIME", "Start no task later than TIME from now (default 1d, or 7d with --each).",
+     CLI_DURATION(struct run_command, args.spec.lifetime_ms, 1, UINT64_MAX), SUBMIT_TAKES("a time, such as 2h")},
+    {"no-stdin", 'n', NULL, "Do not pass standard input to COMMAND.", CLI_FLAG(struct run_command, no_stdin)},
+    {"json", 0, NULL, "Print lines with the events submitted, output and finished.",
+     CLI_FLAG(struct run_command, args.json)},
+    {0}};
+
 const struct cli_command command_run = {
     .name = "run",
     .summary = "run a command on other machines",
-    .usage =
-        "  shoal run [-d DIR] [--on NAME] [--all] [OPTION...] -- COMMAND...\n"
-        "  shoal run [-d DIR] --each LIST [--in NAME]... [--out NAME]... [OPTION...] -- COMMAND...\n\n"
-        "  --all               Run COMMAND on every agent, and prefix its lines with the agent's name.\n"
-        "  --each LIST         Run one task for each line of the local file LIST, or of standard input for -.\n"
-        "                      The line replaces {} in COMMAND, --in and --out.\n"
-        "  --null              Separate the items of LIST by NUL bytes, and keep their blanks.\n" SUBMIT_OPTIONS_HELP
-        "  --name NAME         Name the job (default: run- and a random suffix).\n"
-        "  --detach            Print the job's name and exit; see 'shoal job wait' and 'shoal job logs'.\n"
-        "  --wait TIME         Cancel the job and exit with 75 if it has not started within TIME.\n"
-        "  --expires TIME      Start no task later than TIME from now (default 1d, or 7d with --each).\n"
-        "  -n, --no-stdin      Do not pass standard input to COMMAND.\n"
-        "  --json              Print lines with the events submitted, output and finished.\n"
-        "  -d, --data DIR      Use the node with this data directory.\n\n"
+    .synopsis = "  shoal run [-d DIR] [--on NAME] [--all] [OPTION...] -- COMMAND...\n"
+                "  shoal run [-d DIR] --each LIST [--in NAME]... [--out NAME]... [OPTION...] -- COMMAND...\n",
+    .options = options,
+    .description =
         "COMMAND runs without a shell, in an empty directory, on an agent that trusts your key; see\n"
         "'shoal help agent' and 'shoal help job'. Its output streams back; with --each, in the order of LIST.\n"
         "Ctrl-C stops the job.\n\n"
         "The exit status is that of COMMAND, 128 plus the number of a signal that killed it, 126 or 127 if it\n"
         "could not start, and 8 if its agent was lost. With --all and --each it is 0 if all tasks succeeded,\n"
-        "1 if one failed, and otherwise 8.\n"
-        "\nExample:\n\n"
+        "1 if one failed, and otherwise 8.\n\n"
+        "Example:\n\n"
         "    shoal run --all -- uptime\n",
     .run = run_main,
+    .nonempty_values = true,
 };

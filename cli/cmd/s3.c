@@ -6,25 +6,13 @@
 #include "cli/gateways/s3/gateway.h"
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
-#include "cli/term/parse.h"
+#include "cli/term/options.h"
 
 #define DOMAINS_MAX 16
 #define CONNECTIONS_MAX 100000
 #define TIMEOUT_MS_MAX 86400000
 #define SPARE_DESCRIPTORS 320 /* for the swarm, and for connections that are closing */
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
-
-enum {
-    OPTION_LISTEN = 256,
-    OPTION_CERT,
-    OPTION_KEY,
-    OPTION_DOMAIN,
-    OPTION_REGION,
-    OPTION_ACCESS_LOG,
-    OPTION_MAX_CONNECTIONS,
-    OPTION_MAX_PER_ADDRESS,
-    OPTION_TIMEOUT
-};
 
 struct s3_command {
     struct s3_gateway_options gateway;
@@ -36,60 +24,21 @@ static bool is_name(const char *text) {
     return text[0] && !text[strspn(text, NAME_CHARACTERS)];
 }
 
-static int read_option(struct cli_args *args, int option, struct s3_command *c) {
-    struct http_options *http = &c->gateway.http;
-    uint64_t count;
-    switch (option) {
-    case OPTION_LISTEN:
-        http->listen = optarg;
-        break;
-    case OPTION_CERT:
-        http->cert_path = optarg;
-        break;
-    case OPTION_KEY:
-        http->key_path = optarg;
-        break;
-    case OPTION_DOMAIN:
-        if (!is_name(optarg) || c->gateway.domain_count > DOMAINS_MAX) {
-            return cli_refuse(args, "--domain needs a host name such as s3.example.com, at most %d times", DOMAINS_MAX);
-        }
-        c->domains[c->gateway.domain_count++] = optarg + (optarg[0] == '.');
-        break;
-    case OPTION_REGION:
-        c->gateway.region = optarg;
-        return is_name(optarg) ? 0 : cli_refuse(args, "--region needs a name such as us-east-1");
-    case OPTION_ACCESS_LOG:
-        c->access_log = optarg;
-        break;
-    case OPTION_MAX_CONNECTIONS:
-        if (parse_count(optarg, 1, CONNECTIONS_MAX, &count) != 0) {
-            return cli_refuse(args, "--max-connections needs a number from 1 to %d", CONNECTIONS_MAX);
-        }
-        http->connections_max = (unsigned)count;
-        break;
-    case OPTION_MAX_PER_ADDRESS:
-        if (parse_count(optarg, 1, CONNECTIONS_MAX, &count) != 0) {
-            return cli_refuse(args, "--max-per-address needs a number from 1 to %d", CONNECTIONS_MAX);
-        }
-        http->address_connections_max = (unsigned)count;
-        break;
-    default:
-        if (parse_duration(optarg, &http->timeout_ms) != 0 || http->timeout_ms < 1000 ||
-            http->timeout_ms > TIMEOUT_MS_MAX) {
-            return cli_refuse(args, "--timeout needs a duration from 1s to 24h");
-        }
+static int read_domain(const struct cli_value *v) {
+    struct s3_command *c = v->state;
+    if (!is_name(v->text) || c->gateway.domain_count > DOMAINS_MAX) {
+        return cli_refuse(v->args, "--domain needs a host name such as s3.example.com, at most %d times", DOMAINS_MAX);
     }
-    return 0;
+    c->domains[c->gateway.domain_count++] = v->text + (v->text[0] == '.');
+    return CLI_END;
+}
+
+static int read_region(const struct cli_value *v) {
+    return is_name(v->text) ? cli_read_text(v) : cli_refuse(v->args, "--region needs a name such as us-east-1");
 }
 
 static int read_options(struct cli_args *args, struct s3_command *c) {
-    int option;
-    while ((option = cli_next(args)) >= 0) {
-        if (read_option(args, option, c) == CLI_STOP) {
-            return CLI_STOP;
-        }
-    }
-    if (option == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
+    if (cli_parse(args, c) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
         return CLI_STOP;
     }
     if (!c->gateway.http.cert_path != !c->gateway.http.key_path) {
@@ -152,53 +101,52 @@ static int serve(const struct cli_args *args, struct s3_command *c) {
     return exit_code;
 }
 
-static int s3_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"listen", required_argument, NULL, OPTION_LISTEN},
-                                            {"cert", required_argument, NULL, OPTION_CERT},
-                                            {"key", required_argument, NULL, OPTION_KEY},
-                                            {"domain", required_argument, NULL, OPTION_DOMAIN},
-                                            {"region", required_argument, NULL, OPTION_REGION},
-                                            {"access-log", required_argument, NULL, OPTION_ACCESS_LOG},
-                                            {"max-connections", required_argument, NULL, OPTION_MAX_CONNECTIONS},
-                                            {"max-per-address", required_argument, NULL, OPTION_MAX_PER_ADDRESS},
-                                            {"timeout", required_argument, NULL, OPTION_TIMEOUT},
-                                            {0}};
-    struct cli_args args = {.command = &command_s3,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
+static int s3_run(struct cli_args *args) {
     struct s3_command c = {.domains = {"localhost"}};
     c.gateway =
         (struct s3_gateway_options){.http = {.listen = "127.0.0.1:3900", .connections_max = 1024, .timeout_ms = 60000},
                                     .region = "us-east-1",
                                     .domains = c.domains,
                                     .domain_count = 1};
-    return read_options(&args, &c) == CLI_STOP ? args.exit : serve(&args, &c);
+    return read_options(args, &c) == CLI_STOP ? args->exit : serve(args, &c);
 }
+
+static const struct cli_option options[] = {
+    {"listen", 0, "HOST:PORT", "Listen on this address (default 127.0.0.1:3900).",
+     CLI_TEXT(struct s3_command, gateway.http.listen)},
+    {"cert", 0, "FILE", "Serve HTTPS with this certificate chain, in PEM format.",
+     CLI_TEXT(struct s3_command, gateway.http.cert_path)},
+    {"key", 0, "FILE", "Read the certificate's private key from this PEM file.",
+     CLI_TEXT(struct s3_command, gateway.http.key_path)},
+    {"domain", 0, "NAME", "Also accept the bucket in the host name, as BUCKET.NAME. May be repeated.",
+     .read = read_domain},
+    {"region", 0, "NAME", "Report this region (default us-east-1). Clients may sign for any region.",
+     CLI_FIELD(read_region, const char *, struct s3_command, gateway.region)},
+    {"access-log", 0, "FILE", "Append a line for each request to this file, or to standard output for -.",
+     CLI_TEXT(struct s3_command, access_log)},
+    {"max-connections", 0, "N", "Serve at most N connections at a time (default 1024). Idle ones yield to others.",
+     CLI_COUNT(struct s3_command, gateway.http.connections_max, 1, CONNECTIONS_MAX),
+     .refusal = "--max-connections needs a number from 1 to {most}"},
+    {"max-per-address", 0, "N", "Accept at most N connections from one IP address (default: no limit).",
+     CLI_COUNT(struct s3_command, gateway.http.address_connections_max, 1, CONNECTIONS_MAX),
+     .refusal = "--max-per-address needs a number from 1 to {most}"},
+    {"timeout", 0, "DURATION", "Disconnect a client that is silent for this long (default 60s).",
+     CLI_DURATION(struct s3_command, gateway.http.timeout_ms, 1000, TIMEOUT_MS_MAX),
+     .refusal = "--timeout needs a duration from 1s to 24h"},
+    {0}};
 
 const struct cli_command command_s3 = {
     .name = "s3",
     .summary = "serve the swarm's files through the S3 API",
-    .usage = "  shoal s3 [-d DIR] [--listen HOST:PORT] [--cert FILE --key FILE] [--domain NAME]... [OPTION...]\n\n"
-             "  -d, --data DIR       Use the node with this data directory.\n"
-             "  --listen HOST:PORT   Listen on this address (default 127.0.0.1:3900).\n"
-             "  --cert FILE          Serve HTTPS with this certificate chain, in PEM format.\n"
-             "  --key FILE           Read the certificate's private key from this PEM file.\n"
-             "  --domain NAME        Also accept the bucket in the host name, as BUCKET.NAME. May be repeated.\n"
-             "  --region NAME        Report this region (default us-east-1). Clients may sign for any region.\n"
-             "  --access-log FILE    Append a line for each request to this file, or to standard output for -.\n"
-             "  --max-connections N  Serve at most N connections at a time (default 1024). Idle ones yield to others.\n"
-             "  --max-per-address N  Accept at most N connections from one IP address (default: no limit).\n"
-             "  --timeout DURATION   Disconnect a client that is silent for this long (default 60s).\n\n"
-             "Runs an S3 gateway in the foreground, and prints 'ready: S3 gateway at URL' when it listens. S3\n"
-             "clients and the other commands see the same files. A gateway keeps no state, so any number can\n"
-             "run, on the machines of nodes or elsewhere with an admin login. Clients need an access key:\n"
-             "  shoal key new alice --create-buckets\n"
-             "  aws --endpoint-url http://127.0.0.1:3900 s3 mb s3://photos\n\n"
-             "GET /_shoal/health returns 200 while the gateway reaches the swarm, and 503 otherwise.\n"
-             "GET /_shoal/metrics returns Prometheus metrics. Neither needs a signature.\n\n"
-             "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds.\n",
+    .synopsis = "  shoal s3 [-d DIR] [--listen HOST:PORT] [--cert FILE --key FILE] [--domain NAME]... [OPTION...]\n",
+    .options = options,
+    .description = "Runs an S3 gateway in the foreground, and prints 'ready: S3 gateway at URL' when it listens. S3\n"
+                   "clients and the other commands see the same files. A gateway keeps no state, so any number can\n"
+                   "run, on the machines of nodes or elsewhere with an admin login. Clients need an access key:\n"
+                   "  shoal key new alice --create-buckets\n"
+                   "  aws --endpoint-url http://127.0.0.1:3900 s3 mb s3://photos\n\n"
+                   "GET /_shoal/health returns 200 while the gateway reaches the swarm, and 503 otherwise.\n"
+                   "GET /_shoal/metrics returns Prometheus metrics. Neither needs a signature.\n\n"
+                   "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds.\n",
     .run = s3_run,
 };

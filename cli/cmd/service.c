@@ -12,8 +12,7 @@
 #include "cli/term/format.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/json.h"
-#include "cli/term/parse.h"
-#include "cli/term/verb_options.h"
+#include "cli/term/options.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
 #include "node/system/system.h"
@@ -23,28 +22,11 @@
 #define CRITICAL_MS 3600000
 #define INSTANCES_MAX 4096
 
-enum {
-    OPTION_TAG = 256,
-    OPTION_WEIGHT,
-    OPTION_CHECK,
-    OPTION_EVERY,
-    OPTION_FALL,
-    OPTION_RISE,
-    OPTION_PICK,
-    OPTION_TTL,
-    OPTION_REMOVE_AFTER,
-    OPTION_FOREGROUND,
-    OPTION_TIMEOUT,
-    OPTION_INSECURE,
-    OPTION_JSON
-};
-
 struct service_command {
-    struct cli_args args;
+    struct cli_args *args;
     struct shoal *shoal; /* closing it frees the operations of a subcommand */
     struct registration_params given;
     const char *pick;
-    uint32_t options; /* that were given */
     struct json_writer list;
 
     struct service_instance *instances; /* ls, resolve */
@@ -324,130 +306,74 @@ static const struct service_verb {
              {"resolve", 2, 2, service_resolve},
              {"watch", 2, 2, service_watch}};
 
-static int take_option(struct service_command *s, int option) {
-    int rc = 0;
-    s->options |= OPTION_BIT(option);
-    switch (option) {
-    case OPTION_TAG:
-        rc = json_array_append_new(s->given.tags, json_string(optarg)) == 0 ? 0 : SHOAL_ERR_INVALID;
-        break;
-    case OPTION_WEIGHT:
-        rc = parse_count(optarg, 1, SERVICE_WEIGHT_MAX, &s->given.weight);
-        break;
-    case OPTION_CHECK:
-        s->given.check = optarg + strspn(optarg, " \t\n");
-        break;
-    case OPTION_TIMEOUT:
-        rc = parse_duration(optarg, &s->given.timeout_ms);
-        rc = rc == 0 && (s->given.timeout_ms == 0 || s->given.timeout_ms > CRITICAL_MS) ? SHOAL_ERR_INVALID : rc;
-        break;
-    case OPTION_INSECURE:
-        s->given.insecure = true;
-        break;
-    case OPTION_EVERY:
-        rc = parse_duration(optarg, &s->given.every_ms);
-        rc = rc == 0 && s->given.every_ms < 100 ? SHOAL_ERR_INVALID : rc;
-        break;
-    case OPTION_FALL:
-        rc = parse_count(optarg, 1, 100, &s->given.fall);
-        break;
-    case OPTION_RISE:
-        rc = parse_count(optarg, 1, 100, &s->given.rise);
-        break;
-    case OPTION_TTL:
-        rc = space_args_parse_ttl(optarg, &s->given.ttl_ms) ? 0 : SHOAL_ERR_INVALID;
-        break;
-    case OPTION_REMOVE_AFTER:
-        rc = parse_duration(optarg, &s->given.critical_ms);
-        break;
-    case OPTION_FOREGROUND:
-        s->given.foreground = true;
-        break;
-    case OPTION_PICK:
-        s->pick = optarg;
-        rc = strcmp(optarg, "weighted") == 0 || strcmp(optarg, "random") == 0 || strcmp(optarg, "least-time") == 0 ||
-                     strcmp(optarg, "round-robin") == 0 || (strncmp(optarg, "hash=", 5) == 0 && optarg[5] != '\0')
-                 ? 0
-                 : SHOAL_ERR_INVALID;
-        break;
-    default:
-        s->given.json = true;
-    }
-    return rc ? cli_refuse(&s->args, "service: invalid option value '%s'", optarg) : CLI_END;
+static int read_tag(const struct cli_value *v) {
+    const struct service_command *s = v->state;
+    return json_array_append_new(s->given.tags, json_string(v->text)) == 0 ? CLI_END : cli_refuse_value(v);
+}
+
+static int read_check(const struct cli_value *v) {
+    *(const char **)v->field = v->text + strspn(v->text, " \t\n");
+    return CLI_END;
+}
+
+static int read_pick(const struct cli_value *v) {
+    const char *how = v->text;
+    const bool known = strcmp(how, "weighted") == 0 || strcmp(how, "random") == 0 || strcmp(how, "least-time") == 0 ||
+                       strcmp(how, "round-robin") == 0 || (strncmp(how, "hash=", 5) == 0 && how[5] != '\0');
+    return known ? cli_read_text(v) : cli_refuse_value(v);
 }
 
 static int check_options(struct service_command *s, const struct service_verb *verb) {
     struct registration_params *p = &s->given;
     char reason[HEALTH_REASON_SIZE];
-    uint32_t effective = OPTION_BIT(OPTION_JSON);
-    if (verb->run == service_register) {
-        effective = ~OPTION_BIT(OPTION_PICK);
-    } else if (verb->run == service_resolve || (verb->run == service_ls && p->name)) {
-        effective |= OPTION_BIT(OPTION_TAG) | (verb->run == service_resolve ? OPTION_BIT(OPTION_PICK) : 0);
-    }
+    const bool selects = verb->run == service_ls && p->name;
+    const char *effective = verb->run == service_resolve ? "json tag pick" : selects ? "json tag" : "json";
+    const uint64_t ignored =
+        verb->run == service_register ? cli_given(s->args, "pick") : cli_given_except(s->args, effective);
     if (p->check && !health_check_validate(p->check, reason)) {
-        return cli_refuse(&s->args, "service: --check '%s': %s", p->check, reason);
+        return cli_refuse(s->args, "service: --check '%s': %s", p->check, reason);
     }
     if (p->timeout_ms == 0) {
         const uint64_t renewal_ms = p->ttl_ms / RENEWALS;
         p->timeout_ms = renewal_ms < REGISTRATION_PROBE_MS ? renewal_ms : REGISTRATION_PROBE_MS;
     }
-    return verb_options_check(&s->args, "with this subcommand", 0, s->options & ~effective);
+    return cli_check_options(s->args, "with this subcommand", 0, ignored);
 }
 
 static const struct service_verb *check_operands(struct service_command *s) {
     char host[HEALTH_ADDRESS_MAX], port[HEALTH_ADDRESS_MAX];
     const struct service_verb *verb = NULL;
-    if (cli_expect_operands(&s->args, 1, 3) == CLI_STOP) {
+    if (cli_expect_operands(s->args, 1, 3) == CLI_STOP) {
         return NULL;
     }
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
-        verb = strcmp(verbs[i].name, s->args.operands[0]) == 0 ? &verbs[i] : verb;
+        verb = strcmp(verbs[i].name, s->args->operands[0]) == 0 ? &verbs[i] : verb;
     }
     if (!verb) {
-        (void)cli_refuse(&s->args,
+        (void)cli_refuse(s->args,
                          "service: unknown subcommand '%s': expected register, deregister, ls, resolve or watch",
-                         s->args.operands[0]);
+                         s->args->operands[0]);
         return NULL;
     }
-    if (cli_expect_operands(&s->args, verb->least, verb->most) == CLI_STOP) {
+    if (cli_expect_operands(s->args, verb->least, verb->most) == CLI_STOP) {
         return NULL;
     }
-    s->given.name = s->args.operand_count > 1 ? s->args.operands[1] : NULL;
-    s->given.address = s->args.operand_count > 2 ? s->args.operands[2] : NULL;
+    s->given.name = s->args->operand_count > 1 ? s->args->operands[1] : NULL;
+    s->given.address = s->args->operand_count > 2 ? s->args->operands[2] : NULL;
     const char *name = s->given.name ? s->given.name : "x";
-    s->given.args = &s->args;
-    s->given.dir = s->args.dir;
+    s->given.args = s->args;
+    s->given.dir = s->args->dir;
     if (s->given.address && !health_split_address(s->given.address, host, port)) {
-        (void)cli_refuse(&s->args, "service: invalid address '%s': expected HOST:PORT", s->given.address);
+        (void)cli_refuse(s->args, "service: invalid address '%s': expected HOST:PORT", s->given.address);
         return NULL;
     }
-    return space_args_check_object(&s->args, "known-service", name) == CLI_STOP || check_options(s, verb) == CLI_STOP
+    return space_args_check_object(s->args, "known-service", name) == CLI_STOP || check_options(s, verb) == CLI_STOP
                ? NULL
                : verb;
 }
 
-static int service_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"tag", required_argument, NULL, OPTION_TAG},
-                                            {"weight", required_argument, NULL, OPTION_WEIGHT},
-                                            {"check", required_argument, NULL, OPTION_CHECK},
-                                            {"check-timeout", required_argument, NULL, OPTION_TIMEOUT},
-                                            {"check-insecure", no_argument, NULL, OPTION_INSECURE},
-                                            {"every", required_argument, NULL, OPTION_EVERY},
-                                            {"fall", required_argument, NULL, OPTION_FALL},
-                                            {"rise", required_argument, NULL, OPTION_RISE},
-                                            {"pick", required_argument, NULL, OPTION_PICK},
-                                            {"ttl", required_argument, NULL, OPTION_TTL},
-                                            {"remove-after", required_argument, NULL, OPTION_REMOVE_AFTER},
-                                            {"foreground", no_argument, NULL, OPTION_FOREGROUND},
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            {0}};
-    struct service_command s = {.args = {.command = &command_service,
-                                         .argc = argc,
-                                         .argv = argv,
-                                         .short_options = CLI_SHORT_OPTIONS,
-                                         .long_options = options},
+static int service_run(struct cli_args *args) {
+    struct service_command s = {.args = args,
                                 .given = {.ttl_ms = SHOAL_TTL_DEFAULT_MS,
                                           .critical_ms = CRITICAL_MS,
                                           .tags = json_array(),
@@ -456,13 +382,10 @@ static int service_run(int argc, char **argv) {
                                           .fall = 3,
                                           .rise = 2},
                                 .pick = "weighted"};
-    int option = CLI_END;
-    while ((option = cli_next(&s.args)) >= 0 && take_option(&s, option) == CLI_END) {
-    }
-    const struct service_verb *verb = option == CLI_END ? check_operands(&s) : NULL;
-    int exit_code = s.args.exit;
+    const struct service_verb *verb = cli_parse(args, &s) == CLI_END ? check_operands(&s) : NULL;
+    int exit_code = args->exit;
     if (verb) {
-        exit_code = cli_connect(&s.args, NULL, -1, &s.shoal);
+        exit_code = cli_connect(args, NULL, -1, &s.shoal);
         exit_code = exit_code ? exit_code : verb->run(&s);
         exit_code = exit_code ? exit_code : cli_finish_output();
         shoal_close(s.shoal);
@@ -472,43 +395,62 @@ static int service_run(int argc, char **argv) {
     return exit_code;
 }
 
+#define INVALID .refusal = "service: invalid option value '{value}'"
+
+static const struct cli_option options[] = {
+    {"tag", 0, "TAG", "Label the instance. With ls and resolve, select instances with all tags.", .read = read_tag,
+     INVALID},
+    {"weight", 0, "N", "Set the instance's share of 'resolve' results (1 to 1000; default 1).",
+     CLI_COUNT(struct service_command, given.weight, 1, SERVICE_WEIGHT_MAX), INVALID},
+    {"check", 0, "CHECK",
+     "Set the health check: 'tcp' connects to HOST:PORT, and tcp://HOST:PORT to another address. An http:// or "
+     "https:// URL must return a status from 200 to 399. Anything else is a shell command that must exit with 0.",
+     CLI_FIELD(read_check, const char *, struct service_command, given.check)},
+    {"check-timeout", 0, "TIME", "Fail a check after TIME (at most 1h; default 2s, or a third of --ttl).",
+     CLI_DURATION(struct service_command, given.timeout_ms, 1, CRITICAL_MS), INVALID},
+    {"check-insecure", 0, NULL, "Do not verify the certificate in an https:// check.",
+     CLI_FLAG(struct service_command, given.insecure)},
+    {"every", 0, "TIME", "Wait TIME between checks (at least 100ms; default 5s).",
+     CLI_DURATION(struct service_command, given.every_ms, 100, UINT64_MAX), INVALID},
+    {"fall", 0, "N", "Mark the instance critical after N failed checks in a row (default 3).",
+     CLI_COUNT(struct service_command, given.fall, 1, 100), INVALID},
+    {"rise", 0, "N", "Mark it passing again after N successful checks in a row (default 2).",
+     CLI_COUNT(struct service_command, given.rise, 1, 100), INVALID},
+    {"remove-after", 0, "TIME", "Deregister the instance when it has been critical for TIME (default 1h).",
+     CLI_DURATION(struct service_command, given.critical_ms, 0, UINT64_MAX), INVALID},
+    {"ttl", 0, "TIME", "Mark it lost when its node is unreachable for TIME (2s to 24h; default 15s).",
+     CLI_DURATION(struct service_command, given.ttl_ms, SHOAL_TTL_MIN_MS, SHOAL_TTL_MAX_MS), INVALID},
+    {"foreground", 0, NULL, "Keep running, and deregister when interrupted. Use it in a service manager.",
+     CLI_FLAG(struct service_command, given.foreground)},
+    {"pick", 0, "HOW",
+     "Choose by 'weighted' (default), 'random', 'least-time' (the faster of two), 'round-robin' (across all clients) "
+     "or 'hash=KEY' (stable for each KEY).",
+     CLI_FIELD(read_pick, const char *, struct service_command, pick), INVALID},
+    {"json", 0, NULL,
+     "Print {address, state, weight, stale, reason}; 'ls' prints a list, or [{name, instances}] without a NAME.",
+     CLI_FLAG(struct service_command, given.json)},
+    {0}};
+
 const struct cli_command command_service = {
     .name = "service",
     .summary = "register service instances and find a healthy one",
-    .usage = "  shoal service [-d DIR] [--json] register NAME HOST:PORT [--tag TAG]... [--weight N]\n"
-             "                [--check CHECK] [--every TIME] [--fall N] [--rise N] [--remove-after TIME]\n"
-             "                [--check-timeout TIME] [--check-insecure] [--ttl TIME] [--foreground]\n"
-             "  shoal service [-d DIR] [--json] deregister NAME HOST:PORT\n"
-             "  shoal service [-d DIR] [--json] [--tag TAG]... ls [NAME]\n"
-             "  shoal service [-d DIR] [--json] [--tag TAG]... [--pick HOW] resolve NAME\n"
-             "  shoal service [-d DIR] watch NAME\n\n"
-             "  --tag TAG             Label the instance. With ls and resolve, select instances with all tags.\n"
-             "  --weight N            Set the instance's share of 'resolve' results (1 to 1000; default 1).\n"
-             "  --check CHECK         Set the health check: 'tcp' connects to HOST:PORT, and tcp://HOST:PORT to\n"
-             "                        another address. An http:// or https:// URL must return a status from 200\n"
-             "                        to 399. Anything else is a shell command that must exit with 0.\n"
-             "  --check-timeout TIME  Fail a check after TIME (at most 1h; default 2s, or a third of --ttl).\n"
-             "  --check-insecure      Do not verify the certificate in an https:// check.\n"
-             "  --every TIME          Wait TIME between checks (at least 100ms; default 5s).\n"
-             "  --fall N              Mark the instance critical after N failed checks in a row (default 3).\n"
-             "  --rise N              Mark it passing again after N successful checks in a row (default 2).\n"
-             "  --remove-after TIME   Deregister the instance when it has been critical for TIME (default 1h).\n"
-             "  --ttl TIME            Mark it lost when its node is unreachable for TIME (2s to 24h; default 15s).\n"
-             "  --foreground          Keep running, and deregister when interrupted. Use it in a service manager.\n"
-             "  --pick HOW            Choose by 'weighted' (default), 'random', 'least-time' (the faster of two),\n"
-             "                        'round-robin' (across all clients) or 'hash=KEY' (stable for each KEY).\n"
-             "  --json                Print {address, state, weight, stale, reason}; 'ls' prints a list, or\n"
-             "                        [{name, instances}] without a NAME.\n"
-             "  -d, --data DIR        Use the node with this data directory.\n\n"
-             "'register' returns when the instance is listed. A background process then runs the checks until the\n"
-             "instance is deregistered or registered again, or its node drains. A lost instance returns with its\n"
-             "node, also after a reboot. An instance without a check always passes. 'ls' shows the reason if the\n"
-             "last check failed, and shows a lost instance for ten minutes.\n\n"
-             "'resolve' prints the address of one passing instance, or exits with 3 if there is none. It uses the\n"
-             "last known list, with a warning, if none passes and more than half are lost, or if there is no\n"
-             "quorum for two seconds.\n"
-             "\n"
-             "'watch' prints {address, is} or {address, gone} for each change. The lines between {reset} and\n"
-             "{listed} are the complete list. {cut_off, since} reports when the node loses or regains its quorum.\n",
+    .synopsis = "  shoal service [-d DIR] [--json] register NAME HOST:PORT [--tag TAG]... [--weight N]\n"
+                "                [--check CHECK] [--every TIME] [--fall N] [--rise N] [--remove-after TIME]\n"
+                "                [--check-timeout TIME] [--check-insecure] [--ttl TIME] [--foreground]\n"
+                "  shoal service [-d DIR] [--json] deregister NAME HOST:PORT\n"
+                "  shoal service [-d DIR] [--json] [--tag TAG]... ls [NAME]\n"
+                "  shoal service [-d DIR] [--json] [--tag TAG]... [--pick HOW] resolve NAME\n"
+                "  shoal service [-d DIR] watch NAME\n",
+    .options = options,
+    .description =
+        "'register' returns when the instance is listed. A background process then runs the checks until the\n"
+        "instance is deregistered or registered again, or its node drains. A lost instance returns with its\n"
+        "node, also after a reboot. An instance without a check always passes. 'ls' shows the reason if the\n"
+        "last check failed, and shows a lost instance for ten minutes.\n\n"
+        "'resolve' prints the address of one passing instance, or exits with 3 if there is none. It uses the\n"
+        "last known list, with a warning, if none passes and more than half are lost, or if there is no\n"
+        "quorum for two seconds.\n\n"
+        "'watch' prints {address, is} or {address, gone} for each change. The lines between {reset} and\n"
+        "{listed} are the complete list. {cut_off, since} reports when the node loses or regains its quorum.\n",
     .run = service_run,
 };

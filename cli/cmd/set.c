@@ -2,13 +2,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/term/options.h"
 #include "cli/term/setting_args.h"
 #include "cli/term/member_args.h"
-#include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
-
-enum { OPTION_DRY_RUN = 256 };
 
 #define SWARM_OPERAND "swarm"
 #define REPLICAS_PREFIX "replicas="
@@ -44,13 +42,11 @@ static int set_replicas(struct cli_args *args, bool dry_run) {
     struct shoal *s;
     uint64_t count = 0;
     if (args->operand_count != 2 || strcmp(args->operands[0], SWARM_OPERAND) != 0) {
-        (void)cli_refuse(args, "set: the replica count belongs to the whole swarm; run 'shoal set swarm replicas=N' "
-                               "without other settings");
-        return args->exit;
+        return cli_refuse(args, "set: the replica count belongs to the whole swarm; run 'shoal set swarm replicas=N' "
+                                "without other settings");
     }
     if (parse_count(args->operands[1] + strlen(REPLICAS_PREFIX), 1, SHOAL_REPLICAS_MAX, &count) != 0) {
-        (void)cli_refuse(args, "set %s: expected a number from 1 to %d", args->operands[1], SHOAL_REPLICAS_MAX);
-        return args->exit;
+        return cli_refuse(args, "set %s: expected a number from 1 to %d", args->operands[1], SHOAL_REPLICAS_MAX);
     }
     int exit_code = cli_connect(args, NULL, -1, &s);
     if (exit_code != CLI_DONE) {
@@ -74,13 +70,11 @@ static int set_member(struct cli_args *args, const struct cli_member *member) {
     for (int i = 1; i < args->operand_count; i++) {
         const char *setting = args->operands[i], *remedy = NULL;
         if (strncmp(setting, "host=", strlen("host=")) == 0) {
-            (void)cli_refuse(args, "set %s: a node reports its own host; restart it with --host NAME", setting);
-            return args->exit;
+            return cli_refuse(args, "set %s: a node reports its own host; restart it with --host NAME", setting);
         }
         if (settings_parse(setting, &settings, &remedy) != 0) {
-            (void)cli_refuse(args, "set %s: %s%s", setting, remedy,
-                             strcmp(args->operands[0], SWARM_OPERAND) == 0 ? "; the swarm has only replicas=N" : "");
-            return args->exit;
+            return cli_refuse(args, "set %s: %s%s", setting, remedy,
+                              strcmp(args->operands[0], SWARM_OPERAND) == 0 ? "; the swarm has only replicas=N" : "");
         }
     }
     const struct shoal_node_options options = {.size = sizeof(options),
@@ -97,52 +91,45 @@ static int set_member(struct cli_args *args, const struct cli_member *member) {
 }
 
 /* The setting decides what is changed, so a member that is named "swarm" can still be addressed. */
-static int set_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS, {"dry-run", no_argument, NULL, OPTION_DRY_RUN}, {0}};
-    struct cli_args args = {.command = &command_set,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
+static int set_run(struct cli_args *args) {
     struct cli_member member;
-    bool dry_run = false;
-    int option;
-    while ((option = cli_next(&args)) == OPTION_DRY_RUN) {
-        dry_run = true;
+    if (cli_parse(args, NULL) == CLI_STOP) {
+        return args->exit;
     }
-    if (option == CLI_STOP) {
-        return args.exit;
-    }
-    for (int i = 0; i < args.operand_count; i++) {
-        if (strncmp(args.operands[i], REPLICAS_PREFIX, strlen(REPLICAS_PREFIX)) == 0) {
-            return set_replicas(&args, dry_run);
+    const bool dry_run = cli_given(args, "dry-run");
+    for (int i = 0; i < args->operand_count; i++) {
+        if (strncmp(args->operands[i], REPLICAS_PREFIX, strlen(REPLICAS_PREFIX)) == 0) {
+            return set_replicas(args, dry_run);
         }
     }
     if (dry_run) {
-        (void)cli_refuse(&args, "set: --dry-run applies only to 'shoal set swarm replicas=N'");
-        return args.exit;
+        return cli_refuse(args, "set: --dry-run applies only to 'shoal set swarm replicas=N'");
     }
-    return cli_expect_member(&args, 2, 4, &member) == CLI_STOP ? args.exit : set_member(&args, &member);
+    return cli_expect_member(args, 2, 4, &member) == CLI_STOP ? args->exit : set_member(args, &member);
 }
+
+static const struct cli_option options[] = {
+    {"dry-run", 0, NULL, "Only check the new replica count, and report the disk space that it needs.", CLI_NO_FIELD},
+    {0}};
 
 const struct cli_command command_set = {
     .name = "set",
     .summary = "change a node's name, zone or capacity, or the replica count",
-    .usage = "  shoal set [-d DIR] NODE [name=NAME] [zone=ZONE] [capacity=SIZE]\n"
-             "  shoal set [-d DIR] [--dry-run] swarm replicas=N\n\n"
-             "  --dry-run       Only check the new replica count, and report the disk space that it needs.\n"
-             "  -d, --data DIR  Use the node with this data directory.\n\n"
-             "NODE is a number or name from 'shoal status'; that node may be down. The settings are:\n"
-             "  name=NAME       A unique name that commands accept in place of the node's number.\n"
-             "  zone=ZONE       A failure domain, such as a room or site. Replicas are placed in different\n"
-             "                  zones if there are enough zones.\n"
-             "  capacity=SIZE   The disk space that the node may use: 500GB, 10TiB, or 'all'.\n\n"
-             "A setting survives restarts, unless the matching option of 'shoal node' changes between two starts.\n"
-             "Changing a zone or capacity moves data. A large increase in capacity takes full effect only after\n"
-             "that node restarts.\n\n"
-             "replicas=N sets the number of replicas of every arc, from 1 to 7, while the swarm keeps serving. The\n"
-             "command returns when the change is committed, and 'shoal status' shows the progress. An increase is\n"
-             "refused if fewer than N nodes are up, or if a node would fill more than 90% of its capacity. A change\n"
-             "in either direction may decode erasure-coded files, and is refused if they would not fit.\n",
+    .synopsis = "  shoal set [-d DIR] NODE [name=NAME] [zone=ZONE] [capacity=SIZE]\n"
+                "  shoal set [-d DIR] [--dry-run] swarm replicas=N\n",
+    .options = options,
+    .description =
+        "NODE is a number or name from 'shoal status'; that node may be down. The settings are:\n"
+        "  name=NAME       A unique name that commands accept in place of the node's number.\n"
+        "  zone=ZONE       A failure domain, such as a room or site. Replicas are placed in different\n"
+        "                  zones if there are enough zones.\n"
+        "  capacity=SIZE   The disk space that the node may use: 500GB, 10TiB, or 'all'.\n\n"
+        "A setting survives restarts, unless the matching option of 'shoal node' changes between two starts.\n"
+        "Changing a zone or capacity moves data. A large increase in capacity takes full effect only after\n"
+        "that node restarts.\n\n"
+        "replicas=N sets the number of replicas of every arc, from 1 to 7, while the swarm keeps serving. The\n"
+        "command returns when the change is committed, and 'shoal status' shows the progress. An increase is\n"
+        "refused if fewer than N nodes are up, or if a node would fill more than 90% of its capacity. A change\n"
+        "in either direction may decode erasure-coded files, and is refused if they would not fit.\n",
     .run = set_run,
 };

@@ -8,13 +8,11 @@
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
+#include "cli/term/options.h"
 #include "cli/term/parse.h"
-#include "cli/term/verb_options.h"
-
-enum { OPTION_JSON = 256, OPTION_ALL };
 
 struct space_command {
-    struct cli_args args;
+    struct cli_args *args;
     struct shoal *shoal;
     const char *space;
     bool json, all;
@@ -82,7 +80,7 @@ static int space_stat(struct space_command *c) {
 /* ---- changing ---------------------------------------------------------------------------------------------------- */
 
 static int space_set(struct space_command *c) {
-    const char *text = c->args.operands[2];
+    const char *text = c->args->operands[2];
     uint64_t quota = 0;
     if (strncmp(text, "size=", 5) != 0 || parse_size(text + 5, &quota) != 0 || quota == 0) {
         cli_error("space set %s: expected a quota above 0, such as size=256MiB", c->space);
@@ -103,58 +101,53 @@ static const struct space_verb {
     int (*run)(struct space_command *c); /* returns the exit code; shoal_close frees its operation */
 } verbs[] = {{"ls", 1, space_ls}, {"stat", 2, space_stat}, {"set", 3, space_set}, {"rm", 2, space_rm}};
 
-static int space_run(int argc, char **argv) {
-    static const struct option options[] = {
-        CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {"all", no_argument, NULL, OPTION_ALL}, {0}};
-    struct space_command c = {.args = {.command = &command_space,
-                                       .argc = argc,
-                                       .argv = argv,
-                                       .short_options = CLI_SHORT_OPTIONS,
-                                       .long_options = options}};
+static int space_run(struct cli_args *args) {
+    struct space_command c = {.args = args};
     const struct space_verb *verb = NULL;
-    for (int option; (option = cli_next(&c.args)) != CLI_END;) {
-        if (option == CLI_STOP) {
-            return c.args.exit;
-        }
-        c.json |= option == OPTION_JSON;
-        c.all |= option == OPTION_ALL;
+    if (cli_parse(args, &c) == CLI_STOP) {
+        return args->exit;
     }
-    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]) && c.args.operand_count > 0; i++) {
-        verb = strcmp(verbs[i].name, c.args.operands[0]) == 0 ? &verbs[i] : verb;
+    for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]) && args->operand_count > 0; i++) {
+        verb = strcmp(verbs[i].name, args->operands[0]) == 0 ? &verbs[i] : verb;
     }
     if (!verb) {
-        (void)cli_refuse(&c.args, "space: expected ls, stat, set or rm");
-        return c.args.exit;
+        return cli_refuse(args, "space: expected ls, stat, set or rm");
     }
-    c.space = c.args.operand_count > 1 ? c.args.operands[1] : "x";
-    const uint32_t ignored = c.all && verb->run != space_rm ? OPTION_BIT(OPTION_ALL) : 0;
-    if (verb_options_check(&c.args, "without 'rm'", 0, ignored) == CLI_STOP ||
-        cli_expect_operands(&c.args, verb->operands, verb->operands) == CLI_STOP ||
-        space_args_check_name(&c.args, c.space) == CLI_STOP) {
-        return c.args.exit;
+    c.space = args->operand_count > 1 ? args->operands[1] : "x";
+    if (cli_check_options(args, "without 'rm'", 0, verb->run == space_rm ? 0 : cli_given(args, "all")) == CLI_STOP ||
+        cli_expect_operands(args, verb->operands, verb->operands) == CLI_STOP ||
+        space_args_check_name(args, c.space) == CLI_STOP) {
+        return args->exit;
     }
-    int exit_code = cli_connect(&c.args, NULL, -1, &c.shoal);
+    int exit_code = cli_connect(args, NULL, -1, &c.shoal);
     exit_code = exit_code ? exit_code : verb->run(&c);
     shoal_close(c.shoal);
     return exit_code ? exit_code : cli_finish_output();
 }
 
+static const struct cli_option options[] = {
+    {"all", 0, NULL,
+     "Remove the space's keys too. This is refused while a key has a lease, as the key of a held lock does.",
+     CLI_FLAG(struct space_command, all)},
+    {"json", 0, NULL,
+     "Print {name, keys, size, size_max, revision, incarnation, oldest, changes, changes_size, leases, late_ends, "
+     "watchers}. 'late_ends' counts leases that expired over a second late, and 'watchers' counts watches on this "
+     "node.",
+     CLI_FLAG(struct space_command, json)},
+    {0}};
+
 const struct cli_command command_space = {
     .name = "space",
     .summary = "list, limit and remove key-value spaces",
-    .usage = "  shoal space [-d DIR] [--json] ls\n"
-             "  shoal space [-d DIR] [--json] stat SPACE\n"
-             "  shoal space [-d DIR] set SPACE size=SIZE\n"
-             "  shoal space [-d DIR] rm SPACE [--all]\n\n"
-             "  --all           Remove the space's keys too. This is refused while a key has a lease, as the key\n"
-             "                  of a held lock does.\n"
-             "  --json          Print {name, keys, size, size_max, revision, incarnation, oldest, changes,\n"
-             "                  changes_size, leases, late_ends, watchers}. 'late_ends' counts leases that\n"
-             "                  expired over a second late, and 'watchers' counts watches on this node.\n"
-             "  -d, --data DIR  Use the node with this data directory.\n\n"
-             "A space is an ordered map of keys, created by its first write; 'shoal kv' reads and writes it.\n"
-             "Locks, counters, queues and services are stored in spaces named lock/NAME, counter/NAME and so on.\n\n"
-             "'set' changes the quota of a space (default 64MiB). Each key counts 64 bytes plus its own size and\n"
-             "the size of its value.\n",
+    .synopsis = "  shoal space [-d DIR] [--json] ls\n"
+                "  shoal space [-d DIR] [--json] stat SPACE\n"
+                "  shoal space [-d DIR] set SPACE size=SIZE\n"
+                "  shoal space [-d DIR] rm SPACE [--all]\n",
+    .options = options,
+    .description =
+        "A space is an ordered map of keys, created by its first write; 'shoal kv' reads and writes it.\n"
+        "Locks, counters, queues and services are stored in spaces named lock/NAME, counter/NAME and so on.\n\n"
+        "'set' changes the quota of a space (default 64MiB). Each key counts 64 bytes plus its own size and\n"
+        "the size of its value.\n",
     .run = space_run,
 };

@@ -3,17 +3,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/name_args.h"
+#include "cli/term/options.h"
 #include "cli/term/parse.h"
 #include "cli/tree/file_json.h"
 #include "cli/tree/metadata.h"
 #include "crypto/digest.h"
 #include "cli/term/connect.h"
-
-enum { OPTION_JSON = 256, OPTION_VERSION };
 
 static void stat_print_replicas(const struct shoal_file *f) {
     for (size_t i = 0; i < f->replica_count; i++) {
@@ -92,55 +90,41 @@ static int stat_print(struct shoal_op *op, bool json) {
     return cli_finish_output();
 }
 
-static int stat_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            {"version", required_argument, NULL, OPTION_VERSION},
-                                            {0}};
-    struct cli_args args = {.command = &command_stat,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
+static int stat_run(struct cli_args *args) {
     struct shoal_version version = {0};
     const char *name;
     struct shoal *s;
     char stored[NAMES_TEXT_SIZE];
-    bool json = false;
-    for (int option; (option = cli_next(&args)) != CLI_END;) {
-        if (option == CLI_STOP ||
-            (option == OPTION_VERSION && names_check_version(&args, optarg, &version) == CLI_STOP)) {
-            return args.exit;
-        }
-        json |= option == OPTION_JSON;
+    if (cli_parse(args, &version) == CLI_STOP || cli_expect_operands(args, 1, 1) == CLI_STOP ||
+        names_read_stored(args, args->operands[0], stored, &name) == CLI_STOP) {
+        return args->exit;
     }
-    if (cli_expect_operands(&args, 1, 1) == CLI_STOP ||
-        names_read_stored(&args, args.operands[0], stored, &name) == CLI_STOP) {
-        return args.exit;
-    }
-    int exit_code = cli_connect(&args, NULL, -1, &s);
-    exit_code = exit_code ? exit_code : stat_print(shoal_stat(s, name, &version), json);
+    int exit_code = cli_connect(args, NULL, -1, &s);
+    exit_code = exit_code ? exit_code : stat_print(shoal_stat(s, name, &version), cli_given(args, "json"));
     shoal_close(s);
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"version", 0, "V", "Show the kept version V (see 'shoal ls --versions').", .read = names_read_version},
+    {"json", 0, NULL,
+     "Print {name, size, modified, version, digest, composed, chunks, inline, arc, leader, replicas, "
+     "chunk_replicas_min, type, mode, changed, uid, gid, meta}. An object lock adds {retention, retain_until, "
+     "legal_hold}.",
+     CLI_NO_FIELD},
+    {0}};
+
 const struct cli_command command_stat = {
     .name = "stat",
     .summary = "show the details of a stored file",
-    .usage = "  shoal stat [-d DIR] [--version V] [--json] NAME\n"
-             "\n"
-             "  --version V           Show the kept version V (see 'shoal ls --versions').\n"
-             "  --json                Print {name, size, modified, version, digest, composed, chunks, inline, arc,\n"
-             "                        leader, replicas, chunk_replicas_min, type, mode, changed, uid, gid, meta}.\n"
-             "                        An object lock adds {retention, retain_until, legal_hold}.\n"
-             "  -d, --data DIR        Use the node whose data directory is DIR.\n"
-             "\n"
-             "'modified' is the time of storing. 'source' gives the type, mode and modification time of the\n"
-             "original file. The content of a symbolic link is its target. Files with the same content have the\n"
-             "same digest, except for composed files (see 'shoal compose').\n"
-             "\n"
-             "'kept by' and 'replicas' list the nodes assigned to the name, and 'chunk_replicas_min' is the\n"
-             "fewest nodes assigned to any chunk. A node that was unreachable may not have its replica yet.\n"
-             "In a coded bucket, a node may hold only a shard of a chunk; a majority of the shards rebuilds it.\n",
+    .synopsis = "  shoal stat [-d DIR] [--version V] [--json] NAME\n",
+    .options = options,
+    .description =
+        "'modified' is the time of storing. 'source' gives the type, mode and modification time of the\n"
+        "original file. The content of a symbolic link is its target. Files with the same content have the\n"
+        "same digest, except for composed files (see 'shoal compose').\n\n"
+        "'kept by' and 'replicas' list the nodes assigned to the name, and 'chunk_replicas_min' is the\n"
+        "fewest nodes assigned to any chunk. A node that was unreachable may not have its replica yet.\n"
+        "In a coded bucket, a node may hold only a shard of a chunk; a majority of the shards rebuilds it.\n",
     .run = stat_run,
 };

@@ -6,16 +6,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/term/command.h"
 #include "cli/term/eta.h"
 #include "cli/term/interrupt.h"
 #include "cli/term/connect.h"
+#include "cli/term/options.h"
 #include "cli/term/screen.h"
 #include "cli/status/status_print.h"
 #include "crypto/check.h"
 #include "node/system/system.h"
-
-enum { OPTION_JSON = 256, OPTION_ALL, OPTION_WATCH };
 
 #define STATUS_WATCH_MS 1000
 
@@ -142,37 +140,15 @@ static int status_watch(struct status_run *s) {
 
 /* ---- the command ------------------------------------------------------------------------------------------------ */
 
-static int status_read_options(struct cli_args *args, struct status_run *s) {
-    for (int option; (option = cli_next(args)) != CLI_END;) {
-        if (option == CLI_STOP) {
-            return CLI_STOP;
-        }
-        s->json = s->json || option == OPTION_JSON;
-        s->all = s->all || option == OPTION_ALL;
-        s->watch = s->watch || option == OPTION_WATCH;
-    }
-    return cli_expect_operands(args, 0, 0);
-}
-
-static int status_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            {"all", no_argument, NULL, OPTION_ALL},
-                                            {"watch", no_argument, NULL, OPTION_WATCH},
-                                            {0}};
-    struct cli_args args = {.command = &command_status,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
+static int status_run(struct cli_args *args) {
     struct status_run s = {.interrupt.fd = -1};
-    if (status_read_options(&args, &s) == CLI_STOP) {
-        return args.exit;
+    if (cli_parse(args, &s) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
+        return args->exit;
     }
     if (s.watch) {
         interrupt_open(&s.interrupt);
     }
-    int exit_code = cli_connect(&args, NULL, s.interrupt.fd, &s.shoal);
+    int exit_code = cli_connect(args, NULL, s.interrupt.fd, &s.shoal);
     exit_code = exit_code ? exit_code : s.watch ? status_watch(&s) : status_once(&s);
     shoal_close(s.shoal);
     interrupt_close(&s.interrupt);
@@ -180,47 +156,51 @@ static int status_run(int argc, char **argv) {
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"all", 0, NULL, "Include members that are gone.", CLI_FLAG(struct status_run, all)},
+    {"watch", 0, NULL,
+     "Refresh every second until interrupted. Unless the output is text on a terminal, print only when something has "
+     "changed.",
+     CLI_FLAG(struct status_run, watch)},
+    {"json", 0, NULL,
+     "Print {verdict: {state, reasons: [{name, state, what, remedy}]}, time, swarm, self, epoch, replicas, "
+     "clocks_differ_ms, arcs: {total, healthy, under_replicated, leaderless}, copies: [arcs with no replica, with "
+     "one, ...], damage: {state, chunks, journal, replicas, local: {found, mended}}, coded: {chunks, bytes}, "
+     "members: [{node, name, id, addr, zone, state, alive, capacity, leaders, replicas, clock_off, used, disk, "
+     "clock_ms, damage: {found, mended}, silent_ms, out_ms, maintenance_ms, scrub: {running, done, rows, chunks, "
+     "damaged, last}, host}]}.",
+     CLI_FLAG(struct status_run, json)},
+    {0}};
+
 const struct cli_command command_status = {
     .name = "status",
     .summary = "show the health of the swarm and its members",
-    .usage = "  shoal status [-d DIR] [--all] [--watch] [--json]\n\n"
-             "  --all           Include members that are gone.\n"
-             "  --watch         Refresh every second until interrupted. Unless the output is text on a terminal,\n"
-             "                  print only when something has changed.\n"
-             "  --json          Print {verdict: {state, reasons: [{name, state, what, remedy}]}, time, swarm,\n"
-             "                  self, epoch, replicas, clocks_differ_ms,\n"
-             "                  arcs: {total, healthy, under_replicated, leaderless},\n"
-             "                  copies: [arcs with no replica, with one, ...],\n"
-             "                  damage: {state, chunks, journal, replicas, local: {found, mended}},\n"
-             "                  coded: {chunks, bytes},\n"
-             "                  members: [{node, name, id, addr, zone, state, alive, capacity, leaders,\n"
-             "                  replicas, clock_off, used, disk, clock_ms, damage: {found, mended}, silent_ms,\n"
-             "                  out_ms, maintenance_ms, scrub: {running, done, rows, chunks, damaged, last},\n"
-             "                  host}]}.\n"
-             "  -d, --data DIR  Use the node with this data directory.\n\n"
-             "The verdict comes first, then each reason with its remedy, worst first:\n"
-             "  ok              Nothing is missing; exit status 0. Lines that start with 'note' may follow.\n"
-             "  degraded        Files can be read and written, but something needs attention; exit status 7.\n"
-             "  unavailable     Some arcs have no leader, so their files cannot be read or written; exit\n"
-             "                  status 5, as when the local node is not running.\n\n"
-             "An arc is a slice of the data, replicated on a fixed set of nodes. It is healthy when all its\n"
-             "replicas are on working disks, under-replicated when one is not, and leaderless when no leader is\n"
-             "reachable, usually because it has no quorum. The 'damage' line counts the corruption that the local\n"
-             "node has found and repaired since it started. The 'coded' line counts erasure-coded chunks.\n\n"
-             "In the member table, * marks the local node. The columns are:\n"
-             "  state           joining, up, draining, out (unreachable for too long; it comes up again when it\n"
-             "                  returns) or gone (permanently).\n"
-             "  seen            alive, dead (unreachable), away (unreachable, in maintenance), full (disk full),\n"
-             "                  hung (no I/O completed for 10 s) or lost (its files were deleted or replaced\n"
-             "                  while it was running). For the last three, see that node's log.\n"
-             "  leaders         Number of groups that the node leads.\n"
-             "  replicas        Number of groups that the node serves. A draining node leaves at 0.\n\n"
-             "In JSON, used, disk, clock_ms, damage and scrub are null for an unreachable member, and silent_ms\n"
-             "and out_ms are null for a reachable one; out_ms is also null if the member will not be marked out.\n"
-             "clock_ms is the lead of a node's clock over the majority's; a clock that is off by more than 30 s\n"
-             "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale,\n"
-             "unconfirmed, copies, shards, lost, hung, full, damage, few, clock, clocks and moving, and the notes\n"
-             "replicas, decoding, electing, maintenance, drain, out, relay, mended, spread and hosts. host is null\n"
-             "if it is unknown.\n",
+    .synopsis = "  shoal status [-d DIR] [--all] [--watch] [--json]\n",
+    .options = options,
+    .description =
+        "The verdict comes first, then each reason with its remedy, worst first:\n"
+        "  ok              Nothing is missing; exit status 0. Lines that start with 'note' may follow.\n"
+        "  degraded        Files can be read and written, but something needs attention; exit status 7.\n"
+        "  unavailable     Some arcs have no leader, so their files cannot be read or written; exit\n"
+        "                  status 5, as when the local node is not running.\n\n"
+        "An arc is a slice of the data, replicated on a fixed set of nodes. It is healthy when all its\n"
+        "replicas are on working disks, under-replicated when one is not, and leaderless when no leader is\n"
+        "reachable, usually because it has no quorum. The 'damage' line counts the corruption that the local\n"
+        "node has found and repaired since it started. The 'coded' line counts erasure-coded chunks.\n\n"
+        "In the member table, * marks the local node. The columns are:\n"
+        "  state           joining, up, draining, out (unreachable for too long; it comes up again when it\n"
+        "                  returns) or gone (permanently).\n"
+        "  seen            alive, dead (unreachable), away (unreachable, in maintenance), full (disk full),\n"
+        "                  hung (no I/O completed for 10 s) or lost (its files were deleted or replaced\n"
+        "                  while it was running). For the last three, see that node's log.\n"
+        "  leaders         Number of groups that the node leads.\n"
+        "  replicas        Number of groups that the node serves. A draining node leaves at 0.\n\n"
+        "In JSON, used, disk, clock_ms, damage and scrub are null for an unreachable member, and silent_ms\n"
+        "and out_ms are null for a reachable one; out_ms is also null if the member will not be marked out.\n"
+        "clock_ms is the lead of a node's clock over the majority's; a clock that is off by more than 30 s\n"
+        "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale,\n"
+        "unconfirmed, copies, shards, lost, hung, full, damage, few, clock, clocks and moving, and the notes\n"
+        "replicas, decoding, electing, maintenance, drain, out, relay, mended, spread and hosts. host is null\n"
+        "if it is unknown.\n",
     .run = status_run,
 };

@@ -12,8 +12,8 @@
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
+#include "cli/term/options.h"
 #include "cli/term/parse.h"
-#include "cli/term/verb_options.h"
 #include "node/text/text.h"
 #include "crypto/check.h"
 
@@ -21,13 +21,11 @@
 #define FILE_STEPS_MAX (2 * SHOAL_TXN_STEPS_MAX) /* a condition and a change for each file */
 #define VERSION_SIZE 16
 
-enum { OPTION_ID = 256, OPTION_JSON };
-
 enum txn_branch { TXN_IF, TXN_THEN, TXN_ELSE };
 
 /* The steps point into the parsed JSON. */
 struct txn_command {
-    struct cli_args args;
+    struct cli_args *args;
     const char *space; /* of steps that name none; may be NULL */
     const char *id;    /* NULL: none */
     struct shoal_step steps[SHOAL_TXN_STEPS_MAX + FILE_STEPS_MAX];
@@ -280,7 +278,7 @@ static bool take_all(struct txn_command *t, json_t *all) {
         return false;
     }
     for (uint32_t i = 0; good && i < t->count; i++) {
-        good = !t->steps[i].space || space_args_check_name(&t->args, t->steps[i].space) != CLI_STOP;
+        good = !t->steps[i].space || space_args_check_name(t->args, t->steps[i].space) != CLI_STOP;
     }
     return good;
 }
@@ -372,7 +370,7 @@ static bool is_in_one_space(const struct txn_command *t) {
 
 static int run(struct txn_command *t) {
     struct shoal *s;
-    int exit_code = cli_connect(&t->args, NULL, -1, &s);
+    int exit_code = cli_connect(t->args, NULL, -1, &s);
     if (exit_code == CLI_DONE) {
         struct shoal_op *op = shoal_txn(s, NULL, t->steps, t->count, t->id);
         exit_code = is_in_one_space(t) ? report_one_space(t, op) : report_commit(t, op);
@@ -406,27 +404,15 @@ static json_t *load(const char *path) {
     return all;
 }
 
-static int txn_run(int argc, char **argv) {
-    static const struct option options[] = {
-        CLI_LONG_OPTIONS, {"id", required_argument, NULL, OPTION_ID}, {"json", no_argument, NULL, OPTION_JSON}, {0}};
+static int txn_run(struct cli_args *args) {
     struct txn_command *t = calloc(1, sizeof(*t));
     CHECK(t);
-    t->args = (struct cli_args){.command = &command_txn,
-                                .argc = argc,
-                                .argv = argv,
-                                .short_options = CLI_SHORT_OPTIONS,
-                                .long_options = options};
-    int option;
-    while ((option = cli_next(&t->args)) >= 0) {
-        t->id = option == OPTION_ID ? optarg : t->id;
-    }
-    if (option != CLI_END || (t->id && verb_options_need_value(&t->args, "--id", t->id) == CLI_STOP) ||
-        cli_expect_operands(&t->args, 0, 1) == CLI_STOP) {
-        int exit_code = t->args.exit;
+    t->args = args;
+    if (cli_parse(args, t) == CLI_STOP || cli_expect_operands(args, 0, 1) == CLI_STOP) {
         free(t);
-        return exit_code;
+        return args->exit;
     }
-    const char *path = t->args.operand_count > 0 ? t->args.operands[0] : "-";
+    const char *path = t->args->operand_count > 0 ? t->args->operands[0] : "-";
     json_t *all = load(path);
     int exit_code = CLI_FAILED;
     if (all && take_all(t, all)) {
@@ -439,15 +425,18 @@ static int txn_run(int argc, char **argv) {
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"id", 0, "ID", "Set an idempotency key: a retry of the same transaction within 24 hours returns the first result.",
+     CLI_TEXT(struct txn_command, id), .nonempty = true},
+    {"json", 0, NULL, "Accepted for consistency; the output is always JSON.", CLI_NO_FIELD},
+    {0}};
+
 const struct cli_command command_txn = {
     .name = "txn",
     .summary = "change keys and small files in one atomic transaction",
-    .usage =
-        "  shoal txn [-d DIR] [--id ID] [--json] [FILE|-]\n\n"
-        "  --id ID         Set an idempotency key: a retry of the same transaction within 24 hours returns\n"
-        "                  the first result.\n"
-        "  --json          Accepted for consistency; the output is always JSON.\n"
-        "  -d, --data DIR  Use the node with this data directory.\n\n"
+    .synopsis = "  shoal txn [-d DIR] [--id ID] [--json] [FILE|-]\n",
+    .options = options,
+    .description =
         "FILE (default: standard input) holds {\"space\": S, \"if\": [...], \"then\": [...], \"else\": [...]}.\n"
         "If every condition in \"if\" holds, the steps in \"then\" run; otherwise the steps in \"else\" run. Every\n"
         "step sees the state before the transaction and may name its own \"space\". \"else\" is allowed only in\n"
@@ -463,8 +452,7 @@ const struct cli_command command_txn = {
         "        \"until\": L selects the keys from K up to, but not including, L\n"
         "    {\"file\": F, \"text\": T} (at most 32 KiB) or {\"file\": F, \"remove\": true}\n\n"
         "With several spaces or a file, a retry whose first result was lost or exceeded 32 KiB prints only\n"
-        "{\"held\": true, \"repeated\": true, \"spaces\": []}.\n"
-        "\n"
+        "{\"held\": true, \"repeated\": true, \"spaces\": []}.\n\n"
         "For one space the output is {held, revision, changes, more, rows}. For several spaces or a file it\n"
         "is {held, spaces}, with one such object per space. 'more' is true if rows were omitted; a\n"
         "transaction reads at most 64 KiB per space. The exit status is 4 if a condition failed, and 8 if the\n"

@@ -3,12 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/term/command.h"
 #include "cli/term/format.h"
 #include "cli/term/connect.h"
 #include "cli/term/json.h"
-
-enum { OPTION_JSON = 256 };
+#include "cli/term/options.h"
 
 #define SHOWN_SIZE 64
 
@@ -110,47 +108,40 @@ static bool parse_action(const char *word, int *ret_action) {
     return false;
 }
 
-static int upgrade_run(int argc, char **argv) {
-    static const struct option options[] = {CLI_LONG_OPTIONS, {"json", no_argument, NULL, OPTION_JSON}, {0}};
-    struct cli_args args = {.command = &command_upgrade,
-                            .argc = argc,
-                            .argv = argv,
-                            .short_options = CLI_SHORT_OPTIONS,
-                            .long_options = options};
+static int upgrade_run(struct cli_args *args) {
     int action = SHOAL_UPGRADE_SHOW;
     struct shoal *s;
-    bool json = false;
-    for (int option; (option = cli_next(&args)) != CLI_END; json = true) {
-        if (option == CLI_STOP) {
-            return args.exit;
-        }
+    if (cli_parse(args, NULL) == CLI_STOP || cli_expect_operands(args, 0, 1) == CLI_STOP) {
+        return args->exit;
     }
-    if (cli_expect_operands(&args, 0, 1) == CLI_STOP) {
-        return args.exit;
+    if (args->operand_count == 1 && !parse_action(args->operands[0], &action)) {
+        return cli_refuse(args, "upgrade: unknown action '%s'; use status, hold, resume or finalize",
+                          args->operands[0]);
     }
-    if (args.operand_count == 1 && !parse_action(args.operands[0], &action)) {
-        (void)cli_refuse(&args, "upgrade: unknown action '%s'; use status, hold, resume or finalize", args.operands[0]);
-        return args.exit;
-    }
-    int exit_code = cli_connect(&args, NULL, -1, &s);
-    exit_code = exit_code ? exit_code : print_result(shoal_upgrade(s, action), json);
+    int exit_code = cli_connect(args, NULL, -1, &s);
+    exit_code = exit_code ? exit_code : print_result(shoal_upgrade(s, action), cli_given(args, "json"));
     shoal_close(s);
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"json", 0, NULL,
+     "Print {active, state, held, nodes: [{node, name, reachable, release, oldest, newest, rollback}]}. The state is "
+     "current, waiting, held or finalizing.",
+     CLI_NO_FIELD},
+    {0}};
+
 const struct cli_command command_upgrade = {
     .name = "upgrade",
     .summary = "show each node's version, and hold or finalize a rolling upgrade",
-    .usage = "  shoal upgrade [-d DIR] [--json]\n"
-             "  shoal upgrade status|hold|resume|finalize [-d DIR] [--json]\n\n"
-             "  -d, --data DIR  Use the node in this data directory.\n"
-             "  --json          Print {active, state, held, nodes: [{node, name, reachable, release, oldest,\n"
-             "                  newest, rollback}]}. The state is current, waiting, held or finalizing.\n\n"
-             "To upgrade a swarm, install the new program and restart one node at a time. Until the upgrade is\n"
-             "finalized, new features stay off and a node can be rolled back to the old program. The swarm\n"
-             "finalizes by itself about 10 seconds after every member runs the new program.\n\n"
-             "'hold' postpones the finalization of this or the next upgrade, and 'resume' makes it automatic\n"
-             "again. 'finalize' completes the upgrade now and cannot be undone. It exits with status 4 if a\n"
-             "member is unreachable or runs an older program.\n",
+    .synopsis = "  shoal upgrade [-d DIR] [--json]\n"
+                "  shoal upgrade status|hold|resume|finalize [-d DIR] [--json]\n",
+    .options = options,
+    .description = "To upgrade a swarm, install the new program and restart one node at a time. Until the upgrade is\n"
+                   "finalized, new features stay off and a node can be rolled back to the old program. The swarm\n"
+                   "finalizes by itself about 10 seconds after every member runs the new program.\n\n"
+                   "'hold' postpones the finalization of this or the next upgrade, and 'resume' makes it automatic\n"
+                   "again. 'finalize' completes the upgrade now and cannot be undone. It exits with status 4 if a\n"
+                   "member is unreachable or runs an older program.\n",
     .run = upgrade_run,
 };

@@ -9,116 +9,70 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/name_args.h"
-#include "cli/term/parse.h"
-#include "node/base/codec.h"
 
 /* ---- arguments --------------------------------------------------------------------------------------------------- */
 
-static int take_node(struct lock_command *c) {
+static int read_node(const struct cli_value *v) {
+    struct lock_command *c = v->state;
     if (c->node_count == LOCK_NODES_MAX) {
-        return cli_refuse(&c->args, "%s: --node can be given at most %d times", c->args.command->name, LOCK_NODES_MAX);
+        return cli_refuse(v->args, "%s: --node can be given at most %d times", v->args->command->name, LOCK_NODES_MAX);
     }
-    c->nodes[c->node_count++] = optarg;
-    return verb_options_need_value(&c->args, "--node", optarg);
-}
-
-static int take_guard(struct lock_command *c) {
-    const char *checked;
-    if (c->options.guard_count == SHOAL_GUARDS_MAX) {
-        return cli_refuse(&c->args, "lock: --guard can be given at most %d times", SHOAL_GUARDS_MAX);
-    }
-    c->guards[c->options.guard_count++] = optarg;
-    return names_check(&c->args, optarg, &checked);
-}
-
-static int take_holder(struct lock_command *c) {
-    c->options.holder = optarg;
-    return strlen(optarg) <= SHOAL_HOLDER_MAX && cbor_is_text((const uint8_t *)optarg, strlen(optarg))
-               ? CLI_END
-               : cli_refuse(&c->args, "elect: --as takes at most %d bytes of UTF-8", SHOAL_HOLDER_MAX);
-}
-
-static int take_option(struct lock_command *c, enum lock_option option) {
-    bool valid = true;
-    c->given |= OPTION_BIT(option);
-    switch (option) {
-    case LOCK_OPTION_NODE:
-        return take_node(c);
-    case LOCK_OPTION_GUARD:
-        return take_guard(c);
-    case LOCK_OPTION_AS:
-        return take_holder(c);
-    case LOCK_OPTION_BACKGROUND:
-        return lock_run_parse_background(&c->args, optarg, &c->background);
-    case LOCK_OPTION_OWNER:
-        return parse_count(optarg, 1, INT32_MAX, &c->owner) == 0
-                   ? CLI_END
-                   : cli_refuse(&c->args, "lock: --owner-pid %s: expected a process ID", optarg);
-    case LOCK_OPTION_GRACE:
-    case LOCK_OPTION_WAIT:
-        valid = parse_duration(optarg, option == LOCK_OPTION_WAIT ? &c->wait_ms : &c->grace_ms) == 0;
-        break;
-    case LOCK_OPTION_TTL:
-        valid = space_args_parse_ttl(optarg, &c->options.ttl_ms);
-        break;
-    case LOCK_OPTION_LIMIT:
-        valid = parse_count(optarg, 1, SHOAL_LIMIT_MAX, &c->limit) == 0;
-        break;
-    case LOCK_OPTION_SHARED:
-        c->options.shared = true;
-        break;
-    case LOCK_OPTION_JSON:
-        c->json = true;
-    }
-    return valid ? CLI_END
-                 : cli_refuse(&c->args,
-                              "%s: invalid value '%s': --ttl takes 2s to 24h, --wait and --grace a time,"
-                              " --limit and --parties 1 to 1000",
-                              c->args.command->name, optarg);
-}
-
-int lock_command_parse(struct lock_command *c, const struct cli_command *command, const struct option *options,
-                       int argc, char **argv) {
-    *c = (struct lock_command){
-        .args = {.command = command,
-                 .argc = argc,
-                 .argv = argv,
-                 .short_options = CLI_SHORT_OPTIONS,
-                 .long_options = options},
-        .options = {.size = sizeof(c->options), .ttl_ms = SHOAL_TTL_DEFAULT_MS, .guards = c->guards},
-        .wait_ms = SHOAL_FOREVER,
-        .grace_ms = SUPERVISOR_NEVER,
-        .lacks_command = verb_options_lack_command(argc, argv)};
-    for (int option; (option = cli_next(&c->args)) != CLI_END;) {
-        if (option == CLI_STOP || take_option(c, (enum lock_option)option) == CLI_STOP) {
-            return CLI_STOP;
-        }
-    }
+    c->nodes[c->node_count++] = v->text;
     return CLI_END;
 }
 
+const struct cli_option lock_process_options[] = {
+    {"grace", 0, "TIME",
+     "Kill COMMAND's processes TIME after a SIGTERM (default: wait for them). If the lease is being lost, they get "
+     "at most a third of --ttl (default: up to 0.75s).",
+     CLI_DURATION(struct lock_command, grace_ms, 0, UINT64_MAX), LOCK_INVALID},
+    {"background", 0, "HOW",
+     "Handle processes that outlive COMMAND: 'wait' for them (default), 'kill' them, or 'keep' them running without "
+     "the lock, as for a daemon.",
+     CLI_FIELD(lock_run_read_background, enum supervisor_background, struct lock_command, background)},
+    {0}};
+
+const struct cli_option lock_common_options[] = {
+    {"ttl", 0, "TIME", "Let the lease expire if this machine is unreachable for TIME (2s to 24h; default 15s).",
+     CLI_DURATION(struct lock_command, options.ttl_ms, SHOAL_TTL_MIN_MS, SHOAL_TTL_MAX_MS), LOCK_INVALID},
+    {"wait", 0, "TIME", "Give up after TIME, with status 75 (default: wait without a timeout).",
+     CLI_DURATION(struct lock_command, wait_ms, 0, UINT64_MAX), LOCK_INVALID},
+    {"node", 0, "DIR", "Fail over to the local node with this data directory. May be repeated.", .read = read_node,
+     .nonempty = true},
+    {"json", 0, NULL, "List holders and waiters in order, as [{name, token, holds, shared, who}].",
+     CLI_FLAG(struct lock_command, json)},
+    {0}};
+
+int lock_command_parse(struct lock_command *c, struct cli_args *args) {
+    *c = (struct lock_command){
+        .args = args,
+        .options = {.size = sizeof(c->options), .ttl_ms = SHOAL_TTL_DEFAULT_MS, .guards = c->guards},
+        .wait_ms = SHOAL_FOREVER,
+        .grace_ms = SUPERVISOR_NEVER};
+    return cli_parse(args, c);
+}
+
 int lock_command_take_name(struct lock_command *c, int least, int most, int index) {
-    if (cli_expect_operands(&c->args, least, most) == CLI_STOP) {
+    if (cli_expect_operands(c->args, least, most) == CLI_STOP) {
         return CLI_STOP;
     }
-    c->name = c->args.operands[index];
-    return space_args_check_object(&c->args, c->args.command->name, c->name);
+    c->name = c->args->operands[index];
+    return space_args_check_object(c->args, c->args->command->name, c->name);
 }
 
 int lock_command_check_options(struct lock_command *c, bool is_taken) {
-    const uint32_t of_holder = LOCK_OPTIONS_OF_COMMAND | OPTION_BIT(LOCK_OPTION_TTL) | OPTION_BIT(LOCK_OPTION_WAIT) |
-                               OPTION_BIT(LOCK_OPTION_SHARED) | OPTION_BIT(LOCK_OPTION_GUARD) |
-                               OPTION_BIT(LOCK_OPTION_AS);
-    if (c->lacks_command) {
-        return cli_refuse(&c->args, "%s: the command after -- is missing", c->args.command->name);
+    if (c->args->after_dashes == 0) {
+        return cli_refuse(c->args, "%s: the command after -- is missing", c->args->command->name);
     }
-    return verb_options_check(&c->args, "unless a lock is being taken", 0, is_taken ? 0 : c->given & of_holder);
+    const char *effective = c->limit > 0 ? "json node limit" : "json node";
+    return cli_check_options(c->args, "unless a lock is being taken", 0,
+                             is_taken ? 0 : cli_given_except(c->args, effective));
 }
 
 int lock_command_open(const struct lock_command *c, struct shoal **ret_handle) {
     const struct cli_connect_params p = {
         .failover_dirs = c->nodes, .failover_count = c->node_count, .no_thread = true, .lazy = true};
-    return cli_connect(&c->args, &p, -1, ret_handle);
+    return cli_connect(c->args, &p, -1, ret_handle);
 }
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */
@@ -152,7 +106,7 @@ int lock_command_list(const struct lock_command *c, enum shoal_lock_kind kind, c
     } else if (rc == SHOAL_DONE && !any && name) {
         puts("nobody");
     }
-    exit_code = rc < 0 ? lock_run_report(&c->args, op, rc) : cli_finish_output();
+    exit_code = rc < 0 ? lock_run_report(c->args, op, rc) : cli_finish_output();
     shoal_close(s);
     return exit_code;
 }
@@ -176,13 +130,13 @@ int lock_command_run(struct lock_command *c, enum shoal_lock_kind kind,
         return exit_code;
     }
     if (lock_events_open(&events, s, -1)) {
-        const struct lock_run_params p = {.args = &c->args,
+        const struct lock_run_params p = {.args = c->args,
                                           .events = &events,
                                           .lock = join(c, kind, s),
                                           .is_barrier = kind == SHOAL_KIND_BARRIER,
                                           .name = c->name,
                                           .ttl_ms = c->options.ttl_ms,
-                                          .argv = c->args.operand_count > 1 ? c->args.operands + 1 : NULL,
+                                          .argv = c->args->operand_count > 1 ? c->args->operands + 1 : NULL,
                                           .grace_ms = c->grace_ms,
                                           .background = c->background,
                                           .report = report,

@@ -4,7 +4,7 @@
 
 #include "cli/term/command.h"
 
-/* `text` is NULL or a value of --fence that names_check_fence() accepted. If the token is above all that the lock can
+/* `text` is NULL or a value of --fence that names_read_fence() accepted. If the token is above all that the lock can
  * have issued, prints an error, sets args->exit and returns CLI_STOP. Otherwise returns CLI_END, also if the lock is
  * unreachable: a write must not depend on a second group. */
 int lock_fence_verify(struct cli_args *args, const char *text);

@@ -246,14 +246,14 @@ int lock_run_command(const struct lock_run_params *p) {
     return exit_code;
 }
 
-int lock_run_parse_background(struct cli_args *args, const char *text, enum supervisor_background *out) {
+int lock_run_read_background(const struct cli_value *v) {
     static const char *const names[] = {
         [SUPERVISOR_WAIT] = "wait", [SUPERVISOR_KILL] = "kill", [SUPERVISOR_KEEP] = "keep"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-        if (strcmp(text, names[i]) == 0) {
-            *out = (enum supervisor_background)i;
+        if (strcmp(v->text, names[i]) == 0) {
+            *(enum supervisor_background *)v->field = (enum supervisor_background)i;
             return CLI_END;
         }
     }
-    return cli_refuse(args, "%s: --background %s: expected wait, kill or keep", args->command->name, text);
+    return cli_refuse(v->args, "%s: --background %s: expected wait, kill or keep", v->args->command->name, v->text);
 }

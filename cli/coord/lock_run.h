@@ -6,6 +6,7 @@
 
 #include "cli/proc/supervisor.h"
 #include "cli/term/connect.h"
+#include "cli/term/options.h"
 
 /* Exit statuses that replace the command's own. Few commands use them. */
 enum lock_run_exit {
@@ -57,7 +58,7 @@ int lock_run_command(const struct lock_run_params *p);
 
 /* As cli_report, for a handle that connects lazily. */
 int lock_run_report(const struct cli_args *args, const struct shoal_op *op, int status);
-/* Reads the value of --background. Returns CLI_END or CLI_STOP. */
-int lock_run_parse_background(struct cli_args *args, const char *text, enum supervisor_background *out);
+/* Reads --background into an enum supervisor_background. */
+cli_reader lock_run_read_background;
 
 #endif

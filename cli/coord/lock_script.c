@@ -79,7 +79,7 @@ static int acquire(const struct lock_command *c, struct shoal *s, int owner_fd, 
     int exit_code = LOCK_EXIT_FAILED;
     if (lock_events_open(&events, s, owner_fd)) {
         struct shoal_op *lock = shoal_lock(s, c->name, c->wait_ms, &c->options);
-        exit_code = lock_run_wait(&(const struct lock_run_params){.args = &c->args, .events = &events, .lock = lock});
+        exit_code = lock_run_wait(&(const struct lock_run_params){.args = c->args, .events = &events, .lock = lock});
         int rc = exit_code ? 0 : shoal_lease_state(lock, &lease);
         if (exit_code == CLI_DONE && rc == 0) {
             *ret_token = lease->id;
@@ -129,7 +129,7 @@ int lock_script_change(struct lock_command *c, uint64_t token, bool releases) {
                   c->name, token);
         exit_code = CLI_PRECONDITION;
     } else {
-        exit_code = rc ? lock_run_report(&c->args, op, rc) : cli_finish_output();
+        exit_code = rc ? lock_run_report(c->args, op, rc) : cli_finish_output();
     }
     shoal_close(s);
     return exit_code;

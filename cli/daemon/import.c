@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/term/options.h"
 #include "node/daemon/format_check.h"
 #include "cli/tree/worker_pool.h"
 #include "node/daemon/datadir.h"
@@ -14,10 +15,8 @@
 
 #define LARGE_TRANSFERS_MAX 8 /* at a time; each holds one chunk in memory */
 
-enum { OPTION_OVERWRITE = 256, OPTION_JSON };
-
 struct import_command {
-    struct cli_args args;
+    struct cli_args *args;
     struct import_options options;
     struct old_swarm *swarm;
     bool has_node;
@@ -35,26 +34,12 @@ struct import_job {
 };
 
 static int read_options(struct import_command *c) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"dry-run", no_argument, NULL, 'n'},
-                                            {"verbose", no_argument, NULL, 'v'},
-                                            {"overwrite", no_argument, NULL, OPTION_OVERWRITE},
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            {0}};
-    c->args.short_options = CLI_SHORT_OPTIONS "nv";
-    c->args.long_options = options;
-    for (int option; (option = cli_next(&c->args)) != CLI_END;) {
-        if (option == CLI_STOP) {
-            return CLI_STOP;
-        }
-        c->options.dry_run |= option == 'n';
-        c->options.overwrite |= option == OPTION_OVERWRITE;
-        c->report.verbose |= option == 'v';
-        c->report.json |= option == OPTION_JSON;
+    if (cli_parse(c->args, c) == CLI_STOP) {
+        return CLI_STOP;
     }
     c->report.dry_run = c->options.dry_run;
-    if (c->args.operand_count == 0) {
-        return cli_refuse(&c->args, "import: give the data directories of the old nodes");
+    if (c->args->operand_count == 0) {
+        return cli_refuse(c->args, "import: give the data directories of the old nodes");
     }
     return CLI_END;
 }
@@ -85,12 +70,12 @@ static bool is_importable(const char *dir) {
 /* Reading the old directories can take long, so a missing node is reported first. */
 static int find_node(struct import_command *c) {
     struct shoal *s;
-    int exit_code = cli_connect(&c->args, &(const struct cli_connect_params){.lazy = c->options.dry_run}, -1, &s);
+    int exit_code = cli_connect(c->args, &(const struct cli_connect_params){.lazy = c->options.dry_run}, -1, &s);
     int rc = exit_code == CLI_DONE ? shoal_finish(shoal_connect(s)) : 0;
     shoal_close(s);
     c->has_node = exit_code == CLI_DONE && rc == 0;
     if (rc == ERR_UNREACHABLE && c->options.dry_run) {
-        cli_error("import: no node is running in %s, so this dry run cannot check for existing names", c->args.dir);
+        cli_error("import: no node is running in %s, so this dry run cannot check for existing names", c->args->dir);
         return CLI_DONE;
     }
     return exit_code ? exit_code : cli_report_last(rc);
@@ -103,7 +88,7 @@ static void corruption_found(void *ctx, const char *message) {
 }
 
 static int open_swarm(struct import_command *c) {
-    const struct old_swarm_params params = {c->args.operands, (size_t)c->args.operand_count, corruption_found, c};
+    const struct old_swarm_params params = {c->args->operands, (size_t)c->args->operand_count, corruption_found, c};
     char error[OLD_MESSAGE_MAX];
     for (size_t i = 0; i < params.dir_count; i++) {
         if (!is_importable(params.dirs[i])) {
@@ -168,7 +153,7 @@ static bool submit_file(void *ctx, const struct old_file *file) {
 }
 
 static int import_files(struct import_command *c) {
-    const struct pool_params params = {.args = &c->args, .interrupt_fd = -1, .work = run_job, .drop = free, .ctx = c};
+    const struct pool_params params = {.args = c->args, .interrupt_fd = -1, .work = run_job, .drop = free, .ctx = c};
     CHECK(sem_init(&c->large_transfers, 0, LARGE_TRANSFERS_MAX) == 0 && pthread_mutex_init(&c->lock, NULL) == 0);
     import_report_begin(&c->report);
     pool_start(&c->workers, &params);
@@ -180,12 +165,12 @@ static int import_files(struct import_command *c) {
     return import_report_end(&c->report, c->swarm, stopped ? stopped : c->stopped);
 }
 
-static int import_run(int argc, char **argv) {
+static int import_run(struct cli_args *args) {
     struct import_command *c = calloc(1, sizeof(*c));
     CHECK(c);
-    c->args = (struct cli_args){.command = &command_import, .argc = argc, .argv = argv};
+    c->args = args;
     progress_init(&c->progress, command_import.name, PROGRESS_SIZE_UNKNOWN);
-    int exit_code = read_options(c) == CLI_STOP ? c->args.exit : open_swarm(c);
+    int exit_code = read_options(c) == CLI_STOP ? c->args->exit : open_swarm(c);
     if (c->swarm) {
         exit_code = import_files(c);
         old_swarm_close(c->swarm);
@@ -194,27 +179,36 @@ static int import_run(int argc, char **argv) {
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"dry-run", 'n', NULL, "Read and verify every old file, but store nothing. Works without a node.",
+     CLI_FLAG(struct import_command, options.dry_run)},
+    {"verbose", 'v', NULL, "Print the name of every file.", CLI_FLAG(struct import_command, report.verbose)},
+    {"overwrite", 0, NULL, "Replace existing files that have the same name and different content.",
+     CLI_FLAG(struct import_command, options.overwrite)},
+    {"json", 0, NULL,
+     "Print {files: [{name, old_name, size, result, unconfirmed, error}], swarm, complete, dry_run, stored, "
+     "replaced, unchanged, conflict, failed, renamed, size, arcs: {total, unconfirmed, corrupt, missing}, "
+     "incomplete_buckets, absent_nodes}.",
+     CLI_FLAG(struct import_command, report.json)},
+    {0}};
+
 const struct cli_command command_import = {
     .name = "import",
     .summary = "copy the files of a stopped swarm of commit 8c580d7 into this swarm",
-    .usage = "  shoal import [-d DIR] [-n] [-v] [--overwrite] [--json] OLD_DIR...\n\n"
-             "  -d, --data DIR  Store the files through the running node in DIR.\n"
-             "  -n, --dry-run   Read and verify every old file, but store nothing. Works without a node.\n"
-             "  -v, --verbose   Print the name of every file.\n"
-             "  --overwrite     Replace existing files that have the same name and different content.\n"
-             "  --json          Print {files: [{name, old_name, size, result, unconfirmed, error}], swarm,\n"
-             "                  complete, dry_run, stored, replaced, unchanged, conflict, failed, renamed, size,\n"
-             "                  arcs: {total, unconfirmed, corrupt, missing}, incomplete_buckets, absent_nodes}.\n\n"
-             "Stop all nodes of the old swarm, and give the data directory of each as an OLD_DIR. Copies and\n"
-             "read-only mounts work, and the directories are never changed. Writes that are only in the journal\n"
-             "after a crash are included. Each file is read back from the new swarm and compared.\n\n"
-             "A file that exists with the same content is skipped, so running the command again resumes an\n"
-             "interrupted import. The old time of storing becomes the file's modification time. In a name that\n"
-             "ends in a slash, that slash becomes %2F; the command prints each such name, and keeps the old name\n"
-             "in the metadata key imported-from.\n\n"
-             "The exit status is 0 only if every file of the old swarm is now stored. It is 1 if a file failed,\n"
-             "or if the directories hold no quorum of some arc; the readable files are still stored, and the\n"
-             "output names the arcs and the nodes to add. It is 4 if the only problem is existing names with\n"
-             "different content, and 5 if the new swarm is unavailable.\n",
+    .synopsis = "  shoal import [-d DIR] [-n] [-v] [--overwrite] [--json] OLD_DIR...\n",
+    .options = options,
+    .location_help = "Store the files through the running node in DIR.",
+    .description =
+        "Stop all nodes of the old swarm, and give the data directory of each as an OLD_DIR. Copies and\n"
+        "read-only mounts work, and the directories are never changed. Writes that are only in the journal\n"
+        "after a crash are included. Each file is read back from the new swarm and compared.\n\n"
+        "A file that exists with the same content is skipped, so running the command again resumes an\n"
+        "interrupted import. The old time of storing becomes the file's modification time. In a name that\n"
+        "ends in a slash, that slash becomes %2F; the command prints each such name, and keeps the old name\n"
+        "in the metadata key imported-from.\n\n"
+        "The exit status is 0 only if every file of the old swarm is now stored. It is 1 if a file failed,\n"
+        "or if the directories hold no quorum of some arc; the readable files are still stored, and the\n"
+        "output names the arcs and the nodes to add. It is 4 if the only problem is existing names with\n"
+        "different content, and 5 if the new swarm is unavailable.\n",
     .run = import_run,
 };

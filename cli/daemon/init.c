@@ -11,8 +11,8 @@
 #include <sys/stat.h>
 
 #include "cli/local/datadir_advice.h"
-#include "cli/term/command.h"
 #include "cli/term/json.h"
+#include "cli/term/options.h"
 #include "node/daemon/datadir.h"
 #include "cli/term/format.h"
 #include "cli/term/parse.h"
@@ -30,10 +30,8 @@
 #define INIT_CAPACITY ((uint64_t)1 << 30)
 #define INIT_WHY_MAX (CLI_DIR_MAX + 512)
 
-enum { OPTION_REPLICAS = 256, OPTION_ARCS, OPTION_JSON };
-
 struct init {
-    struct cli_args args;
+    struct cli_args *args;
     unsigned replicas, bits;
     bool json;
     struct datadir dir;
@@ -49,46 +47,13 @@ struct init {
 
 /* --- options ---------------------------------------------------------------------------------------------------- */
 
-static int read_replicas(struct init *i) {
-    uint64_t v;
-    if (parse_count(optarg, 1, PLACEMENT_REPLICAS_MAX, &v) == 0) {
-        i->replicas = (unsigned)v;
-        return CLI_END;
+static int read_arcs(const struct cli_value *v) {
+    uint64_t arcs;
+    if (parse_count(v->text, 1, 1ull << RING_BITS_MAX, &arcs) != 0 || (arcs & (arcs - 1)) != 0) {
+        return cli_refuse(v->args, "--arcs %s: expected a power of two up to %d", v->text, 1 << RING_BITS_MAX);
     }
-    return cli_refuse(&i->args, "--replicas %s: expected a number from 1 to %d", optarg, PLACEMENT_REPLICAS_MAX);
-}
-
-static int read_arcs(struct init *i) {
-    uint64_t v;
-    if (parse_count(optarg, 1, 1ull << RING_BITS_MAX, &v) == 0 && (v & (v - 1)) == 0) {
-        i->bits = (unsigned)__builtin_ctzll(v);
-        return CLI_END;
-    }
-    return cli_refuse(&i->args, "--arcs %s: expected a power of two up to %d", optarg, 1 << RING_BITS_MAX);
-}
-
-static int read_options(struct init *i) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"replicas", required_argument, NULL, OPTION_REPLICAS},
-                                            {"arcs", required_argument, NULL, OPTION_ARCS},
-                                            {"json", no_argument, NULL, OPTION_JSON},
-                                            {0}};
-    i->args.short_options = CLI_SHORT_OPTIONS;
-    i->args.long_options = options;
-    for (int option; (option = cli_next(&i->args)) != CLI_END;) {
-        int rc = option;
-        if (option == OPTION_REPLICAS) {
-            rc = read_replicas(i);
-        } else if (option == OPTION_ARCS) {
-            rc = read_arcs(i);
-        } else if (option == OPTION_JSON) {
-            i->json = true;
-        }
-        if (rc == CLI_STOP) {
-            return CLI_STOP;
-        }
-    }
-    return cli_expect_operands(&i->args, 0, 0);
+    ((struct init *)v->state)->bits = (unsigned)__builtin_ctzll(arcs);
+    return CLI_END;
 }
 
 /* --- the directory ---------------------------------------------------------------------------------------------- */
@@ -102,7 +67,7 @@ static int dir_failed(const struct init *i, int error) {
 static int open_dir(struct init *i) {
     struct parts seen;
     char why[INIT_WHY_MAX];
-    int rc = datadir_open(&i->dir, i->args.dir, true);
+    int rc = datadir_open(&i->dir, i->args->dir, true);
     if (rc != 0) {
         return dir_failed(i, rc);
     }
@@ -215,16 +180,16 @@ static int tell(const struct init *i) {
     return cli_finish_output();
 }
 
-static int init_run(int argc, char **argv) {
+static int init_run(struct cli_args *args) {
     struct init *i = calloc(1, sizeof(*i));
     CHECK(i);
-    i->args = (struct cli_args){.command = &command_init, .argc = argc, .argv = argv};
+    i->args = args;
     i->dir.fd = i->dir.lock_fd = -1;
     i->replicas = INIT_REPLICAS;
     i->bits = RING_BITS_DEFAULT;
     int exit_code = CLI_FAILED;
-    if (read_options(i) == CLI_STOP) {
-        exit_code = i->args.exit;
+    if (cli_parse(args, i) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
+        exit_code = i->args->exit;
         goto done;
     }
     umask(077);
@@ -244,21 +209,26 @@ done:
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"replicas", 0, "N", "Keep N copies of all data, from 1 to 7 (default: 3).",
+     CLI_COUNT(struct init, replicas, 1, PLACEMENT_REPLICAS_MAX),
+     .refusal = "--replicas {value}: expected a number from 1 to {most}"},
+    {"arcs", 0, "N", "Divide the data into N arcs, a power of two (default: 1024).", .read = read_arcs},
+    {"json", 0, NULL, "Print one object with the fields swarm, node, id, arcs and replicas.",
+     CLI_FLAG(struct init, json)},
+    {0}};
+
 const struct cli_command command_init = {
     .name = "init",
     .summary = "found a new swarm in a directory",
-    .usage = "  shoal init [-d DIR] [--replicas N] [--arcs N] [--json]\n"
-             "\n"
-             "  -d, --data DIR  Create the swarm's first node in DIR, which must be empty or missing.\n"
-             "  --replicas N    Keep N copies of all data, from 1 to 7 (default: 3).\n"
-             "  --arcs N        Divide the data into N arcs, a power of two (default: 1024).\n"
-             "  --json          Print one object with the fields swarm, node, id, arcs and replicas.\n"
-             "\n"
-             "The command writes the node's key and stores, then exits. Start the node with 'shoal node -d DIR'.\n"
-             "For a system service, use 'shoal setup' instead. The number of arcs cannot be changed later.\n"
-             "\n"
-             "A directory that holds a node or other files is refused and left unchanged; hidden files and\n"
-             "lost+found do not count. It is safe to retry an interrupted 'shoal init'.\n",
+    .synopsis = "  shoal init [-d DIR] [--replicas N] [--arcs N] [--json]\n",
+    .options = options,
+    .location_help = "Create the swarm's first node in DIR, which must be empty or missing.",
+    .description =
+        "The command writes the node's key and stores, then exits. Start the node with 'shoal node -d DIR'.\n"
+        "For a system service, use 'shoal setup' instead. The number of arcs cannot be changed later.\n\n"
+        "A directory that holds a node or other files is refused and left unchanged; hidden files and\n"
+        "lost+found do not count. It is safe to retry an interrupted 'shoal init'.\n",
     .opens_dir = true,
     .run = init_run,
 };

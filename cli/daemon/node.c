@@ -479,8 +479,7 @@ static int refuse_founding(struct cli_args *args, const struct node_options *o) 
                       args->dir);
 }
 
-static int node_run(int argc, char **argv) {
-    struct cli_args args = {.command = &command_node, .argc = argc, .argv = argv};
+static int node_run(struct cli_args *args) {
     struct host *h = calloc(1, sizeof(*h));
     if (!h) {
         cli_error("cannot start the node: %s", err_text(ERR_NOMEM));
@@ -490,14 +489,14 @@ static int node_run(int argc, char **argv) {
     h->dir.fd = -1;
     h->dir.lock_fd = -1;
     int exit_code = CLI_FAILED;
-    if (node_options_read(&args, &h->options) == CLI_STOP || refuse_founding(&args, &h->options) == CLI_STOP) {
-        exit_code = args.exit;
+    if (node_options_read(args, &h->options) == CLI_STOP || refuse_founding(args, &h->options) == CLI_STOP) {
+        exit_code = args->exit;
         goto done;
     }
-    registration_restore_later(args.dir);
+    registration_restore_later(args->dir);
     umask(077);
     resolver_shorten_timeout();
-    if (host_open(h, args.dir) == 0) {
+    if (host_open(h, args->dir) == 0) {
         uv_world_run(&h->world);
     } else {
         h->failed = true;
@@ -513,59 +512,17 @@ done:
 const struct cli_command command_node = {
     .name = "node",
     .summary = "run a node in the foreground",
-    .usage = "  shoal node [-d DIR] [--config FILE] [--join TICKET] [OPTION...]\n"
-             "\n"
-             "  -d, --data DIR         Run the node in DIR. With --join, create DIR if it is missing.\n"
-             "  --config FILE          Read options from FILE, one 'name = value' a line, such as 'zone = attic'.\n"
-             "                         The command line overrides the file.\n"
-             "  --listen HOST:PORT     Accept connections from other nodes here (default: [::]:7440).\n"
-             "  --advertise HOST:PORT  Publish this address to other nodes, such as a forwarded port. Default:\n"
-             "                         the --listen address or, for a wildcard, the machine's first address\n"
-             "                         that is not loopback. If no member can connect to that default,\n"
-             "                         the node joins as one behind NAT. With 'none' it is never dialled.\n"
-             "  --peer HOST:PORT       Look for the swarm at this address too (up to 4 times; remembered). Needed\n"
-             "                         only if this node and the others know no current address of each other\n"
-             "                         and share no LAN. A domain without a port is looked up as _shoal._tcp\n"
-             "                         SRV records.\n"
-             "  --discovery on|off     Look for other members by UDP multicast on the network of --listen while\n"
-             "                         there is no quorum (default: on). A loopback address turns it off.\n"
-             "  --join TICKET          Join the swarm in which 'shoal invite' printed TICKET; '-' reads standard\n"
-             "                         input. Repeat it to retry a failed join. A member uses it only to find its\n"
-             "                         swarm again after the members that it knew were replaced.\n"
-             "  --join-file FILE       Read the ticket from FILE.\n"
-             "  --rebuild              Recreate a lost log/ or meta/ in DIR from the other nodes.\n"
-             "  --name NAME            Name the node at its first start (default: the host name).\n"
-             "  --zone ZONE            Place the node in a failure zone, such as a room or a site. Replicas go\n"
-             "                         to different zones while there are enough.\n"
-             "  --host NAME            Name the machine (default: a hash of /etc/machine-id). Replicas go to\n"
-             "                         different hosts while there are enough. Give it at every start in\n"
-             "                         containers and in virtual machines that are clones or share a server.\n"
-             "  --capacity SIZE        Use at most SIZE of the disk: 500GB, 10TiB or all (default).\n"
-             "  --arcs N               Refuse to start unless the swarm has N arcs. 'shoal init' sets the number.\n"
-             "  --replicas N           Refuse to start unless the swarm was founded with N replicas. Ignored after\n"
-             "                         'shoal set swarm replicas=N'.\n"
-             "  --out-after TIME       Copy an unreachable node's data to other nodes after this timeout\n"
-             "                         (default: 10m; 0 for never). Use the same value on all nodes.\n"
-             "  --reads quorum|lease   Confirm each read with a quorum (default), or let a leader serve reads\n"
-             "                         for 0.12 s after a quorum replied. Leases are correct only if all clocks\n"
-             "                         run at the same rate within 20% and no machine is suspended or migrated.\n"
-             "  --upgrade auto|hold    With hold, postpone the finalization of an upgrade that is pending at this\n"
-             "                         start, as 'shoal upgrade hold' does. Default: auto.\n"
-             "  --log text|json        Log one event a line to standard error, as text (default) or as JSON\n"
-             "                         with the fields time, level, kind and message.\n"
-             "  --group GROUP          Let members of GROUP run every command through this node. They cannot\n"
-             "                         read its key or files.\n"
-             "  --service              Exit with status 78 instead of 1 if a restart cannot help: DIR holds no\n"
-             "                         usable node, or the node has left its swarm.\n"
-             "\n"
-             "DIR must hold a node, made by 'shoal init' or by --join. 'shoal setup' runs a node as a system\n"
-             "service instead. 'shoal set' changes the name, zone and capacity of a running node.\n"
-             "At a restart, --zone and --capacity take effect only if they differ from the previous start, so an\n"
-             "unchanged option does not undo 'shoal set'. Omitting an option keeps the current setting.\n"
-             "\n"
-             "The node prints a line that starts with 'ready:' when it serves requests, and notifies systemd\n"
-             "(Type=notify). SIGTERM or Ctrl-C stops it; a second signal stops it at once. It exits with status 0\n"
-             "when it leaves its swarm, and with status 1 if it is started in the same DIR after that.\n",
+    .synopsis = "  shoal node [-d DIR] [--config FILE] [--join TICKET] [OPTION...]\n",
+    .options = node_option_table,
+    .location_help = "Run the node in DIR. With --join, create DIR if it is missing.",
+    .description =
+        "DIR must hold a node, made by 'shoal init' or by --join. 'shoal setup' runs a node as a system\n"
+        "service instead. 'shoal set' changes the name, zone and capacity of a running node.\n"
+        "At a restart, --zone and --capacity take effect only if they differ from the previous start, so an\n"
+        "unchanged option does not undo 'shoal set'. Omitting an option keeps the current setting.\n\n"
+        "The node prints a line that starts with 'ready:' when it serves requests, and notifies systemd\n"
+        "(Type=notify). SIGTERM or Ctrl-C stops it; a second signal stops it at once. It exits with status 0\n"
+        "when it leaves its swarm, and with status 1 if it is started in the same DIR after that.\n",
     .opens_dir = true,
     .run = node_run,
 };

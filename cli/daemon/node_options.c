@@ -13,7 +13,6 @@
 #include "node/uv/net_addr.h"
 #include "cli/term/setting_args.h"
 
-#define OPTION_FIRST 256 /* the getopt code of the table's first row */
 #define OUT_AFTER_DEFAULT_MS 600000
 #define OUT_AFTER_LEAST_MS 5000 /* shorter outages happen on any network every day */
 
@@ -205,71 +204,124 @@ static const char *read_config(struct node_options *o, const char *value) {
 /* ---- the table -------------------------------------------------------------------------------------------------- */
 
 enum {
-    ROW_NO_VALUE = 1,
-    ROW_NOT_IN_FILE = 2,
-    ROW_SECRET = 4, /* errors do not repeat the value */
-    ROW_REPEATS = 8,
+    ROW_NOT_IN_FILE = 1,
+    ROW_SECRET = 2, /* errors do not repeat the value */
+    ROW_REPEATS = 4,
 };
 
-/* A row is both a command-line option and a name in the configuration file. */
-static const struct option_row {
-    const char *name;
+/* The `data` of a row, which is both a command-line option and a name in the configuration file. */
+struct node_setting {
     const char *(*read)(struct node_options *o, const char *value);
     unsigned flags;
-} rows[] = {
-    {"listen", read_listen, 0},
-    {"advertise", read_advertise, 0},
-    {"peer", read_peer, ROW_REPEATS},
-    {"discovery", read_discovery, 0},
-    {"join", read_join, ROW_SECRET | ROW_NOT_IN_FILE},
-    {"join-file", read_join_file, 0},
-    {"name", read_name, 0},
-    {"zone", read_zone, 0},
-    {"host", read_host, 0},
-    {"capacity", read_capacity, 0},
-    {"replicas", read_replicas, 0},
-    {"arcs", read_arcs, 0},
-    {"out-after", read_out_after, 0},
-    {"reads", read_reads, 0},
-    {"log", read_log, 0},
-    {"upgrade", read_upgrade, 0},
-    {"group", read_group, 0},
-    {"config", read_config, ROW_NOT_IN_FILE},
-    {"rebuild", read_rebuild, ROW_NO_VALUE | ROW_NOT_IN_FILE},
-    {"service", read_service, ROW_NO_VALUE | ROW_NOT_IN_FILE},
 };
 
-#define ROWS (sizeof(rows) / sizeof(rows[0]))
+static cli_reader read_option;
 
-static const struct option_row *find_row(const char *name) {
-    for (size_t i = 0; i < ROWS; i++) {
-        if (strcmp(rows[i].name, name) == 0) {
-            return &rows[i];
+// clang-format off
+#define SETTING(reader, flags) .read = read_option, .data = &(const struct node_setting){(reader), (flags)}
+// clang-format on
+
+const struct cli_option node_option_table[] = {
+    {"config", 0, "FILE",
+     "Read options from FILE, one 'name = value' a line, such as 'zone = attic'. The command line overrides the "
+     "file.",
+     SETTING(read_config, ROW_NOT_IN_FILE)},
+    {"listen", 0, "HOST:PORT", "Accept connections from other nodes here (default: [::]:7440).",
+     SETTING(read_listen, 0)},
+    {"advertise", 0, "HOST:PORT",
+     "Publish this address to other nodes, such as a forwarded port. Default: the --listen address or, for a "
+     "wildcard, the machine's first address that is not loopback. If no member can connect to that default, the node "
+     "joins as one behind NAT. With 'none' it is never dialled.",
+     SETTING(read_advertise, 0)},
+    {"peer", 0, "HOST:PORT",
+     "Look for the swarm at this address too (up to 4 times; remembered). Needed only if this node and the others "
+     "know no current address of each other and share no LAN. A domain without a port is looked up as _shoal._tcp "
+     "SRV records.",
+     SETTING(read_peer, ROW_REPEATS)},
+    {"discovery", 0, "on|off",
+     "Look for other members by UDP multicast on the network of --listen while there is no quorum (default: on). A "
+     "loopback address turns it off.",
+     SETTING(read_discovery, 0)},
+    {"join", 0, "TICKET",
+     "Join the swarm in which 'shoal invite' printed TICKET; '-' reads standard input. Repeat it to retry a failed "
+     "join. A member uses it only to find its swarm again after the members that it knew were replaced.",
+     SETTING(read_join, ROW_SECRET | ROW_NOT_IN_FILE)},
+    {"join-file", 0, "FILE", "Read the ticket from FILE.", SETTING(read_join_file, 0)},
+    {"rebuild", 0, NULL, "Recreate a lost log/ or meta/ in DIR from the other nodes.",
+     SETTING(read_rebuild, ROW_NOT_IN_FILE)},
+    {"name", 0, "NAME", "Name the node at its first start (default: the host name).", SETTING(read_name, 0)},
+    {"zone", 0, "ZONE",
+     "Place the node in a failure zone, such as a room or a site. Replicas go to different zones while there are "
+     "enough.",
+     SETTING(read_zone, 0)},
+    {"host", 0, "NAME",
+     "Name the machine (default: a hash of /etc/machine-id). Replicas go to different hosts while there are enough. "
+     "Give it at every start in containers and in virtual machines that are clones or share a server.",
+     SETTING(read_host, 0)},
+    {"capacity", 0, "SIZE", "Use at most SIZE of the disk: 500GB, 10TiB or all (default).", SETTING(read_capacity, 0)},
+    {"arcs", 0, "N", "Refuse to start unless the swarm has N arcs. 'shoal init' sets the number.",
+     SETTING(read_arcs, 0)},
+    {"replicas", 0, "N",
+     "Refuse to start unless the swarm was founded with N replicas. Ignored after 'shoal set swarm replicas=N'.",
+     SETTING(read_replicas, 0)},
+    {"out-after", 0, "TIME",
+     "Copy an unreachable node's data to other nodes after this timeout (default: 10m; 0 for never). Use the same "
+     "value on all nodes.",
+     SETTING(read_out_after, 0)},
+    {"reads", 0, "quorum|lease",
+     "Confirm each read with a quorum (default), or let a leader serve reads for 0.12 s after a quorum replied. "
+     "Leases are correct only if all clocks run at the same rate within 20% and no machine is suspended or migrated.",
+     SETTING(read_reads, 0)},
+    {"upgrade", 0, "auto|hold",
+     "With hold, postpone the finalization of an upgrade that is pending at this start, as 'shoal upgrade hold' "
+     "does. Default: auto.",
+     SETTING(read_upgrade, 0)},
+    {"log", 0, "text|json",
+     "Log one event a line to standard error, as text (default) or as JSON with the fields time, level, kind and "
+     "message.",
+     SETTING(read_log, 0)},
+    {"group", 0, "GROUP",
+     "Let members of GROUP run every command through this node. They cannot read its key or files.",
+     SETTING(read_group, 0)},
+    {"service", 0, NULL,
+     "Exit with status 78 instead of 1 if a restart cannot help: DIR holds no usable node, or the node has left its "
+     "swarm.",
+     SETTING(read_service, ROW_NOT_IN_FILE)},
+    {0}};
+
+static const struct cli_option *find_row(const char *name) {
+    for (const struct cli_option *row = node_option_table; row->name; row++) {
+        if (strcmp(row->name, name) == 0) {
+            return row;
         }
     }
     return NULL;
 }
 
+static bool has_flag(const struct cli_option *row, unsigned flag) {
+    return row && (((const struct node_setting *)row->data)->flags & flag) != 0;
+}
+
 /* `where` precedes the name in an error: "--" or "FILE:LINE: ". Errors may reach a log, so they never hold a ticket. */
-static int apply(struct cli_args *args, struct node_options *o, const struct option_row *row, char *value,
+static int apply(struct cli_args *args, struct node_options *o, const struct cli_option *row, char *value,
                  const char *where) {
-    const char *problem = row->read(o, value);
-    if (row->flags & ROW_SECRET) {
+    const char *problem = ((const struct node_setting *)row->data)->read(o, value);
+    if (has_flag(row, ROW_SECRET)) {
         memset(value, '*', strlen(value)); /* every user can read /proc/PID/cmdline */
     }
     if (!problem) {
         return CLI_END;
     }
-    if (!value || (row->flags & ROW_SECRET) || pasted_ticket_is_secret(value)) {
+    if (!value || has_flag(row, ROW_SECRET) || pasted_ticket_is_secret(value)) {
         return cli_refuse(args, "%s%s: %s", where, row->name, problem);
     }
     return cli_refuse(args, "%s%s %s: %s", where, row->name, value, problem);
 }
 
-int node_options_set(struct cli_args *args, struct node_options *o, const char *name, char *value) {
-    const struct option_row *row = find_row(name);
+int node_options_set(const struct cli_value *v) {
+    const struct cli_option *row = find_row(v->option->name);
     CHECK(row);
-    return apply(args, o, row, value, "--");
+    return apply(v->args, v->field, row, v->text, "--");
 }
 
 /* ---- the configuration file ------------------------------------------------------------------------------------- */
@@ -286,10 +338,10 @@ static int apply_data(struct cli_args *args, const char *value, const char *wher
 
 static int apply_entry(struct cli_args *args, struct node_options *o, const struct node_config_entry *e) {
     char where[NODE_CONFIG_ERROR_MAX];
-    const struct option_row *row = find_row(e->name);
+    const struct cli_option *row = find_row(e->name);
     const struct node_config_entry *first = node_config_find(&o->config, e->name);
     (void)snprintf(where, sizeof(where), "%s:%u: ", o->config_path, e->line);
-    if (first != e && !(row && (row->flags & ROW_REPEATS))) {
+    if (first != e && !has_flag(row, ROW_REPEATS)) {
         return cli_refuse(args, "%s%s is already set on line %u: remove one of them", where, e->name, first->line);
     }
     if (strcmp(e->name, "data") == 0) {
@@ -298,7 +350,7 @@ static int apply_entry(struct cli_args *args, struct node_options *o, const stru
     if (!row) {
         return cli_refuse(args, "%sunknown setting '%s': use the name of an option of 'shoal node'", where, e->name);
     }
-    if (row->flags & ROW_NOT_IN_FILE) {
+    if (has_flag(row, ROW_NOT_IN_FILE)) {
         return cli_refuse(args, "%s%s is not allowed in a file: give --%s on the command line", where, e->name,
                           e->name);
     }
@@ -315,15 +367,15 @@ int node_options_apply_config(struct cli_args *args, struct node_options *o) {
 }
 
 /* Loads the file, without the entries that the command line has set so far. */
-static int load_config(struct cli_args *args, struct node_options *o, const bool given[ROWS]) {
+static int load_config(struct cli_args *args, struct node_options *o) {
     struct node_config *c = &o->config;
     unsigned kept = 0;
     if (node_config_load(c, o->config_path) != 0) {
         return cli_refuse(args, "%s", c->error);
     }
     for (unsigned i = 0; i < c->count; i++) {
-        const struct option_row *row = find_row(c->entries[i].name);
-        if (!row || !given[row - rows] || (row->flags & ROW_NOT_IN_FILE)) {
+        const struct cli_option *row = find_row(c->entries[i].name);
+        if (!row || !cli_given(args, row->name) || has_flag(row, ROW_NOT_IN_FILE)) {
             c->entries[kept++] = c->entries[i];
         }
     }
@@ -333,15 +385,16 @@ static int load_config(struct cli_args *args, struct node_options *o, const bool
 
 /* ---- the command line ------------------------------------------------------------------------------------------- */
 
-/* The file is read where --config stands, because its `data` must be known before cli_next() picks a default. Later
+/* The file is read where --config stands, because its `data` must be known before cli_parse() picks a default. Later
  * options overwrite its values. */
-static int read_option(struct cli_args *args, struct node_options *o, const struct option_row *row, bool given[ROWS]) {
-    if (row->read == read_peer && !given[row - rows]) {
+static int read_option(const struct cli_value *v) {
+    const struct node_setting *setting = v->option->data;
+    struct node_options *o = v->state;
+    if (setting->read == read_peer && !cli_given(v->args, "peer")) {
         o->peer_count = 0;
     }
-    given[row - rows] = true;
-    int result = apply(args, o, row, optarg, "--");
-    return result == CLI_END && row->read == read_config ? load_config(args, o, given) : result;
+    int result = apply(v->args, o, v->option, v->text, "--");
+    return result == CLI_END && setting->read == read_config ? load_config(v->args, o) : result;
 }
 
 /* A host name stays valid when its address changes, so the node advertises the name. */
@@ -366,22 +419,8 @@ int node_options_expect_end(struct cli_args *args) {
 }
 
 int node_options_read(struct cli_args *args, struct node_options *out) {
-    static const struct option common[] = {CLI_LONG_OPTIONS, {0}};
-    struct option options[ROWS + sizeof(common) / sizeof(common[0])];
-    bool given[ROWS] = {false};
-    int result = CLI_END;
     node_options_init(out);
-    for (size_t i = 0; i < ROWS; i++) {
-        int has_value = rows[i].flags & ROW_NO_VALUE ? no_argument : required_argument;
-        options[i] = (struct option){rows[i].name, has_value, NULL, OPTION_FIRST + (int)i};
-    }
-    memcpy(options + ROWS, common, sizeof(common));
-    args->short_options = CLI_SHORT_OPTIONS;
-    args->long_options = options;
-    for (int option; result == CLI_END && (option = cli_next(args)) != CLI_END;) {
-        result = option == CLI_STOP ? CLI_STOP : read_option(args, out, &rows[option - OPTION_FIRST], given);
-    }
-    args->long_options = NULL;
+    const int result = cli_parse(args, out);
     advertise_name(out);
     return result == CLI_END ? node_options_expect_end(args) : result;
 }

@@ -5,8 +5,8 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-#include "cli/term/command.h"
 #include "cli/lib/node_config.h"
+#include "cli/term/options.h"
 #include "crypto/ticket.h"
 #include "node/runtime/node.h"
 #include "dht/members.h"
@@ -36,6 +36,8 @@ struct node_options {
     struct node_config config;
 };
 
+extern const struct cli_option node_option_table[];
+
 /* Reads the command line and the file that --config names; the command line wins. Returns CLI_END, or prints an error
  * and returns CLI_STOP. Call node_options_release() in either case. */
 int node_options_read(struct cli_args *args, struct node_options *out);
@@ -43,8 +45,8 @@ void node_options_release(struct node_options *o); /* wipes the ticket */
 
 /* The steps of node_options_read(), for a command that passes options on to a node. Results are the same. */
 void node_options_init(struct node_options *o);
-/* Applies the known option --`name`. A ticket in `value` is overwritten. */
-int node_options_set(struct cli_args *args, struct node_options *o, const char *name, char *value);
+/* Applies the node's option of the same name to a struct node_options. A ticket in the value is overwritten. */
+cli_reader node_options_set;
 /* Applies o->config. Its `data` goes to args->dir unless -d was given. */
 int node_options_apply_config(struct cli_args *args, struct node_options *o);
 /* Refuses any operand, without repeating a ticket in the error. */

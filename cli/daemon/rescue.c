@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 
 #include "cli/local/datadir_advice.h"
-#include "cli/term/command.h"
+#include "cli/term/options.h"
 #include "node/daemon/datadir.h"
 #include "cli/daemon/rescue_internal.h"
 #include "cli/term/format.h"
@@ -23,15 +23,13 @@
 #define RESCUE_WHY_MAX (CLI_DIR_MAX + 512)
 #define RESCUE_SWARM_SHOWN 6 /* bytes of the swarm id that are printed */
 
-enum { OPTION_PEER = 256, OPTION_ALONE, OPTION_FROM, OPTION_EMPTY_ARCS, OPTION_LOSE_CODED, OPTION_YES };
-
 struct rescue_peer {
     uint32_t node;    /* 0: a member that this node does not know yet */
     const char *addr; /* points into argv */
 };
 
 struct rescue_run {
-    struct cli_args args;
+    struct cli_args *args;
     struct rescue_peer peers[RESCUE_PEERS_MAX];
     size_t peer_count;
     bool alone, empty_arcs, lose_coded, yes;
@@ -48,24 +46,25 @@ struct rescue_run {
 
 /* --- options ---------------------------------------------------------------------------------------------------- */
 
-static int read_peer(struct rescue_run *r) {
+static int read_peer(const struct cli_value *v) {
+    struct rescue_run *r = v->state;
     char number[16] = "";
-    const char *equals = strchr(optarg, '=');
-    size_t size = equals ? (size_t)(equals - optarg) : 0;
+    const char *equals = strchr(v->text, '=');
+    size_t size = equals ? (size_t)(equals - v->text) : 0;
     struct net_addr addr;
     uint64_t node = 0;
     if (size > 0 && size < sizeof(number)) {
-        memcpy(number, optarg, size);
+        memcpy(number, v->text, size);
     }
     bool is_new = strcmp(number, "new") == 0;
     if (!equals || (!is_new && parse_count(number, 1, MEMBERS_MAX, &node) != 0) ||
         strlen(equals + 1) >= MEMBER_ADDR_SIZE || net_addr_parse(equals + 1, &addr) != 0 || addr.port_number == 0 ||
         net_addr_is_wildcard(&addr)) {
-        return cli_refuse(&r->args, "--peer %s: expected a node's number and address, such as 3=192.0.2.7:7440",
-                          optarg);
+        return cli_refuse(v->args, "--peer %s: expected a node's number and address, such as 3=192.0.2.7:7440",
+                          v->text);
     }
     if (r->peer_count == RESCUE_PEERS_MAX) {
-        return cli_refuse(&r->args, "--peer %s: too many peers: give at most %d", optarg, RESCUE_PEERS_MAX);
+        return cli_refuse(v->args, "--peer %s: too many peers: give at most %d", v->text, RESCUE_PEERS_MAX);
     }
     r->peers[r->peer_count++] = (struct rescue_peer){.node = (uint32_t)node, .addr = equals + 1};
     return CLI_END;
@@ -73,66 +72,36 @@ static int read_peer(struct rescue_run *r) {
 
 static int add_source(struct rescue_run *r, const char *path) {
     if (r->from.source_count == MERGE_SOURCES_MAX) {
-        return cli_refuse(&r->args, "--from %s: too many directories: give at most %d", path, MERGE_SOURCES_MAX);
+        return cli_refuse(r->args, "--from %s: too many directories: give at most %d", path, MERGE_SOURCES_MAX);
     }
     r->from.sources[r->from.source_count++] = path;
     return CLI_END;
 }
 
-static int read_option(struct rescue_run *r, int option) {
-    switch (option) {
-    case OPTION_ALONE:
-        r->alone = true;
-        return CLI_END;
-    case OPTION_FROM:
-        return add_source(r, optarg);
-    case OPTION_EMPTY_ARCS:
-        r->empty_arcs = true;
-        return CLI_END;
-    case OPTION_LOSE_CODED:
-        r->lose_coded = true;
-        return CLI_END;
-    case OPTION_YES:
-        r->yes = true;
-        return CLI_END;
-    default:
-        CHECK(option == OPTION_PEER);
-        return read_peer(r);
-    }
+static int read_source(const struct cli_value *v) {
+    return add_source(v->state, v->text);
 }
 
 static int read_options(struct rescue_run *r) {
-    static const struct option options[] = {CLI_LONG_OPTIONS,
-                                            {"peer", required_argument, NULL, OPTION_PEER},
-                                            {"alone", no_argument, NULL, OPTION_ALONE},
-                                            {"from", required_argument, NULL, OPTION_FROM},
-                                            {"empty-arcs", no_argument, NULL, OPTION_EMPTY_ARCS},
-                                            {"lose-coded", no_argument, NULL, OPTION_LOSE_CODED},
-                                            {"yes", no_argument, NULL, OPTION_YES},
-                                            {0}};
-    r->args.short_options = CLI_SHORT_OPTIONS;
-    r->args.long_options = options;
-    for (int option; (option = cli_next(&r->args)) != CLI_END;) {
-        if (option == CLI_STOP || read_option(r, option) == CLI_STOP) {
-            return CLI_STOP;
-        }
+    if (cli_parse(r->args, r) == CLI_STOP) {
+        return CLI_STOP;
     }
     if (r->alone && r->peer_count > 0) {
-        return cli_refuse(&r->args, "--alone and --peer cannot be combined: --alone abandons all other nodes");
+        return cli_refuse(r->args, "--alone and --peer cannot be combined: --alone abandons all other nodes");
     }
     bool merges = r->from.source_count > 0;
     if (merges && (r->alone || r->peer_count > 0)) {
-        return cli_refuse(&r->args, "--from cannot be combined with --alone or --peer: it creates a new node");
+        return cli_refuse(r->args, "--from cannot be combined with --alone or --peer: it creates a new node");
     }
     if ((r->yes || r->empty_arcs) && !r->alone && !merges) {
-        return cli_refuse(&r->args, "--yes and --empty-arcs require --alone or --from");
+        return cli_refuse(r->args, "--yes and --empty-arcs require --alone or --from");
     }
     if (r->lose_coded && !r->alone) {
-        return cli_refuse(&r->args, "--lose-coded requires --alone");
+        return cli_refuse(r->args, "--lose-coded requires --alone");
     }
-    int rc = cli_expect_operands(&r->args, 0, merges ? INT_MAX : 0);
-    for (int i = 0; rc == CLI_END && i < r->args.operand_count; i++) {
-        rc = add_source(r, r->args.operands[i]);
+    int rc = cli_expect_operands(r->args, 0, merges ? INT_MAX : 0);
+    for (int i = 0; rc == CLI_END && i < r->args->operand_count; i++) {
+        rc = add_source(r, r->args->operands[i]);
     }
     return rc;
 }
@@ -142,7 +111,7 @@ static int read_options(struct rescue_run *r) {
 static int open_dir(struct rescue_run *r) {
     struct parts seen = {0};
     char why[RESCUE_WHY_MAX];
-    int rc = datadir_open(&r->dir, r->args.dir, false);
+    int rc = datadir_open(&r->dir, r->args->dir, false);
     if (rc != 0 && rc != ERR_NOT_FOUND) {
         cli_error("%s", r->dir.error);
         return rc;
@@ -154,7 +123,7 @@ static int open_dir(struct rescue_run *r) {
     if (verdict == PARTS_OPEN) {
         return 0;
     }
-    advice_refused(&seen, verdict, r->args.dir, why, sizeof(why));
+    advice_refused(&seen, verdict, r->args->dir, why, sizeof(why));
     cli_error("%s", why);
     return ERR_REFUSED;
 }
@@ -385,19 +354,19 @@ static void show(const struct rescue_run *r) {
     }
 }
 
-static int rescue_main(int argc, char **argv) {
+static int rescue_main(struct cli_args *args) {
     struct rescue_run *r = calloc(1, sizeof(*r));
     CHECK(r);
-    r->args = (struct cli_args){.command = &command_rescue, .argc = argc, .argv = argv};
+    r->args = args;
     r->dir.fd = r->dir.lock_fd = -1;
     int exit_code = CLI_FAILED;
     if (read_options(r) == CLI_STOP) {
-        exit_code = r->args.exit;
+        exit_code = r->args->exit;
         goto done;
     }
     umask(077);
     if (r->from.source_count > 0) {
-        r->from.target = r->args.dir;
+        r->from.target = r->args->dir;
         r->from.empty_arcs = r->empty_arcs;
         r->from.yes = r->yes;
         exit_code = rescue_from(&r->from) != 0 ? CLI_FAILED : cli_finish_output();
@@ -424,46 +393,51 @@ done:
     return exit_code;
 }
 
+static const struct cli_option options[] = {
+    {"peer", 0, "NODE=HOST:PORT",
+     "Try this address first for node number NODE, from the next start on. Repeat the option for each node.",
+     .read = read_peer},
+    {"from", 0, "OLD_DIR",
+     "Build the first node of a new swarm from up to 64 data directories of the old one. They are only read.",
+     .read = read_source},
+    {"alone", 0, NULL, "Abandon all other nodes and continue as a new swarm with this node's data.",
+     CLI_FLAG(struct rescue_run, alone)},
+    {"empty-arcs", 0, NULL, "Recreate arcs of which no replica is left as empty.",
+     CLI_FLAG(struct rescue_run, empty_arcs)},
+    {"lose-coded", 0, NULL, "With --alone, give up the files of which this node has only shards.",
+     CLI_FLAG(struct rescue_run, lose_coded)},
+    {"yes", 0, NULL,
+     "Confirm --from or --alone. Without it, only list what would be lost, and exit with status 1. A rescue with "
+     "--alone cannot be undone.",
+     CLI_FLAG(struct rescue_run, yes)},
+    {0}};
+
 const struct cli_command command_rescue = {
     .name = "rescue",
     .summary = "inspect a stopped node, or recover from changed addresses or a lost quorum",
-    .usage = "  shoal rescue [-d DIR]\n"
-             "  shoal rescue [-d DIR] --peer NODE=HOST:PORT...\n"
-             "  shoal rescue [-d DIR] --from OLD_DIR... [--empty-arcs] [--yes]\n"
-             "  shoal rescue [-d DIR] --alone [--empty-arcs] [--lose-coded] [--yes]\n\n"
-             "  -d, --data DIR         Use the stopped node with this data directory. With --from, create the new\n"
-             "                         node there.\n"
-             "  --peer NODE=HOST:PORT  Try this address first for node number NODE, from the next start on.\n"
-             "                         Repeat the option for each node.\n"
-             "  --from OLD_DIR         Build the first node of a new swarm from up to 64 data directories of the\n"
-             "                         old one. They are only read.\n"
-             "  --alone                Abandon all other nodes and continue as a new swarm with this node's data.\n"
-             "  --empty-arcs           Recreate arcs of which no replica is left as empty.\n"
-             "  --lose-coded           With --alone, give up the files of which this node has only shards.\n"
-             "  --yes                  Confirm --from or --alone. Without it, only list what would be lost, and\n"
-             "                         exit with status 1. A rescue with --alone cannot be undone.\n"
-             "\n"
-             "Without options, print the node's swarm and member table, and change nothing. Each row shows a\n"
-             "member's state, whether it votes in the root group (which stores the member table), and its known\n"
-             "addresses, the most likely first. An asterisk marks this node.\n"
-             "\n"
-             "Use --peer if all nodes changed address while they were down. It is enough to give the addresses to\n"
-             "one node, which passes them on. NODE is 'new' for a member that joined while this node was down.\n"
-             "\n"
-             "Use --from or --alone only if a majority of the nodes is permanently lost, or if all directories\n"
-             "were restored from copies made at different times; never during a network outage. Afterwards, add\n"
-             "machines with empty directories, and never start the old directories again.\n"
-             "\n"
-             "--from takes each arc from its newest copy, and each chunk from any directory that has it. DIR needs\n"
-             "space for one copy of all data. If the command is interrupted, repeat it. Without --yes it needs\n"
-             "space for the names and small files in $TMPDIR, or else /var/tmp.\n"
-             "\n"
-             "Erasure-coded files (buckets with class=coded) need --from with the directories of a majority of\n"
-             "their replicas: 2 of 3, 3 of 5 or 4 of 7. With 3 replicas, one lost disk and one bad sector lose a\n"
-             "chunk. The report lists the files that cannot be rebuilt.\n"
-             "\n"
-             "--alone works in place, and loses the changes that reached only the other nodes. Use it on one node\n"
-             "only. The manual page rescue.md gives the procedure.\n",
+    .synopsis = "  shoal rescue [-d DIR]\n"
+                "  shoal rescue [-d DIR] --peer NODE=HOST:PORT...\n"
+                "  shoal rescue [-d DIR] --from OLD_DIR... [--empty-arcs] [--yes]\n"
+                "  shoal rescue [-d DIR] --alone [--empty-arcs] [--lose-coded] [--yes]\n",
+    .options = options,
+    .location_help = "Use the stopped node with this data directory. With --from, create the new node there.",
+    .description =
+        "Without options, print the node's swarm and member table, and change nothing. Each row shows a\n"
+        "member's state, whether it votes in the root group (which stores the member table), and its known\n"
+        "addresses, the most likely first. An asterisk marks this node.\n\n"
+        "Use --peer if all nodes changed address while they were down. It is enough to give the addresses to\n"
+        "one node, which passes them on. NODE is 'new' for a member that joined while this node was down.\n\n"
+        "Use --from or --alone only if a majority of the nodes is permanently lost, or if all directories\n"
+        "were restored from copies made at different times; never during a network outage. Afterwards, add\n"
+        "machines with empty directories, and never start the old directories again.\n\n"
+        "--from takes each arc from its newest copy, and each chunk from any directory that has it. DIR needs\n"
+        "space for one copy of all data. If the command is interrupted, repeat it. Without --yes it needs\n"
+        "space for the names and small files in $TMPDIR, or else /var/tmp.\n\n"
+        "Erasure-coded files (buckets with class=coded) need --from with the directories of a majority of\n"
+        "their replicas: 2 of 3, 3 of 5 or 4 of 7. With 3 replicas, one lost disk and one bad sector lose a\n"
+        "chunk. The report lists the files that cannot be rebuilt.\n\n"
+        "--alone works in place, and loses the changes that reached only the other nodes. Use it on one node\n"
+        "only. The manual page rescue.md gives the procedure.\n",
     .opens_dir = true,
     .run = rescue_main,
 };

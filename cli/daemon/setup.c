@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/term/command.h"
+#include "cli/term/options.h"
 #include "node/daemon/datadir.h"
 #include "cli/term/format.h"
 #include "cli/term/member_args.h"
@@ -22,93 +22,34 @@
 #define DISCOVERY_PORT "7440"
 #define SWARM_SHOWN 6 /* bytes of the swarm's id, as in the node's `ready:` line */
 
-/* The options up to OPTION_JOIN go into the configuration file. */
-enum {
-    OPTION_FIRST = 256,
-    OPTION_PEER = OPTION_FIRST,
-    OPTION_LISTEN,
-    OPTION_ADVERTISE,
-    OPTION_NAME,
-    OPTION_ZONE,
-    OPTION_HOST,
-    OPTION_CAPACITY,
-    OPTION_OUT_AFTER,
-    OPTION_READS,
-    OPTION_LOG,
-    OPTION_JOIN,
-    OPTION_JOIN_FILE,
-    OPTION_REPLICAS,
-    OPTION_ARCS,
-    OPTION_INSTANCE,
-    OPTION_END
-};
-
-#define OPTION_ROW(code, name) [(code)-OPTION_FIRST] = {name, required_argument, NULL, code}
-
-static const struct option options[] = {
-    OPTION_ROW(OPTION_PEER, "peer"),
-    OPTION_ROW(OPTION_LISTEN, "listen"),
-    OPTION_ROW(OPTION_ADVERTISE, "advertise"),
-    OPTION_ROW(OPTION_NAME, "name"),
-    OPTION_ROW(OPTION_ZONE, "zone"),
-    OPTION_ROW(OPTION_HOST, "host"),
-    OPTION_ROW(OPTION_CAPACITY, "capacity"),
-    OPTION_ROW(OPTION_OUT_AFTER, "out-after"),
-    OPTION_ROW(OPTION_READS, "reads"),
-    OPTION_ROW(OPTION_LOG, "log"),
-    OPTION_ROW(OPTION_JOIN, "join"),
-    OPTION_ROW(OPTION_JOIN_FILE, "join-file"),
-    OPTION_ROW(OPTION_REPLICAS, "replicas"),
-    OPTION_ROW(OPTION_ARCS, "arcs"),
-    OPTION_ROW(OPTION_INSTANCE, "instance"),
-    CLI_LONG_OPTIONS,
-    {0},
-};
-
 struct setup {
-    struct cli_args args;
-    const char *values[OPTION_END - OPTION_FIRST]; /* the last value of each option, or NULL */
-    struct node_options given;                     /* the command line, with the ticket */
-    struct node_options node;                      /* the configuration file, once the command line is merged in */
+    struct cli_args *args;
+    const char *instance, *replicas, *arcs; /* or NULL */
+    struct node_options given;              /* the command line, with the ticket */
+    struct node_options node;               /* the configuration file, once the command line is merged in */
     struct setup_system system;
     char dir[PATH_MAX];
     bool had_node; /* an earlier setup of this service got as far as a complete node */
     bool changed;  /* the configuration file needs to be written */
 };
 
-static const char *value_of(const struct setup *s, int option) {
-    return s->values[option - OPTION_FIRST];
-}
-
 /* ---- options ---------------------------------------------------------------------------------------------------- */
 
 static int check_options(struct setup *s) {
-    const char *name = value_of(s, OPTION_INSTANCE);
+    const char *name = s->instance;
     if (name &&
         (name[0] == '\0' || strlen(name) > SETUP_INSTANCE_MAX || name[strspn(name, INSTANCE_CHARACTERS)] != '\0')) {
-        return cli_refuse(&s->args, "--instance: expected at most %d letters, digits, '-' and '_'", SETUP_INSTANCE_MAX);
+        return cli_refuse(s->args, "--instance: expected at most %d letters, digits, '-' and '_'", SETUP_INSTANCE_MAX);
     }
-    if (s->given.joining && (value_of(s, OPTION_REPLICAS) || value_of(s, OPTION_ARCS))) {
-        return cli_refuse(&s->args, "--replicas and --arcs apply only to a new swarm: omit them with --join");
+    if (s->given.joining && (s->replicas || s->arcs)) {
+        return cli_refuse(s->args, "--replicas and --arcs apply only to a new swarm: omit them with --join");
     }
-    return node_options_expect_end(&s->args);
+    return node_options_expect_end(s->args);
 }
 
 static int read_options(struct setup *s) {
-    s->args.short_options = CLI_SHORT_OPTIONS;
-    s->args.long_options = options;
-    memcpy(s->args.dir, SYSTEM_NODE_DATA, sizeof(SYSTEM_NODE_DATA)); /* $SHOAL_DATA and $HOME do not apply */
-    for (int option; (option = cli_next(&s->args)) != CLI_END;) {
-        if (option == CLI_STOP) {
-            return CLI_STOP;
-        }
-        s->values[option - OPTION_FIRST] = optarg;
-        if (option <= OPTION_JOIN_FILE &&
-            node_options_set(&s->args, &s->given, options[option - OPTION_FIRST].name, optarg) == CLI_STOP) {
-            return CLI_STOP;
-        }
-    }
-    return check_options(s);
+    memcpy(s->args->dir, SYSTEM_NODE_DATA, sizeof(SYSTEM_NODE_DATA)); /* $SHOAL_DATA and $HOME do not apply */
+    return cli_parse(s->args, s) == CLI_STOP ? CLI_STOP : check_options(s);
 }
 
 /* ---- the configuration ------------------------------------------------------------------------------------------ */
@@ -163,8 +104,8 @@ static bool resolve(const char *path, char out[PATH_MAX]) {
 static bool choose_dir(struct setup *s) {
     const struct node_config_entry *data = node_config_find(&s->node.config, "data");
     const char *current = data ? data->value : s->system.data;
-    const char *wanted = s->args.dir_given ? s->args.dir : current;
-    if ((!s->args.dir_given && wanted[0] != '/') || !resolve(wanted, s->dir)) {
+    const char *wanted = s->args->dir_given ? s->args->dir : current;
+    if ((!s->args->dir_given && wanted[0] != '/') || !resolve(wanted, s->dir)) {
         cli_error("cannot use %s as the data directory: give a short absolute path with -d", wanted);
         return false;
     }
@@ -179,21 +120,23 @@ static bool choose_dir(struct setup *s) {
 
 /* Merges the command line into the configuration in memory, and checks the result as the node will. */
 static bool merge_config(struct setup *s) {
+    static const char *const saved[] = {"listen",   "advertise", "name",  "zone", "host",
+                                        "capacity", "out-after", "reads", "log"};
     const char *dir = s->dir;
     bool ok = config_set(s, "data", &dir, 1);
     if (ok && s->given.peer_count > 0) {
         ok = config_set(s, "peer", s->given.peers, s->given.peer_count);
     }
-    for (int option = OPTION_LISTEN; ok && option < OPTION_JOIN; option++) {
-        const char *value = value_of(s, option);
-        ok = !value || config_set(s, options[option - OPTION_FIRST].name, &value, 1);
+    for (size_t i = 0; ok && i < sizeof(saved) / sizeof(saved[0]); i++) {
+        const char *value = cli_given_value(s->args, saved[i]);
+        ok = !value || config_set(s, saved[i], &value, 1);
     }
     if (ok && s->system.instance && !node_config_find(&s->node.config, "listen")) {
         cli_error("instance %s needs a port of its own: add an option such as --listen '[::]:7441'",
                   s->system.instance);
         return false;
     }
-    return ok && node_options_apply_config(&s->args, &s->node) == CLI_END;
+    return ok && node_options_apply_config(s->args, &s->node) == CLI_END;
 }
 
 /* ---- founding and joining --------------------------------------------------------------------------------------- */
@@ -219,13 +162,13 @@ static bool may_found(const struct setup *s) {
 static bool found(const struct setup *s) {
     const char *argv[] = {s->system.program, "init", "-d", s->dir, NULL, NULL, NULL, NULL, NULL};
     size_t count = 4;
-    if (value_of(s, OPTION_REPLICAS)) {
+    if (s->replicas) {
         argv[count++] = "--replicas";
-        argv[count++] = value_of(s, OPTION_REPLICAS);
+        argv[count++] = s->replicas;
     }
-    if (value_of(s, OPTION_ARCS)) {
+    if (s->arcs) {
         argv[count++] = "--arcs";
-        argv[count] = value_of(s, OPTION_ARCS);
+        argv[count] = s->arcs;
     }
     printf("Founding a new swarm in %s.\n", s->dir);
     return setup_run(argv, &s->system.user, false);
@@ -311,7 +254,7 @@ static bool start(const struct setup *s) {
 static bool make_node(const struct setup *s) {
     if (datadir_is_node(s->dir)) {
         printf("Keeping the existing node in %s.\n", s->dir);
-        if (value_of(s, OPTION_REPLICAS) || value_of(s, OPTION_ARCS)) {
+        if (s->replicas || s->arcs) {
             puts("Ignoring --replicas and --arcs: they were fixed when the swarm was founded.");
         }
         return true;
@@ -327,19 +270,19 @@ static bool set_up(struct setup *s) {
            setup_system_install_unit(&s->system, s->dir) && start(s);
 }
 
-static int setup_main(int argc, char **argv) {
+static int setup_main(struct cli_args *args) {
     struct setup *s = calloc(1, sizeof(*s));
     CHECK(s);
-    s->args = (struct cli_args){.command = &command_setup, .argc = argc, .argv = argv};
+    s->args = args;
     s->system.lock_fd = -1;
     node_options_init(&s->given);
     node_options_init(&s->node);
     int exit_code = CLI_FAILED;
     if (read_options(s) == CLI_STOP) {
-        exit_code = s->args.exit;
+        exit_code = s->args->exit;
     } else if (geteuid() != 0) {
         cli_error("setup needs root: run it with sudo, or run a node of your own with 'shoal init' and 'shoal node'");
-    } else if (setup_system_open(&s->system, value_of(s, OPTION_INSTANCE)) && set_up(s)) {
+    } else if (setup_system_open(&s->system, s->instance) && set_up(s)) {
         print_next_steps(s);
         exit_code = cli_finish_output();
     }
@@ -350,40 +293,48 @@ static int setup_main(int argc, char **argv) {
     return exit_code;
 }
 
+#define NODE_OPTION CLI_FIELD(node_options_set, struct node_options, struct setup, given)
+
+static const struct cli_option options[] = {
+    {"join", 0, "TICKET",
+     "Join the swarm in which 'shoal invite' printed TICKET; '-' reads standard input. Without a ticket, found a new "
+     "swarm.",
+     NODE_OPTION},
+    {"join-file", 0, "FILE", "Read the ticket from FILE.", NODE_OPTION},
+    {"replicas", 0, "N", "Keep N copies of all data in a new swarm, from 1 to 7 (default: 3).",
+     CLI_TEXT(struct setup, replicas)},
+    {"arcs", 0, "N", "Divide a new swarm's data into N arcs, a power of two (default: 1024).",
+     CLI_TEXT(struct setup, arcs)},
+    {"instance", 0, "NAME",
+     "Set up a further node on this machine: service shoal@NAME, configured in /etc/shoal/node-NAME.conf, with data "
+     "in /var/lib/shoal-NAME. Needs --listen with a port of its own.",
+     CLI_TEXT(struct setup, instance)},
+    {"listen", 0, "HOST:PORT", "Accept connections from other nodes here (default: [::]:7440).", NODE_OPTION},
+    {"advertise", 0, "HOST:PORT", "Publish this address to other nodes, or 'none' behind NAT.", NODE_OPTION},
+    {"peer", 0, "HOST:PORT", "Look for the swarm at this address too (up to 4 times).", NODE_OPTION},
+    {"name", 0, "NAME", "Name the node (default: the host name).", NODE_OPTION},
+    {"zone", 0, "ZONE", "Place the node in a failure zone, such as a room or a site.", NODE_OPTION},
+    {"host", 0, "NAME", "Name the machine (default: a hash of /etc/machine-id).", NODE_OPTION},
+    {"capacity", 0, "SIZE", "Use at most SIZE of the disk: 500GB, 10TiB or all (default).", NODE_OPTION},
+    {"out-after", 0, "TIME", "Copy an unreachable node's data to others after TIME (default: 10m).", NODE_OPTION},
+    {"reads", 0, "quorum|lease", "Choose how reads are confirmed (default: quorum).", NODE_OPTION},
+    {"log", 0, "text|json", "Choose the format of the log (default: text).", NODE_OPTION},
+    {0}};
+
 const struct cli_command command_setup = {
     .name = "setup",
     .summary = "run a node as a system service, in a new or an existing swarm",
-    .usage = "  shoal setup [--replicas N] [--arcs N] [OPTION...]\n"
-             "  shoal setup --join TICKET [OPTION...]\n"
-             "\n"
-             "  --join TICKET          Join the swarm in which 'shoal invite' printed TICKET; '-' reads standard\n"
-             "                         input. Without a ticket, found a new swarm.\n"
-             "  --join-file FILE       Read the ticket from FILE.\n"
-             "  --replicas N           Keep N copies of all data in a new swarm, from 1 to 7 (default: 3).\n"
-             "  --arcs N               Divide a new swarm's data into N arcs, a power of two (default: 1024).\n"
-             "  -d, --data DIR         Keep the node's data in DIR (default: /var/lib/shoal).\n"
-             "  --instance NAME        Set up a further node on this machine: service shoal@NAME, configured in\n"
-             "                         /etc/shoal/node-NAME.conf, with data in /var/lib/shoal-NAME. Needs\n"
-             "                         --listen with a port of its own.\n"
-             "  --listen HOST:PORT     Accept connections from other nodes here (default: [::]:7440).\n"
-             "  --advertise HOST:PORT  Publish this address to other nodes, or 'none' behind NAT.\n"
-             "  --peer HOST:PORT       Look for the swarm at this address too (up to 4 times).\n"
-             "  --name NAME            Name the node (default: the host name).\n"
-             "  --zone ZONE            Place the node in a failure zone, such as a room or a site.\n"
-             "  --host NAME            Name the machine (default: a hash of /etc/machine-id).\n"
-             "  --capacity SIZE        Use at most SIZE of the disk: 500GB, 10TiB or all (default).\n"
-             "  --out-after TIME       Copy an unreachable node's data to others after TIME (default: 10m).\n"
-             "  --reads quorum|lease   Choose how reads are confirmed (default: quorum).\n"
-             "  --log text|json        Choose the format of the log (default: text).\n"
-             "\n"
-             "Run it as root. It creates the user 'shoal' and the data directory, saves the node's options in\n"
-             "/etc/shoal/node.conf, starts and enables the service, waits until the node serves, and names the\n"
-             "ports to open. 'shoal help node' explains the node's options. The ticket is never written to disk.\n"
-             "\n"
-             "It is safe to run again, also to retry a failed join: it keeps an existing node and never restarts\n"
-             "a running one. Without systemd, it prepares the node and prints the command that starts it.\n"
-             "\n"
-             "Root and members of group 'shoal' can then run every command without -d.\n",
+    .synopsis = "  shoal setup [--replicas N] [--arcs N] [OPTION...]\n"
+                "  shoal setup --join TICKET [OPTION...]\n",
+    .options = options,
+    .location_help = "Keep the node's data in DIR (default: /var/lib/shoal).",
+    .description =
+        "Run it as root. It creates the user 'shoal' and the data directory, saves the node's options in\n"
+        "/etc/shoal/node.conf, starts and enables the service, waits until the node serves, and names the\n"
+        "ports to open. 'shoal help node' explains the node's options. The ticket is never written to disk.\n\n"
+        "It is safe to run again, also to retry a failed join: it keeps an existing node and never restarts\n"
+        "a running one. Without systemd, it prepares the node and prints the command that starts it.\n\n"
+        "Root and members of group 'shoal' can then run every command without -d.\n",
     .run = setup_main,
     .local_only = true,
 };

@@ -6,9 +6,8 @@
 #include "node/store/format.h"
 #include "node/wire/protocol.h"
 
-static int version_run(int argc, char **argv) {
-    (void)argc;
-    (void)argv;
+static int version_run(struct cli_args *args) {
+    (void)args;
     printf("shoal %s\ncommit %s\nstore format %d\njournal format %d\n", SHOAL_VERSION, SHOAL_COMMIT, STORE_FORMAT,
            JOURNAL_FORMAT);
     printf("peer protocol %d-%d\nsocket protocol %d-%d\n", PROTOCOL_BASE, PROTOCOL_NEWEST, SOCKET_PROTOCOL_BASE,
@@ -19,6 +18,7 @@ static int version_run(int argc, char **argv) {
 const struct cli_command command_version = {
     .name = "version",
     .summary = "print the release, commit and format numbers of this program",
-    .usage = "  shoal version\n",
+    .synopsis = "  shoal version\n",
+    .no_options = true,
     .run = version_run,
 };

@@ -4,8 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/term/parse.h"
-#include "cli/term/verb_options.h"
 #include "crypto/check.h"
 #include "node/base/codec.h"
 
@@ -22,13 +20,10 @@ static void list_add(struct submit_list *list, const char *name, const char *val
     list->items[list->count] = NULL;
 }
 
-void submit_args_init(struct submit_args *a) {
+void submit_args_init(struct submit_args *a, struct cli_args *cli) {
+    a->cli = cli;
     a->spec.size = sizeof(a->spec);
     a->wait_ms = SHOAL_FOREVER;
-    /* getopt removes the "--", so its position is noted first. */
-    for (int i = a->cli.argc - 1; i > 0; i--) {
-        a->command_count = strcmp(a->cli.argv[i], "--") == 0 ? a->cli.argc - 1 - i : a->command_count;
-    }
 }
 
 void submit_args_release(struct submit_args *a) {
@@ -45,95 +40,91 @@ void submit_args_add_setting(struct submit_args *a, const char *name, const char
     list_add(&a->settings, name, value);
 }
 
-static const char *option_name(const struct submit_args *a, int option) {
-    const struct option *o = a->cli.long_options;
-    while (o->name && o->val != option) {
-        o++;
-    }
-    CHECK(o->name);
-    return o->name;
+/* job_settings_parse checks the value. */
+int submit_read_setting(const struct cli_value *v) {
+    list_add(v->field, v->option->name, v->text ? v->text : "yes");
+    return CLI_END;
 }
 
-static bool parse_cpus(const char *text, uint32_t *ret_milli) {
+static int read_selector(const struct cli_value *v) {
+    list_add(v->field, v->text, NULL);
+    return CLI_END;
+}
+
+static int read_file(const struct cli_value *v) {
+    list_add(v->field, v->text + (strncmp(v->text, S3_SCHEME, strlen(S3_SCHEME)) == 0 ? strlen(S3_SCHEME) : 0), NULL);
+    return CLI_END;
+}
+
+static int read_variable(const struct cli_value *v) {
+    char *value = strchrnul(v->text, '=');
+    if (value == v->text || (*value == '\0' && !getenv(v->text))) {
+        return cli_refuse_value(v);
+    }
+    list_add(v->field, v->text, *value != '\0' ? NULL : getenv(v->text));
+    explicit_bzero(value, strlen(value)); /* every user can read the command line */
+    return CLI_END;
+}
+
+static int read_grace(const struct cli_value *v) {
+    uint64_t *ms = v->field;
+    const int rc = cli_read_duration(v);
+    *ms += *ms == 0; /* 0 would select the default */
+    return rc;
+}
+
+static int read_cpus(const struct cli_value *v) {
     char *end;
-    const double cpus = strtod(text, &end);
-    const bool valid = *end == '\0' && cpus >= 0.001 && cpus <= CPUS_MAX;
-    *ret_milli = valid ? (uint32_t)(cpus * 1000 + 0.5) : 0;
-    return valid;
+    const double cpus = strtod(v->text, &end);
+    if (*end != '\0' || !(cpus >= 0.001 && cpus <= CPUS_MAX)) {
+        return cli_refuse_value(v);
+    }
+    *(uint32_t *)v->field = (uint32_t)(cpus * 1000 + 0.5);
+    return CLI_END;
 }
 
-/* Returns NULL, or a description of the values that the option accepts. */
-static const char *take_value(struct submit_args *a, int option) {
-    uint64_t tries = 0;
-    char *value;
-    switch (option) {
-    case SUBMIT_POOL:
-        a->pool = optarg;
-        return NULL;
-    case SUBMIT_KEY:
-        a->key_path = optarg;
-        return NULL;
-    case SUBMIT_ON:
-        list_add(&a->selector, optarg, NULL);
-        return NULL;
-    case SUBMIT_IN:
-    case SUBMIT_OUT:
-        list_add(option == SUBMIT_IN ? &a->inputs : &a->outputs,
-                 optarg + (strncmp(optarg, S3_SCHEME, strlen(S3_SCHEME)) == 0 ? strlen(S3_SCHEME) : 0), NULL);
-        return NULL;
-    case SUBMIT_ENV:
-        if (optarg[0] == '=' || (!strchr(optarg, '=') && !getenv(optarg))) {
-            return "NAME=VALUE, or the name of a variable that is set";
-        }
-        list_add(&a->environment, optarg, strchr(optarg, '=') ? NULL : getenv(optarg));
-        value = optarg + strcspn(optarg, "=");
-        explicit_bzero(value, strlen(value)); /* every user can read the command line */
-        return NULL;
-    case SUBMIT_WAIT:
-        return parse_duration(optarg, &a->wait_ms) == 0 ? NULL : "a time, such as 30s";
-    case SUBMIT_GRACE:
-        if (parse_duration(optarg, &a->spec.grace_ms) != 0 || a->spec.grace_ms > GRACE_MAX_MS) {
-            return "a time of at most 24h, such as 30s";
-        }
-        a->spec.grace_ms += a->spec.grace_ms == 0; /* 0 would select the default */
-        return NULL;
-    case SUBMIT_CPUS:
-        return parse_cpus(optarg, &a->spec.cpu_milli) ? NULL : "a number of cores, such as 2 or 0.5";
-    case SUBMIT_MEMORY:
-        return parse_size(optarg, &a->spec.memory_bytes) == 0 && a->spec.memory_bytes >= (1 << 20)
-                   ? NULL
-                   : "a size of at least 1 MiB, such as 512M";
-    case SUBMIT_TRIES:
-        a->spec.tries = parse_count(optarg, 1, TRIES_MAX, &tries) == 0 ? (uint32_t)tries : 0;
-        return a->spec.tries ? NULL : "a number from 1 to 1000";
-    default: /* job_settings_parse checks the others */
-        submit_args_add_setting(a, option_name(a, option), optarg);
-        return NULL;
-    }
-}
+#define LIST(reader, f) CLI_FIELD(reader, struct submit_list, struct submit_args, f)
+#define SETTING LIST(submit_read_setting, settings)
 
-int submit_args_take(struct submit_args *a, int option) {
-    a->given |= OPTION_BIT(option);
-    a->json |= option == SUBMIT_JSON;
-    a->spec.movable |= option == SUBMIT_MOVABLE;
-    if (option == SUBMIT_SANDBOX) {
-        submit_args_add_setting(a, "sandbox", "yes");
-    }
-    if (optarg && optarg[0] == '\0') {
-        return cli_refuse(&a->cli, "%s: the value of --%s is empty", a->cli.command->name, option_name(a, option));
-    }
-    const char *expected =
-        optarg && option >= SUBMIT_POOL && option < SUBMIT_OPTIONS_END ? take_value(a, option) : NULL;
-    return expected ? cli_refuse(&a->cli, "%s: invalid value '%s': --%s takes %s", a->cli.command->name, optarg,
-                                 option_name(a, option), expected)
-                    : CLI_END;
-}
+const struct cli_option submit_options[] = {
+    {"on", 0, "NAME", "Use only agents with this name or label. If repeated, all must match.",
+     LIST(read_selector, selector)},
+    {"in", 0, "NAME", "Fetch this stored file to the relative path NAME before the start.", LIST(read_file, inputs)},
+    {"out", 0, "NAME", "Store the file at the relative path NAME after COMMAND has succeeded.",
+     LIST(read_file, outputs)},
+    {"env", 0, "NAME[=VALUE]", "Set a variable for COMMAND; without a VALUE, copy it from this shell.",
+     LIST(read_variable, environment), SUBMIT_TAKES("NAME=VALUE, or the name of a variable that is set")},
+    {"tries", 0, "N",
+     "Try a failing task up to N times (default 1). With 2 or more, a task whose agent is lost also starts again, "
+     "and that uses no try.",
+     CLI_COUNT(struct submit_args, spec.tries, 1, TRIES_MAX), SUBMIT_TAKES("a number from 1 to {most}")},
+    {"cpus", 0, "N", "Reserve N cores, such as 0.5 (default 0.1, or 1 for a task of a list).",
+     CLI_FIELD(read_cpus, uint32_t, struct submit_args, spec.cpu_milli),
+     SUBMIT_TAKES("a number of cores, such as 2 or 0.5")},
+    {"memory", 0, "SIZE", "Reserve this much memory, and kill the task if it uses more.",
+     CLI_SIZE(struct submit_args, spec.memory_bytes, 1 << 20, UINT64_MAX),
+     SUBMIT_TAKES("a size of at least 1 MiB, such as 512M")},
+    {"pids", 0, "N", "Limit a task to N processes and threads.", SETTING},
+    {"timeout", 0, "TIME", "Fail an attempt that runs longer than TIME.", SETTING},
+    {"signal", 0, "NAME", "Stop COMMAND with this signal (default TERM).", SETTING},
+    {"grace", 0, "TIME", "Kill its processes TIME after that signal (default 10s).",
+     CLI_INTEGER(read_grace, struct submit_args, spec.grace_ms, 0, GRACE_MAX_MS),
+     SUBMIT_TAKES("a time of at most 24h, such as 30s")},
+    {"movable", 0, NULL, "Let drains and load balancing move a task with its directory $SHOAL_STATE.",
+     CLI_FLAG(struct submit_args, spec.movable)},
+    {"port", 0, "NAME[:N]", "Reserve a TCP port, and pass its number in $SHOAL_PORT_NAME.", SETTING},
+    {"grant", 0, "PREFIX", "Give COMMAND credentials for the names and spaces with this prefix.", SETTING},
+    {"sandbox", 0, NULL, "Run COMMAND under bubblewrap.", SETTING},
+    {"pool", 0, "NAME", "Use this pool of agents (default: the pool 'default').", CLI_TEXT(struct submit_args, pool)},
+    {"key", 0, "FILE", "Sign with this key (default $SHOAL_JOB_KEY, or ~/.config/shoal/job.key).",
+     CLI_TEXT(struct submit_args, key_path)},
+    {0}};
 
 static int check_text(struct submit_args *a, shoal_strings list) {
     for (; list && *list; list++) {
         if (!cbor_is_text((const uint8_t *)*list, strlen(*list))) {
-            return cli_refuse(&a->cli, "%s: '%.80s' is not UTF-8; pass other bytes in a file, with --in",
-                              a->cli.command->name, *list);
+            return cli_refuse(a->cli, "%s: '%.80s' is not UTF-8; pass other bytes in a file, with --in",
+                              a->cli->command->name, *list);
         }
     }
     return CLI_END;
@@ -141,14 +132,14 @@ static int check_text(struct submit_args *a, shoal_strings list) {
 
 int submit_args_finish(struct submit_args *a, int operand_count) {
     char error[JOB_SETTINGS_ERROR_SIZE];
-    if (a->command_count == 0) {
-        return cli_refuse(&a->cli, "%s: the command is missing; put it after --", a->cli.command->name);
+    if (a->cli->after_dashes <= 0) {
+        return cli_refuse(a->cli, "%s: the command is missing; put it after --", a->cli->command->name);
     }
-    if (a->cli.operand_count - a->command_count != operand_count) {
-        return cli_refuse(&a->cli, "%s: too %s arguments before --", a->cli.command->name,
-                          a->cli.operand_count - a->command_count > operand_count ? "many" : "few");
+    if (a->cli->operand_count - a->cli->after_dashes != operand_count) {
+        return cli_refuse(a->cli, "%s: too %s arguments before --", a->cli->command->name,
+                          a->cli->operand_count - a->cli->after_dashes > operand_count ? "many" : "few");
     }
-    a->spec.command = (shoal_strings)a->cli.operands + operand_count;
+    a->spec.command = (shoal_strings)a->cli->operands + operand_count;
     a->spec.selector = (shoal_strings)a->selector.items;
     a->spec.environment = (shoal_strings)a->environment.items;
     a->spec.inputs = (shoal_strings)a->inputs.items;
@@ -158,11 +149,11 @@ int submit_args_finish(struct submit_args *a, int operand_count) {
         return CLI_STOP;
     }
     if (a->inputs.count > SHOAL_JOB_FILES_MAX || a->outputs.count > SHOAL_JOB_FILES_MAX) {
-        return cli_refuse(&a->cli, "%s: a task has at most %d inputs and as many outputs; put more into an archive",
-                          a->cli.command->name, SHOAL_JOB_FILES_MAX);
+        return cli_refuse(a->cli, "%s: a task has at most %d inputs and as many outputs; put more into an archive",
+                          a->cli->command->name, SHOAL_JOB_FILES_MAX);
     }
     if (!job_settings_parse(&a->spec, &a->parsed, error)) {
-        return cli_refuse(&a->cli, "%s: %s", a->cli.command->name, error);
+        return cli_refuse(a->cli, "%s: %s", a->cli->command->name, error);
     }
     a->spec.needs = a->parsed.needs;
     return CLI_END;

@@ -37,10 +37,10 @@ static int check_names(struct submit_args *a, const struct submit_list *names, c
     for (size_t i = 0; rc == CLI_END && i < file_count(names, list); i++) {
         char place[PLACE_SIZE], *name = file_name(names, list, i);
         if (shoal_check_name(name, strlen(name), NULL) != 0 || !job_path_is_safe(name)) {
-            rc = cli_refuse(&a->cli,
+            rc = cli_refuse(a->cli,
                             "%s: %sinvalid name '%.200s' for --%s: use the name of a stored file, BUCKET/KEY, without "
                             "'.' or '..' as a component",
-                            a->cli.command->name, place_of(names, list, i, place), name,
+                            a->cli->command->name, place_of(names, list, i, place), name,
                             names == &a->inputs ? "in" : "out");
         }
         free(name);
@@ -70,10 +70,10 @@ static int check_outputs_differ(struct submit_args *a, const struct task_list *l
     qsort(outputs, count, sizeof(*outputs), compare_outputs);
     for (size_t i = 0; i < count; i++) {
         if (rc == CLI_END && i + 1 < count && strcmp(outputs[i].name, outputs[i + 1].name) == 0) {
-            rc = cli_refuse(&a->cli,
+            rc = cli_refuse(a->cli,
                             "%s: lines %zu and %zu of the list both write %.200s; put {} into --out, and list each "
                             "item once",
-                            a->cli.command->name, outputs[i].line, outputs[i + 1].line, outputs[i].name);
+                            a->cli->command->name, outputs[i].line, outputs[i + 1].line, outputs[i].name);
         }
         free(outputs[i].name);
     }
@@ -109,7 +109,7 @@ static int pin_one(const struct submit_args *a, const struct task_list *list, st
         (void)snprintf(error, sizeof(error), "%s", shoal_op_error(stat));
     }
     if (rc != 0) {
-        cli_error("%s: %s%s", a->cli.command->name, place_of(&a->inputs, list, index, place), error);
+        cli_error("%s: %s%s", a->cli->command->name, place_of(&a->inputs, list, index, place), error);
     }
     free(name);
     return cli_exit_of(rc);

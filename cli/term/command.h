@@ -1,10 +1,10 @@
-/* Code that all commands share: the table entry, option parsing, exit codes and error messages. */
+/* Code that all commands share: the table entry, the command line, exit codes and error messages. */
 #ifndef SHOAL_CLI_H
 #define SHOAL_CLI_H
 
-#include <getopt.h>
-#include <stdint.h>
 #include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
 #include "cli/commands.h"
 
@@ -20,47 +20,65 @@ enum cli_exit {
 };
 
 #define CLI_DIR_MAX 4096
+#define CLI_OPTIONS_MAX 64
+
+struct cli_args;
+struct cli_option; /* options.h */
+struct shoal;
 
 struct cli_command {
     const char *name;
-    const char *summary; /* for `shoal help` */
-    const char *usage;   /* for `shoal help NAME`: whole lines */
-    int (*run)(int argc, char **argv);
-    bool opens_dir;      /* it opens the data directory itself, so it never defaults to the system node */
-    bool local_only;     /* it has no -s; implied by `opens_dir` */
-    bool manages_logins; /* it has no -d */
+    const char *summary;              /* for `shoal help` */
+    const char *synopsis;             /* whole lines */
+    const struct cli_option *options; /* or NULL */
+    const char *location_help;        /* replaces the usual help of -d, or of -s if there is no -d */
+    const char *description;          /* whole lines, which follow the options */
+    /* A command has one of these. `run` calls cli_parse(). `query` has no operands and no state for its options, and
+     * gets a connected handle. Both return an exit code, or the CLI_STOP of cli_refuse(). */
+    int (*run)(struct cli_args *args);
+    int (*query)(struct cli_args *args, struct shoal *s);
+    bool opens_dir;       /* it opens the data directory itself, so it never defaults to the system node */
+    bool local_only;      /* it has no -s; implied by `opens_dir` */
+    bool manages_logins;  /* it has no -d */
+    bool no_options;      /* not even -d and -s, and no description */
+    bool nonempty_values; /* as `nonempty` in each of its options */
+    bool takes_negative;  /* an operand may be a negative number */
 };
 
 #define CLI_SKIP_TOPIC(heading)
 #define CLI_DECLARE_COMMAND(name) extern const struct cli_command command_##name;
 CLI_COMMANDS(CLI_SKIP_TOPIC, CLI_DECLARE_COMMAND)
 
-/* cli_next() handles -d, -s and -h. A command appends its own options to these. */
-#define CLI_SHORT_OPTIONS ":d:s:h"
-#define CLI_LONG_OPTIONS                                                               \
-    {"data", required_argument, NULL, 'd'}, {"swarm", required_argument, NULL, 's'}, { \
-        "help", no_argument, NULL, 'h'                                                 \
-    }
-#define CLI_END (-1)  /* no more options: args->operands and operand_count are set */
+#define CLI_END (-1)  /* the step has succeeded */
 #define CLI_STOP (-2) /* the command is over: return args->exit */
+
+/* A command's options, with those of its shared tables. */
+struct cli_rows {
+    size_t count;
+    struct cli_row {
+        const struct cli_option *option;
+        size_t state_offset;
+        const char *value; /* the last one given */
+    } at[CLI_OPTIONS_MAX];
+};
 
 struct cli_args {
     const struct cli_command *command;
     int argc;
     char **argv;
-    const char *short_options; /* begins with CLI_SHORT_OPTIONS */
-    const struct option *long_options;
     char dir[CLI_DIR_MAX]; /* the data directory: -d, $SHOAL_DATA or ~/.local/share/shoal */
     bool dir_given;        /* by -d */
     const char *swarm;     /* the login that -s names, or NULL */
     bool remote;           /* the command uses a remote swarm, and `dir` is empty */
     int operand_count;
     char **operands;
+    int after_dashes;     /* the number of words after the first "--", or -1 without one */
+    const char *negative; /* an operand such as -5, which is not among `operands` */
+    struct cli_rows rows;
+    uint64_t given; /* a bit for each row */
     int exit;
 };
 
-/* Returns the code of the next option, whose value is in optarg, or CLI_END or CLI_STOP. */
-int cli_next(struct cli_args *args);
 /* Returns CLI_END if the number of operands is in range. Otherwise prints an error and returns CLI_STOP. */
 int cli_expect_operands(struct cli_args *args, int least, int most);
 /* A member as users identify it: by number, or by a name that is looked up in the swarm. */
@@ -70,8 +88,6 @@ struct cli_member {
 };
 /* As cli_expect_operands, and reads the first operand, if there is one, as a member. */
 int cli_expect_member(struct cli_args *args, int least, int most, struct cli_member *ret_member);
-/* Prints usage on standard output. */
-void cli_print_usage(const struct cli_command *command);
 
 /* Prints "shoal: ..." as one line on standard error, through cli_sanitise. Give the cause and the remedy. */
 void cli_error(const char *format, ...) __attribute__((format(printf, 1, 2)));

@@ -34,28 +34,29 @@ static int refuse_too_large(struct cli_args *args) {
                       args->command->name, SHOAL_ATTRIBUTES_MAX);
 }
 
-int meta_add(struct cli_args *args, struct metadata *m, const char *pair) {
+int meta_read(const struct cli_value *v) {
+    struct metadata *m = v->field;
     char key[SHOAL_ATTRIBUTES_MAX];
-    size_t key_size = strspn(pair, KEY_CHARACTERS);
-    const char *value = value_after(pair + key_size);
+    size_t key_size = strspn(v->text, KEY_CHARACTERS);
+    const char *value = value_after(v->text + key_size);
     if (key_size == 0 || !value) {
-        return cli_refuse(args,
+        return cli_refuse(v->args,
                           "%s: --meta %s: expected KEY=VALUE, with a KEY of ASCII letters, digits, '-', '_' and '.'",
-                          args->command->name, pair);
+                          v->args->command->name, v->text);
     }
     if (key_size > sizeof(key)) {
-        return refuse_too_large(args);
+        return refuse_too_large(v->args);
     }
     for (size_t i = 0; i < key_size; i++) {
-        key[i] = (char)tolower((unsigned char)pair[i]);
+        key[i] = (char)tolower((unsigned char)v->text[i]);
     }
     if (m->count == 0) {
         buf_init(&m->pairs, SHOAL_ATTRIBUTES_MAX);
         buf_init(&m->whole, SHOAL_ATTRIBUTES_MAX);
     }
     if (meta_has(m, key, key_size)) {
-        return cli_refuse(args, "%s: --meta sets the key '%.*s' twice; give each key once (case is ignored)",
-                          args->command->name, (int)key_size, key);
+        return cli_refuse(v->args, "%s: --meta sets the key '%.*s' twice; give each key once (case is ignored)",
+                          v->args->command->name, (int)key_size, key);
     }
     cbor_put_text(&m->pairs, key, key_size);
     cbor_put_text(&m->pairs, value, strlen(value));

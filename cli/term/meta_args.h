@@ -4,7 +4,7 @@
 
 #include <stdint.h>
 
-#include "cli/term/command.h"
+#include "cli/term/options.h"
 #include "node/base/codec.h"
 #include "cli/lib/shoal.h"
 
@@ -13,10 +13,9 @@ struct metadata {
     struct buf pairs; /* uninitialised while count is 0 */
     struct buf whole;
 };
-/* Adds "KEY=VALUE" or "KEY: VALUE", with the key in lower case. Returns CLI_END, or prints an error and returns
- * CLI_STOP. */
-int meta_add(struct cli_args *args, struct metadata *m, const char *pair);
-/* Points `out` to the added pairs, which are valid until meta_release. Returns as meta_add does. */
+/* Adds "KEY=VALUE" or "KEY: VALUE" to a struct metadata, with the key in lower case. */
+cli_reader meta_read;
+/* Points `out` to the added pairs, which are valid until meta_release. Returns CLI_END or CLI_STOP. */
 int meta_attach(struct cli_args *args, struct metadata *m, struct shoal_attributes *out);
 void meta_release(struct metadata *m);
 

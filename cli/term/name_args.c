@@ -214,32 +214,33 @@ int names_complain_of_empty_folder(const char *command, const char *folder) {
     return CLI_NOT_FOUND;
 }
 
-int names_check_version(struct cli_args *args, const char *text, struct shoal_version *ret_version) {
-    CHECK(text);
+int names_read_version(const struct cli_value *v) {
+    struct shoal_version *version = v->field;
     static const struct shoal_version none; /* zeros mean that no version was given */
-    if (memcmp(ret_version, &none, sizeof(none)) != 0) {
-        return cli_refuse(args, "%s: give only one version", args->command->name);
+    if (memcmp(version, &none, sizeof(none)) != 0) {
+        return cli_refuse(v->args, "%s: give only one version", v->args->command->name);
     }
-    if (parse_version(text, ret_version->bytes) == 0 && memcmp(ret_version, &none, sizeof(none)) != 0) {
+    if (parse_version(v->text, version->bytes) == 0 && memcmp(version, &none, sizeof(none)) != 0) {
         return CLI_END;
     }
-    return cli_refuse(args, "%s: '%s' is not a version: give the 32 hex digits that 'shoal ls --versions' shows",
-                      args->command->name, text);
+    return cli_refuse(v->args, "%s: '%s' is not a version: give the 32 hex digits that 'shoal ls --versions' shows",
+                      v->args->command->name, v->text);
 }
 
-int names_check_fence(struct cli_args *args, const char *text, struct name_fence *ret_fence) {
-    const char *colon = strrchr(text, ':');
-    if (ret_fence->token != 0) {
-        return cli_refuse(args, "%s: give --fence only once: a name has one guard", args->command->name);
+int names_read_fence(const struct cli_value *v) {
+    struct name_fence *fence = v->field;
+    const char *colon = strrchr(v->text, ':');
+    if (fence->token != 0) {
+        return cli_refuse(v->args, "%s: give --fence only once: a name has one guard", v->args->command->name);
     }
-    if (strcmp(text, "none") == 0) {
-        ret_fence->token = SHOAL_FENCE_NONE;
+    if (strcmp(v->text, "none") == 0) {
+        fence->token = SHOAL_FENCE_NONE;
         return CLI_END;
     }
-    int size = colon ? snprintf(ret_fence->lock, sizeof(ret_fence->lock), "%.*s", (int)(colon - text), text) : 0;
-    if (size <= 0 || size > NAMES_LOCK_MAX || parse_count(colon + 1, 1, INT64_MAX, &ret_fence->token) != 0) {
-        return cli_refuse(args, "%s: '%s' is not LOCK:TOKEN: under 'shoal lock', use \"$SHOAL_LOCK:$SHOAL_FENCE\"",
-                          args->command->name, text);
+    int size = colon ? snprintf(fence->lock, sizeof(fence->lock), "%.*s", (int)(colon - v->text), v->text) : 0;
+    if (size <= 0 || size > NAMES_LOCK_MAX || parse_count(colon + 1, 1, INT64_MAX, &fence->token) != 0) {
+        return cli_refuse(v->args, "%s: '%s' is not LOCK:TOKEN: under 'shoal lock', use \"$SHOAL_LOCK:$SHOAL_FENCE\"",
+                          v->args->command->name, v->text);
     }
     return CLI_END;
 }

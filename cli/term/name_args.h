@@ -7,8 +7,8 @@
 #ifndef SHOAL_NAMES_H
 #define SHOAL_NAMES_H
 
-#include "cli/term/command.h"
 #include "cli/lib/shoal.h"
+#include "cli/term/options.h"
 
 #define NAMES_TEXT_SIZE (SHOAL_NAME_MAX + 2)
 
@@ -45,8 +45,14 @@ void names_warn_of_dots(const char *name);
 /* Prints the error and returns CLI_NOT_FOUND. */
 int names_complain_of_empty_folder(const char *command, const char *folder);
 /* Reads a version into an output that starts as zeros, and refuses a second one. */
-int names_check_version(struct cli_args *args, const char *text, struct shoal_version *ret_version);
+cli_reader names_read_version;
+#define NAMES_VERSION(S, f) CLI_FIELD(names_read_version, struct shoal_version, S, f)
 /* The same for --fence LOCK:TOKEN. */
-int names_check_fence(struct cli_args *args, const char *text, struct name_fence *ret_fence);
+cli_reader names_read_fence;
+#define NAMES_FENCE_OPTION(S, f)                                                       \
+    "fence", 0, "LOCK:TOKEN",                                                          \
+        "Fail if LOCK has since been given a newer fencing token (see 'shoal lock'). " \
+        "'--fence none' removes the name's guard.",                                    \
+        CLI_FIELD(names_read_fence, struct name_fence, S, f)
 
 #endif

@@ -53,58 +53,86 @@ static int add_file(struct cli_args *args, struct tree_options *o, const char *p
     return rc;
 }
 
-static int read_tree_option(struct cli_args *args, struct tree_options *o, int option) {
-    switch (option) {
-    case TREE_EXCLUDE:
-        o->tree_option = "--exclude";
-        return add_rule(args, o, FILTER_EXCLUDE, optarg);
-    case TREE_INCLUDE:
-        o->tree_option = "--include";
-        return add_rule(args, o, FILTER_INCLUDE, optarg);
-    case TREE_ONLY:
-        o->tree_option = "--only";
-        return add_rule(args, o, FILTER_ONLY, optarg);
-    case TREE_EXCLUDE_FROM:
-        o->tree_option = "--exclude-from";
-        return add_file(args, o, optarg);
-    case TREE_AT:
-        o->tree_option = o->restore_option = "--at";
-        return snapshot_read_time(args, optarg, &o->at_ms);
-    case 'n':
-        o->tree_option = "--dry-run";
-        o->dry_run = true;
-        return CLI_END;
-    case 'v':
-        o->tree_option = "--verbose";
-        o->verbose = true;
-        return CLI_END;
-    case 'x':
-        o->tree_option = "--one-file-system";
-        o->one_file_system = true;
-        return CLI_END;
-    default:
-        return CLI_END;
-    }
+static int read_rule(const struct cli_value *v, enum filter_kind kind) {
+    struct tree_options *o = v->state;
+    o->tree_option = v->option->name;
+    return add_rule(v->args, o, kind, v->text);
 }
 
-int tree_options_read(struct cli_args *args, struct tree_options *o, int option) {
-    o->json |= option == TREE_JSON;
-    o->owners_given |= option == TREE_OWNERS;
-    o->no_owners_given |= option == TREE_NO_OWNERS;
-    o->policy.owners = (o->policy.owners || o->owners_given) && !o->no_owners_given;
-    o->policy.xattrs &= option != TREE_NO_XATTRS;
-    o->policy.setuid |= option == TREE_SETUID;
-    o->policy.nothing |= option == TREE_NO_METADATA;
-    if (option == TREE_SETUID || option == TREE_NO_METADATA) {
-        o->restore_option = option == TREE_SETUID ? "--setuid" : "--no-metadata";
-    }
-    return option == CLI_STOP ? CLI_STOP : read_tree_option(args, o, option);
+static int read_exclude(const struct cli_value *v) {
+    return read_rule(v, FILTER_EXCLUDE);
 }
+
+static int read_include(const struct cli_value *v) {
+    return read_rule(v, FILTER_INCLUDE);
+}
+
+static int read_only(const struct cli_value *v) {
+    return read_rule(v, FILTER_ONLY);
+}
+
+static int read_exclude_from(const struct cli_value *v) {
+    struct tree_options *o = v->state;
+    o->tree_option = v->option->name;
+    return add_file(v->args, o, v->text);
+}
+
+static int read_at(const struct cli_value *v) {
+    struct tree_options *o = v->state;
+    o->tree_option = o->restore_option = v->option->name;
+    return snapshot_read_time(v);
+}
+
+static int read_tree_flag(const struct cli_value *v) {
+    ((struct tree_options *)v->state)->tree_option = v->option->name;
+    return cli_read_flag(v);
+}
+
+static int read_restore_flag(const struct cli_value *v) {
+    ((struct tree_options *)v->state)->restore_option = v->option->name;
+    return cli_read_flag(v);
+}
+
+const struct cli_option tree_common_options[] = {
+    {"exclude", 0, "PATTERN", "Skip matching paths and everything below them.", .read = read_exclude},
+    {"exclude-from", 0, "FILE", "Read patterns to exclude from FILE, in gitignore or rsync format.",
+     .read = read_exclude_from},
+    {"include", 0, "PATTERN", "Keep matching paths that a later --exclude would skip.", .read = read_include},
+    {"only", 0, "PATTERN", "Select only matching paths. May be repeated.", .read = read_only},
+    {"dry-run", 'n', NULL, "Print what would be done, and change nothing.",
+     CLI_FIELD(read_tree_flag, bool, struct tree_options, dry_run)},
+    {"verbose", 'v', NULL, "Print each action when it is done.",
+     CLI_FIELD(read_tree_flag, bool, struct tree_options, verbose)},
+    {0}};
+
+const struct cli_option tree_local_options[] = {
+    {"one-file-system", 'x', NULL, "Stay out of directories that are on other file systems.",
+     CLI_FIELD(read_tree_flag, bool, struct tree_options, one_file_system)},
+    {"owners", 0, NULL, "Include owner and group, by number. This is the default for root.",
+     CLI_FLAG(struct tree_options, owners_given)},
+    {"no-owners", 0, NULL, "Ignore owner and group.", CLI_FLAG(struct tree_options, no_owners_given)},
+    {"no-xattrs", 0, NULL, "Ignore extended attributes and ACLs.", CLI_FLAG(struct tree_options, no_xattrs_given)},
+    {0}};
+
+const struct cli_option tree_restore_options[] = {
+    {"setuid", 0, NULL,
+     "Also restore set-user-ID bits and file capabilities. Use it only if you trust everyone who can write to the "
+     "swarm.",
+     CLI_FIELD(read_restore_flag, bool, struct tree_options, policy.setuid)},
+    {"no-metadata", 0, NULL, "Restore no modes, times, owners, hard links or extended attributes.",
+     CLI_FIELD(read_restore_flag, bool, struct tree_options, policy.nothing)},
+    {"at", 0, "TIME",
+     "Restore the tree as it was at TIME, from kept versions: 2026-01-31, '2026-01-31 14:00' (local time), "
+     "2026-01-31T13:00:00Z or '2h ago'.",
+     CLI_FIELD(read_at, uint64_t, struct tree_options, at_ms)},
+    {0}};
 
 int tree_options_finish(struct cli_args *args, struct tree_options *o, bool recursive) {
     const struct filter_rule *include = filter_unreachable_include(&o->filter);
+    o->policy.owners = (o->policy.owners || o->owners_given) && !o->no_owners_given;
+    o->policy.xattrs &= !o->no_xattrs_given;
     if (!recursive && o->tree_option) {
-        return cli_refuse(args, "%s: %s requires -r", o->command, o->tree_option);
+        return cli_refuse(args, "%s: --%s requires -r", o->command, o->tree_option);
     }
     if (include) {
         return cli_refuse(args,

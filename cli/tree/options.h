@@ -2,55 +2,12 @@
 #ifndef SHOAL_TREE_OPTIONS_H
 #define SHOAL_TREE_OPTIONS_H
 
-#include "cli/term/command.h"
+#include "cli/term/options.h"
 #include "cli/tree/plan.h"
 
-enum tree_option {
-    TREE_EXCLUDE = 512,
-    TREE_INCLUDE,
-    TREE_ONLY,
-    TREE_EXCLUDE_FROM,
-    TREE_OWNERS,
-    TREE_NO_OWNERS,
-    TREE_NO_XATTRS,
-    TREE_SETUID,
-    TREE_NO_METADATA,
-    TREE_AT,
-    TREE_JSON
-};
+/* Tables of a struct tree_options: for every command, for those that use a local tree, and for those that write one. */
+extern const struct cli_option tree_common_options[], tree_local_options[], tree_restore_options[];
 
-/* clang-format off */
-#define TREE_SHORT_OPTIONS "nv"
-#define TREE_OPTIONS \
-    {"exclude", required_argument, NULL, TREE_EXCLUDE}, {"include", required_argument, NULL, TREE_INCLUDE}, \
-    {"only", required_argument, NULL, TREE_ONLY}, {"exclude-from", required_argument, NULL, TREE_EXCLUDE_FROM}, \
-    {"dry-run", no_argument, NULL, 'n'}, {"verbose", no_argument, NULL, 'v'}, {"json", no_argument, NULL, TREE_JSON}
-#define TREE_LOCAL_OPTIONS \
-    {"one-file-system", no_argument, NULL, 'x'}, {"owners", no_argument, NULL, TREE_OWNERS}, \
-    {"no-owners", no_argument, NULL, TREE_NO_OWNERS}, {"no-xattrs", no_argument, NULL, TREE_NO_XATTRS}
-#define TREE_RESTORE_OPTIONS \
-    {"setuid", no_argument, NULL, TREE_SETUID}, {"no-metadata", no_argument, NULL, TREE_NO_METADATA}, \
-    {"at", required_argument, NULL, TREE_AT}
-/* clang-format on */
-
-#define TREE_USAGE                                                                                \
-    "  --exclude PATTERN     Skip matching paths and everything below them.\n"                    \
-    "  --exclude-from FILE   Read patterns to exclude from FILE, in gitignore or rsync format.\n" \
-    "  --include PATTERN     Keep matching paths that a later --exclude would skip.\n"            \
-    "  --only PATTERN        Select only matching paths. May be repeated.\n"                      \
-    "  -n, --dry-run         Print what would be done, and change nothing.\n"                     \
-    "  -v, --verbose         Print each action when it is done.\n"
-#define TREE_LOCAL_USAGE                                                                          \
-    "  -x, --one-file-system  Stay out of directories that are on other file systems.\n"          \
-    "  --owners              Include owner and group, by number. This is the default for root.\n" \
-    "  --no-owners           Ignore owner and group.\n"                                           \
-    "  --no-xattrs           Ignore extended attributes and ACLs.\n"
-#define TREE_RESTORE_USAGE                                                                          \
-    "  --setuid              Also restore set-user-ID bits and file capabilities. Use it only if\n" \
-    "                        you trust everyone who can write to the swarm.\n"                      \
-    "  --no-metadata         Restore no modes, times, owners, hard links or extended attributes.\n" \
-    "  --at TIME             Restore the tree as it was at TIME, from kept versions: 2026-01-31,\n" \
-    "                        '2026-01-31 14:00' (local time), 2026-01-31T13:00:00Z or '2h ago'.\n"
 #define TREE_PATTERN_USAGE                                                                             \
     "Patterns follow gitignore: '*.o' matches at any depth, '/build' and 'src/*.o' start at the top\n" \
     "of the tree, 'cache/' matches only directories, and '**' matches any number of directories.\n"    \
@@ -78,13 +35,11 @@ struct tree_options {
     uint64_t at_ms; /* since 1970, or SNAPSHOT_NOW */
     /* For error messages: the last option given that needs -r, and the last that applies only to a restore. */
     const char *tree_option, *restore_option;
-    bool owners_given, no_owners_given;
+    bool owners_given, no_owners_given, no_xattrs_given;
 };
 
 void tree_options_init(struct tree_options *o, const struct cli_args *args, enum plan_direction direction);
 void tree_options_release(struct tree_options *o);
-/* Takes one result of cli_next and ignores the command's own options. Returns CLI_END, or refuses with CLI_STOP. */
-int tree_options_read(struct cli_args *args, struct tree_options *o, int option);
 /* Refuses contradictory options and completes the policy, after all options have been read. */
 int tree_options_finish(struct cli_args *args, struct tree_options *o, bool recursive);
 

@@ -73,13 +73,14 @@ static bool read_age(const char *text, uint64_t *ret_ms) {
     return is_valid;
 }
 
-int snapshot_read_time(struct cli_args *args, const char *text, uint64_t *ret_ms) {
-    if (strlen(text) < TIME_TEXT_MAX &&
-        (text[0] == '@' ? read_epoch(text + 1, ret_ms) : read_date(text, ret_ms) || read_age(text, ret_ms))) {
+int snapshot_read_time(const struct cli_value *v) {
+    uint64_t *ms = v->field;
+    if (strlen(v->text) < TIME_TEXT_MAX &&
+        (v->text[0] == '@' ? read_epoch(v->text + 1, ms) : read_date(v->text, ms) || read_age(v->text, ms))) {
         return CLI_END;
     }
-    return cli_refuse(args, "%s: --at '%s' is not a time: use '2026-01-31 14:00', 2026-01-31T13:00:00Z or '2h ago'",
-                      args->command->name, text);
+    return cli_refuse(v->args, "%s: --at '%s' is not a time: use '2026-01-31 14:00', 2026-01-31T13:00:00Z or '2h ago'",
+                      v->args->command->name, v->text);
 }
 
 /* ---- listing ----------------------------------------------------------------------------------------------------- */

@@ -3,6 +3,7 @@
 #define SHOAL_CLI_SNAPSHOT_H
 
 #include "cli/term/connect.h"
+#include "cli/term/options.h"
 
 #define SNAPSHOT_NOW UINT64_MAX
 
@@ -14,8 +15,8 @@ struct listing_params {
 };
 
 /* Reads the value of --at as milliseconds since 1970. A time in whole seconds includes all of that second, so that the
- * times that ls prints can be used. Returns CLI_END, or refuses with CLI_STOP. */
-int snapshot_read_time(struct cli_args *args, const char *text, uint64_t *ret_ms);
+ * times that ls prints can be used. */
+cli_reader snapshot_read_time;
 /* Lists the names as of `at_ms` or SNAPSHOT_NOW. Prints errors and warnings, and returns an exit code.
  * *ret_is_incomplete, unless NULL, tells whether the bucket's retention may have dropped a version of that time. */
 int snapshot_list(const struct cli_args *args, const struct listing_params *params, uint64_t at_ms,

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/term/command.h"
+#include "cli/term/run.h"
 #include "tests/unit/scratch.h"
 
 #define OUTPUT_MAX 4096
@@ -33,7 +34,7 @@ static inline _Noreturn void child_run(const char *dir, const struct cli_command
     child_redirect(dir, "out", STDOUT_FILENO);
     child_redirect(dir, "err", STDERR_FILENO);
     optind = 0;
-    int code = command->run(argc, argv);
+    int code = cli_run(command, argc, argv);
     fflush(NULL);
     _exit(code);
 }

@@ -1,0 +1,358 @@
+#include "cli/term/options.h"
+
+#include <getopt.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/lib/shoal.h"
+#include "cli/local/system_node.h"
+#include "cli/term/parse.h"
+#include "crypto/check.h"
+
+#define HELP_COLUMNS 100
+#define LABEL_SIZE 48
+#define MESSAGE_SIZE 2048
+#define FIRST_CODE 256 /* getopt's code for the first row, unless that has a letter */
+#define COMMON_LETTERS ":d:s:h"
+#define DIGIT_LETTERS "0::1::2::3::4::5::6::7::8::9::"
+
+static void add_row(struct cli_rows *rows, const struct cli_option *option, size_t state_offset) {
+    CHECK(rows->count < CLI_OPTIONS_MAX);
+    rows->at[rows->count++] = (struct cli_row){.option = option, .state_offset = state_offset};
+}
+
+static void add_table(struct cli_rows *rows, const struct cli_option *table) {
+    for (const struct cli_option *o = table; o && (o->name || o->table); o++) {
+        if (o->name) {
+            add_row(rows, o, 0);
+        }
+        for (const struct cli_option *shared = o->table; shared && shared->name; shared++) {
+            add_row(rows, shared, o->offset);
+        }
+    }
+}
+
+static bool takes_swarm(const struct cli_command *command) {
+    return !command->opens_dir && !command->local_only;
+}
+
+/* ---- help ------------------------------------------------------------------------------------------------------- */
+
+static int format_label(const struct cli_option *o, char out[LABEL_SIZE]) {
+    const char letter[] = {'-', o->letter, ',', ' ', '\0'};
+    return snprintf(out, LABEL_SIZE, "  %s--%s%s%s ", o->letter ? letter : "", o->name, o->argument ? " " : "",
+                    o->argument ? o->argument : "");
+}
+
+static void print_option(const struct cli_option *o, int indent) {
+    char label[LABEL_SIZE];
+    (void)format_label(o, label);
+    int column = printf("%-*s", indent, label);
+    for (const char *word = o->help; *word != '\0'; word += strspn(word, " ")) {
+        const int size = (int)strcspn(word, " ");
+        if (column + 1 + size > HELP_COLUMNS) {
+            column = printf("\n%*s", indent, "") - 1;
+        }
+        column += printf(" %.*s", size, word);
+        word += size;
+    }
+    putchar('\n');
+}
+
+static void print_options(const struct cli_command *command) {
+    const char *help = command->location_help ? command->location_help : "Use the node with this data directory.";
+    const struct cli_option data = {"data", 'd', "DIR", help, CLI_NO_FIELD};
+    const struct cli_option swarm = {"swarm", 's', "NAME",
+                                     command->manages_logins ? help : "Use the swarm of this login.", CLI_NO_FIELD};
+    struct cli_rows rows = {0};
+    int indent = 0;
+    add_table(&rows, command->options);
+    if (takes_swarm(command)) {
+        add_row(&rows, &swarm, 0);
+    }
+    if (!command->manages_logins) {
+        add_row(&rows, &data, 0);
+    }
+    for (size_t i = 0; i < rows.count; i++) {
+        char label[LABEL_SIZE];
+        const int size = format_label(rows.at[i].option, label);
+        indent = size > indent ? size : indent;
+    }
+    for (size_t i = 0; i < rows.count; i++) {
+        print_option(rows.at[i].option, indent);
+    }
+}
+
+void cli_print_usage(const struct cli_command *command) {
+    printf("shoal %s: %s\n\n%s", command->name, command->summary, command->synopsis);
+    if (!command->no_options) {
+        putchar('\n');
+        print_options(command);
+        printf("\n%s", command->description);
+    }
+    if (command->opens_dir) {
+        puts("\nWithout -d, DIR is $SHOAL_DATA, or else ~/.local/share/shoal.");
+    } else if (!command->manages_logins) {
+        puts("\nWithout -d, DIR is $SHOAL_DATA, else ~/.local/share/shoal if it holds a node, else the system node.");
+    }
+    if (takes_swarm(command) && !command->manages_logins) {
+        puts("To use a swarm from a machine without a node, see 'shoal help login'.");
+    }
+}
+
+/* ---- readers ---------------------------------------------------------------------------------------------------- */
+
+int cli_refuse_value(const struct cli_value *v) {
+    char most[24], message[MESSAGE_SIZE] = "";
+    const char *const words[][2] = {
+        {"{command}", v->args->command->name}, {"{option}", v->option->name}, {"{value}", v->text}, {"{most}", most}};
+    const size_t count = sizeof(words) / sizeof(words[0]);
+    size_t size = 0;
+    CHECK(v->option->refusal);
+    (void)snprintf(most, sizeof(most), "%" PRIu64, v->option->most);
+    for (const char *at = v->option->refusal; *at != '\0' && size < sizeof(message);) {
+        size_t i = 0;
+        while (i < count && strncmp(at, words[i][0], strlen(words[i][0])) != 0) {
+            i++;
+        }
+        size += (size_t)snprintf(message + size, sizeof(message) - size, i < count ? "%s" : "%.1s",
+                                 i < count ? words[i][1] : at);
+        at += i < count ? strlen(words[i][0]) : 1;
+    }
+    return cli_refuse(v->args, "%s", message);
+}
+
+int cli_read_flag(const struct cli_value *v) {
+    *(bool *)v->field = true;
+    return CLI_END;
+}
+
+int cli_read_text(const struct cli_value *v) {
+    *(const char **)v->field = v->text;
+    return CLI_END;
+}
+
+static int store_integer(const struct cli_value *v, uint64_t number) {
+    if (number < v->option->least || number > v->option->most) {
+        return cli_refuse_value(v);
+    }
+    const uint32_t narrow = (uint32_t)number;
+    CHECK(v->option->size == sizeof(number) || (v->option->size == sizeof(narrow) && narrow == number));
+    memcpy(v->field, v->option->size == sizeof(number) ? (const void *)&number : &narrow, v->option->size);
+    return CLI_END;
+}
+
+int cli_read_count(const struct cli_value *v) {
+    uint64_t count;
+    return parse_count(v->text, 0, UINT64_MAX, &count) == 0 ? store_integer(v, count) : cli_refuse_value(v);
+}
+
+int cli_read_size(const struct cli_value *v) {
+    uint64_t bytes;
+    return parse_size(v->text, &bytes) == 0 ? store_integer(v, bytes) : cli_refuse_value(v);
+}
+
+int cli_read_duration(const struct cli_value *v) {
+    uint64_t ms;
+    return parse_duration(v->text, &ms) == 0 ? store_integer(v, ms) : cli_refuse_value(v);
+}
+
+int cli_read_constant(const struct cli_value *v) {
+    return store_integer(v, v->option->least);
+}
+
+/* ---- parsing ---------------------------------------------------------------------------------------------------- */
+
+/* Follows the order of shoal_open_options. libshoal finds the login. */
+static int cli_choose_swarm(struct cli_args *args) {
+    const char *dir = getenv("SHOAL_DATA");
+    const char *home = getenv("HOME");
+    bool has_variable = dir && dir[0] != '\0';
+    bool may_be_remote = takes_swarm(args->command) && !has_variable;
+    if (args->swarm && args->dir_given) {
+        return cli_refuse(args, "%s: -d and -s exclude each other", args->command->name);
+    }
+    if (args->dir[0] != '\0') {
+        return CLI_END;
+    }
+    args->remote = args->swarm || args->command->manages_logins || (may_be_remote && shoal_environment_is_remote());
+    if (args->remote) {
+        return CLI_END;
+    }
+    int size = -1;
+    if (has_variable) {
+        size = snprintf(args->dir, sizeof(args->dir), "%s", dir);
+    } else if (home && home[0] != '\0') {
+        size = snprintf(args->dir, sizeof(args->dir), "%s/.local/share/shoal", home);
+    }
+    bool usable = size > 0 && (size_t)size < sizeof(args->dir);
+    bool own = has_variable || args->command->opens_dir || (usable && system_node_dir_used(args->dir));
+    if (own ? usable : system_node_find(args->dir, sizeof(args->dir))) {
+        return CLI_END;
+    }
+    args->remote = may_be_remote && shoal_login_names(NULL, 0) > 0;
+    if (args->remote) {
+        args->dir[0] = '\0';
+    }
+    if (args->remote || usable) {
+        return CLI_END;
+    }
+    return cli_refuse(args, "%s: cannot determine the data directory; use -d DIR or set SHOAL_DATA",
+                      args->command->name);
+}
+
+/* `code` is 'd' or 's', and optarg is its value. */
+static int cli_read_location(struct cli_args *args, int code) {
+    if (code == 's' ? !takes_swarm(args->command) : args->command->manages_logins) {
+        const char *word = args->argv[optind - 1 - (optarg == args->argv[optind - 1])];
+        bool is_long = strncmp(word, "--", 2) == 0;
+        return cli_refuse(args, "%s: unknown option %s%s", args->command->name,
+                          code == 's' ? (is_long ? "--swarm" : "-s") : (is_long ? "--data" : "-d"),
+                          code == 's' ? "; this command runs on a node's machine, and cannot use a login" : "");
+    }
+    if (code == 's') {
+        args->swarm = optarg;
+        return CLI_END;
+    }
+    args->dir_given = true;
+    int size = snprintf(args->dir, sizeof(args->dir), "%s", optarg);
+    if (size <= 0 || (size_t)size >= sizeof(args->dir)) {
+        return cli_refuse(args, "option -d needs a path of 1 to %zu bytes", sizeof(args->dir) - 1);
+    }
+    return CLI_END;
+}
+
+static int cli_bad_option(struct cli_args *args, int code) {
+    const char *text = args->argv[optind - 1];
+    char letter[3] = {'-', (char)optopt, '\0'};
+    /* A short option may be part of a group such as -rx, so report only its letter. */
+    if (optopt != 0 && strncmp(text, "--", 2) != 0) {
+        text = letter;
+    }
+    if (code == ':') {
+        return cli_refuse(args, "%s: option %s needs a value", args->command->name, text);
+    }
+    bool runs_command = strstr(args->command->synopsis, " -- COMMAND") != NULL;
+    return cli_refuse(args, "%s: unknown option %s%s", args->command->name, text,
+                      runs_command ? "; put -- before a command that has options" : "");
+}
+
+static int read_row(struct cli_args *args, size_t index, void *state) {
+    struct cli_row *row = &args->rows.at[index];
+    const struct cli_option *o = row->option;
+    char *text = o->argument ? optarg : NULL;
+    if (text && text[0] == '\0' && (o->nonempty || args->command->nonempty_values)) {
+        return cli_refuse(args, "%s: the value of --%s is empty", args->command->name, o->name);
+    }
+    int rc = CLI_END;
+    if (o->read) {
+        char *base = (char *)state + row->state_offset;
+        rc = o->read(
+            &(struct cli_value){.args = args, .option = o, .text = text, .state = base, .field = base + o->offset});
+    }
+    row->value = text;
+    args->given |= UINT64_C(1) << index;
+    return rc;
+}
+
+/* `code` is a result of getopt_long(3), and `table` starts with the command's rows. */
+static int read_option(struct cli_args *args, const struct option *table, int code, void *state) {
+    for (size_t i = 0; i < args->rows.count; i++) {
+        if (table[i].val == code) {
+            return read_row(args, i, state);
+        }
+    }
+    if (code == 'd' || code == 's') {
+        return cli_read_location(args, code);
+    }
+    if (code == 'h') {
+        cli_print_usage(args->command);
+        args->exit = cli_finish_output();
+        return CLI_STOP;
+    }
+    if (code < '0' || code > '9') {
+        return cli_bad_option(args, code);
+    }
+    if (args->negative) {
+        return cli_refuse(args, "%s: unexpected argument '%s'", args->command->name, args->argv[optind - 1]);
+    }
+    args->negative = args->argv[optind - 1];
+    return CLI_END;
+}
+
+int cli_parse(struct cli_args *args, void *state) {
+    static const struct option common[] = {{"data", required_argument, NULL, 'd'},
+                                           {"swarm", required_argument, NULL, 's'},
+                                           {"help", no_argument, NULL, 'h'},
+                                           {0}};
+    struct option table[CLI_OPTIONS_MAX + sizeof(common) / sizeof(common[0])];
+    char letters[sizeof(COMMON_LETTERS DIGIT_LETTERS) + (size_t)2 * CLI_OPTIONS_MAX];
+    char *end = stpcpy(letters, args->command->takes_negative ? COMMON_LETTERS DIGIT_LETTERS : COMMON_LETTERS);
+    add_table(&args->rows, args->command->options);
+    for (size_t i = 0; i < args->rows.count; i++) {
+        const struct cli_option *o = args->rows.at[i].option;
+        table[i] = (struct option){o->name, o->argument ? required_argument : no_argument, NULL,
+                                   o->letter ? o->letter : FIRST_CODE + (int)i};
+        if (o->letter) {
+            *end++ = o->letter;
+            end = stpcpy(end, o->argument ? ":" : "");
+        }
+    }
+    memcpy(table + args->rows.count, common, sizeof(common));
+    args->after_dashes = -1;
+    for (int i = args->argc - 1; i > 0; i--) { /* getopt moves the "--" */
+        args->after_dashes = strcmp(args->argv[i], "--") == 0 ? args->argc - 1 - i : args->after_dashes;
+    }
+    for (int code; (code = getopt_long(args->argc, args->argv, letters, table, NULL)) != -1;) {
+        if (read_option(args, table, code, state) == CLI_STOP) {
+            return CLI_STOP;
+        }
+    }
+    args->operand_count = args->argc - optind;
+    args->operands = args->argv + optind;
+    return cli_choose_swarm(args);
+}
+
+/* ---- sets of options -------------------------------------------------------------------------------------------- */
+
+static size_t find_row(const struct cli_args *args, const char *name, size_t size) {
+    size_t i = 0;
+    while (i < args->rows.count &&
+           (strncmp(args->rows.at[i].option->name, name, size) != 0 || args->rows.at[i].option->name[size] != '\0')) {
+        i++;
+    }
+    CHECK(i < args->rows.count);
+    return i;
+}
+
+uint64_t cli_given(const struct cli_args *args, const char *names) {
+    uint64_t set = 0;
+    for (size_t size; (size = strcspn(names, " ")) > 0; names += size + strspn(names + size, " ")) {
+        set |= UINT64_C(1) << find_row(args, names, size);
+    }
+    return args->given & set;
+}
+
+uint64_t cli_given_except(const struct cli_args *args, const char *names) {
+    return args->given & ~cli_given(args, names);
+}
+
+const char *cli_given_value(const struct cli_args *args, const char *name) {
+    return args->rows.at[find_row(args, name, strlen(name))].value;
+}
+
+static const char *first_name(const struct cli_args *args, uint64_t set) {
+    return args->rows.at[__builtin_ctzll(set)].option->name;
+}
+
+int cli_check_options(struct cli_args *args, const char *where, uint64_t refused, uint64_t ignored) {
+    if (refused != 0) {
+        return cli_refuse(args, "%s: --%s cannot be used %s", args->command->name, first_name(args, refused), where);
+    }
+    for (; ignored != 0; ignored &= ignored - 1) {
+        cli_error("%s: warning: --%s has no effect %s", args->command->name, first_name(args, ignored), where);
+    }
+    return CLI_END;
+}
