@@ -69,7 +69,7 @@ static void interrupted(struct bench *b) {
     }
 }
 
-static void turn(struct bench *b) {
+static void poll_once(struct bench *b) {
     struct epoll_event events[EVENTS_MAX];
     int count = epoll_wait(b->epoll, events, EVENTS_MAX, bench_handles_flush(b) ? 0 : TICK_MS);
     b->now_ns = bench_clock_ns();
@@ -101,7 +101,7 @@ static int fill(struct bench *b) {
     start_clients(b);
     b->progress_ns = b->now_ns;
     while ((b->filled < b->to_fill || b->now_ns < b->expiry_ns) && b->fatal == 0 && !b->result->interrupted) {
-        turn(b);
+        poll_once(b);
         if (b->filled < b->to_fill && b->now_ns - b->progress_ns >= FILL_TIMEOUT_NS) {
             return b->result->status != 0 ? b->result->status : ERR_TIMEOUT;
         }
@@ -118,7 +118,7 @@ static void measure(struct bench *b) {
     }
     start_clients(b);
     while (b->now_ns < b->deadline_ns && !b->expired && b->fatal == 0 && !b->result->interrupted) {
-        turn(b);
+        poll_once(b);
     }
     if (b->now_ns < b->deadline_ns) {
         b->deadline_ns = b->now_ns;
@@ -138,7 +138,7 @@ static void drain(struct bench *b) {
         }
     }
     while (b->busy > 0 && b->fatal == 0) {
-        turn(b);
+        poll_once(b);
     }
     for (uint32_t i = 0; i < b->params->clients; i++) {
         bench_client_stop(&b->clients[i]);

@@ -8,7 +8,7 @@
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "crypto/check.h"
-#include "cli/tree/past_listing.h"
+#include "cli/tree/snapshot_listing.h"
 #include "cli/tree/stored_sum.h"
 
 struct sum {
@@ -88,7 +88,7 @@ static int list_folders(const struct cli_args *args, struct du *du) {
     }
     /* Without --stored, released scripts expect zeros and status 0. */
     if (du->stored.shoal && !du->found && du->prefix[0] != '\0') {
-        return names_complain_of_empty_folder("du", du->prefix);
+        return names_report_empty_folder("du", du->prefix);
     }
     print(du, du->prefix, strlen(du->prefix), &du->all);
     if (du->json) {

@@ -193,7 +193,7 @@ static int get_into_output(struct get *g, const struct shoal_file *stored, struc
         cli_error("%s", g->output.error);
         return CLI_FAILED;
     }
-    return metadata_complain(g->output.path, failure);
+    return metadata_report_failure(g->output.path, failure);
 }
 
 /* A file that is named after an escaped name gets its original name back. */

@@ -9,7 +9,7 @@
 #include "cli/term/options.h"
 #include "cli/term/parse.h"
 #include "cli/tree/file_json.h"
-#include "cli/tree/past_listing.h"
+#include "cli/tree/snapshot_listing.h"
 #include "crypto/check.h"
 #include "crypto/digest.h"
 
@@ -123,10 +123,10 @@ static int ls_run(struct cli_args *args) {
         return args->exit;
     }
     ls.listing.prefix = prefix;
-    bool buckets = strcmp(prefix, "/") == 0, past = ls.at_ms != SNAPSHOT_NOW;
+    bool buckets = strcmp(prefix, "/") == 0, has_time = ls.at_ms != SNAPSHOT_NOW;
     ls.details |= ls.human;
     ls.listing.options.folders = buckets || !cli_given(args, "recursive versions");
-    if (buckets + ls.versions + past > 1) {
+    if (buckets + ls.versions + has_time > 1) {
         return cli_refuse(args, buckets ? "ls: --versions and --at need a bucket: give BUCKET/"
                                         : "ls: --at cannot be used with --versions");
     }

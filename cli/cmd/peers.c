@@ -10,13 +10,13 @@
 #include "cli/term/options.h"
 
 static void print_text(const struct shoal_peer *p) {
-    char heard[FORMAT_SIZE_MAX * 2] = "yes";
+    char contact[FORMAT_SIZE_MAX * 2] = "yes";
     if (!p->reachable && p->silent_ms == SHOAL_FOREVER) {
-        (void)snprintf(heard, sizeof(heard), "never");
+        (void)snprintf(contact, sizeof(contact), "never");
     } else if (!p->reachable) {
-        (void)snprintf(heard, sizeof(heard), "%" PRIu64 " s ago", p->silent_ms / 1000);
+        (void)snprintf(contact, sizeof(contact), "%" PRIu64 " s ago", p->silent_ms / 1000);
     }
-    printf("%5" PRIu32 "  %-12s  %-11s  %-9s  %s", p->number, p->name[0] != '\0' ? p->name : "-", heard, p->state,
+    printf("%5" PRIu32 "  %-12s  %-11s  %-9s  %s", p->number, p->name[0] != '\0' ? p->name : "-", contact, p->state,
            p->last_address[0] != '\0' ? p->last_address : "-");
     const char *before = "; also ";
     for (size_t i = 0; i < p->address_count; i++) {

@@ -175,11 +175,11 @@ static const struct service_instance *pick_by_key(const struct service_command *
     return &s->instances[best];
 }
 
-static int take_turn(struct service_command *s, uint64_t *ret_turn) {
+static int next_sequence(struct service_command *s, uint64_t *ret_sequence) {
     const struct shoal_key *counter;
     struct shoal_op *op = shoal_service_turn(s->shoal, s->given.name);
     int rc = shoal_key_next(op, &counter);
-    *ret_turn = rc == 0 ? strtoull(counter->value, NULL, 10) : 0;
+    *ret_sequence = rc == 0 ? strtoull(counter->value, NULL, 10) : 0;
     return cli_report(op, rc);
 }
 
@@ -206,7 +206,7 @@ static void choose(struct service_command *s) {
 }
 
 static int service_resolve(struct service_command *s) {
-    uint64_t turn = 0;
+    uint64_t sequence = 0;
     int rc = read_instances(s);
     if (rc == 0) {
         choose(s);
@@ -217,10 +217,10 @@ static int service_resolve(struct service_command *s) {
         return CLI_NOT_FOUND;
     }
     if (rc == 0 && !s->stale && strcmp(s->pick, "round-robin") == 0) { /* the shared counter needs a leader */
-        rc = take_turn(s, &turn);
+        rc = next_sequence(s, &sequence);
     }
     if (rc == 0) {
-        const struct service_instance *i = turn > 0                             ? &s->instances[turn % count]
+        const struct service_instance *i = sequence > 0                         ? &s->instances[sequence % count]
                                            : strcmp(s->pick, "random") == 0     ? &s->instances[draw(count)]
                                            : strcmp(s->pick, "least-time") == 0 ? pick_fast(s)
                                            : strncmp(s->pick, "hash=", 5) == 0  ? pick_by_key(s, s->pick + 5)
@@ -237,7 +237,7 @@ static int service_resolve(struct service_command *s) {
 
 /* ---- watch ------------------------------------------------------------------------------------------------------- */
 
-struct service_news {
+struct service_watch_state {
     uint64_t current_ms; /* when the watch was last known to be current */
     bool cut_off;
 };
@@ -255,7 +255,7 @@ static void print_change(const struct shoal_key *key) {
     json_decref(about);
 }
 
-static void print_event(struct service_news *n, const struct shoal_watch_event *e) {
+static void print_event(struct service_watch_state *n, const struct shoal_watch_event *e) {
     const bool cut_off = e->kind == SHOAL_WATCH_CUT_OFF;
     if (!cut_off) {
         n->current_ms = sys_wall_ms();
@@ -279,7 +279,7 @@ static void print_event(struct service_news *n, const struct shoal_watch_event *
 static int service_watch(struct service_command *s) {
     char space[SHOAL_SPACE_NAME_MAX + 1];
     const struct shoal_watch_event *event;
-    struct service_news news = {.current_ms = sys_wall_ms()};
+    struct service_watch_state state = {.current_ms = sys_wall_ms()};
     struct interrupt in;
     int rc = 0;
     (void)snprintf(space, sizeof(space), SPACES "%s", s->given.name);
@@ -287,7 +287,7 @@ static int service_watch(struct service_command *s) {
     (void)shoal_set_interrupt(s->shoal, in.fd);
     struct shoal_op *op = shoal_watch(s->shoal, space, "", NULL);
     while (!ferror(stdout) && (rc = shoal_watch_next(op, &event)) == 0) {
-        print_event(&news, event);
+        print_event(&state, event);
     }
     (void)shoal_set_interrupt(s->shoal, -1);
     interrupt_close(&in);

@@ -166,7 +166,7 @@ static int found(struct init *i) {
     return rc;
 }
 
-static int tell(const struct init *i) {
+static int print_result(const struct init *i) {
     char id[HEX_SIZE(IDENTITY_PUBLIC_SIZE)], swarm[HEX_SIZE(FOUND_SWARM_SIZE)];
     hex_encode(i->identity.public_key, IDENTITY_PUBLIC_SIZE, id);
     hex_encode(i->swarm, FOUND_SWARM_SIZE, swarm);
@@ -194,7 +194,7 @@ static int init_run(struct cli_args *args) {
     }
     umask(077);
     if (found(i) == 0) {
-        exit_code = tell(i);
+        exit_code = print_result(i);
     }
     if (i->has_world) {
         uv_world_release(&i->world);

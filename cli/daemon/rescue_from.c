@@ -154,7 +154,7 @@ static void print_report(const struct merge_run *r) {
 
 /* ---- the steps --------------------------------------------------------------------------------------------------- */
 
-static int complain(const struct merge_run *r, int rc) {
+static int report_error(const struct merge_run *r, int rc) {
     uint32_t source = r->merge ? merge_report(r->merge)->failed_source : r->options->source_count;
     if (rc == ERR_ABORTED) {
         cli_error("the rescue was interrupted, and the source directories are unchanged; repeat the command");
@@ -186,14 +186,14 @@ static int merge_sources(struct merge_run *r) {
     int rc = read_sources(r);
     rc = rc ? rc : uv_disk_open(r->world.loop, &options, &r->target);
     if (rc != 0) {
-        return complain(r, rc);
+        return report_error(r, rc);
     }
     bool has_losses = merge_report(r->merge)->lost_count > 0;
     bool is_confirmed = r->options->yes && (r->options->empty_arcs || !has_losses);
     r->may_hold_chunks = r->may_hold_chunks || is_confirmed;
     merge_build(r->merge, r->target, !is_confirmed);
     if ((rc = rescue_watch_wait(&r->watch)) != 0) {
-        return complain(r, rc);
+        return report_error(r, rc);
     }
     print_report(r);
     if (!is_confirmed) {
@@ -204,7 +204,7 @@ static int merge_sources(struct merge_run *r) {
     }
     rc = merge_commit(r->merge, &r->identity);
     rc = rc ? rc : rescue_watch_wait(&r->watch);
-    return rc ? complain(r, rc) : 0;
+    return rc ? report_error(r, rc) : 0;
 }
 
 static void close_disks(struct merge_run *r) {

@@ -58,7 +58,7 @@ static int list_stored(struct job_logs *l, struct attempt_id **ret_list, size_t 
 }
 
 /* A service that has shrunk keeps the logs of its former instances, and -f can wait for a later run of a schedule. */
-static bool lacks_task(struct job_logs *l, const struct shoal_job_info *job, bool follows) {
+static bool is_task_missing(struct job_logs *l, const struct shoal_job_info *job, bool follows) {
     const struct shoal_task_info *task;
     struct attempt_id *list;
     size_t count;
@@ -128,7 +128,7 @@ int job_logs_print(struct shoal *s, struct shoal_op *view, uint64_t revision, co
     struct job_logs l = {.view = view, .name = p->name, .task = p->task, .id = job->id};
     const bool single = p->task != JOB_ALL_TASKS || (job->spec->kind != SHOAL_PERIODIC && job->tasks <= 1);
     follow_init(&l.follow, s, job->files, p->json ? FOLLOW_JSON : single ? FOLLOW_RAW : FOLLOW_BY_TASK);
-    if (lacks_task(&l, job, p->follow)) {
+    if (is_task_missing(&l, job, p->follow)) {
         follow_release(&l.follow);
         cli_error("job %s has no task %" PRIu64 "; tasks are numbered from 0, see 'shoal job show %s'", p->name,
                   p->task, p->name);

@@ -34,7 +34,7 @@ void run_batch_note(struct run_batch *b, const struct shoal_task_info *task) {
         return;
     }
     const bool finished = job_state_is_final(task->state);
-    const bool silent = task->token == 0 || (task->state == SHOAL_STATE_SUCCEEDED && task->log_size == 0);
+    const bool has_no_output = task->token == 0 || (task->state == SHOAL_STATE_SUCCEEDED && task->log_size == 0);
     /* If an agent is lost while it publishes outputs, the task is pending although its attempt has succeeded. */
     const bool will_repeat = task->state == SHOAL_STATE_PENDING && task->exit_status != 0;
     b->tasks[task->task] = (struct batch_task){.open_in = finished ? 0 : b->view,
@@ -42,7 +42,7 @@ void run_batch_note(struct run_batch *b, const struct shoal_task_info *task) {
                                                .log_size = task->log_size,
                                                .state = task->state,
                                                .has_result = finished,
-                                               .has_log = finished && !silent};
+                                               .has_log = finished && !has_no_output};
     b->opened = task->task >= b->opened ? task->task + 1 : b->opened;
 }
 

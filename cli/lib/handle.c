@@ -103,9 +103,9 @@ int shoal_open(const struct shoal_open_options *options, struct shoal **ret_hand
 }
 
 int shoal_open_for(const struct shoal_open_options *options, const char *client_key, struct shoal **ret_handle) {
-    static const uint8_t nobody[ACCESS_KEY_SIZE];
+    static const uint8_t zero_key[ACCESS_KEY_SIZE];
     uint8_t key[ACCESS_KEY_SIZE];
-    if (!client_key || hex_decode(client_key, sizeof(key), key) != 0 || memcmp(key, nobody, sizeof(key)) == 0) {
+    if (!client_key || hex_decode(client_key, sizeof(key), key) != 0 || memcmp(key, zero_key, sizeof(key)) == 0) {
         *ret_handle = NULL;
         return lib_set_error(ERR_INVALID, "shoal_open_for: a client's key is 64 hexadecimal digits, and not zero");
     }

@@ -36,7 +36,7 @@ static bool is_on_file(const struct shoal_step *s) {
            s->kind == SHOAL_STEP_REMOVE_FILE;
 }
 
-static bool has_room(struct txn_plan *p) {
+static bool has_capacity(struct txn_plan *p) {
     return p->file_count + p->space_count < CLIENT_PARTS_MAX ||
            refuse(p, "txn", "a transaction has at most 128 files and spaces");
 }
@@ -47,7 +47,7 @@ static struct client_part *part_of_file(struct txn_plan *p, const char *name) {
             return &p->files[i];
         }
     }
-    if (!has_room(p)) {
+    if (!has_capacity(p)) {
         return NULL;
     }
     p->files[p->file_count] = (struct client_part){.kind = CLIENT_PART_CHECK, .name = client_text_of(name)};
@@ -117,7 +117,7 @@ static bool plan_step(struct txn_plan *p, const char *space, const struct shoal_
             return true;
         }
     }
-    if (!has_room(p)) {
+    if (!has_capacity(p)) {
         return false;
     }
     p->spaces[p->space_count++].name = name;

@@ -14,9 +14,9 @@
 /* If a node already runs on this machine, the user hardly wants a second swarm, so the advice puts joining first. */
 static void no_node(const char *dir, char *out, size_t size) {
     struct running r;
-    char told[RUNNING_TEXT_MAX];
+    char running[RUNNING_TEXT_MAX];
     running_find(&r);
-    running_describe(&r, told, sizeof(told));
+    running_describe(&r, running, sizeof(running));
     if (r.count == 0) {
         snprintf(out, size,
                  "%s holds no node: check that its disk is mounted. To join a swarm, run 'shoal node -d %s --join "
@@ -27,11 +27,11 @@ static void no_node(const char *dir, char *out, size_t size) {
             out, size,
             "%s holds no node: check that its disk is mounted; %s. To join that swarm, get a ticket from 'shoal invite "
             "-d %s' and run 'shoal node -d %s --join TICKET'; to create another swarm, run 'shoal init -d %s'",
-            dir, told, r.dirs[0], dir, dir);
+            dir, running, r.dirs[0], dir, dir);
     }
 }
 
-static void lacking(const struct parts *seen, const char *dir, char *out, size_t size) {
+static void explain_missing_parts(const struct parts *seen, const char *dir, char *out, size_t size) {
     if (parts_rebuildable(seen)) {
         snprintf(out, size,
                  "%s/ is missing in %s: check that all disks are mounted, or restore it. If it is lost, run 'shoal "
@@ -94,7 +94,7 @@ void advice_refused(const struct parts *seen, enum parts_verdict verdict, const 
         no_key(seen, dir, out, size);
         break;
     case PARTS_INCOMPLETE:
-        lacking(seen, dir, out, size);
+        explain_missing_parts(seen, dir, out, size);
         break;
     case PARTS_UNFOUNDED:
         unfounded(dir, out, size);
@@ -113,7 +113,7 @@ void advice_refused(const struct parts *seen, enum parts_verdict verdict, const 
 
 void advice_not_running(const char *dir, char *out, size_t size) {
     struct running r;
-    char told[RUNNING_TEXT_MAX];
+    char running[RUNNING_TEXT_MAX];
     if (compatibility_of_directory(dir, out, size) != COMPATIBILITY_CURRENT) {
         return;
     }
@@ -123,10 +123,10 @@ void advice_not_running(const char *dir, char *out, size_t size) {
         return;
     }
     running_find(&r);
-    running_describe(&r, told, sizeof(told));
+    running_describe(&r, running, sizeof(running));
     if (r.count > 0) {
         snprintf(out, size, "no node is running in %s, which is not a data directory; %s: select a node with -d", dir,
-                 told);
+                 running);
     } else {
         snprintf(out, size,
                  "no node is running in %s, which is not a data directory: create a swarm with 'shoal init -d %s', "

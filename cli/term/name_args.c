@@ -208,7 +208,7 @@ void names_warn_of_dots(const char *name) {
     }
 }
 
-int names_complain_of_empty_folder(const char *command, const char *folder) {
+int names_report_empty_folder(const char *command, const char *folder) {
     cli_error("%s: there is nothing below '%s': 'shoal ls /' lists the buckets, and 'shoal ls' the default bucket",
               command, folder);
     return CLI_NOT_FOUND;

@@ -43,7 +43,7 @@ size_t names_folder_size(const char *prefix, const char *name);
 /* Warns of a new name that get -r refuses because it leads out of its folder. */
 void names_warn_of_dots(const char *name);
 /* Prints the error and returns CLI_NOT_FOUND. */
-int names_complain_of_empty_folder(const char *command, const char *folder);
+int names_report_empty_folder(const char *command, const char *folder);
 /* Reads a version into an output that starts as zeros, and refuses a second one. */
 cli_reader names_read_version;
 #define NAMES_VERSION(S, f) CLI_FIELD(names_read_version, struct shoal_version, S, f)

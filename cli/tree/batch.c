@@ -8,7 +8,7 @@
 #include "cli/tree/worker_pool.h"
 #include "cli/term/format.h"
 #include "cli/term/name_args.h"
-#include "cli/tree/past_listing.h"
+#include "cli/tree/snapshot_listing.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
@@ -68,7 +68,7 @@ static int list(struct batch *b, const struct cli_args *args) {
 static int summarize(const struct batch *b, const char *command, int exit_code) {
     unsigned long long failed = b->pool.failed;
     if (exit_code == CLI_DONE && b->last[0] == '\0') {
-        return names_complain_of_empty_folder(command, b->prefix);
+        return names_report_empty_folder(command, b->prefix);
     }
     if (!b->params->dry_run) {
         printf("%llu %s", b->done, b->params->done);

@@ -52,7 +52,7 @@ int tree_copy(struct tree_options *o, const char *from, const char *to, bool if_
     entries_finish(&t->destination); /* the node checks --if-absent for each name */
     int exit_code = remote_index_read(o, from, &t->source);
     if (exit_code == CLI_DONE && remote_index_is_empty(&t->source)) {
-        exit_code = names_complain_of_empty_folder(o->command, from);
+        exit_code = names_report_empty_folder(o->command, from);
     }
     if (exit_code == CLI_DONE && transfer_plan(t)) {
         transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, copy_entry, c);

@@ -184,7 +184,7 @@ void metadata_inherit_owner(struct file_metadata *m, const struct stat *replaced
     }
 }
 
-int metadata_complain(const char *path, struct metadata_failure failure) {
+int metadata_report_failure(const char *path, struct metadata_failure failure) {
     if (failure.error == 0) {
         return CLI_DONE;
     }

@@ -34,6 +34,6 @@ struct metadata_failure metadata_apply_link(int parent, const char *parent_path,
 /* Gives a new file the owner of the file that it replaces, as far as this user may. */
 void metadata_inherit_owner(struct file_metadata *m, const struct stat *replaced);
 /* Prints the error. Returns an exit code. */
-int metadata_complain(const char *path, struct metadata_failure failure);
+int metadata_report_failure(const char *path, struct metadata_failure failure);
 
 #endif

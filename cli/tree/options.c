@@ -7,7 +7,7 @@
 #include "node/text/text.h"
 #include "cli/tree/filter_file.h"
 #include "cli/tree/metadata_io.h"
-#include "cli/tree/past_listing.h"
+#include "cli/tree/snapshot_listing.h"
 #include "crypto/errors.h"
 
 #define PATTERN_FILE_MAX (1 << 20)

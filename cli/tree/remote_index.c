@@ -9,7 +9,7 @@
 #include "cli/lib/shoal_gateway.h"
 #include "cli/term/name_escape.h"
 #include "cli/tree/worker_pool.h"
-#include "cli/tree/past_listing.h"
+#include "cli/tree/snapshot_listing.h"
 #include "crypto/check.h"
 
 #define SUBSTITUTE_STEM_MAX 200 /* bytes of the original component */

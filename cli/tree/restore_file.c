@@ -6,7 +6,7 @@
 
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/restore_internal.h"
-#include "cli/tree/past_listing.h"
+#include "cli/tree/snapshot_listing.h"
 #include "node/system/system.h"
 
 #define STAGE_TAG_SIZE 8 /* bytes of a digest */
@@ -165,7 +165,7 @@ int restore_file(void *ctx, struct pool_worker *w, void *action) {
     }
     transfer_done(&f.tree->transfer, action);
     (void)snprintf(shown, sizeof(shown), "%s/%s", f.tree->transfer.to, f.entry->path);
-    return metadata_complain(shown, f.failure);
+    return metadata_report_failure(shown, f.failure);
 }
 
 /* Returns 0 or an errno. */

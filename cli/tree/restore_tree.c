@@ -99,7 +99,7 @@ static void finish_directories(struct tree_restoring *r) {
         fail_if(r, e, fd < 0 ? errno : 0);
         if (fd >= 0) {
             (void)snprintf(shown, sizeof(shown), "%s/%s", t->to, e->path);
-            t->failed += metadata_complain(shown, metadata_apply(fd, &e->metadata)) != CLI_DONE;
+            t->failed += metadata_report_failure(shown, metadata_apply(fd, &e->metadata)) != CLI_DONE;
             close(fd);
         }
     }
@@ -310,7 +310,7 @@ static int restore(struct tree_options *o, struct tree_entries *entries, const c
     t->source = entries ? *entries : t->source;
     int exit_code = entries ? CLI_DONE : remote_index_read(o, folder, &t->source);
     if (exit_code == CLI_DONE && !entries && remote_index_is_empty(&t->source) && !o->plan.allow_empty) {
-        exit_code = names_complain_of_empty_folder(o->command, folder);
+        exit_code = names_report_empty_folder(o->command, folder);
     }
     remote_index_make_restorable(&t->source);
     exit_code = exit_code ? exit_code : read_destination(r);

@@ -137,7 +137,7 @@ static void report_incomplete(struct transfer *t) {
         if (e->taken && !e->blocked && !e->changes && e->error) {
             char path[2 * PATH_MAX];
             (void)snprintf(path, sizeof(path), "%s/%s", t->from, e->path);
-            upload_complain_of_xattrs(path, e->error);
+            upload_report_xattrs(path, e->error);
             t->failed++;
         }
     }

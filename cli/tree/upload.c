@@ -167,7 +167,7 @@ static int send_content(struct upload *u, struct shoal_op *op, uint64_t *shown, 
     return shoal_write_end(op);
 }
 
-void upload_complain_of_xattrs(const char *path, int error) {
+void upload_report_xattrs(const char *path, int error) {
     cli_error("%s: stored without its extended attributes: %s; use --no-xattrs to accept that", path,
               error == E2BIG ? "with --meta they may have at most 2000 bytes" : strerror(error));
 }
@@ -202,7 +202,7 @@ static int report_result(struct upload *u, const struct shoal_op *op, int rc, co
     u->size = stored->size;
     u->before = stored->deduplicated;
     if (u->xattr_error) {
-        upload_complain_of_xattrs(u->path, u->xattr_error);
+        upload_report_xattrs(u->path, u->xattr_error);
     }
     return u->xattr_error ? CLI_FAILED : CLI_DONE;
 }

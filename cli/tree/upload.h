@@ -38,6 +38,6 @@ int upload_run(struct upload *u);
 /* The same for the first `size` bytes of `block`. */
 int upload_block(struct upload *u, size_t size);
 void upload_close(struct upload *u);
-void upload_complain_of_xattrs(const char *path, int error);
+void upload_report_xattrs(const char *path, int error);
 
 #endif

@@ -138,7 +138,7 @@ static inline void send_buf(struct fixture *f, struct buf *b) {
     buf_release(b);
 }
 
-static inline void answer(struct fixture *f, const struct client_message *m) {
+static inline void respond(struct fixture *f, const struct client_message *m) {
     struct buf b;
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
     client_encode(m, &b);
@@ -148,7 +148,7 @@ static inline void answer(struct fixture *f, const struct client_message *m) {
 static inline void response_result(struct fixture *f, int status, const char *message) {
     const struct client_message m = {
         .kind = CLIENT_RESULT, .u.result = {.status = status, .message = {.bytes = message, .size = strlen(message)}}};
-    answer(f, &m);
+    respond(f, &m);
 }
 
 #endif

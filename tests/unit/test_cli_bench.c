@@ -55,7 +55,7 @@ struct node {
     unsigned dying;    /* closes the connection instead of responding to this many puts */
     bool leaving;      /* stops listening before the last of those */
     unsigned refusing; /* refuses this many puts with an error */
-    bool silent;       /* never responds */
+    bool unresponsive; /* never responds */
     bool forgets;      /* every get finds nothing */
     bool mixes_up;     /* a get returns the bytes of another file */
 };
@@ -104,7 +104,7 @@ static void node_close(struct node *n) {
     }
 }
 
-static void answer(const struct conn *c, const struct client_message *m) {
+static void respond(const struct conn *c, const struct client_message *m) {
     struct buf b;
     buf_init(&b, FRAME_MAX);
     client_encode(m, &b);
@@ -118,7 +118,7 @@ static void response_result(const struct conn *c, int status) {
     if (status != 0) {
         m.u.result.message = (struct client_text){.bytes = "put: as told", .size = 12};
     }
-    answer(c, &m);
+    respond(c, &m);
 }
 
 static struct stored *find(struct node *n, const char *name) {
@@ -173,11 +173,11 @@ static void get(struct conn *c, const char *name) {
     struct digest digest;
     file_digest_inline(f->content, FILE_SIZE, &digest);
     memcpy(head.u.head.digest, digest.bytes, sizeof(digest.bytes));
-    answer(c, &head);
-    answer(c, &(struct client_message){.kind = CLIENT_DATA, .u.data = {.bytes = f->content, .size = 7}});
-    answer(c,
-           &(struct client_message){.kind = CLIENT_DATA, .u.data = {.bytes = f->content + 7, .size = FILE_SIZE - 7}});
-    answer(c, &(struct client_message){.kind = CLIENT_END});
+    respond(c, &head);
+    respond(c, &(struct client_message){.kind = CLIENT_DATA, .u.data = {.bytes = f->content, .size = 7}});
+    respond(c,
+            &(struct client_message){.kind = CLIENT_DATA, .u.data = {.bytes = f->content + 7, .size = FILE_SIZE - 7}});
+    respond(c, &(struct client_message){.kind = CLIENT_END});
 }
 
 static int take_frame(void *ctx, const uint8_t *frame, size_t size) {
@@ -189,7 +189,7 @@ static int take_frame(void *ctx, const uint8_t *frame, size_t size) {
         c->node->accepted--;
         return ERR_CLOSED;
     }
-    if (c->node->silent) {
+    if (c->node->unresponsive) {
         return 0;
     }
     switch (m.kind) {
@@ -443,10 +443,10 @@ static void a_refusal_is_an_error_and_tries_the_next_node(void **state) {
     assert_true(f->nodes[1].puts > 0);
 }
 
-static void silence_is_given_up(void **state) {
+static void an_unresponsive_node_times_out(void **state) {
     struct fixture *f = *state;
-    f->nodes[0].silent = true;
-    f->nodes[1].silent = true;
+    f->nodes[0].unresponsive = true;
+    f->nodes[1].unresponsive = true;
     assert_int_equal(
         RUN(f, "write", "--node", f->nodes[1].dir, "--clients", "2", "--seconds", "1", "--timeout", "300ms"),
         CLI_UNAVAILABLE);
@@ -470,7 +470,7 @@ static void a_file_of_another_name_ends_the_run(void **state) {
 }
 
 /* Every history line has the documented format, and the node holds the last write of each key. */
-static void the_history_tells_what_happened(void **state) {
+static void the_history_records_the_operations(void **state) {
     struct fixture *f = *state;
     char path[128], hex[HEX_SIZE(DIGEST_SIZE)], expected[160];
     snprintf(path, sizeof(path), "%s/history", f->base);
@@ -513,13 +513,13 @@ static void an_interrupt_while_filling_acts_as_ever(void **state) {
     while (f->nodes[0].accepted < 2) {
         serve(&f->nodes[0]);
     }
-    f->nodes[0].silent = true;
+    f->nodes[0].unresponsive = true;
     kill(f->child, SIGINT);
     assert_int_equal(finish(f), -SIGINT);
     assert_string_equal(f->out, "");
 }
 
-static void wrong_usage_is_told(void **state) {
+static void wrong_usage_is_reported(void **state) {
     struct fixture *f = *state;
     static const char *const cases[][4] = {
         {NULL},
@@ -551,7 +551,7 @@ static void every_node_must_be_there_at_the_start(void **state) {
     assert_int_equal(f->nodes[0].puts, 0);
 }
 
-static void a_history_that_cannot_be_written_is_told(void **state) {
+static void a_history_that_cannot_be_written_is_reported(void **state) {
     struct fixture *f = *state;
     assert_int_equal(RUN(f, "write", "--history", "/nonexistent/history"), CLI_FAILED);
     assert_non_null(strstr(f->err, "/nonexistent/history"));
@@ -571,15 +571,15 @@ int main(void) {
         TEST(a_broken_connection_is_an_error_and_is_made_again),
         TEST(a_node_that_is_gone_is_left_for_the_next),
         TEST(a_refusal_is_an_error_and_tries_the_next_node),
-        TEST(silence_is_given_up),
+        TEST(an_unresponsive_node_times_out),
         TEST(a_file_that_is_gone_is_an_error),
         TEST(a_file_of_another_name_ends_the_run),
-        TEST(the_history_tells_what_happened),
+        TEST(the_history_records_the_operations),
         TEST(an_interrupt_ends_it_with_the_result_so_far),
         TEST(an_interrupt_while_filling_acts_as_ever),
-        TEST(wrong_usage_is_told),
+        TEST(wrong_usage_is_reported),
         TEST(every_node_must_be_there_at_the_start),
-        TEST(a_history_that_cannot_be_written_is_told),
+        TEST(a_history_that_cannot_be_written_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

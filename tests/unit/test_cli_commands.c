@@ -24,28 +24,28 @@
 #include "node/wire/client.h"
 #include "tests/unit/cli_fixture.h"
 
-static void answer_head_of(struct fixture *f, const char *text) {
+static void respond_head_of(struct fixture *f, const char *text) {
     struct client_message m = {.kind = CLIENT_HEAD, .u.head.size = strlen(text)};
     struct digest digest;
     file_digest_inline((const uint8_t *)text, strlen(text), &digest);
     memcpy(m.u.head.digest, digest.bytes, sizeof(m.u.head.digest));
-    answer(f, &m);
+    respond(f, &m);
 }
 
-static void answer_head(struct fixture *f, uint64_t size) {
+static void respond_head(struct fixture *f, uint64_t size) {
     const struct client_message m = {.kind = CLIENT_HEAD, .u.head.size = size};
-    answer(f, &m);
+    respond(f, &m);
 }
 
-static void answer_data(struct fixture *f, const char *text) {
+static void respond_data(struct fixture *f, const char *text) {
     const struct client_message m = {.kind = CLIENT_DATA,
                                      .u.data = {.bytes = (const uint8_t *)text, .size = strlen(text)}};
-    answer(f, &m);
+    respond(f, &m);
 }
 
-static void answer_end(struct fixture *f) {
+static void respond_end(struct fixture *f) {
     const struct client_message m = {.kind = CLIENT_END};
-    answer(f, &m);
+    respond(f, &m);
 }
 
 static void assert_text(struct client_text text, const char *expected) {
@@ -64,7 +64,7 @@ static void write_file(const char *path, size_t size) {
 
 /* --- put -------------------------------------------------------------------------------------------------------- */
 
-static void put_sends_the_file_in_blocks_and_waits_for_the_answer(void **state) {
+static void put_sends_the_file_in_blocks_and_waits_for_the_response(void **state) {
     struct fixture *f = *state;
     size_t size = UPLOAD_BLOCK + 1000;
     write_file(f->file, size);
@@ -101,7 +101,7 @@ static void put_passes_its_condition_on(void **state) {
     assert_string_equal(f->err, "shoal: put docs/x: another version is stored: see shoal stat\n");
 }
 
-static void put_stops_sending_when_the_node_says_no_early(void **state) {
+static void put_stops_sending_after_an_early_refusal(void **state) {
     struct fixture *f = *state;
     write_file(f->file, 20 * CLIENT_DATA_MAX);
     START(f, &command_put, f->file, "--if-absent");
@@ -143,10 +143,10 @@ static void get_writes_the_file(void **state) {
     START(f, &command_get, "docs/a.txt", f->file);
     accept_command(f);
     assert_text(receive(f, CLIENT_GET)->u.get.name, "docs/a.txt");
-    answer_head_of(f, "0123456789");
-    answer_data(f, "01234");
-    answer_data(f, "56789");
-    answer_end(f);
+    respond_head_of(f, "0123456789");
+    respond_data(f, "01234");
+    respond_data(f, "56789");
+    respond_end(f);
     assert_int_equal(finish(f), CLI_DONE);
     char got[OUTPUT_MAX];
     child_read(f->dir, "file", got);
@@ -158,9 +158,9 @@ static void get_to_standard_output(void **state) {
     START(f, &command_get, "a", "-");
     accept_command(f);
     receive(f, CLIENT_GET);
-    answer_head_of(f, "abc");
-    answer_data(f, "abc");
-    answer_end(f);
+    respond_head_of(f, "abc");
+    respond_data(f, "abc");
+    respond_end(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "abc");
 }
@@ -193,8 +193,8 @@ static void get_that_fails_midway_leaves_no_trace(void **state) {
     START(f, &command_get, "a", f->file);
     accept_command(f);
     receive(f, CLIENT_GET);
-    answer_head(f, 10);
-    answer_data(f, "01234");
+    respond_head(f, 10);
+    respond_data(f, "01234");
     response_result(f, ERR_UNAVAILABLE, "get a: chunk 1: no node answers");
     assert_int_equal(finish(f), CLI_UNAVAILABLE);
     assert_string_equal(f->err, "shoal: get a: chunk 1: no node answers\n");
@@ -207,10 +207,10 @@ static void get_believes_neither_too_little_nor_too_much(void **state) {
         START(f, &command_get, "a", f->file);
         accept_command(f);
         receive(f, CLIENT_GET);
-        answer_head(f, 10);
-        answer_data(f, round == 0 ? "01234" : "0123456789a");
+        respond_head(f, 10);
+        respond_data(f, round == 0 ? "01234" : "0123456789a");
         if (round == 0) {
-            answer_end(f); /* with excess data, the command has already disconnected */
+            respond_end(f); /* with excess data, the command has already disconnected */
         }
         assert_int_equal(finish(f), CLI_FAILED);
         assert_no_trace(f);
@@ -224,9 +224,9 @@ static void get_believes_no_bytes_with_another_digest(void **state) {
     START(f, &command_get, "a", f->file);
     accept_command(f);
     receive(f, CLIENT_GET);
-    answer_head_of(f, "0123456789");
-    answer_data(f, "0123456788");
-    answer_end(f);
+    respond_head_of(f, "0123456789");
+    respond_data(f, "0123456788");
+    respond_end(f);
     assert_int_equal(finish(f), CLI_FAILED);
     assert_non_null(strstr(f->err, "shoal: get a: the received data is corrupt"));
     assert_no_trace(f);
@@ -236,8 +236,8 @@ static void interrupt_get(struct fixture *f, int signal) {
     START(f, &command_get, "a", f->file);
     accept_command(f);
     receive(f, CLIENT_GET);
-    answer_head(f, 10);
-    answer_data(f, "01234");
+    respond_head(f, 10);
+    respond_data(f, "01234");
     kill(f->child, signal);
     assert_int_equal(finish(f), -signal);
     assert_no_trace(f);
@@ -259,18 +259,19 @@ static void get_keeps_nothing_of_a_composed_file(void **state) {
     START(f, &command_get, "--resume", "a", f->file);
     accept_command(f);
     receive(f, CLIENT_STAT);
-    answer(f,
-           &(const struct client_message){.kind = CLIENT_STAT_REPLY, .u.stat_reply = {.size = 10, .composed = true}});
+    respond(f,
+            &(const struct client_message){.kind = CLIENT_STAT_REPLY, .u.stat_reply = {.size = 10, .composed = true}});
     receive(f, CLIENT_GET);
-    answer(f, &(const struct client_message){.kind = CLIENT_HEAD, .u.head = {.size = 10, .composed = true}});
-    answer_data(f, "01234");
+    respond(f, &(const struct client_message){.kind = CLIENT_HEAD, .u.head = {.size = 10, .composed = true}});
+    respond_data(f, "01234");
     response_result(f, ERR_UNAVAILABLE, "get a: chunk 1: no node answers");
     assert_int_equal(finish(f), CLI_UNAVAILABLE);
     assert_string_equal(f->err, "shoal: get a: chunk 1: no node answers\n");
     assert_no_trace(f);
 }
 
-static void answer_page(struct fixture *f, enum client_kind kind, bool more, const char *const *names, uint32_t count) {
+static void respond_page(struct fixture *f, enum client_kind kind, bool more, const char *const *names,
+                         uint32_t count) {
     struct client_entry entries[4] = {0};
     struct buf b;
     assert_true(count <= 4);
@@ -282,30 +283,30 @@ static void answer_page(struct fixture *f, enum client_kind kind, bool more, con
     send_buf(f, &b);
 }
 
-static void ls_asks_for_page_after_page(void **state) {
+static void ls_requests_every_page(void **state) {
     struct fixture *f = *state;
     START(f, &command_ls, "--json", "docs/");
     accept_command(f);
     const struct client_message *m = receive(f, CLIENT_ENTRIES);
     assert_text(m->u.ls.prefix, "docs/");
     assert_text(m->u.ls.after, "");
-    answer_page(f, CLIENT_ENTRIES_REPLY, true, (const char *const[]){"docs/a", "docs/b"}, 2);
+    respond_page(f, CLIENT_ENTRIES_REPLY, true, (const char *const[]){"docs/a", "docs/b"}, 2);
     assert_text(receive(f, CLIENT_ENTRIES)->u.ls.after, "b");
-    answer_page(f, CLIENT_ENTRIES_REPLY, false, (const char *const[]){"docs/c"}, 1);
+    respond_page(f, CLIENT_ENTRIES_REPLY, false, (const char *const[]){"docs/c"}, 1);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "[{\"name\":\"docs/a\",\"size\":1,"));
     assert_non_null(strstr(f->out, "{\"name\":\"docs/c\""));
     assert_non_null(strstr(f->out, "}]\n"));
 }
 
-static void ls_does_not_turn_in_circles(void **state) {
+static void ls_does_not_loop(void **state) {
     struct fixture *f = *state;
     START(f, &command_ls);
     accept_command(f);
     receive(f, CLIENT_ENTRIES);
-    answer_page(f, CLIENT_ENTRIES_REPLY, true, (const char *const[]){"b"}, 1);
+    respond_page(f, CLIENT_ENTRIES_REPLY, true, (const char *const[]){"b"}, 1);
     receive(f, CLIENT_ENTRIES);
-    answer_page(f, CLIENT_ENTRIES_REPLY, true, (const char *const[]){"a"}, 1);
+    respond_page(f, CLIENT_ENTRIES_REPLY, true, (const char *const[]){"a"}, 1);
     assert_int_equal(finish(f), CLI_FAILED);
     assert_string_equal(f->out, "b\n");
 }
@@ -317,9 +318,9 @@ static void ls_forms_folders_itself_on_an_older_swarm(void **state) {
     receive(f, CLIENT_ENTRIES);
     response_result(f, ERR_VERSION, "ls: upgrade the swarm");
     assert_text(receive(f, CLIENT_LS)->u.ls.prefix, "docs/");
-    answer_page(f, CLIENT_LIST, true, (const char *const[]){"docs/a/1", "docs/a/2", "docs/b"}, 3);
+    respond_page(f, CLIENT_LIST, true, (const char *const[]){"docs/a/1", "docs/a/2", "docs/b"}, 3);
     assert_text(receive(f, CLIENT_LS)->u.ls.after, "docs/b");
-    answer_page(f, CLIENT_LIST, false, (const char *const[]){"docs/c"}, 1);
+    respond_page(f, CLIENT_LIST, false, (const char *const[]){"docs/c"}, 1);
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "docs/a/\ndocs/b\ndocs/c\n");
 }
@@ -343,23 +344,23 @@ static void invite_prints_the_ticket_alone(void **state) {
     assert_int_equal(m->u.invite.expires_ms, 1800000);
     assert_int_equal(m->u.invite.uses, 2);
     const struct client_message text = {.kind = CLIENT_TEXT, .u.text = {.bytes = "shoal2abc", .size = 9}};
-    answer(f, &text);
+    respond(f, &text);
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "shoal2abc\n");
 }
 
-static void metrics_prints_what_the_node_says(void **state) {
+static void metrics_prints_the_response(void **state) {
     struct fixture *f = *state;
     static const char text[] = "# TYPE shoal_members gauge\nshoal_members 3\n";
     START(f, &command_metrics);
     accept_command(f);
     receive(f, CLIENT_METRICS);
-    answer(f, &(const struct client_message){.kind = CLIENT_TEXT, .u.text = {.bytes = text, .size = strlen(text)}});
+    respond(f, &(const struct client_message){.kind = CLIENT_TEXT, .u.text = {.bytes = text, .size = strlen(text)}});
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, text);
 }
 
-static void answer_peers(struct fixture *f, enum client_kind kind) {
+static void respond_peers(struct fixture *f, enum client_kind kind) {
     const struct client_peer rows[] = {
         {.node = 2,
          .name = "attic",
@@ -385,13 +386,13 @@ static void answer_peers(struct fixture *f, enum client_kind kind) {
 static void peers_shows_what_was_tried_page_after_page(void **state) {
     struct fixture *f = *state;
     START(f, &command_peers);
-    answer_peers(f, CLIENT_PEER_PATHS);
+    respond_peers(f, CLIENT_PEER_PATHS);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "    2  attic         yes          connected  b:1; relayed through node 4\n"));
     assert_non_null(
         strstr(f->out, "    3  -             7 s ago      nobody     c:2; also c:1; the member table lists c:1\n"));
     START(f, &command_peers, "--json");
-    answer_peers(f, CLIENT_PEER_PATHS);
+    respond_peers(f, CLIENT_PEER_PATHS);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "\"known\":[\"b:1\"],\"path\":\"relayed\",\"relay\":4}"));
     assert_non_null(strstr(
@@ -399,7 +400,7 @@ static void peers_shows_what_was_tried_page_after_page(void **state) {
                 "\"listed\":\"c:1\",\"said\":\"c:2\",\"known\":[\"c:2\",\"c:1\"],\"path\":null,\"relay\":null}]"));
 }
 
-static void answer_stat(struct fixture *f) {
+static void respond_stat(struct fixture *f) {
     static const uint8_t attached[] = {0x82, 0x61, 'k', 0x61, 'v'}; /* an array of two texts */
     receive(f, CLIENT_STAT);
     const struct client_message m = {
@@ -415,14 +416,14 @@ static void answer_stat(struct fixture *f) {
             .replica_count = 2,
             .replicas = {1, 3},
             .chunk_replicas_min = 2}};
-    answer(f, &m);
+    respond(f, &m);
 }
 
-static void stat_tells_who_is_to_keep_the_file(void **state) {
+static void stat_prints_the_assigned_nodes(void **state) {
     struct fixture *f = *state;
     START(f, &command_stat, "docs/a");
     accept_command(f);
-    answer_stat(f);
+    respond_stat(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "digest    d19e0000"));
     assert_non_null(strstr(f->out, "source    a file of mode 0640, changed 1970-01-01T00:00:01Z\nmeta      k=v\n"));
@@ -434,7 +435,7 @@ static void stat_prints_json(void **state) {
     struct fixture *f = *state;
     START(f, &command_stat, "--json", "docs/a");
     accept_command(f);
-    answer_stat(f);
+    respond_stat(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(
         f->out,
@@ -445,7 +446,7 @@ static void stat_prints_json(void **state) {
         "min\":2,\"type\":\"file\",\"mode\":\"0640\",\"changed\":\"1970-01-01T00:00:01Z\",\"meta\":{\"k\":\"v\"}}\n");
 }
 
-static void answer_details(struct fixture *f) {
+static void respond_details(struct fixture *f) {
     struct buf b;
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
     receive(f, CLIENT_STATUS_DETAILS);
@@ -478,7 +479,7 @@ static void status_prints_json(void **state) {
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
     client_encode_rows(&m, &member, 1, &b);
     send_buf(f, &b);
-    answer_details(f);
+    respond_details(f);
     assert_int_equal(finish(f), CLI_DEGRADED);
     assert_non_null(strstr(f->out, "{\"verdict\":{\"state\":\"degraded\",\"reasons\":[{\"name\":\"full\",\"state\":"
                                    "\"degraded\",\"what\":\"node 1 has a full disk\",\"remedy\":\"free some"));
@@ -495,7 +496,7 @@ static void status_prints_json(void **state) {
         strstr(f->out, ",\"damage\":{\"state\":{\"found\":0,\"mended\":0},\"chunks\":{\"found\":3,\"mended\":2},"));
 }
 
-static void status_tells_what_was_damaged(void **state) {
+static void status_reports_corruption(void **state) {
     struct fixture *f = *state;
     START(f, &command_status);
     accept_command(f);
@@ -507,7 +508,7 @@ static void status_tells_what_was_damaged(void **state) {
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
     client_encode_rows(&m, NULL, 0, &b);
     send_buf(f, &b);
-    answer_details(f);
+    respond_details(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "\ndamage    state: 2 found, 1 mended; journal: 3 found, 0 mended\n"));
 }
@@ -526,7 +527,7 @@ static void status_names_the_clock_that_is_off(void **state) {
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
     client_encode_rows(&m, members, 2, &b);
     send_buf(f, &b);
-    answer_details(f);
+    respond_details(f);
     assert_int_equal(finish(f), CLI_DEGRADED);
     assert_non_null(strstr(f->out, "degraded: node 1 has a wrong clock\n    set the time there"));
     assert_non_null(strstr(f->out, "its clock is 400 days ahead of the majority's"));
@@ -534,13 +535,13 @@ static void status_names_the_clock_that_is_off(void **state) {
     assert_non_null(strstr(f->out, "the clocks of the nodes differ by 2 h, and no majority agrees"));
 }
 
-static void scrub_asks_for_a_pass_and_tells_how_far_it_is(void **state) {
+static void scrub_requests_a_pass_and_prints_its_progress(void **state) {
     struct fixture *f = *state;
     START(f, &command_scrub, "--now", "--rate", "10MiB");
     accept_command(f);
-    const struct client_message *asked = receive(f, CLIENT_SCRUB);
-    assert_true(asked->u.scrub.now);
-    assert_int_equal(asked->u.scrub.rate_bytes, 10 << 20);
+    const struct client_message *requested = receive(f, CLIENT_SCRUB);
+    assert_true(requested->u.scrub.now);
+    assert_int_equal(requested->u.scrub.rate_bytes, 10 << 20);
     response_result(f, 0, "");
     receive(f, CLIENT_STATUS);
     const struct client_message m = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {.self = 2}};
@@ -555,7 +556,7 @@ static void scrub_asks_for_a_pass_and_tells_how_far_it_is(void **state) {
     assert_string_equal(f->out, "node 2: 0.7 % done: 12 rows and 3 chunks so far, 1 corrupt; last completed: never\n");
 }
 
-static void answer_status_of_a_dead_node(struct fixture *f) {
+static void respond_status_of_a_dead_node(struct fixture *f) {
     receive(f, CLIENT_STATUS);
     const struct client_message m = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {.self = 1}};
     const struct client_member member = {.node = 2,
@@ -570,30 +571,30 @@ static void answer_status_of_a_dead_node(struct fixture *f) {
     send_buf(f, &b);
 }
 
-static void status_does_not_tell_what_a_dead_node_uses(void **state) {
+static void status_omits_the_usage_of_a_dead_node(void **state) {
     struct fixture *f = *state;
     START(f, &command_status);
     accept_command(f);
-    answer_status_of_a_dead_node(f);
-    answer_details(f);
+    respond_status_of_a_dead_node(f);
+    respond_details(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(f->out, "  dead            - of 2.0 KiB "));
     assert_non_null(strstr(f->out, "\ndamage    none found\n"));
 }
 
-static void status_does_not_tell_in_json_what_a_dead_node_uses(void **state) {
+static void status_json_omits_the_usage_of_a_dead_node(void **state) {
     struct fixture *f = *state;
     START(f, &command_status, "--json");
     accept_command(f);
-    answer_status_of_a_dead_node(f);
-    answer_details(f);
+    respond_status_of_a_dead_node(f);
+    respond_details(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_non_null(strstr(
         f->out, "\"alive\":false,\"capacity\":2048,\"leaders\":0,\"replicas\":0,\"clock_off\":false,\"used\":null,"
                 "\"disk\":null,\"clock_ms\":null,\"damage\":null,\"silent_ms\":42000,\"out_ms\":558000,"));
 }
 
-static void status_shows_members_that_are_gone_when_told_to(void **state) {
+static void status_all_shows_members_that_are_gone(void **state) {
     struct fixture *f = *state;
     const struct client_message m = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {.self = 1}};
     const struct client_member members[2] = {{.node = 1, .state = MEMBER_UP, .alive = true},
@@ -606,7 +607,7 @@ static void status_shows_members_that_are_gone_when_told_to(void **state) {
         receive(f, CLIENT_STATUS);
         client_encode_rows(&m, members, 2, &b);
         send_buf(f, &b);
-        answer_details(f);
+        respond_details(f);
         assert_int_equal(finish(f), CLI_DONE);
         assert_int_equal(strstr(f->out, "127.0.0.2:7440") != NULL, all);
         close(f->fd);
@@ -614,7 +615,7 @@ static void status_shows_members_that_are_gone_when_told_to(void **state) {
     f->fd = -1;
 }
 
-static void answer_arcs(struct fixture *f, uint32_t leaderless, uint64_t idle_ms) {
+static void respond_arcs(struct fixture *f, uint32_t leaderless, uint64_t idle_ms) {
     struct buf b;
     buf_init(&b, PREFIX_SIZE + FRAME_MAX);
     receive(f, CLIENT_STATUS);
@@ -625,7 +626,7 @@ static void answer_arcs(struct fixture *f, uint32_t leaderless, uint64_t idle_ms
                                              {.node = 2, .state = MEMBER_UP, .silent_ms = idle_ms}};
     client_encode_rows(&m, members, 2, &b);
     send_buf(f, &b);
-    answer_details(f);
+    respond_details(f);
 }
 
 /* When the output is a file, only a changed status is printed again. An interrupt is the normal way to end. */
@@ -633,9 +634,9 @@ static void status_is_watched_until_interrupted(void **state) {
     struct fixture *f = *state;
     START(f, &command_status, "--watch");
     accept_command(f);
-    answer_arcs(f, 8, 42000);
-    answer_arcs(f, 8, 44000);
-    answer_arcs(f, 0, 46000);
+    respond_arcs(f, 8, 42000);
+    respond_arcs(f, 8, 44000);
+    respond_arcs(f, 0, 46000);
     receive(f, CLIENT_STATUS); /* so the previous response has been printed */
     assert_int_equal(kill(f->child, SIGINT), 0);
     assert_int_equal(finish(f), CLI_DONE);
@@ -648,7 +649,7 @@ static void status_is_watched_until_interrupted(void **state) {
 
 /* --- names ------------------------------------------------------------------------------------------------------ */
 
-static void a_name_that_cannot_be_is_told_the_rule(void **state) {
+static void an_invalid_name_is_refused_with_the_rule(void **state) {
     struct fixture *f = *state;
     static const char *const names[][2] = {
         {"Bucket/key", "no capitals"}, {"b_c/key", "only a-z"}, {".b/key", "begins with"},
@@ -695,7 +696,7 @@ static void where_no_node_is_none_is_to_be_started(void **state) {
     assert_null(strstr(f->err, "start it"));
 }
 
-static void rubbish_from_the_node_is_told(void **state) {
+static void rubbish_from_the_node_is_reported(void **state) {
     struct fixture *f = *state;
     static const char rubbish[] = "\xff\xff\xff\xff rubbish";
     START(f, &command_status);
@@ -705,7 +706,7 @@ static void rubbish_from_the_node_is_told(void **state) {
     assert_non_null(strstr(f->err, "same version"));
 }
 
-static void wrong_usage_is_told_before_any_node_is_asked(void **state) {
+static void wrong_usage_is_reported_before_any_request(void **state) {
     struct fixture *f = *state;
     static const struct {
         const struct cli_command *command;
@@ -778,9 +779,9 @@ static void help_is_printed_for_every_command(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(put_sends_the_file_in_blocks_and_waits_for_the_answer),
+        TEST(put_sends_the_file_in_blocks_and_waits_for_the_response),
         TEST(put_passes_its_condition_on),
-        TEST(put_stops_sending_when_the_node_says_no_early),
+        TEST(put_stops_sending_after_an_early_refusal),
         TEST(put_does_not_believe_in_success_before_the_end),
         TEST(put_fails_when_the_node_dies),
         TEST(get_writes_the_file),
@@ -792,28 +793,28 @@ int main(void) {
         TEST(get_that_is_interrupted_leaves_no_trace_and_dies_of_the_signal),
         TEST(get_that_is_quit_leaves_no_trace_either),
         TEST(get_keeps_nothing_of_a_composed_file),
-        TEST(ls_asks_for_page_after_page),
-        TEST(ls_does_not_turn_in_circles),
+        TEST(ls_requests_every_page),
+        TEST(ls_does_not_loop),
         TEST(ls_forms_folders_itself_on_an_older_swarm),
         TEST(rm_goes_on_after_a_name_that_is_not_there),
         TEST(invite_prints_the_ticket_alone),
-        TEST(metrics_prints_what_the_node_says),
+        TEST(metrics_prints_the_response),
         TEST(peers_shows_what_was_tried_page_after_page),
         TEST(stat_prints_json),
-        TEST(stat_tells_who_is_to_keep_the_file),
+        TEST(stat_prints_the_assigned_nodes),
         TEST(status_prints_json),
-        TEST(status_tells_what_was_damaged),
-        TEST(scrub_asks_for_a_pass_and_tells_how_far_it_is),
+        TEST(status_reports_corruption),
+        TEST(scrub_requests_a_pass_and_prints_its_progress),
         TEST(status_names_the_clock_that_is_off),
-        TEST(status_does_not_tell_what_a_dead_node_uses),
-        TEST(status_does_not_tell_in_json_what_a_dead_node_uses),
-        TEST(status_shows_members_that_are_gone_when_told_to),
+        TEST(status_omits_the_usage_of_a_dead_node),
+        TEST(status_json_omits_the_usage_of_a_dead_node),
+        TEST(status_all_shows_members_that_are_gone),
         TEST(status_is_watched_until_interrupted),
-        TEST(a_name_that_cannot_be_is_told_the_rule),
+        TEST(an_invalid_name_is_refused_with_the_rule),
         TEST(a_node_that_does_not_run_is_to_be_started),
         TEST(where_no_node_is_none_is_to_be_started),
-        TEST(rubbish_from_the_node_is_told),
-        TEST(wrong_usage_is_told_before_any_node_is_asked),
+        TEST(rubbish_from_the_node_is_reported),
+        TEST(wrong_usage_is_reported_before_any_request),
         TEST(help_is_printed_for_every_command),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

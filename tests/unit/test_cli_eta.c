@@ -7,7 +7,7 @@
 
 #include "cli/term/eta.h"
 
-static void it_is_told_once_something_went(void **state) {
+static void the_estimate_starts_after_progress(void **state) {
     struct eta e = {0};
     (void)state;
     assert_int_equal(eta_update(&e, 1000, 400), 0);
@@ -28,7 +28,7 @@ static void it_begins_anew_when_more_comes(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_is_told_once_something_went),
+        cmocka_unit_test(the_estimate_starts_after_progress),
         cmocka_unit_test(it_begins_anew_when_more_comes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -155,7 +155,7 @@ static void a_device_is_written_in_place(void **state) {
     assert_true(S_ISCHR(st.st_mode));
 }
 
-static void a_full_disk_is_told_by_name(void **state) {
+static void a_full_disk_is_reported_by_name(void **state) {
     (void)state;
     struct output o;
     assert_int_equal(output_open(&o, "/dev/full", "x", NULL), 0);
@@ -164,7 +164,7 @@ static void a_full_disk_is_told_by_name(void **state) {
     output_abandon(&o);
 }
 
-static void a_missing_directory_is_told_by_name(void **state) {
+static void a_missing_directory_is_reported_by_name(void **state) {
     struct fixture *f = *state;
     struct output o;
     char path[128];
@@ -360,7 +360,7 @@ static void listen_at(const char *path) {
 
 static void a_node_that_runs_here_is_found(void **state) {
     struct fixture *f = *state;
-    char path[96], list[1024], told[512], expected[256];
+    char path[96], list[1024], reported[512], expected[256];
     struct running r;
     snprintf(path, sizeof(path), "%s/shoal.sock", f->dir);
     listen_at(path);
@@ -375,20 +375,20 @@ static void a_node_that_runs_here_is_found(void **state) {
     write_file(f->path, list, 0600);
     running_read(f->path, &r);
     assert_int_equal(r.count, 1);
-    running_describe(&r, told, sizeof(told));
+    running_describe(&r, reported, sizeof(reported));
     snprintf(expected, sizeof(expected), "a node is running in %s", f->dir);
-    assert_string_equal(told, expected);
+    assert_string_equal(reported, expected);
     running_find(&r);
     assert_true(r.count >= 1);
 }
 
-static void where_none_runs_nothing_is_told(void **state) {
+static void no_node_is_listed_if_none_runs(void **state) {
     struct fixture *f = *state;
     struct running r;
-    char told[64];
+    char reported[64];
     running_read(f->path, &r); /* there is no such file */
-    running_describe(&r, told, sizeof(told));
-    assert_string_equal(told, "");
+    running_describe(&r, reported, sizeof(reported));
+    assert_string_equal(reported, "");
 }
 
 /* --- systemd ---------------------------------------------------------------------------------------------------- */
@@ -412,7 +412,7 @@ static void assert_notified(const char *path, const char *name) {
     unsetenv("NOTIFY_SOCKET");
 }
 
-static void systemd_is_told_by_path_and_by_abstract_name(void **state) {
+static void systemd_is_notified_by_path_and_by_abstract_name(void **state) {
     struct fixture *f = *state;
     char abstract[64];
     assert_notified(f->path, f->path);
@@ -420,7 +420,7 @@ static void systemd_is_told_by_path_and_by_abstract_name(void **state) {
     assert_notified(abstract, abstract);
 }
 
-static void nobody_to_notify_is_no_trouble(void **state) {
+static void notify_works_without_a_service_manager(void **state) {
     (void)state;
     unsetenv("NOTIFY_SOCKET");
     notify("READY=1");
@@ -441,8 +441,8 @@ int main(void) {
         TEST(a_directory_takes_the_file_under_its_base_name),
         TEST(a_symbolic_link_stays_one),
         cmocka_unit_test(a_device_is_written_in_place),
-        cmocka_unit_test(a_full_disk_is_told_by_name),
-        TEST(a_missing_directory_is_told_by_name),
+        cmocka_unit_test(a_full_disk_is_reported_by_name),
+        TEST(a_missing_directory_is_reported_by_name),
         TEST(a_data_directory_is_made_private),
         TEST(a_data_directory_serves_one_node_at_a_time),
         TEST(a_directory_others_can_write_in_is_refused),
@@ -455,9 +455,9 @@ int main(void) {
         TEST(looking_makes_nothing),
         TEST(a_founding_is_finished_or_cleared),
         TEST(a_node_that_runs_here_is_found),
-        TEST(where_none_runs_nothing_is_told),
-        TEST(systemd_is_told_by_path_and_by_abstract_name),
-        cmocka_unit_test(nobody_to_notify_is_no_trouble),
+        TEST(no_node_is_listed_if_none_runs),
+        TEST(systemd_is_notified_by_path_and_by_abstract_name),
+        cmocka_unit_test(notify_works_without_a_service_manager),
     };
     return crypto_init() != 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -42,7 +42,7 @@ static void quantiles_of_a_hundred_are_its_ranks(void **state) {
 }
 
 /* One value below, one far above: the quantile in between is the value itself, rounded up by less than 1 %. */
-static void a_value_is_told_within_one_percent(void **state) {
+static void a_value_is_reported_within_one_percent(void **state) {
     (void)state;
     struct histogram *h = fresh();
     for (unsigned shift = 0; shift < 63; shift++) {
@@ -52,9 +52,9 @@ static void a_value_is_told_within_one_percent(void **state) {
             histogram_add(h, 0);
             histogram_add(h, value);
             histogram_add(h, UINT64_MAX);
-            uint64_t told = histogram_quantile(h, 500);
-            assert_true(told >= value);
-            assert_true(told - value <= value / 100);
+            uint64_t reported = histogram_quantile(h, 500);
+            assert_true(reported >= value);
+            assert_true(reported - value <= value / 100);
         }
     }
     free(h);
@@ -68,9 +68,9 @@ static void neighbouring_buckets_leave_no_gap(void **state) {
         histogram_clear(h);
         histogram_add(h, value);
         histogram_add(h, UINT64_MAX);
-        uint64_t told = histogram_quantile(h, 500);
-        assert_true(told >= value && told >= before);
-        before = told;
+        uint64_t reported = histogram_quantile(h, 500);
+        assert_true(reported >= value && reported >= before);
+        before = reported;
     }
     free(h);
 }
@@ -89,7 +89,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_seen_is_nothing),
         cmocka_unit_test(quantiles_of_a_hundred_are_its_ranks),
-        cmocka_unit_test(a_value_is_told_within_one_percent),
+        cmocka_unit_test(a_value_is_reported_within_one_percent),
         cmocka_unit_test(neighbouring_buckets_leave_no_gap),
         cmocka_unit_test(the_largest_values_fit),
     };

@@ -2,7 +2,7 @@
 #include "tests/unit/cli_fixture.h"
 
 /* Responds to STATUS as node 2, which is draining or has left. */
-static void answer_status(struct fixture *f, enum member_state state, uint32_t replicas) {
+static void respond_status(struct fixture *f, enum member_state state, uint32_t replicas) {
     receive(f, CLIENT_STATUS);
     const struct client_message m = {.kind = CLIENT_STATUS_REPLY, .u.status_reply = {.self = 2}};
     const struct client_member members[2] = {{.node = 1, .state = MEMBER_UP, .alive = true, .replicas = 9},
@@ -26,10 +26,10 @@ static void drain_waits_until_the_node_is_gone(void **state) {
     START(f, &command_drain);
     expect_change(f, CLIENT_DRAIN, 0, false);
     response_result(f, 0, "");
-    answer_status(f, MEMBER_UP, 9); /* the node's table may predate the decision */
-    answer_status(f, MEMBER_DRAINING, 9);
-    answer_status(f, MEMBER_DRAINING, 0);
-    answer_status(f, MEMBER_GONE, 0);
+    respond_status(f, MEMBER_UP, 9); /* the node's table may predate the decision */
+    respond_status(f, MEMBER_DRAINING, 9);
+    respond_status(f, MEMBER_DRAINING, 0);
+    respond_status(f, MEMBER_GONE, 0);
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "node 2 has left the swarm\n");
     assert_string_equal(f->err, "");
@@ -53,23 +53,23 @@ static void a_member_is_found_by_its_name(void **state) {
             assert_string_equal(f->err, "shoal: set: no node is named attic; see 'shoal status'\n");
             return;
         }
-        const struct client_message *asked = receive(f, CLIENT_MEMBER);
-        assert_int_equal(asked->u.member.action, CLIENT_SET);
-        assert_int_equal(asked->u.member.node, 5);
-        assert_int_equal(asked->u.member.settings.which, SETTING_NAME | SETTING_ALLOWED);
-        assert_string_equal(asked->u.member.settings.name, "cellar");
+        const struct client_message *requested = receive(f, CLIENT_MEMBER);
+        assert_int_equal(requested->u.member.action, CLIENT_SET);
+        assert_int_equal(requested->u.member.node, 5);
+        assert_int_equal(requested->u.member.settings.which, SETTING_NAME | SETTING_ALLOWED);
+        assert_string_equal(requested->u.member.settings.name, "cellar");
         response_result(f, 0, "");
         assert_int_equal(finish(f), CLI_DONE);
     }
 }
 
-static void drain_tells_when_it_was_called_off(void **state) {
+static void drain_reports_its_cancellation(void **state) {
     struct fixture *f = *state;
     START(f, &command_drain, "2");
     expect_change(f, CLIENT_DRAIN, 2, false);
     response_result(f, 0, "");
-    answer_status(f, MEMBER_DRAINING, 9);
-    answer_status(f, MEMBER_UP, 9);
+    respond_status(f, MEMBER_DRAINING, 9);
+    respond_status(f, MEMBER_UP, 9);
     assert_int_equal(finish(f), CLI_FAILED);
     assert_non_null(strstr(f->err, "cancelled"));
 }
@@ -79,7 +79,7 @@ static void drain_need_not_wait(void **state) {
     START(f, &command_drain, "--no-wait", "2");
     expect_change(f, CLIENT_DRAIN, 2, false);
     response_result(f, 0, "");
-    answer_status(f, MEMBER_DRAINING, 7);
+    respond_status(f, MEMBER_DRAINING, 7);
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "node 2 is draining: 7 groups remain\n");
 }
@@ -89,7 +89,7 @@ static void drain_is_cancelled(void **state) {
     START(f, &command_drain, "--cancel");
     expect_change(f, CLIENT_DRAIN_STOP, 0, false);
     response_result(f, 0, "");
-    answer_status(f, MEMBER_UP, 7);
+    respond_status(f, MEMBER_UP, 7);
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "node 2 is up\n");
 }
@@ -105,7 +105,7 @@ static void a_dry_run_drains_nothing(void **state) {
     START(f, &command_drain, "--dry-run", "2");
     expect_change(f, CLIENT_MAY_DRAIN, 2, false);
     response_result(f, 0, "");
-    answer_status(f, MEMBER_UP, 7);
+    respond_status(f, MEMBER_UP, 7);
     refuse_details(f);
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "node 2 may drain: 7 groups would move to other nodes, about 0 B\n");
@@ -157,13 +157,13 @@ static void an_interrupted_drain_goes_on(void **state) {
     START(f, &command_drain);
     expect_change(f, CLIENT_DRAIN, 0, false);
     response_result(f, 0, "");
-    answer_status(f, MEMBER_DRAINING, 7);
+    respond_status(f, MEMBER_DRAINING, 7);
     assert_int_equal(kill(f->child, SIGINT), 0);
     assert_int_equal(finish(f), -SIGINT); /* as the caller's shell expects */
     assert_non_null(strstr(f->err, "the drain continues"));
 }
 
-static void a_refused_drain_says_why(void **state) {
+static void a_refused_drain_reports_the_cause(void **state) {
     struct fixture *f = *state;
     START(f, &command_drain, "2");
     expect_change(f, CLIENT_DRAIN, 2, false);
@@ -172,7 +172,7 @@ static void a_refused_drain_says_why(void **state) {
     assert_string_equal(f->err, "shoal: drain: no room\n");
 }
 
-static void remove_asks_for_what_it_was_told(void **state) {
+static void remove_sends_its_options(void **state) {
     struct fixture *f = *state;
     START(f, &command_remove, "--force", "2");
     expect_change(f, CLIENT_DISMISS, 2, true);
@@ -181,7 +181,7 @@ static void remove_asks_for_what_it_was_told(void **state) {
     assert_string_equal(f->out, "node 2 is no longer a member\n");
 }
 
-static void a_refused_removal_says_why(void **state) {
+static void a_refused_removal_reports_the_cause(void **state) {
     struct fixture *f = *state;
     START(f, &command_remove, "2");
     expect_change(f, CLIENT_DISMISS, 2, false);
@@ -196,16 +196,16 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(drain_waits_until_the_node_is_gone),
         TEST(a_member_is_found_by_its_name),
-        TEST(drain_tells_when_it_was_called_off),
+        TEST(drain_reports_its_cancellation),
         TEST(drain_need_not_wait),
         TEST(drain_is_cancelled),
         TEST(a_dry_run_drains_nothing),
         TEST(a_dry_run_reports_when_replicas_would_be_dropped),
         TEST(whether_a_node_may_stop_is_its_exit_status),
         TEST(an_interrupted_drain_goes_on),
-        TEST(a_refused_drain_says_why),
-        TEST(remove_asks_for_what_it_was_told),
-        TEST(a_refused_removal_says_why),
+        TEST(a_refused_drain_reports_the_cause),
+        TEST(remove_sends_its_options),
+        TEST(a_refused_removal_reports_the_cause),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

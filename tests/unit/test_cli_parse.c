@@ -265,7 +265,7 @@ static void json_lists_start_with_their_first_element(void **state) {
     free(text);
 }
 
-static void characters_that_cannot_be_seen_are_told(void **state) {
+static void hidden_characters_are_detected(void **state) {
     (void)state;
     static const struct {
         const char *text;
@@ -314,7 +314,7 @@ int main(void) {
         cmocka_unit_test(times_are_shown_in_utc),
         cmocka_unit_test(json_strings_are_escaped),
         cmocka_unit_test(json_lists_start_with_their_first_element),
-        cmocka_unit_test(characters_that_cannot_be_seen_are_told),
+        cmocka_unit_test(hidden_characters_are_detected),
         cmocka_unit_test(every_error_has_its_exit_code),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -141,7 +141,7 @@ static void a_corrupt_settings_file_counts_as_missing(void **state) {
     }
 }
 
-static void options_that_come_too_late_are_told(void **state) {
+static void options_that_come_too_late_are_reported(void **state) {
     const struct member own = {.node = 3, .name = "box", .zone = "attic", .allowed = GIB};
     struct node_options o = {.settings = {.which = SETTING_ZONE | SETTING_ALLOWED, .zone = "attic", .allowed = GIB}};
     char text[SETTINGS_TEXT_MAX];
@@ -215,7 +215,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(an_uncommitted_change_survives_restarts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(no_option_is_applied_after_release_361ed56_ran, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_corrupt_options_file_is_replaced, set_up, tear_down),
-        cmocka_unit_test(options_that_come_too_late_are_told),
+        cmocka_unit_test(options_that_come_too_late_are_reported),
         cmocka_unit_test(settings_are_read),
         cmocka_unit_test(what_is_no_setting_is_refused),
     };

@@ -32,8 +32,9 @@ static struct s3_verdict read_payload(struct s3_call *c) {
 
 static void authorized(struct s3_request *r) {
     const char *encoding = s3_header(r, "content-encoding");
-    const bool stranger = !r->caller && r->route->action == S3_ACTION_NONE; /* the handler has yet to authorize it */
-    s3_call_of(r)->http->admitted = !stranger;
+    const bool unauthorized =
+        !r->caller && r->route->action == S3_ACTION_NONE; /* the handler has yet to authorize it */
+    s3_call_of(r)->http->admitted = !unauthorized;
     if (r->route->body != S3_BODY_NONE && s3_rejected(r, read_payload(s3_call_of(r)))) {
         return;
     }
@@ -41,8 +42,8 @@ static void authorized(struct s3_request *r) {
         s3_replace_header(r, "content-encoding", s3_stored_encoding(&r->arena, encoding));
     }
     if (r->route->body == S3_BODY_DOCUMENT || r->route->body == S3_BODY_PARTS) {
-        /* A stranger must not use up the memory that all documents share. */
-        uint64_t size_max = stranger ? S3_SMALL_BODY_MAX : DOCUMENT_SIZE_MAX;
+        /* An unauthorized client must not use up the memory that all documents share. */
+        uint64_t size_max = unauthorized ? S3_SMALL_BODY_MAX : DOCUMENT_SIZE_MAX;
         s3_read_body(r, &(struct s3_body_options){.size_max = size_max, .complete = r->route->handler});
     } else {
         r->route->handler(r);

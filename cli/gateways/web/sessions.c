@@ -51,7 +51,7 @@ static bool is_recent(const struct web_slot *s, uint64_t now_ms) {
 
 /* Frees the slots that are no longer needed, and one of this client's if it has its share. Returns whether the client
  * may have another. */
-static bool make_room(struct web_sessions *all, const char *key, uint64_t now_ms) {
+static bool free_slot(struct web_sessions *all, const char *key, uint64_t now_ms) {
     size_t kept = 0, own = 0;
     for (size_t i = 0; i < all->count; i++) {
         const struct web_slot *s = &all->slots[i];
@@ -91,7 +91,7 @@ int web_session_start(struct web_sessions *all, const struct shoal_attestation *
             return SHOAL_ERR_USED_UP;
         }
     }
-    if (!make_room(all, key, now_ms)) {
+    if (!free_slot(all, key, now_ms)) {
         return SHOAL_ERR_BUSY;
     }
     struct web_slot *s = &all->slots[all->count++];

@@ -436,13 +436,13 @@ static bool operator_suits_key(const struct s3_condition *c) {
  * selects objects is different: an action on objects that lacked it would ignore the selection. */
 const char *s3_condition_bind(struct s3_condition *c, uint64_t actions, struct http_arena *a) {
     const bool selects_objects = c->key->source == FROM_OBJECT_TAG || (c->key->source == FROM_PREFIX && !c->if_exists);
-    const uint64_t lacking = actions & ~c->key->actions;
+    const uint64_t missing = actions & ~c->key->actions;
     if (!operator_suits_key(c)) {
         c->unenforceable = actions;
         return http_arena_printf(a, "The operator %s cannot compare %s%s; use IpAddress with aws:SourceIp.",
                                  c->test->name, c->key->name, c->tag);
     }
-    c->unenforceable = lacking == actions ? actions : selects_objects ? lacking & s3_actions_on(true) : 0;
+    c->unenforceable = missing == actions ? actions : selects_objects ? missing & s3_actions_on(true) : 0;
     for (unsigned action = S3_ACTION_NONE + 1; action < S3_ACTION_COUNT; action++) {
         if (c->unenforceable & S3_ACTION_BIT(action)) {
             return http_arena_printf(a,

@@ -1,4 +1,4 @@
-#include "cli/tree/past_listing.h"
+#include "cli/tree/snapshot_listing.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -207,7 +207,7 @@ static int read_retention(struct shoal *shoal, const char *prefix, struct snapsh
     return 0;
 }
 
-static int list_past(struct shoal *shoal, const struct listing_params *params, struct snapshot *s) {
+static int list_at_time(struct shoal *shoal, const struct listing_params *params, struct snapshot *s) {
     const struct listing_params versions = {
         .prefix = params->prefix, .options = {.old_versions = true, .end_times = true}, .each = collect, .ctx = s};
     int exit_code = read_retention(shoal, params->prefix, s);
@@ -232,7 +232,7 @@ int snapshot_list(const struct cli_args *args, const struct listing_params *para
     struct shoal *shoal;
     int exit_code = cli_connect(args, NULL, -1, &shoal);
     if (exit_code == CLI_DONE) {
-        exit_code = at_ms == SNAPSHOT_NOW ? list(shoal, params) : list_past(shoal, params, &s);
+        exit_code = at_ms == SNAPSHOT_NOW ? list(shoal, params) : list_at_time(shoal, params, &s);
     }
     shoal_close(shoal);
     if (ret_is_incomplete) {
