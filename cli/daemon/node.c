@@ -353,7 +353,8 @@ static int host_open_disk(struct host *h) {
                                             .reason = reason,
                                             .reason_size = sizeof(reason),
                                             .ret_failed = &failed,
-                                            .waits_for_space = true};
+                                            .waits_for_space = true,
+                                            .checks_in_background = true};
     int rc = uv_disk_open(h->world.loop, &options, &h->disk);
     if (rc == ERR_NO_SPACE && reason[0] == '\0') {
         (void)snprintf(reason, sizeof(reason), "free some space on the file system of %s/", parts_env_name(failed));

@@ -184,7 +184,9 @@ static void sweep_fire(struct timer *t) {
     struct sweep *s = CONTAINER(t, struct sweep, timer);
     CHECK(s->magic == SWEEP_MAGIC);
     CHECK(s->state == SWEEP_IDLE || s->state == SWEEP_PAUSE);
-    if (drops_wait(s->chunks)) {
+    if (disk_checking(s->chunks->params.disk)) {
+        sweep_after(s, SWEEP_SOON_MS); /* a corrupt page could hide references */
+    } else if (drops_wait(s->chunks)) {
         s->state = SWEEP_PAUSE; /* do not scan faster than the disk deletes */
         sweep_after(s, SWEEP_PAUSE_MS);
     } else {

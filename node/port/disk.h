@@ -96,6 +96,12 @@ void disk_view_close(struct disk_view *v); /* no read may be pending */
 struct store_report;
 const struct store_report *disk_report(const struct disk *d, enum disk_env env);
 
+/*
+ * Returns 1 while the pages of DISK_META are still being checked after the opening. Until then a row may be missing
+ * unnoticed. Corruption that the check finds counts as a failed commit.
+ */
+int disk_checking(const struct disk *d);
+
 /* The number of durable DISK_LOG transactions since the journal was created. It never decreases. */
 uint64_t disk_log_position(const struct disk *d);
 /*

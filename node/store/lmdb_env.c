@@ -15,7 +15,6 @@
 #include "node/base/buf.h"
 #include "node/store/format.h"
 #include "node/store/heap_internal.h"
-#include "node/store/pages_internal.h"
 #include "node/store/open_retry_internal.h"
 #include "node/store/store_impl.h"
 
@@ -30,7 +29,8 @@
 #define OPENINGS_NAME "openings"
 #define OPENINGS_APART_S 600 /* the count restarts if openings are further apart */
 #define OPENINGS_MAX 6       /* after this many unclosed openings, the check has no time limit */
-#define CHECK_TIME_FACTOR 16
+#define CHECK_FACTOR 16
+#define SLICE_NS 250000000u             /* a slice holds a read transaction, which keeps freed pages from reuse */
 #define COPY_BYTES ((uint64_t)16 << 20) /* per transaction when copying rows */
 #define NAME_MAX_BYTES 32
 
@@ -185,19 +185,20 @@ void lmdb_env_count_opening(const char *path) {
 }
 
 /*
- * Returns the time limit of the page check, or 0 for none. A corrupt page that the check did not reach may crash or
- * hang LMDB, which leaves no marker. One unclean exit may be a kill, but each further one multiplies the limit.
+ * Returns the factor for the limits of the page check, or 0 for no limits. A corrupt page that the check did not reach
+ * may crash or hang LMDB, which leaves no marker. One unclean exit may be a kill, but each further one raises the
+ * limits.
  */
-static uint64_t timeout_ns(const struct lmdb_env_options *o) {
-    off_t unclosed = unclosed_openings(o->path);
-    if (is_noted(o->path, STORE_SUSPECT_NAME) || unclosed >= OPENINGS_MAX) {
+static uint64_t limit_factor(const char *path) {
+    off_t unclosed = unclosed_openings(path);
+    if (is_noted(path, STORE_SUSPECT_NAME) || unclosed >= OPENINGS_MAX) {
         return 0;
     }
-    uint64_t ns = o->rested_ns > 0 && is_noted(o->path, RESTED_NAME) ? o->rested_ns : o->timeout_ns;
+    uint64_t factor = 1;
     for (; unclosed > 1; unclosed--) {
-        ns *= CHECK_TIME_FACTOR;
+        factor *= CHECK_FACTOR;
     }
-    return ns;
+    return factor;
 }
 
 /* ---- creating ---------------------------------------------------------------------------------------------------- */
@@ -323,9 +324,29 @@ static void survey_lost(void *ctx, const struct slice *name, struct slice first,
 static int look(const struct lmdb_env_options *o, const char *data, struct store_report *report, bool *ret_readable) {
     struct survey s = {.file = data, .report = report};
     const struct pages_visit visit = {.ctx = &s, .row = survey_row, .lost = survey_lost};
-    const struct pages_options options = {.visit = &visit, .timeout_ns = timeout_ns(o), .exact_runs = o->exact_runs};
+    uint64_t factor = limit_factor(o->path);
+    const struct pages_options options = {.visit = &visit,
+                                          .timeout_ns = o->timeout_ns * factor,
+                                          .reads_max = o->reads_max * factor,
+                                          .exact_runs = o->exact_runs};
     int rc = pages_check(data, &options, report);
     *ret_readable = s.rows > 0;
+    return rc;
+}
+
+int lmdb_env_check_slice(MDB_env *env, struct pages_position *at) {
+    char data[PATH_SIZE];
+    const char *path;
+    MDB_stat stat;
+    MDB_txn *txn;
+    CHECK(mdb_env_get_path(env, &path) == 0 && mdb_env_stat(env, &stat) == 0);
+    int rc = join(data, path, STORE_DATA_NAME);
+    rc = rc ? rc : lmdb_env_error(mdb_txn_begin(env, NULL, MDB_RDONLY, &txn));
+    if (rc != 0) {
+        return rc;
+    }
+    rc = pages_check_slice(data, &(const struct pages_snapshot){mdb_txn_id(txn), stat.ms_psize}, SLICE_NS, at);
+    mdb_txn_abort(txn);
     return rc;
 }
 
@@ -424,16 +445,19 @@ void lmdb_env_trust(const char *path) {
 }
 
 /* The marker must be removed durably, or a crash during this use could pass for a clean close. */
-int lmdb_env_mark_in_use(const char *path) {
+int lmdb_env_mark_in_use(const char *path, bool *ret_rested) {
     char name[PATH_SIZE];
+    *ret_rested = is_noted(path, RESTED_NAME);
     int rc = join(name, path, RESTED_NAME);
     rc = rc ? rc : remove_file(name);
     return rc ? rc : lmdb_env_sync_directory(path);
 }
 
-void lmdb_env_mark_clean(const char *path) {
+void lmdb_env_mark_clean(const char *path, bool rests) {
     note_no_more(path, OPENINGS_NAME);
-    (void)note(path, RESTED_NAME);
+    if (rests) {
+        (void)note(path, RESTED_NAME);
+    }
 }
 
 /* ---- preparing an environment ------------------------------------------------------------------------------------ */
@@ -530,7 +554,7 @@ int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report
 int lmdb_env_inspect(const struct lmdb_env_options *options, struct store_report *report) {
     char data[PATH_SIZE];
     bool readable = false;
-    CHECK(options->timeout_ns == 0 && options->rested_ns == 0);
+    CHECK(options->timeout_ns == 0 && options->reads_max == 0);
     int rc = join(data, options->path, STORE_DATA_NAME);
     rc = rc ? rc : look(options, data, report, &readable);
     if (rc == 0) {

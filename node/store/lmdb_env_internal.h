@@ -9,7 +9,7 @@
  *   new/            an environment under construction; removed at the next start
  *   lost            marker: an earlier start found rows missing, and the loss is not settled yet
  *   suspect         marker: corruption was found, so the next start checks everything and recounts the heap
- *   rested          marker: the environment was closed cleanly and not opened since
+ *   rested          marker: the environment was closed cleanly with no check outstanding, and not opened since
  *   openings        its size is the number of openings since the last clean close
  *   damaged-N.mdb   a corrupt file that was not copied, for lack of space or because no row was readable
  */
@@ -19,6 +19,7 @@
 #include <lmdb.h>
 #include <stdbool.h>
 
+#include "node/store/pages_internal.h"
 #include "node/store/store.h"
 
 #define LMDB_ENV_TABLES (TABLE_COUNT + 8)
@@ -27,7 +28,7 @@ struct lmdb_env_options {
     const char *path; /* the directory */
     uint64_t map_size;
     uint64_t timeout_ns; /* time limit of the page check; 0: none */
-    uint64_t rested_ns;  /* time limit after a clean close; 0: use timeout_ns */
+    uint64_t reads_max;  /* limit on the pages that it reads; 0: none */
     /* No other node has this data. If any row is readable, fail with ERR_NO_SPACE instead of starting empty. */
     bool irreplaceable;
     bool exact_runs; /* see pages_options */
@@ -45,10 +46,10 @@ void lmdb_env_settle(const char *path);
 void lmdb_env_suspect(const char *path);
 /* Removes the "suspect" marker. Call it once the heap's counts agree with the rows again. */
 void lmdb_env_trust(const char *path);
-/* Call lmdb_env_mark_in_use() before opening and lmdb_env_mark_clean() after a clean close. They maintain the "rested"
- * marker. */
-int lmdb_env_mark_in_use(const char *path);
-void lmdb_env_mark_clean(const char *path);
+/* Call this before opening. It removes the "rested" marker, and reports whether there was one. */
+int lmdb_env_mark_in_use(const char *path, bool *ret_rested);
+/* Call this after a clean close. It resets the count of openings, and creates the "rested" marker if `rests` is set. */
+void lmdb_env_mark_clean(const char *path, bool rests);
 /* Counts an opening whose check had a time limit, in the file "openings". */
 void lmdb_env_count_opening(const char *path);
 int lmdb_env_sync_directory(const char *path);
@@ -59,5 +60,7 @@ int lmdb_env_sync_directory(const char *path);
 int lmdb_env_prepare(const struct lmdb_env_options *options, struct store_report *report, bool *ret_suspect);
 /* Checks the whole structure and changes nothing. ERR_NOT_FOUND: there is no environment; ERR_CORRUPT. */
 int lmdb_env_inspect(const struct lmdb_env_options *options, struct store_report *report);
+/* Runs pages_check_slice() on the last commit of an open environment. Any thread may call it. */
+int lmdb_env_check_slice(MDB_env *env, struct pages_position *at);
 
 #endif

@@ -13,6 +13,7 @@
 #include "crypto/errors.h"
 #include "node/base/buf.h"
 #include "node/store/file_read_internal.h"
+#include "node/store/store_impl.h"
 
 #define META_MAGIC 0xBEEFC0DEu
 #define META_VERSION 1
@@ -32,7 +33,7 @@
 #define PAGE_MAX 65536
 #define FREE_TREE 0
 #define MAIN_TREE 1
-#define LOOKS_PER_CLOCK 64
+#define READS_PER_CLOCK 64
 #define HEADS_MAX 65536      /* overflow headers to rewrite; with more, the file counts as corrupt */
 #define FOREIGN_PAGE_HEAD 24 /* of LMDB 1.0, which adds a transaction id */
 #define SCAN_VALUE_MAX (2 * TXN_VALUE_MAX)
@@ -71,7 +72,10 @@ struct look {
     const char *file;
     int fd;
     const struct pages_options *options;
-    const struct pages_range *range; /* of a scan, which does not track page use; NULL: the whole file is checked */
+    const struct pages_range *range;   /* of a scan, which does not track page use; NULL: the whole file is checked */
+    const struct pages_position *from; /* of a slice; NULL: the check starts at the first row */
+    struct pages_position next;        /* of a slice: the first row that it has left out */
+    uint64_t txn;                      /* of a slice: the transaction to check */
     struct store_report *report;
     uint64_t file_bytes;
     uint32_t page_size;
@@ -81,7 +85,8 @@ struct look {
     struct buf heads; /* struct page_head: replacements for corrupt overflow headers */
     bool corrupt;
     bool given_up;
-    uint64_t until_ns, looks;
+    uint64_t until_ns, reads_max; /* 0: no limit */
+    uint64_t reads, reads_at_clock;
     int error;
 };
 
@@ -92,6 +97,7 @@ struct tree {
     bool named; /* it is a table, and `name` is valid */
     struct slice name;
     bool is_free;
+    bool partial; /* some pages were skipped, so the counts are too low */
     uint64_t branches, leaves, overflows, entries;
 };
 
@@ -147,10 +153,23 @@ static void lost(const struct tree *t, struct key_range b) {
 }
 
 static bool over(struct look *l) {
-    if (l->until_ns != 0 && !l->given_up && ++l->looks % LOOKS_PER_CLOCK == 0) {
-        l->given_up = now_ns() >= l->until_ns;
+    if (!l->given_up && l->reads >= l->reads_at_clock + READS_PER_CLOCK) {
+        l->reads_at_clock = l->reads;
+        l->given_up = (l->until_ns != 0 && now_ns() >= l->until_ns) || (l->reads_max != 0 && l->reads >= l->reads_max);
     }
     return l->given_up || l->error != 0;
+}
+
+/* Skips the subtree that starts at `first`. The next slice begins at the first such subtree. */
+static void leave_out(struct tree *t, struct slice first) {
+    struct pages_position *next = &t->look->next;
+    const struct slice table = t->named ? t->name : first, key = t->named ? first : (struct slice){0};
+    t->partial = true;
+    if (next->done) {
+        *next = (struct pages_position){.table_size = table.size, .key_size = key.size};
+        store_join(next->table, table, (struct slice){0});
+        store_join(next->key, key, (struct slice){0});
+    }
 }
 
 /* ---- pages ------------------------------------------------------------------------------------------------------- */
@@ -295,7 +314,7 @@ static void look_at_exact_head(struct look *l, uint64_t first, uint64_t count) {
         h.u.pages == count) {
         return;
     }
-    l->until_ns = 0;
+    l->until_ns = l->reads_max = 0;
     buf_append(&l->heads, &right, sizeof(right));
     if (l->heads.error) {
         page_corrupt(l, first, "too many overflow page headers are invalid");
@@ -319,6 +338,7 @@ static bool check_overflow_run(struct tree *t, uint64_t leaf, const struct page_
         page_corrupt(l, leaf, "an entry refers to pages that are out of range or already in use");
         return false;
     }
+    l->reads++;
     if (l->options->exact_runs && t->named) {
         look_at_exact_head(l, first, count);
         t->overflows += count;
@@ -368,11 +388,21 @@ static void look_at_free_run(struct tree *t, uint64_t leaf, uint64_t offset, uin
     free(data);
 }
 
-/* Whether a scan needs any key from `first` on and below `limit`. A single key is passed as both. */
+/* Whether earlier slices have covered all keys up to `limit`. */
+static bool is_behind(const struct tree *t, struct slice limit) {
+    const struct pages_position *from = t->look->from;
+    if (!from || t->is_free || limit.size == 0) {
+        return false;
+    }
+    const struct slice table = {from->table, from->table_size}, key = {from->key, from->key_size};
+    return t->named ? compare(t, t->name, table) == 0 && compare(t, limit, key) < 0 : compare(t, limit, table) < 0;
+}
+
+/* Whether the check needs any key from `first` on and below `limit`. A single key is passed as both. */
 static bool is_wanted(const struct tree *t, struct slice first, struct slice limit) {
     const struct pages_range *r = t->look->range;
     if (!r) {
-        return true;
+        return !is_behind(t, limit);
     }
     const struct slice table = {(const uint8_t *)r->table, strlen(r->table)};
     struct slice low = t->named ? r->first : table, high = t->named ? r->last : table;
@@ -465,11 +495,12 @@ static void look_below(struct tree *t, const uint8_t *page, uint64_t number, uns
         CHECK(node_at(t->look, page, i, leaf, &n));
         const struct key_range keys = leaf ? (struct key_range){n.key, n.key} : bounds_of(t->look, page, i, b);
         if (!is_wanted(t, keys.first, keys.last)) {
-            continue;
-        }
-        if (leaf) {
+            t->partial = true;
+        } else if (leaf) {
             check_entry(t, page, number, &n);
-        } else if (!over(t->look)) {
+        } else if (over(t->look)) {
+            leave_out(t, keys.first);
+        } else {
             check_page(t, n.child, depth + 1, keys);
         }
     }
@@ -484,6 +515,7 @@ static void check_page(struct tree *t, uint64_t number, unsigned depth, struct k
         l->error = ERR_NOMEM;
         return;
     }
+    l->reads++;
     if (!fault && (number + 1) * l->page_size > l->file_bytes) {
         fault = "the file is truncated";
     }
@@ -515,7 +547,8 @@ static void check_tree(struct look *l, const struct tree_head *head, const struc
         check_page(&t, head->root, 1, (struct key_range){{0}, {0}});
     }
     bool counted = t.branches == head->branches && t.leaves == head->leaves && t.entries == head->entries;
-    if ((!counted || t.overflows != head->overflows) && !l->range && !over(l) && l->corrupt == before) {
+    bool whole = !l->range && !t.partial && l->error == 0 && l->corrupt == before;
+    if (whole && (!counted || t.overflows != head->overflows)) {
         corrupt(l, 0, "the page or row counts of a table do not match its header");
         if (!counted) {
             lost(&t, (struct key_range){{0}, {0}});
@@ -600,11 +633,28 @@ static bool read_metas(struct look *l, struct meta *out) {
     return whole[newer];
 }
 
+/*
+ * Reads the meta page of l->txn while a writer may commit. The commit after the next one overwrites that page, so the
+ * result is intact if the other page still predates it afterwards.
+ */
+static bool read_live_meta(struct look *l, struct meta *out) {
+    struct meta other = {.txn = 0};
+    uint64_t own = l->txn % METAS;
+    bool valid = read_meta(l, own, own * l->page_size, out);
+    if (!file_read(l->fd, &other, sizeof(other), (1 - own) * l->page_size + PAGE_HEAD)) {
+        corrupt(l, 0, "a meta page is unreadable");
+    } else if (other.txn > l->txn || (valid && out->txn != l->txn)) {
+        l->error = ERR_BUSY;
+    }
+    l->last_page = valid ? out->last_page : 0;
+    return !l->corrupt && l->error == 0;
+}
+
 static void look_at_all(struct look *l) {
     static const struct slice none = {0};
     const struct pages_visit *v = l->options->visit;
     struct meta meta;
-    bool found = read_metas(l, &meta);
+    bool found = l->from ? read_live_meta(l, &meta) : read_metas(l, &meta);
     if (l->corrupt && v && v->lost) {
         v->lost(v->ctx, NULL, none, none);
     }
@@ -631,6 +681,10 @@ static void look_at_all(struct look *l) {
         return;
     }
     check_tree(l, &meta.trees[MAIN_TREE], NULL, false);
+    if (l->from) {
+        l->until_ns = 0;
+        l->given_up = false;
+    }
     if (!over(l)) {
         check_tree(l, &meta.trees[FREE_TREE], NULL, true);
     }
@@ -669,40 +723,56 @@ static void rewrite_heads(struct look *l) {
     }
 }
 
-static int check_file(const char *file, const struct pages_options *options, const struct pages_range *range,
-                      struct store_report *report) {
-    struct look l = {.file = file, .options = options, .range = range, .report = report};
+static int check_file(struct look *l) {
     struct stat st;
-    buf_init(&l.heads, HEADS_MAX * PAGE_HEAD);
-    l.fd = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (l.fd < 0) {
+    buf_init(&l->heads, HEADS_MAX * PAGE_HEAD);
+    l->fd = open(l->file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (l->fd < 0) {
         return errno == ENOENT ? ERR_NOT_FOUND : errno == ENOMEM ? ERR_NOMEM : ERR_IO;
     }
-    if (fstat(l.fd, &st) != 0 || !S_ISREG(st.st_mode)) {
-        l.error = ERR_IO;
+    if (fstat(l->fd, &st) != 0 || !S_ISREG(st.st_mode)) {
+        l->error = ERR_IO;
     } else {
-        l.file_bytes = (uint64_t)st.st_size;
-        l.until_ns = options->timeout_ns > 0 ? now_ns() + options->timeout_ns : 0;
-        look_at_all(&l);
+        l->file_bytes = (uint64_t)st.st_size;
+        l->until_ns = l->options->timeout_ns > 0 ? now_ns() + l->options->timeout_ns : 0;
+        l->reads_max = l->options->reads_max;
+        look_at_all(l);
     }
-    if (l.heads.size > 0 && !l.corrupt && !l.given_up && l.error == 0) {
-        rewrite_heads(&l);
+    if (l->heads.size > 0 && !l->corrupt && !l->given_up && l->error == 0) {
+        rewrite_heads(l);
     }
-    buf_release(&l.heads);
-    (void)close(l.fd);
-    free(l.used);
-    free(l.kept);
-    return l.error ? l.error : l.corrupt ? ERR_CORRUPT : 0;
+    buf_release(&l->heads);
+    (void)close(l->fd);
+    free(l->used);
+    free(l->kept);
+    return l->error ? l->error : l->corrupt ? ERR_CORRUPT : 0;
 }
 
 int pages_check(const char *file, const struct pages_options *options, struct store_report *report) {
-    return check_file(file, options, NULL, report);
+    return check_file(&(struct look){.file = file, .options = options, .report = report});
+}
+
+int pages_check_slice(const char *file, const struct pages_snapshot *snapshot, uint64_t timeout_ns,
+                      struct pages_position *at) {
+    const struct pages_options options = {.timeout_ns = timeout_ns};
+    struct look l = {.file = file,
+                     .options = &options,
+                     .from = at,
+                     .next.done = true,
+                     .txn = snapshot->txn,
+                     .page_size = snapshot->page_size};
+    int rc = check_file(&l);
+    if (rc == 0) {
+        *at = l.next;
+    }
+    return rc;
 }
 
 int pages_scan(const char *file, const struct pages_range *range, pages_row_cb *row, void *ctx) {
     const struct pages_visit visit = {.ctx = ctx, .row = row};
+    const struct pages_options options = {.visit = &visit};
     CHECK(range->table && row);
-    return check_file(file, &(const struct pages_options){.visit = &visit}, range, NULL);
+    return check_file(&(struct look){.file = file, .options = &options, .range = range});
 }
 
 /* In an LMDB 0.9 file that offset holds a map address, which is 0. One corrupt version number does not count. */

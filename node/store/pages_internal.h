@@ -35,6 +35,7 @@ struct pages_visit {
 struct pages_options {
     const struct pages_visit *visit; /* may be NULL */
     uint64_t timeout_ns;             /* time limit, after which unchecked pages count as intact; 0: none */
+    uint64_t reads_max;              /* a limit on the pages read, with the same effect; 0: none */
     /*
      * Every overflow run of a table has exactly the pages that its value needs, so its header is redundant. A corrupt
      * header then loses no row, and is rewritten in place if the rest of the file is intact.
@@ -48,5 +49,27 @@ struct pages_options {
  * results: ERR_NOT_FOUND (no such file), ERR_IO, ERR_NOMEM, or the error of a callback.
  */
 int pages_check(const char *file, const struct pages_options *options, struct store_report *report);
+
+/* The position of a check in slices. All zeros is the start. */
+struct pages_position {
+    uint8_t table[TXN_KEY_MAX], key[TXN_KEY_MAX];
+    size_t table_size, key_size;
+    bool done;
+};
+
+/* A read transaction of LMDB. */
+struct pages_snapshot {
+    uint64_t txn;
+    uint32_t page_size;
+};
+
+/*
+ * Checks a file that LMDB has open: the tables from *at for about `timeout_ns`, and then the free list against those
+ * pages. The caller must keep the read transaction open, which keeps the pages from changing. The counts of
+ * a table are verified only if one slice covers it. Advances *at on success. ERR_BUSY: a commit has replaced the meta
+ * page, so retry with a new transaction. Other results as for pages_check().
+ */
+int pages_check_slice(const char *file, const struct pages_snapshot *snapshot, uint64_t timeout_ns,
+                      struct pages_position *at);
 
 #endif

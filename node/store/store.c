@@ -55,6 +55,15 @@ uint64_t store_position(const struct store *s) {
     return s->ops->position ? s->ops->position(s) : 0;
 }
 
+bool store_checking(const struct store *s) {
+    return s->ops->checking && s->ops->checking(s);
+}
+
+int store_check_slice(struct store *s) {
+    CHECK(store_checking(s));
+    return s->ops->check_slice(s);
+}
+
 void store_suspect(struct store *s) {
     if (s->ops->suspect) {
         s->ops->suspect(s);

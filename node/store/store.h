@@ -24,7 +24,7 @@ struct store_options {
     uint64_t map_size;   /* maximum size of the store, in bytes */
     uint64_t file_limit; /* the largest size of one file, in bytes; 0: unknown */
     uint64_t timeout_ms; /* time limit of the page check at opening; 0: none */
-    uint64_t rested_ms;  /* that limit after a clean close; reads detect any later corruption */
+    uint64_t reads_max;  /* with timeout_ms: it reads about so many pages, and store_check_slice() the rest; 0: none */
     bool bulk;           /* values are large and seldom read, so appended data is evicted from the page cache */
     /* Not for store_open_log: nothing in the directory is written, locked or repaired, and no other process may write
      * there. A corrupt structure is ERR_CORRUPT, and a missing store ERR_NOT_FOUND. */
@@ -110,6 +110,16 @@ bool store_return_space(struct store *s, bool all);
  * the files are replaced by older ones.
  */
 uint64_t store_position(const struct store *s);
+/*
+ * Whether a store that was opened with reads_max has pages left for store_check_slice(): all of them after a crash, and
+ * a second's worth after a clean close. Any thread may call it.
+ */
+bool store_checking(const struct store *s);
+/*
+ * Checks the next pages for a fraction of a second, while other threads use the store. Only one thread may call it.
+ * ERR_CORRUPT: stop using the store; the next opening repairs it. After any other error, call it again later.
+ */
+int store_check_slice(struct store *s);
 /* Makes the next opening check the whole structure, however long that takes. */
 void store_suspect(struct store *s);
 /* Returns false if the open files of the store were deleted or replaced. */

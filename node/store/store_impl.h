@@ -47,6 +47,8 @@ struct store_ops {
     void (*settle)(struct store *s);              /* NULL: there is nothing to settle */
     void (*suspect)(struct store *s);             /* NULL: every opening checks everything */
     bool (*in_place)(const struct store *s);      /* NULL: always true */
+    bool (*checking)(const struct store *s);      /* NULL: always false */
+    int (*check_slice)(struct store *s);
 };
 
 struct store {

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <lmdb.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -31,6 +32,7 @@
 #define CACHED_TAIL ((uint64_t)16 << 20) /* the end of a bulk store leaves the page cache in steps of this size */
 #define READ_AHEAD_ROWS 17               /* the rows of one full chunk */
 #define PREFETCH_GAP_MAX 65536           /* between two values that are still read in one request */
+#define RESTED_SLICES 4                  /* of the background check after a clean close */
 #define LOCK_NAME "exclusive.lock"
 #define FORMAT_VALUE STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT)
 #define FORMAT_VALUE_SPAN STORE_FORMAT_PREFIX STORE_FORMAT_TEXT(STORE_FORMAT_SPAN)
@@ -42,7 +44,11 @@ struct lmdb_store {
     MDB_env *env;
     const uint8_t *map;
     int lock_fd;
-    bool rests; /* create the "rested" marker at close */
+    bool limited; /* the check at opening had limits */
+    bool rested;  /* the last close was clean */
+    atomic_bool checking, suspected;
+    struct pages_position checked; /* by store_check_slice() */
+    unsigned slices;
     bool bulk;
     bool may_span; /* the caller knows STORE_FORMAT_SPAN */
     unsigned recorded_files;
@@ -139,6 +145,15 @@ static int follow(struct lmdb_txn *t, enum txn_table table, const MDB_val *key, 
     return row->mv_size < LARGE_MIN ? 0 : map_read(&t->read, row->mv_data, row->mv_size, &ret_stored->bytes);
 }
 
+/* Converts the result of a read. A bulk store keeps serving around a corrupt page until a write meets it. */
+static int read_result(struct lmdb_store *s, int rc) {
+    int status = lmdb_env_error(rc);
+    if (status == ERR_CORRUPT && s->limited && !s->bulk && !atomic_exchange(&s->suspected, true)) {
+        lmdb_env_suspect(s->path);
+    }
+    return status;
+}
+
 static int lmdb_txn_get(struct txn *base, enum txn_table table, struct slice key, struct slice *ret_stored) {
     struct lmdb_txn *t = lmdb_txn_of(base);
     MDB_cursor *cursor;
@@ -151,7 +166,7 @@ static int lmdb_txn_get(struct txn *base, enum txn_table table, struct slice key
     } else {
         rc = mdb_get(t->txn, t->store->tables[table], &k, &v);
     }
-    return lmdb_env_error(rc || !ret_stored ? rc : follow(t, table, &k, &v, ret_stored));
+    return read_result(t->store, rc || !ret_stored ? rc : follow(t, table, &k, &v, ret_stored));
 }
 
 static void *first_page(const MDB_val *stored) {
@@ -237,7 +252,7 @@ static int lmdb_txn_seek(struct txn *base, enum txn_table table, struct slice ke
         *ret_key = to_slice(k);
         rc = ret_stored ? follow(t, table, &k, &v, ret_stored) : 0;
     }
-    return lmdb_env_error(rc);
+    return read_result(t->store, rc);
 }
 
 /* Cursors of a write transaction must be closed before it ends, those of a read transaction by their owner. */
@@ -410,12 +425,15 @@ static uint64_t lmdb_store_spare_bytes(const struct store *base) {
     return look_at_used(s, &used) && file > used ? file - used : 0;
 }
 
-/* A reader that was killed, such as mdb_dump, keeps its slot, and with it every page that was freed since. */
+/*
+ * A reader that was killed, such as mdb_dump, keeps its slot, and with it every page that was freed since. No hole is
+ * punched while the free list may still turn out to name pages that are in use.
+ */
 static bool lmdb_store_give_back(struct store *base, bool all) {
     struct lmdb_store *s = (struct lmdb_store *)base;
     uint64_t used, spare = lmdb_store_spare_bytes(base);
     (void)mdb_reader_check(s->env, NULL);
-    if (!look_at_used(s, &used)) {
+    if (atomic_load(&s->checking) || !look_at_used(s, &used)) {
         return false;
     }
     uint64_t bytes = disk_budget_to_return(used, spare, all);
@@ -445,8 +463,8 @@ static void lmdb_store_close(struct store *base) {
         mdb_env_close(s->env);
     }
     holes_release(&s->holes);
-    if (s->rests) {
-        lmdb_env_mark_clean(s->path);
+    if (s->limited) {
+        lmdb_env_mark_clean(s->path, s->rested || !atomic_load(&s->checking));
     }
     if (s->lock_fd >= 0) {
         close(s->lock_fd);
@@ -460,6 +478,21 @@ static void lmdb_store_settle(struct store *base) {
 
 static void lmdb_store_suspect(struct store *base) {
     lmdb_env_suspect(((struct lmdb_store *)base)->path);
+}
+
+static bool lmdb_store_checking(const struct store *base) {
+    return atomic_load(&((const struct lmdb_store *)base)->checking);
+}
+
+static int lmdb_store_check_slice(struct store *base) {
+    struct lmdb_store *s = (struct lmdb_store *)base;
+    int rc = lmdb_env_check_slice(s->env, &s->checked);
+    if (rc == ERR_CORRUPT) {
+        lmdb_env_suspect(s->path);
+    } else if (rc == 0 && (s->checked.done || (s->rested && ++s->slices == RESTED_SLICES))) {
+        atomic_store(&s->checking, false);
+    }
+    return rc;
 }
 
 static bool lmdb_store_in_place(const struct store *base) {
@@ -481,6 +514,8 @@ static const struct store_ops lmdb_store_ops = {
     .settle = lmdb_store_settle,
     .suspect = lmdb_store_suspect,
     .in_place = lmdb_store_in_place,
+    .checking = lmdb_store_checking,
+    .check_slice = lmdb_store_check_slice,
 };
 
 static const struct store_ops read_only_ops = {
@@ -644,14 +679,17 @@ static int open_store(const struct lmdb_env_options *options, unsigned flags, bo
     rc = length < 0 || (size_t)length >= sizeof(s->path) ? ERR_INVALID : 0;
     rc = rc ? rc : lock_directory(options->path, &s->lock_fd);
     rc = rc ? rc : lmdb_env_prepare(options, report, &suspect);
-    rc = rc ? rc : lmdb_env_mark_in_use(options->path);
+    rc = rc ? rc : lmdb_env_mark_in_use(options->path, &s->rested);
+    if (rc == 0 && options->timeout_ns > 0) {
+        lmdb_env_count_opening(options->path); /* before LMDB reads a page that may crash it */
+    }
     rc = rc ? rc : lmdb_env_open(options->path, options->map_size, flags, &s->env);
     rc = rc ? rc : lmdb_env_error(mdb_env_set_assert(s->env, on_assertion));
     s->holes.kind = rc ? HOLES_PLAIN : holes_kind(s->env);
     s->map = rc ? NULL : map_base(s->env);
     rc = rc ? rc : open_tables(s, suspect);
-    if (rc == 0 && options->timeout_ns > 0) {
-        lmdb_env_count_opening(options->path);
+    if (rc == ERR_CORRUPT && s->env) {
+        lmdb_env_suspect(options->path);
     }
     if (rc == 0 && suspect) {
         lmdb_env_trust(options->path);
@@ -661,7 +699,8 @@ static int open_store(const struct lmdb_env_options *options, unsigned flags, bo
         lmdb_store_close(&s->base);
         return rc;
     }
-    s->rests = options->rested_ns > 0 || options->timeout_ns > 0;
+    s->limited = options->timeout_ns > 0;
+    atomic_store(&s->checking, options->reads_max > 0 && !suspect);
     *ret_store = &s->base;
     return 0;
 }
@@ -719,7 +758,7 @@ static int open_shared(const struct store_options *options, bool may_span, struc
     const struct lmdb_env_options env = {.path = options->path,
                                          .map_size = options->map_size,
                                          .timeout_ns = options->timeout_ms * UINT64_C(1000000),
-                                         .rested_ns = options->rested_ms * UINT64_C(1000000),
+                                         .reads_max = options->reads_max,
                                          .exact_runs = options->bulk,
                                          .fill = fill};
     report = report ? report : &unseen;

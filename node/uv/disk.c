@@ -3,19 +3,21 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 
 #include "node/uv/address_space_internal.h"
 #include "node/uv/fingerprint_internal.h"
 #include "node/uv/disk_internal.h"
 
-/*
- * Time limit of the page check of the chunk store, which may fill the disk. Corruption beyond it is found during use.
- * The other stores are checked completely, except as below.
+/* Time limit of the page check of the chunk store, which may fill the disk. Corruption beyond it is found during use.
  */
 #define CHECK_CHUNKS_MS 200
-#define CHECK_AFTER_CLEAN_STOP_MS 1000 /* for meta after a clean stop; ten million names would take seconds */
-#define FILE_LIMIT_LEAST (16u << 20)   /* two files of the journal, or four transactions of chunks */
+/* Limits of the page check of the state, if the rest is checked in the background. */
+#define CHECK_STATE_MS 1000
+#define CHECK_STATE_READS 2048
+#define CHECK_RETRY_MS 20
+#define FILE_LIMIT_LEAST (16u << 20) /* two files of the journal, or four transactions of chunks */
 
 static enum disk_use use_of(enum disk_env env) {
     static const enum disk_use uses[DISK_ENVS] = {
@@ -136,6 +138,10 @@ int disk_lost(const struct disk *d, enum disk_env env) {
     return atomic_load(&d->writers[env].lost);
 }
 
+int disk_checking(const struct disk *d) {
+    return store_checking(d->stores[DISK_META]);
+}
+
 void disk_on_failed(struct disk *d, void (*failed)(void *ctx, int status), void *ctx) {
     CHECK(failed);
     CHECK(!d->failed);
@@ -170,6 +176,8 @@ static void stop_threads(struct disk *d) {
         writer_expedite(&d->writers[i], true);
     }
     pool_stop(d);
+    atomic_store(&d->checker_stop, true);
+    CHECK(!d->checker_started || uv_thread_join(&d->checker) == 0);
     for (size_t i = 0; i < d->writers_started; i++) {
         CHECK(uv_thread_join(&d->writers[i].thread) == 0);
     }
@@ -318,11 +326,13 @@ static void open_store(void *arg) {
     struct disk *d = o->disk;
     struct writer *w = &d->writers[o->env];
     uint64_t headroom = d->waits_for_space ? disk_budget_headroom(d->capacity, use_of(o->env)) : 0;
+    bool later = o->env == DISK_META && d->checks_in_background;
+    uint64_t timeout_ms = o->env == DISK_CHUNKS ? CHECK_CHUNKS_MS : later ? CHECK_STATE_MS : 0;
     const struct store_options options = {.path = w->dir,
                                           .map_size = d->maps.bytes[use_of(o->env)],
                                           .file_limit = w->file_limit,
-                                          .timeout_ms = o->env == DISK_CHUNKS ? CHECK_CHUNKS_MS : 0,
-                                          .rested_ms = o->env == DISK_META ? CHECK_AFTER_CLEAN_STOP_MS : 0,
+                                          .timeout_ms = timeout_ms,
+                                          .reads_max = later ? CHECK_STATE_READS : 0,
                                           .bulk = o->env == DISK_CHUNKS,
                                           .read_only = d->read_only[o->env],
                                           .segment_bytes = disk_budget_segment(d->capacity),
@@ -363,6 +373,21 @@ static int open_stores(struct disk *d) {
     return 0;
 }
 
+static void checker_main(void *disk) {
+    struct disk *d = disk;
+    (void)prctl(PR_SET_NAME, "shoal-checker");
+    while (disk_checking(d) && !atomic_load(&d->checker_stop)) {
+        int rc = store_check_slice(d->stores[DISK_META]);
+        if (rc == ERR_CORRUPT) {
+            disk_fail(d, rc);
+            return;
+        }
+        if (rc != 0) {
+            uv_sleep(CHECK_RETRY_MS);
+        }
+    }
+}
+
 static int start_threads(struct disk *d, unsigned pool_threads) {
     for (; d->writers_started < DISK_ENVS; d->writers_started++) {
         struct writer *w = &d->writers[d->writers_started];
@@ -375,7 +400,11 @@ static int start_threads(struct disk *d, unsigned pool_threads) {
             return ERR_NOMEM;
         }
     }
-    return 0;
+    if (!disk_checking(d)) {
+        return 0;
+    }
+    d->checker_started = uv_thread_create(&d->checker, checker_main, d) == 0;
+    return d->checker_started ? 0 : ERR_NOMEM;
 }
 
 /* Initializing a mutex or condition variable cannot fail on the supported systems. */
@@ -425,6 +454,7 @@ int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct 
     d->loop = loop;
     memcpy(d->read_only, options->read_only, sizeof(d->read_only));
     d->waits_for_space = options->waits_for_space;
+    d->checks_in_background = options->checks_in_background;
     d->pool_threads = pool_threads;
     d->async.data = d;
     CHECK(uv_idle_init(loop, &d->turn) == 0);

@@ -116,12 +116,15 @@ struct disk {
     struct disk_budget_maps maps;
     struct store *stores[DISK_ENVS];
     bool read_only[DISK_ENVS];
-    bool waits_for_space;
+    bool waits_for_space, checks_in_background;
     struct store_report reports[DISK_ENVS]; /* from opening the stores */
     enum disk_env opening;
     _Atomic uint64_t log_position;
     struct writer writers[DISK_ENVS];
     size_t writers_started;
+    uv_thread_t checker; /* runs while disk_checking() */
+    bool checker_started;
+    atomic_bool checker_stop;
 
     uv_thread_t pool[UV_DISK_POOL_THREADS_MAX];
     size_t pool_started;

@@ -21,7 +21,8 @@ struct uv_disk_options {
     enum disk_env *ret_failed; /* may be NULL; gets the environment that could not be opened */
     /* By environment, except DISK_LOG: it is opened as store_options.read_only says, and must get no writes. */
     bool read_only[DISK_ENVS];
-    bool waits_for_space; /* see disk_waits_for_space(); without it, such a write fails with ERR_NO_SPACE */
+    bool waits_for_space;      /* see disk_waits_for_space(); without it, such a write fails with ERR_NO_SPACE */
+    bool checks_in_background; /* see disk_checking(); without it, the opening checks all of DISK_META */
 };
 
 #define UV_DISK_POOL_THREADS 4

@@ -740,6 +740,12 @@ const struct store_report *disk_report(const struct disk *d, enum disk_env env) 
     return &d->reports[env];
 }
 
+/* A simulated store has no pages, so its report is complete at the opening. */
+int disk_checking(const struct disk *d) {
+    (void)d;
+    return 0;
+}
+
 uint64_t disk_log_position(const struct disk *d) {
     return store_position(d->host->stores[DISK_LOG]);
 }

@@ -22,6 +22,7 @@
 #include "crypto/errors.h"
 #include "node/base/buf.h"
 #include "node/store/store.h"
+#include "node/store/pages_internal.h"
 #include "tests/unit/child_process.h"
 #include "tests/unit/scratch.h"
 #include "tests/unit/store_use.h"
@@ -39,6 +40,7 @@
 #define RUNS 40
 #define CHANGES 30
 #define PASSING 50
+#define MANY_ROWS 20000
 
 /* The number and the size of the rows in each table. */
 static const struct {
@@ -80,9 +82,9 @@ static struct slice value_of(struct world *w, size_t i, uint32_t row) {
     return (struct slice){w->value, tables[i].size};
 }
 
-static int open_with(struct world *w, uint64_t timeout_ms, uint64_t rested_ms) {
+static int open_with(struct world *w, uint64_t timeout_ms, uint64_t reads_max) {
     const struct store_options options = {
-        .path = w->directory, .map_size = MAP_SIZE, .timeout_ms = timeout_ms, .rested_ms = rested_ms};
+        .path = w->directory, .map_size = MAP_SIZE, .timeout_ms = timeout_ms, .reads_max = reads_max};
     memset(&w->report, 0, sizeof(w->report));
     return store_open_lmdb(&options, &w->report, &w->store);
 }
@@ -610,20 +612,103 @@ static bool is_noted_rested(const struct world *w) {
     return access(name, F_OK) == 0;
 }
 
-/*
- * Only a clean close lets the next check be short. A killed process leaves no such mark, even if there was one before.
- */
+static int check_the_rest(struct world *w) {
+    int rc = 0;
+    while (rc == 0 && store_checking(w->store)) {
+        rc = store_check_slice(w->store);
+    }
+    return rc;
+}
+
+/* Only a clean close after a complete check lets the next check be short. */
 static void an_end_in_order_is_noted(void **state) {
     struct world *w = *state;
-    for (int i = 0; i < 2; i++) {
-        assert_int_equal(open_with(w, 0, 1000), 0);
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(open_with(w, 1000, 1), 0);
         assert_false(is_noted_rested(w));
+        assert_true(store_checking(w->store));
+        assert_int_equal(i == 1 ? check_the_rest(w) : 0, 0);
         close_store(w);
-        assert_true(is_noted_rested(w));
+        assert_int_equal(is_noted_rested(w), i > 0);
     }
     assert_int_equal(open_store(w), 0);
+    assert_false(store_checking(w->store));
     close_store(w);
     assert_false(is_noted_rested(w));
+}
+
+/* Adds a table of several hundred pages, and returns the offset of the leaf of its row `marked`. */
+static size_t put_many(struct world *w, uint32_t marked) {
+    uint8_t key[KEY_SIZE];
+    struct txn *t = begin(w->store, true);
+    for (uint32_t row = 0; row < MANY_ROWS; row++) {
+        assert_int_equal(txn_put(t, TABLE_CLIENTS, key_of(TABLES, row, key), (struct slice){0}), 0);
+    }
+    assert_int_equal(store_commit(t), 0);
+    read_file(w);
+    for (size_t at = 0;; at += PAGE) {
+        assert_true(at < w->size);
+        if (w->whole[at + KIND_AT] == 2 && memmem(w->whole + at, PAGE, key_of(TABLES, marked, key).bytes, KEY_SIZE)) {
+            return at;
+        }
+    }
+}
+
+static void corruption_beyond_the_opening_is_found_in_the_background(void **state) {
+    struct world *w = *state;
+    assert_int_equal(open_store(w), 0);
+    size_t leaf = put_many(w, MANY_ROWS - 100);
+    close_store(w);
+    flip_in_place(w, leaf);
+    assert_int_equal(open_with(w, 60000, 1), 0);
+    assert_true(store_report_is_clean(&w->report));
+    assert_int_equal(check_the_rest(w), ERR_CORRUPT);
+    close_store(w);
+    assert_int_equal(open_with(w, 60000, 1), 0);
+    assert_true(w->report.copied && !store_checking(w->store));
+}
+
+/* Returns the result of a check in the shortest possible slices. With `writes`, a commit follows each. */
+static int check_in_slices(struct world *w, bool writes, unsigned *ret_slices) {
+    struct pages_position at = {.done = false};
+    uint8_t key[KEY_SIZE];
+    int rc = 0;
+    for (*ret_slices = 0; rc == 0 && !at.done; ++*ret_slices) {
+        uint64_t txns[2];
+        read_file(w);
+        memcpy(&txns[0], w->whole + TXN_AT, sizeof(*txns));
+        memcpy(&txns[1], w->whole + PAGE + TXN_AT, sizeof(*txns));
+        struct pages_snapshot snapshot = {txns[txns[1] < txns[0]], PAGE};
+        assert_int_equal(pages_check_slice(w->file, &snapshot, 1, &at), ERR_BUSY);
+        snapshot.txn++;
+        rc = pages_check_slice(w->file, &snapshot, 1, &at);
+        if (writes) {
+            struct txn *t = begin(w->store, true);
+            assert_int_equal(txn_del(t, TABLE_CLIENTS, key_of(TABLES, *ret_slices * 997 % MANY_ROWS, key)), 0);
+            assert_int_equal(store_commit(t), 0);
+        }
+    }
+    return rc;
+}
+
+static void slices_leave_out_no_page(void **state) {
+    struct world *w = *state;
+    unsigned slices, found = 0;
+    assert_int_equal(open_store(w), 0);
+    size_t first = put_many(w, 100), size = w->size;
+    for (size_t at = first; at < first + 100 * PAGE && at < size; at += PAGE) {
+        const uint8_t intact = w->whole[at];
+        flip_in_place(w, at);
+        int rc = pages_check(w->file, &(const struct pages_options){.visit = NULL}, NULL);
+        assert_int_equal(check_in_slices(w, false, &slices), rc);
+        found += rc == ERR_CORRUPT;
+        assert_int_equal(w->whole[at], intact ^ 0x20);
+        flip_in_place(w, at);
+        w->whole[at] = intact;
+    }
+    assert_true(found > 80);
+    assert_int_equal(check_in_slices(w, true, &slices), 0);
+    assert_true(slices > 3);
 }
 
 static void a_deleted_file_is_missed(void **state) {
@@ -656,6 +741,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_size_that_has_shrunk_in_its_leaf_is_mended, setup, teardown),
         cmocka_unit_test_setup_teardown(a_process_that_keeps_dying_looks_further, setup, teardown),
         cmocka_unit_test_setup_teardown(an_end_in_order_is_noted, setup, teardown),
+        cmocka_unit_test_setup_teardown(corruption_beyond_the_opening_is_found_in_the_background, setup, teardown),
+        cmocka_unit_test_setup_teardown(slices_leave_out_no_page, setup, teardown),
         cmocka_unit_test_setup_teardown(a_deleted_file_is_missed, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
