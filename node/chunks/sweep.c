@@ -18,8 +18,10 @@
 
 #define SWEEP_MAGIC 0x53574550u
 #define SWEEP_PAGE 64
-#define SWEEP_PAUSE_MS 20  /* between pages */
-#define SWEEP_SOON_MS 1000 /* after the first request: several groups are often removed together */
+#define SWEEP_PAUSE_MS 20      /* between pages */
+#define SWEEP_SOON_MS 1000     /* after the first request: several groups are often removed together */
+#define SWEEP_REST_FACTOR 10   /* the rest after a pass is at least this multiple of its length */
+#define SWEEP_PAGE_MS_MAX 1000 /* a page counts for at most this, so that one stall does not postpone the next pass */
 
 enum sweep_state { SWEEP_IDLE, SWEEP_SCANNING, SWEEP_CHECKING, SWEEP_PAUSE };
 
@@ -43,6 +45,8 @@ struct sweep {
     struct digest last; /* the last digest that was scanned */
     struct candidate page[SWEEP_PAGE];
     uint32_t count;
+    uint64_t page_began_ms;
+    uint64_t pass_ms; /* the length of this pass so far */
 };
 
 static struct sweep *sweep_of(struct disk_op *op) {
@@ -58,14 +62,19 @@ static void sweep_after(struct sweep *s, uint64_t pause_ms) {
 }
 
 static void page_over(struct sweep *s, bool more) {
+    const struct chunks_params *p = &s->chunks->params;
+    uint64_t page_ms = clock_now_ms(p->clock) - s->page_began_ms + SWEEP_PAUSE_MS;
+    s->pass_ms += page_ms < SWEEP_PAGE_MS_MAX ? page_ms : SWEEP_PAGE_MS_MAX;
     if (more) {
         s->state = SWEEP_PAUSE;
         sweep_after(s, SWEEP_PAUSE_MS);
     } else {
+        uint64_t rest_ms = s->pass_ms * SWEEP_REST_FACTOR;
+        rest_ms = rest_ms > p->tuning.sweep_every_ms ? rest_ms : p->tuning.sweep_every_ms;
         s->state = SWEEP_IDLE;
-        s->begun = false;
-        sweep_after(s, s->again ? SWEEP_SOON_MS : s->chunks->params.tuning.sweep_every_ms);
-        s->again = false;
+        sweep_after(s, s->again ? SWEEP_SOON_MS : rest_ms);
+        s->begun = s->again = false;
+        s->pass_ms = 0;
     }
     s->count = 0;
 }
@@ -176,6 +185,7 @@ static void scan_done(struct disk_op *op, int status) {
 static void scan(struct sweep *s) {
     s->state = SWEEP_SCANNING;
     s->count = 0;
+    s->page_began_ms = clock_now_ms(s->chunks->params.clock);
     s->op = (struct disk_op){.run = scan_run, .done = scan_done};
     disk_read(s->chunks->params.disk, DISK_CHUNKS, &s->op);
 }
