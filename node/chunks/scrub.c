@@ -33,8 +33,9 @@
 #define SCRUB_SLEEP_MAX_MS (3600 * 1000) /* longest sleep before a pass, because the wall clock may jump */
 #define SCRUB_RETRY_MS 1000              /* after a read error, or when repair cannot track more chunks */
 #define SCRUB_TRIES 3                    /* attempts at a page that cannot be read */
-#define SCRUB_SAVE_MS 60000              /* interval between saves of the position */
+#define SCRUB_SAVE_MS 60000              /* first interval between saves of the position */
 #define SCRUB_SAVES 20                   /* saves per period, if that gives a shorter interval */
+#define SCRUB_UPTIME_SHARE 4             /* later intervals are this fraction of the uptime */
 #define SCRUB_STEP_MS 20                 /* minimum pause between pages */
 #define SCRUB_LATE_MS 50                 /* a timer that fires this late indicates a busy loop */
 #define SCRUB_YIELD 8                    /* then, or while clients wait, the pause is this multiple of the read time */
@@ -61,7 +62,7 @@ struct scrub {
     struct scrub_position place;
     struct chunks_scrub info; /* as reported to callers */
     uint64_t last_began_ms;   /* wall clock */
-    uint64_t saved_ms, submitted_ms;
+    uint64_t started_ms, saved_ms, submitted_ms;
     uint32_t tries, reported; /* told: finds of the page that have been reported */
     uint64_t undecoded;       /* shards of this pass that could not be compared with their chunk */
     struct buf row;
@@ -381,6 +382,14 @@ static void page_failed(struct scrub *s, int status) {
     rest(s);
 }
 
+/* Grows with the uptime: a node that restarts often still makes progress, and an idle one seldom writes. */
+static uint64_t save_interval_ms(const struct scrub *s) {
+    uint64_t most_ms = s->chunks->params.tuning.scrub_period_ms / SCRUB_SAVES;
+    uint64_t ms = (now_ms(s) - s->started_ms) / SCRUB_UPTIME_SHARE;
+    ms = ms > SCRUB_SAVE_MS ? ms : SCRUB_SAVE_MS;
+    return ms < most_ms ? ms : most_ms;
+}
+
 static void page_over(struct scrub *s) {
     const struct scrub_page *p = &s->page;
     while (s->reported < p->find_count) {
@@ -400,9 +409,7 @@ static void page_over(struct scrub *s) {
     if (p->end) {
         next_table(s);
     }
-    uint64_t part_ms = s->chunks->params.tuning.scrub_period_ms / SCRUB_SAVES;
-    if (now_ms(s) >= s->saved_ms + (part_ms < SCRUB_SAVE_MS ? part_ms : SCRUB_SAVE_MS) &&
-        s->place.stage < SCRUB_STAGES) {
+    if (now_ms(s) >= s->saved_ms + save_interval_ms(s) && s->place.stage < SCRUB_STAGES) {
         save(s);
     }
     rest(s);
@@ -534,6 +541,7 @@ static void load_done(struct disk_op *op, int status) {
 
 void scrub_start(struct chunks *c) {
     struct scrub *s = c->scrub;
+    s->started_ms = now_ms(s);
     s->io = (struct disk_op){.run = load_run, .done = load_done};
     disk_read(c->params.disk, DISK_LOG, &s->io);
 }

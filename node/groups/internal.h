@@ -267,6 +267,7 @@ struct compared {
     uint32_t group;
     uint64_t replica, index; /* Index 0 marks an unused slot. */
     int status;
+    bool reported; /* The leader has it. An idle group is compared at the same index again. */
     struct digest digest;
 };
 
@@ -282,6 +283,8 @@ struct poll {
     uint32_t group;
     uint64_t replica, term, index; /* Index 0 means that no comparison is running. */
     uint64_t until_ms;
+    bool idle;        /* It uses the last index instead of a new entry. */
+    bool needs_entry; /* A replica could not be compared that way. */
     uint32_t count;
     struct poll_row rows[RAFT_REPLICAS_MAX];
 };

@@ -302,7 +302,9 @@ void scenario_state_left(struct script *s) {
 
 /* ---- wrongly written rows ---------------------------------------------------------------------------------------- */
 
+/* The idle group has been compared before, so a replica must not reuse its digest of that index. */
 static void forge(struct script *s, struct sim_fixture *d, uint32_t node, const char *name) {
+    fixture_run_for(d, COMPARED_MS);
     script_require(s, s->failed || rot_name(swarm_of(d), node, name, CHECKER_FORGED), "the row of '%s' is altered",
                    name);
     script_log(s, "the row of '%s' is written wrong on node %" PRIu32, name, node);

@@ -85,6 +85,39 @@ static void nodes_at_rest_exchange_no_raft_message(void **state) {
     end(&w.swarm);
 }
 
+static uint64_t sum_of(struct world *w, uint64_t (*count)(struct world *w, uint32_t number)) {
+    uint64_t sum = 0;
+    for (uint32_t number = 1; number <= NODES; number++) {
+        sum += count(w, number);
+    }
+    return sum;
+}
+
+static uint64_t comparisons(struct world *w, uint32_t number) {
+    return groups_compared(node_groups(swarm_node(&w->swarm, number)->node));
+}
+
+static uint64_t bytes_written(struct world *w, uint32_t number) {
+    struct metrics m = {0};
+    disk_measure(swarm_node(&w->swarm, number)->ports.disk, &m);
+    return m.disk_commit_bytes[DISK_LOG] + m.disk_commit_bytes[DISK_META] + m.disk_commit_bytes[DISK_CHUNKS];
+}
+
+static void idle_replicas_are_compared_without_a_write(void **state) {
+    static struct world w;
+    (void)state;
+    const struct swarm_options options = {
+        .seed = 1, .nodes = NODES, .bits = ARC_BITS, .replicas = NODES, .capacity = CAPACITY, .compare_ms = 20000};
+    found(&w.swarm, &options);
+    run_checked_ms(&w, SETTLE_MS);
+    uint64_t compared = sum_of(&w, comparisons), written = sum_of(&w, bytes_written);
+    run_checked_ms(&w, 60000);
+    assert_true(sum_of(&w, comparisons) >= compared + 2 * (1u << ARC_BITS));
+    assert_true(written > 0);
+    assert_int_equal(sum_of(&w, bytes_written), written);
+    end(&w.swarm);
+}
+
 /* ---- writers ----------------------------------------------------------------------------------------------------- */
 
 static void on_written(void *ctx, const struct user_result *result) {
@@ -288,6 +321,7 @@ static void a_leader_whose_disk_hangs_is_replaced(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nodes_at_rest_exchange_no_raft_message),
+        cmocka_unit_test(idle_replicas_are_compared_without_a_write),
         cmocka_unit_test(leadership_goes_where_the_placement_wants_it),
         cmocka_unit_test(writes_go_on_while_leadership_moves),
         cmocka_unit_test(a_killed_leader_is_replaced_within_a_second),

@@ -11,6 +11,10 @@
  *                                   next failover silently change the data
  *   no majority, some are missing   nothing is decided in this round
  *
+ * An idle group gets no entry, so that an idle swarm writes nothing. All its replicas rest at the last index, and each
+ * begins its digest when the leader requests it. If one has moved on, or runs a release that cannot do this, the leader
+ * starts again with an entry.
+ *
  * A replica with a row that fails its checksum supplies no digest (rebuild.c). Each leader compares its groups one at a
  * time, and all of them within tuning.compare_ms. */
 #include <inttypes.h>
@@ -23,6 +27,7 @@
 #define SLICE_PAUSE_MS 10        /* Pause between slices. */
 #define POLL_MS 200              /* Interval between requests to replicas that have not finished. */
 #define POLL_LIMIT_MS 60000      /* Timeout for collecting all digests. */
+#define IDLE_MS 10000            /* A group without a command for this long counts as idle. */
 #define EVERY_MS_MIN 20          /* Minimum interval between two groups. */
 
 struct comparison {
@@ -53,9 +58,9 @@ static void keep(struct groups *g, uint32_t group, uint64_t replica, uint64_t in
     }
 }
 
-static const struct compared *find(const struct groups *g, uint32_t group, uint64_t replica, uint64_t index) {
+static struct compared *find(struct groups *g, uint32_t group, uint64_t replica, uint64_t index) {
     for (uint32_t i = 0; i < COMPARED_MAX; i++) {
-        const struct compared *c = &g->compared[i];
+        struct compared *c = &g->compared[i];
         if (c->index == index && c->group == group && c->replica == replica && index != 0) {
             return c;
         }
@@ -177,16 +182,30 @@ static bool under_way(const struct replica *r, uint64_t index) {
     return r->applied < index;
 }
 
+/* Begins a new digest without an entry, if the replica rests at `index`. */
+static void compare_at_rest(struct replica *r, uint64_t index) {
+    struct compared *earlier = find(r->groups, r->group, r->id, index);
+    if (earlier) {
+        earlier->index = 0;
+    }
+    if (index > 0 && r->applied == index && !r->applying && !r->installing && !r->compare_holds &&
+        !under_way(r, index)) {
+        compare_applied(r);
+    }
+}
+
 void serve_replica_digest(struct groups *g, struct peers_call *call, const struct replica_request *req) {
     struct replica *r = req->group < g->count ? g->replicas[req->group] : NULL;
-    const struct compared *c = find(g, req->group, req->replica, req->index);
+    struct compared *c = find(g, req->group, req->replica, req->index);
     if (!r || r->id != req->replica) {
         peers_reply(call, ERR_MOVED, NULL, 0);
     } else if (r->missing != RAFT_INTACT) {
         peers_reply(call, ERR_DAMAGED, NULL, 0);
-    } else if (!c) {
+    } else if (!c || c->reported) {
+        compare_at_rest(r, req->index);
         peers_reply(call, under_way(r, req->index) ? ERR_BUSY : ERR_STALE, NULL, 0);
     } else {
+        c->reported = true;
         peers_reply(call, c->status == ERR_BUSY ? ERR_STALE : c->status, c->digest.bytes,
                     c->status ? 0 : sizeof(c->digest.bytes));
     }
@@ -229,6 +248,7 @@ static void on_response(void *ctx, int status, const uint8_t *body, size_t size)
     if (row && row->state == POLL_SENT) {
         bool valid = status == 0 && size == sizeof(row->digest.bytes);
         row->state = valid ? POLL_RESPONDED : status == ERR_BUSY ? POLL_WAITING : POLL_FAILED;
+        p->needs_entry = p->needs_entry || (p->idle && status == ERR_STALE);
         if (valid) {
             memcpy(row->digest.bytes, body, size);
         }
@@ -360,15 +380,26 @@ static bool fit(const struct replica *r) {
     return st.own_term_committed && !st.handing_over && !raft_config_joint(raft_config(r->raft));
 }
 
-static bool begin(struct replica *r) {
+static void begin_with_entry(struct replica *r) {
     uint8_t stamp[STAMP_SIZE];
     (void)stamps_next(r, stamp);
     struct raft_event ev = {.kind = RAFT_EV_PROPOSE, .propose = {.data = stamp, .size = sizeof(stamp)}};
-    if (replica_step(r, &ev)) {
-        return false;
+    if (replica_step(r, &ev) == 0) {
+        poll_begin(r, r->groups->update.ret_index, r->groups->update.ret_term);
     }
-    poll_begin(r, r->groups->update.ret_index, r->groups->update.ret_term);
-    return true;
+}
+
+static void begin(struct replica *r) {
+    struct groups *g = r->groups;
+    struct raft_status st;
+    raft_status(r->raft, &st);
+    if (r->applied < st.last || clock_now_ms(g->params.clock) < r->time.at_ms + IDLE_MS) {
+        begin_with_entry(r);
+        return;
+    }
+    poll_begin(r, r->applied, st.term);
+    g->poll.idle = true;
+    compare_at_rest(r, r->applied);
 }
 
 /* Starts comparing the next eligible group, in round-robin order. */
@@ -376,7 +407,7 @@ static void begin_next(struct groups *g) {
     for (uint32_t i = 0; i < g->count; i++) {
         uint32_t group = g->compare_group++ % g->count;
         if (fit(g->replicas[group])) {
-            (void)begin(g->replicas[group]);
+            begin(g->replicas[group]);
             return;
         }
     }
@@ -396,7 +427,12 @@ static uint64_t pace_ms(const struct groups *g) {
 void compare_fire(struct timer *t) {
     struct groups *g = CONTAINER(t, struct groups, compare);
     uint64_t now = clock_now_ms(g->params.clock);
-    if (g->poll.index == 0) {
+    if (g->poll.index != 0 && g->poll.needs_entry) {
+        g->poll.index = 0;
+        if (fit(g->replicas[g->poll.group])) {
+            begin_with_entry(g->replicas[g->poll.group]);
+        }
+    } else if (g->poll.index == 0) {
         begin_next(g);
         g->compare_next_ms = now + pace_ms(g);
     }
