@@ -68,7 +68,7 @@ static void a_time_that_has_passed_wakes_soon_and_never_from_inside_the_call(voi
     WORLD_WAIT(w, k.count == 1);
 }
 
-static void who_wakes_again_and_again_does_not_stop_time(void **state) {
+static void repeated_wakeups_do_not_stop_time(void **state) {
     struct world *w = *state;
     struct wakes k = begin(w);
     k.again = 1000000000;
@@ -100,7 +100,7 @@ static const struct CMUnitTest tests[] = {
     WORLD_TEST(the_last_request_counts),
     WORLD_TEST(a_request_can_be_cancelled),
     WORLD_TEST(a_time_that_has_passed_wakes_soon_and_never_from_inside_the_call),
-    WORLD_TEST(who_wakes_again_and_again_does_not_stop_time),
+    WORLD_TEST(repeated_wakeups_do_not_stop_time),
     WORLD_TEST(clocks_go_on_and_know_the_time_of_day),
 };
 

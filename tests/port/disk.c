@@ -254,7 +254,7 @@ static void request_mixed(struct fixture *f, enum disk_env env, struct probe *b,
     }
 }
 
-static void what_is_told_comes_in_the_order_of_the_calls(void **state) {
+static void completions_arrive_in_call_order(void **state) {
     struct fixture *f = *state;
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         struct probe *b = probes_new(f, OPS, run_write);
@@ -270,7 +270,7 @@ static void what_is_told_comes_in_the_order_of_the_calls(void **state) {
     assert_int_equal(f->failures, 0);
 }
 
-static void lazy_writes_are_told_before_they_are_done_without_company(void **state) {
+static void lone_lazy_writes_complete_before_they_are_durable(void **state) {
     struct fixture *f = *state;
     struct probe *b = probes_new(f, 100, run_write);
     for (uint32_t i = 0; i < 100; i++) {
@@ -295,7 +295,7 @@ static void a_write_takes_the_lazy_ones_along(void **state) {
     free(b);
 }
 
-static void what_is_done_is_durable(void **state) {
+static void completed_writes_are_durable(void **state) {
     struct fixture *f = *state;
     uint64_t position = disk_log_position(f->w->disk);
     write_some(f, DISK_META, 0, 100);
@@ -314,7 +314,7 @@ static void what_is_done_is_durable(void **state) {
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
-static void reads_see_what_is_done_and_whole_transactions(void **state) {
+static void reads_see_only_whole_committed_transactions(void **state) {
     struct fixture *f = *state;
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         struct probe *writes = probes_new(f, 1000, run_write), *reads = probes_new(f, 100, run_count);
@@ -340,7 +340,7 @@ static void reads_see_what_is_done_and_whole_transactions(void **state) {
     }
 }
 
-static void work_and_reads_report_their_status_and_harm_nobody(void **state) {
+static void work_and_reads_report_their_status_and_do_not_fail_the_disk(void **state) {
     struct fixture *f = *state;
     struct probe *b = probes_new(f, 200, run_work);
     for (uint32_t i = 0; i < 200; i++) {
@@ -455,7 +455,7 @@ static void a_failing_write_ends_the_disk_and_takes_its_transaction_down(void **
 
 /* ---- metrics ----------------------------------------------------------------------------------------------------- */
 
-static void what_commits_cost_and_what_waits_is_measured(void **state) {
+static void commit_cost_and_queue_length_are_measured(void **state) {
     struct fixture *f = *state;
     static struct metrics m;
     disk_measure(f->w->disk, &m);
@@ -482,7 +482,7 @@ static void what_commits_cost_and_what_waits_is_measured(void **state) {
 
 /* ---- free space -------------------------------------------------------------------------------------------------- */
 
-static void what_may_be_used_changes_while_it_is_open(void **state) {
+static void the_capacity_can_change_while_the_disk_is_open(void **state) {
     struct fixture *f = *state;
     assert_true(disk_set_limit(f->w->disk, WORLD_CAPACITY / 2) == WORLD_CAPACITY / 2);
     assert_false(disk_has_space(f->w->disk, DISK_META, WORLD_CAPACITY / 4 * 3));
@@ -490,7 +490,7 @@ static void what_may_be_used_changes_while_it_is_open(void **state) {
     assert_true(disk_has_space(f->w->disk, DISK_META, WORLD_CAPACITY / 4 * 3));
 }
 
-static void who_asks_for_room_first_fills_the_disk_and_harms_nothing(void **state) {
+static void refusable_writes_fill_the_disk_safely(void **state) {
     struct fixture *f = *state;
     assert_false(disk_full(f->w->disk));
     assert_true(disk_has_space(f->w->disk, DISK_META, WORLD_CAPACITY / 4 * 3));
@@ -543,7 +543,7 @@ static void a_refusable_write_that_does_not_fit_fails_alone(void **state) {
     free(b);
 }
 
-static void who_does_not_ask_ends_the_disk_and_keeps_what_was_done(void **state) {
+static void an_unrefusable_write_fails_a_full_disk_and_keeps_earlier_commits(void **state) {
     struct fixture *f = *state;
     struct probe *b = probes_new(f, 4 * WORLD_CAPACITY / PIECE, run_write);
     for (uint32_t i = 0; f->failures == 0; i++) {
@@ -580,20 +580,20 @@ static void a_disk_at_rest_is_whole_and_in_its_place(void **state) {
 
 static const struct CMUnitTest tests[] = {
     TEST(writes_are_done_once_and_in_the_order_of_the_calls),
-    TEST(what_is_told_comes_in_the_order_of_the_calls),
-    TEST(lazy_writes_are_told_before_they_are_done_without_company),
+    TEST(completions_arrive_in_call_order),
+    TEST(lone_lazy_writes_complete_before_they_are_durable),
     TEST(a_write_takes_the_lazy_ones_along),
-    TEST(what_is_done_is_durable),
-    TEST(reads_see_what_is_done_and_whole_transactions),
-    TEST(work_and_reads_report_their_status_and_harm_nobody),
+    TEST(completed_writes_are_durable),
+    TEST(reads_see_only_whole_committed_transactions),
+    TEST(work_and_reads_report_their_status_and_do_not_fail_the_disk),
     TEST(a_view_stands_still_while_writes_go_on),
     TEST(views_are_limited_and_each_reads_its_environment),
     TEST(a_failing_write_ends_the_disk_and_takes_its_transaction_down),
-    TEST(what_commits_cost_and_what_waits_is_measured),
-    TEST(what_may_be_used_changes_while_it_is_open),
-    TEST(who_asks_for_room_first_fills_the_disk_and_harms_nothing),
+    TEST(commit_cost_and_queue_length_are_measured),
+    TEST(the_capacity_can_change_while_the_disk_is_open),
+    TEST(refusable_writes_fill_the_disk_safely),
     TEST(a_refusable_write_that_does_not_fit_fails_alone),
-    TEST(who_does_not_ask_ends_the_disk_and_keeps_what_was_done),
+    TEST(an_unrefusable_write_fails_a_full_disk_and_keeps_earlier_commits),
     TEST(a_disk_at_rest_is_whole_and_in_its_place),
 };
 

@@ -108,7 +108,7 @@ static void a_reader_may_take_little_at_a_time(void **state) {
     assert_true(far->largest > 1000);
 }
 
-static void local_programs_are_heard_and_answered(void **state) {
+static void local_programs_connect_and_get_responses(void **state) {
     struct fixture *f = *state;
     uint8_t bytes[50];
     f->all->behaviour = SEND_BACK;
@@ -139,7 +139,7 @@ static void text_that_is_no_address_is_refused(void **state) {
     assert_null(c);
 }
 
-static void a_listener_is_reached_where_the_machine_says_it_is(void **state) {
+static void a_listener_is_reachable_at_its_reported_address(void **state) {
     struct fixture *f = *state;
     char addr[64];
     assert_int_equal(net_address(f->w->net, false, addr, sizeof(addr)), ERR_NOT_FOUND);
@@ -155,7 +155,7 @@ static void a_port_in_use_is_refused(void **state) {
     assert_int_equal(net_listen(f->w->net, NET_PEER, f->addr, ends_accept, f->all, NULL, 0), ERR_IN_USE);
 }
 
-static void where_nobody_listens_a_connection_is_closed_and_never_connected(void **state) {
+static void a_connection_to_an_unused_address_closes_without_connecting(void **state) {
     struct fixture *f = *state;
     struct end *near = end_dial(f->all, f->w->net, f->w->unused_addr);
     assert_string_equal(net_peer_name(near->conn), f->w->unused_addr);
@@ -212,7 +212,7 @@ static void either_end_may_close_from_any_callback(void **state) {
     assert_int_equal(far->receives, 1);
 }
 
-static void who_is_accepted_by_nobody_is_closed(void **state) {
+static void an_unaccepted_connection_is_closed(void **state) {
     struct fixture *f = *state;
     listen_peer(f, STAY_ALONE);
     struct end *near = end_dial(f->all, f->w->net, f->addr);
@@ -221,7 +221,7 @@ static void who_is_accepted_by_nobody_is_closed(void **state) {
     assert_int_equal(near->connected, 1);
 }
 
-static void closing_sends_what_is_queued(void **state) {
+static void closing_sends_queued_data(void **state) {
     struct fixture *f = *state;
     struct end *far;
     listen_peer(f, STAY_QUIET);
@@ -238,7 +238,7 @@ static void closing_sends_what_is_queued(void **state) {
 }
 
 /* Data from the other end must not cause a reset that discards the last bytes. */
-static void closing_sends_what_is_queued_also_while_the_peer_sends(void **state) {
+static void closing_sends_queued_data_while_the_peer_sends(void **state) {
     struct fixture *f = *state;
     listen_peer(f, STAY_QUIET);
     for (size_t size = 1000; size < 8 * MIB; size *= 20) {
@@ -288,16 +288,16 @@ static const struct CMUnitTest tests[] = {
     TEST(bytes_sent_before_the_connection_is_there_are_kept),
     TEST(a_reader_that_pauses_holds_the_writer_back),
     TEST(a_reader_may_take_little_at_a_time),
-    TEST(local_programs_are_heard_and_answered),
+    TEST(local_programs_connect_and_get_responses),
     TEST(text_that_is_no_address_is_refused),
-    TEST(a_listener_is_reached_where_the_machine_says_it_is),
+    TEST(a_listener_is_reachable_at_its_reported_address),
     TEST(a_port_in_use_is_refused),
-    TEST(where_nobody_listens_a_connection_is_closed_and_never_connected),
+    TEST(a_connection_to_an_unused_address_closes_without_connecting),
     TEST(there_are_no_more_connections_than_may_be),
     TEST(either_end_may_close_from_any_callback),
-    TEST(who_is_accepted_by_nobody_is_closed),
-    TEST(closing_sends_what_is_queued),
-    TEST(closing_sends_what_is_queued_also_while_the_peer_sends),
+    TEST(an_unaccepted_connection_is_closed),
+    TEST(closing_sends_queued_data),
+    TEST(closing_sends_queued_data_while_the_peer_sends),
     TEST(closing_does_not_wait_for_a_peer_that_does_not_read),
     TEST(closing_before_connected_is_just_closed),
 };

@@ -3,7 +3,7 @@
 
 #define DRAWS 4096 /* spans several pools, if the port uses them */
 
-static void as_many_bytes_are_drawn_as_were_asked_for(void **state) {
+static void the_requested_number_of_bytes_is_drawn(void **state) {
     struct world *w = *state;
     uint8_t zeros[100] = {0}, last[100] = {0};
     for (size_t size = 0; size <= 64; size++) {
@@ -45,7 +45,7 @@ static void numbers_do_not_repeat(void **state) {
 }
 
 static const struct CMUnitTest tests[] = {
-    WORLD_TEST(as_many_bytes_are_drawn_as_were_asked_for),
+    WORLD_TEST(the_requested_number_of_bytes_is_drawn),
     WORLD_TEST(numbers_do_not_repeat),
 };
 

@@ -114,7 +114,7 @@ static uint32_t request_with(struct swarm *w, enum client_kind kind, const char 
     return requested;
 }
 
-static void no_question_about_no_name_ends_a_node(void **state) {
+static void a_request_without_a_name_does_not_crash_the_node(void **state) {
     static char long_key[NAME_KEY_MAX + 2], long_bucket[NAME_BUCKET_MAX + 4];
     const char *const texts[] = {"", "/", "/x", "x/", "X/x", "-/x", "x\ny", "x/\x7f", "x//", long_key, long_bucket};
     struct swarm w;
@@ -167,7 +167,7 @@ static void begin_requests(struct swarm *w, uint32_t through, struct user_reques
 }
 
 /* One of two concurrent appends may have to be retried, but neither fails on a condition that its client never gave. */
-static void who_appends_at_the_same_time_is_told_to_try_again(void **state) {
+static void a_concurrent_append_must_retry(void **state) {
     const struct swarm_options options = {.seed = 1, .nodes = 3, .bits = 2, .replicas = 3, .capacity = CAPACITY};
     const struct user_request append = {.kind = USER_COMPOSE, .name = "log", .after = "log\nx"};
     static struct requested a[2];
@@ -195,7 +195,7 @@ static void who_appends_at_the_same_time_is_told_to_try_again(void **state) {
 }
 
 /* An append does not read and rewrite the small chunks that lie between large ones. */
-static void appending_costs_little_whatever_is_there(void **state) {
+static void append_cost_is_independent_of_file_size(void **state) {
     struct user_request q = {.kind = USER_COMPOSE, .name = "mixed", .after = "mixed\nx"};
     struct swarm w;
     (void)state;
@@ -241,10 +241,10 @@ static void many_compositions_keep_little(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(no_question_about_no_name_ends_a_node),
+        cmocka_unit_test(a_request_without_a_name_does_not_crash_the_node),
         cmocka_unit_test(a_large_file_moves_on_a_full_disk),
-        cmocka_unit_test(who_appends_at_the_same_time_is_told_to_try_again),
-        cmocka_unit_test(appending_costs_little_whatever_is_there),
+        cmocka_unit_test(a_concurrent_append_must_retry),
+        cmocka_unit_test(append_cost_is_independent_of_file_size),
         cmocka_unit_test(many_compositions_keep_little),
     };
     return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);

@@ -144,7 +144,7 @@ static void the_only_chunk_is_not_mistaken_for_another(void **state) {
     sim_free(f.sim);
 }
 
-static void a_bit_that_rots_stays_wrong_until_the_chunk_is_written_anew(void **state) {
+static void bit_rot_persists_until_the_chunk_is_rewritten(void **state) {
     (void)state;
     static struct fixture f;
     static uint8_t found[CHUNK_STORED_MAX];
@@ -168,7 +168,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(some_reads_find_another_chunk),
         cmocka_unit_test(the_only_chunk_is_not_mistaken_for_another),
-        cmocka_unit_test(a_bit_that_rots_stays_wrong_until_the_chunk_is_written_anew),
+        cmocka_unit_test(bit_rot_persists_until_the_chunk_is_rewritten),
     };
     return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);
 }

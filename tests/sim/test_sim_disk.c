@@ -178,7 +178,7 @@ static void writes_queued_during_a_commit_share_the_next_one(void **state) {
     sim_free(f.sim);
 }
 
-static void a_lazy_write_is_told_before_it_is_stored(void **state) {
+static void a_lazy_write_completes_before_it_is_stored(void **state) {
     (void)state;
     struct fixture f;
     uint64_t shortest_us = SIM_SECOND, longest_us = 0;
@@ -222,7 +222,7 @@ static void a_write_takes_the_lazy_ones_along(void **state) {
     }
 }
 
-static void a_crash_loses_what_was_only_told(void **state) {
+static void a_crash_loses_unsynced_lazy_writes(void **state) {
     (void)state;
     struct fixture f;
     for (uint64_t seed = 1; seed <= 40; seed++) {
@@ -262,7 +262,7 @@ static void a_crash_in_a_commit_keeps_the_lazy_ones_with_the_write(void **state)
     assert_true(whole > 3 && whole < 37);
 }
 
-static void abandoned_lazy_writes_are_told_and_done_once(void **state) {
+static void abandoned_lazy_writes_complete_once(void **state) {
     (void)state;
     struct fixture f;
     open_world(&f, 4);
@@ -280,7 +280,7 @@ static void abandoned_lazy_writes_are_told_and_done_once(void **state) {
     sim_free(f.sim);
 }
 
-static void a_failed_commit_loses_what_was_only_told(void **state) {
+static void a_failed_commit_loses_unsynced_lazy_writes(void **state) {
     (void)state;
     struct fixture f;
     open_world(&f, 5);
@@ -523,7 +523,7 @@ static void a_wiped_disk_is_empty(void **state) {
 }
 
 /* If two records wrote the same key, the later one counts. */
-static void lost_records_take_back_what_nobody_wrote_since(void **state) {
+static void lost_records_revert_rows_not_written_since(void **state) {
     (void)state;
     struct fixture f;
     open_world(&f, 10);
@@ -549,12 +549,12 @@ static void lost_records_take_back_what_nobody_wrote_since(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(writes_queued_during_a_commit_share_the_next_one),
-        cmocka_unit_test(a_lazy_write_is_told_before_it_is_stored),
+        cmocka_unit_test(a_lazy_write_completes_before_it_is_stored),
         cmocka_unit_test(a_write_takes_the_lazy_ones_along),
-        cmocka_unit_test(a_crash_loses_what_was_only_told),
+        cmocka_unit_test(a_crash_loses_unsynced_lazy_writes),
         cmocka_unit_test(a_crash_in_a_commit_keeps_the_lazy_ones_with_the_write),
-        cmocka_unit_test(abandoned_lazy_writes_are_told_and_done_once),
-        cmocka_unit_test(a_failed_commit_loses_what_was_only_told),
+        cmocka_unit_test(abandoned_lazy_writes_complete_once),
+        cmocka_unit_test(a_failed_commit_loses_unsynced_lazy_writes),
         cmocka_unit_test(a_hung_disk_runs_no_lazy_write),
         cmocka_unit_test(one_environment_hangs_alone),
         cmocka_unit_test(lazy_writes_that_wait_are_bounded_in_bytes),
@@ -566,7 +566,7 @@ int main(void) {
         cmocka_unit_test(a_disk_that_others_fill_stops_one_use_after_the_other),
         cmocka_unit_test(a_node_is_allowed_less_than_the_disk_has),
         cmocka_unit_test(a_wiped_disk_is_empty),
-        cmocka_unit_test(lost_records_take_back_what_nobody_wrote_since),
+        cmocka_unit_test(lost_records_revert_rows_not_written_since),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

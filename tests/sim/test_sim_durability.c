@@ -76,7 +76,7 @@ static void look(struct world *w) {
     }
 }
 
-static void a_promise_is_kept_by_a_majority(void **state) {
+static void an_acknowledged_write_is_on_a_majority(void **state) {
     (void)state;
     struct world *w = begin();
     take_away(w, 1);
@@ -114,7 +114,7 @@ static void a_host_is_spared_only_while_the_others_run(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_promise_is_kept_by_a_majority),
+        cmocka_unit_test(an_acknowledged_write_is_on_a_majority),
         cmocka_unit_test(the_last_good_copies_cannot_be_spared),
         cmocka_unit_test(a_host_is_spared_only_while_the_others_run),
     };

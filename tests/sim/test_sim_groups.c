@@ -27,7 +27,7 @@ static void a_removed_replica_never_comes_back(void **state) {
 }
 
 /* A tombstone would make one node's unconfirmed report permanent. */
-static void a_removal_of_what_is_not_here_leaves_nothing(void **state) {
+static void removing_an_absent_replica_leaves_nothing(void **state) {
     struct fixture *f = world(state, false);
     expect_remove(f, 1000000, 0);
     expect_create(f, 5, 0);
@@ -53,7 +53,7 @@ static void a_replica_that_awaits_its_snapshot_makes_place_for_any_other(void **
 }
 
 /* As the only voter of its group, it would know of its own removal. */
-static void a_lone_voter_is_removed_by_nobody(void **state) {
+static void a_lone_voter_cannot_be_removed(void **state) {
     struct fixture *f = world(state, true);
     f->hosts[LEADER].gone = true;
     struct response *removal = request_replica(f, OP_REPLICA_REMOVE, 1, 1000);
@@ -104,7 +104,7 @@ static bool is_joint(struct fixture *f) {
 }
 
 /* The old half stays until the new voters have all chunks, which a voter that was tombstoned meanwhile never will. */
-static void a_joint_configuration_does_not_wait_for_a_buried_voter(void **state) {
+static void a_joint_configuration_does_not_wait_for_a_tombstoned_voter(void **state) {
     struct fixture *f = world(state, false);
     struct raft_config c = two();
     struct response *dead;
@@ -162,7 +162,7 @@ static void nothing_is_confirmed_before_it_is_durable(void **state) {
     assert_int_equal(first->status | second->status | third->status | fourth->status, 0);
 }
 
-static void what_is_no_group_or_no_replica_is_refused(void **state) {
+static void invalid_groups_and_replicas_are_refused(void **state) {
     struct fixture *f = world(state, false);
     struct replica_request req = {.group = ARC + 1, .replica = 5, .index = 1};
     struct buf b;
@@ -398,7 +398,7 @@ static void a_snapshot_from_the_replica_itself_is_refused(void **state) {
 }
 
 /* A read of the old state may report corruption while a snapshot is replacing that state. */
-static void damage_to_a_state_that_is_being_replaced_goes_with_it(void **state) {
+static void replacing_a_state_discards_its_corruption(void **state) {
     struct fixture *f = world(state, true);
     struct groups_info info;
     struct buf b;
@@ -534,7 +534,7 @@ static uint64_t term(struct fixture *f) {
 }
 
 /* The new leader's first message replaces the entry and commits the replacement. */
-static void a_put_that_was_replaced_is_not_answered_by_the_commit_of_another(void **state) {
+static void a_replaced_put_does_not_get_the_result_of_another_entry(void **state) {
     struct fixture *f = world(state, true);
     uint64_t before = committed(f);
     expect(f, request_blind_put(f, 1, false), 0);
@@ -575,7 +575,7 @@ static void a_put_whose_leader_leads_no_more_may_yet_be_committed(void **state) 
 }
 
 /* The previous leader's clock was ahead, and its last entry is in the log but has not been applied. */
-static void a_put_answered_at_commit_tells_the_time_that_it_gets(void **state) {
+static void a_put_acknowledged_at_commit_returns_its_timestamp(void **state) {
     struct fixture *f = world(state, true);
     struct groups_info info;
     struct buf command, data;
@@ -656,7 +656,7 @@ static int called(struct fixture *f, const int *message, int count) {
     return f->local.status;
 }
 
-static void a_refusal_is_told_unless_an_earlier_attempt_may_succeed(void **state) {
+static void a_refusal_is_returned_unless_an_earlier_attempt_may_succeed(void **state) {
     struct fixture *f = world(state, false);
     const int full[] = {ERR_NO_SPACE};
     const int redirected[] = {ERR_NOT_LEADER, ERR_MOVED, ERR_BUSY, ERR_NO_SPACE};
@@ -968,30 +968,30 @@ static void a_leader_whose_state_lags_proposes_no_endless_log(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_removed_replica_never_comes_back),
-        TEST(a_removal_of_what_is_not_here_leaves_nothing),
+        TEST(removing_an_absent_replica_leaves_nothing),
         TEST(a_replica_that_awaits_its_snapshot_makes_place_for_any_other),
-        TEST(a_lone_voter_is_removed_by_nobody),
-        TEST(a_joint_configuration_does_not_wait_for_a_buried_voter),
+        TEST(a_lone_voter_cannot_be_removed),
+        TEST(a_joint_configuration_does_not_wait_for_a_tombstoned_voter),
         TEST(a_newer_replica_takes_the_place_of_the_older),
         TEST(a_replica_in_a_newer_configuration_is_not_removed),
         TEST(nothing_is_confirmed_before_it_is_durable),
-        TEST(what_is_no_group_or_no_replica_is_refused),
+        TEST(invalid_groups_and_replicas_are_refused),
         TEST(a_query_overtaken_by_the_removal_finds_nothing_out),
         TEST(a_snapshot_becomes_the_state),
         TEST(a_piece_that_comes_twice_is_staged_once),
         TEST(a_transfer_goes_on_where_its_session_broke),
         TEST(a_replica_created_and_fed_in_one_turn_keeps_its_first_piece),
         TEST(a_snapshot_from_the_replica_itself_is_refused),
-        TEST(damage_to_a_state_that_is_being_replaced_goes_with_it),
+        TEST(replacing_a_state_discards_its_corruption),
         TEST(a_snapshot_that_a_leader_has_no_use_for_changes_nothing),
-        TEST(a_put_that_was_replaced_is_not_answered_by_the_commit_of_another),
+        TEST(a_replaced_put_does_not_get_the_result_of_another_entry),
         TEST(a_put_whose_leader_leads_no_more_may_yet_be_committed),
-        TEST(a_put_answered_at_commit_tells_the_time_that_it_gets),
+        TEST(a_put_acknowledged_at_commit_returns_its_timestamp),
         TEST(a_command_without_a_stamp_is_no_command),
         TEST(a_follower_whose_state_lags_takes_no_endless_log),
         TEST(a_leader_whose_state_lags_proposes_no_endless_log),
         TEST(a_node_whose_logs_are_long_takes_no_more),
-        TEST(a_refusal_is_told_unless_an_earlier_attempt_may_succeed),
+        TEST(a_refusal_is_returned_unless_an_earlier_attempt_may_succeed),
         TEST(a_made_up_time_is_not_taken_over),
         TEST(a_long_journal_that_is_needed_lies_still),
         TEST(a_large_batch_with_one_needed_entry_does_not_stay_for_ever),

@@ -66,7 +66,7 @@ static void logs_match(void **state) {
     ledger_release(&l);
 }
 
-static void what_is_committed_stays(void **state) {
+static void committed_entries_are_immutable(void **state) {
     (void)state;
     struct ledger l;
     begin(&l);
@@ -81,7 +81,7 @@ static void what_is_committed_stays(void **state) {
     ledger_release(&l);
 }
 
-static void a_snapshot_covers_what_is_committed(void **state) {
+static void a_snapshot_covers_only_committed_entries(void **state) {
     (void)state;
     struct ledger l;
     begin(&l);
@@ -164,8 +164,8 @@ static void ids_are_not_given_out_again(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(logs_match),
-        cmocka_unit_test(what_is_committed_stays),
-        cmocka_unit_test(a_snapshot_covers_what_is_committed),
+        cmocka_unit_test(committed_entries_are_immutable),
+        cmocka_unit_test(a_snapshot_covers_only_committed_entries),
         cmocka_unit_test(one_leads_in_a_term),
         cmocka_unit_test(a_replica_id_has_one_home),
         cmocka_unit_test(configurations_form_a_chain),

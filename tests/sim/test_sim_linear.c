@@ -125,7 +125,7 @@ static void put_if_match_needs_the_version(void **state) {
     EXPECT(LINEAR_YES, unseen_version(lost(put(0, 1, 1))), if_match(put(2, 3, 2), 77));
 }
 
-static void removal_says_whether_there_was_something(void **state) {
+static void removal_reports_whether_the_name_existed(void **state) {
     (void)state;
     EXPECT(LINEAR_YES, rm(0, 1, REGISTER_MISSING), put(2, 3, 1), rm(4, 5, REGISTER_DONE), rm(6, 7, REGISTER_MISSING));
     EXPECT(LINEAR_NO, rm(0, 1, REGISTER_DONE));
@@ -136,7 +136,7 @@ static void removal_says_whether_there_was_something(void **state) {
     EXPECT(LINEAR_YES, put(0, 1, 1), refused(if_match(rm(2, 3, REGISTER_DONE), 2)));
 }
 
-static void equal_contents_are_told_apart_by_their_versions(void **state) {
+static void versions_distinguish_equal_contents(void **state) {
     (void)state;
     struct register_op first = put(0, 1, 5), second = put(2, 3, 5), read = get(4, 5, 5);
     first.version = 10;
@@ -266,7 +266,7 @@ static enum linear_verdict check_model(const struct linear_model *model, const s
     return linear_check(model, ops, spans, count, STEPS, NULL);
 }
 
-static void a_counter_counts_everybody(void **state) {
+static void a_counter_counts_every_increment(void **state) {
     (void)state;
     const struct model_op both[] = {{{0, 9}, 1, 1}, {{0, 9}, 2, 1}, {{10, 11}, 2, 0}};
     const struct model_op one_is_lost[] = {{{0, 9}, 1, 1}, {{0, 9}, 1, 1}, {{10, 11}, 1, 0}};
@@ -336,13 +336,13 @@ int main(void) {
         cmocka_unit_test(an_unknown_outcome_may_take_effect_late_or_never),
         cmocka_unit_test(put_if_absent_has_one_winner),
         cmocka_unit_test(put_if_match_needs_the_version),
-        cmocka_unit_test(removal_says_whether_there_was_something),
-        cmocka_unit_test(equal_contents_are_told_apart_by_their_versions),
+        cmocka_unit_test(removal_reports_whether_the_name_existed),
+        cmocka_unit_test(versions_distinguish_equal_contents),
         cmocka_unit_test(the_culprit_is_named),
         cmocka_unit_test(many_open_outcomes_can_be_decided),
         cmocka_unit_test(a_known_version_is_only_that_put),
         cmocka_unit_test(random_true_histories_pass_and_broken_ones_fail),
-        cmocka_unit_test(a_counter_counts_everybody),
+        cmocka_unit_test(a_counter_counts_every_increment),
         cmocka_unit_test(a_lock_has_one_holder),
         cmocka_unit_test(the_search_leaves_out_nothing_that_matters),
     };

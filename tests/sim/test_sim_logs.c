@@ -68,7 +68,7 @@ static void end_story(struct story *s) {
 }
 
 /* A joining node is not yet known to the others, but must not be logged as an intruder. */
-static void whoever_joins_is_named_and_not_complained_about(void **state) {
+static void a_join_is_logged_without_warnings(void **state) {
     (void)state;
     struct story *s = begin(1);
     expect_logged(s, 1, "member: node 2 (node2:7440) has joined", 1);
@@ -83,7 +83,7 @@ static void whoever_joins_is_named_and_not_complained_about(void **state) {
     end_story(s);
 }
 
-static void a_node_that_is_cut_off_is_silent_once_and_heard_once(void **state) {
+static void an_isolated_node_is_logged_once_as_unreachable_and_once_as_reachable(void **state) {
     (void)state;
     const bool first_part[NODES + 1] = {[3] = true};
     struct story *s = begin(2);
@@ -105,7 +105,7 @@ static void a_node_that_is_cut_off_is_silent_once_and_heard_once(void **state) {
     end_story(s);
 }
 
-static void a_drain_is_told_by_all_and_who_asked_by_one(void **state) {
+static void all_nodes_log_a_drain_and_one_logs_its_client(void **state) {
     (void)state;
     struct user_request q = {.kind = USER_MEMBER, .action = CLIENT_DRAIN, .member = 3};
     struct story *s = begin(3);
@@ -136,7 +136,7 @@ static void honest_moves_are_no_claims(void **state) {
     }
 }
 
-static void a_crash_and_a_start_are_told(void **state) {
+static void a_crash_and_a_start_are_logged(void **state) {
     (void)state;
     struct story *s = begin(4);
     sim_host_crash(swarm_node(&s->swarm, 2)->host, SIM_CRASH_PROCESS);
@@ -157,7 +157,7 @@ static void put_files(struct story *s, uint32_t count) {
     }
 }
 
-static void a_repair_is_told_when_it_is_done(void **state) {
+static void a_finished_repair_is_logged(void **state) {
     (void)state;
     struct story *s = begin(5);
     put_files(s, 20);
@@ -171,7 +171,7 @@ static void a_repair_is_told_when_it_is_done(void **state) {
     end_story(s);
 }
 
-static void a_disk_that_makes_others_wait_is_told(void **state) {
+static void a_slow_disk_is_logged(void **state) {
     (void)state;
     struct story *s = begin(6);
     sim_disk_hang(swarm_node(&s->swarm, 2)->host, sim_now_us(s->swarm.sim) + 10 * (uint64_t)SIM_SECOND);
@@ -186,13 +186,13 @@ static void a_disk_that_makes_others_wait_is_told(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(whoever_joins_is_named_and_not_complained_about),
-        cmocka_unit_test(a_node_that_is_cut_off_is_silent_once_and_heard_once),
-        cmocka_unit_test(a_drain_is_told_by_all_and_who_asked_by_one),
+        cmocka_unit_test(a_join_is_logged_without_warnings),
+        cmocka_unit_test(an_isolated_node_is_logged_once_as_unreachable_and_once_as_reachable),
+        cmocka_unit_test(all_nodes_log_a_drain_and_one_logs_its_client),
         cmocka_unit_test(honest_moves_are_no_claims),
-        cmocka_unit_test(a_crash_and_a_start_are_told),
-        cmocka_unit_test(a_repair_is_told_when_it_is_done),
-        cmocka_unit_test(a_disk_that_makes_others_wait_is_told),
+        cmocka_unit_test(a_crash_and_a_start_are_logged),
+        cmocka_unit_test(a_finished_repair_is_logged),
+        cmocka_unit_test(a_slow_disk_is_logged),
     };
     return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);
 }

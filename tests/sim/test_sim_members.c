@@ -299,7 +299,7 @@ static void the_last_one_up_is_not_sent_away(void **state) {
     end(&w.swarm);
 }
 
-static void no_drain_without_room_elsewhere(void **state) {
+static void no_drain_without_free_space_elsewhere(void **state) {
     (void)state;
     struct world w = {.capacity = 100u << 20, .replicas = 1};
     begin(&w, 1, 2, 0);
@@ -352,7 +352,7 @@ static bool share_arcs_only(struct world *w, uint32_t a, uint32_t b) {
 }
 
 /* Removing a node that its groups need takes force, and even then a majority of the root group. */
-static void who_is_needed_is_removed_only_by_force(void **state) {
+static void a_needed_member_is_removed_only_by_force(void **state) {
     (void)state;
     struct world w = {0};
     begin(&w, 1, 4, 0);
@@ -434,7 +434,7 @@ static void expect_replaced(struct world *w, uint32_t member) {
     assert_false(serves_anything(w, member));
 }
 
-static void a_silent_member_is_out_and_comes_back(void **state) {
+static void an_unreachable_member_is_out_and_comes_back(void **state) {
     (void)state;
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct world w = {0};
@@ -534,7 +534,7 @@ static void a_majority_is_never_out(void **state) {
 }
 
 /* The leader of the root group cannot reach the member, but the other nodes can. */
-static void one_whom_others_hear_is_not_out(void **state) {
+static void a_member_that_others_reach_is_not_out(void **state) {
     (void)state;
     struct world w = {0};
     struct groups_info info;
@@ -555,7 +555,7 @@ static void one_whom_others_hear_is_not_out(void **state) {
 }
 
 /* A suspended process has received nothing from its peers, and must not take that for their failure. */
-static void one_that_slept_judges_nobody(void **state) {
+static void a_node_that_slept_marks_no_member_out(void **state) {
     (void)state;
     struct world w = {0};
     begin(&w, 1, 3, GRACE_MS);
@@ -582,7 +582,7 @@ static void block_from_near(struct world *w, const bool *far, uint32_t number, b
 }
 
 /* A removal notice carries only the node's own row, so no other node may take the table of that epoch from it. */
-static void one_that_is_told_to_go_spreads_no_table(void **state) {
+static void a_removed_node_spreads_no_table(void **state) {
     (void)state;
     for (uint64_t seed = 1; seed <= 2; seed++) {
         struct world w = {0};
@@ -864,17 +864,17 @@ int main(void) {
         cmocka_unit_test(one_that_died_while_draining_is_gone_all_the_same),
         cmocka_unit_test(one_at_a_time_may_be_stopped),
         cmocka_unit_test(the_last_one_up_is_not_sent_away),
-        cmocka_unit_test(no_drain_without_room_elsewhere),
+        cmocka_unit_test(no_drain_without_free_space_elsewhere),
         cmocka_unit_test(a_dead_member_is_removed),
-        cmocka_unit_test(who_is_needed_is_removed_only_by_force),
+        cmocka_unit_test(a_needed_member_is_removed_only_by_force),
         cmocka_unit_test(one_is_removed_while_it_is_cut_off),
-        cmocka_unit_test(a_silent_member_is_out_and_comes_back),
+        cmocka_unit_test(an_unreachable_member_is_out_and_comes_back),
         cmocka_unit_test(of_five_two_are_out_one_after_the_other),
         cmocka_unit_test(members_of_one_zone_are_out_together),
         cmocka_unit_test(a_majority_is_never_out),
-        cmocka_unit_test(one_whom_others_hear_is_not_out),
-        cmocka_unit_test(one_that_slept_judges_nobody),
-        cmocka_unit_test(one_that_is_told_to_go_spreads_no_table),
+        cmocka_unit_test(a_member_that_others_reach_is_not_out),
+        cmocka_unit_test(a_node_that_slept_marks_no_member_out),
+        cmocka_unit_test(a_removed_node_spreads_no_table),
         cmocka_unit_test(a_machine_without_its_disk_is_another_member),
         cmocka_unit_test(a_made_up_ticket_costs_no_entry),
         cmocka_unit_test(members_come_and_go_and_files_stay),

@@ -285,7 +285,7 @@ static void a_garbled_link_changes_single_bits(void **state) {
     close_world(&f);
 }
 
-static void a_reset_host_loses_every_connection_and_may_dial_anew(void **state) {
+static void a_reset_host_loses_every_connection_and_may_redial(void **state) {
     (void)state;
     struct fixture f;
     open_world(&f, 1);
@@ -413,7 +413,7 @@ static void healing_does_not_revive_a_dropped_stream(void **state) {
     close_world(&f);
 }
 
-static void a_pause_may_outlast_the_patience_of_a_dial(void **state) {
+static void a_pause_may_outlast_the_dial_timeout(void **state) {
     (void)state;
     struct fixture f;
     open_world(&f, 1);
@@ -438,13 +438,13 @@ int main(void) {
         cmocka_unit_test(connections_overtake_each_other),
         cmocka_unit_test(resets_are_seen_at_both_ends),
         cmocka_unit_test(a_garbled_link_changes_single_bits),
-        cmocka_unit_test(a_reset_host_loses_every_connection_and_may_dial_anew),
+        cmocka_unit_test(a_reset_host_loses_every_connection_and_may_redial),
         cmocka_unit_test(a_killed_process_closes_its_connections),
         cmocka_unit_test(an_address_is_where_a_host_is_by_now),
         cmocka_unit_test(a_power_cut_leaves_half_a_connection),
         cmocka_unit_test(a_paused_host_loses_nothing),
         cmocka_unit_test(healing_does_not_revive_a_dropped_stream),
-        cmocka_unit_test(a_pause_may_outlast_the_patience_of_a_dial),
+        cmocka_unit_test(a_pause_may_outlast_the_dial_timeout),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

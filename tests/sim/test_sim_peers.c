@@ -3,7 +3,7 @@
 
 /* ---- liveness ---------------------------------------------------------------------------------------------------- */
 
-static void silence_of_a_stopped_peer_is_noticed_soon(void **state) {
+static void a_stopped_peer_is_suspected_soon(void **state) {
     struct fixture *f = two_members(state);
     struct peer_host *h = &f->hosts[1];
     assert_int_equal(h->alive, 1);
@@ -43,7 +43,7 @@ static void a_peer_that_was_late_is_waited_for(void **state) {
 }
 
 /* Idle peers exchange fewer pings until they have traffic again. */
-static void a_silence_at_rest_is_noticed_later(void **state) {
+static void an_idle_stopped_peer_is_suspected_later(void **state) {
     struct fixture *f = two_members(state);
     uint32_t rest_ms = PEERS_DEAD_MS + PEERS_IDLE_PING_MS - PEERS_PING_MS;
     run_ms(f, PEERS_IDLE_MS + 2000);
@@ -62,7 +62,7 @@ static void a_node_that_was_late_waits_for_the_others(void **state) {
 }
 
 /* A peer that only timed out may return with all its state, so a later disconnection is reported separately. */
-static void silence_and_then_the_end_are_two_events(void **state) {
+static void suspicion_and_disconnection_are_two_events(void **state) {
     struct fixture *f = two_members(state);
     sim_host_pause(sim_host(f->sim, 2), sim_now_us(f->sim) + 2 * (uint64_t)SIM_SECOND);
     run_ms(f, 1000);
@@ -98,7 +98,7 @@ static struct peers_connection way(const struct fixture *f, uint32_t from, uint3
     return out;
 }
 
-static void who_needs_each_other_not_hangs_up(void **state) {
+static void unneeded_connections_are_closed(void **state) {
     struct fixture *f = distant(state);
     assert_true(way(f, 1, 2).apart && !way(f, 1, 2).open);
     assert_true(way(f, 2, 1).apart && !way(f, 2, 1).open);
@@ -115,7 +115,7 @@ static void who_needs_each_other_not_hangs_up(void **state) {
     assert_int_equal(f->hosts[1].suspected + f->hosts[2].suspected, 0);
 }
 
-static void who_is_distant_can_be_asked(void **state) {
+static void a_pruned_peer_accepts_requests(void **state) {
     struct fixture *f = distant(state);
     send_request(f, 2, LANE_BULK, 1000);
     run_ms(f, 500);
@@ -127,7 +127,7 @@ static void who_is_distant_can_be_asked(void **state) {
 }
 
 /* A peer that needs the failed node reports the failure to the others. */
-static void who_is_distant_and_ends_is_missed(void **state) {
+static void the_failure_of_a_pruned_peer_is_detected(void **state) {
     struct fixture *f = distant(state);
     sim_host_crash(sim_host(f->sim, 2), SIM_CRASH_PROCESS);
     run_ms(f, 4000);
@@ -192,7 +192,7 @@ static void nothing_is_lost_but_with_its_session(void **state) {
     assert_true(peers_alive(f->hosts[2].station.peers, 1));
 }
 
-static void a_question_that_is_taken_back_is_never_answered(void **state) {
+static void a_cancelled_request_gets_no_response(void **state) {
     struct fixture *f = two_members(state);
     struct buf body;
     buf_init(&body, PEER_BODY_MAX);
@@ -209,7 +209,7 @@ static void a_question_that_is_taken_back_is_never_answered(void **state) {
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-static void members_answer_each_other(void **state) {
+static void members_respond_to_each_other(void **state) {
     struct fixture *f = two_members(state);
     f->hosts[2].response_size = 10;
     send_request(f, 2, LANE_CONTROL, 1000);
@@ -219,7 +219,7 @@ static void members_answer_each_other(void **state) {
     assert_int_equal(f->hosts[2].from, 1);
 }
 
-static void a_node_answers_itself(void **state) {
+static void a_node_responds_to_itself(void **state) {
     struct fixture *f = two_members(state);
     f->hosts[1].response_size = 20;
     send_request(f, 1, LANE_BULK, 1000);
@@ -230,7 +230,7 @@ static void a_node_answers_itself(void **state) {
 }
 
 /* The response is ready long before the session that must carry it. */
-static void a_large_answer_waits_for_its_session(void **state) {
+static void a_large_response_waits_for_its_session(void **state) {
     struct fixture *f = two_members(state);
     f->hosts[2].response_size = LARGE;
     send_request(f, 2, LANE_BULK, 10000);
@@ -239,7 +239,7 @@ static void a_large_answer_waits_for_its_session(void **state) {
     assert_int_equal(f->response_size, LARGE);
 }
 
-static void a_question_without_an_answer_times_out(void **state) {
+static void a_request_without_a_response_times_out(void **state) {
     struct fixture *f = two_members(state);
     f->hosts[2].hold = true;
     send_request(f, 2, LANE_CONTROL, 700);
@@ -253,7 +253,7 @@ static void a_question_without_an_answer_times_out(void **state) {
     assert_true(peers_alive(f->hosts[1].station.peers, 2)); /* a late response does not end the session */
 }
 
-static void a_question_ends_with_the_session_it_went_out_on(void **state) {
+static void a_request_ends_with_its_session(void **state) {
     struct fixture *f = two_members(state);
     f->hosts[2].hold = true;
     send_request(f, 2, LANE_CONTROL, 60000);
@@ -265,7 +265,7 @@ static void a_question_ends_with_the_session_it_went_out_on(void **state) {
     assert_false(peers_alive(f->hosts[1].station.peers, 2));
 }
 
-static void nobody_is_reached_where_nobody_is(void **state) {
+static void a_request_to_an_absent_node_fails(void **state) {
     struct fixture *f = *state;
     enter(f, 1);
     sim_host_crash(sim_host(f->sim, 2), SIM_CRASH_PROCESS);
@@ -278,7 +278,7 @@ static void nobody_is_reached_where_nobody_is(void **state) {
 }
 
 /* One member's pending requests must not cause another member's to be refused. */
-static void one_member_cannot_take_all_the_room_for_questions(void **state) {
+static void one_member_cannot_take_all_request_slots(void **state) {
     struct fixture *f = *state;
     set_member(f, RAW, MEMBER_UP, 2);
     two_members(state);
@@ -300,7 +300,7 @@ static void one_member_cannot_take_all_the_room_for_questions(void **state) {
     peers_reply(f->hosts[1].held, 0, NULL, 0);
 }
 
-static void a_question_to_a_node_that_the_table_brings_meanwhile_is_unreachable(void **state) {
+static void a_request_to_a_node_added_meanwhile_is_unreachable(void **state) {
     struct fixture *f = two_members(state);
     send_request(f, 3, LANE_CONTROL, 60000);
     set_member(f, 3, MEMBER_UP, 2);
@@ -355,7 +355,7 @@ static void a_removed_member_is_cut_off_and_stays_out(void **state) {
     assert_int_equal(f->hosts[1].requests, 0);
 }
 
-static void a_removed_member_is_told_whenever_it_comes(void **state) {
+static void a_removed_member_gets_a_notice_on_every_connection(void **state) {
     struct fixture *f = two_members(state);
     set_member(f, 2, MEMBER_GONE, 3);
     peers_set_members(f->hosts[1].station.peers, f->members);
@@ -378,7 +378,7 @@ static void gone_members_have_a_limit(void **state) {
 }
 
 /* Member 3 lost its disk; the machine is back as member 2 at the same address. */
-static void an_address_belongs_to_whoever_is_there(void **state) {
+static void an_address_belongs_to_the_node_found_there(void **state) {
     struct fixture *f = *state;
     struct member lost = {.node = 3, .state = MEMBER_UP, .capacity = 1, .changed = 1};
     memcpy(lost.id, f->hosts[RAW].identity.public_key, sizeof(lost.id));
@@ -395,7 +395,7 @@ static void an_address_belongs_to_whoever_is_there(void **state) {
 }
 
 /* Node 2 does not know node 1: each session opens on the dialling side before it is cut off. */
-static void who_is_not_wanted_does_not_knock_all_the_time(void **state) {
+static void a_rejected_node_backs_off(void **state) {
     struct fixture *f = *state;
     struct members *alone;
     assert_int_equal(members_new(&alone), 0);
@@ -415,7 +415,7 @@ static void who_is_not_wanted_does_not_knock_all_the_time(void **state) {
 
 /* ---- addresses --------------------------------------------------------------------------------------------------- */
 
-static void nobody_says_where_another_is_but_in_its_own_words(void **state) {
+static void only_a_node_itself_can_announce_its_address(void **state) {
     struct fixture *f = *state;
     struct peer_address made_up = {.node = 2, .life = 1, .count = 100, .addr = "node3:7440"};
     struct buf b;
@@ -432,7 +432,7 @@ static void nobody_says_where_another_is_but_in_its_own_words(void **state) {
     assert_true(peers_alive(f->hosts[1].station.peers, 2));
 }
 
-static void an_address_counts_when_somebody_has_been_met_there(void **state) {
+static void an_address_counts_after_a_handshake_there(void **state) {
     struct fixture *f = *state;
     two_members(state);
     assert_true(peers_reached(f->hosts[2].station.peers));
@@ -455,7 +455,7 @@ static int probe_second(struct fixture *f, const char *addr) {
     return -(int)p.until_ms;
 }
 
-static void who_is_where_he_says_is_known_by_his_key(void **state) {
+static void a_node_at_its_announced_address_is_identified_by_its_key(void **state) {
     struct fixture *f = two_members(state);
     assert_int_equal(probe_second(f, "node2:7440"), 0);
     assert_int_equal(probe_second(f, "node1:7440"), ERR_NOT_THERE); /* another member's address */
@@ -518,37 +518,37 @@ static void any_two_machines_understand_each_other(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(silence_of_a_stopped_peer_is_noticed_soon),
+        TEST(a_stopped_peer_is_suspected_soon),
         TEST(a_peer_that_was_late_is_waited_for),
-        TEST(a_silence_at_rest_is_noticed_later),
-        TEST(who_needs_each_other_not_hangs_up),
-        TEST(who_is_distant_can_be_asked),
-        TEST(who_is_distant_and_ends_is_missed),
+        TEST(an_idle_stopped_peer_is_suspected_later),
+        TEST(unneeded_connections_are_closed),
+        TEST(a_pruned_peer_accepts_requests),
+        TEST(the_failure_of_a_pruned_peer_is_detected),
         TEST(a_node_that_was_late_waits_for_the_others),
-        TEST(silence_and_then_the_end_are_two_events),
+        TEST(suspicion_and_disconnection_are_two_events),
         TEST(a_broken_session_is_noticed_at_once),
         TEST(a_node_that_was_held_up_does_not_blame_the_others),
         TEST(a_node_with_another_memory_is_another_node),
         TEST(a_node_that_is_not_fit_is_not_alive),
         TEST(nothing_is_lost_but_with_its_session),
-        TEST(a_question_that_is_taken_back_is_never_answered),
-        TEST(members_answer_each_other),
-        TEST(a_node_answers_itself),
-        TEST(a_large_answer_waits_for_its_session),
-        TEST(a_question_without_an_answer_times_out),
-        TEST(a_question_ends_with_the_session_it_went_out_on),
-        TEST(nobody_is_reached_where_nobody_is),
-        TEST(one_member_cannot_take_all_the_room_for_questions),
-        TEST(a_question_to_a_node_that_the_table_brings_meanwhile_is_unreachable),
+        TEST(a_cancelled_request_gets_no_response),
+        TEST(members_respond_to_each_other),
+        TEST(a_node_responds_to_itself),
+        TEST(a_large_response_waits_for_its_session),
+        TEST(a_request_without_a_response_times_out),
+        TEST(a_request_ends_with_its_session),
+        TEST(a_request_to_an_absent_node_fails),
+        TEST(one_member_cannot_take_all_request_slots),
+        TEST(a_request_to_a_node_added_meanwhile_is_unreachable),
         TEST(a_newer_session_replaces_the_older),
         TEST(a_removed_member_is_cut_off_and_stays_out),
-        TEST(a_removed_member_is_told_whenever_it_comes),
+        TEST(a_removed_member_gets_a_notice_on_every_connection),
         TEST(gone_members_have_a_limit),
-        TEST(an_address_belongs_to_whoever_is_there),
-        TEST(nobody_says_where_another_is_but_in_its_own_words),
-        TEST(an_address_counts_when_somebody_has_been_met_there),
-        TEST(who_is_where_he_says_is_known_by_his_key),
-        TEST(who_is_not_wanted_does_not_knock_all_the_time),
+        TEST(an_address_belongs_to_the_node_found_there),
+        TEST(only_a_node_itself_can_announce_its_address),
+        TEST(an_address_counts_after_a_handshake_there),
+        TEST(a_node_at_its_announced_address_is_identified_by_its_key),
+        TEST(a_rejected_node_backs_off),
         TEST(a_joining_node_does_not_complete_a_majority_of_clocks),
         TEST(a_joining_node_does_not_set_the_time_of_the_only_member),
         cmocka_unit_test(any_two_machines_understand_each_other),

@@ -20,7 +20,7 @@
 
 /* ---- selections -------------------------------------------------------------------------------------------------- */
 
-static void a_selection_lists_what_happens_or_what_does_not(void **state) {
+static void a_selection_includes_or_excludes(void **state) {
     (void)state;
     struct selection s = {.only = true};
     assert_true(selection_parse(&s, "1-5,9,12", 8));
@@ -55,7 +55,7 @@ static void a_selection_is_written_as_it_is_read(void **state) {
     selection_release(&s);
 }
 
-static void what_is_not_a_selection_is_refused(void **state) {
+static void an_invalid_selection_is_refused(void **state) {
     (void)state;
     const char *const texts[] = {"", "a", "1,", ",1", "5-3", "3,3", "3,2", "1-", "4294967296", "1;2", "99999999999"};
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
@@ -172,7 +172,7 @@ static bool is_requested(const struct lines *l, const char *line) {
     return false;
 }
 
-static void users_ask_the_same_when_others_do_not(void **state) {
+static void skipping_one_client_leaves_the_requests_of_others_unchanged(void **state) {
     (void)state;
     static struct lines all, some;
     struct run_options options = {.seed = 3, .nodes = 3, .faults_us = 60 * SIM_SECOND, .bits = 4, .replicas = 3};
@@ -210,11 +210,11 @@ static void nothing_happens_when_nothing_is_selected(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_selection_lists_what_happens_or_what_does_not),
+        cmocka_unit_test(a_selection_includes_or_excludes),
         cmocka_unit_test(a_selection_is_written_as_it_is_read),
-        cmocka_unit_test(what_is_not_a_selection_is_refused),
+        cmocka_unit_test(an_invalid_selection_is_refused),
         cmocka_unit_test(skipped_faults_leave_the_others_as_they_are),
-        cmocka_unit_test(users_ask_the_same_when_others_do_not),
+        cmocka_unit_test(skipping_one_client_leaves_the_requests_of_others_unchanged),
         cmocka_unit_test(nothing_happens_when_nothing_is_selected),
     };
     return crypto_init() != 0 || cmocka_run_group_tests(tests, NULL, NULL);

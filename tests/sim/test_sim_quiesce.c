@@ -291,12 +291,12 @@ static void a_leader_that_is_cut_off_is_replaced_within_a_second(void **state) {
     expect_failover(CUT, FAILOVER_MS);
 }
 
-static void a_leader_that_nobody_hears_is_replaced_within_a_second(void **state) {
+static void a_leader_that_cannot_send_is_replaced_within_a_second(void **state) {
     (void)state;
     expect_failover(MUTE, FAILOVER_MS);
 }
 
-static void a_leader_that_hears_nobody_is_replaced_within_a_second(void **state) {
+static void a_leader_that_cannot_receive_is_replaced_within_a_second(void **state) {
     (void)state;
     expect_failover(DEAF, FAILOVER_MS);
 }
@@ -328,8 +328,8 @@ int main(void) {
         cmocka_unit_test(a_leader_without_power_is_replaced_within_a_second),
         cmocka_unit_test(a_stopped_leader_is_replaced_within_a_second),
         cmocka_unit_test(a_leader_that_is_cut_off_is_replaced_within_a_second),
-        cmocka_unit_test(a_leader_that_nobody_hears_is_replaced_within_a_second),
-        cmocka_unit_test(a_leader_that_hears_nobody_is_replaced_within_a_second),
+        cmocka_unit_test(a_leader_that_cannot_send_is_replaced_within_a_second),
+        cmocka_unit_test(a_leader_that_cannot_receive_is_replaced_within_a_second),
         cmocka_unit_test(a_leader_whose_disk_hangs_is_replaced),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -151,7 +151,7 @@ static void a_chunk_that_is_read_and_not_found_comes_back(void **state) {
     end(&w);
 }
 
-static void a_damaged_chunk_that_is_read_is_replaced(void **state) {
+static void a_corrupt_chunk_that_is_read_is_replaced(void **state) {
     struct swarm w;
     (void)state;
     begin(&w, 5, NODES);
@@ -167,7 +167,7 @@ static void a_damaged_chunk_that_is_read_is_replaced(void **state) {
 }
 
 /* With two replicas of each chunk, readers fetch the chunks that they lack from the node with the corrupt copies. */
-static void a_damaged_chunk_that_another_node_reads_is_replaced(void **state) {
+static void a_corrupt_chunk_that_another_node_reads_is_replaced(void **state) {
     struct swarm w;
     (void)state;
     begin(&w, 6, NODES - 1);
@@ -184,7 +184,7 @@ static void a_damaged_chunk_that_another_node_reads_is_replaced(void **state) {
 }
 
 /* A corrupt copy is kept while no intact one is available. */
-static void a_damaged_chunk_waits_for_the_node_with_the_good_copy(void **state) {
+static void a_corrupt_chunk_waits_for_the_node_with_the_good_copy(void **state) {
     struct swarm w;
     (void)state;
     begin(&w, 7, NODES);
@@ -215,7 +215,7 @@ static void referenced(void *ctx, int status, const struct raft_config *config, 
     *responded = true;
 }
 
-static void a_reference_to_a_chunk_that_nobody_has_is_settled_early(void **state) {
+static void a_reference_to_an_absent_chunk_is_settled_early(void **state) {
     struct swarm w;
     char message[SWARM_MESSAGE_SIZE];
     struct chunk_ref chunk = {.digest = {{0x5a}}, .size = 1};
@@ -246,10 +246,10 @@ int main(void) {
         cmocka_unit_test(a_node_that_only_missed_the_bytes_pulls_them),
         cmocka_unit_test(chunks_deleted_while_a_node_was_down_come_back_when_it_starts),
         cmocka_unit_test(a_chunk_that_is_read_and_not_found_comes_back),
-        cmocka_unit_test(a_damaged_chunk_that_is_read_is_replaced),
-        cmocka_unit_test(a_damaged_chunk_that_another_node_reads_is_replaced),
-        cmocka_unit_test(a_damaged_chunk_waits_for_the_node_with_the_good_copy),
-        cmocka_unit_test(a_reference_to_a_chunk_that_nobody_has_is_settled_early),
+        cmocka_unit_test(a_corrupt_chunk_that_is_read_is_replaced),
+        cmocka_unit_test(a_corrupt_chunk_that_another_node_reads_is_replaced),
+        cmocka_unit_test(a_corrupt_chunk_waits_for_the_node_with_the_good_copy),
+        cmocka_unit_test(a_reference_to_an_absent_chunk_is_settled_early),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

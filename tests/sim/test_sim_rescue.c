@@ -1,7 +1,7 @@
 /* A rescue needs access to a node's disk, and cannot be proposed over the network. */
 #include "tests/sim/group_host.h"
 
-static void nobody_can_propose_a_rescue(void **state) {
+static void a_rescue_cannot_be_proposed(void **state) {
     struct fixture *f = world(state, true);
     struct command c = {.kind = COMMAND_ROOT_RESCUE};
     struct buf bytes, b;
@@ -20,6 +20,6 @@ static void nobody_can_propose_a_rescue(void **state) {
 }
 
 int main(void) {
-    const struct CMUnitTest tests[] = {TEST(nobody_can_propose_a_rescue)};
+    const struct CMUnitTest tests[] = {TEST(a_rescue_cannot_be_proposed)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,7 +23,7 @@
 
 static char message[200];
 
-static void what_has_an_order_passes(void **state) {
+static void a_serializable_history_passes(void **state) {
     (void)state;
     const struct serial_op ops[] = {OP(0, 100, MAKES(1, 1), MAKES(2, 1)), OP(0, 100, READS(1, 0), READS(2, 0)),
                                     OP(0, 100, READS(1, 1), MAKES(2, 2)), OP(50, 100, READS(1, 1), READS(2, 2)),
@@ -52,14 +52,14 @@ static void a_change_that_is_lost_is_seen(void **state) {
     assert_non_null(strstr(message, "twice"));
 }
 
-static void what_was_answered_before_is_known(void **state) {
+static void earlier_responses_constrain_the_order(void **state) {
     (void)state;
     const struct serial_op ops[] = {OP(0, 100, MAKES(1, 1)), OP(200, 300, READS(1, 0))};
     assert_false(CHECKED(ops));
 }
 
 /* No recorded transaction wrote version 2 of the first key, but it still orders these two. */
-static void versions_that_nobody_tells_of_count(void **state) {
+static void unreported_versions_count(void **state) {
     (void)state;
     const struct serial_op ops[] = {OP(0, 100, READS(1, 1), READS(2, 3)), OP(0, 100, READS(1, 2), READS(2, 2))};
     assert_false(CHECKED(ops));
@@ -67,12 +67,12 @@ static void versions_that_nobody_tells_of_count(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_has_an_order_passes),
+        cmocka_unit_test(a_serializable_history_passes),
         cmocka_unit_test(half_of_a_transaction_is_seen),
         cmocka_unit_test(skewed_writes_are_seen),
         cmocka_unit_test(a_change_that_is_lost_is_seen),
-        cmocka_unit_test(what_was_answered_before_is_known),
-        cmocka_unit_test(versions_that_nobody_tells_of_count),
+        cmocka_unit_test(earlier_responses_constrain_the_order),
+        cmocka_unit_test(unreported_versions_count),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -168,7 +168,7 @@ static void test_a_right_is_needed(void **state) {
     end(&f);
 }
 
-static void test_the_stream_of_a_refused_question_is_thrown_away(void **state) {
+static void test_the_stream_of_a_refused_request_is_discarded(void **state) {
     (void)state;
     struct fixture f;
     begin(&f, ACCESS_READ);
@@ -182,7 +182,7 @@ static void test_the_stream_of_a_refused_question_is_thrown_away(void **state) {
     end(&f);
 }
 
-static void test_the_last_places_are_for_whoever_looks_after_the_node(void **state) {
+static void test_the_last_slots_are_reserved_for_operators(void **state) {
     (void)state;
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
@@ -197,7 +197,7 @@ static void test_the_last_places_are_for_whoever_looks_after_the_node(void **sta
     end(&f);
 }
 
-static void test_one_question_at_a_time(void **state) {
+static void test_one_request_at_a_time(void **state) {
     (void)state;
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
@@ -209,7 +209,7 @@ static void test_one_question_at_a_time(void **state) {
     end(&f);
 }
 
-static void test_answers_to_nobody_are_dropped(void **state) {
+static void test_responses_to_closed_connections_are_dropped(void **state) {
     (void)state;
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
@@ -264,7 +264,7 @@ static void test_requests_are_counted_by_their_result_and_timed(void **state) {
     end(&f);
 }
 
-static void test_answers_are_no_questions(void **state) {
+static void test_responses_are_not_accepted_as_requests(void **state) {
     (void)state;
     struct fixture f;
     begin(&f, ACCESS_ADMIN);
@@ -280,13 +280,13 @@ static void test_answers_are_no_questions(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_right_is_needed),
-        cmocka_unit_test(test_the_stream_of_a_refused_question_is_thrown_away),
-        cmocka_unit_test(test_the_last_places_are_for_whoever_looks_after_the_node),
-        cmocka_unit_test(test_one_question_at_a_time),
-        cmocka_unit_test(test_answers_to_nobody_are_dropped),
+        cmocka_unit_test(test_the_stream_of_a_refused_request_is_discarded),
+        cmocka_unit_test(test_the_last_slots_are_reserved_for_operators),
+        cmocka_unit_test(test_one_request_at_a_time),
+        cmocka_unit_test(test_responses_to_closed_connections_are_dropped),
         cmocka_unit_test(test_askers_that_go_away_are_counted),
         cmocka_unit_test(test_requests_are_counted_by_their_result_and_timed),
-        cmocka_unit_test(test_answers_are_no_questions),
+        cmocka_unit_test(test_responses_are_not_accepted_as_requests),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -64,14 +64,14 @@ static void a_leader_whose_node_is_lost_is_trusted_no_more(void **state) {
 }
 
 /* A node may have a thousand such replicas, and the queried node serves others too. */
-static void who_has_no_leader_asks_now_and_then(void **state) {
+static void a_leaderless_replica_polls_periodically(void **state) {
     struct fixture *f = world(state, false);
     expect_create(f, 5, 0);
     groups_set_placement(f->hosts[1].groups, f->members, NULL);
     assert_in_range(requests_within_ms(f, 60000), 3, 40);
 }
 
-static void a_disk_that_has_stopped_is_said_to_be(void **state) {
+static void a_stalled_disk_is_reported(void **state) {
     struct fixture *f = world(state, true);
     sim_disk_hang(sim_host(f->sim, 1), sim_now_us(f->sim) + 4 * (uint64_t)SIM_SECOND);
     run_ms(f, 1500);
@@ -121,8 +121,8 @@ int main(void) {
         TEST(a_leader_that_lists_the_group_is_trusted),
         TEST(a_leader_that_does_not_list_the_group_is_trusted_no_more),
         TEST(a_leader_whose_node_is_lost_is_trusted_no_more),
-        TEST(who_has_no_leader_asks_now_and_then),
-        TEST(a_disk_that_has_stopped_is_said_to_be),
+        TEST(a_leaderless_replica_polls_periodically),
+        TEST(a_stalled_disk_is_reported),
         TEST(a_state_disk_that_applies_nothing_has_stopped),
         TEST(a_state_disk_that_reads_nothing_has_stopped),
     };

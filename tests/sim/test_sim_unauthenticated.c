@@ -22,7 +22,7 @@ static void a_key_of_no_member_is_cut_off(void **state) {
     assert_int_equal(f->hosts[1].requests, 0);
 }
 
-static void garbage_is_cut_off_at_once_and_silence_after_a_while(void **state) {
+static void garbage_is_closed_at_once_and_idle_connections_later(void **state) {
     struct fixture *f = two_members(state);
     struct raw *garbage = raw_dial(f, 0, GARBAGE, NULL), *idle = raw_dial(f, 1, MUTE, NULL);
     run_ms(f, 500);
@@ -32,7 +32,7 @@ static void garbage_is_cut_off_at_once_and_silence_after_a_while(void **state) {
     assert_cut_off(f, idle);
 }
 
-static void strangers_hear_nothing_and_push_out_nobody_who_has_knocked(void **state) {
+static void unauthenticated_peers_receive_nothing_and_evict_no_peer_that_knocked(void **state) {
     struct fixture *f = two_members(state);
     struct raw *uninvited = raw_dial(f, 0, UNINVITED, &f->outsider), *distant = raw_dial(f, 1, HALFWAY, &f->outsider);
     run_ms(f, 500);
@@ -46,7 +46,7 @@ static void strangers_hear_nothing_and_push_out_nobody_who_has_knocked(void **st
     assert_true(!f->raws[2].conn && f->raws[CONNS_MAX - 1].conn);
 }
 
-static void a_guest_may_ask_to_join_and_nothing_else(void **state) {
+static void a_joiner_may_only_request_to_join(void **state) {
     struct fixture *f = two_members(state);
     struct raw *r = raw_dial(f, 0, AS_JOINER, &f->outsider);
     run_ms(f, 500);
@@ -56,7 +56,7 @@ static void a_guest_may_ask_to_join_and_nothing_else(void **state) {
     assert_cut_off(f, r);
 }
 
-static void a_guest_may_not_send_much(void **state) {
+static void a_joiner_may_not_send_much(void **state) {
     struct fixture *f = two_members(state);
     struct raw *r = raw_dial(f, 0, AS_JOINER, &f->outsider);
     run_ms(f, 500);
@@ -65,7 +65,7 @@ static void a_guest_may_not_send_much(void **state) {
     assert_cut_off(f, r);
 }
 
-static void a_guest_asks_once_and_is_answered_late(void **state) {
+static void a_joiner_sends_one_request_and_may_wait_for_the_response(void **state) {
     struct fixture *f = two_members(state);
     struct raw *r = raw_dial(f, 0, AS_JOINER, &f->outsider);
     f->hosts[1].hold = true;
@@ -86,17 +86,17 @@ static void a_guest_asks_once_and_is_answered_late(void **state) {
     assert_int_equal(f->hosts[1].requests, 1);
 }
 
-static void silent_strangers_have_a_limit(void **state) {
+static void idle_unauthenticated_connections_have_a_limit(void **state) {
     crowd(two_members(state), MUTE);
 }
 
-static void guests_have_a_limit(void **state) {
+static void joiners_have_a_limit(void **state) {
     crowd(two_members(state), AS_JOINER);
 }
 
 /* ---- joining ----------------------------------------------------------------------------------------------------- */
 
-static void a_guest_with_the_inviters_key_is_heard(void **state) {
+static void a_joiner_with_the_inviters_key_is_accepted(void **state) {
     struct fixture *f = *state;
     enter(f, 1);
     f->hosts[1].response_size = 30;
@@ -107,7 +107,7 @@ static void a_guest_with_the_inviters_key_is_heard(void **state) {
     assert_int_equal(f->hosts[1].from, 0);
 }
 
-static void a_guest_tells_nothing_to_another_key_than_the_inviters(void **state) {
+static void a_joiner_sends_nothing_to_a_key_other_than_the_inviters(void **state) {
     struct fixture *f = *state;
     enter(f, 1);
     join(f, f->swarm, &f->outsider);
@@ -115,7 +115,7 @@ static void a_guest_tells_nothing_to_another_key_than_the_inviters(void **state)
     assert_int_equal(f->hosts[1].requests, 0);
 }
 
-static void a_guest_of_another_swarm_is_refused(void **state) {
+static void a_joiner_of_another_swarm_is_refused(void **state) {
     struct fixture *f = *state;
     uint8_t other[32] = {1};
     enter(f, 1);
@@ -138,16 +138,16 @@ static void an_attempt_to_join_may_follow_one_that_timed_out(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_key_of_no_member_is_cut_off),
-        TEST(garbage_is_cut_off_at_once_and_silence_after_a_while),
-        TEST(a_guest_may_ask_to_join_and_nothing_else),
-        TEST(a_guest_may_not_send_much),
-        TEST(a_guest_asks_once_and_is_answered_late),
-        TEST(silent_strangers_have_a_limit),
-        TEST(strangers_hear_nothing_and_push_out_nobody_who_has_knocked),
-        TEST(guests_have_a_limit),
-        TEST(a_guest_with_the_inviters_key_is_heard),
-        TEST(a_guest_tells_nothing_to_another_key_than_the_inviters),
-        TEST(a_guest_of_another_swarm_is_refused),
+        TEST(garbage_is_closed_at_once_and_idle_connections_later),
+        TEST(a_joiner_may_only_request_to_join),
+        TEST(a_joiner_may_not_send_much),
+        TEST(a_joiner_sends_one_request_and_may_wait_for_the_response),
+        TEST(idle_unauthenticated_connections_have_a_limit),
+        TEST(unauthenticated_peers_receive_nothing_and_evict_no_peer_that_knocked),
+        TEST(joiners_have_a_limit),
+        TEST(a_joiner_with_the_inviters_key_is_accepted),
+        TEST(a_joiner_sends_nothing_to_a_key_other_than_the_inviters),
+        TEST(a_joiner_of_another_swarm_is_refused),
         TEST(an_attempt_to_join_may_follow_one_that_timed_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -431,7 +431,7 @@ static void a_client_talks_to_its_host(void **state) {
     sim_free(w.sim);
 }
 
-static void a_client_hears_of_the_end_of_its_host(void **state) {
+static void a_client_is_notified_when_its_host_stops(void **state) {
     (void)state;
     struct world w;
     open_world(&w, 3);
@@ -463,7 +463,7 @@ int main(void) {
         cmocka_unit_test(a_machine_that_slept_knows_for_how_long),
         cmocka_unit_test(events_wait_for_a_slow_processor),
         cmocka_unit_test(a_client_talks_to_its_host),
-        cmocka_unit_test(a_client_hears_of_the_end_of_its_host),
+        cmocka_unit_test(a_client_is_notified_when_its_host_stops),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -126,7 +126,7 @@ static void test_absent_chunks_are_not_found(void **state) {
     assert_int_equal(chunk_next(p->txn, NULL, &d), ERR_NOT_FOUND);
 }
 
-static void test_storing_again_replaces_a_damaged_copy(void **state) {
+static void test_storing_again_replaces_a_corrupt_copy(void **state) {
     struct place *p = *state;
     struct digest d = numbered(1);
     size_t size;
@@ -201,7 +201,7 @@ static void expect_noticed(struct place *p, uint8_t piece, size_t size) {
     assert_int_equal(count_pieces(p), 0);
 }
 
-static void test_damaged_pieces_are_corrupt(void **state) {
+static void test_altered_pieces_are_corrupt(void **state) {
     struct place *p = *state;
     expect_noticed(p, 0, 0);
     expect_noticed(p, 0, 7);
@@ -258,7 +258,7 @@ ssize_t pread(int fd, void *buf, size_t nbytes, off_t offset) {
 }
 
 /* Only the unreadable chunk counts as corrupt, and it can be written again. */
-static void test_a_piece_that_cannot_be_read_is_a_damaged_copy(void **state) {
+static void test_an_unreadable_piece_is_a_corrupt_copy(void **state) {
     struct place *p = *state;
     const struct digest whole = numbered(1), bad = numbered(2);
     size_t size;
@@ -290,11 +290,11 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         ON_BOTH(test_every_boundary_size_round_trips),
         ON_BOTH(test_absent_chunks_are_not_found),
-        ON_BOTH(test_storing_again_replaces_a_damaged_copy),
+        ON_BOTH(test_storing_again_replaces_a_corrupt_copy),
         ON_BOTH(test_deleting_spares_the_neighbours),
         ON_BOTH(test_next_meets_each_chunk_once),
-        ON_BOTH(test_damaged_pieces_are_corrupt),
-        cmocka_unit_test_setup_teardown(test_a_piece_that_cannot_be_read_is_a_damaged_copy, setup_lmdb, teardown),
+        ON_BOTH(test_altered_pieces_are_corrupt),
+        cmocka_unit_test_setup_teardown(test_an_unreadable_piece_is_a_corrupt_copy, setup_lmdb, teardown),
         cmocka_unit_test(test_headers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

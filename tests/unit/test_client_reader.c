@@ -75,7 +75,7 @@ static int read_cut(const struct buf *stream, size_t cut, struct received *h) {
     return rc;
 }
 
-static void files_that_follow_each_other_are_what_was_sent(void **state) {
+static void consecutive_files_arrive_intact(void **state) {
     static const size_t blocks[] = {1, 23, 24, 25, 255, 256, 257, 65535, 65536, 65537, CLIENT_DATA_MAX};
     static const size_t cuts[] = {1, 3, 7, 11, 12, 13, 4096, 65543, 200000, STREAM_MAX};
     (void)state;
@@ -115,7 +115,7 @@ static int read_frame(uint32_t size, const uint8_t *begin, size_t begin_size) {
     return rc;
 }
 
-static void what_is_long_and_no_data_is_refused_before_it_has_come(void **state) {
+static void an_oversized_control_frame_is_refused_early(void **state) {
     static const uint8_t other[20] = {0x82, CLIENT_PUT, 0x5a}, wrong[20] = {0x82, CLIENT_DATA, 0x5a, 0, 15, 0, 0};
     uint8_t large[20] = {0x82, CLIENT_DATA, 0x5a};
     (void)state;
@@ -128,7 +128,7 @@ static void what_is_long_and_no_data_is_refused_before_it_has_come(void **state)
     assert_int_equal(read_frame(CLIENT_DATA_MAX + 8, large, sizeof(large)), ERR_PROTOCOL);
 }
 
-static void whoever_hears_may_stop_it(void **state) {
+static void the_callback_may_stop_the_reader(void **state) {
     struct buf stream;
     struct received h = {.refuse = ERR_CLOSED};
     (void)state;
@@ -141,9 +141,9 @@ static void whoever_hears_may_stop_it(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(files_that_follow_each_other_are_what_was_sent),
-        cmocka_unit_test(what_is_long_and_no_data_is_refused_before_it_has_come),
-        cmocka_unit_test(whoever_hears_may_stop_it),
+        cmocka_unit_test(consecutive_files_arrive_intact),
+        cmocka_unit_test(an_oversized_control_frame_is_refused_early),
+        cmocka_unit_test(the_callback_may_stop_the_reader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

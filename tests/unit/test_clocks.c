@@ -55,7 +55,7 @@ static void test_of_two_that_differ_neither_is_off(void **state) {
     assert_true(!c.sure && c.agreed_ms == DAY_MS);
 }
 
-static void test_who_is_away_counts(void **state) {
+static void test_absent_members_count(void **state) {
     struct clocks c = {0};
     (void)state;
     look(&c, 3, (int64_t[]){5}, 1);
@@ -68,7 +68,7 @@ static void test_who_is_away_counts(void **state) {
     assert_true(!c.sure && c.agreed_ms == 6);
 }
 
-static void test_near_ends_where_it_says(void **state) {
+static void test_near_ends_at_its_limit(void **state) {
     struct clocks c = {0};
     (void)state;
     look(&c, 3, (int64_t[]){CLOCKS_NEAR_MS, 0, 0}, 3);
@@ -96,9 +96,12 @@ static void test_spans_read_well(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_alone_the_own_clock_counts),        cmocka_unit_test(test_one_of_three_is_off),
-        cmocka_unit_test(test_of_two_that_differ_neither_is_off), cmocka_unit_test(test_who_is_away_counts),
-        cmocka_unit_test(test_near_ends_where_it_says),           cmocka_unit_test(test_spans_read_well),
+        cmocka_unit_test(test_alone_the_own_clock_counts),
+        cmocka_unit_test(test_one_of_three_is_off),
+        cmocka_unit_test(test_of_two_that_differ_neither_is_off),
+        cmocka_unit_test(test_absent_members_count),
+        cmocka_unit_test(test_near_ends_at_its_limit),
+        cmocka_unit_test(test_spans_read_well),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -576,7 +576,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     assert_int_equal(g.faults, 0);
 }
 
-static void test_commands_withstand_damage(void **state) {
+static void test_commands_withstand_corruption(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, corrupt);
@@ -586,7 +586,7 @@ static void test_commands_withstand_damage(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_encodings_are_as_checked_in),
-        cmocka_unit_test(test_commands_withstand_damage),
+        cmocka_unit_test(test_commands_withstand_corruption),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

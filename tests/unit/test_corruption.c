@@ -26,7 +26,7 @@ static uint64_t now_ms(void *ctx) {
     return 1;
 }
 
-static void what_is_found_and_mended_is_counted_by_kind(void **state) {
+static void corruption_and_repairs_are_counted_by_kind(void **state) {
     (void)state;
     struct reported reported = {0};
     struct log log;
@@ -51,7 +51,7 @@ static void what_is_found_and_mended_is_counted_by_kind(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_found_and_mended_is_counted_by_kind),
+        cmocka_unit_test(corruption_and_repairs_are_counted_by_kind),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,7 +11,7 @@
 
 static const uint8_t nonce[DATAGRAM_NONCE_SIZE] = "any twenty-four bytes..";
 
-static void who_knows_the_secret_hears_it(void **state) {
+static void only_the_shared_secret_opens_a_datagram(void **state) {
     (void)state;
     static const size_t sizes[] = {0, 1, 200, DATAGRAM_MESSAGE_MAX};
     uint8_t key[DATAGRAM_KEY_SIZE], datagram[DATAGRAM_SIZE], sent[DATAGRAM_MESSAGE_MAX],
@@ -46,7 +46,7 @@ static void to_others_it_is_noise(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(who_knows_the_secret_hears_it),
+        cmocka_unit_test(only_the_shared_secret_opens_a_datagram),
         cmocka_unit_test(to_others_it_is_noise),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -22,7 +22,7 @@ static uint64_t most(const struct disk_usage *r, enum disk_use use) {
     return fits;
 }
 
-static void capacity_is_what_the_file_system_has_of_what_is_allowed(void **state) {
+static void capacity_is_the_lesser_of_file_system_and_allowance(void **state) {
     (void)state;
     assert_int_equal(disk_budget_capacity(0, 10 * GIB), 10 * GIB);
     assert_int_equal(disk_budget_capacity(GIB, 10 * GIB), GIB);
@@ -75,7 +75,7 @@ static void chunks_stop_first_then_names_then_logs(void **state) {
 }
 
 /* Otherwise a disk that is full of names could not apply removals. */
-static void what_is_logged_already_finds_room_below_the_names(void **state) {
+static void logged_commands_have_space_reserved_beyond_names(void **state) {
     (void)state;
     for (uint64_t capacity = 64 * MIB; capacity < 1024 * GIB; capacity *= 2) {
         struct disk_usage r = {.capacity = capacity, .free_bytes = capacity};
@@ -87,7 +87,7 @@ static void what_is_logged_already_finds_room_below_the_names(void **state) {
     }
 }
 
-static void what_is_spare_in_the_files_of_chunks_is_for_chunks(void **state) {
+static void spare_space_in_chunk_files_is_for_chunks(void **state) {
     (void)state;
     struct disk_usage r = {.capacity = PLENTY, .free_bytes = 200 * MIB, .spare = {[DISK_USE_CHUNKS] = 100 * MIB}};
     assert_true(free_space_allows(&r, DISK_USE_CHUNKS, 25 * MIB)); /* fits into contiguous spare pages */
@@ -103,7 +103,7 @@ static void what_is_spare_in_the_files_of_chunks_is_for_chunks(void **state) {
 }
 
 /* An LMDB file always has some spare pages, also while it grows. */
-static void whatever_is_spare_removals_outlast_writes(void **state) {
+static void removals_outlast_writes_at_any_spare_size(void **state) {
     (void)state;
     struct disk_usage r = {.capacity = 160 * MIB, .spare = {[DISK_USE_NAMES] = MIB, [DISK_USE_CHUNKS] = 8 * MIB}};
     r.free_bytes = r.capacity;
@@ -114,7 +114,7 @@ static void whatever_is_spare_removals_outlast_writes(void **state) {
     assert_true(disk_budget_needs_spare(r.capacity, r.free_bytes));
 }
 
-static void logs_may_pass_what_is_allowed(void **state) {
+static void logs_may_exceed_the_allowance(void **state) {
     (void)state;
     struct disk_usage r = {.capacity = GIB, .free_bytes = PLENTY, .used_bytes = GIB - 100 * MIB};
     assert_int_equal(most(&r, DISK_USE_CHUNKS), 36 * MIB);
@@ -142,7 +142,7 @@ static void a_disk_is_full_when_it_takes_no_chunk(void **state) {
     assert_true(free_space_exhausted(&r));
 }
 
-static void room_is_scarce_before_a_disk_is_full(void **state) {
+static void space_is_scarce_before_a_disk_is_full(void **state) {
     (void)state;
     struct disk_usage r = {.capacity = GIB, .free_bytes = GIB};
     assert_false(free_space_low(&r));
@@ -185,7 +185,7 @@ static void maps_hold_the_capacity_where_there_is_address_space(void **state) {
 }
 
 /* 256 GB in a 39-bit address space, 60 TB in a 47-bit one, and 10 GiB under small limits. */
-static void maps_are_cut_to_what_there_is(void **state) {
+static void maps_are_cut_to_the_available_address_space(void **state) {
     (void)state;
     const uint64_t capacities[] = {238 * GIB, 60 * 1024 * GIB, 10 * GIB, 10 * GIB};
     const uint64_t spaces[] = {255 * GIB, 127 * 1024 * GIB, 2 * GIB, DISK_BUDGET_MAPS_MIN};
@@ -217,19 +217,19 @@ static void no_use_grows_beyond_its_map(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(capacity_is_what_the_file_system_has_of_what_is_allowed),
+        cmocka_unit_test(capacity_is_the_lesser_of_file_system_and_allowance),
         cmocka_unit_test(the_reserve_is_a_smaller_share_of_a_larger_disk),
         cmocka_unit_test(logs_are_short_on_a_small_disk),
         cmocka_unit_test(chunks_stop_first_then_names_then_logs),
-        cmocka_unit_test(what_is_logged_already_finds_room_below_the_names),
-        cmocka_unit_test(what_is_spare_in_the_files_of_chunks_is_for_chunks),
-        cmocka_unit_test(whatever_is_spare_removals_outlast_writes),
-        cmocka_unit_test(logs_may_pass_what_is_allowed),
+        cmocka_unit_test(logged_commands_have_space_reserved_beyond_names),
+        cmocka_unit_test(spare_space_in_chunk_files_is_for_chunks),
+        cmocka_unit_test(removals_outlast_writes_at_any_spare_size),
+        cmocka_unit_test(logs_may_exceed_the_allowance),
         cmocka_unit_test(a_disk_is_full_when_it_takes_no_chunk),
-        cmocka_unit_test(room_is_scarce_before_a_disk_is_full),
+        cmocka_unit_test(space_is_scarce_before_a_disk_is_full),
         cmocka_unit_test(space_is_monotonic),
         cmocka_unit_test(maps_hold_the_capacity_where_there_is_address_space),
-        cmocka_unit_test(maps_are_cut_to_what_there_is),
+        cmocka_unit_test(maps_are_cut_to_the_available_address_space),
         cmocka_unit_test(no_use_grows_beyond_its_map),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

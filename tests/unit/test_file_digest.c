@@ -167,7 +167,7 @@ static void verified_chunks_count_as_their_bytes_wherever_they_were_cut(void **s
     free(bytes);
 }
 
-static void what_is_missing_counts(void **state) {
+static void missing_bytes_change_the_digest(void **state) {
     static const uint8_t bytes[8] = "content";
     struct file_digester d;
     struct digest seven;
@@ -221,7 +221,7 @@ int main(void) {
         cmocka_unit_test(sections_agree_with_python),
         cmocka_unit_test(every_byte_counts),
         cmocka_unit_test(verified_chunks_count_as_their_bytes_wherever_they_were_cut),
-        cmocka_unit_test(what_is_missing_counts),
+        cmocka_unit_test(missing_bytes_change_the_digest),
         cmocka_unit_test(a_list_is_no_file),
         cmocka_unit_test(a_row_is_intact_or_not),
     };

@@ -155,7 +155,7 @@ static void test_the_limit_may_be_raised_between_frames(void **state) {
     buf_release(&b);
 }
 
-static void test_memory_grows_with_what_arrives(void **state) {
+static void test_memory_grows_with_received_bytes(void **state) {
     (void)state;
     struct frame_reader r;
     struct seen s = {.refuse_at = -1};
@@ -298,7 +298,7 @@ int main(void) {
         cmocka_unit_test(test_a_claim_of_4_GiB_takes_no_memory),
         cmocka_unit_test(test_the_limit_is_exact),
         cmocka_unit_test(test_the_limit_may_be_raised_between_frames),
-        cmocka_unit_test(test_memory_grows_with_what_arrives),
+        cmocka_unit_test(test_memory_grows_with_received_bytes),
         cmocka_unit_test(test_a_reserved_frame_is_received_and_kept_without_copies),
         cmocka_unit_test(test_no_place_reaches_into_the_next_frame),
         cmocka_unit_test(test_an_idle_reader_gives_memory_back),

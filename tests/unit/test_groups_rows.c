@@ -125,7 +125,7 @@ static void the_applied_row_is_read_as_written(void **state) {
 }
 
 /* A truncated row, a row with an extra byte and a row of the other kind are all corrupt. */
-static void damaged_rows_are_refused(void **state) {
+static void corrupt_rows_are_refused(void **state) {
     struct txn *t = txn_of(state);
     struct hard_row in = {.replica = 1, .hard = {.term = 1}, .config = three_replicas(3)};
     struct hard_row hard;
@@ -154,7 +154,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_replica_that_awaits_its_snapshot_has_no_configuration, setup, teardown),
         cmocka_unit_test_setup_teardown(the_largest_configuration_fits_a_row, setup, teardown),
         cmocka_unit_test_setup_teardown(the_applied_row_is_read_as_written, setup, teardown),
-        cmocka_unit_test_setup_teardown(damaged_rows_are_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(corrupt_rows_are_refused, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -188,7 +188,7 @@ static void some_writes(struct world *w, struct txn *t, struct model *m, uint32_
 }
 
 /* Runs transactions of any size, with aborts, readers of old snapshots, and occasional reopening. */
-static void it_shows_what_a_map_would(void **state) {
+static void it_agrees_with_a_reference_map(void **state) {
     struct world *w = *state;
     for (uint32_t round = 0; round < 150; round++) {
         struct model next = w->committed;
@@ -395,7 +395,7 @@ static void corruption_is_told(void **state) {
     }
 }
 
-static void a_damaged_count_is_made_again(void **state) {
+static void a_corrupt_count_is_recomputed(void **state) {
     struct world *w = *state;
     struct model m = {0};
     struct txn *t = begin(w->store, true);
@@ -457,12 +457,12 @@ static void rows_of_a_lost_segment_harm_no_other(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(it_shows_what_a_map_would, setup, teardown),
+        cmocka_unit_test_setup_teardown(it_agrees_with_a_reference_map, setup, teardown),
         cmocka_unit_test_setup_teardown(leftovers_do_not_pile_up, setup, teardown),
         cmocka_unit_test_setup_teardown(removals_alone_give_space_back, setup, teardown),
         cmocka_unit_test_setup_teardown(large_values_are_not_touched_in_the_map, setup, teardown),
         cmocka_unit_test_setup_teardown(corruption_is_told, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_damaged_count_is_made_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_corrupt_count_is_recomputed, setup, teardown),
         cmocka_unit_test_setup_teardown(rows_of_a_lost_segment_harm_no_other, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -137,7 +137,7 @@ static void no_digit_of_a_key_file_can_change_unnoticed(void **state) {
 }
 
 /* RFC 8032 §7.1 test 1. */
-static void what_is_signed_is_the_signers_and_as_it_was(void **state) {
+static void a_signature_binds_the_signer_and_the_message(void **state) {
     (void)state;
     struct identity id = known_identity(), other = id;
     uint8_t signature[IDENTITY_SIGNATURE_SIZE], expected[IDENTITY_SIGNATURE_SIZE];
@@ -162,7 +162,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_seed_gives_the_published_keys),
         cmocka_unit_test(release_wipes_everything),
-        cmocka_unit_test(what_is_signed_is_the_signers_and_as_it_was),
+        cmocka_unit_test(a_signature_binds_the_signer_and_the_message),
         cmocka_unit_test(points_that_are_no_keys_are_refused),
         cmocka_unit_test(the_key_file_is_one_line),
         cmocka_unit_test(a_key_file_cut_anywhere_is_refused),

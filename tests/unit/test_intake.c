@@ -99,7 +99,7 @@ static size_t finished(const struct fixture *f) {
     return count;
 }
 
-static void whoever_is_alone_is_read_on(void **state) {
+static void a_lone_sender_keeps_being_read(void **state) {
     static struct fixture f;
     (void)state;
     begin(&f, 1, 10 * PIECE, 0);
@@ -127,7 +127,7 @@ static void all_finish_however_many_and_none_is_given_up(void **state) {
 }
 
 /* By the time the first sender finishes, every sender has made progress. */
-static void nobody_is_passed_over(void **state) {
+static void no_sender_is_starved(void **state) {
     static struct fixture f;
     (void)state;
     begin(&f, MANY, 20 * PIECE, 0);
@@ -139,7 +139,7 @@ static void nobody_is_passed_over(void **state) {
     }
 }
 
-static void whoever_falls_silent_makes_room_only_when_others_wait(void **state) {
+static void an_idle_sender_is_evicted_only_when_others_wait(void **state) {
     static struct fixture f;
     (void)state;
     begin(&f, 8, 2 * PIECE, PIECE / 2);
@@ -154,7 +154,7 @@ static void whoever_falls_silent_makes_room_only_when_others_wait(void **state) 
     assert_int_equal(f.intake.count, 0);
 }
 
-static void whoever_comes_late_gets_through_a_crowd_that_is_silent(void **state) {
+static void a_late_sender_gets_through_an_idle_crowd(void **state) {
     static struct fixture f;
     int looks = 0;
     (void)state;
@@ -179,7 +179,7 @@ static void whoever_comes_late_gets_through_a_crowd_that_is_silent(void **state)
 }
 
 /* All senders have stalled in the middle of a piece, and there is no buffer space for any of them to finish it. */
-static void those_who_go_on_are_not_given_up_for_each_other(void **state) {
+static void active_senders_do_not_evict_each_other(void **state) {
     static struct fixture f;
     (void)state;
     begin(&f, 30, 3 * PIECE, 3 * PIECE - PIECE / 2);
@@ -199,7 +199,7 @@ static void those_who_go_on_are_not_given_up_for_each_other(void **state) {
 }
 
 /* The node is slow, so the senders that wait for it must not be dropped. */
-static void nobody_is_given_up_for_what_the_node_does_not_do(void **state) {
+static void no_sender_is_evicted_for_a_delay_of_the_node(void **state) {
     static struct fixture f;
     (void)state;
     begin(&f, MANY, 3 * PIECE, 0);
@@ -221,13 +221,13 @@ static void nobody_is_given_up_for_what_the_node_does_not_do(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(whoever_is_alone_is_read_on),
+        cmocka_unit_test(a_lone_sender_keeps_being_read),
         cmocka_unit_test(all_finish_however_many_and_none_is_given_up),
-        cmocka_unit_test(nobody_is_passed_over),
-        cmocka_unit_test(whoever_falls_silent_makes_room_only_when_others_wait),
-        cmocka_unit_test(whoever_comes_late_gets_through_a_crowd_that_is_silent),
-        cmocka_unit_test(those_who_go_on_are_not_given_up_for_each_other),
-        cmocka_unit_test(nobody_is_given_up_for_what_the_node_does_not_do),
+        cmocka_unit_test(no_sender_is_starved),
+        cmocka_unit_test(an_idle_sender_is_evicted_only_when_others_wait),
+        cmocka_unit_test(a_late_sender_gets_through_an_idle_crowd),
+        cmocka_unit_test(active_senders_do_not_evict_each_other),
+        cmocka_unit_test(no_sender_is_evicted_for_a_delay_of_the_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -130,7 +130,7 @@ static void an_empty_journal_is_no_error(void **state) {
 }
 
 /* The sizes make part boundaries fall at every kind of position in headers and data. */
-static void what_is_written_is_read(void **state) {
+static void written_records_are_read_back(void **state) {
     static const size_t sizes[] = {0, 1, 100, 4096, 8170, 8191, 21000, JOURNAL_PART - 45, JOURNAL_PART, RAFT_ENTRY_MAX};
     struct fixture *f = *state;
     uint64_t index = 1;
@@ -146,7 +146,7 @@ static void what_is_written_is_read(void **state) {
     assert_int_equal(f->journal.next, 5 + sizeof(sizes) / sizeof(sizes[0]));
 }
 
-static void the_loop_knows_what_lies_on_disk(void **state) {
+static void the_loop_tracks_the_journal_on_disk(void **state) {
     struct fixture *f = *state;
     write_batch(f, 1, 0, 1, 2, 100);
     write_batch(f, 4, 2, 2, 3, 100);
@@ -235,7 +235,7 @@ static void no_more_is_written_again_than_is_written(void **state) {
 }
 
 /* Refuses a batch that is truncated other than between runs, a wrong count or size, and a missing part. */
-static void damaged_batches_are_refused(void **state) {
+static void corrupt_batches_are_refused(void **state) {
     struct fixture *f = *state;
     struct slice stored;
     uint8_t key[KEY_SIZE], bytes[512];
@@ -305,12 +305,12 @@ static void a_batch_that_lost_a_part_is_left_out(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(an_empty_journal_is_no_error, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_is_written_is_read, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_loop_knows_what_lies_on_disk, setup, teardown),
+        cmocka_unit_test_setup_teardown(written_records_are_read_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_loop_tracks_the_journal_on_disk, setup, teardown),
         cmocka_unit_test_setup_teardown(batches_are_deleted_by_range, setup, teardown),
         cmocka_unit_test_setup_teardown(a_journal_that_is_needed_is_not_sparse, setup, teardown),
         cmocka_unit_test_setup_teardown(no_more_is_written_again_than_is_written, setup, teardown),
-        cmocka_unit_test_setup_teardown(damaged_batches_are_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(corrupt_batches_are_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(a_batch_that_lost_a_part_is_left_out, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

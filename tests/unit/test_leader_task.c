@@ -214,7 +214,7 @@ static void only_so_much_is_under_way(void **state) {
     end(&w);
 }
 
-static void a_failure_holds_up_nobody_and_is_repeated(void **state) {
+static void a_failed_item_blocks_no_other_and_is_retried(void **state) {
     struct task_world w;
     (void)state;
     begin(&w, 0);
@@ -234,7 +234,7 @@ static void a_failure_holds_up_nobody_and_is_repeated(void **state) {
     end(&w);
 }
 
-static void what_comes_meanwhile_is_not_missed(void **state) {
+static void work_that_arrives_during_a_walk_is_not_missed(void **state) {
     struct task_world w;
     (void)state;
     begin(&w, 0);
@@ -286,8 +286,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rows_are_walked_through_in_pages),
         cmocka_unit_test(only_so_much_is_under_way),
-        cmocka_unit_test(a_failure_holds_up_nobody_and_is_repeated),
-        cmocka_unit_test(what_comes_meanwhile_is_not_missed),
+        cmocka_unit_test(a_failed_item_blocks_no_other_and_is_retried),
+        cmocka_unit_test(work_that_arrives_during_a_walk_is_not_missed),
         cmocka_unit_test(it_ends_with_the_leadership),
         cmocka_unit_test(some_are_walked_through_again_and_again),
     };

@@ -64,7 +64,7 @@ static void one_kind_does_not_drown_the_others(void **state) {
     assert_string_equal(r.last, "somebody joined");
 }
 
-static void what_was_left_out_is_counted(void **state) {
+static void suppressed_lines_are_counted(void **state) {
     (void)state;
     struct reader r;
     struct log l;
@@ -96,7 +96,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_event_has_a_sentence_a_level_and_numbers),
         cmocka_unit_test(one_kind_does_not_drown_the_others),
-        cmocka_unit_test(what_was_left_out_is_counted),
+        cmocka_unit_test(suppressed_lines_are_counted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

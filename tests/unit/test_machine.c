@@ -53,7 +53,7 @@ static bool known_response(struct world *w, const struct command *c, struct buf 
 }
 
 /* This holds whether the name is absent, an inline file or a file with chunks. */
-static void test_the_answer_known_beforehand_is_the_one_given(void **state) {
+static void test_the_predicted_response_is_the_actual_one(void **state) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1), chunked(2)};
     struct buf response;
@@ -72,7 +72,7 @@ static void test_the_answer_known_beforehand_is_the_one_given(void **state) {
     buf_release(&response);
 }
 
-static void test_what_depends_on_the_state_is_not_known_beforehand(void **state) {
+static void test_state_dependent_responses_are_not_predicted(void **state) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1)};
     struct buf response;
@@ -295,7 +295,7 @@ static void test_a_version_that_was_away_too_long_is_not_put(void **state) {
 }
 
 /* A put later passes back the time from these responses, at which its version was known not to be aborted. */
-static void test_answers_say_when_a_version_was_sure(void **state) {
+static void test_responses_report_when_a_version_was_sure(void **state) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1)};
     const struct command add = refs(COMMAND_REF_ADD, 1, "f", chunks, 1);
@@ -335,7 +335,7 @@ static struct command keep(const char *name, uint8_t version, uint64_t lasts_ms)
     return c;
 }
 
-static void test_what_is_being_written_is_not_settled(void **state) {
+static void test_a_write_in_progress_is_not_settled(void **state) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1)};
     w->stamp_ms = 5000;
@@ -475,7 +475,7 @@ static void test_root_command_in_an_arc(void **state) {
     assert_int_equal(apply_status(w, c), ERR_INVALID);
 }
 
-static void test_garbage_is_answered(void **state) {
+static void test_garbage_gets_a_response(void **state) {
     struct world *w = *state;
     assert_int_equal(world_apply_bytes(w, (const uint8_t *)"\xff\x00", 2).status, ERR_INVALID);
     assert_int_equal(world_apply_bytes(w, NULL, 0).status, ERR_INVALID);
@@ -504,7 +504,7 @@ static struct command numbered(struct command c, uint64_t client, uint64_t seq, 
     return c;
 }
 
-static void test_repeat_gets_the_first_answer(void **state) {
+static void test_repeat_gets_the_first_response(void **state) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1)};
     keeps_nothing(w, "f");
@@ -550,7 +550,7 @@ static void test_acknowledged_is_stale_and_forgotten(void **state) {
     assert_int_equal(apply_status(w, numbered(put_inline("f", 16, "x"), 5, 16, 9)), ERR_STALE);
 }
 
-static void test_promise_about_itself_is_refused(void **state) {
+static void test_acknowledging_its_own_sequence_is_refused(void **state) {
     struct world *w = *state;
     assert_int_equal(apply_status(w, numbered(put_inline("f", 1, "x"), 5, 1, 2)), ERR_INVALID);
     check_absent(w, "f");
@@ -610,7 +610,7 @@ static void test_idle_clients_are_forgotten(void **state) {
 }
 
 /* Clients that send a single request leave at most the rows of two days. */
-static void test_those_who_ask_once_are_forgotten(void **state) {
+static void test_one_time_clients_are_forgotten(void **state) {
     struct world *w = *state;
     const size_t a_day = 1000;
     for (uint64_t i = 1; i <= 10 * a_day; i++) {
@@ -624,7 +624,7 @@ static void test_those_who_ask_once_are_forgotten(void **state) {
 /*
  * A large window is deleted in bounded steps. The remaining rows are below ack_below, so no retry is served from them.
  */
-static void test_many_answers_of_an_idle_client(void **state) {
+static void test_many_responses_of_an_idle_client(void **state) {
     struct world *w = *state;
     for (uint64_t seq = 0; seq < 1500; seq++) {
         assert_int_equal(apply_status(w, numbered(rm("f"), 1, seq, 0)), ERR_NOT_FOUND);
@@ -914,7 +914,7 @@ static void test_a_name_remembers_the_highest_token(void **state) {
     assert_int_equal(status_of(w, guard), ERR_STALE);
 }
 
-static void test_who_has_no_lock_is_refused(void **state) {
+static void test_a_writer_without_the_lock_is_refused(void **state) {
     struct world *w = *state;
     struct command over = put_inline("a", 3, "x");
     over.u.put.fence.token = FENCE_NONE;
@@ -949,8 +949,8 @@ static void test_old_fences_still_hold(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(test_put_then_read),
-        TEST(test_the_answer_known_beforehand_is_the_one_given),
-        TEST(test_what_depends_on_the_state_is_not_known_beforehand),
+        TEST(test_the_predicted_response_is_the_actual_one),
+        TEST(test_state_dependent_responses_are_not_predicted),
         TEST(test_put_chunks_then_read),
         TEST(test_put_if_absent),
         TEST(test_put_if_match),
@@ -963,29 +963,29 @@ int main(void) {
         TEST(test_settle_live),
         TEST(test_settled_as_dead_can_never_be_put),
         TEST(test_a_version_that_was_away_too_long_is_not_put),
-        TEST(test_answers_say_when_a_version_was_sure),
+        TEST(test_responses_report_when_a_version_was_sure),
         TEST(test_aborted_versions_are_forgotten),
         TEST(test_a_name_remembers_the_highest_token),
-        TEST(test_who_has_no_lock_is_refused),
+        TEST(test_a_writer_without_the_lock_is_refused),
         TEST(test_old_fences_still_hold),
-        TEST(test_what_is_being_written_is_not_settled),
+        TEST(test_a_write_in_progress_is_not_settled),
         TEST(test_effect_has_the_index_of_its_entry),
         TEST(test_ref_add),
         TEST(test_ref_del_drops_the_chunk_with_its_last_reference),
         TEST(test_pending_until_confirmed),
         TEST(test_command_outside_the_arc),
         TEST(test_root_command_in_an_arc),
-        TEST(test_garbage_is_answered),
+        TEST(test_garbage_gets_a_response),
         TEST(test_query_outside_the_arc),
-        TEST(test_repeat_gets_the_first_answer),
+        TEST(test_repeat_gets_the_first_response),
         TEST(test_refusals_are_remembered_too),
         TEST(test_acknowledged_is_stale_and_forgotten),
-        TEST(test_promise_about_itself_is_refused),
+        TEST(test_acknowledging_its_own_sequence_is_refused),
         TEST(test_clients_of_one_number_in_two_arcs),
         TEST(test_root_and_first_arc_share_no_client_rows),
         TEST(test_idle_clients_are_forgotten),
-        TEST(test_those_who_ask_once_are_forgotten),
-        TEST(test_many_answers_of_an_idle_client),
+        TEST(test_one_time_clients_are_forgotten),
+        TEST(test_many_responses_of_an_idle_client),
         TEST(test_list_in_order_with_prefix),
         TEST(test_list_entry_fields),
         cmocka_unit_test(test_list_of_keys_longer_than_the_index),

@@ -42,7 +42,7 @@ static int apply_status(struct world *w, struct command c) {
     return world_apply(w, &c).status;
 }
 
-static void a_damaged_row_is_an_error_of_the_storage(void **state) {
+static void a_corrupt_row_is_a_storage_error(void **state) {
     struct world *w = *state;
     struct command put = put_inline("a", 2, "again");
     struct name n = named("a");
@@ -58,7 +58,7 @@ static void a_damaged_row_is_an_error_of_the_storage(void **state) {
 }
 
 /* A scan ignores corruption in the row that follows the arc's last row. */
-static void damage_in_the_next_arc_is_no_damage_here(void **state) {
+static void corruption_in_the_next_arc_does_not_affect_this_one(void **state) {
     struct world *w = *state;
     struct digest digest, before;
     struct name n = named("a");
@@ -75,7 +75,7 @@ static void damage_in_the_next_arc_is_no_damage_here(void **state) {
     assert_true(same_digest(digest, before));
 }
 
-static void a_snapshot_ends_at_a_damaged_row(void **state) {
+static void a_snapshot_ends_at_a_corrupt_row(void **state) {
     struct world *w = *state;
     struct machine_cursor c;
     assert_int_equal(apply_status(w, put_inline("a", 1, "hello")), 0);
@@ -86,7 +86,7 @@ static void a_snapshot_ends_at_a_damaged_row(void **state) {
     store_abort(t);
 }
 
-static void alone_a_put_takes_the_place_of_a_damaged_row(void **state) {
+static void last_copy_put_replaces_a_corrupt_row(void **state) {
     struct world *w = *state;
     struct name_row row;
     struct name n = named("a");
@@ -104,7 +104,7 @@ static void alone_a_put_takes_the_place_of_a_damaged_row(void **state) {
     assert_memory_equal(row.bytes, "again", 5);
 }
 
-static void alone_a_damaged_row_can_be_removed(void **state) {
+static void last_copy_corrupt_row_can_be_removed(void **state) {
     struct world *w = *state;
     struct name_row row;
     struct name n = named("a");
@@ -116,7 +116,7 @@ static void alone_a_damaged_row_can_be_removed(void **state) {
     assert_int_equal(world_name(w, &n, &row), ERR_NOT_FOUND);
 }
 
-static void alone_nothing_is_settled_about_a_damaged_row(void **state) {
+static void last_copy_corrupt_row_is_not_settled(void **state) {
     struct world *w = *state;
     const struct command settle = {.kind = COMMAND_VERSION_SETTLE,
                                    .u.version = {.name = named("a"), .version = versioned(1)}};
@@ -127,7 +127,7 @@ static void alone_nothing_is_settled_about_a_damaged_row(void **state) {
 }
 
 /* Such a command is applied again after the state is repaired, or if no other replica has the state. */
-static void what_meets_a_damaged_version_has_changed_nothing(void **state) {
+static void a_command_that_meets_a_corrupt_version_changes_nothing(void **state) {
     struct world *w = *state;
     struct name_row row;
     const struct name n = named("a");
@@ -154,7 +154,7 @@ static void what_meets_a_damaged_version_has_changed_nothing(void **state) {
 }
 
 /* The bucket's retention setting is unknown, so all versions are kept. */
-static void alone_a_bucket_whose_row_is_damaged_keeps_all(void **state) {
+static void last_copy_corrupt_bucket_row_keeps_all_versions(void **state) {
     struct world *w = *state;
     w->effects.alone = true;
     assert_int_equal(apply_status(w, put_inline("a", 1, "first")), 0);
@@ -173,7 +173,7 @@ static int restamp(struct world *w, struct machine_arc arc, bool alone) {
 }
 
 /* If no other replica has the state, the intact leases keep working. */
-static void alone_a_damaged_lease_stops_nothing(void **state) {
+static void last_copy_corrupt_lease_stops_nothing(void **state) {
     struct world *w = *state;
     const struct space_step grant = {
         .when = SPACE_THEN, .kind = SPACE_GRANT, .number = 5000, .keys.span = SPACE_PREFIX};
@@ -198,15 +198,15 @@ static void alone_a_damaged_lease_stops_nothing(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(a_damaged_row_is_an_error_of_the_storage),
-        TEST(damage_in_the_next_arc_is_no_damage_here),
-        TEST(a_snapshot_ends_at_a_damaged_row),
-        TEST(alone_a_put_takes_the_place_of_a_damaged_row),
-        TEST(alone_a_damaged_row_can_be_removed),
-        TEST(alone_nothing_is_settled_about_a_damaged_row),
-        TEST(what_meets_a_damaged_version_has_changed_nothing),
-        TEST(alone_a_bucket_whose_row_is_damaged_keeps_all),
-        TEST(alone_a_damaged_lease_stops_nothing),
+        TEST(a_corrupt_row_is_a_storage_error),
+        TEST(corruption_in_the_next_arc_does_not_affect_this_one),
+        TEST(a_snapshot_ends_at_a_corrupt_row),
+        TEST(last_copy_put_replaces_a_corrupt_row),
+        TEST(last_copy_corrupt_row_can_be_removed),
+        TEST(last_copy_corrupt_row_is_not_settled),
+        TEST(a_command_that_meets_a_corrupt_version_changes_nothing),
+        TEST(last_copy_corrupt_bucket_row_keeps_all_versions),
+        TEST(last_copy_corrupt_lease_stops_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

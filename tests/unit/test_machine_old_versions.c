@@ -132,7 +132,7 @@ static void test_a_file_that_is_written_again_and_again(void **state) {
 }
 
 /* A kept version retains its references. */
-static void test_chunks_of_what_is_kept(void **state) {
+static void test_chunks_of_kept_versions(void **state) {
     struct world *w = *state;
     struct chunk_ref chunks[] = {chunked(1)};
     assert_int_equal(apply_status(w, put_chunks("f", 1, chunks, 1)), 0);
@@ -180,7 +180,7 @@ static void test_moved_away(void **state) {
     assert_int_equal(shard_of(w, "f").count.old_versions, 1);
 }
 
-static void test_removed_while_there_is_no_room(void **state) {
+static void test_removed_while_free_space_is_low(void **state) {
     struct world *w = *state;
     struct command c = rm("f");
     c.u.rm.removal = REMOVAL_LOW_SPACE;
@@ -208,7 +208,7 @@ static size_t over(struct world *w, bool no_room, struct command *ret_expire) {
     return count;
 }
 
-static void test_what_was_kept_long_enough_goes(void **state) {
+static void test_expired_versions_are_removed(void **state) {
     struct world *w = *state;
     struct command expire;
     put(w, "a", 1);
@@ -235,7 +235,7 @@ static void test_what_was_kept_long_enough_goes(void **state) {
     assert_int_equal(world_rows(w, TABLE_OLD_VERSIONS), 1);
 }
 
-static void test_fewer_versions_are_asked_for(void **state) {
+static void test_lowering_the_version_limit(void **state) {
     struct world *w = *state;
     struct command expire;
     keeps(w, "f", 4, 0);
@@ -266,7 +266,7 @@ static void test_a_bucket_is_counted(void **state) {
 }
 
 /* As in data from a build that did not count. */
-static void test_a_bucket_without_a_row_is_counted_anew(void **state) {
+static void test_a_bucket_without_a_row_is_recounted(void **state) {
     struct world *w = *state;
     struct row_key_of_shard {
         uint8_t bytes[TXN_KEY_MAX];
@@ -312,7 +312,7 @@ static void test_a_bucket_is_full(void **state) {
     assert_true(bucket_within_quota(&s, &held, true, UINT64_MAX));
 }
 
-static void test_listing_of_the_past(void **state) {
+static void test_listing_of_old_versions(void **state) {
     struct world *w = *state;
     static const char *const names[] = {"a", "a/long", "ab", "b"};
     keeps(w, "f", 5, 0);
@@ -383,17 +383,17 @@ int main(void) {
         TEST(test_undo),
         TEST(test_a_version_by_its_number),
         TEST(test_a_file_that_is_written_again_and_again),
-        TEST(test_chunks_of_what_is_kept),
+        TEST(test_chunks_of_kept_versions),
         TEST(test_removed_at_once),
         TEST(test_moved_away),
-        TEST(test_removed_while_there_is_no_room),
-        TEST(test_what_was_kept_long_enough_goes),
-        TEST(test_fewer_versions_are_asked_for),
+        TEST(test_removed_while_free_space_is_low),
+        TEST(test_expired_versions_are_removed),
+        TEST(test_lowering_the_version_limit),
         TEST(test_a_bucket_is_counted),
-        TEST(test_a_bucket_without_a_row_is_counted_anew),
+        TEST(test_a_bucket_without_a_row_is_recounted),
         TEST(test_settings_that_changed_last_hold),
         TEST(test_a_bucket_is_full),
-        TEST(test_listing_of_the_past),
+        TEST(test_listing_of_old_versions),
         TEST(test_all_buckets_of_an_arc),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

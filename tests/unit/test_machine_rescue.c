@@ -78,7 +78,7 @@ static void a_repeat_changes_nothing(void **state) {
     assert_int_equal(w->effects.count, 0);
 }
 
-static void whoever_joins_gets_a_number_that_nobody_had(void **state) {
+static void a_joiner_gets_an_unused_number(void **state) {
     struct world *w = *state;
     const uint8_t secret[TICKET_SECRET_SIZE] = {2};
     struct command c = rescue_of(3, 8);
@@ -92,7 +92,7 @@ static void whoever_joins_gets_a_number_that_nobody_had(void **state) {
     assert_int_equal(world_apply(w, &c).node, 9);
 }
 
-static void where_no_table_is_left_it_begins_anew(void **state) {
+static void a_new_table_is_begun_if_none_is_left(void **state) {
     struct world *w = *state;
     struct member rows[MEMBERS];
     struct swarm_settings settings;
@@ -103,7 +103,7 @@ static void where_no_table_is_left_it_begins_anew(void **state) {
     assert_true(rows[0].node == 3 && rows[0].state == MEMBER_UP && settings.bits == 4 && epoch == EPOCH + 1);
 }
 
-static void what_cannot_be_is_refused(void **state) {
+static void invalid_rescues_are_refused(void **state) {
     struct world *w = *state;
     struct command c = rescue_of(9, 8);
     assert_int_equal(world_apply(w, &c).status, ERR_INVALID);
@@ -131,9 +131,9 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(one_goes_on_and_all_others_are_gone, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_repeat_changes_nothing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(whoever_joins_gets_a_number_that_nobody_had, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(where_no_table_is_left_it_begins_anew, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_cannot_be_is_refused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_joiner_gets_an_unused_number, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_new_table_is_begun_if_none_is_left, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(invalid_rescues_are_refused, set_up, tear_down),
     };
     return crypto_init() != 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);
 }

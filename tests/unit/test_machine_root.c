@@ -212,7 +212,7 @@ static void test_join_with_a_used_up_ticket(void **state) {
     assert_true(r.epoch == 2);
 }
 
-static void test_join_again_after_a_lost_answer(void **state) {
+static void test_join_again_after_a_lost_response(void **state) {
     struct world *w = *state;
     assert_int_equal(apply(w, ticket_add(1, 2, EXPIRES_MS)).status, 0);
     assert_int_equal(apply(w, join(1, 2, 1)).node, 2);
@@ -230,7 +230,7 @@ static void test_join_again_after_a_lost_answer(void **state) {
     assert_int_equal(apply(w, join(1, 2, 9)).node, 2);
 }
 
-static void test_join_of_one_who_is_gone(void **state) {
+static void test_join_of_a_removed_member(void **state) {
     struct world *w = *state;
     assert_int_equal(apply(w, ticket_add(1, 5, EXPIRES_MS)).status, 0);
     assert_int_equal(apply(w, join(1, 2, 1)).node, 2);
@@ -273,7 +273,7 @@ static void test_ticket_refusals(void **state) {
     assert_int_equal(apply(w, join(1, 3, 1)).status, ERR_USED_UP);
 }
 
-static void test_expired_tickets_make_room(void **state) {
+static void test_expired_tickets_free_their_slots(void **state) {
     struct world *w = *state;
     size_t empty = world_rows(w, TABLE_ROOT);
     for (uint32_t i = 0; i < TICKETS; i++) {
@@ -319,7 +319,7 @@ static void test_tickets_are_read(void **state) {
     assert_int_equal(count_tickets(w, all, &row), 3);
 }
 
-static void test_a_revoked_ticket_lets_nobody_in(void **state) {
+static void test_a_revoked_ticket_admits_no_node(void **state) {
     struct world *w = *state;
     struct command c = {.kind = COMMAND_TICKET_DEL};
     assert_int_equal(apply(w, ticket_add(1, 2, EXPIRES_MS)).status, 0);
@@ -330,7 +330,7 @@ static void test_a_revoked_ticket_lets_nobody_in(void **state) {
 }
 
 /* Node 2 issues the tickets with odd numbers. */
-static void test_the_tickets_of_who_is_removed_go_too(void **state) {
+static void test_the_tickets_of_a_removed_member_are_revoked(void **state) {
     struct world *w = *state;
     struct command c = step(2, 2, MEMBER_GONE);
     for (uint32_t i = 1; i <= 4; i++) {
@@ -344,7 +344,7 @@ static void test_the_tickets_of_who_is_removed_go_too(void **state) {
     assert_int_equal(apply(w, join(2, 3, 1)).status, 0);
 }
 
-static void test_the_tickets_of_who_is_removed_may_stay(void **state) {
+static void test_the_tickets_of_a_removed_member_may_stay(void **state) {
     struct world *w = *state;
     assert_int_equal(apply(w, ticket_add(1, 2, EXPIRES_MS)).status, 0);
     assert_int_equal(apply(w, join(1, 2, 1)).node, 2);
@@ -352,7 +352,7 @@ static void test_the_tickets_of_who_is_removed_may_stay(void **state) {
     assert_int_equal(apply(w, join(1, 3, 1)).status, 0);
 }
 
-static void test_who_never_comes_up_is_gone(void **state) {
+static void test_a_joiner_that_never_comes_up_is_removed(void **state) {
     struct world *w = *state;
     struct command c = {.kind = COMMAND_JOIN_EXPIRE, .u.expire = {.node = 2, .lasts_ms = 500}};
     size_t rows = world_rows(w, TABLE_ROOT);
@@ -521,7 +521,7 @@ static void a_step_decided_on_an_older_row_is_refused(void **state) {
     assert_true(same_digest(before, world_digest(w)));
 }
 
-static void a_repeat_by_sequence_gets_the_first_answer(void **state) {
+static void a_repeat_by_sequence_gets_the_first_response(void **state) {
     struct world *w = *state;
     uint64_t epoch = 0;
     swarm_of(w, 3, &epoch);
@@ -578,13 +578,13 @@ static void of_two_none_is_out(void **state) {
     assert_int_equal(go(w, 2, MEMBER_DRAINING), 0);
 }
 
-static void a_step_of_nobody(void **state) {
+static void a_step_without_a_member(void **state) {
     struct world *w = *state;
     assert_int_equal(apply(w, step(2, 0, MEMBER_GONE)).status, ERR_NOT_FOUND);
     assert_int_equal(apply(w, step(0, 0, MEMBER_GONE)).status, ERR_NOT_FOUND);
 }
 
-static void a_member_says_that_it_came_up_and_no_more(void **state) {
+static void a_member_may_only_report_that_it_came_up(void **state) {
     static const enum member_state expected[STATES][STATES] = {
         /* reported:          joining          up               draining         out              gone */
         [MEMBER_UP] = {MEMBER_UP, MEMBER_UP, MEMBER_UP, MEMBER_UP, MEMBER_UP},
@@ -676,7 +676,7 @@ static void rot_ticket(struct world *w, uint32_t number) {
 }
 
 /* Otherwise one corrupt ticket would keep a single node from ever gaining the members that would hold its replicas. */
-static void alone_a_damaged_ticket_keeps_no_other_away(void **state) {
+static void last_copy_corrupt_ticket_blocks_no_other(void **state) {
     struct world *w = *state;
     struct command del = {.kind = COMMAND_TICKET_DEL};
     assert_int_equal(apply(w, ticket_add(1, 1, EXPIRES_MS)).status, 0);
@@ -693,7 +693,7 @@ static void alone_a_damaged_ticket_keeps_no_other_away(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(alone_a_damaged_ticket_keeps_no_other_away),
+        TEST(last_copy_corrupt_ticket_blocks_no_other),
         TEST_EMPTY(test_init_writes_settings_and_founder),
         TEST_EMPTY(test_a_rescue_without_root_state_keeps_the_version),
         TEST(test_an_upgrade_needs_the_member_table_that_was_polled),
@@ -705,31 +705,31 @@ int main(void) {
         TEST(test_join),
         TEST(test_join_with_an_unknown_ticket),
         TEST(test_tickets_are_read),
-        TEST(test_a_revoked_ticket_lets_nobody_in),
-        TEST(test_the_tickets_of_who_is_removed_go_too),
-        TEST(test_the_tickets_of_who_is_removed_may_stay),
-        TEST(test_who_never_comes_up_is_gone),
+        TEST(test_a_revoked_ticket_admits_no_node),
+        TEST(test_the_tickets_of_a_removed_member_are_revoked),
+        TEST(test_the_tickets_of_a_removed_member_may_stay),
+        TEST(test_a_joiner_that_never_comes_up_is_removed),
         TEST(test_join_with_a_wrong_proof),
         TEST(test_join_with_an_expired_ticket),
         TEST(test_join_with_a_used_up_ticket),
-        TEST(test_join_again_after_a_lost_answer),
-        TEST(test_join_of_one_who_is_gone),
+        TEST(test_join_again_after_a_lost_response),
+        TEST(test_join_of_a_removed_member),
         TEST(test_join_with_a_known_key),
         TEST(test_numbers_are_never_given_twice),
         TEST(test_ticket_refusals),
-        TEST(test_expired_tickets_make_room),
+        TEST(test_expired_tickets_free_their_slots),
         TEST(test_member_set),
         TEST(test_member_set_without_a_change),
         TEST(test_member_set_refusals),
         TEST(steps_are_exactly_those_allowed),
         TEST(a_step_keeps_the_rest_of_the_row),
         TEST(a_step_decided_on_an_older_row_is_refused),
-        TEST(a_repeat_by_sequence_gets_the_first_answer),
+        TEST(a_repeat_by_sequence_gets_the_first_response),
         TEST(the_last_one_up_stays),
         TEST(a_majority_is_never_out),
         TEST(of_two_none_is_out),
-        TEST(a_step_of_nobody),
-        TEST(a_member_says_that_it_came_up_and_no_more),
+        TEST(a_step_without_a_member),
+        TEST(a_member_may_only_report_that_it_came_up),
         TEST(test_exactly_once),
     };
     if (crypto_init() != 0) {

@@ -79,7 +79,7 @@ static struct member_settings called(const char *name) {
     return s;
 }
 
-static void a_member_says_its_settings_once(void **state) {
+static void a_member_reports_its_settings_once(void **state) {
     struct world *w = *state;
     assert_int_equal(join(w, 2, "").node, 2);
     assert_int_equal(send_message(w, 2, "tin", GIB / 2, "elsewhere"), 0);
@@ -93,7 +93,7 @@ static void a_member_says_its_settings_once(void **state) {
     assert_true(row.allowed == GIB / 2 && row.capacity == GIB / 2);
 }
 
-static void what_was_set_before_it_said_anything_stays(void **state) {
+static void settings_made_before_its_first_report_stay(void **state) {
     struct world *w = *state;
     assert_int_equal(join(w, 2, "").node, 2);
     assert_int_equal(set(w, 2, (struct member_settings){.which = SETTING_ALLOWED, .allowed = GIB / 4}), 0);
@@ -101,7 +101,7 @@ static void what_was_set_before_it_said_anything_stays(void **state) {
     assert_true(row_of(w, 2).allowed == GIB / 4);
 }
 
-static void who_is_named_before_it_said_anything_offers_no_more(void **state) {
+static void a_member_named_before_its_first_report_offers_no_more(void **state) {
     struct world *w = *state;
     assert_int_equal(join(w, 2, "").node, 2);
     assert_int_equal(set(w, 2, called("tin")), 0);
@@ -136,7 +136,7 @@ static void no_two_have_one_name(void **state) {
     assert_int_equal(set(w, 2, called("box")), 0);
 }
 
-static void the_name_of_who_is_gone_is_free(void **state) {
+static void the_name_of_a_removed_member_is_free(void **state) {
     struct world *w = *state;
     assert_int_equal(join(w, 2, "tin").node, 2);
     const struct command gone = {.kind = COMMAND_MEMBER_STATE,
@@ -176,7 +176,7 @@ static void maintenance_goes_by_the_stamp(void **state) {
     assert_true(row_of(w, 1).away_until_ms == 0);
 }
 
-static void only_who_is_up_is_in_maintenance(void **state) {
+static void only_an_up_member_enters_maintenance(void **state) {
     struct world *w = *state;
     const struct member_settings away = {.which = SETTING_AWAY, .away_for_ms = HOUR_MS};
     assert_int_equal(join(w, 2, "tin").node, 2);
@@ -194,15 +194,15 @@ static void only_who_is_up_is_in_maintenance(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(a_member_says_its_settings_once),
-        TEST(what_was_set_before_it_said_anything_stays),
-        TEST(who_is_named_before_it_said_anything_offers_no_more),
+        TEST(a_member_reports_its_settings_once),
+        TEST(settings_made_before_its_first_report_stay),
+        TEST(a_member_named_before_its_first_report_offers_no_more),
         TEST(members_of_one_host_get_numbers),
         TEST(no_two_have_one_name),
-        TEST(the_name_of_who_is_gone_is_free),
+        TEST(the_name_of_a_removed_member_is_free),
         TEST(a_capacity_is_never_more_than_allowed),
         TEST(maintenance_goes_by_the_stamp),
-        TEST(only_who_is_up_is_in_maintenance),
+        TEST(only_an_up_member_enters_maintenance),
     };
     if (crypto_init() != 0) {
         return 1;

@@ -78,7 +78,7 @@ static void assert_row(struct rows_reader *rows, uint32_t step, const char *key,
     assert_int_equal(row.version, version);
 }
 
-static void steps_see_what_was_there_before(void **state) {
+static void steps_see_the_state_before_the_transaction(void **state) {
     struct world *w = *state;
     struct rows_reader rows;
     assert_int_equal(do_one(w, put("a", "1")).revision, 1);
@@ -161,7 +161,7 @@ static void fill(struct world *w, uint32_t count) {
     }
 }
 
-static void a_repeat_gets_the_first_answer(void **state) {
+static void a_repeat_gets_the_first_response(void **state) {
     struct world *w = *state;
     struct command c = {.kind = COMMAND_SPACE_TXN, .client = 7, .ack_below = 1, .u.space.name = text_of("things")};
     const struct space_step step = add("n", 1, 0, 9);
@@ -220,7 +220,7 @@ static void pages_hold_whole_revisions(void **state) {
 }
 
 /* A query for changes before the retained history must report the gap, also if it starts from revision 0. */
-static void what_is_forgotten_is_said(void **state) {
+static void trimmed_history_is_reported(void **state) {
     struct world *w = *state;
     struct rows_reader rows;
     const struct query q = {.kind = QUERY_CHANGES, .space = text_of("things"), .keys.span = SPACE_PREFIX};
@@ -251,7 +251,7 @@ static void a_space_is_used_while_it_goes(void **state) {
     assert_int_equal(world_apply(w, &rm).status, ERR_PRECONDITION);
 }
 
-static void a_full_space_gives_room_again(void **state) {
+static void a_full_space_accepts_writes_after_removals(void **state) {
     struct world *w = *state;
     static char value[SPACE_VALUE_MAX + 1];
     char key[16];
@@ -287,7 +287,7 @@ static void an_empty_space_is_removed(void **state) {
     assert_int_equal(a.incarnation, w->index);
 }
 
-static void what_is_no_transaction_is_refused(void **state) {
+static void invalid_transactions_are_refused(void **state) {
     (void)state;
     const struct space_step twice[] = {put("a", "1"), put("a", "2")};
     assert_non_null(space_steps_refusal(twice, 2));
@@ -438,7 +438,7 @@ static void a_release_comes_last(void **state) {
     assert_int_equal(do_one(w, much[1]).changes, SPACE_REMOVE_MAX);
 }
 
-static void who_lines_up_later_stands_behind(void **state) {
+static void waiters_are_queued_in_arrival_order(void **state) {
     struct world *w = *state;
     struct rows_reader rows;
     struct space_row row;
@@ -562,7 +562,7 @@ static uint64_t trimmed(struct world *w) {
     return e.state.trimmed;
 }
 
-static void the_past_is_as_it_was(void **state) {
+static void old_revisions_are_unchanged(void **state) {
     struct world *w = *state;
     struct model *m = calloc(1, sizeof(*m));
     assert_non_null(m);
@@ -592,24 +592,24 @@ static void the_past_is_as_it_was(void **state) {
 int main(void) {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
     const struct CMUnitTest tests[] = {
-        TEST(steps_see_what_was_there_before),
+        TEST(steps_see_the_state_before_the_transaction),
         TEST(values_are_compared),
         TEST(numbers_have_bounds),
         TEST(a_refused_transaction_leaves_nothing),
         TEST(at_most_so_many_are_removed),
-        TEST(a_full_space_gives_room_again),
-        TEST(what_is_no_transaction_is_refused),
-        TEST(the_past_is_as_it_was),
-        TEST(a_repeat_gets_the_first_answer),
+        TEST(a_full_space_accepts_writes_after_removals),
+        TEST(invalid_transactions_are_refused),
+        TEST(old_revisions_are_unchanged),
+        TEST(a_repeat_gets_the_first_response),
         TEST(keys_go_with_their_lease),
         TEST(an_empty_space_is_removed),
         TEST(pages_hold_whole_revisions),
-        TEST(what_is_forgotten_is_said),
+        TEST(trimmed_history_is_reported),
         TEST(a_space_is_used_while_it_goes),
         TEST(a_release_comes_last),
         TEST(a_lease_is_filled_to_its_limit),
         TEST(the_first_doubt_counts),
-        TEST(who_lines_up_later_stands_behind),
+        TEST(waiters_are_queued_in_arrival_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

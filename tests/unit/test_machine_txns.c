@@ -76,7 +76,7 @@ static bool exists(struct world *w, const char *text) {
     return world_name(w, &n, &row) == 0;
 }
 
-static void what_is_prepared_is_done_when_it_is_resolved(void **state) {
+static void a_prepared_command_is_applied_on_resolve(void **state) {
     struct world *w = *state;
     const struct command a = put_of("x/a", 1, CONDITION_ABSENT);
     const struct query q = {.kind = QUERY_NAME, .name = named("x/a")};
@@ -92,7 +92,7 @@ static void what_is_prepared_is_done_when_it_is_resolved(void **state) {
     assert_int_equal(world_rows(w, TABLE_TXNS), 0);
 }
 
-static void what_is_given_up_leaves_nothing(void **state) {
+static void an_aborted_transaction_leaves_nothing(void **state) {
     struct world *w = *state;
     const struct command a = put_of("x/a", 1, CONDITION_ABSENT);
     const struct digest before = world_digest(w);
@@ -103,7 +103,7 @@ static void what_is_given_up_leaves_nothing(void **state) {
     assert_false(same_digest(before, world_digest(w))); /* the client's result is still recorded */
 }
 
-static void what_does_not_hold_is_refused_before(void **state) {
+static void a_failed_condition_is_refused_at_prepare(void **state) {
     struct world *w = *state;
     const struct command first = put_of("x/a", 1, CONDITION_ANY), a = put_of("x/a", 2, CONDITION_ABSENT);
     const struct command gone = rm_of("x/b", 1);
@@ -114,7 +114,7 @@ static void what_does_not_hold_is_refused_before(void **state) {
 }
 
 /* A blocked command learns which transaction blocks it, and that result is not recorded for a retry. */
-static void others_wait_for_what_is_prepared(void **state) {
+static void other_commands_wait_for_a_prepared_one(void **state) {
     struct world *w = *state;
     struct command a = put_of("x/a", 1, CONDITION_ANY), b = put_of("x/a", 2, CONDITION_ANY);
     struct command other = put_of("x/b", 3, CONDITION_ANY), check = rm_of("x/a", 1);
@@ -171,7 +171,7 @@ static void a_decision_is_found_until_it_is_forgotten(void **state) {
 }
 
 /* A push before the decision aborts the transaction. The later decision is refused, and so is its retry. */
-static void what_was_not_decided_never_is(void **state) {
+static void an_undecided_transaction_never_commits_later(void **state) {
     struct world *w = *state;
     const struct command a = put_of("x/a", 1, CONDITION_ANY);
     assert_false(about(w, COMMAND_TXN_PUSH, 3, position_of("x/a"), false).live);
@@ -184,7 +184,7 @@ static void what_was_not_decided_never_is(void **state) {
 }
 
 /* A transaction with a single part leaves only its recorded result. */
-static void what_was_decided_is_found_by_its_answer(void **state) {
+static void a_decision_is_found_by_its_stored_response(void **state) {
     struct world *w = *state;
     const struct command a = put_of("x/a", 1, CONDITION_ANY);
     assert_int_equal(with_part(w, COMMAND_TXN_DECIDE, 3, &a, NULL).status, 0);
@@ -192,7 +192,7 @@ static void what_was_decided_is_found_by_its_answer(void **state) {
 }
 
 /* No assertion may depend on input from a peer. */
-static void a_transaction_of_nobody_is_refused(void **state) {
+static void a_transaction_without_a_client_is_refused(void **state) {
     struct world *w = *state;
     const enum command_kind kinds[] = {COMMAND_TXN_PREPARE, COMMAND_TXN_PUSH, COMMAND_TXN_RESOLVE, COMMAND_TXN_FORGET};
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {
@@ -216,7 +216,7 @@ static unsigned traits_of(enum command_kind kind, const struct command *part) {
 }
 
 /* The last free space of a full disk is reserved for removals. */
-static void what_adds_bytes_does_so_in_a_transaction(void **state) {
+static void commands_that_add_bytes_do_so_in_a_transaction_too(void **state) {
     const struct command a = put_of("x/a", 1, CONDITION_ANY), gone = rm_of("x/a", 1);
     (void)state;
     assert_true(traits_of(COMMAND_TXN_DECIDE, &a) & COMMAND_ADDS_BYTES);
@@ -237,7 +237,7 @@ static int prepare_bytes(struct world *w, const struct command *part, uint64_t p
 }
 
 /* A part cannot itself be a command with a part. */
-static void what_can_be_no_part_is_refused(void **state) {
+static void invalid_parts_are_refused(void **state) {
     struct world *w = *state;
     struct command part = put_of("x/a", 1, CONDITION_ANY);
     const struct command nested = {.kind = COMMAND_TXN_PREPARE};
@@ -302,7 +302,7 @@ static void keys_of_a_space_wait_one_by_one(void **state) {
     buf_release(&four);
 }
 
-static void a_lease_ends_after_what_is_decided(void **state) {
+static void a_lease_ends_after_a_decided_transaction(void **state) {
     struct world *w = *state;
     const struct space_step grant[] = {
         {.when = SPACE_THEN, .kind = SPACE_GRANT, .number = 5000, .keys.span = SPACE_PREFIX},
@@ -341,20 +341,20 @@ static void a_lease_ends_after_what_is_decided(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(what_is_prepared_is_done_when_it_is_resolved),
-        TEST(what_is_given_up_leaves_nothing),
-        TEST(what_does_not_hold_is_refused_before),
-        TEST(others_wait_for_what_is_prepared),
+        TEST(a_prepared_command_is_applied_on_resolve),
+        TEST(an_aborted_transaction_leaves_nothing),
+        TEST(a_failed_condition_is_refused_at_prepare),
+        TEST(other_commands_wait_for_a_prepared_one),
         TEST(readers_do_not_wait_for_each_other),
         TEST(a_decision_is_found_until_it_is_forgotten),
-        TEST(what_was_not_decided_never_is),
-        TEST(what_was_decided_is_found_by_its_answer),
-        TEST(a_transaction_of_nobody_is_refused),
-        TEST(what_adds_bytes_does_so_in_a_transaction),
-        TEST(what_can_be_no_part_is_refused),
+        TEST(an_undecided_transaction_never_commits_later),
+        TEST(a_decision_is_found_by_its_stored_response),
+        TEST(a_transaction_without_a_client_is_refused),
+        TEST(commands_that_add_bytes_do_so_in_a_transaction_too),
+        TEST(invalid_parts_are_refused),
         TEST(names_of_any_length_are_held),
         TEST(keys_of_a_space_wait_one_by_one),
-        TEST(a_lease_ends_after_what_is_decided),
+        TEST(a_lease_ends_after_a_decided_transaction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -64,7 +64,7 @@ static void a_row_is_found_by_number_and_both_keys(void **state) {
     assert_int_equal(members_epoch(*state), 100);
 }
 
-static void rows_are_ordered_by_number_whatever_the_order_of_arrival(void **state) {
+static void rows_are_ordered_by_number_not_by_arrival(void **state) {
     for (uint32_t i = 0; i < 97; i++) {
         assert_int_equal(apply(*state, row_of(1 + i * 31 % 97, MEMBER_UP, 7)), 0);
     }
@@ -263,7 +263,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_new_table_is_empty_at_epoch_zero),
         TEST(a_row_is_found_by_number_and_both_keys),
-        TEST(rows_are_ordered_by_number_whatever_the_order_of_arrival),
+        TEST(rows_are_ordered_by_number_not_by_arrival),
         TEST(a_row_keeps_its_place_in_memory),
         TEST(steps_are_those_of_the_diagram),
         TEST(a_delta_may_skip_states_but_not_go_back),

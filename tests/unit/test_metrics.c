@@ -85,7 +85,7 @@ static void counters_add_up_and_of_gauges_the_highest_stays(void **state) {
 
 /* ---- the text ---------------------------------------------------------------------------------------------------- */
 
-static void the_text_says_what_was_counted(void **state) {
+static void the_text_shows_the_counted_values(void **state) {
     static struct metrics m = {.members = 3, .peer_sent_bytes = {10, UINT64_MAX}, .operation_names = {[2] = "GET"}};
     (void)state;
     m.operations[2][metric_result(0)] = 4;
@@ -112,7 +112,7 @@ static void the_text_says_what_was_counted(void **state) {
     free(text);
 }
 
-static void what_a_label_holds_is_escaped(void **state) {
+static void label_values_are_escaped(void **state) {
     static struct metrics m = {.operation_names = {"a\"b\\c\nd"}};
     (void)state;
     m.operations[0][0] = 1;
@@ -169,8 +169,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_duration_falls_into_the_first_bucket_that_it_does_not_exceed),
         cmocka_unit_test(counters_add_up_and_of_gauges_the_highest_stays),
-        cmocka_unit_test(the_text_says_what_was_counted),
-        cmocka_unit_test(what_a_label_holds_is_escaped),
+        cmocka_unit_test(the_text_shows_the_counted_values),
+        cmocka_unit_test(label_values_are_escaped),
         cmocka_unit_test(the_docs_list_every_row),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

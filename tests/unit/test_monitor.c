@@ -58,7 +58,7 @@ static void expect(struct fixture *f, enum log_kind kind, const char *message) {
     f->lines = 0;
 }
 
-static void a_silent_member_is_named_once_with_what_it_means(void **state) {
+static void an_unreachable_member_is_logged_once_with_the_consequence(void **state) {
     (void)state;
     struct fixture f;
     begin(&f);
@@ -79,7 +79,7 @@ static void a_silent_member_is_named_once_with_what_it_means(void **state) {
     monitor_release(&f.monitor);
 }
 
-static void who_is_in_maintenance_is_missed_when_it_is_over(void **state) {
+static void a_member_is_reported_when_its_maintenance_ends(void **state) {
     (void)state;
     struct fixture f;
     begin(&f);
@@ -96,7 +96,7 @@ static void who_is_in_maintenance_is_missed_when_it_is_over(void **state) {
     monitor_release(&f.monitor);
 }
 
-static void what_failed_is_said_with_its_reason(void **state) {
+static void a_failure_is_logged_with_its_reason(void **state) {
     (void)state;
     struct fixture f;
     begin(&f);
@@ -116,7 +116,7 @@ static void what_failed_is_said_with_its_reason(void **state) {
     monitor_release(&f.monitor);
 }
 
-static void whoever_hears_nobody_says_that_alone(void **state) {
+static void an_isolated_node_logs_only_its_isolation(void **state) {
     (void)state;
     struct fixture f;
     begin(&f);
@@ -137,7 +137,7 @@ static void whoever_hears_nobody_says_that_alone(void **state) {
     monitor_release(&f.monitor);
 }
 
-static void a_moment_of_silence_is_no_news(void **state) {
+static void a_brief_outage_is_not_logged(void **state) {
     (void)state;
     struct fixture f;
     begin(&f);
@@ -151,7 +151,7 @@ static void a_moment_of_silence_is_no_news(void **state) {
     monitor_release(&f.monitor);
 }
 
-static void a_quorum_that_is_lost_is_told_until_it_is_back(void **state) {
+static void a_lost_quorum_is_logged_until_it_is_back(void **state) {
     (void)state;
     struct fixture f;
     begin(&f);
@@ -172,7 +172,7 @@ static void a_quorum_that_is_lost_is_told_until_it_is_back(void **state) {
     monitor_release(&f.monitor);
 }
 
-static void a_repair_is_told_from_its_begin_to_its_end(void **state) {
+static void a_repair_is_logged_from_start_to_end(void **state) {
     (void)state;
     struct fixture f;
     begin(&f);
@@ -195,7 +195,7 @@ static void a_repair_is_told_from_its_begin_to_its_end(void **state) {
     monitor_release(&f.monitor);
 }
 
-static void what_comes_in_numbers_has_one_line(void **state) {
+static void many_similar_events_share_one_line(void **state) {
     (void)state;
     struct fixture f;
     begin(&f);
@@ -220,14 +220,14 @@ static void what_comes_in_numbers_has_one_line(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_silent_member_is_named_once_with_what_it_means),
-        cmocka_unit_test(who_is_in_maintenance_is_missed_when_it_is_over),
-        cmocka_unit_test(what_failed_is_said_with_its_reason),
-        cmocka_unit_test(whoever_hears_nobody_says_that_alone),
-        cmocka_unit_test(a_moment_of_silence_is_no_news),
-        cmocka_unit_test(a_quorum_that_is_lost_is_told_until_it_is_back),
-        cmocka_unit_test(a_repair_is_told_from_its_begin_to_its_end),
-        cmocka_unit_test(what_comes_in_numbers_has_one_line),
+        cmocka_unit_test(an_unreachable_member_is_logged_once_with_the_consequence),
+        cmocka_unit_test(a_member_is_reported_when_its_maintenance_ends),
+        cmocka_unit_test(a_failure_is_logged_with_its_reason),
+        cmocka_unit_test(an_isolated_node_logs_only_its_isolation),
+        cmocka_unit_test(a_brief_outage_is_not_logged),
+        cmocka_unit_test(a_lost_quorum_is_logged_until_it_is_back),
+        cmocka_unit_test(a_repair_is_logged_from_start_to_end),
+        cmocka_unit_test(many_similar_events_share_one_line),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -48,7 +48,7 @@ static void a_descriptor_that_becomes_free_is_waited_for(void **state) {
     assert_int_equal(setrlimit(RLIMIT_NOFILE, &before), 0);
 }
 
-static void what_is_not_there_is_said_at_once(void **state) {
+static void a_missing_file_fails_at_once(void **state) {
     (void)state;
     assert_int_equal(open_retrying("/dev/null/nothing", O_RDONLY | O_CLOEXEC), -1);
     assert_int_equal(errno, ENOTDIR);
@@ -57,7 +57,7 @@ static void what_is_not_there_is_said_at_once(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_descriptor_that_becomes_free_is_waited_for),
-        cmocka_unit_test(what_is_not_there_is_said_at_once),
+        cmocka_unit_test(a_missing_file_fails_at_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

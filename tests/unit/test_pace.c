@@ -81,7 +81,7 @@ static void users_wait_at_most_about_twice_as_long(void **state) {
     }
 }
 
-static void who_comes_while_all_is_repaired_is_noticed(void **state) {
+static void a_client_that_arrives_during_repair_is_noticed(void **state) {
     struct load l = {.now_ms = 1000, .user_us = QUIET_US, .us_per_mib_s = 500};
     (void)state;
     run(&l, 3000, 0);
@@ -92,7 +92,7 @@ static void who_comes_while_all_is_repaired_is_noticed(void **state) {
     assert_true(rate_of(&l, 1000, 1u << PACE_MOVES) <= 16 * MIB);
 }
 
-static void what_is_slow_for_other_reasons_stops_no_repair(void **state) {
+static void unrelated_slowness_stops_no_repair(void **state) {
     struct load l = {.now_ms = 1000, .user_us = QUIET_US};
     (void)state;
     run(&l, 3000, 0);
@@ -112,7 +112,7 @@ static void no_kind_of_work_waits_for_another(void **state) {
     }
 }
 
-static void what_turned_out_to_be_less_is_given_back(void **state) {
+static void unused_budget_is_returned(void **state) {
     struct pace p = {0};
     (void)state;
     pace_proposed(&p, 1000, QUIET_US);
@@ -129,10 +129,10 @@ int main(void) {
         cmocka_unit_test(users_that_notice_nothing_slow_nothing_down),
         cmocka_unit_test(a_rare_user_is_no_reason_to_be_slow),
         cmocka_unit_test(users_wait_at_most_about_twice_as_long),
-        cmocka_unit_test(who_comes_while_all_is_repaired_is_noticed),
-        cmocka_unit_test(what_is_slow_for_other_reasons_stops_no_repair),
+        cmocka_unit_test(a_client_that_arrives_during_repair_is_noticed),
+        cmocka_unit_test(unrelated_slowness_stops_no_repair),
         cmocka_unit_test(no_kind_of_work_waits_for_another),
-        cmocka_unit_test(what_turned_out_to_be_less_is_given_back),
+        cmocka_unit_test(unused_budget_is_returned),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

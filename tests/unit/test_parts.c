@@ -133,7 +133,7 @@ static enum parts_fit fit_without_log(const uint64_t generations[DISK_ENVS], con
 #define OF(log, meta, chunks) \
     ((const uint64_t[DISK_ENVS]){[DISK_LOG] = log, [DISK_META] = meta, [DISK_CHUNKS] = chunks})
 
-static void what_a_log_lost_of_its_starts_the_others_say(void **state) {
+static void other_stores_supply_the_starts_that_a_log_lost(void **state) {
     (void)state;
     assert_int_equal(fit_without_log(OF(100, 101, 100), OF(0, 100, 99)), PARTS_FIT);
     assert_int_equal(fit_without_log(OF(100, 100, 101), OF(0, 99, 100)), PARTS_FIT);
@@ -205,7 +205,7 @@ int main(void) {
         cmocka_unit_test(chunks_alone_may_be_missing),
         cmocka_unit_test(parts_of_one_start_belong_together),
         cmocka_unit_test(a_start_that_was_interrupted_leaves_parts_that_belong_together),
-        cmocka_unit_test(what_a_log_lost_of_its_starts_the_others_say),
+        cmocka_unit_test(other_stores_supply_the_starts_that_a_log_lost),
         cmocka_unit_test(a_part_of_another_copy_is_named),
         cmocka_unit_test(a_part_of_another_node_is_named),
         cmocka_unit_test(an_empty_part_is_named),

@@ -63,7 +63,7 @@ static void own_vote_waits_for_the_disk(void **state) { /* a crash cannot forget
     cluster_free(c);
 }
 
-static void granted_vote_is_told_only_when_durable(void **state) { /* §5.2; vote forgotten in a crash */
+static void granted_vote_is_sent_only_when_durable(void **state) { /* §5.2; vote forgotten in a crash */
     (void)state;
     struct cluster *c = cluster_of(3);
     struct raft_message vote = cluster_request(RAFT_VOTE, 3, 2, 1, 0, 0);
@@ -273,7 +273,7 @@ static void stuck_higher_term_is_adopted_by_prevotes(void **state) {
     cluster_free(c);
 }
 
-static void learner_answers_votes_and_never_campaigns(void **state) { /* thesis §4.2.1 */
+static void learner_votes_and_never_campaigns(void **state) { /* thesis §4.2.1 */
     (void)state;
     struct cluster *c = cluster_new();
     struct raft_config config = cluster_voters(2);
@@ -293,7 +293,7 @@ static void learner_answers_votes_and_never_campaigns(void **state) { /* thesis 
     cluster_free(c);
 }
 
-static void learners_are_not_asked_for_votes(void **state) {
+static void learners_get_no_vote_requests(void **state) {
     (void)state;
     struct cluster *c = cluster_new();
     struct raft_config config = cluster_voters(2);
@@ -306,7 +306,7 @@ static void learners_are_not_asked_for_votes(void **state) {
     cluster_free(c);
 }
 
-static void stranger_is_answered_when_it_asks_for_a_vote(void **state) { /* §6: our configuration may be older */
+static void a_vote_request_from_an_unknown_replica_gets_a_reply(void **state) { /* §6: our configuration may be older */
     (void)state;
     struct cluster *c = cluster_of(3);
     struct raft_message request = cluster_request(RAFT_PREVOTE, 7, 2, 1, 0, 0);
@@ -320,7 +320,7 @@ static void stranger_is_answered_when_it_asks_for_a_vote(void **state) { /* §6:
     cluster_free(c);
 }
 
-static void awaiting_replica_answers_votes_and_never_campaigns(void **state) {
+static void awaiting_replica_votes_and_never_campaigns(void **state) {
     (void)state;
     struct cluster *c = cluster_new();
     struct raft_config no_voters = {.next_id = 1};
@@ -337,7 +337,7 @@ static void awaiting_replica_answers_votes_and_never_campaigns(void **state) {
     cluster_free(c);
 }
 
-static void answers_of_strangers_depose_nobody(void **state) { /* a removed replica with a high term */
+static void replies_of_unknown_replicas_depose_no_leader(void **state) { /* a removed replica with a high term */
     (void)state;
     struct cluster *c = cluster_of(3);
     cluster_elect(c, 1);
@@ -481,7 +481,7 @@ int main(void) {
         cmocka_unit_test(lone_voter_leads_once_its_vote_is_durable),
         cmocka_unit_test(three_voters_elect_in_two_rounds),
         cmocka_unit_test(own_vote_waits_for_the_disk),
-        cmocka_unit_test(granted_vote_is_told_only_when_durable),
+        cmocka_unit_test(granted_vote_is_sent_only_when_durable),
         cmocka_unit_test(newer_term_voids_a_vote_held_back),
         cmocka_unit_test(only_an_up_to_date_log_gets_votes),
         cmocka_unit_test(replica_cut_off_does_not_raise_its_term),
@@ -492,11 +492,11 @@ int main(void) {
         cmocka_unit_test(bridge_node_keeps_the_leader),
         cmocka_unit_test(deposed_leader_learns_of_the_newer_term),
         cmocka_unit_test(stuck_higher_term_is_adopted_by_prevotes),
-        cmocka_unit_test(learner_answers_votes_and_never_campaigns),
-        cmocka_unit_test(learners_are_not_asked_for_votes),
-        cmocka_unit_test(stranger_is_answered_when_it_asks_for_a_vote),
-        cmocka_unit_test(awaiting_replica_answers_votes_and_never_campaigns),
-        cmocka_unit_test(answers_of_strangers_depose_nobody),
+        cmocka_unit_test(learner_votes_and_never_campaigns),
+        cmocka_unit_test(learners_get_no_vote_requests),
+        cmocka_unit_test(a_vote_request_from_an_unknown_replica_gets_a_reply),
+        cmocka_unit_test(awaiting_replica_votes_and_never_campaigns),
+        cmocka_unit_test(replies_of_unknown_replicas_depose_no_leader),
         cmocka_unit_test(joint_configuration_needs_both_halves),
         cmocka_unit_test(joint_left_leaderless_is_finished_by_the_one_that_leaves),
         cmocka_unit_test(timeouts_are_spread_over_the_interval),

@@ -25,7 +25,7 @@ static struct cluster *settled(bool knows_nodes) {
     return c;
 }
 
-static void one_that_lacks_its_state_is_fed_once(void **state) {
+static void a_replica_missing_its_state_gets_one_snapshot(void **state) {
     (void)state;
     struct cluster *c = settled(false);
     missing(c, 3, RAFT_CORRUPT);
@@ -68,7 +68,7 @@ static void its_log_continues_the_snapshot(void **state) {
     cluster_free(c);
 }
 
-static void a_snapshot_that_turns_out_damaged_leaves_nothing(void **state) {
+static void a_corrupt_snapshot_leaves_nothing(void **state) {
     (void)state;
     struct cluster *c = settled(false);
     struct raft_config config = cluster_voters(3);
@@ -96,7 +96,7 @@ static void a_snapshot_from_before_the_log_is_of_no_use(void **state) {
 }
 
 /* Responses that were in flight when the snapshot arrived describe the earlier state. */
-static void what_was_said_before_the_snapshot_asks_for_no_other(void **state) {
+static void a_report_from_before_the_snapshot_triggers_no_other(void **state) {
     (void)state;
     struct cluster *c = settled(false);
     struct raft_config config = cluster_voters(3);
@@ -115,7 +115,7 @@ static void what_was_said_before_the_snapshot_asks_for_no_other(void **state) {
     cluster_free(c);
 }
 
-static void one_that_lacks_it_still_is_fed_again(void **state) {
+static void a_replica_still_missing_its_state_gets_another_snapshot(void **state) {
     (void)state;
     struct cluster *c = settled(false);
     missing(c, 3, RAFT_CORRUPT);
@@ -130,7 +130,7 @@ static void one_that_lacks_it_still_is_fed_again(void **state) {
 }
 
 /* The report of the missing state is lost, and the group has no other traffic. */
-static void a_group_does_not_sleep_while_one_lacks_its_state(void **state) {
+static void a_group_does_not_sleep_while_a_state_is_missing(void **state) {
     (void)state;
     struct cluster *c = settled(true);
     for (int i = 0; i < 10 && raft_wake_ms(cluster_at(c, 1)->raft) != UINT64_MAX; i++) {
@@ -152,7 +152,7 @@ static void a_group_does_not_sleep_while_one_lacks_its_state(void **state) {
     cluster_free(c);
 }
 
-static void a_leader_that_lacks_its_state_feeds_nobody_and_hands_over(void **state) {
+static void a_leader_missing_its_state_sends_no_snapshot_and_hands_over(void **state) {
     (void)state;
     struct cluster *c = settled(false);
     struct raft_config joint = cluster_voters(3);
@@ -176,7 +176,7 @@ static void a_leader_that_lacks_its_state_feeds_nobody_and_hands_over(void **sta
     cluster_free(c);
 }
 
-static void whoever_lacks_its_state_campaigns_after_the_others(void **state) {
+static void a_replica_missing_its_state_campaigns_last(void **state) {
     (void)state;
     struct cluster *c = settled(false);
     missing(c, 2, RAFT_CORRUPT);
@@ -218,15 +218,15 @@ static void it_is_remembered_over_a_restart(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_that_lacks_its_state_is_fed_once),
+        cmocka_unit_test(a_replica_missing_its_state_gets_one_snapshot),
         cmocka_unit_test(its_log_continues_the_snapshot),
-        cmocka_unit_test(a_snapshot_that_turns_out_damaged_leaves_nothing),
+        cmocka_unit_test(a_corrupt_snapshot_leaves_nothing),
         cmocka_unit_test(a_snapshot_from_before_the_log_is_of_no_use),
-        cmocka_unit_test(what_was_said_before_the_snapshot_asks_for_no_other),
-        cmocka_unit_test(one_that_lacks_it_still_is_fed_again),
-        cmocka_unit_test(a_group_does_not_sleep_while_one_lacks_its_state),
-        cmocka_unit_test(a_leader_that_lacks_its_state_feeds_nobody_and_hands_over),
-        cmocka_unit_test(whoever_lacks_its_state_campaigns_after_the_others),
+        cmocka_unit_test(a_report_from_before_the_snapshot_triggers_no_other),
+        cmocka_unit_test(a_replica_still_missing_its_state_gets_another_snapshot),
+        cmocka_unit_test(a_group_does_not_sleep_while_a_state_is_missing),
+        cmocka_unit_test(a_leader_missing_its_state_sends_no_snapshot_and_hands_over),
+        cmocka_unit_test(a_replica_missing_its_state_campaigns_last),
         cmocka_unit_test(it_is_remembered_over_a_restart),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,7 @@
 /* The messages and commits that are allowed before a write is durable, and the state after a restart. */
 #include "tests/unit/raft_cluster.h"
 
-static void lone_leader_commits_only_what_is_durable(void **state) { /* trap: acknowledgement before fsync */
+static void lone_leader_commits_only_durable_entries(void **state) { /* trap: acknowledgement before fsync */
     (void)state;
     struct cluster *c = cluster_of(1);
     cluster_elect(c, 1);
@@ -146,7 +146,7 @@ static void newer_term_voids_an_acknowledgement_held_back(void **state) {
     cluster_free(c);
 }
 
-static void crash_loses_only_what_was_not_acknowledged(void **state) {
+static void crash_loses_only_unacknowledged_entries(void **state) {
     (void)state;
     struct cluster *c = cluster_of(3);
     cluster_elect(c, 1);
@@ -165,7 +165,7 @@ static void crash_loses_only_what_was_not_acknowledged(void **state) {
     cluster_free(c);
 }
 
-static void more_batches_than_are_told_apart_are_confirmed_late_not_early(void **state) {
+static void untracked_batches_are_confirmed_late_not_early(void **state) {
     (void)state;
     struct cluster *c = cluster_of(1);
     cluster_elect(c, 1);
@@ -234,15 +234,15 @@ static void start_takes_up_the_configurations_of_the_log(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(lone_leader_commits_only_what_is_durable),
+        cmocka_unit_test(lone_leader_commits_only_durable_entries),
         cmocka_unit_test(leader_sends_before_its_disk_and_counts_after),
         cmocka_unit_test(followers_alone_can_commit_for_a_slow_leader_disk),
         cmocka_unit_test(follower_acknowledges_as_its_disk_goes),
         cmocka_unit_test(confirmation_of_cut_entries_vouches_for_nothing),
         cmocka_unit_test(confirmation_of_cut_entries_vouches_for_nothing_within_durable_terms),
         cmocka_unit_test(newer_term_voids_an_acknowledgement_held_back),
-        cmocka_unit_test(crash_loses_only_what_was_not_acknowledged),
-        cmocka_unit_test(more_batches_than_are_told_apart_are_confirmed_late_not_early),
+        cmocka_unit_test(crash_loses_only_unacknowledged_entries),
+        cmocka_unit_test(untracked_batches_are_confirmed_late_not_early),
         cmocka_unit_test(start_refuses_parts_that_contradict_each_other),
         cmocka_unit_test(start_takes_up_the_configurations_of_the_log),
     };

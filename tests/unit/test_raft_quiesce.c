@@ -29,7 +29,7 @@ static struct cluster *quiesced_cluster(uint64_t count) {
     return c;
 }
 
-static void group_that_agrees_says_nothing(void **state) {
+static void group_that_agrees_sends_nothing(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     for (uint64_t id = 1; id <= 3; id++) {
@@ -43,7 +43,7 @@ static void group_that_agrees_says_nothing(void **state) {
 }
 
 /* One entry needs no heartbeat round: the commit index is sent and confirmed, and all replicas quiesce again. */
-static void an_entry_wakes_everybody_for_its_own_time_only(void **state) {
+static void an_entry_wakes_the_group_only_until_it_commits(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     assert_int_equal(cluster_propose(c, 1, "x"), 0);
@@ -57,7 +57,7 @@ static void an_entry_wakes_everybody_for_its_own_time_only(void **state) {
     cluster_free(c);
 }
 
-static void a_follower_that_does_not_answer_keeps_the_leader_awake(void **state) {
+static void an_unresponsive_follower_keeps_the_leader_awake(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     assert_int_equal(cluster_propose(c, 1, "x"), 0);
@@ -75,7 +75,7 @@ static void a_follower_that_does_not_answer_keeps_the_leader_awake(void **state)
     cluster_free(c);
 }
 
-static void commit_index_that_was_lost_is_told_again(void **state) {
+static void lost_commit_index_is_sent_again(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     assert_int_equal(cluster_propose(c, 1, "x"), 0);
@@ -98,7 +98,7 @@ static void commit_index_that_was_lost_is_told_again(void **state) {
     cluster_free(c);
 }
 
-static void a_dead_node_keeps_nobody_awake_and_is_probed_when_it_is_back(void **state) {
+static void a_dead_node_keeps_no_group_awake_and_is_probed_when_it_is_back(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     cluster_delivers(c, 1, 3, false);
@@ -145,7 +145,7 @@ static void voters_of_a_lost_leader_wake_by_rank(void **state) {
     cluster_free(c);
 }
 
-static void whoever_still_hears_the_leader_helps_nobody_to_depose_it(void **state) {
+static void a_follower_that_reaches_the_leader_does_not_help_depose_it(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     cluster_delivers(c, 2, 1, false);
@@ -206,7 +206,7 @@ static void a_fitter_voter_follows_at_once(void **state) {
     cluster_free(c);
 }
 
-static void leader_that_lost_its_quorum_tells_those_who_trust_it(void **state) {
+static void leader_that_lost_its_quorum_notifies_trusting_followers(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     assert_int_equal(
@@ -252,7 +252,7 @@ static void leader_bears_a_short_loss_of_its_quorum(void **state) {
 }
 
 /* Unanswered heartbeats are queued and not lost, so sending more would only burden a slow follower. */
-static void heartbeats_that_nobody_answers_come_ever_later(void **state) {
+static void heartbeats_without_replies_back_off(void **state) {
     (void)state;
     static const uint64_t pauses[] = {1, 1, 2, 4, 8, 8};
     struct cluster *c = quiesced_cluster(3);
@@ -270,7 +270,7 @@ static void heartbeats_that_nobody_answers_come_ever_later(void **state) {
 }
 
 /* One liveness timeout of a node does not end all its leaderships, and its return costs them nothing. */
-static void a_leader_that_was_silent_is_followed_on(void **state) {
+static void a_leader_that_was_suspected_is_still_followed(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     assert_int_equal(raft_nodes_set(cluster_at(c, 2)->nodes, CORE_NODE(1), false, c->now_ms), 0);
@@ -287,7 +287,7 @@ static void a_leader_that_was_silent_is_followed_on(void **state) {
 }
 
 /* Until a replica is notified that its leader's node is suspected, it requests no votes, but does grant its own. */
-static void who_was_not_told_of_a_lapse_votes(void **state) {
+static void a_follower_that_was_not_notified_of_a_suspicion_votes(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     c->now_ms += CLUSTER_TIMING.election_min_ms;
@@ -300,7 +300,7 @@ static void who_was_not_told_of_a_lapse_votes(void **state) {
     cluster_free(c);
 }
 
-static void trust_ends_with_doubt_and_begins_with_a_word(void **state) {
+static void trust_ends_with_suspicion_and_resumes_with_a_message(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     cluster_delivers(c, 2, 1, false);
@@ -316,7 +316,7 @@ static void trust_ends_with_doubt_and_begins_with_a_word(void **state) {
 /* ---- withholding votes for a leader ------------------------------------------------------------------------------ */
 
 /* This holds even if the leader's node seems down, because a read lease may depend on it. */
-static void no_vote_within_the_promise_to_a_leader_whose_node_is_lost(void **state) {
+static void no_vote_within_the_lease_of_a_leader_whose_node_is_lost(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     struct raft_message beat = cluster_request(RAFT_HEARTBEAT, 1, 2, 1, 0, 0);
@@ -336,7 +336,7 @@ static void no_vote_within_the_promise_to_a_leader_whose_node_is_lost(void **sta
     cluster_free(c);
 }
 
-static void no_vote_within_the_promise_after_a_restart(void **state) {
+static void no_vote_within_the_lease_after_a_restart(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     cluster_restart(c, 2);
@@ -353,7 +353,7 @@ static void no_vote_within_the_promise_after_a_restart(void **state) {
 }
 
 /* The group is active, so node liveness alone does not decide whether its leader is alive. */
-static void no_vote_within_an_election_timeout_of_a_living_leaders_word(void **state) {
+static void no_vote_within_an_election_timeout_of_a_leaders_message(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     assert_int_equal(cluster_propose(c, 1, "x"), 0);
@@ -372,7 +372,7 @@ static void no_vote_within_an_election_timeout_of_a_living_leaders_word(void **s
 }
 
 /* A replica that a configuration change leaves as the only voter is not released from that period early. */
-static void the_last_voter_keeps_its_promise(void **state) {
+static void the_last_voter_honours_the_lease(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(2);
     struct raft_config joint = cluster_voters(2);
@@ -526,7 +526,7 @@ static void transfer_has_conditions(void **state) {
 }
 
 /* Only the leader itself can release its followers from withholding votes, and only in its term. */
-static void nobody_else_can_tell_a_follower_to_take_over(void **state) {
+static void only_the_leader_can_make_a_follower_take_over(void **state) {
     (void)state;
     struct cluster *c = quiesced_cluster(3);
     struct raft_message from_3 = cluster_request(RAFT_TIMEOUT_NOW, 3, 2, 1, 0, 0);
@@ -563,25 +563,25 @@ static void payload_under_way_is_bounded(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(group_that_agrees_says_nothing),
-        cmocka_unit_test(an_entry_wakes_everybody_for_its_own_time_only),
-        cmocka_unit_test(a_follower_that_does_not_answer_keeps_the_leader_awake),
-        cmocka_unit_test(commit_index_that_was_lost_is_told_again),
-        cmocka_unit_test(a_dead_node_keeps_nobody_awake_and_is_probed_when_it_is_back),
+        cmocka_unit_test(group_that_agrees_sends_nothing),
+        cmocka_unit_test(an_entry_wakes_the_group_only_until_it_commits),
+        cmocka_unit_test(an_unresponsive_follower_keeps_the_leader_awake),
+        cmocka_unit_test(lost_commit_index_is_sent_again),
+        cmocka_unit_test(a_dead_node_keeps_no_group_awake_and_is_probed_when_it_is_back),
         cmocka_unit_test(voters_of_a_lost_leader_wake_by_rank),
-        cmocka_unit_test(whoever_still_hears_the_leader_helps_nobody_to_depose_it),
+        cmocka_unit_test(a_follower_that_reaches_the_leader_does_not_help_depose_it),
         cmocka_unit_test(a_prevote_that_came_too_early_is_soon_repeated),
         cmocka_unit_test(a_fitter_voter_follows_at_once),
-        cmocka_unit_test(leader_that_lost_its_quorum_tells_those_who_trust_it),
+        cmocka_unit_test(leader_that_lost_its_quorum_notifies_trusting_followers),
         cmocka_unit_test(leader_bears_a_short_loss_of_its_quorum),
-        cmocka_unit_test(heartbeats_that_nobody_answers_come_ever_later),
-        cmocka_unit_test(a_leader_that_was_silent_is_followed_on),
-        cmocka_unit_test(who_was_not_told_of_a_lapse_votes),
-        cmocka_unit_test(trust_ends_with_doubt_and_begins_with_a_word),
-        cmocka_unit_test(no_vote_within_the_promise_to_a_leader_whose_node_is_lost),
-        cmocka_unit_test(no_vote_within_the_promise_after_a_restart),
-        cmocka_unit_test(no_vote_within_an_election_timeout_of_a_living_leaders_word),
-        cmocka_unit_test(the_last_voter_keeps_its_promise),
+        cmocka_unit_test(heartbeats_without_replies_back_off),
+        cmocka_unit_test(a_leader_that_was_suspected_is_still_followed),
+        cmocka_unit_test(a_follower_that_was_not_notified_of_a_suspicion_votes),
+        cmocka_unit_test(trust_ends_with_suspicion_and_resumes_with_a_message),
+        cmocka_unit_test(no_vote_within_the_lease_of_a_leader_whose_node_is_lost),
+        cmocka_unit_test(no_vote_within_the_lease_after_a_restart),
+        cmocka_unit_test(no_vote_within_an_election_timeout_of_a_leaders_message),
+        cmocka_unit_test(the_last_voter_honours_the_lease),
         cmocka_unit_test(a_round_pays_for_the_reads_of_the_lease),
         cmocka_unit_test(a_lease_waits_for_the_no_op),
         cmocka_unit_test(a_lease_ends_with_a_change_of_voters_and_with_a_transfer),
@@ -589,7 +589,7 @@ int main(void) {
         cmocka_unit_test(heir_is_brought_up_to_date_first),
         cmocka_unit_test(transfer_that_fails_ends),
         cmocka_unit_test(transfer_has_conditions),
-        cmocka_unit_test(nobody_else_can_tell_a_follower_to_take_over),
+        cmocka_unit_test(only_the_leader_can_make_a_follower_take_over),
         cmocka_unit_test(payload_under_way_is_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

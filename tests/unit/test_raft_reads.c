@@ -15,7 +15,7 @@ static void read_waits_for_a_quorum_of_heartbeats(void **state) {
     cluster_free(c);
 }
 
-static void lone_voter_answers_at_once(void **state) {
+static void lone_voter_completes_reads_at_once(void **state) {
     (void)state;
     struct cluster *c = cluster_of(1);
     cluster_elect(c, 1);
@@ -75,7 +75,7 @@ static void reads_share_a_round_and_late_ones_wait_for_the_next(void **state) {
     cluster_free(c);
 }
 
-static void answers_to_an_earlier_round_prove_nothing(void **state) {
+static void replies_to_an_earlier_round_prove_nothing(void **state) {
     (void)state;
     struct cluster *c = cluster_of(3);
     cluster_elect(c, 1);
@@ -193,10 +193,10 @@ static void reads_are_bounded(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(read_waits_for_a_quorum_of_heartbeats),
-        cmocka_unit_test(lone_voter_answers_at_once),
+        cmocka_unit_test(lone_voter_completes_reads_at_once),
         cmocka_unit_test(read_before_the_no_op_waits_for_it),
         cmocka_unit_test(reads_share_a_round_and_late_ones_wait_for_the_next),
-        cmocka_unit_test(answers_to_an_earlier_round_prove_nothing),
+        cmocka_unit_test(replies_to_an_earlier_round_prove_nothing),
         cmocka_unit_test(deposed_leader_fails_its_reads),
         cmocka_unit_test(partitioned_leader_serves_no_stale_read),
         cmocka_unit_test(joint_read_needs_both_halves),

@@ -248,7 +248,7 @@ static void lost_append_is_sent_again(void **state) {
     recovers_from_loss(1, 3);
 }
 
-static void lost_acknowledgement_is_asked_for(void **state) {
+static void lost_acknowledgement_is_requested_again(void **state) {
     (void)state;
     recovers_from_loss(3, 1);
 }
@@ -278,7 +278,7 @@ static void entries_under_way_are_not_sent_again(void **state) { /* a slow disk 
     cluster_free(c);
 }
 
-static void restarted_follower_verifies_its_log_anew(void **state) {
+static void restarted_follower_verifies_its_log_again(void **state) {
     (void)state;
     struct cluster *c = led_by_one();
     assert_int_equal(cluster_propose(c, 1, "x"), 0);
@@ -318,7 +318,7 @@ static void unreachable_follower_is_probed_once_a_heartbeat(void **state) {
     cluster_free(c);
 }
 
-static void probe_without_answer_is_repeated_bare(void **state) {
+static void probe_without_reply_is_repeated_bare(void **state) {
     (void)state;
     struct cluster *c = cluster_of(3);
     c->now_ms += CLUSTER_TIMING.election_max_ms;
@@ -474,12 +474,12 @@ int main(void) {
         cmocka_unit_test(heartbeat_commits_nothing_without_a_log_match),
         cmocka_unit_test(leader_names_no_commit_that_does_not_match),
         cmocka_unit_test(lost_append_is_sent_again),
-        cmocka_unit_test(lost_acknowledgement_is_asked_for),
+        cmocka_unit_test(lost_acknowledgement_is_requested_again),
         cmocka_unit_test(lost_append_is_noticed_by_the_heartbeat_after_it),
         cmocka_unit_test(entries_under_way_are_not_sent_again),
-        cmocka_unit_test(restarted_follower_verifies_its_log_anew),
+        cmocka_unit_test(restarted_follower_verifies_its_log_again),
         cmocka_unit_test(unreachable_follower_is_probed_once_a_heartbeat),
-        cmocka_unit_test(probe_without_answer_is_repeated_bare),
+        cmocka_unit_test(probe_without_reply_is_repeated_bare),
         cmocka_unit_test(proposals_are_bounded),
         cmocka_unit_test(proposals_are_bounded_in_bytes),
         cmocka_unit_test(sends_are_paced),

@@ -85,7 +85,7 @@ static void report_of_a_snapshot_resumes_by_probing(void **state) {
     cluster_free(c);
 }
 
-static void failed_snapshot_is_asked_for_again_at_heartbeat_pace(void **state) {
+static void failed_snapshot_is_retried_at_heartbeat_pace(void **state) {
     (void)state;
     struct cluster *c = with_a_straggler();
     request_for_one(c);
@@ -96,7 +96,7 @@ static void failed_snapshot_is_asked_for_again_at_heartbeat_pace(void **state) {
     cluster_free(c);
 }
 
-static void silent_replica_is_sent_no_snapshot(void **state) {
+static void unresponsive_replica_is_sent_no_snapshot(void **state) {
     (void)state;
     struct cluster *c = with_a_straggler();
     for (int i = 0; i < 40; i++) {
@@ -264,7 +264,7 @@ static void impossible_snapshots_are_refused(void **state) {
     cluster_free(c);
 }
 
-static void compaction_frees_what_it_drops(void **state) {
+static void compaction_frees_dropped_entries(void **state) {
     (void)state;
     struct cluster *c = cluster_of(1);
     cluster_elect(c, 1);
@@ -295,8 +295,8 @@ int main(void) {
         cmocka_unit_test(install_is_acknowledged_when_durable),
         cmocka_unit_test(acknowledgement_overtaking_the_report_resumes_feeding),
         cmocka_unit_test(report_of_a_snapshot_resumes_by_probing),
-        cmocka_unit_test(failed_snapshot_is_asked_for_again_at_heartbeat_pace),
-        cmocka_unit_test(silent_replica_is_sent_no_snapshot),
+        cmocka_unit_test(failed_snapshot_is_retried_at_heartbeat_pace),
+        cmocka_unit_test(unresponsive_replica_is_sent_no_snapshot),
         cmocka_unit_test(snapshot_behind_the_commit_index_is_only_acknowledged),
         cmocka_unit_test(snapshot_that_the_log_matches_only_commits),
         cmocka_unit_test(snapshot_that_the_log_contradicts_replaces_it),
@@ -306,7 +306,7 @@ int main(void) {
         cmocka_unit_test(crash_before_the_install_is_durable_keeps_the_old_state),
         cmocka_unit_test(awaiting_replica_takes_its_configuration_from_the_snapshot),
         cmocka_unit_test(impossible_snapshots_are_refused),
-        cmocka_unit_test(compaction_frees_what_it_drops),
+        cmocka_unit_test(compaction_frees_dropped_entries),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

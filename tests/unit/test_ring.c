@@ -32,7 +32,7 @@ static void one_arc_is_the_whole_circle(void **state) {
     assert_int_equal(ring_arc(12345, 0), 0);
 }
 
-static void ranges_follow_each_other_and_hold_what_their_arc_serves(void **state) {
+static void ranges_are_contiguous_and_match_their_arcs(void **state) {
     (void)state;
     for (unsigned bits = 0; bits <= 12; bits++) {
         uint64_t next = 0;
@@ -71,7 +71,7 @@ int main(void) {
         cmocka_unit_test(position_is_the_first_eight_bytes_big_endian),
         cmocka_unit_test(arc_is_the_highest_bits_of_a_position),
         cmocka_unit_test(one_arc_is_the_whole_circle),
-        cmocka_unit_test(ranges_follow_each_other_and_hold_what_their_arc_serves),
+        cmocka_unit_test(ranges_are_contiguous_and_match_their_arcs),
         cmocka_unit_test(bits_are_known_for_powers_of_two_only),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -54,7 +54,7 @@ static void an_older_configuration_changes_no_voters(void **state) {
     assert_int_equal(routes_get(*state, GROUP)->count, 3);
 }
 
-static void hearing_the_same_again_changes_nothing(void **state) {
+static void a_repeated_report_changes_nothing(void **state) {
     struct route same = reported(9, 4, 2);
     assert_true(routes_learn(*state, GROUP, &same));
     assert_false(routes_learn(*state, GROUP, &same));
@@ -128,7 +128,7 @@ int main(void) {
         TEST(nothing_is_known_at_first),
         TEST(a_larger_configuration_replaces_the_voters),
         TEST(an_older_configuration_changes_no_voters),
-        TEST(hearing_the_same_again_changes_nothing),
+        TEST(a_repeated_report_changes_nothing),
         TEST(a_larger_term_replaces_the_leader),
         TEST(a_larger_term_without_a_leader_forgets_the_old_one),
         TEST(a_term_has_one_leader),

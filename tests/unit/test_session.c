@@ -192,7 +192,7 @@ static void expect_dead(struct end *e) {
     assert_int_equal(e->records, records);
 }
 
-static void both_ends_learn_who_the_other_is(void **state) {
+static void both_ends_learn_the_peers_identity(void **state) {
     struct link l;
     link_open(&l, *state, WIRE_MAX);
     struct identity initiator = identity_number(1), responder = identity_number(2);
@@ -526,7 +526,7 @@ static void an_offer_is_one_byte(void **state) {
     }
 }
 
-static void ciphers_nobody_knows_yet_may_be_offered_too(void **state) {
+static void unknown_ciphers_may_be_offered_too(void **state) {
     struct end e;
     end_init(&e, *state, false, PROLOGUE, HELLO_R);
     struct noise *n = raw_initiator(*state);
@@ -580,7 +580,7 @@ static void a_forged_choice_is_refused(void **state) {
 }
 
 /* A man in the middle tries to force the other cipher, and may change the choice as well as the offer. */
-static void a_forged_offer_is_noticed_whatever_is_chosen(void **state) {
+static void a_forged_offer_is_noticed_with_any_cipher(void **state) {
     const struct abilities *a = *state;
     for (unsigned offer = 0; offer <= UINT8_MAX; offer++) {
         for (uint8_t choice = 0; offer != offer_of(a) && choice < NOISE_CIPHERS; choice++) {
@@ -767,7 +767,7 @@ static int both(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(both_ends_learn_who_the_other_is),
+        cmocka_unit_test(both_ends_learn_the_peers_identity),
         cmocka_unit_test(text_goes_both_ways_in_any_fragments),
         cmocka_unit_test(big_data_goes_in_whole_records),
         cmocka_unit_test(sending_nothing_emits_nothing),
@@ -784,10 +784,10 @@ int main(void) {
         cmocka_unit_test(a_hello_that_is_too_long_is_refused),
         cmocka_unit_test(both_ends_take_the_best_that_both_have),
         cmocka_unit_test(an_offer_is_one_byte),
-        cmocka_unit_test(ciphers_nobody_knows_yet_may_be_offered_too),
+        cmocka_unit_test(unknown_ciphers_may_be_offered_too),
         cmocka_unit_test(an_offer_without_a_common_cipher_is_refused),
         cmocka_unit_test(a_forged_choice_is_refused),
-        cmocka_unit_test(a_forged_offer_is_noticed_whatever_is_chosen),
+        cmocka_unit_test(a_forged_offer_is_noticed_with_any_cipher),
         cmocka_unit_test(aesgcm_needs_its_instructions),
         cmocka_unit_test(data_crosses_the_rekeying),
         cmocka_unit_test(the_key_changes_after_exactly_so_many_records),

@@ -176,7 +176,7 @@ static void test_abort_leaves_no_trace(void **state) {
     store_abort(t);
 }
 
-static void test_a_transaction_knows_about_what_it_holds(void **state) {
+static void test_a_transaction_estimates_its_size(void **state) {
     static const uint8_t bytes[100000];
     struct place *p = *state;
     struct txn *t = begin(p->store, true);
@@ -386,7 +386,7 @@ static void test_large_values(void **state) {
     free(bytes);
 }
 
-static void test_table_digest_tells_differences(void **state) {
+static void test_table_digest_detects_differences(void **state) {
     struct place *p = *state;
     struct digest empty;
     struct digest one;
@@ -506,7 +506,7 @@ static void test_random_operations_agree(void **state) {
     store_close(mem);
 }
 
-static void test_the_twin_gives_all_memory_back(void **state) {
+static void test_the_memory_store_frees_all_memory(void **state) {
     struct place *p = *state;
     uint8_t key[8];
     size_t deleted;
@@ -709,7 +709,7 @@ static void test_failed_commit_keeps_the_earlier_state(void **state) {
     store_abort(t);
 }
 
-static void test_killed_in_a_transaction_keeps_what_was_committed(void **state) {
+static void test_killed_in_a_transaction_keeps_earlier_commits(void **state) {
     struct place *p = *state;
     struct slice key = {0};
     struct slice value;
@@ -739,7 +739,7 @@ int main(void) {
         ON_BOTH(test_put_get_del),
         ON_BOTH(test_tables_are_apart),
         ON_BOTH(test_abort_leaves_no_trace),
-        ON_BOTH(test_a_transaction_knows_about_what_it_holds),
+        ON_BOTH(test_a_transaction_estimates_its_size),
         ON_BOTH(test_readers_keep_their_snapshot),
         ON_BOTH(test_order_is_that_of_memcmp),
         ON_BOTH(test_seek_and_next),
@@ -747,16 +747,16 @@ int main(void) {
         ON_BOTH(test_del_range),
         ON_BOTH(test_key_and_value_limits),
         ON_BOTH(test_large_values),
-        ON_BOTH(test_table_digest_tells_differences),
+        ON_BOTH(test_table_digest_detects_differences),
         ON_BOTH(test_random_operations_agree),
-        cmocka_unit_test_setup_teardown(test_the_twin_gives_all_memory_back, setup_mem, teardown),
+        cmocka_unit_test_setup_teardown(test_the_memory_store_frees_all_memory, setup_mem, teardown),
         ON_LMDB(test_survives_reopening),
         ON_LMDB(test_directory_is_exclusive),
         ON_LMDB(test_bad_places_are_refused),
         ON_LMDB(test_foreign_formats_are_refused),
         ON_LMDB(test_map_full_keeps_the_earlier_state),
         ON_LMDB(test_failed_commit_keeps_the_earlier_state),
-        ON_LMDB(test_killed_in_a_transaction_keeps_what_was_committed),
+        ON_LMDB(test_killed_in_a_transaction_keeps_earlier_commits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

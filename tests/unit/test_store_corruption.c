@@ -280,7 +280,7 @@ static void large_values_are_verified(void **state) {
     }
 }
 
-static void a_row_of_another_key_is_damaged(void **state) {
+static void a_row_of_another_key_is_corrupt(void **state) {
     struct world *w = *state;
     struct slice value;
     static const size_t sizes[] = {0, 5, LARGE};
@@ -298,7 +298,7 @@ static void a_row_of_another_key_is_damaged(void **state) {
 }
 
 /* A changed key byte moves the row to another key, where its checksum must fail. */
-static void a_row_whose_key_changed_is_damaged(void **state) {
+static void a_row_whose_key_changed_is_corrupt(void **state) {
     struct world *w = *state;
     struct raw r;
     struct slice key = {0}, value;
@@ -338,7 +338,7 @@ static void a_byte_does_not_pass_from_key_to_value(void **state) {
 }
 
 /* The checksum also detects a row that has moved to another table. */
-static void a_row_of_another_table_is_damaged(void **state) {
+static void a_row_of_another_table_is_corrupt(void **state) {
     struct world *w = *state;
     struct raw r;
     struct slice value;
@@ -356,7 +356,7 @@ static void a_row_of_another_table_is_damaged(void **state) {
 }
 
 /* A transaction that met a corrupt row may write others and commit, and may delete a range with corrupt rows. */
-static void damage_ends_no_transaction(void **state) {
+static void corruption_ends_no_transaction(void **state) {
     struct world *w = *state;
     struct slice value;
     uint8_t bytes[LARGE];
@@ -389,11 +389,11 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         ON_BOTH(every_bit_counts),
         ON_LMDB(large_values_are_verified),
-        ON_BOTH(a_row_of_another_key_is_damaged),
-        ON_BOTH(damage_ends_no_transaction),
-        ON_LMDB(a_row_whose_key_changed_is_damaged),
+        ON_BOTH(a_row_of_another_key_is_corrupt),
+        ON_BOTH(corruption_ends_no_transaction),
+        ON_LMDB(a_row_whose_key_changed_is_corrupt),
         ON_LMDB(a_byte_does_not_pass_from_key_to_value),
-        ON_LMDB(a_row_of_another_table_is_damaged),
+        ON_LMDB(a_row_of_another_table_is_corrupt),
         cmocka_unit_test_setup_teardown(a_row_behind_the_log_is_verified_too, setup_log, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -109,7 +109,7 @@ static int take_away(void **state) {
     return 0;
 }
 
-static void what_a_reader_sees_goes_when_it_has_ended(void **state) {
+static void pages_that_a_reader_sees_are_freed_after_it_ends(void **state) {
     struct world *w = *state;
     struct txn *reader = begin(w->store, false);
     remove_most(w);
@@ -148,7 +148,7 @@ static void zero_a_sector_of_the_list(int fd) {
     assert_int_equal(pwrite(fd, sector, sizeof(sector), at), sizeof(sector));
 }
 
-static void a_damaged_list_makes_no_hole(void **state) {
+static void a_corrupt_list_makes_no_hole(void **state) {
     struct world *w = *state;
     int fd = open_in(w, STORE_DATA_NAME);
     remove_most(w);
@@ -161,9 +161,9 @@ static void a_damaged_list_makes_no_hole(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(what_a_reader_sees_goes_when_it_has_ended, fill, take_away),
+        cmocka_unit_test_setup_teardown(pages_that_a_reader_sees_are_freed_after_it_ends, fill, take_away),
         cmocka_unit_test_setup_teardown(small_commits_do_not_fill_the_holes_again, fill, take_away),
-        cmocka_unit_test_setup_teardown(a_damaged_list_makes_no_hole, fill, take_away),
+        cmocka_unit_test_setup_teardown(a_corrupt_list_makes_no_hole, fill, take_away),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -275,7 +275,7 @@ static void blank(const char *path, off_t offset, size_t size) {
 
 /* ---- as a store ---- */
 
-static void test_agrees_with_the_twin(void **state) {
+static void test_agrees_with_the_memory_store(void **state) {
     struct place *p = *state;
     struct store *mem;
     struct digest wanted;
@@ -307,7 +307,7 @@ static void test_agrees_with_the_twin(void **state) {
     store_close(mem);
 }
 
-static void test_a_transaction_sees_what_it_wrote(void **state) {
+static void test_a_transaction_sees_its_own_writes(void **state) {
     struct place *p = *state;
     struct slice key, value;
     put_one(p->store, TABLE_LOG, "b", "old");
@@ -399,7 +399,7 @@ static void test_much_that_is_needed_stays(void **state) {
     store_abort(t);
 }
 
-static void test_restarts_and_small_commits_take_no_room(void **state) {
+static void test_restarts_and_small_commits_take_no_space(void **state) {
     struct place *p = *state;
     char value[16];
     put_one(p->store, TABLE_LOG, "kept", "for long");
@@ -444,7 +444,7 @@ static void test_a_record_may_be_larger_than_a_segment(void **state) {
 
 /* ---- crashes ---- */
 
-static void test_what_was_committed_survives_a_crash(void **state) {
+static void test_commits_survive_a_crash(void **state) {
     struct place *p = *state;
     uint64_t seed = 7;
     for (int round = 0; round < 60; round++) {
@@ -508,7 +508,7 @@ static void test_a_torn_record_ends_the_log(void **state) {
     }
 }
 
-static void test_every_damaged_byte_of_the_last_record_is_seen(void **state) {
+static void test_every_corrupt_byte_of_the_last_record_is_seen(void **state) {
     struct place *p = *state;
     struct digest before;
     char path[2 * PATH_SIZE];
@@ -590,7 +590,7 @@ static void test_a_deleted_file_may_come_back(void **state) {
 
 /* ---- corruption -------------------------------------------------------------------------------------------------- */
 
-static void test_damage_before_the_end_is_reported(void **state) {
+static void test_corruption_before_the_end_is_reported(void **state) {
     struct place *p = *state;
     struct store *s = NULL;
     char path[2 * PATH_SIZE];
@@ -646,7 +646,7 @@ static void test_loss_is_reported_until_it_is_settled(void **state) {
 }
 
 /* Record numbers are never reused, not even those of lost records. */
-static void test_numbers_go_on_behind_what_is_lost(void **state) {
+static void test_numbers_continue_after_lost_records(void **state) {
     struct place *p = *state;
     char path[2 * PATH_SIZE];
     off_t last = 0, end = 0;
@@ -669,7 +669,7 @@ static void test_numbers_go_on_behind_what_is_lost(void **state) {
  * Corrupts each byte of each file of a small log, truncates the files, and removes each one. The store must open and
  * report every loss.
  */
-static void test_all_damage_is_reported(void **state) {
+static void test_all_corruption_is_reported(void **state) {
     struct place *p = *state;
     static const char *const files[] = {"wal-0", "wal-1", "data.mdb"};
     struct digest whole, found;
@@ -753,7 +753,7 @@ static void test_a_missing_end_or_file_is_reported(void **state) {
  * No other node has the rows beside the log, such as this node's identity and votes. So the store must not start empty
  * for lack of space for a copy.
  */
-static void test_damaged_rows_wait_for_room(void **state) {
+static void test_corrupt_rows_wait_for_free_space(void **state) {
     struct place *p = *state;
     uint8_t value[VALUE_MAX] = {1};
     char key[] = "a", path[2 * PATH_SIZE];
@@ -843,24 +843,24 @@ static void test_a_full_disk_keeps_the_earlier_state(void **state) {
 int main(void) {
 #define TEST(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(test_agrees_with_the_twin),
-        TEST(test_a_transaction_sees_what_it_wrote),
+        TEST(test_agrees_with_the_memory_store),
+        TEST(test_a_transaction_sees_its_own_writes),
         TEST(test_an_abort_takes_nothing_else),
         TEST(test_files_are_used_again),
         TEST(test_much_that_is_needed_stays),
-        TEST(test_restarts_and_small_commits_take_no_room),
+        TEST(test_restarts_and_small_commits_take_no_space),
         TEST(test_a_record_may_be_larger_than_a_segment),
-        TEST(test_what_was_committed_survives_a_crash),
+        TEST(test_commits_survive_a_crash),
         TEST(test_a_torn_record_ends_the_log),
-        TEST(test_every_damaged_byte_of_the_last_record_is_seen),
+        TEST(test_every_corrupt_byte_of_the_last_record_is_seen),
         TEST(test_a_crash_in_a_turn),
         TEST(test_a_deleted_file_may_come_back),
-        TEST(test_damage_before_the_end_is_reported),
+        TEST(test_corruption_before_the_end_is_reported),
         TEST(test_a_missing_end_or_file_is_reported),
         TEST(test_loss_is_reported_until_it_is_settled),
-        TEST(test_numbers_go_on_behind_what_is_lost),
-        TEST(test_all_damage_is_reported),
-        TEST(test_damaged_rows_wait_for_room),
+        TEST(test_numbers_continue_after_lost_records),
+        TEST(test_all_corruption_is_reported),
+        TEST(test_corrupt_rows_wait_for_free_space),
         TEST(test_foreign_files_and_formats),
         TEST(test_a_full_disk_keeps_the_earlier_state),
     };

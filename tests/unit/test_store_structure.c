@@ -234,7 +234,7 @@ static void an_intact_one_is_called_so(void **state) {
  * Adds, removes and resizes rows many times in one transaction. LMDB keeps the pages of a large value when a smaller
  * one replaces it, and may end a transaction with far more pages than it writes.
  */
-static void whatever_was_done_to_it_leaves_it_whole(void **state) {
+static void any_operation_sequence_leaves_it_intact(void **state) {
     struct world *w = *state;
     uint8_t key[KEY_SIZE];
     for (int round = 0; round < RUNS; round++) {
@@ -319,7 +319,7 @@ static void no_bit_makes_a_wrong_row(void **state) {
 }
 
 /* There are few tree pages, so each is corrupted in turn. */
-static void every_page_of_a_tree_may_be_damaged(void **state) {
+static void every_page_of_a_tree_may_be_corrupt(void **state) {
     struct world *w = *state;
     for (size_t page = 2; page < w->size / PAGE; page++) {
         uint16_t kind;
@@ -378,7 +378,7 @@ static void a_deleted_data_file_is_reported(void **state) {
 }
 
 /* The remains of a creation that a power cut interrupted must not affect the next one. */
-static void one_that_was_begun_and_left_is_made_anew(void **state) {
+static void a_half_created_store_is_recreated(void **state) {
     struct world *w = *state;
     char path[SCRATCH_SIZE + 32];
     remove_store(w);
@@ -420,7 +420,7 @@ static void limit_files(rlim_t bytes) {
 }
 
 /* Without space for a copy or an empty store, the file is kept, and is copied once there is space. */
-static void a_damaged_one_waits_for_room(void **state) {
+static void a_corrupt_store_waits_for_free_space(void **state) {
     struct world *w = *state;
     corruption_free_list(w);
     assert_true(signal(SIGXFSZ, SIG_IGN) != SIG_ERR);
@@ -435,7 +435,7 @@ static void a_damaged_one_waits_for_room(void **state) {
 }
 
 /* It is reported until store_settle, whatever happens to the process that emptied it. */
-static void one_that_began_empty_is_said_to_be_so_again(void **state) {
+static void a_store_that_began_empty_is_reported_again(void **state) {
     struct world *w = *state;
     const struct store_options small = {.path = w->directory, .map_size = MAP_SMALL};
     corruption_free_list(w);
@@ -454,7 +454,7 @@ static void one_that_began_empty_is_said_to_be_so_again(void **state) {
 }
 
 /* Restores the file as node/store/README.md describes. */
-static void what_was_set_aside_outlives_the_next_damage(void **state) {
+static void a_file_set_aside_survives_the_next_corruption(void **state) {
     struct world *w = *state;
     const struct store_options small = {.path = w->directory, .map_size = MAP_SMALL};
     char kept[sizeof(w->file) + 16];
@@ -480,7 +480,7 @@ static void write_corrupt(struct world *w, size_t page) {
 }
 
 /* A large environment is not fully checked at each start, unless corruption was found while it was in use. */
-static void what_is_suspected_is_looked_at(void **state) {
+static void a_suspected_store_is_checked(void **state) {
     struct world *w = *state;
     size_t page = w->size / PAGE;
     do { /* finds a page that is in use */
@@ -538,7 +538,7 @@ static int try_to_free(struct world *w, struct slice key) {
 }
 
 /* With a corrupt overflow page header, LMDB would free the pages of other values. */
-static void a_damaged_head_is_refused_and_mended_in_place(void **state) {
+static void a_corrupt_head_is_refused_and_repaired_in_place(void **state) {
     static const size_t fields[] = {0, KIND_AT, KIND_AT + 2}; /* number, kind, count */
     struct world *w = *state;
     const struct slice key = {(const uint8_t *)"z", 1};
@@ -558,7 +558,7 @@ static void a_damaged_head_is_refused_and_mended_in_place(void **state) {
 }
 
 /* The check at startup must find whatever a writer refuses, or the node would exit after every start. */
-static void a_size_that_has_shrunk_in_its_leaf_is_mended(void **state) {
+static void a_size_that_has_shrunk_in_its_leaf_is_repaired(void **state) {
     struct world *w = *state;
     const struct slice key = {(const uint8_t *)"the last row", 12};
     reopen_bulk(w);
@@ -724,21 +724,21 @@ static void a_deleted_file_is_missed(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(an_intact_one_is_called_so, setup, teardown),
-        cmocka_unit_test_setup_teardown(whatever_was_done_to_it_leaves_it_whole, setup, teardown),
+        cmocka_unit_test_setup_teardown(any_operation_sequence_leaves_it_intact, setup, teardown),
         cmocka_unit_test_setup_teardown(a_file_may_be_far_shorter_than_its_pages, setup, teardown),
         cmocka_unit_test_setup_teardown(a_bit_in_the_head_is_noticed, setup, teardown),
         cmocka_unit_test_setup_teardown(no_bit_makes_a_wrong_row, setup, teardown),
-        cmocka_unit_test_setup_teardown(every_page_of_a_tree_may_be_damaged, setup, teardown),
+        cmocka_unit_test_setup_teardown(every_page_of_a_tree_may_be_corrupt, setup, teardown),
         cmocka_unit_test_setup_teardown(pages_that_are_lost_are_missed, setup, teardown),
         cmocka_unit_test_setup_teardown(every_truncation_is_survived, setup, teardown),
-        cmocka_unit_test_setup_teardown(one_that_was_begun_and_left_is_made_anew, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_half_created_store_is_recreated, setup, teardown),
         cmocka_unit_test_setup_teardown(a_deleted_data_file_is_reported, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_damaged_one_waits_for_room, setup, teardown),
-        cmocka_unit_test_setup_teardown(one_that_began_empty_is_said_to_be_so_again, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_was_set_aside_outlives_the_next_damage, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_is_suspected_is_looked_at, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_damaged_head_is_refused_and_mended_in_place, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_size_that_has_shrunk_in_its_leaf_is_mended, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_corrupt_store_waits_for_free_space, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_store_that_began_empty_is_reported_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_file_set_aside_survives_the_next_corruption, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_suspected_store_is_checked, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_corrupt_head_is_refused_and_repaired_in_place, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_size_that_has_shrunk_in_its_leaf_is_repaired, setup, teardown),
         cmocka_unit_test_setup_teardown(a_process_that_keeps_dying_looks_further, setup, teardown),
         cmocka_unit_test_setup_teardown(an_end_in_order_is_noted, setup, teardown),
         cmocka_unit_test_setup_teardown(corruption_beyond_the_opening_is_found_in_the_background, setup, teardown),

@@ -159,7 +159,7 @@ static void a_ticket_cut_anywhere_is_refused(void **state) {
     }
 }
 
-static void another_version_says_so(void **state) {
+static void another_version_is_reported(void **state) {
     (void)state;
     struct ticket back;
     assert_int_equal(ticket_decode("shoal1AAAA", 10, &back), ERR_VERSION);
@@ -255,7 +255,7 @@ int main(void) {
         cmocka_unit_test(white_space_around_is_ignored),
         cmocka_unit_test(any_mistyped_character_is_noticed),
         cmocka_unit_test(a_ticket_cut_anywhere_is_refused),
-        cmocka_unit_test(another_version_says_so),
+        cmocka_unit_test(another_version_is_reported),
         cmocka_unit_test(a_false_body_behind_a_true_checksum_is_refused),
         cmocka_unit_test(a_proof_is_bound_to_secret_and_session),
         cmocka_unit_test(the_key_that_the_swarm_keeps_proves_nothing),

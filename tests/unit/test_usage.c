@@ -16,7 +16,7 @@ static size_t take_all(struct account *a, size_t *charge) {
     return *charge;
 }
 
-static void test_each_connection_gets_half_of_what_is_free(void **state) {
+static void test_each_connection_gets_half_of_the_free_budget(void **state) {
     (void)state;
     struct usage node = {.limit[RESOURCE_WATCHES] = 8}, principal = {0};
     const size_t shares[] = {4, 2, 1, 1, 0};
@@ -47,7 +47,7 @@ static void test_a_principal_is_limited_across_its_connections(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_connection_gets_half_of_what_is_free),
+        cmocka_unit_test(test_each_connection_gets_half_of_the_free_budget),
         cmocka_unit_test(test_a_principal_is_limited_across_its_connections),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

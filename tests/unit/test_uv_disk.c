@@ -251,7 +251,7 @@ static void test_a_batch_is_bounded(void **state) {
     assert_int_equal(count_entries(p, DISK_CHUNKS), 1000);
 }
 
-static void test_lazy_writes_are_told_at_once_and_gathered(void **state) {
+static void test_lazy_writes_complete_at_once_and_are_batched(void **state) {
     struct place *p = *state;
     struct probe *b = probes_new(p, 500, run_write);
     uint64_t begin_ms = uv_hrtime() / 1000000;
@@ -338,7 +338,7 @@ static void test_environments_do_not_wait_for_each_other(void **state) {
 }
 
 /* A view lives for a whole snapshot transfer, so it must not accumulate the rows that it reads. */
-static void test_a_view_keeps_nothing_of_what_it_read(void **state) {
+static void test_a_view_retains_no_pages_that_it_read(void **state) {
     struct place *p = *state;
     struct probe *writes = probes_new(p, LARGE_ROWS, run_write), *reads = probes_new(p, LARGE_READS, run_count);
     uint32_t before = p->done;
@@ -391,7 +391,7 @@ static int run_hold(struct txn *txn, struct disk_op *op) {
 }
 
 /* Neither may a transaction of many operations that only read. */
-static void test_a_transaction_keeps_nothing_of_what_it_read(void **state) {
+static void test_a_transaction_retains_no_pages_that_it_read(void **state) {
     struct place *p = *state;
     struct probe *writes = probes_new(p, LARGE_ROWS, run_write), *reads = probes_new(p, LARGE_READS, run_hold), first;
     uv_sem_t gate;
@@ -417,7 +417,7 @@ static void test_a_transaction_keeps_nothing_of_what_it_read(void **state) {
     free(reads);
 }
 
-static void test_closing_commits_what_waits(void **state) {
+static void test_closing_commits_pending_writes(void **state) {
     struct place *p = *state;
     struct probe *b = probes_new(p, 400, run_write);
     for (uint32_t i = 0; i < 200; i++) {
@@ -432,7 +432,7 @@ static void test_closing_commits_what_waits(void **state) {
     free(b);
 }
 
-static void test_close_finishes_what_is_queued_and_what_that_queues(void **state) {
+static void test_close_finishes_queued_and_follow_up_operations(void **state) {
     struct place *p = *state;
     struct probe *b = probes_new(p, 400, run_write);
     for (uint32_t i = 0; i < 200; i++) {
@@ -462,7 +462,7 @@ static void test_close_from_inside_the_last_done(void **state) {
     free(b);
 }
 
-static void test_room_shrinks_with_use_and_meta_has_a_reserve(void **state) {
+static void test_free_space_shrinks_with_use_and_meta_has_a_reserve(void **state) {
     struct place *p = *state;
     assert_true(disk_has_space(p->disk, DISK_CHUNKS, 1u << 20));
     assert_true(disk_has_space(p->disk, DISK_META, CAPACITY - 1));
@@ -503,18 +503,18 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_writes_finish_in_order_and_share_commits, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_batch_is_bounded, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_lazy_writes_are_told_at_once_and_gathered, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_lazy_writes_complete_at_once_and_are_batched, setup, teardown),
         cmocka_unit_test_setup_teardown(test_lazy_writes_that_wait_are_bounded_in_number, setup, teardown),
         cmocka_unit_test_setup_teardown(test_lazy_writes_that_wait_are_bounded_in_bytes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_write_takes_the_lazy_ones_along, setup, teardown),
         cmocka_unit_test_setup_teardown(test_environments_do_not_wait_for_each_other, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_view_keeps_nothing_of_what_it_read, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_view_retains_no_pages_that_it_read, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_view_read_is_pending_in_its_own_store, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_a_transaction_keeps_nothing_of_what_it_read, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_closing_commits_what_waits, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_close_finishes_what_is_queued_and_what_that_queues, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_transaction_retains_no_pages_that_it_read, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_closing_commits_pending_writes, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_close_finishes_queued_and_follow_up_operations, setup, teardown),
         cmocka_unit_test_setup_teardown(test_close_from_inside_the_last_done, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_room_shrinks_with_use_and_meta_has_a_reserve, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_free_space_shrinks_with_use_and_meta_has_a_reserve, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_directory_in_use_or_missing_is_refused, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -87,7 +87,7 @@ static int touch_together(int errors) {
     return 3;
 }
 
-static void it_is_told_however_many_meet_it(void **state) {
+static void a_fault_is_reported_however_many_threads_hit_it(void **state) {
     (void)state;
     for (int round = 0; round < ROUNDS; round++) {
         char line[1024] = "";
@@ -110,6 +110,6 @@ static void it_is_told_however_many_meet_it(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(the_file_and_the_place_are_named),
-                                       cmocka_unit_test(it_is_told_however_many_meet_it)};
+                                       cmocka_unit_test(a_fault_is_reported_however_many_threads_hit_it)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -110,7 +110,7 @@ static int connect_socket(struct fixture *f) {
 
 /* --- moving bytes ----------------------------------------------------------------------------------------------- */
 
-static void what_one_turn_sends_leaves_together(void **state) {
+static void sends_of_one_loop_iteration_leave_together(void **state) {
     struct fixture *f = *state;
     struct end *client, *server;
     listen_peer(f, STAY_QUIET);
@@ -141,7 +141,7 @@ static void the_address_of_another_machine_cannot_be_listened_on(void **state) {
     assert_int_equal(net_listen(f->w.net, NET_PEER, "192.0.2.1:0", ends_accept, f->all, NULL, 0), ERR_INVALID);
 }
 
-static void a_name_with_several_addresses_is_tried_until_one_answers(void **state) {
+static void a_name_with_several_addresses_is_tried_until_one_connects(void **state) {
     struct fixture *f = *state;
     char addr[80];
     listen_peer(f, STAY_QUIET); /* IPv4 only: if localhost is also ::1, one attempt fails first */
@@ -151,7 +151,7 @@ static void a_name_with_several_addresses_is_tried_until_one_answers(void **stat
     assert_string_equal(net_peer_name(client->conn), addr);
 }
 
-static void a_name_with_no_address_that_answers_cannot_be_reached(void **state) {
+static void a_name_without_a_listening_address_is_unreachable(void **state) {
     struct fixture *f = *state;
     char addr[64];
     struct sockaddr_in sa = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -167,7 +167,7 @@ static void a_name_with_no_address_that_answers_cannot_be_reached(void **state) 
     close(fd);
 }
 
-static void a_socket_file_is_replaced_only_when_nobody_answers_on_it(void **state) {
+static void a_socket_file_is_replaced_only_without_a_listener(void **state) {
     struct fixture *f = *state;
     struct sockaddr_un sa = {.sun_family = AF_UNIX};
     memcpy(sa.sun_path, f->path, strlen(f->path) + 1);
@@ -259,7 +259,7 @@ static void a_peer_that_resets_is_closed_with_an_error(void **state) {
     assert_int_equal(f->all->ends[0].status, ERR_CLOSED);
 }
 
-static void releasing_the_world_calls_nobody_back(void **state) {
+static void releasing_the_world_runs_no_callback(void **state) {
     struct fixture *f = *state;
     struct end *client, *server;
     listen_peer(f, STAY_PAUSED);
@@ -325,7 +325,7 @@ static void on_wake(void *ctx) {
     f->received_at_wake = f->all->ends[0].received;
 }
 
-static void what_came_meanwhile_is_heard_before_a_late_wake(void **state) {
+static void pending_input_is_delivered_before_a_late_wakeup(void **state) {
     struct fixture *f = *state;
     uint8_t bytes[100];
     listen_peer(f, STAY_QUIET);
@@ -344,20 +344,20 @@ static void what_came_meanwhile_is_heard_before_a_late_wake(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        TEST(what_one_turn_sends_leaves_together),
+        TEST(sends_of_one_loop_iteration_leave_together),
         TEST(a_local_socket_is_for_its_owner_alone),
         TEST(the_address_of_another_machine_cannot_be_listened_on),
-        TEST(a_name_with_several_addresses_is_tried_until_one_answers),
-        TEST(a_name_with_no_address_that_answers_cannot_be_reached),
-        TEST(a_socket_file_is_replaced_only_when_nobody_answers_on_it),
+        TEST(a_name_with_several_addresses_is_tried_until_one_connects),
+        TEST(a_name_without_a_listening_address_is_unreachable),
+        TEST(a_socket_file_is_replaced_only_without_a_listener),
         TEST(a_file_that_is_no_socket_is_never_removed),
         TEST(a_socket_path_that_does_not_fit_is_refused),
         TEST(a_long_turn_leaves_closing_its_time),
         TEST(closing_goes_on_while_the_peer_reads),
         TEST(closing_before_the_name_is_resolved_is_just_closed),
         TEST(a_peer_that_resets_is_closed_with_an_error),
-        TEST(releasing_the_world_calls_nobody_back),
-        TEST(what_came_meanwhile_is_heard_before_a_late_wake),
+        TEST(releasing_the_world_runs_no_callback),
+        TEST(pending_input_is_delivered_before_a_late_wakeup),
         TEST(running_out_of_file_descriptors_is_survived),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

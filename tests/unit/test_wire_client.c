@@ -52,7 +52,7 @@ static void test_put_and_rm(void **state) {
     }
 }
 
-static void test_rm_of_what_must_be_absent_is_refused(void **state) {
+static void test_rm_with_an_absence_condition_is_refused(void **state) {
     (void)state;
     struct buf b = scratch();
     struct client_message out;
@@ -389,7 +389,7 @@ static void test_counts_and_limits_are_checked(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_put_and_rm),
-        cmocka_unit_test(test_rm_of_what_must_be_absent_is_refused),
+        cmocka_unit_test(test_rm_with_an_absence_condition_is_refused),
         cmocka_unit_test(test_data_up_to_its_limit),
         cmocka_unit_test(test_get_head_stat),
         cmocka_unit_test(test_stat_reply),

@@ -168,7 +168,7 @@ static void client_messages(struct buf *out) {
     }
 }
 
-static void test_docs_say_what_is_sent(void **state) {
+static void test_docs_match_the_schemas(void **state) {
     static char stored[DOCS_MAX];
     struct buf docs;
     const char *path = TEST_DATA "/../../../node/wire/MESSAGES.md";
@@ -200,6 +200,6 @@ static void test_docs_say_what_is_sent(void **state) {
 }
 
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_docs_say_what_is_sent)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_docs_match_the_schemas)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -85,17 +85,17 @@ static void sweep_sample(void *ctx, const char *corpus, uint8_t family, const ch
     }
 }
 
-static void test_peer_messages_withstand_damage(void **state) {
+static void test_peer_messages_withstand_corruption(void **state) {
     (void)state;
     samples_each(sweep_sample, (char[]){"peer"});
 }
 
-static void test_raft_messages_withstand_damage(void **state) {
+static void test_raft_messages_withstand_corruption(void **state) {
     (void)state;
     samples_each(sweep_sample, (char[]){"raft"});
 }
 
-static void test_client_messages_withstand_damage(void **state) {
+static void test_client_messages_withstand_corruption(void **state) {
     (void)state;
     samples_each(sweep_sample, (char[]){"client"});
 }
@@ -103,9 +103,9 @@ static void test_client_messages_withstand_damage(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_encodings_are_as_checked_in),
-        cmocka_unit_test(test_peer_messages_withstand_damage),
-        cmocka_unit_test(test_raft_messages_withstand_damage),
-        cmocka_unit_test(test_client_messages_withstand_damage),
+        cmocka_unit_test(test_peer_messages_withstand_corruption),
+        cmocka_unit_test(test_raft_messages_withstand_corruption),
+        cmocka_unit_test(test_client_messages_withstand_corruption),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -162,7 +162,7 @@ static int decode_reply_of(int64_t status, size_t body_size) {
     return rc;
 }
 
-static void test_reply_refuses_what_is_no_status(void **state) {
+static void test_reply_refuses_an_invalid_status(void **state) {
     (void)state;
     assert_int_equal(decode_reply_of(0, 4), 0);
     assert_int_equal(decode_reply_of(1, 0), ERR_PROTOCOL);
@@ -438,7 +438,7 @@ static void test_led_is_full_at_its_limit_and_small(void **state) {
     buf_release(&b);
 }
 
-static void test_led_refuses_what_is_no_list(void **state) {
+static void test_led_refuses_an_invalid_list(void **state) {
     (void)state;
     struct led_reader rows;
     static const uint8_t odd[] = {0x84, PEER_LED, 0, 0x81, 1, 9};
@@ -576,7 +576,7 @@ static struct members *table_of(uint32_t count) {
     return table;
 }
 
-static void test_members_delta_holds_what_changed(void **state) {
+static void test_members_delta_holds_the_changed_rows(void **state) {
     (void)state;
     struct buf b = scratch();
     struct members *table = table_of(10);
@@ -699,7 +699,7 @@ int main(void) {
         cmocka_unit_test(test_ping),
         cmocka_unit_test(test_request),
         cmocka_unit_test(test_reply_carries_every_status),
-        cmocka_unit_test(test_reply_refuses_what_is_no_status),
+        cmocka_unit_test(test_reply_refuses_an_invalid_status),
         cmocka_unit_test(test_body_limit_is_exact),
         cmocka_unit_test(test_an_announced_body_completes_the_frame),
         cmocka_unit_test(test_chunk_put_and_get),
@@ -714,13 +714,13 @@ int main(void) {
         cmocka_unit_test(test_routes_fill_one_message),
         cmocka_unit_test(test_led_lists_groups_in_order),
         cmocka_unit_test(test_led_is_full_at_its_limit_and_small),
-        cmocka_unit_test(test_led_refuses_what_is_no_list),
+        cmocka_unit_test(test_led_refuses_an_invalid_list),
         cmocka_unit_test(test_join),
         cmocka_unit_test(test_join_reply_refuses_absurd_settings),
         cmocka_unit_test(test_member_row),
         cmocka_unit_test(test_member_row_of_before),
         cmocka_unit_test(test_member_row_refuses_control_characters),
-        cmocka_unit_test(test_members_delta_holds_what_changed),
+        cmocka_unit_test(test_members_delta_holds_the_changed_rows),
         cmocka_unit_test(test_a_table_too_large_for_one_message_comes_in_several),
         cmocka_unit_test(test_claims_of_counts_take_no_memory),
         cmocka_unit_test(test_failed_decodes_leave_the_output),

@@ -183,7 +183,7 @@ static void test_several_batches_share_a_buffer(void **state) {
     buf_release(&b);
 }
 
-static void test_a_failed_buffer_never_says_full(void **state) {
+static void test_a_failed_buffer_never_reports_full(void **state) {
     (void)state;
     struct buf b;
     struct raft_batch batch;
@@ -358,7 +358,7 @@ int main(void) {
         cmocka_unit_test(test_a_batch_is_full_at_its_count),
         cmocka_unit_test(test_a_batch_is_full_at_its_bytes),
         cmocka_unit_test(test_several_batches_share_a_buffer),
-        cmocka_unit_test(test_a_failed_buffer_never_says_full),
+        cmocka_unit_test(test_a_failed_buffer_never_reports_full),
         cmocka_unit_test(test_forged_messages_are_refused),
         cmocka_unit_test(test_forged_entries_are_refused),
         cmocka_unit_test(test_forged_counts_are_refused),
