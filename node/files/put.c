@@ -34,7 +34,7 @@ struct put_batch {
 /*
  * The states of a put. Any failure leads to OVER.
  *
- *   FILLING ──end──▶ DRAINING ──chunks durable──▶ CLOSING ──lists durable──▶ ASKING ──quota allows──▶ NAMING ──▶ OVER
+ *   FILLING ──end──▶ DRAINING ──chunks durable──▶ CLOSING ──lists durable──▶ CHECKING_QUOTA ──▶ NAMING ──▶ OVER
  */
 enum put_state { PUT_FILLING, PUT_DRAINING, PUT_CLOSING, PUT_CHECKING_QUOTA, PUT_NAMING, PUT_OVER };
 

@@ -71,7 +71,7 @@ struct pending {
     struct peers_call *call;   /* NULL once the response is sent. */
     size_t size;               /* Size of the entry. */
     struct buf known_response; /* The result, if it is known before the entry is applied. */
-    bool known_answer_sent;    /* known_response was sent. */
+    bool known_response_sent;  /* known_response was sent. */
 };
 
 /* Each kind of disk operation has its own queue, and is watched separately (disk_watchdog.c). */
@@ -517,7 +517,7 @@ void replica_leads(struct replica *r, bool leading);
 bool state_is_corruption(int status);          /* Whether a read's status means corruption. */
 void state_replace(struct replica *r);         /* Installs the staged snapshot that the core has accepted. */
 void state_report_replaced(struct replica *r); /* Calls the `installed` and `root_changed` hooks. */
-void state_mark(struct replica *r);            /* Stores r->lack in the APPLIED row. */
+void state_mark(struct replica *r);            /* Stores r->missing in the APPLIED row. */
 void state_resume_corrupt(struct replica *r);  /* Puts a corrupt state back into service, and clears the stored mark. */
 void state_wipe(struct replica *r);
 void state_wipe_leftovers(struct groups *g, uint32_t group, uint64_t id);

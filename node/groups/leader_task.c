@@ -17,7 +17,7 @@ struct leader_task_walk {
     struct leader_task_page page; /* Must be the first member. */
     struct leader_task *task;
     UT_hash_handle hh;
-    TAILQ_ENTRY(leader_task_walk) link; /* In leader task.line, unless WAITING. */
+    TAILQ_ENTRY(leader_task_walk) link; /* In task->line, unless WAITING. */
     struct timer timer;                 /* Runs while WAITING. */
     enum walk_state state;
     bool more;   /* More pages follow. */

@@ -36,7 +36,7 @@ static int apply_command(struct apply_context *a, const struct command *c, struc
     *ret_waits = r.status == ERR_BUSY;
     if (rc == 0) {
         command_result_encode(&r, result);
-        buf_clear(&a->row); /* r.answer may have pointed into it. */
+        buf_clear(&a->row); /* r.response may have pointed into it. */
         rc = result->error;
     }
     return rc;

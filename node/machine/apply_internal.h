@@ -64,7 +64,7 @@ int fence_row_check(struct slice value);
 int machine_two_phase(struct apply_context *a, const struct command *c, struct command_result *r);
 
 /* claims.c: machine_claim sets r->status to ERR_BUSY if a prepared cross-group transaction conflicts with the claims.
- * r->answer then holds that transaction's intent. */
+ * r->response then holds that transaction's intent. */
 struct claims;
 /* Whether the arc has any row in TXNS. */
 int machine_has_txns(struct txn *t, const struct machine_arc *arc, bool *ret_has);

@@ -27,7 +27,7 @@
  *   UNAUTHENTICATED  accepted; has not sent a valid knock yet (crypto/knock.h)
  *   KNOCKED          accepted; the knock was valid, and the handshake is in progress
  *   MEMBER           a session between two members
- *   GUEST            accepted from a node that requests a join or a proof of the member table
+ *   JOINER           accepted from a node that requests a join or a proof of the member table
  *   JOINING          dialled to the inviter (join.c)
  *   GONE             accepted from a removed or outdated member, which only receives a notice
  *   REFUSED          accepted from a member whose incarnation is refused; it receives the reason (incarnations.c)
@@ -72,7 +72,7 @@ struct link {
     const struct link_events *events;
     void *ctx;          /* context for `events`, on links other than members' sessions */
     uint8_t called[32]; /* dialled: the X25519 key that the other end must hold */
-    uint64_t serial;    /* never reused; finds the link for the response to a guest's request */
+    uint64_t serial;    /* never reused; finds the link for the response to a joiner's request */
     bool dialled;
     bool turns; /* the ends are about to swap roles (link_turn) */
     enum peers_path path;
@@ -95,7 +95,7 @@ struct link {
     struct frame_reader frames;
     struct buf out; /* whole frames queued in this loop iteration */
     bool out_queued;
-    struct timer timer; /* handshake deadline; for a guest, the deadline of the whole exchange */
+    struct timer timer; /* handshake deadline; for a joiner, the deadline of the whole exchange */
     TAILQ_ENTRY(link) link;
     TAILQ_ENTRY(link) out_link;
 };
@@ -233,9 +233,9 @@ struct located {
 /* An incoming request that awaits its response. */
 struct incoming_request {
     struct peers_call pub;
-    struct peer *peer; /* the sender; NULL for this node or a guest */
+    struct peer *peer; /* the sender; NULL for this node or a joiner */
     uint64_t id;       /* the sender's request id */
-    uint64_t serial;   /* for a guest: the serial of its link */
+    uint64_t serial;   /* for a joiner: the serial of its link */
     size_t relayed;    /* bytes charged for a forwarded request */
     /* the reader that delivered it, valid during the `request` event; NULL for a local request */
     struct frame_reader *frames;
@@ -477,7 +477,7 @@ void requests_release(struct peers *p);
 
 /* proofs.c */
 int proofs_accept_unlisted(struct link *l, const struct hello *hello);       /* its key is not in the member table */
-int proofs_request_frame(struct link *l, const uint8_t *frame, size_t size); /* from a guest, or on a dialled link */
+int proofs_request_frame(struct link *l, const uint8_t *frame, size_t size); /* from a joiner, or on a dialled link */
 
 /* sessions.c: the events of members' sessions and of newly accepted links */
 extern const struct link_events session_events;

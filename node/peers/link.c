@@ -512,8 +512,8 @@ void peers_accepted(struct peers *p, struct net_conn *c) {
         (void)evict_oldest(p, LINK_UNAUTHENTICATED);
     }
     /* An evicted link is counted until it has closed, so the hard limits are twice the number of slots. */
-    bool buffer = p->unauthenticated < 2 * most && p->unauthenticated + p->knocked < 2 * places;
-    struct link *l = (p->known || p->joining.active) && buffer ? link_new(p, c, false, p->session_events) : NULL;
+    bool fits = p->unauthenticated < 2 * most && p->unauthenticated + p->knocked < 2 * places;
+    struct link *l = (p->known || p->joining.active) && fits ? link_new(p, c, false, p->session_events) : NULL;
     p->unauthenticated += l != NULL;
 }
 

@@ -4,7 +4,7 @@
  * A node sends on sessions that it dialled and receives on sessions that it accepted. Two nodes therefore never have to
  * agree on which of two crossing connections survives, and a one-way path is recognized as such.
  *
- * After the handshake, the other end is a member if its key is in the member table. A guest may send one request:
+ * After the handshake, the other end is a member if its key is in the member table. A joiner may send one request:
  * OP_JOIN, which becomes an entry in the root group's log, or OP_TABLE_PROOF. Other nodes are disconnected, except as
  * described in proofs.c. A removed member receives a removal notice and nothing else; without that, a node that was
  * down during its removal would reconnect forever.
@@ -32,9 +32,9 @@
 #define PEERS_DEAD_MAX_MS 4000       /* upper limit of that timeout, which grows after scheduling delays */
 #define PEERS_SETTLED_MS 2000        /* a session that lasted this long was accepted by the other end */
 #define PEERS_STALE_MS 5000          /* a session is redialled after this long without a ping */
-#define PEERS_HANDSHAKE_MS 5000      /* deadline for the handshake and a guest's request */
+#define PEERS_HANDSHAKE_MS 5000      /* deadline for the handshake and a joiner's request */
 #define PEERS_JOIN_MS 30000          /* deadline for the response to a join: as long as the inviter keeps trying */
-#define PEERS_UNAUTHENTICATED_MAX 64 /* connections of non-members: unfinished handshakes and guests */
+#define PEERS_UNAUTHENTICATED_MAX 64 /* connections of non-members: unfinished handshakes and joiners */
 #define PEERS_ADDRS 4                /* addresses remembered for each member */
 #define PEERS_UNUSED_MS 60000
 #define PEERS_REDIAL_MIN_MS 100
@@ -59,10 +59,10 @@ struct peers;
  * has disconnected by then.
  */
 struct peers_call {
-    uint32_t from; /* the member's node id, or 0 for a guest */
+    uint32_t from; /* the member's node id, or 0 for a joiner */
     enum lane lane;
-    uint8_t joiner_id[32]; /* guests: their Ed25519 key, proven by the handshake */
-    uint8_t handshake[32]; /* guests: the hash of their session's handshake */
+    uint8_t joiner_id[32]; /* joiners: their Ed25519 key, proven by the handshake */
+    uint8_t handshake[32]; /* joiners: the hash of their session's handshake */
     struct peers *peers;
     void *opaque[4];
 };
@@ -309,7 +309,7 @@ bool peers_clock_off(struct peers *p, uint32_t node);
 bool peers_clock_ahead(struct peers *p, uint32_t node, int64_t *ret_ms);
 
 /*
- * peers_join dials `addr` as a guest, checks that the other end holds the key `inviter`, and sends OP_JOIN. `prove`
+ * peers_join dials `addr` as a joiner, checks that the other end holds the key `inviter`, and sends OP_JOIN. `prove`
  * builds the request from the session's handshake hash. `cb` is called as for peers_request. Only one join may be in
  * progress.
  */

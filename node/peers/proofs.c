@@ -2,7 +2,7 @@
  * away while the others were replaced needs it; node/swarm/rejoin.c verifies it. There are two ways to meet:
  *
  *   an unknown node keeps dialling as a member   the request goes back on that connection
- *   no majority is reachable                     this node dials its addresses as a guest, and accepts any key
+ *   no majority is reachable                     this node dials its addresses as a joiner, and accepts any key
  *
  * Either connection carries one request and its response. Only a member gets a proof. */
 #include <string.h>

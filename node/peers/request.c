@@ -55,7 +55,7 @@ static int send_on(struct link *l, struct request *r, const struct buf *body) {
 }
 
 static struct incoming_request *call_new(struct peers *p, uint32_t from, enum lane lane, uint64_t id) {
-    struct peer *peer = peer_find(p, from); /* NULL for this node and for guests, which are few */
+    struct peer *peer = peer_find(p, from); /* NULL for this node and for joiners, which are few */
     bool has_space = peer_has_share(peer ? peer->call_count : 0, p->call_count, 1, PEERS_CALLS_MAX);
     struct incoming_request *c = has_space ? calloc(1, sizeof(*c)) : NULL;
     if (c) {
@@ -239,8 +239,8 @@ int reply_frame(struct link *l, const uint8_t *frame, size_t size) {
         return ERR_PROTOCOL;
     }
     HASH_FIND(hh, p->requests, &reply.id, sizeof(reply.id), r);
-    bool reachable = l->role != LINK_REFUSED || (r && (r->op == OP_MEMBERS || r->op == OP_REPLICA_QUERY));
-    if (r && reachable && r->node == l->node && r->state == REQUEST_WAITING) {
+    bool trusted = l->role != LINK_REFUSED || (r && (r->op == OP_MEMBERS || r->op == OP_REPLICA_QUERY));
+    if (r && trusted && r->node == l->node && r->state == REQUEST_WAITING) {
         bool members_only =
             r->op == OP_RELAY && reply.status != 0; /* trust redirects only from the group's own members */
         if (r->lane == LANE_BULK && r->peer && reply.status == 0) {
@@ -375,7 +375,7 @@ int request_frame(struct link *l, const uint8_t *frame, size_t size) {
         return ERR_PROTOCOL;
     }
     if ((l->role == LINK_JOINER) != (req.op == OP_JOIN)) {
-        return ERR_PROTOCOL; /* a guest may send only OP_JOIN, and a member anything else */
+        return ERR_PROTOCOL; /* a joiner may send only OP_JOIN, and a member anything else */
     }
     if (l->role == LINK_JOINER) {
         if (l->request_seen) {

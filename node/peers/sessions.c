@@ -122,7 +122,7 @@ static int dialled_opened(struct link *l, const uint8_t *key) {
     return 0;
 }
 
-/* An accepted link is a guest's if its hello claims that role. Otherwise its key must identify a member. */
+/* An accepted link is a joiner's if its hello claims that role. Otherwise its key must identify a member. */
 static int session_opened(struct link *l, const struct hello *hello, const uint8_t *key) {
     const struct members *members = l->peers->members;
     if (l->dialled) {
@@ -237,12 +237,12 @@ static const struct {
     frame_handler *member;  /* on a session that the member dialled */
     frame_handler *called;  /* on a session that this node dialled */
     frame_handler *refused; /* from a member whose incarnation is refused; NULL ignores the frame */
-    frame_handler *guest;
+    frame_handler *joiner;
 } handlers[PEER_KINDS] = {
     [PEER_PING] = {.member = ping_frame},
     [PEER_RAFT] = {.member = raft_frame},
     [PEER_ROUTES] = {.member = routes_frame},
-    [PEER_REQUEST] = {.member = request_frame, .called = proofs_request_frame, .guest = proofs_request_frame},
+    [PEER_REQUEST] = {.member = request_frame, .called = proofs_request_frame, .joiner = proofs_request_frame},
     [PEER_REPLY] = {.member = reply_frame, .refused = reply_frame},
     [PEER_REMOVAL_NOTICE] = {.called = removal_notice_frame},
     [PEER_LED] = {.member = led_frame},
@@ -260,7 +260,7 @@ static int session_frame(struct link *l, enum peer_kind kind, const uint8_t *fra
         return 0;
     }
     frame_handler *handler = l->role == LINK_REFUSED  ? handlers[kind].refused
-                             : l->role == LINK_JOINER ? handlers[kind].guest
+                             : l->role == LINK_JOINER ? handlers[kind].joiner
                              : l->dialled             ? handlers[kind].called
                                                       : handlers[kind].member;
     return handler ? handler(l, frame, size) : ERR_PROTOCOL;

@@ -1,8 +1,8 @@
 /* Keeps outdated programs out of an upgraded swarm, such as an old program on a directory restored from a backup.
  *
  * Release 361ed56 rejects a handshake with version fields, so a node sends them only after finalization, and only when
- * it dials: an old guest must still be able to connect and learn why it cannot join. A current node that has missed the
- * finalization sends no version fields either. It is refused once, and sends them to that peer from then on. */
+ * it dials: an old joiner must still be able to connect and learn why it cannot join. A current node that has missed
+ * the finalization sends no version fields either. It is refused once, and sends them to that peer from then on. */
 #include <inttypes.h>
 
 #include "node/peers/internal.h"

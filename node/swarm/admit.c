@@ -1,16 +1,16 @@
 /*
- * The inviter's side of a join: admits a guest as a member.
+ * The inviter's side of a join: admits a joiner as a member.
  *
- *   read the ticket ──it exists, and the guest has its secret──▶ dial the guest ──its key responds──▶ propose
+ *   read the ticket ──it exists, and the joiner has its secret──▶ dial the joiner ──its key responds──▶ propose
  *     ──committed──▶ read the table ──▶ respond with the table
  *
  * The ticket is read first, so that a forged request costs a round trip but no entry in the root group's log. The read
  * is linearizable, so that it finds a ticket that was just created. The command checks the ticket again, along with
  * everything else.
  *
- * The guest is dialled because an unreachable one would use up its ticket and become a member that no peer can contact.
- * A guest behind NAT gives no address, and is admitted without being dialled. Before FEATURE_RELAYS, only one such
- * member is allowed (nat.c).
+ * The joiner is dialled because an unreachable one would use up its ticket and become a member that no peer can
+ * contact. A joiner behind NAT gives no address, and is admitted without being dialled. Before FEATURE_RELAYS, only one
+ * such member is allowed (nat.c).
  */
 #include <inttypes.h>
 #include <stdlib.h>

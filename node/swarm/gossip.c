@@ -14,7 +14,7 @@
  *
  * A node that was down while all but one of its known members left the swarm gets no second report; see rejoin.c.
  *
- * A removal notice ("farewell") is a report too. A removed member receives one from every node that it dials.
+ * A removal notice is a report too. A removed member receives one from every node that it dials.
  */
 #include <inttypes.h>
 #include <string.h>

@@ -30,7 +30,7 @@ struct transaction_part {
     uint64_t client, seq, ack_below;
     struct txn_intent holder;
     struct command_result result;
-    struct buf response; /* Owns the bytes of result.answer. */
+    struct buf response; /* Owns the bytes of result.response. */
 };
 
 struct transaction {

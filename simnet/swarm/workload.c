@@ -282,7 +282,7 @@ static void report_request(struct worker *w, uint32_t host) {
     log_line(w, "%s '%s'%s%s at node %" PRIu32, kind_name(q->kind), q->name, size, conditions[q->condition], host);
 }
 
-static void tell_result(struct worker *w, const struct user_result *r) {
+static void log_result(struct worker *w, const struct user_result *r) {
     char version[HEX_SIZE(4)];
     hex_encode(r->version, 4, version);
     if (r->status != 0) {
@@ -359,7 +359,7 @@ static void on_done(void *ctx, const struct user_result *result) {
     struct worker *w = ctx;
     struct workload *l = w->load;
     w->busy = false;
-    tell_result(w, result);
+    log_result(w, result);
     if (unexplained(l->swarm, result)) {
         note_failure(l, &w->request, result);
     }

@@ -112,7 +112,7 @@ static void bytes_arrive_once_and_in_order(void **state) {
     }
 }
 
-static void dialling_nobody_fails(void **state) {
+static void dialling_an_unused_address_fails(void **state) {
     (void)state;
     struct fixture f;
     open_world(&f, 1);
@@ -428,7 +428,7 @@ static void a_pause_may_outlast_the_dial_timeout(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(bytes_arrive_once_and_in_order),
-        cmocka_unit_test(dialling_nobody_fails),
+        cmocka_unit_test(dialling_an_unused_address_fails),
         cmocka_unit_test(a_short_partition_only_delays),
         cmocka_unit_test(a_long_partition_breaks_quiet_connections_too),
         cmocka_unit_test(a_forgotten_connection_breaks_and_another_one_works),

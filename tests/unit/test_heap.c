@@ -360,7 +360,7 @@ static int read_first(struct world *w) {
     return rc;
 }
 
-static void corruption_is_told(void **state) {
+static void corruption_is_reported(void **state) {
     struct world *w = *state;
     static const struct {
         const char *table;
@@ -461,7 +461,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(leftovers_do_not_pile_up, setup, teardown),
         cmocka_unit_test_setup_teardown(removals_alone_give_space_back, setup, teardown),
         cmocka_unit_test_setup_teardown(large_values_are_not_touched_in_the_map, setup, teardown),
-        cmocka_unit_test_setup_teardown(corruption_is_told, setup, teardown),
+        cmocka_unit_test_setup_teardown(corruption_is_reported, setup, teardown),
         cmocka_unit_test_setup_teardown(a_corrupt_count_is_recomputed, setup, teardown),
         cmocka_unit_test_setup_teardown(rows_of_a_lost_segment_harm_no_other, setup, teardown),
     };

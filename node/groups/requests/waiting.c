@@ -10,7 +10,7 @@ void pending_free(struct replica *r, struct pending *p) {
     if (p->index > 0) {
         TAILQ_REMOVE(&r->pending, p, link);
     }
-    if (p->known_answer_sent) {
+    if (p->known_response_sent) {
         CHECK(r->groups->known_response_bytes >= p->size);
         r->groups->known_response_bytes -= p->size;
     }
@@ -47,7 +47,7 @@ void pending_response_known(struct replica *r) {
         if (p->call && p->known_response.size > 0 && g->known_response_bytes + p->size <= GROUPS_EARLY_RESULTS_MAX) {
             CHECK(p->index > r->applied);
             g->known_response_bytes += p->size;
-            p->known_answer_sent = true;
+            p->known_response_sent = true;
             pending_reply(g, p, raft_config_committed(r->raft), p->known_response.bytes, p->known_response.size);
         }
     }
