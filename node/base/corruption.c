@@ -1,5 +1,7 @@
 #include "node/base/corruption.h"
 
+#include <stdbool.h>
+
 #include "crypto/check.h"
 
 void corruption_init(struct corruption_counts *d, struct log *log) {
@@ -17,28 +19,26 @@ const char *corruption_kind_name(enum corruption_kind kind) {
 }
 
 static void __attribute__((format(printf, 4, 0)))
-log_corruption(struct corruption_counts *d, enum corruption_kind kind, enum log_level level, const char *format,
-               va_list args) {
-    const struct corruption_tally *count = &d->counts[kind];
-    log_event_list(d->log, LOG_CORRUPTION, level, LOG_FIELDS({"found", count->found}, {"mended", count->mended}),
-                   format, args);
+record(struct corruption_counts *d, enum corruption_kind kind, bool repaired, const char *format, va_list args) {
+    CHECK(kind < CORRUPTION_KINDS_COUNT);
+    struct corruption_tally *count = &d->counts[kind];
+    count->found += !repaired;
+    count->mended += repaired;
+    log_event_list(d->log, LOG_CORRUPTION, repaired ? LOG_INFO : LOG_WARNING,
+                   LOG_FIELDS({"found", count->found}, {"mended", count->mended}), format, args);
 }
 
 void corruption_found(struct corruption_counts *d, enum corruption_kind kind, const char *format, ...) {
     va_list args;
-    CHECK(kind < CORRUPTION_KINDS_COUNT);
-    d->counts[kind].found++;
     va_start(args, format);
-    log_corruption(d, kind, LOG_WARNING, format, args);
+    record(d, kind, false, format, args);
     va_end(args);
 }
 
 void corruption_repaired(struct corruption_counts *d, enum corruption_kind kind, const char *format, ...) {
     va_list args;
-    CHECK(kind < CORRUPTION_KINDS_COUNT);
-    d->counts[kind].mended++;
     va_start(args, format);
-    log_corruption(d, kind, LOG_INFO, format, args);
+    record(d, kind, true, format, args);
     va_end(args);
 }
 

@@ -33,6 +33,14 @@ static struct state_op *state_op_new(struct groups *g, uint32_t group, struct re
     return s;
 }
 
+/* Ends a replica's operation. Returns the replica, or NULL if it was removed meanwhile or the node has stopped. */
+static struct replica *state_op_end(const struct state_op *s, int status) {
+    bool in_service = !s->replica->dead && !s->groups->stopped;
+    CHECK(status == 0);
+    replica_op_done(s->replica);
+    return in_service ? s->replica : NULL;
+}
+
 /* Does nothing: these operations complete only once they are durable. */
 static void ran(struct disk_op *op) {
     (void)op;
@@ -93,11 +101,8 @@ static void rebuilt(struct replica *r, uint32_t node) {
 /* The snapshot is durable, so the held log writes that follow it may be submitted. */
 static void install_done(struct disk_op *op, int status) {
     struct state_op *s = (struct state_op *)op;
-    struct replica *r = s->replica;
-    bool dead = r->dead;
-    CHECK(status == 0);
-    replica_op_done(r);
-    if (!dead && !s->groups->stopped) {
+    struct replica *r = state_op_end(s, status);
+    if (r) {
         CHECK(r->installing && r->holding);
         take_row(r, &s->row);
         r->base = s->row.index;
@@ -132,11 +137,8 @@ static void restored(struct replica *r) {
 /* Completes a snapshot that replaces only the state. The existing log continues it. */
 static void restore_done(struct disk_op *op, int status) {
     struct state_op *s = (struct state_op *)op;
-    struct replica *r = s->replica;
-    bool dead = r->dead;
-    CHECK(status == 0);
-    replica_op_done(r);
-    if (!dead && !s->groups->stopped) {
+    struct replica *r = state_op_end(s, status);
+    if (r) {
         CHECK(r->installing && !r->holding);
         r->installing = false;
         /* Entries up to here may be applied a second time. */
@@ -190,11 +192,8 @@ static int mark_run(struct txn *t, struct disk_op *op) {
 
 static void mark_done(struct disk_op *op, int status) {
     struct state_op *s = (struct state_op *)op;
-    struct replica *r = s->replica;
-    bool dead = r->dead;
-    CHECK(status == 0);
-    replica_op_done(r);
-    if (!dead && !s->groups->stopped && !r->installing && r->missing != RAFT_INTACT && s->row.missing > r->missing) {
+    struct replica *r = state_op_end(s, status);
+    if (r && !r->installing && r->missing != RAFT_INTACT && s->row.missing > r->missing) {
         report_missing(r, s->row.missing);
     }
     free(s);
@@ -225,11 +224,8 @@ static int settle_run(struct txn *t, struct disk_op *op) {
 
 static void settle_done(struct disk_op *op, int status) {
     struct state_op *s = (struct state_op *)op;
-    struct replica *r = s->replica;
-    bool dead = r->dead;
-    CHECK(status == 0);
-    replica_op_done(r);
-    if (!dead && !s->groups->stopped) {
+    struct replica *r = state_op_end(s, status);
+    if (r) {
         CHECK(r->installing && !r->holding);
         r->installing = false;
         if (s->failed) {
