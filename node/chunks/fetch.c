@@ -125,6 +125,7 @@ static void fetch_free(struct fetch *x) {
 
 /* After chunks_stop no callback is made. The caller may still cancel the fetch, so it stays until the release. */
 static void fetch_finish(struct fetch *x, int status, uint8_t *bytes, size_t size) {
+    CHECK((status == 0) == (bytes != NULL));
     if (x->chunks->stopped) {
         free(bytes);
     } else {
@@ -366,6 +367,7 @@ static void take_response(struct fetch *x, uint32_t from, int status, const uint
         status = ERR_CORRUPT;
     }
     if (!status && x->look && !shard_is(body, size)) {
+        CHECK(x->candidate_count < FETCH_NODES_MAX);
         x->candidates[x->candidate_count++] = from; /* in case the pending verification fails */
         return;
     }

@@ -72,6 +72,7 @@ static void stored(void *ctx, int status, bool before) {
 static void incoming_done(struct disk_op *op, int status) {
     struct incoming *in = (struct incoming *)op;
     struct chunks *c = in->chunks;
+    CHECK(c->waiting_bytes >= in->size);
     c->waiting_bytes -= in->size;
     if (c->stopped) {
         incoming_free(in);

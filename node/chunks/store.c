@@ -80,8 +80,10 @@ static void flush_deferred(struct chunks *c, size_t written) {
 static void arrival_free(struct arrival *a) {
     struct chunks *c = a->chunks;
     TAILQ_REMOVE(&c->arrivals, a, link);
+    CHECK(c->waiting_bytes >= a->size);
     c->waiting_bytes -= a->size;
     if (a->state == ARRIVAL_WRITING) {
+        CHECK(c->writing_bytes >= a->size);
         c->writing_bytes -= a->size;
         flush_deferred(c, a->size);
     }

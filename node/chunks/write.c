@@ -426,6 +426,7 @@ static void hash_done(struct hash_job *job, int status) {
     struct chunk_write *c = CONTAINER(job, struct chunk_write, hash);
     CHECK(c->magic == WRITE_MAGIC && c->writer && (status == 0 || c->chunks->stopped));
     c->digest = job->digest;
+    CHECK(c->writer->unhashed > 0);
     c->writer->unhashed--;
     c->writer->hashed++;
     if (wanted(c)) {

@@ -189,6 +189,7 @@ static void on_response(void *ctx, int status, const struct raft_config *config,
         put_request(q);
         return;
     }
+    CHECK(w->open > 0);
     q->work = NULL;
     w->open--;
     query_next(w);
@@ -203,6 +204,7 @@ static void set_done(void *ctx, int status, const struct raft_config *config, co
         fail(w, status,
              status == ERR_STALE ? "another client changed the bucket's settings at the same time; retry" : NULL);
     }
+    CHECK(w->open > 0);
     q->work = NULL;
     w->open--;
     query_next(w);

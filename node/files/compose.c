@@ -80,6 +80,8 @@ static size_t bytes_of_parts(const struct composing *c) {
 
 static void composing_free(struct composing *c) {
     TAILQ_REMOVE(&c->files->compositions, c, link);
+    CHECK(c->files->parts >= bytes_of_parts(c) && c->files->parts_kept >= c->kept);
+    CHECK(c->taken <= c->requested && c->files->parts_requested >= c->requested - c->taken);
     c->files->parts -= bytes_of_parts(c);
     c->files->parts_requested -= c->requested - c->taken;
     c->files->parts_kept -= c->kept;

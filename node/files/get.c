@@ -192,7 +192,7 @@ static bool place_take(struct files_get *g) {
 }
 
 static void get_over(struct files_get *g) {
-    CHECK(!g->reported);
+    CHECK(g->state != GET_OVER && !g->reported);
     g->state = GET_OVER;
     pin_release(&g->pin);
     place_leave(g);
@@ -213,6 +213,7 @@ static void get_fail(struct files_get *g, int status, const char *remedy) {
 }
 
 static void get_done(struct files_get *g) {
+    CHECK(g->headed && g->at == g->end);
     g->result =
         (struct files_result){.version = g->head.version, .size = g->head.size, .modified_ms = g->head.modified_ms};
     get_over(g);
@@ -248,6 +249,7 @@ static struct chunk_slot *next_slot(struct files_get *g) {
 
 static void slot_fetch(struct files_get *g, struct chunk_slot *s, const struct sequence_place *at) {
     struct chunks *chunks = g->files->params.chunks;
+    CHECK(g->state == GET_READING && s->state == SLOT_EMPTY);
     s->get = g;
     s->at = *at;
     s->state = SLOT_FETCHING;

@@ -229,6 +229,7 @@ static void listed(void *ctx, int status, const struct raft_config *config, cons
     if (rc) {
         fail(l, rc);
     }
+    CHECK(l->open > 0);
     if (--l->open > 0) {
         return;
     }

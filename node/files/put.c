@@ -130,6 +130,7 @@ static void put_spent(struct files *f, size_t size) {
 /* Reports the result in a later loop iteration, never from inside a call by the put's owner. */
 static void put_over(struct files_put *p) {
     size_t last = p->last;
+    CHECK(p->state != PUT_OVER);
     p->state = PUT_OVER;
     p->writer.over = true;
     p->last = 0;
@@ -229,6 +230,7 @@ static const char *remedy_of(const struct files_put *p, int status) {
 }
 
 static void put_responded(struct files_put *p, int status, bool raced, const struct command_result *r) {
+    CHECK(p->state == PUT_NAMING || p->state == PUT_OVER);
     if (p->state == PUT_OVER) {
         put_unref(p);
         return;
@@ -270,6 +272,7 @@ static void put_moved(void *ctx, int status, uint32_t which, const struct comman
 static void put_name(struct files_put *p) {
     struct groups *g = p->files->params.groups;
     struct command c = {.kind = COMMAND_NAME_PUT};
+    CHECK(p->state == PUT_CHECKING_QUOTA && TAILQ_EMPTY(&p->chunks)); /* Every chunk is durable before the name. */
     c.u.put.name = p->name;
     c.u.put.version = p->version;
     c.u.put.size = p->size;
@@ -354,6 +357,7 @@ static void policy_found(void *ctx, int status, const struct storage_policy *pol
     struct files_put *p = ctx;
     struct put_chunk *c;
     (void)status;
+    CHECK(p->policy == POLICY_REQUESTED);
     p->writer.policy = *policy;
     p->policy = POLICY_KNOWN;
     TAILQ_FOREACH(c, &p->chunks, link) {
@@ -381,6 +385,7 @@ static bool has_policy(struct files_put *p) {
 static struct put_chunk *write_chunk(struct files_put *p, uint8_t *stored, size_t size) {
     struct put_chunk *c = calloc(1, sizeof(*c));
     CHECK(c);
+    CHECK(p->state != PUT_CHECKING_QUOTA && p->state != PUT_NAMING);
     TAILQ_INSERT_TAIL(&p->chunks, c, link);
     c->cut_ms = clock_now_ms(p->files->params.clock);
     p->active++;
@@ -527,6 +532,7 @@ static void chunk_ended(struct chunk_writer *w, struct chunk_ref *ref, size_t si
     put_spent(p->files, size);
     if (durable) {
         struct put_chunk *c = CONTAINER(ref, struct put_chunk, ref);
+        CHECK(!c->durable);
         c->durable = true;
         p->before += w->before && !w->always_sends && !c->is_extra ? ref->size : 0;
         p->active--;
@@ -541,6 +547,7 @@ static void chunk_ended(struct chunk_writer *w, struct chunk_ref *ref, size_t si
 static void batch_over(struct put_batch *b) {
     struct files_put *p = b->put;
     struct put_chunk *c;
+    CHECK(p && p->referencing > 0);
     b->put = NULL;
     p->referencing--;
     reference_stored(p);
@@ -754,6 +761,7 @@ static void look_up(struct files_put *p) {
 /* ---- start, progress checks and completion ----------------------------------------------------------------------- */
 
 static void put_report(struct files_put *p) {
+    CHECK(!p->reported);
     if (p->lookup != LOOKUP_NOTHING && !p->abandoned) {
         look_up(p);
         return;

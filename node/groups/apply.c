@@ -171,8 +171,10 @@ static void apply_ran(struct disk_op *op) {
     struct apply_op *a = (struct apply_op *)op;
     struct replica *r = a->replica;
     bool ours = !r->dead && !r->groups->stopped && a->generation == r->generation;
+    CHECK(r->applying);
     r->applying = false;
     if (ours && a->row.index > r->applied) {
+        CHECK(a->first == r->applied); /* No entry is skipped or applied twice. */
         if (r->applied < r->recovered) {
             keep_chunks(&a->effects);
         }
@@ -213,6 +215,7 @@ static void apply_done(struct disk_op *op, int status) {
     free(a);
     replica_op_done(r);
     if (!dead && !stopped && ours && index > r->saved) {
+        CHECK(index <= r->applied);
         r->saved = index;
         struct raft_event ev = {.kind = RAFT_EV_APPLIED, .index = r->saved};
         (void)replica_step(r, &ev);

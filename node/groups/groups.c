@@ -377,6 +377,31 @@ void groups_measure(struct groups *g) {
     m->groups_compared = g->compared_groups;
 }
 
+static void replica_invariant(const struct replica *r) {
+    CHECK(r->commit >= r->applied || r->installing);
+    CHECK(r->applied >= r->saved && r->saved >= r->base);
+    CHECK(r->stored_last >= r->base);
+    CHECK(r->log_bytes == raft_log_bytes(r->raft));
+    CHECK(r->installing || !r->holding);
+    CHECK(r->holding || STAILQ_EMPTY(&r->held));
+    CHECK(r->leading || TAILQ_EMPTY(&r->pending));
+    CHECK(r->ops > 0 || (!r->applying && !r->installing));
+    raft_invariant(r->raft);
+}
+
+static void counters_invariant(const struct groups *g) {
+    const struct snapshot_out *s;
+    uint32_t sending = 0;
+    TAILQ_FOREACH(s, &g->snapshots, link) {
+        sending++;
+    }
+    CHECK(sending == g->snapshots_sending && sending <= g->params.tuning.snapshots_max);
+    CHECK((g->call_count == 0) == TAILQ_EMPTY(&g->calls));
+    CHECK((g->comparing == 0) == TAILQ_EMPTY(&g->comparisons));
+    CHECK(g->known_response_bytes <= GROUPS_EARLY_RESULTS_MAX);
+    CHECK(!g->stepping);
+}
+
 void groups_invariant(const struct groups *g) {
     uint64_t log_bytes = 0, usual = 0;
     uint32_t led = 0;
@@ -385,16 +410,14 @@ void groups_invariant(const struct groups *g) {
         const struct replica *r = g->replicas[i];
         if (r) {
             CHECK(r->group == i && !r->dead && r->id > g->tombstones[i]);
-            CHECK(r->commit >= r->applied || r->installing);
-            CHECK(r->applied >= r->saved && r->saved >= r->base);
-            CHECK(r->log_bytes == raft_log_bytes(r->raft));
+            replica_invariant(r);
             log_bytes += r->log_bytes;
             usual += g->compact_bytes;
             led += r->leading && i != GROUPS_ROOT;
             CHECK(!healthy || !r->leading || i == GROUPS_ROOT || reconcile_healthy(r));
-            raft_invariant(r->raft);
         }
     }
+    counters_invariant(g);
     CHECK(led == g->led);
     CHECK(log_bytes <= g->log_bytes); /* A dead replica counts until it is freed. */
     CHECK(log_bytes <= g->log_excess + usual);

@@ -42,6 +42,7 @@ static bool is_led(const struct leader_task *d, uint32_t group) {
 
 static void leave_line(struct leader_task_walk *w) {
     if (w->state != WALK_WAITING) {
+        CHECK(w->state == WALK_QUEUED || w->task->page_count > 0);
         TAILQ_REMOVE(&w->task->line, w, link);
         w->task->page_count -= w->state != WALK_QUEUED;
         w->state = WALK_WAITING;
@@ -74,6 +75,7 @@ static void walk_after(struct leader_task_walk *w, uint64_t pause_ms) {
 
 static void walk_fire(struct timer *t) {
     struct leader_task_walk *w = CONTAINER(t, struct leader_task_walk, timer);
+    CHECK(w->state == WALK_WAITING);
     w->state = WALK_QUEUED;
     TAILQ_INSERT_TAIL(&w->task->line, w, link);
     leader_task_work(w->task);
@@ -162,6 +164,7 @@ static void page_read(void *ctx, int status, const struct raft_config *config, c
 static void read_page(struct leader_task_walk *w) {
     struct leader_task *d = w->task;
     struct query q = {.from_start = !w->more};
+    CHECK(d->page_count < d->params.pages_max && TAILQ_EMPTY(&w->page.items));
     if (!w->more) {
         w->again = w->failed = false;
         w->page.position = 0;
@@ -233,6 +236,7 @@ bool leader_task_busy(const struct leader_task *d) {
 
 void leader_task_due(struct leader_task *d, uint32_t group) {
     struct leader_task_walk *w;
+    CHECK(group < d->params.groups->count);
     HASH_FIND(hh, d->walks, &group, sizeof(group), w);
     if (w) {
         w->again = true;

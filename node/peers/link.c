@@ -67,6 +67,7 @@ void link_free(struct link *l) {
         TAILQ_REMOVE(&p->dirty, l, out_link);
     }
     if (place_of(l)) {
+        CHECK(*place_of(l) > 0);
         --*place_of(l);
     }
     TAILQ_REMOVE(&p->links, l, link);
@@ -285,6 +286,7 @@ static int dial_session(struct link *l) {
 }
 
 void link_open_as(struct link *l, enum link_role role, size_t frame_limit) {
+    CHECK(l->session && !l->opened);
     play(l, role);
     l->state = LINK_OPEN;
     l->opened = true;

@@ -21,6 +21,7 @@ struct peer *peer_find(const struct peers *p, uint32_t node) {
  * Choudhury and Hahne, 1998).
  */
 bool peer_has_share(size_t own, size_t all, size_t more, size_t most) {
+    CHECK(own <= all && all <= most);
     return own + more <= most - all;
 }
 

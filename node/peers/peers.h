@@ -128,9 +128,10 @@ struct peers_params {
 };
 
 int peers_new(const struct peers_params *params, struct peers **ret_peers);
-void peers_free(struct peers *p);    /* closes no connection: call it when the node's net port shuts down */
-void peers_stop(struct peers *p);    /* ignores all further input */
-void peers_measure(struct peers *p); /* updates this module's gauges */
+void peers_free(struct peers *p);            /* closes no connection: call it when the node's net port shuts down */
+void peers_stop(struct peers *p);            /* ignores all further input */
+void peers_measure(struct peers *p);         /* updates this module's gauges */
+void peers_invariant(const struct peers *p); /* for the simulator: aborts on inconsistent state */
 /* Takes a connection from the peer listener. If no slot is free, the connection is left without an owner. */
 void peers_accepted(struct peers *p, struct net_conn *c);
 

@@ -54,6 +54,7 @@ static void circuit_close(struct circuit *c) {
 static void set_borrows(struct circuit_end *end, bool borrows) {
     struct peers *p = end->peer->peers;
     if (end->borrows != borrows) {
+        CHECK(borrows || (end->peer->relay_loans > 0 && p->relay_loans > 0));
         end->borrows = borrows;
         p->relay_loans = borrows ? p->relay_loans + 1 : p->relay_loans - 1;
         end->peer->relay_loans = borrows ? end->peer->relay_loans + 1 : end->peer->relay_loans - 1;
@@ -110,6 +111,7 @@ static void end_closed(struct link *l, int status) {
     end->link = NULL;
     circuit_close(c);
     if (!opposite(c, end)->link) {
+        CHECK(c->ends[CALLER].peer->circuit_count > 0);
         c->ends[CALLER].peer->circuit_count--;
         HASH_DEL(l->peers->circuits, c);
         free(c);
@@ -165,6 +167,7 @@ static bool has_slot(const struct peer *caller, enum lane lane) {
 }
 
 static void attach(struct circuit *c, int end, struct link *l) {
+    CHECK(!c->ends[end].link && !c->spliced);
     c->ends[end].link = l;
     l->ctx = c;
     l->lane = c->lane;

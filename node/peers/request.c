@@ -39,6 +39,7 @@ static int send_on(struct link *l, struct request *r, const struct buf *body) {
     bool apart = link_seals_apart(l, body->size);
     size_t mark = l->out.size;
     struct peer_request req = {.id = r->id, .op = r->op, .body = body->bytes, .body_size = apart ? 0 : body->size};
+    CHECK(l->dialled && l->node == r->node && l->lane == r->lane);
     if (l->lane == LANE_BULK && net_unsent(l->conn) + l->out.size > PEERS_BULK_UNSENT_MAX) {
         return ERR_BUSY;
     }
@@ -321,6 +322,7 @@ void peers_reply(struct peers_call *call, int status, const void *body, size_t s
         send_reply(l, c->id, status, body, size);
     }
     TAILQ_REMOVE(&p->calls, c, link);
+    CHECK(p->call_count > 0 && (!c->peer || c->peer->call_count > 0));
     p->call_count--;
     if (c->peer) {
         c->peer->call_count--;
@@ -334,6 +336,7 @@ struct blob *peers_keep(struct peers_call *call, const uint8_t *bytes, size_t si
 
 static void relayed(void *ctx, int status, const uint8_t *body, size_t size) {
     const struct incoming_request *c = ctx;
+    CHECK(c->relayed <= c->peer->relayed && c->peer->relayed <= c->pub.peers->relayed);
     c->pub.peers->relayed -= c->relayed;
     c->peer->relayed -= c->relayed;
     peers_reply(ctx, status, body, size);

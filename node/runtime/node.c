@@ -609,5 +609,6 @@ uint32_t node_self(const struct node *n) {
 void node_invariant(const struct node *n) {
     if (n->state == NODE_RUNNING) {
         groups_invariant(n->groups);
+        peers_invariant(n->peers);
     }
 }

@@ -125,6 +125,7 @@ static void client_reread(void *ctx, int status, const struct client_records *pa
     struct record_read *r = ctx;
     struct authorizer *z = r->authorizer;
     struct authorized_client *c = client_find(z, r->key);
+    CHECK(z->rereads > 0);
     z->rereads--;
     if (c) {
         c->rereading = false;
@@ -212,6 +213,7 @@ static struct authorized_client *client_new(struct authorizer *z, const struct a
 
 static void request_finish(struct record_read *r, int status, const char *why) {
     struct authorization *a = r->authorization;
+    CHECK(r->authorizer->requests > 0);
     r->authorizer->requests--;
     read_free(r);
     if (a) {
@@ -335,6 +337,7 @@ void authorizer_cancel(struct authorizer *z, struct authorization *a) {
         return;
     }
     LIST_REMOVE(a, link);
+    CHECK(c->count > 0);
     if (--c->count == 0 && (c->status != 0 || !access_is_monitor(&c->principal.rights))) {
         client_free(z, c);
     }

@@ -26,6 +26,7 @@ static size_t beyond_initial(uint64_t credit) {
 static void set_credit(struct request_stream *s, uint64_t credit) {
     struct connection *c = s->connection;
     CHECK(c->unused_credit >= beyond_initial(s->credit));
+    CHECK(c->clients->unused_credit >= c->unused_credit);
     c->unused_credit += beyond_initial(credit) - beyond_initial(s->credit);
     c->clients->unused_credit += beyond_initial(credit) - beyond_initial(s->credit);
     s->credit = credit;
@@ -79,6 +80,7 @@ static void set_stage(struct request_stream *s, enum upload_stage stage) {
     if (stage == UPLOAD_QUEUED) {
         TAILQ_INSERT_TAIL(&c->queued, s, queue_link);
     }
+    CHECK(s->stage != UPLOAD_ON_TRIAL || c->trials > 0);
     c->trials -= s->stage == UPLOAD_ON_TRIAL;
     c->trials += stage == UPLOAD_ON_TRIAL;
     s->stage = stage;

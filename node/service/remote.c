@@ -53,6 +53,7 @@ struct remote_server {
 
 static void leave_handshake(struct remote_conn *c, enum remote_state next) {
     if (c->state == REMOTE_HANDSHAKE) {
+        CHECK(c->server->handshakes > 0);
         c->server->handshakes--;
         timer_stop(c->server->node->timers, &c->timeout);
     }
@@ -263,6 +264,7 @@ static void conn_free(struct remote_conn *c, void (*end)(struct connection *conn
     leave_handshake(c, REMOTE_CLOSING);
     if (c->connection) {
         end(c->connection);
+        CHECK(s->open > 0);
         s->open--;
     }
     authorizer_cancel(&s->authorizer, &c->authorization);

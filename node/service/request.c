@@ -84,6 +84,7 @@ void request_end(struct service_request *r) {
     struct channel *a = r->channel;
     count(r);
     TAILQ_REMOVE(&r->all->list, r, link);
+    CHECK(r->all->count > 0 || r->operation->request_kind == CLIENT_WATCH);
     r->all->count -= r->operation->request_kind != CLIENT_WATCH;
     audit_end(r);
     request_free(r);

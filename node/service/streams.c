@@ -55,6 +55,7 @@ static void schedule(struct connection *c, uint64_t delay_ms) {
 /* ---- the end of a stream ---------------------------------------------------------------------------------------- */
 
 static void read_done(struct request_stream *s) {
+    CHECK(!s->reading || s->connection->reads >= s->weight);
     s->connection->reads -= s->reading ? s->weight : 0;
     s->reading = false;
 }

@@ -35,6 +35,7 @@ static struct renewal_round *round_new(struct spaces *s, uint32_t group) {
 }
 
 static void round_add(struct renewal_round *r, const struct renewal *renewal) {
+    CHECK(r->timer.slot != 0); /* The round has not been sent. */
     r->renewals = realloc(r->renewals, (r->count + 1) * sizeof(*r->renewals));
     CHECK(r->renewals && r->count < LEASES_MAX);
     r->renewals[r->count++] = *renewal;

@@ -72,6 +72,7 @@ static void watched_over(struct watched *d) {
 
 static void watch_free(struct space_watch *w) {
     struct watched *d = w->of;
+    CHECK(d->count > 0 && d->spaces->watch_count >= d->count);
     TAILQ_REMOVE(&d->watches, w, link);
     d->count--;
     d->spaces->watch_count--;
@@ -281,6 +282,7 @@ static void have_page(void *ctx, int status, const struct raft_config *config, c
     struct rows_reader rows;
     struct space_watch *w, *next;
     (void)config;
+    CHECK(d->feeding);
     int rc = status ? status : space_response_decode((struct space_bytes){result, size}, &a, &rows);
     for (w = TAILQ_FIRST(&d->watches); w; w = next) {
         next = TAILQ_NEXT(w, link);
@@ -335,6 +337,7 @@ static void have_leaders_page(void *ctx, int status, const struct raft_config *c
     struct rows_reader rows;
     struct space_watch *w, *next;
     (void)config;
+    CHECK(d->querying);
     int rc = status ? status : space_response_decode((struct space_bytes){result, size}, &a, &rows);
     bool reports = rc != 0 || now_of(d) >= d->report_ms;
     d->report_ms = rc ? 0 : reports ? now_of(d) + WATCH_FRESH_MS : d->report_ms;
@@ -424,6 +427,7 @@ void spaces_watch_hold(struct space_watch *w, bool held) {
 }
 
 void spaces_watch_end(struct space_watch *w) {
+    CHECK(!w->ended);
     w->ended = true;
     if (w->busy == 0) {
         watch_free(w);

@@ -429,6 +429,7 @@ void roster_confirmed(struct roster *r, uint32_t node) {
 }
 
 static void retired(struct incarnations *l) {
+    CHECK(l->retiring);
     l->retiring = false;
     disk_settle(l->roster->params.disk, DISK_LOG);
     disk_settle(l->roster->params.disk, DISK_META);

@@ -25,6 +25,7 @@ static void announce_response(void *ctx, int status, const struct raft_config *c
     struct roster *r = ctx;
     (void)config;
     (void)result;
+    CHECK(r->announcing);
     r->announcing = false;
     r->introduced = r->introduced || status == 0;
     if (r->state == ROSTER_RUNNING) {

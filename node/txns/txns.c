@@ -66,6 +66,7 @@ static void transaction_free(struct transaction *j) {
     TAILQ_REMOVE(&j->txns->transactions, j, link);
     timer_stop(j->txns->params.timers, &j->timer);
     for (uint32_t i = 0; i < j->count; i++) {
+        CHECK(j->txns->held >= j->parts[i].command.size);
         j->txns->held -= j->parts[i].command.size;
         buf_release(&j->parts[i].command);
         buf_release(&j->parts[i].response);
@@ -109,6 +110,11 @@ static void request_group(struct transaction *j, uint64_t position, const struct
     groups_command(g, groups_of(g, position), c, TXNS_TIMEOUT_MS, cb, ctx);
 }
 
+static void request_ended(struct transaction *j) {
+    CHECK(j->waiting > 0);
+    j->waiting--;
+}
+
 /* ---- conflicts --------------------------------------------------------------------------------------------------- */
 
 static bool is_older(const struct transaction *j, const struct txn_intent *other) {
@@ -123,7 +129,8 @@ static void unblocked(void *ctx, int status, const struct raft_config *config, c
     (void)config;
     (void)status;
     (void)r;
-    p->transaction->waiting--;
+    CHECK(p->state == PART_PUSHES);
+    request_ended(p->transaction);
     p->state = PART_NEW;
     advance(p->transaction);
 }
@@ -133,7 +140,8 @@ static void pushed(void *ctx, int status, const struct raft_config *config, cons
     struct transaction *j = p->transaction;
     const struct command resolve = {.kind = COMMAND_TXN_RESOLVE, .u.txn = {.intent = p->holder, .commits = r->live}};
     (void)config;
-    j->waiting--;
+    CHECK(p->state == PART_PUSHES);
+    request_ended(j);
     if (status == 0) {
         request_group(j, p->holder.part.position, &resolve, unblocked, p);
     } else {
@@ -198,7 +206,8 @@ static void on_response(void *ctx, int status, const struct raft_config *config,
     struct transaction *j = p->transaction;
     uint32_t which = (uint32_t)(p - j->parts);
     (void)config;
-    j->waiting--;
+    CHECK(p->state == PART_SENT && j->state != TRANSACTION_ENDING);
+    request_ended(j);
     if (r->status == ERR_BUSY) {
         blocked(p, r);
         advance(j);
@@ -225,6 +234,7 @@ static void take_number(struct transaction_part *p) {
 
 static void send_request(struct transaction_part *p) {
     struct transaction *j = p->transaction;
+    CHECK(j->state == TRANSACTION_PREPARING);
     take_number(p);
     const struct command c = {
         .client = p->client,
@@ -245,6 +255,7 @@ static void decide(struct transaction *j) {
     uint32_t count = 0;
     struct buf list;
     for (uint32_t i = 1; i < j->count; i++) {
+        CHECK(j->parts[i].state == PART_READY); /* Only a fully prepared transaction may commit. */
         if (j->parts[i].changes) {
             waiting[count++] = j->parts[i].at;
         }
@@ -270,6 +281,7 @@ static void decide(struct transaction *j) {
 
 static void over(struct transaction *j) {
     struct groups *g = j->txns->params.groups;
+    CHECK(j->waiting == 0);
     for (uint32_t i = 0; i < j->count; i++) {
         if (j->parts[i].client != 0) {
             groups_sequence_done(g, j->parts[i].seq);
@@ -290,7 +302,7 @@ static void forgotten(void *ctx, int status, const struct raft_config *config, c
     (void)status; /* On failure, the group's leader deletes the decision (recovery.c). */
     (void)config;
     (void)r;
-    j->waiting--;
+    request_ended(j);
     over(j);
 }
 
@@ -313,7 +325,8 @@ static void resolved(void *ctx, int status, const struct raft_config *config, co
     struct transaction_part *p = ctx;
     struct transaction *j = p->transaction;
     (void)config;
-    j->waiting--;
+    CHECK(j->state == TRANSACTION_ENDING);
+    request_ended(j);
     j->unsure = j->unsure || status != 0;
     if (status == 0 && r->live) {
         keep_result(p, r);
@@ -324,6 +337,7 @@ static void resolved(void *ctx, int status, const struct raft_config *config, co
 }
 
 static void end(struct transaction *j) {
+    CHECK(j->state != TRANSACTION_ENDING && j->waiting == 0);
     j->state = TRANSACTION_ENDING;
     timer_stop(j->txns->params.timers, &j->timer);
     if (!j->commits && !j->again) {
@@ -351,7 +365,8 @@ static void give_up(struct transaction *j) {
 static void withdrawn(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
     struct transaction *j = ctx;
     (void)config;
-    j->waiting--;
+    CHECK(j->state == TRANSACTION_DECIDING);
+    request_ended(j);
     j->parts[0].state = status ? PART_UNKNOWN : PART_REFUSED;
     j->commits = status == 0 && r->live;
     j->status = status || r->live ? ERR_UNAVAILABLE : j->status;
@@ -406,6 +421,7 @@ static void advance(struct transaction *j) {
 /* ---- starting, and public functions ------------------------------------------------------------------------------ */
 
 static void begin(struct transaction *j) {
+    CHECK(j->waiting == 0 && j->parts[0].client == 0); /* Each attempt has a new id. */
     j->state = TRANSACTION_PREPARING;
     j->again = j->commits = j->unsure = false;
     j->status = 0;

@@ -76,6 +76,7 @@ static struct replica *replica_of(const struct comparison *c) {
 static void comparison_over(struct comparison *c, int status) {
     struct groups *g = c->groups;
     struct replica *r = replica_of(c);
+    CHECK(g->comparing > 0);
     TAILQ_REMOVE(&g->comparisons, c, link);
     g->comparing--;
     timer_stop(g->params.timers, &c->pause);

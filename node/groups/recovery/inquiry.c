@@ -244,6 +244,7 @@ bool inquiry_proves_removal(const struct raft_config *c, uint64_t id) {
 /* Frees the inquiry, and cancels its outstanding requests. */
 static void drop(struct inquiry *q) {
     struct groups *g = q->replica->groups;
+    CHECK(q->replica->querying);
     LIST_REMOVE(q, link);
     q->replica->querying = false;
     timer_stop(g->params.timers, &q->timer);
@@ -262,6 +263,7 @@ static void drop(struct inquiry *q) {
 static void conclude(struct inquiry *q, enum inquiry_verdict verdict) {
     struct replica *r = q->replica;
     struct removal_claim removal = q->removal;
+    CHECK(q->about == INQUIRY_BELONGS && removal.judged);
     q->removal.call = NULL;
     drop(q);
     removal.judged(r, &removal, verdict);

@@ -9,6 +9,7 @@
 static void out_finish(struct snapshot_out *s, bool ok) {
     struct groups *g = s->groups;
     struct replica *r = g->replicas[s->group];
+    CHECK(s->view && g->snapshots_sending > 0);
     TAILQ_REMOVE(&g->snapshots, s, link);
     g->snapshots_sending--;
     g->params.metrics->snapshots_sent += ok;

@@ -49,6 +49,7 @@ static void deliver_result(struct group_call *c, int status, const struct raft_c
 static void call_finish(struct group_call *c, int status, const struct raft_config *config, const uint8_t *result,
                         size_t size) {
     struct groups *g = c->groups;
+    CHECK(!c->querying && g->call_count > 0);
     timer_stop(g->params.timers, &c->timer);
     TAILQ_REMOVE(&g->calls, c, link);
     g->call_count--;
@@ -159,6 +160,7 @@ static void call_redirect(struct group_call *c, const uint8_t *body, size_t size
 
 static void call_reply(void *ctx, int status, const uint8_t *body, size_t size) {
     struct group_call *c = ctx;
+    CHECK(c->querying); /* A cancelled attempt gets no response. */
     c->querying = false;
     if (status == 0) {
         if (c->op == OP_PROPOSE) {

@@ -118,6 +118,7 @@ void serve_propose(struct groups *g, struct peers_call *call, const struct group
     if (holds) {
         r->holds_index = p->index;
     }
+    CHECK(TAILQ_EMPTY(&r->pending) || TAILQ_LAST(&r->pending, pending_list)->index < p->index);
     TAILQ_INSERT_TAIL(&r->pending, p, link);
     p = NULL;
     pending_response_known(r); /* A sole voter may have committed it in the same step. */

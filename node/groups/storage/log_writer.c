@@ -65,6 +65,7 @@ static void item_done(struct groups *g, struct persist_item *it) {
         return;
     }
     if (it->install) {
+        CHECK(r->installing && !r->holding); /* The installed state became durable first. */
         r->installing = false;
         CHECK(r->applied == it->hard.base_index);
         state_report_replaced(r);

@@ -41,6 +41,7 @@ static void submit_in_turn(struct replica *r, struct persist_item *it) {
 }
 
 void persist_held(struct replica *r, bool drop) {
+    CHECK(drop || !r->holding);
     while (!STAILQ_EMPTY(&r->held)) {
         struct persist_item *it = STAILQ_FIRST(&r->held);
         STAILQ_REMOVE_HEAD(&r->held, link);
@@ -92,6 +93,7 @@ void persist_update(struct replica *r, const struct raft_update *u) {
         r->recovered = r->recovered < it->cut ? r->recovered : it->cut - 1;
     }
     if (u->append_from) {
+        CHECK(u->append_from <= r->stored_last + 1); /* The stored log has no gap. */
         r->stored_last = u->append_to;
     }
     submit_in_turn(r, it);
