@@ -1,6 +1,9 @@
 /*
  * Bucket listings, counts and settings. Each partition of a bucket has a row in the group of its arc. Listing all
  * buckets therefore queries every group. Reading or changing one bucket involves the groups of its partitions.
+ *
+ * The second page of a listing gathers many pages at once, and the node keeps them for that connection. It keeps only
+ * one such listing, which bounds the memory.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -12,6 +15,8 @@
 #include "node/groups/health/coded.h"
 
 #define BUCKETS_WINDOW 64 /* requests in flight */
+#define KEPT_ROWS 16000   /* buckets that a long listing gathers at once */
+#define KEPT_MS 10000
 #define MIB (UINT64_C(1) << 20)
 
 struct bucket_request {
@@ -23,7 +28,7 @@ struct bucket_request {
 struct bucket_work {
     struct files *files;
     TAILQ_ENTRY(bucket_work) link;
-    struct timer timer; /* reports an early failure in a later loop iteration */
+    struct timer timer; /* reports an early result in a later loop iteration, or ends a kept listing */
     const char *verb;
     struct name bucket; /* the target bucket; with `all`, the one after which to list */
     bool all, sets, record_only;
@@ -33,8 +38,12 @@ struct bucket_work {
     struct storage_policy storage; /* if it has a time, it is set instead of the settings */
     uint32_t next, places;         /* next and total number of groups or partitions to contact */
     uint32_t open;
-    struct files_bucket *rows; /* sorted by name */
+    struct files_bucket *rows; /* sorted by name once all have arrived */
+    uint32_t *order;           /* the indexes of the rows, by name */
     uint32_t count, limit;
+    uint32_t page_limit; /* rows for the callback */
+    uint64_t connection; /* whose later pages a kept listing may serve; 0: none */
+    bool is_reported;
     bool more;
     struct files_result result;
     files_buckets_cb *listed; /* either this or `done` is set */
@@ -49,6 +58,10 @@ static void bucket_free(struct bucket_work *w) {
     timer_stop(w->files->params.timers, &w->timer);
     free(w->requests);
     free(w->rows);
+    free(w->order);
+    if (w->files->kept_buckets == w) {
+        w->files->kept_buckets = NULL;
+    }
     free(w);
 }
 
@@ -57,6 +70,21 @@ static void learn_quota(struct bucket_work *w) {
     struct known_quota *k = quota_known(w->files, &w->bucket);
     k->bounded = w->settings.names_max > 0 || w->settings.bytes_max > 0;
     k->until_ms = 0;
+}
+
+static int compare_names(const void *a, const void *b) {
+    return strcmp(((const struct files_bucket *)a)->name, ((const struct files_bucket *)b)->name);
+}
+
+/* Returns whether the listing stays, for its later pages. */
+static bool report_rows(struct bucket_work *w) {
+    const uint32_t count = w->result.status ? 0 : w->count < w->page_limit ? w->count : w->page_limit;
+    if (count > 0) {
+        qsort(w->rows, w->count, sizeof(*w->rows), compare_names);
+    }
+    w->listed(w->ctx, &w->result, w->rows, count, w->more || count < w->count);
+    w->is_reported = true;
+    return w->connection != 0 && count > 0 && count < w->count;
 }
 
 static void report(struct bucket_work *w) {
@@ -71,15 +99,16 @@ static void report(struct bucket_work *w) {
     }
     if (w->done) {
         w->done(w->ctx, &w->result);
-    } else {
-        CHECK(w->listed);
-        w->listed(w->ctx, &w->result, w->rows, w->result.status ? 0 : w->count, w->more);
+    } else if (report_rows(w)) {
+        timer_start(w->files->params.timers, &w->timer, clock_now_ms(w->files->params.clock) + KEPT_MS);
+        return;
     }
     bucket_free(w);
 }
 
 static void bucket_fire(struct timer *t) {
-    report(CONTAINER(t, struct bucket_work, timer));
+    struct bucket_work *w = CONTAINER(t, struct bucket_work, timer);
+    (w->is_reported ? bucket_free : report)(w);
 }
 
 static void fail(struct bucket_work *w, int status, const char *remedy) {
@@ -99,7 +128,7 @@ static uint32_t place_of(const struct bucket_work *w, const char *name) {
     uint32_t low = 0, high = w->count;
     while (low < high) {
         uint32_t middle = low + (high - low) / 2;
-        if (strcmp(w->rows[middle].name, name) < 0) {
+        if (strcmp(w->rows[w->order[middle]].name, name) < 0) {
             low = middle + 1;
         } else {
             high = middle;
@@ -113,19 +142,20 @@ static uint32_t place_of(const struct bucket_work *w, const char *name) {
  */
 static struct files_bucket *row_of(struct bucket_work *w, const char *name) {
     uint32_t at = place_of(w, name);
-    if (at < w->count && strcmp(w->rows[at].name, name) == 0) {
-        return &w->rows[at];
+    if (at < w->count && strcmp(w->rows[w->order[at]].name, name) == 0) {
+        return &w->rows[w->order[at]];
     }
     w->more = w->more || w->count == w->limit;
     if (at == w->limit) {
         return NULL;
     }
-    w->count -= w->count == w->limit;
-    memmove(&w->rows[at + 1], &w->rows[at], (w->count - at) * sizeof(*w->rows));
-    w->rows[at] = (struct files_bucket){.settings = BUCKET_SETTINGS_DEFAULT};
-    memcpy(w->rows[at].name, name, strlen(name) + 1);
+    const uint32_t index = w->count == w->limit ? w->order[--w->count] : w->count;
+    memmove(&w->order[at + 1], &w->order[at], (w->count - at) * sizeof(*w->order));
+    w->order[at] = index;
+    w->rows[index] = (struct files_bucket){.settings = BUCKET_SETTINGS_DEFAULT};
+    memcpy(w->rows[index].name, name, strlen(name) + 1);
     w->count++;
-    return &w->rows[at];
+    return &w->rows[index];
 }
 
 static void add_row(struct bucket_work *w, const struct bucket_row *row) {
@@ -280,27 +310,69 @@ static struct bucket_work *work_new(struct files *f, const char *verb, const cha
 static void work_begin(struct bucket_work *w) {
     w->window = w->places < BUCKETS_WINDOW ? w->places : BUCKETS_WINDOW;
     w->requests = calloc(w->window, sizeof(*w->requests));
-    if (!w->requests || (w->listed && !w->rows)) {
+    if (!w->requests || (w->listed && (!w->rows || !w->order))) {
         fail_later(w, ERR_NOMEM, NULL);
     } else if (!w->result.status) {
         query_next(w);
     }
 }
 
-static void list_begin(struct bucket_work *w, uint32_t limit, files_buckets_cb *done, void *ctx) {
+static void list_init(struct bucket_work *w, uint32_t limit, files_buckets_cb *done, void *ctx) {
     w->limit = limit;
+    w->page_limit = limit < BUCKETS_PAGE_MAX ? limit : BUCKETS_PAGE_MAX;
     w->listed = done;
     w->ctx = ctx;
     w->rows = calloc(limit, sizeof(*w->rows));
+    w->order = calloc(limit, sizeof(*w->order));
+}
+
+static void list_begin(struct bucket_work *w, uint32_t limit, files_buckets_cb *done, void *ctx) {
+    list_init(w, limit, done, ctx);
     work_begin(w);
 }
 
-void files_buckets(struct files *f, const char *after, size_t after_size, uint32_t limit, files_buckets_cb *done,
+/* Serves a page from the kept listing. Returns false if that does not cover it. */
+static bool list_kept(struct bucket_work *w, const struct bucket_work *kept, files_buckets_cb *done, void *ctx) {
+    uint32_t at = 0;
+    while (at < kept->count && strcmp(kept->rows[at].name, w->bucket.bucket) <= 0) {
+        at++;
+    }
+    if (at == 0 || at == kept->count) {
+        return false;
+    }
+    const uint32_t count = kept->count - at < BUCKETS_PAGE_MAX ? kept->count - at : BUCKETS_PAGE_MAX;
+    list_init(w, count, done, ctx);
+    if (!w->rows) {
+        fail_later(w, ERR_NOMEM, NULL);
+        return true;
+    }
+    memcpy(w->rows, kept->rows + at, count * sizeof(*w->rows));
+    w->count = count;
+    w->more = kept->more || at + count < kept->count;
+    timer_start(w->files->params.timers, &w->timer, clock_now_ms(w->files->params.clock));
+    return true;
+}
+
+void files_buckets(struct files *f, uint64_t connection, const char *after, size_t after_size, files_buckets_cb *done,
                    void *ctx) {
-    struct bucket_work *w = work_new(f, "bucket ls", after, after_size, true);
+    struct bucket_work *w = work_new(f, "bucket ls", after, after_size, true), *kept = f->kept_buckets;
+    const bool continues = after_size > 0 && w->result.status == 0;
+    if (kept && kept->connection == connection && !continues) {
+        kept->connection = 0; /* a new listing must see all that was done before it */
+    }
+    if (kept && kept->is_reported && kept->connection == connection && list_kept(w, kept, done, ctx)) {
+        return;
+    }
+    if (continues && kept && kept->is_reported) {
+        bucket_free(kept);
+    }
+    if (continues && !f->kept_buckets) {
+        f->kept_buckets = w;
+        w->connection = connection;
+    }
     w->next = GROUPS_ROOT + 1;
     w->places = groups_count(f->params.groups);
-    list_begin(w, limit == 0 || limit > BUCKETS_PAGE_MAX ? BUCKETS_PAGE_MAX : limit, done, ctx);
+    list_begin(w, w->connection ? KEPT_ROWS : BUCKETS_PAGE_MAX, done, ctx);
 }
 
 void files_bucket_stat(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx) {

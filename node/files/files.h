@@ -288,7 +288,8 @@ struct files_bucket {
 };
 typedef void files_buckets_cb(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
                               uint32_t count, bool more);
-void files_buckets(struct files *f, const char *after, size_t after_size, uint32_t limit, files_buckets_cb *done,
+/* `connection` is not 0, and never reused. Its later pages may have been read earlier, but not before its first one. */
+void files_buckets(struct files *f, uint64_t connection, const char *after, size_t after_size, files_buckets_cb *done,
                    void *ctx);
 /* Returns one bucket, or ERR_NOT_FOUND. */
 void files_bucket_stat(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx);

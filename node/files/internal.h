@@ -55,6 +55,7 @@ struct files {
     size_t parts_kept;        /* content bytes that they buffer */
     uint32_t parts_requested; /* sources that they have queried but not processed yet */
     TAILQ_HEAD(, bucket_work) buckets;
+    struct bucket_work *kept_buckets; /* the long listing among them, or NULL */
     TAILQ_HEAD(, quota_query) quota_queries;
     struct known_quota quotas[QUOTA_SETS][QUOTA_WAYS]; /* set-associative cache, by bucket */
     TAILQ_HEAD(, stored_size) stored_sizes;

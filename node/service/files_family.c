@@ -12,7 +12,7 @@ _Static_assert((int)CONDITION_ANY == CLIENT_ANY && (int)CONDITION_ABSENT == CLIE
                    (int)CONDITION_MATCH == CLIENT_MATCH,
                "conditions are the same numbers inside and outside");
 
-_Static_assert(CLIENT_LIST_MAX <= BUCKETS_PAGE_MAX, "a page of buckets holds as many as a message");
+_Static_assert(CLIENT_LIST_MAX == BUCKETS_PAGE_MAX, "a page of buckets holds as many as a message");
 
 static struct version version_of(const uint8_t bytes[VERSION_SIZE]) {
     struct version v;
@@ -410,7 +410,7 @@ static void buckets_found(void *ctx, const struct files_result *result, const st
         request_result(r, result);
     } else if (visible == 0 && count > 0 && more && r->channel) {
         const char *last = buckets[count - 1].name;
-        files_buckets(r->node->files, last, strlen(last), CLIENT_LIST_MAX, buckets_found, r);
+        files_buckets(r->node->files, r->channel->connection, last, strlen(last), buckets_found, r);
     } else {
         request_reply_rows(r, &(struct client_message){.kind = CLIENT_BUCKETS_REPLY, .u.list.more = more}, rows,
                            visible);
@@ -425,7 +425,7 @@ static void buckets_begin(struct service_request *r, const struct client_message
     } else if (m->u.bucket.one) {
         files_bucket_stat(r->node->files, bucket->bytes, bucket->size, buckets_found, r);
     } else {
-        files_buckets(r->node->files, bucket->bytes, bucket->size, CLIENT_LIST_MAX, buckets_found, r);
+        files_buckets(r->node->files, r->channel->connection, bucket->bytes, bucket->size, buckets_found, r);
     }
 }
 

@@ -18,6 +18,7 @@ struct service {
     struct clients clients;
     struct requests requests;
     struct authorizer authorizer; /* of the clients that connections act for */
+    uint64_t channels;            /* opened so far */
 };
 
 const struct operation *service_operation(enum client_kind request_kind) {
@@ -140,8 +141,12 @@ void channel_read_done(struct channel *a, size_t kept) {
 
 void channel_init(struct channel *a, struct service *s, const struct channel_events *events,
                   struct principal *principal, const char *caller) {
-    *a = (struct channel){
-        .service = s, .events = events, .principal = principal, .caller = caller, .clients = &s->clients};
+    *a = (struct channel){.connection = ++s->channels,
+                          .service = s,
+                          .events = events,
+                          .principal = principal,
+                          .caller = caller,
+                          .clients = &s->clients};
     clients_flow(a);
 }
 

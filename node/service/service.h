@@ -64,6 +64,7 @@ struct channel { /* embedded in its carrier */
     struct service *service;
     const struct channel_events *events;
     struct principal *principal;
+    uint64_t connection;             /* a serial number from 1, which the streams of a connection share */
     const char *caller;              /* its name in audit events */
     struct idempotency_key key;      /* of its request */
     struct service_request *request; /* NULL: it may begin one */

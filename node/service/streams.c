@@ -260,6 +260,7 @@ static int stream_open(struct connection *c, const struct client_message *m) {
                                  .body_max = op ? op->body_max : 0};
     buf_init(&s->request, FRAME_PREFIX_SIZE + FRAME_MAX);
     channel_init(&s->channel, c->params.service, &events, c->params.principal, c->params.caller);
+    s->channel.connection = c->plain.channel.connection;
     s->channel.crowded = c->params.crowded;
     s->channel.verifies_inline = open.accepts_chunks;
     s->channel.verifies_chunks = open.accepts_chunks && open.window >= MULTIPLEX_CHUNKS_WINDOW;
