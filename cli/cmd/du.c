@@ -45,6 +45,13 @@ static void print(struct du *du, const char *name, size_t size, const struct sum
     }
 }
 
+static int finish(struct du *du) {
+    if (du->json) {
+        json_end(&du->list);
+    }
+    return cli_finish_output();
+}
+
 static void end_folder(struct du *du) {
     du->exit_code = du->exit_code ? du->exit_code : stored_sum_take(&du->stored, &du->now.stored_bytes);
     du->all.stored_bytes += du->now.stored_bytes;
@@ -91,16 +98,47 @@ static int list_folders(const struct cli_args *args, struct du *du) {
         return names_report_empty_folder("du", du->prefix);
     }
     print(du, du->prefix, strlen(du->prefix), &du->all);
-    if (du->json) {
-        json_end(&du->list);
+    return finish(du);
+}
+
+/* A bucket counts its names and bytes, but not by folder. */
+static int show_total(struct cli_args *args, struct du *du) {
+    char bucket[NAMES_TEXT_SIZE];
+    const struct shoal_bucket *b;
+    struct shoal *s = NULL;
+    if (names_read(args, args->operand_count == 1 ? args->operands[0] : "default", bucket) == CLI_STOP) {
+        return args->exit;
     }
-    return cli_finish_output();
+    const size_t size = strcspn(bucket, "/");
+    if (size == 0 || size > SHOAL_BUCKET_MAX || strlen(bucket) > size + 1 || cli_given(args, "stored")) {
+        return cli_refuse(args, "du: --total takes a whole bucket, and no --stored");
+    }
+    int exit_code = cli_connect(args, NULL, -1, &s);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    bucket[size] = '\0';
+    struct shoal_op *op = shoal_bucket_list(s, bucket);
+    const int rc = shoal_bucket_next(op, &b);
+    exit_code = cli_report(op, rc);
+    if (rc == 0) {
+        bucket[size] = '/';
+        du->list = json_begin_array(stdout, JSON_ONE_PER_LINE);
+        print(du, bucket, size + 1, &(const struct sum){.files = b->files, .bytes = b->bytes});
+        exit_code = finish(du);
+    }
+    shoal_op_free(op);
+    shoal_close(s);
+    return exit_code;
 }
 
 static int du_run(struct cli_args *args) {
     struct du du = {.prefix = ""};
     if (cli_parse(args, &du) == CLI_STOP || cli_expect_operands(args, 0, 1) == CLI_STOP) {
         return args->exit;
+    }
+    if (cli_given(args, "total")) {
+        return show_total(args, &du);
     }
     char prefix[NAMES_TEXT_SIZE];
     if (names_find_prefix(args, args->operand_count == 1 ? args->operands[0] : "", prefix) == CLI_STOP) {
@@ -122,12 +160,16 @@ static const struct cli_option options[] = {
      "Add a third column, or the field stored_size: the disk space on all nodes together, after compression and "
      "coding. This takes a request per file.",
      CLI_NO_FIELD},
+    {"total", 0, NULL,
+     "Print only the total of BUCKET, at once. It includes stored directories and the parts of unfinished uploads.",
+     CLI_NO_FIELD},
     {0}};
 
 const struct cli_command command_du = {
     .name = "du",
     .summary = "show the size of stored folders",
-    .synopsis = "  shoal du [-d DIR] [--json] [--stored] [PREFIX]\n",
+    .synopsis = "  shoal du [-d DIR] [--json] [--stored] [PREFIX]\n"
+                "  shoal du [-d DIR] [--json] --total [BUCKET]\n",
     .options = options,
     .description = "Prints the total size and the number of files of each folder that starts with PREFIX, and then of\n"
                    "all names that start with PREFIX (see 'shoal ls'). Kept versions are not counted, and replicas\n"

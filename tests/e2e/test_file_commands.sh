@@ -57,6 +57,10 @@ default/docs/z" shoal ls default/docs/
 [ "$(shoal du --json default/docs/ | jq -c 'map([.name, .files])')" = \
     '[["default/docs/deep/",3],["default/docs/many/",700],["default/docs/",706]]' ] || fail "du: $(shoal du default/docs/)"
 ok "du adds up each folder"
+[ "$(shoal du --json --total default/ | jq -c .)" = "$(shoal du --json default/ | jq -c '.[-1:] | .[0].files += 1')" ] ||
+    fail "du --total, which also counts the directory of 'put -r': $(shoal du --total)"
+refused 2 'whole bucket' "du --total of a folder" shoal du --total default/docs/
+refused 3 'no such bucket' "du --total of a missing bucket" shoal du --total nosuch
 
 # --- content --------------------------------------------------------------------------------------------------------
 
@@ -202,3 +206,11 @@ for pattern in / ../build a//b a/./b .; do
     refused 2 "matches nothing" "a pattern that protects nothing" shoal sync --back --delete --exclude $pattern part sel/
 done
 ok "what is excluded is neither stored, nor fetched, nor removed"
+
+# --- many buckets ---------------------------------------------------------------------------------------------------
+
+seq -f many%04g 1010 >buckets
+xargs -P 8 -I {} "$SHOAL" put -d "$work/1" first {}/file <buckets >/dev/null || fail "cannot create buckets"
+shoal bucket --json ls | jq -r '.[] | select(.name | test("^many[0-9]")) | select(.files == 1).name' | cmp - buckets ||
+    fail "a listing of three pages differs"
+ok "bucket ls continues over several pages"
