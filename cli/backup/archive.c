@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -71,6 +72,34 @@ int archive_write(struct archive *a, const char *name, const void *bytes, size_t
     }
     a->written_bytes += size;
     return CLI_DONE;
+}
+
+static const char *system_temporary(void) {
+    const char *directory = getenv("TMPDIR");
+    return directory && directory[0] ? directory : "/tmp";
+}
+
+int archive_open_temporary(const struct archive *a) {
+    char path[PATH_MAX];
+    if ((size_t)snprintf(path, sizeof(path), "%s/%sshoal-XXXXXX", a->is_prepared ? a->path : system_temporary(),
+                         a->is_prepared ? TEMPORARY "/" : "") >= sizeof(path)) {
+        errno = ENAMETOOLONG;
+        return -1;
+    }
+    const int fd = mkostemp(path, O_CLOEXEC);
+    if (fd >= 0) {
+        (void)unlink(path);
+    }
+    return fd;
+}
+
+int archive_fail_temporary(const struct archive *a) {
+    if (a->is_prepared) {
+        return archive_fail(a, "write a file in", TEMPORARY);
+    }
+    cli_error("cannot write a temporary file in %s: %s; set TMPDIR to another directory", system_temporary(),
+              strerror(errno));
+    return CLI_FAILED;
 }
 
 static json_t *read_sealed(const struct archive *a, const char *name, struct digest *ret_id) {
@@ -157,7 +186,7 @@ static int note_snapshot(struct archive *a, int directory_fd, const char *name, 
 }
 
 static bool is_known_format(uint64_t format) {
-    return format >= ARCHIVE_FORMAT_COMPLETE && format <= ARCHIVE_FORMAT_NEWEST;
+    return format >= ARCHIVE_FORMAT_LOG && format <= ARCHIVE_FORMAT_NEWEST;
 }
 
 static bool try_snapshot(const struct archive *a, uint64_t number, struct saved_snapshot *out) {
@@ -172,7 +201,8 @@ static bool try_snapshot(const struct archive *a, uint64_t number, struct saved_
                  record_get_digest(json_object_get(v, "swarm"), &out->swarm) &&
                  record_get_number(v, "began_ms", &out->began_ms) && record_get_number(v, "era", &out->era) &&
                  out->era < UINT16_MAX && record_get_number(v, "keep", &out->keep) && out->keep > 0 &&
-                 json_is_array(json_object_get(v, "catalog"));
+                 json_is_array(json_object_get(v, "catalog")) &&
+                 (out->format == ARCHIVE_FORMAT_LOG || record_get_number(v, "lost_versions", &out->lost_versions));
     out->catalog = valid ? json_incref(json_object_get(v, "catalog")) : NULL;
     json_decref(v);
     errno = EBADMSG;
@@ -202,6 +232,7 @@ int snapshot_commit(struct archive *a, struct saved_snapshot *s) {
     char name[NAME_SIZE];
     s->number = a->count > 0 ? a->numbers[a->count - 1] + 1 : 1;
     snapshot_name(s->number, name);
+    s->format = ARCHIVE_FORMAT_NEWEST;
     int rc = CLI_DONE;
     if (s->format > a->format) {
         a->format = s->format;
@@ -209,10 +240,11 @@ int snapshot_commit(struct archive *a, struct saved_snapshot *s) {
     }
     rc = rc ? rc
             : write_sealed(a, name,
-                           record_pack("{sososososososO}", "format", record_number(s->format), "swarm",
+                           record_pack("{sosososososososO}", "format", record_number(s->format), "swarm",
                                        record_hex(&a->swarm, DIGEST_SIZE), "began_ms", record_number(s->began_ms),
                                        "era", record_number(s->era), "keep", record_number(s->keep), "release",
-                                       json_string(SHOAL_VERSION), "catalog", s->catalog));
+                                       json_string(SHOAL_VERSION), "lost_versions", record_number(s->lost_versions),
+                                       "catalog", s->catalog));
     if (rc == CLI_DONE) {
         add_number(a, s->number);
     }
@@ -277,7 +309,7 @@ static int read_header(struct archive *a, enum archive_use use) {
                   a->path, format, ARCHIVE_FORMAT_NEWEST);
         return CLI_FAILED;
     }
-    a->format = has_format ? format : ARCHIVE_FORMAT_COMPLETE;
+    a->format = has_format ? format : ARCHIVE_FORMAT_LOG;
     return has_format && has_swarm ? CLI_DONE : recover_header(a, use);
 }
 
@@ -328,11 +360,14 @@ int archive_prepare(struct archive *a, const struct digest *swarm) {
         return CLI_PRECONDITION;
     }
     a->swarm = *swarm;
+    a->format = a->is_new ? ARCHIVE_FORMAT_NEWEST : a->format;
+    a->is_prepared = true;
     int rc = archive_make_directory(a, TEMPORARY);
     rc = rc ? rc : archive_each(a, TEMPORARY, remove_temporary, NULL);
     if (rc == CLI_DONE && (a->is_new || a->header_corrupt)) {
         rc = write_header(a);
     }
     rc = rc ? rc : archive_make_directory(a, SNAPSHOTS);
+    rc = rc ? rc : archive_make_directory(a, ARCHIVE_PACKS);
     return rc ? rc : archive_make_directory(a, ARCHIVE_BLOCKS);
 }

@@ -8,13 +8,13 @@
 
 #include "cli/backup/record.h"
 
-/* Format 2 adds lost versions. A directory gets it with its first incomplete snapshot, because release 0.3.0 would take
- * that snapshot for a complete one, and remove the last good copies. */
-#define ARCHIVE_FORMAT_COMPLETE 1
+/* Format 2 adds packs, sorted catalogues and lost versions. An older directory gets it with its next snapshot. */
+#define ARCHIVE_FORMAT_LOG 1
 #define ARCHIVE_FORMAT_NEWEST 2
 #define ARCHIVE_KEEP_DEFAULT 7
 #define ARCHIVE_KEEP_MAX 100000
 #define ARCHIVE_BLOCKS "blocks"
+#define ARCHIVE_PACKS "packs"
 #define ARCHIVE_PROGRESS "progress"
 
 enum archive_use {
@@ -28,9 +28,11 @@ struct archive {
     int fd;
     bool is_new;         /* it has no header yet */
     bool header_corrupt; /* `swarm` and `format` come from the snapshots */
+    bool is_prepared;    /* for writing */
     uint64_t format;
     struct digest swarm;
-    uint64_t *numbers; /* of its snapshots, ascending */
+    struct packs *packs; /* see packs.h */
+    uint64_t *numbers;   /* of its snapshots, ascending */
     size_t count;
     atomic_uint_fast64_t written_bytes, temporary_count;
 };
@@ -39,8 +41,8 @@ struct saved_snapshot {
     uint64_t number;
     struct digest id; /* of its text */
     struct digest swarm;
-    uint64_t format, began_ms, era, keep;
-    json_t *catalog; /* the blocks of its catalogue; the owner of the snapshot releases them */
+    uint64_t format, began_ms, era, keep, lost_versions;
+    json_t *catalog; /* the blocks of its catalogue, in nested arrays; the owner of the snapshot releases them */
 };
 
 /* archive_close must follow, also after a failure. */
@@ -56,13 +58,17 @@ char *archive_read(const struct archive *a, const char *name, size_t size_max, s
 /* Creates or replaces a file atomically. If it is `durable`, so is everything written before it. Threads may call it.
  */
 int archive_write(struct archive *a, const char *name, const void *bytes, size_t size, bool durable);
+/* Returns a new file without a name, or -1 with errno set. It is in the backup if that is being written, and otherwise
+ * in TMPDIR. */
+int archive_open_temporary(const struct archive *a);
+int archive_fail_temporary(const struct archive *a);                   /* prints the cause in errno */
 int archive_make_directory(const struct archive *a, const char *name); /* it may exist */
 /* Visits the entries of a directory until one fails. A missing directory has none. */
 typedef int archive_visitor(struct archive *a, int directory_fd, const char *name, void *ctx);
 int archive_each(struct archive *a, const char *directory, archive_visitor *visit, void *ctx);
 
 int snapshot_read(const struct archive *a, uint64_t number, struct saved_snapshot *out);
-/* Completes a backup, and sets s->number. */
+/* Completes a backup, and sets s->number and s->format. */
 int snapshot_commit(struct archive *a, struct saved_snapshot *s);
 /* Durably removes each snapshot a->numbers[i] for which kept[i] is false. Only blocks_sweep and archive_close may
  * follow. */

@@ -6,7 +6,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
-#include <uthash.h>
 
 #include "cli/term/command.h"
 #include "crypto/check.h"
@@ -21,9 +20,20 @@ static void block_path(const struct digest *d, char out[PATH_SIZE]) {
     (void)snprintf(out, PATH_SIZE, ARCHIVE_BLOCKS "/%.2s/%s", hex, hex);
 }
 
+int blocks_open(struct archive *a, const char *path, enum archive_use use) {
+    const int rc = archive_open(a, path, use);
+    return rc ? rc : packs_open(a);
+}
+
+void blocks_close(struct archive *a) {
+    packs_close(a);
+    archive_close(a);
+}
+
 /* ---- writing ---------------------------------------------------------------------------------------------------- */
 
-/* An existing block is compared, because a power cut may have torn it before its backup was complete. */
+/* An existing block is compared, because a power cut may have torn it before its backup was complete. In
+ * format 1 a small block is a file too. */
 static int store_block(struct archive *a, const struct digest *d, const uint8_t *bytes, size_t size) {
     char path[PATH_SIZE], directory[DIRECTORY_SIZE] = "";
     size_t stored_size = 0;
@@ -33,6 +43,9 @@ static int store_block(struct archive *a, const struct digest *d, const uint8_t 
     free(stored);
     if (same) {
         return CLI_DONE;
+    }
+    if (size <= PACKED_MAX) {
+        return packs_add(a, d, bytes, size);
     }
     memcpy(directory, path, sizeof(directory) - 1);
     int rc = archive_make_directory(a, directory);
@@ -92,14 +105,23 @@ int block_writer_finish(struct block_writer *w, bool complete) {
 /* ---- reading ---------------------------------------------------------------------------------------------------- */
 
 char *block_read(const struct archive *a, const json_t *id, size_t *ret_size, char fault[BLOCK_FAULT_SIZE]) {
-    char path[PATH_SIZE];
+    char path[PATH_SIZE], packed_fault[BLOCK_FAULT_SIZE];
     struct digest expected, found;
     if (!record_get_digest(id, &expected)) {
         (void)snprintf(fault, BLOCK_FAULT_SIZE, "the digest of a block is malformed");
         return NULL;
     }
+    packed_fault[0] = '\0';
+    char *bytes = packs_read(a, &expected, ret_size, packed_fault);
+    if (bytes) {
+        return bytes;
+    }
     block_path(&expected, path);
-    char *bytes = archive_read(a, path, BLOCK_MAX, ret_size);
+    bytes = archive_read(a, path, BLOCK_MAX, ret_size);
+    if (!bytes && packed_fault[0]) {
+        (void)snprintf(fault, BLOCK_FAULT_SIZE, "%s", packed_fault);
+        return NULL;
+    }
     if (!bytes) {
         (void)snprintf(fault, BLOCK_FAULT_SIZE, "%s: %s", path, errno == ENOENT ? "missing" : strerror(errno));
         return NULL;
@@ -119,6 +141,9 @@ bool block_measure(const struct archive *a, const json_t *id, bool verify, size_
     struct digest d;
     struct stat st;
     if (!verify && record_get_digest(id, &d)) {
+        if (packs_find(a, &d, ret_size)) {
+            return true;
+        }
         block_path(&d, path);
         if (fstatat(a->fd, path, &st, 0) == 0) {
             *ret_size = (size_t)st.st_size;
@@ -142,55 +167,28 @@ bool blocks_are_stored(const struct archive *a, const json_t *blocks, uint64_t s
     return total == size;
 }
 
-/* ---- sets, and the removal of unused blocks --------------------------------------------------------------------- */
+/* ---- the removal of unused blocks ------------------------------------------------------------------------------- */
 
-struct digest_set {
-    struct digest digest;
-    uint64_t number;
-    UT_hash_handle hh;
+struct block_sweep {
+    block_filter *is_used;
+    void *ctx;
 };
 
-bool digest_set_find(struct digest_set *set, const struct digest *d, uint64_t *ret_number) {
-    struct digest_set *found = NULL;
-    HASH_FIND(hh, set, d, sizeof(*d), found);
-    if (found && ret_number) {
-        *ret_number = found->number;
-    }
-    return found != NULL;
-}
-
-void digest_set_add(struct digest_set **set, const struct digest *d, uint64_t number) {
-    if (!digest_set_find(*set, d, NULL)) {
-        struct digest_set *item = malloc(sizeof(*item));
-        CHECK(item);
-        *item = (struct digest_set){.digest = *d, .number = number};
-        HASH_ADD(hh, *set, digest, sizeof(*d), item);
-    }
-}
-
-void digest_set_clear(struct digest_set **set) {
-    struct digest_set *item = *set;
-    HASH_CLEAR(hh, *set);
-    for (struct digest_set *next; item; item = next) {
-        next = item->hh.next;
-        free(item);
-    }
-}
-
-static int sweep_block(struct archive *a, int directory_fd, const char *name, void *used) {
+static int sweep_block(struct archive *a, int directory_fd, const char *name, void *ctx) {
+    const struct block_sweep *s = ctx;
     struct digest d;
-    if (hex_decode(name, DIGEST_SIZE, d.bytes) != 0 || digest_set_find(used, &d, NULL)) {
+    if (hex_decode(name, DIGEST_SIZE, d.bytes) != 0 || s->is_used(s->ctx, &d)) {
         return CLI_DONE;
     }
     return unlinkat(directory_fd, name, 0) == 0 ? CLI_DONE : archive_fail(a, "remove a block from", ARCHIVE_BLOCKS);
 }
 
-int blocks_sweep(struct archive *a, struct digest_set *used) {
+int blocks_sweep(struct archive *a, block_filter *is_used, void *ctx) {
     char directory[DIRECTORY_SIZE];
     int rc = CLI_DONE;
     for (unsigned first = 0; first <= UINT8_MAX && rc == CLI_DONE; first++) {
         (void)snprintf(directory, sizeof(directory), ARCHIVE_BLOCKS "/%02x", first);
-        rc = archive_each(a, directory, sweep_block, used);
+        rc = archive_each(a, directory, sweep_block, &(struct block_sweep){is_used, ctx});
     }
-    return rc;
+    return rc ? rc : packs_sweep(a, is_used, ctx);
 }

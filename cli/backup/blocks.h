@@ -1,12 +1,16 @@
-/* The content of a backup: files that are named by their digests. A stream is a JSON array of such digests. */
+/* The content of a backup: blocks that are named by their digests. A large one is a file, and a small one is in a pack.
+ * A stream is a JSON array of such digests. */
 #ifndef SHOAL_BACKUP_BLOCKS_H
 #define SHOAL_BACKUP_BLOCKS_H
 
-#include "cli/backup/archive.h"
+#include "cli/backup/packs.h"
 
 #define BLOCK_MIN ((size_t)32 * 1024) /* except for the last block of a stream */
 #define BLOCK_MAX ((size_t)1024 * 1024)
-#define BLOCK_FAULT_SIZE 160
+
+/* archive_open and archive_close, with the packs. */
+int blocks_open(struct archive *a, const char *path, enum archive_use use);
+void blocks_close(struct archive *a);
 
 /* Cuts a stream into blocks and stores those that the backup lacks. A stored block that differs is replaced. */
 struct block_writer {
@@ -31,13 +35,7 @@ bool block_measure(const struct archive *a, const json_t *id, bool verify, size_
 /* Whether all blocks exist and have this total size. With `verify` they are also read. */
 bool blocks_are_stored(const struct archive *a, const json_t *blocks, uint64_t size, bool verify);
 
-/* A set of digests, each with a number. NULL is the empty set. */
-struct digest_set;
-void digest_set_add(struct digest_set **set, const struct digest *d, uint64_t number);
-bool digest_set_find(struct digest_set *set, const struct digest *d, uint64_t *ret_number /* or NULL */);
-void digest_set_clear(struct digest_set **set);
-
-/* Removes all blocks that are not in the set. */
-int blocks_sweep(struct archive *a, struct digest_set *used);
+/* Removes the unused blocks, except for some that share a pack with used ones. */
+int blocks_sweep(struct archive *a, block_filter *is_used, void *ctx);
 
 #endif

@@ -10,11 +10,12 @@
 /* Returns the JSON value into which `out` points, for the caller to release. */
 static json_t *find_current(const struct partial_params *p, const struct tree_entry *e, struct saved_version *out) {
     char *key = catalog_key("file", e->name, NULL);
-    if (!catalog_get(p->catalog, key)) { /* it is listed without the default bucket */
+    json_t *file = catalog_get_value(p->catalog, key);
+    if (!file) { /* it is listed without the default bucket */
         free(key);
         key = catalog_key("file", strchr(e->name, '/') + 1, NULL);
+        file = catalog_get_value(p->catalog, key);
     }
-    json_t *file = json_loads(catalog_get(p->catalog, key), 0, NULL);
     CHECK(catalog_get_version(catalog_current_version(file), out));
     free(key);
     return file;

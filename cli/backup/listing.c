@@ -8,26 +8,49 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
-static struct listed_name *find(struct listed_name *table, const char *name) {
-    struct listed_name *n = NULL;
-    HASH_FIND_STR(table, name, n);
-    return n;
+/* A value is two flags, and then the array of versions as it is in memory, in hexadecimal. */
+enum { FLAG_EXISTS, FLAG_VERSIONED, FLAGS };
+
+static void store(struct catalog *listing, const struct listed_name *n) {
+    const size_t size = n->count * sizeof(*n->versions);
+    char *value = malloc(FLAGS + HEX_SIZE(size));
+    CHECK(value);
+    value[FLAG_EXISTS] = n->exists ? '1' : '0';
+    value[FLAG_VERSIONED] = n->is_versioned ? '1' : '0';
+    hex_encode((const uint8_t *)n->versions, size, value + FLAGS);
+    catalog_set(listing, catalog_key("file", n->name, NULL), value);
 }
 
-const struct listed_name *listing_find(struct listed_name *table, const char *name) {
-    return find(table, name);
-}
-
-static struct listed_name *find_or_add(struct listed_name **table, const char *name) {
-    struct listed_name *n = find(*table, name);
-    if (!n) {
-        n = calloc(1, sizeof(*n));
-        CHECK(n);
-        n->name = strdup(name);
-        CHECK(n->name);
-        HASH_ADD_KEYPTR(hh, *table, n->name, strlen(n->name), n);
+/* Without a value, the name has no versions. */
+static struct listed_name *decode(const char *name, const char *value) {
+    struct listed_name *n = calloc(1, sizeof(*n));
+    CHECK(n && name);
+    n->name = strdup(name);
+    CHECK(n->name);
+    if (value) {
+        n->exists = value[FLAG_EXISTS] == '1';
+        n->is_versioned = value[FLAG_VERSIONED] == '1';
+        n->count = strlen(value + FLAGS) / 2 / sizeof(*n->versions);
+        n->versions = calloc(n->count, sizeof(*n->versions));
+        CHECK(n->versions && hex_decode(value + FLAGS, n->count * sizeof(*n->versions), (uint8_t *)n->versions) == 0);
     }
     return n;
+}
+
+static struct listed_name *load(struct catalog *listing, const char *name) {
+    char *key = catalog_key("file", name, NULL), *value = catalog_get(listing, key);
+    struct listed_name *n = decode(name, value);
+    free(value);
+    free(key);
+    return n;
+}
+
+void listed_name_free(struct listed_name *n) {
+    if (n) {
+        free(n->name);
+        free(n->versions);
+        free(n);
+    }
 }
 
 /* A listing starts a name again if its cursor is removed. The versions after a repeated one then follow again. */
@@ -72,19 +95,38 @@ static void drop_later_versions(struct listed_name *n) {
     }
 }
 
-int listing_add_bucket(struct shoal *s, const char *bucket, bool is_versioned, struct listed_name **table) {
+struct listed_name *listing_find(struct catalog *listing, const char *name) {
+    struct listed_name *n = load(listing, name);
+    if (n->count == 0) {
+        listed_name_free(n);
+        return NULL;
+    }
+    drop_later_versions(n);
+    return n;
+}
+
+struct listed_name *listing_decode(const struct catalog_entry *e) {
+    json_t *key = json_loads(e->key, 0, NULL);
+    struct listed_name *n = decode(json_string_value(json_array_get(key, 1)), e->value);
+    json_decref(key);
+    drop_later_versions(n);
+    return n;
+}
+
+int listing_add_bucket(struct shoal *s, const char *bucket, bool is_versioned, struct catalog *listing) {
     char prefix[SHOAL_BUCKET_MAX + 2];
     const struct shoal_file *f;
-    int rc;
     (void)snprintf(prefix, sizeof(prefix), "%s/", bucket);
-    struct listed_name *before = *table ? ELMT_FROM_HH((*table)->hh.tbl, (*table)->hh.tbl->tail) : NULL;
     struct shoal_op *op = shoal_list(s, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = true));
-    while ((rc = shoal_file_next(op, &f)) == 0) {
-        add_version(find_or_add(table, f->name), f);
-    }
-    for (struct listed_name *n = before ? before->hh.next : *table; n; n = n->hh.next) {
+    int rc = shoal_file_next(op, &f);
+    while (rc == 0) {
+        struct listed_name *n = load(listing, f->name);
         n->is_versioned = is_versioned;
-        drop_later_versions(n);
+        do {
+            add_version(n, f);
+        } while ((rc = shoal_file_next(op, &f)) == 0 && strcmp(f->name, n->name) == 0);
+        store(listing, n);
+        listed_name_free(n);
     }
     rc = cli_report(op, rc);
     shoal_op_free(op);
@@ -93,15 +135,4 @@ int listing_add_bucket(struct shoal *s, const char *bucket, bool is_versioned, s
 
 bool status_is_corrupt(int status) {
     return status == ERR_CORRUPT || status == ERR_DAMAGED;
-}
-
-void listing_clear(struct listed_name **table) {
-    struct listed_name *n = *table;
-    HASH_CLEAR(hh, *table);
-    for (struct listed_name *next; n; n = next) {
-        next = n->hh.next;
-        free(n->name);
-        free(n->versions);
-        free(n);
-    }
 }

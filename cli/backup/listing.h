@@ -2,10 +2,7 @@
 #ifndef SHOAL_BACKUP_LISTING_H
 #define SHOAL_BACKUP_LISTING_H
 
-#include <uthash.h>
-
-#include "cli/lib/shoal.h"
-#include "crypto/digest.h"
+#include "cli/backup/entries.h"
 
 struct listed_version {
     struct shoal_version version;
@@ -21,13 +18,14 @@ struct listed_name {
     bool is_versioned; /* its bucket has versioning, enabled or suspended */
     size_t count;
     struct listed_version *versions; /* newest first */
-    UT_hash_handle hh;
 };
 
-/* Adds the names of the bucket to a hash table. NULL is the empty table. */
-int listing_add_bucket(struct shoal *s, const char *bucket, bool is_versioned, struct listed_name **table);
-const struct listed_name *listing_find(struct listed_name *table, const char *name); /* or NULL */
-void listing_clear(struct listed_name **table);
+/* Adds the names of the bucket to `listing`, under the keys of their files. Only the next functions know its values. */
+int listing_add_bucket(struct shoal *s, const char *bucket, bool is_versioned, struct catalog *listing);
+/* The caller frees the results. */
+struct listed_name *listing_find(struct catalog *listing, const char *name); /* or NULL */
+struct listed_name *listing_decode(const struct catalog_entry *e);
+void listed_name_free(struct listed_name *n); /* NULL is fine */
 
 /* Whether a request has failed because no reachable node has an intact copy. */
 bool status_is_corrupt(int status);

@@ -13,7 +13,6 @@
 #include <string.h>
 
 #include "cli/term/used_links.h"
-#include "cli/tree/worker_pool.h"
 #include "crypto/check.h"
 
 #define FILES_KEY "files-complete"
@@ -206,25 +205,25 @@ static void batch_add(struct key_batch *b, const struct catalog_entry *e) {
     catalog_item_release(&item);
 }
 
-/* In a sorted catalogue, the entries ["space",NAME,KEY] come directly before ["space",NAME]. */
-static bool is_key_of(const struct catalog_entry *e, const struct catalog_entry *space) {
-    return e && strncmp(e->key, space->key, strlen(space->key) - 1) == 0;
-}
-
 /* A quota may have been set below the size of its space, so it comes last. */
-static int load_space(struct shoal *s, const struct catalog_entry *space, const struct catalog_item *item) {
+static int load_space(struct shoal *s, struct catalog *c, const struct catalog_item *item) {
     struct key_batch *b = malloc(sizeof(*b));
-    const struct catalog_entry *e = space->hh.prev;
+    char *prefix = catalog_key("space", item->name, NULL);
     uint64_t quota = 0;
     CHECK(b && record_get_number(item->value, "quota_bytes", &quota));
+    prefix[strlen(prefix) - 1] = ',';
+    struct catalog_cursor *keys = catalog_scan(c, prefix);
+    const struct catalog_entry *e = catalog_next(keys);
     int rc = cli_finish(shoal_space_set_quota(s, item->name, QUOTA_LIFTED));
-    while (rc == CLI_DONE && is_key_of(e, space)) {
+    while (rc == CLI_DONE && e) {
         b->count = b->size = 0;
-        for (; is_key_of(e, space) && b->count < SHOAL_TXN_STEPS_MAX && b->size < BATCH_BYTES; e = e->hh.prev) {
+        for (; e && b->count < SHOAL_TXN_STEPS_MAX && b->size < BATCH_BYTES; e = catalog_next(keys)) {
             batch_add(b, e);
         }
         rc = cli_finish(shoal_txn(s, item->name, b->steps, b->count, NULL));
     }
+    catalog_cursor_free(keys);
+    free(prefix);
     free(b);
     return rc ? rc : cli_finish(shoal_space_set_quota(s, item->name, quota));
 }
@@ -244,42 +243,30 @@ static uint32_t new_era(const struct load_params *p) {
     return (uint32_t)p->snapshot->era + 1;
 }
 
-static int lift_limits(void *ctx, struct pool_worker *w, void *job) {
-    struct catalog_item item;
+static int lift_limits(void *ctx, struct shoal *s, const struct catalog_item *item) {
     (void)ctx;
-    catalog_item_init(&item, job);
-    int rc = create_record(w->shoal, &item);
-    rc = rc ? rc : set_bucket(w->shoal, item.name, &(struct shoal_bucket_settings){.versions = SHOAL_VERSIONS_MAX});
-    rc = rc ? rc : set_storage(w->shoal, &item);
-    catalog_item_release(&item);
-    return rc;
+    int rc = create_record(s, item);
+    rc = rc ? rc : set_bucket(s, item->name, &(struct shoal_bucket_settings){.versions = SHOAL_VERSIONS_MAX});
+    return rc ? rc : set_storage(s, item);
 }
 
-static int load_entry(void *ctx, struct pool_worker *w, void *job) {
-    struct catalog_item item;
-    int rc = CLI_DONE;
-    catalog_item_init(&item, job);
-    if (catalog_is_kind(job, "bucket")) {
-        rc = restore_settings(w->shoal, &item);
-        rc = rc ? rc : complete_record(w->shoal, &item);
-    } else if (catalog_is_kind(job, "fence")) {
-        rc = load_fence(w->shoal, &item, new_era(ctx));
-    } else if (!item.part) {
-        rc = load_space(w->shoal, job, &item);
+static int load_entry(void *ctx, struct shoal *s, const struct catalog_item *item) {
+    const struct load_params *p = ctx;
+    if (strcmp(item->kind, "bucket") == 0) {
+        const int rc = restore_settings(s, item);
+        return rc ? rc : complete_record(s, item);
     }
-    catalog_item_release(&item);
-    return rc;
+    if (strcmp(item->kind, "fence") == 0) {
+        return load_fence(s, item, new_era(p));
+    }
+    return item->part ? CLI_DONE : load_space(s, p->catalog, item);
 }
 
-static int for_each(const struct load_params *p, const char *kind, int (*work)(void *, struct pool_worker *, void *)) {
+static int for_each(const struct load_params *p, const char *prefix,
+                    int (*work)(void *ctx, struct shoal *s, const struct catalog_item *item)) {
     struct load_params ctx = *p;
-    struct worker_pool pool;
-    pool_start(&pool, &(const struct pool_params){.args = p->args, .interrupt_fd = -1, .work = work, .ctx = &ctx});
-    pool.workers_max = pool.workers_max < POOL_WORKERS_PER_HANDLE ? pool.workers_max : POOL_WORKERS_PER_HANDLE;
-    for (struct catalog_entry *e = p->catalog->entries; e && (!catalog_is_kind(e, kind) || pool_submit(&pool, e));
-         e = e->hh.next) {
-    }
-    return pool_finish(&pool);
+    struct catalog_work w = {.args = p->args, .workers_max = POOL_WORKERS_PER_HANDLE, .work = work, .ctx = &ctx};
+    return catalog_each_item(p->catalog, prefix, &w);
 }
 
 int load_snapshot(const struct load_params *p, struct load_result *out) {
@@ -292,13 +279,13 @@ int load_snapshot(const struct load_params *p, struct load_result *out) {
     rc = cli_finish(shoal_era(p->shoal, new_era(p)));
     rc = rc ? rc : read_claim(p->shoal, FILES_KEY, files_complete);
     if (rc == CLI_DONE && files_complete[0] == '\0') {
-        rc = for_each(p, "bucket", lift_limits);
+        rc = for_each(p, CATALOG_KIND("bucket"), lift_limits);
         rc = rc ? rc : load_files(p, &out->sent_bytes);
         rc = rc ? rc : cli_finish(shoal_kv_put(p->shoal, LOAD_SPACE, FILES_KEY, "1", 1, NULL));
     }
-    rc = rc ? rc : for_each(p, "bucket", load_entry);
-    rc = rc ? rc : for_each(p, "space", load_entry);
-    rc = rc ? rc : for_each(p, "fence", load_entry);
+    rc = rc ? rc : for_each(p, CATALOG_KIND("bucket"), load_entry);
+    rc = rc ? rc : for_each(p, CATALOG_KIND("space"), load_entry);
+    rc = rc ? rc : for_each(p, CATALOG_KIND("fence"), load_entry);
     rc = rc ? rc : cli_finish(shoal_space_remove(p->shoal, LOAD_SPACE, true));
     if (rc != CLI_DONE) {
         cli_error("the restore is unfinished; run the command again to resume it");

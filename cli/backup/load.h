@@ -2,7 +2,7 @@
 #ifndef SHOAL_BACKUP_LOAD_H
 #define SHOAL_BACKUP_LOAD_H
 
-#include "cli/backup/catalog.h"
+#include "cli/backup/entries.h"
 #include "cli/term/connect.h"
 #include "cli/term/progress.h"
 
@@ -15,7 +15,7 @@ struct load_params {
     struct shoal *shoal;
     const struct archive *archive;
     const struct saved_snapshot *snapshot;
-    const struct catalog *catalog;
+    struct catalog *catalog;
 };
 
 struct load_result {

@@ -6,7 +6,6 @@
 
 #include "cli/backup/listing.h"
 #include "cli/backup/load.h"
-#include "cli/tree/worker_pool.h"
 #include "crypto/check.h"
 
 #define ROUNDS_MAX 5
@@ -15,7 +14,7 @@
 
 struct file_loader {
     const struct load_params *params;
-    struct listed_name *stored;
+    struct catalog stored; /* the listing of the swarm */
     struct load_sender sender;
     atomic_bool incomplete;
 };
@@ -100,10 +99,10 @@ static bool is_beginning(const struct listed_name *n, const json_t *versions, bo
     return same;
 }
 
-static int complete_name(struct file_loader *l, struct shoal *s, const struct catalog_item *file) {
+static int complete_name(struct file_loader *l, struct shoal *s, const struct catalog_item *file,
+                         const struct listed_name *n) {
     const json_t *versions = json_object_get(file->value, "versions");
     const bool removed = json_is_true(json_object_get(file->value, "removed"));
-    const struct listed_name *n = listing_find(l->stored, file->name);
     struct listed_name unmarked;
     if (n && removed && n->versions[0].is_marker && n->count > json_array_size(versions) &&
         !catalog_ends_with_marker(versions)) {
@@ -134,42 +133,34 @@ static int complete_name(struct file_loader *l, struct shoal *s, const struct ca
     return rc == CLI_PRECONDITION ? CLI_DONE : rc; /* the next round sees the new state */
 }
 
-static int load_name(void *ctx, struct pool_worker *w, void *job) {
-    struct catalog_item file;
-    catalog_item_init(&file, job);
-    CHECK(file.name && file.value);
-    int rc = complete_name(ctx, w->shoal, &file);
-    catalog_item_release(&file);
+static int load_name(void *ctx, struct shoal *s, const struct catalog_item *file) {
+    struct file_loader *l = ctx;
+    struct listed_name *n = listing_find(&l->stored, file->name);
+    const int rc = complete_name(l, s, file, n);
+    listed_name_free(n);
     return rc;
 }
 
 static int list_buckets(struct file_loader *l) {
+    struct catalog_cursor *cursor = catalog_scan(l->params->catalog, CATALOG_KIND("bucket"));
     int rc = CLI_DONE;
-    for (const struct catalog_entry *e = l->params->catalog->entries; e && rc == CLI_DONE; e = e->hh.next) {
-        if (catalog_is_kind(e, "bucket")) {
-            struct catalog_item bucket;
-            catalog_item_init(&bucket, e);
-            rc = listing_add_bucket(l->params->shoal, bucket.name, false, &l->stored);
-            catalog_item_release(&bucket);
-        }
+    for (const struct catalog_entry *e; rc == CLI_DONE && (e = catalog_next(cursor));) {
+        struct catalog_item bucket;
+        catalog_item_init(&bucket, e);
+        rc = listing_add_bucket(l->params->shoal, bucket.name, false, &l->stored);
+        catalog_item_release(&bucket);
     }
+    catalog_cursor_free(cursor);
     return rc;
 }
 
 static int run_round(struct file_loader *l) {
-    struct worker_pool pool;
+    struct catalog_work work = {.args = l->params->args, .workers_max = LOAD_WORKERS, .work = load_name, .ctx = l};
     l->incomplete = false;
+    catalog_init(&l->stored, l->params->archive);
     int rc = list_buckets(l);
-    if (rc == CLI_DONE) {
-        pool_start(&pool, &(const struct pool_params){
-                              .args = l->params->args, .interrupt_fd = -1, .work = load_name, .ctx = l});
-        pool.workers_max = pool.workers_max < LOAD_WORKERS ? pool.workers_max : LOAD_WORKERS;
-        for (struct catalog_entry *e = l->params->catalog->entries;
-             e && (!catalog_is_kind(e, "file") || pool_submit(&pool, e)); e = e->hh.next) {
-        }
-        rc = pool_finish(&pool);
-    }
-    listing_clear(&l->stored);
+    rc = rc ? rc : catalog_each_item(l->params->catalog, CATALOG_KIND("file"), &work);
+    catalog_clear(&l->stored);
     return rc;
 }
 

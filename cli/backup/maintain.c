@@ -43,9 +43,13 @@ static void report_if_lost(void *ctx, const char *name, const struct saved_versi
     }
 }
 
-uint64_t maintain_report_lost(const struct saved_snapshot *s, const struct catalog *c) {
+uint64_t maintain_report_lost(const struct saved_snapshot *s, struct catalog *c) {
     struct loss_report r = {.snapshot = s->number};
-    catalog_each_version(c, report_if_lost, &r);
+    struct catalog_totals totals;
+    catalog_count(c, &totals);
+    if (totals.lost_versions > 0) {
+        catalog_each_version(c, report_if_lost, &r);
+    }
     return r.count;
 }
 
@@ -58,8 +62,7 @@ void verifier_init(struct verifier *v, const struct archive *a) {
 
 void verifier_release(struct verifier *v) {
     progress_clear(&v->progress);
-    digest_set_clear(&v->intact);
-    digest_set_clear(&v->trusted);
+    digest_map_clear(&v->marks);
 }
 
 static bool blocks_are_intact(struct verifier *v, const struct saved_version *saved, char fault[BLOCK_FAULT_SIZE]) {
@@ -67,14 +70,14 @@ static bool blocks_are_intact(struct verifier *v, const struct saved_version *sa
     for (size_t i = 0; i < json_array_size(saved->blocks); i++) {
         const json_t *id = json_array_get(saved->blocks, i);
         struct digest d = {0};
-        uint64_t size = 0;
-        if (!record_get_digest(id, &d) || !digest_set_find(v->intact, &d, &size)) {
-            size_t found_size = 0;
-            if (!block_measure(v->archive, id, !digest_set_find(v->trusted, &d, NULL), &found_size, fault)) {
+        const uint64_t marks = record_get_digest(id, &d) ? digest_map_get(&v->marks, &d) : 0;
+        size_t size = marks & MARK_SIZE_MASK;
+        if (!(marks & MARK_INTACT)) {
+            const bool trusted = v->trusted_shares > 0 && marks >> MARK_SHARED_SHIFT == v->trusted_shares;
+            if (!block_measure(v->archive, id, !trusted, &size, fault)) {
                 return false;
             }
-            size = found_size;
-            digest_set_add(&v->intact, &d, size);
+            *digest_map_at(&v->marks, &d) |= MARK_INTACT | (size < MARK_SIZE_MASK ? size : MARK_SIZE_MASK);
             progress_add(&v->progress, size);
         }
         total += size;
@@ -113,29 +116,34 @@ static uint64_t drop_versions(struct verifier *v, const struct saved_snapshot *s
 
 /* Drops the corrupt versions, or without a verifier the lost ones. */
 static uint64_t drop(struct verifier *v, const struct saved_snapshot *s, struct catalog *c) {
+    struct catalog_cursor *cursor = catalog_scan(c, CATALOG_KIND("file"));
+    struct catalog changes;
     uint64_t total = 0;
-    for (struct catalog_entry *e = c->entries, *next; e; e = next) {
+    catalog_init(&changes, c->files.archive);
+    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
         struct catalog_item file;
-        next = e->hh.next;
-        if (!catalog_is_kind(e, "file")) {
-            continue;
-        }
         catalog_item_init(&file, e);
         uint64_t dropped = drop_versions(v, s, &file);
         if (dropped > 0) {
             bool any = json_array_size(json_object_get(file.value, "versions")) > 0;
             char *key = strdup(e->key);
             CHECK(key);
-            catalog_set(c, key, any ? record_text(json_incref(file.value)) : NULL);
+            catalog_set(&changes, key, any ? record_text(json_incref(file.value)) : NULL);
         }
         total += dropped;
         catalog_item_release(&file);
     }
+    catalog_cursor_free(cursor);
+    catalog_move(c, &changes);
     return total;
 }
 
 void maintain_drop_lost(const struct saved_snapshot *s, struct catalog *c) {
-    (void)drop(NULL, s, c);
+    struct catalog_totals totals;
+    catalog_count(c, &totals);
+    if (totals.lost_versions > 0) {
+        (void)drop(NULL, s, c);
+    }
 }
 
 uint64_t maintain_drop_corrupt(const struct archive *a, const struct saved_snapshot *s, struct catalog *c) {
@@ -152,7 +160,8 @@ static bool report_snapshot(const struct archive *a, struct verifier *v, uint64_
                             uint64_t *lost) {
     struct catalog_totals totals = {0};
     struct saved_snapshot s;
-    struct catalog c = {0};
+    struct catalog c;
+    catalog_init(&c, a);
     const bool readable = snapshot_read(a, number, &s) == CLI_DONE && catalog_load(a, &s, &c) == CLI_DONE;
     uint64_t corrupt = 0;
     if (readable && v) {
@@ -187,9 +196,9 @@ int maintain_report(const char *path, bool verify, bool json) {
     struct archive a;
     struct verifier v;
     uint64_t lost = 0;
-    int rc = archive_open(&a, path, ARCHIVE_READ);
+    int rc = blocks_open(&a, path, ARCHIVE_READ);
     if (rc != CLI_DONE) {
-        archive_close(&a);
+        blocks_close(&a);
         return rc;
     }
     bool intact = !a.header_corrupt;
@@ -213,6 +222,6 @@ int maintain_report(const char *path, bool verify, bool json) {
                   path);
     }
     verifier_release(&v);
-    archive_close(&a);
+    blocks_close(&a);
     return !intact ? CLI_FAILED : rc == CLI_DONE && lost > 0 ? CLI_DEGRADED : rc;
 }

@@ -2,15 +2,22 @@
 #ifndef SHOAL_BACKUP_MAINTAIN_H
 #define SHOAL_BACKUP_MAINTAIN_H
 
-#include "cli/backup/catalog.h"
+#include "cli/backup/digest_map.h"
+#include "cli/backup/entries.h"
 #include "cli/term/json.h"
 #include "cli/term/progress.h"
+
+/* The marks of a block. They share one table, because a backup can have millions of blocks. */
+#define MARK_SIZE_MASK ((UINT64_C(1) << 24) - 1) /* valid with MARK_INTACT */
+#define MARK_INTACT (UINT64_C(1) << 24)
+#define MARK_USED (UINT64_C(1) << 25)
+#define MARK_SHARED_SHIFT 32 /* above it: a number of snapshots that all have the block */
 
 /* Reads each block once. */
 struct verifier {
     const struct archive *archive;
-    struct digest_set *intact;  /* blocks, with their sizes */
-    struct digest_set *trusted; /* blocks of which only the size is checked; the caller may add some */
+    struct digest_map marks;
+    uint64_t trusted_shares; /* unless it is 0: of a block that so many snapshots share, only the size is checked */
     struct progress progress;
 };
 void verifier_init(struct verifier *v, const struct archive *a);
@@ -24,7 +31,7 @@ int maintain_report(const char *path, bool verify, bool json);
 /* Removes the versions with a corrupt or missing block from a catalogue, reports them, and returns their number. */
 uint64_t maintain_drop_corrupt(const struct archive *a, const struct saved_snapshot *s, struct catalog *c);
 /* Reports the versions that the swarm had lost, and returns their number. */
-uint64_t maintain_report_lost(const struct saved_snapshot *s, const struct catalog *c);
+uint64_t maintain_report_lost(const struct saved_snapshot *s, struct catalog *c);
 void maintain_drop_lost(const struct saved_snapshot *s, struct catalog *c);
 /* prune.c: removes the snapshots that are no longer needed, and then the blocks that no other one uses. Fails if a
  * snapshot that stays is corrupt. */

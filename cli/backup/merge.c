@@ -14,7 +14,6 @@
 #include "cli/backup/selection.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
-#include "cli/tree/worker_pool.h"
 #include "crypto/check.h"
 
 #define MERGE_WORKERS 48
@@ -216,29 +215,20 @@ static int merge_file(const struct name_merge *m, const json_t *file) {
     return rc ? rc : old_rc;
 }
 
-static int merge_entry(void *ctx, struct pool_worker *w, void *job) {
+static int merge_entry(void *ctx, struct shoal *s, const struct catalog_item *item) {
     struct merger *merger = ctx;
-    struct catalog_item item;
-    catalog_item_init(&item, job);
-    const struct name_merge m = {.merger = merger, .shoal = w->shoal, .name = item.name};
-    const int rc = catalog_is_kind(job, "file") ? merge_file(&m, item.value) : load_missing_bucket(w->shoal, &item);
+    const struct name_merge m = {.merger = merger, .shoal = s, .name = item->name};
+    const int rc = strcmp(item->kind, "file") == 0 ? merge_file(&m, item->value) : load_missing_bucket(s, item);
     if (rc != CLI_DONE) {
         merger->failure = rc;
     }
-    catalog_item_release(&item);
     return rc;
 }
 
-static int merge_all(struct merger *m, const char *kind, uint64_t *ret_failed) {
-    struct worker_pool pool;
-    pool_start(&pool,
-               &(const struct pool_params){.args = m->params->args, .interrupt_fd = -1, .work = merge_entry, .ctx = m});
-    pool.workers_max = pool.workers_max < MERGE_WORKERS ? pool.workers_max : MERGE_WORKERS;
-    for (struct catalog_entry *e = m->params->catalog->entries;
-         e && (!catalog_is_kind(e, kind) || pool_submit(&pool, e)); e = e->hh.next) {
-    }
-    const int rc = pool_finish(&pool);
-    *ret_failed = pool.failed;
+static int merge_all(struct merger *m, const char *prefix, uint64_t *ret_failed) {
+    struct catalog_work w = {.args = m->params->args, .workers_max = MERGE_WORKERS, .work = merge_entry, .ctx = m};
+    const int rc = catalog_each_item(m->params->catalog, prefix, &w);
+    *ret_failed = w.failed;
     return m->failure ? m->failure : rc;
 }
 
@@ -246,11 +236,11 @@ int partial_merge(const struct partial_params *p) {
     struct merger m = {.params = p, .sender.archive = p->archive};
     uint64_t failed = 0;
     progress_init(&m.sender.progress, "restore", PROGRESS_SIZE_UNKNOWN);
-    int rc = p->dry_run ? CLI_DONE : merge_all(&m, "bucket", &failed);
+    int rc = p->dry_run ? CLI_DONE : merge_all(&m, CATALOG_KIND("bucket"), &failed);
     if (rc != CLI_DONE) {
         return rc;
     }
-    rc = merge_all(&m, "file", &failed);
+    rc = merge_all(&m, CATALOG_KIND("file"), &failed);
     progress_clear(&m.sender.progress);
     if (p->json) {
         JSON_LINE(stdout, json_uint("restored", m.restored), json_uint("repaired", m.repaired),

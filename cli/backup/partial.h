@@ -2,14 +2,14 @@
 #ifndef SHOAL_BACKUP_PARTIAL_H
 #define SHOAL_BACKUP_PARTIAL_H
 
-#include "cli/backup/catalog.h"
+#include "cli/backup/entries.h"
 #include "cli/term/command.h"
 
 struct partial_params {
     const struct cli_args *args;
     const struct archive *archive;
-    const struct catalog *catalog; /* without lost versions */
-    bool overwrite;                /* replace files that differ */
+    struct catalog *catalog; /* without lost versions */
+    bool overwrite;          /* replace files that differ */
     bool dry_run, json;
 };
 

@@ -12,63 +12,92 @@
 #include "cli/term/command.h"
 #include "crypto/check.h"
 
+/* The marks of a content or a name. Only those that some snapshot has lost are tracked. */
+enum {
+    LOSS_KNOWN = 1,
+    LOSS_WANTED = 2, /* a recent snapshot lacks it */
+    LOSS_HELD = 4    /* an intact version that stays has it */
+};
+
 struct pruner {
-    struct verifier verifier;
-    struct digest_set *used;          /* the blocks of the snapshots that stay */
-    struct digest_set *wanted, *held; /* contents and names: of lost versions, and of intact ones that stay */
-    uint64_t number;                  /* of the snapshot that is being visited */
-    bool is_corrupt, has_last_copy;   /* of that snapshot */
-    bool verifies;                    /* there are more than `keep` snapshots */
-    bool has_unreadable;              /* among those that stay */
-    bool is_recent;                   /* fewer than `keep` newer ones have verified */
+    struct verifier verifier; /* MARK_USED is on the blocks of the snapshots that stay */
+    struct digest_map losses;
+    bool has_wanted;
+    uint64_t number;                /* of the snapshot that is being visited */
+    bool is_corrupt, has_last_copy; /* of that snapshot */
+    bool verifies;                  /* there are more than `keep` snapshots */
+    bool has_unreadable;            /* among those that stay */
+    bool is_recent;                 /* fewer than `keep` newer ones have verified */
 };
 
 static bool load(const struct archive *a, uint64_t number, struct saved_snapshot *s, struct catalog *c) {
-    *c = (struct catalog){0};
+    catalog_init(c, a);
     return snapshot_read(a, number, s) == CLI_DONE && catalog_load(a, s, c) == CLI_DONE;
 }
 
-/* Adds the blocks that are also in `within`, or all if that is NULL. */
-static void add_blocks(struct digest_set **set, const json_t *blocks, struct digest_set *const *within) {
+/* Returns false if the snapshot is unreadable. */
+static bool visit_versions(struct pruner *p, uint64_t number, bool only_with_losses, catalog_visitor *visit) {
+    const struct archive *a = p->verifier.archive;
+    struct saved_snapshot s;
+    struct catalog c;
+    const bool readable = snapshot_read(a, number, &s) == CLI_DONE && (!only_with_losses || s.lost_versions > 0) &&
+                          catalog_load(a, &s, &c) == CLI_DONE;
+    if (readable) {
+        catalog_each_version(&c, visit, p);
+        catalog_clear(&c);
+    }
+    json_decref(s.catalog);
+    return readable;
+}
+
+/* `blocks` may be nested; the parser limits the depth. */
+static void mark_used(struct pruner *p, const json_t *blocks) {
     struct digest d;
+    if (record_get_digest(blocks, &d)) {
+        *digest_map_at(&p->verifier.marks, &d) |= MARK_USED;
+    }
     for (size_t i = 0; i < json_array_size(blocks); i++) {
-        if (record_get_digest(json_array_get(blocks, i), &d) && (!within || digest_set_find(*within, &d, NULL))) {
-            digest_set_add(set, &d, 0);
-        }
+        mark_used(p, json_array_get(blocks, i));
     }
 }
 
-struct intersection {
-    struct digest_set *before, *after;
-    bool has_before;
-};
+static bool is_used(void *marks, const struct digest *d) {
+    return (digest_map_get(marks, d) & MARK_USED) != 0;
+}
 
-static void intersect(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
-    struct intersection *x = ctx;
+/* Counts a snapshot for the blocks that all earlier ones have too. */
+static void count_shared(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
+    struct verifier *verifier = &((struct pruner *)ctx)->verifier;
+    struct digest d;
     (void)name;
     (void)is_current;
-    add_blocks(&x->after, v->blocks, x->has_before ? &x->before : NULL);
+    for (size_t i = 0; i < json_array_size(v->blocks); i++) {
+        if (record_get_digest(json_array_get(v->blocks, i), &d) &&
+            digest_map_get(&verifier->marks, &d) >> MARK_SHARED_SHIFT == verifier->trusted_shares) {
+            *digest_map_at(&verifier->marks, &d) += UINT64_C(1) << MARK_SHARED_SHIFT;
+        }
+    }
 }
 
-/* Returns the blocks that the oldest `count` snapshots share, as far as those are readable. */
-static struct digest_set *shared_blocks(const struct archive *a, size_t count) {
-    struct intersection x = {0};
-    for (size_t i = 0; i < count; i++) {
-        struct saved_snapshot s;
-        struct catalog c;
-        if (load(a, a->numbers[i], &s, &c)) {
-            catalog_each_version(&c, intersect, &x);
-            digest_set_clear(&x.before);
-            x = (struct intersection){.before = x.after, .has_before = true};
-        }
-        catalog_clear(&c);
-        json_decref(s.catalog);
+static void note_loss(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
+    struct pruner *p = ctx;
+    struct digest name_digest;
+    (void)is_current;
+    if (v->is_lost) {
+        digest_of(name, strlen(name), &name_digest);
+        *digest_map_at(&p->losses, &v->swarm_digest) = LOSS_KNOWN;
+        *digest_map_at(&p->losses, &name_digest) = LOSS_KNOWN;
     }
-    return x.before;
+}
+
+static void mark_held(struct pruner *p, const struct digest *d) {
+    if (digest_map_get(&p->losses, d) != 0) {
+        *digest_map_at(&p->losses, d) |= LOSS_HELD;
+    }
 }
 
 static bool is_missed(const struct pruner *p, const struct digest *d) {
-    return digest_set_find(p->wanted, d, NULL) && !digest_set_find(p->held, d, NULL);
+    return (digest_map_get(&p->losses, d) & (LOSS_WANTED | LOSS_HELD)) == LOSS_WANTED;
 }
 
 static void find_last_copy(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
@@ -87,15 +116,16 @@ static void keep_version(void *ctx, const char *name, const struct saved_version
     struct pruner *p = ctx;
     struct digest name_digest;
     digest_of(name, strlen(name), &name_digest);
-    add_blocks(&p->used, v->blocks, NULL);
+    mark_used(p, v->blocks);
     if (p->verifies && !verifier_check(&p->verifier, p->number, name, v, is_current)) {
         p->is_corrupt = true;
     } else if (v->is_lost && p->is_recent) {
-        digest_set_add(&p->wanted, &v->swarm_digest, 0);
-        digest_set_add(&p->wanted, is_current ? &name_digest : &v->swarm_digest, 0);
+        *digest_map_at(&p->losses, &v->swarm_digest) |= LOSS_WANTED;
+        *digest_map_at(&p->losses, is_current ? &name_digest : &v->swarm_digest) |= LOSS_WANTED;
+        p->has_wanted = true;
     } else if (!v->is_lost && !v->is_marker) {
-        digest_set_add(&p->held, &v->swarm_digest, 0);
-        digest_set_add(&p->held, &name_digest, 0);
+        mark_held(p, &v->swarm_digest);
+        mark_held(p, &name_digest);
     }
 }
 
@@ -105,7 +135,7 @@ static bool visit_snapshot(struct pruner *p, const struct archive *a, uint64_t n
     struct catalog c;
     p->number = number;
     p->is_corrupt = p->has_last_copy = false;
-    if (!p->is_recent && !p->wanted) {
+    if (!p->is_recent && !p->has_wanted) {
         return false;
     }
     if (!load(a, number, &s, &c)) {
@@ -117,7 +147,7 @@ static bool visit_snapshot(struct pruner *p, const struct archive *a, uint64_t n
     }
     const bool stays = p->is_recent || p->is_corrupt || p->has_last_copy;
     if (stays) {
-        add_blocks(&p->used, s.catalog, NULL);
+        mark_used(p, s.catalog);
         catalog_each_version(&c, keep_version, p);
     }
     catalog_clear(&c);
@@ -131,24 +161,26 @@ int maintain_prune(struct archive *a, uint64_t keep) {
     uint64_t verified = 0;
     CHECK(kept && keep > 0);
     verifier_init(&p.verifier, a);
-    p.verifier.trusted = p.verifies ? shared_blocks(a, a->count - keep) : NULL;
+    for (size_t i = 0; p.verifies && i < a->count; i++) {
+        p.verifier.trusted_shares += i < a->count - keep && visit_versions(&p, a->numbers[i], false, count_shared);
+        (void)visit_versions(&p, a->numbers[i], true, note_loss);
+    }
     for (size_t i = a->count; i-- > 0;) {
         p.is_recent = verified < keep;
         kept[i] = visit_snapshot(&p, a, a->numbers[i]);
         verified += !p.is_corrupt;
         any_corrupt = any_corrupt || p.is_corrupt;
     }
-    verifier_release(&p.verifier);
+    progress_clear(&p.verifier.progress);
     int rc = snapshots_trim(a, kept);
-    rc = rc || p.has_unreadable ? rc : blocks_sweep(a, p.used);
+    rc = rc || p.has_unreadable ? rc : blocks_sweep(a, is_used, &p.verifier.marks);
     if (any_corrupt) {
         cli_error("%s has corrupt snapshots, which --keep does not count; 'shoal backup --full' repairs the files that "
                   "the swarm still has",
                   a->path);
     }
-    digest_set_clear(&p.used);
-    digest_set_clear(&p.wanted);
-    digest_set_clear(&p.held);
+    verifier_release(&p.verifier);
+    digest_map_clear(&p.losses);
     free(kept);
     return any_corrupt ? CLI_FAILED : rc;
 }

@@ -2,15 +2,15 @@
 #ifndef SHOAL_BACKUP_SAVE_H
 #define SHOAL_BACKUP_SAVE_H
 
-#include "cli/backup/catalog.h"
+#include "cli/backup/entries.h"
 #include "cli/term/connect.h"
 
 struct save_params {
     const struct cli_args *args;
     struct shoal *shoal;
     struct archive *archive;
-    const struct catalog *previous; /* versions that it has are not read again, */
-    bool full;                      /* unless this is set */
+    struct catalog *previous; /* versions that it has are not read again, */
+    bool full;                /* unless this is set */
 };
 
 /* Adds the buckets and the files, with a mark on each lost version. Sets *ret_read_bytes to the size of the content

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/backup/digest_map.h"
 #include "cli/backup/listing.h"
 #include "cli/backup/save.h"
 #include "cli/term/progress.h"
@@ -29,11 +30,11 @@ struct file_saver {
     struct progress progress;
     uint32_t pass; /* from 1 */
     atomic_uint_fast64_t read_bytes;
-    atomic_int failure;   /* an exit code; no further file is tried */
-    pthread_mutex_t lock; /* for the members below */
+    atomic_int failure; /* an exit code; no further file is tried */
     struct catalog *catalog;
+    pthread_mutex_t lock; /* for the members below */
     FILE *journal;
-    struct digest_set *displaced;
+    struct digest_map displaced;
     bool needs_pass;
 };
 
@@ -64,9 +65,11 @@ static void journal_file(struct file_saver *s, const char *key, const char *valu
     char *text = NULL;
     CHECK(asprintf(&text, "%s\t%s", key, value) > 0);
     char *line = record_seal(text);
+    pthread_mutex_lock(&s->lock);
     if (fputs(line, s->journal) >= 0 && fflush(s->journal) == 0) {
         s->params.archive->written_bytes += strlen(line);
     }
+    pthread_mutex_unlock(&s->lock);
     free(line);
     free(text);
 }
@@ -271,7 +274,7 @@ static int save_version(struct file_saver *s, struct shoal *shoal, const struct 
 
 static void displace(struct file_saver *s, const struct digest *content) {
     pthread_mutex_lock(&s->lock);
-    digest_set_add(&s->displaced, content, 0);
+    *digest_map_at(&s->displaced, content) = 1;
     s->needs_pass = true;
     pthread_mutex_unlock(&s->lock);
 }
@@ -285,7 +288,7 @@ static bool is_settled(struct file_saver *s, const struct listed_name *n, const 
         return true;
     }
     pthread_mutex_lock(&s->lock);
-    bool settled = s->pass > FULL_PASSES && !digest_set_find(s->displaced, &n->versions[0].digest, NULL);
+    bool settled = s->pass > FULL_PASSES && !digest_map_get(&s->displaced, &n->versions[0].digest);
     pthread_mutex_unlock(&s->lock);
     return settled;
 }
@@ -318,59 +321,74 @@ static int collect_versions(struct file_saver *s, struct shoal *shoal, const str
     return rc;
 }
 
-/* Takes `versions`. */
-static void record_file(struct file_saver *s, const char *key, json_t *versions, bool exists, const json_t *replaced) {
+/* Takes `key` and `versions`. */
+static void record_file(struct file_saver *s, char *key, json_t *versions, bool exists,
+                        json_t *const sources[SOURCES]) {
     struct digest listed;
+    const json_t *replaced = catalog_current_version(sources[SOURCE_THIS_RUN]);
     const json_t *composed = json_object_get(replaced, "composed");
     if (record_get_digest(composed ? composed : json_object_get(replaced, "digest"), &listed)) {
         displace(s, &listed);
     }
-    char *value = record_text(record_pack("{sosb}", "versions", versions, "removed", !exists)), *own_key = strdup(key);
-    const char *before = catalog_get(s->params.previous, key);
-    CHECK(own_key);
-    pthread_mutex_lock(&s->lock);
-    if (s->params.full || !before || strcmp(before, value) != 0) {
+    json_t *file = record_pack("{sosb}", "versions", versions, "removed", !exists);
+    const bool is_new = s->params.full || !json_equal(file, sources[SOURCE_PREVIOUS]);
+    char *value = record_text(file);
+    if (is_new) {
         journal_file(s, key, value);
     }
-    catalog_set(s->catalog, own_key, value);
-    pthread_mutex_unlock(&s->lock);
+    catalog_set(s->catalog, key, value);
 }
 
-static json_t *parse_entry(const struct catalog *c, const char *key) {
-    const char *value = catalog_get(c, key);
-    json_t *parsed = value ? json_loads(value, 0, NULL) : NULL;
-    CHECK(parsed || !value);
-    return parsed;
+struct save_job {
+    struct listed_name *name;
+    char *key;
+    json_t *saved; /* by an earlier pass, or NULL */
+};
+
+static void free_job(void *job) {
+    struct save_job *j = job;
+    listed_name_free(j->name);
+    free(j->key);
+    json_decref(j->saved);
+    free(j);
 }
 
 static int save_name(void *ctx, struct pool_worker *w, void *job) {
     struct file_saver *s = ctx;
-    const struct listed_name *n = job;
-    char *key = catalog_key("file", n->name, NULL);
-    json_t *sources[SOURCES] = {0}, *versions = record_pack("[]");
+    struct save_job *j = job;
+    json_t *sources[SOURCES] = {[SOURCE_THIS_RUN] = j->saved}, *versions = record_pack("[]");
     bool exists = false;
     int rc = CLI_DONE;
-    pthread_mutex_lock(&s->lock);
-    sources[SOURCE_THIS_RUN] = parse_entry(s->catalog, key);
-    pthread_mutex_unlock(&s->lock);
-    const json_t *replaced = catalog_current_version(sources[SOURCE_THIS_RUN]);
-    if (!s->failure && !is_settled(s, n, sources[SOURCE_THIS_RUN])) {
-        sources[SOURCE_PREVIOUS] = parse_entry(s->params.previous, key);
-        sources[SOURCE_RESUMED] = parse_entry(&s->resumed, key);
-        rc = collect_versions(s, w->shoal, n, sources, versions, &exists);
+    if (!s->failure) {
+        sources[SOURCE_PREVIOUS] = catalog_get_value(s->params.previous, j->key);
+        sources[SOURCE_RESUMED] = catalog_get_value(&s->resumed, j->key);
+        rc = collect_versions(s, w->shoal, j->name, sources, versions, &exists);
         progress_add_file(&s->progress, 0);
     }
     if (rc != CLI_DONE) {
         s->failure = rc;
-    } else if (json_array_size(versions) > 0 && (exists || !replaced)) {
-        record_file(s, key, json_incref(versions), exists, replaced);
+    } else if (json_array_size(versions) > 0 && (exists || !catalog_current_version(j->saved))) {
+        record_file(s, j->key, json_incref(versions), exists, sources);
+        j->key = NULL;
     }
-    for (int source = 0; source < SOURCES; source++) {
-        json_decref(sources[source]);
-    }
+    json_decref(sources[SOURCE_PREVIOUS]);
+    json_decref(sources[SOURCE_RESUMED]);
     json_decref(versions);
-    free(key);
+    free_job(j);
     return rc;
+}
+
+/* Returns false if the pool has given up. */
+static bool submit_name(struct file_saver *s, struct worker_pool *pool, const struct catalog_entry *listed) {
+    struct save_job *j = malloc(sizeof(*j));
+    CHECK(j);
+    *j = (struct save_job){listing_decode(listed), strdup(listed->key), catalog_get_value(s->catalog, listed->key)};
+    CHECK(j->key);
+    if (is_settled(s, j->name, j->saved)) {
+        free_job(j);
+        return true;
+    }
+    return pool_submit(pool, j);
 }
 
 /* ---- passes ----------------------------------------------------------------------------------------------------- */
@@ -411,7 +429,7 @@ static int save_bucket(struct file_saver *s, const struct shoal_bucket *b) {
 }
 
 /* All names are listed before any is read, which keeps the time short in which a move goes unnoticed. */
-static int list_names(struct file_saver *s, struct listed_name **names) {
+static int list_names(struct file_saver *s, struct catalog *names) {
     const struct shoal_bucket *b;
     struct shoal_op *op = shoal_bucket_list(s->params.shoal, NULL);
     int status = 0, rc = CLI_DONE;
@@ -426,25 +444,30 @@ static int list_names(struct file_saver *s, struct listed_name **names) {
 }
 
 static int run_pass(struct file_saver *s) {
-    struct listed_name *names = NULL;
+    struct catalog names;
     struct worker_pool pool;
+    catalog_init(&names, s->params.archive);
     s->needs_pass = s->pass < FULL_PASSES;
     int rc = list_names(s, &names);
     if (rc == CLI_DONE) {
-        pool_start(&pool, &(const struct pool_params){
-                              .args = s->params.args, .interrupt_fd = -1, .work = save_name, .ctx = s});
+        pool_start(&pool,
+                   &(const struct pool_params){
+                       .args = s->params.args, .interrupt_fd = -1, .work = save_name, .drop = free_job, .ctx = s});
         pool.workers_max = pool.workers_max < SAVE_WORKERS ? pool.workers_max : SAVE_WORKERS;
-        for (struct listed_name *n = names; n && !s->failure && pool_submit(&pool, n); n = n->hh.next) {
+        struct catalog_cursor *cursor = catalog_scan(&names, "");
+        for (const struct catalog_entry *e; !s->failure && (e = catalog_next(cursor)) && submit_name(s, &pool, e);) {
         }
+        catalog_cursor_free(cursor);
         rc = pool_finish(&pool);
         rc = s->failure ? s->failure : rc;
     }
-    listing_clear(&names);
+    catalog_clear(&names);
     return rc;
 }
 
 int save_files(const struct save_params *p, struct catalog *out, uint64_t *ret_read_bytes) {
     struct file_saver s = {.params = *p, .lock = PTHREAD_MUTEX_INITIALIZER, .catalog = out, .needs_pass = true};
+    catalog_init(&s.resumed, p->archive);
     progress_init(&s.progress, "backup", PROGRESS_SIZE_UNKNOWN);
     int rc = open_journal(&s);
     for (s.pass = 1; rc == CLI_DONE && s.needs_pass && s.pass <= PASSES_MAX; s.pass++) {
@@ -455,7 +478,7 @@ int save_files(const struct save_params *p, struct catalog *out, uint64_t *ret_r
         (void)fclose(s.journal);
     }
     catalog_clear(&s.resumed);
-    digest_set_clear(&s.displaced);
+    digest_map_clear(&s.displaced);
     *ret_read_bytes = s.read_bytes;
     return rc;
 }

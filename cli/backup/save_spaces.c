@@ -30,8 +30,9 @@ static int read_keys(struct shoal_op *op, const struct shoal_space *space, struc
 static int save_space(struct shoal *s, const struct shoal_space *space, struct catalog *out, uint64_t *leased_keys) {
     int status = SHOAL_ERR_STALE, rc = CLI_DONE;
     for (int attempt = 1; status == SHOAL_ERR_STALE && rc == CLI_DONE; attempt++) {
-        struct catalog keys = {0};
+        struct catalog keys;
         uint64_t leased = 0;
+        catalog_init(&keys, out->files.archive);
         struct shoal_op *op = shoal_kv_list(s, space->name, "", NULL);
         status = read_keys(op, space, &keys, &leased);
         if (status == 0) {

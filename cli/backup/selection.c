@@ -16,14 +16,6 @@ const char *selection_full_name(const char *name, char out[FULL_NAME_SIZE]) {
     return out;
 }
 
-/* Takes `key`. */
-static void copy_entry(const struct catalog *c, char *key, struct catalog *out) {
-    const char *value = catalog_get(c, key);
-    char *copy = value ? strdup(value) : NULL;
-    CHECK(copy || !value);
-    catalog_set(out, key, copy);
-}
-
 static json_t *find_version(const json_t *file, const struct shoal_version *id) {
     const json_t *versions = json_object_get(file, "versions");
     struct saved_version v;
@@ -36,44 +28,54 @@ static json_t *find_version(const json_t *file, const struct shoal_version *id) 
     return NULL;
 }
 
-/* Returns false if the catalogue lacks the file or the selected version. */
-static bool add_file(const struct file_selection *s, const struct catalog *c, const char *name, struct catalog *out) {
-    char full[FULL_NAME_SIZE], *key = catalog_key("file", name, NULL);
-    const char *text = catalog_get(c, key);
-    json_t *file = text ? json_loads(text, 0, NULL) : NULL;
-    if (file && memcmp(&s->version, &(const struct shoal_version){0}, sizeof(s->version)) != 0) {
-        json_t *version = find_version(file, &s->version);
-        json_t *only = version ? record_pack("{s[O]sb}", "versions", version, "removed", false) : NULL;
+/* Takes `text`, the value of the file. Returns false if that is NULL, or lacks the selected version. */
+static bool add_file(const struct file_selection *s, struct catalog *c, const char *name, char *text,
+                     struct catalog *out) {
+    char full[FULL_NAME_SIZE];
+    if (text && memcmp(&s->version, &(const struct shoal_version){0}, sizeof(s->version)) != 0) {
+        json_t *file = json_loads(text, 0, NULL), *version = find_version(file, &s->version);
+        free(text);
+        text = version ? record_text(record_pack("{s[O]sb}", "versions", version, "removed", false)) : NULL;
         json_decref(file);
-        file = only;
     }
-    if (!file) {
-        free(key);
+    if (!text) {
         return false;
     }
-    catalog_set(out, key, record_text(file));
+    catalog_set(out, catalog_key("file", name, NULL), text);
     full[strcspn(selection_full_name(name, full), "/")] = '\0';
-    copy_entry(c, catalog_key("bucket", full, NULL), out);
+    char *bucket = catalog_key("bucket", full, NULL);
+    catalog_set(out, bucket, catalog_get(c, bucket));
     return true;
 }
 
+static bool add_named_file(const struct file_selection *s, struct catalog *c, const char *name, struct catalog *out) {
+    char *key = catalog_key("file", name, NULL), *text = catalog_get(c, key);
+    free(key);
+    return add_file(s, c, name, text, out);
+}
+
 /* A name in the default bucket matches with and without its bucket. */
-static bool add_prefix(const struct file_selection *s, const struct catalog *c, const char *prefix, size_t size,
+static bool add_prefix(const struct file_selection *s, struct catalog *c, const char *prefix, size_t size,
                        struct catalog *out) {
+    struct catalog_cursor *cursor = catalog_scan(c, CATALOG_KIND("file"));
     char full[FULL_NAME_SIZE];
     bool any = false;
-    for (const struct catalog_entry *e = c->entries; e; e = e->hh.next) {
-        json_t *key = catalog_is_kind(e, "file") ? json_loads(e->key, 0, NULL) : NULL;
+    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
+        json_t *key = json_loads(e->key, 0, NULL);
         const char *name = json_string_value(json_array_get(key, 1));
-        if (name && (strncmp(name, prefix, size) == 0 || strncmp(selection_full_name(name, full), prefix, size) == 0)) {
-            any = add_file(s, c, name, out) || any;
+        CHECK(name);
+        if (strncmp(name, prefix, size) == 0 || strncmp(selection_full_name(name, full), prefix, size) == 0) {
+            char *text = strdup(e->value);
+            CHECK(text);
+            any = add_file(s, c, name, text, out) || any;
         }
         json_decref(key);
     }
+    catalog_cursor_free(cursor);
     return any;
 }
 
-static bool add_name(const struct file_selection *s, const struct catalog *c, const char *text, struct catalog *out) {
+static bool add_name(const struct file_selection *s, struct catalog *c, const char *text, struct catalog *out) {
     char name[SHOAL_NAME_MAX + 2];
     const bool has_scheme = strncmp(text, SCHEME, strlen(SCHEME)) == 0;
     text += has_scheme ? strlen(SCHEME) : 0;
@@ -82,7 +84,7 @@ static bool add_name(const struct file_selection *s, const struct catalog *c, co
         return false;
     }
     const bool is_folder = text[size - 1] == '/' || (has_scheme && !strchr(text, '/'));
-    if (!is_folder && shoal_check_name(text, size, name) == 0 && add_file(s, c, name, out)) {
+    if (!is_folder && shoal_check_name(text, size, name) == 0 && add_named_file(s, c, name, out)) {
         return true;
     }
     (void)snprintf(name, sizeof(name), "%s%s", text, text[size - 1] == '/' ? "" : "/");
@@ -91,7 +93,7 @@ static bool add_name(const struct file_selection *s, const struct catalog *c, co
 }
 
 /* The tree commands store a local name with escapes, and the library stores control characters as they are. */
-static bool add_either_spelling(const struct file_selection *s, const struct catalog *c, const char *text,
+static bool add_either_spelling(const struct file_selection *s, struct catalog *c, const char *text,
                                 struct catalog *out) {
     char raw[FULL_NAME_SIZE], escaped[FULL_NAME_SIZE];
     if (add_name(s, c, text, out)) {
@@ -104,7 +106,7 @@ static bool add_either_spelling(const struct file_selection *s, const struct cat
     return name_escape(raw, escaped, sizeof(escaped)) && add_name(s, c, escaped, out);
 }
 
-void selection_apply(const struct file_selection *s, const struct catalog *c, bool *matched, struct catalog *out) {
+void selection_apply(const struct file_selection *s, struct catalog *c, bool *matched, struct catalog *out) {
     if (s->count == 0) {
         (void)add_prefix(s, c, "", 0, out);
     }
@@ -135,6 +137,6 @@ static void print_version(void *ctx, const char *name, const struct saved_versio
     }
 }
 
-void selection_print(const struct catalog *c, uint64_t snapshot, struct json_writer *json) {
+void selection_print(struct catalog *c, uint64_t snapshot, struct json_writer *json) {
     catalog_each_version(c, print_version, &(struct version_printer){.snapshot = snapshot, .json = json});
 }

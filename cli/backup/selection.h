@@ -2,7 +2,7 @@
 #ifndef SHOAL_BACKUP_SELECTION_H
 #define SHOAL_BACKUP_SELECTION_H
 
-#include "cli/backup/catalog.h"
+#include "cli/backup/entries.h"
 #include "cli/term/json.h"
 
 struct file_selection {
@@ -14,9 +14,9 @@ struct file_selection {
 
 /* Copies the selected files and their buckets into the empty catalogue `out`. Sets matched[i] if names[i] selects a
  * file, and leaves it unchanged otherwise. */
-void selection_apply(const struct file_selection *s, const struct catalog *c, bool *matched, struct catalog *out);
+void selection_apply(const struct file_selection *s, struct catalog *c, bool *matched, struct catalog *out);
 /* Prints each version as an element of the array `json`, or as a line if that is NULL. */
-void selection_print(const struct catalog *c, uint64_t snapshot, struct json_writer *json);
+void selection_print(struct catalog *c, uint64_t snapshot, struct json_writer *json);
 
 /* Writes a listed name with its bucket. */
 #define FULL_NAME_SIZE (SHOAL_NAME_MAX + sizeof("default/"))

@@ -52,18 +52,15 @@ static int check_not_restoring(struct shoal *s) {
 
 /* Builds on the newest snapshot that is readable, and inherits its retention. */
 static void load_previous(struct backup_run *b) {
-    struct saved_snapshot *s = &b->snapshot;
-    for (size_t i = b->archive.count; !s->catalog && i-- > 0;) {
-        struct saved_snapshot previous;
-        if (snapshot_read(&b->archive, b->archive.numbers[i], &previous) != CLI_DONE) {
-            continue;
+    struct saved_snapshot *s = &b->snapshot, previous;
+    for (size_t i = b->archive.count; i-- > 0;) {
+        if (snapshot_read(&b->archive, b->archive.numbers[i], &previous) == CLI_DONE) {
+            s->keep = s->keep ? s->keep : previous.keep;
+            (void)catalog_load(&b->archive, &previous, &b->previous);
+            json_decref(previous.catalog);
+            break;
         }
-        s->keep = s->keep ? s->keep : previous.keep;
-        bool usable = catalog_load(&b->archive, &previous, &b->previous) == CLI_DONE;
-        s->catalog = usable && !b->full ? json_incref(previous.catalog) : record_pack("[]");
-        json_decref(previous.catalog);
     }
-    s->catalog = s->catalog ? s->catalog : record_pack("[]");
     s->keep = s->keep ? s->keep : ARCHIVE_KEEP_DEFAULT;
 }
 
@@ -83,11 +80,13 @@ static int take_snapshot(struct backup_run *b, const struct cli_args *args) {
     rc = rc ? rc : save_spaces(b->shoal, &b->catalog, &b->leased_keys);
     rc = rc ? rc : save_fences(b->shoal, &b->catalog);
     if (b->full) {
-        catalog_clear(&b->previous); /* the log begins anew */
+        catalog_clear(&b->previous); /* the catalogue is written anew */
     }
-    catalog_count(&b->catalog, &b->totals);
-    b->snapshot.format = b->totals.lost_versions > 0 ? ARCHIVE_FORMAT_NEWEST : ARCHIVE_FORMAT_COMPLETE;
-    rc = rc ? rc : catalog_store(&b->archive, &b->catalog, &b->previous, b->snapshot.catalog);
+    if (rc == CLI_DONE) {
+        catalog_count(&b->catalog, &b->totals);
+        b->snapshot.lost_versions = b->totals.lost_versions;
+        rc = catalog_store(&b->archive, &b->catalog, &b->previous, &b->snapshot.catalog);
+    }
     rc = rc ? rc : snapshot_commit(&b->archive, &b->snapshot);
     if (rc != CLI_DONE) {
         cli_error("the backup is unfinished, and earlier snapshots are unchanged; run the command again to resume it");
@@ -145,7 +144,9 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
     if (rc != CLI_DONE) {
         return rc;
     }
-    rc = archive_open(&b->archive, path, ARCHIVE_WRITE);
+    catalog_init(&b->previous, &b->archive);
+    catalog_init(&b->catalog, &b->archive);
+    rc = blocks_open(&b->archive, path, ARCHIVE_WRITE);
     rc = rc ? rc : take_snapshot(b, args);
     rc = rc ? rc : print_result(b);
     const bool is_incomplete = rc == CLI_DONE && maintain_report_lost(&b->snapshot, &b->catalog) > 0;
@@ -160,7 +161,7 @@ static int back_up(struct backup_run *b, const struct cli_args *args) {
         rc = CLI_DEGRADED;
     }
     json_decref(b->snapshot.catalog);
-    archive_close(&b->archive);
+    blocks_close(&b->archive);
     return rc;
 }
 

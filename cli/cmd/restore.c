@@ -15,7 +15,7 @@
 #include "cli/term/options.h"
 #include "crypto/check.h"
 
-#define POOL_KEY_START "[\"space\",\"jobs/" /* of the catalogue's entries for the space of a pool */
+#define POOL_KEY_START CATALOG_KIND("space") "\"jobs/" /* of the catalogue's entries for the space of a pool */
 #define POOL_WAIT_MS 30000
 #define ALL_SNAPSHOTS UINT64_MAX
 
@@ -78,27 +78,27 @@ static void note_jobs_of_pool(struct shoal *s, const char *pool) {
 }
 
 static void note_jobs(const struct load_params *p) {
-    for (const struct catalog_entry *e = p->catalog->entries; e; e = e->hh.next) {
+    struct catalog_cursor *cursor = catalog_scan(p->catalog, POOL_KEY_START);
+    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
         struct catalog_item item;
-        if (strncmp(e->key, POOL_KEY_START, strlen(POOL_KEY_START)) != 0) {
-            continue;
-        }
         catalog_item_init(&item, e);
         if (!item.part) {
             note_jobs_of_pool(p->shoal, strchr(item.name, '/') + 1);
         }
         catalog_item_release(&item);
     }
+    catalog_cursor_free(cursor);
 }
 
 static int restore_all(const struct cli_args *args, const struct restore_options *o) {
     struct archive archive;
     struct saved_snapshot snapshot = {0};
-    struct catalog catalog = {0};
+    struct catalog catalog;
     struct load_params p = {.args = args, .archive = &archive, .snapshot = &snapshot, .catalog = &catalog};
     struct load_result result;
     struct catalog_totals totals;
-    int rc = archive_open(&archive, args->operands[0], ARCHIVE_RESTORE);
+    int rc = blocks_open(&archive, args->operands[0], ARCHIVE_RESTORE);
+    catalog_init(&catalog, &archive);
     rc = rc ? rc : read_snapshot(&archive, o->number, &snapshot, &catalog);
     const uint64_t lost = maintain_report_lost(&snapshot, &catalog);
     maintain_drop_lost(&snapshot, &catalog);
@@ -114,7 +114,7 @@ static int restore_all(const struct cli_args *args, const struct restore_options
     shoal_close(p.shoal);
     catalog_clear(&catalog);
     json_decref(snapshot.catalog);
-    archive_close(&archive);
+    blocks_close(&archive);
     return rc == CLI_DONE && skipped + lost > 0 ? CLI_DEGRADED : rc;
 }
 
@@ -122,7 +122,9 @@ static int restore_all(const struct cli_args *args, const struct restore_options
 
 static int select_files(const struct archive *a, const struct restore_options *o, uint64_t number, bool *matched,
                         struct saved_snapshot *ret_snapshot, struct catalog *out) {
-    struct catalog whole = {0};
+    struct catalog whole;
+    catalog_init(&whole, a);
+    catalog_init(out, a);
     *ret_snapshot = (struct saved_snapshot){0};
     const int rc = read_snapshot(a, number, ret_snapshot, &whole);
     selection_apply(&o->selection, &whole, matched, out);
@@ -154,7 +156,7 @@ static int list_files(const struct archive *a, const struct restore_options *o, 
     struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
     int rc = CLI_DONE;
     for (size_t i = 0; i < (all ? a->count : 1); i++) {
-        struct catalog files = {0};
+        struct catalog files;
         const int selected = select_files(a, o, all ? a->numbers[i] : o->number, matched, &snapshot, &files);
         rc = rc ? rc : selected;
         selection_print(&files, snapshot.number, o->json ? &list : NULL);
@@ -168,12 +170,13 @@ static int list_files(const struct archive *a, const struct restore_options *o, 
 }
 
 /* The catalogue also has removed files, for their old versions. A name that selects only those restores nothing. */
-static int check_current(const struct restore_options *o, const struct catalog *files, uint64_t number) {
+static int check_current(const struct restore_options *o, struct catalog *files, uint64_t number) {
     int rc = CLI_DONE;
     for (size_t i = 0; i < o->selection.count; i++) {
         const struct file_selection one = {.names = &o->selection.names[i], .count = 1};
-        struct catalog selected = {0};
+        struct catalog selected;
         struct catalog_totals totals;
+        catalog_init(&selected, files->files.archive);
         selection_apply(&one, files, &(bool){false}, &selected);
         catalog_count(&selected, &totals);
         catalog_clear(&selected);
@@ -190,7 +193,7 @@ static int check_current(const struct restore_options *o, const struct catalog *
 static int restore_files(const struct cli_args *args, const struct archive *a, const struct restore_options *o,
                          bool *matched) {
     struct saved_snapshot snapshot;
-    struct catalog files = {0};
+    struct catalog files;
     const struct partial_params p = {.args = args,
                                      .archive = a,
                                      .catalog = &files,
@@ -217,9 +220,9 @@ static int use_selection(const struct cli_args *args, const struct restore_optio
     struct archive archive;
     bool *matched = calloc(o->selection.count + 1, sizeof(*matched));
     CHECK(matched);
-    int rc = archive_open(&archive, args->operands[0], ARCHIVE_READ);
+    int rc = blocks_open(&archive, args->operands[0], ARCHIVE_READ);
     rc = rc ? rc : o->list ? list_files(&archive, o, matched) : restore_files(args, &archive, o, matched);
-    archive_close(&archive);
+    blocks_close(&archive);
     free(matched);
     return rc;
 }

@@ -85,6 +85,26 @@ result() { # FILTER: of the last command's JSON
     jq -r "$1" "$work/stdout"
 }
 
+# place_of BACKUP DIGEST: prints the file and the offset of a block.
+place_of() {
+    (cd "$1" && grep -H "^$2 " packs/*.index | sed "s|^|$1/|; s|.index:$2||; s| [0-9]*\$||" | grep .) || echo "$1"/blocks/*/"$2" 0
+}
+
+digest_of() { # [FILE]
+    b2sum -l 256 "$@" | cut -d ' ' -f 1
+}
+
+# flip_byte FILE OFFSET: a second call undoes it.
+flip_byte() {
+    # shellcheck disable=SC2059 # an octal escape
+    printf "\\$(printf %o $(($(od -An -tu1 -j "$2" -N 1 "$1") ^ 1)))" | dd of="$1" bs=1 seek="$2" conv=notrunc status=none
+}
+
+flip_block() { # BACKUP DIGEST
+    # shellcheck disable=SC2046 # two words
+    flip_byte $(place_of "$1" "$2")
+}
+
 # marked_file FILE MARK: a chunk that can be coded. Its two halves have the texts Marker-MARK-1 and Marker-MARK-2.
 marked_file() {
     { head -c 1000 /dev/urandom && printf 'Marker-%s-1' "$2" && head -c 200000 /dev/urandom &&

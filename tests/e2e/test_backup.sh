@@ -63,15 +63,12 @@ expect 0 "the kept snapshots are intact after old content was dropped" "$SHOAL" 
 
 # --- retention counts only intact snapshots -------------------------------------------------------------------------
 
-block_of() { # TEXT
-    echo "$b"/blocks/*/"$(printf %s "$1" | b2sum -l 256 | cut -d ' ' -f 1)"
-}
 snapshots() {
     "$SHOAL" restore --list --json "$b" | jq -r '[.snapshots[].snapshot] | join(" ")'
 }
 must put_text 1 unused/note sixth
 must shoal 1 backup "$b"
-printf SIXTH >"$(block_of sixth)"
+flip_block "$b" "$(printf sixth | digest_of)"
 must put_text 1 unused/note seventh
 expect 7 "a backup after one with a corrupt block" shoal 1 backup "$b"
 [ "$(snapshots)" = "5 6 7" ] || fail "the intact snapshot was removed: $(snapshots)"
@@ -138,6 +135,21 @@ expect 0 "a restore of a bucket into another swarm with data" shoal 2 restore "$
 must shoal 1 rm --now 'plain "ü" name'
 expect 0 "a restore with write access, into an empty bucket" "$SHOAL" restore -s writer "$b" 'plain "ü" name'
 
+# --- packs ----------------------------------------------------------------------------------------------------------
+
+mkdir "$work/small"
+seq -f %0100g 1000 | split -l 1 -d -a 3 - "$work/small/"
+must shoal 1 put -r "$work/small" unused/small/
+held=$(du -sk "$b" | cut -f 1)
+must shoal 1 backup "$b"
+[ "$(du -sk "$b" | cut -f 1)" -lt $((held + 350)) ] || fail "small files take more than 1.5 times their size and 200 bytes"
+pack=$(place_of "$b" "$(digest_of "$work/small/000")" | cut -d ' ' -f 1)
+must put 1 "$work/small/000" unused/survivor
+must shoal 1 rm -r unused/small/
+must shoal 1 backup --keep 1 "$b"
+[ ! -e "$pack" ] || fail "a pack stays although most of it is unused"
+expect 0 "its used blocks have moved" "$SHOAL" backup --verify "$b"
+
 # --- frozen formats -------------------------------------------------------------------------------------------------
 
 tar -C "$work" -xf "$e2e/../compat/backup-2/backup.tar.xz" || fail "unpacking the fixture"
@@ -153,7 +165,7 @@ describe_swarm 3 | sed 's/^{"after_seconds":0,"class":"replicated","compress":"n
     diff "$fixture/expected.txt" - || fail "the restored fixture differs"
 check_fences 3 "$(cat "$fixture/token.txt")"
 
-[ "$(cut -d ' ' -f 2- "$b/shoal-backup" | jq .format)" = 1 ] || fail "release 0.3.0 cannot read a complete backup"
+[ "$(cut -d ' ' -f 2- "$b/shoal-backup" | jq .format)" = 2 ] || fail "release 0.3.0 would write into this backup"
 header='{"format":3}'
 echo "$(printf %s "$header" | b2sum -l 256 | cut -d ' ' -f 1) $header" >"$b/shoal-backup"
 refused 1 'format 3' "a later format" shoal 1 backup "$b"

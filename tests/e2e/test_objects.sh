@@ -93,6 +93,9 @@ expect 0 "a restore of the backup that 0.3.0 made of that fixture" shoal 5 resto
 [ "$(stat_json 5 vault/record .retention)" = compliance ] || fail "the retention differs"
 expect 0 "a backup that continues it" shoal 4 backup --json "$work/objects"
 [ "$(result '"\(.snapshot) \(.read_bytes)"')" = "2 0" ] || fail "it has read files again: $(cat "$work/stdout")"
+expect 0 "a backup with snapshots of both formats is intact" "$SHOAL" backup --verify "$work/objects"
+expect 0 "a backup that removes the snapshot of format 1" shoal 4 backup --keep 1 "$work/objects"
+expect 0 "keeps the blocks of its files" "$SHOAL" backup --verify "$work/objects"
 for node in 3 4 5; do
     expect 0 "the objects of the rescued node, the fixture and its backup" "$TOOLS/library_objects" check "$work/$node"
     refused 1 'object lock' "their legal hold" shoal "$node" rm --now lib/a

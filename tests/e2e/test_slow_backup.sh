@@ -43,9 +43,10 @@ kill_when "the first backup" has_saved_some "$SHOAL" backup -d "$work/2" "$b"
 refused 3 'no complete backup' "an interrupted first backup is no backup" "$SHOAL" backup --verify "$b"
 # As after a power cut, a block that the journal lists is torn.
 torn=$(grep -m 1 'data/tree/[0-9]' "$b/progress" | cut -f 2 | jq -r '.versions[0].blocks[0]')
-head -c 8192 /dev/zero >"$(echo "$b"/blocks/*/"$torn")" || fail "tearing a block"
+flip_block "$b" "$torn" || fail "tearing a block"
 expect 0 "it resumes" shoal 2 backup --json "$b"
 total=$(result .bytes)
+large_block=$(find "$b/blocks" -type f -size +64k -printf '%f\n' | head -n 1)
 [ "$(result '.read_bytes < .bytes')" = true ] || fail "it has read everything again: $(cat "$work/stdout")"
 
 for i in $(seq -f %04g 50 100 1999); do
@@ -106,30 +107,33 @@ token=$(shoal 1 lock acquire writer) || fail "acquiring a lock after the backup"
 
 # --- damage ---------------------------------------------------------------------------------------------------------
 
-flip() { # FILE
-    printf '\001\002\003\004' | dd of="$1" bs=1 seek=70 conv=notrunc status=none
-}
-detects() { # WHAT FILE PHRASE
-    cp "$2" "$work/saved"
-    flip "$2"
+detects() { # WHAT PHRASE FILE OFFSET
+    flip_byte "$3" "$4"
     expect 1 "verification finds $1" "$SHOAL" backup --verify "$b"
-    grep -q "$3" "$work/stderr" || fail "it should report '$3': $(cat "$work/stderr")"
-    cp "$work/saved" "$2"
+    grep -q "$2" "$work/stderr" || fail "it should report '$2': $(cat "$work/stderr")"
+    flip_byte "$3" "$4"
 }
-block_of() { # FILE of one block
-    echo "$b"/blocks/*/"$(b2sum -l 256 "$1" | cut -d ' ' -f 1)"
+detects_block() { # WHAT PHRASE DIGEST
+    # shellcheck disable=SC2046 # two words
+    detects "$1" "$2" $(place_of "$b" "$3")
+}
+forget_block() { # DIGEST of a small one
+    sed -i "/^$1 /d" "$b"/packs/*.index
 }
 newest=$b/snapshots/00000003
-detects "a corrupt header" "$b/shoal-backup" 'shoal-backup is missing or corrupt'
-detects "a corrupt snapshot" "$newest" '00000003 is corrupt'
-detects "a corrupt catalogue" "$(echo "$b"/blocks/*/"$(cut -d ' ' -f 2- "$newest" | jq -r '.catalog[-1]')")" 'catalogue of snapshot 3'
-detects "a corrupt block" "$(block_of "$work/tree/0001")" 'data/tree/0001'
+detects "a corrupt header" 'shoal-backup is missing or corrupt' "$b/shoal-backup" 70
+detects "a corrupt snapshot" '00000003 is corrupt' "$newest" 70
+detects_block "a corrupt catalogue" 'catalogue of snapshot 3' "$(cut -d ' ' -f 2- "$newest" | jq -r '.catalog | flatten[-1]')"
+detects_block "a corrupt block in a pack" 'data/tree/0001' "$(digest_of "$work/tree/0001")"
+index=$(grep -Hb -m 1 "^$(digest_of "$work/tree/0003")" "$b"/packs/*.index)
+detects "a corrupt index" 'data/tree/0003.*missing' "${index%%:*}" "$(echo "$index" | cut -d : -f 2)"
+detects_block "a corrupt large block" 'blocks/.*: corrupt' "$large_block"
 
 cp -a "$b" "$work/repaired"
 b=$work/repaired
-flip "$b/shoal-backup"
-flip "$(block_of "$work/tree/0001")"
-rm "$(block_of "$work/tree/0002")"
+flip_byte "$b/shoal-backup" 70
+flip_block "$b" "$(digest_of "$work/tree/0001")"
+forget_block "$(digest_of "$work/tree/0002")"
 echo garbage >"$b/progress"
 expect 0 "a full backup into a damaged directory" shoal 2 backup --full "$b"
 expect 0 "has repaired it" "$SHOAL" backup --verify "$b"
@@ -147,12 +151,11 @@ has_restored_some() {
 kill_when "the restore" has_restored_some "$SHOAL" restore -d "$work/1" "$b"
 refused 4 'unfinished restore' "another snapshot meanwhile" shoal 1 restore --snapshot 1 "$b"
 refused 4 'unfinished restore' "a backup meanwhile" shoal 1 backup "$work/partial"
-block=$(block_of "$work/tree/1999")
-cp "$block" "$work/saved"
-flip "$block"
+block=$(digest_of "$work/tree/1999")
+flip_block "$b" "$block"
 expect 1 "a restore does not store a corrupt block" shoal 3 restore "$b"
 expect 3 "so its file is missing" shoal 1 stat data/tree/1999
-cp "$work/saved" "$block"
+flip_block "$b" "$block"
 expect 0 "the restore resumes" shoal 3 restore --json "$b"
 [ "$(result '.resumed and .sent_bytes < 100000')" = true ] || fail "it has sent files again: $(cat "$work/stdout")"
 
@@ -171,7 +174,7 @@ check_fences 2 "$token"
 
 kill_nodes 1 2 3
 found 6 --arcs 16 --replicas 1
-rm "$block"
+forget_block "$block"
 expect 7 "--skip-corrupt finishes without a lost block" shoal 6 restore --json --skip-corrupt --snapshot 1 "$b"
 [ "$(result .corrupt_versions)" = 1 ] || fail "its result: $(cat "$work/stdout")"
 must_be_same 6 data/tree/1998 "$work/tree/1998"

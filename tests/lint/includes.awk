@@ -102,7 +102,7 @@ BEGIN {
     foreign("^jansson\\.h$", commands)
     foreign("^utf8proc\\.h$", "cli/tree")
     foreign("^lmdb\\.h$", "node/store tests/unit")
-    foreign("^zstd", "node/store tests/unit")
+    foreign("^zstd", "node/store cli/backup tests/unit")
     foreign("^sodium(\\.h|/)", "crypto node/uv cli/gateways/http cli/gateways/s3 tests/unit tests/fuzz")
     foreign("^microhttpd\\.h$", "cli/gateways/http")
     foreign("^(expat\\.h$|openssl/)", "cli/gateways/s3")

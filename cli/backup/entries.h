@@ -1,0 +1,78 @@
+/* The entries of a snapshot's catalogue: their keys and values in JSON, and their storage. */
+#ifndef SHOAL_BACKUP_ENTRIES_H
+#define SHOAL_BACKUP_ENTRIES_H
+
+#include "cli/backup/catalog.h"
+#include "cli/lib/shoal_storage.h"
+#include "cli/lib/shoal.h"
+#include "cli/tree/worker_pool.h"
+
+/* The start of all keys of a kind. */
+#define CATALOG_KIND(kind) "[\"" kind "\","
+
+/* Returns the key [kind, name] or [kind, name, part], for the caller to free. */
+char *catalog_key(const char *kind, const char *name, const char *part /* or NULL */);
+/* Returns the parsed value, for the caller to release, or NULL. */
+json_t *catalog_get_value(struct catalog *c, const char *key);
+
+/* entries_store.c: reads and validates a snapshot's catalogue. It initializes `out`, which is empty after a failure. */
+int catalog_load(const struct archive *a, const struct saved_snapshot *s, struct catalog *out);
+/* entries_store.c: stores `c`, as its differences from the loaded or empty catalogue `previous` if that is shorter.
+ * Sets *ret_runs for the caller to release, also after a failure. */
+int catalog_store(struct archive *a, struct catalog *c, struct catalog *previous, json_t **ret_runs);
+
+/* One element of "versions" in the value of a file. */
+struct saved_version {
+    struct shoal_version id;
+    uint64_t size, modified_ms;
+    struct digest digest;               /* of its content */
+    struct digest swarm_digest;         /* differs for a composed file */
+    struct shoal_attributes attributes; /* points into `user` */
+    uint8_t user[SHOAL_ATTRIBUTES_MAX];
+    struct shoal_system system; /* points into `summary` and `details` */
+    uint8_t summary[SHOAL_SUMMARY_MAX], details[SHOAL_DETAILS_MAX];
+    struct shoal_object_lock lock;
+    bool is_marker;
+    bool is_lost; /* the swarm could not supply it: it has no blocks and no metadata, and `digest` is the swarm's */
+    const json_t *blocks;
+};
+bool catalog_get_version(const json_t *version, struct saved_version *out);
+/* Returns the current element of "versions" in the value of a file, or NULL if the file is removed or NULL. */
+const json_t *catalog_current_version(const json_t *file);
+bool catalog_ends_with_marker(const json_t *versions);
+/* These decode other entries, and also return false for a malformed one. */
+#define CATALOG_FENCE_ID_MAX 512
+bool catalog_get_fence(const json_t *key, const json_t *v, uint8_t id[CATALOG_FENCE_ID_MAX], struct shoal_fence *out);
+bool catalog_get_bucket(const json_t *v, struct shoal_bucket_settings *out);
+/* Without a record, `created_ms` is 0. The owner points into `v`. */
+bool catalog_get_record(const json_t *v, struct shoal_bucket_options *out);
+/* A bucket with the default policy has none in the backup. */
+bool catalog_get_storage(const json_t *v, struct shoal_storage_policy *out);
+bool catalog_storage_is_default(const struct shoal_storage_policy *p);
+
+bool catalog_is_valid(struct catalog *c);
+/* The catalogue must be valid. It remembers the result until it changes. */
+void catalog_count(struct catalog *c, struct catalog_totals *out);
+
+/* An entry of a loaded or newly built catalogue, parsed. */
+struct catalog_item {
+    json_t *key, *value;
+    const char *kind, *name, *part; /* `part` may be NULL */
+};
+void catalog_item_init(struct catalog_item *item, const struct catalog_entry *e);
+void catalog_item_release(struct catalog_item *item);
+/* Runs `work` on a pool for each entry whose key starts with `prefix`. Returns as pool_finish. */
+struct catalog_work {
+    const struct cli_args *args;
+    uint32_t workers_max;
+    int (*work)(void *ctx, struct shoal *s, const struct catalog_item *item);
+    void *ctx;
+    uint64_t failed; /* output: the number of entries for which it has failed */
+};
+int catalog_each_item(struct catalog *c, const char *prefix, struct catalog_work *w);
+
+/* Visits all versions of all files, in the order of the catalogue and then oldest first. */
+typedef void catalog_visitor(void *ctx, const char *name, const struct saved_version *v, bool is_current);
+void catalog_each_version(struct catalog *c, catalog_visitor *visit, void *ctx);
+
+#endif

@@ -1,0 +1,256 @@
+#include "cli/backup/runs.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include <zstd.h>
+
+#include "cli/term/command.h"
+#include "crypto/check.h"
+#include "node/system/system.h"
+
+#define PAGE_BYTES ((size_t)128 * 1024)    /* of text; a page ends with the line that reaches this */
+#define PAGE_BYTES_MAX ((size_t)INT32_MAX) /* the line of a file of about 5 TB */
+#define LEVEL 1
+
+struct run_page {
+    char *first;          /* its lowest key */
+    const json_t *blocks; /* NULL: it is in the temporary file */
+    uint64_t offset;
+    size_t size;
+};
+
+static _Noreturn void give_up(const char *action, const char *cause) {
+    cli_error("cannot %s the catalogue: %s", action, cause);
+    (void)fflush(stdout);
+    _exit(CLI_FAILED);
+}
+
+static char *copy_key(const char *key) {
+    char *copy = strndup(key, strcspn(key, "\t"));
+    CHECK(copy);
+    return copy;
+}
+
+/* `first` and `last` are keys or lines. */
+static void add_page(struct sorted_run *r, struct run_page page, const char *first, const char *last) {
+    struct run_page *pages = reallocarray(r->pages, r->count + 1, sizeof(*pages));
+    CHECK(pages);
+    page.first = copy_key(first);
+    pages[r->count++] = page;
+    r->pages = pages;
+    free(r->last);
+    r->last = copy_key(last);
+}
+
+void run_release(struct sorted_run *r) {
+    for (size_t i = 0; i < r->count; i++) {
+        free(r->pages[i].first);
+    }
+    free(r->pages);
+    free(r->last);
+}
+
+void run_files_release(struct run_files *f) {
+    sys_close(f->has_temporary ? f->temporary_fd : -1);
+    *f = (struct run_files){.archive = f->archive};
+}
+
+/* ---- writing ---------------------------------------------------------------------------------------------------- */
+
+static void write_temporary(struct run_writer *w, const char *frame, size_t size) {
+    struct run_files *f = w->files;
+    if (!f->has_temporary) {
+        f->temporary_fd = archive_open_temporary(f->archive);
+        f->has_temporary = true;
+    }
+    if (f->temporary_fd < 0 || !sys_write_all(f->temporary_fd, frame, size)) {
+        (void)archive_fail_temporary(f->archive);
+        give_up("sort", "run the command again when that is resolved");
+    }
+    const char *text = (const char *)w->text.bytes;
+    add_page(w->run, (struct run_page){.offset = f->temporary_bytes, .size = size}, text, text + w->last_line);
+    f->temporary_bytes += size;
+}
+
+static void write_blocks(struct run_writer *w, const char *frame, size_t size) {
+    struct block_writer blocks;
+    block_writer_init(&blocks, w->archive, record_pack("[]"));
+    record_append(w->pages, blocks.blocks);
+    block_writer_add(&blocks, frame, size);
+    w->status = block_writer_finish(&blocks, true);
+}
+
+static void end_page(struct run_writer *w) {
+    if (w->text.error) {
+        give_up("write", "an entry is too large");
+    }
+    if (w->text.size > 0 && w->status == CLI_DONE) {
+        const size_t most = ZSTD_compressBound(w->text.size);
+        char *frame = malloc(most);
+        CHECK(frame);
+        const size_t size = ZSTD_compress(frame, most, w->text.bytes, w->text.size, LEVEL);
+        CHECK(!ZSTD_isError(size));
+        (w->pages ? write_blocks : write_temporary)(w, frame, size);
+        free(frame);
+    }
+    buf_clear(&w->text);
+}
+
+void run_writer_add(struct run_writer *w, const struct catalog_entry *e) {
+    if (!w->text.bytes) {
+        buf_init(&w->text, PAGE_BYTES_MAX);
+    }
+    w->last_line = w->text.size;
+    buf_append(&w->text, e->key, strlen(e->key));
+    buf_append(&w->text, "\t", 1);
+    buf_append(&w->text, e->value, strlen(e->value));
+    buf_append(&w->text, "\n", 1);
+    if (w->text.size >= PAGE_BYTES || w->text.error) {
+        end_page(w);
+    }
+}
+
+int run_writer_finish(struct run_writer *w) {
+    end_page(w);
+    buf_release(&w->text);
+    return w->status;
+}
+
+/* ---- reading ---------------------------------------------------------------------------------------------------- */
+
+void run_reader_release(struct run_reader *reader) {
+    if (reader->text) {
+        free(reader->text);
+        free(reader->entries);
+    }
+    *reader = (struct run_reader){0};
+}
+
+static bool read_frame(const struct run_files *f, const struct run_page *page, struct buf *out,
+                       char fault[BLOCK_FAULT_SIZE]) {
+    if (!page->blocks) {
+        uint8_t *bytes = buf_extend(out, page->size);
+        CHECK(bytes);
+        const ssize_t count = pread(f->temporary_fd, bytes, page->size, (off_t)page->offset);
+        if (count < 0) {
+            (void)snprintf(fault, BLOCK_FAULT_SIZE, "its temporary file: %s", strerror(errno));
+        }
+        return count == (ssize_t)page->size;
+    }
+    for (size_t i = 0, size = 0; i < json_array_size(page->blocks); i++) {
+        char *bytes = block_read(f->archive, json_array_get(page->blocks, i), &size, fault);
+        if (!bytes) {
+            return false;
+        }
+        buf_append(out, bytes, size);
+        free(bytes);
+    }
+    return out->error == 0;
+}
+
+/* Terminates the keys and values in place. Returns false unless the text is whole lines in ascending order. */
+static bool split_lines(struct run_reader *reader, size_t size) {
+    size_t capacity = 0;
+    for (char *line = reader->text, *limit = line + size, *end; line < limit; line = end + 1) {
+        end = memchr(line, '\n', (size_t)(limit - line));
+        char *tab = end ? memchr(line, '\t', (size_t)(end - line)) : NULL;
+        if (!tab) {
+            return false;
+        }
+        *tab = *end = '\0';
+        if (reader->count > 0 && strcmp(reader->entries[reader->count - 1].key, line) >= 0) {
+            return false;
+        }
+        if (reader->count == capacity) {
+            capacity = 2 * capacity + 1;
+            struct catalog_entry *entries = reallocarray(reader->entries, capacity, sizeof(*entries));
+            CHECK(entries);
+            reader->entries = entries;
+        }
+        reader->entries[reader->count++] = (struct catalog_entry){line, tab + 1};
+    }
+    return reader->count > 0;
+}
+
+/* Returns the size of the page's text, or 0 if it is unreadable. */
+static size_t read_page(const struct run_files *f, const struct run_page *page, struct run_reader *reader,
+                        char fault[BLOCK_FAULT_SIZE]) {
+    struct buf frame;
+    buf_init(&frame, PAGE_BYTES_MAX);
+    run_reader_release(reader);
+    const unsigned long long size =
+        read_frame(f, page, &frame, fault) ? ZSTD_getFrameContentSize(frame.bytes, frame.size) : 0;
+    reader->text = size > 0 && size <= PAGE_BYTES_MAX ? malloc((size_t)size) : NULL;
+    const bool valid = reader->text && ZSTD_decompress(reader->text, (size_t)size, frame.bytes, frame.size) == size &&
+                       split_lines(reader, (size_t)size);
+    buf_release(&frame);
+    return valid ? (size_t)size : 0;
+}
+
+bool run_open(const struct run_files *f, const json_t *pages, struct sorted_run *out, uint64_t *bytes,
+              char fault[BLOCK_FAULT_SIZE]) {
+    struct run_reader reader = {0};
+    bool valid = json_array_size(pages) > 0;
+    *out = (struct sorted_run){0};
+    for (size_t i = 0; valid && i < json_array_size(pages); i++) {
+        const struct run_page page = {.blocks = json_array_get(pages, i)};
+        const size_t size = read_page(f, &page, &reader, fault);
+        valid = size > 0 && (!out->last || strcmp(out->last, reader.entries[0].key) < 0);
+        if (valid) {
+            add_page(out, page, reader.entries[0].key, reader.entries[reader.count - 1].key);
+            *bytes += size;
+        }
+    }
+    run_reader_release(&reader);
+    return valid;
+}
+
+static void turn_to(const struct run_files *f, const struct sorted_run *r, struct run_reader *reader, size_t page) {
+    char fault[BLOCK_FAULT_SIZE] = "a page is malformed";
+    if ((!reader->text || reader->page != page) && read_page(f, &r->pages[page], reader, fault) == 0) {
+        give_up("read", fault);
+    }
+    reader->page = page;
+    reader->at = 0;
+}
+
+static const struct catalog_entry *current(const struct run_reader *reader) {
+    return reader->at < reader->count ? &reader->entries[reader->at] : NULL;
+}
+
+bool run_may_have(const struct sorted_run *r, const char *key) {
+    return r->count > 0 && strcmp(key, r->last) <= 0 && strcmp(key, r->pages[0].first) >= 0;
+}
+
+const struct catalog_entry *run_seek(const struct run_files *f, const struct sorted_run *r, struct run_reader *reader,
+                                     const char *key) {
+    size_t low = 0, high = r->count;
+    while (high - low > 1) {
+        const size_t middle = low + (high - low) / 2;
+        *(strcmp(r->pages[middle].first, key) <= 0 ? &low : &high) = middle;
+    }
+    if (r->count > 0) {
+        turn_to(f, r, reader, low);
+    }
+    for (low = 0, high = reader->count; low < high;) {
+        const size_t middle = low + (high - low) / 2;
+        if (strcmp(reader->entries[middle].key, key) < 0) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    reader->at = low;
+    return current(reader);
+}
+
+const struct catalog_entry *run_next(const struct run_files *f, const struct sorted_run *r, struct run_reader *reader) {
+    reader->at += reader->at < reader->count;
+    if (reader->at == reader->count && reader->page + 1 < r->count) {
+        turn_to(f, r, reader, reader->page + 1);
+    }
+    return current(reader);
+}
