@@ -4,11 +4,13 @@
 #   streams  eight files of STREAM_MIB (1024) go in at once, and come out: the peak of private memory
 #   huge     one file of HUGE_GIB (100) that repeats itself: memory, the size of its row, the time for its last 4 KiB
 #   names    NAMES (10000000) files of 100 bytes: rates, a page from the middle, starts, bytes of meta for each
+#   large    LARGE_NAMES (3000000) files of 100 bytes: the time to serve after kill -9, du, and a backup's size and memory.
+#            With KEEP=DIRECTORY the nodes stay there for the next run. They listen on PORT (17400) + 1 to 3
 #   room     ROOM_GIB (20) are stored, and nine files in ten removed under traffic: what the disks hold afterwards.
 #            Beside it the other way to give room back: a compacted copy of the store
 #   tree     TREE (/usr/include) goes in while a node is killed, is synced, and comes out; beside rsync and cp
 #
-# SHOAL is the program (default build/release/shoal). The nodes lie below TMPDIR. It needs jq, rsync and lmdb-utils.
+# SHOAL is the program (default build/release/shoal). The nodes lie below TMPDIR. It needs jq, rsync, time and lmdb-utils.
 set -eu
 cd "$(dirname "$0")/../.."
 . tests/bench/lib.sh
@@ -119,6 +121,97 @@ part_names() {
         restart "$signal"
         echo "ready after SIG$signal: ${ready_ms##* } ms"
     done
+}
+
+start_large() { # NODE [ARGUMENT...]
+    number=$1
+    shift
+    start "$number" --listen "127.0.0.1:$((${PORT:-17400} + number))" "$@"
+}
+
+large_names() {
+    "$shoal" bucket -d "$dir/1" --json stat bench | jq .files
+}
+
+# One node stores the names and two others join, which takes a third of the processor time.
+fill_large() {
+    "$shoal" init -d "$dir/1" >/dev/null
+    start_large 1
+    until "$shoal" bench -d "$dir/1" write --size 100 --keys 100000000 --clients 768 --seconds 3 >>"$dir/runs" 2>&1 &&
+        [ "$(large_names)" -ge "${LARGE_NAMES:-3000000}" ]; do
+        kill -0 "$pid"
+    done
+    for n in 2 3; do
+        start_large "$n" --join "$("$shoal" invite -d "$dir/1")"
+    done
+}
+
+# Prints the processor time of the node that was started last, and the bytes that it has read with system calls.
+usage() {
+    awk -v hz="$(getconf CLK_TCK)" 'NR == 1 {cpu = ($14 + $15) / hz} /^rchar/ {bytes = $2}
+        END {printf "%.2f s of processor time, %.1f MB read", cpu, bytes / 1e6}' "/proc/$pid/stat" "/proc/$pid/io"
+}
+
+crash() { # WHAT
+    "$shoal" put -d "$dir/1" /dev/null probe >/dev/null
+    for round in 1 2 3; do
+        restart_large TERM # or repeated crashes would widen the check
+        await_check
+        sleep 5
+        restart_large KILL
+        "$shoal" stat -d "$dir/3" probe >/dev/null
+        echo "$1: ready ${ready_ms##* } ms and serving $(($(now_ms) - started)) ms after kill -9; $(usage)"
+        await_check
+    done
+    echo "$1: checked after $(($(now_ms) - started)) ms; $(usage)"
+}
+
+restart_large() { # SIGNAL
+    kill "-$1" "$pid"
+    wait "$pid" 2>/dev/null || true
+    pids=${pids% *}
+    : >"$dir/3.out"
+    start_large 3
+}
+
+await_check() {
+    while grep -qs shoal-checker "/proc/$pid/task"/*/comm; do
+        sleep 0.1
+    done
+}
+
+measured() { # WHAT COMMAND...
+    what=$1
+    shift
+    command time -f "$what: %e s, %U + %S s of processor time, at most %M KiB of memory" "$@"
+}
+
+part_large() {
+    await_leaders
+    crash "an empty node"
+    stop_all
+    for n in 1 2 3; do
+        rm -r "${dir:?}/$n" "$dir/$n.out"
+        mkdir -p "${KEEP:=$dir/large}/$n"
+        ln -s "$(realpath "$KEEP/$n")" "$dir/$n"
+    done
+    if [ -d "$dir/3/meta" ]; then
+        for n in 1 2 3; do
+            start_large "$n"
+        done
+    else
+        fill_large
+    fi
+    until healthy && [ "$("$shoal" status -d "$dir/1" --json | jq '[.members[].replicas] | min == max')" = true ]; do
+        sleep 1
+    done
+    await_leaders
+    names=$(large_names)
+    crash "$names names"
+    timed "$shoal" du -d "$dir/1" --total bench/
+    echo "du --total: $ms ms"
+    measured backup "$shoal" backup -d "$dir/1" "$dir/backup"
+    echo "it takes $(($(du -sk "$dir/backup" | cut -f 1) * 1024 / names)) bytes on disk for each name"
 }
 
 held_mib() { # by the node that holds most
