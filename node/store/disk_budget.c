@@ -29,7 +29,6 @@
 #define LOGS_SHARE 64
 #define SEGMENT (8 * MIB)
 #define SEGMENT_LEAST (MIB / 4)
-#define SEGMENT_SHARE 64
 #define TXN (16 * MIB)
 #define TXN_CHUNKS (4 * MIB) /* held in memory while open; a larger one is no faster */
 /*
@@ -37,6 +36,7 @@
  * fit between the levels of names and logs, so that deletions can continue afterwards.
  */
 #define TXN_RESERVE_SHARE 8
+#define SEGMENT_RESERVE_SHARE 16
 #define HEADROOM_LOGS MIB /* for the rows beside the journal, whose files are preallocated anyway */
 #define FILE_MARGIN (2 * TXN_CHUNKS)
 #define FILE_MARGIN_SHARE 32
@@ -67,7 +67,7 @@ uint64_t disk_budget_logs(uint64_t capacity) {
 }
 
 uint32_t disk_budget_segment(uint64_t capacity) {
-    uint64_t bytes = least(capacity / SEGMENT_SHARE, SEGMENT);
+    uint64_t bytes = least(disk_budget_reserve(capacity) / SEGMENT_RESERVE_SHARE, SEGMENT);
     return (uint32_t)(bytes > SEGMENT_LEAST ? bytes : SEGMENT_LEAST);
 }
 
