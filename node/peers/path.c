@@ -36,12 +36,11 @@ static bool relay_reaches(const struct peer *relay, const struct peer *to) {
            (in && in->relay == relay->node && !to->alive);
 }
 
-/* A member that is refused because it has lost writes recovers only after the others have elected leaders. Nodes behind
- * NAT may need it as their relay for that. Its pings are ignored, so it is tried without knowing which nodes it
- * reaches. */
+/* A member that is refused because it has lost writes recovers only after the others have elected leaders. They
+ * may need it as their relay for that, also towards a member whose listed address no longer works. Its pings are
+ * ignored, so it is tried without knowing which nodes it reaches. */
 static bool can_relay(const struct peer *relay, const struct peer *to) {
-    bool useful =
-        relay->alive ? relay_reaches(relay, to) : peers_lost_writes(to->peers, relay->node) && address_behind_nat(to);
+    bool useful = relay->alive ? relay_reaches(relay, to) : peers_lost_writes(to->peers, relay->node);
     return relay != to && !relay->distant && relay->path.direct_works && useful;
 }
 
