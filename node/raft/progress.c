@@ -23,7 +23,7 @@ void raft_peer_probe(struct raft_peer *p, uint64_t next) {
     p->probe_sent = p->probe_bare = p->poke = false;
     p->beats = 0;
     p->beat_ms = 0;
-    p->mark_round = 0;
+    p->mark = p->mark_round = 0;
     p->commit_known = 0; /* the replica may have restarted and lost its commit index */
     inflight_clear(p);
 }
@@ -81,7 +81,10 @@ void raft_peer_accepted(struct raft_peer *p, uint64_t match, uint64_t base) {
     inflight_acknowledge(p, match);
     bool fed_by_log = p->state == RAFT_PEER_SNAPSHOT && match >= base;
     if (p->state == RAFT_PEER_PROBE || fed_by_log) {
+        /* The replica may acknowledge the start of a probe before the probe's entries are durable. */
+        const uint64_t sent = p->state == RAFT_PEER_PROBE && match + 1 >= p->next ? p->mark : 0;
         raft_peer_replicate(p);
+        p->next = sent > match ? sent + 1 : p->next;
     } else if (p->next <= match) {
         p->next = match + 1;
     }

@@ -131,7 +131,7 @@ struct raft_peer {
     uint64_t beat_ms;     /* earliest time of the next heartbeat */
     uint64_t round;       /* newest heartbeat round that it has replied to */
     uint64_t commit_sent; /* the commit index that it knows, unless a message was lost */
-    uint64_t mark;        /* last entry sent before round mark_round; unset if mark_round is 0 */
+    uint64_t mark;        /* last entry sent before round mark_round, unless that is 0; PROBE: in the probe */
     uint64_t mark_round;
     uint64_t commit_known;         /* the commit index that it has reported */
     uint64_t missing_round;        /* `missing` is taken only from replies to this round or later */

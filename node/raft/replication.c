@@ -63,6 +63,9 @@ static void peer_rejected(struct raft *r, struct raft_peer *p, const struct raft
     }
     uint64_t at = raft_log_find_term(&r->log, m->index, m->log_term);
     uint64_t next = (at > p->match ? at : p->match) + 1;
+    if (p->state == RAFT_PEER_PROBE && next >= p->next) {
+        return; /* it rejects an earlier probe, and the current one need not be sent twice */
+    }
     raft_peer_probe(p, next < p->next ? next : p->next);
 }
 
@@ -486,6 +489,7 @@ static void send_append(struct raft *r, struct raft_peer *p, bool bare, struct r
     p->poke = false;
     if (p->state == RAFT_PEER_PROBE) {
         p->probe_sent = true;
+        p->mark = last;
     } else if (m->entry_count > 0) {
         p->next = last + 1;
         raft_peer_sent(p, last, bytes);
