@@ -58,6 +58,8 @@
     X(COUNTER, txns_late, NONE, NONE, "Transaction decisions that this node delivered in place of the coordinator.") \
     X(COUNTER, snapshots_sent, NONE, NONE, "Group snapshots sent to other nodes.")                                   \
     X(COUNTER, snapshots_installed, NONE, NONE, "Group snapshots installed on this node.")                           \
+    X(GAUGE, backlog_bytes, NONE, NONE, "Log entries kept on disk for replicas that are behind.")                    \
+    X(COUNTER, backlog_sent_bytes, NONE, NONE, "Log entries sent from disk to replicas that were behind.")           \
     X(COUNTER, groups_compared, NONE, NONE, "Completed comparisons of all replicas of a group led by this node.")    \
     X(COUNTER, chunks_repaired, NONE, NONE, "Missing or corrupt chunks fetched from other nodes.")                   \
     X(COUNTER, chunks_repaired_bytes, NONE, NONE, "Bytes of missing or corrupt chunks fetched from other nodes.")    \

@@ -71,3 +71,7 @@ bool groups_majority_reachable(const struct groups *g, const struct raft_config 
     }
     return voters == 0 || alive * 2 > voters;
 }
+
+bool groups_has_feature(const struct groups *g, enum feature feature) {
+    return peers_has_feature(g->params.peers, feature);
+}

@@ -21,6 +21,11 @@ static void review_chunks(struct timer *t) {
     missing_chunks_fire(t);
 }
 
+static void review_replicas(struct timer *t) {
+    log_length_review(CONTAINER(t, struct groups, orphans));
+    membership_fire(t);
+}
+
 int groups_new(const struct groups_params *params, struct groups **ret_groups) {
     struct groups *g = calloc(1, sizeof(*g));
     if (!g) {
@@ -29,7 +34,7 @@ int groups_new(const struct groups_params *params, struct groups **ret_groups) {
     g->params = *params;
     g->flush.fire = flush_fire;
     g->reconcile.fire = reconcile_fire;
-    g->orphans.fire = membership_fire;
+    g->orphans.fire = review_replicas;
     g->report_timer.fire = liveness_led_list_fire;
     g->suspicion_timer.fire = liveness_suspicion_fire;
     g->missing_check_timer.fire = review_chunks;
@@ -37,6 +42,7 @@ int groups_new(const struct groups_params *params, struct groups **ret_groups) {
     g->balancing.fire = balance_fire;
     g->grace.fire = passive_grace_fire;
     g->compare.fire = compare_fire;
+    g->backlog_written = replica_compact;
     STAILQ_INIT(&g->gathered);
     TAILQ_INIT(&g->apply);
     TAILQ_INIT(&g->apply_later);
@@ -98,6 +104,7 @@ void groups_free(struct groups *g) {
             inquiry_forget(g->replicas[i]);
             replica_free(g->replicas[i]);
         }
+        free(g->disks[i].backlog);
     }
     HASH_ITER(hh, g->open_seqs, s, next) {
         HASH_DEL(g->open_seqs, s);
@@ -108,6 +115,7 @@ void groups_free(struct groups *g) {
     raft_nodes_free(g->nodes);
     free(g->replicas);
     free(g->tombstones);
+    free(g->disks);
     free(g->missed_ms);
     free(g->route_from);
     free(g);
@@ -155,63 +163,7 @@ void groups_set_placement(struct groups *g, const struct members *m, const struc
     passive_review(g);
 }
 
-/* ---- messages --------------------------------------------------------------------------------------------------- */
-
-/* Returns how many entries of an append to accept. The leader resends the rest, as it would after a loss. A full disk
- * still accepts a new leader's no-op entry, which is no larger than the election's own write. Without it, a swarm with
- * full disks could not serve reads after a restart. */
-static uint32_t entries_taken(struct replica *r, const struct raft_message *m) {
-    uint32_t count = 0;
-    if (replica_backpressured(r)) {
-        return 0;
-    }
-    if (disk_has_space(r->groups->params.disk, DISK_LOG, 0)) {
-        return m->entry_count;
-    }
-    while (count < m->entry_count && m->entries[count]->kind == RAFT_ENTRY_NOOP) {
-        count++;
-    }
-    return count;
-}
-
-static void one_message(struct groups *g, uint32_t from, uint32_t group, struct raft_message *m) {
-    struct replica *r = group < g->count ? g->replicas[group] : NULL;
-    if (!r || r->id != m->to) {
-        if (group < g->count) {
-            membership_missed(g, from, group, m->to);
-        }
-        return;
-    }
-    if (m->kind == RAFT_PREVOTE || m->kind == RAFT_VOTE) {
-        membership_notify_removed(r, from, m->from);
-    }
-    if (!sender_transfers_leadership(r, from, m) && !sender_is_valid(r, from, m->from, m->term)) {
-        return;
-    }
-    struct raft_message taken = *m;
-    taken.from_node = from;
-    if (m->kind == RAFT_APPEND) {
-        taken.entry_count = entries_taken(r, m); /* This is safe: the leader could have sent fewer. */
-    }
-    struct raft_event ev = {.kind = RAFT_EV_MESSAGE, .message = &taken};
-    int rc = replica_step(r, &ev); /* ERR_PROTOCOL means that the message was dropped. */
-    if (!rc && (m->kind == RAFT_APPEND || m->kind == RAFT_HEARTBEAT) && m->term >= raft_hard(r->raft).term) {
-        r->led_ms = clock_now_ms(g->params.clock);
-    }
-}
-
-void groups_raft(struct groups *g, uint32_t from, const uint8_t *frame, size_t size) {
-    struct raft_batch_reader *reader;
-    struct raft_message *m;
-    uint32_t group;
-    if (!g->running || g->stopped || raft_batch_open(frame, size, &reader)) {
-        return;
-    }
-    while (raft_batch_next(reader, &group, &m) == 0) {
-        one_message(g, from, group, m);
-    }
-    raft_batch_close(reader);
-}
+/* ---- requests --------------------------------------------------------------------------------------------------- */
 
 static void (*const group_served[PEER_OPS])(struct groups *, struct peers_call *, const struct group_request *) = {
     [OP_PROPOSE] = serve_propose, [OP_QUERY] = serve_query};
@@ -226,6 +178,7 @@ static int serve(struct groups *g, struct peers_call *call, enum peer_op op, con
     struct group_request req;
     struct replica_request replica;
     struct snapshot_piece piece;
+    struct backlog_piece entries;
     int rc;
     if (group_served[op]) {
         rc = group_request_decode(body, size, &req);
@@ -236,6 +189,11 @@ static int serve(struct groups *g, struct peers_call *call, enum peer_op op, con
         rc = replica_request_decode(body, size, &replica);
         if (!rc) {
             replica_served[op](g, call, &replica);
+        }
+    } else if (op == OP_BACKLOG) {
+        rc = backlog_piece_decode(body, size, &entries);
+        if (!rc) {
+            serve_backlog(g, call, &entries);
         }
     } else {
         CHECK(op == OP_SNAPSHOT);
@@ -293,7 +251,7 @@ void groups_info(const struct groups *g, uint32_t group, struct groups_info *out
         out->term = st.term;
         out->applied = r->applied;
         out->saved = r->saved;
-        out->recovered = r->applied >= r->recovered && r->missing == RAFT_INTACT;
+        out->recovered = r->applied >= r->recovered && r->missing == RAFT_INTACT && !state_is_changing(g, group);
         out->missing = r->missing;
         out->commit = st.commit;
         out->config = *raft_config(r->raft);
@@ -373,6 +331,7 @@ void groups_measure(struct groups *g) {
     m->arcs_under_replicated = under;
     m->raft_messages = g->messages;
     m->raft_log_bytes = g->log_bytes;
+    m->backlog_bytes = g->backlog_bytes;
     m->group_calls_waiting = g->call_count;
     m->groups_compared = g->compared_groups;
 }
@@ -393,7 +352,7 @@ static void counters_invariant(const struct groups *g) {
     const struct snapshot_out *s;
     uint32_t sending = 0;
     TAILQ_FOREACH(s, &g->snapshots, link) {
-        sending++;
+        sending += s->counted;
     }
     CHECK(sending == g->snapshots_sending && sending <= g->params.tuning.snapshots_max);
     CHECK((g->call_count == 0) == TAILQ_EMPTY(&g->calls));
@@ -421,8 +380,4 @@ void groups_invariant(const struct groups *g) {
     CHECK(led == g->led);
     CHECK(log_bytes <= g->log_bytes); /* A dead replica counts until it is freed. */
     CHECK(log_bytes <= g->log_excess + usual);
-}
-
-bool groups_has_feature(const struct groups *g, enum feature feature) {
-    return peers_has_feature(g->params.peers, feature);
 }

@@ -13,6 +13,7 @@
 #include "crypto/errors.h"
 #include "node/base/codec.h"
 #include "node/groups/groups.h"
+#include "node/groups/storage/backlog_rows_internal.h"
 #include "node/groups/storage/journal.h"
 #include "node/groups/storage/rows.h"
 
@@ -23,13 +24,16 @@
 #define GROUPS_APPLY_DELAY_MS 10 /* Batching delay for applying entries that no caller waits for. */
 /* Limit on the bytes of entries that were answered before being applied. Further responses wait for the apply. */
 #define GROUPS_EARLY_RESULTS_MAX (16 * 1024 * 1024)
-#define GROUPS_RECONCILE_MS 250      /* Reconciliation interval while all unsettled groups are waiting. */
-#define GROUPS_MOVING_MS 20          /* Reconciliation interval while a group is moving. */
-#define GROUPS_RESUME_MS 300         /* Delay before resending a snapshot piece after a broken session. */
-#define GROUPS_SNAPSHOT_MS 15000     /* Timeout for one snapshot piece. */
-#define GROUPS_CORRUPT_RETRY_MS 5000 /* Delay before retrying a snapshot of a corrupt state that has no other copy. */
+#define GROUPS_RECONCILE_MS 250  /* Reconciliation interval while all unsettled groups are waiting. */
+#define GROUPS_MOVING_MS 20      /* Reconciliation interval while a group is moving. */
+#define GROUPS_RESUME_MS 300     /* Delay before resending a snapshot piece after a broken session. */
+#define GROUPS_SNAPSHOT_MS 15000 /* Timeout for one snapshot piece. */
+/* Delay before retrying a transfer to a full disk, or of a corrupt state that has no other copy. */
+#define GROUPS_TRANSFER_RETRY_MS 5000
+#define GROUPS_FLOOR_STALE_MS 300000 /* An idle follower stops keeping entries for reachable nodes after this long. */
 /* Digests computed at once. Together with snapshots_max, this must fit in DISK_VIEWS_MAX. */
 #define GROUPS_COMPARES_MAX 2
+#define GROUPS_STEP_PIECES 4 /* One step of a job on a whole state does the work of this many snapshot pieces. */
 #define GROUPS_REMOVED_MAX 4
 #define ROUTE_TERM_MAX (1ull << 62)
 #define ROUTE_CONFIG_MAX (1ull << 48)
@@ -93,8 +97,9 @@ struct read {
     struct groups *groups;
     uint32_t group;
     enum watch_kind watch;
-    uint64_t replica; /* Id of the replica to read; 0 for a local query, which reads any local state. */
-    uint64_t index;   /* The read index; 0 until it is known. */
+    uint64_t replica;        /* Id of the replica to read; 0 for a local query, which reads any local state. */
+    uint64_t index;          /* The read index; 0 until it is known. */
+    uint32_t states_changed; /* That of struct groups when the query was submitted to the disk. */
     struct machine_arc arc;
     struct machine_time applied; /* The replica's applied time when the read began; zeros without a replica. */
     struct buf query, response;
@@ -121,6 +126,26 @@ struct persist_item {
 };
 STAILQ_HEAD(persist_list, persist_item);
 
+/* An operation on a group's whole state, which may take several transactions (state_job.c). */
+struct state_job {
+    struct groups *groups;
+    uint32_t group;
+    uint32_t source; /* The node that sent the snapshot. */
+    enum machine_job left;
+    bool changes_state; /* Otherwise it only discards staged rows, and `row` is unused. */
+    bool failed;        /* A staged row was corrupt, so the state was wiped instead of replaced. */
+    struct applied_row row;
+    TAILQ_HEAD(, read) reads; /* Queries that must run again afterwards. */
+    void (*done)(const struct state_job *job);
+    void *ctx;
+};
+
+/* The work on a group's rows that may outlast its replica. */
+struct group_disk {
+    struct state_job *job;   /* NULL if none is running. */
+    struct backlog *backlog; /* NULL if the group has none. */
+};
+
 /* A snapshot that a replica is receiving. */
 struct snapshot_in {
     uint64_t from, term, index, index_term;
@@ -135,11 +160,11 @@ struct snapshot_in {
 struct removed_replica {
     uint64_t id;
     uint32_t node;
-    uint64_t index;
 };
 
 /* A leader's progress in changing its group's configuration (reconcile.c, shard_guard.c). */
 struct move {
+    uint64_t floor;      /* The replica's floor when it became leader; it stands in for unknown match indexes. */
     uint64_t created;    /* Learner whose node has confirmed its creation. */
     uint64_t refused;    /* Learner whose node refused it, because the id is tombstoned there. */
     uint64_t deciding;   /* Learner to promote once it has all chunks referenced at decided_at. */
@@ -204,6 +229,7 @@ struct replica {
     } slow;
     uint64_t commit;
     uint64_t base;                  /* Base index of the log on disk. */
+    uint64_t floor;                 /* Every replica that can catch up from the log has it up to here (backlog.c). */
     uint64_t stored_last;           /* Last index submitted to the disk and not truncated since. */
     uint64_t applied, applied_term; /* Last applied entry; visible to disk_read_latest. */
     uint64_t saved;                 /* Last applied index that is durable. */
@@ -232,7 +258,8 @@ struct replica {
  * its slots in the arrays of struct groups. */
 #define QUIESCED_GROUP_BYTES 2048
 #define QUIET_CORE_BYTES 1088
-_Static_assert(sizeof(struct replica) + QUIET_CORE_BYTES + sizeof(struct route) + 2 * sizeof(void *) + 16 <=
+_Static_assert(sizeof(struct replica) + QUIET_CORE_BYTES + sizeof(struct route) + sizeof(struct group_disk) +
+                       2 * sizeof(void *) + 16 <=
                    QUIESCED_GROUP_BYTES,
                "a thousand quiesced groups are cheap");
 
@@ -293,7 +320,7 @@ struct group_call;
 struct comparison;
 struct inquiry;
 struct missing_report;
-/* A snapshot being sent to a replica that is too far behind. */
+/* A transfer to a replica that is behind the retained log: the backlog, or a snapshot and then the backlog. */
 struct snapshot_out {
     TAILQ_ENTRY(snapshot_out) link;
     struct disk_op op;
@@ -302,15 +329,18 @@ struct snapshot_out {
     uint64_t from, to; /* Replica ids. */
     uint32_t node;
     struct machine_arc arc;
-    struct disk_view *view; /* NULL while the transfer is queued. */
+    struct disk_view *view; /* NULL unless a snapshot is being sent. */
     struct machine_cursor cursor;
     struct applied_row row;
     struct buf piece;
     uint32_t piece_bytes;
     uint32_t number;
     struct timer again;
-    uint64_t acked_ms; /* Time of the last acknowledgement. */
-    uint64_t index;    /* Last index that the snapshot covers; 0 until it is known. */
+    uint64_t acked_ms;   /* Time of the last acknowledgement. */
+    uint64_t index;      /* The receiver needs only the entries after this index; 0 until it is known. */
+    uint64_t piece_last; /* Last entry in the piece of the backlog; 0 if that is empty. */
+    bool snapshot_sent;
+    bool counted; /* It counts towards snapshots_max. */
     /* The core has requested a newer snapshot for the same replica, and is notified only about that one. */
     bool overtaken;
 };
@@ -330,6 +360,7 @@ struct groups {
     bool running, stopped;
     struct replica **replicas; /* Indexed by group; NULL without a local replica. */
     uint64_t *tombstones;      /* Indexed by group: the highest tombstoned replica id. */
+    struct group_disk *disks;  /* Indexed by group. */
     uint64_t *missed_ms; /* Indexed by group: when membership_missed last handled a message to an absent replica. */
     bool all_passive;    /* All replicas are passive, regardless of confirmations. */
     bool lost_state;     /* See groups_lost_raft_state. */
@@ -368,8 +399,11 @@ struct groups {
     bool routes_changed;          /* Calls may need to be redirected. */
     struct persist_list gathered; /* Writes to submit at the end of this loop iteration. */
     struct journal journal;
-    uint64_t log_bytes;     /* Sum of all retained logs. */
-    uint64_t log_excess;    /* Sum of each log's excess over compact_bytes. */
+    uint32_t states_changed;                    /* Counts the finished jobs that have replaced or wiped a state. */
+    uint64_t backlog_bytes;                     /* Sum of all backlogs. */
+    void (*backlog_written)(struct replica *r); /* Called when a write to the replica's backlog is durable. */
+    uint64_t log_bytes;                         /* Sum of all retained logs. */
+    uint64_t log_excess;                        /* Sum of each log's excess over compact_bytes. */
     uint32_t compact_bytes; /* Compaction threshold of one log: the tuned value, or its share of logs_bytes_max. */
     struct replica_list apply, apply_later, needs_reconcile, announce;
     struct timer defer_timer; /* Fires when the replicas on apply_later are due. */
@@ -480,6 +514,19 @@ void persist_tombstone(struct groups *g, uint32_t group, struct peers_call *call
 void persist_held(struct replica *r, bool drop);
 void persist_release(struct groups *g);
 
+/* backlog.c */
+void backlog_adopt(struct groups *g, uint32_t group, const struct backlog_span *span); /* Call at startup. */
+uint64_t
+backlog_base(const struct replica *r); /* The replica has all entries after this index, on disk or in memory. */
+/* Whether a transfer needs the backlog, which is about to outgrow its budget. */
+bool backlog_is_over_budget(const struct replica *r);
+/* Recomputes a leader's floor. Returns the value for its messages: 0 if the swarm does not support backlogs. */
+uint64_t backlog_update_floor(struct replica *r);
+/* Starts to store the entries after the floor and up to `upto`, and to delete older ones. Returns the index up to which
+ * the log may be compacted now. */
+uint64_t backlog_keep(struct replica *r, uint64_t upto);
+void backlog_discard(struct groups *g, uint32_t group); /* Deletes the group's backlog, if it has one. */
+
 /* outgoing.c */
 void outgoing_message(struct groups *g, uint32_t group, const struct raft_message *m);
 void outgoing_announce(struct replica *r);
@@ -503,6 +550,16 @@ void read_indexed(struct replica *r, const struct raft_read *read);
 void read_fail(struct replica *r, struct read *rd, int status);
 void read_ready(struct replica *r); /* Submits the queries that the state has reached; fails them if it is corrupt. */
 
+/* state_job.c */
+bool state_is_corruption(int status); /* Whether a read's status means corruption. */
+/* Starts a copy of `job`. A wipe cancels the group's running job; any other job requires that there is none. `done`, if
+ * set, is called when the result is durable, and also after a cancellation or when the node stops. */
+void state_job_start(const struct state_job *job);
+void state_discard_stage(struct groups *g, uint32_t group);     /* Deletes staged rows that will not be installed. */
+bool state_is_changing(const struct groups *g, uint32_t group); /* Whether a job is replacing or wiping the state. */
+/* Returns true if a query may have seen a partial state. It then runs again once the state is whole. */
+bool state_job_repeats(struct read *rd);
+
 /* replica.c */
 struct replica *replica_new(struct groups *g, uint32_t group, const struct hard_row *hard,
                             const struct applied_row *applied, struct raft_entry **entries, size_t count, int *ret);
@@ -514,7 +571,6 @@ void replica_learn_route(struct replica *r);
 void replica_leads(struct replica *r, bool leading);
 
 /* state.c */
-bool state_is_corruption(int status);          /* Whether a read's status means corruption. */
 void state_replace(struct replica *r);         /* Installs the staged snapshot that the core has accepted. */
 void state_report_replaced(struct replica *r); /* Calls the `installed` and `root_changed` hooks. */
 void state_mark(struct replica *r);            /* Stores r->missing in the APPLIED row. */
@@ -598,7 +654,6 @@ bool sender_transfers_leadership(const struct replica *r, uint32_t node, const s
 uint64_t snapshot_send_keeps(const struct replica *r);
 void snapshot_send_flush(struct groups *g);
 void snapshot_send_release(struct groups *g);
-void snapshot_clear(struct groups *g, uint32_t first, uint32_t count);
 void snapshot_receive_tick(struct replica *r);
 void snapshot_receive(struct groups *g, struct peers_call *call, const struct snapshot_piece *piece);
 
@@ -622,6 +677,11 @@ bool replica_backpressured(const struct replica *r);
 /* Returns whether proposals should wait for a reachable voter that lacks most of a long log but is making progress. */
 bool replica_held_up(struct replica *r);
 void replica_compact(struct replica *r); /* Compacts the log, if it is long enough. */
+/* Periodically deletes backlogs that are no longer needed, or no longer fit. */
+void log_length_review(struct groups *g);
+
+/* incoming.c */
+void serve_backlog(struct groups *g, struct peers_call *call, const struct backlog_piece *piece);
 
 /* compare.c */
 void compare_applied(struct replica *r); /* Call when the last applied entry is a comparison entry. */

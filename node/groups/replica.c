@@ -150,7 +150,7 @@ static void role_changed(struct replica *r) {
         r->handed_over = false;
         pending_fail(r, ERR_NOT_LEADER);
     }
-    r->move = (struct move){0};
+    r->move = (struct move){.floor = r->floor};
     r->slow.replica = 0;
     outgoing_announce(r);
     r->groups->params.hooks.leader(r->groups->params.hooks.ctx, r->group, leading);
@@ -165,6 +165,16 @@ static void count(const struct replica *r, const struct raft_update *u) {
     }
 }
 
+/* A new leader's first messages precede role_changed, and leave the floor as it is. */
+static void send_messages(struct replica *r, const struct raft_update *u) {
+    const uint64_t floor = r->leading && !u->role_changed && u->message_count > 0 ? backlog_update_floor(r) : 0;
+    for (uint32_t i = 0; i < u->message_count; i++) {
+        struct raft_message m = u->messages[i];
+        m.floor = m.kind == RAFT_APPEND || m.kind == RAFT_HEARTBEAT ? floor : 0;
+        outgoing_message(r->groups, r->group, &m);
+    }
+}
+
 static void do_update(struct replica *r, const struct raft_update *u) {
     struct groups *g = r->groups;
     count(r, u);
@@ -175,9 +185,7 @@ static void do_update(struct replica *r, const struct raft_update *u) {
         stamps_appended(r, u->append_from, u->append_to);
     }
     r->installing = r->installing || u->restore;
-    for (uint32_t i = 0; i < u->message_count; i++) {
-        outgoing_message(g, r->group, &u->messages[i]);
-    }
+    send_messages(r, u);
     if (u->commit > r->commit) {
         r->commit = u->commit;
         r->led_ms = clock_now_ms(g->params.clock);

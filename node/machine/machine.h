@@ -132,6 +132,21 @@ int machine_stage_clear(struct txn *t, uint32_t group);
 /* Replaces the arc's state with the staged rows, and clears the stage, in this one transaction. */
 int machine_install(struct txn *t, uint32_t group, const struct machine_arc *arc);
 int machine_wipe(struct txn *t, const struct machine_arc *arc);
+
+/* The remaining work of an operation on a whole state. The numbers are stored. */
+enum machine_job {
+    MACHINE_DONE,
+    MACHINE_DISCARD, /* Delete the staged rows. */
+    MACHINE_WIPE,    /* Delete the arc's rows, and then the staged ones. */
+    MACHINE_MOVE,    /* Move the staged rows into the arc. */
+    MACHINE_REPLACE  /* Delete the arc's rows, and then move the staged ones. */
+};
+/* Does about `budget` bytes of the job, and updates *job. An unfinished job is stored with the staged rows, so that it
+ * can be resumed. Returns ERR_DAMAGED or ERR_CORRUPT for a corrupt staged row. */
+int machine_job_step(struct txn *t, uint32_t group, const struct machine_arc *arc, size_t budget,
+                     enum machine_job *job);
+/* Reads the stored job. Staged rows without one give MACHINE_DISCARD, and a corrupt job gives MACHINE_WIPE. */
+int machine_job_get(struct txn *t, uint32_t group, enum machine_job *ret_job);
 /* Computes machine_digest incrementally: adds about max_bytes of rows after the cursor to `sum`, which starts as zeros.
  * The digest is complete when c->done is set. */
 int machine_digest_some(struct txn *t, const struct machine_arc *arc, struct machine_cursor *c, size_t max_bytes,

@@ -8,7 +8,7 @@
 
 #define PIECE_ROW_FIELDS 3 /* table, key, value */
 #define PIECE_ROW_HEADS 16 /* Upper bound on the CBOR overhead of one row. */
-#define DELETE_BATCH 4096  /* Rows deleted by one call. */
+#define ROW_COST 256       /* Bytes of a step's budget for writing or deleting a row, apart from its value. */
 #define STAGE_HEAD_SIZE 5  /* group, table */
 #define STAGE_GROUP_SIZE 4
 
@@ -159,39 +159,51 @@ int machine_digest(struct txn *t, const struct machine_arc *arc, struct digest *
 
 /* ---- wiping ---- */
 
-static int delete_range(struct txn *t, enum txn_table table, const struct row_key *first, const struct row_key *last) {
-    size_t deleted = DELETE_BATCH;
-    int rc = 0;
-    while (rc == 0 && deleted == DELETE_BATCH) {
-        rc = txn_del_range(t, table, row_key_slice(first), row_key_slice(last), DELETE_BATCH, &deleted);
-        CHECK(rc != 0 || deleted <= DELETE_BATCH);
-    }
+/* The functions with a `budget` subtract their work from it, in bytes. They have finished if any of it remains. */
+
+static int delete_range(struct txn *t, enum txn_table table, const struct row_key *first, const struct row_key *last,
+                        size_t *budget) {
+    const size_t most = *budget / ROW_COST + 1;
+    size_t deleted = 0;
+    int rc = txn_del_range(t, table, row_key_slice(first), row_key_slice(last), most, &deleted);
+    *budget = deleted == most ? 0 : *budget - deleted * ROW_COST;
     return rc;
 }
 
-int machine_wipe(struct txn *t, const struct machine_arc *arc) {
+static int wipe_some(struct txn *t, const struct machine_arc *arc, size_t *budget) {
     struct row_key first, last;
     size_t count = 0;
     int rc = 0;
     const enum txn_table *tables = machine_tables(arc, &count);
     machine_range(arc, &first, &last);
-    for (size_t i = 0; i < count && rc == 0; i++) {
-        rc = delete_range(t, tables[i], &first, &last);
+    for (size_t i = 0; i < count && rc == 0 && *budget > 0; i++) {
+        rc = delete_range(t, tables[i], &first, &last, budget);
     }
     return rc;
 }
 
+int machine_wipe(struct txn *t, const struct machine_arc *arc) {
+    size_t budget = SIZE_MAX;
+    return wipe_some(t, arc, &budget);
+}
+
 /* ---- staging and installing ---- */
 
+/* This key is the prefix of the group's staged rows. By itself, it is the key of an unfinished job. */
 static void stage_group(uint32_t group, struct row_key *out) {
     put_u32(out->bytes, group);
     out->size = STAGE_GROUP_SIZE;
 }
 
-int machine_stage_clear(struct txn *t, uint32_t group) {
+static int discard_some(struct txn *t, uint32_t group, size_t *budget) {
     struct row_key at;
     stage_group(group, &at);
-    return delete_range(t, TABLE_STAGE, &at, &at);
+    return delete_range(t, TABLE_STAGE, &at, &at, budget);
+}
+
+int machine_stage_clear(struct txn *t, uint32_t group) {
+    size_t budget = SIZE_MAX;
+    return discard_some(t, group, &budget);
 }
 
 static int stage_row(struct txn *t, uint32_t group, enum txn_table table, struct slice key, struct slice value) {
@@ -262,35 +274,79 @@ static bool staged_for(const struct machine_arc *arc, struct slice key) {
     return false;
 }
 
-static int install_rows(struct txn *t, uint32_t group, const struct machine_arc *arc, struct buf *copy) {
+static int move_some(struct txn *t, uint32_t group, const struct machine_arc *arc, size_t *budget) {
     struct row_key at, all;
     struct slice key, value;
+    struct buf copy;
+    int rc = 0;
     stage_group(group, &all);
-    int rc = txn_seek(t, TABLE_STAGE, row_key_slice(&all), &key, &value);
-    while (rc == 0 && slice_starts(key, row_key_slice(&all))) {
-        if (!staged_for(arc, key)) {
-            return ERR_CORRUPT;
-        }
-        memcpy(at.bytes, key.bytes, key.size);
-        at.size = key.size;
-        rc = install_row(t, &at, value, copy);
-        if (rc == 0) {
-            rc = txn_next(t, TABLE_STAGE, row_key_slice(&at), &key, &value);
+    buf_init(&copy, MACHINE_ROW_MAX);
+    while (rc == 0 && *budget > 0) {
+        rc = txn_seek(t, TABLE_STAGE, row_key_slice(&all), &key, &value);
+        if ((rc == 0 || rc == ERR_DAMAGED) && !slice_starts(key, row_key_slice(&all))) {
+            rc = ERR_NOT_FOUND;
+        } else if (rc == 0 && !staged_for(arc, key)) {
+            rc = ERR_CORRUPT;
+        } else if (rc == 0) {
+            const size_t cost = ROW_COST + value.size;
+            *budget -= cost < *budget ? cost : *budget;
+            memcpy(at.bytes, key.bytes, key.size);
+            at.size = key.size;
+            rc = install_row(t, &at, value, &copy);
+            rc = rc ? rc : txn_del(t, TABLE_STAGE, row_key_slice(&at));
         }
     }
+    buf_release(&copy);
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
+/* ---- jobs ---- */
+
+int machine_job_step(struct txn *t, uint32_t group, const struct machine_arc *arc, size_t budget,
+                     enum machine_job *job) {
+    static const enum machine_job next[] = {[MACHINE_DISCARD] = MACHINE_DONE,
+                                            [MACHINE_WIPE] = MACHINE_DISCARD,
+                                            [MACHINE_MOVE] = MACHINE_DONE,
+                                            [MACHINE_REPLACE] = MACHINE_MOVE};
+    struct row_key key;
+    CHECK(budget > 0);
+    stage_group(group, &key);
+    int rc = txn_del(t, TABLE_STAGE, row_key_slice(&key));
+    rc = rc == ERR_NOT_FOUND ? 0 : rc;
+    while (rc == 0 && budget > 0 && *job != MACHINE_DONE) {
+        if (*job == MACHINE_DISCARD) {
+            rc = discard_some(t, group, &budget);
+        } else if (*job == MACHINE_MOVE) {
+            rc = move_some(t, group, arc, &budget);
+        } else {
+            rc = wipe_some(t, arc, &budget);
+        }
+        *job = rc == 0 && budget > 0 ? next[*job] : *job;
+    }
+    const uint8_t stored = (uint8_t)*job;
+    return rc || *job == MACHINE_DONE ? rc : txn_put(t, TABLE_STAGE, row_key_slice(&key), (struct slice){&stored, 1});
+}
+
+int machine_job_get(struct txn *t, uint32_t group, enum machine_job *ret_job) {
+    struct row_key key;
+    struct slice found, value;
+    stage_group(group, &key);
+    int rc = txn_seek(t, TABLE_STAGE, row_key_slice(&key), &found, &value);
+    if (rc != 0 && rc != ERR_DAMAGED && rc != ERR_NOT_FOUND) {
+        return rc;
+    }
+    if (rc == ERR_NOT_FOUND || !slice_starts(found, row_key_slice(&key))) {
+        *ret_job = MACHINE_DONE;
+    } else if (found.size > key.size) {
+        *ret_job = MACHINE_DISCARD;
+    } else {
+        const bool valid = rc == 0 && value.size == 1 && value.bytes[0] <= MACHINE_REPLACE;
+        *ret_job = valid ? (enum machine_job)value.bytes[0] : MACHINE_WIPE;
+    }
+    return 0;
+}
+
 int machine_install(struct txn *t, uint32_t group, const struct machine_arc *arc) {
-    struct buf copy;
-    buf_init(&copy, MACHINE_ROW_MAX);
-    int rc = machine_wipe(t, arc);
-    if (rc == 0) {
-        rc = install_rows(t, group, arc, &copy);
-    }
-    if (rc == 0) {
-        rc = machine_stage_clear(t, group);
-    }
-    buf_release(&copy);
-    return rc;
+    enum machine_job job = MACHINE_REPLACE;
+    return machine_job_step(t, group, arc, SIZE_MAX, &job);
 }

@@ -144,6 +144,8 @@ struct raft_message {
     uint64_t log_term;
     uint64_t commit;
     uint64_t context;
+    /* Set and used by the hosts only, in appends and heartbeats: every replica has the log up to here. 0: unknown. */
+    uint64_t floor;
     uint32_t entry_count;
     struct raft_entry **entries; /* borrowed */
 };

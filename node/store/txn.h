@@ -33,7 +33,7 @@
 #define TXN_TABLES(X)                                                                     \
     X(LOCAL, "local")     /* log: the swarm's id, this node's number, the member table */ \
     X(HARD, "hard")       /* log: per replica: term, vote, identity, log base */          \
-    X(LOG, "log")         /* log: entries of all replicas, in arrival order */            \
+    X(LOG, "log")         /* log: the journal; meta: backlogs */                          \
     X(APPLIED, "applied") /* meta: per group: applied index, configuration, stamp */      \
     X(NAMES, "names")                                                                     \
     X(REFS, "refs")                                                                       \

@@ -191,7 +191,10 @@ struct peer_removal_notice {
     X(CHUNK_SIZES, bytes, bytes, "digests (32), each with a size (4); the bytes (8) that the receiver holds for them") \
     X(POLICY_CHANGED, nothing, nothing, "the storage policy of some bucket has changed, so leaders should apply it")   \
     X(CHUNK_COPIES, bytes, nothing, "digests (32); bulk lane; NOT_FOUND: the receiver lacks a full copy of one")       \
-    X(CODED_BUCKET, nothing, nothing, "some bucket is coded, so leaders should keep looking for chunks to convert")
+    X(CODED_BUCKET, nothing, nothing, "some bucket is coded, so leaders should keep looking for chunks to convert")    \
+    X(BACKLOG, backlog_piece, backlog_reply,                                                                           \
+      "compacted entries for a replica that is behind; bulk lane. IN_USE: it is installing a snapshot; STALE: they "   \
+      "do not follow its log")
 
 enum peer_op {
 #define PEER_OP_ENUM(id, request_type, response_type, about) OP_##id,
@@ -260,6 +263,17 @@ struct snapshot_piece {
     bool last;
     const uint8_t *bytes; /* machine_export */
     size_t size;
+};
+struct backlog_piece {
+    uint32_t group;
+    uint64_t from, to;    /* replica ids */
+    uint64_t term;        /* sender's current term */
+    uint64_t floor;       /* as in a Raft message */
+    const uint8_t *bytes; /* RAFT frames with appends of committed entries; empty to learn the receiver's position */
+    size_t size;
+};
+struct backlog_reply {
+    uint64_t commit;
 };
 struct chunk_put_request {
     uint32_t group;
@@ -349,6 +363,8 @@ struct census_request {
     X(replica_request, struct replica_request)   \
     X(replica_response, struct replica_response) \
     X(snapshot_piece, struct snapshot_piece)     \
+    X(backlog_piece, struct backlog_piece)       \
+    X(backlog_reply, struct backlog_reply)       \
     X(chunk_put, struct chunk_put_request)       \
     X(chunk_stored, struct chunk_stored)         \
     X(chunk_get, struct chunk_get_request)       \

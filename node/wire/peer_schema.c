@@ -143,6 +143,15 @@ static const struct field snapshot_fields[] = {
 };
 const struct schema snapshot_piece_schema = {SCHEMA(struct snapshot_piece, snapshot_fields), .valid = snapshot_valid};
 
+static const struct field backlog_piece_fields[] = {
+    F_UINT(struct backlog_piece, group), F_NONZERO(struct backlog_piece, from),
+    F_NONZERO(struct backlog_piece, to), F_UINT(struct backlog_piece, term),
+    F_UINT(struct backlog_piece, floor), F_BYTES(struct backlog_piece, bytes, size, PEER_BODY_MAX)};
+const struct schema backlog_piece_schema = {SCHEMA(struct backlog_piece, backlog_piece_fields)};
+
+static const struct field backlog_reply_fields[] = {F_UINT(struct backlog_reply, commit)};
+const struct schema backlog_reply_schema = {SCHEMA(struct backlog_reply, backlog_reply_fields)};
+
 /* ---- chunks ----------------------------------------------------------------------------------------------------- */
 
 static const struct field chunk_put_fields[] = {

@@ -36,6 +36,7 @@
     X(CODED_CHUNKS, 9, "erasure coding")                    \
     X(COMPRESSION, 9, "compression")                        \
     X(TELEMETRY, 9, "metrics and events of other nodes")    \
+    X(BACKLOG, 10, "catching up from a backlog")            \
     X(RETURNS, 10, "counting the returns of a version")     \
     X(LOST_CHUNKS, 10, "listing the lost data of other nodes")
 

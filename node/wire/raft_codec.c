@@ -6,12 +6,12 @@
 #include "node/wire/fields.h"
 #include "node/wire/peer.h"
 
-#define BATCH_FIELDS 2 /* kind, array of messages */
-#define MESSAGE_FIELDS 12
+#define BATCH_FIELDS 2    /* kind, array of messages */
+#define MESSAGE_FIELDS 12 /* without the floor, which follows the entries unless it is 0 */
 #define ENTRY_FIELDS 3
 #define BATCH_BYTES_MAX (FRAME_MAX / 2)
-#define MESSAGE_BYTES_MAX 96 /* without entries: seven 9-byte integers and five small fields */
-#define ENTRY_BYTES_MAX 24   /* without data */
+#define MESSAGE_BYTES_MAX 104 /* without entries: eight 9-byte integers and five small fields */
+#define ENTRY_BYTES_MAX 24    /* without data */
 
 /* One message always fits an empty batch, so a caller of peer_raft_add() can retry with a new one. */
 _Static_assert(MESSAGE_BYTES_MAX + RAFT_APPEND_ENTRIES_MAX * ENTRY_BYTES_MAX + RAFT_APPEND_BYTES_MAX + RAFT_ENTRY_MAX <
@@ -47,7 +47,7 @@ static void put_entry(struct buf *out, const struct raft_entry *e) {
 static void put_message(struct buf *out, uint32_t group, const struct raft_message *m) {
     CHECK(m->kind < RAFT_MESSAGE_KINDS);
     CHECK(m->entry_count <= RAFT_APPEND_ENTRIES_MAX);
-    cbor_put_array(out, MESSAGE_FIELDS);
+    cbor_put_array(out, MESSAGE_FIELDS + (m->floor != 0));
     cbor_put_uint(out, group);
     cbor_put_uint(out, m->kind);
     cbor_put_bool(out, m->reject);
@@ -64,6 +64,9 @@ static void put_message(struct buf *out, uint32_t group, const struct raft_messa
         /* An entry's index is not sent: it follows from the message's. */
         CHECK(m->entries[i]->index == m->index + 1 + i);
         put_entry(out, m->entries[i]);
+    }
+    if (m->floor != 0) {
+        cbor_put_uint(out, m->floor);
     }
 }
 
@@ -179,7 +182,8 @@ static bool kind_reports_missing(enum raft_message_kind kind) {
 
 static int get_message(struct raft_batch_reader *r, uint32_t *ret_group) {
     struct raft_message *m = &r->message;
-    cbor_expect_array(&r->in, MESSAGE_FIELDS);
+    const uint64_t fields = cbor_get_array(&r->in, MESSAGE_FIELDS + 1);
+    cbor_require(&r->in, fields >= MESSAGE_FIELDS);
     *ret_group = field_get_u32(&r->in);
     m->kind = (enum raft_message_kind)cbor_get_uint(&r->in, RAFT_MESSAGE_KINDS - 1);
     m->reject = cbor_get_bool(&r->in);
@@ -195,7 +199,13 @@ static int get_message(struct raft_batch_reader *r, uint32_t *ret_group) {
     cbor_require(&r->in, m->to != 0);
     cbor_require(&r->in, !m->reject || kind_is_reply(m->kind));
     cbor_require(&r->in, m->missing == RAFT_INTACT || kind_reports_missing(m->kind));
-    return r->in.error ? r->in.error : get_entries(r);
+    int rc = r->in.error ? r->in.error : get_entries(r);
+    if (rc == 0 && fields > MESSAGE_FIELDS) {
+        m->floor = cbor_get_uint(&r->in, UINT64_MAX);
+        cbor_require(&r->in, m->floor != 0 && (m->kind == RAFT_APPEND || m->kind == RAFT_HEARTBEAT));
+        rc = r->in.error;
+    }
+    return rc;
 }
 
 int raft_batch_next(struct raft_batch_reader *r, uint32_t *ret_group, struct raft_message **ret_message) {

@@ -65,6 +65,7 @@ struct sim_fixture *sim_fixture_new(struct script *s, const struct fixture_optio
                                      .near = o->near,
                                      .named = o->named,
                                      .read_lease = o->read_lease,
+                                     .small_logs = o->small_logs,
                                      .intake_bytes = o->intake_bytes,
                                      .list_chunks = o->list_chunks,
                                      .repair_items = o->repair_items,

@@ -23,6 +23,7 @@ struct fixture_options {
     bool near;             /* All hosts are on one LAN. */
     bool named;            /* A DNS name resolves to all hosts. */
     bool read_lease;       /* Leaders may serve reads under their lease. */
+    bool small_logs;       /* See struct swarm_options. */
     uint32_t intake_bytes; /* 0 for the default. */
     uint32_t list_chunks;  /* Chunks per chunk list; 0 for the default. */
     uint32_t repair_items; /* Chunks that repair tracks; 0 for the default. */

@@ -282,6 +282,10 @@
     X(state_left, "state-left", "I8, rows that rot on two nodes, and the third is lost")                               \
     X(state_differs, "state-differs", "I8, a row of a follower's state that was written wrong")                        \
     X(state_leader_differs, "state-leader-differs", "I8, a row of a leader's state that was written wrong")            \
+    X(backlog_return, "backlog-return", "I19, a returning node gets only what it missed, also from a new leader")      \
+    X(backlog_snapshot, "backlog-snapshot", "I19, writes outrun the retained log while a snapshot is sent")            \
+    X(backlog_full_disk, "backlog-full-disk", "a backlog gives way when the disk fills")                               \
+    X(install_crash, "install-crash", "I1, a power cut between the steps of an installation")                          \
     X(state_compared, "state-compared", "the comparison of replicas raises no false alarm under load")                 \
     X(state_table, "state-table", "I8, rows of a node's copy of the member table that rot")                            \
     X(state_own, "state-own", "I8, a node's local rows rot")                                                           \

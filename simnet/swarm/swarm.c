@@ -16,6 +16,7 @@
 #include "simnet/swarm/programs.h"
 #include "simnet/swarm/storage.h"
 #include "simnet/swarm/tuning.h"
+#include "simnet/world/disk_space.h"
 #include "simnet/swarm/checker.h"
 #include "simnet/world/sim.h"
 
@@ -126,6 +127,10 @@ static void tune(const struct swarm *w, uint32_t host, struct node_tuning *t) {
     if (w->read_lease) {
         node_tuning_lease(t);
     }
+    if (w->small_logs) {
+        t->groups.log_bytes_max = t->groups.compact_bytes;
+        t->groups.piece_bytes = t->groups.compact_bytes / 2;
+    }
     t->chunks.code_min_bytes = w->code_min_bytes;
     t->detour_ms = w->no_detours ? UINT32_MAX : t->detour_ms;
     t->files.settle_ms = w->settle_ms != 0 ? w->settle_ms : t->files.settle_ms;
@@ -180,6 +185,9 @@ static void start_node(struct swarm_node *n, enum node_begin begin, const struct
         .log = &n->log,
     };
     tune(w, number, &params.tuning);
+    if (params.tuning.groups.piece_bytes < MACHINE_PIECE_MAX) { /* Crashes must fall between the steps of a job. */
+        sim_disk_limit_txns(n->host, 8 * (uint64_t)params.tuning.groups.piece_bytes);
+    }
     params.tuning.members.protocol_newest = n->protocol_cap ? n->protocol_cap : PROTOCOL_NEWEST;
     int rc = node_new(&params, &n->node);
     CHECK(rc == 0);
@@ -386,6 +394,7 @@ void swarm_init(struct swarm *w, const struct swarm_options *options) {
                         .zones = options->zones,
                         .machines =
                             options->seeded_tuning ? machines_draw(options->seed, options->nodes) : options->machines,
+                        .small_logs = options->small_logs,
                         .seeded_tuning = options->seeded_tuning};
     w->sim = sim_new(&so, &program);
     w->nodes = calloc(w->count, sizeof(*w->nodes));

@@ -88,7 +88,7 @@ struct swarm {
     uint32_t intake_bytes, list_chunks, repair_items, code_min_bytes;
     struct swarm_policy policies[SWARM_POLICIES_MAX];
     uint32_t policy_count;
-    bool seeded_tuning, read_lease, no_detours;
+    bool seeded_tuning, read_lease, no_detours, small_logs;
     bool founded;
     bool coded;            /* Clients may set buckets to be coded or compressed. */
     bool mixed;            /* Restarts randomly upgrade and roll back nodes. */
@@ -128,6 +128,7 @@ struct swarm_options {
     bool named;             /* A DNS name resolves to all hosts. */
     bool read_lease;        /* Leaders may serve reads under their lease. */
     uint32_t protocol_cap;  /* Initial protocol limit of all hosts; 0 for none. */
+    bool small_logs;        /* Short retained logs and small snapshot pieces, so that little data behaves like much. */
     bool seeded_tuning;     /* Draw the settings from the seed; see tuning.h. */
     void (*trace)(void *ctx, uint64_t now_us, const char *line);
     void *trace_ctx;

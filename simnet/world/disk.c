@@ -424,7 +424,7 @@ static void writer_hold(struct sim_writer *w) {
     if (w->waiting.count == 0 || w->due) {
         return;
     }
-    if (w->waiting.count >= DISK_LAZY_OPS || store_txn_bytes(w->txn) >= SIM_TXN_BYTES) {
+    if (w->waiting.count >= DISK_LAZY_OPS || store_txn_bytes(w->txn) >= (h->txn_bytes ? h->txn_bytes : SIM_TXN_BYTES)) {
         events_cancel(&h->sim->events, &w->hold);
         w->due = true;
     } else if (w->hold.slot == 0) {

@@ -90,3 +90,7 @@ void sim_disk_scatter(struct sim_host *h) {
     sim_record_event(h->sim, SIM_FAULT, h->number, 0, "scatter", 7);
     h->scattered = true;
 }
+
+void sim_disk_limit_txns(struct sim_host *h, uint64_t bytes) {
+    h->txn_bytes = bytes;
+}

@@ -3,6 +3,7 @@
 #define SHOAL_SIM_DISK_SPACE_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 struct sim_host;
 
@@ -10,5 +11,7 @@ struct sim_host;
 void sim_disk_pin_pages(struct sim_host *h, bool pinned);
 /* The file system cannot punch holes, so spare pages stay in their files. */
 void sim_disk_refuse_holes(struct sim_host *h, bool refused);
+/* Commits a lazy transaction as soon as it has this size, as a node with a small capacity does. 0 for the default. */
+void sim_disk_limit_txns(struct sim_host *h, uint64_t bytes);
 
 #endif

@@ -105,6 +105,7 @@ struct sim_host {
     bool made[DISK_ENVS]; /* The store has been created, and not lost since. */
     uint32_t slow_factor[DISK_ENVS];
     uint64_t hung_until_us[DISK_ENVS];
+    uint64_t txn_bytes;               /* See sim_disk_limit_txns. */
     uint64_t file_bytes[DISK_ENVS];   /* Allocated in the file system, excluding holes. */
     uint64_t pinned_bytes[DISK_ENVS]; /* Part of `file_bytes` that is freed but not yet reusable. */
     bool pins_pages, refuses_holes;   /* See disk_space.h. */

@@ -20,6 +20,7 @@ static void assert_message(const struct raft_message *a, const struct raft_messa
     assert_int_equal(a->log_term, b->log_term);
     assert_int_equal(a->commit, b->commit);
     assert_int_equal(a->context, b->context);
+    assert_int_equal(a->floor, b->floor);
     assert_int_equal(a->entry_count, b->entry_count);
 }
 

@@ -235,6 +235,11 @@ static inline void sample_group_bodies(struct samples *s) {
     snapshot_piece_encode(&piece, &s->buf);
     sample_done(s, "peer", "snapshot-piece", "last", 0);
 
+    backlog_piece_encode(&(const struct backlog_piece){5, 1, 5, 8, 700, (const uint8_t *)"frames", 6}, &s->buf);
+    sample_done(s, "peer", "backlog-piece", "some", 0);
+    backlog_reply_encode(&(const struct backlog_reply){900}, &s->buf);
+    sample_done(s, "peer", "backlog-reply", "some", 0);
+
     struct chunk_put_request put = {.group = 77, .bytes = (const uint8_t *)"stored bytes", .size = 12};
     sample_fill(put.version, sizeof(put.version), 0x40);
     sample_fill(put.digest.bytes, sizeof(put.digest.bytes), 0x60);

@@ -60,6 +60,9 @@ static void discard(struct replica *r, struct peers_call *call) {
     CHECK(replica_is_blank(r) && !r->leading);
     stop_replica(r);
     persist_remove(r, call);
+    if (r->in) {
+        state_discard_stage(r->groups, r->group);
+    }
     unregister_replica(r, false);
 }
 

@@ -1,6 +1,6 @@
 /* Receives a snapshot. Its pieces are staged on disk. After the last piece the Raft core decides whether to accept it,
- * and one transaction replaces the old state. A crash before that leaves the old state, and staged rows that are
- * cleared later. */
+ * and state_job.c replaces the old state. A crash before that leaves the old state, and staged rows that are discarded
+ * later. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -27,49 +27,21 @@ static int stage_run(struct txn *t, struct disk_op *op) {
     rc = machine_stage(t, s->group, &s->arc, s->bytes, s->size);
     if (rc == ERR_PROTOCOL) {
         s->status = rc; /* The peer's fault, so the disk operation must not fail. */
-        rc = machine_stage_clear(t, s->group);
+        return 0;
     }
     return rc;
 }
 
-/* ---- leftovers --------------------------------------------------------------------------------------------------- */
-
-struct clear_op {
-    struct disk_op op;
-    uint32_t first, count; /* A range of groups. */
-};
-
-static int clear_run(struct txn *t, struct disk_op *op) {
-    struct clear_op *c = (struct clear_op *)op;
-    int rc = 0;
-    for (uint32_t i = 0; i < c->count && !rc; i++) {
-        rc = machine_stage_clear(t, c->first + i);
-    }
-    return rc;
-}
-
-static void clear_done(struct disk_op *op, int status) {
-    CHECK(status == 0);
-    free(op);
-}
-
-/* Deletes staged rows that will not be installed: those of an interrupted transfer, or from before a restart. */
-void snapshot_clear(struct groups *g, uint32_t first, uint32_t count) {
-    struct clear_op *c = calloc(1, sizeof(*c));
-    CHECK(c);
-    c->op.run = clear_run;
-    c->op.done = clear_done;
-    c->first = first;
-    c->count = count;
-    disk_write(g->params.disk, DISK_META, &c->op);
+static void abandon(struct replica *r) {
+    free(r->in);
+    r->in = NULL;
+    state_discard_stage(r->groups, r->group);
 }
 
 void snapshot_receive_tick(struct replica *r) {
     uint64_t now = clock_now_ms(r->groups->params.clock);
     if (r->in && !r->in->staging && now > r->in->contact_ms + GROUPS_SNAPSHOT_MS) {
-        free(r->in);
-        r->in = NULL;
-        snapshot_clear(r->groups, r->group, 1);
+        abandon(r);
     }
 }
 
@@ -93,11 +65,11 @@ static bool offer(struct replica *r) {
 }
 
 static void install(struct replica *r) {
-    if (offer(r)) {
-        state_replace(r);
-    } else {
-        snapshot_clear(r->groups, r->group, 1); /* The core declined it. */
+    if (!offer(r)) {
+        abandon(r);
+        return;
     }
+    state_replace(r);
     free(r->in);
     r->in = NULL;
 }
@@ -112,8 +84,7 @@ static void stage_ran(struct disk_op *op) {
         r->in->staging = false;
         r->in->next++;
         if (s->status) {
-            free(r->in);
-            r->in = NULL;
+            abandon(r);
         } else if (s->last) {
             install(r);
         }
@@ -134,7 +105,10 @@ static void stage_done(struct disk_op *op, int status) {
  * ERR_BUSY means to retry later. ERR_STALE means that the piece is out of sequence and the transfer must restart.
  * ERR_NO_SPACE ends the transfer too: the reserve of DISK_META belongs to the entries that the logs have accepted. */
 static int accept_piece(struct replica *r, uint32_t node, const struct snapshot_piece *p) {
-    if (r->installing || (r->in && r->in->staging)) {
+    if (p->number == 0 && r->in && !r->in->staging && r->in->next > GROUPS_STEP_PIECES) {
+        abandon(r); /* The earlier stage is too large for the first piece to clear. */
+    }
+    if (r->installing || (r->in && r->in->staging) || r->groups->disks[r->group].job) {
         return ERR_BUSY;
     }
     if (!disk_has_space(r->groups->params.disk, DISK_META, 2 * (uint64_t)p->size)) {

@@ -1,94 +1,246 @@
-/* Sends a snapshot to a follower that is too far behind. A consistent view of the arc is streamed in pieces on the bulk
- * lane, and each piece is acknowledged before the next is sent. If the session breaks, the current piece is resent on
- * the next session; the receiver keeps its staged pieces for a while. */
+/* Brings a follower that is behind the retained log up to date, from the backlog if that reaches back far enough, and
+ * otherwise with a snapshot. To the Raft core, the whole transfer is a snapshot in transit.
+ *
+ *   queued ──▶ BACKLOG ──it does not continue the follower's log──▶ SNAPSHOT ──entries were compacted──▶ BACKLOG
+ *                 └──────────the rest is in memory──▶ finished ◀───────┴──────────────────────────────────┘
+ *
+ * Pieces travel on the bulk lane, and each is acknowledged before the next is sent. A snapshot is a consistent view of
+ * the arc. If the session breaks, its current piece is resent; the receiver keeps its staged pieces for a while. */
 #include <stdlib.h>
 
 #include "node/base/container.h"
 #include "node/groups/internal.h"
 
-static void out_finish(struct snapshot_out *s, bool ok) {
+static uint64_t now_of(const struct snapshot_out *s) {
+    return clock_now_ms(s->groups->params.clock);
+}
+
+/* Returns the sending replica, or NULL if it may no longer send. */
+static struct replica *sender_of(const struct snapshot_out *s) {
+    struct replica *r = s->groups->replicas[s->group];
+    return !s->overtaken && r && r->id == s->from && r->leading && r->missing == RAFT_INTACT ? r : NULL;
+}
+
+/* Returns zeros if the receiver has left the configuration. */
+static struct raft_progress receiver_of(const struct snapshot_out *s, const struct replica *r) {
+    struct raft_status st;
+    raft_status(r->raft, &st);
+    for (uint32_t i = 0; i < st.progress_count; i++) {
+        if (st.progress[i].id == s->to) {
+            return st.progress[i];
+        }
+    }
+    return (struct raft_progress){0};
+}
+
+static void close_view(struct snapshot_out *s) {
+    if (s->view) {
+        disk_view_close(s->view);
+        s->view = NULL;
+    }
+}
+
+/* Lets the next queued transfer start. */
+static void release_slot(struct snapshot_out *s) {
+    close_view(s);
+    s->groups->snapshots_sending -= s->counted;
+    s->counted = false;
+    defer_flush(s->groups);
+}
+
+static void finish(struct snapshot_out *s, bool ok) {
     struct groups *g = s->groups;
     struct replica *r = g->replicas[s->group];
-    CHECK(s->view && g->snapshots_sending > 0);
+    CHECK(g->snapshots_sending >= s->counted);
     TAILQ_REMOVE(&g->snapshots, s, link);
-    g->snapshots_sending--;
-    g->params.metrics->snapshots_sent += ok;
-    disk_view_close(s->view);
+    release_slot(s);
     timer_stop(g->params.timers, &s->again);
     if (r && r->id == s->from && !s->overtaken) {
-        struct raft_event ev = {.kind = RAFT_EV_SNAPSHOT_SENT,
-                                .sent = {.replica = s->to, .index = s->row.index, .ok = ok}};
+        struct raft_event ev = {.kind = RAFT_EV_SNAPSHOT_SENT, .sent = {.replica = s->to, .index = s->index, .ok = ok}};
         (void)replica_step(r, &ev);
     }
     buf_release(&s->piece);
     free(s);
-    defer_flush(g);
 }
 
-static int out_run(struct txn *t, struct disk_op *op) {
+static void resume_in(struct snapshot_out *s, uint64_t delay_ms, void (*fire)(struct timer *t)) {
+    s->again.fire = fire;
+    timer_start(s->groups->params.timers, &s->again, now_of(s) + delay_ms);
+}
+
+static void give_up_fire(struct timer *t) {
+    finish(CONTAINER(t, struct snapshot_out, again), false);
+}
+
+/* The core requests another transfer as soon as this one ends, so a failure that lasts must delay that. */
+static void give_up_later(struct snapshot_out *s) {
+    release_slot(s);
+    resume_in(s, GROUPS_TRANSFER_RETRY_MS, give_up_fire);
+}
+
+/* Handles a piece that was not accepted. `retry` sends the next attempt. */
+static void piece_failed(struct snapshot_out *s, int status, void (*retry)(struct timer *t)) {
+    bool passing = status == ERR_CLOSED || status == ERR_UNREACHABLE || status == ERR_BUSY || status == ERR_IN_USE;
+    if (passing && !s->overtaken && now_of(s) < s->acked_ms + GROUPS_SNAPSHOT_MS) {
+        resume_in(s, GROUPS_RESUME_MS, retry);
+    } else if (status == ERR_NO_SPACE) {
+        give_up_later(s);
+    } else {
+        finish(s, false);
+    }
+}
+
+/* ---- the backlog ------------------------------------------------------------------------------------------------- */
+
+static void snapshot_begin(struct snapshot_out *s);
+static void backlog_send(struct snapshot_out *s);
+
+/* An empty piece asks for the receiver's position, and whether it is ready for more. */
+static void backlog_poll(struct snapshot_out *s) {
+    buf_clear(&s->piece);
+    s->piece_last = 0;
+    backlog_send(s);
+}
+
+static void backlog_poll_fire(struct timer *t) {
+    backlog_poll(CONTAINER(t, struct snapshot_out, again));
+}
+
+static void backlog_falls_short(struct snapshot_out *s) {
+    if (s->snapshot_sent) {
+        finish(s, true);
+    } else {
+        snapshot_begin(s);
+    }
+}
+
+static int backlog_run(struct txn *t, struct disk_op *op) {
     struct snapshot_out *s = CONTAINER(op, struct snapshot_out, op);
     buf_clear(&s->piece);
-    int rc = s->number == 0 ? applied_row_get(t, s->group, &s->row) : 0;
-    if (rc == 0 && s->row.missing != RAFT_INTACT) {
-        return ERR_DAMAGED;
-    }
-    return rc ? rc : machine_export(t, &s->arc, &s->cursor, s->piece_bytes, &s->piece);
+    return backlog_rows_read(t, s->group, s->from, s->index, s->piece_bytes, &s->piece, &s->piece_last);
 }
 
-static void out_send(struct snapshot_out *s);
+static void backlog_read(struct disk_op *op, int status) {
+    struct snapshot_out *s = CONTAINER(op, struct snapshot_out, op);
+    if (!s->groups->stopped) {
+        (status ? backlog_falls_short : backlog_send)(s);
+    }
+}
 
-static void out_again_fire(struct timer *t) {
-    out_send(CONTAINER(t, struct snapshot_out, again));
+static uint64_t most(uint64_t a, uint64_t b) {
+    return a > b ? a : b;
+}
+
+static void backlog_acknowledged(void *ctx, int status, const uint8_t *body, size_t size) {
+    struct snapshot_out *s = ctx;
+    const struct replica *r = sender_of(s);
+    struct backlog_reply reply;
+    status = status ? status : backlog_reply_decode(body, size, &reply);
+    if (status == ERR_IN_USE || (status == 0 && s->piece_last > 0)) {
+        s->acked_ms = now_of(s); /* An installation may take any time. */
+    }
+    if (!r) {
+        finish(s, false);
+    } else if (status == ERR_STALE) {
+        backlog_falls_short(s);
+    } else if (status) {
+        piece_failed(s, status, backlog_poll_fire);
+    } else {
+        s->index = most(most(s->index, s->piece_last), reply.commit < r->commit ? reply.commit : r->commit);
+        if (s->index >= r->base) {
+            finish(s, true);
+            return;
+        }
+        s->op = (struct disk_op){.run = backlog_run, .done = backlog_read};
+        disk_read(s->groups->params.disk, DISK_META, &s->op);
+    }
+}
+
+static void backlog_send(struct snapshot_out *s) {
+    struct groups *g = s->groups;
+    struct replica *r = sender_of(s);
+    struct buf body;
+    if (!r || !receiver_of(s, r).snapshot) {
+        finish(s, r != NULL); /* The receiver may have reached the retained log already. */
+        return;
+    }
+    const struct backlog_piece piece = {.group = s->group,
+                                        .from = s->from,
+                                        .to = s->to,
+                                        .term = raft_hard(r->raft).term,
+                                        .floor = backlog_update_floor(r),
+                                        .bytes = s->piece.bytes,
+                                        .size = s->piece.size};
+    g->params.metrics->backlog_sent_bytes += piece.size;
+    buf_init(&body, PEER_BODY_MAX);
+    backlog_piece_encode(&piece, &body);
+    peers_request(g->params.peers, s->node, LANE_BULK, OP_BACKLOG, &body, GROUPS_SNAPSHOT_MS, backlog_acknowledged, s);
+    buf_release(&body);
+}
+
+/* ---- the snapshot ------------------------------------------------------------------------------------------------ */
+
+static void snapshot_send(struct snapshot_out *s);
+
+static void snapshot_again_fire(struct timer *t) {
+    snapshot_send(CONTAINER(t, struct snapshot_out, again));
 }
 
 /* Continues after a pacing delay without checking the budget again. Every transfer has paid for its pieces, so none
  * waits longer than another. */
-static void out_next_fire(struct timer *t) {
+static void snapshot_next_fire(struct timer *t) {
     struct snapshot_out *s = CONTAINER(t, struct snapshot_out, again);
-    s->again.fire = out_again_fire;
-    s->acked_ms = clock_now_ms(s->groups->params.clock);
+    s->acked_ms = now_of(s);
     disk_view_read(s->view, &s->op);
 }
 
-static void out_acknowledged(void *ctx, int status, const uint8_t *body, size_t size) {
+/* The transfer also lasts through a long installation, because the floor must stay at the snapshot until then. */
+static void snapshot_ends(struct snapshot_out *s, const struct replica *r) {
+    s->groups->params.metrics->snapshots_sent++;
+    s->snapshot_sent = true;
+    close_view(s);
+    if (r && groups_has_feature(s->groups, FEATURE_BACKLOG) &&
+        (r->base > s->index || s->number >= GROUPS_STEP_PIECES)) {
+        backlog_poll(s);
+    } else {
+        finish(s, true);
+    }
+}
+
+static void snapshot_acknowledged(void *ctx, int status, const uint8_t *body, size_t size) {
     struct snapshot_out *s = ctx;
-    const struct groups_params *params = &s->groups->params;
-    uint64_t now = clock_now_ms(params->clock);
-    bool lost = status == ERR_CLOSED || status == ERR_UNREACHABLE || status == ERR_BUSY;
+    const struct replica *r = sender_of(s);
     (void)body;
     (void)size;
-    if (lost && !s->overtaken && now < s->acked_ms + GROUPS_SNAPSHOT_MS) {
-        timer_start(params->timers, &s->again, now + GROUPS_RESUME_MS);
+    if (status) {
+        piece_failed(s, status, snapshot_again_fire);
         return;
     }
-    s->acked_ms = now;
-    if (status || s->cursor.done || s->overtaken) {
-        out_finish(s, status == 0);
+    s->acked_ms = now_of(s);
+    if (s->cursor.done) {
+        snapshot_ends(s, r);
         return;
     }
     s->number++;
-    const struct replica *r = s->groups->replicas[s->group];
     /* Do not throttle if the group's clients wait for this snapshot, or would after one more failure. */
-    bool needed = r && r->leading && (reconcile_is_thin(r) || !reconcile_goes_on(r, s->node));
-    uint64_t wait_ms = needed ? 0 : pace_wait_ms(&s->groups->pace, now, PACE_SNAPSHOTS);
+    bool needed = !r || reconcile_is_thin(r) || !reconcile_goes_on(r, s->node) || backlog_is_over_budget(r);
+    uint64_t wait_ms = needed ? 0 : pace_wait_ms(&s->groups->pace, now_of(s), PACE_SNAPSHOTS);
     if (wait_ms == 0) {
         disk_view_read(s->view, &s->op);
-        return;
+    } else {
+        resume_in(s, wait_ms, snapshot_next_fire);
     }
-    s->again.fire = out_next_fire;
-    timer_start(params->timers, &s->again, now + wait_ms);
 }
 
-static void out_send(struct snapshot_out *s) {
+static void snapshot_send(struct snapshot_out *s) {
     struct groups *g = s->groups;
-    struct replica *r = g->replicas[s->group];
-    if (s->piece.error || s->overtaken || !r || r->id != s->from || !r->leading || r->missing != RAFT_INTACT ||
-        s->row.replica != s->from) {
-        out_finish(s, false);
+    const struct replica *r = sender_of(s);
+    if (s->piece.error || !r || s->row.replica != s->from) {
+        finish(s, false);
         return;
     }
     s->index = s->row.index;
-    pace_spend(&g->pace, clock_now_ms(g->params.clock), PACE_SNAPSHOTS, s->piece.size);
+    pace_spend(&g->pace, now_of(s), PACE_SNAPSHOTS, s->piece.size);
     struct snapshot_piece piece = {.group = s->group,
                                    .from = s->from,
                                    .to = s->to,
@@ -105,69 +257,96 @@ static void out_send(struct snapshot_out *s) {
     struct buf body;
     buf_init(&body, PEER_BODY_MAX);
     snapshot_piece_encode(&piece, &body);
-    peers_request(g->params.peers, s->node, LANE_BULK, OP_SNAPSHOT, &body, GROUPS_SNAPSHOT_MS, out_acknowledged, s);
+    peers_request(g->params.peers, s->node, LANE_BULK, OP_SNAPSHOT, &body, GROUPS_SNAPSHOT_MS, snapshot_acknowledged,
+                  s);
     buf_release(&body);
 }
 
-static void out_give_up_fire(struct timer *t) {
-    out_finish(CONTAINER(t, struct snapshot_out, again), false);
-}
-
 /* Handles corruption found while reading: every row is verified, so a snapshot never spreads it. If no other replica is
- * intact, the follower must wait until the corrupt rows are replaced, and the next attempt is delayed. */
-static void out_corrupt(struct snapshot_out *s) {
-    struct groups *g = s->groups;
-    struct replica *r = g->replicas[s->group];
+ * intact, the follower must wait until the corrupt rows are replaced. */
+static void snapshot_corrupt(struct snapshot_out *s) {
+    struct replica *r = s->groups->replicas[s->group];
     if (r && r->id == s->from && !rebuild_begin(r, RAFT_CORRUPT, CORRUPTION_STATE, "while reading a snapshot")) {
-        s->again.fire = out_give_up_fire;
-        timer_start(g->params.timers, &s->again, clock_now_ms(g->params.clock) + GROUPS_CORRUPT_RETRY_MS);
-        return;
+        give_up_later(s);
+    } else {
+        finish(s, false);
     }
-    out_finish(s, false);
 }
 
-static void out_read(struct disk_op *op, int status) {
+static int snapshot_run(struct txn *t, struct disk_op *op) {
+    struct snapshot_out *s = CONTAINER(op, struct snapshot_out, op);
+    buf_clear(&s->piece);
+    int rc = s->number == 0 ? applied_row_get(t, s->group, &s->row) : 0;
+    if (rc == 0 && s->row.missing != RAFT_INTACT) {
+        return ERR_DAMAGED;
+    }
+    return rc ? rc : machine_export(t, &s->arc, &s->cursor, s->piece_bytes, &s->piece);
+}
+
+static void snapshot_read(struct disk_op *op, int status) {
     struct snapshot_out *s = CONTAINER(op, struct snapshot_out, op);
     if (s->groups->stopped) {
         return;
     }
     if (state_is_corruption(status)) {
-        out_corrupt(s);
+        snapshot_corrupt(s);
     } else if (status) {
-        out_finish(s, false);
+        finish(s, false);
     } else {
-        out_send(s);
+        snapshot_send(s);
     }
 }
+
+static void snapshot_begin(struct snapshot_out *s) {
+    const struct replica *r = sender_of(s);
+    s->view = r ? disk_view_open(s->groups->params.disk, DISK_META) : NULL;
+    if (!s->view) {
+        finish(s, false);
+        return;
+    }
+    s->index = r->saved; /* The view is at least as new. */
+    s->acked_ms = now_of(s);
+    s->op = (struct disk_op){.run = snapshot_run, .done = snapshot_read};
+    disk_view_read(s->view, &s->op);
+}
+
+/* ---- the queue --------------------------------------------------------------------------------------------------- */
 
 uint64_t snapshot_send_keeps(const struct replica *r) {
     uint64_t index = UINT64_MAX;
     const struct snapshot_out *s;
     TAILQ_FOREACH(s, &r->groups->snapshots, link) {
-        if (s->group == r->group && s->from == r->id && !s->overtaken && s->index != 0 && s->index < index) {
+        if (s->group == r->group && s->from == r->id && s->view && !s->overtaken && s->index != 0 && s->index < index) {
             index = s->index;
         }
     }
     return index;
 }
 
-/* Starts queued transfers, up to snapshots_max and as far as disk views are available. */
+/* A match index of 0 is unknown, so the backlog may serve that follower too. */
+static void transfer_begin(struct snapshot_out *s) {
+    const struct replica *r = sender_of(s);
+    const struct raft_progress p = r ? receiver_of(s, r) : (struct raft_progress){0};
+    s->acked_ms = now_of(s);
+    if (r && p.snapshot && p.missing == RAFT_INTACT && groups_has_feature(s->groups, FEATURE_BACKLOG) &&
+        backlog_base(r) < r->base && (p.match == 0 || p.match >= backlog_base(r))) {
+        s->index = p.match;
+        backlog_poll(s);
+    } else {
+        snapshot_begin(s);
+    }
+}
+
+/* Starts queued transfers, up to snapshots_max. */
 void snapshot_send_flush(struct groups *g) {
     struct snapshot_out *s;
     while (!g->stopped && g->snapshots_sending < g->params.tuning.snapshots_max &&
            (s = TAILQ_FIRST(&g->snapshots_waiting))) {
-        s->view = disk_view_open(g->params.disk, DISK_META);
-        if (!s->view) {
-            break;
-        }
         TAILQ_REMOVE(&g->snapshots_waiting, s, link);
         TAILQ_INSERT_TAIL(&g->snapshots, s, link);
         g->snapshots_sending++;
-        s->acked_ms = clock_now_ms(g->params.clock);
-        s->op.run = out_run;
-        s->op.done = out_read;
-        s->again.fire = out_again_fire;
-        disk_view_read(s->view, &s->op);
+        s->counted = true;
+        transfer_begin(s);
     }
 }
 

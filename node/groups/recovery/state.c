@@ -4,69 +4,13 @@
 
 #include "node/groups/internal.h"
 
-struct state_op {
-    struct disk_op op;
-    struct groups *groups;
-    struct replica *replica; /* NULL when wiping the leftovers of a removed replica. */
-    uint32_t group;
-    struct machine_arc arc;
-    struct applied_row row;
-    uint32_t node;  /* The snapshot's sender. */
-    bool restoring; /* The log is kept. */
-    bool failed;    /* The operation found corruption, and no usable state is left. */
-};
-
-bool state_is_corruption(int status) {
-    return status == ERR_DAMAGED || status == ERR_CORRUPT;
-}
-
-static struct state_op *state_op_new(struct groups *g, uint32_t group, struct replica *r) {
-    struct state_op *s = calloc(1, sizeof(*s));
-    CHECK(s);
-    s->groups = g;
-    s->replica = r;
-    s->group = group;
-    groups_arc(g, group, &s->arc);
-    if (r) {
-        r->ops++;
-    }
-    return s;
-}
-
-/* Ends a replica's operation. Returns the replica, or NULL if it was removed meanwhile or the node has stopped. */
-static struct replica *state_op_end(const struct state_op *s, int status) {
-    bool in_service = !s->replica->dead && !s->groups->stopped;
-    CHECK(status == 0);
-    replica_op_done(s->replica);
-    return in_service ? s->replica : NULL;
-}
-
-/* Does nothing: these operations complete only once they are durable. */
-static void ran(struct disk_op *op) {
-    (void)op;
-}
-
-/* Replacing or wiping a state need not be durable at once. A crash leaves the old state, which the log or another node
- * brings up to date. Moves therefore share the commits of applied entries, and add no syncs that would delay
- * clients. */
-static void write_lazily(struct state_op *s) {
-    s->op.ran = ran;
-    disk_write_lazy(s->groups->params.disk, DISK_META, &s->op);
-}
-
 /* ---- replacing --------------------------------------------------------------------------------------------------- */
 
-/* The staged rows are read again, and may have become corrupt. The replica is then left without any state. */
-static int install_run(struct txn *t, struct disk_op *op) {
-    struct state_op *s = (struct state_op *)op;
-    int rc = machine_install(t, s->group, &s->arc);
-    s->failed = state_is_corruption(rc);
-    if (s->failed) {
-        s->row.missing = RAFT_EMPTY;
-        rc = machine_wipe(t, &s->arc);
-        rc = rc ? rc : machine_stage_clear(t, s->group);
-    }
-    return rc ? rc : applied_row_put(t, s->group, &s->row);
+/* Ends a disk operation of the replica. Returns whether the replica is still in use. */
+static bool op_ends(struct replica *r) {
+    bool in_use = !r->dead && !r->groups->stopped;
+    replica_op_done(r);
+    return in_use;
 }
 
 static void take_row(struct replica *r, const struct applied_row *row) {
@@ -85,7 +29,7 @@ static void report_missing(struct replica *r, enum raft_missing missing) {
     (void)replica_step(r, &ev);
 }
 
-/* Records that the state now comes from a snapshot of `node`. */
+/* Records that the state now comes from a snapshot. */
 static void rebuilt(struct replica *r, uint32_t node) {
     struct groups *g = r->groups;
     char name[GROUP_NAME_SIZE];
@@ -99,22 +43,21 @@ static void rebuilt(struct replica *r, uint32_t node) {
 }
 
 /* The snapshot is durable, so the held log writes that follow it may be submitted. */
-static void install_done(struct disk_op *op, int status) {
-    struct state_op *s = (struct state_op *)op;
-    struct replica *r = state_op_end(s, status);
-    if (r) {
-        CHECK(r->installing && r->holding);
-        take_row(r, &s->row);
-        r->base = s->row.index;
-        r->holding = false;
-        persist_held(r, false);
-        if (s->failed) {
-            report_missing(r, RAFT_EMPTY);
-        } else {
-            rebuilt(r, s->node);
-        }
+static void install_done(const struct state_job *job) {
+    struct replica *r = job->ctx;
+    if (!op_ends(r)) {
+        return;
     }
-    free(s);
+    CHECK(r->installing && r->holding);
+    take_row(r, &job->row);
+    r->base = job->row.index;
+    r->holding = false;
+    persist_held(r, false);
+    if (job->failed) {
+        report_missing(r, RAFT_EMPTY);
+    } else {
+        rebuilt(r, job->source);
+    }
 }
 
 void state_report_replaced(struct replica *r) {
@@ -135,42 +78,60 @@ static void restored(struct replica *r) {
 }
 
 /* Completes a snapshot that replaces only the state. The existing log continues it. */
-static void restore_done(struct disk_op *op, int status) {
-    struct state_op *s = (struct state_op *)op;
-    struct replica *r = state_op_end(s, status);
-    if (r) {
-        CHECK(r->installing && !r->holding);
-        r->installing = false;
-        /* Entries up to here may be applied a second time. */
-        r->recovered = r->recovered > r->applied ? r->recovered : r->applied;
-        take_row(r, &s->row);
-        if (s->failed) {
-            report_missing(r, RAFT_EMPTY);
-        } else {
-            rebuilt(r, s->node);
-            restored(r);
-        }
+static void restore_done(const struct state_job *job) {
+    struct replica *r = job->ctx;
+    if (!op_ends(r)) {
+        return;
     }
-    free(s);
+    CHECK(r->installing && !r->holding);
+    r->installing = false;
+    /* Entries up to here may be applied a second time. */
+    r->recovered = r->recovered > r->applied ? r->recovered : r->applied;
+    take_row(r, &job->row);
+    if (job->failed) {
+        report_missing(r, RAFT_EMPTY);
+    } else {
+        rebuilt(r, job->source);
+        restored(r);
+    }
 }
 
 void state_replace(struct replica *r) {
-    struct state_op *s = state_op_new(r->groups, r->group, r);
     const struct snapshot_in *in = r->in;
     CHECK(in && r->installing);
-    s->op.run = install_run;
-    s->op.done = r->holding ? install_done : restore_done;
-    s->node = in->node;
-    s->row = (struct applied_row){.replica = r->id,
-                                  .index = in->index,
-                                  .term = in->index_term,
-                                  .stamp_ms = in->time.stamp_ms,
-                                  .wall_ms = in->time.wall_ms,
-                                  .config = in->config};
-    write_lazily(s);
+    r->ops++;
+    state_job_start(&(const struct state_job){.groups = r->groups,
+                                              .group = r->group,
+                                              .left = MACHINE_REPLACE,
+                                              .source = in->node,
+                                              .row = {.replica = r->id,
+                                                      .index = in->index,
+                                                      .term = in->index_term,
+                                                      .stamp_ms = in->time.stamp_ms,
+                                                      .wall_ms = in->time.wall_ms,
+                                                      .config = in->config},
+                                              .done = r->holding ? install_done : restore_done,
+                                              .ctx = r});
 }
 
 /* ---- marking a state as corrupt, so that the mark survives a crash ----------------------------------------------- */
+
+struct state_op {
+    struct disk_op op;
+    struct replica *replica;
+    uint32_t group;
+    struct applied_row row;
+    bool failed; /* No usable state is left. */
+};
+
+static struct state_op *state_op_new(struct replica *r) {
+    struct state_op *s = calloc(1, sizeof(*s));
+    CHECK(s);
+    s->replica = r;
+    s->group = r->group;
+    r->ops++;
+    return s;
+}
 
 /* Updates the stored row, which already reflects all applies queued before this operation. If the row is unreadable,
  * the whole state counts as lost. */
@@ -192,15 +153,16 @@ static int mark_run(struct txn *t, struct disk_op *op) {
 
 static void mark_done(struct disk_op *op, int status) {
     struct state_op *s = (struct state_op *)op;
-    struct replica *r = state_op_end(s, status);
-    if (r && !r->installing && r->missing != RAFT_INTACT && s->row.missing > r->missing) {
+    struct replica *r = s->replica;
+    CHECK(status == 0);
+    if (op_ends(r) && !r->installing && r->missing != RAFT_INTACT && s->row.missing > r->missing) {
         report_missing(r, s->row.missing);
     }
     free(s);
 }
 
 void state_mark(struct replica *r) {
-    struct state_op *s = state_op_new(r->groups, r->group, r);
+    struct state_op *s = state_op_new(r);
     uint64_t base, base_term;
     const struct raft_config *config;
     raft_base(r->raft, &base, &base_term, &config);
@@ -224,8 +186,9 @@ static int settle_run(struct txn *t, struct disk_op *op) {
 
 static void settle_done(struct disk_op *op, int status) {
     struct state_op *s = (struct state_op *)op;
-    struct replica *r = state_op_end(s, status);
-    if (r) {
+    struct replica *r = s->replica;
+    CHECK(status == 0);
+    if (op_ends(r)) {
         CHECK(r->installing && !r->holding);
         r->installing = false;
         if (s->failed) {
@@ -241,7 +204,7 @@ static void settle_done(struct disk_op *op, int status) {
 }
 
 void state_resume_corrupt(struct replica *r) {
-    struct state_op *s = state_op_new(r->groups, r->group, r);
+    struct state_op *s = state_op_new(r);
     CHECK(r->missing == RAFT_CORRUPT && !r->installing);
     r->installing = true;
     s->op.run = settle_run;
@@ -251,33 +214,19 @@ void state_resume_corrupt(struct replica *r) {
 
 /* ---- wiping ------------------------------------------------------------------------------------------------------ */
 
+static void wipe_done(const struct state_job *job) {
+    (void)op_ends(job->ctx);
+}
+
 /* Leaves an APPLIED row with the replica's id. If a crash comes before the tombstone is durable, that row shows that
  * the replica was removed. */
-static int wipe_run(struct txn *t, struct disk_op *op) {
-    const struct state_op *s = (const struct state_op *)op;
-    int rc = machine_wipe(t, &s->arc);
-    rc = rc ? rc : machine_stage_clear(t, s->group);
-    return rc ? rc : applied_row_put(t, s->group, &s->row);
-}
-
-static void wipe_done(struct disk_op *op, int status) {
-    struct state_op *s = (struct state_op *)op;
-    CHECK(status == 0);
-    if (s->replica) {
-        replica_op_done(s->replica);
-    }
-    free(s);
-}
-
 static void wipe(struct groups *g, uint32_t group, struct replica *r, uint64_t id) {
-    struct state_op *s = state_op_new(g, group, r);
-    s->op.run = wipe_run;
-    s->op.done = wipe_done;
-    s->row = (struct applied_row){.replica = id};
-    write_lazily(s);
+    state_job_start(&(const struct state_job){
+        .groups = g, .group = group, .left = MACHINE_WIPE, .row.replica = id, .done = r ? wipe_done : NULL, .ctx = r});
 }
 
 void state_wipe(struct replica *r) {
+    r->ops++;
     wipe(r->groups, r->group, r, r->id);
 }
 

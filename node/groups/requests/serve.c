@@ -164,6 +164,9 @@ static void query_done(struct disk_op *op, int status) {
     liveness_watch_end(rd->groups, rd->watch);
     if (!rd->groups->stopped) {
         bool moved = rd->call && !still_here(rd);
+        if (!moved && state_job_repeats(rd)) {
+            return;
+        }
         status = moved ? ERR_MOVED : judge(rd, status);
         if (rd->call && (status == ERR_MOVED || status == ERR_NOT_LEADER)) {
             groups_reply_route(rd->groups, rd->call, status, rd->group);

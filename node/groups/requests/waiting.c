@@ -86,6 +86,7 @@ void read_submit(struct read *rd) {
     struct groups *g = rd->groups;
     const struct replica *r = g->replicas[rd->group];
     rd->watch = r && r->applied == r->saved ? WATCH_READS : WATCH_STATE;
+    rd->states_changed = g->states_changed;
     watch_begin(g, rd->watch);
     if (rd->watch == WATCH_READS) {
         disk_read(g->params.disk, DISK_META, &rd->op);

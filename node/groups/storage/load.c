@@ -13,6 +13,8 @@ struct load_row {
     struct applied_row applied;
     struct raft_entry **entries; /* The entries after the base; NULL where one is missing. */
     size_t count, capacity;
+    enum machine_job job; /* Work on the state that a crash has interrupted. */
+    struct backlog_span backlog;
     bool has_state;
     bool unreadable; /* The APPLIED row is corrupt. */
     bool guessed;    /* The HARD row is corrupt or lost, so `hard` was derived from the APPLIED row. */
@@ -28,7 +30,8 @@ struct groups_load {
     groups_survey_cb *surveyed;
     void *ctx;
     uint64_t record;
-    bool lossy; /* The log store has lost rows, so a missing row does not prove a removal. */
+    bool lossy;        /* The log store has lost rows, so a missing row does not prove a removal. */
+    uint32_t resuming; /* Interrupted jobs that are running again. */
     uint32_t count;
     struct load_row rows[];
 };
@@ -137,6 +140,11 @@ static int state_run(struct txn *t, struct disk_op *op) {
         l->rows[i].has_state = rc == 0;
         l->rows[i].unreadable = state_is_corruption(rc);
         if (rc && rc != ERR_NOT_FOUND && !l->rows[i].unreadable) {
+            return rc;
+        }
+        rc = machine_job_get(t, i, &l->rows[i].job);
+        rc = rc ? rc : backlog_rows_load(t, i, &l->rows[i].backlog);
+        if (rc) {
             return rc;
         }
     }
@@ -478,12 +486,15 @@ static void log_done(struct disk_op *op, int status) {
         l->journal.bytes = 0;
     }
     for (uint32_t i = 0; i < l->count && !rc && !g->stopped; i++) {
+        if (l->rows[i].job != MACHINE_DONE) {
+            state_discard_stage(g, i); /* First, so that an untrusted job never meets a new APPLIED row. */
+        }
         rc = begin(g, i, &l->rows[i]);
+        backlog_adopt(g, i, &l->rows[i].backlog);
     }
     if (!g->stopped) {
         g->running = rc == 0;
         if (!rc) {
-            snapshot_clear(g, 0, g->count);
             timer_start(g->params.timers, &g->grace, clock_now_ms(g->params.clock) + GROUPS_GRACE_MS);
             passive_review(g);
             campaign_alone(g);
@@ -501,6 +512,42 @@ static void log_done(struct disk_op *op, int status) {
     load_free(l);
 }
 
+static void state_done(struct disk_op *op, int status);
+
+static void job_resumed(const struct state_job *job) {
+    struct groups_load *l = job->ctx;
+    if (--l->resuming > 0) {
+        return;
+    }
+    if (l->groups->stopped) {
+        load_free(l);
+        return;
+    }
+    l->op = (struct disk_op){.run = state_run, .done = state_done};
+    disk_read(l->groups->params.disk, DISK_META, &l->op);
+}
+
+/* Finishes the interrupted installations and wipes, so that resolve() meets only their results. A job is trusted only
+ * together with the APPLIED row that it leaves. */
+static void resume_jobs(struct groups_load *l) {
+    for (uint32_t i = 0; i < l->count; i++) {
+        const struct load_row *row = &l->rows[i];
+        bool partial = row->has_state && (row->applied.index == 0 || row->applied.missing == RAFT_EMPTY);
+        if (partial && row->job > MACHINE_DISCARD) {
+            struct state_job job = {.groups = l->groups,
+                                    .group = i,
+                                    .left = row->job,
+                                    .failed = row->job == MACHINE_WIPE,
+                                    .row = row->applied,
+                                    .done = job_resumed,
+                                    .ctx = l};
+            job.row.missing = RAFT_INTACT;
+            l->resuming++;
+            state_job_start(&job);
+        }
+    }
+}
+
 static void state_done(struct disk_op *op, int status) {
     struct groups_load *l = (struct groups_load *)op;
     struct groups *g = l->groups;
@@ -511,8 +558,11 @@ static void state_done(struct disk_op *op, int status) {
         load_free(l);
         return;
     }
-    l->op = (struct disk_op){.run = log_run, .done = log_done};
-    disk_read(g->params.disk, DISK_LOG, &l->op);
+    resume_jobs(l);
+    if (l->resuming == 0) {
+        l->op = (struct disk_op){.run = log_run, .done = log_done};
+        disk_read(g->params.disk, DISK_LOG, &l->op);
+    }
 }
 
 /* ---- offline survey ---------------------------------------------------------------------------------------------- */
@@ -584,10 +634,11 @@ void groups_start(struct groups *g, unsigned bits, uint32_t self, void (*started
     g->compact_bytes = compact_bytes(&g->params.tuning, count);
     g->replicas = calloc(count, sizeof(struct replica *));
     g->tombstones = calloc(count, sizeof(uint64_t));
+    g->disks = calloc(count, sizeof(g->disks[0]));
     g->missed_ms = calloc(count, sizeof(uint64_t));
     g->route_from = calloc(count, sizeof(uint32_t));
     int rc = routes_new(count, &g->routes);
-    CHECK(l && g->replicas && g->tombstones && g->missed_ms && g->route_from && rc == 0);
+    CHECK(l && g->replicas && g->tombstones && g->disks && g->missed_ms && g->route_from && rc == 0);
     l->op = (struct disk_op){.run = state_run, .done = state_done};
     l->groups = g;
     l->lossy = disk_report(g->params.disk, DISK_LOG)->last_record > 0;

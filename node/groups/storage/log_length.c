@@ -47,13 +47,17 @@ static bool makes_progress(struct replica *r, const struct raft_progress *p, uin
 }
 
 /* A follower that is slower than the log grows would fall off the retained log and need a snapshot, which would put it
- * further behind. The leader therefore waits for it while it makes progress. */
+ * further behind. The leader therefore waits for it while it makes progress. It also waits rather than discard the
+ * backlog of a running transfer. */
 bool replica_held_up(struct replica *r) {
     const struct groups *g = r->groups;
     const struct groups_tuning *tuning = &g->params.tuning;
     uint64_t bytes = raft_log_bytes(r->raft);
     bool together = g->log_excess > tuning->logs_bytes_max / 2 && bytes > g->compact_bytes;
     struct raft_status st;
+    if (backlog_is_over_budget(r)) {
+        return true;
+    }
     if (!r->leading || (bytes <= tuning->log_bytes_max / 2 && !together)) {
         return false;
     }
@@ -62,35 +66,75 @@ bool replica_held_up(struct replica *r) {
     return p && misses_most(&st, p->match) && makes_progress(r, p, GROUPS_CATCH_UP_MS);
 }
 
-/* Once the log is long enough, drops the applied entries that every active follower has. A follower that lags by more
- * than log_bytes_max gets a snapshot instead. That limit is stretched for entries that follow a snapshot in transfer,
- * and for a voter that is catching up. Dropping those entries would force another snapshot, and under steady load the
- * cycle would never end. */
-void replica_compact(struct replica *r) {
-    const struct groups_tuning *tuning = &r->groups->params.tuning;
-    struct raft_status st;
-    raft_status(r->raft, &st);
-    uint64_t base = st.first - 1, upto = r->saved;
-    if (r->missing != RAFT_INTACT || upto <= base ||
-        (st.last - base < tuning->compact_entries && st.log_bytes < r->groups->compact_bytes)) {
-        return;
+/* Whether the nodes of all replicas have been reachable for at least `ms`. */
+static bool all_reachable(const struct replica *r, uint64_t ms) {
+    const struct groups *g = r->groups;
+    const struct raft_config *c = raft_config(r->raft);
+    for (uint32_t i = 0; i < c->count; i++) {
+        const uint32_t node = c->replicas[i].node;
+        if (node != g->self && (!raft_nodes_alive(g->nodes, node) ||
+                                clock_now_ms(g->params.clock) < raft_nodes_since_ms(g->nodes, node) + ms)) {
+            return false;
+        }
     }
-    const struct raft_progress *slowest = r->leading ? slowest_voter(r, &st) : NULL;
+    return true;
+}
+
+/* Returns the index up to which entries should leave memory. Once the log is long enough, these are the applied entries
+ * that every active replica has, unless one lags by more than log_bytes_max. That limit is stretched for entries that
+ * follow a snapshot in transfer, and for a voter that is catching up. */
+static uint64_t compactable(struct replica *r, const struct raft_status *st) {
+    const struct groups *g = r->groups;
+    const struct groups_tuning *tuning = &g->params.tuning;
+    uint64_t base = st->first - 1, upto = r->saved;
+    if (r->missing != RAFT_INTACT || upto <= base ||
+        (st->last - base < tuning->compact_entries && st->log_bytes < g->compact_bytes)) {
+        return base;
+    }
+    const struct raft_progress *slowest = r->leading ? slowest_voter(r, st) : NULL;
     uint64_t stretch = slowest && makes_progress(r, slowest, GROUPS_KEEP_MS) ? GROUPS_LOG_STRETCH : 1;
-    bool below_limit = st.log_bytes / stretch < tuning->log_bytes_max && r->groups->log_excess < tuning->logs_bytes_max;
-    for (uint32_t i = 0; i < st.progress_count && below_limit; i++) {
-        const struct raft_progress *p = &st.progress[i];
+    bool small = st->log_bytes / stretch < tuning->log_bytes_max && g->log_excess < tuning->logs_bytes_max;
+    for (uint32_t i = 0; i < st->progress_count && small; i++) {
+        const struct raft_progress *p = &st->progress[i];
         if (p->active && p->match < upto) {
             upto = p->match;
         }
     }
-    uint64_t keeps = st.log_bytes / GROUPS_LOG_STRETCH < tuning->log_bytes_max ? snapshot_send_keeps(r) : UINT64_MAX;
-    upto = upto < keeps ? upto : keeps;
-    if (upto <= base) {
+    bool follows_floor = !r->leading && groups_has_feature(g, FEATURE_BACKLOG) && r->floor >= base;
+    if (small && follows_floor && r->floor < upto && all_reachable(r, 0)) {
+        upto = r->floor;
+    }
+    uint64_t keeps = st->log_bytes / GROUPS_LOG_STRETCH < tuning->log_bytes_max ? snapshot_send_keeps(r) : UINT64_MAX;
+    return upto < keeps ? upto : keeps;
+}
+
+void replica_compact(struct replica *r) {
+    struct raft_status st;
+    if (r->installing) {
         return;
     }
-    struct raft_event ev = {.kind = RAFT_EV_COMPACT, .index = upto};
-    if (!r->installing && replica_step(r, &ev) == 0) {
+    if (r->leading) {
+        (void)backlog_update_floor(r);
+    }
+    raft_status(r->raft, &st);
+    struct raft_event ev = {.kind = RAFT_EV_COMPACT, .index = backlog_keep(r, compactable(r, &st))};
+    if (ev.index >= st.first && replica_step(r, &ev) == 0) {
         persist_compact(r);
+    }
+}
+
+/* The leader of an idle group sends nothing, so its followers may never learn that a replica has caught up. */
+void log_length_review(struct groups *g) {
+    const uint64_t now = clock_now_ms(g->params.clock);
+    for (uint32_t i = 0; i < g->count; i++) {
+        struct replica *r = g->replicas[i];
+        if (!r) {
+            backlog_discard(g, i);
+        } else if (g->disks[i].backlog || r->log_bytes > g->compact_bytes) {
+            if (now >= r->time.at_ms + GROUPS_FLOOR_STALE_MS && all_reachable(r, GROUPS_FLOOR_STALE_MS)) {
+                r->floor = r->commit;
+            }
+            replica_compact(r);
+        }
     }
 }

@@ -1,0 +1,221 @@
+/* Keeps compacted entries on disk while another replica of the group lacks them, so that its return costs what it has
+ * missed and not the size of the state (I19).
+ *
+ *            floor             base of the retained log
+ *   ... all have │ the backlog, on disk │ in memory ...
+ *
+ * The leader computes the floor and sends it with its appends and heartbeats. Every replica keeps the same entries, so
+ * a new leader can continue. Only applied entries get here, so none is ever truncated. They are durable before the log
+ * is compacted past them.
+ *
+ * A backlog is an optimization: it is discarded when it does not fit, and the replica then gets a snapshot. */
+#include <stdlib.h>
+
+#include "node/groups/internal.h"
+
+#define FREE_SHARE 16 /* All backlogs may take this fraction of the free space, or twice that during a transfer. */
+
+struct backlog {
+    struct backlog_span span; /* As of the last write. `replica` is 0 once the rows are to be deleted. */
+    bool writing;
+};
+
+struct backlog_op {
+    struct disk_op op;
+    struct groups *groups;
+    uint32_t group;
+    struct backlog_span span;
+    uint64_t floor;
+    uint64_t term; /* Of the entry before the first. */
+    size_t row_bytes, count;
+    struct raft_entry *entries[];
+};
+
+static struct backlog *backlog_of(const struct replica *r) {
+    return r->groups->disks[r->group].backlog;
+}
+
+static struct backlog *backlog_new(struct groups *g, uint32_t group, const struct backlog_span *span) {
+    struct backlog *b = calloc(1, sizeof(*b));
+    CHECK(b && !g->disks[group].backlog);
+    b->span = *span;
+    g->backlog_bytes += span->bytes;
+    g->disks[group].backlog = b;
+    return b;
+}
+
+void backlog_adopt(struct groups *g, uint32_t group, const struct backlog_span *span) {
+    if (span->bytes > 0) {
+        (void)backlog_new(g, group, span);
+    }
+    if (g->replicas[group]) {
+        g->replicas[group]->floor = backlog_base(g->replicas[group]);
+    }
+}
+
+/* Whether the replica has a backlog that reaches its retained log. */
+static bool is_usable(const struct replica *r) {
+    const struct backlog *b = backlog_of(r);
+    return b && b->span.replica == r->id && b->span.last >= r->base && !r->installing;
+}
+
+uint64_t backlog_base(const struct replica *r) {
+    return is_usable(r) && backlog_of(r)->span.base < r->base ? backlog_of(r)->span.base : r->base;
+}
+
+/* ---- the floor --------------------------------------------------------------------------------------------------- */
+
+/* Returns the running transfer to replica `to`, or to any replica if that is 0. */
+static const struct snapshot_out *transfer_to(const struct replica *r, uint64_t to) {
+    const struct snapshot_out *s;
+    TAILQ_FOREACH(s, &r->groups->snapshots, link) {
+        if (s->group == r->group && s->from == r->id && (to == 0 || s->to == to) && s->counted && !s->overtaken) {
+            return s;
+        }
+    }
+    return NULL;
+}
+
+/* Returns the index after which the follower needs entries. */
+static uint64_t position_of(const struct replica *r, const struct raft_progress *p, uint64_t base) {
+    const struct snapshot_out *s = transfer_to(r, p->id);
+    const uint64_t known = s && s->index > p->match ? s->index : p->match;
+    return known < base && p->match == 0 && p->missing == RAFT_INTACT ? r->move.floor : known;
+}
+
+/* A follower that is behind even the backlog needs a snapshot, and counts only once that has begun. */
+uint64_t backlog_update_floor(struct replica *r) {
+    const uint64_t base = backlog_base(r);
+    struct raft_status st;
+    raft_status(r->raft, &st);
+    r->floor = st.last;
+    for (uint32_t i = 0; i < st.progress_count; i++) {
+        const uint64_t position = position_of(r, &st.progress[i], base);
+        if (position >= base && position < r->floor) {
+            r->floor = position;
+        }
+    }
+    return groups_has_feature(r->groups, FEATURE_BACKLOG) ? r->floor : 0;
+}
+
+/* ---- the budget -------------------------------------------------------------------------------------------------- */
+
+static bool fits(const struct replica *r, uint64_t share) {
+    const struct groups *g = r->groups;
+    return disk_has_space(g->params.disk, DISK_META, share * (g->backlog_bytes + r->log_bytes));
+}
+
+/* Without a transfer, backlogs also must not outgrow the node's other data, because snapshots are then cheaper. */
+static bool is_affordable(const struct replica *r) {
+    const struct groups *g = r->groups;
+    if (transfer_to(r, 0)) {
+        return fits(r, FREE_SHARE / 2);
+    }
+    return fits(r, FREE_SHARE) && 2 * g->backlog_bytes <= disk_used_bytes(g->params.disk);
+}
+
+bool backlog_is_over_budget(const struct replica *r) {
+    return is_usable(r) && transfer_to(r, 0) && !fits(r, FREE_SHARE);
+}
+
+/* ---- writing ----------------------------------------------------------------------------------------------------- */
+
+static int write_run(struct txn *t, struct disk_op *op) {
+    struct backlog_op *w = (struct backlog_op *)op;
+    int rc = backlog_rows_trim(t, w->group, &w->span, w->floor);
+    return rc ? rc : backlog_rows_append(t, w->group, &w->span, w->term, w->entries, w->count, w->row_bytes);
+}
+
+static void write_ran(struct disk_op *op) {
+    (void)op; /* The result counts only once it is durable. */
+}
+
+static void write_done(struct disk_op *op, int status) {
+    struct backlog_op *w = (struct backlog_op *)op;
+    struct groups *g = w->groups;
+    const uint32_t group = w->group;
+    struct backlog *b = g->disks[group].backlog;
+    CHECK(status == 0 && b && b->writing && g->backlog_bytes >= b->span.bytes);
+    g->backlog_bytes += w->span.bytes - b->span.bytes;
+    w->span.replica = b->span.replica;
+    *b = (struct backlog){.span = w->span};
+    for (size_t i = 0; i < w->count; i++) {
+        raft_entry_unref(w->entries[i]);
+    }
+    free(w);
+    if (b->span.bytes == 0) {
+        g->disks[group].backlog = NULL;
+        free(b);
+    } else if (b->span.replica == 0 && !g->stopped) {
+        backlog_discard(g, group);
+        return;
+    }
+    if (g->replicas[group] && !g->stopped) {
+        g->backlog_written(g->replicas[group]);
+    }
+}
+
+static struct backlog_op *write_new(struct groups *g, uint32_t group, uint64_t floor, size_t count) {
+    struct backlog *b = g->disks[group].backlog;
+    struct backlog_op *w = calloc(1, sizeof(*w) + count * sizeof(w->entries[0]));
+    CHECK(w && !b->writing);
+    w->op = (struct disk_op){.run = write_run, .ran = write_ran, .done = write_done};
+    w->groups = g;
+    w->group = group;
+    w->span = b->span;
+    w->floor = floor;
+    w->row_bytes = g->params.tuning.piece_bytes;
+    w->count = count;
+    b->writing = true;
+    return w;
+}
+
+void backlog_discard(struct groups *g, uint32_t group) {
+    struct backlog *b = g->disks[group].backlog;
+    if (b) {
+        b->span.replica = 0;
+    }
+    if (b && !b->writing) {
+        disk_write_lazy(g->params.disk, DISK_META, &write_new(g, group, UINT64_MAX, 0)->op);
+    }
+}
+
+/* Deletes rows up to the floor, and stores the entries (from, upto]. */
+static void write_entries(struct replica *r, uint64_t from, uint64_t upto) {
+    struct backlog_op *w = write_new(r->groups, r->group, r->floor, upto > from ? (size_t)(upto - from) : 0);
+    const struct raft_entry *previous = raft_entry_at(r->raft, from);
+    const struct raft_config *config;
+    uint64_t base;
+    raft_base(r->raft, &base, &w->term, &config);
+    CHECK(w->count == 0 || ((previous || from == base) && upto <= r->saved));
+    w->term = previous ? previous->term : w->term;
+    for (size_t i = 0; i < w->count; i++) {
+        w->entries[i] = raft_entry_ref(raft_entry_at(r->raft, from + 1 + i));
+    }
+    disk_write_lazy(r->groups->params.disk, DISK_META, &w->op);
+}
+
+static uint64_t least(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+uint64_t backlog_keep(struct replica *r, uint64_t upto) {
+    struct groups *g = r->groups;
+    struct backlog *b = backlog_of(r);
+    if (!b && r->floor >= upto) {
+        return upto;
+    }
+    const bool wanted = groups_has_feature(g, FEATURE_BACKLOG) && r->floor >= backlog_base(r) && is_affordable(r);
+    if (!wanted || (b && !is_usable(r))) {
+        backlog_discard(g, r->group);
+        return wanted ? least(upto, r->floor) : upto;
+    }
+    if (!b) {
+        b = backlog_new(g, r->group, &(const struct backlog_span){r->id, r->floor, r->floor, r->floor, 0});
+    }
+    const uint64_t from = r->floor > b->span.last ? r->floor : b->span.last;
+    if (!b->writing && (upto > from || r->floor >= b->span.oldest_last)) {
+        write_entries(r, from, upto);
+    }
+    return least(upto, b->span.last);
+}

@@ -1,0 +1,172 @@
+/* Scenarios about replicas that are far behind: the backlog, and snapshots that are installed in steps. Each swarm has
+ * one arc. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "crypto/errors.h"
+#include "node/store/store.h"
+#include "simnet/scenarios/fixture.h"
+#include "simnet/scenarios/scenarios.h"
+#include "simnet/swarm/checker.h"
+#include "simnet/world/disk_space.h"
+
+#define ARC 1
+#define FILE_SIZE 30000 /* Bytes. Stored inline, so the log and the state hold them. */
+#define FILES 30
+#define MISSED 10
+#define SOON_MS 20000
+#define LINK_BYTES_PER_MS 200
+
+struct replica_wait {
+    struct sim_fixture *sim_fixture;
+    uint32_t node;
+    uint64_t index;
+};
+
+static struct sim *sim_of(struct sim_fixture *d) {
+    return d->stage.swarm.sim;
+}
+
+/* Returns zeros if the node is down. */
+static struct metrics metrics_of(struct sim_fixture *d, uint32_t node) {
+    const struct swarm_node *n = swarm_node(&d->stage.swarm, node);
+    return !d->script->failed && n->ready ? *node_metrics(n->node) : (struct metrics){0};
+}
+
+static void put_files(struct sim_fixture *d, uint32_t node, uint32_t first, uint32_t count) {
+    char name[16];
+    for (uint32_t i = first; i < first + count; i++) {
+        snprintf(name, sizeof(name), "file %" PRIu32, i % FILES);
+        script_expect(d->script, fixture_put(d, node, name, FILE_SIZE) == 0, "a put fails");
+    }
+}
+
+static struct sim_fixture *with_files(struct script *s, uint32_t nodes, uint32_t founders) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = nodes, .founders = founders, .small_logs = true});
+    put_files(d, 1, 0, FILES);
+    fixture_run_for(d, 5000);
+    return d;
+}
+
+static bool has_applied(const void *ctx) {
+    const struct replica_wait *w = ctx;
+    const struct groups_info info = fixture_info(w->sim_fixture, w->node, ARC);
+    return info.applied >= w->index && info.missing == RAFT_INTACT;
+}
+
+static size_t backlog_rows(struct sim_fixture *d, uint32_t node) {
+    return fixture_rows(d, node, DISK_META, TABLE_LOG);
+}
+
+/* The replica that serves the backlog was a follower when it stored it, and has restarted since. */
+void scenario_backlog_return(struct script *s) {
+    struct sim_fixture *d = with_files(s, 3, 3);
+    const uint32_t leader = fixture_leader(d, ARC), absent = fixture_other(d, leader, 0);
+    const uint32_t follower = fixture_other(d, leader, absent);
+    fixture_crash(d, absent, SIM_CRASH_POWER);
+    put_files(d, leader, 0, MISSED);
+    fixture_run_for(d, 5000);
+    put_files(d, leader, 0, 1); /* This write also makes the compaction durable. */
+    fixture_run_for(d, 1000);
+    const struct replica_wait w = {d, absent, fixture_info(d, leader, ARC).commit};
+    fixture_crash(d, follower, SIM_CRASH_POWER);
+    fixture_crash(d, leader, SIM_CRASH_POWER);
+    fixture_start(d, follower);
+    fixture_start(d, absent);
+    script_expect(s, fixture_run_until(d, SOON_MS, has_applied, &w), "the returning node does not catch up");
+    const struct metrics m = metrics_of(d, absent);
+    const uint64_t received = m.peer_received_bytes[LANE_CONTROL] + m.peer_received_bytes[LANE_BULK];
+    script_expect(s, m.snapshots_installed == 0 && received <= 2 * MISSED * FILE_SIZE,
+                  "the returning node receives %" PRIu64 " bytes and %" PRIu64 " snapshots", received,
+                  m.snapshots_installed);
+    script_require(s, metrics_of(d, follower).backlog_sent_bytes > 0, "the log is compacted");
+    fixture_start(d, leader);
+    fixture_run_for(d, 5000);
+    put_files(d, follower, 0, 1);
+    fixture_run_for(d, 10000);
+    script_expect(s, backlog_rows(d, leader) + backlog_rows(d, follower) == 0, "a backlog outlasts its use");
+    fixture_end(d);
+}
+
+static void narrow_links_to(struct sim_fixture *d, uint32_t node, uint32_t bytes_per_ms) {
+    for (uint32_t from = 1; from <= d->stage.swarm.count; from++) {
+        struct sim_link link;
+        sim_link_get(sim_of(d), from, node, &link);
+        link.bytes_per_ms = bytes_per_ms;
+        sim_link_set(sim_of(d), from, node, &link);
+    }
+}
+
+/* Files are replaced at half the speed of the new node's link. */
+void scenario_backlog_snapshot(struct script *s) {
+    struct sim_fixture *d = with_files(s, 3, 2);
+    bool caught_up = false;
+    narrow_links_to(d, 3, LINK_BYTES_PER_MS);
+    fixture_join(d, 3, 1);
+    for (uint32_t i = 0; i < 4 * FILES && !caught_up; i++) {
+        put_files(d, 1, i, 1);
+        const struct replica_wait w = {d, 3, fixture_info(d, 1, ARC).commit};
+        fixture_run_for(d, 2 * FILE_SIZE / LINK_BYTES_PER_MS);
+        caught_up = has_applied(&w);
+    }
+    script_expect(s, caught_up, "the new node does not catch up while writes continue");
+    script_expect(s, metrics_of(d, 3).snapshots_installed <= 2, "a snapshot is sent again"); /* One is the root's. */
+    script_require(s, metrics_of(d, 1).backlog_sent_bytes + metrics_of(d, 2).backlog_sent_bytes > 0,
+                   "entries are compacted during the snapshot");
+    narrow_links_to(d, 3, 0);
+    fixture_end(d);
+}
+
+void scenario_backlog_full_disk(struct script *s) {
+    struct sim_fixture *d = with_files(s, 3, 3);
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    put_files(d, 1, 0, MISSED);
+    fixture_run_for(d, 5000);
+    script_require(s, backlog_rows(d, 1) > 0, "node 1 has a backlog");
+    d->stage.swarm.low_on_disk = true;
+    sim_disk_fill(fixture_host(d, 1), (uint64_t)48 << 20);
+    fixture_run_for(d, 10000);
+    script_expect(s, backlog_rows(d, 1) == 0, "a backlog keeps its space on a full disk");
+    sim_disk_fill(fixture_host(d, 1), SIM_DISK_EMPTY);
+    fixture_end(d);
+}
+
+struct step_wait {
+    struct sim_fixture *sim_fixture;
+    uint32_t node;
+    enum machine_job job;
+};
+
+static bool job_is_stored(const void *ctx) {
+    const struct step_wait *w = ctx;
+    enum machine_job job = MACHINE_DONE;
+    struct txn *t;
+    if (store_begin(sim_host_store(fixture_host(w->sim_fixture, w->node), DISK_META), false, &t) == 0) {
+        (void)machine_job_get(t, ARC, &job);
+        store_abort(t);
+    }
+    return job == w->job;
+}
+
+/* The node restarts without a network, so it can only finish the job by itself. */
+static void cut_power_during(struct sim_fixture *d, uint32_t node, enum machine_job job) {
+    const struct step_wait w = {d, node, job};
+    script_require(d->script, fixture_run_until(d, 6 * SOON_MS, job_is_stored, &w), "job %d is half done", (int)job);
+    fixture_crash(d, node, SIM_CRASH_POWER);
+    fixture_isolate(d, node, true);
+    fixture_start(d, node);
+    fixture_run_for(d, SOON_MS);
+}
+
+void scenario_install_crash(struct script *s) {
+    struct sim_fixture *d = with_files(s, 3, 2);
+    const struct replica_wait w = {d, 3, fixture_info(d, 1, ARC).commit};
+    fixture_join(d, 3, 1);
+    cut_power_during(d, 3, MACHINE_MOVE);
+    script_expect(s, has_applied(&w), "an interrupted installation is not resumed");
+    fixture_isolate(d, 3, false);
+    fixture_run_for(d, SOON_MS);
+    script_expect(s, s->failed || checker_state_good(d->stage.swarm.raft_checker, 3, ARC), "the state is incomplete");
+    fixture_end(d);
+}
