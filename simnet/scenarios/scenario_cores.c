@@ -131,9 +131,9 @@ void scenario_new_half_alone(struct script *s) {
     script_expect(s, cores_change(c, 1, &joint) == 0, "a stable leader rejects a joint configuration");
     uint64_t index = c->update.ret_index;
     cores_pass(c, 50);
+    script_expect(s, cores_status(c, 1).commit < index, "a joint configuration is committed by its new half alone");
     script_require(s, is_joint(c, 4) && is_joint(c, 5) && !is_joint(c, 2),
                    "the new half holds the joint configuration");
-    script_expect(s, cores_status(c, 1).commit < index, "a joint configuration is committed by its new half alone");
     cores_isolate(c, 1, true);
     cores_pass(c, LONG_MS);
     script_expect(s, !cores_leads(c, 4) && !cores_leads(c, 5), "the new half elects a leader by itself");

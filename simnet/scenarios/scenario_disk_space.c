@@ -7,6 +7,8 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
+#include "node/store/disk_budget.h"
+#include "node/store/store.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/disk_space.h"
@@ -299,6 +301,10 @@ void scenario_address_space_used(struct script *s) {
     }
     int large = fill_by_puts(d, "large", 2 * MIB, FILES_MAX);
     script_require(s, s->failed || large >= 3, "at least 3 files fit; %d did", large);
+    const uint64_t held = store_used_bytes(sim_host_store(fixture_host(d, 1), DISK_CHUNKS));
+    struct disk_budget_maps maps;
+    disk_budget_maps(1024 * MIB, 32 * MIB, &maps);
+    script_expect(s, held <= maps.bytes[DISK_USE_CHUNKS] / 6 * 5, "chunks fill their map, and leave no margin");
     expect_all_stored(d, "large", large);
     remove_all(d, "large", large);
     fixture_run_for(d, 3 * SOON_MS);

@@ -289,6 +289,7 @@ void scenario_much_to_delete(struct script *s) {
         script_expect(s, fixture_wait_response(d, calls[i], SOON_MS) && calls[i]->result.status == 0,
                       "a file cannot be stored");
     }
+    const struct fixture_call *last = calls[MANY - 1];
     fixture_slow(d, DISK_CHUNKS, DELETES_SLOWLY);
     for (uint32_t i = 0; i < MANY && !s->failed; i++) {
         calls[i] = fixture_send(d, 1 + i % 3, USER_REMOVE, calls[i]->request.name, 0, CLIENT_ANY);
@@ -301,9 +302,12 @@ void scenario_much_to_delete(struct script *s) {
     script_expect(s, fixture_wait_response(d, next, BESIDE_MS) && next->result.status == 0,
                   "a put waits for a mass deletion");
     script_require(s, fixture_rows(d, 1, DISK_CHUNKS, TABLE_CHUNKS) > MANY / 2, "most chunks are still to be deleted");
+    struct fixture_call *again = fixture_send_same(d, 1, last, "again"); /* Cancels the deletion of its chunk. */
+    script_expect(s, fixture_wait_response(d, again, SOON_MS) && again->result.status == 0, "a file cannot be stored");
     fixture_slow(d, DISK_CHUNKS, 1);
     fixture_run_for(d, SOON_MS);
-    script_expect(s, fixture_rows(d, 1, DISK_CHUNKS, TABLE_CHUNKS) == 1, "unreferenced chunks are not deleted");
+    script_expect(s, fixture_rows(d, 1, DISK_CHUNKS, TABLE_CHUNKS) == 2,
+                  "unreferenced chunks are not deleted, or a referenced one is");
     fixture_end(d);
 }
 

@@ -15,7 +15,7 @@
 #define UPLOADS 1000
 #define WATCHES 3000 /* Times VALUE_SIZE, this is more than a connection may leave unread. */
 #define VALUE_SIZE 30000
-#define PROMPT_MS 15000
+#define PROMPT_MS 900 /* Stalled uploads may waste one round of turns, but not two. */
 
 static uint32_t count_refused(const struct raw_client *c) {
     uint32_t count = 0;

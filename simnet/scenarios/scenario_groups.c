@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "crypto/errors.h"
+#include "simnet/faults/forge.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 
@@ -315,8 +316,8 @@ void scenario_settled(struct script *s) {
         fixture_add_latency(d, requested, true);
         struct fixture_call *call = fixture_send(d, requested, USER_PUT, name, CHUNKY, CLIENT_ANY);
         bool settled = fixture_run_until(d, 4000, refs_are, &some);
-        fixture_pause_one(d, requested, 25000);
-        settled = settled && fixture_run_until(d, 20000, refs_are, &none) && !call->done;
+        fixture_pause_one(d, requested, 15000); /* Less than the put's timeout. */
+        settled = settled && fixture_run_until(d, 15000, refs_are, &none) && !call->done;
         script_log(s, settled ? "the references are settled" : "there were no references, or they stay");
         fixture_add_latency(d, requested, false);
         script_expect(s, fixture_wait_response(d, call, 90000), "a put gets no response");
@@ -432,6 +433,10 @@ void scenario_old_messages(struct script *s) {
             bool exists = has_old_replica(&f, group);
             script_expect(s, !(removed[group] && exists), "the removed replica of group %" PRIu32 " is back", group);
             removed[group] = !exists;
+        }
+        if (i % 10 == 0 && !s->failed) { /* The request that created the replica may be repeated, too. */
+            const struct replica_request create = {.group = OLD_GROUP, .replica = f.replicas[OLD_GROUP], .index = 1};
+            forge_replica_request(&d->stage.swarm, leader, f.node, OP_REPLICA_CREATE, &create);
         }
         fixture_run_for(d, 100);
     }

@@ -179,7 +179,9 @@ void scenario_sweep_unrecovered(struct script *s) {
 /* ---- chunks ------------------------------------------------------------------------------------------------------ */
 
 void scenario_slow_newcomer(struct script *s) {
-    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .founders = 3, .bits = 3});
+    /* Repair tracks few chunks at once, so the audits of some groups must wait for those of others. */
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .founders = 3, .bits = 3, .repair_items = 4});
     put_files(d, FILES, 3);
     fixture_run_for(d, 70000); /* The files are old when the moves begin. */
     fixture_join(d, 4, 1);

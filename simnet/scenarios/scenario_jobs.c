@@ -84,9 +84,24 @@ static void lose_claims(struct job_fixture *j) {
     job_fixture_finishes(j, endless, JOBS_STOPPED);
 }
 
+/* A claim takes longer to commit than the next agent waits for it, so both send one. */
+static void race_claims(struct job_fixture *j) {
+    for (uint32_t node = 1; node <= 3; node++) {
+        fixture_add_latency(j->sim_fixture, node, true);
+    }
+    const struct sim_job *raced =
+        job_fixture_add(j, &(const struct sim_job){.name = "raced", .count = 3, .run_ms = 1000});
+    job_fixture_finishes(j, raced, JOBS_SUCCEEDED);
+    script_expect(j->script, started(raced) == raced->count, "two agents have claimed one task");
+    for (uint32_t node = 1; node <= 3; node++) {
+        fixture_add_latency(j->sim_fixture, node, false);
+    }
+}
+
 void scenario_jobs_claims(struct script *s) {
     struct job_fixture *j = job_fixture_new(s, 3, 3);
     lose_claims(j);
+    race_claims(j);
     job_fixture_end(j);
 }
 
@@ -106,11 +121,6 @@ static void evict_twice(struct job_fixture *j) {
 
 void scenario_jobs_tries(struct script *s) {
     struct job_fixture *j = job_fixture_new(s, 3, 2);
-    const struct sim_job *done =
-        job_fixture_add(j, &(const struct sim_job){.name = "done", .count = 260, .has_output = true, .run_ms = 1});
-    job_fixture_finishes(j, done, JOBS_SUCCEEDED);
-    script_expect(s, read_output(j, done, 0) == 0 && read_output(j, done, done->count - 1) == 0,
-                  "an output is missing");
     const struct sim_job *bad =
         job_fixture_add(j, &(const struct sim_job){.name = "bad", .tries = 3, .failures = UINT32_MAX});
     job_fixture_finishes(j, bad, JOBS_FAILED);
@@ -121,6 +131,11 @@ void scenario_jobs_tries(struct script *s) {
                   job_fixture_agent(j, everywhere, 0)->number == 1 && job_fixture_agent(j, everywhere, 1)->number == 2,
                   "a job for all agents has not run on each");
     evict_twice(j);
+    const struct sim_job *done =
+        job_fixture_add(j, &(const struct sim_job){.name = "done", .count = 260, .has_output = true, .run_ms = 1});
+    job_fixture_finishes(j, done, JOBS_SUCCEEDED);
+    script_expect(s, read_output(j, done, 0) == 0 && read_output(j, done, done->count - 1) == 0,
+                  "an output is missing");
 
     const struct sim_job *cut = job_fixture_add(j, &(const struct sim_job){.name = "cut", .run_ms = 60000});
     job_fixture_starts(j, cut, 1);
@@ -218,6 +233,13 @@ void scenario_jobs_service(struct script *s) {
         job_fixture_serves(j, web, 1);
     }
     script_expect(s, web->ready_min == 1, "a lower count, or an update of the only instance, has left none");
+    web->is_broken = true;
+    sim_agent_suspend(job_fixture_agent(j, web, 0), LEASE_END_MS);
+    fixture_run_for(j->sim_fixture, LEASE_END_MS + 5000);
+    script_expect(s, web->ready_min == 1, "an instance has stopped for a successor that is not ready");
+    web->is_broken = false;
+    job_fixture_update(j, web);
+    job_fixture_serves(j, web, 1);
     job_fixture_control(j, (struct jobs_control_params){.action = JOBS_REMOVE, .name = web->name});
     script_expect(s, judged_job_count(&web->judged, 0).alive == 0, "an instance outlives its job");
 

@@ -171,6 +171,19 @@ static void choose_order(struct sim_fixture *d, uint32_t order[NODES]) {
     script_require(d->script, early == 3, "the name has three replicas");
 }
 
+/* Starts the put of an inline file in the group of REPLACED. On return, the node has it only in its log. */
+static const struct fixture_call *put_unapplied(struct sim_fixture *d, uint32_t node) {
+    char name[USER_NAME_SIZE];
+    uint32_t number = 0;
+    do {
+        (void)snprintf(name, sizeof(name), "logged %" PRIu32, number++);
+    } while (fixture_group(d, name) != fixture_group(d, REPLACED));
+    fixture_hang_one(d, node, DISK_META, 2 * (uint64_t)REPLICATED_MS);
+    const struct fixture_call *call = fixture_send(d, 1, USER_PUT, name, 100, CLIENT_ANY);
+    fixture_run_for(d, REPLICATED_MS);
+    return call;
+}
+
 /* Every arc has a replica among the last three copies, so all files are on the disks. The newest copy of REPLACED's
  * name is older than its replacement, whereas newer copies of its chunks' arcs have dropped it and reference the new
  * one. */
@@ -188,8 +201,9 @@ void scenario_rescued_copies(struct script *s) {
     copies[0] = fixture_copy(d, order[0]);
     copies[1] = fixture_copy(d, order[1]);
     each_file(d, true, FILES / 2, FILES);
-    fixture_run_for(d, REPLICATED_MS);
+    const struct fixture_call *logged = put_unapplied(d, order[2]);
     copies[2] = fixture_copy(d, order[2]);
+    script_expect(s, fixture_wait_response(d, logged, SOON_MS) && logged->result.status == 0, "a put fails");
     request_replaced(d, USER_REMOVE, 0);
     request_replaced(d, USER_PUT, 2);
     fixture_run_for(d, SETTLED_MS);
@@ -211,6 +225,7 @@ void scenario_rescued_copies(struct script *s) {
     }
     fixture_run_for(d, SETTLED_MS);
     each_file(d, false, 0, FILES);
+    script_expect(s, s->failed || fixture_get(d, 1, logged->request.name) == 0, "a file that was only logged is lost");
     request_replaced(d, USER_GET, 0);
     request_replaced(d, USER_REMOVE, 0);
     fixture_run_for(d, SETTLED_MS);

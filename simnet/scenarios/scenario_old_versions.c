@@ -60,6 +60,12 @@ void scenario_old_versions_expire(struct script *s) {
     script_expect(s, old_versions == 0 && chunks == 0, "%zu versions and %zu chunk rows outlive their expiry",
                   old_versions, chunks);
     script_require(s, kept > 0, "a file that was replaced is kept");
+    /* A bucket that keeps no versions releases the chunks at once. The final audit checks that. */
+    script_expect(s, fixture_bucket(d, 1, "none/", &(const struct bucket_settings){.changed_ms = 1}) == 0,
+                  "a bucket's settings cannot be changed");
+    (void)put(d, 1, "none/a");
+    fixture_run_for(d, 2 * (uint64_t)SETTLED_MS);
+    script_expect(s, fixture_remove_kept(d, 2, "none/a") == 0, "a file cannot be removed");
     fixture_end(d);
 }
 

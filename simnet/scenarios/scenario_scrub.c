@@ -110,13 +110,13 @@ void scenario_scrub_page(struct script *s) {
 /* Without the scrub, a follower never reads the row of an unused name. */
 void scenario_scrub_rows(struct script *s) {
     struct sim_fixture *d = with_files(s, SMALL);
-    uint32_t group = fixture_group(d, "still 1"), leader = fixture_leader(d, group),
-             victim = fixture_other(d, leader, 0);
-    script_require(s, s->failed || rot_name(swarm_of(d), victim, "still 1", CHECKER_CORRUPT),
-                   "a bit rots in an unread row");
+    const uint32_t group = 1u << three.bits, victim = fixture_other(d, fixture_leader(d, group), 0);
+    script_require(s, s->failed || rot_first(swarm_of(d), victim, TABLE_NAMES, group), "a bit rots in an unread row");
     bool good = false;
     for (uint64_t passed = 0; passed < PERIOD_MS && !good && !s->failed; passed += 100) {
         fixture_run_for(d, 100);
+        script_expect(s, fixture_info(d, victim, group - 1).missing == RAFT_INTACT,
+                      "an arc is rebuilt because the first row of the next one is corrupt");
         good = fixture_info(d, victim, group).missing == RAFT_INTACT &&
                checker_state_good(swarm_of(d)->raft_checker, victim, group);
     }

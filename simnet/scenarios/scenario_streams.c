@@ -82,16 +82,19 @@ void scenario_narrow_get(struct script *s) {
 /* The reader must request some chunks again after the file is replaced. The version that it reads is still kept. */
 void scenario_get_replaced(struct script *s) {
     struct sim_fixture *d =
-        sim_fixture_new(s, &(const struct fixture_options){.nodes = 2, .bits = 3, .unique = true, .replicas = 1});
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 2, .bits = 0, .unique = true, .replicas = 1});
     script_expect(s, fixture_put(d, 1, "large", SIZE) == 0, "a file cannot be stored");
-    uint32_t reader = bulk_bytes(d) > SIZE / 2 ? 1 : 2; /* The node with fewer of the chunks. */
-    narrow(d, NARROW_BYTES_PER_MS);
+    uint32_t reader = bulk_bytes(d) > SIZE / 2 ? 1 : 2; /* The node without the chunks. */
+    narrow(d, 10 * NARROW_BYTES_PER_MS);
     struct fixture_call *get = fixture_send(d, reader, USER_GET, "large", 0, CLIENT_ANY);
-    fixture_run_for(d, 9000);
+    fixture_run_for(d, 2500); /* The first window of chunks has arrived, in any order. */
     script_expect(s, fixture_put(d, reader, "large", 100) == 0, "a file cannot be replaced");
     script_require(s, get && !get->done, "a file is replaced while it is read");
     narrow(d, 0);
-    sim_host_reset(fixture_host(d, reader));
+    fixture_isolate(d, reader, true);
+    fixture_run_for(d, 8000); /* Until a fetch fails, so that the get looks up its name again. */
+    fixture_isolate(d, reader, false);
     script_expect(s, succeeds(d, get, RESPONSE_MS), "a version that is kept cannot be read to its end");
+    script_require(s, s->failed || get->result.size == SIZE, "the get has begun with the first version");
     fixture_end(d);
 }

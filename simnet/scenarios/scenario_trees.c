@@ -308,6 +308,28 @@ void scenario_compose_dies(struct script *s) {
     free(a);
 }
 
+/* A node reads the name of a copy's source, and is paused until that file and its chunk are gone. */
+void scenario_copy_raced(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &trees);
+    struct fixture_untracked *copy = fixture_alloc(d, sizeof(*copy));
+    const struct user_request q = {.kind = USER_COMPOSE, .name = "moves/new", .after = "moves/old"};
+    script_expect(s, fixture_put(d, 1, q.after, CHUNK_PLAIN_MAX) == 0, "a file cannot be stored");
+    fixture_run_for(d, SETTLED_MS);
+    const uint32_t leader = fixture_leader(d, fixture_group(d, q.after)), copier = fixture_other(d, leader, 0);
+    fixture_add_latency(d, copier, true);
+    fixture_untracked(d, copier, &q, copy);
+    fixture_run_for(d, 300); /* Until the response to its second query, for the source, is on its way. */
+    fixture_pause_one(d, copier, CONFIRMED_MS);
+    fixture_add_latency(d, copier, false);
+    (void)fixture_send(d, leader, USER_REMOVE, q.after, 0, CLIENT_ANY);
+    fixture_run_for(d, CONFIRMED_MS - 1);
+    script_require(s, fixture_rows(d, leader, DISK_CHUNKS, TABLE_CHUNKS) == 0, "the chunk is deleted");
+    fixture_wait_untracked(d, copy);
+    script_expect(s, copy->result.status != 0, "a file is copied after its chunk was deleted");
+    script_require(s, copy->result.status == ERR_STALE, "a file is removed while it is copied");
+    fixture_end(d);
+}
+
 /*
  * The node that composes a file lacks some parts, and is isolated for a while, a little later in each round. The
  * compose must wait and succeed.

@@ -429,11 +429,12 @@ void scenario_get_pinned(struct script *script) {
         struct content_reader r;
         struct client_op *op = get_removed(s, 1, &r);
         fixture_crash(d, leader, SIM_CRASH_PROCESS);
-        for (int i = 0; i < 4; i++) {
+        for (int i = 0; i < 5; i++) {
             fixture_run_for(d, PIN_MS / 3);
             expect_status(s, read_until(s, op, &r, r.got + 1), CLIENT_PENDING, "a slow get");
             fixture_start(d, leader);
         }
+        expect_outbox(d, leader, 1, "while a get outlasts its first pin");
         expect_status(s, read_until(s, op, &r, UINT64_MAX), CLIENT_DONE, "a get of a version that was removed");
         script_expect(script, content_reader_finish(&r) == content_identity(1, PINNED_SIZE) && !r.torn,
                       "a get of a version that was removed returns other bytes");

@@ -171,6 +171,7 @@
     X(move_onto, "move-onto", "a move to an absent name races with a put to that name")                                \
     X(move_dies, "move-dies", "the node that moves a file crashes at any moment")                                      \
     X(move_raced, "move-raced", "a move races with a put to the old name")                                             \
+    X(copy_raced, "copy-raced", "a copy races with the removal of its source")                                         \
     X(compose_dies, "compose-dies", "the node that composes a file crashes at any moment")                             \
     X(compose_alone, "compose-alone", "the node that composes a file is isolated for a while")                         \
     X(old_versions_expire, "old-versions-expire", "old versions expire although their leader crashes")                 \
