@@ -65,11 +65,15 @@ if(TARGET shoal-simnet)
       set_property(TEST sim_seeds_${part} APPEND PROPERTY LABELS slow)
     endif()
   endforeach()
-  # Some of the mutations that a scenario notices at once; all of them are tried by hand, see tests/README.md.
+  # Three mutations, and a sample that changes with each commit; all of them are tried by hand, see tests/README.md.
   if(CMAKE_GENERATOR STREQUAL "Ninja")
     add_test(NAME sim_mutate COMMAND sh ${tests}/sim/mutate.sh --seeds 1 --limit 1
              --only vote-forgotten,leader-counts-unsynced,commit-unverified ${CMAKE_BINARY_DIR})
-    set_tests_properties(sim_mutate PROPERTIES LABELS sim TIMEOUT 300)
+    set_tests_properties(sim_mutate PROPERTIES LABELS sim TIMEOUT 300 RESOURCE_LOCK mutants)
+    if(NOT SHOAL_SANITIZE)
+      add_test(NAME sim_mutate_sample COMMAND sh ${tests}/sim/mutate.sh --sample 10 ${CMAKE_BINARY_DIR})
+      set_tests_properties(sim_mutate_sample PROPERTIES LABELS "sim;slow" TIMEOUT 900 RESOURCE_LOCK mutants COST 100)
+    endif()
   endif()
 endif()
 

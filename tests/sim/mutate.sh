@@ -2,21 +2,23 @@
 # mutate.sh [options] BUILD: breaks one rule of the node at a time and shows that the simulator notices. Reads
 # mutations.txt beside this script; writes below BUILD/mutants and nowhere else.
 #
-#   --only NAME,...   these mutations, not all; "none" for the tree as it is
+#   --only NAME,...   these mutations, not all
+#   --sample N        every N-th mutation whose "caught:" line is only a scenario, starting at one that the commit's
+#                     hash selects; no other scenario and no seeded run is tried
 #   --seeds N         bound: so many seeds of each of the runs below (40)
-#   --limit N         bound: so many seconds for one mutation (240)
+#   --limit N         bound: so many seconds of those runs for one mutation (240)
 #   --plays REGEX     only scenarios with such a name
 #   --jobs N          so many mutations at once (1)
 #   --check           only see whether every mutation still applies
 #   --list            the mutations and the rules they break
 #
 # BUILD is a tree of Ninja with shoal-simnet in it, as it is in the sources now. The one file that a mutation changes is
-# compiled again, and linked in front of the libraries. Then every scenario is played, up to the first that fails, and
-# seeds are run up to the first that fails, short runs before long ones. Of each mutation one line says
+# compiled again, and linked in front of the libraries. These runs are tried, up to the first that fails with the mutation
+# and passes without it: the one in the "caught:" line; its scenario with other seeds; every scenario; seeded runs, short
+# ones first. Of each mutation one line says
 #
-#   scenario  the first scenario that fails, or -
-#   seeds     how many seeds it took, or > and how many have passed
-#   by        who noticed at the last: "outside", a checker of the simulator; "inside", the node's own CHECKs; "death", a
+#   run       the arguments of that run, or -
+#   by        who noticed: "outside", a checker of the simulator; "inside", the node's own CHECKs; "death", a
 #             crash; "hang", a run without end
 #
 # Exit status: how many mutations nobody noticed, at most 100; 120 when something else is wrong.
@@ -24,7 +26,7 @@ set -u
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
 list=$here/mutations.txt
-only= seeds=40 limit=240 plays=. jobs=1 build= one= check=
+only= seeds=40 limit=240 plays=. jobs=1 build= one= check= sample=
 tab=$(printf '\t')
 
 trouble() {
@@ -35,6 +37,7 @@ trouble() {
 while [ $# -gt 0 ]; do
     case $1 in
     --only) only=$2 && shift ;;
+    --sample) sample=$2 plays='^$' seeds=0 && shift ;;
     --seeds) seeds=$2 && shift ;;
     --limit) limit=$2 && shift ;;
     --plays) plays=$2 && shift ;;
@@ -85,9 +88,9 @@ mutated() { # NAME FILE
 compile() { # NAME FILE DIRECTORY
     object=$(ninja -C "$build" -t targets all | sed -n "s|^\(CMakeFiles/shoal_[a-z]*\.dir/$2\.o\): .*|\1|p")
     command=$(ninja -C "$build" -t commands "$object" 2>/dev/null | tail -n 1 |
-        sed -e 's| -MD -MT [^ ]* -MF [^ ]*||' -e "s| -o .*| -w -o $3/mutant.o -c $3/${2##*/}|")
+        sed -e 's| -MD -MT [^ ]* -MF [^ ]*||' -e "s| -o .*| -w -O0 -g0 -o $3/mutant.o -c $3/${2##*/}|")
     (cd "$build" && eval "$command") || trouble "mutation $1 does not compile"
-    command=$(ninja -C "$build" -t commands shoal-simnet | tail -n 1 | sed "s| -o shoal-simnet | -o $3/simnet $3/mutant.o |")
+    command=$(ninja -C "$build" -t commands shoal-simnet | tail -n 1 | sed "s| -o shoal-simnet | -Wl,-S -o $3/simnet $3/mutant.o |")
     (cd "$build" && eval "$command") || trouble "mutation $1 cannot be linked"
 }
 
@@ -101,28 +104,28 @@ up_to_date() {
 
 build_mutant() { # NAME DIRECTORY
     mkdir -p "$2"
-    if [ "$1" = none ]; then
-        cp "$build/shoal-simnet" "$2/simnet" || trouble "cannot copy shoal-simnet"
-        return
-    fi
     file=$(field "$1" file)
     [ -n "$file" ] || trouble "no mutation is named $1"
     mutated "$1" "$file" >"$2/${file##*/}" || trouble "mutation $1 no longer applies to $file"
     compile "$1" "$file" "$2"
 }
 
-# What the tree itself fails says nothing about a mutation.
+# What the tree itself fails says nothing about a mutation. A pass is remembered until shoal-simnet is built again.
 sound() { # ARGUMENTS of shoal-simnet
-    [ "${dir##*/}" = none ] || "$build/shoal-simnet" "$@" >"$dir/sound" 2>&1 ||
-        trouble "the tree itself fails: shoal-simnet $*"
+    passed="$build/mutants/.passed/$*"
+    [ -n "$(find "$passed" -newer "$build/shoal-simnet" 2>/dev/null)" ] && return
+    "$build/shoal-simnet" "$@" >"$dir/sound" 2>&1 && mkdir -p "${passed%/*}" && touch "$passed" && return
+    echo "mutate.sh: the tree itself fails: shoal-simnet $*" >&2
+    return 1
 }
 
-# Whether a run of the mutant passes; what is wrong otherwise goes to $dir/what, as "by<TAB>message".
+# Whether a run of the mutant passes. Otherwise sets $found, and writes "by<TAB>message" to $dir/what.
 passes() { # ARGUMENTS of shoal-simnet
     timeout 120 "$dir/simnet" "$@" >"$dir/output" 2>&1
     status=$?
     case $status in
     0) return 0 ;;
+    2) trouble "shoal-simnet does not accept '$*'" ;;
     124) printf 'hang\tno end within two minutes' >"$dir/what" ;;
     *)
         said=$(sed -n 's/.*check failed: //p' "$dir/output" | head -n 1)
@@ -137,36 +140,40 @@ passes() { # ARGUMENTS of shoal-simnet
         esac >"$dir/what"
         ;;
     esac
-    sound "$@"
+    sound "$@" || return 0
+    found=$*
     return 1
 }
 
+# A change to the node changes every run, so a scenario may need another seed than before.
+try_hint() {
+    [ -n "$hint" ] || return 0
+    # shellcheck disable=SC2086
+    passes $hint || return
+    case $hint in -*) return 0 ;; esac
+    for seed in 1 2 3 4 5 6 7 8 9 10; do
+        passes "${hint%% *}" --seed "$seed" || return
+    done
+}
+
 try_scenarios() {
-    scenario=-
     for seed in 1 2 3 4 5; do # what depends on who leads is not so in each
         for name in $("$dir/simnet" --list | cut -d' ' -f1 | grep -E "$plays"); do
-            if ! passes "$name" --seed "$seed"; then
-                scenario=$name
-                return
-            fi
+            passes "$name" --seed "$seed" || return
         done
     done
 }
 
 # Short runs and long ones, of many groups and of one; whatever is rare in one kind of run is common in another.
 try_seeds() {
-    tried=0 found=
+    began=$(date +%s)
     for kind in "--seconds 40" "--seconds 150" "--seconds 60 --arcs 1 --nodes 4" "--minutes 8"; do
         seed=0
         while [ "$seed" -lt "$seeds" ]; do
             seed=$((seed + 1))
             [ "$(($(date +%s) - began))" -lt "$limit" ] || return
-            tried=$((tried + 1))
             # shellcheck disable=SC2086
-            if ! passes --seed "$seed" $kind; then
-                found="--seed $seed $kind"
-                return
-            fi
+            passes --seed "$seed" $kind || return
         done
     done
 }
@@ -176,19 +183,13 @@ judge() { # NAME
     rm -rf "$dir"
     up_to_date
     build_mutant "$1" "$dir"
-    began=$(date +%s)
-    : >"$dir/what"
-    try_scenarios
-    cp "$dir/what" "$dir/what.scenario"
-    try_seeds
-    took=$(($(date +%s) - began))
-    what=$(cut -f2 "$dir/what")
-    by=$(cut -f1 "$dir/what")
-    count=$tried
-    [ -n "$found" ] || count=">$tried"
-    printf '%s\t%s\t%s\t%s\t%s\t%s\t%s\n' "$1" "$scenario" "$count" "$took" "${by:--}" "$what" "$found" >"$dir/row"
-    printf '%-26s %-22s %5s %4ss  %-7s %s\n' "$1" "$scenario" "$count" "$took" "${by:-nobody}" "$what"
+    hint=$(field "$1" caught) found= by= what=
+    try_hint && try_scenarios && try_seeds
+    [ -z "$found" ] || by=$(cut -f1 "$dir/what") what=$(cut -f2 "$dir/what")
+    printf '%s\t%s\t%s\t%s\n' "$1" "${found:--}" "${by:--}" "$hint" >"$dir/row"
+    printf '%-28s %-32s %-7s %s\n' "$1" "${found:--}" "${by:-nobody}" "$what"
     rm -f "$dir/mutant.o"
+    [ -z "$found" ] || rm "$dir/simnet"
 }
 
 if [ -n "$one" ]; then
@@ -201,6 +202,9 @@ for name in $all; do
     file=$(field "$name" file)
     mutated "$name" "$file" >/dev/null || trouble "mutation $name no longer applies to $file"
 done
+unknown=$("$build/shoal-simnet" --list |
+    awk 'NR == FNR { known[$1]; next } /^caught: [^-]/ && !($2 in known) { print $2; exit }' - "$list")
+[ -z "$unknown" ] || trouble "a \"caught:\" line names the unknown scenario $unknown"
 if [ -n "$check" ]; then
     echo "$(printf '%s\n' "$all" | wc -l) mutations apply"
     exit 0
@@ -208,11 +212,16 @@ fi
 
 if [ -n "$only" ]; then
     names=$(printf '%s\n' "$only" | tr ',' '\n')
+elif [ -n "$sample" ]; then
+    start=$(git -C "$root" rev-parse HEAD 2>/dev/null | cksum | cut -d' ' -f1)
+    names=$(awk -v n="$sample" -v start="$start" '
+        /^= / { name = $2 }
+        /^caught: / && NF == 2 && count++ % n == start % n { print name }' "$list")
 else
-    names="none
-$all"
+    names=$all
 fi
-printf '%-26s %-22s %5s %5s  %-7s %s\n' mutation scenario seeds time by "what was noticed"
+[ -n "$names" ] || trouble "no mutation is selected"
+printf '%-28s %-32s %-7s %s\n' mutation run by "what was noticed"
 printf '%s\n' "$names" | xargs -P "$jobs" -I NAME sh "$0" --seeds "$seeds" --limit "$limit" --plays "$plays" --one NAME "$build" ||
     trouble "some mutations could not be tried"
 
@@ -222,18 +231,15 @@ for name in $names; do
 done
 # shellcheck disable=SC2086
 awk -F"$tab" '
-    $1 == "none" { sound = $5 == "-"; tree = 1; next }
     { count++ }
-    $5 == "-" { missed = missed " " $1; next }
-    { by[$5]++ }
-    $2 != "-" { scenarios++ }
-    $3 !~ />/ { seeds++ }
+    $2 == "-" { missed = missed " " $1; next }
+    { caught++; seeds += $2 ~ /^-/; outside += $3 == "outside" }
+    $2 != $4 { changed = changed "\n    " $1 ": caught: " $2 }
     END {
-        caught = by["outside"] + by["inside"] + by["death"] + by["hang"]
         printf "%d mutations, %d caught", count, caught
-        printf " (%d by seeds, %d by scenarios; at the last by checkers of the simulator: %d, by the node itself: %d)\n",
-            seeds, scenarios, by["outside"], caught - by["outside"]
+        printf " (%d by seeds, %d by scenarios; by checkers of the simulator: %d, by the node itself: %d)\n",
+            seeds, caught - seeds, outside, caught - outside
+        if (changed != "") print "new lines for mutations.txt:" changed
         if (missed != "") print "nobody noticed:" missed
-        if (tree && !sound) print "the tree itself fails: nothing of this means anything"
-        exit tree && !sound ? 120 : count - caught > 100 ? 100 : count - caught
+        exit (count - caught > 100 ? 100 : count - caught)
     }' $rows
