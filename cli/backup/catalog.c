@@ -73,6 +73,7 @@ static size_t change_bytes(const char *key, const char *value) {
 }
 
 static void remove_change(struct catalog *c, struct catalog_change *change) {
+    CHECK(c->changes);
     c->changes_bytes -= change_bytes(change->key, change->value);
     HASH_DEL(c->changes, change);
     free(change->key);
