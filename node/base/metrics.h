@@ -30,6 +30,7 @@
     X(COUNTER, clients_given_up, NONE, NONE, "Uploads aborted because the client stopped sending data.")             \
     X(COUNTER, peer_sent_bytes, LANE, NONE, "Bytes sent to other nodes.")                                            \
     X(COUNTER, peer_received_bytes, LANE, NONE, "Bytes received from other nodes.")                                  \
+    X(COUNTER, peer_dials, NONE, NONE, "Connection attempts to other nodes.")                                        \
     X(GAUGE, peer_requests_waiting, NONE, NONE, "Requests to other nodes that await a response.")                    \
     X(GAUGE, peer_calls_waiting, NONE, NONE, "Requests from other nodes that are in progress.")                      \
     X(GAUGE, members, NONE, NONE, "Members of the swarm that are not gone, including this node.")                    \

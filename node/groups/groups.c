@@ -41,6 +41,7 @@ int groups_new(const struct groups_params *params, struct groups **ret_groups) {
     g->defer_timer.fire = defer_apply_fire;
     g->balancing.fire = balance_fire;
     g->grace.fire = passive_grace_fire;
+    g->relay_timer.fire = route_relay_fire;
     g->compare.fire = compare_fire;
     g->backlog_written = replica_compact;
     STAILQ_INIT(&g->gathered);
@@ -76,6 +77,7 @@ void groups_stop(struct groups *g) {
     timer_stop(g->params.timers, &g->missing_check_timer);
     timer_stop(g->params.timers, &g->balancing);
     timer_stop(g->params.timers, &g->grace);
+    timer_stop(g->params.timers, &g->relay_timer);
     timer_stop(g->params.timers, &g->compare);
     for (uint32_t i = 0; g->replicas && i < g->count; i++) {
         if (g->replicas[i]) {
@@ -118,6 +120,7 @@ void groups_free(struct groups *g) {
     free(g->disks);
     free(g->missed_ms);
     free(g->route_from);
+    free(g->relayed);
     free(g);
 }
 
@@ -161,6 +164,8 @@ void groups_set_placement(struct groups *g, const struct members *m, const struc
         }
     }
     passive_review(g);
+    groups_update_required_peers(g);
+    route_relay_request_missing(g);
 }
 
 /* ---- requests --------------------------------------------------------------------------------------------------- */

@@ -269,6 +269,8 @@ struct outgoing {
     struct buf frames;
     struct raft_batch batch;
     bool open;
+    bool queued; /* It is in the list of those with frames. */
+    struct outgoing *next_queued;
     UT_hash_handle hh;
 };
 
@@ -370,7 +372,10 @@ struct groups {
     struct timer grace;
     uint64_t record; /* Record number of the last operation submitted to the log writer. */
     struct routes *routes;
-    uint32_t *route_from; /* Indexed by group: the node that reported the route. */
+    uint32_t *route_from;          /* Indexed by group: the node that reported the route. */
+    struct relayed_route *relayed; /* Indexed by group; NULL until it is needed (route_relay.c). */
+    struct timer relay_timer;
+    bool routes_requested; /* The relayed routes were requested after the start, and none was forgotten since. */
     const struct members *members;
     const struct placement *placement;
     struct raft_nodes *nodes; /* Reachability of nodes, shared by all Raft cores. */
@@ -408,6 +413,7 @@ struct groups {
     struct replica_list apply, apply_later, needs_reconcile, announce;
     struct timer defer_timer; /* Fires when the replicas on apply_later are due. */
     struct outgoing *outgoing;
+    struct outgoing *outgoing_queued;
     uint64_t messages; /* Raft messages sent. */
     TAILQ_HEAD(, replica_query) requests;
     TAILQ_HEAD(, group_call) calls;
@@ -491,6 +497,15 @@ struct machine_time stamps_next(struct replica *r, uint8_t out[STAMP_SIZE]);
 void passive_review(struct groups *g);
 bool replica_is_sole_voter(const struct replica *r); /* Whether its group has no other voter. */
 void passive_grace_fire(struct timer *t);
+
+/* route_relay.c */
+void route_relay_send_all(struct groups *g, uint32_t node);
+void route_relay_request(struct groups *g, uint32_t node);
+void route_relay_request_missing(struct groups *g); /* Does nothing while `routes_requested` is set. */
+void route_relay_changed(struct groups *g);
+void route_relay_fire(struct timer *t);
+/* Records a report from a node that does not serve the group. Returns true if the route may be adopted. */
+bool route_relay_confirms(struct groups *g, uint32_t group, const struct route *reported, uint32_t from);
 
 /* routing.c. `from` is the node that reported the route; it is this node if the source is a local replica. */
 void groups_learn_route(struct groups *g, uint32_t group, const struct route *reported, uint32_t from);

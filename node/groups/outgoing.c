@@ -30,6 +30,11 @@ void outgoing_message(struct groups *g, uint32_t group, const struct raft_messag
         peers_break(g->params.peers, m->to_node);
         return;
     }
+    if (!o->queued) {
+        o->queued = true;
+        o->next_queued = g->outgoing_queued;
+        g->outgoing_queued = o;
+    }
     for (int attempt = 0; attempt < 2; attempt++) {
         if (!o->open) {
             peer_raft_begin(&o->batch, &o->frames);
@@ -53,42 +58,19 @@ void outgoing_announce(struct replica *r) {
     }
 }
 
-/* An open frame of routes. Leaders announce their groups' routes to all members. */
-struct announcement {
-    struct raft_batch batch;
-    bool open;
-};
-
-static void announce(struct announcement *a, const struct replica *r, struct buf *out) {
-    struct group_route route = {.group = r->group, .route = *routes_get(r->groups->routes, r->group)};
-    for (int attempt = 0; attempt < 2; attempt++) {
-        if (!a->open) {
-            peer_routes_begin(&a->batch, out);
-            a->open = true;
-        }
-        if (peer_routes_add(&a->batch, &route)) {
-            return;
-        }
-        peer_routes_end(&a->batch);
-        a->open = false;
-    }
-}
-
-static void announce_end(struct announcement *a) {
-    if (a->open) {
-        peer_routes_end(&a->batch);
-    }
+/* Leaders announce their groups' routes to all connected peers. */
+static void announce(struct routes_writer *w, const struct replica *r) {
+    routes_writer_add(w, &(const struct group_route){r->group, *routes_get(r->groups->routes, r->group)});
 }
 
 void outgoing_announce_all(struct groups *g, uint32_t node) {
-    struct announcement a = {.open = false};
-    struct buf *out = peers_control(g->params.peers, node);
-    for (uint32_t i = 0; out && i < g->count; i++) {
+    struct routes_writer w = {.out = peers_control(g->params.peers, node)};
+    for (uint32_t i = 0; w.out && i < g->count; i++) {
         if (g->replicas[i] && g->replicas[i]->leading && !g->replicas[i]->passive) {
-            announce(&a, g->replicas[i], out);
+            announce(&w, g->replicas[i]);
         }
     }
-    announce_end(&a);
+    routes_writer_end(&w);
 }
 
 static void announce_flush(struct groups *g) {
@@ -97,21 +79,15 @@ static void announce_flush(struct groups *g) {
         return;
     }
     buf_init(&frames, OUTGOING_MAX);
-    struct announcement a = {.open = false};
+    struct routes_writer w = {.out = &frames};
     const struct replica *news;
     TAILQ_FOREACH(news, &g->announce, announce_link) {
         if (news->leading) {
-            announce(&a, news, &frames);
+            announce(&w, news);
         }
     }
-    announce_end(&a);
-    for (size_t i = 0; g->members && frames.size && i < members_count(g->members); i++) {
-        const struct member *m = members_at(g->members, i);
-        struct buf *b = m->node == g->self ? NULL : peers_control(g->params.peers, m->node);
-        if (b) {
-            buf_append(b, frames.bytes, frames.size);
-        }
-    }
+    routes_writer_end(&w);
+    peers_broadcast(g->params.peers, &frames);
     buf_release(&frames);
     while (!TAILQ_EMPTY(&g->announce)) {
         struct replica *r = TAILQ_FIRST(&g->announce);
@@ -121,9 +97,11 @@ static void announce_flush(struct groups *g) {
 }
 
 void outgoing_flush(struct groups *g) {
-    struct outgoing *o, *next;
     announce_flush(g);
-    HASH_ITER(hh, g->outgoing, o, next) {
+    while (g->outgoing_queued) {
+        struct outgoing *o = g->outgoing_queued;
+        g->outgoing_queued = o->next_queued;
+        o->queued = false;
         if (o->open) {
             peer_raft_end(&o->batch);
             o->open = false;

@@ -300,6 +300,7 @@ static void take(struct peer *peer, const struct peer_address *a) {
         at->is.announced = *a;
         mark_dirty(peer->peers, at);
         at->news = at->news || elsewhere;
+        peer->peers->located_news = peer->peers->located_news || elsewhere;
     }
     if (elsewhere || is_back(peer, a)) {
         put_first(peer->peers, at, a->addr);
@@ -368,7 +369,7 @@ void addresses_forward(struct peer *to) {
     struct peers *p = to->peers;
     struct link *l = to->out[LANE_CONTROL];
     bool behind = !to->alive && peers_lost_writes(p, to->node);
-    if (!l || l->state != LINK_OPEN || (!to->alive && !behind)) {
+    if (!l || l->state != LINK_OPEN || ((!to->alive || to->presumed) && !behind)) {
         return;
     }
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
@@ -384,13 +385,16 @@ void addresses_forward(struct peer *to) {
 
 const struct peer_address *address_next_to_forward(struct peers *p) {
     uint64_t now = clock_now_ms(p->params.clock);
-    for (struct located *at = p->located; at; at = at->hh.next) {
+    bool waits = false;
+    for (struct located *at = p->located_news ? p->located : NULL; at; at = at->hh.next) {
         if (at->news && now >= at->passed_ms + ADDRESS_PASS_MS) {
             at->news = false;
             at->passed_ms = now;
             return &at->is.announced;
         }
+        waits = waits || at->news;
     }
+    p->located_news = waits;
     return NULL;
 }
 

@@ -1,4 +1,4 @@
-/* Monitors the clocks: recomputes the agreed time with every round of pings and on demand, and logs a wrong clock. */
+/* Monitors the clocks: recomputes the agreed time once a second and on demand, and logs a wrong clock. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -25,8 +25,29 @@ static uint32_t count_members(const struct peers *p) {
     return count > 0 ? count : 1;
 }
 
+/* Gets the agreed time that a majority of the observers reports. It stands in for the clocks of distant members. */
+static bool observed_clock(const struct peers *p, int64_t *ret_ms) {
+    const struct peer *observers[MEMBER_REPLICAS_MAX];
+    int64_t reports_ms[MEMBER_REPLICAS_MAX];
+    struct clocks reported = {0};
+    unsigned reachable = p->observes ? 0 : observers_reachable(p, observers), count = 0;
+    for (unsigned i = 0; i < reachable; i++) {
+        const struct peer *peer = observers[i];
+        if (peer->ping.agreed_ms != 0) {
+            reports_ms[count++] = peer->clock_ms + ((int64_t)peer->ping.agreed_ms - (int64_t)peer->ping.wall_ms);
+        }
+    }
+    if (count > 0) {
+        clocks_update(&reported, 0, reports_ms, count, p->observer_count);
+    }
+    *ret_ms = reported.agreed_ms;
+    return reported.sure;
+}
+
 static void look(struct peers *p) {
     struct peer *peer, *next;
+    int64_t observed_ms = 0;
+    bool observed = observed_clock(p, &observed_ms);
     uint32_t count = 0, free_space = HASH_COUNT(p->peers) + 1;
     if (free_space > p->clock_capacity) {
         int64_t *larger = realloc(p->clock_list, free_space * sizeof(*larger));
@@ -36,8 +57,8 @@ static void look(struct peers *p) {
     }
     p->clock_list[count++] = clock_monitor_own_ms(p);
     HASH_ITER(hh, p->peers, peer, next) {
-        if (peer->alive && clock_counts(p, members_find(p->members, peer->node))) {
-            p->clock_list[count++] = peer->clock_ms;
+        if (peer->alive && (observed || !peer->presumed) && clock_counts(p, members_find(p->members, peer->node))) {
+            p->clock_list[count++] = peer->presumed ? observed_ms : peer->clock_ms;
         }
     }
     p->clocks_ms = clock_now_ms(p->params.clock);
@@ -66,7 +87,7 @@ static bool clock_of(struct peers *p, uint32_t node, int64_t *ret_ms) {
         *ret_ms = clock_monitor_own_ms(p);
         return true;
     }
-    if (peer && peer->alive) {
+    if (peer && peer->alive && !peer->presumed) {
         *ret_ms = peer->clock_ms;
         return true;
     }
@@ -92,6 +113,12 @@ bool clock_monitor_ping(struct peers *p, struct peer_ping *out) {
     bool fit = p->params.events.make_ping(p->params.events.ctx, out);
     out->wall_ms = wall < PEER_WALL_MAX ? wall : PEER_WALL_MAX;
     out->pause_ms = p->pause_ms;
+    out->agreed_ms = 0;
+    if (p->observes && peers_has_feature(p, FEATURE_NEIGHBOURS)) {
+        bool sure = false;
+        uint64_t agreed_ms = peers_wall_ms(p, &sure);
+        out->agreed_ms = sure && agreed_ms <= PEER_WALL_MAX ? agreed_ms : 0;
+    }
     reach_note(p, out);
     return fit;
 }
@@ -133,8 +160,12 @@ static void report(struct peers *p, const struct clocks *c, enum clock_state rep
 }
 
 void clock_monitor_tick(struct peers *p) {
-    const struct clocks *c = peers_clocks(p);
     uint64_t now = clock_now_ms(p->params.clock);
+    if (now < p->clocks_checked_ms + PEERS_IDLE_PING_MS) {
+        return;
+    }
+    p->clocks_checked_ms = now;
+    const struct clocks *c = peers_clocks(p);
     enum clock_state reported = clock_state_of(c);
     if (reported == p->clock_state) {
         p->clock_fine_ms = now;

@@ -73,7 +73,7 @@ static bool is_reachable_now(const struct peer *peer) {
 
 static void begin_incarnation(struct peer *peer, struct known_incarnation *h, const struct incarnation_claim *claim) {
     struct peers *p = peer->peers;
-    if (h->mark.life.number != 0) {
+    if (h->mark.life.number != 0 && !(peer->presumed && peer->alive)) {
         log_event_as(p->params.log, LOG_REACHABILITY, LOG_INFO,
                      LOG_FIELDS({"node", peer->node}, {"life", claim->life.number}), "node %" PRIu32 " has restarted",
                      peer->node);
@@ -90,7 +90,7 @@ static void begin_incarnation(struct peer *peer, struct known_incarnation *h, co
             link_close(old, NULL);
         }
     }
-    peer_suspected(peer);
+    peer_restarted(peer);
     p->params.events.restarted(p->params.events.ctx, peer->node, &claim->life);
 }
 
@@ -142,7 +142,9 @@ void peers_incarnation_durable(struct peers *p, uint32_t node, const struct inca
 }
 
 int record_frame(struct link *l, const uint8_t *frame, size_t size) {
-    struct known_incarnation *h = incarnation_of(l->peers, l->node);
+    struct peer *peer = peer_find(l->peers, l->node);
+    peer->known = peer->known ? peer->known : incarnation_of(l->peers, l->node);
+    struct known_incarnation *h = peer->known;
     struct peer_record newest;
     if (peer_record_decode(frame, size, &newest)) {
         return ERR_PROTOCOL;

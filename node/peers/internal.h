@@ -142,15 +142,24 @@ struct request {
 };
 TAILQ_HEAD(request_list, request);
 
+/* The first fields are those that each round of pings reads of a distant peer. */
 struct peer {
     struct peers *peers;
     uint32_t node;
+    bool gone;
+    bool alive;     /* a ping has arrived, and the peer has not been suspected since */
+    bool distant;   /* it has no session and is not dialled; `alive` follows other nodes' reports */
+    bool presumed;  /* FEATURE_NEIGHBOURS: it has sent no ping or Raft message since it was distant */
+    bool sought;    /* a caller needs it, although it is distant and reported as unreachable */
+    bool noted;     /* it has confirmed this node's incarnation */
+    uint64_t needs; /* equals peers.needs if this node needs a session with the peer (peers_need) */
+    UT_hash_handle hh;
     char addr[MEMBER_ADDR_SIZE]; /* as listed in the member table */
     struct located *at;
-    unsigned tries; /* addresses tried since the peer was last reached or announced a move */
-    size_t strays;  /* position in the search through addresses that are not the peer's own */
+    struct known_incarnation *known; /* its entry in incarnations_known, or NULL before the first record frame */
+    unsigned tries;                  /* addresses tried since the peer was last reached or announced a move */
+    size_t strays;                   /* position in the search through addresses that are not the peer's own */
     uint8_t dh[32];
-    bool gone;
     bool mistaken;           /* a different node seems to be at its address; enables the slow search in is_taken */
     struct link *out[LANES]; /* dialled by this node */
     struct link *in[LANES];  /* accepted from the peer */
@@ -180,31 +189,30 @@ struct peer {
         uint64_t probed_ms;
         uint32_t probe_pause_ms;
     } path;
-    uint32_t circuit_count;    /* circuits that this node relays at the peer's request */
-    uint32_t relay_loans;      /* buffers from the relay's pool that hold bytes for the peer */
-    struct peer_address other; /* address signed by a suspected clone of the peer; life is 0 if there is none */
-    uint64_t needs;            /* equals peers.needs if this node needs a session with the peer (peers_need) */
-    uint64_t used_ms;          /* time of the last traffic other than pings */
-    bool apart;                /* this node's last ping proposed to disconnect (pruning.c) */
-    bool distant;              /* both agreed to disconnect; the peer counts as reachable without a session */
-    uint64_t met_ms;           /* when the peer last ceased to be distant */
-    struct peer_ping knows;    /* distant: the last ping that it was sent */
-    int64_t knows_clock_ms;    /* distant: the local clock offset at that time, as in struct clocks */
-    bool alive;                /* a ping has arrived, and the peer has not been suspected since */
-    bool stayed;               /* the last suspicion was only a timeout: no broken session and no restart */
-    uint64_t contact_ms;       /* time of the last ping or batch of Raft messages; 0: never */
-    uint64_t deaf_ms;          /* since when its pings have listed this node as unreachable, or 0 */
-    uint32_t late_ms;          /* largest recent delay of its pings, by its own clock */
+    uint32_t circuit_count;       /* circuits that this node relays at the peer's request */
+    uint32_t relay_loans;         /* buffers from the relay's pool that hold bytes for the peer */
+    struct peer_address other;    /* address signed by a suspected clone of the peer; life is 0 if there is none */
+    uint64_t used_ms;             /* time of the last traffic other than pings */
+    uint64_t active_ms;           /* time of the last traffic of a group, which needs the short ping interval */
+    uint64_t ping_due_ms;         /* when its next ping must be sent at the latest */
+    bool apart;                   /* this node proposes to disconnect (pruning.c) */
+    bool apart_sent;              /* the value of `apart` in the last ping that it was sent */
+    struct peer_usage usage_sent; /* as this observer last forwarded it; node is 0 if it never has */
+    uint64_t met_ms;              /* when the peer last ceased to be distant */
+    struct peer_ping knows;       /* distant: the last ping that it was sent */
+    int64_t knows_clock_ms;       /* distant: the local clock offset at that time, as in struct clocks */
+    bool stayed;                  /* the last suspicion was only a timeout: no broken session and no restart */
+    uint64_t contact_ms;          /* time of the last ping or batch of Raft messages; 0: never */
+    uint64_t deaf_ms;             /* since when its pings have listed this node as unreachable, or 0 */
+    uint32_t late_ms;             /* largest recent delay of its pings, by its own clock */
     struct timer liveness_timer;
     struct peer_ping ping;
     int64_t clock_ms;     /* its clock offset at the last ping, as in struct clocks */
-    bool noted;           /* it has confirmed this node's incarnation */
     bool wants_versions;  /* it has refused a handshake without version fields */
     uint64_t outdated_ms; /* when a refusal for a version is next logged; 0: there has been none */
     struct request_list requests;
     uint32_t call_count; /* its requests that await this node's response */
     size_t relayed;      /* bytes charged for those of them that were forwarded */
-    UT_hash_handle hh;
 };
 
 /* The latest known incarnation and journal counter of a node. It is kept after the node's removal. */
@@ -270,6 +278,7 @@ struct peers {
     struct known_incarnation *incarnations_known; /* by node */
     struct located *located;
     bool located_dirty;
+    bool located_news; /* some announcement may be waiting to be forwarded */
     uint8_t discovery_key[DATAGRAM_KEY_SIZE];
     uint64_t discovery_ms;                     /* time of the last announcement on the local network */
     uint64_t requested_ms;                     /* time of the last DNS lookup of the seed domains */
@@ -282,7 +291,9 @@ struct peers {
     char concealed[MEMBER_ADDR_SIZE]; /* the local address while this node announces none instead; else "" */
     bool reached_from_nat;            /* a member behind NAT has reached it, perhaps from the same local network */
     const struct members *members;
-    struct peer *peers; /* by node */
+    struct peer *peers;  /* by node */
+    struct peer **index; /* the same, for the node numbers below index_size */
+    uint32_t index_size;
     struct link_list links;
     const struct link_events *session_events; /* for members' sessions and newly accepted links */
     struct link_list dirty;                   /* links with queued output */
@@ -302,11 +313,20 @@ struct peers {
     uint64_t used_ms;           /* time of the last traffic other than pings, or other activity (peers_note_activity) */
     uint32_t pause_ms;          /* the current ping interval */
     struct peer_ping last_ping; /* the last ping sent */
-    uint32_t news_left;         /* distant members that may still be dialled for an update in this round of pings */
-    uint64_t unfit_ms;          /* when this node last withheld its ping */
-    uint64_t pinged_ms;         /* time of the last round of pings */
-    uint32_t late_ms;           /* largest recent delay of this node's own pings */
-    uint32_t extra_ms;          /* the resulting extension of the timeout; see peers_late_ms */
+    struct {
+        bool observed;       /* the observers' reports apply to distant peers */
+        bool fair;           /* this node is fit, and reaches most of the peers that it needs */
+        bool undiallable;    /* some peers cannot dial this node */
+        uint32_t dials_left; /* distant peers that may still be dialled without being needed */
+    } round;                 /* the current round of pings (pruning.c) */
+    uint32_t observers[MEMBER_REPLICAS_MAX];
+    unsigned observer_count;
+    bool observes;        /* this node is one of them */
+    uint64_t observed_ms; /* when one of them was last reachable, or when this node started */
+    uint64_t unfit_ms;    /* when this node last withheld its ping */
+    uint64_t pinged_ms;   /* time of the last round of pings */
+    uint32_t late_ms;     /* largest recent delay of this node's own pings */
+    uint32_t extra_ms;    /* the resulting extension of the timeout; see peers_late_ms */
     struct joining joining;
     struct {
         uint64_t epoch, since_ms, last_ms;
@@ -316,8 +336,9 @@ struct peers {
         size_t turn;        /* position among the addresses to dial */
     } proofs;
     struct clocks clocks;
-    uint64_t clocks_ms;  /* when `clocks` was last updated */
-    int64_t *clock_list; /* scratch array of clock_capacity elements for that update */
+    uint64_t clocks_ms;         /* when `clocks` was last updated */
+    uint64_t clocks_checked_ms; /* when clock_state was last compared with it */
+    int64_t *clock_list;        /* scratch array of clock_capacity elements for that update */
     uint32_t clock_capacity;
     enum clock_state { CLOCK_FINE, CLOCK_WRONG, CLOCKS_DIFFER } clock_state; /* the state last logged */
     uint64_t clock_fine_ms; /* when the clocks last matched clock_state */
@@ -330,13 +351,18 @@ struct peer *peer_find(const struct peers *p, uint32_t node);
 uint64_t peer_timeout_ms(const struct peer *peer); /* the liveness timeout */
 uint32_t peer_extra_ms(const struct peer *peer);   /* the part of that timeout that is due to recent delays */
 void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms); /* updates the delay estimate */
+void peers_ping_now(struct peers *p);      /* on an idle node, starts the next round of pings at once */
 void peers_note_activity(struct peers *p); /* notes activity, which restores the fast ping interval */
 void peer_used(struct peer *peer);         /* notes traffic with this peer */
+void peer_active(struct peer *peer);       /* notes traffic of a group, for which a failure must be detected quickly */
+void peer_reported(struct peer *peer, bool alive); /* sets the reachability of a distant peer */
 /* Returns true if a member that holds `own` of the shared limit `most`, of which `all` is in use, may take `more`. */
 bool peer_has_share(size_t own, size_t all, size_t more, size_t most);
 void peer_note_contact(struct peer *peer);
 void peer_pinged(struct peer *peer, const struct peer_ping *ping);
 void peer_suspected(struct peer *peer);
+/* The peer has lost its volatile state. That is no failure if this node has exchanged nothing with it for long. */
+void peer_restarted(struct peer *peer);
 void peer_timeout_fire(struct timer *t);
 
 /* reach.c */
@@ -344,8 +370,18 @@ void reach_note(const struct peers *p, struct peer_ping *out); /* lists the unre
 bool reach_one_way(const struct peer *peer);                   /* its pings show that it does not receive this node's */
 bool reach_missed(const struct peers *p, uint32_t node);       /* a connected peer reports the node as unreachable */
 bool reach_misses(const struct peer *peer, uint32_t node);     /* its last ping lists the node as unreachable */
+bool reach_lists_differ(const struct peer_ping *a, const struct peer_ping *b);
 bool reach_may_pass(enum peer_op op);
 uint32_t reach_through(const struct peers *p, uint32_t node); /* a member that can forward a request, or 0 */
+
+/* observers.c */
+bool observers_include(const struct peers *p, uint32_t node);
+unsigned observers_reachable(const struct peers *p, const struct peer *ret_peers[MEMBER_REPLICAS_MAX]);
+void observers_apply(struct peers *p); /* updates the distant peers from the observers' last pings */
+bool observers_used_differs(uint64_t now_bytes, uint64_t before_bytes); /* by enough to be reported */
+void observers_send_usage(const struct peers *p, struct buf *out); /* on an observer: the frames for a new session */
+void observers_collect_usage(struct peers *p, struct buf *out);    /* on an observer: the changes since the last call */
+int observers_usage_frame(struct link *l, const uint8_t *frame, size_t size);
 
 /* clock_monitor.c */
 bool clock_monitor_ping(struct peers *p, struct peer_ping *out); /* builds a ping; false: send none */
@@ -459,12 +495,13 @@ void redial_fire(struct timer *t);
 void dial_rest(struct peer *peer); /* closes the bulk lane if it has been idle for params.unused_ms */
 
 /* pruning.c */
-bool pruning_allowed(struct peers *p); /* call before each round of pings; true if most needed peers are reachable */
+void pruning_begin_round(struct peers *p, bool fit); /* fit: this node sends pings in this round */
+bool pruning_figures_differ(const struct peer_ping *now, const struct peer_ping *before); /* those of `status` */
 /*
  * Called for each peer with every round of pings. `own` is the ping to send; a peer that is distant afterwards gets
  * none.
  */
-void pruning_tick(struct peer *peer, bool fair, const struct peer_ping *own);
+void pruning_tick(struct peer *peer, const struct peer_ping *own);
 void pruning_session_closed(struct peer *peer); /* the peer's control session has ended */
 void pruning_reconnect(struct peer *peer);      /* reconnects if the peer is distant */
 

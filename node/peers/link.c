@@ -81,6 +81,7 @@ void link_free(struct link *l) {
 int link_dial(struct peers *p, const char *addr, const struct link_events *events, struct link **ret_link) {
     struct net_conn *c;
     int rc = net_connect(p->params.net, addr, &c);
+    p->params.metrics->peer_dials++;
     if (rc) {
         return rc;
     }
@@ -144,6 +145,15 @@ struct buf *peers_control(struct peers *p, uint32_t node) {
     }
     link_queue(l);
     return &l->out;
+}
+
+void peers_broadcast(struct peers *p, const struct buf *frames) {
+    for (const struct peer *peer = frames->size > 0 && !frames->error ? p->peers : NULL; peer; peer = peer->hh.next) {
+        struct buf *b = peer->out[LANE_CONTROL] ? peers_control(p, peer->node) : NULL;
+        if (b) {
+            buf_append(b, frames->bytes, frames->size);
+        }
+    }
 }
 
 /*

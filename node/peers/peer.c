@@ -12,6 +12,9 @@
 
 struct peer *peer_find(const struct peers *p, uint32_t node) {
     struct peer *peer;
+    if (node < p->index_size) {
+        return p->index[node];
+    }
     HASH_FIND(hh, p->peers, &node, sizeof(node), peer);
     return peer;
 }
@@ -73,27 +76,58 @@ void peer_note_pause(uint32_t *late_ms, uint64_t pause_ms, uint32_t usual_ms) {
 }
 
 void peer_note_contact(struct peer *peer) {
+    peer->presumed = false;
     peer->contact_ms = clock_now_ms(peer->peers->params.clock);
 }
 
-void peers_note_activity(struct peers *p) {
+void peers_ping_now(struct peers *p) {
     uint64_t now = clock_now_ms(p->params.clock);
-    p->used_ms = now;
     if (p->pause_ms > PEERS_PING_MS && p->pinging.slot != 0 && p->pinging.at_ms > now) {
         timer_start(p->params.timers, &p->pinging, now);
     }
 }
 
+void peers_note_activity(struct peers *p) {
+    p->used_ms = clock_now_ms(p->params.clock);
+    peers_ping_now(p);
+}
+
 void peer_used(struct peer *peer) {
-    peers_note_activity(peer->peers);
-    peer->used_ms = peer->peers->used_ms;
+    peer->used_ms = clock_now_ms(peer->peers->params.clock);
     peer->apart = false; /* the peer may still disconnect on the last ping, and is then redialled */
+}
+
+void peer_active(struct peer *peer) {
+    peers_note_activity(peer->peers);
+    peer_used(peer);
+    peer->active_ms = peer->used_ms;
+}
+
+void peer_reported(struct peer *peer, bool alive) {
+    struct peers *p = peer->peers;
+    CHECK(peer->distant);
+    if (alive == peer->alive) {
+        return;
+    }
+    peer->alive = alive;
+    peer->stayed = false;
+    if (alive) {
+        p->params.events.alive(p->params.events.ctx, peer->node);
+    } else {
+        p->params.events.suspected(p->params.events.ctx, peer->node, clock_now_ms(p->params.clock));
+    }
+}
+
+void peer_restarted(struct peer *peer) {
+    if (!peer->presumed || !peer->alive) {
+        peer_suspected(peer);
+    }
 }
 
 void peer_pinged(struct peer *peer, const struct peer_ping *ping) {
     struct peers *p = peer->peers;
     if (peer->ping.incarnation != ping->incarnation) {
-        peer_suspected(peer); /* it has restarted and lost its volatile state */
+        peer_restarted(peer);
     }
     peer_note_contact(peer);
     if (peer->ping.incarnation == ping->incarnation && ping->wall_ms >= peer->ping.wall_ms) {
@@ -120,6 +154,9 @@ void peer_timeout_fire(struct timer *t) {
     uint64_t now = clock_now_ms(p->params.clock);
     bool held_up = now >= peer->liveness_timer.at_ms + LATE_MS;
     uint64_t next = peer->contact_ms + peer_timeout_ms(peer);
+    if (peer->distant) {
+        return; /* a last ping arrived after the two had disconnected */
+    }
     if (now >= next && !held_up) {
         suspect(peer, true);
         return;

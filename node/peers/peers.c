@@ -5,7 +5,8 @@
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
-#define NEWS_FANOUT 8 /* expected fan-out of an address announcement; each new receiver forwards it too */
+#define NEWS_FANOUT 8    /* expected fan-out of an address announcement; each new receiver forwards it too */
+#define PING_SLACK_MS 25 /* a ping may be this late, which its receiver does not count as a delay */
 
 /*
  * Closes the dialled control session if the peer has sent nothing, or has reported this node as unreachable, for
@@ -24,8 +25,11 @@ static void renew_dead(struct peer *peer) {
 /* Forwards new address announcements to a random subset of the peers. */
 static void pass_on(struct peers *p) {
     const struct peer_address *news;
-    uint32_t count = HASH_COUNT(p->peers);
     while ((news = address_next_to_forward(p)) != NULL) {
+        uint32_t count = 0;
+        for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
+            count += !peer->distant;
+        }
         for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
             bool chosen = count <= NEWS_FANOUT || random_u64(p->params.random) % count < NEWS_FANOUT;
             struct buf *b = chosen && peer->node != news->node ? peers_control(p, peer->node) : NULL;
@@ -36,39 +40,76 @@ static void pass_on(struct peers *p) {
     }
 }
 
+static void pass_on_usage(struct peers *p) {
+    struct buf frames;
+    buf_init(&frames, PEER_BODY_MAX);
+    observers_collect_usage(p, &frames);
+    peers_broadcast(p, &frames);
+    buf_release(&frames);
+}
+
+struct ping_round {
+    struct peer_ping ping;
+    bool spares_idle;     /* peers with which no group is active keep the long interval, also on a busy node */
+    bool is_urgent;       /* all peers need this ping at once */
+    bool has_new_figures; /* only the observers need those at once, and pass on a new epoch */
+};
+
+static void send_ping(struct peer *peer, struct ping_round *round) {
+    struct peers *p = peer->peers;
+    bool idle = round->spares_idle && p->pinged_ms >= peer->active_ms + PEERS_IDLE_MS;
+    bool has_news = round->is_urgent || (round->has_new_figures && (p->observes || observers_include(p, peer->node)));
+    bool can_wait = idle && !has_news && peer->apart == peer->apart_sent &&
+                    p->pinged_ms + p->pause_ms <= peer->ping_due_ms + PING_SLACK_MS;
+    struct buf *b = can_wait ? NULL : peers_control(p, peer->node);
+    if (b) {
+        round->ping.pause_ms = idle ? PEERS_IDLE_PING_MS : p->pause_ms;
+        round->ping.apart = peer->apart_sent = peer->apart;
+        peer->ping_due_ms = p->pinged_ms + round->ping.pause_ms;
+        peer_ping_frame(&round->ping, b);
+    }
+}
+
 static void ping_fire(struct timer *t) {
     struct peers *p = CONTAINER(t, struct peers, pinging);
-    struct peer_ping ping = {0};
+    struct ping_round round = {0};
     struct peer *peer, *next;
     uint64_t now = clock_now_ms(p->params.clock);
     uint32_t usual_ms = p->pause_ms;
-    p->pause_ms = now >= p->used_ms + PEERS_IDLE_MS && address_majority(p) ? PEERS_IDLE_PING_MS : PEERS_PING_MS;
-    bool fit = clock_monitor_ping(p, &ping), fair = fit && pruning_allowed(p);
+    observers_apply(p);
+    bool majority = address_majority(p);
+    p->pause_ms = now >= p->used_ms + PEERS_IDLE_MS && majority ? PEERS_IDLE_PING_MS : PEERS_PING_MS;
+    bool fit = clock_monitor_ping(p, &round.ping);
+    round.spares_idle = majority && peers_has_feature(p, FEATURE_NEIGHBOURS);
+    round.is_urgent = p->unfit_ms == p->pinged_ms || round.ping.disk != p->last_ping.disk ||
+                      reach_lists_differ(&round.ping, &p->last_ping);
+    round.has_new_figures = pruning_figures_differ(&round.ping, &p->last_ping);
+    pruning_begin_round(p, fit);
     p->unfit_ms = fit ? p->unfit_ms : now;
     peer_note_pause(&p->late_ms, p->pinged_ms != 0 ? now - p->pinged_ms : 0, usual_ms);
     p->pinged_ms = now;
     p->extra_ms = 0;
     HASH_ITER(hh, p->peers, peer, next) {
-        pruning_tick(peer, fair, &ping);
-        struct buf *b = fit ? peers_control(p, peer->node) : NULL;
-        if (b) {
-            ping.apart = peer->apart;
-            peer_ping_frame(&ping, b);
-        }
-        if (!peer->distant) {
-            renew_dead(peer);
+        pruning_tick(peer, &round.ping);
+        if (peer->distant) {
+            continue;
         }
         dial_rest(peer);
+        if (fit) {
+            send_ping(peer, &round);
+        }
+        renew_dead(peer);
         path_tick(peer);
         callback_offer(peer);
-        uint32_t extra_ms = peer->alive && !peer->distant ? peer_extra_ms(peer) : 0;
+        uint32_t extra_ms = peer->alive ? peer_extra_ms(peer) : 0;
         p->extra_ms = extra_ms > p->extra_ms ? extra_ms : p->extra_ms;
     }
+    pass_on_usage(p);
     pass_on(p);
     relay_tick(p);
     discovery_tick(p);
     clock_monitor_tick(p);
-    p->last_ping = ping;
+    p->last_ping = round.ping;
     timer_start(p->params.timers, &p->pinging, now + p->pause_ms);
 }
 
@@ -130,6 +171,7 @@ void peers_free(struct peers *p) {
     timer_stop(p->params.timers, &p->flush);
     timer_stop(p->params.timers, &p->pinging);
     timer_stop(p->params.timers, &p->joining.timer);
+    free((void *)p->index);
     free(p->clock_list);
     free(p);
 }
@@ -138,6 +180,7 @@ void peers_set_swarm(struct peers *p, const uint8_t swarm[32], uint32_t self) {
     memcpy(p->swarm, swarm, sizeof(p->swarm));
     p->self = self;
     p->known = true;
+    p->observed_ms = clock_now_ms(p->params.clock);
     link_knock_key(swarm, p->params.identity->dh_public, p->knock_key);
     discovery_start(p);
     timer_start(p->params.timers, &p->pinging, clock_now_ms(p->params.clock));
@@ -157,6 +200,22 @@ static void cut_off(struct peer *peer) {
     }
 }
 
+/* A table from a faulty member may have any number. Only the hash table holds those above MEMBERS_MAX. */
+static void index_add(struct peers *p, struct peer *peer) {
+    if (peer->node > MEMBERS_MAX) {
+        return;
+    }
+    if (peer->node >= p->index_size) {
+        uint32_t size = peer->node + 1;
+        p->index = (struct peer **)realloc((void *)p->index, size * sizeof(struct peer *));
+        CHECK(p->index);
+        while (p->index_size < size) {
+            p->index[p->index_size++] = NULL;
+        }
+    }
+    p->index[peer->node] = peer;
+}
+
 static struct peer *peer_new(struct peers *p, const struct member *m) {
     struct peer *peer = calloc(1, sizeof(*peer));
     CHECK(peer); /* bounded by MEMBERS_MAX */
@@ -165,7 +224,8 @@ static struct peer *peer_new(struct peers *p, const struct member *m) {
     peer->at = located_of(p, m->node);
     memcpy(peer->dh, m->dh, sizeof(peer->dh));
     peer->liveness_timer.fire = peer_timeout_fire;
-    peer->needs = p->needs; /* needed until the next peers_need_none */
+    peer->distant = peer->presumed = p->needs > 0 && peers_has_feature(p, FEATURE_NEIGHBOURS);
+    peer->needs = peer->distant ? 0 : p->needs; /* otherwise it is needed until the next peers_need_none */
     peer->used_ms = clock_now_ms(p->params.clock);
     TAILQ_INIT(&peer->requests);
     for (int lane = 0; lane < LANES; lane++) {
@@ -176,13 +236,18 @@ static struct peer *peer_new(struct peers *p, const struct member *m) {
         peer->offers[lane].pause_ms = PEERS_REDIAL_MIN_MS;
     }
     HASH_ADD(hh, p->peers, node, sizeof(peer->node), peer);
+    index_add(p, peer);
     return peer;
 }
 
 void peers_set_members(struct peers *p, const struct members *m) {
     CHECK(p->known);
     p->members = m;
-    peers_note_activity(p);
+    if (peers_has_feature(p, FEATURE_NEIGHBOURS)) {
+        peers_ping_now(p);
+    } else {
+        peers_note_activity(p);
+    }
     for (size_t i = 0; i < members_count(m); i++) {
         const struct member *row = members_at(m, i);
         struct peer *peer = row->node == p->self ? NULL : peer_find(p, row->node);

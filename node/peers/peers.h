@@ -245,10 +245,18 @@ void peers_incarnation_durable(struct peers *p, uint32_t node, const struct inca
 struct buf *peers_control(struct peers *p, uint32_t node);
 /*
  * Sets the peers to which this node must stay connected (pruning.c): call peers_need_none, then peers_need for each.
- * Initially all peers are needed.
+ * Until the first call, all peers are needed. After it, a new member is not dialled unless it is needed
+ * (FEATURE_NEIGHBOURS).
  */
 void peers_need_none(struct peers *p);
 void peers_need(struct peers *p, uint32_t node);
+/* Sets the nodes that stay connected to all members and report on them (observers.c). They may include this node. */
+void peers_set_observers(struct peers *p, const uint32_t *nodes, unsigned count);
+uint32_t peers_best_observer(const struct peers *p); /* the one that reaches the most members; 0: none is reachable */
+/* Returns true if some reachable member is known only from reports, so that its last ping is outdated or missing. */
+bool peers_view_is_partial(const struct peers *p);
+/* Sends whole frames on every open control session. */
+void peers_broadcast(struct peers *p, const struct buf *frames);
 /* Closes the control session to a peer. Call it after dropping a message, so that both ends learn of the loss. */
 void peers_break(struct peers *p, uint32_t node);
 
@@ -273,11 +281,14 @@ void peers_reply(struct peers_call *call, int status, const void *body, size_t s
  * possible. The body is not valid after the blob is released. NULL if there is no memory. */
 struct blob *peers_keep(struct peers_call *call, const uint8_t *bytes, size_t size);
 
-/* Returns true if messages flow in both directions, or the peer is distant (pruning.c). True for this node itself. */
+/* Returns true if messages flow in both directions, or the peer is distant (pruning.c) and not reported as unreachable.
+ * True for this node itself. */
 bool peers_alive(const struct peers *p, uint32_t node);
+/* Like peers_alive, but false if this node only has the observers' word for it. */
+bool peers_alive_first_hand(const struct peers *p, uint32_t node);
 /*
  * Like peers_alive, but also true if another member can forward requests to it. Only requests to a group's leader and
- * chunk requests are forwarded.
+ * chunk requests are forwarded. A distant peer that is reported as unreachable is dialled, so a later call may succeed.
  */
 bool peers_reaches(const struct peers *p, uint32_t node);
 /*

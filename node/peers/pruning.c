@@ -1,24 +1,24 @@
 /*
- * Closes idle connections between members that do not need each other.
+ * Decides to which members this node stays connected.
  *
- * Two members that share no group exchange nothing but pings, unless one is in the root group, which monitors all
- * members. In a large swarm, most pairs are like that. Both disconnect when they have had no other traffic for a minute
- * and both set `apart` in their pings. Such a "distant" peer still counts as reachable: the nodes that need it stay
- * connected, and report a failure in their pings (struct peer_ping.unheard).
+ * Two members that share no group exchange nothing but pings, unless one is an observer (observers.c). In a large
+ * swarm, most pairs are like that. Such a peer is "distant": it has no session and is not dialled. A new peer starts
+ * so. A connected pair returns to that state when it has had no other traffic for a minute and both set `apart` in
+ * their pings.
  *
- *   connected ──both send `apart`──▶ distant ──a message to send, a failure report, or the peer dials──▶ connected
+ *   distant ──it is needed, a request is sent, or it dials──▶ connected ──both send `apart`, or it is down──▶ distant
  *
- * A node that reaches no majority of its needed peers cannot rely on their reports, and dials all members. A node also
- * reconnects when the figures that `status` shows for it have changed. It updates a few peers with each round of pings,
- * and so all of them within seconds.
+ * A node that has reached no observer for a while dials the distant peers whose state is in doubt. If it reaches no
+ * majority of its needed peers either, it dials all members.
+ *
+ * Before FEATURE_NEIGHBOURS that rule always applies, and a new peer starts connected. A node then also reconnects when
+ * the figures that `status` shows for it have changed.
  */
 #include "node/peers/internal.h"
 
-#define NEWS_USED_BYTES (16ull * 1024 * 1024) /* a change in used space is reported above this size */
-/* The threshold also grows by this fraction of the used space. */
-#define NEWS_USED_PART 64
 #define NEWS_CLOCK_MS 1000 /* a step of the local clock is reported above this size */
-#define NEWS_FANOUT 8      /* peers updated per round of pings; each costs a handshake */
+#define ROUND_DIALS_MAX 8  /* peers that one round of pings dials without needing them */
+#define UNOBSERVED_MS 5000 /* time without a reachable observer after which a node checks on other members itself */
 
 void peers_need_none(struct peers *p) {
     p->needs++;
@@ -28,31 +28,39 @@ void peers_need(struct peers *p, uint32_t node) {
     struct peer *peer = peer_find(p, node);
     if (peer) {
         peer->needs = p->needs;
+        pruning_reconnect(peer);
     }
 }
 
-bool pruning_allowed(struct peers *p) {
+static bool is_callback(const struct link *l) {
+    return l && l->path == PATH_CALLBACK;
+}
+
+void pruning_begin_round(struct peers *p, bool fit) {
     uint32_t needed = 0, reachable = 0;
+    p->round.undiallable = address_none(p) || address_unlisted(p);
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         bool counts = !peer->gone && peer->needs == p->needs;
         needed += counts;
         reachable += counts && peers_alive(p, peer->node);
+        p->round.undiallable = p->round.undiallable || is_callback(peer->in[LANE_CONTROL]);
     }
-    p->news_left = NEWS_FANOUT;
-    return needed == 0 || 2 * reachable > needed;
+    p->round.fair = fit && (needed == 0 || 2 * reachable > needed);
+    p->round.observed =
+        peers_has_feature(p, FEATURE_NEIGHBOURS) && clock_now_ms(p->params.clock) < p->observed_ms + UNOBSERVED_MS;
+    p->round.dials_left = ROUND_DIALS_MAX;
 }
 
-static bool differs(const struct peer_ping *now, const struct peer_ping *before) {
-    uint64_t used = now->used > before->used ? now->used - before->used : before->used - now->used;
-    return used > NEWS_USED_BYTES + before->used / NEWS_USED_PART || now->epoch != before->epoch ||
-           now->led != before->led || now->healthy != before->healthy || now->under != before->under ||
-           now->disk != before->disk || now->damage_found != before->damage_found ||
-           now->damage_mended != before->damage_mended || now->scrub.ended_ms != before->scrub.ended_ms;
+bool pruning_figures_differ(const struct peer_ping *now, const struct peer_ping *before) {
+    return observers_used_differs(now->used, before->used) || now->epoch != before->epoch || now->led != before->led ||
+           now->healthy != before->healthy || now->under != before->under || now->disk != before->disk ||
+           now->damage_found != before->damage_found || now->damage_mended != before->damage_mended ||
+           now->scrub.ended_ms != before->scrub.ended_ms;
 }
 
 static bool has_news(const struct peer *peer, const struct peer_ping *own) {
     int64_t set_ms = clock_monitor_own_ms(peer->peers) - peer->knows_clock_ms;
-    return differs(own, &peer->knows) || set_ms > NEWS_CLOCK_MS || set_ms < -NEWS_CLOCK_MS;
+    return pruning_figures_differ(own, &peer->knows) || set_ms > NEWS_CLOCK_MS || set_ms < -NEWS_CLOCK_MS;
 }
 
 static bool is_busy(const struct peer *peer) {
@@ -61,19 +69,24 @@ static bool is_busy(const struct peer *peer) {
 
 /* After a callback session closes, one of the two could not dial the other again. Either end can open a circuit. */
 static bool needs_callback(const struct peer *peer) {
-    const struct link *in = peer->in[LANE_CONTROL], *out = peer->out[LANE_CONTROL];
-    return (in && in->path == PATH_CALLBACK) || (out && out->path == PATH_CALLBACK);
+    return is_callback(peer->in[LANE_CONTROL]) || is_callback(peer->out[LANE_CONTROL]);
 }
 
 /*
- * The session must stay if the peer is not UP or DRAINING, has not confirmed this node's incarnation, or needs a
- * callback.
+ * A copied directory needs the confirmation of every member, and a node that has lost writes must find the new leaders
+ * of its groups (I9). A node that cannot be dialled offers every member a callback.
  */
-static bool is_special(const struct peer *peer) {
+static bool is_wanted(const struct peer *peer) {
     const struct peers *p = peer->peers;
-    const struct member *row = members_find(p->members, peer->node);
-    bool settled = row && (row->state == MEMBER_UP || row->state == MEMBER_DRAINING);
-    return !settled || !peer->noted || needs_callback(peer);
+    if (peer->needs == p->needs || needs_callback(peer)) {
+        return true;
+    }
+    if (!peers_has_feature(p, FEATURE_NEIGHBOURS)) {
+        const struct member *row = members_find(p->members, peer->node);
+        return !p->round.fair || !peer->noted || !row || (row->state != MEMBER_UP && row->state != MEMBER_DRAINING);
+    }
+    bool meets_all = (p->claim.flags & INCARNATION_COPY) != 0 || p->round.undiallable;
+    return (meets_all && !peer->noted) || (p->claim.flags & INCARNATION_LOST_WRITES) != 0;
 }
 
 void pruning_reconnect(struct peer *peer) {
@@ -82,10 +95,12 @@ void pruning_reconnect(struct peer *peer) {
         return;
     }
     uint64_t now = clock_now_ms(p->params.clock);
-    peer->distant = peer->apart = false;
+    peer->distant = peer->apart = peer->sought = false;
     peer->met_ms = now;
-    peer->contact_ms = now; /* presumed alive; its first ping is due within PEERS_SETTLED_MS */
-    timer_start(p->params.timers, &peer->liveness_timer, now + PEERS_SETTLED_MS);
+    if (peer->alive) {
+        peer->contact_ms = now; /* presumed alive; its first ping is due within PEERS_SETTLED_MS */
+        timer_start(p->params.timers, &peer->liveness_timer, now + PEERS_SETTLED_MS);
+    }
     dial(peer, LANE_CONTROL);
 }
 
@@ -94,34 +109,49 @@ static void part(struct peer *peer) {
     peer->distant = true;
     peer->knows = p->last_ping;
     peer->knows_clock_ms = clock_monitor_own_ms(p);
+    peer->path.failing_since_ms = 0;
+    peer->redial[LANE_CONTROL].backoff_ms = PEERS_REDIAL_MIN_MS;
+    timer_stop(p->params.timers, &peer->redial[LANE_CONTROL].timer);
     timer_stop(p->params.timers, &peer->liveness_timer);
     if (peer->out[LANE_CONTROL]) {
         link_close(peer->out[LANE_CONTROL], NULL);
     }
 }
 
-static void look_at_distant(struct peer *peer, bool wanted, const struct peer_ping *own) {
+static void look_at_distant(struct peer *peer, const struct peer_ping *own) {
     struct peers *p = peer->peers;
-    if (wanted || reach_missed(p, peer->node)) {
+    bool old_rules = !peers_has_feature(p, FEATURE_NEIGHBOURS);
+    bool may_dial = !p->round.observed && (old_rules || p->round.dials_left > 0);
+    bool in_doubt = may_dial && (!p->round.fair || !peer->alive || reach_missed(p, peer->node));
+    if (in_doubt || peer->sought || is_wanted(peer)) {
+        p->round.dials_left -= in_doubt && !old_rules;
         pruning_reconnect(peer);
         peer->used_ms = peer->met_ms;
-    } else if (p->news_left > 0 && has_news(peer, own)) {
-        p->news_left--;
+    } else if (old_rules && p->round.dials_left > 0 && has_news(peer, own)) {
+        p->round.dials_left--;
         pruning_reconnect(peer);
     }
 }
 
-void pruning_tick(struct peer *peer, bool fair, const struct peer_ping *own) {
+/* A peer that is refused for lost writes has no accepted session, but needs responses. */
+static bool may_abandon(const struct peer *peer) {
+    const struct peers *p = peer->peers;
+    return p->round.observed && !p->round.undiallable && !peer->alive && !peer->in[LANE_CONTROL] &&
+           !peers_lost_writes(p, peer->node);
+}
+
+void pruning_tick(struct peer *peer, const struct peer_ping *own) {
     const struct peers *p = peer->peers;
     uint64_t now = clock_now_ms(p->params.clock);
-    bool wanted = !fair || peer->needs == p->needs || is_special(peer);
     if (peer->distant) {
-        look_at_distant(peer, wanted, own);
+        look_at_distant(peer, own);
         return;
     }
-    bool notified = peer->apart, quiet = now >= peer->used_ms + p->params.unused_ms && !is_busy(peer);
-    peer->apart = peer->alive && !wanted && quiet && now >= peer->met_ms + PEERS_SETTLED_MS;
-    if (peer->apart && notified && peer->ping.apart) {
+    bool quiet = now >= peer->used_ms + p->params.unused_ms && now >= peer->met_ms + PEERS_SETTLED_MS;
+    bool spare = !peer->gone && quiet && !is_busy(peer) && (p->round.observed || p->round.fair) && !is_wanted(peer);
+    bool notified = peer->apart && peer->apart_sent;
+    peer->apart = spare && peer->alive;
+    if ((peer->apart && notified && peer->ping.apart) || (spare && may_abandon(peer))) {
         part(peer);
     }
 }

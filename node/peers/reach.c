@@ -8,6 +8,8 @@
  * A request is forwarded at most once: the forwarder uses its own session or returns an error. Only requests whose
  * response does not depend on the sender are forwarded.
  */
+#include <string.h>
+
 #include "node/peers/internal.h"
 
 #define DEAF_MS 1000 /* time for a peer to receive this node's first ping and to reflect that in its own */
@@ -17,8 +19,13 @@ static bool is_out(const struct peers *p, uint32_t node) {
     return row && row->state != MEMBER_UP && row->state != MEMBER_DRAINING;
 }
 
+static bool is_full(const struct peers *p, const struct peer_ping *ping) {
+    return ping->unheard_count >=
+           (peers_has_feature(p, FEATURE_NEIGHBOURS) ? PEER_UNREACHABLE_MAX : PEER_UNREACHABLE_OLD_MAX);
+}
+
 static void list_unreachable(const struct peers *p, bool out_too, struct peer_ping *out) {
-    for (const struct peer *peer = p->peers; peer && out->unheard_count < PEER_UNREACHABLE_MAX; peer = peer->hh.next) {
+    for (const struct peer *peer = p->peers; peer && !is_full(p, out); peer = peer->hh.next) {
         if (!peer->alive && !peer->gone && is_out(p, peer->node) == out_too) {
             out->unheard[out->unheard_count++] = peer->node;
         }
@@ -45,9 +52,14 @@ bool reach_misses(const struct peer *peer, uint32_t node) {
     return names(&peer->ping, node);
 }
 
+bool reach_lists_differ(const struct peer_ping *a, const struct peer_ping *b) {
+    return a->unheard_count != b->unheard_count ||
+           memcmp(a->unheard, b->unheard, a->unheard_count * sizeof(a->unheard[0])) != 0;
+}
+
 /* A full list may have omitted the node. */
 static bool reaches(const struct peer *peer, uint32_t node) {
-    return !names(&peer->ping, node) && peer->ping.unheard_count < PEER_UNREACHABLE_MAX;
+    return !names(&peer->ping, node) && !is_full(peer->peers, &peer->ping);
 }
 
 /*
@@ -59,7 +71,7 @@ bool reach_one_way(const struct peer *peer) {
     const struct link *l = peer->out[LANE_CONTROL];
     uint64_t now = clock_now_ms(p->params.clock);
     return l && l->state == LINK_OPEN && now >= l->opened_ms + DEAF_MS && now >= p->unfit_ms + DEAF_MS && peer->noted &&
-           !reaches(peer, p->self) && peer->ping.unheard_count < PEER_UNREACHABLE_MAX;
+           !reaches(peer, p->self) && !is_full(p, &peer->ping);
 }
 
 /* The peer was distant a moment ago, and the session is being dialled. */
@@ -69,16 +81,20 @@ static bool is_met(const struct peer *peer) {
 
 bool peers_alive(const struct peers *p, uint32_t node) {
     const struct peer *peer = node == p->self ? NULL : peer_find(p, node);
-    const struct link *l = peer ? peer->out[LANE_CONTROL] : NULL;
+    const struct link *l = peer && !peer->distant ? peer->out[LANE_CONTROL] : NULL;
     bool reported = l && l->state == LINK_OPEN && !reach_one_way(peer);
     return node == p->self || (peer && peer->alive && (reported || peer->distant || is_met(peer)));
+}
+
+bool peers_alive_first_hand(const struct peers *p, uint32_t node) {
+    return peers_alive(p, node) && (node == p->self || !peer_find(p, node)->presumed);
 }
 
 /* A list that is full of UP or DRAINING members may have omitted any node, and so counts as a report. */
 bool reach_missed(const struct peers *p, uint32_t node) {
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         const struct peer_ping *ping = &peer->ping;
-        bool full = ping->unheard_count == PEER_UNREACHABLE_MAX && !is_out(p, ping->unheard[PEER_UNREACHABLE_MAX - 1]);
+        bool full = is_full(p, ping) && !is_out(p, ping->unheard[ping->unheard_count - 1]);
         if (peer->node != node && peer->alive && !peer->distant && (full || names(ping, node))) {
             return true;
         }
@@ -86,8 +102,12 @@ bool reach_missed(const struct peers *p, uint32_t node) {
     return false;
 }
 
+static bool has_current_list(const struct peer *peer, uint32_t node) {
+    return peer->node != node && !peer->presumed && peers_alive(peer->peers, peer->node);
+}
+
 static bool passes_on(const struct peer *peer, uint32_t node) {
-    return peer->node != node && reaches(peer, node) && peers_alive(peer->peers, peer->node);
+    return has_current_list(peer, node) && reaches(peer, node);
 }
 
 /*
@@ -97,14 +117,17 @@ static bool passes_on(const struct peer *peer, uint32_t node) {
 static bool is_there(const struct peers *p, uint32_t node) {
     uint32_t requested = 0, reaching = 0;
     for (const struct peer *peer = p->peers; peer; peer = peer->hh.next) {
-        requested += peer->node != node && peers_alive(p, peer->node);
+        requested += has_current_list(peer, node);
         reaching += passes_on(peer, node);
     }
     return 2 * reaching > requested;
 }
 
 bool peers_reaches(const struct peers *p, uint32_t node) {
-    const struct peer *peer = peer_find(p, node);
+    struct peer *peer = peer_find(p, node);
+    if (peer && peer->distant && !peer->alive) {
+        peer->sought = true;
+    }
     return peers_alive(p, node) || (peer && !peer->gone && is_there(p, node));
 }
 

@@ -68,7 +68,6 @@ static struct incoming_request *call_new(struct peers *p, uint32_t from, enum la
         p->call_count++;
         if (peer) {
             peer->call_count++;
-            peer_used(peer);
         }
         TAILQ_INSERT_TAIL(&p->calls, c, link);
     }
@@ -111,9 +110,20 @@ static void request_fire(struct timer *t) {
     }
 }
 
+/* Every member sends or receives the requests about the swarm as a whole, and none of them waits for a suspicion. */
+static void note_request(struct peer *peer, enum peer_op op) {
+    bool is_upkeep = op == OP_MEMBERS || op == OP_TABLE_PROOF || op == OP_FACTS || op == OP_CENSUS ||
+                     op == OP_TELEMETRY || op == OP_POLICY_CHANGED || op == OP_CODED_BUCKET;
+    if (is_upkeep && peers_has_feature(peer->peers, FEATURE_NEIGHBOURS)) {
+        peer_used(peer);
+    } else {
+        peer_active(peer);
+    }
+}
+
 static void request_route(struct request *r, struct peer *peer, const struct buf *body) {
     pruning_reconnect(peer);
-    peer_used(peer);
+    note_request(peer, r->op);
     struct link *l = peer->out[r->lane];
     if (l && l->state == LINK_OPEN) {
         int rc = send_on(l, r, body);
@@ -400,6 +410,9 @@ int request_frame(struct link *l, const uint8_t *frame, size_t size) {
         c->serial = l->serial;
         memcpy(c->pub.joiner_id, l->joiner_id, sizeof(c->pub.joiner_id));
         memcpy(c->pub.handshake, session_hash(l->session), sizeof(c->pub.handshake));
+    }
+    if (c->peer) {
+        note_request(c->peer, req.op);
     }
     c->frames = &l->frames;
     if (req.op == OP_RELAY) {

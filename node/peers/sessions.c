@@ -24,6 +24,7 @@ static int accept_refused(struct link *l, uint32_t node, const struct peer_incar
 static int accept_member(struct link *l, const struct member *m, const struct hello *hello) {
     struct peer *peer = peer_find(l->peers, m->node);
     enum lane lane = hello->lane;
+    uint64_t now = clock_now_ms(l->peers->params.clock);
     struct peer_incarnation why;
     if (!peer || peer->gone || hello->claim.life.number == 0) {
         return ERR_AUTH;
@@ -32,7 +33,7 @@ static int accept_member(struct link *l, const struct member *m, const struct he
     if (peer->alive && !peer->in[LANE_CONTROL] && incarnation_may_be_clone(peer, &hello->claim)) {
         return ERR_BUSY; /* the distant peer may be another incarnation; give it time to reconnect */
     }
-    if (peer->alive && clock_now_ms(l->peers->params.clock) > peer->contact_ms + peer_timeout_ms(peer)) {
+    if (peer->alive && !peer->presumed && now > peer->contact_ms + peer_timeout_ms(peer)) {
         /* This node was stalled. The previous incarnation has either ended or has messages waiting in its socket. */
         link_close(l, NULL);
         return ERR_BUSY;
@@ -109,6 +110,9 @@ static int dialled_opened(struct link *l, const uint8_t *key) {
         address_announce(l);
         addresses_forward(peer);
         relay_session_opened(peer);
+        observers_send_usage(p, &l->out);
+        peer->ping_due_ms = 0;
+        peer->apart_sent = false;
         if (clock_monitor_ping(p, &ping)) {
             peer_ping_frame(&ping, &l->out);
             link_queue(l);
@@ -163,10 +167,13 @@ static int ping_frame(struct link *l, const uint8_t *frame, size_t size) {
     if (peer_ping_decode(frame, size, &ping)) {
         return ERR_PROTOCOL;
     }
-    bool reachable = peer->alive;
+    bool reachable = peer->alive && !peer->presumed, new_list = reach_lists_differ(&ping, &peer->ping);
     peer_pinged(peer, &ping);
     if (!reachable) {
         addresses_forward(peer);
+    }
+    if ((!reachable || new_list) && observers_include(l->peers, peer->node)) {
+        observers_apply(l->peers);
     }
     if (!ping.apart) {
         pruning_reconnect(peer);
@@ -179,7 +186,7 @@ static int raft_frame(struct link *l, const uint8_t *frame, size_t size) {
     const struct peers_events *ev = &l->peers->params.events;
     struct peer *peer = peer_find(l->peers, l->node);
     peer_note_contact(peer);
-    peer_used(peer);
+    peer_active(peer);
     ev->raft(ev->ctx, l->node, frame, size);
     return 0;
 }
@@ -253,6 +260,7 @@ static const struct {
     [PEER_MET] = {.member = met_frame},
     [PEER_OUTDATED] = {.called = outdated_frame},
     [PEER_CIRCUIT] = {.member = circuit_frame, .refused = circuit_frame},
+    [PEER_USAGE] = {.member = observers_usage_frame},
 };
 
 static int session_frame(struct link *l, enum peer_kind kind, const uint8_t *frame, size_t size) {

@@ -186,7 +186,7 @@ static bool may_step(struct change *c) {
     if (to == MEMBER_DRAINING && !data_fits(c, node, table_replicas(c->roster).count, &forecast)) {
         return false;
     }
-    if (to == MEMBER_GONE && !c->force && peers_alive(c->roster->params.peers, node)) {
+    if (to == MEMBER_GONE && !c->force && peers_alive_first_hand(c->roster->params.peers, node)) {
         refuse_alive(c);
         return false;
     }

@@ -331,12 +331,14 @@ static uint32_t first_incomplete(struct endorsements *e) {
     return 0;
 }
 
-/* Peers take turns, beginning with the oldest, which can endorse all others. */
+/* Connected peers take turns, beginning with the oldest, which can endorse all others. The signatures of distant
+ * members arrive through the root group's nodes. */
 static uint32_t next_peer(struct endorsements *e) {
     const struct roster *r = e->roster;
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *row = members_at(r->members, e->turn++ % members_count(r->members));
-        if (is_reachable_peer(r, row)) {
+        struct peers_connection way;
+        if (is_reachable_peer(r, row) && peers_connection_to(r->params.peers, row->node, &way) && !way.apart) {
             return row->node;
         }
     }

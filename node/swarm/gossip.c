@@ -118,7 +118,8 @@ static void sole_response(void *ctx, int status, const uint8_t *body, size_t siz
     }
 }
 
-/* Runs one such query at a time. All members must be reachable, because any of them might know otherwise. */
+/* Runs one such query at a time. All members must be reachable, because any of them might know otherwise. A node with
+ * distant members leaves it to the nodes placed in the root group, and takes its second report from them. */
 static void query_sole_voter(struct roster *r, uint32_t node) {
     struct sole_root *s = &r->gossip.sole;
     const struct replica_request req = {.group = GROUPS_ROOT, .replica = 1};
@@ -126,7 +127,7 @@ static void query_sole_voter(struct roster *r, uint32_t node) {
     struct groups_info info;
     groups_info(r->params.groups, GROUPS_ROOT, &info);
     if (s->waiting > 0 || info.config.count > 0 || r->state != ROSTER_RUNNING ||
-        other_members(r) > TABLE_SOLE_REQUESTED) {
+        other_members(r) > TABLE_SOLE_REQUESTED || peers_view_is_partial(r->params.peers)) {
         return;
     }
     for (size_t i = 0; i < members_count(r->members); i++) {

@@ -154,6 +154,7 @@ int roster_start(struct roster *r, const struct swarm_row *swarm, const struct m
     peers_set_swarm(r->params.peers, swarm->settings.swarm, swarm->self);
     peers_set_addr(r->params.peers, r->own.addr);
     peer_addresses_hand_over(r);
+    peers_need_none(r->params.peers); /* the groups name the neighbours once they are loaded */
     peers_set_members(r->params.peers, r->members);
     return 0;
 }

@@ -60,7 +60,10 @@ static void save_announce(struct disk_op *op, int status) {
     r->upgrade.saving--;
     r->upgrade.own.required = required > r->upgrade.own.required ? required : r->upgrade.own.required;
     free(s);
-    upgrade_poll_soon(r);
+    /* A node that joined at its newest version has no news for the others. */
+    if (r->joining.active < r->upgrade.own.newest || !LIST_EMPTY(&r->upgrade.requests)) {
+        upgrade_poll_soon(r);
+    }
 }
 
 static int save_copy_run(struct txn *t, struct disk_op *op) {

@@ -26,7 +26,8 @@
 #define PEER_RAFT_MAX 1024            /* messages in one batch */
 #define PEER_LED_MAX 4096             /* groups in one list */
 #define PEER_WALL_MAX (INT64_MAX / 4) /* so that nested differences of clocks cannot overflow */
-#define PEER_UNREACHABLE_MAX 32       /* members in one ping */
+#define PEER_UNREACHABLE_MAX 256      /* members in one ping */
+#define PEER_UNREACHABLE_OLD_MAX 32   /* the same before FEATURE_NEIGHBOURS */
 #define PEER_RELAYED_MAX (PEER_BODY_MAX - 64)
 #define PEER_FIELDS_MAX 32 /* of a frame */
 
@@ -92,7 +93,8 @@ int hello_decode(const uint8_t *bytes, size_t size, struct hello *out);
     X(ADDRESS, "a member's signed address, which peers forward")                                   \
     X(MET, "the address at which the sender reached the receiver")                                 \
     X(OUTDATED, "refuses a handshake that does not show support for the swarm's protocol version") \
-    X(CIRCUIT, "from a relay: dial it, because another member waits there for a circuit")
+    X(CIRCUIT, "from a relay: dial it, because another member waits there for a circuit")          \
+    X(USAGE, "from a node of the root group: the disk usage of another member")
 
 enum peer_kind {
 #define PEER_KIND_ENUM(id, about) PEER_##id,
@@ -115,8 +117,14 @@ struct peer_ping {
     struct scrubbed scrub;
     uint32_t unheard[PEER_UNREACHABLE_MAX]; /* members that the sender cannot reach; truncated if full */
     uint32_t unheard_count;
-    uint32_t pause_ms; /* maximum time until the next ping */
-    bool apart;        /* the sender does not need this connection (node/peers/pruning.c) */
+    uint32_t pause_ms;  /* maximum time until the next ping */
+    bool apart;         /* the sender does not need this connection (node/peers/pruning.c) */
+    uint64_t agreed_ms; /* from an observer: the time on which a majority of the clocks agrees; else 0 */
+};
+struct peer_usage {
+    uint32_t node;
+    uint64_t used; /* bytes */
+    enum disk_state disk;
 };
 
 enum incarnation_verdict {
@@ -388,7 +396,8 @@ struct census_request {
     X(ADDRESS, peer_address, struct peer_address)                      \
     X(MET, peer_met, struct peer_met)                                  \
     X(OUTDATED, peer_outdated, struct peer_outdated)                   \
-    X(CIRCUIT, peer_circuit, struct peer_circuit)
+    X(CIRCUIT, peer_circuit, struct peer_circuit)                      \
+    X(USAGE, peer_usage, struct peer_usage)
 
 #define PEER_BODY_DECLARE(name, type)                   \
     extern const struct schema name##_schema;           \
@@ -439,6 +448,14 @@ void raft_batch_close(struct raft_batch_reader *r);
 void peer_routes_begin(struct raft_batch *b, struct buf *out);
 bool peer_routes_add(struct raft_batch *b, const struct group_route *r);
 void peer_routes_end(struct raft_batch *b);
+/* Writes any number of routes, in as many frames as they need. Set only `out`. Without routes it writes nothing. */
+struct routes_writer {
+    struct buf *out;
+    struct raft_batch batch;
+    bool open;
+};
+void routes_writer_add(struct routes_writer *w, const struct group_route *r);
+void routes_writer_end(struct routes_writer *w);
 int peer_routes_open(const uint8_t *frame, size_t size, struct rows_reader *out); /* of struct group_route */
 
 /*

@@ -66,8 +66,13 @@ static const struct field ping_fields[] = {
     F_NUMBERS(struct peer_ping, unheard, unheard_count),
     F_UINT(struct peer_ping, pause_ms),
     F_BOOL(struct peer_ping, apart),
+    F_RANGE(struct peer_ping, agreed_ms, 0, PEER_WALL_MAX),
 };
-const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields)};
+const struct schema peer_ping_schema = {SCHEMA(struct peer_ping, ping_fields), .later = 1};
+
+static const struct field usage_fields[] = {F_NONZERO(struct peer_usage, node), F_UINT(struct peer_usage, used),
+                                            F_RANGE(struct peer_usage, disk, 0, DISK_STATES_COUNT - 1)};
+const struct schema peer_usage_schema = {SCHEMA(struct peer_usage, usage_fields)};
 
 static const struct field request_fields[] = {F_UINT(struct peer_request, id),
                                               F_RANGE(struct peer_request, op, 0, PEER_OPS - 1),
@@ -314,27 +319,27 @@ const struct schema census_schema = {SCHEMA(struct census, census_fields), .late
     }
 PEER_BODIES(BODY_DEFINE)
 
-static size_t frame_open(enum peer_kind kind, const struct schema *s, struct buf *out) {
+static void frame_encode(enum peer_kind kind, const struct schema *s, const void *m, struct buf *out) {
     size_t mark = frame_begin(out);
-    cbor_put_array(out, 1 + schema_items(s));
+    unsigned omitted = schema_omitted(s, m);
+    cbor_put_array(out, 1 + schema_items(s) - omitted);
     cbor_put_uint(out, kind);
-    return mark;
+    schema_put_without(s, m, omitted, out);
+    frame_end(out, mark);
 }
 
 static int frame_decode(enum peer_kind kind, const struct schema *s, const uint8_t *frame, size_t size, void *out) {
     struct cbor_reader r;
     cbor_reader_init(&r, frame, size);
-    cbor_expect_array(&r, 1 + schema_items(s));
+    uint64_t items = cbor_get_array(&r, 1 + schema_items(s));
     cbor_require(&r, cbor_get_uint(&r, PEER_KINDS - 1) == kind);
-    schema_get(s, &r, out);
+    schema_get_without(s, &r, 1 + schema_items(s) - (unsigned)items, out);
     return cbor_finish(&r);
 }
 
 #define FRAME_DEFINE(id, name, type)                                       \
     void name##_frame(const type *m, struct buf *out) {                    \
-        size_t mark = frame_open(PEER_##id, &name##_schema, out);          \
-        schema_put(&name##_schema, m, out);                                \
-        frame_end(out, mark);                                              \
+        frame_encode(PEER_##id, &name##_schema, m, out);                   \
     }                                                                      \
     int name##_decode(const uint8_t *frame, size_t size, type *out) {      \
         type m = {0};                                                      \

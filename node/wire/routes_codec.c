@@ -30,6 +30,23 @@ void peer_routes_end(struct raft_batch *b) {
     frame_end(b->out, b->mark);
 }
 
+void routes_writer_add(struct routes_writer *w, const struct group_route *r) {
+    if (w->open && peer_routes_add(&w->batch, r)) {
+        return;
+    }
+    routes_writer_end(w);
+    peer_routes_begin(&w->batch, w->out);
+    w->open = true;
+    (void)peer_routes_add(&w->batch, r); /* one route always fits */
+}
+
+void routes_writer_end(struct routes_writer *w) {
+    if (w->open) {
+        peer_routes_end(&w->batch);
+        w->open = false;
+    }
+}
+
 int peer_routes_open(const uint8_t *frame, size_t size, struct rows_reader *out) {
     struct cbor_reader r;
     struct rows_reader rows;

@@ -83,7 +83,8 @@ static void test_ping(void **state) {
                            {3, 9},
                            2,
                            1000,
-                           true};
+                           true,
+                           9};
     struct peer_ping out;
     enum peer_kind kind;
     peer_ping_frame(&in, &b);

@@ -288,6 +288,7 @@ static const struct wire_family peer_families[] = {
     {"circuit", peer_circuit_pass},
     {"backlog-piece", backlog_piece_pass},
     {"backlog-reply", backlog_reply_pass},
+    {"usage", peer_usage_pass},
 };
 static const struct wire_family raft_families[] = {{"batch", raft_batch_pass}, {"config", raft_config_pass}};
 static const struct wire_family client_families[] = {{"client", client_pass}};

@@ -124,7 +124,8 @@ static inline void sample_pings(struct samples *s) {
                              {2, 5},
                              2,
                              1000,
-                             true};
+                             true,
+                             0};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "usual", FRAME_PREFIX);
     ping = (struct peer_ping){UINT64_MAX,
@@ -141,9 +142,14 @@ static inline void sample_pings(struct samples *s) {
                               {0},
                               0,
                               UINT32_MAX,
-                              false};
+                              false,
+                              0};
     peer_ping_frame(&ping, &s->buf);
     sample_done(s, "peer", "ping", "max", FRAME_PREFIX);
+    peer_ping_frame(&(const struct peer_ping){.wall_ms = 1700000000000, .agreed_ms = 1700000000123}, &s->buf);
+    sample_done(s, "peer", "ping", "observer", FRAME_PREFIX);
+    peer_usage_frame(&(const struct peer_usage){.node = 7, .used = 1 << 30, .disk = DISK_FULL}, &s->buf);
+    sample_done(s, "peer", "usage", "usual", FRAME_PREFIX);
 }
 
 static inline void sample_frames(struct samples *s) {

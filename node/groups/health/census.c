@@ -50,7 +50,7 @@ static void count_group(const struct replica *r, uint32_t node, struct census *o
 
 void groups_census(const struct groups *g, uint32_t node, struct buf *space, struct census *out) {
     *out = (struct census){.epoch = g->members ? members_epoch(g->members) : 0,
-                           .heard = peers_alive(g->params.peers, node)};
+                           .heard = peers_alive_first_hand(g->params.peers, node)};
     size_t size = g->count / 8 + 1;
     uint8_t *led = buf_extend(space, size);
     if (!led) {

@@ -150,6 +150,8 @@ void groups_peer_opened(struct groups *g, uint32_t node) {
         return;
     }
     outgoing_announce_all(g, node);
+    route_relay_send_all(g, node);
+    route_relay_request(g, node); /* The routes may have arrived before this node was running. */
     if (raft_nodes_alive(g->nodes, node)) {
         notify_leaders(g, node, false); /* Makes leaders resend messages that were dropped without a session. */
     }
@@ -182,22 +184,36 @@ static void need_group(const struct groups *g, uint32_t group) {
     }
 }
 
-/* A node needs the nodes of every group that it serves or should serve. The root group monitors all members, so its
+/* Such a replica may need the confirmation of a majority of the members, or of all (passive.c). */
+static bool awaits_members(const struct replica *r) {
+    const struct raft_config *c = raft_config(r->raft);
+    bool is_outdated = c->count == 0;
+    for (uint32_t i = 0; r->passive && i < c->count; i++) {
+        is_outdated = is_outdated || groups_is_gone(r->groups, c->replicas[i].node);
+    }
+    return r->passive && is_outdated;
+}
+
+/* A node needs the nodes of every group that it serves or should serve. The root group observes all members, so its
  * nodes need every member, and every member needs them. */
 void groups_update_required_peers(struct groups *g) {
-    bool root = g->running && (g->replicas[GROUPS_ROOT] || groups_places(g, GROUPS_ROOT, g->self));
+    const uint32_t *observers = NULL;
     if (!g->running || g->needs_steps == g->steps) {
         return;
     }
+    bool needs_all = g->replicas[GROUPS_ROOT] || groups_places(g, GROUPS_ROOT, g->self);
+    unsigned observer_count = groups_placed(g, GROUPS_ROOT, &observers);
     g->needs_steps = g->steps;
+    peers_set_observers(g->params.peers, observers, observer_count);
     peers_need_none(g->params.peers);
     need_group(g, GROUPS_ROOT);
-    for (uint32_t i = 0; !root && i < g->count; i++) {
+    for (uint32_t i = 0; !needs_all && i < g->count; i++) {
         if (g->replicas[i] || groups_places(g, i, g->self)) {
             need_group(g, i);
+            needs_all = g->replicas[i] && awaits_members(g->replicas[i]);
         }
     }
-    for (size_t i = 0; root && g->members && i < members_count(g->members); i++) {
+    for (size_t i = 0; needs_all && g->members && i < members_count(g->members); i++) {
         peers_need(g->params.peers, members_at(g->members, i)->node);
     }
 }

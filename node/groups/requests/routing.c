@@ -19,6 +19,15 @@ static bool leads_here(const struct groups *g, const struct route *reported) {
     return reported->leader != 0 && (reported->leader == g->self || raft_nodes_alive(g->nodes, reported->leader));
 }
 
+static void adopt(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
+    if (routes_learn(g->routes, group, reported)) {
+        g->route_from[group] = from;
+        g->routes_changed = true;
+        defer_flush(g);
+        route_relay_changed(g);
+    }
+}
+
 void groups_learn_route(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
     const struct route *own = routes_get(g->routes, group);
     if (!may_report_route(g, group, from) || reported->term > ROUTE_TERM_MAX || reported->config > ROUTE_CONFIG_MAX) {
@@ -28,11 +37,7 @@ void groups_learn_route(struct groups *g, uint32_t group, const struct route *re
         (reported->term < own->term || reported->config < own->config)) {
         routes_forget(g->routes, group); /* The local replica's view wins, even with lower numbers. */
     }
-    if (routes_learn(g->routes, group, reported)) {
-        g->route_from[group] = from;
-        g->routes_changed = true;
-        defer_flush(g);
-    }
+    adopt(g, group, reported, from);
 }
 
 void groups_deny_route(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
@@ -50,6 +55,7 @@ void groups_forget_gone(struct groups *g) {
         if (g->route_from[i] != 0 && groups_is_gone(g, g->route_from[i])) {
             routes_forget(g->routes, i);
             g->route_from[i] = 0;
+            g->routes_requested = false;
         }
     }
 }
@@ -67,10 +73,17 @@ void groups_routes(struct groups *g, uint32_t from, const uint8_t *frame, size_t
     if (!g->running || peer_routes_open(frame, size, &reader)) {
         return;
     }
+    if (reader.left == 0) {
+        route_relay_send_all(g, from);
+    }
     while (rows_next(&reader, &reported) == 0) {
         if (reported.group < g->count && (reported.route.leader == 0 || reported.route.leader == from)) {
             groups_led_elsewhere(g, reported.group, reported.route.leader);
             groups_learn_route(g, reported.group, &reported.route, from);
+            if (reported.route.config <= ROUTE_CONFIG_MAX &&
+                route_relay_confirms(g, reported.group, &reported.route, from)) {
+                adopt(g, reported.group, &reported.route, from);
+            }
         }
     }
 }

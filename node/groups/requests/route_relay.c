@@ -1,0 +1,116 @@
+/* Keeps the voters of all groups known on nodes that have no session with their leaders (FEATURE_NEIGHBOURS).
+ *
+ * Leaders announce their routes to their peers, which include the nodes placed in the root group. Those relay the
+ * voters to every member, without the leader. A node needs them while a group has not yet moved to its placement. A
+ * route decides whose reports are trusted, so a relayed one needs two equal reports, as the member table does (I10).
+ *
+ * An empty frame of routes requests all of them. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/base/container.h"
+#include "node/groups/internal.h"
+
+#define RELAY_DELAY_MS 500 /* Changes within this time share one message. */
+
+struct relayed_route {
+    uint64_t sent_config; /* The configuration that this node last relayed. */
+    struct route report;  /* Awaits a second report. Its `leader` is the reporter. */
+};
+
+static struct relayed_route *relayed_of(struct groups *g, uint32_t group) {
+    CHECK(group < g->count);
+    if (!g->relayed) {
+        g->relayed = calloc(g->count, sizeof(*g->relayed));
+        CHECK(g->relayed);
+    }
+    return &g->relayed[group];
+}
+
+static bool relays(const struct groups *g, uint32_t node) {
+    return peers_has_feature(g->params.peers, FEATURE_NEIGHBOURS) && groups_places(g, GROUPS_ROOT, node);
+}
+
+static struct route voters_of(const struct route *route) {
+    struct route voters = {.config = route->config, .count = route->count};
+    memcpy(voters.nodes, route->nodes, route->count * sizeof(route->nodes[0]));
+    return voters;
+}
+
+/* ---- sending ----------------------------------------------------------------------------------------------------- */
+
+static void add_voters(const struct groups *g, uint32_t group, struct routes_writer *w) {
+    if (routes_get(g->routes, group)->count > 0) {
+        routes_writer_add(w, &(const struct group_route){group, voters_of(routes_get(g->routes, group))});
+    }
+}
+
+void route_relay_send_all(struct groups *g, uint32_t node) {
+    struct routes_writer w = {.out = relays(g, g->self) ? peers_control(g->params.peers, node) : NULL};
+    for (uint32_t i = 0; w.out && i < g->count; i++) {
+        add_voters(g, i, &w);
+    }
+    routes_writer_end(&w);
+}
+
+void route_relay_request(struct groups *g, uint32_t node) {
+    struct buf *out = relays(g, node) ? peers_control(g->params.peers, node) : NULL;
+    struct raft_batch empty;
+    if (out) {
+        peer_routes_begin(&empty, out);
+        peer_routes_end(&empty);
+    }
+}
+
+void route_relay_request_missing(struct groups *g) {
+    const uint32_t *nodes = NULL;
+    unsigned count = g->running && !g->routes_requested ? groups_placed(g, GROUPS_ROOT, &nodes) : 0;
+    for (unsigned i = 0; i < count; i++) {
+        route_relay_request(g, nodes[i]);
+        g->routes_requested = true;
+    }
+}
+
+void route_relay_changed(struct groups *g) {
+    if (g->relay_timer.slot == 0 && !g->stopped && relays(g, g->self)) {
+        timer_start(g->params.timers, &g->relay_timer, clock_now_ms(g->params.clock) + RELAY_DELAY_MS);
+    }
+}
+
+void route_relay_fire(struct timer *t) {
+    struct groups *g = CONTAINER(t, struct groups, relay_timer);
+    struct buf frames;
+    buf_init(&frames, PEERS_CONTROL_UNSENT_MAX);
+    struct routes_writer w = {.out = &frames};
+    for (uint32_t i = 0; i < g->count && frames.size < FRAME_MAX; i++) {
+        if (relayed_of(g, i)->sent_config != routes_get(g->routes, i)->config) {
+            relayed_of(g, i)->sent_config = routes_get(g->routes, i)->config;
+            add_voters(g, i, &w);
+        }
+    }
+    if (frames.size >= FRAME_MAX) {
+        route_relay_changed(g);
+    }
+    routes_writer_end(&w);
+    peers_broadcast(g->params.peers, &frames);
+    buf_release(&frames);
+}
+
+/* ---- receiving --------------------------------------------------------------------------------------------------- */
+
+bool route_relay_confirms(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
+    const uint32_t *nodes = NULL;
+    if (reported->leader != 0 || reported->term != 0 || reported->config <= routes_get(g->routes, group)->config ||
+        !relays(g, from)) {
+        return false;
+    }
+    struct route *first = &relayed_of(g, group)->report;
+    bool same = first->config == reported->config && first->count == reported->count &&
+                memcmp(first->nodes, reported->nodes, first->count * sizeof(first->nodes[0])) == 0;
+    if ((same && first->leader != from) || groups_placed(g, GROUPS_ROOT, &nodes) == 1) {
+        return true;
+    }
+    *first = voters_of(reported);
+    first->leader = from;
+    return false;
+}
