@@ -200,7 +200,7 @@ const struct cli_command command_status = {
         "clock_ms is the lead of a node's clock over the majority's; a clock that is off by more than 30 s\n"
         "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale,\n"
         "unconfirmed, copies, shards, lost, hung, full, damage, few, clock, clocks and moving, and the notes\n"
-        "replicas, decoding, electing, maintenance, drain, out, relay, mended, spread and hosts. host is null\n"
-        "if it is unknown.\n",
+        "replicas, decoding, electing, maintenance, drain, out, relay, mended, spread, hosts and omitted. host\n"
+        "is null if it is unknown.\n",
     .run = status_run,
 };

@@ -15,8 +15,6 @@
 #include "node/swarm/roster.h"
 #include "node/wire/client.h"
 
-#define SERVICE_MEMBERS_MAX 4608 /* rows of a STATUS_REPLY that are certain to fit into a frame */
-
 /* Requests in progress, other than watches, including those of closed connections. The last ones are the operator's. */
 #define SERVICE_REQUESTS_MAX 4096
 #define SERVICE_REQUESTS_KEPT 64

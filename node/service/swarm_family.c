@@ -1,46 +1,10 @@
-/* Operations on the swarm: status, membership and tickets. */
+/* Operations on the swarm: peers, metrics, membership and tickets. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
-
-#define MEMBER_ROW_MAX 448 /* an encoded client_member: three texts, a key, sixteen numbers, and their heads */
-#define STATUS_HEAD_MAX (144 + CORRUPTION_KINDS_COUNT * 2 * 9 + (PLACEMENT_REPLICAS_MAX + 1) * 5)
-
-_Static_assert(STATUS_HEAD_MAX + (size_t)SERVICE_MEMBERS_MAX * MEMBER_ROW_MAX <= FRAME_MAX, "a status fits a frame");
-_Static_assert(MEMBER_ROW_MAX >= MEMBER_ADDR_SIZE + MEMBER_ZONE_SIZE + MEMBER_NAME_SIZE + 32 + 15 * 9 + 3 + 10,
-               "a row fits its bound");
-
-static void status_begin(struct service_request *r, const struct client_message *request) {
-    struct client_member *rows = calloc(SERVICE_MEMBERS_MAX, sizeof(*rows));
-    struct client_message m;
-    uint32_t count = 0;
-    (void)request;
-    int rc = rows ? roster_status(r->node->roster, &m, rows, SERVICE_MEMBERS_MAX, &count) : ERR_NOMEM;
-    if (rc) {
-        request_refuse(r, rc, rc == ERR_UNAVAILABLE ? "the node is still starting; retry in a moment" : err_text(rc));
-    } else {
-        request_reply_rows(r, &m, rows, count);
-    }
-    free(rows);
-}
-
-/* A monitor may not learn the names of files. */
-static void facts_gathered(void *ctx, struct facts *facts) {
-    const struct service_request *r = ctx;
-    if (r->channel && access_is_monitor(&r->channel->principal->rights)) {
-        facts_remove(facts, FACT_UNREADABLE_FILE);
-        facts_remove(facts, FACT_LOST_FILE);
-    }
-    request_reply_rows(ctx, &(struct client_message){.kind = CLIENT_STATUS_DETAILS_REPLY}, facts->items, facts->count);
-}
-
-static void status_details_begin(struct service_request *r, const struct client_message *m) {
-    (void)m;
-    roster_facts(r->node->roster, facts_gathered, r);
-}
 
 static void vouch_begin(struct service_request *r, const struct client_message *m) {
     int rc = roster_vouch(r->node->roster);
@@ -182,9 +146,6 @@ static void describe_revocation(const struct client_message *m, char out[AUDIT_C
 }
 
 static const struct operation operations[] = {
-    {OPERATION(CLIENT_STATUS, "status", status_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},
-    {OPERATION(CLIENT_STATUS_DETAILS, "status_details", status_details_begin, ACCESS_READ, NAMES_SWARM),
-     .rule.monitor = true},
     {OPERATION(CLIENT_VOUCH, "vouch", vouch_begin, ACCESS_ADMIN, NAMES_SWARM)},
     {OPERATION(CLIENT_PEERS, "peers", peers_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},
     {OPERATION(CLIENT_PEER_PATHS, "peers", peers_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},

@@ -1,4 +1,4 @@
-/* The ring, and the metrics, the activity and the lost chunks of any member.
+/* The metrics, the activity and the lost chunks of any member.
  *
  * A request about another member travels there in an OP_TELEMETRY as the client's own frame, and the response returns
  * as a frame too. The client's node decodes it, and leaves out the events that the client may not see. */
@@ -16,19 +16,6 @@
 _Static_assert(TELEMETRY_LATENCY_BUCKETS == DURATIONS_BUCKETS && TELEMETRY_EVENTS_MAX >= LOG_HISTORY &&
                    TELEMETRY_MESSAGE_MAX >= LOG_MESSAGE_SIZE,
                "a response holds what the node has");
-
-static void arcs_begin(struct service_request *r, const struct client_message *m) {
-    struct client_message reply = {.kind = CLIENT_ARCS_REPLY};
-    struct arc_view *rows = calloc(TELEMETRY_ARCS_MAX, sizeof(*rows));
-    uint32_t count = 0;
-    int rc = rows ? roster_arcs(r->node->roster, m->u.arcs.first, rows, &count, &reply.u.list.more) : ERR_NOMEM;
-    if (rc) {
-        request_refuse(r, rc, err_text(rc));
-    } else {
-        request_reply_rows(r, &reply, rows, count);
-    }
-    free(rows);
-}
 
 /* ---- this node's responses -------------------------------------------------------------------------------------- */
 
@@ -108,7 +95,8 @@ static void lost_listed(void *ctx, int status, const struct lost_page *page) {
     buf_release(&out);
 }
 
-static int decode_frame(const uint8_t *frame, size_t size, struct client_message *out, struct rows_reader *ret_rows) {
+int telemetry_decode_frame(const uint8_t *frame, size_t size, struct client_message *out,
+                           struct rows_reader *ret_rows) {
     return size < FRAME_PREFIX_SIZE ? ERR_PROTOCOL
                                     : client_decode(frame + FRAME_PREFIX_SIZE, size - FRAME_PREFIX_SIZE, out, ret_rows);
 }
@@ -117,8 +105,12 @@ void service_serve_telemetry(const struct service_params *node, struct peers_cal
                              size_t size) {
     struct client_message m;
     struct buf out;
-    if (call->from == 0 || decode_frame(body, size, &m, NULL) != 0 ||
-        (m.kind != CLIENT_ACTIVITY && m.kind != CLIENT_NODE_METRICS && m.kind != CLIENT_LOST)) {
+    bool is_valid = call->from != 0 && telemetry_decode_frame(body, size, &m, NULL) == 0;
+    if (is_valid && (m.kind == CLIENT_STATUS || m.kind == CLIENT_STATUS_DETAILS || m.kind == CLIENT_ARCS)) {
+        status_serve_peer(node, call, &m);
+        return;
+    }
+    if (!is_valid || (m.kind != CLIENT_ACTIVITY && m.kind != CLIENT_NODE_METRICS && m.kind != CLIENT_LOST)) {
         peers_reply(call, ERR_PROTOCOL, NULL, 0);
         return;
     }
@@ -163,7 +155,7 @@ static void member_responded(void *ctx, int status, const uint8_t *body, size_t 
     struct rows_reader rows = {0};
     struct client_message m;
     uint32_t count = 0;
-    int rc = status ? status : decode_frame(body, size, &m, &rows);
+    int rc = status ? status : telemetry_decode_frame(body, size, &m, &rows);
     if (rc != 0 || m.kind != client_response_kind(r->operation->request_kind)) {
         /* Not an error that makes the client fail over, because this node works. */
         request_refuse(r, ERR_REFUSED, "the member did not respond; see 'shoal status'");
@@ -198,7 +190,6 @@ static void forward_begin(struct service_request *r, const struct client_message
 }
 
 static const struct operation operations[] = {
-    {OPERATION(CLIENT_ARCS, "arcs", arcs_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},
     /* Not for monitors, because events can name files and clients. */
     {OPERATION(CLIENT_ACTIVITY, "activity", forward_begin, ACCESS_READ, NAMES_SWARM)},
     {OPERATION(CLIENT_NODE_METRICS, "metrics", forward_begin, ACCESS_READ, NAMES_SWARM), .rule.monitor = true},

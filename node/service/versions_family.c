@@ -30,7 +30,7 @@ static void upgrade_reply(void *ctx, int status, const char *message, const stru
     }
     const struct client_message m = {.kind = CLIENT_UPGRADE_REPLY,
                                      .u.versions.node = *roster_versions(r->node->roster)};
-    request_reply_rows(r, &m, rows, count < SERVICE_MEMBERS_MAX ? count : SERVICE_MEMBERS_MAX);
+    request_reply_rows(r, &m, rows, count < ROSTER_STATUS_ROWS_MAX ? count : ROSTER_STATUS_ROWS_MAX);
 }
 
 static void upgrade_begin(struct service_request *r, const struct client_message *m) {

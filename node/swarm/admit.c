@@ -37,6 +37,10 @@ static void refused(const struct roster *r, int status) {
                   "release " SHOAL_VERSION " or later on it");
         return;
     }
+    if (status == ERR_FULL) {
+        log_event(r->params.log, LOG_JOIN_REFUSED, NULL, "refused a join request: %s", join_remedy(status));
+        return;
+    }
     log_event(r->params.log, LOG_JOIN_REFUSED, NULL,
               "refused a join request: %s; 'shoal invite --list' shows the valid tickets",
               status == ERR_EXISTS ? "another node already has the requested name" : err_text(status));
@@ -87,6 +91,9 @@ static void admission_response(void *ctx, int status, const struct raft_config *
     struct admission *a = ctx;
     (void)config;
     a->result = *result;
+    if (status == ERR_REFUSED && !members_find_id(a->roster->members, a->command.u.join.row.id)) {
+        status = ERR_FULL; /* The root group reports a full table as it does a removed identity. */
+    }
     bool omitted_version = a->command.u.join.protocol_newest == 0 && a->joiner_newest > PROTOCOL_BASE;
     if (status == ERR_VERSION && omitted_version) {
         /* The refusal proves that the swarm was upgraded meanwhile, so the command may carry the version. */

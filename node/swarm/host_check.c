@@ -10,7 +10,7 @@
 #define CHECK_PAUSE_MS 5000
 #define CHECK_PAUSE_PER_MEMBER_MS 500 /* bounds the requests that a node receives each second */
 
-/* A member of a large swarm that shares no arc with this node is not queried, and counts as a host of its own. */
+/* Before FEATURE_NEIGHBOURS, a distant member is not queried, and counts as a host of its own. */
 static bool all_responded(const struct roster *r, const struct facts *facts) {
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *m = members_at(r->members, i);
@@ -47,7 +47,8 @@ static void hosts_gathered(void *ctx, struct facts *facts) {
 void host_check_run(struct roster *r) {
     uint64_t now_ms = clock_now_ms(r->params.clock);
     bool has_host = r->params.host && r->params.host[0] != '\0';
-    if (has_host && !r->host_check.polling && now_ms >= r->host_check.next_ms && host_check_pending(r)) {
+    if (has_host && !r->host_check.polling && now_ms >= r->host_check.next_ms && host_check_pending(r) &&
+        !peers_view_is_partial(r->params.peers)) { /* a node of the root group can poll without dialling */
         r->host_check.polling = true;
         r->host_check.next_ms = now_ms + CHECK_PAUSE_MS + CHECK_PAUSE_PER_MEMBER_MS * members_count(r->members);
         roster_facts(r, hosts_gathered, r);

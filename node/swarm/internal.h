@@ -296,6 +296,12 @@ void unreadable_start(struct roster *r);
 void unreadable_free(struct unreadable *u);
 void unreadable_add_facts(const struct roster *r, struct facts *out);
 
+/* The members that do not fit into a STATUS_REPLY. */
+static inline uint32_t status_rows_omitted(const struct roster *r) {
+    size_t count = members_count(r->members);
+    return count > ROSTER_STATUS_ROWS_MAX ? (uint32_t)(count - ROSTER_STATUS_ROWS_MAX) : 0;
+}
+
 /* status_facts.c: the facts that explain the status */
 void status_facts_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
 

@@ -17,6 +17,8 @@ static void prove(void *ctx, const uint8_t handshake[32], struct join_request *o
     out->protocol_newest = r->joining.base_format ? 0 : protocol_to_field(r->upgrade.own.newest);
 }
 
+_Static_assert(MEMBERS_MAX == 16384, "the text for ERR_FULL names the limit");
+
 const char *join_remedy(int status) {
     switch (status) {
     case ERR_EXPIRED:
@@ -30,6 +32,9 @@ const char *join_remedy(int status) {
         return "another node of the swarm has this name; choose a different one with --name. The ticket is still valid";
     case ERR_REFUSED:
         return "this node's identity was permanently removed from the swarm; join with an empty directory";
+    case ERR_FULL:
+        return "the member table is full: the swarm has used all 16,384 member numbers, and never reuses one; to add "
+               "nodes, move the data to a new swarm";
     case ERR_VERSION:
         return "the swarm runs a newer protocol version than this program supports; install the swarm's release. The "
                "ticket is still valid";

@@ -125,9 +125,13 @@ typedef void roster_changed_cb(void *ctx, int status, const char *message);
 /* Receives one page of tickets, or an error. */
 typedef void roster_tickets_cb(void *ctx, int status, const struct client_ticket *tickets, uint32_t count, bool more);
 
-/* Fills a STATUS_REPLY and up to `max` member rows. ERR_UNAVAILABLE: the node has not started, or has stopped. */
-int roster_status(struct roster *r, struct client_message *out, struct client_member *rows, uint32_t max,
+#define ROSTER_STATUS_ROWS_MAX 4608 /* rows of a STATUS_REPLY that are certain to fit into a frame */
+/* Fills a STATUS_REPLY and its rows. If the table has too many, it omits members that are gone first, and roster_facts
+ * reports that. ERR_UNAVAILABLE: the node has not started, or has stopped. */
+int roster_status(struct roster *r, struct client_message *out, struct client_member rows[ROSTER_STATUS_ROWS_MAX],
                   uint32_t *ret_count);
+/* Sets the fields of a STATUS_REPLY that describe the responding node. */
+void roster_status_set_local(const struct roster *r, struct client_message *out);
 /* Fills the rows of an ARCS_REPLY. ERR_UNAVAILABLE, ERR_NOMEM. */
 int roster_arcs(struct roster *r, uint32_t first, struct arc_view out[TELEMETRY_ARCS_MAX], uint32_t *ret_count,
                 bool *ret_more);

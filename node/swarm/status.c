@@ -62,28 +62,32 @@ static void fill_arcs(const struct roster *r, uint32_t led, uint32_t under, stru
     out->u.status_reply.leaderless_ms = led < total ? upkeep_leaderless_ms(r->upkeep) : 0;
 }
 
+void roster_status_set_local(const struct roster *r, struct client_message *out) {
+    out->u.status_reply.self = r->swarm.self;
+    memcpy(out->u.status_reply.damage, r->params.corruption->counts, sizeof(out->u.status_reply.damage));
+}
+
 static void fill_head(const struct roster *r, struct client_message *out) {
     const struct clocks *clocks = peers_clocks(r->params.peers);
     bool differ = !clocks->sure && clocks->spread_ms > CLOCKS_NEAR_MS;
     uint32_t replicas = table_replicas(r).count;
     CHECK(replicas <= PLACEMENT_REPLICAS_MAX);
     *out = (struct client_message){.kind = CLIENT_STATUS_REPLY,
-                                   .u.status_reply = {.self = r->swarm.self,
-                                                      .epoch = members_epoch(r->members),
+                                   .u.status_reply = {.epoch = members_epoch(r->members),
                                                       .replicas = replicas,
                                                       .clocks_differ_ms = differ ? (uint64_t)clocks->spread_ms : 0,
                                                       .copies_count = (uint8_t)(replicas + 1)}};
     memcpy(out->u.status_reply.swarm, r->swarm.settings.swarm, sizeof(out->u.status_reply.swarm));
-    memcpy(out->u.status_reply.damage, r->params.corruption->counts, sizeof(out->u.status_reply.damage));
+    roster_status_set_local(r, out);
 }
 
 static bool is_readable(const struct peer_ping *ping) {
     return ping && (ping->disk == DISK_WORKS || ping->disk == DISK_FULL);
 }
 
-int roster_status(struct roster *r, struct client_message *out, struct client_member *rows, uint32_t max,
+int roster_status(struct roster *r, struct client_message *out, struct client_member rows[ROSTER_STATUS_ROWS_MAX],
                   uint32_t *ret_count) {
-    uint32_t led = 0, under = 0, count = 0;
+    uint32_t led = 0, under = 0, count = 0, excess = status_rows_omitted(r);
     struct peer_ping own = {0};
     if (r->state != ROSTER_RUNNING) {
         return ERR_UNAVAILABLE;
@@ -105,7 +109,9 @@ int roster_status(struct roster *r, struct client_message *out, struct client_me
         if (node <= MEMBERS_MAX) {
             nodes[node].readable = is_readable(ping);
         }
-        if (count < max) {
+        if (excess > 0 && members_at(r->members, i)->state == MEMBER_GONE) {
+            excess--;
+        } else if (count < ROSTER_STATUS_ROWS_MAX) {
             fill_row(r, i, ping, &rows[count++]);
         }
     }

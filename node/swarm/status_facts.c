@@ -1,4 +1,4 @@
-/* Gathers the facts of a STATUS_DETAILS_REPLY (node/wire/facts.h): this node's own, and those that the connected
+/* Gathers the facts of a STATUS_DETAILS_REPLY (node/wire/facts.h): this node's own, and those that the reachable
  * members report about themselves. A member that does not respond in time adds nothing. */
 #include <stdlib.h>
 #include <string.h>
@@ -112,9 +112,9 @@ static void add_coded(const struct roster *r, struct facts *out) {
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
 static fact_source *const own_sources[] = {host_check_add_facts, incarnations_add_facts, add_coded,
                                            unreadable_add_facts, add_lost_chunks,        add_full_stores};
-/* This node's view of the swarm and its members. Only its own clients get these. */
-static fact_source *const view_sources[] = {add_contact, add_refused_peers, add_refusing_peers, replica_count_add_facts,
-                                            add_hosts};
+/* This node's view of the swarm and its members. A response to OP_FACTS omits them. */
+static fact_source *const view_sources[] = {add_contact, add_refused_peers, add_refusing_peers,
+                                            replica_count_add_facts};
 
 static void add_own(const struct roster *r, struct facts *out) {
     for (size_t i = 0; i < sizeof(own_sources) / sizeof(own_sources[0]); i++) {
@@ -163,6 +163,8 @@ static void poll_free(struct waiter *w) {
 
 static void poll_complete(struct timer *t) {
     struct facts_poll *p = CONTAINER(t, struct facts_poll, timer);
+    add_hosts(p->roster, &p->facts); /* last, so that they displace no warning */
+    facts_note_omissions(&p->facts, status_rows_omitted(p->roster));
     p->done(p->ctx, &p->facts);
     poll_free(&p->waiter);
 }
@@ -189,10 +191,11 @@ static void poll_response(void *ctx, int status, const uint8_t *body, size_t siz
     poll_advance(p);
 }
 
-static bool is_connected(const struct roster *r, const struct member *m) {
+static bool is_polled(const struct roster *r, const struct member *m) {
     struct peers_connection way;
+    bool may_dial = groups_has_feature(r->params.groups, FEATURE_NEIGHBOURS) && peers_alive(r->params.peers, m->node);
     return m->state != MEMBER_GONE && m->node != r->swarm.self && peers_connection_to(r->params.peers, m->node, &way) &&
-           way.open && way.heard;
+           (may_dial || (way.open && way.heard));
 }
 
 void roster_facts(struct roster *r, roster_facts_cb *done, void *ctx) {
@@ -210,7 +213,7 @@ void roster_facts(struct roster *r, roster_facts_cb *done, void *ctx) {
     buf_init(&empty, PEER_BODY_MAX);
     for (size_t i = 0; i < members && groups_has_feature(r->params.groups, FEATURE_STATUS_FACTS); i++) {
         const struct member *m = members_at(r->members, i);
-        if (is_connected(r, m)) {
+        if (is_polled(r, m)) {
             p->requests[i] = (struct facts_request){.poll = p, .node = m->node};
             p->pending++;
             peers_request(r->params.peers, m->node, LANE_CONTROL, OP_FACTS, &empty, FACTS_TIMEOUT_MS, poll_response,

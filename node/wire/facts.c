@@ -15,12 +15,24 @@ void facts_add(struct facts *list, const struct fact *fact) {
         uint32_t capacity = list->capacity ? 2 * list->capacity : FACTS_CAPACITY_MIN;
         struct fact *items = capacity <= FACTS_MAX ? realloc(list->items, capacity * sizeof(*items)) : NULL;
         if (!items) {
+            list->dropped++;
             return;
         }
         list->items = items;
         list->capacity = capacity;
     }
     list->items[list->count++] = *fact;
+}
+
+void facts_note_omissions(struct facts *list, uint32_t rows) {
+    if (list->dropped == 0 && rows == 0) {
+        return;
+    }
+    if (list->count > 0 && (list->dropped > 0 || list->count == FACTS_MAX)) {
+        list->count--;
+        list->dropped++;
+    }
+    facts_add(list, &(const struct fact){.kind = FACT_OMITTED, .value = rows, .other = list->dropped});
 }
 
 void facts_remove(struct facts *list, enum fact_kind kind) {

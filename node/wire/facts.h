@@ -29,7 +29,8 @@
     X(FEW_SHARDS, "of those arcs, `value` have no shard to spare, and `other` have too few to read")             \
     X(DECODING, "of their coded chunks, `value` wait to be decoded because the number of replicas has changed")  \
     X(FULL_STORES, "`node` has no space in the directories `text`; if `value` is 1, not even for removals")      \
-    X(LOST_FILE, "`text` is the name of a file that needs one of the LOST_CHUNKS of `node`")
+    X(LOST_FILE, "`text` is the name of a file that needs one of the LOST_CHUNKS of `node`")                     \
+    X(OMITTED, "the status lacks the rows of `value` members, and this list lacks `other` facts")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,
@@ -50,9 +51,12 @@ extern const struct schema fact_schema;
 struct facts {
     struct fact *items;
     uint32_t count, capacity;
+    uint32_t dropped; /* facts that did not fit */
 };
 /* Appends a copy. A fact that exceeds FACTS_MAX or the available memory is dropped. */
 void facts_add(struct facts *list, const struct fact *fact);
+/* Adds a FACT_OMITTED if facts were dropped or `rows` is not 0. In a full list it replaces the last fact. */
+void facts_note_omissions(struct facts *list, uint32_t rows);
 void facts_remove(struct facts *list, enum fact_kind kind);
 void facts_release(struct facts *list);
 /* The first fact of this kind, about `node` unless that is 0. NULL: there is none. */

@@ -195,7 +195,9 @@ struct peer_removal_notice {
     X(TABLE_PROOF, proof_request, table_proof,                                                                         \
       "the signed member table and its signers' endorsements; also sent to and by nodes whose key is unknown")         \
     X(FACTS, nothing, bytes, "a list of facts about the receiver, as in STATUS_DETAILS_REPLY")                         \
-    X(TELEMETRY, bytes, bytes, "the frame of a client's ACTIVITY, NODE_METRICS or LOST, and that of its response")     \
+    X(TELEMETRY, bytes, bytes,                                                                                         \
+      "the frame of a client's ACTIVITY, NODE_METRICS, LOST, STATUS, STATUS_DETAILS or ARCS, and that of its "         \
+      "response")                                                                                                      \
     X(CHUNK_SIZES, bytes, bytes, "digests (32), each with a size (4); the bytes (8) that the receiver holds for them") \
     X(POLICY_CHANGED, nothing, nothing, "the storage policy of some bucket has changed, so leaders should apply it")   \
     X(CHUNK_COPIES, bytes, nothing, "digests (32); bulk lane; NOT_FOUND: the receiver lacks a full copy of one")       \

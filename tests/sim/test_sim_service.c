@@ -22,14 +22,18 @@ void roster_invite(struct roster *r, const struct invitation *invitation, roster
     *r = (struct roster){done, ctx};
 }
 
-int roster_status(struct roster *r, struct client_message *out, struct client_member *rows, uint32_t max,
+int roster_status(struct roster *r, struct client_message *out, struct client_member rows[ROSTER_STATUS_ROWS_MAX],
                   uint32_t *ret_count) {
     (void)r;
     (void)out;
     (void)rows;
-    (void)max;
     *ret_count = 0;
     return ERR_UNAVAILABLE;
+}
+
+void roster_status_set_local(const struct roster *r, struct client_message *out) {
+    (void)r;
+    out->u.status_reply.self = 1;
 }
 
 void roster_peers(const struct roster *r, uint32_t after, struct client_peer *rows, uint32_t max, uint32_t *ret_count,

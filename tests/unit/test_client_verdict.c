@@ -193,7 +193,7 @@ static void the_only_relay_is_a_note_and_its_loss_a_cause(void **state) {
     (void)state;
     expect_first_reason(working, 0, (struct facts){0}, VERDICT_OK,
                         "node 1 is the only relay: the 2 nodes behind NAT cannot reach each other without it");
-    expect_first_reason(cut, 64, (struct facts){&alone, 1, 1}, VERDICT_UNAVAILABLE,
+    expect_first_reason(cut, 64, (struct facts){&alone, 1, 1, 0}, VERDICT_UNAVAILABLE,
                         "all 64 arcs have had no leader for 1 s, because no relay is reachable");
 }
 
@@ -207,12 +207,12 @@ static void lost_data_is_reported_and_unknown_facts_are_ignored(void **state) {
                             {FACT_LOST_FILE, 3, .text = "docs/b"}};
     struct fact unknown = {FACT_KINDS_COUNT, 1, .value = 1};
     (void)state;
-    expect_first_reason(members, 0, (struct facts){files, 2, 2}, VERDICT_DEGRADED,
+    expect_first_reason(members, 0, (struct facts){files, 2, 2, 0}, VERDICT_DEGRADED,
                         "7 files are unreadable, because a rescue lost some of their data: docs/a and 6 more");
     expect_first_reason(
-        members, 0, (struct facts){chunks, 5, 5}, VERDICT_DEGRADED,
+        members, 0, (struct facts){chunks, 5, 5, 0}, VERDICT_DEGRADED,
         "data is lost: no replica can supply at least 3 chunks, so some files are unreadable, such as docs/a, docs/b");
-    expect_first_reason(members, 0, (struct facts){&unknown, 1, 1}, VERDICT_OK, "");
+    expect_first_reason(members, 0, (struct facts){&unknown, 1, 1, 0}, VERDICT_OK, "");
 }
 
 static void shards_are_counted_over_all_leaders(void **state) {
@@ -221,12 +221,12 @@ static void shards_are_counted_over_all_leaders(void **state) {
     struct fact below_k[] = {{FACT_FEW_SHARDS, 1, .value = 2}, {FACT_FEW_SHARDS, 3, .other = 1}};
     struct fact coded[] = {{FACT_CODED, 1, .value = 5}, {FACT_DECODING, 1, .value = 5}, {FACT_DECODING, 2, .value = 4}};
     (void)state;
-    expect_first_reason(members, 0, (struct facts){at_k, 2, 2}, VERDICT_DEGRADED,
+    expect_first_reason(members, 0, (struct facts){at_k, 2, 2, 0}, VERDICT_DEGRADED,
                         "5 of 64 arcs have no shard to spare, so one more failure makes coded files unreadable");
-    expect_first_reason(members, 0, (struct facts){below_k, 2, 2}, VERDICT_DEGRADED,
+    expect_first_reason(members, 0, (struct facts){below_k, 2, 2, 0}, VERDICT_DEGRADED,
                         "1 of 64 arcs has too few shards within reach, so some coded files may be unreadable");
-    expect_first_reason(members, 0, (struct facts){coded, 1, 1}, VERDICT_OK, "");
-    expect_first_reason(members, 0, (struct facts){coded, 3, 3}, VERDICT_OK,
+    expect_first_reason(members, 0, (struct facts){coded, 1, 1, 0}, VERDICT_OK, "");
+    expect_first_reason(members, 0, (struct facts){coded, 3, 3, 0}, VERDICT_OK,
                         "9 coded chunks wait to be decoded, because the number of replicas has changed");
 }
 
@@ -234,8 +234,23 @@ static void a_withheld_host_is_a_note(void **state) {
     struct client_member members[] = {{UP}, {UP}, {UP}};
     struct fact small = {FACT_HOST_TOO_SMALL, 1, .other = 3};
     (void)state;
-    expect_first_reason(members, 0, (struct facts){&small, 1, 1}, VERDICT_OK,
+    expect_first_reason(members, 0, (struct facts){&small, 1, 1, 0}, VERDICT_OK,
                         "replicas are not moved to separate hosts yet, because node 3 has too little space");
+}
+
+static void a_status_at_its_size_limit_says_so(void **state) {
+    struct client_member members[] = {{UP}, {UP}, {UP}};
+    struct facts facts = {0};
+    (void)state;
+    facts_note_omissions(&facts, 0);
+    assert_int_equal(facts.count, 0);
+    for (uint32_t node = 1; node <= FACTS_MAX + 6; node++) {
+        facts_add(&facts, &(const struct fact){.kind = FACT_HOST, .node = node});
+    }
+    facts_note_omissions(&facts, 20);
+    expect_first_reason(members, 0, facts, VERDICT_OK,
+                        "the status has reached its size limit, and omits 20 members and 7 details");
+    facts_release(&facts);
 }
 
 static void a_full_disk_names_the_directories_that_block_removals(void **state) {
@@ -246,9 +261,9 @@ static void a_full_disk_names_the_directories_that_block_removals(void **state) 
     struct fact full[] = {{FACT_FULL_STORES, 1, .text = "chunks/"}, {FACT_FULL_STORES, 3, .value = 1, .text = "log/"}};
     struct swarm_verdict verdict;
     (void)state;
-    verdict_reach(&status, members, 3, &(struct facts){full, 1, 1}, &verdict);
+    verdict_reach(&status, members, 3, &(struct facts){full, 1, 1, 0}, &verdict);
     assert_non_null(strstr(verdict.reasons[0].remedy, "under chunks/ on node 1, raise the limit"));
-    verdict_reach(&status, members, 3, &(struct facts){full, 2, 2}, &verdict);
+    verdict_reach(&status, members, 3, &(struct facts){full, 2, 2, 0}, &verdict);
     assert_non_null(strstr(verdict.reasons[0].remedy, "under log/ on node 3: delete other programs' files"));
 }
 
@@ -258,6 +273,7 @@ int main(void) {
                                        cmocka_unit_test(shards_are_counted_over_all_leaders),
                                        cmocka_unit_test(a_full_disk_names_the_directories_that_block_removals),
                                        cmocka_unit_test(a_withheld_host_is_a_note),
+                                       cmocka_unit_test(a_status_at_its_size_limit_says_so),
                                        cmocka_unit_test(lost_data_is_reported_and_unknown_facts_are_ignored)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

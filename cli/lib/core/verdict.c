@@ -603,6 +603,16 @@ static bool reason_spread(const struct swarm_seen *s, struct verdict_reason *out
     return small != NULL;
 }
 
+static bool reason_omitted(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *omitted = facts_find(s->facts, FACT_OMITTED, 0);
+    if (omitted) {
+        add(out->problem,
+            "the status has reached its size limit, and omits %" PRIu64 " members and %" PRIu64 " details",
+            omitted->value, omitted->other);
+    }
+    return omitted != NULL;
+}
+
 static bool reason_hosts(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *few = facts_find(s->facts, FACT_FEW_HOSTS, 0);
     if (!few) {
@@ -753,6 +763,10 @@ static const struct verdict_row {
      .describe = reason_hosts,
      .remedy = "add nodes on other machines; if these are separate machines with one machine id, start each node with "
                "--host NAME"},
+    {.name = "omitted",
+     .state = VERDICT_OK,
+     .describe = reason_omitted,
+     .remedy = "see 'shoal peers' for all members that are not gone, and their metrics for the details"},
 };
 _Static_assert(sizeof(rows) / sizeof(rows[0]) <= VERDICT_REASONS_MAX, "every reason has its place");
 
