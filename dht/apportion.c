@@ -385,7 +385,7 @@ static int auction_init(struct auction *a) {
         return ERR_NOMEM;
     }
     for (uint32_t i = 0; i < a->count; i++) {
-        a->bounds[i] = bounds_of(a->shares->nodes[i].share, a->bits, a->seeds[i]);
+        a->bounds[i] = bounds_of(a->shares->nodes[i].share, a->bits, a->seeds[i], a->shares->tight_bounds);
     }
     return 0;
 }

@@ -15,6 +15,12 @@
 #define UNDER_PART(x) ((x)*2 / 25) /* 0.92 */
 #define SLACK_ARCS (UINT64_C(9) << 32)
 #define SLACK_ROOT(x) ((x)*5 / 4)
+/*
+ * Tight bounds also limit the slack above the share to the larger of these two. Only a full disk does harm, so the
+ * lower bound stays wide.
+ */
+#define TIGHT_PART(x) ((x) / 12)
+#define TIGHT_ARCS (UINT64_C(5) << 30) /* 1.25 */
 
 /* Square root in 32.32 fixed point. It is exact to 16 binary places, which is enough for a slack. */
 static uint64_t root(uint64_t x) {
@@ -33,8 +39,10 @@ static uint64_t slack(uint64_t fair) {
     return own < SLACK_ARCS ? own : SLACK_ARCS;
 }
 
-static uint64_t upper(uint64_t fair) {
+static uint64_t upper(uint64_t fair, bool tight) {
     uint64_t part = OVER_PART(fair), least = slack(fair);
+    uint64_t limit = TIGHT_PART(fair) > TIGHT_ARCS ? TIGHT_PART(fair) : TIGHT_ARCS;
+    least = tight && limit < least ? limit : least;
     return fair + (part > least ? part : least);
 }
 
@@ -44,7 +52,7 @@ static uint64_t lower(uint64_t fair) {
     return under < fair ? fair - under : 0;
 }
 
-struct bounds bounds_of(uint64_t share, unsigned bits, uint64_t seed) {
+struct bounds bounds_of(uint64_t share, unsigned bits, uint64_t seed, bool tight) {
     CHECK(bits <= RING_BITS_MAX);
     CHECK(share <= SHARE_ONE);
     /*
@@ -56,7 +64,7 @@ struct bounds bounds_of(uint64_t share, unsigned bits, uint64_t seed) {
     struct bounds b = {
         .low = (uint32_t)((lower(fair) + own) >> 32),
         .fair = (uint32_t)((fair + own) >> 32),
-        .high = (uint32_t)((upper(fair) + own) >> 32),
+        .high = (uint32_t)((upper(fair, tight) + own) >> 32),
     };
     CHECK(b.low <= b.fair && b.fair <= b.high);
     return b;

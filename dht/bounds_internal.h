@@ -2,6 +2,7 @@
 #ifndef SHOAL_BOUNDS_H
 #define SHOAL_BOUNDS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* In arcs; low <= fair <= high. */
@@ -12,6 +13,6 @@ struct bounds {
 };
 
 /* Returns the bounds of a node that should hold `share` (see shares_internal.h) of 2^bits arcs. */
-struct bounds bounds_of(uint64_t share, unsigned bits, uint64_t seed);
+struct bounds bounds_of(uint64_t share, unsigned bits, uint64_t seed, bool tight);
 
 #endif

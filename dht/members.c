@@ -149,6 +149,16 @@ struct replica_setting members_replicas(const struct members *m, uint32_t founde
     return latest;
 }
 
+bool members_tight_bounds(const struct members *m) {
+    CHECK(m);
+    for (size_t i = 0; i < m->count; i++) {
+        if (m->by_node[i]->tight_bounds) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool state_known(enum member_state s) {
     return (unsigned)s < STATES;
 }
@@ -250,7 +260,8 @@ bool member_fields_equal(const struct member *a, const struct member *b) {
     return a->state == b->state && a->capacity == b->capacity && a->allowed == b->allowed &&
            a->away_for_ms == b->away_for_ms && a->away_until_ms == b->away_until_ms && strcmp(a->addr, b->addr) == 0 &&
            strcmp(a->zone, b->zone) == 0 && strcmp(a->name, b->name) == 0 && strcmp(a->host, b->host) == 0 &&
-           a->replicas.count == b->replicas.count && a->replicas.epoch == b->replicas.epoch;
+           a->replicas.count == b->replicas.count && a->replicas.epoch == b->replicas.epoch &&
+           a->tight_bounds == b->tight_bounds;
 }
 
 static bool row_equal(const struct member *a, const struct member *b) {
@@ -276,6 +287,7 @@ static void row_copy(struct member *to, const struct member *from) {
     memcpy(to->host, from->host, strnlen(from->host, sizeof(to->host) - 1));
     to->replicas.count = from->replicas.count;
     to->replicas.epoch = from->replicas.epoch;
+    to->tight_bounds = from->tight_bounds;
     CHECK(member_check(to) == 0);
     CHECK(row_equal(to, from));
 }

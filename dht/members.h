@@ -57,6 +57,7 @@ struct member {
     uint64_t away_for_ms, away_until_ms;
     char host[MEMBER_HOST_SIZE]; /* the machine, as the member reports it; "": unknown, and shared with no other row */
     struct replica_setting replicas;
+    bool tight_bounds; /* selects the tighter bounds of placement for the whole table; see members_tight_bounds */
 };
 
 /* A change of a member's settings. */
@@ -97,6 +98,7 @@ const struct member *members_find_dh(const struct members *m, const uint8_t dh[3
 int members_apply(struct members *m, const struct member *row, uint64_t epoch);
 /* The latest change of the replica count. If there is none, the count is `founded` and the epoch is 0. */
 struct replica_setting members_replicas(const struct members *m, uint32_t founded);
+bool members_tight_bounds(const struct members *m); /* some row has `tight_bounds`, even one that is gone */
 /*
  * Returns true for one transition of the diagram above, or for keeping any state but GONE. Check it before proposing.
  */

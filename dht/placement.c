@@ -47,6 +47,7 @@ static int fill_lists(struct placement *p, const struct members *members, uint32
         return rc;
     }
     p->host_limit = shares.host_limit;
+    shares.tight_bounds = members_tight_bounds(members);
     uint64_t *seeds = seeds_of(&shares);
     if (!seeds) {
         rc = ERR_NOMEM;

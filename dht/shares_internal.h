@@ -43,6 +43,7 @@ struct shares {
     uint32_t zone_count;
     uint32_t host_count;
     unsigned host_limit; /* the most replicas of one arc on a host: 1, or the least that gives complete lists */
+    bool tight_bounds;   /* see bounds.c */
 };
 
 /*

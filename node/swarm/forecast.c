@@ -96,7 +96,8 @@ static int place_changed(const struct roster *r, uint32_t leaving, uint32_t repl
         if (host) {
             memcpy(row.host, host->text, sizeof(row.host)); /* members_apply() checks the terminator */
         }
-        rc = row.node != leaving ? members_apply(table, &row, members_epoch(r->members)) : 0;
+        row.state = row.node == leaving ? MEMBER_DRAINING : row.state;
+        rc = members_apply(table, &row, members_epoch(r->members));
     }
     rc = rc ? rc : placement_new(table, r->swarm.settings.bits, replicas, ret_placement);
     members_free(table);

@@ -6,6 +6,13 @@
 
 #include "node/swarm/internal.h"
 
+/* One row selects the bounds for all. They need no forecast, because no node's upper bound rises. */
+static bool selects_tight_bounds(const struct roster *r) {
+    struct groups_info root;
+    groups_info(r->params.groups, GROUPS_ROOT, &root);
+    return root.here && groups_has_feature(r->params.groups, FEATURE_TIGHT_BOUNDS) && !members_tight_bounds(r->members);
+}
+
 struct member settings_wanted(const struct roster *r) {
     const struct member *row = members_find(r->members, r->swarm.self);
     struct member want = r->own;
@@ -14,6 +21,7 @@ struct member settings_wanted(const struct roster *r) {
     if (host) {
         memcpy(want.host, host, strnlen(host, sizeof(want.host) - 1));
     }
+    want.tight_bounds = (row && row->tight_bounds) || selects_tight_bounds(r);
     if (!row) {
         return want;
     }

@@ -186,16 +186,23 @@ static bool numbered_valid(const void *value) {
     return member_check(value) == 0;
 }
 
-static const struct field row_fields[] = {
-    F_UINT(struct member, node),          F_FIXED(struct member, id),
-    F_FIXED(struct member, dh),           F_RANGE(struct member, state, 0, MEMBER_GONE),
-    F_UINT(struct member, capacity),      F_UINT(struct member, changed),
-    F_STRING(struct member, addr),        F_STRING(struct member, zone),
-    F_STRING(struct member, name),        F_RANGE(struct member, allowed, 0, INT64_MAX),
-    F_UINT(struct member, away_for_ms),   F_UINT(struct member, away_until_ms),
-    F_STRING(struct member, host),        F_RANGE(struct member, replicas.count, 0, MEMBER_REPLICAS_MAX),
-    F_UINT(struct member, replicas.epoch)};
-#define ROW_LATER 7 /* from the name on */
+static const struct field row_fields[] = {F_UINT(struct member, node),
+                                          F_FIXED(struct member, id),
+                                          F_FIXED(struct member, dh),
+                                          F_RANGE(struct member, state, 0, MEMBER_GONE),
+                                          F_UINT(struct member, capacity),
+                                          F_UINT(struct member, changed),
+                                          F_STRING(struct member, addr),
+                                          F_STRING(struct member, zone),
+                                          F_STRING(struct member, name),
+                                          F_RANGE(struct member, allowed, 0, INT64_MAX),
+                                          F_UINT(struct member, away_for_ms),
+                                          F_UINT(struct member, away_until_ms),
+                                          F_STRING(struct member, host),
+                                          F_RANGE(struct member, replicas.count, 0, MEMBER_REPLICAS_MAX),
+                                          F_UINT(struct member, replicas.epoch),
+                                          F_BOOL(struct member, tight_bounds)};
+#define ROW_LATER 8 /* from the name on */
 const struct schema member_row_schema = {SCHEMA(struct member, row_fields), .later = ROW_LATER, .valid = row_valid};
 static const struct schema numbered_schema = {SCHEMA(struct member, row_fields), .later = ROW_LATER,
                                               .valid = numbered_valid};

@@ -39,7 +39,8 @@
     X(BACKLOG, 10, "catching up from a backlog")               \
     X(RETURNS, 10, "counting the returns of a version")        \
     X(LOST_CHUNKS, 10, "listing the lost data of other nodes") \
-    X(NEIGHBOURS, 10, "connecting to neighbours only")
+    X(NEIGHBOURS, 10, "connecting to neighbours only")         \
+    X(TIGHT_BOUNDS, 10, "tighter bounds on a node's load")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

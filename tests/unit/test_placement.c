@@ -29,6 +29,7 @@ struct swarm {
     int zones; /* a number of zones, ZONES_NONE or ZONES_OWN */
     enum weights weights;
     unsigned seed;
+    bool tight_bounds;
 };
 
 struct table {
@@ -59,6 +60,7 @@ static uint32_t zone_of(const struct swarm *s, uint32_t node) {
 
 static struct member row_of(const struct swarm *s, uint32_t node) {
     struct member row = {.node = node, .state = MEMBER_UP, .capacity = capacity_of(s, node), .changed = 1};
+    row.tight_bounds = s->tight_bounds && node == 2; /* one row selects them for all */
     char name[32];
     int length = snprintf(name, sizeof(name), "seed %u node %u", s->seed, node);
     struct digest d;
@@ -361,6 +363,38 @@ static void joins_and_departures_move_little_more_than_they_must(void **state) {
     check_join_and_leave((struct swarm){.nodes = 500, .bits = 14, .replicas = 3}, 1.3);
 }
 
+static void tight_bounds_keep_the_fullest_of_200_nodes_within_15_percent(void **state) {
+    (void)state;
+    for (uint32_t nodes = 200; nodes > 30; nodes -= nodes > 190 ? 1 : 8) {
+        struct table *t =
+            build((struct swarm){.nodes = nodes, .bits = 10, .replicas = 3, .seed = nodes, .tight_bounds = true});
+        for (uint32_t node = 1; node <= nodes; node++) {
+            assert_in_range(t->load[node], 1, 115 * 3 * 1024 / (100 * nodes));
+        }
+        release(t);
+    }
+}
+
+static void tight_bounds_change_nothing_up_to_28_nodes(void **state) {
+    (void)state;
+    for (uint32_t nodes = 4; nodes <= 28; nodes += 4) {
+        struct table *wide = build((struct swarm){.nodes = nodes, .bits = 10, .replicas = 3});
+        struct table *tight = build((struct swarm){.nodes = nodes, .bits = 10, .replicas = 3, .tight_bounds = true});
+        assert_true(placement_same(wide->placement, tight->placement));
+        release(wide);
+        release(tight);
+    }
+}
+
+static void tight_bounds_cost_some_more_moves(void **state) {
+    (void)state;
+    const uint32_t counts[] = {60, 100, 200};
+    for (size_t i = 0; i < sizeof(counts) / sizeof(counts[0]); i++) {
+        check_join_and_leave((struct swarm){.nodes = counts[i], .bits = 10, .replicas = 3, .tight_bounds = true},
+                             counts[i] < 200 ? 1.6 : 2.2);
+    }
+}
+
 static void zones_of_unequal_size_cost_some_more_moves(void **state) {
     (void)state;
     const uint32_t nodes[] = {6, 10, 33, 100};
@@ -554,6 +588,9 @@ int main(void) {
         cmocka_unit_test(equal_zones_do_not_disturb_the_balance),
         cmocka_unit_test(a_small_zone_is_not_given_more_than_a_third_above_its_weight),
         cmocka_unit_test(joins_and_departures_move_little_more_than_they_must),
+        cmocka_unit_test(tight_bounds_keep_the_fullest_of_200_nodes_within_15_percent),
+        cmocka_unit_test(tight_bounds_change_nothing_up_to_28_nodes),
+        cmocka_unit_test(tight_bounds_cost_some_more_moves),
         cmocka_unit_test(zones_of_unequal_size_cost_some_more_moves),
         cmocka_unit_test(a_departure_leaves_the_lists_of_others_alone),
         cmocka_unit_test(the_order_of_arrival_does_not_matter),

@@ -175,6 +175,7 @@ static void put_joiner(const void *member, struct buf *out) {
     row.state = MEMBER_JOINING;
     row.changed = 0;
     row.away_for_ms = row.away_until_ms = 0;
+    row.tight_bounds = false;
     member_row_encode(&row, out);
 }
 

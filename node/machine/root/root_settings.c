@@ -62,6 +62,7 @@ int machine_settings_keep(struct apply_context *a, const struct member *now, str
     row->away_for_ms = now->away_for_ms;
     row->away_until_ms = now->away_until_ms;
     row->replicas = now->replicas;
+    row->tight_bounds = row->tight_bounds || now->tight_bounds;
     if (first && row->name[0] != '\0') {
         return name_first(a, row);
     }
