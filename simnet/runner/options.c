@@ -15,7 +15,10 @@
 #define OPTIONS_SECONDS 600
 #define OPTIONS_BITS 4
 #define OPTIONS_REPLICAS 3
-#define OPTIONS_NODES_MAX 64
+#define SPARSE_EVERY 8
+#define SPARSE_NODES 8
+#define SPARSE_BITS 1
+#define OPTIONS_NODES_MAX 512
 #define OPTIONS_SECONDS_MAX 6000000
 
 void options_init(struct run_options *out) {
@@ -23,6 +26,14 @@ void options_init(struct run_options *out) {
                                 .faults_us = OPTIONS_SECONDS * (uint64_t)SIM_SECOND,
                                 .bits = OPTIONS_BITS,
                                 .replicas = OPTIONS_REPLICAS};
+}
+
+struct swarm_shape options_shape(const struct run_options *options) {
+    bool is_default = options->nodes == OPTIONS_NODES && options->bits == OPTIONS_BITS;
+    if (is_default && options->seed % SPARSE_EVERY == SPARSE_EVERY - 1) {
+        return (struct swarm_shape){SPARSE_NODES, SPARSE_BITS};
+    }
+    return (struct swarm_shape){options->nodes, options->bits};
 }
 
 void options_copy(const struct run_options *from, struct run_options *out) {

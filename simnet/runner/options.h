@@ -29,6 +29,12 @@
 void options_init(struct run_options *out);
 /* Makes a deep copy, which the caller must release. */
 void options_copy(const struct run_options *from, struct run_options *out);
+/* In a swarm of the default size, all nodes share groups. Every eighth seed therefore has more nodes and fewer arcs. */
+struct swarm_shape {
+    uint32_t nodes;
+    unsigned bits;
+};
+struct swarm_shape options_shape(const struct run_options *options);
 void options_release(struct run_options *options);
 /* Applies one of the options above. Returns false if it is invalid, usually with a message on standard error. */
 bool options_take(int option, const char *text, struct run_options *out);

@@ -6,6 +6,7 @@
 #include "crypto/check.h"
 #include "simnet/runner/history_json.h"
 #include "simnet/runner/losses.h"
+#include "simnet/runner/options.h"
 #include "simnet/runner/stage.h"
 #include "simnet/swarm/space_load.h"
 
@@ -68,9 +69,10 @@ static bool phases(struct run *r, struct user_result *first, struct user_result 
 }
 
 static void start_run(struct run *r, const struct run_options *options) {
+    const struct swarm_shape shape = options_shape(options);
     const struct swarm_options so = {.seed = options->seed,
-                                     .nodes = options->nodes,
-                                     .bits = options->bits,
+                                     .nodes = shape.nodes,
+                                     .bits = shape.bits,
                                      .replicas = options->replicas,
                                      .capacity = RUN_CAPACITY,
                                      .seeded_tuning = true,

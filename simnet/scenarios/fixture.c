@@ -57,6 +57,7 @@ struct sim_fixture *sim_fixture_new(struct script *s, const struct fixture_optio
                                      .machines = o->machines,
                                      .settle_ms = o->settle_ms,
                                      .scrub_ms = o->scrub_ms,
+                                     .compare_ms = o->compare_ms,
                                      .out_after_ms = o->out_after_ms,
                                      .join_after_ms = o->join_after_ms,
                                      .hidden = o->hidden,
@@ -164,6 +165,10 @@ void fixture_end(struct sim_fixture *d) {
     good = staged(d, stage_check_history(t)) && good;
     (void)(good && staged(d, stage_wait_audit(t)));
     release(d);
+}
+
+void fixture_wait_healthy(struct sim_fixture *d) {
+    (void)(!failed(d) && staged(d, stage_wait_healthy(&d->stage, d->response)));
 }
 
 void fixture_start_workload(struct sim_fixture *d) {

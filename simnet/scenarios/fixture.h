@@ -15,10 +15,10 @@ struct fixture_options {
     uint32_t founders; /* Nodes that form the swarm; 0 for all. The rest may join later. */
     unsigned bits;     /* The swarm has 2^bits arcs. */
     uint32_t replicas; /* 0 means 3. */
-    uint64_t settle_ms, scrub_ms, out_after_ms, join_after_ms; /* 0 for the default. */
-    uint32_t machines;                                         /* See struct swarm_options. */
-    uint32_t hidden;                                           /* This node accepts no inbound connections. */
-    uint64_t behind_nat;                                       /* Bit n: node n is behind its own NAT router. */
+    uint64_t settle_ms, scrub_ms, compare_ms, out_after_ms, join_after_ms; /* 0 for the default. */
+    uint32_t machines;                                                     /* See struct swarm_options. */
+    uint32_t hidden;       /* This node accepts no inbound connections. */
+    uint64_t behind_nat;   /* Bit n: node n is behind its own NAT router. */
     bool detours;          /* Callbacks and relays may replace a path that is cut. */
     bool near;             /* All hosts are on one LAN. */
     bool named;            /* A DNS name resolves to all hosts. */
@@ -65,6 +65,8 @@ void fixture_start_workload(struct sim_fixture *d);
 void fixture_stop_workload(struct sim_fixture *d);
 
 void fixture_run_for(struct sim_fixture *d, uint64_t ms);
+/* Runs until every member reports that all arcs are healthy. */
+void fixture_wait_healthy(struct sim_fixture *d);
 /* Runs until `holds`, which is tested after every event. Returns false on timeout. */
 bool fixture_run_until(struct sim_fixture *d, uint64_t ms, bool (*holds)(const void *ctx), const void *ctx);
 

@@ -67,6 +67,18 @@
     X(chunks_scattered, "chunks-scattered", "nearly full disks whose free pages are fragmented")                       \
     X(address_space_used, "address-space-used", "nodes with little address space for their mapped files")              \
     X(distant, "distant", "idle connections are pruned again after a request and after a failure")                     \
+    X(neighbours_join, "neighbours-join", "a join, a failure and a restart make only neighbours dial")                 \
+    X(neighbours_pings, "neighbours-pings", "a busy node pings unrelated members at the long interval")                \
+    X(neighbours_rack, "neighbours-rack", "30 nodes join at once, and 34 lose power at once")                          \
+    X(neighbours_status, "neighbours-status", "all nodes report the same status, without dialling")                    \
+    X(neighbours_usage, "neighbours-usage", "a distant member learns of a full disk")                                  \
+    X(neighbours_clock, "neighbours-clock", "I10, a wrong clock on a node that is connected to a minority")            \
+    X(neighbours_sought, "neighbours-sought", "a request to a member that only the root group cannot reach")           \
+    X(neighbours_routes, "neighbours-routes", "I10, the voters of distant groups, and a forged report of them")        \
+    X(neighbours_old_copy, "neighbours-old-copy", "I9, an old copy whose neighbours have changed")                     \
+    X(neighbours_moved, "neighbours-moved", "I9, a copied directory that needs distant members to confirm it")         \
+    X(churn, "churn", "20 changes of members in five minutes, in a swarm of any size")                                 \
+    X(table_full, "table-full", "a join after all member numbers are used")                                            \
     X(distant_clone, "distant-clone", "a clone of a node to which most members have no connection")                    \
     X(deaf_leader, "deaf-leader", "a leader can send but not receive")                                                 \
     X(deaf_member, "deaf-member", "a member receives nothing from one peer, but can send to it")                       \

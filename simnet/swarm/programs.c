@@ -86,7 +86,10 @@ void programs_check(struct swarm_node *n) {
     uint32_t required = node_protocol_required(n->node);
     n->protocol_required = required > n->protocol_required ? required : n->protocol_required;
     uint32_t active = node_versions(n->node)->active;
-    if (programs_has_older(n->swarm, active)) {
+    if (n->swarm->least_required == 0 || n->protocol_required < n->swarm->least_required) {
+        n->swarm->least_required = n->protocol_required;
+    }
+    if (n->swarm->least_required < active && programs_has_older(n->swarm, active)) {
         swarm_fail(n->swarm, "protocol version %" PRIu32 " is active although node %" PRIu32 " does not require it",
                    active, find_older_member(n->swarm, active)->number);
     }

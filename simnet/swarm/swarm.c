@@ -22,6 +22,7 @@
 
 #define SWARM_ZONE_SIZE 16
 #define SWARM_EXIT_US (5 * SIM_MS) /* Delay from a fatal error to the exit of the process. */
+#define CHECKED_NODES_MAX 10       /* Nodes in one periodic check. Those of a larger swarm take turns. */
 #define STEP_US 10                 /* CPU time of one Raft step on an unshared processor. */
 
 void swarm_fail(struct swarm *w, const char *format, ...) {
@@ -79,6 +80,7 @@ static void on_failed(void *ctx, int status, const char *message) {
     sim_note(w->sim, "%u failed: %s: %s", (unsigned)sim_host_number(n->host), err_name(status), message);
     bool broken = sim_disk_page_broken(n->host) && status == ERR_CORRUPT;
     n->refused += n->unfit;
+    n->exit_status = status;
     if (status == ERR_IN_USE && has_clone(w, sim_host_number(n->host))) {
         n->left = n->exited_as_clone = true;
     } else if (!n->excused && !broken && !n->newcomer && !n->unfit) {
@@ -624,7 +626,9 @@ static void compare_tables(struct swarm *w, uint32_t i) {
 
 void swarm_check(struct swarm *w) {
     machines_check_gate(w);
-    for (uint32_t i = 0; i < w->count; i++) {
+    for (uint32_t checked = 0; checked < w->count && checked < CHECKED_NODES_MAX; checked++) {
+        uint32_t i = w->next_checked;
+        w->next_checked = (i + 1) % w->count;
         if (w->nodes[i].ready) {
             node_invariant(w->nodes[i].node);
             compare_tables(w, i);

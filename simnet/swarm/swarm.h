@@ -42,6 +42,7 @@ struct swarm_node {
     uint64_t steps;                     /* Raft steps already charged as CPU time. */
     uint32_t number;                    /* Member number, or 0 if not yet admitted. */
     bool ready;                         /* The node has become ready since its start. */
+    int exit_status;                    /* The error with which the node last failed, or 0. */
     bool excused;                       /* A fault was injected that may make it exit. */
     bool unfit;                         /* Its directory is incomplete or mixed, so it must refuse to start. */
     uint32_t refused;                   /* Starts refused since it became unfit. */
@@ -90,9 +91,11 @@ struct swarm {
     uint32_t policy_count;
     bool seeded_tuning, read_lease, no_detours, small_logs;
     bool founded;
-    bool coded;            /* Clients may set buckets to be coded or compressed. */
-    bool mixed;            /* Restarts randomly upgrade and roll back nodes. */
-    uint32_t old_protocol; /* Protocol version of the old program in a mixed run. */
+    bool coded;              /* Clients may set buckets to be coded or compressed. */
+    bool mixed;              /* Restarts randomly upgrade and roll back nodes. */
+    uint32_t old_protocol;   /* Protocol version of the old program in a mixed run. */
+    uint32_t least_required; /* Lowest version that any node has required; spares a search after each event. */
+    uint32_t next_checked;   /* Index of the node with which the next periodic check begins. */
     struct prng programs;
     struct raft_checker *raft_checker;
     struct metrics ended;                 /* Sum over all nodes that have exited. */

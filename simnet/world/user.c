@@ -76,6 +76,9 @@ static struct client_message swarm_request(const struct user_request *q) {
     case USER_STATUS:
         m.kind = CLIENT_STATUS;
         break;
+    case USER_STATUS_DETAILS:
+        m.kind = CLIENT_STATUS_DETAILS;
+        break;
     case USER_INVITE:
         m.kind = CLIENT_INVITE;
         m.u.invite.expires_ms = q->lasts_ms > 0 ? q->lasts_ms : 3600 * 1000;
@@ -281,6 +284,7 @@ static void take_success(struct user_call *c, const struct client_message *m, st
 
 static void take_status(struct user_call *c, const struct client_message *m, struct rows_reader *rows) {
     struct client_member row;
+    c->result.self = m->u.status_reply.self;
     c->result.arcs_total = m->u.status_reply.arcs_total;
     c->result.arcs_healthy = m->u.status_reply.arcs_healthy;
     c->result.arcs_leaderless = m->u.status_reply.arcs_leaderless;
@@ -290,6 +294,15 @@ static void take_status(struct user_call *c, const struct client_message *m, str
         c->result.members_alive += up && row.alive;
         c->result.members_between += !up && row.state != MEMBER_GONE;
         c->result.members_full += row.disk == DISK_FULL;
+    }
+    call_finish(c, 0, true);
+}
+
+static void take_facts(struct user_call *c, const struct client_message *m, struct rows_reader *rows) {
+    struct fact fact;
+    (void)m;
+    while (rows_next(rows, &fact) == 0) {
+        c->result.coded_chunks += fact.kind == FACT_CODED ? fact.value : 0;
     }
     call_finish(c, 0, true);
 }
@@ -311,7 +324,7 @@ static void (*const takes[CLIENT_KINDS])(struct user_call *, const struct client
     [CLIENT_RESULT] = take_result,         [CLIENT_LIST] = take_list,
     [CLIENT_STAT_REPLY] = take_stat,       [CLIENT_TEXT] = take_ticket,
     [CLIENT_UPGRADE_REPLY] = take_success, [CLIENT_REPLICAS_REPLY] = take_success,
-    [CLIENT_STATUS_REPLY] = take_status};
+    [CLIENT_STATUS_REPLY] = take_status,   [CLIENT_STATUS_DETAILS_REPLY] = take_facts};
 
 static void advance_call(struct user_call *c) {
     const struct client_message *m;

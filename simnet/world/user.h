@@ -25,8 +25,9 @@ enum user_kind {
     USER_RESTORE, /* Restores the version `match`. */
     USER_UPGRADE,
     USER_REPLICAS,
-    USER_BUCKET, /* Changes the settings of the bucket that contains `name`. */
-    USER_STORAGE /* Changes that bucket's storage policy. */
+    USER_BUCKET,  /* Changes the settings of the bucket that contains `name`. */
+    USER_STORAGE, /* Changes that bucket's storage policy. */
+    USER_STATUS_DETAILS
 };
 
 struct user_request {
@@ -80,6 +81,8 @@ struct user_result {
     uint32_t members_up, members_alive; /* Members in state UP, and those of them that are reachable. */
     uint32_t members_between;           /* Members that are joining, draining or out. */
     uint32_t members_full;
+    uint32_t self;         /* STATUS: the responding member. */
+    uint64_t coded_chunks; /* STATUS_DETAILS */
     uint32_t arcs_total, arcs_healthy, arcs_leaderless;
     char ticket[TICKET_TEXT_MAX];
 };
