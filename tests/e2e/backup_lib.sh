@@ -85,9 +85,10 @@ result() { # FILTER: of the last command's JSON
     jq -r "$1" "$work/stdout"
 }
 
-# place_of BACKUP DIGEST: prints the file and the offset of a block.
+# place_of BACKUP DIGEST: prints the file and the offset of a block. Of several copies it takes the newest, which has
+# replaced the others.
 place_of() {
-    (cd "$1" && grep -H "^$2 " packs/*.index | sed "s|^|$1/|; s|.index:$2||; s| [0-9]*\$||" | grep .) || echo "$1"/blocks/*/"$2" 0
+    (cd "$1" && grep -H "^$2 " packs/*.index | tail -n 1 | sed "s|^|$1/|; s|.index:$2||; s| [0-9]*\$||" | grep .) || echo "$1"/blocks/*/"$2" 0
 }
 
 digest_of() { # [FILE]
