@@ -97,7 +97,7 @@ static void report(struct bucket_work *w) {
     if (w->sets && w->storage.changed_ms != 0 && w->result.status == 0) {
         convert_notice_send(w->files, OP_POLICY_CHANGED);
     }
-    if (w->done) {
+    if (!w->listed) {
         w->done(w->ctx, &w->result);
     } else if (report_rows(w)) {
         timer_start(w->files->params.timers, &w->timer, clock_now_ms(w->files->params.clock) + KEPT_MS);

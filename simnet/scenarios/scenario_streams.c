@@ -95,6 +95,6 @@ void scenario_get_replaced(struct script *s) {
     fixture_run_for(d, 8000); /* Until a fetch fails, so that the get looks up its name again. */
     fixture_isolate(d, reader, false);
     script_expect(s, succeeds(d, get, RESPONSE_MS), "a version that is kept cannot be read to its end");
-    script_require(s, s->failed || get->result.size == SIZE, "the get has begun with the first version");
+    script_require(s, get && get->result.size == SIZE, "the get has begun with the first version");
     fixture_end(d);
 }
