@@ -375,7 +375,7 @@ struct groups {
     uint32_t *route_from;          /* Indexed by group: the node that reported the route. */
     struct relayed_route *relayed; /* Indexed by group; NULL until it is needed (route_relay.c). */
     struct timer relay_timer;
-    bool routes_requested; /* The relayed routes were requested after the start, and none was forgotten since. */
+    bool routes_requested; /* The routes were requested after the start, and none was forgotten or refused since. */
     const struct members *members;
     const struct placement *placement;
     struct raft_nodes *nodes; /* Reachability of nodes, shared by all Raft cores. */

@@ -407,6 +407,8 @@ void link_queue(struct link *l);                  /* sends l->out at the end of 
  */
 bool link_seals_apart(const struct link *l, size_t body_size);
 void link_send_body(struct link *l, size_t mark, const uint8_t *body, size_t size);
+/* Sends a removed member its row, and ignores its frames from now on. The member closes the link, or a timer does. */
+void link_notify_removed(struct link *l, const struct member *row);
 /* Call from `opened` instead of link_open_as: the ends swap roles and run a new handshake on the same connection. */
 void link_turn(struct link *l, const struct link_events *events);
 /*

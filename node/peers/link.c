@@ -306,6 +306,15 @@ void link_open_as(struct link *l, enum link_role role, size_t frame_limit) {
     l->frames.reserves = role == LINK_MEMBER && l->lane == LANE_BULK;
 }
 
+void link_notify_removed(struct link *l, const struct member *row) {
+    struct peers *p = l->peers;
+    CHECK(l->state == LINK_OPEN && !l->dialled && row->state == MEMBER_GONE);
+    play(l, LINK_GONE);
+    timer_start(p->params.timers, &l->timer, clock_now_ms(p->params.clock) + PEERS_HANDSHAKE_MS);
+    peer_removal_notice_frame(&(const struct peer_removal_notice){members_epoch(p->members), *row}, &l->out);
+    link_queue(l);
+}
+
 void link_turn(struct link *l, const struct link_events *events) {
     CHECK(l->state == LINK_HANDSHAKE);
     l->events = events;

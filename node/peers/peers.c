@@ -186,9 +186,15 @@ void peers_set_swarm(struct peers *p, const uint8_t swarm[32], uint32_t self) {
     timer_start(p->params.timers, &p->pinging, clock_now_ms(p->params.clock));
 }
 
-static void cut_off(struct peer *peer) {
+/* The removed member gets its notice on the open session, because it cannot dial a node behind NAT for one. */
+static void cut_off(struct peer *peer, const struct member *row) {
+    struct link *in = peer->in[LANE_CONTROL];
     peer->gone = true;
     peer_suspected(peer);
+    if (in && in->state == LINK_OPEN) {
+        peer->in[LANE_CONTROL] = NULL;
+        link_notify_removed(in, row);
+    }
     for (int lane = 0; lane < LANES; lane++) {
         timer_stop(peer->peers->params.timers, &peer->redial[lane].timer);
         if (peer->out[lane]) {
@@ -255,7 +261,7 @@ void peers_set_members(struct peers *p, const struct members *m) {
             continue;
         }
         if (row->state == MEMBER_GONE) {
-            cut_off(peer);
+            cut_off(peer, row);
             continue;
         }
         peer = peer ? peer : peer_new(p, row);

@@ -67,13 +67,9 @@ static int accept_member(struct link *l, const struct member *m, const struct he
     return 0;
 }
 
-/*
- * Sends a removed member its row and ignores its frames. The member closes the link, or else the handshake timer does.
- */
 static int accept_gone(struct link *l, const struct member *m) {
     link_open_as(l, LINK_GONE, FRAME_MAX);
-    peer_removal_notice_frame(&(const struct peer_removal_notice){members_epoch(l->peers->members), *m}, &l->out);
-    link_queue(l);
+    link_notify_removed(l, m);
     return l->out.error;
 }
 

@@ -174,6 +174,20 @@ void scenario_relay_version_lost(struct script *s) {
     fixture_end(d);
 }
 
+static bool has_exited(const void *node) {
+    return !((const struct swarm_node *)node)->ready;
+}
+
+void scenario_relay_drained(struct script *s) {
+    struct sim_fixture *d =
+        sim_fixture_new(s, &(const struct fixture_options){.nodes = 4, .bits = 2, .behind_nat = HOST(2) | HOST(3)});
+    expect_path(d, 4, 2, PATH_CALLBACK, SOON_MS);
+    expect_path(d, 4, 3, PATH_CALLBACK, SOON_MS);
+    script_expect(s, fixture_member(d, 1, CLIENT_DRAIN, 4, false) == 0, "node 4 cannot be drained");
+    script_expect(s, fixture_run_until(d, 3 * SOON_MS, has_exited, node_of(d, 4)), "the drained node does not exit");
+    fixture_end(d);
+}
+
 static uint32_t relay_host(struct sim_fixture *d, uint32_t from, uint32_t to) {
     return way_of(d, from, to).relay == node_of(d, 1)->number ? 1 : 2;
 }

@@ -74,6 +74,7 @@
     X(neighbours_usage, "neighbours-usage", "a distant member learns of a full disk")                                  \
     X(neighbours_clock, "neighbours-clock", "I10, a wrong clock on a node that is connected to a minority")            \
     X(neighbours_sought, "neighbours-sought", "a request to a member that only the root group cannot reach")           \
+    X(routes_after_table, "routes-after-table", "leaders announce routes to a node whose member table is outdated")    \
     X(neighbours_routes, "neighbours-routes", "I10, the voters of distant groups, and a forged report of them")        \
     X(neighbours_old_copy, "neighbours-old-copy", "I9, an old copy whose neighbours have changed")                     \
     X(neighbours_moved, "neighbours-moved", "I9, a copied directory that needs distant members to confirm it")         \
@@ -229,6 +230,7 @@
     X(relay_old_copy, "relay-old-copy", "I9, a node that has lost writes recovers through a relay")                    \
     X(relay_loses_writes, "relay-loses-writes", "I9, the only relay loses journal records, then is rolled back")       \
     X(relay_version_lost, "relay-version-lost", "I12, a node behind NAT loses writes and the active protocol version") \
+    X(relay_drained, "relay-drained", "a drained node can dial only one member, and needs two removal notices")        \
     X(relay_fails, "relay-fails", "the relay in use loses power, or crashes")                                          \
     X(relay_unusable, "relay-unusable", "the callee cannot dial the relay that the caller prefers")                    \
     X(relay_direct_appears, "relay-direct-appears", "I12, a shared LAN and an open port replace a relay")              \

@@ -4,7 +4,7 @@
  * voters to every member, without the leader. A node needs them while a group has not yet moved to its placement. A
  * route decides whose reports are trusted, so a relayed one needs two equal reports, as the member table does (I10).
  *
- * An empty frame of routes requests all of them. */
+ * An empty frame of routes requests all that the receiver announces or relays. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -53,8 +53,8 @@ void route_relay_send_all(struct groups *g, uint32_t node) {
     routes_writer_end(&w);
 }
 
-void route_relay_request(struct groups *g, uint32_t node) {
-    struct buf *out = relays(g, node) ? peers_control(g->params.peers, node) : NULL;
+static void request(struct groups *g, uint32_t node) {
+    struct buf *out = peers_control(g->params.peers, node);
     struct raft_batch empty;
     if (out) {
         peer_routes_begin(&empty, out);
@@ -62,12 +62,21 @@ void route_relay_request(struct groups *g, uint32_t node) {
     }
 }
 
+void route_relay_request(struct groups *g, uint32_t node) {
+    if (relays(g, node)) {
+        request(g, node);
+    }
+}
+
+/* Without observers, only the leaders can repeat their routes. */
 void route_relay_request_missing(struct groups *g) {
-    const uint32_t *nodes = NULL;
-    unsigned count = g->running && !g->routes_requested ? groups_placed(g, GROUPS_ROOT, &nodes) : 0;
-    for (unsigned i = 0; i < count; i++) {
-        route_relay_request(g, nodes[i]);
-        g->routes_requested = true;
+    const bool has_observers = peers_has_feature(g->params.peers, FEATURE_NEIGHBOURS);
+    if (!g->running || g->routes_requested) {
+        return;
+    }
+    g->routes_requested = true;
+    for (size_t i = 0; i < members_count(g->members); i++) {
+        (has_observers ? route_relay_request : request)(g, members_at(g->members, i)->node);
     }
 }
 

@@ -74,10 +74,14 @@ void groups_routes(struct groups *g, uint32_t from, const uint8_t *frame, size_t
         return;
     }
     if (reader.left == 0) {
+        outgoing_announce_all(g, from);
         route_relay_send_all(g, from);
     }
     while (rows_next(&reader, &reported) == 0) {
         if (reported.group < g->count && (reported.route.leader == 0 || reported.route.leader == from)) {
+            if (reported.route.leader == from && !may_report_route(g, reported.group, from)) {
+                g->routes_requested = false; /* The local table may be outdated, and the leader does not repeat it. */
+            }
             groups_led_elsewhere(g, reported.group, reported.route.leader);
             groups_learn_route(g, reported.group, &reported.route, from);
             if (reported.route.config <= ROUTE_CONFIG_MAX &&
