@@ -53,7 +53,8 @@ static const char *check_path(const char *dir, const char *token, char out[PATH_
 static bool save_check(const struct registration_params *p, const char *token, const char *record) {
     char path[PATH_SIZE], directory[CLI_DIR_MAX];
     struct stat st;
-    if (stat(p->dir, &st) != 0 || st.st_uid != geteuid() || !getcwd(directory, sizeof(directory)) ||
+    (void)snprintf(path, sizeof(path), "%s/identity", p->dir); /* the directory may have another owner */
+    if (stat(path, &st) != 0 || st.st_uid != geteuid() || !getcwd(directory, sizeof(directory)) ||
         !sys_make_directory(AT_FDCWD, check_path(p->dir, "", path), 0700)) {
         return false;
     }

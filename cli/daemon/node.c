@@ -212,13 +212,30 @@ static int host_check_dir(struct host *h, enum parts_aim aim) {
 static int host_share_dir(struct host *h) {
     struct stat st;
     int fd = h->dir.fd;
-    if (fstat(fd, &st) != 0 || (st.st_gid != h->options.group && fchown(fd, (uid_t)-1, h->options.group) != 0) ||
+    const bool known = fstat(fd, &st) == 0;
+    if (known && st.st_uid != geteuid() && (st.st_mode & S_IXOTH)) {
+        return 0; /* a volume's root, which everyone may search */
+    }
+    if (!known || (st.st_gid != h->options.group && fchown(fd, (uid_t)-1, h->options.group) != 0) ||
         (!(st.st_mode & S_IXGRP) && fchmod(fd, (st.st_mode & ALLPERMS) | S_IXGRP) != 0)) {
         cli_error("cannot share %s with the group: %s; the node's user must be a member of it", h->dir.path,
                   strerror(errno));
         return ERR_REFUSED;
     }
     return 0;
+}
+
+static void host_warn_if_exposed(struct host *h) {
+    if (h->dir.key_was_readable) {
+        log_event_as(&h->log, LOG_DISK, LOG_WARNING, NULL,
+                     "other users could read the node's key until now; replace the node if it may have been copied");
+    }
+    if (h->dir.is_world_writable) {
+        log_event_as(&h->log, LOG_DISK, LOG_WARNING, NULL,
+                     "every user can delete or replace the node's files and socket in %s; unless only this container "
+                     "uses the volume, run 'chmod +t' or 'chmod o-w' on it as its owner",
+                     h->dir.path);
+    }
 }
 
 static int host_open_dir(struct host *h, const char *path) {
@@ -230,6 +247,7 @@ static int host_open_dir(struct host *h, const char *path) {
     }
     int rc = datadir_open(&h->dir, path, aim == PARTS_JOIN);
     if (rc == 0) {
+        host_warn_if_exposed(h);
         rc = host_check_dir(h, aim);
         return rc == 0 && h->options.shared ? host_share_dir(h) : rc;
     }
@@ -358,6 +376,10 @@ static int host_open_disk(struct host *h) {
     int rc = uv_disk_open(h->world.loop, &options, &h->disk);
     if (rc == ERR_NO_SPACE && reason[0] == '\0') {
         (void)snprintf(reason, sizeof(reason), "free some space on the file system of %s/", parts_env_name(failed));
+    }
+    if (rc == ERR_IO && reason[0] == '\0') {
+        (void)snprintf(reason, sizeof(reason), "check that %s/ is a writable directory on a working disk",
+                       parts_env_name(failed));
     }
     if (rc != 0) {
         cli_error("%s: cannot open the store: %s%s%s%s", h->dir.path, err_text(rc),

@@ -4,6 +4,7 @@
 #include <grp.h>
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "cli/term/parse.h"
@@ -18,12 +19,16 @@
 
 /* Each read_ function stores one value and returns NULL, or returns the cause and the remedy for a bad value. */
 
+/* ":PORT" and "*:PORT" mean all addresses, as in many other servers. */
 static const char *read_listen(struct node_options *o, const char *value) {
+    char text[sizeof(o->listen)];
     struct net_addr addr;
-    if (strlen(value) >= sizeof(o->listen) || net_addr_parse(value, &addr) != 0) {
-        return "expected HOST:PORT, such as [::]:7440 or 192.0.2.7:7440";
+    const char *port = value + (value[0] == '*');
+    const int size = snprintf(text, sizeof(text), port[0] == ':' ? "[::]%s" : "%s", port[0] == ':' ? port : value);
+    if ((size_t)size >= sizeof(text) || net_addr_parse(text, &addr) != 0) {
+        return "expected HOST:PORT, such as 192.0.2.7:7440, or :7440 for all addresses";
     }
-    memcpy(o->listen, value, strlen(value) + 1);
+    memcpy(o->listen, text, (size_t)size + 1);
     return NULL;
 }
 
@@ -162,8 +167,14 @@ static const char *read_upgrade(struct node_options *o, const char *value) {
 }
 
 static const char *read_discovery(struct node_options *o, const char *value) {
-    o->no_discovery = strcmp(value, "off") == 0;
-    return o->no_discovery || strcmp(value, "on") == 0 ? NULL : "expected on or off";
+    static const char *const words[] = {"off", "on", "false", "true", "no", "yes", "0", "1"};
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+        if (strcasecmp(value, words[i]) == 0) {
+            o->no_discovery = i % 2 == 0;
+            return NULL;
+        }
+    }
+    return "expected on or off";
 }
 
 static const char *read_log(struct node_options *o, const char *value) {
@@ -173,11 +184,12 @@ static const char *read_log(struct node_options *o, const char *value) {
 
 static const char *read_group(struct node_options *o, const char *value) {
     const struct group *group = getgrnam(value);
-    if (!group) {
-        return "no such group: create it with groupadd";
+    uint64_t number = 0;
+    if (!group && parse_count(value, 0, UINT32_MAX - 1, &number) != 0) {
+        return "no such group: create it with groupadd, or give its number";
     }
     o->shared = true;
-    o->group = group->gr_gid;
+    o->group = group ? group->gr_gid : (gid_t)number;
     return NULL;
 }
 

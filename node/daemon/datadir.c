@@ -21,7 +21,10 @@
 #define IDENTITY_TEMP "identity.new"
 #define LOCK_NAME DATADIR_LOCK_NAME
 #define PID_TEXT_MAX 16
-#define ENTRY_MAX 64 /* for a path such as "chunks/data.mdb" */
+#define ENTRY_MAX 64  /* for a path such as "chunks/data.mdb" */
+#define STORE_DEPTH 2 /* a store may have files in subdirectories */
+#define OTHERS_WRITE (S_IWGRP | S_IWOTH)
+#define OTHERS_ACCESS (S_IRWXG | S_IRWXO)
 
 static int __attribute__((format(printf, 3, 4))) datadir_fail(struct datadir *d, int status, const char *format, ...) {
     va_list list;
@@ -119,22 +122,105 @@ static int datadir_refuse_foreign(struct datadir *d) {
     return rc;
 }
 
-static int datadir_check(struct datadir *d) {
-    struct stat st;
-    if (fstat(d->fd, &st) != 0) {
-        return datadir_fail(d, ERR_IO, "%s: %s", d->path, strerror(errno));
+/* Root can write anywhere, but would leave files that the directory's owner cannot use. */
+static int datadir_check_owner(struct datadir *d, const struct stat *st) {
+    if (st->st_uid == geteuid() || (geteuid() != 0 && faccessat(d->fd, ".", W_OK, AT_EACCESS) == 0)) {
+        return 0;
     }
-    if (st.st_uid != geteuid()) {
-        return datadir_fail(d, ERR_REFUSED,
-                            "%s belongs to another user: run shoal as its owner, or choose another directory with -d",
-                            d->path);
+    return datadir_fail(d, ERR_REFUSED,
+                        "%s belongs to another user (uid %u): run shoal as its owner, give it to uid %u with chown%s, "
+                        "or choose another directory with -d",
+                        d->path, st->st_uid, geteuid(), geteuid() != 0 ? " or fsGroup" : "");
+}
+
+static bool is_part(const char *name) {
+    bool found = strcmp(name, LOCK_NAME) == 0;
+    for (int key = PARTS_KEY_NONE + 1; key < PARTS_KEYS; key++) {
+        found = found || strcmp(name, parts_key_name((enum parts_key)key)) == 0;
     }
-    int rc = datadir_refuse_foreign(d);
-    if (rc != 0) {
-        return rc;
+    for (int env = 0; env < DISK_ENVS; env++) {
+        found = found || strcmp(name, parts_env_name((enum disk_env)env)) == 0;
     }
-    if (st.st_mode & (S_IWGRP | S_IWOTH)) {
-        return datadir_fail(d, ERR_REFUSED, "%s is writable by other users: run 'chmod 700 %s'", d->path, d->path);
+    return found;
+}
+
+/* Some file systems ignore modes. identity_file_check() then refuses the key. */
+static void make_private(int parent, const char *name, const struct stat *st) {
+    if (st->st_uid == geteuid() && (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) && (st->st_mode & OTHERS_ACCESS)) {
+        int fd = openat(parent, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
+        if (fd >= 0) {
+            (void)fchmod(fd, st->st_mode & S_IRWXU);
+            close(fd);
+        }
+    }
+}
+
+/*
+ * Makes this user's entries of a directory private. `path` is relative to the data directory, and is empty or ends in a
+ * slash. If others can write to the data directory, a part that belongs to one of them may have been planted, and is
+ * refused. Root may own mount points and links.
+ */
+static int protect_entries(struct datadir *d, const char *path, int depth, bool is_shared) {
+    int fd = openat(d->fd, depth == 0 ? "." : path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc = 0;
+    DIR *list = fd >= 0 ? fdopendir(fd) : NULL;
+    if (!list) {
+        sys_close(fd);
+        return 0; /* opening the store reports the cause */
+    }
+    for (const struct dirent *e; rc == 0 && (e = readdir(list)) != NULL;) {
+        char below[(STORE_DEPTH + 1) * (NAME_MAX + 1) + 1];
+        struct stat st;
+        if (!counts_as_content(e->d_name) || fstatat(fd, e->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
+            continue;
+        }
+        make_private(fd, e->d_name, &st);
+        if (depth == 0 && !is_part(e->d_name)) {
+            continue;
+        }
+        if (is_shared && st.st_uid != geteuid() && (st.st_uid != 0 || S_ISREG(st.st_mode))) {
+            rc = datadir_fail(d, ERR_REFUSED,
+                              "%s/%s%s belongs to another user (uid %u): run shoal as that user, or, if you trust the "
+                              "files, run 'chown -R %u %s'",
+                              d->path, path, e->d_name, st.st_uid, geteuid(), d->path);
+        } else if (depth < STORE_DEPTH && (S_ISDIR(st.st_mode) || (depth == 0 && S_ISLNK(st.st_mode)))) {
+            (void)snprintf(below, sizeof(below), "%s%s/", path, e->d_name);
+            rc = protect_entries(d, below, depth + 1, is_shared);
+        }
+    }
+    closedir(list);
+    return rc;
+}
+
+/*
+ * A volume may be writable by others, and Kubernetes opens all its files to the pod's fsGroup at every mount. The
+ * directory itself changes last, so that the next start repeats an interrupted or refused attempt. In a sticky
+ * directory, such as /tmp, others cannot replace the node's files.
+ */
+static int datadir_protect(struct datadir *d, const struct stat *dir) {
+    const bool is_shared = dir->st_uid != geteuid() || (dir->st_mode & OTHERS_WRITE);
+    struct stat key;
+    if (fstatat(d->fd, parts_key_name(PARTS_KEY_WHOLE), &key, 0) != 0) {
+        key.st_mode = 0;
+    }
+    int rc = is_shared || (key.st_mode & OTHERS_ACCESS) ? protect_entries(d, "", 0, is_shared) : 0;
+    d->key_was_readable = key.st_mode & (dir->st_mode & S_ISGID ? S_IROTH : S_IRGRP | S_IROTH);
+    if (rc == 0 && (dir->st_mode & OTHERS_WRITE) && !(dir->st_mode & S_ISVTX)) {
+        const bool closed = dir->st_uid == geteuid() && fchmod(d->fd, dir->st_mode & ALLPERMS & ~OTHERS_WRITE) == 0;
+        d->is_world_writable = !closed && (dir->st_mode & S_IWOTH);
+    }
+    return rc;
+}
+
+/* Without this check, the store would look new, and its creation would fail with a bare I/O error. */
+static int datadir_check_links(struct datadir *d) {
+    for (int env = 0; env < DISK_ENVS; env++) {
+        const char *name = parts_env_name((enum disk_env)env);
+        char target[NAME_MAX + 1] = "";
+        if (readlinkat(d->fd, name, target, sizeof(target) - 1) > 0 && faccessat(d->fd, name, F_OK, 0) != 0) {
+            return datadir_fail(d, ERR_IO,
+                                "%s/%s is a link to %s: %s; mount its disk, or remove the link if the disk is lost",
+                                d->path, name, target, strerror(errno));
+        }
     }
     return 0;
 }
@@ -178,14 +264,18 @@ int datadir_open(struct datadir *d, const char *path, bool make) {
         return datadir_fail(d, ERR_IO, "%s: %s", path, strerror(errno));
     }
     d->fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (d->fd < 0) {
+    struct stat st;
+    if (d->fd < 0 || fstat(d->fd, &st) != 0) {
         return datadir_fail(d, errno == ENOENT ? ERR_NOT_FOUND : ERR_IO, "%s: %s", path, strerror(errno));
     }
-    int rc = datadir_check(d);
-    if (rc != 0) {
+    int rc = datadir_check_owner(d, &st);
+    rc = rc ? rc : datadir_refuse_foreign(d);
+    if (rc != 0 || !(make || is_of_a_node(d))) {
         return rc;
     }
-    return make || is_of_a_node(d) ? datadir_lock(d) : 0;
+    rc = datadir_protect(d, &st);
+    rc = rc ? rc : datadir_lock(d);
+    return rc ? rc : datadir_check_links(d);
 }
 
 void datadir_close(struct datadir *d) {
@@ -200,7 +290,7 @@ static int identity_file_check(struct datadir *d, const char *name, int fd) {
     if (fstat(fd, &st) != 0) {
         return datadir_fail(d, ERR_IO, "%s/%s: %s", d->path, name, strerror(errno));
     }
-    if (st.st_mode & (S_IRWXG | S_IRWXO)) {
+    if (st.st_mode & OTHERS_ACCESS) {
         return datadir_fail(d, ERR_REFUSED,
                             "%s/%s can be read by other users, and a copy of this key can impersonate the node: run "
                             "'chmod 600 %s/%s', or replace the node if the key may have been copied",

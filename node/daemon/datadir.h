@@ -1,5 +1,5 @@
 /*
- * A node's data directory and the identity in it. The directory is private, and one node uses it at a time. parts.h
+ * A node's data directory and the identity in it. The node's files are private, and one node uses it at a time. parts.h
  * decides whether a node may be started, founded or joined in it.
  */
 #ifndef SHOAL_DATADIR_H
@@ -16,8 +16,10 @@
 #define DATADIR_ERROR_MAX (PATH_MAX + 256)
 
 struct datadir {
-    int fd;      /* the directory */
-    int lock_fd; /* holds the lock until the directory is closed; -1 if it is not locked */
+    int fd;                 /* the directory */
+    int lock_fd;            /* holds the lock until the directory is closed; -1 if it is not locked */
+    bool key_was_readable;  /* by others than the volume's group, until it was opened */
+    bool is_world_writable; /* and this user cannot change that */
     char path[PATH_MAX];
     char error[DATADIR_ERROR_MAX];
 };
@@ -25,13 +27,14 @@ struct datadir {
 /*
  * Opens and locks the directory. With `make`, creates a missing one (mode 0700) and its parents. Otherwise creates
  * nothing, and takes no lock in a directory without any file of a node. Call datadir_close() in either case.
+ * If others have access to the key or can write to the directory, it makes the node's files private.
  *
  * ERR_IN_USE     a node runs in it
  * ERR_NOT_FOUND  it is missing, and `make` is false
- * ERR_REFUSED    another user owns it or can write to it, or it holds only unrelated files
+ * ERR_REFUSED    it or a part of the node is another user's, or it holds only unrelated files
  * ERR_VERSION    format_check.h rejects the directory or the LMDB library; no file was touched
  * ERR_INVALID    the path is empty or too long
- * ERR_IO         a system call failed
+ * ERR_IO         a system call failed, or a store is a dangling link
  */
 int datadir_open(struct datadir *d, const char *path, bool make);
 void datadir_close(struct datadir *d);

@@ -44,3 +44,29 @@ stop_node 1
 start 1
 [ "$(stat -c %a "$work/1/shoal.sock")" = 600 ] || fail "the socket is shared without --group"
 ok "--group shares the socket and no file"
+
+# --- common spellings ---
+
+bad_config 'discovery = maybe\n' 'expected on or off' "a switch that is neither"
+bad_config 'listen = :\n' 'expected HOST:PORT' "an address without a port"
+for text in 'listen = :7440' 'listen = *:7440' 'discovery = false' 'discovery = No' 'discovery = 1' 'group = 54321'; do
+    echo "$text" >"$conf"
+    refused 1 'holds no node' "'$text' is accepted" "$SHOAL" node -d "$work/none" --config "$conf"
+done
+
+# --- modes and links ---
+
+stop_node 1
+chmod -R a+rX "$work/1"
+start 1
+[ -z "$(find "$work/1" -mindepth 1 -perm /077)" ] || fail "the node's files stay readable"
+grep -q "other users could read the node's key" "$work/1.log" || fail "the exposed key is not reported"
+stop_node 1
+for store in log meta chunks; do
+    mv "$work/1/$store" "$work/away" && ln -s "$work/disk/$store" "$work/1/$store"
+    refused 1 "/1/$store is a link to $work/disk/$store: .*mount its disk" "$store/ as a dangling link" \
+        shoal 1 node --listen 127.0.0.1:0
+    rm "$work/1/$store" && mv "$work/away" "$work/1/$store"
+done
+mv "$work/1/chunks" "$work/away" && : >"$work/1/chunks"
+refused 1 'check that chunks/ is a writable directory' "chunks/ as a file" shoal 1 node --listen 127.0.0.1:0

@@ -18,12 +18,8 @@ node() { # N [ARGUMENT...]
 refused 1 "already running" "a data directory in use" node 1
 "$SHOAL" init -d "$work/9" >/dev/null || fail "cannot found"
 refused 1 "listen.*(in use|address)" "a port in use" node 9 "$port"
-mkdir -m 777 "$work/8"
-chmod 777 "$work/8"
-refused 1 "other users" "a directory others can write to" node 8
 refused 2 "--listen" "an address that is none" "$SHOAL" node -d "$work/9" --listen nonsense
-"$SHOAL" init -d "$work/7" >/dev/null && chmod 644 "$work/7/identity" || fail "cannot found"
-refused 1 "read by other users" "a key file others can read" node 7
+"$SHOAL" init -d "$work/7" >/dev/null || fail "cannot found"
 rm -f "$work/7/identity"
 echo "not a key" >"$work/7/identity"
 chmod 600 "$work/7/identity"

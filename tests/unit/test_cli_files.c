@@ -202,12 +202,23 @@ static void a_data_directory_serves_one_node_at_a_time(void **state) {
     datadir_close(&second);
 }
 
-static void a_directory_others_can_write_in_is_refused(void **state) {
+static void others_lose_write_access_unless_the_directory_is_sticky(void **state) {
+    static const mode_t modes[][2] = {{0777, 0755}, {0775, 0755}, {0770, 0750}, {01777, 01777}};
     struct fixture *f = *state;
     struct datadir d;
-    assert_int_equal(chmod(f->dir, 0777), 0);
-    assert_int_equal(datadir_open(&d, f->dir, true), ERR_REFUSED);
-    datadir_close(&d);
+    struct stat st;
+    for (size_t i = 0; i < sizeof(modes) / sizeof(modes[0]); i++) {
+        assert_int_equal(chmod(f->dir, modes[i][0]), 0);
+        assert_int_equal(datadir_open(&d, f->dir, true), 0);
+        datadir_close(&d);
+        assert_int_equal(stat(f->dir, &st), 0);
+        assert_int_equal(st.st_mode & ALLPERMS, modes[i][1]);
+    }
+}
+
+static void a_file_is_not_a_data_directory(void **state) {
+    struct fixture *f = *state;
+    struct datadir d;
     write_file(f->path, "", 0600);
     assert_int_equal(datadir_open(&d, f->path, true), ERR_IO);
     datadir_close(&d);
@@ -445,7 +456,8 @@ int main(void) {
         TEST(a_missing_directory_is_reported_by_name),
         TEST(a_data_directory_is_made_private),
         TEST(a_data_directory_serves_one_node_at_a_time),
-        TEST(a_directory_others_can_write_in_is_refused),
+        TEST(others_lose_write_access_unless_the_directory_is_sticky),
+        TEST(a_file_is_not_a_data_directory),
         TEST(a_directory_of_other_files_is_refused_and_left_alone),
         TEST(a_lock_that_is_no_lock_is_not_ours),
         TEST(a_first_start_that_was_interrupted_may_be_repeated),
