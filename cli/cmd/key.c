@@ -1,26 +1,30 @@
 /* shoal key: manages the access keys of the S3 gateways. */
+#include <bsd/readpassphrase.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/gateways/s3/auth/key_admin.h"
+#include "cli/gateways/s3/auth/key_import.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/options.h"
-#include "crypto/check.h"
+#include "node/text/text.h"
 
 #define UPDATE_ATTEMPTS_MAX 20
+#define SECRET_INPUT_MAX 4096
+#define CREATOR_SIZE 128
 
 struct key_command {
     struct shoal *s;
     const char *verb, *name;
-    char row[sizeof(S3_KEY_ROW) + S3_USER_MAX];
-    bool json, create_buckets, secret, read, write, owner;
+    const char *access_key;
+    struct text secret_key;
+    bool json, create_buckets, secret, read, write, owner, replace;
     char bucket[SHOAL_BUCKET_MAX + 1]; /* empty if the command names none */
     const char *prefix;
-    json_t *creators; /* by access key */
+    json_t *creators; /* for s3_key_creator */
 };
 
 /* ---- output ----------------------------------------------------------------------------------------------------- */
@@ -37,8 +41,7 @@ static void print_rule(const char *label, const struct s3_key_rule *rule, unsign
     }
 }
 
-static void print_key(const struct key_command *c, const struct s3_key *key, bool with_secret) {
-    const char *creator = s3_key_creator(c->creators, key);
+static void print_key(const struct key_command *c, const struct s3_key *key, const char *creator, bool with_secret) {
     char created[FORMAT_TIME_MAX];
     if (c->json) {
         s3_key_print_json(JSON_TO(stdout), key, creator, with_secret);
@@ -93,7 +96,9 @@ static int load_creator(const struct key_command *c) {
 
 static int load(const struct key_command *c, struct s3_key *out, uint64_t *ret_revision) {
     const struct shoal_key *row;
-    struct shoal_op *op = shoal_kv_get(c->s, S3_CONFIG_SPACE, c->row, NULL);
+    char name[sizeof(S3_KEY_ROW) + S3_USER_MAX];
+    (void)snprintf(name, sizeof(name), S3_KEY_ROW "%s", c->name);
+    struct shoal_op *op = shoal_kv_get(c->s, S3_CONFIG_SPACE, name, NULL);
     int rc = shoal_key_next(op, &row);
     int exit_code = rc == 0 ? decode(row, out) : rc == SHOAL_ERR_NOT_FOUND ? report_missing(c) : cli_report(op, rc);
     *ret_revision = rc == 0 ? row->revision : 0;
@@ -102,8 +107,8 @@ static int load(const struct key_command *c, struct s3_key *out, uint64_t *ret_r
 }
 
 /* Revision 0 creates the key. A conflict returns CLI_PRECONDITION and prints nothing. */
-static int store(const struct key_command *c, struct s3_key *key, const struct s3_key_change *change,
-                 uint64_t revision) {
+static int store(const struct key_command *c, struct s3_key *key, const struct s3_key_change *change, uint64_t revision,
+                 const char *creator) {
     s3_key_apply(key, change);
     char *json = s3_key_encode(key);
     if (!json || strlen(json) > SHOAL_VALUE_MAX || key->rule_count > S3_KEY_RULES_MAX) {
@@ -112,20 +117,22 @@ static int store(const struct key_command *c, struct s3_key *key, const struct s
         free(json);
         return CLI_FAILED;
     }
-    int rc = shoal_finish(revision == 0 ? s3_key_create(c->s, key, json, change, s3_key_creator(c->creators, key))
+    int rc = shoal_finish(revision == 0 ? s3_key_create(c->s, key, json, change, creator)
                                         : s3_key_update(c->s, key, json, change, revision));
     free(json);
     return rc == SHOAL_ERR_PRECONDITION ? CLI_PRECONDITION : cli_report_last(rc);
 }
 
 /* The creator has the name under which audit events report this caller. */
-static int name_creator(const struct key_command *c, const struct s3_key *key) {
+static int name_creator(const struct key_command *c, char out[CREATOR_SIZE]) {
     const struct shoal_client *client = NULL;
     struct shoal_op *op = shoal_is_remote(c->s) ? shoal_whoami(c->s) : NULL;
     int exit_code = shoal_is_remote(c->s) ? cli_report(op, shoal_whoami_result(op, &client)) : CLI_DONE;
-    json_t *name = client ? json_sprintf("client %s", client->name) : json_sprintf("local uid %u", (unsigned)geteuid());
-    int rc = json_object_set_new(c->creators, key->access_key, name);
-    CHECK(rc == 0);
+    if (client) {
+        (void)snprintf(out, CREATOR_SIZE, "client %s", client->name);
+    } else {
+        (void)snprintf(out, CREATOR_SIZE, "local uid %u", (unsigned)geteuid());
+    }
     shoal_op_free(op);
     return exit_code;
 }
@@ -134,19 +141,20 @@ static int name_creator(const struct key_command *c, const struct s3_key *key) {
 
 static int new_key(const struct key_command *c) {
     struct s3_key key;
+    char creator[CREATOR_SIZE];
     const struct s3_key_change change = {.allows = true, .creates_buckets = c->create_buckets};
     if (!s3_key_generate(c->name, &key)) {
         cli_error("key new: cannot get random bytes: %s", strerror(errno));
         return CLI_FAILED;
     }
-    int exit_code = name_creator(c, &key);
-    exit_code = exit_code ? exit_code : store(c, &key, &change, 0);
+    int exit_code = name_creator(c, creator);
+    exit_code = exit_code ? exit_code : store(c, &key, &change, 0, creator);
     if (exit_code == CLI_PRECONDITION) {
         cli_error("key new: a key named %s exists; see 'shoal key show --secret %s'", c->name, c->name);
     } else if (exit_code == CLI_DONE && c->json) {
         JSON_LINE(stdout, json_text("access_key", key.access_key), json_text("secret_key", key.secret_key));
     } else if (exit_code == CLI_DONE) {
-        print_key(c, &key, true);
+        print_key(c, &key, creator, true);
     }
     s3_key_release(&key);
     return exit_code;
@@ -155,7 +163,7 @@ static int new_key(const struct key_command *c) {
 static void print_row(const struct s3_key *key) {
     char created[FORMAT_TIME_MAX];
     format_time(key->created_ms, created);
-    printf("%-24s  %s  %s  %-14s  %zu\n", key->name, key->access_key, created, key->creates_buckets ? "yes" : "no",
+    printf("%-24s  %-20s  %s  %-14s  %zu\n", key->name, key->access_key, created, key->creates_buckets ? "yes" : "no",
            key->rule_count);
 }
 
@@ -196,10 +204,33 @@ static int show_key(const struct key_command *c) {
     uint64_t revision;
     int exit_code = load(c, &key, &revision);
     if (exit_code == CLI_DONE) {
-        print_key(c, &key, c->secret);
+        print_key(c, &key, s3_key_creator(c->creators, &key), c->secret);
     }
     s3_key_release(&key);
     return exit_code;
+}
+
+static int import_key(const struct key_command *c) {
+    char creator[CREATOR_SIZE];
+    const struct s3_key_import import = {.name = c->name,
+                                         .access_key = c->access_key,
+                                         .secret_key = c->secret_key.bytes,
+                                         .creator = creator,
+                                         .creates_buckets = c->create_buckets,
+                                         .replaces = c->replace};
+    struct s3_key_imported result;
+    int exit_code = name_creator(c, creator);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    int rc = s3_key_import(c->s, &import, &result);
+    if (rc != 0) {
+        cli_error("key import: %s", result.why);
+        return cli_exit_of(rc);
+    }
+    struct key_command imported = *c;
+    imported.name = result.name;
+    return show_key(&imported);
 }
 
 /* An owner also reads and writes, so allowing that right includes the others. Denying it takes only that right. */
@@ -224,10 +255,10 @@ static int change_rights(const struct key_command *c) {
         uint64_t revision;
         exit_code = load(c, &key, &revision);
         if (exit_code == CLI_DONE) {
-            exit_code = store(c, &key, &change, revision);
+            exit_code = store(c, &key, &change, revision, NULL);
         }
         if (exit_code == CLI_DONE) {
-            print_key(c, &key, false);
+            print_key(c, &key, s3_key_creator(c->creators, &key), false);
         }
         s3_key_release(&key);
     }
@@ -260,6 +291,7 @@ static const struct key_verb {
     int (*run)(const struct key_command *c);
 } verbs[] = {
     {"new", 2, 2, "json create-buckets", new_key},
+    {"import", 2, 2, "json create-buckets name replace", import_key},
     {"ls", 1, 1, "json", list_keys},
     {"show", 2, 2, "json secret", show_key},
     {"allow", 2, 3, "json create-buckets read write owner", change_rights},
@@ -278,9 +310,34 @@ static int read_target(struct cli_args *args, const char *text, struct key_comma
     return CLI_END;
 }
 
+/* Spaces can be part of a secret, so only the line's end is removed. */
+static int read_secret_key(struct cli_args *args, struct key_command *c) {
+    char typed[SECRET_INPUT_MAX];
+    int error;
+    if (!isatty(STDIN_FILENO)) {
+        error = text_read(STDIN_FILENO, SECRET_INPUT_MAX, TEXT_LINES, &c->secret_key);
+    } else if (readpassphrase("secret key: ", typed, sizeof(typed), RPP_ECHO_OFF)) {
+        error = text_decode(typed, strlen(typed), TEXT_LINES, &c->secret_key);
+        explicit_bzero(typed, sizeof(typed));
+    } else {
+        error = errno;
+    }
+    if (error != 0) {
+        return cli_refuse(args, "key import: cannot read the secret key from standard input: %s", text_strerror(error));
+    }
+    for (size_t size = c->secret_key.size; size > 0 && c->secret_key.bytes[size - 1] == '\n'; size--) {
+        c->secret_key.bytes[size - 1] = '\0';
+    }
+    const char *problem = s3_key_import_problem(c->access_key, c->secret_key.bytes);
+    return problem ? cli_refuse(args, "key import: %s", problem) : CLI_END;
+}
+
 static int read_operands(struct cli_args *args, const struct key_verb *verb, struct key_command *c) {
     char where[32];
     (void)snprintf(where, sizeof(where), "with '%s'", verb->name);
+    if (verb->run == import_key && args->operand_count != 2) { /* an extra operand may be the secret: do not print it */
+        return cli_refuse(args, "key import: expected only the access key; the secret key comes from standard input");
+    }
     if (cli_expect_operands(args, verb->operands_min, verb->operands_max) == CLI_STOP ||
         cli_check_options(args, where, cli_given_except(args, verb->options), 0) == CLI_STOP) {
         return CLI_STOP;
@@ -288,13 +345,15 @@ static int read_operands(struct cli_args *args, const struct key_verb *verb, str
     if (args->operand_count == 1) {
         return CLI_END;
     }
-    c->name = args->operands[1];
-    if (!s3_user_is_valid(c->name) || strcmp(c->name, S3_SWARM_USER) == 0) {
+    *(verb->run == import_key ? &c->access_key : &c->name) = args->operands[1];
+    if (c->name && (!s3_user_is_valid(c->name) || strcmp(c->name, S3_SWARM_USER) == 0)) {
         return cli_refuse(args,
                           "key %s: '%s' is not a key name; use up to %d letters, digits and . _ @ -, other than '%s'",
                           c->verb, c->name, S3_USER_MAX, S3_SWARM_USER);
     }
-    (void)snprintf(c->row, sizeof(c->row), S3_KEY_ROW "%s", c->name);
+    if (c->access_key) {
+        return read_secret_key(args, c);
+    }
     if (args->operand_count == 3) {
         return read_target(args, args->operands[2], c);
     }
@@ -315,15 +374,13 @@ static int key_run(struct cli_args *args) {
         verb = strcmp(c.verb, verbs[i].name) == 0 ? &verbs[i] : verb;
     }
     if (!verb) {
-        return cli_refuse(args, "key: expected new, ls, show, allow, deny or rm");
+        return cli_refuse(args, "key: expected new, import, ls, show, allow, deny or rm");
     }
-    if (read_operands(args, verb, &c) == CLI_STOP) {
-        return args->exit;
-    }
-    int exit_code = cli_connect(args, NULL, -1, &c.s);
+    int exit_code = read_operands(args, verb, &c) == CLI_STOP ? args->exit : cli_connect(args, NULL, -1, &c.s);
     c.creators = json_object();
     exit_code = exit_code ? exit_code : verb->run(&c);
     json_decref(c.creators);
+    text_release(&c.secret_key);
     shoal_close(c.s);
     return exit_code ? exit_code : cli_finish_output();
 }
@@ -331,6 +388,10 @@ static int key_run(struct cli_args *args) {
 static const struct cli_option options[] = {
     {"create-buckets", 0, NULL, "Let the key create buckets, which it then owns.",
      CLI_FLAG(struct key_command, create_buckets)},
+    {"name", 0, "NAME", "Give the imported key this name. The default is its access key.",
+     CLI_TEXT(struct key_command, name)},
+    {"replace", 0, NULL, "Replace the secret if the access key exists with another one.",
+     CLI_FLAG(struct key_command, replace)},
     {"read", 0, NULL, "Allow or deny getting and listing objects.", CLI_FLAG(struct key_command, read)},
     {"write", 0, NULL, "Allow or deny putting and deleting objects.", CLI_FLAG(struct key_command, write)},
     {"owner", 0, NULL,
@@ -347,6 +408,7 @@ const struct cli_command command_key = {
     .name = "key",
     .summary = "manage access keys for S3 clients",
     .synopsis = "  shoal key [-d DIR] new [--create-buckets] [--json] NAME\n"
+                "  shoal key [-d DIR] import [--name NAME] [--create-buckets] [--replace] [--json] ACCESS_KEY\n"
                 "  shoal key [-d DIR] ls [--json]\n"
                 "  shoal key [-d DIR] show [--secret] [--json] NAME\n"
                 "  shoal key [-d DIR] allow [--read] [--write] [--owner] [--json] NAME BUCKET[/PREFIX]\n"
@@ -359,6 +421,8 @@ const struct cli_command command_key = {
         "rights. The bucket '*' means all buckets. Each command replaces earlier rules for the same or a\n"
         "longer prefix, and the rule with the longest matching prefix applies. A denial overrides ownership,\n"
         "ACLs and bucket policies.\n\n"
+        "'import' stores a key that you have chosen, or that another server has issued. It reads the secret\n"
+        "key from standard input. Repeating an import changes nothing.\n\n"
         "Changes reach all gateways (see 'shoal s3') within seconds. Buckets belong to a key's name, so 'rm'\n"
         "and then 'new' replaces the secret and keeps the buckets. These commands need admin access.\n"
         "The node logs each change as an audit event.\n",

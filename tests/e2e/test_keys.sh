@@ -55,6 +55,45 @@ for bucket in a ab; do
 done
 iconv -f UTF-8 -t UTF-8 "$work/1.log" >/dev/null || fail "a long audit event ends within a character"
 
+import() { # SECRET ARGUMENT...
+    local secret=$1
+    shift
+    printf '%b' "$secret" | shoal 1 key import "$@"
+}
+stored_secret() { # NAME SECRET
+    holds "the secret of $1" ".secret_key == \"$2\"" shoal 1 key show "$1" --secret --json
+}
+holds "import" ".name == \"abc\" and .access_key == \"abc\" and .created_by == \"local uid $(id -u)\"" \
+    import '\0357\0273\0277 spaces  \r\n' abc --json
+stored_secret abc ' spaces  '
+expect 0 "a rule for it" shoal 1 key allow abc photos
+expect 0 "repeating an import" import ' spaces  ' abc
+refused 4 "another secret" "another secret" import 'password' abc
+holds "--replace keeps the rules" '.create_buckets and (.rights | length == 1)' import 'password' abc --replace --create-buckets --json
+stored_secret abc password
+refused 4 "belongs to the key abc" "one access key under two names" import password abc --name other
+refused 4 "another access key" "the name of another key" import password app --replace
+holds "the swarm's own name" '.name == "key-shoal"' import password shoal --json
+holds "an access key that is no name" '.name == "key-a-b-c"' import password a/b+c --json
+for access_key in ab a,b 'a b' "$(printf 'ab\303\251')" "$(printf '%0129d' 0)"; do
+    refused 2 "an access key has" "an invalid access key" import password "$access_key"
+done
+for secret in '' 1234567 'two lines\nof text' '\0377password' "$(printf '%0129d' 0)"; do
+    refused 2 "a secret key is" "an invalid secret" import "$secret" valid
+done
+refused 2 "standard input" "a secret as an operand" import '' valid password
+! grep -q password "$work/stderr" "$work/1.log" || fail "an imported secret was printed"
+racers=''
+for n in 1 2 3 4 5 6; do
+    import password raced --name "racer$n" >/dev/null 2>&1 &
+    racers="$racers $!"
+done
+for racer in $racers; do
+    wait "$racer"
+done
+holds "one of several imports gets an access key" 'map(select(.access_key == "raced")) | length == 1' shoal 1 key ls --json
+[ "$(grep -c 'S3 key abc: import' "$work/1.log")" -eq 2 ] || fail "the repeated import has changed the key"
+
 expect 0 "rm" shoal 1 key rm app
 refused 3 "no key named app" "the key is gone" shoal 1 key show app
 expect 0 "removing all keys" shoal 1 kv rm s3-system/config --prefix key/

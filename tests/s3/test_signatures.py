@@ -47,6 +47,19 @@ def test_any_region_is_accepted(gateway, bucket):
         assert gateway.raw("GET", f"/{bucket}", signer=signing.Signer(gateway.key, region)).status == 200
 
 
+@pytest.mark.parametrize(
+    "key", [Key("least", "abc", "12345678"), Key("odd", "a/b+c:d=%41&", " é/+= \"\\"), Key("most", "A" * 128, "s" * 128)]
+)
+def test_imported_keys_sign_requests(swarm, gateway, bucket, key):
+    swarm.shoal("key", "import", "--name", key.name, key.access_key, stdin=key.secret_key.encode())
+    swarm.shoal("key", "allow", key.name, bucket)
+    for version in ["s3", "s3v4"]:
+        client = gateway.client(key, signature_version=version)
+        client.put_object(Bucket=bucket, Key="k", Body=version.encode())
+        url = client.generate_presigned_url("get_object", {"Bucket": bucket, "Key": "k"})
+        assert gateway.raw("GET", target_of(url), key=None).body == version.encode()
+
+
 def test_wrong_credentials_are_refused(gateway, s3, bucket):
     forged = Key("main", gateway.key.access_key, "x" * 40)
     unknown = Key("main", "A" * len(gateway.key.access_key), gateway.key.secret_key)

@@ -71,10 +71,9 @@ static void the_longest_prefix_of_a_key_decides(void **state) {
                  {S3_DELETE_BUCKET, false, NULL},
                  {S3_PUT_BUCKET_POLICY, false, NULL},
                  {S3_BYPASS_GOVERNANCE_RETENTION, false, "app/x"}};
-    struct s3_key key = {.name = "app", .access_key = "SH345678901234567890"}, stored;
+    struct s3_key key = {.name = "app", .access_key = "SH345678901234567890", .secret_key = "12345678"}, stored;
     struct s3_bucket *b = new_bucket();
     (void)state;
-    memset(key.secret_key, 's', S3_SECRET_KEY_SIZE);
     s3_key_set_rights(&key, "other", "", S3_RIGHTS_ALL, true);
     s3_key_set_rights(&key, "b", "app/", S3_RIGHT_READ | S3_RIGHT_WRITE, true);
     s3_key_set_rights(&key, "b", "app/fixed/", S3_RIGHT_WRITE, false);

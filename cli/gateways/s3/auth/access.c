@@ -53,7 +53,7 @@ void s3_load_key(struct s3_request *r, const char *access_key, s3_step *next) {
     struct access_state *a = state_of(r);
     a->access_key = http_arena_copy(&r->arena, access_key, strlen(access_key));
     a->next = next;
-    if (strlen(access_key) != S3_ACCESS_KEY_SIZE) {
+    if (!s3_access_key_is_valid(access_key)) {
         s3_fail(r, S3_InvalidAccessKeyId);
     } else if (s3_config_is_current(r->config) && take_key(r)) {
         next(r);

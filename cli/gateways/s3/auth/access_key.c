@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/gateways/http/encoding.h"
 #include "crypto/check.h"
 
 bool s3_user_is_valid(const char *name) {
@@ -13,6 +14,22 @@ bool s3_user_is_valid(const char *name) {
         size++;
     }
     return size > 0 && size <= S3_USER_MAX && name[size] == '\0';
+}
+
+bool s3_access_key_is_valid(const char *text) {
+    size_t size = 0;
+    while (isascii(text[size]) && isgraph((unsigned char)text[size]) && text[size] != ',') {
+        size++;
+    }
+    return size >= S3_ACCESS_KEY_MIN && size <= S3_ACCESS_KEY_MAX && text[size] == '\0';
+}
+
+bool s3_secret_key_is_valid(const char *text) {
+    size_t size = 0;
+    while (!iscntrl((unsigned char)text[size])) {
+        size++;
+    }
+    return size >= S3_SECRET_KEY_MIN && size <= S3_SECRET_KEY_MAX && text[size] == '\0' && http_is_utf8(text, size);
 }
 
 const char *s3_right_name(enum s3_right right) {
@@ -103,12 +120,12 @@ bool s3_key_decode(const char *json, size_t size, struct s3_key *out) {
     bool valid =
         json_unpack(root, "{s:s,s:s,s:s,s:I,s:b,s:o!}", "name", &name, "access_key", &access_key, "secret_key",
                     &secret_key, "created_ms", &created_ms, "create_buckets", &creates_buckets, "rules", &rules) == 0 &&
-        s3_user_is_valid(name) && strlen(access_key) == S3_ACCESS_KEY_SIZE &&
-        strlen(secret_key) == S3_SECRET_KEY_SIZE && json_is_array(rules) && json_array_size(rules) <= S3_KEY_RULES_MAX;
+        s3_user_is_valid(name) && s3_access_key_is_valid(access_key) && s3_secret_key_is_valid(secret_key) &&
+        json_is_array(rules) && json_array_size(rules) <= S3_KEY_RULES_MAX;
     if (valid) {
         memcpy(out->name, name, strlen(name));
-        memcpy(out->access_key, access_key, S3_ACCESS_KEY_SIZE);
-        memcpy(out->secret_key, secret_key, S3_SECRET_KEY_SIZE);
+        memcpy(out->access_key, access_key, strlen(access_key));
+        memcpy(out->secret_key, secret_key, strlen(secret_key));
         out->created_ms = (uint64_t)created_ms;
         out->creates_buckets = creates_buckets;
     }

@@ -13,11 +13,16 @@
 #define S3_KEY_ROW "key/"                 /* JSON */
 #define S3_KEY_CREATOR_ROW "key-creator/" /* the access key, and then the creator */
 #define S3_KEY_CHANGE_ROW "change/"       /* a summary of the latest change, for the audit event */
+/* Every import changes this row, so that two of them cannot store one access key under two names. */
+#define S3_KEY_IMPORT_ROW "key-import"
 
 #define S3_USER_MAX 64        /* bytes of a key's name, which is also its canonical user ID */
 #define S3_SWARM_USER "shoal" /* owns the buckets that no key has created */
-#define S3_ACCESS_KEY_SIZE 20
-#define S3_SECRET_KEY_SIZE 40
+/* The least sizes are MinIO's. Release 0.3.0 ignores a key unless its sizes are 20 and 40, as those of a new key. */
+#define S3_ACCESS_KEY_MIN 3
+#define S3_ACCESS_KEY_MAX 128
+#define S3_SECRET_KEY_MIN 8
+#define S3_SECRET_KEY_MAX 128
 #define S3_KEY_RULES_MAX 200
 #define S3_ALL_BUCKETS "*"
 
@@ -30,7 +35,7 @@ struct s3_key_rule {
 };
 
 struct s3_key {
-    char name[S3_USER_MAX + 1], access_key[S3_ACCESS_KEY_SIZE + 1], secret_key[S3_SECRET_KEY_SIZE + 1];
+    char name[S3_USER_MAX + 1], access_key[S3_ACCESS_KEY_MAX + 1], secret_key[S3_SECRET_KEY_MAX + 1];
     uint64_t created_ms;
     bool creates_buckets;
     struct s3_key_rule *rules;
@@ -39,6 +44,10 @@ struct s3_key {
 
 /* Letters, digits, '.', '_', '@' and '-', beginning with a letter or a digit. */
 bool s3_user_is_valid(const char *name);
+/* Printable ASCII without spaces and commas, which separate the parts of an Authorization header. */
+bool s3_access_key_is_valid(const char *text);
+/* UTF-8 without control characters. */
+bool s3_secret_key_is_valid(const char *text);
 const char *s3_right_name(enum s3_right right);
 
 /* Returns false if the record is malformed, or has a member from a later release. Release `out` in either case. */

@@ -8,7 +8,7 @@
 #define V4_SCOPE_END "/s3/aws4_request"
 #define V4_DATE_SIZE 16 /* 20130524T000000Z */
 #define V4_DAY_SIZE 8
-#define ACCESS_KEY_MAX 128
+#define V4_SCOPE_PARTS 4
 #define SKEW_MS_MAX ((uint64_t)15 * 60 * 1000)
 #define EXPIRES_S_MAX 604800
 #define EMPTY_SHA256 "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
@@ -20,9 +20,18 @@ static struct s3_verdict malformed(const struct s3_credentials *c, const char *m
     return (struct s3_verdict){errors[c->place], message};
 }
 
+/* Returns the slash before the scope, or NULL. An imported access key may contain slashes too. */
+static const char *find_scope(const char *credential) {
+    const char *slash = credential + strlen(credential);
+    for (int i = 0; i < V4_SCOPE_PARTS && slash; i++) {
+        slash = memrchr(credential, '/', (size_t)(slash - credential));
+    }
+    return slash;
+}
+
 /* Any region is accepted, because many clients sign for us-east-1 whatever they are told. */
 static struct s3_verdict read_scope(struct s3_request *r, const char *credential, struct s3_credentials *c) {
-    const char *slash = strchr(credential, '/');
+    const char *slash = find_scope(credential);
     size_t size = slash ? strlen(slash + 1) : 0, end_size = strlen(V4_SCOPE_END);
     if (size <= V4_DAY_SIZE + end_size || size > S3_SCOPE_MAX || slash[1 + V4_DAY_SIZE] != '/' ||
         strcmp(slash + 1 + size - end_size, V4_SCOPE_END) != 0) {
@@ -182,7 +191,8 @@ static struct s3_verdict parse_v2_query(struct s3_request *r, struct s3_credenti
 }
 
 static struct s3_verdict check_access_key(const struct s3_credentials *c, struct s3_verdict verdict) {
-    if (!verdict.error && c->version != S3_ANONYMOUS && (!c->access_key[0] || strlen(c->access_key) > ACCESS_KEY_MAX)) {
+    if (!verdict.error && c->version != S3_ANONYMOUS &&
+        (!c->access_key[0] || strlen(c->access_key) > S3_ACCESS_KEY_MAX)) {
         return S3_REJECT(InvalidAccessKeyId, NULL);
     }
     return verdict;

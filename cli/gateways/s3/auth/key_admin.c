@@ -8,6 +8,9 @@
 #include "cli/term/format.h"
 
 #define UPPERCASE_AND_DIGITS "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+#define NEW_ACCESS_KEY_SIZE 20
+#define NEW_SECRET_KEY_SIZE 40
+#define STORE_STEPS_MAX 6
 
 /* Rejection sampling keeps the characters uniform. */
 static bool random_text(const char *alphabet, char *out, size_t size) {
@@ -26,8 +29,8 @@ static bool random_text(const char *alphabet, char *out, size_t size) {
 bool s3_key_generate(const char *name, struct s3_key *out) {
     *out = (struct s3_key){.access_key = "SH", .created_ms = (uint64_t)time(NULL) * 1000};
     (void)snprintf(out->name, sizeof(out->name), "%s", name);
-    return random_text(UPPERCASE_AND_DIGITS, out->access_key + 2, S3_ACCESS_KEY_SIZE - 2) &&
-           random_text(UPPERCASE_AND_DIGITS "abcdefghijklmnopqrstuvwxyz", out->secret_key, S3_SECRET_KEY_SIZE);
+    return random_text(UPPERCASE_AND_DIGITS, out->access_key + 2, NEW_ACCESS_KEY_SIZE - 2) &&
+           random_text(UPPERCASE_AND_DIGITS "abcdefghijklmnopqrstuvwxyz", out->secret_key, NEW_SECRET_KEY_SIZE);
 }
 
 bool s3_key_read_target(const char *text, char bucket[SHOAL_BUCKET_MAX + 1], const char **ret_prefix,
@@ -60,7 +63,10 @@ void s3_key_apply(struct s3_key *key, const struct s3_key_change *change) {
 /* ---- rows ------------------------------------------------------------------------------------------------------- */
 
 static const char *summarize(struct http_arena *a, const struct s3_key_change *c) {
-    const char *text = c->rights == 0 && !c->creates_buckets ? "no rights" : c->allows ? "allow" : "deny";
+    if (c->rights == 0 && !c->creates_buckets) {
+        return c->imports ? "import" : "no rights";
+    }
+    const char *text = c->imports ? "import, allow" : c->allows ? "allow" : "deny";
     for (unsigned right = 1; right < S3_RIGHTS_ALL; right <<= 1) {
         if (c->rights & right) {
             text = http_arena_printf(a, "%s%s%s", text, c->rights & (right - 1) ? "," : " ", s3_right_name(right));
@@ -82,12 +88,21 @@ static struct shoal_step put_step(struct http_arena *a, const char *row, const c
 static struct shoal_op *store(struct shoal *s, const struct s3_key *key, const char *record,
                               const struct s3_key_change *change, uint64_t revision, const char *creator) {
     struct http_arena a = {0};
-    const struct shoal_step steps[] = {
-        {.kind = SHOAL_IF_REVISION, .key = http_arena_printf(&a, S3_KEY_ROW "%s", key->name), .number = revision},
-        put_step(&a, S3_KEY_ROW, key->name, record),
-        put_step(&a, S3_KEY_CHANGE_ROW, key->name, summarize(&a, change)),
-        put_step(&a, S3_KEY_CREATOR_ROW, key->name, http_arena_printf(&a, "%s%s", key->access_key, creator))};
-    struct shoal_op *op = shoal_txn(s, S3_CONFIG_SPACE, steps, sizeof(steps) / sizeof(steps[0]) - (revision > 0), NULL);
+    struct shoal_step steps[STORE_STEPS_MAX] = {
+        {.kind = SHOAL_IF_REVISION, .key = http_arena_printf(&a, S3_KEY_ROW "%s", key->name), .number = revision}};
+    size_t count = 1;
+    if (change->imports) {
+        steps[count++] =
+            (struct shoal_step){.kind = SHOAL_IF_REVISION, .key = S3_KEY_IMPORT_ROW, .number = change->import_revision};
+        steps[count++] = put_step(&a, S3_KEY_IMPORT_ROW, "", key->name);
+    }
+    steps[count++] = put_step(&a, S3_KEY_ROW, key->name, record);
+    steps[count++] = put_step(&a, S3_KEY_CHANGE_ROW, key->name, summarize(&a, change));
+    if (revision == 0) {
+        const char *value = http_arena_printf(&a, "%s%s", key->access_key, creator);
+        steps[count++] = put_step(&a, S3_KEY_CREATOR_ROW, key->name, value);
+    }
+    struct shoal_op *op = shoal_txn(s, S3_CONFIG_SPACE, steps, count, NULL);
     http_arena_release(&a);
     return op;
 }
@@ -115,17 +130,17 @@ struct shoal_op *s3_key_remove(struct shoal *s, const char *name) {
     return op;
 }
 
-/* An earlier release can replace a key and leave the row of its creator, so the access key links the two. */
 bool s3_key_note_creator(json_t *creators, const struct shoal_key *row) {
-    const char *value = row->value;
-    if (http_starts_with(row->key, S3_KEY_CREATOR_ROW) && row->value_size > S3_ACCESS_KEY_SIZE) {
-        (void)json_object_setn_new(creators, value, S3_ACCESS_KEY_SIZE, json_string(value + S3_ACCESS_KEY_SIZE));
+    if (http_starts_with(row->key, S3_KEY_CREATOR_ROW)) {
+        (void)json_object_set_new(creators, row->key + strlen(S3_KEY_CREATOR_ROW), json_string(row->value));
     }
     return !http_starts_with(row->key, S3_KEY_ROW);
 }
 
+/* An earlier release can replace a key and leave the row of its creator, so the access key links the two. */
 const char *s3_key_creator(const json_t *creators, const struct s3_key *key) {
-    return json_string_value(json_object_get(creators, key->access_key));
+    const char *value = json_string_value(json_object_get(creators, key->name));
+    return value && http_starts_with(value, key->access_key) ? value + strlen(key->access_key) : NULL;
 }
 
 /* ---- output ----------------------------------------------------------------------------------------------------- */
@@ -148,8 +163,8 @@ static void put_rights(struct json_writer *w, const char *key, unsigned rights) 
 
 void s3_key_print_json(struct json_writer *w, const struct s3_key *key, const char *creator, bool with_secret) {
     json_open_object(w, NULL);
-    JSON_PUT(w, json_text("name", key->name), json_sized_text("access_key", key->access_key, S3_ACCESS_KEY_SIZE),
-             json_if(with_secret, json_sized_text("secret_key", key->secret_key, S3_SECRET_KEY_SIZE)),
+    JSON_PUT(w, json_text("name", key->name), json_sized_text("access_key", key->access_key, strlen(key->access_key)),
+             json_if(with_secret, json_sized_text("secret_key", key->secret_key, strlen(key->secret_key))),
              json_time("created", key->created_ms), json_text("created_by", creator),
              json_bool("create_buckets", key->creates_buckets));
     json_open_array(w, "rights");

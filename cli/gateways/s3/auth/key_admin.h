@@ -23,6 +23,8 @@ struct s3_key_change {
     bool allows, creates_buckets;
     unsigned rights; /* 0: no rule changes */
     const char *bucket, *prefix;
+    bool imports; /* for key_import.c: the change also requires that S3_KEY_IMPORT_ROW has this revision */
+    uint64_t import_revision;
 };
 void s3_key_apply(struct s3_key *key, const struct s3_key_change *change);
 
@@ -34,7 +36,7 @@ struct shoal_op *s3_key_update(struct shoal *s, const struct s3_key *key, const 
                                const struct s3_key_change *change, uint64_t revision);
 struct shoal_op *s3_key_remove(struct shoal *s, const char *name);
 
-/* Returns false for the row of a key. Otherwise adds the creator to a JSON object, under its access key. */
+/* Returns false for the row of a key. Adds the row of a creator to a JSON object, under the key's name. */
 bool s3_key_note_creator(json_t *creators, const struct shoal_key *row);
 /* Returns NULL if an earlier release has created the key. */
 const char *s3_key_creator(const json_t *creators, const struct s3_key *key);

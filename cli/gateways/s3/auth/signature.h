@@ -3,6 +3,7 @@
 #ifndef SHOAL_S3_SIGNATURE_H
 #define SHOAL_S3_SIGNATURE_H
 
+#include "cli/gateways/s3/auth/access_key.h"
 #include "cli/gateways/s3/body/hash.h"
 #include "cli/gateways/s3/request.h"
 
@@ -26,7 +27,7 @@ struct s3_credentials {
 /* Deriving a key takes four HMACs, and it stays the same for a day. A zeroed cache is empty. */
 struct s3_signing_cache {
     struct s3_signing_key {
-        char source[2 * S3_SCOPE_MAX + 8]; /* the secret and the scope */
+        char source[S3_SECRET_KEY_MAX + S3_SCOPE_MAX + 8];
         uint8_t key[S3_SHA256_SIZE];
     } keys[S3_SIGNING_KEYS];
 };

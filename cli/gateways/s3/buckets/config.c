@@ -104,7 +104,7 @@ static void key_changed(struct s3_config *c, const char *name, const struct shoa
         return;
     }
     HASH_ADD(by_name, c->keys_by_name, key.name, strlen(name), k);
-    HASH_ADD(by_access_key, c->keys_by_access_key, key.access_key, S3_ACCESS_KEY_SIZE, k);
+    HASH_ADD(by_access_key, c->keys_by_access_key, key.access_key, strlen(k->key.access_key), k);
 }
 
 /* ---- buckets ---------------------------------------------------------------------------------------------------- */

@@ -1,0 +1,140 @@
+#include "cli/gateways/s3/auth/key_import.h"
+
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "cli/gateways/http/encoding.h"
+#include "crypto/check.h"
+
+#define IMPORT_ATTEMPTS_MAX 100
+
+/* The stored rows that decide an import. */
+struct found_keys {
+    struct s3_key key; /* the one with the access key */
+    uint64_t revision; /* of that key; 0 if there is none */
+    uint64_t import_revision;
+    bool name_is_taken;
+};
+
+const char *s3_key_import_problem(const char *access_key, const char *secret_key) {
+    _Static_assert(S3_ACCESS_KEY_MAX == 128 && S3_SECRET_KEY_MAX == 128, "the messages name the limits");
+    if (!s3_access_key_is_valid(access_key)) {
+        return "an access key has 3 to 128 ASCII characters, without spaces and commas";
+    }
+    return s3_secret_key_is_valid(secret_key) ? NULL : "a secret key is one line of UTF-8 text with 8 to 128 bytes";
+}
+
+__attribute__((format(printf, 3, 4))) static int fail(struct s3_key_imported *out, int rc, const char *format, ...) {
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(out->why, sizeof(out->why), format, args);
+    va_end(args);
+    return rc;
+}
+
+static void choose_name(const struct s3_key_import *import, char out[S3_USER_MAX + 1]) {
+    const char *name = import->name ? import->name : import->access_key;
+    const bool is_valid = s3_user_is_valid(name) && strcmp(name, S3_SWARM_USER) != 0;
+    (void)snprintf(out, S3_USER_MAX + 1, "%s%s", is_valid ? "" : "key-", name);
+    for (char *at = out; *at; at++) {
+        if (!s3_user_is_valid((char[]){'a', *at, '\0'})) {
+            *at = '-';
+        }
+    }
+}
+
+static void note_row(const struct shoal_key *row, const char *access_key, const char *name, struct found_keys *found) {
+    struct s3_key key;
+    if (strcmp(row->key, S3_KEY_IMPORT_ROW) == 0) {
+        found->import_revision = row->revision;
+    } else if (http_starts_with(row->key, S3_KEY_ROW)) {
+        found->name_is_taken |= strcmp(row->key + strlen(S3_KEY_ROW), name) == 0;
+        if (s3_key_decode(row->value, row->value_size, &key) && strcmp(key.access_key, access_key) == 0) {
+            s3_key_release(&found->key);
+            found->key = key;
+            found->revision = row->revision;
+        } else {
+            s3_key_release(&key);
+        }
+    }
+}
+
+/* The import row sorts before the keys, so an import that this listing misses has changed the row's revision. */
+static int find_keys(struct shoal *s, const char *access_key, struct found_keys *found, struct s3_key_imported *out) {
+    const struct shoal_key *row;
+    struct shoal_op *op = shoal_kv_list(s, S3_CONFIG_SPACE, S3_KEY_ROWS, NULL);
+    int rc;
+    while ((rc = shoal_key_next(op, &row)) == 0) {
+        note_row(row, access_key, out->name, found);
+    }
+    rc = rc == SHOAL_DONE || rc == SHOAL_ERR_NOT_FOUND ? 0 : fail(out, rc, "%s", shoal_op_error(op));
+    shoal_op_free(op);
+    return rc;
+}
+
+static int check_conflicts(const struct s3_key_import *import, const struct found_keys *found,
+                           struct s3_key_imported *out) {
+    const struct s3_key *key = &found->key;
+    if (found->revision == 0 && found->name_is_taken) {
+        return fail(out, SHOAL_ERR_PRECONDITION,
+                    "a key named %s exists with another access key; remove it with 'shoal key rm', or use another name",
+                    out->name);
+    }
+    if (found->revision != 0 && import->name && strcmp(import->name, key->name) != 0) {
+        return fail(out, SHOAL_ERR_PRECONDITION, "the access key %s belongs to the key %s; use that name",
+                    key->access_key, key->name);
+    }
+    if (found->revision != 0 && !import->replaces && strcmp(import->secret_key, key->secret_key) != 0) {
+        return fail(out, SHOAL_ERR_PRECONDITION, "the key %s has another secret; use --replace to change it",
+                    key->name);
+    }
+    return 0;
+}
+
+/* Returns SHOAL_PENDING if the keys have changed since they were read. */
+static int store_key(struct shoal *s, const struct s3_key_import *import, struct found_keys *found,
+                     struct s3_key_imported *out) {
+    struct s3_key *key = &found->key;
+    const bool is_new = found->revision == 0;
+    const struct s3_key_change change = {.allows = true,
+                                         .creates_buckets = import->creates_buckets && !key->creates_buckets,
+                                         .rights = is_new ? import->rights : 0,
+                                         .bucket = S3_ALL_BUCKETS,
+                                         .prefix = "",
+                                         .imports = true,
+                                         .import_revision = found->import_revision};
+    if (is_new) {
+        key->created_ms = (uint64_t)time(NULL) * 1000;
+        memcpy(key->name, out->name, sizeof(key->name));
+        (void)snprintf(key->access_key, sizeof(key->access_key), "%s", import->access_key);
+    }
+    memcpy(out->name, key->name, sizeof(out->name));
+    out->changed = change.creates_buckets || strcmp(key->secret_key, import->secret_key) != 0;
+    if (!out->changed) {
+        return 0;
+    }
+    (void)snprintf(key->secret_key, sizeof(key->secret_key), "%s", import->secret_key);
+    s3_key_apply(key, &change);
+    char *record = s3_key_encode(key);
+    CHECK(record);
+    int rc = shoal_finish(is_new ? s3_key_create(s, key, record, &change, import->creator)
+                                 : s3_key_update(s, key, record, &change, found->revision));
+    free(record);
+    return rc == SHOAL_ERR_PRECONDITION ? SHOAL_PENDING : rc != 0 ? fail(out, rc, "%s", shoal_error()) : 0;
+}
+
+int s3_key_import(struct shoal *s, const struct s3_key_import *import, struct s3_key_imported *out) {
+    CHECK(!s3_key_import_problem(import->access_key, import->secret_key));
+    int rc = SHOAL_PENDING;
+    for (int attempt = 0; attempt < IMPORT_ATTEMPTS_MAX && rc == SHOAL_PENDING; attempt++) {
+        struct found_keys found = {0};
+        choose_name(import, out->name);
+        rc = find_keys(s, import->access_key, &found, out);
+        rc = rc ? rc : check_conflicts(import, &found, out);
+        rc = rc ? rc : store_key(s, import, &found, out);
+        s3_key_release(&found.key);
+    }
+    return rc == SHOAL_PENDING ? fail(out, SHOAL_ERR_PRECONDITION, "other commands keep changing the keys; retry") : rc;
+}

@@ -1,0 +1,32 @@
+/* Stores an access key whose credentials the caller has chosen. */
+#ifndef SHOAL_CLI_S3_KEY_IMPORT_H
+#define SHOAL_CLI_S3_KEY_IMPORT_H
+
+#include "cli/gateways/s3/auth/key_admin.h"
+
+#define S3_IMPORT_ERROR_SIZE 1024
+
+struct s3_key_import {
+    const char *name; /* valid, or NULL: an existing key keeps its name, and a new one is named after its access key */
+    const char *access_key, *secret_key;
+    const char *creator;
+    bool creates_buckets; /* false does not take this right from an existing key */
+    unsigned rights;      /* on all buckets, and only if the key is new */
+    bool replaces;        /* an existing key gets this secret */
+};
+
+struct s3_key_imported {
+    char name[S3_USER_MAX + 1];
+    bool changed;
+    char why[S3_IMPORT_ERROR_SIZE]; /* after a failure: the cause and the remedy */
+};
+
+/* Returns the rule that the credentials break, which quotes neither of them, or NULL if they are valid. */
+const char *s3_key_import_problem(const char *access_key, const char *secret_key);
+
+/* Creates or updates the key, and writes nothing if it is already as requested. The credentials must be valid. It
+ * blocks, and is safe to run in several processes at once. Returns 0, SHOAL_ERR_PRECONDITION if a stored key
+ * contradicts the import, or an error of the library. */
+int s3_key_import(struct shoal *s, const struct s3_key_import *import, struct s3_key_imported *out);
+
+#endif
