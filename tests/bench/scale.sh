@@ -6,6 +6,7 @@
 #   names    NAMES (10000000) files of 100 bytes: rates, a page from the middle, starts, bytes of meta for each
 #   large    LARGE_NAMES (3000000) files of 100 bytes: the time to serve after kill -9, du, and a backup's size and memory.
 #            With KEEP=DIRECTORY the nodes stay there for the next run. They listen on PORT (17400) + 1 to 3
+#   rolling  the same nodes and files: each node is stopped for five seconds in turn, under load
 #   room     ROOM_GIB (20) are stored, and nine files in ten removed under traffic: what the disks hold afterwards.
 #            Beside it the other way to give room back: a compacted copy of the store
 #   tree     TREE (/usr/include) goes in while a node is killed, is synced, and comes out; beside rsync and cp
@@ -186,9 +187,7 @@ measured() { # WHAT COMMAND...
     command time -f "$what: %e s, %U + %S s of processor time, at most %M KiB of memory" "$@"
 }
 
-part_large() {
-    await_leaders
-    crash "an empty node"
+open_large() {
     stop_all
     for n in 1 2 3; do
         rm -r "${dir:?}/$n" "$dir/$n.out"
@@ -207,6 +206,60 @@ part_large() {
     done
     await_leaders
     names=$(large_names)
+}
+
+repeat() { # FILE COMMAND...: until the file exists or the command fails
+    until [ -e "$1" ]; do
+        (shift && "$@") || return
+    done
+}
+
+# A client with a login changes nodes by itself.
+copy_tree() {
+    rm -rf "$dir/back"
+    "$shoal" put -s rolling -r "$dir/tree" bench/tree/ >/dev/null &&
+        "$shoal" get -s rolling -r bench/tree/ "$dir/back" >/dev/null && diff -r "$dir/tree" "$dir/back" && echo equal
+}
+
+# The clients of `shoal bench` never retry, so they use the two nodes that stay up.
+restart_under_load() { # NODE
+    retry "$shoal" ok-to-stop -d "$dir/$1" "$1" >/dev/null
+    repeat "$dir/$1.done" "$shoal" bench -d "$dir/$(($1 % 3 + 1))" --node "$dir/$((($1 + 1) % 3 + 1))" --json mixed \
+        --size 100 --keys 1000 >"$dir/traffic" 2>>"$dir/bench.log" &
+    users=$!
+    sleep 4
+    pid=${pids# } pid=${pid%% *} pids=${pids#" $pid"}
+    kill "$pid"
+    wait "$pid"
+    sleep 5
+    : >"$dir/$1.out"
+    start_large "$1"
+    timed retry healthy
+    : >"$dir/$1.done"
+    wait "$users"
+    jq -rs --arg what "node $1: ready after ${ready_ms##* } ms, healthy $ms ms later" \
+        '"\($what); \(map(.ops_per_second * .seconds) | add | round) operations, \(map(.errors) | add) errors"' "$dir/traffic"
+}
+
+part_rolling() {
+    open_large
+    export XDG_CONFIG_HOME="$dir/config"
+    "$shoal" invite -d "$dir/1" --client --name "rolling-$$" | "$shoal" login --as rolling >/dev/null
+    mkdir "$dir/tree"
+    head -c 100000 /dev/urandom | split -b 100 -a 3 - "$dir/tree/"
+    repeat "$dir/3.done" copy_tree >"$dir/trees" &
+    copier=$!
+    for n in 1 2 3; do
+        restart_under_load "$n"
+    done
+    wait "$copier"
+    echo "$names names; meanwhile a login stored and read 1,000 files $(wc -l <"$dir/trees") times without an error"
+}
+
+part_large() {
+    await_leaders
+    crash "an empty node"
+    open_large
     crash "$names names"
     timed "$shoal" du -d "$dir/1" --total bench/
     echo "du --total: $ms ms"
