@@ -286,6 +286,12 @@ static int go_alone(struct rescue_run *r) {
         r->lost_arcs[arc] = !rescue_has_arc(r->rescue, arc);
     }
     print_loss(r, &swarm, &loss);
+    if (loss.installing > 0) {
+        cli_error("%s: the node was installing %" PRIu32 " groups when it stopped, so nothing was changed; run 'shoal "
+                  "node' there once, which needs no other node, then stop it and repeat this command",
+                  r->dir.path, loss.installing);
+        return ERR_DAMAGED;
+    }
     if (loss.stateless > 0) {
         cli_error("%s: the state of %" PRIu32
                   " groups on this disk is missing or corrupt, so nothing was changed; rescue another node instead",

@@ -152,6 +152,7 @@ static int take_source(struct merge *m, uint32_t source) {
     rescue_swarm(node, &m->report.sources[source].swarm);
     rescue_loss(node, &loss);
     m->report.sources[source].newest_ms = loss.newest_ms;
+    m->report.sources[source].installing = loss.installing;
     return 0;
 }
 

@@ -198,6 +198,7 @@ void rescue_loss(const struct rescue *r, struct rescue_loss *out) {
         out->others += row->state != MEMBER_GONE && row->node != r->row.self;
     }
     out->stateless = r->groups[GROUPS_ROOT].stateless;
+    out->installing = r->groups[GROUPS_ROOT].installing;
     out->root_last = r->groups[GROUPS_ROOT].last;
     for (uint32_t arc = 0; arc < 1u << r->row.settings.bits; arc++) {
         const struct groups_row *g = &r->groups[arc + 1];
@@ -206,6 +207,7 @@ void rescue_loss(const struct rescue *r, struct rescue_loss *out) {
             continue;
         }
         out->stateless += g->stateless;
+        out->installing += g->installing;
         out->newest_ms = g->wall_ms > out->newest_ms ? g->wall_ms : out->newest_ms;
         out->arc_lasts[0] = out->arc_lasts[0] == 0 || g->last < out->arc_lasts[0] ? g->last : out->arc_lasts[0];
         out->arc_lasts[1] = g->last > out->arc_lasts[1] ? g->last : out->arc_lasts[1];

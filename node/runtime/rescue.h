@@ -57,6 +57,7 @@ struct rescue_loss {
     uint32_t others;       /* members that are abandoned */
     uint32_t arcs;         /* arcs that are lost, because this node has no replica */
     uint32_t stateless;    /* groups with a log but no state, which only other nodes could restore */
+    uint32_t installing;   /* those of them whose state the node's next start would complete */
     uint64_t newest_ms;    /* time of the newest entry, in ms since the Unix epoch; 0: none */
     uint64_t root_last;    /* last log index of the root group; 0: it is lost */
     uint64_t arc_lasts[2]; /* the lowest and the highest last log index of the local arcs */

@@ -578,6 +578,7 @@ static void survey_logs_done(struct disk_op *op, int status) {
         if (holds_replica(row, resolve(&l->rows[i], l->lossy))) {
             describe(row, &rows[i]);
             rows[i].stateless = row->applied.missing == RAFT_EMPTY;
+            rows[i].installing = rows[i].stateless && row->job > MACHINE_WIPE;
         }
         rows[i].next_id = last + 1;
     }

@@ -9,6 +9,7 @@
 struct groups_row {
     uint64_t replica; /* 0 if there is no replica, or it awaits its first snapshot. Only next_id is then set. */
     bool stateless;   /* The log exists, but the state that it continues is lost. */
+    bool installing;  /* It is stateless only until the next start, which finishes the installation of a snapshot. */
     uint64_t last;    /* Index of the last entry. */
     uint64_t wall_ms; /* Wall time of the newest command, since 1970; 0 if there is none. */
     struct raft_config config; /* The configuration at the end of the log. */
