@@ -132,6 +132,43 @@ void scenario_backlog_full_disk(struct script *s) {
     fixture_end(d);
 }
 
+/* Fills the disk until little more than `bytes` are free above its reserve. */
+static void leave_free(struct sim_fixture *d, uint32_t node, uint64_t bytes) {
+    const struct disk *disk = swarm_node(&d->stage.swarm, node)->ports.disk;
+    uint64_t left = 0;
+    do {
+        sim_disk_fill(fixture_host(d, node), left += 100000);
+    } while (!d->script->failed && !disk_has_space(disk, DISK_META, bytes));
+}
+
+static bool is_learner(const void *ctx) {
+    const struct replica_wait *w = ctx;
+    return fixture_info(w->sim_fixture, w->node, ARC).here;
+}
+
+void scenario_backlog_replaced(struct script *s) {
+    struct sim_fixture *d = with_files(s, 4, 3);
+    const struct replica_wait w = {d, 4, 0};
+    fixture_crash(d, 3, SIM_CRASH_POWER);
+    put_files(d, 1, 0, 2 * MISSED);
+    fixture_run_for(d, 5000);
+    narrow_links_to(d, 4, LINK_BYTES_PER_MS / 10);
+    fixture_join(d, 4, 1);
+    script_expect(s, fixture_ready(d, 4, SOON_MS) && fixture_member(d, 1, CLIENT_DISMISS, 3, true) == 0,
+                  "no replacement");
+    script_require(s, fixture_run_until(d, SOON_MS, is_learner, &w), "node 4 gets a replica");
+    fixture_run_for(d, 1000);
+    const uint32_t leader = fixture_leader(d, ARC);
+    script_require(s, metrics_of(d, leader).backlog_bytes > MISSED * FILE_SIZE, "the leader has a backlog");
+    d->stage.swarm.low_on_disk = true;
+    leave_free(d, leader, 12 * metrics_of(d, leader).backlog_bytes);
+    put_files(d, leader, 0, 3);
+    script_require(s, fixture_info(d, 4, ARC).applied == 0, "the snapshot is still in transit");
+    sim_disk_fill(fixture_host(d, leader), SIM_DISK_EMPTY);
+    narrow_links_to(d, 4, 0);
+    fixture_end(d);
+}
+
 struct step_wait {
     struct sim_fixture *sim_fixture;
     uint32_t node;

@@ -300,6 +300,7 @@
     X(backlog_return, "backlog-return", "I19, a returning node gets only what it missed, also from a new leader")      \
     X(backlog_snapshot, "backlog-snapshot", "I19, writes outrun the retained log while a snapshot is sent")            \
     X(backlog_full_disk, "backlog-full-disk", "a backlog gives way when the disk fills")                               \
+    X(backlog_replaced, "backlog-replaced", "a dead node's backlog must not stop writes during its replacement")       \
     X(install_crash, "install-crash", "I1, a power cut between the steps of an installation")                          \
     X(state_compared, "state-compared", "the comparison of replicas raises no false alarm under load")                 \
     X(state_table, "state-table", "I8, rows of a node's copy of the member table that rot")                            \

@@ -131,13 +131,20 @@ static uint64_t most(uint64_t a, uint64_t b) {
     return a > b ? a : b;
 }
 
+/* An installation may take any time, unless the receiver's disk hangs or is full. */
+static bool can_install(const struct snapshot_out *s) {
+    const struct peers *peers = s->groups->params.peers;
+    const struct peer_ping *ping = peers_last_ping(peers, s->node);
+    return peers_alive(peers, s->node) && ping && ping->disk != DISK_FULL;
+}
+
 static void backlog_acknowledged(void *ctx, int status, const uint8_t *body, size_t size) {
     struct snapshot_out *s = ctx;
     const struct replica *r = sender_of(s);
     struct backlog_reply reply;
     status = status ? status : backlog_reply_decode(body, size, &reply);
-    if (status == ERR_IN_USE || (status == 0 && s->piece_last > 0)) {
-        s->acked_ms = now_of(s); /* An installation may take any time. */
+    if ((status == ERR_IN_USE && can_install(s)) || (status == 0 && s->piece_last > 0)) {
+        s->acked_ms = now_of(s);
     }
     if (!r) {
         finish(s, false);
@@ -299,6 +306,10 @@ static void snapshot_read(struct disk_op *op, int status) {
 
 static void snapshot_begin(struct snapshot_out *s) {
     const struct replica *r = sender_of(s);
+    if (disk_checking(s->groups->params.disk)) {
+        give_up_later(s); /* A corrupt page could still hide rows, and the receiver would not notice. */
+        return;
+    }
     s->view = r ? disk_view_open(s->groups->params.disk, DISK_META) : NULL;
     if (!s->view) {
         finish(s, false);

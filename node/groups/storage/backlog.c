@@ -63,17 +63,22 @@ uint64_t backlog_base(const struct replica *r) {
     return is_usable(r) && backlog_of(r)->span.base < r->base ? backlog_of(r)->span.base : r->base;
 }
 
+static bool fits(const struct replica *r, uint64_t share) {
+    const struct groups *g = r->groups;
+    return disk_has_space(g->params.disk, DISK_META, share * (g->backlog_bytes + r->log_bytes));
+}
+
 /* ---- the floor --------------------------------------------------------------------------------------------------- */
 
-/* Returns the running transfer to replica `to`, or to any replica if that is 0. */
+/* Returns the running transfer to replica `to`. If that is 0, returns the one with the lowest index. */
 static const struct snapshot_out *transfer_to(const struct replica *r, uint64_t to) {
-    const struct snapshot_out *s;
+    const struct snapshot_out *s, *found = NULL;
     TAILQ_FOREACH(s, &r->groups->snapshots, link) {
         if (s->group == r->group && s->from == r->id && (to == 0 || s->to == to) && s->counted && !s->overtaken) {
-            return s;
+            found = found && found->index <= s->index ? found : s;
         }
     }
-    return NULL;
+    return found;
 }
 
 /* Returns the index after which the follower needs entries. */
@@ -83,15 +88,17 @@ static uint64_t position_of(const struct replica *r, const struct raft_progress 
     return known < base && p->match == 0 && p->missing == RAFT_INTACT ? r->move.floor : known;
 }
 
-/* A follower that is behind even the backlog needs a snapshot, and counts only once that has begun. */
+/* A follower that is behind even the backlog needs a snapshot, and counts only once that has begun. Above the budget,
+ * the entries before all running transfers are given up. */
 uint64_t backlog_update_floor(struct replica *r) {
-    const uint64_t base = backlog_base(r);
+    const struct snapshot_out *lowest = is_usable(r) ? transfer_to(r, 0) : NULL;
+    const uint64_t base = backlog_base(r), kept = lowest && !fits(r, FREE_SHARE) ? lowest->index : 0;
     struct raft_status st;
     raft_status(r->raft, &st);
     r->floor = st.last;
     for (uint32_t i = 0; i < st.progress_count; i++) {
         const uint64_t position = position_of(r, &st.progress[i], base);
-        if (position >= base && position < r->floor) {
+        if (position >= base && position >= kept && position < r->floor) {
             r->floor = position;
         }
     }
@@ -99,11 +106,6 @@ uint64_t backlog_update_floor(struct replica *r) {
 }
 
 /* ---- the budget -------------------------------------------------------------------------------------------------- */
-
-static bool fits(const struct replica *r, uint64_t share) {
-    const struct groups *g = r->groups;
-    return disk_has_space(g->params.disk, DISK_META, share * (g->backlog_bytes + r->log_bytes));
-}
 
 /* Without a transfer, backlogs also must not outgrow the node's other data, because snapshots are then cheaper. */
 static bool is_affordable(const struct replica *r) {
