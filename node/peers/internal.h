@@ -315,6 +315,7 @@ struct peers {
     struct peer_ping last_ping; /* the last ping sent */
     struct {
         bool observed;       /* the observers' reports apply to distant peers */
+        bool lacks_time;     /* this node has never had the agreed time, and too few observers can report it */
         bool fair;           /* this node is fit, and reaches most of the peers that it needs */
         bool undiallable;    /* some peers cannot dial this node */
         uint32_t dials_left; /* distant peers that may still be dialled without being needed */
@@ -323,6 +324,7 @@ struct peers {
     unsigned observer_count;
     bool observes;        /* this node is one of them */
     uint64_t observed_ms; /* when one of them was last reachable, or when this node started */
+    uint64_t majority_ms; /* the same for a majority of them */
     uint64_t unfit_ms;    /* when this node last withheld its ping */
     uint64_t pinged_ms;   /* time of the last round of pings */
     uint32_t late_ms;     /* largest recent delay of this node's own pings */

@@ -76,6 +76,9 @@ void observers_apply(struct peers *p) {
     if (count > 0 || p->observes) {
         p->observed_ms = clock_now_ms(p->params.clock);
     }
+    if (2 * count > p->observer_count || p->observes) {
+        p->majority_ms = p->observed_ms;
+    }
     for (struct peer *peer = p->peers; peer; peer = peer->hh.next) {
         bool reached = false;
         if (!peer->distant) {

@@ -44,15 +44,18 @@ static bool can_relay(const struct peer *relay, const struct peer *to) {
     return relay != to && !relay->distant && relay->path.direct_works && useful;
 }
 
-/* These relays come after all others: one behind NAT serves only its own network, and a refused one responds slowly. */
-static bool is_last_resort(const struct peer *relay) {
-    return address_behind_nat(relay) || !relay->alive;
+/* These relays come after all others: one behind NAT serves only its own network, and a refused one responds slowly.
+ * Only an observer is sure to have a session with a peer that can be dialled. */
+static bool is_last_resort(const struct peer *relay, const struct peer *to) {
+    bool may_be_distant = peers_has_feature(to->peers, FEATURE_NEIGHBOURS) && !address_behind_nat(to) &&
+                          !observers_include(to->peers, relay->node);
+    return address_behind_nat(relay) || !relay->alive || may_be_distant;
 }
 
 static uint32_t count_relays(const struct peer *to, bool last_resort) {
     uint32_t count = 0;
     for (const struct peer *relay = to->peers->peers; relay; relay = relay->hh.next) {
-        count += can_relay(relay, to) && is_last_resort(relay) == last_resort;
+        count += can_relay(relay, to) && is_last_resort(relay, to) == last_resort;
     }
     return count;
 }
@@ -69,7 +72,7 @@ static struct peer *choose_relay(const struct peer *to) {
     bool last_resort = turn >= preferred;
     uint32_t skip = last_resort ? turn - preferred : (to->peers->self + to->node + turn) % preferred;
     for (struct peer *relay = to->peers->peers; relay; relay = relay->hh.next) {
-        if (can_relay(relay, to) && is_last_resort(relay) == last_resort && skip-- == 0) {
+        if (can_relay(relay, to) && is_last_resort(relay, to) == last_resort && skip-- == 0) {
             return relay;
         }
     }

@@ -180,7 +180,7 @@ void peers_set_swarm(struct peers *p, const uint8_t swarm[32], uint32_t self) {
     memcpy(p->swarm, swarm, sizeof(p->swarm));
     p->self = self;
     p->known = true;
-    p->observed_ms = clock_now_ms(p->params.clock);
+    p->observed_ms = p->majority_ms = clock_now_ms(p->params.clock);
     link_knock_key(swarm, p->params.identity->dh_public, p->knock_key);
     discovery_start(p);
     timer_start(p->params.timers, &p->pinging, clock_now_ms(p->params.clock));

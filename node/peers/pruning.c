@@ -48,6 +48,8 @@ void pruning_begin_round(struct peers *p, bool fit) {
     p->round.fair = fit && (needed == 0 || 2 * reachable > needed);
     p->round.observed =
         peers_has_feature(p, FEATURE_NEIGHBOURS) && clock_now_ms(p->params.clock) < p->observed_ms + UNOBSERVED_MS;
+    p->round.lacks_time = peers_has_feature(p, FEATURE_NEIGHBOURS) && !p->clocks.was_sure &&
+                          clock_now_ms(p->params.clock) >= p->majority_ms + UNOBSERVED_MS;
     p->round.dials_left = ROUND_DIALS_MAX;
 }
 
@@ -123,6 +125,7 @@ static void look_at_distant(struct peer *peer, const struct peer_ping *own) {
     bool old_rules = !peers_has_feature(p, FEATURE_NEIGHBOURS);
     bool may_dial = !p->round.observed && (old_rules || p->round.dials_left > 0);
     bool in_doubt = may_dial && (!p->round.fair || !peer->alive || reach_missed(p, peer->node));
+    in_doubt = in_doubt || (p->round.lacks_time && peer->alive && p->round.dials_left > 0);
     if (in_doubt || peer->sought || is_wanted(peer)) {
         p->round.dials_left -= in_doubt && !old_rules;
         pruning_reconnect(peer);

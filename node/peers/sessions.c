@@ -31,6 +31,7 @@ static int accept_member(struct link *l, const struct member *m, const struct he
     }
     pruning_reconnect(peer);
     if (peer->alive && !peer->in[LANE_CONTROL] && incarnation_may_be_clone(peer, &hello->claim)) {
+        peer_used(peer);
         return ERR_BUSY; /* the distant peer may be another incarnation; give it time to reconnect */
     }
     if (peer->alive && !peer->presumed && now > peer->contact_ms + peer_timeout_ms(peer)) {

@@ -1,10 +1,10 @@
 /* The status of the swarm, the facts that explain it, and its arcs.
  *
  * A node that has no session with some members cannot report on them. It passes the request to a node of the root
- * group, as an OP_TELEMETRY, so that all nodes give the same response. If none responds, it polls all members itself.
+ * group, as an OP_TELEMETRY, so that all nodes give the same response. If none is reachable, it polls all members
+ * itself.
  */
 #include <stdlib.h>
-#include <string.h>
 
 #include "crypto/errors.h"
 #include "node/service/operation_internal.h"
@@ -23,6 +23,11 @@ struct status_response {
     struct client_message head;
     void *rows;
     uint32_t count;
+};
+
+struct status_work {
+    struct client_message request;
+    uint32_t observer; /* the node to which the request was passed, or 0 */
 };
 
 /* ---- this node's view -------------------------------------------------------------------------------------------- */
@@ -86,7 +91,7 @@ static void reply_facts(struct service_request *r, struct facts *facts) {
 
 static void reply_locally(struct service_request *r) {
     struct status_response response;
-    int rc = describe(r->node, r->work, &response);
+    int rc = describe(r->node, &((const struct status_work *)r->work)->request, &response);
     status_release(r);
     if (rc) {
         request_refuse(r, rc, rc == ERR_UNAVAILABLE ? "the node is still starting; retry in a moment" : err_text(rc));
@@ -127,7 +132,12 @@ static void observer_responded(void *ctx, int status, const uint8_t *body, size_
     struct service_request *r = ctx;
     struct status_response response = {0};
     enum client_kind kind = client_response_kind(r->operation->request_kind);
-    if (status != 0 || decode_response(kind, body, size, &response) != 0) {
+    bool is_overloaded = (status == ERR_BUSY || status == ERR_TIMEOUT) &&
+                         peers_alive(r->node->peers, ((const struct status_work *)r->work)->observer);
+    if (is_overloaded) { /* I14: a poll from here would dial every member. */
+        status_release(r);
+        request_refuse(r, ERR_BUSY, "the node that gathers the status is overloaded; retry later");
+    } else if (status != 0 || decode_response(kind, body, size, &response) != 0) {
         roster_facts(r->node->roster, members_polled, r);
     } else if (kind == CLIENT_STATUS_DETAILS_REPLY) {
         reply_facts(r, &(struct facts){.items = response.rows, .count = response.count, .capacity = response.count});
@@ -144,12 +154,12 @@ static void observer_responded(void *ctx, int status, const uint8_t *body, size_
 static void status_begin(struct service_request *r, const struct client_message *m) {
     bool is_partial = peers_view_is_partial(r->node->peers);
     uint32_t observer = is_partial ? peers_best_observer(r->node->peers) : 0;
-    r->work = malloc(sizeof(*m));
+    r->work = malloc(sizeof(struct status_work));
     if (!r->work) {
         request_refuse(r, ERR_NOMEM, err_text(ERR_NOMEM));
         return;
     }
-    memcpy(r->work, m, sizeof(*m));
+    *(struct status_work *)r->work = (struct status_work){*m, observer};
     if (observer != 0) {
         struct buf frame;
         buf_init(&frame, PEER_BODY_MAX);

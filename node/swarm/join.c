@@ -27,7 +27,7 @@ const char *join_remedy(int status) {
         return "the ticket was already used; create a new one with 'shoal invite' on a member";
     case ERR_AUTH:
         return "the ticket was revoked, belongs to another swarm, or does not match the node at that address; create a "
-               "new one with 'shoal invite' on a member";
+               "new one with 'shoal invite' on a member. If more than 30 nodes are joining at once, retry first";
     case ERR_EXISTS:
         return "another node of the swarm has this name; choose a different one with --name. The ticket is still valid";
     case ERR_REFUSED:

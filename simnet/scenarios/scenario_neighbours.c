@@ -272,6 +272,17 @@ void scenario_neighbours_clock(struct script *s) {
     script_expect(s, s->failed || peers_clock_off(node_peers(node_of(d, host)), member_of(d, host)),
                   "a node with few neighbours trusts its wrong clock");
     fixture_set_clock(d, host, 0);
+    fixture_crash(d, host, SIM_CRASH_POWER);
+    const uint32_t survivor = fixture_leader(d, GROUPS_ROOT);
+    for (uint32_t other = 1; other <= NODES; other++) {
+        if (other != survivor && observes(d, other)) {
+            fixture_crash(d, other, SIM_CRASH_POWER);
+        }
+    }
+    fixture_start(d, host);
+    fixture_run_for(d, 10000);
+    script_expect(s, s->failed || peers_clocks(node_peers(node_of(d, host)))->sure,
+                  "a node that reaches one observer never gets the agreed time");
     fixture_end(d);
 }
 

@@ -15,7 +15,8 @@
 
 struct relayed_route {
     uint64_t sent_config; /* The configuration that this node last relayed. */
-    struct route report;  /* Awaits a second report. Its `leader` is the reporter. */
+    /* Reports of two nodes that await confirmation. Their `leader` is the reporter. */
+    struct route reports[2];
 };
 
 static struct relayed_route *relayed_of(struct groups *g, uint32_t group) {
@@ -107,19 +108,25 @@ void route_relay_fire(struct timer *t) {
 
 /* ---- receiving --------------------------------------------------------------------------------------------------- */
 
+static bool seconds(const struct route *first, const struct route *reported, uint32_t from) {
+    return first->leader != from && first->config == reported->config && first->count == reported->count &&
+           memcmp(first->nodes, reported->nodes, first->count * sizeof(first->nodes[0])) == 0;
+}
+
 bool route_relay_confirms(struct groups *g, uint32_t group, const struct route *reported, uint32_t from) {
     const uint32_t *nodes = NULL;
     if (reported->leader != 0 || reported->term != 0 || reported->config <= routes_get(g->routes, group)->config ||
         !relays(g, from)) {
         return false;
     }
-    struct route *first = &relayed_of(g, group)->report;
-    bool same = first->config == reported->config && first->count == reported->count &&
-                memcmp(first->nodes, reported->nodes, first->count * sizeof(first->nodes[0])) == 0;
-    if ((same && first->leader != from) || groups_placed(g, GROUPS_ROOT, &nodes) == 1) {
+    struct route *r = relayed_of(g, group)->reports;
+    if (seconds(&r[0], reported, from) || seconds(&r[1], reported, from) ||
+        groups_placed(g, GROUPS_ROOT, &nodes) == 1) {
         return true;
     }
-    *first = voters_of(reported);
-    first->leader = from;
+    /* A report replaces that of the same node, or else the older one. */
+    r += r[0].leader != from && (r[1].leader == from || r[1].config < r[0].config);
+    *r = voters_of(reported);
+    r->leader = from;
     return false;
 }
