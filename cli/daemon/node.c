@@ -238,8 +238,12 @@ static void host_warn_if_exposed(struct host *h) {
     }
 }
 
+static bool may_start_empty(const struct node_options *o) {
+    return o->joining || o->enrol.peer_count > 0;
+}
+
 static int host_open_dir(struct host *h, const char *path) {
-    enum parts_aim aim = h->options.joining ? PARTS_JOIN : PARTS_START;
+    enum parts_aim aim = may_start_empty(&h->options) ? PARTS_JOIN : PARTS_START;
     int size = snprintf(h->local, sizeof(h->local), "%s/" NODE_SOCKET_NAME, path);
     if (size < 0 || (size_t)size >= NODE_SOCKET_PATH_SIZE) {
         cli_error("%s: the path is too long for a Unix socket: choose a shorter directory with -d", path);
@@ -421,6 +425,7 @@ static int host_start_node(struct host *h) {
         .unauthenticated_max = h->files.strangers,
         .begin = h->key == PARTS_KEY_WHOLE ? NODE_START : NODE_JOIN,
         .join = h->options.joining ? &h->options.ticket : NULL,
+        .enrol = h->options.enrol.peer_count > 0 ? &h->options.enrol : NULL,
         .joined = host_on_joined,
         .settled = host_on_settled,
         .change_committed = host_on_change_committed,
@@ -495,7 +500,7 @@ static void host_close(struct host *h) {
 
 /* Scripts for the first release gave these options to `node` to found a swarm. */
 static int refuse_founding(struct cli_args *args, const struct node_options *o) {
-    if ((o->arcs == 0 && o->replicas == 0) || o->joining || datadir_is_node(args->dir)) {
+    if ((o->arcs == 0 && o->replicas == 0) || may_start_empty(o) || datadir_is_node(args->dir)) {
         return CLI_END;
     }
     return cli_refuse(args, "%s holds no node: to found a swarm, give --arcs and --replicas to 'shoal init'",
@@ -535,14 +540,18 @@ done:
 const struct cli_command command_node = {
     .name = "node",
     .summary = "run a node in the foreground",
-    .synopsis = "  shoal node [-d DIR] [--config FILE] [--join TICKET] [OPTION...]\n",
+    .synopsis = "  shoal node [-d DIR] [--config FILE] [--join TICKET] [OPTION...]\n"
+                "  shoal node [-d DIR] --peers NAME,... [--expect N] --swarm-secret-file FILE [OPTION...]\n",
     .options = node_option_table,
-    .location_help = "Run the node in DIR. With --join, create DIR if it is missing.",
+    .location_help = "Run the node in DIR. With --join or --peers, create DIR if it is missing.",
     .description =
         "DIR must hold a node, made by 'shoal init' or by --join. 'shoal setup' runs a node as a system\n"
         "service instead. 'shoal set' changes the name, zone and capacity of a running node.\n"
         "At a restart, --zone and --capacity take effect only if they differ from the previous start, so an\n"
         "unchanged option does not undo 'shoal set'. Omitting an option keeps the current setting.\n\n"
+        "With --peers, DIR may be empty. The node's own entry is its --advertise or --listen address, or else\n"
+        "the one that starts with its name. SHOAL_PEERS, SHOAL_EXPECT and SHOAL_SWARM_SECRET_FILE can replace\n"
+        "the three options, and SHOAL_SWARM_SECRET can hold the secret itself.\n\n"
         "The node prints a line that starts with 'ready:' when it serves requests, and notifies systemd\n"
         "(Type=notify). SIGTERM or Ctrl-C stops it; a second signal stops it at once. It exits with status 0\n"
         "when it leaves its swarm, and with status 1 if it is started in the same DIR after that.\n",

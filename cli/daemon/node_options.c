@@ -3,12 +3,14 @@
 #include <fcntl.h>
 #include <grp.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
 
 #include "cli/term/parse.h"
 #include "cli/term/pasted_ticket.h"
+#include "cli/daemon/enrol_options.h"
 #include "cli/daemon/member_settings.h"
 #include "crypto/check.h"
 #include "node/uv/net_addr.h"
@@ -32,22 +34,13 @@ static const char *read_listen(struct node_options *o, const char *value) {
     return NULL;
 }
 
-/* Older releases cannot parse an address whose host name ends in a dot. */
-static void set_advertise(struct node_options *o, const char *address) {
-    memcpy(o->advertise, address, strlen(address) + 1);
-    char *dot = strstr(o->advertise, ".:");
-    if (dot) {
-        memmove(dot, dot + 1, strlen(dot));
-    }
-}
-
 static const char *read_advertise(struct node_options *o, const char *value) {
     struct net_addr addr;
     bool usable = net_addr_parse(value, &addr) == 0 && addr.port_number != 0 && !net_addr_is_wildcard(&addr);
     if (strlen(value) >= sizeof(o->advertise) || !(usable || strcmp(value, MEMBER_ADDR_NONE) == 0)) {
         return "expected the HOST:PORT at which other nodes reach this node, or none for a node behind NAT";
     }
-    set_advertise(o, value);
+    copy_member_address(value, o->advertise);
     return NULL;
 }
 
@@ -219,6 +212,7 @@ enum {
     ROW_NOT_IN_FILE = 1,
     ROW_SECRET = 2, /* errors do not repeat the value */
     ROW_REPEATS = 4,
+    ROW_SECRET_PATH = 8, /* errors do not repeat the path, which may be the secret itself, given by mistake */
 };
 
 /* The `data` of a row, which is both a command-line option and a name in the configuration file. */
@@ -259,6 +253,17 @@ const struct cli_option node_option_table[] = {
      "join. A member uses it only to find its swarm again after the members that it knew were replaced.",
      SETTING(read_join, ROW_SECRET | ROW_NOT_IN_FILE)},
     {"join-file", 0, "FILE", "Read the ticket from FILE.", SETTING(read_join_file, 0)},
+    {"peers", 0, "NAME,...",
+     "Form a swarm with these nodes, without tickets. List all nodes, including this one, as NAME or NAME:PORT. An "
+     "empty node waits until it can join, and replaces the member that had its entry.",
+     SETTING(enrol_read_peers, 0)},
+    {"expect", 0, "N",
+     "Found a swarm when --peers lists exactly N nodes, and all of them are running and empty. Without it the node "
+     "only joins.",
+     SETTING(enrol_read_expect, 0)},
+    {"swarm-secret-file", 0, "FILE",
+     "Read the secret that the --peers share from FILE: 64 digits from 'openssl rand -hex 32'.",
+     SETTING(enrol_read_swarm_secret_file, ROW_SECRET_PATH)},
     {"rebuild", 0, NULL, "Recreate a lost log/ or meta/ in DIR from the other nodes.",
      SETTING(read_rebuild, ROW_NOT_IN_FILE)},
     {"name", 0, "NAME", "Name the node at its first start (default: the host name).", SETTING(read_name, 0)},
@@ -271,10 +276,11 @@ const struct cli_option node_option_table[] = {
      "Give it at every start in containers and in virtual machines that are clones or share a server.",
      SETTING(read_host, 0)},
     {"capacity", 0, "SIZE", "Use at most SIZE of the disk: 500GB, 10TiB or all (default).", SETTING(read_capacity, 0)},
-    {"arcs", 0, "N", "Refuse to start unless the swarm has N arcs. 'shoal init' sets the number.",
+    {"arcs", 0, "N", "Refuse to start unless the swarm has N arcs. With --expect, found it with N arcs.",
      SETTING(read_arcs, 0)},
     {"replicas", 0, "N",
-     "Refuse to start unless the swarm was founded with N replicas. Ignored after 'shoal set swarm replicas=N'.",
+     "Refuse to start unless the swarm was founded with N replicas. Ignored after 'shoal set swarm replicas=N'. "
+     "With --expect, found it with N replicas.",
      SETTING(read_replicas, 0)},
     {"out-after", 0, "TIME",
      "Copy an unreachable node's data to other nodes after this timeout (default: 10m; 0 for never). Use the same "
@@ -324,7 +330,7 @@ static int apply(struct cli_args *args, struct node_options *o, const struct cli
     if (!problem) {
         return CLI_END;
     }
-    if (!value || has_flag(row, ROW_SECRET) || pasted_ticket_is_secret(value)) {
+    if (!value || has_flag(row, ROW_SECRET | ROW_SECRET_PATH) || pasted_ticket_is_secret(value)) {
         return cli_refuse(args, "%s%s: %s", where, row->name, problem);
     }
     return cli_refuse(args, "%s%s %s: %s", where, row->name, value, problem);
@@ -413,7 +419,7 @@ static int read_option(const struct cli_value *v) {
 static void advertise_name(struct node_options *o) {
     struct net_addr addr;
     if (o->advertise[0] == '\0' && net_addr_parse(o->listen, &addr) == 0 && !addr.numeric && addr.port_number != 0) {
-        set_advertise(o, o->listen);
+        copy_member_address(o->listen, o->advertise);
     }
 }
 
@@ -430,14 +436,37 @@ int node_options_expect_end(struct cli_args *args) {
     return cli_expect_operands(args, 0, 0);
 }
 
+/* The command line and the file override these variables. An empty variable counts as unset. */
+static int read_environment(struct cli_args *args, struct node_options *o) {
+    const struct {
+        const char *name;
+        const char *(*read)(struct node_options *o, const char *value);
+        bool overridden;
+    } variables[] = {{"SHOAL_PEERS", enrol_read_peers, o->enrol.peer_count > 0},
+                     {"SHOAL_EXPECT", enrol_read_expect, o->enrol.expect > 0},
+                     {"SHOAL_SWARM_SECRET", enrol_read_swarm_secret, o->has_secret},
+                     {"SHOAL_SWARM_SECRET_FILE", enrol_read_swarm_secret_file, o->has_secret}};
+    for (size_t i = 0; i < sizeof(variables) / sizeof(variables[0]); i++) {
+        const char *value = variables[i].overridden ? NULL : getenv(variables[i].name);
+        const char *problem = value && value[0] != '\0' ? variables[i].read(o, value) : NULL;
+        if (problem) {
+            return cli_refuse(args, "%s: %s", variables[i].name, problem);
+        }
+    }
+    const char *problem = enrol_options_finish(o);
+    return problem ? cli_refuse(args, "%s", problem) : CLI_END;
+}
+
 int node_options_read(struct cli_args *args, struct node_options *out) {
     node_options_init(out);
-    const int result = cli_parse(args, out);
+    int result = cli_parse(args, out);
+    result = result == CLI_END ? read_environment(args, out) : result;
     advertise_name(out);
     return result == CLI_END ? node_options_expect_end(args) : result;
 }
 
 void node_options_release(struct node_options *o) {
     ticket_release(&o->ticket);
+    explicit_bzero(o->enrol.secret, sizeof(o->enrol.secret));
     o->joining = false;
 }

@@ -32,6 +32,8 @@ struct node_options {
     gid_t group;
     bool joining;
     struct ticket ticket;
+    struct enrol_config enrol; /* peer_count 0: --peers was not given */
+    bool has_secret;
     const char *config_path; /* NULL: there is no configuration file */
     struct node_config config;
 };
@@ -41,7 +43,7 @@ extern const struct cli_option node_option_table[];
 /* Reads the command line and the file that --config names; the command line wins. Returns CLI_END, or prints an error
  * and returns CLI_STOP. Call node_options_release() in either case. */
 int node_options_read(struct cli_args *args, struct node_options *out);
-void node_options_release(struct node_options *o); /* wipes the ticket */
+void node_options_release(struct node_options *o); /* wipes the ticket and the swarm secret */
 
 /* The steps of node_options_read(), for a command that passes options on to a node. Results are the same. */
 void node_options_init(struct node_options *o);

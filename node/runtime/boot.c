@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/runtime/internal.h"
+#include "node/runtime/enrol_internal.h"
 #include "node/store/store_report.h"
 
 /* ---- serving ---------------------------------------------------------------------------------------------------- */
@@ -21,9 +21,14 @@ static const char *listen_reason(int rc) {
     }
 }
 
+/* node/peers accepts no connection before it knows a swarm. */
 static void accept_peer(void *ctx, struct net_conn *c) {
     struct node *n = ctx;
-    peers_accepted(n->peers, c);
+    if (n->enrol && (n->state == NODE_LOADING || n->state == NODE_ENROLLING)) {
+        enrol_links_accept(enrol_links_of(n->enrol), c);
+    } else {
+        peers_accepted(n->peers, c);
+    }
 }
 
 /* Until the node serves, the connection gets no owner and is closed. */
@@ -48,6 +53,10 @@ static void find_address(struct node *n, const char *bound, const struct member 
 
 static int open_listeners(struct node *n, const struct member *self) {
     char bound[MEMBER_ADDR_SIZE];
+    if (n->listening) {
+        return 0;
+    }
+    n->listening = true;
     int rc = net_listen(n->params.net, NET_PEER, n->listen, accept_peer, n, bound, sizeof(bound));
     if (rc) {
         report_failed(&n->report, rc, "cannot listen on %s: %s; choose another address with --listen", n->listen,
@@ -166,6 +175,9 @@ void boot_start(void *node) {
         report_failed(&n->report, rc, "cannot place the groups: %s", err_text(rc));
         return;
     }
+    if (n->enrol) {
+        enrol_add_seeds(n->enrol);
+    }
     for (size_t i = 0; i < PEERS_ADDRS && n->seeds[i][0] != '\0'; i++) {
         peers_add_seed(n->peers, n->seeds[i]);
     }
@@ -253,13 +265,10 @@ static void boot_decided(struct node *n, const struct boot_load *l) {
                       "with an empty directory");
     } else if ((row && !boot_fits(n, l)) || open_listeners(n, self)) {
         return;
+    } else if (!row && n->params.join) {
+        join_begin(n, &n->report);
     } else if (!row) {
-        struct member joiner = n->own;
-        if (!n->params.name_chosen) {
-            memset(joiner.name, 0, sizeof(joiner.name)); /* it gets a free name once it is a member */
-        }
-        n->state = NODE_JOINING;
-        roster_join(n->roster, &n->ticket, &joiner, n->watched);
+        enrol_begin(n->enrol, boot_load);
     } else {
         n->swarm = *row;
         if (n->params.join) {
@@ -337,6 +346,9 @@ static int load_run(struct txn *t, struct disk_op *op) {
         l->found = rc == 0;
         l->lost = l->lost || rc == ERR_DAMAGED;
         rc = rc == ERR_NOT_FOUND || rc == ERR_DAMAGED ? 0 : rc;
+    }
+    if (!rc && l->env == DISK_LOG && l->node->enrol) {
+        rc = enrol_load(t, l->node->enrol);
     }
     if (!rc && l->env == DISK_META) {
         return load_state(t, l);

@@ -82,7 +82,9 @@ int bootstrap_new(const struct bootstrap_params *params, struct founding **ret_f
     f->part.generation = generation_draw(params->random);
     memcpy(f->part.id, params->identity->public_key, sizeof(f->part.id));
     f->op = (struct disk_op){.run = step_run, .done = step_done};
-    disk_on_failed(params->disk, on_disk_failed, f);
+    if (!params->handles_disk_failure) {
+        disk_on_failed(params->disk, on_disk_failed, f);
+    }
     disk_read(params->disk, DISK_LOG, &f->op);
     *ret_founding = f;
     return 0;

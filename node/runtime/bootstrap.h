@@ -13,8 +13,9 @@
 struct founding;
 
 struct bootstrap_params {
-    struct disk *disk;     /* for exclusive use until `done` */
-    struct random *random; /* generates the swarm's id */
+    struct disk *disk;         /* for exclusive use until `done` */
+    bool handles_disk_failure; /* the caller keeps its disk_on_failed() callback, and gets no `done` after it */
+    struct random *random;     /* generates the swarm's id */
     const struct identity *identity;
     unsigned bits, replicas; /* 2^bits arcs */
     uint32_t protocol;       /* the swarm's first active version; 0: PROTOCOL_NEWEST */
@@ -27,8 +28,8 @@ struct bootstrap_params {
 };
 
 /*
- * Returns ERR_INVALID if `bits` or `replicas` is out of range. After an interruption, the disk must be emptied before
- * it is used again.
+ * Returns ERR_INVALID if `bits` or `replicas` is out of range. After an interruption, the disk is fit only for another
+ * founding.
  */
 int bootstrap_new(const struct bootstrap_params *params, struct founding **ret_founding);
 /* Suppresses the `done` callback. Call bootstrap_free after the disk is closed. */

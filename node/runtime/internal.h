@@ -3,6 +3,7 @@
 #define SHOAL_NODE_INTERNAL_H
 
 #include <stddef.h>
+#include <string.h>
 
 #include <bsd/sys/queue.h>
 
@@ -20,8 +21,12 @@
 
 #define NODE_HEALTH_MS 1000 /* between health checks of the arcs that this node leads */
 
-/* NEW ──▶ LOADING ──▶ JOINING (only if not yet a member) ──▶ STARTING ──▶ RUNNING ──▶ STOPPED */
-enum node_state { NODE_NEW, NODE_LOADING, NODE_JOINING, NODE_STARTING, NODE_RUNNING, NODE_STOPPED };
+/*
+ * NEW ──▶ LOADING ──▶ JOINING (only if not yet a member) ──▶ STARTING ──▶ RUNNING ──▶ STOPPED
+ *          ▲              ▲
+ *          └▶ ENROLLING ◀─┘  (only with a swarm secret; a founder loads its disk again)
+ */
+enum node_state { NODE_NEW, NODE_LOADING, NODE_ENROLLING, NODE_JOINING, NODE_STARTING, NODE_RUNNING, NODE_STOPPED };
 
 /* A pending rescue: from its next start on, this node continues without the other members. */
 struct rescue_row {
@@ -39,9 +44,9 @@ struct node {
     struct member own; /* this node's own description for the member table */
     bool watched;      /* its address follows the machine's interfaces */
     char seeds[PEERS_ADDRS][MEMBER_ADDR_SIZE];
-    struct ticket ticket; /* when params.join is set */
+    struct ticket ticket; /* from params.join, or from enrol.c */
     enum node_state state;
-    bool ready;
+    bool listening, ready;
     struct report report;
     struct swarm_row swarm;
     struct rescue_row rescued; /* found if a rescue preceded this start */
@@ -73,7 +78,18 @@ struct node {
     struct local_server *local_server;
     struct remote_server *remote_server;
     struct roster *roster;
+    struct enrol *enrol; /* NULL without a swarm secret */
 };
+
+/* Joins with n->ticket. A failure goes to `report`. */
+static inline void join_begin(struct node *n, struct report *report) {
+    struct member joiner = n->own;
+    if (!n->params.name_chosen) {
+        memset(joiner.name, 0, sizeof(joiner.name)); /* it gets a free name once it is a member */
+    }
+    n->state = NODE_JOINING;
+    roster_join(n->roster, &n->ticket, &joiner, n->watched, report);
+}
 
 /* local_rows.c */
 int part_row_put(struct txn *t, const struct part_row *row);

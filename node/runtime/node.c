@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "node/groups/storage/full_stores.h"
-#include "node/runtime/internal.h"
+#include "node/runtime/enrol_internal.h"
 #include "node/store/disk_budget.h"
 
 void node_tuning_default(struct node_tuning *out) {
@@ -203,7 +203,8 @@ static void on_removal_notice(void *ctx, uint32_t from, uint64_t epoch, const st
 
 static bool on_other_knock(void *ctx, struct net_conn *c, const uint8_t *first) {
     struct node *n = ctx;
-    return n->remote_server && remote_server_take(n->remote_server, c, first);
+    return (n->remote_server && remote_server_take(n->remote_server, c, first)) ||
+           (n->enrol && enrol_links_take(enrol_links_of(n->enrol), c, first));
 }
 
 static int on_prove_table(void *ctx, const uint8_t *body, size_t size, struct buf *out) {
@@ -350,7 +351,7 @@ static int copy_params(struct node *n, const struct node_params *params) {
     memcpy(n->own.dh, n->identity.dh_public, sizeof(n->own.dh));
     if (params->join) {
         n->ticket = *params->join;
-    } else if (params->begin == NODE_JOIN) {
+    } else if (params->begin == NODE_JOIN && !params->enrol) {
         return ERR_INVALID;
     }
     int rc = copy_text(n->listen, sizeof(n->listen), params->listen);
@@ -509,6 +510,9 @@ int node_new(const struct node_params *params, struct node **ret_node) {
     periodic_check_init(n);
     handover_init(n);
     rc = rc ? rc : make_parts(n);
+    if (!rc && params->enrol) {
+        rc = enrol_new(n, params->enrol, &n->enrol);
+    }
     if (rc) {
         node_free(n);
         return rc;
@@ -524,6 +528,7 @@ int node_new(const struct node_params *params, struct node **ret_node) {
 void node_stop(struct node *n) {
     n->state = NODE_STOPPED;
     n->report.ended = true;
+    enrol_stop(n->enrol);
     roster_stop(n->roster);
     files_stop(n->files);
     spaces_stop(n->spaces);
@@ -558,6 +563,7 @@ void node_free(struct node *n) {
     chunks_free(n->chunks);
     groups_free(n->groups);
     peers_free(n->peers);
+    enrol_free(n->enrol);
     identity_release(&n->identity);
     ticket_release(&n->ticket);
     timers_release(&n->timers);

@@ -38,6 +38,17 @@ enum node_begin {
     NODE_JOIN   /* join a swarm, unless the node on the disk has already joined */
 };
 
+#define ENROL_PEERS_MAX 64
+#define ENROL_SECRET_SIZE 32
+
+/* Founding and joining without an operator; see ENROLMENT.md. The node's own entry is the one that it advertises. */
+struct enrol_config {
+    char peers[ENROL_PEERS_MAX][MEMBER_ADDR_SIZE]; /* distinct addresses, "host:port" */
+    uint32_t peer_count;
+    uint32_t expect; /* empty nodes found a swarm only if this equals peer_count */
+    uint8_t secret[ENROL_SECRET_SIZE];
+};
+
 struct node_params {
     struct net *net;
     struct clock *clock;
@@ -62,6 +73,7 @@ struct node_params {
     uint32_t arcs, replicas;       /* the node fails if its swarm has other numbers; 0: any */
     enum node_begin begin;
     const struct ticket *join;                 /* copied; with NODE_START, NULL or a ticket of the node's own swarm */
+    const struct enrol_config *enrol;          /* copied; may be NULL. With it, NODE_JOIN needs no ticket. */
     uint32_t remote_max;                       /* connections of remote clients; 0: REMOTE_CONNS_MAX */
     uint32_t clients_max, unauthenticated_max; /* local and unauthenticated connections; 0: the default */
     struct node_tuning tuning;

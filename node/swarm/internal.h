@@ -128,6 +128,7 @@ struct roster {
     LIST_HEAD(, waiter) waiters;
     struct {
         const struct ticket *ticket;
+        struct report *report;
         size_t host; /* index of the ticket's host that is being tried */
         size_t
             status_host; /* the host that gave `status`; one that responded takes precedence over an unreachable one */

@@ -55,11 +55,11 @@ static void join_expired(struct roster *r) {
     uint64_t now = clock_wall_ms(r->params.clock);
     char span[TIME_SPAN_SIZE];
     if (now >= r->joining.ticket->expires_ms) {
-        report_failed(r->params.report, ERR_EXPIRED, "%s", join_remedy(ERR_EXPIRED));
+        report_failed(r->joining.report, ERR_EXPIRED, "%s", join_remedy(ERR_EXPIRED));
         return;
     }
     time_span_format((int64_t)(r->joining.ticket->expires_ms - now), span);
-    report_failed(r->params.report, ERR_EXPIRED,
+    report_failed(r->joining.report, ERR_EXPIRED,
                   "%s. By this machine's clock it is valid for another %s, so check that clock too",
                   join_remedy(ERR_EXPIRED), span);
 }
@@ -106,14 +106,14 @@ static void join_behind_nat(struct roster *r) {
 
 static void join_unreachable(struct roster *r) {
     if (r->joining.behind_nat || member_behind_nat(&r->own)) {
-        report_failed(r->params.report, ERR_NOT_THERE,
+        report_failed(r->joining.report, ERR_NOT_THERE,
                       "cannot join: only one member may be behind NAT until the swarm is upgraded to release 0.3.0 or "
                       "later; upgrade it, or forward a port to this node and pass --advertise HOST:PORT. The ticket is "
                       "still valid");
     } else if (r->joining.detect_nat) {
         join_behind_nat(r);
     } else {
-        report_failed(r->params.report, ERR_NOT_THERE,
+        report_failed(r->joining.report, ERR_NOT_THERE,
                       "cannot join through %s: this node is unreachable from there at %s; open the port in the "
                       "firewall, pass a reachable address with --advertise HOST:PORT, or use --advertise none behind "
                       "NAT. The ticket is still valid",
@@ -155,7 +155,7 @@ static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
         return;
     }
     if (rc) {
-        report_failed(r->params.report, rc, "cannot join through %s: %s",
+        report_failed(r->joining.report, rc, "cannot join through %s: %s",
                       r->joining.ticket->hosts[r->joining.status_host].addr, join_remedy(rc));
         return;
     }
@@ -167,12 +167,15 @@ static void join_next(struct roster *r) {
     peers_join(r->params.peers, r->joining.ticket->swarm, host->addr, host->id, prove, JOIN_RESPONSE_MS, joined, r);
 }
 
-void roster_join(struct roster *r, const struct ticket *ticket, const struct member *own, bool detect_nat) {
+void roster_join(struct roster *r, const struct ticket *ticket, const struct member *own, bool detect_nat,
+                 struct report *report) {
     r->own = *own;
+    memset(&r->joining, 0, sizeof(r->joining));
+    r->joining.report = report;
     r->joining.detect_nat = detect_nat;
     r->joining.ticket = ticket;
     if (ticket->host_count == 0) {
-        report_failed(r->params.report, ERR_INVALID,
+        report_failed(r->joining.report, ERR_INVALID,
                       "the ticket contains no address; create a new one with 'shoal invite' on a member");
     } else {
         join_next(r);

@@ -80,9 +80,10 @@ void roster_loaded(struct roster *r); /* call afterwards, on the loop thread */
 /*
  * Requests admission from the ticket's hosts. The ticket must stay valid until `admitted`. The swarm fills in the
  * fields of `own` that are not known yet. With detect_nat, if no host can dial own->addr, the node joins as one behind
- * NAT instead of failing.
+ * NAT instead of failing. A failure goes to `report`, and another join may follow.
  */
-void roster_join(struct roster *r, const struct ticket *ticket, const struct member *own, bool detect_nat);
+void roster_join(struct roster *r, const struct ticket *ticket, const struct member *own, bool detect_nat,
+                 struct report *report);
 /* A member was started with a ticket. If it cannot confirm a newer table, it takes one from the ticket's hosts. */
 void roster_offer_ticket(struct roster *r, const struct ticket *ticket);
 /* Starts a new incarnation of this node. `begun` is called when that is durable. */
@@ -161,6 +162,9 @@ typedef void roster_upgrade_cb(void *ctx, int status, const char *message, const
 void roster_upgrade(struct roster *r, enum client_upgrade_action action, roster_upgrade_cb *done, void *ctx);
 /* Carries out a CLIENT_MEMBER. */
 void roster_change(struct roster *r, const struct client_message *m, roster_changed_cb *done, void *ctx);
+/* Removes the member at this address, if there is one other than `successor`. Never forces the removal. */
+void roster_vacate(struct roster *r, const char addr[MEMBER_ADDR_SIZE], const uint8_t successor[32],
+                   roster_changed_cb *done, void *ctx);
 /* Carries out a CLIENT_REPLICAS_SET. The forecast is valid during the callback, if status is 0. */
 typedef void roster_replicas_cb(void *ctx, int status, const char *message,
                                 const struct client_replicas_forecast *forecast);

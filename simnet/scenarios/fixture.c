@@ -87,6 +87,9 @@ struct sim_fixture *sim_fixture_new(struct script *s, const struct fixture_optio
     d->stage.load.log_ctx = s->log_ctx;
     s->now_us = now_us;
     s->now_ctx = d;
+    if (o->unformed) {
+        return d;
+    }
     (void)(staged(d, stage_form_swarm(&d->stage, d->response)) &&
            staged(d, stage_wait_healthy(&d->stage, d->response)));
     script_log(s, "%" PRIu32 " nodes have formed a swarm", d->stage.founders);
@@ -106,7 +109,7 @@ void *fixture_alloc(struct sim_fixture *d, size_t size) {
     return m->bytes;
 }
 
-static void release(struct sim_fixture *d) {
+void fixture_abandon(struct sim_fixture *d) {
     struct script *s = d->script;
     stage_record_progress(&d->stage);
     s->hash = sim_hash(sim_of(d));
@@ -164,7 +167,7 @@ void fixture_end(struct sim_fixture *d) {
                 staged(d, losses_check(t, d->response)) && staged(d, stage_check_invite(t, d->response));
     good = staged(d, stage_check_history(t)) && good;
     (void)(good && staged(d, stage_wait_audit(t)));
-    release(d);
+    fixture_abandon(d);
 }
 
 void fixture_wait_healthy(struct sim_fixture *d) {

@@ -28,6 +28,7 @@ struct fixture_options {
     uint32_t list_chunks;  /* Chunks per chunk list; 0 for the default. */
     uint32_t repair_items; /* Chunks that repair tracks; 0 for the default. */
     uint32_t protocol_cap; /* Initial protocol limit of all nodes; 0 for none. */
+    bool unformed;         /* All hosts stay down and empty. */
     bool unique;           /* No file contains the same chunk twice. */
 };
 
@@ -56,6 +57,8 @@ struct sim_fixture {
 struct sim_fixture *sim_fixture_new(struct script *s, const struct fixture_options *options);
 /* Heals all faults, starts every member, and runs the final checks of a healthy, idle swarm. Frees the fixture. */
 void fixture_end(struct sim_fixture *d);
+/* Frees the fixture without the final checks, for a swarm that cannot recover. */
+void fixture_abandon(struct sim_fixture *d);
 
 /* Returns zeroed memory that lives until fixture_end, for the contexts of callbacks that may fire late. */
 void *fixture_alloc(struct sim_fixture *d, size_t size);

@@ -403,7 +403,17 @@
     X(lost_untracked, "lost-untracked", "I18, a group grows with more lost chunks than its replicas can track")        \
     X(lost_decoding, "lost-decoding", "I18, a group with a lost chunk decodes in order to shrink")                     \
     X(lost_late_bytes, "lost-late-bytes", "I18, a chunk whose put is still in progress is not lost")                   \
-    X(coded_may_stop, "coded-may-stop", "ok-to-stop and remove with a quorum of voters but too few shards")
+    X(coded_may_stop, "coded-may-stop", "ok-to-stop and remove with a quorum of voters but too few shards")            \
+    X(secret_any_order, "secret-any-order",                                                                            \
+      "nodes with one secret start in any order, with late names and broken paths")                                    \
+    X(secret_crashes, "secret-crashes", "crashes interrupt each step of founding and joining with a secret")           \
+    X(secret_lost_early, "secret-lost-early", "I11, a volume is lost at each step of the founding")                    \
+    X(secret_misconfigured, "secret-misconfigured", "I11, wrong sizes, names and secrets found no swarm")              \
+    X(secret_only_agreed, "secret-only-agreed", "I11, the last volume holds only an agreement to the founding")        \
+    X(secret_each_lost, "secret-each-lost", "I11, each volume is lost in turn, a year after the founding")             \
+    X(secret_two_lost, "secret-two-lost", "I11, two of three volumes are lost, and the swarm is rescued")              \
+    X(secret_old_alive, "secret-old-alive", "I10, an empty node claims the address of a member that is not lost")      \
+    X(secret_rotated, "secret-rotated", "the secret changes, and further nodes join")
 
 #define SCENARIO_FUNCTION(function, name, summary_line) void scenario_##function(struct script *s);
 SCENARIOS_OF_CORES(SCENARIO_FUNCTION)

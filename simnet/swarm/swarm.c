@@ -149,6 +149,12 @@ static int on_joined(void *ctx) {
     struct swarm_node *n = ctx;
     CHECK(n->key == PARTS_KEY_JOINING);
     n->key = PARTS_KEY_WHOLE;
+    if (n->enrol && node_self(n->node) == 1) {
+        if (n->swarm->founded) {
+            swarm_fail(n->swarm, "node %u has founded a second swarm", (unsigned)sim_host_number(n->host));
+        }
+        n->swarm->founded = true;
+    }
     return 0;
 }
 
@@ -179,6 +185,8 @@ static void start_node(struct swarm_node *n, enum node_begin begin, const struct
         .capacity = w->capacity,
         .begin = begin,
         .join = n->ticket.host_count > 0 ? &n->ticket : NULL,
+        .enrol = n->enrol,
+        .arcs = n->enrol ? 1u << w->bits : 0,
         .joined = on_joined,
         .ready = on_ready,
         .failed = on_failed,
@@ -267,6 +275,9 @@ void swarm_go_alone(struct swarm *w, uint32_t number) {
  * later. A host that has joined starts without its ticket.
  */
 static enum parts_aim aim_of(const struct swarm_node *n) {
+    if (n->enrol) {
+        return PARTS_JOIN;
+    }
     if (sim_host_number(n->host) == 1 && !n->swarm->founded) {
         return PARTS_FOUND;
     }

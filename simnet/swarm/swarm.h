@@ -57,6 +57,7 @@ struct swarm_node {
     bool removed;                       /* Some node's member table has listed it as gone. */
     bool wants_ticket;                  /* It has logged that it needs an operator's consent to rejoin. */
     const char *advertise;              /* Its --advertise option, or NULL. */
+    const struct enrol_config *enrol;   /* Its --peers, --expect and swarm secret, or NULL. */
     uint32_t router;                    /* The host's NAT router when no fault applies, or 0. */
     bool newcomer;                      /* It joins under faults, so it may exit if the join fails. */
 };

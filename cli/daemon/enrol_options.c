@@ -1,0 +1,171 @@
+#include "cli/daemon/enrol_options.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "cli/term/parse.h"
+#include "crypto/check.h"
+#include "node/text/text.h"
+#include "node/uv/net_addr.h"
+
+#define BLANKS " \t\r\n"
+#define PORT_DEFAULT "7440"
+#define SECRET_FILE_MAX 4096
+#define SECRET_DISTINCT_MIN 20 /* 32 random bytes have fewer distinct values with a probability below 1e-9 */
+#define SECRET_REMEDY "generate one with 'openssl rand -hex 32'"
+
+/* ---- the list ---------------------------------------------------------------------------------------------------- */
+
+void copy_member_address(const char *address, char out[MEMBER_ADDR_SIZE]) {
+    memcpy(out, address, strlen(address) + 1);
+    char *dot = strstr(out, ".:");
+    if (dot) {
+        memmove(dot, dot + 1, strlen(dot));
+    }
+}
+
+/* Writes the entry as "host:port". */
+static bool parse_entry(const char *text, size_t size, char out[MEMBER_ADDR_SIZE]) {
+    char entry[MEMBER_ADDR_SIZE + sizeof(PORT_DEFAULT)];
+    struct net_addr addr;
+    if (size == 0 || size >= MEMBER_ADDR_SIZE) {
+        return false;
+    }
+    bool has_port = text[size - 1] != ']' && memchr(text, ':', size) != NULL;
+    (void)snprintf(entry, sizeof(entry), "%.*s%s", (int)size, text, has_port ? "" : ":" PORT_DEFAULT);
+    if (strlen(entry) >= MEMBER_ADDR_SIZE || net_addr_parse(entry, &addr) != 0 || addr.port_number == 0 ||
+        net_addr_is_wildcard(&addr)) {
+        return false;
+    }
+    copy_member_address(entry, out);
+    return true;
+}
+
+static bool is_listed(const struct enrol_config *c, const char *addr) {
+    for (uint32_t i = 0; i < c->peer_count; i++) {
+        if (strcasecmp(c->peers[i], addr) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const char *enrol_read_peers(struct node_options *o, const char *value) {
+    struct enrol_config *c = &o->enrol;
+    const char *at = value + strspn(value, "," BLANKS);
+    c->peer_count = 0;
+    do {
+        size_t size = strcspn(at, "," BLANKS);
+        _Static_assert(ENROL_PEERS_MAX == 64, "the errors and the manual name the limit");
+        if (c->peer_count == ENROL_PEERS_MAX) {
+            return "too many nodes: list at most 64";
+        }
+        if (!parse_entry(at, size, c->peers[c->peer_count])) {
+            return "expected the NAME or NAME:PORT of every node, separated by commas";
+        }
+        if (is_listed(c, c->peers[c->peer_count])) {
+            return "a node is listed twice";
+        }
+        c->peer_count++;
+        at += size + strspn(at + size, "," BLANKS);
+    } while (*at != '\0');
+    return NULL;
+}
+
+const char *enrol_read_expect(struct node_options *o, const char *value) {
+    uint64_t count = 0;
+    if (parse_count(value, 1, ENROL_PEERS_MAX, &count) != 0) {
+        return "expected the number of nodes that found the swarm, from 1 to 64";
+    }
+    o->enrol.expect = (uint32_t)count;
+    return NULL;
+}
+
+/* ---- the secret -------------------------------------------------------------------------------------------------- */
+
+static bool is_repetitive(const uint8_t secret[ENROL_SECRET_SIZE]) {
+    unsigned distinct = 0;
+    for (size_t i = 0; i < ENROL_SECRET_SIZE; i++) {
+        distinct += memchr(secret, secret[i], i) == NULL;
+    }
+    return distinct < SECRET_DISTINCT_MIN;
+}
+
+/* A recorded handshake lets an eavesdropper test guesses offline, so the format rules out passwords. */
+const char *enrol_read_swarm_secret(struct node_options *o, const char *value) {
+    char digits[HEX_SIZE(ENROL_SECRET_SIZE)] = "";
+    const char *start = value + strspn(value, BLANKS);
+    size_t size = strcspn(start, BLANKS);
+    if (size < sizeof(digits) && start[size + strspn(start + size, BLANKS)] == '\0') {
+        memcpy(digits, start, size);
+    }
+    o->has_secret = hex_decode(digits, ENROL_SECRET_SIZE, o->enrol.secret) == 0;
+    explicit_bzero(digits, sizeof(digits));
+    if (!o->has_secret) {
+        return "the swarm secret must be 64 hexadecimal digits; " SECRET_REMEDY;
+    }
+    return is_repetitive(o->enrol.secret) ? "the swarm secret is not random; " SECRET_REMEDY : NULL;
+}
+
+const char *enrol_read_swarm_secret_file(struct node_options *o, const char *value) {
+    struct text text;
+    if (text_load(value, SECRET_FILE_MAX, &text) != 0) {
+        return "no swarm secret can be read from this file: check its name and permissions";
+    }
+    const char *problem = enrol_read_swarm_secret(o, text.bytes);
+    text_release(&text);
+    return problem;
+}
+
+/* ---- this node's entry ------------------------------------------------------------------------------------------- */
+
+/* Returns 0 for another node's entry. A whole name outranks a first label, and the port separates nodes of one host. */
+static unsigned rank_entry(const char *entry, const char *name, const char *listen) {
+    struct net_addr addr, own;
+    CHECK(net_addr_parse(entry, &addr) == 0 && net_addr_parse(listen, &own) == 0);
+    size_t label = strcspn(name, ".");
+    if (addr.numeric || strcspn(addr.host, ".") != label || strncasecmp(addr.host, name, label) != 0) {
+        return 0;
+    }
+    return (strcasecmp(addr.host, name) == 0 ? 3 : 1) + (addr.port_number == own.port_number);
+}
+
+/* DNS is not consulted: a stale record could lead another member's name to this node, which would then replace it. */
+static const char *advertise_own_entry(struct node_options *o) {
+    char host_name[HOST_NAME_MAX + 1] = "";
+    const char *best = NULL, *name = o->settings.which & SETTING_NAME ? o->settings.name : host_name;
+    unsigned best_rank = 0, ties = 0;
+    (void)gethostname(host_name, sizeof(host_name) - 1);
+    for (uint32_t i = 0; i < o->enrol.peer_count; i++) {
+        const char *entry = o->enrol.peers[i];
+        unsigned rank = strcmp(entry, o->listen) == 0 ? UINT_MAX : rank_entry(entry, name, o->listen);
+        if (rank > best_rank) {
+            best = entry;
+            best_rank = rank;
+            ties = 0;
+        } else if (best && rank == best_rank) {
+            ties++;
+        }
+    }
+    if (best) {
+        copy_member_address(best, o->advertise);
+    }
+    return ties > 0 ? "several entries of --peers match this node's name: choose one with --advertise" : NULL;
+}
+
+const char *enrol_options_finish(struct node_options *o) {
+    const struct enrol_config *c = &o->enrol;
+    if (c->peer_count == 0) {
+        return o->has_secret || c->expect > 0 ? "--expect and the swarm secret need --peers or SHOAL_PEERS" : NULL;
+    }
+    if (!o->has_secret) {
+        return "--peers needs a swarm secret, from --swarm-secret-file or SHOAL_SWARM_SECRET; " SECRET_REMEDY;
+    }
+    if (c->expect > c->peer_count) {
+        return "--expect exceeds the number of --peers: list every node, including this one";
+    }
+    return o->advertise[0] == '\0' ? advertise_own_entry(o) : NULL;
+}

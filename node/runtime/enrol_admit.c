@@ -1,0 +1,57 @@
+/*
+ * A member's response to an empty node that has the swarm secret:
+ *
+ *   dial the node's address ──the same node responds──▶ remove the member that had it ──▶ create a ticket
+ *
+ * A node that is not in its list of peers only gets the ticket: its address may have been any member's before.
+ */
+#include <stdio.h>
+#include <string.h>
+
+#include "node/runtime/enrol_internal.h"
+
+#define ENROL_TICKET_MS 120000 /* long enough to try all hosts of the ticket */
+
+static void ticket_created(void *ctx, int status, const char *ticket) {
+    char why[CLIENT_MESSAGE_MAX];
+    (void)snprintf(why, sizeof(why), "it cannot create a ticket: %s", err_text(status));
+    enrol_respond(ctx, status ? ENROL_WAIT : ENROL_TICKET, status ? why : ticket);
+}
+
+static void address_vacated(void *ctx, int status, const char *message) {
+    struct enrol_link *l = ctx;
+    const struct node *n = l->links->node;
+    const uint8_t no_client[ACCESS_KEY_SIZE] = {0};
+    const struct invitation invitation = {.lasts_ms = ENROL_TICKET_MS, .uses = 1, .creator = no_client};
+    if (status || n->state != NODE_RUNNING) {
+        enrol_respond(l, ENROL_WAIT, message);
+    } else {
+        roster_invite(n->roster, &invitation, ticket_created, l);
+    }
+}
+
+/* The claim alone must remove no member (I10): a node with a copied configuration would evict one that restarts. */
+static void address_identified(void *ctx, int status, const struct enrol_response *response) {
+    struct enrol_link *l = ctx;
+    char why[CLIENT_MESSAGE_MAX];
+    if (status == 0 && memcmp(response->id, l->request.id, sizeof(response->id)) == 0) {
+        roster_vacate(l->links->node->roster, l->request.from, l->request.id, address_vacated, l);
+        return;
+    }
+    (void)snprintf(why, sizeof(why), "it %s this node's address %s",
+                   status == 0 || status == ERR_AUTH ? "finds another node at" : "cannot connect to", l->request.from);
+    enrol_respond(l, ENROL_WAIT, why);
+}
+
+void enrol_admit(struct enrol_link *l) {
+    struct enrol_request identify = {.step = ENROL_IDENTIFY};
+    if (l->request.from[0] == '\0') {
+        address_vacated(l, 0, "");
+        return;
+    }
+    memcpy(identify.to, l->request.from, sizeof(identify.to));
+    int rc = enrol_call(l->links, &identify, address_identified, l);
+    if (rc) {
+        address_identified(l, rc, NULL);
+    }
+}

@@ -1,0 +1,238 @@
+/*
+ * One request and its response, between two holders of the swarm secret. The connection has the knock and the Noise
+ * handshake of any other. Both ends use the static key that the secret yields, and accept no other key.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "node/base/container.h"
+#include "node/runtime/enrol_internal.h"
+
+#define ENROL_PROTOCOL "shoal enrol 1"
+#define ENROL_ACCEPTED_MAX 32
+#define ENROL_RESPONSE_MS 45000 /* a member may first have to remove another one */
+#define ENROL_MESSAGE_MAX (2 * sizeof(struct enrol_response))
+
+static void link_close(struct enrol_link *l, int status) {
+    if (l->conn && !l->closing) {
+        l->closing = true;
+        l->status = status;
+        net_close(l->conn);
+    }
+}
+
+static void link_timed_out(struct timer *t) {
+    link_close(CONTAINER(t, struct enrol_link, timeout), ERR_TIMEOUT);
+}
+
+static void link_set_timeout(struct enrol_link *l, uint64_t timeout_ms) {
+    struct node *n = l->links->node;
+    timer_start(&n->timers, &l->timeout, clock_now_ms(n->params.clock) + timeout_ms);
+}
+
+static void link_free(struct enrol_link *l) {
+    timer_stop(&l->links->node->timers, &l->timeout);
+    l->links->accepted -= l->done == NULL;
+    LIST_REMOVE(l, link);
+    session_free(l->session);
+    explicit_bzero(l, sizeof(*l));
+    free(l);
+}
+
+static bool is_stopped(const struct enrol_link *l) {
+    return l->links->node->state == NODE_STOPPED;
+}
+
+/* ---- the session ------------------------------------------------------------------------------------------------- */
+
+static int link_reserve(void *ctx, size_t size, uint8_t **ret_buffer) {
+    return net_extend(((struct enrol_link *)ctx)->conn, size, ret_buffer);
+}
+
+static int first_reserve(void *ctx, size_t size, uint8_t **ret_buffer) {
+    CHECK(size == SESSION_FIRST_SIZE);
+    *ret_buffer = ((struct enrol_link *)ctx)->first + KNOCK_SIZE;
+    return 0;
+}
+
+static int session_begin(struct enrol_link *l) {
+    const struct node_params *np = &l->links->node->params;
+    struct session_params params = {.initiator = l->done != NULL,
+                                    .self = &l->links->shared,
+                                    .prologue = (const uint8_t *)ENROL_PROTOCOL,
+                                    .prologue_size = sizeof(ENROL_PROTOCOL) - 1};
+    random_fill(np->random, params.ephemeral_secret, sizeof(params.ephemeral_secret));
+    int rc = session_new(&params, &l->session);
+    explicit_bzero(params.ephemeral_secret, sizeof(params.ephemeral_secret));
+    return rc ? rc : session_start(l->session, first_reserve, l);
+}
+
+static int link_send(struct enrol_link *l, const struct schema *schema, const void *message) {
+    struct buf b;
+    buf_init(&b, ENROL_MESSAGE_MAX);
+    schema_encode(schema, message, &b);
+    int rc = b.error ? b.error : session_send(l->session, b.bytes, b.size, link_reserve, l);
+    buf_release(&b);
+    return rc;
+}
+
+static int link_opened(void *ctx) {
+    struct enrol_link *l = ctx;
+    const struct identity *shared = &l->links->shared;
+    if (memcmp(session_remote_key(l->session), shared->dh_public, sizeof(shared->dh_public)) != 0) {
+        return ERR_AUTH;
+    }
+    l->opened = true;
+    link_set_timeout(l, ENROL_RESPONSE_MS);
+    return l->done ? link_send(l, &enrol_request_schema, &l->request) : 0;
+}
+
+static int link_message(void *ctx, const uint8_t *bytes, size_t size) {
+    struct enrol_link *l = ctx;
+    if (l->serving || l->closing) {
+        return ERR_PROTOCOL;
+    }
+    if (l->done) {
+        link_close(l, schema_decode(&enrol_response_schema, bytes, size, &l->response));
+        return 0;
+    }
+    int rc = schema_decode(&enrol_request_schema, bytes, size, &l->request);
+    if (!rc) {
+        l->serving = true;
+        l->links->serve(l);
+    }
+    return rc;
+}
+
+static bool knock_valid(const struct enrol_links *links, const uint8_t first[ENROL_FIRST_SIZE]) {
+    return knock_verify(links->knock_key, first + KNOCK_SIZE, SESSION_FIRST_SIZE, first);
+}
+
+/* ---- events of the net port -------------------------------------------------------------------------------------- */
+
+static void link_connected(void *owner, struct net_conn *c) {
+    struct enrol_link *l = owner;
+    int rc = is_stopped(l) ? ERR_ABORTED : session_begin(l);
+    if (!rc) {
+        knock_make(l->links->knock_key, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, l->first);
+        rc = net_send(c, l->first, sizeof(l->first));
+    }
+    if (rc) {
+        link_close(l, rc);
+    }
+}
+
+static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes, size_t size) {
+    struct enrol_link *l = owner;
+    const struct session_callbacks cb = {
+        .reserve = link_reserve, .plain = link_message, .opened = link_opened, .ctx = l};
+    int rc = 0;
+    (void)c;
+    if (is_stopped(l) || l->closing) {
+        return;
+    }
+    if (l->session) {
+        rc = session_receive(l->session, bytes, size, &cb);
+    } else if (size > sizeof(l->first) - l->first_size) {
+        rc = ERR_PROTOCOL;
+    } else {
+        memcpy(l->first + l->first_size, bytes, size);
+        l->first_size += size;
+        if (l->first_size == sizeof(l->first)) {
+            rc = knock_valid(l->links, l->first) ? session_begin(l) : ERR_AUTH;
+            rc = rc ? rc : session_receive(l->session, l->first + KNOCK_SIZE, SESSION_FIRST_SIZE, &cb);
+        }
+    }
+    if (rc) {
+        link_close(l, rc);
+    }
+}
+
+static void link_closed(void *owner, struct net_conn *c, int status) {
+    struct enrol_link *l = owner;
+    (void)c;
+    l->conn = NULL;
+    if (!l->closing) {
+        l->status = l->session && !l->opened ? ERR_AUTH : status ? status : ERR_CLOSED;
+    }
+    if (l->done && !is_stopped(l)) {
+        l->done(l->ctx, l->status, l->status ? NULL : &l->response);
+    }
+    if (!l->serving) {
+        link_free(l);
+    }
+}
+
+static struct enrol_link *link_new(struct enrol_links *links, struct net_conn *c, enrol_response_cb *done) {
+    static const struct net_handler handler = {
+        .connected = link_connected, .received = link_received, .closed = link_closed};
+    struct enrol_link *l = calloc(1, sizeof(*l));
+    CHECK(l); /* each accepted link dials at most one other, so ENROL_ACCEPTED_MAX bounds them all */
+    *l = (struct enrol_link){.links = links, .conn = c, .timeout.fire = link_timed_out, .done = done};
+    links->accepted += done == NULL;
+    LIST_INSERT_HEAD(&links->all, l, link);
+    net_set_owner(c, &handler, l);
+    link_set_timeout(l, PEERS_HANDSHAKE_MS);
+    return l;
+}
+
+/* ---- the interface ----------------------------------------------------------------------------------------------- */
+
+void enrol_links_accept(struct enrol_links *links, struct net_conn *c) {
+    if (links->accepted < ENROL_ACCEPTED_MAX) {
+        (void)link_new(links, c, NULL);
+    }
+}
+
+bool enrol_links_take(struct enrol_links *links, struct net_conn *c, const uint8_t first[ENROL_FIRST_SIZE]) {
+    if (links->accepted >= ENROL_ACCEPTED_MAX || !knock_valid(links, first)) {
+        return false;
+    }
+    link_received(link_new(links, c, NULL), c, first, ENROL_FIRST_SIZE);
+    return true;
+}
+
+int enrol_call(struct enrol_links *links, const struct enrol_request *request, enrol_response_cb *done, void *ctx) {
+    struct net_conn *c;
+    int rc = net_connect(links->node->params.net, request->to, &c);
+    if (!rc) {
+        struct enrol_link *l = link_new(links, c, done);
+        l->request = *request;
+        l->ctx = ctx;
+    }
+    return rc;
+}
+
+void enrol_respond(struct enrol_link *l, enum enrol_outcome outcome, const char *text) {
+    CHECK(l->serving);
+    l->serving = false;
+    if (!l->conn) {
+        link_free(l);
+    } else if (!l->closing && !is_stopped(l)) {
+        l->response.outcome = outcome;
+        memcpy(l->response.id, l->links->node->identity.public_key, sizeof(l->response.id));
+        (void)snprintf(l->response.text, sizeof(l->response.text), "%s", text);
+        link_close(l, link_send(l, &enrol_response_schema, &l->response));
+    }
+}
+
+int enrol_links_init(struct enrol_links *links, struct node *n, const uint8_t secret[ENROL_SECRET_SIZE],
+                     void (*serve)(struct enrol_link *l)) {
+    struct digest seed;
+    *links = (struct enrol_links){.node = n, .serve = serve};
+    LIST_INIT(&links->all);
+    digest_keyed(secret, ENROL_PROTOCOL, sizeof(ENROL_PROTOCOL) - 1, &seed);
+    int rc = identity_from_seed(seed.bytes, &links->shared);
+    explicit_bzero(&seed, sizeof(seed));
+    knock_key(ENROL_PROTOCOL, sizeof(ENROL_PROTOCOL) - 1, links->shared.dh_public, links->knock_key);
+    return rc;
+}
+
+void enrol_links_release(struct enrol_links *links) {
+    struct enrol_link *l, *next;
+    LIST_FOREACH_SAFE(l, &links->all, link, next) {
+        link_free(l);
+    }
+    identity_release(&links->shared);
+}
