@@ -196,7 +196,7 @@ const struct cli_command command_agent = {
                 "  shoal agent drain [-d DIR] [--pool POOL] [--force | --cancel] [--wait TIME] [--json] [NAME]\n",
     .options = options,
     .description = "The agent prints a line that starts with 'ready:' when it has joined its pool. SIGTERM or SIGINT\n"
-                   "drains and stops it, and a second signal ends the drain time. Restart it to reread FILE.\n\n"
+                   "drains and stops it, and a second signal ends the drain time. SIGHUP rereads FILE.\n\n"
                    "Start the agent as root. USER must not be root, and must have no access to the node. Limits on\n"
                    "memory and processes need a cgroup (version 2) that contains only the agent, as in its systemd\n"
                    "unit. Without one, jobs with such limits do not run on this agent.\n\n"

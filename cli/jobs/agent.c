@@ -257,9 +257,26 @@ static void take_events(struct agent *a) {
 
 /* ---- the loop ---------------------------------------------------------------------------------------------------- */
 
+static void reload_trust(const struct agent *a) {
+    struct trust trust;
+    const char *path = a->options->trust;
+    const bool loaded = site_may_trust(&a->site.account, path) && trust_load(path, &trust);
+    const int rc = loaded ? shoal_agent_trust(a->membership, trust.keys, trust.count) : SHOAL_ERR_INVALID;
+    if (rc == 0) {
+        site_log("info", "reloaded the trust file %s: %zu %s", path, trust.count, trust.count == 1 ? "key" : "keys");
+    } else {
+        site_log("warning", "keeping the old trusted keys: %s",
+                 loaded ? shoal_status_text(rc) : "the file is unusable");
+    }
+}
+
 static void take_signal(struct agent *a) {
     struct signalfd_siginfo taken;
     if (read(a->signal_fd, &taken, sizeof(taken)) <= 0) {
+        return;
+    }
+    if (taken.ssi_signo == SIGHUP) {
+        reload_trust(a);
         return;
     }
     site_log("info",
@@ -326,6 +343,7 @@ static void serve(struct agent *a) {
 static int take_over_signals(void) {
     sigset_t set;
     CHECK(sigemptyset(&set) == 0 && sigaddset(&set, SIGTERM) == 0 && sigaddset(&set, SIGINT) == 0);
+    CHECK(sigaddset(&set, SIGHUP) == 0);
     const int fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
     CHECK(fd >= 0 && sigaddset(&set, RUNNER_SIGNAL_DEADLINE) == 0 && sigprocmask(SIG_BLOCK, &set, NULL) == 0);
     CHECK(signal(SIGPIPE, SIG_IGN) != SIG_ERR);

@@ -53,6 +53,15 @@ static bool open_directory(struct site *site, const char *dir) {
     return false;
 }
 
+bool site_may_trust(const struct job_account *a, const char *path) {
+    const bool exposed = !a->is_own && account_controls(a, path);
+    if (exposed) {
+        cli_error("agent: the user %s can change the trust file %s; make it and its directories writable only by root",
+                  a->name, path);
+    }
+    return !exposed;
+}
+
 static bool check_account(const struct site *site, const struct agent_options *o) {
     const struct job_account *a = &site->account;
     char socket_path[CLI_DIR_MAX + sizeof(NODE_SOCKET)];
@@ -62,9 +71,7 @@ static bool check_account(const struct site *site, const struct agent_options *o
                   a->name, o->args->dir);
         return false;
     }
-    if (!a->is_own && account_controls(a, o->trust)) {
-        cli_error("agent: the user %s can change the trust file %s; make it and its directories writable only by root",
-                  a->name, o->trust);
+    if (!site_may_trust(a, o->trust)) {
         return false;
     }
     if (a->is_own && !o->sandbox) {

@@ -17,5 +17,7 @@ struct site_offer {
  * Prints any error and returns an exit code. Call site_close in any case. */
 int site_open(struct site *site, const struct agent_options *o, struct site_offer *out);
 void site_close(struct site *site);
+/* Prints an error and returns false if jobs of another user than the agent's could change the trust file. */
+bool site_may_trust(const struct job_account *a, const char *path);
 
 #endif

@@ -181,6 +181,19 @@ int shoal_attempt_ended(struct shoal_op *op, struct shoal_attempt *attempt, cons
     return lib_wait(op, &agent_family, report_end, &(struct lib_attempt_report){.attempt = attempt, .result = result});
 }
 
+static int replace_keys(struct shoal_op *op, void *keys) {
+    return op->core->status == CLIENT_PENDING ? jobs_agent_trust(op->core, *(const struct space_bytes *)keys)
+                                              : ERR_INVALID;
+}
+
+int shoal_agent_trust(struct shoal_op *op, const struct shoal_job_key *trusted, size_t trusted_count) {
+    struct space_bytes keys = {(const uint8_t *)trusted, trusted_count * sizeof(*trusted)};
+    if (trusted_count > JOBS_KEYS_MAX || (trusted_count > 0 && !trusted)) {
+        return ERR_INVALID;
+    }
+    return lib_wait(op, &agent_family, replace_keys, &keys);
+}
+
 static int begin_leaving(struct shoal_op *op, void *wait_ms) {
     jobs_agent_leave(op->core, *(const uint64_t *)wait_ms);
     return 0;

@@ -275,6 +275,9 @@ int shoal_attempt_ready(struct shoal_op *op, struct shoal_attempt *attempt, bool
 /* Call it once for each start, when all processes are dead and the log and, after a success, all outputs are stored.
  * The library commits the result if the attempt still holds the claim, and then moves the outputs to their names. */
 int shoal_attempt_ended(struct shoal_op *op, struct shoal_attempt *attempt, const struct shoal_attempt_result *result);
+/* Replaces the trusted keys. The agent evicts the attempts of jobs whose key is no longer among them.
+ * Fails with SHOAL_ERR_INVALID for more than 256 keys, or after the agent has left. */
+int shoal_agent_trust(struct shoal_op *op, const struct shoal_job_key *trusted, size_t trusted_count);
 /* Drains the agent for at most `wait_ms`, then stops the remaining attempts, commits their results and unregisters.
  * An instance that no other agent can take is stopped without that wait. A further call can shorten the wait. */
 int shoal_agent_leave(struct shoal_op *op, uint64_t wait_ms);

@@ -186,6 +186,28 @@ if unshare --mount --user true 2>/dev/null; then
     ok "jobs keep their secrets"
 fi
 
+# --- SIGHUP ---
+
+reload() { # COUNT PATTERN: of the lines in the agent's log
+    signal HUP "$(agent_pid ant)"
+    wait_for 30 "the agent logs: $2" sh -c '[ "$(grep -c "$1" ant.log)" -eq "$0" ]' "$@"
+}
+cp trust trust.old
+SHOAL_JOB_KEY=second.key "$SHOAL" job key >second.public 2>/dev/null
+expect 0 "a job with a second key" env SHOAL_JOB_KEY=second.key "$SHOAL" job add second -- sleep 600
+wait_for 30 "an unknown key is refused" grep -q 'job second is refused' ant.log
+cat second.public >>trust
+reload 1 'reloaded.*2 keys'
+wait_for 60 "the job of an added key starts" grep -q 'job second, task 0: starting' ant.log
+echo garbage >trust
+reload 1 'keeping the old'
+cp trust.old trust
+reload 1 'reloaded.*1 key'
+wait_for 60 "the job of a removed key is evicted" grep -q 'job second, task 0: stopping: evicted' ant.log
+wait_for 60 "the pool knows the keys" sh -c '"$0" job show second | grep -q "does not trust"' "$SHOAL"
+"$SHOAL" job stop second >/dev/null
+ok "SIGHUP reloads the trust file"
+
 # --- the sandbox ---
 
 if has_feature sandbox; then

@@ -68,6 +68,15 @@ static void check_job(struct jobs_agent *a, struct jobs_job *job) {
     }
 }
 
+void jobs_review_trust(struct jobs_agent *a, const struct jobs_agent_record *record) {
+    JOBS_EACH(struct jobs_job, job, a->pool.jobs) {
+        if (job->readable && jobs_is_trusted(&a->record, job->job.key) != jobs_is_trusted(record, job->job.key)) {
+            job->admission.checked = false;
+            job->admission.refusal = NULL;
+        }
+    }
+}
+
 /* Other agents compute most reasons from the agent's record. This publishes the rest. */
 static void publish_refusal(struct jobs_agent *a, const struct jobs_job *job) {
     const struct jobs_refusal *known = jobs_table_find(&job->refusals, a->name);
@@ -184,7 +193,7 @@ void jobs_step_admission(struct jobs_agent *a) {
             download_list(a, job);
             downloads = !verdict->refusal && !verdict->list;
         }
-        if (verdict->refusal) {
+        if (verdict->refusal && !a->keys_unpublished) {
             publish_refusal(a, job);
         }
     }

@@ -115,6 +115,28 @@ void jobs_attempt_ended(struct client_op *op, struct jobs_start *attempt, const 
     client_op_schedule(op);
 }
 
+int jobs_agent_trust(struct client_op *op, struct space_bytes keys) {
+    struct jobs_agent *a = (struct jobs_agent *)op;
+    struct jobs_agent_record record = a->record;
+    struct space_bytes *const lists[] = {&record.labels, &record.features, &record.keys};
+    struct buf strings;
+    record.keys = keys;
+    buf_init(&strings, RECORD_SIZE_MAX);
+    jobs_copy_lists(lists, sizeof(lists) / sizeof(lists[0]), &strings);
+    const int rc = strings.error;
+    if (rc != 0) {
+        buf_release(&strings);
+        return rc;
+    }
+    jobs_review_trust(a, &record);
+    buf_release(&a->strings);
+    a->strings = strings;
+    a->record = record;
+    a->keys_unpublished = true;
+    client_op_schedule(op);
+    return 0;
+}
+
 void jobs_agent_leave(struct client_op *op, uint64_t wait_ms) {
     struct jobs_agent *a = (struct jobs_agent *)op;
     const uint64_t now_ms = client_now_ms(op->client);

@@ -70,6 +70,8 @@ struct client_op *jobs_agent(struct client *c, struct client_op *parent, const s
 int jobs_agent_next(struct client_op *op, uint64_t wall_ms, struct jobs_event *out);
 void jobs_attempt_ready(struct client_op *op, struct jobs_start *attempt, bool ready);
 void jobs_attempt_ended(struct client_op *op, struct jobs_start *attempt, const struct jobs_result *result);
+/* Replaces record.keys with a copy of at most JOBS_KEYS_MAX keys. ERR_TOO_LARGE and ERR_NOMEM change nothing. */
+int jobs_agent_trust(struct client_op *op, struct space_bytes keys);
 void jobs_agent_leave(struct client_op *op, uint64_t wait_ms);
 
 #endif

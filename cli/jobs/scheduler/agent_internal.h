@@ -61,8 +61,9 @@ struct jobs_agent {
     uint64_t deadline_ms, reported_deadline_ms; /* fenced attempts must be dead by then */
     struct jobs_member *self;                   /* NULL unless the view is complete and shows its lease */
     bool joined, join_is_due;
-    uint64_t evict_at_ms; /* while it is leaving */
-    uint64_t idle_ms;     /* since when no process has run */
+    bool keys_unpublished; /* the view does not show the keys of the last jobs_agent_trust yet */
+    uint64_t evict_at_ms;  /* while it is leaving */
+    uint64_t idle_ms;      /* since when no process has run */
 
     TAILQ_HEAD(, jobs_attempt) attempts;
     struct jobs_marks marks;
@@ -118,6 +119,8 @@ void jobs_step_pool_tasks(struct jobs_agent *a);
 static inline bool jobs_is_admitted(const struct jobs_job *job) {
     return job->admission.list && !job->admission.refusal;
 }
+/* Discards the verdicts that the keys of this new record change. */
+void jobs_review_trust(struct jobs_agent *a, const struct jobs_agent_record *record);
 /* Records that an admitted task starts. Returns NULL, or the reason why it must not. */
 const char *jobs_admit_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task);
 /* Undoes that for an attempt that was stopped before its command ran. */

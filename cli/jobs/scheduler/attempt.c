@@ -272,6 +272,10 @@ static void follow_clock(struct jobs_agent *a, struct jobs_attempt *at) {
     if (a->record.leaving && jobs_is_due(a, a->evict_at_ms)) {
         stop(at, JOBS_STOP_EVICT);
     }
+    if ((at->state == ATTEMPT_STARTING || at->state == ATTEMPT_RUNNING) &&
+        !jobs_is_trusted(&a->record, at->start.job.key)) {
+        stop(at, JOBS_STOP_EVICT);
+    }
     if (a->lease == 0 && at->state != ATTEMPT_RUNNING) {
         drop(a, at);
     }

@@ -57,6 +57,10 @@ static void write_record(struct jobs_agent *a) {
     jobs_slot_send(a, &a->registration, &t);
 }
 
+static bool has_keys(const struct jobs_agent_record *record, struct space_bytes keys) {
+    return record->keys.size == keys.size && (keys.size == 0 || memcmp(record->keys.bytes, keys.bytes, keys.size) == 0);
+}
+
 /* Without the swarm it cannot commit its last results. Its lease ends by itself then. */
 static void leave(struct jobs_agent *a, bool is_free) {
     const struct jobs_attempt *at;
@@ -98,8 +102,11 @@ void jobs_step_registration(struct jobs_agent *a) {
     a->self = a->pool.complete && m && m->lease == a->lease ? m : NULL;
     a->join_is_due |= a->self && !a->joined;
     a->joined |= a->self != NULL;
+    a->keys_unpublished &= !a->self || !has_keys(&a->self->record, a->record.keys);
     if (a->record.leaving) {
         leave(a, is_free);
+    } else if (a->keys_unpublished && a->self && is_free) {
+        write_record(a);
     } else if (a->lease == 0 && is_free && knows_swarm(a) && a->pool.complete) {
         if (m) {
             jobs_notice(a, "the name %s is in use in pool %s; waiting until that agent's lease ends", a->name,
