@@ -3,6 +3,7 @@
 #include <curl/curl.h>
 #include <dlfcn.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define CURL_FUNCTIONS(X) \
@@ -48,6 +49,12 @@ static size_t refuse_body(const char *bytes, size_t size, size_t count, void *ct
     return 0;
 }
 
+/* The program curl reads OpenSSL's variables, but libcurl does not. */
+static CURLcode set_from_variable(const struct libcurl *curl, CURL *request, CURLoption option, const char *name) {
+    const char *value = getenv(name);
+    return value && value[0] != '\0' ? curl->easy_setopt(request, option, value) : CURLE_OK;
+}
+
 bool http_check_run(const char *url, bool insecure, uint64_t timeout_ms, char reason[HTTP_CHECK_REASON_SIZE]) {
     struct libcurl curl;
     long status = 0;
@@ -61,6 +68,8 @@ bool http_check_run(const char *url, bool insecure, uint64_t timeout_ms, char re
     rc = rc ? rc : curl.easy_setopt(request, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
     rc = rc ? rc : curl.easy_setopt(request, CURLOPT_SSL_VERIFYPEER, insecure ? 0L : 1L);
     rc = rc ? rc : curl.easy_setopt(request, CURLOPT_SSL_VERIFYHOST, insecure ? 0L : 2L);
+    rc = rc ? rc : set_from_variable(&curl, request, CURLOPT_CAINFO, "SSL_CERT_FILE");
+    rc = rc ? rc : set_from_variable(&curl, request, CURLOPT_CAPATH, "SSL_CERT_DIR");
     rc = rc ? rc : curl.easy_setopt(request, CURLOPT_WRITEFUNCTION, refuse_body);
     rc = rc ? rc : curl.easy_perform(request);
     if (rc == CURLE_OK || rc == CURLE_WRITE_ERROR) {

@@ -50,16 +50,29 @@ static const char *check_path(const char *dir, const char *token, char out[PATH_
     return out;
 }
 
+static bool is_nodes_user(const char *dir) {
+    char path[PATH_SIZE];
+    struct stat st;
+    (void)snprintf(path, sizeof(path), "%s/identity", dir); /* the directory may have another owner */
+    return dir[0] != '\0' && stat(path, &st) == 0 && st.st_uid == geteuid();
+}
+
+/* A check with its own certificate authorities is private where that is possible, so that it keeps them. */
+static bool is_private_check(const struct registration_params *p) {
+    const bool has_authorities = getenv("SSL_CERT_FILE") || getenv("SSL_CERT_DIR");
+    return p->check && (health_check_is_command(p->check) || strpbrk(p->check, "@?") ||
+                        (has_authorities && strncasecmp(p->check, "https:", 6) == 0 && is_nodes_user(p->dir)));
+}
+
 static bool save_check(const struct registration_params *p, const char *token, const char *record) {
     char path[PATH_SIZE], directory[CLI_DIR_MAX];
-    struct stat st;
-    (void)snprintf(path, sizeof(path), "%s/identity", p->dir); /* the directory may have another owner */
-    if (stat(path, &st) != 0 || st.st_uid != geteuid() || !getcwd(directory, sizeof(directory)) ||
+    if (!is_nodes_user(p->dir) || !getcwd(directory, sizeof(directory)) ||
         !sys_make_directory(AT_FDCWD, check_path(p->dir, "", path), 0700)) {
         return false;
     }
-    json_t *saved = json_pack("{s:s,s:s,s:s?,s:s}", "check", p->check, "directory", directory, "path", getenv("PATH"),
-                              "record", record);
+    json_t *saved =
+        json_pack("{s:s,s:s,s:s?,s:s?,s:s?,s:s}", "check", p->check, "directory", directory, "path", getenv("PATH"),
+                  "cert_file", getenv("SSL_CERT_FILE"), "cert_dir", getenv("SSL_CERT_DIR"), "record", record);
     int fd = saved ? open(check_path(p->dir, token, path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600) : -1;
     bool written = fd >= 0 && json_dumpfd(saved, fd, 0) == 0 && fsync(fd) == 0;
     json_decref(saved);
@@ -76,8 +89,13 @@ static json_t *load_private(const char *path) {
     return json;
 }
 
-/* Enters the check's working directory and sets its PATH. The result lasts as long as the process. Any client can write
- * a record, so the check runs only for the exact record that was saved with it. */
+static bool restore_variable(const json_t *saved, const char *member, const char *name) {
+    const char *value = json_string_value(json_object_get(saved, member));
+    return !value || setenv(name, value, 1) == 0;
+}
+
+/* Enters the check's working directory and sets its variables. The result lasts as long as the process. Any client can
+ * write a record, so the check runs only for the exact record that was saved with it. */
 static const char *load_check(const char *dir, const char *token, const struct shoal_key *record) {
     char path[PATH_SIZE];
     json_t *saved = load_private(check_path(dir, token, path));
@@ -86,8 +104,9 @@ static const char *load_check(const char *dir, const char *token, const struct s
         return NULL;
     }
     const char *directory = json_string_value(json_object_get(saved, "directory"));
-    const char *search = json_string_value(json_object_get(saved, "path"));
-    if (!directory || (chdir(directory) != 0 && chdir("/") != 0) || (search && setenv("PATH", search, 1) != 0)) {
+    if (!directory || (chdir(directory) != 0 && chdir("/") != 0) || !restore_variable(saved, "path", "PATH") ||
+        !restore_variable(saved, "cert_file", "SSL_CERT_FILE") ||
+        !restore_variable(saved, "cert_dir", "SSL_CERT_DIR")) {
         return NULL;
     }
     return json_string_value(json_object_get(saved, "check"));
@@ -104,7 +123,7 @@ void service_record_forget(const char *dir, const struct service_record *record)
 
 int service_record_save(struct shoal *s, const struct registration_params *p, struct service_record *out,
                         bool *ret_restorable) {
-    const bool is_private = p->check && (health_check_is_command(p->check) || strpbrk(p->check, "@?"));
+    const bool is_private = is_private_check(p);
     char key[SHOAL_KEY_MAX + 1];
     uint8_t random_bytes[16];
     struct own_node node = {0};

@@ -55,10 +55,15 @@ if grep -qs '^0\{31\}1 ' /proc/net/if_inet6; then
     serve ::1
     checks "passing" "http://[::1]:$(cat port)/h?a=1&b=2"
 fi
-openssl req -x509 -newkey ed25519 -nodes -subj /CN=test -keyout tls.pem -out tls.pem 2>/dev/null
+openssl req -x509 -newkey ed25519 -nodes -subj /CN=test -addext subjectAltName=IP:127.0.0.1 -keyout tls.pem -out tls.pem 2>/dev/null
 serve 127.0.0.1 tls.pem
 checks "critical .*certificate" "https://127.0.0.1:$(cat port)/h?a=1&b=2"
 checks "passing" "https://127.0.0.1:$(cat port)/h?a=1&b=2" --check-insecure
+SSL_CERT_FILE=tls.pem "$SHOAL" service register private "$server" --ttl 2s --check-timeout 20s \
+    --check "https://127.0.0.1:$(cat port)/h?a=1&b=2" >/dev/null
+listed private passing || fail "SSL_CERT_FILE: $("$SHOAL" service ls private)"
+grep -q tls.pem 1/checks/* || fail "SSL_CERT_FILE is not saved for a restart"
+"$SHOAL" service deregister private "$server"
 checks "critical Connection refused" tcp://127.0.0.1:1
 checks "critical exit status 3: no disk" "printf 'no\ndisk\n'; exit 3"
 checks "critical timeout" "sleep 300" --check-timeout 200ms
