@@ -88,13 +88,15 @@ static int serve(const struct cli_args *args, struct s3_command *c) {
         return CLI_FAILED;
     }
     c->gateway.http.access_log = log;
+    c->gateway.http.log = cli_error;
     fit_descriptors(&c->gateway.http);
-    int exit_code = cli_connect(args, &(struct cli_connect_params){.no_thread = true}, -1, &s);
-    if (exit_code == 0 && lacks_admin_access(s)) {
+    int exit_code = cli_await_swarm(args, &s);
+    if (s && lacks_admin_access(s)) {
         shoal_close(s);
         exit_code = CLI_FAILED;
+    } else if (s) {
+        exit_code = s3_gateway_run(s, &c->gateway);
     }
-    exit_code = exit_code ? exit_code : s3_gateway_run(s, &c->gateway);
     if (log && log != stdout && fclose(log) != 0) {
         cli_error("cannot write the access log %s: %s", c->access_log, strerror(errno));
     }
@@ -119,7 +121,7 @@ static const struct cli_option options[] = {
     {"key", 0, "FILE", "Read the certificate's private key from this PEM file.",
      CLI_TEXT(struct s3_command, gateway.http.key_path)},
     {"domain", 0, "NAME", "Also accept the bucket in the host name, as BUCKET.NAME. May be repeated.",
-     .read = read_domain},
+     .read = read_domain, .repeats = true},
     {"region", 0, "NAME", "Report this region (default us-east-1). Clients may sign for any region.",
      CLI_FIELD(read_region, const char *, struct s3_command, gateway.region)},
     {"access-log", 0, "FILE", "Append a line for each request to this file, or to standard output for -.",
@@ -140,13 +142,15 @@ const struct cli_command command_s3 = {
     .summary = "serve the swarm's files through the S3 API",
     .synopsis = "  shoal s3 [-d DIR] [--listen HOST:PORT] [--cert FILE --key FILE] [--domain NAME]... [OPTION...]\n",
     .options = options,
-    .description = "Runs an S3 gateway in the foreground, and prints 'ready: S3 gateway at URL' when it listens. S3\n"
-                   "clients and the other commands see the same files. A gateway keeps no state, so any number can\n"
-                   "run, on the machines of nodes or elsewhere with an admin login. Clients need an access key:\n"
-                   "  shoal key new alice --create-buckets\n"
-                   "  aws --endpoint-url http://127.0.0.1:3900 s3 mb s3://photos\n\n"
-                   "GET /_shoal/health returns 200 while the gateway reaches the swarm, and 503 otherwise.\n"
-                   "GET /_shoal/metrics returns Prometheus metrics. Neither needs a signature.\n\n"
-                   "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds.\n",
+    .description =
+        "Runs an S3 gateway in the foreground, and prints 'ready: S3 gateway at URL' when it listens. S3\n"
+        "clients and the other commands see the same files. A gateway keeps no state, so any number can\n"
+        "run, on the machines of nodes or elsewhere with an admin login. Clients need an access key:\n"
+        "  shoal key new alice --create-buckets\n"
+        "  aws --endpoint-url http://127.0.0.1:3900 s3 mb s3://photos\n\n"
+        "GET /_shoal/health returns 200 while the gateway reaches the swarm, and 503 otherwise.\n"
+        "GET /_shoal/metrics returns Prometheus metrics. Neither needs a signature.\n\n"
+        "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds. SIGHUP reloads\n"
+        "the certificate, and so does a change of its files. A gateway waits for a node that is not running.\n",
     .run = s3_run,
 };

@@ -37,6 +37,7 @@ static int serve(struct web_command *c, struct shoal *s) {
         return CLI_FAILED;
     }
     c->server.http.access_log = log;
+    c->server.http.log = cli_error;
     /* A login that is chosen by default could change while the dashboard runs. */
     char login[SHOAL_NAME_MAX];
     (void)snprintf(login, sizeof(login), "%s", shoal_login_name(s) ? shoal_login_name(s) : "");
@@ -152,8 +153,10 @@ static int web_run(struct cli_args *args) {
     if (!verb) {
         return args->exit;
     }
-    const int exit_code = cli_connect(args, &(struct cli_connect_params){.no_thread = true}, -1, &s);
-    return exit_code ? exit_code : verb->run(&c, s);
+    const int exit_code = verb->run == serve
+                              ? cli_await_swarm(args, &s)
+                              : cli_connect(args, &(struct cli_connect_params){.no_thread = true}, -1, &s);
+    return s ? verb->run(&c, s) : exit_code;
 }
 
 static const struct cli_option options[] = {
@@ -163,7 +166,8 @@ static const struct cli_option options[] = {
      CLI_TEXT(struct web_command, server.http.cert_path)},
     {"key", 0, "FILE", "Read the certificate's private key from this PEM file.",
      CLI_TEXT(struct web_command, server.http.key_path)},
-    {"host", 0, "NAME", "Accept this host name, besides localhost and numeric addresses.", .read = read_host},
+    {"host", 0, "NAME", "Accept this host name, besides localhost and numeric addresses.", .read = read_host,
+     .repeats = true},
     {"open-metrics", 0, NULL, "Serve /metrics without a login.", CLI_FLAG(struct web_command, server.open_metrics)},
     {"access-log", 0, "FILE", "Append a line for each request to this file, or to standard output for -.",
      CLI_TEXT(struct web_command, access_log)},
@@ -191,6 +195,7 @@ const struct cli_command command_web = {
         "that runs the command, and end when that client is revoked.\n\n"
         "GET /healthz returns 200 while the dashboard reaches a node, and 503 otherwise. GET /metrics\n"
         "returns the metrics of all nodes with a 'node' label.\n\n"
-        "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds.\n",
+        "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds. SIGHUP reloads\n"
+        "the certificate, and so does a change of its files. A gateway waits for a node that is not running.\n",
     .run = web_run,
 };

@@ -171,6 +171,12 @@ static void host_on_signal(void *ctx) {
     }
 }
 
+static void host_on_hangup(void *ctx) {
+    struct host *h = ctx;
+    log_event(&h->log, LOG_NODE, NULL,
+              "received SIGHUP: a node has nothing to reload; restart it to change its options");
+}
+
 static void host_on_disk_closed(void *ctx) {
     struct host *h = ctx;
     h->disk = NULL;
@@ -328,7 +334,7 @@ static int host_open_world(struct host *h) {
         uv_world_share_local(&h->world, h->options.group);
     }
     if (rc == 0) {
-        rc = uv_world_on_signal(&h->world, host_on_signal, h);
+        rc = uv_world_on_signal(&h->world, host_on_signal, host_on_hangup, h);
     }
     if (rc != 0) {
         cli_error("cannot start the event loop: %s", err_text(rc));

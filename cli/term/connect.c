@@ -1,13 +1,16 @@
 #include "cli/term/connect.h"
 
 #include <errno.h>
+#include <poll.h>
 
 #include "cli/local/datadir_advice.h"
 #include "cli/local/system_node.h"
+#include "cli/term/interrupt.h"
 #include "crypto/check.h"
 
 #define DIRS_MAX 64
 #define ADVICE_SIZE 1024
+#define AWAIT_INTERVAL_MS 250
 
 int cli_report(const struct shoal_op *op, int status) {
     if (status >= 0) {
@@ -69,4 +72,43 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
         *ret_handle = NULL;
     }
     return cli_exit_of(rc);
+}
+
+static int connect_patiently(const struct cli_args *args, struct shoal *s, int interrupt_fd) {
+    for (bool first = true;; first = false) {
+        const int rc = shoal_finish(shoal_connect(s));
+        if (rc == 0 || rc == SHOAL_ERR_ABORTED) {
+            return rc;
+        }
+        if (first || !shoal_status_is_transient(rc)) {
+            explain_failure(args->remote ? NULL : args->dir, rc);
+        }
+        if (!shoal_status_is_transient(rc)) {
+            return rc;
+        }
+        if (first) {
+            cli_error("%s: waiting for a node", args->command->name);
+        }
+        if (poll(&(struct pollfd){.fd = interrupt_fd, .events = POLLIN}, 1, AWAIT_INTERVAL_MS) > 0) {
+            return SHOAL_ERR_ABORTED;
+        }
+    }
+}
+
+/* The signals are taken from a descriptor, because the kernel drops those that PID 1 does not handle. */
+int cli_await_swarm(const struct cli_args *args, struct shoal **ret_handle) {
+    struct interrupt in;
+    CHECK(signal(SIGHUP, SIG_IGN) != SIG_ERR);
+    interrupt_open(&in);
+    int exit_code = cli_connect(args, &(struct cli_connect_params){.no_thread = true, .lazy = true}, in.fd, ret_handle);
+    int rc = exit_code ? 0 : connect_patiently(args, *ret_handle, in.fd);
+    rc = rc || exit_code ? rc : shoal_set_interrupt(*ret_handle, -1);
+    if (rc != 0) {
+        shoal_close(*ret_handle);
+        *ret_handle = NULL;
+        interrupt_take(&in);
+        exit_code = rc == SHOAL_ERR_ABORTED ? CLI_DONE : cli_exit_of(rc);
+    }
+    interrupt_close(&in);
+    return exit_code;
 }

@@ -13,7 +13,7 @@
 #include "node/uv/uv_ports_internal.h"
 
 #define SIGNALS_MAGIC 0x7369676eu
-#define SIGNALS_COUNT 2
+#define SIGNALS_COUNT 3
 #define EXIT_SIGNAL_BASE 128 /* POSIX sh, "Exit Status for Commands" */
 
 struct uv_signals {
@@ -21,12 +21,17 @@ struct uv_signals {
     bool seen;
     uv_signal_t handles[SIGNALS_COUNT];
     void (*stop)(void *ctx);
+    void (*hangup)(void *ctx);
     void *ctx;
 };
 
 static void signals_on(uv_signal_t *handle, int number) {
     struct uv_signals *s = handle->data;
     CHECK(s->magic == SIGNALS_MAGIC);
+    if (number == SIGHUP) {
+        s->hangup(s->ctx);
+        return;
+    }
     if (s->seen) {
         _exit(EXIT_SIGNAL_BASE + number);
     }
@@ -34,9 +39,9 @@ static void signals_on(uv_signal_t *handle, int number) {
     s->stop(s->ctx);
 }
 
-int uv_world_on_signal(struct uv_world *w, void (*stop)(void *ctx), void *ctx) {
-    static const int numbers[SIGNALS_COUNT] = {SIGTERM, SIGINT};
-    CHECK(w->loop && stop);
+int uv_world_on_signal(struct uv_world *w, void (*stop)(void *ctx), void (*hangup)(void *ctx), void *ctx) {
+    static const int numbers[SIGNALS_COUNT] = {SIGTERM, SIGINT, SIGHUP};
+    CHECK(w->loop && stop && hangup);
     CHECK(!w->signals);
     struct uv_signals *s = calloc(1, sizeof(*s));
     if (!s) {
@@ -44,6 +49,7 @@ int uv_world_on_signal(struct uv_world *w, void (*stop)(void *ctx), void *ctx) {
     }
     s->magic = SIGNALS_MAGIC;
     s->stop = stop;
+    s->hangup = hangup;
     s->ctx = ctx;
     int rc = 0;
     for (int i = 0; i < SIGNALS_COUNT; i++) {

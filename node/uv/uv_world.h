@@ -37,9 +37,9 @@ void uv_world_share_local(struct uv_world *w, gid_t group);
 void uv_world_disable_discovery(struct uv_world *w);
 /*
  * Calls `stop` on the loop at the first SIGTERM or SIGINT. A second signal exits at once, with status 128 plus its
- * number. Call this at most once. ERR_NOMEM, ERR_IO.
+ * number. Calls `hangup` at each SIGHUP. Call this at most once. ERR_NOMEM, ERR_IO.
  */
-int uv_world_on_signal(struct uv_world *w, void (*stop)(void *ctx), void *ctx);
+int uv_world_on_signal(struct uv_world *w, void (*stop)(void *ctx), void (*hangup)(void *ctx), void *ctx);
 /* Runs the loop until uv_world_stop(), and returns at once if that was already called. It may be called again. */
 void uv_world_run(struct uv_world *w);
 /* Makes uv_world_run() return after the current loop iteration. */

@@ -7,7 +7,9 @@ import json
 import os
 import random
 import select
+import signal
 import socket
+import subprocess
 
 import pytest
 
@@ -191,6 +193,43 @@ def test_the_limit_for_one_address_spares_other_addresses(swarm, bucket):
         for connection in (first, second, other):
             connection.sendall(gateway.head("GET", f"/{bucket}"))
             assert read_response(connection).status == 200
+
+
+def test_a_changed_certificate_is_reloaded(swarm, tmp_path):
+    def issue(name: str) -> None:
+        command = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=test"
+        command += " -addext subjectAltName=IP:127.0.0.1"
+        (tmp_path / name).mkdir()
+        files = ["-out", tmp_path / name / "tls.pem", "-keyout", tmp_path / name / "tls.key"]
+        subprocess.run([*command.split(), *files], check=True, capture_output=True)
+
+    def install(name: str) -> None:
+        """Replaces a link, as Kubernetes does for a secret."""
+        (tmp_path / "link").symlink_to(name)
+        (tmp_path / "link").rename(tmp_path / "current")
+
+    def logged(text: str, count: int) -> None:
+        wait_for(text, lambda: gateway.log.read_text().count(text) >= count)
+
+    for name in ("old", "new", "mixed"):
+        issue(name)
+    (tmp_path / "mixed/tls.key").write_bytes((tmp_path / "old/tls.key").read_bytes())
+    install("old")
+    gateway = swarm.start_gateway("--cert", tmp_path / "current/tls.pem", "--key", tmp_path / "current/tls.key")
+    gateway.certificate = str(tmp_path / "old/tls.pem")
+    with gateway.connect() as before:
+        install("mixed")
+        logged("keeping the old certificate", 1)
+        gateway.connect().close()
+        install("new")
+        logged("reloaded the certificate", 1)
+        gateway.process.send_signal(signal.SIGHUP)
+        logged("reloaded the certificate", 2)
+        gateway.certificate = str(tmp_path / "new/tls.pem")
+        with gateway.connect() as after:
+            for connection in (before, after):
+                connection.sendall(gateway.head("GET", "/"))
+                assert read_response(connection).status == 200
 
 
 def test_a_failed_start_names_its_cause(swarm, gateway):

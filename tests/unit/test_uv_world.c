@@ -58,9 +58,17 @@ static void on_stop(void *ctx) {
     uv_world_stop(&f->w);
 }
 
+static void on_hangup(void *ctx) {
+    struct fixture *f = ctx;
+    uv_world_stop(&f->w);
+}
+
 static void a_signal_stops_the_world_once(void **state) {
     struct fixture *f = *state;
-    assert_int_equal(uv_world_on_signal(&f->w, on_stop, f), 0);
+    assert_int_equal(uv_world_on_signal(&f->w, on_stop, on_hangup, f), 0);
+    assert_int_equal(kill(getpid(), SIGHUP), 0);
+    uv_world_run(&f->w);
+    assert_int_equal(f->stops, 0);
     assert_int_equal(kill(getpid(), SIGTERM), 0);
     uv_world_run(&f->w);
     assert_int_equal(f->stops, 1);
@@ -77,7 +85,7 @@ static void a_second_signal_ends_the_process(void **state) {
     assert_true(child >= 0);
     if (child == 0) {
         struct uv_world w;
-        if (uv_world_init(&w) != 0 || uv_world_on_signal(&w, signal_again, NULL) != 0) {
+        if (uv_world_init(&w) != 0 || uv_world_on_signal(&w, signal_again, on_hangup, NULL) != 0) {
             _exit(1);
         }
         kill(getpid(), SIGTERM);

@@ -251,7 +251,7 @@ static struct http_exchange *exchange_new(struct http_connection *c, const char 
                                        .target = c->target,
                                        .headers = x->headers,
                                        .client_address = c->address,
-                                       .tls = c->server->cert != NULL,
+                                       .tls = c->certificate != NULL,
                                        .started_ns = uv_hrtime()};
     h.exchange = x;
     (void)mhd->get_connection_values(c->mhd, MHD_HEADER_KIND, header_found, &h);

@@ -3,10 +3,13 @@
 #define SHOAL_HTTP_INTERNAL_H
 
 #include <bsd/sys/queue.h>
+#include <gnutls/gnutls.h>
 #include <microhttpd.h>
+#include <sys/stat.h>
 #include <uv.h>
 
 #include "cli/gateways/http/server.h"
+#include "node/text/text.h"
 
 #define HTTP_LIBRARY_FUNCTIONS(X)    \
     X(start_daemon)                  \
@@ -25,16 +28,33 @@
     X(queue_response)                \
     X(destroy_response)
 
+/* These are of the GnuTLS that libmicrohttpd has loaded. */
+#define HTTP_TLS_FUNCTIONS(X)           \
+    X(certificate_allocate_credentials) \
+    X(certificate_set_x509_key_mem)     \
+    X(certificate_free_credentials)     \
+    X(credentials_set)
+
 struct http_library {
 #define HTTP_DECLARE_FUNCTION(name) __typeof__(MHD_##name) *(name);
     HTTP_LIBRARY_FUNCTIONS(HTTP_DECLARE_FUNCTION)
 #undef HTTP_DECLARE_FUNCTION
+#define HTTP_DECLARE_FUNCTION(name) __typeof__(gnutls_##name) *(name);
+    HTTP_TLS_FUNCTIONS(HTTP_DECLARE_FUNCTION)
+#undef HTTP_DECLARE_FUNCTION
+};
+
+struct http_certificate {
+    struct text chain, key;
+    gnutls_certificate_credentials_t credentials;
+    unsigned references;
 };
 
 struct http_connection {
     LIST_ENTRY(http_connection) link;
     struct http_server *server;
     struct MHD_Connection *mhd;
+    struct http_certificate *certificate; /* NULL without TLS */
     int fd;
     char address[HTTP_ADDRESS_SIZE];
     char *target;                   /* of the request whose head is arriving */
@@ -52,7 +72,8 @@ struct http_server {
     struct http_library mhd;
     struct http_options options;
     struct MHD_Daemon *daemon;
-    char *cert, *key;
+    struct http_certificate *certificate; /* for new connections; NULL without TLS */
+    struct stat chain_seen, key_seen;
     int listen_fd; /* belongs to the library, and is closed by draining */
     char address[HTTP_ADDRESS_SIZE];
     uv_loop_t *loop;
@@ -60,6 +81,7 @@ struct http_server {
     uv_prepare_t prepare;
     uv_idle_t idle; /* active while the library has work that no socket announces */
     uv_timer_t timer;
+    uv_signal_t hangup;
     int open_handles;
     LIST_HEAD(, http_connection) connections;
     size_t connection_count;
@@ -77,6 +99,16 @@ void http_exchange_check(struct http_connection *c);
 /* Whether the request is admitted, or waits for the application. */
 bool http_exchange_is_busy(const struct http_connection *c);
 void http_exchange_abort(struct http_connection *c);
+
+/* certificate.c. Reads the files into s->certificate, which is unchanged after a failure. */
+bool http_certificate_load(struct http_server *s, char error[HTTP_ERROR_SIZE]);
+/* The same for a running server, which logs the result. */
+void http_certificate_reload(struct http_server *s);
+/* Whether either file has changed since the last call or load. */
+bool http_certificate_changed(struct http_server *s);
+/* Gives a new connection a reference to the current certificate. */
+void http_certificate_attach(struct http_connection *c);
+void http_certificate_unref(const struct http_server *s, struct http_certificate *c); /* NULL is fine */
 
 /* socket.c. Returns a listening socket and its address, or -1 and a message. */
 int http_listen(const char *text, char address[HTTP_ADDRESS_SIZE], char error[HTTP_ERROR_SIZE]);

@@ -1,20 +1,20 @@
 /* The server and its connections. libuv polls the epoll descriptor of libmicrohttpd, which has no thread. */
 #include <dlfcn.h>
 #include <errno.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "cli/gateways/http/eviction.h"
 #include "cli/gateways/http/internal.h"
+#include "crypto/check.h"
 #include "node/system/system.h"
-#include "node/text/text.h"
 
 /* It holds the heads of a request and its response, and half of it is the read buffer. The library zeroes it more than
  * once for each request, which is the largest cost of a small one. */
 #define CONNECTION_MEMORY ((size_t)64 * 1024)
 #define SWEEP_INTERVAL_MS 1000
-#define PEM_SIZE_MAX ((size_t)256 * 1024)
 #define TLS_PRIORITIES "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1"
 
 static bool is_full(const struct http_server *s) {
@@ -35,6 +35,9 @@ static struct http_connection *connection_new(struct http_server *s, struct MHD_
         http_host_text(s->mhd.get_connection_info(mhd, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr, c->address);
         LIST_INSERT_HEAD(&s->connections, c, link);
         s->connection_count++;
+        if (s->certificate) {
+            http_certificate_attach(c);
+        }
     }
     return c;
 }
@@ -53,6 +56,7 @@ static void connection_changed(void *ctx, struct MHD_Connection *mhd, void **dat
         LIST_REMOVE(c, link);
         s->resumed |= is_full(s); /* the library listens again only in its next run */
         s->connection_count--;
+        http_certificate_unref(s, c->certificate);
         free(c->target);
         free(c);
     }
@@ -156,18 +160,32 @@ static void sweep_due(uv_timer_t *timer) {
     if (s->options.access_log) {
         (void)fflush(s->options.access_log);
     }
+    if (s->certificate && http_certificate_changed(s)) {
+        http_certificate_reload(s);
+    }
     work_pending(&s->idle);
     evict_idle_connections(s); /* after the library has read the requests that have arrived */
+}
+
+static void hangup_received(uv_signal_t *handle, int number) {
+    struct http_server *s = handle->data;
+    (void)number;
+    if (s->certificate) {
+        http_certificate_reload(s);
+    }
 }
 
 /* ---- opening and closing ---------------------------------------------------------------------------------------- */
 
 /* Linking the library would make every command load GnuTLS and its eight dependencies. */
-static bool load_library(struct http_library *out, char error[HTTP_ERROR_SIZE]) {
+static bool load_library(bool tls, struct http_library *out, char error[HTTP_ERROR_SIZE]) {
     void *library = dlopen("libmicrohttpd.so.12", RTLD_NOW | RTLD_NODELETE);
     bool loaded = library != NULL;
 #define RESOLVE(name) loaded = loaded && (out->name = dlsym(library, "MHD_" #name)) != NULL;
     HTTP_LIBRARY_FUNCTIONS(RESOLVE)
+#undef RESOLVE
+#define RESOLVE(name) loaded = loaded && (!tls || (out->name = dlsym(library, "gnutls_" #name)) != NULL);
+    HTTP_TLS_FUNCTIONS(RESOLVE)
 #undef RESOLVE
     if (!loaded) {
         (void)snprintf(error, HTTP_ERROR_SIZE, "cannot load libmicrohttpd: %s; install the package libmicrohttpd12",
@@ -176,47 +194,34 @@ static bool load_library(struct http_library *out, char error[HTTP_ERROR_SIZE]) 
     return loaded;
 }
 
-static char *read_pem(const char *path, char error[HTTP_ERROR_SIZE]) {
-    struct text text;
-    const int cause = text_load(path, PEM_SIZE_MAX, &text);
-    if (cause != 0) {
-        (void)snprintf(error, HTTP_ERROR_SIZE, "cannot read %.300s: %s", path,
-                       cause == EILSEQ ? "it is not in PEM format; convert it with openssl" : strerror(cause));
-    }
-    return text.bytes;
-}
-
 static bool start_daemon(struct http_server *s, char error[HTTP_ERROR_SIZE]) {
     const struct http_options *o = &s->options;
-    if (o->cert_path && (!(s->cert = read_pem(o->cert_path, error)) || !(s->key = read_pem(o->key_path, error)))) {
+    if (o->cert_path && !http_certificate_load(s, error)) {
         return false;
     }
+    const struct http_certificate *tls = s->certificate;
     s->listen_fd = http_listen(o->listen, s->address, error);
     if (s->listen_fd < 0) {
         return false;
     }
     /* Without TLS, the list ends before the last three options. */
     s->daemon = s->mhd.start_daemon(
-        MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (s->cert ? MHD_USE_TLS : 0), 0, NULL, NULL, request_advanced, s,
+        MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | (tls ? MHD_USE_TLS : 0), 0, NULL, NULL, request_advanced, s,
         MHD_OPTION_LISTEN_SOCKET, s->listen_fd, MHD_OPTION_CONNECTION_LIMIT, o->connections_max,
         MHD_OPTION_PER_IP_CONNECTION_LIMIT, o->address_connections_max, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
         CONNECTION_MEMORY, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)((o->timeout_ms + 999) / 1000),
         MHD_OPTION_NOTIFY_CONNECTION, connection_changed, s, MHD_OPTION_URI_LOG_CALLBACK, target_arrived, s,
-        MHD_OPTION_NOTIFY_COMPLETED, request_ended, s, s->cert ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END, s->cert,
-        MHD_OPTION_HTTPS_MEM_KEY, s->key, MHD_OPTION_HTTPS_PRIORITIES, TLS_PRIORITIES, MHD_OPTION_END);
-    if (!s->daemon && s->cert) {
-        (void)snprintf(error, HTTP_ERROR_SIZE,
-                       "cannot start TLS: %.150s must be a PEM certificate chain, and %.150s its unencrypted key",
-                       o->cert_path, o->key_path);
-    } else if (!s->daemon) {
+        MHD_OPTION_NOTIFY_COMPLETED, request_ended, s, tls ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END,
+        tls ? tls->chain.bytes : NULL, MHD_OPTION_HTTPS_MEM_KEY, tls ? tls->key.bytes : NULL,
+        MHD_OPTION_HTTPS_PRIORITIES, TLS_PRIORITIES, MHD_OPTION_END);
+    if (!s->daemon) {
         (void)snprintf(error, HTTP_ERROR_SIZE, "cannot start the HTTP server: %s", strerror(errno));
     }
     return s->daemon != NULL;
 }
 
 static void server_free(struct http_server *s) {
-    free(s->cert);
-    free(s->key);
+    http_certificate_unref(s, s->certificate);
     free(s);
 }
 
@@ -228,7 +233,7 @@ struct http_server *http_server_open(uv_loop_t *loop, const struct http_options 
     }
     s->options = *options;
     s->loop = loop;
-    if (!load_library(&s->mhd, error) || !start_daemon(s, error) ||
+    if (!load_library(options->cert_path != NULL, &s->mhd, error) || !start_daemon(s, error) ||
         uv_poll_init(loop, &s->poll, s->mhd.get_daemon_info(s->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd) != 0) {
         if (s->daemon) {
             s->mhd.stop_daemon(s->daemon);
@@ -239,8 +244,9 @@ struct http_server *http_server_open(uv_loop_t *loop, const struct http_options 
     (void)uv_idle_init(loop, &s->idle); /* these cannot fail */
     (void)uv_timer_init(loop, &s->timer);
     (void)uv_prepare_init(loop, &s->prepare);
-    s->poll.data = s->idle.data = s->timer.data = s->prepare.data = s;
-    s->open_handles = 4;
+    CHECK(uv_signal_init(loop, &s->hangup) == 0 && uv_signal_start(&s->hangup, hangup_received, SIGHUP) == 0);
+    s->poll.data = s->idle.data = s->timer.data = s->prepare.data = s->hangup.data = s;
+    s->open_handles = 5;
     (void)uv_prepare_start(&s->prepare, before_poll);
     (void)uv_poll_start(&s->poll, UV_READABLE, sockets_ready);
     (void)uv_timer_start(&s->timer, sweep_due, 0, SWEEP_INTERVAL_MS);
@@ -272,6 +278,7 @@ void http_server_close(struct http_server *s) {
     uv_close((uv_handle_t *)&s->idle, server_handle_closed);
     uv_close((uv_handle_t *)&s->timer, server_handle_closed);
     uv_close((uv_handle_t *)&s->prepare, server_handle_closed);
+    uv_close((uv_handle_t *)&s->hangup, server_handle_closed);
     s->mhd.stop_daemon(s->daemon);
     http_linger_expire(&s->lingering, UINT64_MAX);
 }

@@ -54,11 +54,12 @@ struct http_handlers {
 
 struct http_options {
     const char *listen;               /* HOST:PORT, [IPV6]:PORT or :PORT */
-    const char *cert_path, *key_path; /* PEM files; NULL without TLS */
+    const char *cert_path, *key_path; /* PEM files, which are read again after a change or SIGHUP; NULL without TLS */
     unsigned connections_max;         /* further clients wait in the listen queue, and evict idle connections */
     unsigned address_connections_max; /* further connections from one address are closed; 0: no limit */
     uint64_t timeout_ms;              /* for a silent client, and for the whole head of a request */
     FILE *access_log;                 /* or NULL */
+    void (*log)(const char *format, ...) __attribute__((format(printf, 1, 2))); /* required with TLS */
     const struct http_handlers *handlers;
     void *ctx;
 };

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/gateways/http/internal.h"
+#include "node/system/system.h"
 
 #define HOST_SIZE 256
 #define PORT_MAX 65535
@@ -54,6 +55,9 @@ static int listen_at(const struct addrinfo *at, char address[HTTP_ADDRESS_SIZE])
     if (fd < 0) {
         return -errno;
     }
+    if (at->ai_family == AF_INET6) {
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int)); /* [::] includes IPv4 */
+    }
     if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0 ||
         bind(fd, at->ai_addr, at->ai_addrlen) != 0 || listen(fd, SOMAXCONN) != 0 ||
         getsockname(fd, &bound.any, &size) != 0) {
@@ -67,6 +71,12 @@ static int listen_at(const struct addrinfo *at, char address[HTTP_ADDRESS_SIZE])
     return fd;
 }
 
+static bool has_ipv6(void) {
+    const int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    sys_close(fd);
+    return fd >= 0 || errno != EAFNOSUPPORT;
+}
+
 int http_listen(const char *text, char address[HTTP_ADDRESS_SIZE], char error[HTTP_ERROR_SIZE]) {
     char host[HOST_SIZE];
     struct addrinfo *found;
@@ -74,6 +84,9 @@ int http_listen(const char *text, char address[HTTP_ADDRESS_SIZE], char error[HT
     if (!port) {
         (void)snprintf(error, HTTP_ERROR_SIZE, "cannot listen on '%.200s': expected HOST:PORT or [IPV6]:PORT", text);
         return -1;
+    }
+    if (strcmp(host, "::") == 0 && !has_ipv6()) {
+        (void)snprintf(host, sizeof(host), "0.0.0.0");
     }
     int rc = getaddrinfo(host, port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found);
     if (rc != 0) {
