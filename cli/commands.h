@@ -6,6 +6,7 @@
 // clang-format off
 #define CLI_COMMANDS(TOPIC, COMMAND) \
     TOPIC("Set up a swarm") \
+    COMMAND(serve) \
     COMMAND(setup) \
     COMMAND(init) \
     COMMAND(node) \

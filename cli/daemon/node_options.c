@@ -243,7 +243,7 @@ const struct cli_option node_option_table[] = {
      "Look for the swarm at this address too (up to 4 times; remembered). Needed only if this node and the others "
      "know no current address of each other and share no LAN. A domain without a port is looked up as _shoal._tcp "
      "SRV records.",
-     SETTING(read_peer, ROW_REPEATS)},
+     SETTING(read_peer, ROW_REPEATS), .repeats = true},
     {"discovery", 0, "on|off",
      "Look for other members by UDP multicast on the network of --listen while there is no quorum (default: on). A "
      "loopback address turns it off.",

@@ -78,10 +78,12 @@ static void print_options(const struct cli_command *command) {
     for (size_t i = 0; i < rows.count; i++) {
         char label[LABEL_SIZE];
         const int size = format_label(rows.at[i].option, label);
-        indent = size > indent ? size : indent;
+        indent = size > indent && rows.at[i].option->help ? size : indent;
     }
     for (size_t i = 0; i < rows.count; i++) {
-        print_option(rows.at[i].option, indent);
+        if (rows.at[i].option->help) {
+            print_option(rows.at[i].option, indent);
+        }
     }
 }
 

@@ -31,12 +31,13 @@ struct cli_option {
     const char *name;
     char letter;          /* or 0 */
     const char *argument; /* its name in the help, or NULL */
-    const char *help;     /* sentences, without line breaks */
+    const char *help;     /* sentences, without line breaks; NULL if the command's description covers it */
     cli_reader *read;     /* NULL: the command uses cli_given() */
     size_t offset, size;  /* of the destination */
     uint64_t least, most;
     const char *refusal;            /* for cli_refuse_value(); {command}, {option}, {value} and {most} are replaced */
     bool nonempty;                  /* An empty value usually comes from an unset shell variable. */
+    bool repeats;                   /* Each occurrence adds a value, so its variable in `shoal serve` is a list. */
     const void *data;               /* for the reader */
     const struct cli_option *table; /* See CLI_INCLUDE. */
 };

@@ -72,14 +72,16 @@ BEGIN {
     allow("cli/gateways/http", "node/base node/text")
     allow("cli/gateways/s3", "cli/gateways/http cli/term cli/proc")
     allow("cli/gateways/web", "cli/gateways/s3 cli/jobs cli/status")
-    allow("cli/cmd", "cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
+    allow("cli/serve", "cli/gateways/s3 cli/coord")
+    allow("cli/cmd", "cli/serve cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
     allow("cli", "cli/cmd")
     allow("cli/daemon", "node/uv node/daemon node/daemon/import cli/lib cli/tree cli/coord")
-    commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/s3 cli/gateways/web cli/daemon cli/cmd"
+    commands = "cli cli/term cli/tree cli/coord cli/status cli/bench cli/backup cli/jobs cli/gateways/http cli/gateways/s3 cli/gateways/web cli/serve cli/daemon cli/cmd"
     # Headers without protocol types that one file needs from another layer.
     except("cli/term/command.h", "cli/commands.h")
     except("cli/tree/node_guard.h", "node/port/disk.h")
     except("cli/tree/node_guard.c", "node/runtime/parts.h")
+    except("cli/cmd/serve.c", "node/daemon/datadir.h")
     except("cli/main.c", "node/daemon/descriptors.h")
     allow("simnet/station", "node/peers")
     allow("simnet/world", "node/runtime cli/jobs/scheduler")
@@ -98,7 +100,7 @@ BEGIN {
     allow("tests/e2e/preload", "")
     allow("tests/bench", "node/uv simnet cli/gateways/s3")
 
-    foreign("^uv\\.h$", "node/uv cli/lib cli/gateways/http cli/gateways/s3 cli/gateways/web tests/unit tests/port tests/e2e tests/bench")
+    foreign("^uv\\.h$", "node/uv cli/lib cli/gateways/http cli/gateways/s3 cli/gateways/web cli/serve tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)
     foreign("^utf8proc\\.h$", "cli/tree")
     foreign("^lmdb\\.h$", "node/store tests/unit")

@@ -1,0 +1,106 @@
+/* shoal serve: a node, the S3 gateway and the dashboard under one supervisor. */
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/serve/children.h"
+#include "cli/serve/declared.h"
+#include "cli/serve/probes.h"
+#include "cli/serve/settings.h"
+#include "cli/term/run.h"
+#include "node/daemon/datadir.h"
+
+#define PROBE_ADDRESS "127.0.0.1:3903"
+
+static int run_command(void *ctx) {
+    struct serve_command_line *line = ctx;
+    optind = 0; /* resets getopt */
+    return cli_run(line->command, line->count, line->words);
+}
+
+static int run_probes(void *ctx) {
+    return serve_probes_run(ctx);
+}
+
+static int run_declared(void *ctx) {
+    return serve_declared_apply(ctx);
+}
+
+static bool is_on(const char *address) {
+    return !address || strcmp(address, "off") != 0;
+}
+
+/* The dashboard also helps while there is no quorum, so it does not wait for the declared key. The S3 gateway does, so
+ * that a client can use the key as soon as the port is open. */
+static int supervise(const struct cli_args *args, struct serve_settings *s, struct serve_declared *declared) {
+    struct serve_status *status = serve_status_new();
+    struct serve_probes probes = {.listen = s->probe_listen, .dir = args->dir, .status = status};
+    const bool founds = !s->joins && !datadir_is_node(args->dir), declares = s->access_key || s->buckets;
+    const bool web = is_on(cli_given_value(args, "web-listen")), s3 = is_on(cli_given_value(args, "s3-listen"));
+    const struct serve_child children[] = {
+        {"shoal-probes", "the probe server", SERVE_HELPER, 0, is_on(s->probe_listen) ? run_probes : NULL, &probes},
+        {"shoal-init", "the founding of the swarm", SERVE_TASK, 1, founds ? run_command : NULL, &s->init},
+        {"shoal-node", "the node", SERVE_ESSENTIAL, 2, run_command, &s->node},
+        {"shoal-declare", "the creation of the key and buckets", SERVE_TASK, 3, declares ? run_declared : NULL,
+         declared},
+        {"shoal-web", "the dashboard", SERVE_HELPER, 3, web ? run_command : NULL, &s->web},
+        {"shoal-s3", "the S3 gateway", SERVE_HELPER, 4, s3 ? run_command : NULL, &s->s3},
+    };
+    return serve_children_run(children, sizeof(children) / sizeof(children[0]), status);
+}
+
+static int serve(struct cli_args *args, struct serve_settings *s) {
+    if (serve_settings_read(args, s) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    if (args->operand_count == 1 && strcmp(args->operands[0], "check") == 0) {
+        return is_on(s->probe_listen) ? serve_probes_check(s->probe_listen)
+                                      : cli_refuse(args, "serve check: the probes are off");
+    }
+    if (args->operand_count > 0) {
+        return cli_refuse(args, "serve: expected check or only options");
+    }
+    struct serve_declared declared = {.args = args, .settings = s};
+    if (serve_settings_load_key(args, s) == CLI_STOP || serve_declared_check(&declared) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    return supervise(args, s, &declared);
+}
+
+static int serve_run(struct cli_args *args) {
+    struct serve_settings s = {.probe_listen = PROBE_ADDRESS};
+    const int result = serve(args, &s);
+    args->command = &command_serve;
+    http_arena_release(&s.arena);
+    return result;
+}
+
+static const struct cli_option options[] = {
+    {"access-key", 0, "KEY",
+     "Create an S3 key with this access key and all rights, unless it exists. Its secret is $SHOAL_SECRET_KEY.",
+     CLI_TEXT(struct serve_settings, access_key)},
+    {"access-key-file", 0, "FILE", "Read the access key from FILE.", CLI_TEXT(struct serve_settings, access_key_file)},
+    {"secret-key-file", 0, "FILE", "Read the secret key from FILE.", CLI_TEXT(struct serve_settings, secret_key_file)},
+    {"buckets", 0, "NAME,...", "Create these buckets, unless they exist.", CLI_TEXT(struct serve_settings, buckets)},
+    {"probe-listen", 0, "HOST:PORT", "Serve GET /healthz and GET /readyz here (default " PROBE_ADDRESS ").",
+     CLI_TEXT(struct serve_settings, probe_listen)},
+    {0}};
+
+const struct cli_command command_serve = {
+    .name = "serve",
+    .summary = "run a node, the S3 gateway and the dashboard together",
+    .synopsis = "  shoal serve [-d DIR] [--access-key KEY] [--buckets NAME,...] [OPTION...]\n"
+                "  shoal serve check [--probe-listen HOST:PORT]\n",
+    .options = options,
+    .location_help = "Run the node in DIR, which may be empty or missing.",
+    .description =
+        "It also takes the options of 'shoal node', such as --join and --zone, and those of 'shoal s3' and\n"
+        "'shoal web' with a prefix, such as --s3-listen and --web-listen. The address 'off' leaves out a\n"
+        "gateway or the probes. Each option can be a variable instead: --s3-listen is SHOAL_S3_LISTEN.\n\n"
+        "An empty DIR becomes a new swarm with one replica, unless an option names a swarm to join. The\n"
+        "command prints a line that starts with 'serving:' when all processes are ready. 'check' exits with\n"
+        "status 0 if /readyz succeeds, and with 1 otherwise.\n\n"
+        "A gateway that exits is restarted. If the node exits, so does the command, with the node's status.\n"
+        "SIGTERM and SIGINT stop the gateways and then the node. SIGHUP reloads the certificates.\n",
+    .opens_dir = true,
+    .run = serve_run,
+};

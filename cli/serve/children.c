@@ -1,0 +1,273 @@
+#include "cli/serve/children.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "cli/proc/notify.h"
+#include "cli/proc/process.h"
+#include "cli/term/command.h"
+#include "crypto/check.h"
+#include "node/system/system.h"
+
+#define RESTART_DELAY_MIN_MS 250
+#define RESTART_DELAY_MAX_MS 8000 /* a child that has run for longer gets the shortest delay again */
+#define KILL_AFTER_MS 35000       /* a gateway gives its requests 30 seconds */
+#define NEVER UINT64_MAX
+
+struct serve_process {
+    const struct serve_child *child;
+    pid_t pid; /* 0 while it does not run */
+    bool up, was_up, terminated;
+    uint64_t started_ms, delay_ms;
+    uint64_t due_ms; /* when to start it or, once it is terminated, to kill it */
+};
+
+struct serve_parent {
+    struct serve_process processes[SERVE_CHILDREN_MAX], *end;
+    struct serve_status *status;
+    unsigned stage; /* the latest that has started */
+    bool announced;
+    int exit_code;
+    int signal_fd, notify_fd;
+    struct sockaddr_un notify_address;
+};
+
+struct serve_status *serve_status_new(void) {
+    struct serve_status *status =
+        mmap(NULL, sizeof(*status), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    CHECK(status != MAP_FAILED);
+    return status;
+}
+
+static struct serve_process *find(struct serve_parent *s, pid_t pid) {
+    for (struct serve_process *p = s->processes; p < s->end; p++) {
+        if (pid > 0 && p->pid == pid) {
+            return p;
+        }
+    }
+    return NULL;
+}
+
+/* ---- starting --------------------------------------------------------------------------------------------------- */
+
+/* Its own session keeps a terminal's Ctrl-C from the child, which would stop it out of order. */
+static _Noreturn void become_child(struct serve_parent *s, const struct serve_child *child, pid_t parent) {
+    sigset_t none;
+    s->notify_address.sun_path[0] = '@';
+    CHECK(setenv("NOTIFY_SOCKET", s->notify_address.sun_path, 1) == 0 && setsid() > 0);
+    close(s->signal_fd);
+    close(s->notify_fd);
+    CHECK(signal(SIGHUP, SIG_IGN) != SIG_ERR && signal(SIGTERM, SIG_DFL) != SIG_ERR);
+    CHECK(sigemptyset(&none) == 0 && sigprocmask(SIG_SETMASK, &none, NULL) == 0);
+    (void)prctl(PR_SET_NAME, child->name);
+    (void)prctl(PR_SET_PDEATHSIG, SIGTERM);
+    exit(getppid() == parent ? child->run(child->ctx) : CLI_FAILED);
+}
+
+static void start(struct serve_parent *s, struct serve_process *p) {
+    const pid_t parent = getpid();
+    (void)fflush(NULL);
+    const pid_t pid = fork();
+    if (pid == 0) {
+        become_child(s, p->child, parent);
+    }
+    if (pid < 0) {
+        cli_error("serve: cannot start %s, and will retry: %s", p->child->title, strerror(errno));
+    }
+    p->pid = pid > 0 ? pid : 0;
+    p->started_ms = sys_monotonic_ms();
+    p->due_ms = pid > 0 ? NEVER : p->started_ms + RESTART_DELAY_MAX_MS;
+}
+
+static void advance_start(struct serve_parent *s) {
+    const struct serve_process *awaited = s->processes;
+    while (awaited < s->end && awaited->up) {
+        awaited++;
+    }
+    s->status->awaited = awaited < s->end ? awaited->child->title : NULL;
+    if (awaited < s->end && awaited->child->stage > s->stage) {
+        s->stage = awaited->child->stage;
+    }
+    for (struct serve_process *p = s->processes; p < s->end && p->child->stage <= s->stage; p++) {
+        if (p->due_ms <= sys_monotonic_ms()) {
+            start(s, p);
+        }
+    }
+    if (awaited == s->end && !s->announced) {
+        s->announced = true;
+        puts("serving: all processes are ready");
+        (void)fflush(stdout);
+        notify("READY=1");
+    }
+}
+
+/* ---- stopping --------------------------------------------------------------------------------------------------- */
+
+static void begin_stop(struct serve_parent *s, int exit_code) {
+    s->exit_code = s->exit_code ? s->exit_code : exit_code;
+    s->status->stopping = true;
+    notify("STOPPING=1");
+}
+
+/* Returns false when no child is left. */
+static bool advance_stop(struct serve_parent *s) {
+    const struct serve_process *last = NULL;
+    for (const struct serve_process *p = s->processes; p < s->end; p++) {
+        last = p->pid > 0 ? p : last;
+    }
+    for (struct serve_process *p = s->processes; last && p < s->end; p++) {
+        if (p->pid == 0 || p->child->stage < last->child->stage) {
+            p->due_ms = NEVER;
+        } else if (!p->terminated) {
+            p->terminated = true;
+            p->due_ms = sys_monotonic_ms() + KILL_AFTER_MS;
+            (void)kill(p->pid, SIGTERM);
+        } else if (p->due_ms <= sys_monotonic_ms()) {
+            cli_error("serve: %s has not stopped within %d seconds; killing it", p->child->title, KILL_AFTER_MS / 1000);
+            p->due_ms = NEVER;
+            (void)kill(p->pid, SIGKILL);
+        }
+    }
+    return last != NULL;
+}
+
+/* ---- events ----------------------------------------------------------------------------------------------------- */
+
+static void schedule_restart(struct serve_process *p, int exit_code) {
+    const uint64_t now_ms = sys_monotonic_ms();
+    if (p->delay_ms == 0 || now_ms - p->started_ms > RESTART_DELAY_MAX_MS) {
+        p->delay_ms = RESTART_DELAY_MIN_MS;
+    } else if (p->delay_ms < RESTART_DELAY_MAX_MS) {
+        p->delay_ms *= 2;
+    }
+    p->due_ms = now_ms + p->delay_ms;
+    cli_error("serve: %s has exited with status %d; restarting it", p->child->title, exit_code);
+}
+
+static void child_exited(struct serve_parent *s, struct serve_process *p, int wait_status) {
+    const int exit_code = process_exit_code(wait_status);
+    const bool essential = p->child->role == SERVE_ESSENTIAL;
+    p->pid = 0;
+    p->up = p->child->role == SERVE_TASK && exit_code == 0;
+    if (s->status->stopping) {
+        /* SIGTERM kills a child that has not installed its handler yet. */
+        const bool by_request = WIFSIGNALED(wait_status) && WTERMSIG(wait_status) == SIGTERM;
+        s->exit_code = s->exit_code || !essential || by_request ? s->exit_code : exit_code;
+    } else if (essential || (!p->was_up && (exit_code == CLI_FAILED || exit_code == CLI_USAGE))) {
+        cli_error("serve: %s has exited with status %d; stopping", p->child->title, exit_code);
+        begin_stop(s, exit_code);
+    } else if (!p->up) {
+        schedule_restart(p, exit_code);
+    }
+}
+
+static void take_signal(struct serve_parent *s, int number) {
+    int wait_status;
+    for (pid_t pid; number == SIGCHLD && (pid = waitpid(-1, &wait_status, WNOHANG)) > 0;) {
+        struct serve_process *p = find(s, pid);
+        if (p) {
+            child_exited(s, p, wait_status);
+        }
+    }
+    /* A second SIGTERM makes a child that is stopping exit at once. */
+    for (const struct serve_process *p = s->processes; number != SIGCHLD && p < s->end; p++) {
+        if (p->pid > 0 && (number == SIGHUP || p->terminated)) {
+            (void)kill(p->pid, number == SIGHUP ? SIGHUP : SIGTERM);
+        }
+    }
+    if (number == SIGTERM || number == SIGINT) {
+        begin_stop(s, CLI_DONE);
+    }
+}
+
+/* Any process can send to the socket, so the kernel names the sender. */
+static void take_notification(struct serve_parent *s) {
+    static const char ready[] = "READY=1";
+    char text[sizeof(ready)] = "";
+    _Alignas(struct cmsghdr) char control[CMSG_SPACE(sizeof(struct ucred))];
+    struct msghdr message = {.msg_iov = &(struct iovec){text, sizeof(text) - 1},
+                             .msg_iovlen = 1,
+                             .msg_control = control,
+                             .msg_controllen = sizeof(control)};
+    struct ucred sender = {0};
+    const struct cmsghdr *header = recvmsg(s->notify_fd, &message, 0) > 0 ? CMSG_FIRSTHDR(&message) : NULL;
+    if (header && header->cmsg_type == SCM_CREDENTIALS) {
+        memcpy(&sender, CMSG_DATA(header), sizeof(sender));
+    }
+    struct serve_process *p = find(s, sender.pid);
+    if (p && strcmp(text, ready) == 0) {
+        p->up = p->was_up = true;
+        s->status->essential_up |= p->child->role == SERVE_ESSENTIAL;
+    }
+}
+
+static void wait_once(struct serve_parent *s) {
+    struct pollfd fds[] = {{.fd = s->notify_fd, .events = POLLIN}, {.fd = s->signal_fd, .events = POLLIN}};
+    struct signalfd_siginfo taken;
+    const uint64_t now_ms = sys_monotonic_ms();
+    uint64_t due_ms = NEVER;
+    for (const struct serve_process *p = s->processes; p < s->end && p->child->stage <= s->stage; p++) {
+        due_ms = p->due_ms < due_ms ? p->due_ms : due_ms;
+    }
+    (void)poll(fds, 2, due_ms == NEVER ? -1 : due_ms > now_ms ? (int)(due_ms - now_ms) : 0);
+    if (fds[0].revents) {
+        take_notification(s);
+    }
+    if (read(s->signal_fd, &taken, sizeof(taken)) > 0) {
+        take_signal(s, (int)taken.ssi_signo);
+    }
+}
+
+/* ---- the parent ------------------------------------------------------------------------------------------------- */
+
+/* The kernel drops signals that PID 1 does not handle, but queues blocked ones. An address that is only a family gets
+ * an unused abstract name (unix(7)), which needs no writable directory. */
+static bool open_descriptors(struct serve_parent *s) {
+    struct sockaddr *address = (struct sockaddr *)&s->notify_address;
+    sigset_t set;
+    CHECK(signal(SIGCHLD, SIG_DFL) != SIG_ERR && signal(SIGPIPE, SIG_IGN) != SIG_ERR && sigemptyset(&set) == 0);
+    CHECK(sigaddset(&set, SIGTERM) == 0 && sigaddset(&set, SIGINT) == 0 && sigaddset(&set, SIGHUP) == 0);
+    CHECK(sigaddset(&set, SIGCHLD) == 0 && sigprocmask(SIG_BLOCK, &set, NULL) == 0);
+    address->sa_family = AF_UNIX;
+    s->signal_fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
+    s->notify_fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    return s->signal_fd >= 0 && s->notify_fd >= 0 &&
+           setsockopt(s->notify_fd, SOL_SOCKET, SO_PASSCRED, &(int){1}, sizeof(int)) == 0 &&
+           bind(s->notify_fd, address, sizeof(sa_family_t)) == 0 &&
+           getsockname(s->notify_fd, address, &(socklen_t){sizeof(s->notify_address)}) == 0;
+}
+
+int serve_children_run(const struct serve_child *children, size_t count, struct serve_status *status) {
+    struct serve_parent s = {.status = status, .end = s.processes};
+    CHECK(count <= SERVE_CHILDREN_MAX);
+    for (size_t i = 0; i < count; i++) {
+        if (children[i].run) {
+            *s.end++ = (struct serve_process){.child = &children[i]};
+        }
+    }
+    if (!open_descriptors(&s)) {
+        cli_error("serve: cannot start: %s", strerror(errno));
+        begin_stop(&s, CLI_FAILED);
+    }
+    while (!status->stopping) {
+        advance_start(&s);
+        wait_once(&s);
+    }
+    while (advance_stop(&s)) {
+        wait_once(&s);
+    }
+    sys_close(s.signal_fd);
+    sys_close(s.notify_fd);
+    return s.exit_code;
+}

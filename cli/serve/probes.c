@@ -1,0 +1,135 @@
+#include "cli/serve/probes.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <uv.h>
+
+#include "cli/coord/http_check.h"
+#include "cli/gateways/http/server.h"
+#include "cli/gateways/s3/auth/access_key.h"
+#include "cli/lib/shoal_gateway.h"
+#include "cli/proc/notify.h"
+#include "cli/term/connect.h"
+#include "crypto/check.h"
+
+#define CONNECTIONS_MAX 64
+#define CLIENT_TIMEOUT_MS 10000
+#define NODE_TIMEOUT_MS 3000
+#define URL_SIZE 300
+
+struct probe_server {
+    const struct serve_status *status;
+    struct shoal *shoal;
+};
+
+/* Probes need no login, so a response has no names, addresses or messages of the node. */
+static void respond(struct http_request *request, unsigned status, const char *text, const char *more) {
+    char *body;
+    const int size = asprintf(&body, "%s%s\n", text, more);
+    CHECK(size > 0);
+    http_add_header(request, "Content-Type", "text/plain");
+    http_respond(request, status, body, (size_t)size);
+}
+
+static void conclude(struct http_request *request, int rc, const char *failure) {
+    if (rc != SHOAL_PENDING && request->status == 0) {
+        respond(request, rc < 0 ? 503 : 200, rc < 0 ? failure : "ok", "");
+    }
+}
+
+static void node_responded(struct shoal_op *op, void *request) {
+    const struct shoal_client *self;
+    conclude(request, shoal_rights_result(op, &self), "the node does not respond");
+}
+
+static void quorum_responded(struct shoal_op *op, void *request) {
+    const struct shoal_key *row;
+    const int rc = shoal_key_next(op, &row);
+    conclude(request, rc == SHOAL_ERR_NOT_FOUND ? 0 : rc, "the node reaches no quorum");
+}
+
+static void follow(struct http_request *request, struct shoal_op *op, shoal_callback *callback) {
+    request->data = shoal_op_notify(shoal_op_set_timeout(op, NODE_TIMEOUT_MS), callback, request);
+    CHECK(request->data);
+}
+
+/* A node that recovers its store or waits for its swarm is alive, because a restart would not help it. */
+static void probe_alive(const struct probe_server *p, struct http_request *request) {
+    if (p->status->essential_up && !p->status->stopping) {
+        follow(request, shoal_rights(p->shoal), node_responded);
+    } else {
+        respond(request, 200, "ok", "");
+    }
+}
+
+/* Every S3 request depends on the space of the access keys, so any read in it is a fair sample. */
+static void probe_ready(const struct probe_server *p, struct http_request *request) {
+    const char *awaited = p->status->awaited;
+    if (p->status->stopping) {
+        respond(request, 503, "stopping", "");
+    } else if (awaited) {
+        respond(request, 503, "waiting for ", awaited);
+    } else {
+        follow(request, shoal_kv_get(p->shoal, S3_CONFIG_SPACE, "probe", NULL), quorum_responded);
+    }
+}
+
+static bool has_path(const struct http_request *request, const char *path) {
+    return strcspn(request->target, "?") == strlen(path) && strncmp(request->target, path, strlen(path)) == 0;
+}
+
+static void head_arrived(struct http_request *request, void *ctx) {
+    const bool reads = strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0;
+    if (reads && has_path(request, "/healthz")) {
+        probe_alive(ctx, request);
+    } else if (reads && has_path(request, "/readyz")) {
+        probe_ready(ctx, request);
+    } else {
+        respond(request, 404, "this port serves only GET /healthz and GET /readyz", "");
+    }
+}
+
+static void request_finished(struct http_request *request) {
+    shoal_op_free(request->data);
+}
+
+int serve_probes_run(const struct serve_probes *probes) {
+    static const struct http_handlers handlers = {.head = head_arrived, .finished = request_finished};
+    struct probe_server p = {.status = probes->status};
+    const struct http_options options = {.listen = probes->listen,
+                                         .connections_max = CONNECTIONS_MAX,
+                                         .timeout_ms = CLIENT_TIMEOUT_MS,
+                                         .handlers = &handlers,
+                                         .ctx = &p};
+    char error[HTTP_ERROR_SIZE];
+    uv_loop_t loop;
+    CHECK(uv_loop_init(&loop) == 0);
+    int rc = shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = &probes->dir, .dir_count = 1, .no_thread = true),
+                        &p.shoal);
+    rc = rc ? rc : shoal_attach_uv(p.shoal, &loop);
+    const struct http_server *server = rc == 0 ? http_server_open(&loop, &options, error) : NULL;
+    if (server) {
+        printf("ready: probes at http://%s\n", http_server_address(server));
+        (void)fflush(stdout);
+        notify("READY=1");
+    } else {
+        cli_error("%s", rc == 0 ? error : shoal_error());
+        shoal_close(p.shoal);
+    }
+    (void)uv_run(&loop, UV_RUN_DEFAULT);
+    (void)uv_loop_close(&loop);
+    return CLI_FAILED;
+}
+
+int serve_probes_check(const char *listen) {
+    char url[URL_SIZE], reason[HTTP_CHECK_REASON_SIZE];
+    const char *colon = strrchr(listen, ':');
+    const bool on_loopback = !colon || colon == listen || strncmp(listen, "[::]:", 5) == 0;
+    (void)snprintf(url, sizeof(url), "http://%s%s/readyz", on_loopback ? "127.0.0.1:" : "",
+                   on_loopback && colon ? colon + 1 : listen);
+    if (http_check_run(url, false, CLIENT_TIMEOUT_MS, reason)) {
+        return CLI_DONE;
+    }
+    cli_error("serve check: not ready: %s: %s", url, reason);
+    return CLI_FAILED;
+}

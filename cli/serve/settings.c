@@ -1,0 +1,218 @@
+#include "cli/serve/settings.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "cli/term/pasted_ticket.h"
+#include "crypto/check.h"
+#include "node/text/text.h"
+
+#define PREFIX "SHOAL_"
+#define SEPARATORS ", \t\r\n"
+#define SECRET_FILE_MAX 4096
+#define LOCATION_WORDS 1
+
+/* Lists of words, for is_among(). */
+#define JOINING_OPTIONS "join join-file peer peers expect swarm-secret-file"
+#define OTHER_VARIABLES "DATA SECRET_KEY SWARM_SECRET SWARM CREDENTIALS CREDENTIALS_FILE CGROUP JOB_KEY LIBRARY"
+
+/* The `data` of a row that belongs to another command. */
+static const struct serve_source {
+    const struct cli_command *command;
+    const char *prefix;
+    size_t offset; /* of its command line */
+    const char *omitted;
+} sources[] = {
+    {&command_node, "", offsetof(struct serve_settings, node), "config service"},
+    {&command_s3, "s3-", offsetof(struct serve_settings, s3), ""},
+    {&command_web, "web-", offsetof(struct serve_settings, web), "url offline valid-for"},
+};
+#define SOURCES (sizeof(sources) / sizeof(sources[0]))
+
+static bool is_among(const char *word, const char *list) {
+    for (size_t size; (size = strcspn(list, " ")) > 0; list += size + (list[size] == ' ')) {
+        if (strlen(word) == size && strncasecmp(word, list, size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+char *serve_next_item(struct http_arena *arena, const char **list) {
+    const char *item = *list + strspn(*list, SEPARATORS);
+    const size_t size = strcspn(item, SEPARATORS);
+    *list = item + size;
+    return size > 0 ? http_arena_copy(arena, item, size) : NULL;
+}
+
+/* ---- command lines ---------------------------------------------------------------------------------------------- */
+
+static void add_word(struct serve_command_line *line, char *word) {
+    CHECK(line->count < SERVE_WORDS_MAX);
+    line->words[line->count++] = word;
+}
+
+static void begin_line(struct serve_settings *s, struct serve_command_line *line, const struct cli_command *command) {
+    line->command = command;
+    add_word(line, http_arena_printf(&s->arena, "%s", command->name));
+}
+
+static int pass_on(const struct cli_value *v) {
+    const struct serve_source *source = v->option->data;
+    struct serve_settings *s = v->state;
+    struct serve_command_line *line = v->field;
+    const char *name = v->option->name + strlen(source->prefix);
+    char *word = http_arena_printf(&s->arena, "--%s%s%s", name, v->text ? "=" : "", v->text ? v->text : "");
+    if (line->count + s->init.count + LOCATION_WORDS >= SERVE_WORDS_MAX) {
+        return cli_refuse(v->args, "serve: too many options for 'shoal %s'", source->command->name);
+    }
+    add_word(line, word);
+    if (is_among(v->option->name, "replicas arcs")) {
+        add_word(&s->init, word);
+    }
+    s->joins |= is_among(v->option->name, JOINING_OPTIONS);
+    if (v->text && pasted_ticket_is_secret(v->text)) {
+        memset(v->text, '*', strlen(v->text)); /* every user can read /proc/PID/cmdline */
+    }
+    return CLI_END;
+}
+
+static void build_table(struct serve_settings *s, const struct cli_option *own) {
+    struct cli_option *row = s->table;
+    while (own->name) {
+        *row++ = *own++;
+    }
+    for (const struct serve_source *source = sources; source < sources + SOURCES; source++) {
+        for (const struct cli_option *o = source->command->options; o->name; o++) {
+            CHECK(row < s->table + CLI_OPTIONS_MAX);
+            if (!is_among(o->name, source->omitted)) {
+                *row++ = (struct cli_option){.name = http_arena_printf(&s->arena, "%s%s", source->prefix, o->name),
+                                             .argument = o->argument,
+                                             .read = pass_on,
+                                             .offset = source->offset,
+                                             .repeats = o->repeats,
+                                             .data = source};
+            }
+        }
+    }
+}
+
+/* ---- the environment -------------------------------------------------------------------------------------------- */
+
+static const char *variable_of(struct serve_settings *s, const struct cli_option *row) {
+    char *name = http_arena_printf(&s->arena, PREFIX "%s", row->name);
+    for (char *at = name; *at; at++) {
+        *at = (char)(*at == '-' ? '_' : toupper((unsigned char)*at));
+    }
+    return name;
+}
+
+/* Templates of Compose files and charts leave a variable empty to mean that it is unset. */
+static char *read_variable(struct serve_settings *s, const char *name) {
+    const char *value = getenv(name);
+    return value && value[0] != '\0' ? http_arena_printf(&s->arena, "%s", value) : NULL;
+}
+
+static int apply_variable(struct cli_args *args, struct serve_settings *s, size_t index) {
+    const struct cli_option *row = &s->table[index];
+    char *value = cli_given(args, row->name) ? NULL : read_variable(s, variable_of(s, row));
+    struct cli_value v = {.args = args, .option = row, .state = s, .field = (char *)s + row->offset};
+    int rc = CLI_END;
+    if (!value || (!row->argument && is_among(value, "false no off 0"))) {
+        return CLI_END;
+    }
+    if (!row->argument) {
+        return is_among(value, "true yes on 1")
+                   ? row->read(&v)
+                   : cli_refuse(args, "serve: %s: expected true or false", variable_of(s, row));
+    }
+    args->rows.at[index].value = v.text = value;
+    if (!row->repeats) {
+        return row->read(&v);
+    }
+    for (const char *list = value; rc == CLI_END && (v.text = serve_next_item(&s->arena, &list));) {
+        rc = row->read(&v);
+    }
+    return rc;
+}
+
+/* For each service NAME, Kubernetes sets variables that begin with NAME_PORT and NAME_SERVICE_. */
+static void report_unknown_variables(struct serve_settings *s) {
+    for (char **entry = environ; *entry; entry++) {
+        const char *name = http_arena_copy(&s->arena, *entry, strcspn(*entry, "="));
+        bool known = strncmp(name, PREFIX, strlen(PREFIX)) != 0 || is_among(name + strlen(PREFIX), OTHER_VARIABLES) ||
+                     strstr(name, "_PORT") || strstr(name, "_SERVICE_");
+        for (const struct cli_option *row = s->table; !known && row->name; row++) {
+            known = strcmp(name, variable_of(s, row)) == 0;
+        }
+        if (!known) {
+            cli_error("serve: warning: ignoring %s, which names no option", name);
+        }
+    }
+}
+
+int serve_settings_read(struct cli_args *args, struct serve_settings *out) {
+    struct serve_command_line *const lines[] = {&out->init, &out->node, &out->s3, &out->web};
+    const struct cli_command *const commands[] = {&command_init, &command_node, &command_s3, &command_web};
+    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+        begin_line(out, lines[i], commands[i]);
+    }
+    add_word(&out->init, http_arena_printf(&out->arena, "--replicas=1")); /* a later option overrides it */
+    build_table(out, args->command->options);
+    out->command = *args->command;
+    out->command.options = out->table;
+    args->command = &out->command;
+    int rc = cli_parse(args, out);
+    for (size_t i = 0; rc == CLI_END && out->table[i].name; i++) {
+        rc = apply_variable(args, out, i);
+    }
+    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+        add_word(lines[i], http_arena_printf(&out->arena, "--data=%s", args->dir));
+    }
+    if (rc == CLI_END && args->operand_count == 0) {
+        report_unknown_variables(out);
+    }
+    out->joins |= read_variable(out, PREFIX "SWARM_SECRET") != NULL;
+    out->secret_key = read_variable(out, PREFIX "SECRET_KEY");
+    /* The node passes its environment on to health checks. */
+    CHECK(unsetenv(PREFIX "SECRET_KEY") == 0 && unsetenv(PREFIX "JOIN") == 0);
+    return rc;
+}
+
+/* ---- secrets ---------------------------------------------------------------------------------------------------- */
+
+/* The error omits the path, which may be the secret itself, given by mistake. */
+static int load_secret(struct cli_args *args, struct serve_settings *s, const char *name, const char *path,
+                       const char **value) {
+    struct text text;
+    if (!path) {
+        return CLI_END;
+    }
+    if (*value) {
+        return cli_refuse(args, "serve: set only one of %s and %s_FILE", name, name);
+    }
+    const int error = text_load(path, SECRET_FILE_MAX, &text);
+    if (error != 0) {
+        return cli_refuse(args, "serve: cannot read the file that %s_FILE names: %s", name, text_strerror(error));
+    }
+    size_t size = text.size;
+    while (size > 0 && text.bytes[size - 1] == '\n') {
+        size--;
+    }
+    *value = http_arena_copy(&s->arena, text.bytes, size);
+    text_release(&text);
+    return CLI_END;
+}
+
+int serve_settings_load_key(struct cli_args *args, struct serve_settings *s) {
+    if (load_secret(args, s, PREFIX "ACCESS_KEY", s->access_key_file, &s->access_key) == CLI_STOP ||
+        load_secret(args, s, PREFIX "SECRET_KEY", s->secret_key_file, &s->secret_key) == CLI_STOP) {
+        return CLI_STOP;
+    }
+    return !s->access_key == !s->secret_key
+               ? CLI_END
+               : cli_refuse(args, "serve: a key needs both " PREFIX "ACCESS_KEY and " PREFIX "SECRET_KEY");
+}

@@ -1,0 +1,181 @@
+#!/bin/sh
+# shoal serve: its settings, declarations, probes and signals, and a store that grows from one node to three.
+# shellcheck shell=dash source=tests/e2e/lib.sh disable=SC2015 # fail exits
+. "$(dirname "$0")/lib.sh"
+command -v curl >/dev/null || skip "curl is not installed"
+cd "$work" || exit 1
+
+export SHOAL_LISTEN=127.0.0.1:0 SHOAL_S3_LISTEN=127.0.0.1:0 SHOAL_WEB_LISTEN=127.0.0.1:0 SHOAL_PROBE_LISTEN=127.0.0.1:0
+export SHOAL_ARCS=4 SHOAL_ACCESS_KEY=admin SHOAL_SECRET_KEY_FILE=secret SHOAL_BUCKETS='photos, backups'
+export SHOAL_PORT=tcp://192.0.2.1:3900 SHOAL_S3_PORT=tcp://192.0.2.1:3900 SHOAL_SERVICE_HOST=192.0.2.1 SHOAL_ZONE=
+echo first-secret >secret
+
+launch_serve() { # N [VARIABLE=VALUE...] [WRAPPER...]
+    local n=$1
+    shift
+    : >"$n.out"
+    env SHOAL_DATA="$work/$n" "$@" "$SHOAL" serve </dev/null >>"$n.out" 2>>"$n.log" &
+    echo $! >"$n.pid"
+    pids="$pids $!"
+}
+
+printed() { # N PATTERN
+    running "$(pid_of "$1")" || fail "serve $1 has exited"
+    grep -q "$2" "$1.out"
+}
+
+serve() { # N [VARIABLE=VALUE...] [WRAPPER...]
+    launch_serve "$@"
+    wait_for 60 "serve $1 is ready" printed "$1" '^serving:'
+}
+
+url_of() { # N TEXT: from the last line that begins with "ready: TEXT"
+    sed -n "s/^ready: $2\(http.*\)/\1/p" "$1.out" | tail -n 1
+}
+
+request() { # CURL-ARGUMENT...: prints the status
+    curl -s --noproxy '*' --max-time 60 -o body -w '%{http_code}' "$@"
+}
+
+probe() { # N PATH STATUS [PATTERN]
+    [ "$(request "$(url_of "$1" 'probes at ')$2")" = "$3" ] && grep -q "${4:-}" body
+}
+
+s3() { # N STATUS PATH [CURL-ARGUMENT...]
+    local url wanted=$2
+    url=$(url_of "$1" 'S3 gateway at ')$3
+    shift 3
+    [ "$(request --aws-sigv4 aws:amz:us-east-1:s3 --user "admin:$(cat secret)" \
+        -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "$@" "$url")" = "$wanted" ]
+}
+
+children() { # PID: prints "PID (NAME) STATE" for each
+    cat /proc/[0-9]*/stat 2>/dev/null | awk -v parent="$1" '$4 == parent { print $1, $2, $3 }'
+}
+
+child() { # N NAME
+    children "$(pid_of "$1")" | sed -n "s/ (shoal-$2) .*//p"
+}
+
+exits_with() { # N STATUS
+    wait_for 60 "serve $1 exits" gone "$(pid_of "$1")"
+    wait "$(pid_of "$1")"
+    status=$?
+    [ "$status" -eq "$2" ] || fail "serve $1 has exited with status $status, not $2"
+}
+
+# --- bad settings ---
+
+bad() { # PHRASE VARIABLE=VALUE...
+    local phrase=$1
+    shift
+    refused 2 "$phrase" "$*" env "$@" timeout 60 "$SHOAL" serve -d bad
+    [ ! -e bad ] || fail "a refused start has created the directory"
+}
+bad 'needs both' SHOAL_ACCESS_KEY=
+bad 'only one of' SHOAL_SECRET_KEY=second-secret
+bad 'No such file' SHOAL_SECRET_KEY_FILE=missing
+bad '8 to 128' SHOAL_SECRET_KEY_FILE= SHOAL_SECRET_KEY=short
+bad 'not a bucket name' SHOAL_BUCKETS=photos,Backups
+bad 'true or false' SHOAL_WEB_OPEN_METRICS=maybe
+expect 2 "a bad ticket" env SHOAL_JOIN=mistyped timeout 60 "$SHOAL" serve -d bad
+[ ! -e bad ] || fail "a node with a ticket has founded a swarm"
+expect 2 "a gateway that cannot start stops the rest" timeout 60 "$SHOAL" serve -d bad --s3-timeout never
+grep -q 'shutting down' stderr || fail "the node was not stopped in order"
+
+# --- one node ---
+
+serve 1 SHOAL_S3_DOMAIN=a.test,b.test SHOAL_WEB_OPEN_METRICS=true SHOAL_BUCKET=mistyped
+[ "$(grep -o 'ignoring SHOAL_[A-Z0-9_]*' 1.log | grep -E 'BUCKET|PORT|SERVICE')" = 'ignoring SHOAL_BUCKET' ] ||
+    fail "only the mistyped variable deserves a warning"
+s3 1 200 /photos/a --upload-file secret && s3 1 200 /a -H 'Host: photos.b.test' && cmp body secret || fail "S3: $(cat body)"
+s3 1 200 / && grep -q '<Name>backups<' body && s3 1 200 /third -X PUT || fail "the declared buckets: $(cat body)"
+[ "$(request "$(url_of 1 '')/metrics")" = 200 ] || fail "the dashboard: $(cat body)"
+wait_for 30 "the status is ok" says 1 0 '^ok'
+probe 1 /healthz 200 && probe 1 '/readyz?verbose' 200 && probe 1 /other 404 || fail "the probes: $(cat body)"
+probes=$(url_of 1 'probes at ')
+expect 0 "check" "$SHOAL" serve check --probe-listen "${probes#http://}"
+
+kill -KILL "$(child 1 s3)"
+wait_for 30 "the gateway is restarted" s3 1 200 /photos/a
+signal HUP "$(pid_of 1)"
+wait_for 30 "SIGHUP reaches the node" grep -q 'received SIGHUP' 1.log
+kill -STOP "$(child 1 node)"
+probe 1 /healthz 503 'does not respond' || fail "a hung node is alive"
+kill -CONT "$(child 1 node)"
+wait_for 30 "the node responds again" probe 1 /readyz 200
+[ "$(grep -c 'has exited' 1.log)" -eq 1 ] || fail "SIGHUP has ended a process"
+ok "a killed gateway, SIGHUP and a hung node"
+
+revision=$(shoal 1 kv ls s3-system/config --json)
+gateway=$(child 1 s3)
+kill -STOP "$gateway"
+signal TERM "$(pid_of 1)"
+wait_for 30 "a stopping store is not ready" probe 1 /readyz 503 stopping
+refused 1 'not ready' "check" "$SHOAL" serve check --probe-listen "${probes#http://}"
+same 1 photos/a secret || fail "the node has stopped before its gateway"
+kill -CONT "$gateway"
+exits_with 1 0
+
+# --- gateways wait for their node ---
+
+for gateway in s3 web; do
+    "$SHOAL" $gateway -d 1 --listen 127.0.0.1:0 >$gateway.out 2>$gateway.log &
+    echo $! >$gateway.pid
+    pids="$pids $!"
+    wait_for 30 "$gateway waits" grep -q 'waiting for a node' $gateway.log
+    signal HUP "$(pid_of $gateway)"
+done
+stop_node web
+[ "$status" -eq 0 ] || fail "a waiting gateway has stopped with status $status"
+serve 1
+wait_for 30 "the waiting gateway serves" printed s3 '^ready:'
+stop_node s3
+[ "$(shoal 1 kv ls s3-system/config --json)" = "$revision" ] || fail "a second start has changed the key"
+ok "a stop in order, gateways that wait, and a second start"
+
+# --- three nodes ---
+
+shoal 1 invite --uses 2 >ticket
+echo second-secret >secret
+launch_serve 2 SHOAL_JOIN_FILE=ticket SHOAL_BUCKETS=photos,music SHOAL_WEB_LISTEN=off
+serve 3 SHOAL_JOIN="$(cat ticket)" SHOAL_BUCKETS=photos,music SHOAL_WEB_LISTEN=off
+wait_for 60 "serve 2 is ready" printed 2 '^serving:'
+[ -z "$(child 2 web)" ] || fail "a dashboard that is off runs"
+shoal 1 set swarm replicas=3 >/dev/null || fail "the number of replicas"
+has_three_replicas() { # N
+    says "$1" 0 '^ok' && grep -q '^replicas  3' stdout
+}
+for n in 1 2 3; do
+    wait_for 60 "three replicas" has_three_replicas $n
+done
+kill -KILL "$(child 1 node)"
+exits_with 1 137
+wait_for 30 "two of three nodes are ready" probe 2 /readyz 200
+wait_for 30 "the new secret reads the old file" s3 2 200 /photos/a
+stop_node 3
+wait_for 30 "a node without a quorum is not ready" probe 2 /readyz 503 'no quorum'
+probe 2 /healthz 200 || fail "a node without a quorum is not alive"
+ok "growth to three replicas, and the probes while nodes fail"
+
+# --- the parent ---
+
+node=$(child 2 node)
+kill_nodes 2
+has_exited() { # PID
+    ! grep -qs '^State:.[^Z]' "/proc/$1/status"
+}
+wait_for 30 "the node stops when its parent is killed" has_exited "$node"
+
+if unshare --pid --fork true 2>/dev/null; then
+    serve 4 unshare --pid --kill-child
+    init=$(children "$(pid_of 4)" | cut -d ' ' -f 1)
+    nsenter --target "$init" --pid sh -c 'true & exit' || fail "no orphan"
+    has_no_zombie() {
+        ! children "$init" | grep -q ' Z$'
+    }
+    wait_for 30 "PID 1 reaps orphans" has_no_zombie
+    kill -TERM "$init"
+    exits_with 4 0
+    ok "PID 1"
+fi
