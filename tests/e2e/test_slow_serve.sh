@@ -158,8 +158,6 @@ wait_for 30 "a node without a quorum is not ready" probe 2 /readyz 503 'no quoru
 probe 2 /healthz 200 || fail "a node without a quorum is not alive"
 ok "growth to three replicas, and the probes while nodes fail"
 
-# --- the parent ---
-
 node=$(child 2 node)
 kill_nodes 2
 has_exited() { # PID
@@ -167,14 +165,37 @@ has_exited() { # PID
 }
 wait_for 30 "the node stops when its parent is killed" has_exited "$node"
 
+# --- identical nodes with one secret ---
+
+host=127.$((128 + $$ / 65536 % 64)).$(($$ / 256 % 256)).$(($$ % 256)) # apart from the addresses of other tests
+head -c 32 /dev/urandom | od -An -v -tx1 | tr -d ' \n' >swarm-secret
+replica() { # N
+    launch_serve "$1" SHOAL_LISTEN="$host:1745$1" SHOAL_PEERS="$host:17455,$host:17456,$host:17457" SHOAL_EXPECT=3 \
+        SHOAL_SWARM_SECRET="$(cat swarm-secret)"
+    wait_for 60 "serve $1 has probes" printed "$1" '^ready: probes'
+}
+replica 5
+replica 6
+probe 5 /healthz 200 && wait_for 30 "a node without a swarm is not ready" probe 5 /readyz 503 'waiting for the node' ||
+    fail "a node without a swarm is not alive"
+replica 7
+for n in 5 6 7; do
+    wait_for 60 "serve $n is ready" printed $n '^serving:'
+    wait_for 30 "node $n has the key and the buckets" s3 $n 200 /backups/$n --upload-file secret
+done
+[ "$(shoal 5 ls backups/ | wc -l)" -eq 3 ] || fail "the nodes are not one swarm"
+ok "three identical nodes"
+
+# --- PID 1 ---
+
 if unshare --pid --fork true 2>/dev/null; then
     serve 4 unshare --pid --kill-child
     init=$(children "$(pid_of 4)" | cut -d ' ' -f 1)
     nsenter --target "$init" --pid sh -c 'true & exit' || fail "no orphan"
-    has_no_zombie() {
-        ! children "$init" | grep -q ' Z$'
+    has_no_orphan() {
+        ! children "$init" | grep -qv ' (shoal-.*) [^Z]$'
     }
-    wait_for 30 "PID 1 reaps orphans" has_no_zombie
+    wait_for 30 "PID 1 reaps orphans" has_no_orphan
     kill -TERM "$init"
     exits_with 4 0
     ok "PID 1"
