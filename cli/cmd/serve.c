@@ -9,6 +9,8 @@
 #include "cli/term/run.h"
 #include "node/daemon/datadir.h"
 
+#define S3_ADDRESS "127.0.0.1:3900"
+#define WEB_ADDRESS "127.0.0.1:3901"
 #define PROBE_ADDRESS "127.0.0.1:3903"
 
 static int run_command(void *ctx) {
@@ -26,7 +28,7 @@ static int run_declared(void *ctx) {
 }
 
 static bool is_on(const char *address) {
-    return !address || strcmp(address, "off") != 0;
+    return strcmp(address, "off") != 0;
 }
 
 /* The dashboard also helps while there is no quorum, so it does not wait for the declared key. The S3 gateway does, so
@@ -35,15 +37,15 @@ static int supervise(const struct cli_args *args, struct serve_settings *s, stru
     struct serve_status *status = serve_status_new();
     struct serve_probes probes = {.listen = s->probe_listen, .dir = args->dir, .status = status};
     const bool founds = !s->joins && !datadir_is_node(args->dir), declares = s->access_key || s->buckets;
-    const bool web = is_on(cli_given_value(args, "web-listen")), s3 = is_on(cli_given_value(args, "s3-listen"));
+    const bool web = is_on(s->web_listen), s3 = is_on(s->s3_listen), probed = is_on(s->probe_listen);
     const struct serve_child children[] = {
-        {"shoal-probes", "the probe server", SERVE_HELPER, 0, is_on(s->probe_listen) ? run_probes : NULL, &probes},
-        {"shoal-init", "the founding of the swarm", SERVE_TASK, 1, founds ? run_command : NULL, &s->init},
-        {"shoal-node", "the node", SERVE_ESSENTIAL, 2, run_command, &s->node},
-        {"shoal-declare", "the creation of the key and buckets", SERVE_TASK, 3, declares ? run_declared : NULL,
+        {"shoal-probes", "the probe server", "probe", SERVE_HELPER, 0, probed ? run_probes : NULL, &probes},
+        {"shoal-init", "the founding of the swarm", NULL, SERVE_TASK, 1, founds ? run_command : NULL, &s->init},
+        {"shoal-node", "the node", NULL, SERVE_ESSENTIAL, 2, run_command, &s->node},
+        {"shoal-declare", "the creation of the key and buckets", NULL, SERVE_TASK, 3, declares ? run_declared : NULL,
          declared},
-        {"shoal-web", "the dashboard", SERVE_HELPER, 3, web ? run_command : NULL, &s->web},
-        {"shoal-s3", "the S3 gateway", SERVE_HELPER, 4, s3 ? run_command : NULL, &s->s3},
+        {"shoal-web", "the dashboard", "web", SERVE_HELPER, 3, web ? run_command : NULL, &s->web},
+        {"shoal-s3", "the S3 gateway", "s3", SERVE_HELPER, 4, s3 ? run_command : NULL, &s->s3},
     };
     return serve_children_run(children, sizeof(children) / sizeof(children[0]), status);
 }
@@ -67,7 +69,7 @@ static int serve(struct cli_args *args, struct serve_settings *s) {
 }
 
 static int serve_run(struct cli_args *args) {
-    struct serve_settings s = {.probe_listen = PROBE_ADDRESS};
+    struct serve_settings s = {.s3_listen = S3_ADDRESS, .web_listen = WEB_ADDRESS, .probe_listen = PROBE_ADDRESS};
     const int result = serve(args, &s);
     args->command = &command_serve;
     http_arena_release(&s.arena);
@@ -81,6 +83,10 @@ static const struct cli_option options[] = {
     {"access-key-file", 0, "FILE", "Read the access key from FILE.", CLI_TEXT(struct serve_settings, access_key_file)},
     {"secret-key-file", 0, "FILE", "Read the secret key from FILE.", CLI_TEXT(struct serve_settings, secret_key_file)},
     {"buckets", 0, "NAME,...", "Create these buckets, unless they exist.", CLI_TEXT(struct serve_settings, buckets)},
+    {"s3-listen", 0, "HOST:PORT", "Serve S3 here (default " S3_ADDRESS ").",
+     CLI_TEXT(struct serve_settings, s3_listen)},
+    {"web-listen", 0, "HOST:PORT", "Serve the dashboard here (default " WEB_ADDRESS ").",
+     CLI_TEXT(struct serve_settings, web_listen)},
     {"probe-listen", 0, "HOST:PORT", "Serve GET /healthz and GET /readyz here (default " PROBE_ADDRESS ").",
      CLI_TEXT(struct serve_settings, probe_listen)},
     {0}};
@@ -94,7 +100,7 @@ const struct cli_command command_serve = {
     .location_help = "Run the node in DIR, which may be empty or missing.",
     .description =
         "It also takes the options of 'shoal node', such as --join and --zone, and those of 'shoal s3' and\n"
-        "'shoal web' with a prefix, such as --s3-listen and --web-listen. The address 'off' leaves out a\n"
+        "'shoal web' with a prefix, such as --s3-cert and --web-host. The address 'off' leaves out a\n"
         "gateway or the probes. Each option can be a variable instead: --s3-listen is SHOAL_S3_LISTEN.\n\n"
         "An empty DIR becomes a new swarm with one replica, unless an option names a swarm to join. The\n"
         "command prints a line that starts with 'serving:' when all processes are ready. 'check' exits with\n"

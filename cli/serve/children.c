@@ -166,6 +166,10 @@ static void child_exited(struct serve_parent *s, struct serve_process *p, int wa
         s->exit_code = s->exit_code || !essential || by_request ? s->exit_code : exit_code;
     } else if (essential || (!p->was_up && (exit_code == CLI_FAILED || exit_code == CLI_USAGE))) {
         cli_error("serve: %s has exited with status %d; stopping", p->child->title, exit_code);
+        if (p->child->prefix) {
+            cli_error("serve: the options of %s begin with --%s-, as in --%s-listen", p->child->title, p->child->prefix,
+                      p->child->prefix);
+        }
         begin_stop(s, exit_code);
     } else if (!p->up) {
         schedule_restart(p, exit_code);

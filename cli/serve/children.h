@@ -17,8 +17,9 @@ enum serve_role {
 };
 
 struct serve_child {
-    const char *name;  /* the process's name, of at most 15 bytes */
-    const char *title; /* for messages; a constant */
+    const char *name;   /* the process's name, of at most 15 bytes */
+    const char *title;  /* for messages; a constant */
+    const char *prefix; /* of its options, for the error if it cannot start; or NULL */
     enum serve_role role;
     unsigned stage;
     int (*run)(void *ctx); /* is called in the child, and returns its exit status; NULL leaves the child out */

@@ -13,7 +13,7 @@
 #define PREFIX "SHOAL_"
 #define SEPARATORS ", \t\r\n"
 #define SECRET_FILE_MAX 4096
-#define LOCATION_WORDS 1
+#define LAST_WORDS 2 /* --listen and --data */
 
 /* Lists of words, for is_among(). */
 #define JOINING_OPTIONS "join join-file peer peers expect swarm-secret-file"
@@ -27,8 +27,8 @@ static const struct serve_source {
     const char *omitted;
 } sources[] = {
     {&command_node, "", offsetof(struct serve_settings, node), "config service"},
-    {&command_s3, "s3-", offsetof(struct serve_settings, s3), ""},
-    {&command_web, "web-", offsetof(struct serve_settings, web), "url offline valid-for"},
+    {&command_s3, "s3-", offsetof(struct serve_settings, s3), "listen"},
+    {&command_web, "web-", offsetof(struct serve_settings, web), "listen url offline valid-for"},
 };
 #define SOURCES (sizeof(sources) / sizeof(sources[0]))
 
@@ -66,7 +66,7 @@ static int pass_on(const struct cli_value *v) {
     struct serve_command_line *line = v->field;
     const char *name = v->option->name + strlen(source->prefix);
     char *word = http_arena_printf(&s->arena, "--%s%s%s", name, v->text ? "=" : "", v->text ? v->text : "");
-    if (line->count + s->init.count + LOCATION_WORDS >= SERVE_WORDS_MAX) {
+    if (line->count + s->init.count + LAST_WORDS >= SERVE_WORDS_MAX) {
         return cli_refuse(v->args, "serve: too many options for 'shoal %s'", source->command->name);
     }
     add_word(line, word);
@@ -86,8 +86,8 @@ static void build_table(struct serve_settings *s, const struct cli_option *own) 
         *row++ = *own++;
     }
     for (const struct serve_source *source = sources; source < sources + SOURCES; source++) {
-        for (const struct cli_option *o = source->command->options; o->name; o++) {
-            CHECK(row < s->table + CLI_OPTIONS_MAX);
+        for (const struct cli_option *o = source->command->options; o->name || o->table; o++) {
+            CHECK(o->name && row < s->table + CLI_OPTIONS_MAX);
             if (!is_among(o->name, source->omitted)) {
                 *row++ = (struct cli_option){.name = http_arena_printf(&s->arena, "%s%s", source->prefix, o->name),
                                              .argument = o->argument,
@@ -116,8 +116,7 @@ static char *read_variable(struct serve_settings *s, const char *name) {
     return value && value[0] != '\0' ? http_arena_printf(&s->arena, "%s", value) : NULL;
 }
 
-static int apply_variable(struct cli_args *args, struct serve_settings *s, size_t index) {
-    const struct cli_option *row = &s->table[index];
+static int apply_variable(struct cli_args *args, struct serve_settings *s, const struct cli_option *row) {
     char *value = cli_given(args, row->name) ? NULL : read_variable(s, variable_of(s, row));
     struct cli_value v = {.args = args, .option = row, .state = s, .field = (char *)s + row->offset};
     int rc = CLI_END;
@@ -129,7 +128,7 @@ static int apply_variable(struct cli_args *args, struct serve_settings *s, size_
                    ? row->read(&v)
                    : cli_refuse(args, "serve: %s: expected true or false", variable_of(s, row));
     }
-    args->rows.at[index].value = v.text = value;
+    v.text = value;
     if (!row->repeats) {
         return row->read(&v);
     }
@@ -166,9 +165,11 @@ int serve_settings_read(struct cli_args *args, struct serve_settings *out) {
     out->command.options = out->table;
     args->command = &out->command;
     int rc = cli_parse(args, out);
-    for (size_t i = 0; rc == CLI_END && out->table[i].name; i++) {
-        rc = apply_variable(args, out, i);
+    for (const struct cli_option *row = out->table; rc == CLI_END && row->name; row++) {
+        rc = apply_variable(args, out, row);
     }
+    add_word(&out->s3, http_arena_printf(&out->arena, "--listen=%s", out->s3_listen));
+    add_word(&out->web, http_arena_printf(&out->arena, "--listen=%s", out->web_listen));
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
         add_word(lines[i], http_arena_printf(&out->arena, "--data=%s", args->dir));
     }

@@ -15,7 +15,8 @@ struct serve_command_line {
 
 struct serve_settings {
     struct http_arena arena; /* holds all texts; release it after a failure too */
-    const char *access_key, *access_key_file, *secret_key, *secret_key_file, *buckets, *probe_listen;
+    const char *access_key, *access_key_file, *secret_key, *secret_key_file, *buckets;
+    const char *s3_listen, *web_listen, *probe_listen; /* never NULL */
     struct serve_command_line init, node, s3, web;
     bool joins; /* an option names other nodes, so an empty directory must not found a swarm of its own (I11) */
 
@@ -23,8 +24,8 @@ struct serve_settings {
     struct cli_option table[CLI_OPTIONS_MAX + 1];
 };
 
-/* Reads the command line and then the environment. The command's own table describes `out`, whose other members are
- * zero. Returns CLI_END, or prints an error and returns CLI_STOP. */
+/* Reads the command line and then the environment. The command's own table describes `out`, which is zero
+ * except for their defaults. Returns CLI_END, or prints an error and returns CLI_STOP. */
 int serve_settings_read(struct cli_args *args, struct serve_settings *out);
 /* Replaces access_key and secret_key with the content of their files. Results are the same. */
 int serve_settings_load_key(struct cli_args *args, struct serve_settings *s);

@@ -81,6 +81,7 @@ bad 'true or false' SHOAL_WEB_OPEN_METRICS=maybe
 expect 2 "a bad ticket" env SHOAL_JOIN=mistyped timeout 60 "$SHOAL" serve -d bad
 [ ! -e bad ] || fail "a node with a ticket has founded a swarm"
 expect 2 "a gateway that cannot start stops the rest" timeout 60 "$SHOAL" serve -d bad --s3-timeout never
+grep -q 'begin with --s3-' stderr || fail "the error does not name the prefix of the options"
 grep -q 'shutting down' stderr || fail "the node was not stopped in order"
 
 # --- one node ---
@@ -188,8 +189,8 @@ ok "three identical nodes"
 
 # --- PID 1 ---
 
-if unshare --pid --fork true 2>/dev/null; then
-    serve 4 unshare --pid --kill-child
+if unshare --pid --mount-proc --fork true 2>/dev/null; then
+    serve 4 unshare --pid --mount-proc --kill-child
     init=$(children "$(pid_of 4)" | cut -d ' ' -f 1)
     nsenter --target "$init" --pid sh -c 'true & exit' || fail "no orphan"
     has_no_orphan() {
