@@ -39,6 +39,14 @@ def test_an_upload_without_a_checksum_gets_crc64nvme(plain, bucket):
     assert crc64_of(plain, bucket, "a") == crc64_of(plain, bucket, "whole")
 
 
+def test_an_upload_of_copied_ranges_gets_crc64nvme(plain, bucket):
+    plain.put_object(Bucket=bucket, Key="source", Body=b"content")
+    upload = Upload(plain, bucket, "a")
+    upload.copy(1, f"{bucket}/source", CopySourceRange="bytes=1-3")
+    upload.complete()
+    assert crc64_of(plain, bucket, "a") == base64_of(CHECKSUMS["CRC64NVME"](b"ont"))
+
+
 def test_a_completion_ignores_no_checksum(s3, gateway, bucket):
     upload = Upload(s3, bucket, "a", ChecksumAlgorithm="CRC32", ChecksumType="FULL_OBJECT")
     etag = upload.add(1, b"data")["ETag"]
@@ -50,7 +58,8 @@ def test_a_completion_ignores_no_checksum(s3, gateway, bucket):
         return gateway.raw("POST", f"/{bucket}/a?uploadId={upload.id}", headers, body).error
 
     assert complete({**right, "x-amz-checksum-crc32c": "AAAAAA=="}) == INVALID_REQUEST
-    assert complete({"x-amz-checksum-sha512": base64_of(bytes(64))}) == INVALID_REQUEST
+    assert complete({"x-amz-checksum-xxhash64": base64_of(bytes(8))}) == INVALID_REQUEST
+    assert complete({"x-amz-checksum-sha512": base64_of(bytes(64))}) == (400, "BadDigest")
     assert complete({"x-amz-checksum-crc32": "bad"}) == INVALID_REQUEST
     assert complete(right, -1) == complete(right, 0) == INVALID_ARGUMENT
     assert complete(right) == (200, None)

@@ -2,7 +2,7 @@
 
 import pytest
 from harness import error_of
-from objects import MIB, Upload, base64_of, content, crc32, etag_of, read
+from objects import CHECKSUMS, MIB, Upload, base64_of, content, crc32, etag_of, read
 
 SEGMENT = 64 * 1024
 KEY, OTHER_KEY = ({"SSECustomerAlgorithm": "AES256", "SSECustomerKey": letter * 32} for letter in "ab")
@@ -29,6 +29,12 @@ def test_nothing_is_readable_without_the_key(s3, swarm, bucket):
     assert error_of(s3.copy_object, Bucket=bucket, Key="b", CopySource=f"{bucket}/a") == (400, "InvalidRequest")
     stored = swarm.run("get", f"{bucket}/a", "-").stdout
     assert len(stored) > len(data) and data not in stored
+
+
+def test_the_longest_checksum_survives_encryption(s3, bucket):
+    s3.put_object(Bucket=bucket, Key="a", Body=b"data", ChecksumAlgorithm="SHA512", **KEY)
+    head = s3.head_object(Bucket=bucket, Key="a", ChecksumMode="ENABLED", **KEY)
+    assert head["ChecksumSHA512"] == base64_of(CHECKSUMS["SHA512"](b"data"))
 
 
 def test_ranges_cross_segments_and_parts(s3, bucket):

@@ -108,6 +108,24 @@ def test_a_composite_checksum_has_a_suffix_and_each_part_has_its_own(s3, bucket)
     assert [(p["Size"], p["ChecksumSHA256"]) for p in parts] == list(zip(map(len, PARTS), own))
 
 
+@pytest.mark.parametrize("algorithm", ["SHA512", "MD5"])
+def test_the_listed_checksum_of_a_part_is_compared(s3, gateway, bucket, algorithm):
+    digest, header = CHECKSUMS[algorithm], f"x-amz-checksum-{algorithm.lower()}"
+    whole = {"x-amz-checksum-algorithm": algorithm, "x-amz-checksum-type": "FULL_OBJECT"}
+    assert gateway.raw("POST", f"/{bucket}/a?uploads", whole).error == (400, "InvalidRequest")
+    upload = Upload(s3, bucket, "a", ChecksumAlgorithm=algorithm)
+    target, element = f"/{bucket}/a?uploadId={upload.id}", f"Checksum{algorithm}"
+    etag = gateway.raw("PUT", f"{target}&partNumber=1", {header: base64_of(digest(b"part"))}, b"part").headers["etag"]
+
+    def complete(data):
+        part = f"<PartNumber>1</PartNumber><ETag>{etag}</ETag><{element}>{base64_of(digest(data))}</{element}>"
+        body = f"<CompleteMultipartUpload><Part>{part}</Part></CompleteMultipartUpload>"
+        return gateway.raw("POST", target, body=body.encode())
+
+    assert complete(b"other").error == (400, "InvalidPart")
+    assert complete(b"part").text_of(element) == base64_of(digest(digest(b"part"))) + "-1"
+
+
 def test_a_full_object_crc32_covers_the_content(s3, bucket):
     upload = Upload(s3, bucket, "a", ChecksumAlgorithm="CRC32", ChecksumType="FULL_OBJECT")
     for number, part in enumerate(PARTS, 1):

@@ -215,7 +215,7 @@ def test_a_streamed_body_with_a_wrong_checksum_replaces_nothing(s3, gateway, buc
     assert read(s3, bucket, "a") == b"old"
 
 
-@pytest.mark.parametrize("name", ["SHA512", "MD5", "XXHASH64", "XXHASH3", "XXHASH128"])
+@pytest.mark.parametrize("name", ["XXHASH64", "XXHASH3", "XXHASH128"])
 def test_other_checksum_algorithms_are_refused_by_name(gateway, bucket, name):
     for response in (
         gateway.raw("PUT", f"/{bucket}/a", {f"x-amz-checksum-{name.lower()}": "AAAA"}, b"x"),

@@ -19,7 +19,7 @@
 #define HMAC_BLOCK_SIZE 64
 #define CRC_STEP_MAX ((size_t)1 << 30) /* ISA-L takes an int */
 
-_Static_assert(sizeof(SHA256_CTX) <= sizeof(((struct s3_hash *)0)->state), "the largest context fits");
+_Static_assert(sizeof(SHA512_CTX) <= sizeof(((struct s3_hash *)0)->state), "the largest context fits");
 
 static const struct s3_algorithm_info algorithms[S3_ALGORITHMS] = {
     [S3_NO_CHECKSUM] = {"", "", "", 0},
@@ -28,7 +28,8 @@ static const struct s3_algorithm_info algorithms[S3_ALGORITHMS] = {
     [S3_CRC64NVME] = {"CRC64NVME", "x-amz-checksum-crc64nvme", "ChecksumCRC64NVME", 8},
     [S3_SHA1] = {"SHA1", "x-amz-checksum-sha1", "ChecksumSHA1", S3_SHA1_SIZE},
     [S3_SHA256] = {"SHA256", "x-amz-checksum-sha256", "ChecksumSHA256", S3_SHA256_SIZE},
-    [S3_MD5] = {"MD5", "content-md5", "ChecksumMD5", S3_MD5_SIZE},
+    [S3_MD5] = {"MD5", "x-amz-checksum-md5", "ChecksumMD5", S3_MD5_SIZE},
+    [S3_SHA512] = {"SHA512", "x-amz-checksum-sha512", "ChecksumSHA512", SHA512_DIGEST_LENGTH},
 };
 
 /* Bit-reflected, as the CRCs are. */
@@ -41,7 +42,7 @@ const struct s3_algorithm_info *s3_algorithm_info(enum s3_algorithm algorithm) {
 }
 
 enum s3_algorithm s3_checksum_named(const char *name) {
-    for (enum s3_algorithm a = S3_CRC32; a <= S3_SHA256; a++) {
+    for (enum s3_algorithm a = S3_CRC32; a < S3_ALGORITHMS; a++) {
         if (strcasecmp(name, algorithms[a].name) == 0) {
             return a;
         }
@@ -52,7 +53,8 @@ enum s3_algorithm s3_checksum_named(const char *name) {
 /* ---- libcrypto -------------------------------------------------------------------------------------------------- */
 
 #define DIGEST_FUNCTIONS(X, digest) X(digest##_Init) X(digest##_Update) X(digest##_Final)
-#define CRYPTO_FUNCTIONS(X) DIGEST_FUNCTIONS(X, MD5) DIGEST_FUNCTIONS(X, SHA1) DIGEST_FUNCTIONS(X, SHA256)
+#define CRYPTO_FUNCTIONS(X) \
+    DIGEST_FUNCTIONS(X, MD5) DIGEST_FUNCTIONS(X, SHA1) DIGEST_FUNCTIONS(X, SHA256) DIGEST_FUNCTIONS(X, SHA512)
 
 /* Linking the library would slow the start of every command. Each thread resolves it once, and so needs no lock. */
 static _Thread_local struct {
@@ -205,6 +207,8 @@ void s3_hash_init(struct s3_hash *h, enum s3_algorithm algorithm) {
         (void)crypto.SHA1_Init(state);
     } else if (algorithm == S3_SHA256) {
         (void)crypto.SHA256_Init(state);
+    } else if (algorithm == S3_SHA512) {
+        (void)crypto.SHA512_Init(state);
     }
 }
 
@@ -227,6 +231,9 @@ void s3_hash_add(struct s3_hash *h, const void *bytes, size_t size) {
     case S3_SHA256:
         (void)crypto.SHA256_Update(state, bytes, size);
         break;
+    case S3_SHA512:
+        (void)crypto.SHA512_Update(state, bytes, size);
+        break;
     case S3_MD5:
         (void)crypto.MD5_Update(state, bytes, size);
         break;
@@ -244,6 +251,8 @@ void s3_hash_finish(struct s3_hash *h, uint8_t *out) {
         (void)crypto.SHA1_Final(out, state);
     } else if (h->algorithm == S3_SHA256) {
         (void)crypto.SHA256_Final(out, state);
+    } else if (h->algorithm == S3_SHA512) {
+        (void)crypto.SHA512_Final(out, state);
     } else {
         store_crc(h->state[0], algorithms[h->algorithm].size, out);
     }

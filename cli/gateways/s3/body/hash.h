@@ -7,8 +7,19 @@
 #include <stdint.h>
 
 /* These numbers are stored with objects. */
-enum s3_algorithm { S3_NO_CHECKSUM, S3_CRC32, S3_CRC32C, S3_CRC64NVME, S3_SHA1, S3_SHA256, S3_MD5, S3_ALGORITHMS };
-#define S3_HASH_MAX 32
+enum s3_algorithm {
+    S3_NO_CHECKSUM,
+    S3_CRC32,
+    S3_CRC32C,
+    S3_CRC64NVME,
+    S3_SHA1,
+    S3_SHA256,
+    S3_MD5,
+    S3_SHA512,
+    S3_ALGORITHMS
+};
+#define S3_ALGORITHM_NAMES "CRC32, CRC32C, CRC64NVME, MD5, SHA1, SHA256 or SHA512"
+#define S3_HASH_MAX 64
 #define S3_MD5_SIZE 16
 #define S3_SHA1_SIZE 20
 #define S3_SHA256_SIZE 32
@@ -20,7 +31,7 @@ struct s3_algorithm_info {
     size_t size;
 };
 const struct s3_algorithm_info *s3_algorithm_info(enum s3_algorithm algorithm);
-/* Ignores case. Returns S3_NO_CHECKSUM for MD5 and for unknown names. */
+/* Ignores case. Returns S3_NO_CHECKSUM for an unknown name. */
 enum s3_algorithm s3_checksum_named(const char *name);
 
 struct s3_checksum {
@@ -31,7 +42,7 @@ struct s3_checksum {
 /* A hash owns no memory, and any one thread may use it. */
 struct s3_hash {
     enum s3_algorithm algorithm;
-    uint64_t state[16];
+    uint64_t state[27];
 };
 /* Loads libcrypto, which the functions below need. Returns NULL, or the cause of a failure. */
 const char *s3_hash_load(void);

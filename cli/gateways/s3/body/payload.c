@@ -62,10 +62,8 @@ struct s3_verdict s3_parse_checksum_value(struct s3_request *r, const char *text
 static struct s3_verdict set_algorithm(struct s3_request *r, const char *name, struct s3_payload *p) {
     enum s3_algorithm algorithm = s3_checksum_named(name);
     if (algorithm == S3_NO_CHECKSUM) {
-        return S3_REJECT(InvalidRequest, s3_printf(r,
-                                                   "The checksum algorithm %s is not supported; use CRC32, CRC32C, "
-                                                   "CRC64NVME, SHA1 or SHA256.",
-                                                   name));
+        return S3_REJECT(InvalidRequest,
+                         s3_printf(r, "The checksum algorithm %s is not supported; use " S3_ALGORITHM_NAMES ".", name));
     }
     if (p->checksum.algorithm != S3_NO_CHECKSUM && p->checksum.algorithm != algorithm) {
         return S3_REJECT(InvalidRequest, "The request names more than one checksum algorithm.");

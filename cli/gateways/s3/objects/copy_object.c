@@ -185,11 +185,8 @@ static void read_source(struct s3_request *r, struct s3_copy *c, enum s3_algorit
     }
     c->rewrites = c->target.cipher || c->source_cipher;
     c->is_read = false;
-    c->checksum.algorithm = S3_NO_CHECKSUM;
     s3_hash_init(&c->md5, S3_MD5);
-    if (algorithm != S3_NO_CHECKSUM) {
-        s3_hash_init(&c->checksum, algorithm);
-    }
+    s3_hash_init(&c->checksum, algorithm != S3_NO_CHECKSUM ? algorithm : s3_target_default_checksum(&c->target));
     if (!s3_target_encode(r, &c->target)) {
         return;
     }

@@ -30,7 +30,7 @@ struct s3_cipher {
 };
 
 /* The first byte of each input to HMAC. These numbers determine stored data. */
-enum s3_key_purpose { FOR_CONTENT = 1, FOR_CHECK, FOR_DIGESTS, FOR_ETAG, FOR_CHECKSUM };
+enum s3_key_purpose { FOR_CONTENT = 1, FOR_CHECK, FOR_DIGESTS, FOR_ETAG, FOR_CHECKSUM, FOR_LONG_CHECKSUM };
 
 static void derive(const uint8_t key[KEY_SIZE], enum s3_key_purpose purpose, const uint8_t input[S3_SALT_SIZE],
                    uint8_t out[S3_SHA256_SIZE]) {
@@ -212,10 +212,11 @@ void s3_cipher_hide_md5(const struct s3_cipher *c, struct s3_summary *summary) {
 
 /* The mask depends on the ETag, so two contents never share one. */
 void s3_cipher_mask_checksum(const struct s3_cipher *c, struct s3_summary *summary) {
-    uint8_t mask[S3_SHA256_SIZE];
+    uint8_t mask[2 * S3_SHA256_SIZE];
     _Static_assert(sizeof(mask) >= sizeof(summary->checksum.bytes), "the mask covers every checksum");
     if (c) {
         derive(c->digest_key, FOR_CHECKSUM, summary->md5, mask);
+        derive(c->digest_key, FOR_LONG_CHECKSUM, summary->md5, mask + S3_SHA256_SIZE);
         for (size_t i = 0; i < sizeof(summary->checksum.bytes); i++) {
             summary->checksum.bytes[i] ^= mask[i];
         }

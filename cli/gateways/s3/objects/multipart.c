@@ -73,8 +73,8 @@ bool s3_algorithm_of_request(struct s3_request *r, enum s3_algorithm *ret_algori
     const char *name = s3_header(r, "x-amz-checksum-algorithm");
     *ret_algorithm = name ? s3_checksum_named(name) : S3_NO_CHECKSUM;
     if (name && *ret_algorithm == S3_NO_CHECKSUM) {
-        s3_failf(r, S3_InvalidRequest,
-                 "The checksum algorithm %.32s is not supported; use CRC32, CRC32C, CRC64NVME, SHA1 or SHA256.", name);
+        s3_failf(r, S3_InvalidRequest, "The checksum algorithm %.32s is not supported; use " S3_ALGORITHM_NAMES ".",
+                 name);
         return false;
     }
     return true;

@@ -223,7 +223,7 @@ static void describe_object(struct s3_request *r, struct s3_completion *c) {
 
 static bool has_listed_checksums(const struct s3_element *element, const struct s3_checksum *stored) {
     char text[HTTP_BASE64_SIZE(S3_HASH_MAX)];
-    for (enum s3_algorithm algorithm = S3_CRC32; algorithm <= S3_SHA256; algorithm++) {
+    for (enum s3_algorithm algorithm = S3_CRC32; algorithm < S3_ALGORITHMS; algorithm++) {
         const struct s3_algorithm_info *info = s3_algorithm_info(algorithm);
         const char *listed = s3_xml_child_text(element, info->element);
         if (!listed || !listed[0]) {

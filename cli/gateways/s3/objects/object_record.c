@@ -41,7 +41,10 @@ int s3_summary_decode(const struct shoal_file *file, struct s3_summary *out) {
     if (rc != 0) {
         return decode_error(rc);
     }
-    if (s.md5.size != sizeof(out->md5) || s.part_count > S3_PARTS_MAX || s.algorithm >= S3_ALGORITHMS ||
+    if (s.algorithm >= S3_ALGORITHMS) {
+        return SHOAL_ERR_VERSION;
+    }
+    if (s.md5.size != sizeof(out->md5) || s.part_count > S3_PARTS_MAX ||
         s.checksum.size != checksum_size((enum s3_algorithm)s.algorithm) || s.owner.size >= sizeof(out->owner) ||
         (s.encrypted ? s.size > file->size : s.size != file->size)) {
         return SHOAL_ERR_CORRUPT;

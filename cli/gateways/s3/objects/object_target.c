@@ -73,6 +73,11 @@ bool s3_target_from_request(struct s3_request *r, struct s3_target *t) {
     return true;
 }
 
+/* An encrypted upload is exempt, because its completion would need the key. */
+enum s3_algorithm s3_target_default_checksum(const struct s3_target *t) {
+    return t->cipher && t->options.part > 0 ? S3_NO_CHECKSUM : S3_CRC64NVME;
+}
+
 void s3_target_set_content(struct s3_target *t, uint64_t size, const uint8_t md5[S3_MD5_SIZE],
                            const struct s3_checksum *checksum) {
     struct s3_summary *summary = &t->object.summary;

@@ -26,6 +26,8 @@ bool s3_target_is_allowed(struct s3_request *r, const struct s3_object *o);
 /* Fills the options from the object, and keeps their conditions and their part. */
 bool s3_target_encode(struct s3_request *r, struct s3_target *t);
 
+/* The algorithm for content whose request names none. As in S3, it is CRC64NVME where possible. */
+enum s3_algorithm s3_target_default_checksum(const struct s3_target *t);
 /* Sets the digests of the whole content. */
 void s3_target_set_content(struct s3_target *t, uint64_t size, const uint8_t md5[S3_MD5_SIZE],
                            const struct s3_checksum *checksum);

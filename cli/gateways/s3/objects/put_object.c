@@ -150,9 +150,8 @@ static void receive_body(struct s3_request *r) {
     struct s3_body_options options = {.size_max = S3_UPLOAD_SIZE_MAX,
                                       .checksum = p->target.object.summary.checksum.algorithm};
     enum s3_algorithm sent = s3_sent_checksum(r);
-    /* As in S3, every object gets a checksum. An encrypted upload is exempt: its completion would need the key. */
-    if (options.checksum == S3_NO_CHECKSUM && sent == S3_NO_CHECKSUM && !(p->target.cipher && p->target.options.part)) {
-        options.checksum = S3_CRC64NVME;
+    if (options.checksum == S3_NO_CHECKSUM && sent == S3_NO_CHECKSUM) {
+        options.checksum = s3_target_default_checksum(&p->target);
     }
     if (options.checksum != S3_NO_CHECKSUM && sent != S3_NO_CHECKSUM && sent != options.checksum) {
         s3_failf(r, S3_InvalidRequest, "The body has a %s checksum, but %s was announced.",
