@@ -102,6 +102,21 @@ def test_a_bucket_keeps_50_tags(s3, bucket):
     assert s3.get_bucket_tagging(Bucket=bucket)["TagSet"] == tags
 
 
+def test_a_bucket_is_created_with_its_tags_or_not_at_all(s3, bucket):
+    def create(name, tags):
+        s3.create_bucket(Bucket=name, CreateBucketConfiguration={"Tags": tags})
+
+    tags = [{"Key": "a b", "Value": "é"}, {"Key": "team", "Value": ""}]
+    too_large = [{"Key": str(n), "Value": "é" * 256} for n in range(50)]
+    for invalid in tags + tags, too_large:
+        assert error_of(create, f"{bucket}-new", invalid) == (400, "InvalidTag")
+    create(f"{bucket}-new", tags)
+    assert s3.get_bucket_tagging(Bucket=f"{bucket}-new")["TagSet"] == tags
+    create(f"{bucket}-plain", [])
+    assert error_of(create, f"{bucket}-plain", tags) == (409, "BucketAlreadyOwnedByYou")
+    assert error_of(s3.get_bucket_tagging, Bucket=f"{bucket}-plain") == (404, "NoSuchTagSet")
+
+
 def test_a_new_bucket_inherits_no_settings(s3, other, anonymous, bucket):
     s3.put_bucket_acl(Bucket=bucket, ACL="public-read")
     s3.put_bucket_tagging(Bucket=bucket, Tagging={"TagSet": [{"Key": "a b", "Value": "é"}]})

@@ -99,3 +99,10 @@ def test_a_preflight_response_names_headers_in_lowercase(gateway, s3, bucket):
     s3.put_bucket_cors(Bucket=bucket, CORSConfiguration={"CORSRules": [rule]})
     sent = {"origin": "https://a.test", "access-control-request-method": "PUT", "access-control-request-headers": "X-A"}
     assert gateway.raw("OPTIONS", f"/{bucket}/k", sent, key=None).headers["access-control-allow-headers"] == "x-a"
+
+
+def test_a_lifecycle_configuration_has_the_default_that_terraform_waits_for(s3, bucket):
+    rule = {"Status": "Enabled", "Filter": {}, "Expiration": {"Days": 1}}
+    s3.put_bucket_lifecycle_configuration(Bucket=bucket, LifecycleConfiguration={"Rules": [rule]})
+    stored = s3.get_bucket_lifecycle_configuration(Bucket=bucket)
+    assert stored["TransitionDefaultMinimumObjectSize"] == "all_storage_classes_128K"

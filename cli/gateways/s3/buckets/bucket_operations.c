@@ -5,6 +5,7 @@
 #include "cli/gateways/s3/auth/acl_request.h"
 #include "cli/gateways/s3/buckets/config.h"
 #include "cli/gateways/s3/buckets/lookup.h"
+#include "cli/gateways/s3/objects/tags.h"
 #include "cli/gateways/s3/routes.h"
 
 #define DEFAULT_REGION "us-east-1"
@@ -156,21 +157,29 @@ static bool read_first_settings(struct s3_request *r, struct s3_bucket *draft, s
 }
 
 /* Any location is accepted, as any region is in a signature. */
-static bool accept_configuration(struct s3_request *r) {
+static bool read_configuration(struct s3_request *r, struct s3_bucket *draft) {
     const struct s3_element *root = r->body_size > 0 ? s3_read_xml(r, "CreateBucketConfiguration") : NULL;
+    const struct s3_element *tags = s3_xml_child(root, "Tags");
     struct s3_refusal why;
-    if (root && !s3_expect_children(root, "LocationConstraint?", &why)) {
+    if (!s3_expect_children(root, "LocationConstraint? /Tags?", &why)) {
         s3_failf(r, S3_NotImplemented, "%s", why.message);
+    } else if (!s3_expect_children(tags, "/Tag*", &why)) {
+        s3_fail_as(r, &why);
+    } else if (tags) {
+        (void)s3_bucket_tags_from_xml(r, tags, &draft->documents[S3_SETTING_TAGS]);
     }
     return !s3_is_over(r);
 }
 
 void s3_create_bucket(struct s3_request *r) {
     struct s3_refusal why;
-    if (!is_signed(r) || !accept_configuration(r)) {
+    if (!is_signed(r)) {
         return;
     }
     struct s3_bucket *draft = r->state = s3_bucket_draft(r, &(struct shoal_bucket_record){.owner = r->caller->name});
+    if (!read_configuration(r, draft)) {
+        return;
+    }
     enum s3_decision by_rule = s3_key_verdict(r->caller, r->bucket, "", S3_RIGHT_OWNER);
     if (!read_first_settings(r, draft, &why)) {
         s3_fail_as(r, &why);

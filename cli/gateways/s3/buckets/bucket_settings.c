@@ -10,8 +10,6 @@
 #include "node/text/text.h"
 #include "crypto/check.h"
 
-#define BUCKET_TAGS_MAX 50
-
 static const struct setting_route {
     const char *selector;
     enum s3_setting setting;
@@ -38,6 +36,9 @@ void s3_get_setting(struct s3_request *r) {
     if (!document) {
         s3_fail(r, route->missing);
         return;
+    }
+    if (route->setting == S3_SETTING_LIFECYCLE) { /* There are no transitions, but Terraform waits for this default. */
+        s3_add_header(r, "x-amz-transition-default-minimum-object-size", "all_storage_classes_128K");
     }
     s3_add_header(r, "Content-Type", route->setting == S3_SETTING_POLICY ? "application/json" : "application/xml");
     s3_send_bytes(r, 200, document, strlen(document));
@@ -90,7 +91,7 @@ void s3_get_bucket_tagging(struct s3_request *r) {
     const char *text = r->settings->documents[S3_SETTING_TAGS];
     struct http_pair *tags;
     size_t count;
-    if (text && http_parse_query(&r->arena, text, BUCKET_TAGS_MAX, &tags, &count)) {
+    if (text && http_parse_query(&r->arena, text, S3_BUCKET_TAGS_MAX, &tags, &count)) {
         s3_send_tags(r, tags, count);
     } else {
         s3_fail(r, S3_NoSuchTagSet);
@@ -99,10 +100,9 @@ void s3_get_bucket_tagging(struct s3_request *r) {
 
 void s3_put_bucket_tagging(struct s3_request *r) {
     const struct s3_element *root = s3_read_xml(r, "Tagging");
-    const struct http_pair *tags;
-    size_t count;
-    if (root && s3_tags_from_xml(r, root, BUCKET_TAGS_MAX, &tags, &count)) {
-        s3_store_setting(r, S3_SETTING_TAGS, s3_tags_text(&r->arena, tags, count), 204);
+    const char *tags;
+    if (root && s3_bucket_tags_from_xml(r, s3_xml_child(root, "TagSet"), &tags)) {
+        s3_store_setting(r, S3_SETTING_TAGS, tags, 204);
     }
 }
 

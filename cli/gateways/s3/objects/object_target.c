@@ -37,7 +37,7 @@ static bool read_tags(struct s3_request *r, struct s3_object *o) {
     const char *document = r->route->body == S3_BODY_FORM ? s3_header(r, "tagging") : NULL;
     if (document) {
         const struct s3_element *root = s3_xml_parse(&r->arena, document, strlen(document), &cause);
-        return s3_tags_from_xml(r, root, S3_OBJECT_TAGS_MAX, &o->tags, &o->tag_count);
+        return s3_tags_from_xml(r, s3_xml_child(root, "TagSet"), S3_OBJECT_TAGS_MAX, &o->tags, &o->tag_count);
     }
     return !text || s3_tags_from_text(r, text, &o->tags, &o->tag_count);
 }

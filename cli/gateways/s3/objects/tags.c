@@ -43,9 +43,8 @@ static bool sort_and_check(struct s3_request *r, struct http_pair *tags, size_t 
     return !cause;
 }
 
-bool s3_tags_from_xml(struct s3_request *r, const struct s3_element *tagging, size_t count_max,
+bool s3_tags_from_xml(struct s3_request *r, const struct s3_element *set, size_t count_max,
                       const struct http_pair **ret_tags, size_t *ret_count) {
-    const struct s3_element *set = s3_xml_child(tagging, "TagSet");
     struct http_pair *tags = s3_alloc(r, count_max * sizeof(*tags));
     size_t count = 0;
     if (!set) {
@@ -76,6 +75,20 @@ bool s3_tags_from_text(struct s3_request *r, const char *text, const struct http
     }
     *ret_tags = tags;
     return sort_and_check(r, tags, *ret_count);
+}
+
+bool s3_bucket_tags_from_xml(struct s3_request *r, const struct s3_element *set, const char **ret_text) {
+    const struct http_pair *tags;
+    size_t count;
+    if (!s3_tags_from_xml(r, set, S3_BUCKET_TAGS_MAX, &tags, &count)) {
+        return false;
+    }
+    *ret_text = s3_tags_text(&r->arena, tags, count);
+    if (*ret_text && strlen(*ret_text) > SHOAL_VALUE_MAX) {
+        s3_failf(r, S3_InvalidTag, "The URL-encoded tags of a bucket can have at most 32 KiB.");
+        return false;
+    }
+    return true;
 }
 
 void s3_send_tags(struct s3_request *r, const struct http_pair *tags, size_t count) {
