@@ -33,6 +33,17 @@ static int read_domain(const struct cli_value *v) {
     return CLI_END;
 }
 
+static int read_proxy(const struct cli_value *v) {
+    struct s3_proxies *proxies = &((struct s3_command *)v->state)->gateway.proxies;
+    if (proxies->count == S3_PROXIES_MAX || !http_parse_network(v->text, &proxies->trusted[proxies->count])) {
+        return cli_refuse(v->args,
+                          "--trusted-proxy needs an IP address or a network such as 10.0.0.0/8, at most %d times",
+                          S3_PROXIES_MAX);
+    }
+    proxies->count++;
+    return CLI_END;
+}
+
 static int read_region(const struct cli_value *v) {
     return is_name(v->text) ? cli_read_text(v) : cli_refuse(v->args, "--region needs a name such as us-east-1");
 }
@@ -122,6 +133,10 @@ static const struct cli_option options[] = {
      CLI_TEXT(struct s3_command, gateway.http.key_path)},
     {"domain", 0, "NAME", "Also accept the bucket in the host name, as BUCKET.NAME. May be repeated.",
      .read = read_domain, .repeats = true},
+    {"trusted-proxy", 0, "NETWORK",
+     "Take the client's address and protocol from the X-Forwarded- headers of this address or network. May be "
+     "repeated.",
+     .read = read_proxy, .repeats = true},
     {"region", 0, "NAME", "Report this region (default us-east-1). Clients may sign for any region.",
      CLI_FIELD(read_region, const char *, struct s3_command, gateway.region)},
     {"access-log", 0, "FILE", "Append a line for each request to this file, or to standard output for -.",

@@ -1,9 +1,11 @@
-/* Any head of a request, through addressing, routing, credentials, the signature and the declarations about its body.
- * The input is lines: the method, the target, and NAME:VALUE for each header. No signature may be accepted. */
+/* Any head of a request, through addressing, proxies, routing, credentials, the signature and the declarations about
+ * its body. The input is lines: the method, the target, and NAME:VALUE for each header. No signature may be accepted.
+ */
 #include <string.h>
 
 #include "cli/gateways/s3/head.h"
 #include "cli/gateways/s3/body/payload.h"
+#include "cli/gateways/s3/proxy.h"
 #include "cli/gateways/s3/routes.h"
 #include "cli/gateways/s3/auth/signature.h"
 #include "crypto/check.h"
@@ -12,12 +14,22 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
+static void examine_forwarded(struct s3_request *r) {
+    struct s3_proxies proxies = {.count = 1};
+    struct http_network client;
+    CHECK(http_parse_network("10.0.0.0/9", proxies.trusted));
+    r->client_address = "10.0.0.1";
+    (void)s3_take_forwarded(r, &proxies);
+    CHECK(http_parse_network(r->client_address, &client) && client.bits == 128);
+}
+
 static void examine(struct s3_request *r, const char *raw_path) {
     static struct s3_signing_cache cache;
     const char *encoding = s3_header(r, "content-encoding");
     struct s3_credentials c;
     struct s3_payload payload;
     CHECK(!r->key || (r->bucket && r->key[0] && http_is_utf8(r->key, strlen(r->key))));
+    examine_forwarded(r);
     (void)s3_route_find(r);
     if (s3_parse_credentials(r, &c).error == S3_OK && c.version != S3_ANONYMOUS) {
         CHECK(s3_verify_signature(r, raw_path, &c, "secret", &cache).error == S3_SignatureDoesNotMatch);

@@ -3,11 +3,13 @@
 import json
 import pathlib
 import re
+import socket
+import ssl
 from typing import Any
 
 import pytest
 
-from harness import Gateway, Key
+from harness import Gateway, Key, Swarm, error_of, read_response
 
 TAGGING = b"<Tagging><TagSet><Tag><Key>t</Key><Value>1</Value></Tag></TagSet></Tagging>"
 RETENTION = {"x-amz-object-lock-mode": "GOVERNANCE", "x-amz-object-lock-retain-until-date": "2099-01-01T00:00:00Z"}
@@ -72,6 +74,8 @@ IN_A_PUT = {
 KEYS: dict[str, tuple[str, str, str, str, Any]] = {
     "aws:SourceIp": ("IpAddress", "127.0.0.0/8", "10.0.0.0/8", "DeleteBucket", {}),
     "aws:SecureTransport": ("Bool", "false", "true", "DeleteBucket", {}),
+    "aws:PrincipalArn": ("ArnLike", "arn:aws:iam::123456789012:user/oth*", "arn:aws:iam::no:root", "DeleteBucket", {}),
+    "s3:TlsVersion": ("Null", "true", "false", "DeleteBucket", {}),
     "aws:CurrentTime": ("DateGreaterThan", "2001-01-01T00:00:00Z", "2999-01-01T00:00:00Z", "DeleteBucket", {}),
     "aws:EpochTime": ("NumericGreaterThan", "1", "99999999999", "DeleteBucket", {}),
     **{
@@ -84,6 +88,7 @@ KEYS: dict[str, tuple[str, str, str, str, Any]] = {
             ("aws:UserAgent", "u", "DeleteBucket", {"user-agent": "u"}),
             ("s3:signatureversion", "AWS4-HMAC-SHA256", "DeleteBucket", {}),
             ("s3:authType", "REST-HEADER", "DeleteBucket", {}),
+            ("s3:versionid", "VERSION", "DeleteObjectVersion", {}),
             ("s3:prefix", "p", "ListBucket", "prefix=p"),
             ("s3:delimiter", "d", "ListBucket", "delimiter=d"),
             ("s3:max-keys", "7", "ListBucket", "max-keys=7"),
@@ -128,6 +133,7 @@ def test_a_denial_is_refused_or_enforced(gateway: Gateway, s3: Any, other_key: K
     locked = gateway.raw("PUT", f"/{bucket}/locked", RETENTION).headers["x-amz-version-id"]
 
     def deny(action: str, value: str) -> bool:
+        value = value.replace("VERSION", version)
         everything = {"Principal": "*", "Resource": "*"}
         denial = {"Effect": "Deny", "Action": f"s3:{action}", "Condition": {operator: {key: value}}, **everything}
         text = json.dumps({"Statement": [{"Effect": "Allow", "Action": "*", **everything}, denial]})
@@ -163,3 +169,77 @@ def test_a_denial_is_refused_or_enforced(gateway: Gateway, s3: Any, other_key: K
     assert accepted_by in accepted
     assert deny(accepted_by if len(accepted) < len(REQUESTS) else "*", different)
     assert status_of(accepted_by) != 403
+
+
+def set_policy(s3: Any, bucket: str, effect: str, action: str, condition: Any) -> None:
+    statement = {"Effect": effect, "Principal": "*", "Action": action, "Resource": "*", "Condition": condition}
+    s3.put_bucket_policy(Bucket=bucket, Policy=json.dumps({"Statement": [statement]}))
+
+
+def test_no_other_spelling_of_a_version_evades_a_denial(gateway: Gateway, s3: Any, bucket: str) -> None:
+    s3.put_object(Bucket=bucket, Key="k")
+    s3.put_bucket_versioning(Bucket=bucket, VersioningConfiguration={"Status": "Enabled"})
+    kept, free = (s3.put_object(Bucket=bucket, Key=key)["VersionId"] for key in "kl")
+    in_marker = s3.list_object_versions(Bucket=bucket, MaxKeys=2)["NextVersionIdMarker"][:32]
+    assert s3.head_object(Bucket=bucket, Key="k", VersionId=in_marker)["VersionId"] == "null"
+    set_policy(s3, bucket, "Deny", "s3:*ObjectVersion", {"StringEquals": {"s3:VersionId": ["null", kept]}})
+    spellings = ["null", in_marker, "f" * 32, kept, kept.upper()]
+    for version in spellings:
+        for method in "GET", "DELETE":
+            assert gateway.raw(method, f"/{bucket}/k?versionId={version}").status == 403, (method, version)
+    rows = [{"Key": "k", "VersionId": version} for version in spellings] + [{"Key": "l", "VersionId": free}]
+    assert s3.delete_objects(Bucket=bucket, Delete={"Objects": rows})["Deleted"] == rows[-1:]
+    assert [row["VersionId"] for row in s3.list_object_versions(Bucket=bucket)["Versions"]] == [kept, "null"]
+
+
+def test_a_principal_arn_names_keys(s3: Any, other: Any, anonymous: Any, bucket: str) -> None:
+    set_policy(s3, bucket, "Allow", "s3:ListBucket", {"StringEquals": {"aws:PrincipalArn": "arn:aws:iam:::user/other"}})
+    other.list_objects_v2(Bucket=bucket)
+    assert error_of(anonymous.list_objects_v2, Bucket=bucket) == (403, "AccessDenied")
+    assert not s3.get_bucket_policy_status(Bucket=bucket)["PolicyStatus"]["IsPublic"]
+    for condition in [
+        *({"ArnLike": {"aws:PrincipalArn": f"arn:aws:iam::{rest}"}} for rest in ["1:role/a", "1:*", "*:root", ":user/"]),
+        {"StringEquals": {"aws:PrincipalArn": "other"}},
+        {"Bool": {"aws:PrincipalArn": "true"}},
+        {"ArnLike": {"aws:username": "other"}},
+    ]:
+        assert error_of(set_policy, s3, bucket, "Deny", "s3:*", condition) == (400, "MalformedPolicy"), condition
+
+
+def test_the_tls_version_is_that_of_the_connection(tls_gateway: Gateway, bucket: str) -> None:
+    set_policy(tls_gateway.client(), bucket, "Deny", "s3:ListBucket", {"NumericLessThan": {"s3:TlsVersion": 1.3}})
+    for version, status in (ssl.TLSVersion.TLSv1_2, 403), (ssl.TLSVersion.TLSv1_3, 200):
+        context = ssl.create_default_context(cafile=tls_gateway.certificate)
+        context.maximum_version = version
+        plain = socket.create_connection(("127.0.0.1", tls_gateway.port))
+        with context.wrap_socket(plain, server_hostname="127.0.0.1") as connection:
+            connection.sendall(tls_gateway.head("GET", f"/{bucket}"))
+            assert read_response(connection).status == status
+
+
+def test_only_a_trusted_proxy_describes_the_client(swarm: Swarm, gateway: Gateway, s3: Any, bucket: str) -> None:
+    condition = {
+        "IpAddress": {"aws:SourceIp": ["192.0.2.0/24", "2001:db8::/32"]},
+        "Bool": {"aws:SecureTransport": "true"},
+        "NumericGreaterThanEquals": {"s3:TlsVersion": "1.2"},
+    }
+    set_policy(s3, bucket, "Allow", "s3:ListBucket", condition)
+    log = swarm.folder.with_suffix(".proxied")
+    proxied = swarm.start_gateway("--trusted-proxy", "127.0.0.1", "--trusted-proxy", "10.0.0.0/8", "--access-log", log)
+
+    def status(target: Gateway, clients: Any, scheme: Any = "https", version: Any = "TLSv1.2") -> int:
+        headers = {"x-forwarded-for": clients, "x-forwarded-proto": scheme, "x-forwarded-tls-version": version}
+        return target.raw("GET", f"/{bucket}", headers, key=None).status
+
+    assert status(gateway, "192.0.2.7") == status(gateway, "unknown") == 403
+    for clients in "192.0.2.7", "x, 192.0.2.7:80,10.1.1.1", "::ffff:192.0.2.7", "[2001:db8::1]:80", "2001:db8::1":
+        assert status(proxied, clients) == 200, clients
+    for clients in None, "10.1.1.1", "192.0.2.7, 198.51.100.1":
+        assert status(proxied, clients) == 403, clients
+    for clients in "", "unknown", "abc", "192.0.2.7/8", "192.0.2.7,", "192.0.2.7" + ",10.1.1.1" * 16:
+        assert status(proxied, clients) == 400, clients
+    for scheme, version in (None, "1.3"), ("http", "1.3"), ("https,http", "1.3"), ("https", None), ("https", "TLSv1"):
+        assert status(proxied, "192.0.2.7", scheme, version) == 403, (scheme, version)
+    proxied.stop()
+    assert log.read_text().split()[1] == "192.0.2.7"
+    assert swarm.run("s3", "--trusted-proxy", "proxy.test").returncode == 2

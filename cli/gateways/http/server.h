@@ -29,7 +29,7 @@ struct http_request {
     bool head_too_large; /* `headers` is empty then */
     uint64_t body_size;  /* HTTP_SIZE_UNKNOWN if the body is chunked */
     const char *client_address;
-    bool tls;
+    const char *tls_version; /* such as "1.3"; NULL without TLS */
 
     unsigned status; /* of the response, or 0 */
     uint64_t received_bytes, sent_bytes;

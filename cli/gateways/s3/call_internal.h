@@ -20,6 +20,7 @@ struct s3_service {
     const char *region;
     const char *const *domains;
     size_t domain_count;
+    const struct s3_proxies *proxies;
     struct s3_signing_cache signing_keys;
     struct s3_metrics metrics;
     uint64_t next_id;

@@ -67,7 +67,10 @@ static void head_arrived(struct http_request *http, void *ctx) {
     service->metrics.active_requests++;
     http->note = "- - - - -";
     s3_add_header(r, "x-amz-request-id", r->id);
-    if (s3_rejected(r, s3_parse_head(r, http, service->domains, service->domain_count, &c->raw_path))) {
+    const struct s3_verdict parsed = s3_parse_head(r, http, service->domains, service->domain_count, &c->raw_path);
+    const struct s3_verdict forwarded = s3_take_forwarded(r, service->proxies);
+    http->client_address = r->client_address; /* for the access log */
+    if (s3_rejected(r, parsed) || s3_rejected(r, forwarded)) {
         return;
     }
     bool reads = !r->virtual_host && (strcmp(r->method, "GET") == 0 || strcmp(r->method, "HEAD") == 0);
@@ -186,6 +189,7 @@ int s3_gateway_run(struct shoal *s, const struct s3_gateway_options *options) {
     g->service.region = options->region;
     g->service.domains = options->domains;
     g->service.domain_count = options->domain_count;
+    g->service.proxies = &options->proxies;
     g->service.logs_access = options->http.access_log != NULL;
     randombytes_buf(&g->service.next_id, sizeof(g->service.next_id));
     bool opened = open_server(g, options);

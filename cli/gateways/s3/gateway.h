@@ -3,6 +3,7 @@
 #define SHOAL_S3_GATEWAY_H
 
 #include "cli/gateways/http/server.h"
+#include "cli/gateways/s3/proxy.h"
 #include "cli/lib/shoal.h"
 
 struct s3_gateway_options {
@@ -10,6 +11,7 @@ struct s3_gateway_options {
     const char *region;
     const char *const *domains;
     size_t domain_count;
+    struct s3_proxies proxies;
 };
 
 /* Takes over `s`, which has no thread. Prints the ready line, and serves until SIGINT or SIGTERM. Returns an exit

@@ -40,7 +40,7 @@ struct s3_call *s3_call_new(struct s3_service *service, struct http_request *htt
                                      .region = service->region,
                                      .method = http->method,
                                      .client_address = http->client_address,
-                                     .tls = http->tls,
+                                     .tls_version = http->tls_version,
                                      .body_size = http->body_size};
     return c;
 }
@@ -105,7 +105,7 @@ const char *s3_query(const struct s3_request *r, const char *name) {
 const char *s3_location(struct s3_request *r, const char *key) {
     const char *host = s3_header(r, "host");
     const char *bucket = r->virtual_host || !r->bucket ? "" : http_url_encode(&r->arena, r->bucket, false);
-    return s3_printf(r, "%s://%s/%s%s%s", r->tls ? "https" : "http", host ? host : "localhost", bucket,
+    return s3_printf(r, "%s://%s/%s%s%s", r->tls_version ? "https" : "http", host ? host : "localhost", bucket,
                      bucket[0] && key ? "/" : "", key ? http_url_encode(&r->arena, key, true) : "");
 }
 

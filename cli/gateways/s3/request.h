@@ -52,9 +52,10 @@ struct s3_request {
     size_t header_count;
     const struct http_pair *query; /* decoded */
     size_t query_count;
+    /* These two describe the client, also behind a trusted proxy. */
     const char *client_address; /* numeric, without a port */
-    bool tls;
-    bool virtual_host; /* the Host header names the bucket */
+    const char *tls_version;    /* such as "1.3"; NULL without TLS */
+    bool virtual_host;          /* the Host header names the bucket */
 
     enum s3_signature signature;
     enum s3_signed_in signed_in;

@@ -58,7 +58,7 @@ bool web_is_conditional(const struct web_request *r) {
 /* A client that forges the header only breaks its own cookie and links. */
 const char *web_scheme(const struct web_request *r) {
     const char *forwarded = web_header(r, "X-Forwarded-Proto");
-    return r->http->tls || (forwarded && strcasecmp(forwarded, "https") == 0) ? "https" : "http";
+    return r->http->tls_version || (forwarded && strcasecmp(forwarded, "https") == 0) ? "https" : "http";
 }
 
 void *web_new_state(struct web_request *r, size_t size) {

@@ -8,7 +8,6 @@
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define RESOURCE_PREFIX "arn:aws:s3:::"
-#define PRINCIPAL_PREFIX "arn:aws:iam::"
 #define ACTION_MATCH (S3_MATCH_WILDCARDS | S3_MATCH_ANY_CASE)
 
 struct policy_statement {
@@ -119,18 +118,6 @@ static json_t *member_or_negation(struct policy_parser *p, json_t *statement, co
     return plain ? plain : negation;
 }
 
-/* A key is NAME, arn:aws:iam::NAME:root or arn:aws:iam::ACCOUNT:user/NAME, with any account. */
-static const char *user_of(struct policy_parser *p, const char *principal) {
-    if (strncmp(principal, PRINCIPAL_PREFIX, strlen(PRINCIPAL_PREFIX)) != 0) {
-        return principal;
-    }
-    const char *account = principal + strlen(PRINCIPAL_PREFIX), *rest = account + strcspn(account, ":");
-    if (strcmp(rest, ":root") == 0) {
-        return http_arena_copy(p->arena, account, (size_t)(rest - account));
-    }
-    return strncmp(rest, ":user/", 6) == 0 ? rest + 6 : principal;
-}
-
 static bool read_principals(struct policy_parser *p, json_t *statement, struct policy_statement *s) {
     json_t *json = member_or_negation(p, statement, "Principal", &s->not_principal), *value;
     const char *kind;
@@ -150,13 +137,13 @@ static bool read_principals(struct policy_parser *p, json_t *statement, struct p
             return false;
         }
         for (size_t i = 0; i < listed.count; i++) {
-            const char *user = user_of(p, listed.items[i]);
+            const char *user = s3_principal_user(p->arena, listed.items[i]);
             if (strcmp(listed.items[i], "*") == 0) {
                 s->everyone = true;
             } else if (s3_user_is_valid(user)) {
                 s->users.items[s->users.count++] = user;
             } else {
-                return MALFORMED(p, "The principal '%s' does not name a key; write " PRINCIPAL_PREFIX ":user/NAME.",
+                return MALFORMED(p, "The principal '%s' does not name a key; write " S3_PRINCIPAL_PREFIX ":user/NAME.",
                                  listed.items[i]);
             }
         }
@@ -232,7 +219,8 @@ static bool read_conditions(struct policy_parser *p, json_t *json, struct policy
         json_object_foreach(block, key, value) {
             struct s3_texts values;
             if (!read_texts(p, value, key, &values) ||
-                !s3_condition_init(&s->conditions[s->condition_count++], test, keep(p, key), values, p->why)) {
+                !s3_condition_init(&s->conditions[s->condition_count++], p->arena, test, keep(p, key), values,
+                                   p->why)) {
                 return false;
             }
         }

@@ -17,9 +17,10 @@
 struct s3_object_facts { /* any member may be NULL or empty */
     const char *owner;   /* the default is the bucket's owner */
     const char *acl;
-    const char *tags;     /* encoded as in x-amz-tagging */
-    const char *new_tags; /* likewise, those in the body of PutObjectTagging; "" if there are none */
-    const char *if_match; /* the ETag that a deletion requires */
+    const char *tags;       /* encoded as in x-amz-tagging */
+    const char *new_tags;   /* likewise, those in the body of PutObjectTagging; "" if there are none */
+    const char *if_match;   /* the ETag that a deletion requires */
+    const char *version_id; /* as a response has it */
 };
 
 struct s3_attempt {

@@ -1,11 +1,12 @@
 #include "cli/gateways/s3/auth/policy_condition.h"
 
-#include <arpa/inet.h>
 #include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+
+#include "cli/gateways/http/network.h"
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define TAGS_MAX 50
@@ -83,37 +84,18 @@ bool s3_pattern_matches(const char *pattern, const char *text, const char *user,
     return true;
 }
 
+const char *s3_principal_user(struct http_arena *a, const char *principal) {
+    if (!http_starts_with(principal, S3_PRINCIPAL_PREFIX)) {
+        return principal;
+    }
+    const char *account = principal + strlen(S3_PRINCIPAL_PREFIX), *rest = account + strcspn(account, ":");
+    if (strcmp(rest, ":root") == 0) {
+        return http_arena_copy(a, account, (size_t)(rest - account));
+    }
+    return strncmp(rest, ":user/", 6) == 0 ? rest + 6 : principal;
+}
+
 /* ---- values ----------------------------------------------------------------------------------------------------- */
-
-struct address_range {
-    uint8_t bytes[16]; /* IPv4 is mapped into IPv6 */
-    unsigned bits;
-};
-
-static bool parse_range(const char *text, struct address_range *out) {
-    char address[INET6_ADDRSTRLEN] = "";
-    size_t size = strcspn(text, "/");
-    *out = (struct address_range){.bytes = {[10] = 0xff, [11] = 0xff}};
-    memcpy(address, text, size < sizeof(address) ? size : 0);
-    bool is_v4 = inet_pton(AF_INET, address, out->bytes + 12) == 1;
-    uint64_t width = is_v4 ? 32 : 128, bits = width;
-    if ((!is_v4 && inet_pton(AF_INET6, address, out->bytes) != 1) ||
-        (text[size] == '/' && (!http_parse_number(text + size + 1, &bits) || bits > width))) {
-        return false;
-    }
-    out->bits = (unsigned)(128 - width + bits);
-    return true;
-}
-
-static bool range_contains(const char *range_text, const char *address_text) {
-    struct address_range range, address;
-    if (!parse_range(range_text, &range) || !parse_range(address_text, &address)) {
-        return false;
-    }
-    unsigned whole = range.bits / 8, rest = range.bits % 8;
-    return memcmp(range.bytes, address.bytes, whole) == 0 &&
-           (rest == 0 || (range.bytes[whole] ^ address.bytes[whole]) >> (8 - rest) == 0);
-}
 
 enum value_type { TEXT, NUMBER, DATE, BOOLEAN, ADDRESS, PRESENCE };
 
@@ -134,7 +116,7 @@ static bool is_valid(enum value_type type, const char *text) {
         return strcasecmp(text, "true") == 0 || strcasecmp(text, "false") == 0;
     }
     if (type == ADDRESS) {
-        return parse_range(text, &(struct address_range){0});
+        return http_parse_network(text, &(struct http_network){0});
     }
     return type == TEXT || parse_quantity(type, text, &(double){0});
 }
@@ -155,6 +137,10 @@ static const struct condition_operator {
     {"StringNotEqualsIgnoreCase", TEXT, S3_MATCH_ANY_CASE, true},
     {"StringLike", TEXT, S3_MATCH_WILDCARDS, false},
     {"StringNotLike", TEXT, S3_MATCH_WILDCARDS, true},
+    {"ArnEquals", TEXT, S3_MATCH_WILDCARDS, false},
+    {"ArnNotEquals", TEXT, S3_MATCH_WILDCARDS, true},
+    {"ArnLike", TEXT, S3_MATCH_WILDCARDS, false},
+    {"ArnNotLike", TEXT, S3_MATCH_WILDCARDS, true},
     {"NumericEquals", NUMBER, EQUAL, false},
     {"NumericNotEquals", NUMBER, EQUAL, true},
     {"NumericLessThan", NUMBER, BELOW, false},
@@ -175,6 +161,7 @@ static const struct condition_operator {
 
 static bool value_matches(const struct condition_operator *test, const char *wanted, const char *actual,
                           const char *user) {
+    struct http_network range;
     double a, b;
     switch (test->type) {
     case TEXT:
@@ -186,7 +173,7 @@ static bool value_matches(const struct condition_operator *test, const char *wan
                                : a > b ? ABOVE
                                        : EQUAL));
     case ADDRESS:
-        return range_contains(wanted, actual);
+        return http_parse_network(wanted, &range) && http_network_contains(&range, actual);
     default:
         return strcasecmp(wanted, actual) == 0;
     }
@@ -202,9 +189,12 @@ enum key_source {
     FROM_IF_MATCH,
     FROM_PAYLOAD_HASH,
     FROM_USER,
+    FROM_USER_ARN,
     FROM_USER_TYPE,
     FROM_ADDRESS,
     FROM_TLS,
+    FROM_TLS_VERSION,
+    FROM_VERSION,
     FROM_TIME,
     FROM_SIGNATURE,
     FROM_SIGNED_IN,
@@ -226,6 +216,10 @@ enum key_source {
 #define LISTINGS (OBJECT_LISTINGS | ON(LIST_BUCKET_MULTIPART_UPLOADS))
 #define ACL_CHANGES (PUTS | ON(PUT_OBJECT_VERSION_ACL) | ON(PUT_BUCKET_ACL))
 #define TAG_CHANGES (PUTS | ON(PUT_OBJECT_VERSION_TAGGING))
+#define VERSIONS                                                                                \
+    (ON(GET_OBJECT_VERSION) | ON(GET_OBJECT_VERSION_ATTRIBUTES) | ON(DELETE_OBJECT_VERSION) |   \
+     ON(GET_OBJECT_VERSION_ACL) | ON(PUT_OBJECT_VERSION_ACL) | ON(GET_OBJECT_VERSION_TAGGING) | \
+     ON(PUT_OBJECT_VERSION_TAGGING) | ON(DELETE_OBJECT_VERSION_TAGGING))
 /* The actions that are authorized after the object has been read (object_lookup.c). */
 #define LOOKUPS                                                                                                      \
     (GETS | ATTRIBUTES | ON(GET_OBJECT_ACL) | ON(GET_OBJECT_VERSION_ACL) | ON(PUT_OBJECT_ACL) |                      \
@@ -247,6 +241,7 @@ static const struct condition_key {
     {"aws:EpochTime", FROM_TIME, NULL, ALL},
     {"aws:username", FROM_USER, NULL, ALL},
     {"aws:userid", FROM_USER, NULL, ALL},
+    {"aws:PrincipalArn", FROM_USER_ARN, NULL, ALL},
     {"aws:PrincipalType", FROM_USER_TYPE, NULL, ALL},
     {"aws:Referer", FROM_HEADER, "referer", ALL},
     {"aws:UserAgent", FROM_HEADER, "user-agent", ALL},
@@ -255,6 +250,8 @@ static const struct condition_key {
     {"s3:max-keys", FROM_QUERY, "max-keys", OBJECT_LISTINGS},
     {"s3:signatureversion", FROM_SIGNATURE, NULL, ALL},
     {"s3:authType", FROM_SIGNED_IN, NULL, ALL},
+    {"s3:TlsVersion", FROM_TLS_VERSION, NULL, ALL},
+    {"s3:versionid", FROM_VERSION, NULL, VERSIONS},
     {"s3:ExistingObjectTag/", FROM_OBJECT_TAG, NULL, LOOKUPS},
     {"s3:RequestObjectTag/", FROM_NEW_TAG, NULL, TAG_CHANGES},
     {"s3:RequestObjectTagKeys", FROM_NEW_TAG_KEYS, NULL, TAG_CHANGES},
@@ -306,13 +303,18 @@ static const char *single_value(struct http_arena *a, const struct condition_key
                    ? "UNSIGNED-PAYLOAD"
                    : s3_header(r, key->field);
     case FROM_USER:
+    case FROM_USER_ARN: /* as reduce_arns */
         return r->caller ? r->caller->name : NULL;
     case FROM_USER_TYPE:
         return r->caller ? "User" : "Anonymous";
     case FROM_ADDRESS:
         return r->client_address;
     case FROM_TLS:
-        return r->tls ? "true" : "false";
+        return r->tls_version ? "true" : "false";
+    case FROM_TLS_VERSION:
+        return r->tls_version;
+    case FROM_VERSION:
+        return attempt->object ? attempt->object->version_id : NULL;
     case FROM_TIME:
         return http_arena_printf(a, "%" PRIu64, r->time_ms / 1000);
     case FROM_SIGNATURE:
@@ -390,8 +392,25 @@ static void find_operator(struct s3_condition *c, const char *name) {
     }
 }
 
-bool s3_condition_init(struct s3_condition *c, const char *test, const char *key, struct s3_texts values,
-                       struct s3_refusal *why) {
+/* As in a Principal, the account does not matter, so each ARN is replaced by its pattern for the name of a key. An ARN
+ * that no key can have is refused. */
+static bool reduce_arns(struct s3_condition *c, struct http_arena *a, struct s3_refusal *why) {
+    for (size_t i = 0; i < c->values.count && c->test->type != PRESENCE; i++) {
+        const char *arn = c->values.items[i], *user = s3_principal_user(a, arn);
+        const bool is_pattern = strstr(arn, ":user/") && user[0] != '\0' && !strchr(user, '/');
+        if (c->test->type != TEXT || (user == arn ? strcmp(arn, "*") != 0 : !is_pattern && !s3_user_is_valid(user))) {
+            return s3_refuse(why, S3_MalformedPolicy,
+                             "%s needs an Arn or String operator, and values such as " S3_PRINCIPAL_PREFIX
+                             ":user/NAME; '%s' does not name a key.",
+                             c->key->name, arn);
+        }
+        c->values.items[i] = user;
+    }
+    return true;
+}
+
+bool s3_condition_init(struct s3_condition *c, struct http_arena *a, const char *test, const char *key,
+                       struct s3_texts values, struct s3_refusal *why) {
     *c = (struct s3_condition){.values = values};
     find_operator(c, test);
     if (!c->test) {
@@ -410,13 +429,16 @@ bool s3_condition_init(struct s3_condition *c, const char *test, const char *key
     if (c->key->source == FROM_TIME && c->test->type != DATE && c->test->type != NUMBER) {
         return s3_refuse(why, S3_MalformedPolicy, "The condition key '%s' needs a Date or Numeric operator.", key);
     }
+    if (c->key->source != FROM_USER_ARN && http_starts_with(c->test->name, "Arn")) {
+        return s3_refuse(why, S3_MalformedPolicy, "The operator %s applies only to aws:PrincipalArn.", test);
+    }
     for (size_t i = 0; i < values.count; i++) {
         if (!is_valid(c->test->type, values.items[i])) {
             return s3_refuse(why, S3_MalformedPolicy, "'%s' is not a valid value for %s.", values.items[i], test);
         }
         values.items[i] += c->key->source == FROM_COPY_SOURCE && values.items[i][0] == '/'; /* as decoded_source */
     }
-    return true;
+    return c->key->source != FROM_USER_ARN || reduce_arns(c, a, why);
 }
 
 /* Only an address lies in a range, and no other operator finds it there. */
@@ -484,11 +506,13 @@ bool s3_condition_identifies(const struct s3_condition *c) {
     static const uint8_t v4_prefix[10] = {0};
     bool identifies = !c->test->negated && !c->if_exists && !c->for_all;
     for (size_t i = 0; identifies && i < c->values.count; i++) {
-        struct address_range range;
-        if (c->key->source == FROM_ADDRESS && c->test->type == ADDRESS && parse_range(c->values.items[i], &range)) {
+        struct http_network range;
+        if (c->key->source == FROM_ADDRESS && c->test->type == ADDRESS &&
+            http_parse_network(c->values.items[i], &range)) {
             identifies = range.bits >= (memcmp(range.bytes, v4_prefix, sizeof(v4_prefix)) == 0 ? 96 + 8 : 32);
         } else {
-            identifies = c->key->source == FROM_USER && c->test->type == TEXT && s3_user_is_valid(c->values.items[i]);
+            identifies = (c->key->source == FROM_USER || c->key->source == FROM_USER_ARN) && c->test->type == TEXT &&
+                         s3_user_is_valid(c->values.items[i]);
         }
     }
     return identifies;

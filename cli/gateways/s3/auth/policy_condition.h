@@ -18,6 +18,10 @@ bool s3_pattern_matches(const char *pattern, const char *text, const char *user,
 /* Refuses unknown variables, and all of them unless the policy's version `has_variables`. */
 bool s3_pattern_check(const char *pattern, bool has_variables, struct s3_refusal *why);
 
+#define S3_PRINCIPAL_PREFIX "arn:aws:iam::"
+/* Returns the NAME in arn:aws:iam::NAME:root or in arn:aws:iam::ACCOUNT:user/NAME, and otherwise `principal` itself. */
+const char *s3_principal_user(struct http_arena *a, const char *principal);
+
 struct s3_condition {
     const struct condition_operator *test;
     const struct condition_key *key;
@@ -27,8 +31,8 @@ struct s3_condition {
     uint64_t unenforceable; /* the actions for which it cannot mean what it states */
 };
 /* `key` and the values must outlive the condition. */
-bool s3_condition_init(struct s3_condition *c, const char *test, const char *key, struct s3_texts values,
-                       struct s3_refusal *why);
+bool s3_condition_init(struct s3_condition *c, struct http_arena *a, const char *test, const char *key,
+                       struct s3_texts values, struct s3_refusal *why);
 /* Sets `unenforceable` for a statement with this set of actions. Returns the reason if there are any, or NULL. */
 const char *s3_condition_bind(struct s3_condition *c, uint64_t actions, struct http_arena *a);
 bool s3_condition_holds(const struct s3_condition *c, const struct s3_attempt *attempt);

@@ -17,6 +17,7 @@ struct s3_deletion {
     const char *etag, *size, *modified; /* conditions; each may be NULL */
     const char *name;
     struct shoal_version version;
+    bool spares_null; /* the policy protects the null version, which the id in a listing's marker also selects */
     unsigned attempts;
     /* The result: */
     enum s3_error error;
@@ -106,6 +107,10 @@ static void remove_version(struct s3_request *r, struct s3_deletion *d, const st
     await_for(r, d, shoal_remove(r->shoal, d->name, &o), version_removed);
 }
 
+static bool has_conditions(const struct s3_deletion *d) {
+    return d->etag || d->size || d->modified;
+}
+
 static bool meets_conditions(const struct s3_deletion *d, const struct shoal_file *file) {
     struct s3_summary summary;
     uint64_t size = 0, time_ms = 0;
@@ -124,7 +129,9 @@ static void version_read(struct s3_request *r, struct shoal_op *op, int status) 
     int rc = status < 0 ? status : shoal_file_info(op, &file);
     if (rc != 0) {
         note_failure(r, d, op, rc);
-    } else if (meets_conditions(d, file)) {
+    } else if (d->spares_null && !file->is_versioned) {
+        d->error = S3_AccessDenied;
+    } else if (!has_conditions(d) || meets_conditions(d, file)) {
         remove_version(r, d, &file->version);
     } else {
         d->error = S3_PreconditionFailed;
@@ -134,27 +141,34 @@ static void version_read(struct s3_request *r, struct shoal_op *op, int status) 
 }
 
 static void begin_deletion(struct s3_request *r, struct s3_deletion *d) {
-    if (d->etag || d->size || d->modified) {
+    if (has_conditions(d) || d->spares_null) {
         await_for(r, d, shoal_head(r->shoal, d->name, d->version_id ? &d->version : NULL), version_read);
     } else {
         remove_version(r, d, NULL);
     }
 }
 
+static bool may_delete(struct s3_request *r, const struct s3_deletion *d, const char *version_id) {
+    const struct s3_object_facts facts = {
+        .if_match = d->etag,
+        .version_id = version_id ? http_lowercase(&r->arena, version_id, strlen(version_id)) : NULL};
+    return s3_allows(r, r->settings, version_id ? S3_DELETE_OBJECT_VERSION : S3_DELETE_OBJECT, d->key, &facts);
+}
+
 static bool admit(struct s3_request *r, struct s3_deletion *d) {
-    const enum s3_action action = d->version_id ? S3_DELETE_OBJECT_VERSION : S3_DELETE_OBJECT;
     if (!d->key[0]) {
         d->error = S3_InvalidArgument;
         d->message = "The key is empty.";
     } else if (strlen(d->key) > SHOAL_FILE_KEY_MAX) {
         d->error = S3_KeyTooLongError;
-    } else if (!s3_allows(r, r->settings, action, d->key, &(const struct s3_object_facts){.if_match = d->etag})) {
+    } else if (!may_delete(r, d, d->version_id)) {
         d->error = S3_AccessDenied;
     } else if (d->version_id && !s3_version_id_parse(d->version_id, &d->version)) {
         d->error = S3_InvalidArgument;
         d->message = "The version id is invalid.";
     } else {
         d->name = s3_printf(r, "%s/%s", r->bucket, d->key);
+        d->spares_null = d->version_id && !may_delete(r, d, "null");
     }
     return d->error == S3_OK;
 }

@@ -60,10 +60,13 @@ struct s3_object *s3_decode_or_fail(struct s3_request *r, const struct shoal_fil
 
 bool s3_allows_object(struct s3_request *r, const struct s3_address *address, enum s3_action action,
                       const struct s3_object *o) {
+    char version_id[S3_VERSION_ID_SIZE];
+    s3_version_id_text(&o->version, o->is_versioned, version_id);
     const struct s3_object_facts facts = {.owner = o->summary.owner,
                                           .acl = o->acl,
                                           .tags = s3_tags_text(&r->arena, o->tags, o->tag_count),
-                                          .new_tags = address->new_tags};
+                                          .new_tags = address->new_tags,
+                                          .version_id = version_id};
     return s3_allows(r, address->bucket, action, address->key, &facts);
 }
 
