@@ -1,6 +1,7 @@
 /* shoal s3: the S3 gateway. */
 #include <errno.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/resource.h>
 
 #include "cli/gateways/s3/gateway.h"
@@ -8,7 +9,6 @@
 #include "cli/term/connect.h"
 #include "cli/term/options.h"
 
-#define DOMAINS_MAX 16
 #define CONNECTIONS_MAX 100000
 #define TIMEOUT_MS_MAX 86400000
 #define SPARE_DESCRIPTORS 320 /* for the swarm, and for connections that are closing */
@@ -16,7 +16,6 @@
 
 struct s3_command {
     struct s3_gateway_options gateway;
-    const char *domains[DOMAINS_MAX + 1];
     const char *access_log;
 };
 
@@ -25,11 +24,12 @@ static bool is_name(const char *text) {
 }
 
 static int read_domain(const struct cli_value *v) {
-    struct s3_command *c = v->state;
-    if (!is_name(v->text) || c->gateway.domain_count > DOMAINS_MAX) {
-        return cli_refuse(v->args, "--domain needs a host name such as s3.example.com, at most %d times", DOMAINS_MAX);
+    struct s3_domains *domains = v->field;
+    if (!is_name(v->text) || domains->count == S3_DOMAINS_MAX) {
+        return cli_refuse(v->args, "--%s needs a host name such as s3.example.com, at most %d times", v->option->name,
+                          S3_DOMAINS_MAX - 1);
     }
-    c->domains[c->gateway.domain_count++] = v->text + (v->text[0] == '.');
+    domains->names[domains->count++] = v->text + (v->text[0] == '.');
     return CLI_END;
 }
 
@@ -55,11 +55,20 @@ static int read_options(struct cli_args *args, struct s3_command *c) {
     if (!c->gateway.http.cert_path != !c->gateway.http.key_path) {
         return cli_refuse(args, "HTTPS needs both --cert and --key");
     }
+    const struct s3_hosts *hosts = &c->gateway.hosts;
+    for (size_t i = 0; i < hosts->websites.count; i++) {
+        for (size_t k = 0; k < hosts->api.count; k++) {
+            if (strcasecmp(hosts->websites.names[i], hosts->api.names[k]) == 0) {
+                return cli_refuse(args, "--website-domain %s is a domain of the S3 API; use another, such as web.%s",
+                                  hosts->api.names[k], hosts->api.names[k]);
+            }
+        }
+    }
     return CLI_END;
 }
 
 /* Clients must not use up the descriptors that the gateway needs to reach the swarm. */
-static void fit_descriptors(struct http_options *http) {
+static void fit_descriptors(struct http_options *http, unsigned servers) {
     struct rlimit limit;
     if (getrlimit(RLIMIT_NOFILE, &limit) != 0) {
         return;
@@ -68,6 +77,7 @@ static void fit_descriptors(struct http_options *http) {
         limit.rlim_cur = limit.rlim_max;
     }
     rlim_t usable = limit.rlim_cur / 2 > SPARE_DESCRIPTORS ? limit.rlim_cur - SPARE_DESCRIPTORS : limit.rlim_cur / 2;
+    usable /= servers;
     if (usable < http->connections_max) {
         http->connections_max = (unsigned)usable;
         cli_error("the limit of open files allows only %u connections; raise it with 'ulimit -n'", (unsigned)usable);
@@ -100,7 +110,7 @@ static int serve(const struct cli_args *args, struct s3_command *c) {
     }
     c->gateway.http.access_log = log;
     c->gateway.http.log = cli_error;
-    fit_descriptors(&c->gateway.http);
+    fit_descriptors(&c->gateway.http, c->gateway.website_listen ? 2 : 1);
     int exit_code = cli_await_swarm(args, &s);
     if (s && lacks_admin_access(s)) {
         shoal_close(s);
@@ -115,12 +125,11 @@ static int serve(const struct cli_args *args, struct s3_command *c) {
 }
 
 static int s3_run(struct cli_args *args) {
-    struct s3_command c = {.domains = {"localhost"}};
+    struct s3_command c = {0};
     c.gateway =
         (struct s3_gateway_options){.http = {.listen = "127.0.0.1:3900", .connections_max = 1024, .timeout_ms = 60000},
                                     .region = "us-east-1",
-                                    .domains = c.domains,
-                                    .domain_count = 1};
+                                    .hosts.api = {{"localhost"}, 1}};
     return read_options(args, &c) == CLI_STOP ? args->exit : serve(args, &c);
 }
 
@@ -132,7 +141,11 @@ static const struct cli_option options[] = {
     {"key", 0, "FILE", "Read the certificate's private key from this PEM file.",
      CLI_TEXT(struct s3_command, gateway.http.key_path)},
     {"domain", 0, "NAME", "Also accept the bucket in the host name, as BUCKET.NAME. May be repeated.",
-     .read = read_domain, .repeats = true},
+     CLI_FIELD(read_domain, struct s3_domains, struct s3_command, gateway.hosts.api), .repeats = true},
+    {"website-domain", 0, "NAME", "Serve the websites of buckets at BUCKET.NAME. May be repeated.",
+     CLI_FIELD(read_domain, struct s3_domains, struct s3_command, gateway.hosts.websites), .repeats = true},
+    {"website-listen", 0, "HOST:PORT", "Also listen on this address, and serve only websites there.",
+     CLI_TEXT(struct s3_command, gateway.website_listen)},
     {"trusted-proxy", 0, "NETWORK",
      "Take the client's address and protocol from the X-Forwarded- headers of this address or network. May be "
      "repeated.",

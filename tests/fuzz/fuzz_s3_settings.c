@@ -5,6 +5,7 @@
 
 #include "cli/gateways/s3/auth/authorize.h"
 #include "cli/gateways/s3/buckets/lifecycle.h"
+#include "cli/gateways/s3/buckets/website.h"
 #include "crypto/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -23,6 +24,12 @@ static void evaluate(struct s3_bucket *b) {
         const char *prefix = s3_lifecycle_prefix(&b->arena, b->lifecycle, kind == S3_ITEM_UPLOAD);
         CHECK(s3_lifecycle_due_ms(b->lifecycle, &item, NULL) == S3_NEVER ||
               (prefix && strncmp(item.key, prefix, strlen(prefix)) == 0));
+    }
+    for (unsigned error = 0; b->website && error <= 404; error += 404) {
+        const struct s3_url url = {"http", "b.localhost:3902", "logs/\xc3\xa9", "?a=1"};
+        const char *location = NULL;
+        unsigned status = s3_website_redirect(&b->arena, b->website, &url, error, &location);
+        CHECK(status == 0 ? error != 0 || b->website->index : status / 100 == 3 && http_starts_with(location, "http"));
     }
 }
 

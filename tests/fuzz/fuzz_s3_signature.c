@@ -29,6 +29,7 @@ static void examine(struct s3_request *r, const char *raw_path) {
     struct s3_credentials c;
     struct s3_payload payload;
     CHECK(!r->key || (r->bucket && r->key[0] && http_is_utf8(r->key, strlen(r->key))));
+    CHECK(!r->on_website || (r->bucket && s3_header(r, "host")));
     examine_forwarded(r);
     (void)s3_route_find(r);
     if (s3_parse_credentials(r, &c).error == S3_OK && c.version != S3_ANONYMOUS) {
@@ -43,7 +44,7 @@ static void examine(struct s3_request *r, const char *raw_path) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    static const char *const domains[] = {"localhost", "s3.localhost"};
+    static const struct s3_hosts hosts = {{{"localhost", "s3.localhost"}, 2}, {{"web.localhost"}, 1}};
     struct http_header headers[HTTP_HEADERS_MAX];
     struct http_request http = {.headers = headers};
     struct s3_request r = {.time_ms = TIME_MS};
@@ -56,7 +57,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         const char *name = strsep(&value, ":");
         headers[http.header_count++] = (struct http_header){name, value ? value : ""};
     }
-    if (s3_parse_head(&r, &http, domains, 2, &raw_path).error == S3_OK) {
+    if (s3_parse_head(&r, &http, &hosts, &raw_path).error == S3_OK) {
         examine(&r, raw_path);
     }
     http_arena_release(&r.arena);

@@ -51,6 +51,7 @@ REQUESTS = {
             ("BucketObjectLockConfiguration", "object-lock"),
             ("BucketAcl", "acl"),
             ("BucketCORS", "cors"),
+            ("BucketWebsite", "website"),
             ("LifecycleConfiguration", "lifecycle"),
             ("BucketTagging", "tagging"),
             ("BucketPublicAccessBlock", "publicAccessBlock"),
@@ -59,6 +60,7 @@ REQUESTS = {
         ]
         for verb in ("Get", "Put")
     },
+    "DeleteBucketWebsite": "DELETE ?website=",
     "DeleteBucketPolicy": "DELETE ?policy=",
 }
 # A put needs these actions if it has these headers.
@@ -111,6 +113,7 @@ KEYS: dict[str, tuple[str, str, str, str, Any]] = {
             ("x-amz-server-side-encryption-aws-kms-key-id", "k"),
             ("x-amz-server-side-encryption-customer-algorithm", "AES256"),
             ("x-amz-storage-class", "GLACIER"),
+            ("x-amz-website-redirect-location", "/k"),
         ]
     },
 }

@@ -30,12 +30,12 @@ static struct s3_signing_cache cache;
 
 static enum s3_error authenticate(const char *method, const char *target, const struct http_header *headers,
                                   size_t count, uint64_t time_ms, const char *secret) {
-    static const char *const domains[] = {"s3.amazonaws.com"};
+    static const struct s3_hosts hosts = {.api = {{"s3.amazonaws.com"}, 1}};
     struct http_request http = {.target = target, .headers = headers, .header_count = count};
     struct s3_request r = {.method = method, .time_ms = time_ms};
     struct s3_credentials c;
     const char *path;
-    assert_int_equal(s3_parse_head(&r, &http, domains, 1, &path).error, S3_OK);
+    assert_int_equal(s3_parse_head(&r, &http, &hosts, &path).error, S3_OK);
     enum s3_error error = s3_parse_credentials(&r, &c).error;
     error = error ? error : s3_verify_signature(&r, path, &c, secret, &cache).error;
     http_arena_release(&r.arena);

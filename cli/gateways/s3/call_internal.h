@@ -16,10 +16,9 @@ struct s3_service {
     uv_loop_t *loop;
     struct shoal *shoal;
     struct s3_config *config;
-    struct http_server *server;
+    struct http_server *server, *website_server; /* the second may be NULL */
     const char *region;
-    const char *const *domains;
-    size_t domain_count;
+    const struct s3_hosts *hosts;
     const struct s3_proxies *proxies;
     struct s3_signing_cache signing_keys;
     struct s3_metrics metrics;

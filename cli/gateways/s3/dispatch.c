@@ -10,6 +10,7 @@
 #include "cli/gateways/s3/body/body_internal.h"
 #include "cli/gateways/s3/auth/form_policy.h"
 #include "cli/gateways/s3/head.h"
+#include "cli/gateways/s3/objects/website_object.h"
 #include "cli/gateways/s3/routes.h"
 #include "cli/gateways/s3/unsupported.h"
 
@@ -69,7 +70,8 @@ static struct s3_verdict accept_form(struct s3_call *c) {
 
 static bool route(struct s3_request *r) {
     r->route = s3_route_find(r);
-    if (!r->route && r->query_count == 0 && strcmp(r->method, "POST") == 0) {
+    if (!r->route && r->query_count == 0 && (r->on_website || strcmp(r->method, "POST") == 0)) {
+        s3_add_header(r, "Allow", r->on_website ? "GET, HEAD, OPTIONS" : NULL);
         s3_fail(r, S3_MethodNotAllowed);
     } else if (!r->route) {
         s3_failf(r, S3_NotImplemented, "The gateway does not support this %s request; the manual lists its operations.",
@@ -160,6 +162,9 @@ static bool lists_objects_without_bucket(const struct s3_request *r) {
 
 void s3_dispatch(struct s3_call *c) {
     struct s3_request *r = &c->request;
+    if (r->on_website) {
+        s3_website_begin(r, c->http->target);
+    }
     if (lists_objects_without_bucket(r)) {
         s3_failf(r, S3_InvalidRequest,
                  "The request names no bucket; use path-style addressing, or start the gateway with --domain.");

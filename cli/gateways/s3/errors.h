@@ -60,6 +60,7 @@
     X(NoSuchTagSet, 404, "The bucket has no tags.")                                                       \
     X(NoSuchUpload, 404, "The multipart upload does not exist; it may have been completed or aborted.")   \
     X(NoSuchVersion, 404, "The version does not exist.")                                                  \
+    X(NoSuchWebsiteConfiguration, 404, "The bucket has no website configuration.")                        \
     X(NotImplemented, 501, "The gateway does not support this operation.")                                \
     X(ObjectLockConfigurationNotFoundError, 404, "The bucket has no object lock configuration.")          \
     X(OperationAborted, 409, "Another request is changing the resource; retry.")                          \

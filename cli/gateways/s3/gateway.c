@@ -50,7 +50,9 @@ static void send_health(struct s3_call *c) {
 static void send_metrics(struct s3_call *c) {
     struct buf text;
     buf_init(&text, METRICS_SIZE_MAX);
-    s3_metrics_write(&c->service->metrics, http_server_connections(c->service->server), is_healthy(c->service), &text);
+    const size_t visitors = c->service->website_server ? http_server_connections(c->service->website_server) : 0;
+    s3_metrics_write(&c->service->metrics, http_server_connections(c->service->server) + visitors,
+                     is_healthy(c->service), &text);
     if (text.error) {
         s3_fail(&c->request, S3_InternalError);
     } else {
@@ -60,14 +62,14 @@ static void send_metrics(struct s3_call *c) {
     buf_release(&text);
 }
 
-static void head_arrived(struct http_request *http, void *ctx) {
-    struct s3_service *service = ctx;
+static void begin_request(struct http_request *http, struct s3_service *service, bool on_website) {
     struct s3_call *c = http->data = s3_call_new(service, http);
     struct s3_request *r = &c->request;
+    r->on_website = on_website;
     service->metrics.active_requests++;
     http->note = "- - - - -";
     s3_add_header(r, "x-amz-request-id", r->id);
-    const struct s3_verdict parsed = s3_parse_head(r, http, service->domains, service->domain_count, &c->raw_path);
+    const struct s3_verdict parsed = s3_parse_head(r, http, service->hosts, &c->raw_path);
     const struct s3_verdict forwarded = s3_take_forwarded(r, service->proxies);
     http->client_address = r->client_address; /* for the access log */
     if (s3_rejected(r, parsed) || s3_rejected(r, forwarded)) {
@@ -81,6 +83,14 @@ static void head_arrived(struct http_request *http, void *ctx) {
     } else {
         s3_dispatch(c);
     }
+}
+
+static void head_arrived(struct http_request *http, void *ctx) {
+    begin_request(http, ctx, false);
+}
+
+static void website_head_arrived(struct http_request *http, void *ctx) {
+    begin_request(http, ctx, true);
 }
 
 static size_t body_arrived(struct http_request *http, const uint8_t *bytes, size_t size) {
@@ -109,6 +119,9 @@ static const struct http_handlers handlers = {.head = head_arrived,
                                               .body_end = body_ended,
                                               .fill = response_wanted,
                                               .finished = request_finished};
+/* A website reads no body. */
+static const struct http_handlers website_handlers = {
+    .head = website_head_arrived, .fill = response_wanted, .finished = request_finished};
 
 /* ---- starting and stopping -------------------------------------------------------------------------------------- */
 
@@ -126,6 +139,9 @@ static void stop_requested(uv_signal_t *handle, int signal) {
     g->stop_at_ms = uv_now(&g->loop) + (g->stop_at_ms == 0 ? STOP_GRACE_MS : 0);
     notify("STOPPING=1");
     http_server_drain(g->service.server);
+    if (g->service.website_server) {
+        http_server_drain(g->service.website_server);
+    }
     (void)uv_timer_start(&g->stop_timer, stop_check_due, 0, STOP_CHECK_MS);
 }
 
@@ -138,12 +154,18 @@ static void serve(struct s3_gateway *g, bool tls) {
     g->service.config = s3_config_open(g->service.shoal, &g->loop);
     struct s3_lifecycle_worker *lifecycle = s3_lifecycle_worker_open(g->service.shoal, g->service.config, &g->loop);
 
+    if (g->service.website_server) {
+        printf("websites at %s://%s\n", tls ? "https" : "http", http_server_address(g->service.website_server));
+    }
     printf("ready: S3 gateway at %s://%s\n", tls ? "https" : "http", http_server_address(g->service.server));
     (void)fflush(stdout);
     notify("READY=1");
     (void)uv_run(&g->loop, UV_RUN_DEFAULT);
 
     http_server_close(g->service.server);
+    if (g->service.website_server) {
+        http_server_close(g->service.website_server);
+    }
     s3_lifecycle_worker_close(lifecycle);
     s3_config_close(g->service.config);
     uv_close((uv_handle_t *)&g->interrupt, NULL);
@@ -168,8 +190,16 @@ static bool open_server(struct s3_gateway *g, const struct s3_gateway_options *o
     g->service.server = http_server_open(&g->loop, &http, error);
     if (!g->service.server) {
         cli_error("%s", error);
+        return false;
     }
-    return g->service.server != NULL;
+    http.handlers = &website_handlers;
+    http.listen = options->website_listen;
+    if (http.listen && !(g->service.website_server = http_server_open(&g->loop, &http, error))) {
+        cli_error("--website-listen: %s", error);
+        http_server_close(g->service.server);
+        return false;
+    }
+    return true;
 }
 
 int s3_gateway_run(struct shoal *s, const struct s3_gateway_options *options) {
@@ -187,8 +217,7 @@ int s3_gateway_run(struct shoal *s, const struct s3_gateway_options *options) {
     g->service.loop = &g->loop;
     g->service.shoal = s;
     g->service.region = options->region;
-    g->service.domains = options->domains;
-    g->service.domain_count = options->domain_count;
+    g->service.hosts = &options->hosts;
     g->service.proxies = &options->proxies;
     g->service.logs_access = options->http.access_log != NULL;
     randombytes_buf(&g->service.next_id, sizeof(g->service.next_id));

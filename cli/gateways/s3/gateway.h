@@ -3,14 +3,15 @@
 #define SHOAL_S3_GATEWAY_H
 
 #include "cli/gateways/http/server.h"
+#include "cli/gateways/s3/head.h"
 #include "cli/gateways/s3/proxy.h"
 #include "cli/lib/shoal.h"
 
 struct s3_gateway_options {
-    struct http_options http; /* without handlers */
+    struct http_options http;   /* without handlers */
+    const char *website_listen; /* of a second server with the same options, or NULL */
     const char *region;
-    const char *const *domains;
-    size_t domain_count;
+    struct s3_hosts hosts;
     struct s3_proxies proxies;
 };
 

@@ -16,18 +16,32 @@ static void read_headers(struct s3_request *r, const struct http_request *http) 
     r->header_count = http_join_pairs(&r->arena, headers, http->header_count);
 }
 
-/* The longest domain decides, so that one domain may lie within another. */
-static const char *bucket_of_host(struct s3_request *r, const char *const *domains, size_t domain_count) {
-    const char *host = s3_header(r, "host");
-    size_t host_size = host ? strcspn(host, ":") : 0, best = 0;
-    for (size_t i = 0; i < domain_count && host; i++) {
-        size_t size = strlen(domains[i]);
-        if (size > best && size <= host_size && strncasecmp(host + host_size - size, domains[i], size) == 0 &&
+/* Returns the size of the longest domain in which the host lies, or 0. */
+static size_t match_domain(const struct s3_domains *domains, const char *host, size_t host_size) {
+    size_t best = 0;
+    for (size_t i = 0; i < domains->count; i++) {
+        size_t size = strlen(domains->names[i]);
+        if (size > best && size <= host_size && strncasecmp(host + host_size - size, domains->names[i], size) == 0 &&
             (size == host_size || host[host_size - size - 1] == '.')) {
             best = size;
         }
     }
-    return best > 0 && host_size > best + 1 ? http_lowercase(&r->arena, host, host_size - best - 1) : NULL;
+    return best;
+}
+
+/* The longest domain decides, so that one domain may lie within another. */
+static void read_host(struct s3_request *r, const struct s3_hosts *hosts) {
+    const char *host = s3_header(r, "host") ? s3_header(r, "host") : "";
+    const size_t size = strcspn(host, ":");
+    const size_t api = match_domain(&hosts->api, host, size), website = match_domain(&hosts->websites, host, size);
+    const size_t domain = api > website ? api : website;
+    r->on_website = r->on_website || website > api;
+    if (domain > 0 && size > domain + 1) {
+        r->bucket = http_lowercase(&r->arena, host, size - domain - 1);
+    } else if (r->on_website) {
+        r->bucket = http_lowercase(&r->arena, host, size);
+    }
+    r->virtual_host = r->bucket != NULL;
 }
 
 struct s3_verdict s3_set_key(struct s3_request *r, const char *key) {
@@ -70,8 +84,8 @@ static const char *skip_authority(const char *target) {
     return target + strcspn(target, "/?");
 }
 
-struct s3_verdict s3_parse_head(struct s3_request *r, const struct http_request *http, const char *const *domains,
-                                size_t domain_count, const char **ret_raw_path) {
+struct s3_verdict s3_parse_head(struct s3_request *r, const struct http_request *http, const struct s3_hosts *hosts,
+                                const char **ret_raw_path) {
     const char *target = skip_authority(http->target);
     size_t path_size = strcspn(target, "?");
     struct http_pair *query;
@@ -85,8 +99,7 @@ struct s3_verdict s3_parse_head(struct s3_request *r, const struct http_request 
         }
         r->query = query;
     }
-    r->bucket = bucket_of_host(r, domains, domain_count);
-    r->virtual_host = r->bucket != NULL;
+    read_host(r, hosts);
     *ret_raw_path = path_size > 0 ? http_arena_copy(&r->arena, target, path_size) : "/";
     return read_path(r, *ret_raw_path);
 }
@@ -137,4 +150,27 @@ void s3_replace_header(struct s3_request *r, const char *name, const char *value
     }
     r->header_count = count;
     add_new(r, headers, name, value);
+}
+
+bool s3_is_listed(const char *list, const char *name) {
+    while (*list) {
+        size_t size = strcspn(list, " ");
+        if (strncasecmp(name, list, size) == 0 && (list[size - 1] == '-' || name[size] == '\0')) {
+            return true;
+        }
+        list += size + (list[size] == ' ');
+    }
+    return false;
+}
+
+void s3_keep_headers(struct s3_request *r, const char *list) {
+    struct http_pair *headers = s3_alloc(r, (r->header_count + 1) * sizeof(*headers));
+    size_t count = 0;
+    for (size_t i = 0; i < r->header_count; i++) {
+        if (s3_is_listed(list, r->headers[i].name)) {
+            headers[count++] = r->headers[i];
+        }
+    }
+    r->headers = headers;
+    r->header_count = count;
 }

@@ -56,6 +56,7 @@ struct s3_request {
     const char *client_address; /* numeric, without a port */
     const char *tls_version;    /* such as "1.3"; NULL without TLS */
     bool virtual_host;          /* the Host header names the bucket */
+    bool on_website;            /* and not on the API */
 
     enum s3_signature signature;
     enum s3_signed_in signed_in;
@@ -63,6 +64,9 @@ struct s3_request {
     const struct s3_bucket *settings; /* NULL if there is no such bucket; set by s3_authorize */
     void *access;                     /* for the functions of access.h */
     struct s3_lookup *lookup;         /* for those of lookup.h */
+    struct s3_visit *visit;           /* for those of website_object.h */
+    /* If it is set, it responds in the place of an error document. */
+    void (*send_error)(struct s3_request *r, const struct s3_error_info *error);
 
     uint64_t body_size;  /* without aws-chunked framing; S3_SIZE_UNKNOWN if it is not declared and not yet received */
     const uint8_t *body; /* once it has been read whole; also terminated */

@@ -148,6 +148,10 @@ static void fail_with(struct s3_call *c, enum s3_error error, const char *messag
         http_abort(c->http);
         return;
     }
+    if (r->send_error) {
+        r->send_error(r, info);
+        return;
+    }
     s3_xml_text(s3_begin_xml(r, "Error"), "Code", info->code);
     put_readable(c, "Message", message);
     put_readable(c, "BucketName", r->bucket);

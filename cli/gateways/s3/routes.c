@@ -20,7 +20,10 @@ const struct s3_route *s3_route_of(enum s3_operation operation) {
 }
 
 const struct s3_route *s3_route_find(const struct s3_request *r) {
-    enum s3_scope scope = r->key ? S3_ON_OBJECT : r->bucket ? S3_ON_BUCKET : S3_ON_SERVICE;
+    enum s3_scope scope = r->on_website ? S3_ON_WEBSITE
+                          : r->key      ? S3_ON_OBJECT
+                          : r->bucket   ? S3_ON_BUCKET
+                                        : S3_ON_SERVICE;
     const char *selector = "";
     for (size_t i = 0; i < r->query_count && strcmp(r->method, "OPTIONS") != 0; i++) {
         if (s3_is_subresource(r->query[i].name)) {

@@ -5,7 +5,7 @@
 #include "cli/gateways/s3/auth/actions.h"
 #include "cli/gateways/s3/request.h"
 
-enum s3_scope { S3_ON_SERVICE, S3_ON_BUCKET, S3_ON_OBJECT };
+enum s3_scope { S3_ON_SERVICE, S3_ON_BUCKET, S3_ON_OBJECT, S3_ON_WEBSITE };
 enum s3_body_kind {
     S3_BODY_NONE,     /* a body is ignored */
     S3_BODY_DOCUMENT, /* at most 2 MiB; it is verified and in r->body when the handler starts */
@@ -50,6 +50,9 @@ enum s3_body_kind {
     X(GetBucketCors, "GET", S3_ON_BUCKET, "cors", S3_GET_BUCKET_CORS, S3_BODY_NONE, s3_get_setting) \
     X(PutBucketCors, "PUT", S3_ON_BUCKET, "cors", S3_PUT_BUCKET_CORS, S3_BODY_DOCUMENT, s3_put_setting) \
     X(DeleteBucketCors, "DELETE", S3_ON_BUCKET, "cors", S3_PUT_BUCKET_CORS, S3_BODY_NONE, s3_delete_setting) \
+    X(GetBucketWebsite, "GET", S3_ON_BUCKET, "website", S3_GET_BUCKET_WEBSITE, S3_BODY_NONE, s3_get_setting) \
+    X(PutBucketWebsite, "PUT", S3_ON_BUCKET, "website", S3_PUT_BUCKET_WEBSITE, S3_BODY_DOCUMENT, s3_put_setting) \
+    X(DeleteBucketWebsite, "DELETE", S3_ON_BUCKET, "website", S3_DELETE_BUCKET_WEBSITE, S3_BODY_NONE, s3_delete_setting) \
     X(PreflightBucket, "OPTIONS", S3_ON_BUCKET, "", S3_ACTION_NONE, S3_BODY_NONE, s3_preflight) \
     X(PreflightObject, "OPTIONS", S3_ON_OBJECT, "", S3_ACTION_NONE, S3_BODY_NONE, s3_preflight) \
     X(GetBucketLifecycleConfiguration, "GET", S3_ON_BUCKET, "lifecycle", S3_GET_LIFECYCLE, S3_BODY_NONE, s3_get_setting) \
@@ -68,6 +71,9 @@ enum s3_body_kind {
     X(CopyObject, "PUT", S3_ON_OBJECT, "+copy", S3_PUT_OBJECT, S3_BODY_NONE, s3_copy_object) \
     X(GetObject, "GET", S3_ON_OBJECT, "", S3_ACTION_NONE, S3_BODY_NONE, s3_get_object) \
     X(HeadObject, "HEAD", S3_ON_OBJECT, "", S3_ACTION_NONE, S3_BODY_NONE, s3_head_object) \
+    X(GetWebsiteObject, "GET", S3_ON_WEBSITE, "", S3_ACTION_NONE, S3_BODY_NONE, s3_get_website_object) \
+    X(HeadWebsiteObject, "HEAD", S3_ON_WEBSITE, "", S3_ACTION_NONE, S3_BODY_NONE, s3_get_website_object) \
+    X(PreflightWebsiteObject, "OPTIONS", S3_ON_WEBSITE, "", S3_ACTION_NONE, S3_BODY_NONE, s3_preflight) \
     X(GetObjectAttributes, "GET", S3_ON_OBJECT, "attributes", S3_ACTION_NONE, S3_BODY_NONE, s3_get_object_attributes) \
     X(DeleteObject, "DELETE", S3_ON_OBJECT, "", S3_ACTION_NONE, S3_BODY_NONE, s3_delete_object) \
     X(DeleteObjects, "POST", S3_ON_BUCKET, "delete", S3_ACTION_NONE, S3_BODY_DOCUMENT, s3_delete_objects) \

@@ -1,8 +1,8 @@
 #include "cli/gateways/s3/unsupported.h"
 
 #include <string.h>
-#include <strings.h>
 
+#include "cli/gateways/s3/head.h"
 #include "cli/gateways/s3/routes.h"
 
 /* Presigners repeat these headers in the URL, or add these parameters to it. */
@@ -29,21 +29,9 @@ static const struct restricted_header {
     {"x-amz-object-lock- x-amz-server-side-encryption-aws-kms-key-id x-amz-server-side-encryption-context", ""},
 };
 
-/* `list` has names between single spaces. A name that ends with a hyphen is a prefix. */
-static bool is_listed(const char *list, const char *name) {
-    while (*list) {
-        size_t size = strcspn(list, " ");
-        if (strncasecmp(name, list, size) == 0 && (list[size - 1] == '-' || name[size] == '\0')) {
-            return true;
-        }
-        list += size + (list[size] == ' ');
-    }
-    return false;
-}
-
 /* S3 leaves names that begin with "x-" to clients, and SDKs add x-id. Only a presigned URL can hold headers. */
 static bool is_harmless(const struct s3_request *r, const char *name) {
-    return is_listed(PRESIGNED_PARAMETERS, name) ? r->signed_in == S3_IN_QUERY : is_listed("x-", name);
+    return s3_is_listed(PRESIGNED_PARAMETERS, name) ? r->signed_in == S3_IN_QUERY : s3_is_listed("x-", name);
 }
 
 static struct s3_verdict unknown_parameter(struct s3_request *r, const char *name) {
@@ -54,7 +42,7 @@ static struct s3_verdict unknown_parameter(struct s3_request *r, const char *nam
 static struct s3_verdict check_parameter(struct s3_request *r, const char *name) {
     const bool is_version = strcmp(name, "versionId") == 0;
     if (is_version || strcmp(name, "partNumber") == 0) {
-        return is_listed(is_version ? VERSION_OPERATIONS : "UploadPart UploadPartCopy", r->route->name)
+        return s3_is_listed(is_version ? VERSION_OPERATIONS : "UploadPart UploadPartCopy", r->route->name)
                    ? S3_ACCEPT
                    : S3_REJECT(InvalidArgument, s3_printf(r, "%s does not take a %s.", r->route->name, name));
     }
@@ -63,8 +51,8 @@ static struct s3_verdict check_parameter(struct s3_request *r, const char *name)
 
 static struct s3_verdict check_header(struct s3_request *r, const char *name) {
     for (size_t i = 0; i < sizeof(restricted_headers) / sizeof(restricted_headers[0]); i++) {
-        if (is_listed(restricted_headers[i].names, name)) {
-            return is_listed(restricted_headers[i].operations, r->route->name)
+        if (s3_is_listed(restricted_headers[i].names, name)) {
+            return s3_is_listed(restricted_headers[i].operations, r->route->name)
                        ? S3_ACCEPT
                        : S3_REJECT(NotImplemented, s3_printf(r, "The gateway does not support the header %.64s in %s.",
                                                              http_url_encode(&r->arena, name, false), r->route->name));
@@ -78,7 +66,7 @@ static struct s3_verdict check_header(struct s3_request *r, const char *name) {
 static struct s3_verdict check_read(struct s3_request *r) {
     for (size_t i = 0; i < r->query_count && r->route->operation == S3_OP_ListObjects; i++) {
         const struct http_pair *p = &r->query[i];
-        if (!p->value[0] && !is_listed(LISTING_PARAMETERS, p->name) && !is_harmless(r, p->name)) {
+        if (!p->value[0] && !s3_is_listed(LISTING_PARAMETERS, p->name) && !is_harmless(r, p->name)) {
             return unknown_parameter(r, p->name);
         }
     }
@@ -87,7 +75,7 @@ static struct s3_verdict check_read(struct s3_request *r) {
 
 struct s3_verdict s3_refuse_unsupported(struct s3_request *r) {
     struct s3_verdict verdict = S3_ACCEPT;
-    if (is_listed("GET HEAD OPTIONS", r->method)) {
+    if (s3_is_listed("GET HEAD OPTIONS", r->method)) {
         return check_read(r);
     }
     for (size_t i = 0; i < r->query_count && !verdict.error; i++) {

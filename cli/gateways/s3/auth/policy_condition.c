@@ -270,6 +270,7 @@ static const struct condition_key {
     HEADER_KEY("x-amz-server-side-encryption-aws-kms-key-id", PUTS),
     HEADER_KEY("x-amz-server-side-encryption-customer-algorithm", PUTS | GETS | ATTRIBUTES),
     HEADER_KEY("x-amz-storage-class", PUTS),
+    HEADER_KEY("x-amz-website-redirect-location", PUTS),
 };
 
 /* The source is compared in decoded form, and without a version, so that neither can evade a denial. */

@@ -6,6 +6,7 @@
 #include "cli/gateways/s3/auth/access_key.h"
 #include "cli/gateways/s3/buckets/cors.h"
 #include "cli/gateways/s3/buckets/lifecycle.h"
+#include "cli/gateways/s3/buckets/website.h"
 #include "cli/gateways/s3/auth/policy.h"
 #include "crypto/check.h"
 
@@ -82,6 +83,11 @@ static bool read_cors(struct s3_bucket *b, const struct s3_element *root, struct
     return b->cors != NULL;
 }
 
+static bool read_website(struct s3_bucket *b, const struct s3_element *root, struct s3_refusal *why) {
+    b->website = s3_website_parse(&b->arena, root, why);
+    return b->website != NULL;
+}
+
 static bool read_lifecycle(struct s3_bucket *b, const struct s3_element *root, struct s3_refusal *why) {
     b->lifecycle = s3_lifecycle_parse(&b->arena, root, why);
     return b->lifecycle != NULL;
@@ -97,6 +103,7 @@ static const struct setting_kind {
     [S3_SETTING_PUBLIC_ACCESS] = {"public-access", "PublicAccessBlockConfiguration", read_public_access},
     [S3_SETTING_OWNERSHIP] = {"ownership", "OwnershipControls", read_ownership},
     [S3_SETTING_CORS] = {"cors", "CORSConfiguration", read_cors},
+    [S3_SETTING_WEBSITE] = {"website", "WebsiteConfiguration", read_website},
     [S3_SETTING_LIFECYCLE] = {"lifecycle", "LifecycleConfiguration", read_lifecycle},
     [S3_SETTING_TAGS] = {"tags", NULL, NULL},
 };

@@ -15,6 +15,7 @@ enum s3_setting {
     S3_SETTING_PUBLIC_ACCESS,
     S3_SETTING_OWNERSHIP,
     S3_SETTING_CORS,
+    S3_SETTING_WEBSITE,
     S3_SETTING_LIFECYCLE,
     S3_SETTING_TAGS,
     S3_SETTINGS
@@ -34,6 +35,7 @@ struct s3_bucket {
     bool blocks_public_acls, ignores_public_acls, blocks_public_policy, restricts_public_policy;
     enum s3_ownership ownership;
     const struct s3_element *cors;
+    const struct s3_website *website;
     const struct s3_lifecycle *lifecycle;
 };
 

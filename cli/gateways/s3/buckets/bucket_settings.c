@@ -18,6 +18,7 @@ static const struct setting_route {
                       {"publicAccessBlock", S3_SETTING_PUBLIC_ACCESS, S3_NoSuchPublicAccessBlockConfiguration},
                       {"ownershipControls", S3_SETTING_OWNERSHIP, S3_OwnershipControlsNotFoundError},
                       {"cors", S3_SETTING_CORS, S3_NoSuchCORSConfiguration},
+                      {"website", S3_SETTING_WEBSITE, S3_NoSuchWebsiteConfiguration},
                       {"lifecycle", S3_SETTING_LIFECYCLE, S3_NoSuchLifecycleConfiguration},
                       {"tagging", S3_SETTING_TAGS, S3_NoSuchTagSet}};
 

@@ -211,14 +211,29 @@ static void inherit_content(struct s3_copy *c) {
     c->target.cipher = c->source_cipher;
 }
 
+/* As in S3, a website redirect is never copied, and always comes from the request. */
+static void inherit_metadata(struct s3_request *r, struct s3_object *o, const struct s3_object *source) {
+    const char *redirect = http_pair_value(o->headers, o->header_count, S3_REDIRECT_HEADER);
+    struct http_pair *headers = s3_alloc(r, (source->header_count + 1) * sizeof(*headers));
+    o->headers = headers;
+    o->header_count = 0;
+    for (size_t i = 0; i < source->header_count; i++) {
+        if (strcmp(source->headers[i].name, S3_REDIRECT_HEADER) != 0) {
+            headers[o->header_count++] = source->headers[i];
+        }
+    }
+    if (redirect) {
+        headers[o->header_count++] = (struct http_pair){S3_REDIRECT_HEADER, redirect};
+    }
+    o->attributes = source->attributes;
+}
+
 static void copy_whole(struct s3_request *r, struct s3_copy *c) {
     const struct s3_object *source = c->source;
     struct s3_object *o = &c->target.object;
     enum s3_algorithm algorithm = o->summary.checksum.algorithm;
     if (!c->replaces_metadata) {
-        o->headers = source->headers;
-        o->header_count = source->header_count;
-        o->attributes = source->attributes;
+        inherit_metadata(r, o, source);
     }
     if (!c->replaces_tags) {
         o->tags = source->tags;
@@ -342,7 +357,8 @@ static bool parse_directive(struct s3_request *r, const char *header, bool *ret_
 
 static bool changes_nothing(const struct s3_request *r, const struct s3_copy *c) {
     return strcmp(c->from.name, r->name) == 0 && !c->from.has_version && !c->replaces_metadata && !c->replaces_tags &&
-           s3_copy_keeps_key(r) && !s3_header(r, "x-amz-storage-class") && !s3_header(r, "x-amz-checksum-algorithm");
+           s3_copy_keeps_key(r) && !s3_header(r, "x-amz-storage-class") && !s3_header(r, "x-amz-checksum-algorithm") &&
+           !s3_header(r, S3_REDIRECT_HEADER);
 }
 
 void s3_copy_object(struct s3_request *r) {

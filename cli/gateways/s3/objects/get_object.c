@@ -1,5 +1,7 @@
 /* GetObject and HeadObject. A get is one request to the node if its range is known without the object, and a head
  * followed by a get of that version otherwise. */
+#include "cli/gateways/s3/objects/get_object.h"
+
 #include <inttypes.h>
 #include <string.h>
 #include <strings.h>
@@ -22,6 +24,7 @@ struct s3_get {
     bool has_range;
     struct http_range_spec spec;
     uint32_t part_number;
+    unsigned status; /* for the whole object */
     unsigned attempts;
 
     struct s3_object *object;
@@ -84,7 +87,7 @@ static unsigned add_headers(struct s3_request *r, const struct s3_get *g) {
         s3_add_headerf(r, "Content-Range", "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64, g->range.offset,
                        g->range.offset + g->range.length - 1, o->summary.size);
     }
-    return g->is_partial ? 206 : 200;
+    return g->is_partial ? 206 : g->status;
 }
 
 /* ---- selecting the content -------------------------------------------------------------------------------------- */
@@ -215,7 +218,7 @@ static void object_found(struct s3_request *r, struct s3_object *o) {
     if (!accept_object(r, g, o)) {
         return;
     }
-    if (r->route->operation == S3_OP_HeadObject) {
+    if (strcmp(r->method, "HEAD") == 0) {
         s3_send_stream(r, add_headers(r, g), g->range.length, NULL);
     } else if (g->range.length == 0) {
         s3_send(r, add_headers(r, g));
@@ -242,6 +245,7 @@ static void description_arrived(struct s3_request *r, struct shoal_op *op, int s
 
 static struct s3_get *parse_request(struct s3_request *r) {
     struct s3_get *g = r->state = s3_alloc(r, sizeof(*g));
+    g->status = 200;
     g->has_range = http_parse_range(s3_header(r, "range"), &g->spec);
     if (!s3_address_of_request(r, S3_GET_OBJECT, S3_GET_OBJECT_VERSION, &g->address) ||
         (s3_query(r, "partNumber") && !s3_part_number_of_request(r, &g->part_number))) {
@@ -281,5 +285,13 @@ void s3_head_object(struct s3_request *r) {
     const struct s3_get *g = parse_request(r);
     if (g) {
         s3_find_object(r, &g->address, object_found);
+    }
+}
+
+void s3_send_object(struct s3_request *r, struct s3_object *o, unsigned status) {
+    struct s3_get *g = parse_request(r);
+    if (g) {
+        g->status = status;
+        object_found(r, o);
     }
 }

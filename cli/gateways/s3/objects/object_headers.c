@@ -23,7 +23,7 @@ static const struct s3_content_header content_headers[] = {
     {"content-disposition", "Content-Disposition", "response-content-disposition", false},
     {"cache-control", "Cache-Control", "response-cache-control", true},
     {"expires", "Expires", "response-expires", true},
-    {"x-amz-website-redirect-location", "x-amz-website-redirect-location", NULL, false},
+    {S3_REDIRECT_HEADER, S3_REDIRECT_HEADER, NULL, false},
 };
 #define CONTENT_HEADER_COUNT (sizeof(content_headers) / sizeof(content_headers[0]))
 

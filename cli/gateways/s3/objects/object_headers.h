@@ -5,6 +5,7 @@
 #include "cli/gateways/s3/objects/object_lookup.h"
 
 #define S3_METADATA_MAX 2048 /* bytes in the names and values of the user metadata */
+#define S3_REDIRECT_HEADER "x-amz-website-redirect-location"
 
 /* Reads the content headers and the user metadata of a new object. Returns false after responding with an error. */
 bool s3_metadata_from_request(struct s3_request *r, struct s3_object *o);
