@@ -1,4 +1,4 @@
-"""Static websites: their configuration, and what a browser gets."""
+"""Static websites: their configuration, and the responses to browsers."""
 
 import json
 import re

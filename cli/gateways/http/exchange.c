@@ -18,7 +18,6 @@
 #define DISCARD_SIZE_MAX (64 << 20)     /* the rest of a body that fails midway; beyond it the connection is closed */
 #define PROGRESS_SIZE_MIN 1024          /* bytes of a body that must arrive within each timeout */
 #define RESPONSE_HEAD_MAX 49152
-#define GNUTLS_PROTOCOL_1_3 5 /* GNUTLS_TLS1_3, whose header the build does not need otherwise */
 #define TOKEN_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.!#$%&'*+^`|~"
 
 enum exchange_phase { AT_HEAD, IN_BODY, AFTER_BODY };
@@ -238,7 +237,7 @@ static enum MHD_Result header_found(void *ctx, enum MHD_ValueKind kind, const ch
 /* The server accepts only these two versions. */
 static const char *tls_version_of(const struct http_connection *c) {
     const union MHD_ConnectionInfo *info = c->server->mhd.get_connection_info(c->mhd, MHD_CONNECTION_INFO_PROTOCOL);
-    return !info ? NULL : info->protocol < GNUTLS_PROTOCOL_1_3 ? "1.2" : "1.3";
+    return !info ? NULL : info->protocol < GNUTLS_TLS1_3 ? "1.2" : "1.3";
 }
 
 /* A head that leaves the end of the body in doubt is refused, or ends the connection (RFC 9112 §6.3). */
