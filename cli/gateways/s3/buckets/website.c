@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#define RULES_MAX 50
+#define ROUTING_RULES_MAX 50
 #define HOST_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]/~%"
 
 struct website_rule {
@@ -82,7 +82,7 @@ const struct s3_website *s3_website_parse(struct http_arena *a, const struct s3_
     const struct s3_element *all = s3_xml_child(root, "RedirectAllRequestsTo");
     const struct s3_element *rules = s3_xml_child(root, "RoutingRules");
     struct s3_website *w = http_arena_alloc(a, sizeof(*w));
-    w->rules = http_arena_alloc(a, RULES_MAX * sizeof(*w->rules));
+    w->rules = http_arena_alloc(a, ROUTING_RULES_MAX * sizeof(*w->rules));
     if (all) {
         w->rules[w->rule_count++] = (struct website_rule){.prefix = "", .status = 301};
         bool valid = s3_expect_children(root, "/RedirectAllRequestsTo", why) &&
@@ -90,8 +90,8 @@ const struct s3_website *s3_website_parse(struct http_arena *a, const struct s3_
         return valid ? w : NULL;
     }
     bool valid = read_documents(root, w, why) && s3_expect_children(rules, "/RoutingRule*", why) &&
-                 (s3_count_children(rules, "RoutingRule") <= RULES_MAX ||
-                  s3_refuse(why, S3_InvalidRequest, "A website can have at most %d routing rules.", RULES_MAX));
+                 (s3_count_children(rules, "RoutingRule") <= ROUTING_RULES_MAX ||
+                  s3_refuse(why, S3_InvalidRequest, "A website can have at most %d routing rules.", ROUTING_RULES_MAX));
     for (const struct s3_element *e = s3_xml_child(rules, "RoutingRule"); valid && e; e = s3_xml_next(e)) {
         valid = read_rule(e, &w->rules[w->rule_count++], why);
     }
