@@ -30,6 +30,12 @@ struct status_work {
     uint32_t observer; /* the node to which the request was passed, or 0 */
 };
 
+int telemetry_decode_frame(const uint8_t *frame, size_t size, struct client_message *out,
+                           struct rows_reader *ret_rows) {
+    return size < FRAME_PREFIX_SIZE ? ERR_PROTOCOL
+                                    : client_decode(frame + FRAME_PREFIX_SIZE, size - FRAME_PREFIX_SIZE, out, ret_rows);
+}
+
 /* ---- this node's view -------------------------------------------------------------------------------------------- */
 
 /* For a STATUS or an ARCS. */

@@ -95,12 +95,6 @@ static void lost_listed(void *ctx, int status, const struct lost_page *page) {
     buf_release(&out);
 }
 
-int telemetry_decode_frame(const uint8_t *frame, size_t size, struct client_message *out,
-                           struct rows_reader *ret_rows) {
-    return size < FRAME_PREFIX_SIZE ? ERR_PROTOCOL
-                                    : client_decode(frame + FRAME_PREFIX_SIZE, size - FRAME_PREFIX_SIZE, out, ret_rows);
-}
-
 void service_serve_telemetry(const struct service_params *node, struct peers_call *call, const uint8_t *body,
                              size_t size) {
     struct client_message m;
