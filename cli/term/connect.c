@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <unistd.h>
 
 #include "cli/local/datadir_advice.h"
 #include "cli/local/system_node.h"
@@ -100,7 +101,8 @@ int cli_await_swarm(const struct cli_args *args, struct shoal **ret_handle) {
     struct interrupt in;
     CHECK(signal(SIGHUP, SIG_IGN) != SIG_ERR);
     interrupt_open(&in);
-    int exit_code = cli_connect(args, &(struct cli_connect_params){.no_thread = true, .lazy = true}, in.fd, ret_handle);
+    const struct cli_connect_params params = {.no_thread = true, .lazy = args->remote || access(args->dir, F_OK) == 0};
+    int exit_code = cli_connect(args, &params, in.fd, ret_handle);
     int rc = exit_code ? 0 : connect_patiently(args, *ret_handle, in.fd);
     rc = rc || exit_code ? rc : shoal_set_interrupt(*ret_handle, -1);
     if (rc != 0) {

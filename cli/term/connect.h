@@ -20,7 +20,7 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
                 struct shoal **ret_handle);
 
 /* As cli_connect with `no_thread`, for a server: it waits for as long as no node is reachable, and ignores SIGHUP from
- * now on. A signal to stop gives CLI_DONE and a NULL handle. */
+ * now on. A data directory that does not exist fails at once. A signal to stop gives CLI_DONE and a NULL handle. */
 int cli_await_swarm(const struct cli_args *args, struct shoal **ret_handle);
 
 /* Prints the error that a call with `op` has returned, and returns its exit code. A status that is no error prints

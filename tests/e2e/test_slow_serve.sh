@@ -121,6 +121,7 @@ exits_with 1 0
 # --- gateways wait for their node ---
 
 for gateway in s3 web; do
+    expect 5 "$gateway does not wait for a mistyped directory" "$SHOAL" $gateway -d nowhere --listen 127.0.0.1:0
     "$SHOAL" $gateway -d 1 --listen 127.0.0.1:0 >$gateway.out 2>$gateway.log &
     echo $! >$gateway.pid
     pids="$pids $!"
