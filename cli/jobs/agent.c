@@ -260,7 +260,7 @@ static void take_events(struct agent *a) {
 static void reload_trust(const struct agent *a) {
     struct trust trust;
     const char *path = a->options->trust;
-    const bool loaded = site_may_trust(&a->site.account, path) && trust_load(path, &trust);
+    const bool loaded = site_may_trust(&a->site.account, path) && trust_load(path, true, &trust);
     const int rc = loaded ? shoal_agent_trust(a->membership, trust.keys, trust.count) : SHOAL_ERR_INVALID;
     if (rc == 0) {
         site_log("info", "reloaded the trust file %s: %zu %s", path, trust.count, trust.count == 1 ? "key" : "keys");
@@ -377,7 +377,7 @@ static int join(struct agent *a, const struct trust *trust) {
 int agent_serve(const struct agent_options *options) {
     struct agent a = {.options = options, .exit_at_ms = SHOAL_FOREVER};
     struct trust trust;
-    if (!trust_load(options->trust, &trust)) {
+    if (!trust_load(options->trust, false, &trust)) {
         return CLI_USAGE;
     }
     umask(022); /* jobs must be able to enter their directories */

@@ -33,7 +33,7 @@ static const char *add_line(struct trust *t, char *line) {
     return NULL;
 }
 
-bool trust_load(const char *path, struct trust *out) {
+bool trust_load(const char *path, bool may_be_empty, struct trust *out) {
     struct text text;
     const char *problem = NULL;
     unsigned number = 0;
@@ -46,9 +46,9 @@ bool trust_load(const char *path, struct trust *out) {
         cli_error("cannot read the trust file %s: %s", path, text_strerror(error));
     } else if (problem) {
         cli_error("trust file %s, line %u: %s", path, number, problem);
-    } else if (out->count == 0) {
+    } else if (out->count == 0 && !may_be_empty) {
         cli_error("trust file %s has no key; add the line that 'shoal job key' prints for each submitter", path);
     }
     text_release(&text);
-    return !problem && out->count > 0;
+    return error == 0 && !problem && (out->count > 0 || may_be_empty);
 }

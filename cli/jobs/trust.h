@@ -20,7 +20,7 @@ struct trust {
 
 /* Prints the line for a key. */
 void trust_print_line(FILE *out, const struct shoal_job_key *key, const char *comment);
-/* Reads a file, which must have a key. Prints any error and returns false. */
-bool trust_load(const char *path, struct trust *out);
+/* Reads a file. Prints any error and returns false. */
+bool trust_load(const char *path, bool may_be_empty, struct trust *out);
 
 #endif

@@ -201,6 +201,8 @@ reload 1 'reloaded.*2 keys'
 wait_for 60 "the job of an added key starts" grep -q 'job second, task 0: starting' ant.log
 echo garbage >trust
 reload 1 'keeping the old'
+: >trust
+reload 1 'reloaded.*0 keys'
 cp trust.old trust
 reload 1 'reloaded.*1 key'
 wait_for 60 "the job of a removed key is evicted" grep -q 'job second, task 0: stopping: evicted' ant.log

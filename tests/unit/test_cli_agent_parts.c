@@ -87,7 +87,7 @@ static bool load_trust(const char *text, struct trust *out) {
     assert_non_null(f);
     fputs(text, f);
     assert_int_equal(fclose(f), 0);
-    return trust_load("trust", out);
+    return trust_load("trust", false, out);
 }
 
 static void trust_file_takes_only_whole_keys(void **state) {
