@@ -199,7 +199,7 @@ static int protect_entries(struct datadir *d, const char *path, int depth, bool 
 static int datadir_protect(struct datadir *d, const struct stat *dir) {
     const bool is_shared = dir->st_uid != geteuid() || (dir->st_mode & OTHERS_WRITE);
     struct stat key;
-    if (fstatat(d->fd, parts_key_name(PARTS_KEY_WHOLE), &key, 0) != 0) {
+    if (fstatat(d->fd, parts_key_name(PARTS_KEY_WHOLE), &key, 0) != 0 || !S_ISREG(key.st_mode)) {
         key.st_mode = 0;
     }
     int rc = is_shared || (key.st_mode & OTHERS_ACCESS) ? protect_entries(d, "", 0, is_shared) : 0;
