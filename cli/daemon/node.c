@@ -255,6 +255,10 @@ static int host_open_dir(struct host *h, const char *path) {
         cli_error("%s: the path is too long for a Unix socket: choose a shorter directory with -d", path);
         return ERR_INVALID;
     }
+    if (h->options.enrol.peer_count > 0 && access(path, F_OK) != 0) { /* An empty node would replace its member. */
+        cli_error("%s: %s; mount its disk, or create the directory if this node is new", path, strerror(errno));
+        return ERR_NOT_FOUND;
+    }
     int rc = datadir_open(&h->dir, path, aim == PARTS_JOIN);
     if (rc == 0) {
         host_warn_if_exposed(h);

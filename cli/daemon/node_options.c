@@ -453,6 +453,7 @@ static int read_environment(struct cli_args *args, struct node_options *o) {
             return cli_refuse(args, "%s: %s", variables[i].name, problem);
         }
     }
+    CHECK(unsetenv("SHOAL_SWARM_SECRET") == 0); /* Health checks inherit the environment. */
     const char *problem = enrol_options_finish(o);
     return problem ? cli_refuse(args, "%s", problem) : CLI_END;
 }

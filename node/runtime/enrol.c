@@ -124,6 +124,9 @@ static void serve(struct enrol_link *l) {
     const char *why = objection(e, &l->request);
     if (l->request.step == ENROL_IDENTIFY) {
         enrol_respond(l, ENROL_WAIT, "");
+    } else if (e->node->state == NODE_RUNNING && e->config.expect == 1 && e->config.peer_count == 1) {
+        /* If it lost its volume, it would found a second swarm without asking any other member (I11). */
+        enrol_respond(l, ENROL_WAIT, "its --peers lists only itself; restart it with the list of all nodes");
     } else if (e->node->state == NODE_RUNNING) {
         enrol_admit(l);
     } else if (why) {

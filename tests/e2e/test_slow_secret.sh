@@ -17,6 +17,7 @@ replica() { # N [OPTION...]
     local n=$1
     shift
     rm -f "$work/$n.port"
+    mkdir -p "$work/$n"
     launch "$n" --listen "$(address "$n")" --name "pod-$n" --host "pod-$n" --arcs 4 "$@"
 }
 
@@ -56,12 +57,20 @@ refused 2 'listed twice' 'a repeated peer' node --peers a,b,a:7440
 refused 2 'NAME:PORT' 'a malformed peer' node --peers 'a,http://b'
 refused 2 'exceeds' 'too few peers' node --peers a,b --expect 3 --swarm-secret-file "$work/secret"
 refused 2 'several entries' 'an ambiguous name' node --peers a.x,a.y --name a --swarm-secret-file "$work/secret"
+refused 1 'mount its disk' 'a missing directory' node --peers a,b --swarm-secret-file "$work/secret"
 [ ! -e "$work/refused" ] || fail 'a refused start has created the directory'
 
+mkdir "$work/9"
 start 9 --peers pod-9.shoal.invalid. --expect 1 --name pod-9 --arcs 1 --swarm-secret-file "$work/secret"
 grep -q ' at pod-9.shoal.invalid:7440,' "$work/9.out" || fail "the node does not advertise its entry: $(cat "$work/9.out")"
 stop_node 9
 ok 'a node finds its entry by its name'
+
+replica 7 --peers "$(address 7)" --expect 1 --swarm-secret-file "$work/secret"
+replica 8 --peers "$(address 7)" --expect 1 --swarm-secret-file "$work/secret"
+logs 8 'lists only itself'
+kill_nodes 7 8
+ok 'a node that could found again on its own admits no other'
 
 # --- founding -------------------------------------------------------------------------------------------------------
 
@@ -69,6 +78,7 @@ export SHOAL_PEERS="$three" SHOAL_EXPECT=3 SHOAL_SWARM_SECRET_FILE="$work/secret
 replica 3
 replica 1
 logs 1 "waiting for $(address 2): it is unreachable"
+logs 3 'this node is empty'
 stop_node 3
 [ "$status" -eq 0 ] || fail "a waiting node stops with status $status"
 replica 3

@@ -172,6 +172,7 @@ wait_for 30 "the node stops when its parent is killed" has_exited "$node"
 host=127.$((128 + $$ / 65536 % 64)).$(($$ / 256 % 256)).$(($$ % 256)) # apart from the addresses of other tests
 head -c 32 /dev/urandom | od -An -v -tx1 | tr -d ' \n' >swarm-secret
 replica() { # N
+    mkdir "$1"
     launch_serve "$1" SHOAL_LISTEN="$host:1745$1" SHOAL_PEERS="$host:17455,$host:17456,$host:17457" SHOAL_EXPECT=3 \
         SHOAL_SWARM_SECRET="$(cat swarm-secret)"
     wait_for 60 "serve $1 has probes" printed "$1" '^ready: probes'
