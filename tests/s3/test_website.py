@@ -120,6 +120,9 @@ def test_a_website_serves_only_what_anonymous_clients_may_read(site: Site, bucke
     denied = site.get("/private/missing")
     assert denied[0] == 403 and "private" not in denied[1]
     assert site.get("/private/a") == site.get("/private/b") == site.get("/private/b/") == denied
+    assert site.get("/private%2Fa") == denied
+    for target in "/x/../private/a", "/x/%2E%2E%2Fprivate/a", "/./private/a", "//private/a":
+        assert site.get(target)[0] == 404, target
     assert site.send("/private/a", key=site.gateway.key).status == 403
     assert site.send(f"/deleted?versionId={old}").status == 404
     for method in "PUT", "POST", "DELETE":
@@ -157,6 +160,13 @@ def test_routing_rules_apply_before_the_lookup_or_after_its_error(site: Site) ->
         assert site.get("/missing")[0] == 404
     site.configure(RedirectAllRequestsTo={"HostName": "a.test:8443", "Protocol": "https"})
     assert site.get("/app/page?x=1") == (301, "https://a.test:8443/app/page?x=1")
+
+
+def test_a_request_cannot_choose_the_host_or_the_headers_of_a_redirect(site: Site, bucket: str) -> None:
+    site.configure(**INDEX, RoutingRules=[rule({"ReplaceKeyPrefixWith": "new/"}, KeyPrefixEquals="old/")])
+    assert site.get("/old/%0D%0Aa:b") == (301, f"http://{site.host}/new/%0D%0Aa%3Ab")
+    for port in "@a.test", "81@a.test", "81/a", "81,a.test":
+        assert site.get("/old/a", {"host": f"{bucket}.web.test:{port}"})[0] == 400, port
 
 
 def test_an_object_redirects_but_its_copy_does_not(site: Site, bucket: str) -> None:

@@ -44,6 +44,12 @@ static void read_host(struct s3_request *r, const struct s3_hosts *hosts) {
     r->virtual_host = r->bucket != NULL;
 }
 
+/* A website's redirects repeat the host, and "NAME:@OTHER" would lead to another one. Caches often ignore the port. */
+static bool has_valid_port(const struct s3_request *r) {
+    const char *host = s3_header(r, "host"), *colon = host ? strchr(host, ':') : NULL;
+    return !colon || colon[1 + strspn(colon + 1, "0123456789")] == '\0';
+}
+
 struct s3_verdict s3_set_key(struct s3_request *r, const char *key) {
     size_t size = strlen(key);
     if (size > SHOAL_FILE_KEY_MAX) {
@@ -100,6 +106,9 @@ struct s3_verdict s3_parse_head(struct s3_request *r, const struct http_request 
         r->query = query;
     }
     read_host(r, hosts);
+    if (r->on_website && !has_valid_port(r)) {
+        return S3_REJECT(InvalidRequest, "The Host header of a website must be NAME or NAME:PORT.");
+    }
     *ret_raw_path = path_size > 0 ? http_arena_copy(&r->arena, target, path_size) : "/";
     return read_path(r, *ret_raw_path);
 }
