@@ -39,7 +39,7 @@ pkg_check_modules(CARES REQUIRED IMPORTED_TARGET libcares)
 pkg_check_modules(CBOR REQUIRED IMPORTED_TARGET libcbor)
 pkg_check_modules(BSD REQUIRED IMPORTED_TARGET libbsd)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
-pkg_check_modules(CURL REQUIRED libcurl) # headers only: cli/coord/http_check.c loads the library when it is needed
+pkg_check_modules(CURL REQUIRED libcurl) # headers only: cli/term/libcurl.c loads the library when it is needed
 pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
 pkg_check_modules(UTF8PROC REQUIRED IMPORTED_TARGET libutf8proc)
 # Its pkg-config file defines UTF8PROC_EXPORTS, which is meant for building the library itself.

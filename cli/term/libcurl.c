@@ -1,0 +1,48 @@
+#include "cli/term/libcurl.h"
+
+#include <dlfcn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+
+bool libcurl_load(struct libcurl *out, char reason[LIBCURL_REASON_SIZE]) {
+    void *library = dlopen("libcurl.so.4", RTLD_LAZY);
+    library = library ? library : dlopen("libcurl-gnutls.so.4", RTLD_LAZY);
+    bool loaded = library != NULL;
+#define RESOLVE(name) loaded = loaded && (out->name = dlsym(library, "curl_" #name)) != NULL;
+    LIBCURL_FUNCTIONS(RESOLVE)
+#undef RESOLVE
+    if (!loaded) {
+        (void)snprintf(reason, LIBCURL_REASON_SIZE, "HTTP requests need libcurl 7.62 or later; install libcurl4 (%s)",
+                       dlerror());
+    }
+    return loaded;
+}
+
+bool libcurl_check_url(const char *url, char reason[LIBCURL_REASON_SIZE]) {
+    struct libcurl curl;
+    if (!libcurl_load(&curl, reason)) {
+        return false;
+    }
+    CURLU *parsed = curl.url();
+    bool valid = (strncasecmp(url, "http://", 7) == 0 || strncasecmp(url, "https://", 8) == 0) && parsed &&
+                 curl.url_set(parsed, CURLUPART_URL, url, 0) == CURLUE_OK;
+    curl.url_cleanup(parsed);
+    (void)snprintf(reason, LIBCURL_REASON_SIZE, "invalid URL; expected http[s]://HOST[:PORT][/PATH] without spaces");
+    return valid;
+}
+
+/* The program curl reads OpenSSL's variables, but libcurl does not. */
+static CURLcode set_from_variable(const struct libcurl *curl, CURL *request, CURLoption option, const char *name) {
+    const char *value = getenv(name);
+    return value && value[0] != '\0' ? curl->easy_setopt(request, option, value) : CURLE_OK;
+}
+
+CURLcode libcurl_prepare(const struct libcurl *curl, CURL *request, const char *url, long timeout_ms) {
+    CURLcode rc = request ? curl->easy_setopt(request, CURLOPT_URL, url) : CURLE_FAILED_INIT;
+    rc = rc ? rc : curl->easy_setopt(request, CURLOPT_PROXY, "");
+    rc = rc ? rc : curl->easy_setopt(request, CURLOPT_USERAGENT, "shoal");
+    rc = rc ? rc : curl->easy_setopt(request, CURLOPT_TIMEOUT_MS, timeout_ms);
+    rc = rc ? rc : set_from_variable(curl, request, CURLOPT_CAINFO, "SSL_CERT_FILE");
+    return rc ? rc : set_from_variable(curl, request, CURLOPT_CAPATH, "SSL_CERT_DIR");
+}
