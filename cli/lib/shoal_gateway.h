@@ -89,6 +89,50 @@ bool shoal_event_needs_admin(const struct shoal_event *event);
 /* Changes nothing, and fails if SHOAL_NODE_REMOVE would. */
 struct shoal_op *shoal_node_check_remove(struct shoal *s, uint32_t node, bool force);
 
+/* ---- following the changes of a bucket -------------------------------------------------------------------------- */
+
+/* A started feed records every change of a bucket's files, atomically with that change, until its consumer trims it.
+ * A bucket has one feed, which S3 gateways use for event notifications. Each name belongs to one partition, and a
+ * partition's changes are in order. While a partition holds SHOAL_FEED_CHANGES_MAX changes, further ones fail with
+ * SHOAL_ERR_FULL. These functions need admin access and protocol version 10. */
+#define SHOAL_FEED_PARTITIONS 16
+#define SHOAL_FEED_CHANGES_MAX 65536
+
+struct shoal_feed { /* its layout never changes */
+    const char *bucket;
+    uint64_t created_ms; /* from the bucket's record */
+    /* The version of the consumer's configuration. After a start or a stop, a request with a lower serial fails with
+     * SHOAL_ERR_STALE, so a consumer with an outdated configuration can neither skip nor trim a change. */
+    uint64_t serial;
+};
+/* Both may be repeated, and must be after a failure. A start keeps the recorded changes, and a stop deletes them. */
+struct shoal_op *shoal_feed_start(struct shoal *s, const struct shoal_feed *feed);
+struct shoal_op *shoal_feed_stop(struct shoal *s, const struct shoal_feed *feed);
+
+struct shoal_feed_state {
+    uint64_t count; /* of all changes in the partition */
+    bool ended;     /* the bucket has been deleted, so no change will follow */
+};
+enum shoal_change_kind {
+    SHOAL_CHANGE_STORED,    /* by a put, a copy, a move or a restore */
+    SHOAL_CHANGE_COMPLETED, /* stored by the completion of an upload */
+    SHOAL_CHANGE_REMOVED,
+    SHOAL_CHANGE_MARKED /* a delete marker was added */
+};
+struct shoal_change {
+    uint64_t sequence; /* rises within a partition */
+    uint64_t time_ms;  /* since 1970 */
+    int kind;
+    const struct shoal_file *file; /* without `modified_ms`; a removal has only the name and the version */
+};
+/* Reads one page of the changes after the sequence number `after`, which is 0 at first. Fails with SHOAL_ERR_NOT_FOUND
+ * unless the feed has been started with this serial. */
+struct shoal_op *shoal_feed_read(struct shoal *s, const struct shoal_feed *feed, uint32_t partition, uint64_t after);
+int shoal_feed_result(struct shoal_op *op, const struct shoal_feed_state **ret_state);
+int shoal_feed_next(struct shoal_op *op, const struct shoal_change **ret_change); /* or SHOAL_DONE */
+/* Deletes the changes up to and including the sequence number `last`. */
+struct shoal_op *shoal_feed_trim(struct shoal *s, const struct shoal_feed *feed, uint32_t partition, uint64_t last);
+
 #ifdef __cplusplus
 }
 #endif

@@ -34,6 +34,9 @@ const char *files_remedy(int status) {
         return "an object lock protects this version; 'shoal stat' shows its retention and legal hold";
     case ERR_NO_BUCKET:
         return "no such bucket; create it with 'shoal bucket create'";
+    case ERR_FULL: /* a quota has its own message */
+        return "the bucket's backlog of event notifications is full; repair its webhook, or remove its notification "
+               "rules";
     case ERR_BUSY:
         return "the node is overloaded; retry later";
     default:

@@ -83,7 +83,8 @@ int machine_pins_clear(struct apply_context *a, uint64_t position, const struct 
 struct bucket_partition {
     struct row_key key;
     struct bucket_value value;
-    bool unsure; /* A row of unknown size was removed, so machine_partition_put must recount. */
+    bool unsure;            /* A row of unknown size was removed, so machine_partition_put must recount. */
+    struct feed_state feed; /* Only machine_partition_of sets it, and only `started` and `count`. */
 };
 int machine_partition_get(struct apply_context *a, const char *bucket, size_t size, unsigned shard,
                           struct bucket_partition *out);

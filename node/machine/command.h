@@ -17,6 +17,7 @@
 #include "node/wire/access.h"
 #include "node/wire/attributes.h"
 #include "node/wire/bucket.h"
+#include "node/wire/feed.h"
 #include "node/wire/listing.h"
 #include "node/wire/protocol.h"
 #include "node/wire/space.h"
@@ -115,7 +116,8 @@ enum name_removal {
     X(VERSION_PIN, version_pin)                 /* keeps the chunks of a version that a node is reading */             \
     X(REF_CLASS, ref_class)                     /* sets whether references need whole copies; idempotent */            \
     X(CHUNK_MARK, chunk_mark)         /* lets replicas replace their copies of a chunk with shards; idempotent */      \
-    X(BUCKET_STORAGE, bucket_storage) /* sets one partition's copy of a bucket's storage policy */
+    X(BUCKET_STORAGE, bucket_storage) /* sets one partition's copy of a bucket's storage policy */                     \
+    X(FEED, feed)                     /* starts, trims or stops one partition's part of a feed; idempotent */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -256,6 +258,7 @@ struct command {
         } space_set;
         uint32_t era;              /* SPACE_ERA and ERA_RAISE. For SPACE_ERA it must exceed all earlier eras. */
         struct fence_entry loaded; /* FENCE_LOAD */
+        struct feed_request feed;
         struct {
             enum leases_verdict verdict;
             uint64_t term;             /* The term in which the proposer led and reached the verdict. */
@@ -343,7 +346,7 @@ bool txn_part_of(const struct command *c, uint64_t *ret_position, bool *ret_chan
 #define COMMAND_DEFERRABLE 2u /* Only its proposer waits for it, and can be answered at commit. */
 #define COMMAND_OFFLINE 4u    /* It cannot be proposed; a rescue writes it directly into the log. */
 #define COMMAND_OF_TXN 8u     /* An ERR_BUSY result goes to its proposer, and is not retried automatically. */
-#define COMMAND_MAY_HOLD 16u  /* It may create a fence or an intent, which can block other commands. */
+#define COMMAND_MAY_HOLD 16u  /* It may create a fence, an intent or a feed, which can block other commands. */
 unsigned command_traits(const uint8_t *bytes, size_t size); /* Returns 0 for bytes that are no command. */
 
 /* The result of a command. */
@@ -362,7 +365,8 @@ struct command_result {
      *   TXN_PUSH        the transaction committed
      *   TXN_DECIDE      with ERR_ABORTED: a waiting party aborted the transaction
      *   TXN_RESOLVE     the intent still existed, and was applied
-     *   UPLOAD_END      parts remain to be released */
+     *   UPLOAD_END      parts remain to be released
+     *   FEED            changes remain to be deleted */
     bool live;
     struct space_bytes response; /* SPACE_TXN: for space_response_decode. Points into the input. */
     uint8_t flags;               /* With as_object: the flags of the version's system part. */
@@ -412,6 +416,7 @@ enum query_kind {
     QUERY_UPLOADS_EXPIRED, /* Like QUERY_EXPIRED, for uploads that need an UPLOAD_END. Only for a local replica. */
     QUERY_MARK,            /* -> machine_mark_response: the mark of one chunk (FEATURE_CODED_CHUNKS) */
     QUERY_MARKS,           /* -> machine_marks_response: the counts of the arc's marks (FEATURE_CODED_CHUNKS) */
+    QUERY_FEED,            /* -> page_feed_state, then page_feed_next (FEATURE_FEEDS) */
     QUERY_KINDS
 };
 
@@ -446,6 +451,7 @@ struct query {
     enum listing_scope scope;       /* ENTRIES, with the bucket of `name` */
     struct key_filter filter;
     struct key_bytes from; /* The first key. Unless `version` is zero, only its rows after that version are listed. */
+    struct feed_request feed;
 };
 void query_encode(const struct query *q, struct buf *out);
 int query_decode(const uint8_t *bytes, size_t size, struct query *out);
@@ -609,6 +615,8 @@ struct ticket_row {
 int page_ticket_next(struct page_reader *p, struct ticket_row *out);
 
 int page_fence_next(struct page_reader *p, struct fence_entry *out); /* The id points into the input. */
+int page_feed_state(struct page_reader *p, struct feed_state *out);
+int page_feed_next(struct page_reader *p, struct feed_change *out); /* It points into the input. */
 int page_number_next(struct page_reader *p, uint64_t *ret_number);
 int page_access_next(struct page_reader *p, struct access_record *out);
 

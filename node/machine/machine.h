@@ -12,6 +12,7 @@
  *            chunk digest, 'm'; first position of the arc     -> the chunk's mark; the counts of marks
  *   PAST     as NAMES, 0, end time (descending), version      -> name_row
  *   BUCKETS  position of the partition, bucket length, bucket -> settings, counts
+ *            first position of the arc, tag, ...              -> the feeds of buckets
  *   SPACES   digest of a space, ...                           -> see space_internal.h
  *   LEASES   digest of a space, lease [, key]                 -> the lease's duration; an attached key
  *   FENCES   as NAMES                                         -> a lock, and its highest token
@@ -98,7 +99,7 @@ int machine_query(struct txn *t, const struct machine_arc *arc, const uint8_t *q
  * that, to convert the group's time to the wall clock. */
 int machine_query_at(struct txn *t, const struct machine_arc *arc, struct machine_time applied, const uint8_t *query,
                      size_t size, struct buf *out);
-/* Checks whether the arc has a hold: a cross-group transaction or a fence, either of which can block a command that
+/* Checks whether the arc has a hold: a cross-group transaction, a fence or a feed, which can block a command that
  * would otherwise succeed. machine_known_result must not be used then. Returns storage errors. */
 int machine_has_holds(struct txn *t, const struct machine_arc *arc, bool *ret_has);
 /* Returns ERR_BUSY if a prepared transaction writes data that the query reads. That transaction may already have

@@ -221,6 +221,10 @@ void page_put_fence(struct page *p, const struct fence_entry *e) {
     schema_encode(&fence_entry_schema, e, begin_row(p, 0));
 }
 
+void page_put_feed_state(struct page *p, const struct feed_state *state) {
+    schema_encode(&feed_state_schema, state, begin_row(p, 0));
+}
+
 /* ---- reading ---- */
 
 int page_open(const uint8_t *bytes, size_t size, struct page_reader *out) {
@@ -471,4 +475,12 @@ int page_txn_next(struct page_reader *p, struct txn_row *out) {
 
 int page_fence_next(struct page_reader *p, struct fence_entry *out) {
     return row_next(p, &fence_entry_schema, out);
+}
+
+int page_feed_state(struct page_reader *p, struct feed_state *out) {
+    return row_next(p, &feed_state_schema, out);
+}
+
+int page_feed_next(struct page_reader *p, struct feed_change *out) {
+    return row_next(p, &feed_change_schema, out);
 }

@@ -5,6 +5,7 @@
 #include "crypto/errors.h"
 #include "dht/ring.h"
 #include "node/machine/fields_internal.h"
+#include "node/machine/files/feed_internal.h"
 #include "node/machine/files/marks_internal.h"
 #include "node/machine/files/old_versions_internal.h"
 #include "node/machine/root/root_clients_internal.h"
@@ -474,6 +475,20 @@ static int page_of_mark(const struct query_context *a) {
     return response_page(a, fill_mark, MARK_PAGE_ROWS, PAGE_BYTES_MAX);
 }
 
+/* ---- feeds ---- */
+
+static int fill_feed(const struct query_context *a, struct page *page) {
+    return feed_fill_page(a->t, a->arc, &a->q->feed, page);
+}
+
+static int page_of_feed(const struct query_context *a) {
+    return response_page(a, fill_feed, 1 + FEED_PAGE_MAX, PAGE_BYTES_MAX);
+}
+
+static bool feed_belongs(const struct machine_arc *arc, const struct query *q) {
+    return machine_arc_holds(arc, feed_request_position(&q->feed));
+}
+
 /* ---- encodings ---- */
 
 static void put_after(const void *value, struct buf *out) {
@@ -576,6 +591,11 @@ static const struct field entries_fields[] = {F_OWN(struct query, name, field_bu
                                               F_FIXED(struct query, version),
                                               F_UINT(struct query, limit)};
 static const struct field parts_fields[] = {F_OWN(struct query, name, field_any_name), F_UINT(struct query, limit)};
+static const struct field feed_fields[] = {F_PART(struct query, feed, feed_request_schema)};
+
+static bool feed_valid(const struct query *q) {
+    return feed_request_valid(&q->feed);
+}
 
 static bool shard_valid(const struct query *q) {
     return q->shard < NAME_PARTITIONS;
@@ -632,6 +652,7 @@ static const struct query_row rows[QUERY_KINDS] = {
     [QUERY_ERA] = {{0}, NULL, any_arc, page_of_era},
     [QUERY_MARK] = {FIELDS(digest_fields), NULL, digest_belongs, page_of_mark},
     [QUERY_MARKS] = {{0}, NULL, any_arc, page_of_mark},
+    [QUERY_FEED] = {FIELDS(feed_fields), feed_valid, feed_belongs, page_of_feed},
     [QUERY_VERSION_TIMES] = {FIELDS(old_versions_fields), shard_valid, partition_belongs, page_of_old_versions},
 };
 
@@ -714,6 +735,12 @@ static bool claims_of_query(const struct query *q, struct claims *out) {
     }
     if (q->kind == QUERY_BUCKET) {
         claims_bucket(&q->name, q->shard, false, out);
+        return true;
+    }
+    if (q->kind == QUERY_FEED) { /* A bucket whose creation is only prepared here must not appear as deleted. */
+        struct name bucket;
+        CHECK(name_set_bucket(&bucket, q->feed.bucket, strlen(q->feed.bucket)) == 0);
+        claims_bucket(&bucket, q->feed.partition, false, out);
         return true;
     }
     if (q->kind != QUERY_SPACE || q->revision != 0) {

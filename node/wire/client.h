@@ -18,6 +18,7 @@
 #include "node/wire/attributes.h"
 #include "node/wire/bucket.h"
 #include "node/wire/facts.h"
+#include "node/wire/feed.h"
 #include "node/wire/frame.h"
 #include "node/wire/listing.h"
 #include "node/wire/multiplex.h"
@@ -167,7 +168,10 @@
     X(LOST, LOST_REPLY, "one page of the references to any member's lost chunks; continue after its last row",         \
       FIELDS(lost))                                                                                                    \
     X(LOST_REPLY, NOTHING, "incomplete: the member has more lost chunks than it can track", FIELDS(lost_reply),        \
-      ROWS(lost_row, LOST_ROWS_MAX))
+      ROWS(lost_row, LOST_ROWS_MAX))                                                                                   \
+    X(FEED, FEED_REPLY, "action: 0 reads a page, 1 trims, 2 starts, 3 stops the feed of a bucket (feed.h)",            \
+      FIELDS(feed))                                                                                                    \
+    X(FEED_REPLY, NOTHING, "blank except after a read", FIELDS(feed_reply), ROWS(feed_change, FEED_PAGE_MAX))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -476,6 +480,8 @@ struct client_message {
             uint64_t bytes;
             bool partial;
         } stored;
+        struct feed_request feed;
+        struct feed_state feed_state;
         struct multiplex_open open;
         struct {
             uint64_t id;

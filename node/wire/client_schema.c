@@ -154,6 +154,8 @@ static const struct field bucket_change_fields[] = {F_TEXT(message, u.bucket.buc
                                                     F_PART(message, u.bucket.change, bucket_change_schema)};
 static const struct field bucket_set_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
                                                  F_PART(message, u.bucket.settings, bucket_settings_schema)};
+static const struct field feed_fields[] = {F_PART(message, u.feed, feed_request_schema)};
+static const struct field feed_reply_fields[] = {F_PART(message, u.feed_state, feed_state_schema)};
 static const struct field bucket_storage_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX)};
 static const struct field storage_reply_fields[] = {F_STRUCT(message, u.bucket.storage, storage_policy_schema)};
 static const struct field storage_set_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),

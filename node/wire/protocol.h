@@ -40,6 +40,7 @@
     X(RETURNS, 10, "counting the returns of a version")        \
     X(LOST_CHUNKS, 10, "listing the lost data of other nodes") \
     X(NEIGHBOURS, 10, "connecting to neighbours only")         \
+    X(FEEDS, 10, "event notifications")                        \
     X(TIGHT_BOUNDS, 10, "tighter bounds on a node's load")
 
 enum feature {

@@ -150,6 +150,8 @@
     X(lease_mass_end, "lease-mass-end", "a thousand overdue leases expire together")                                   \
     X(lease_by_quorum, "lease-by-quorum", "the read lease must not serve renewals or reads of a space")                \
     X(space_recreated, "space-recreated", "a space is removed and recreated")                                          \
+    X(feed, "feed", "a bucket's feed has each change once and in order, across power cuts and a join")                 \
+    X(feed_before_upgrade, "feed-before-upgrade", "I16, no feed before protocol 10")                                   \
     X(restored, "restored", "I15, fences and revisions continue after a restore, and after a later rescue")            \
     X(backup_behind, "backup-behind", "a node that has missed a new space must not omit it from a backup")             \
     X(space_rescued, "space-rescued", "I15, a space is rescued from a node that has missed changes")                   \

@@ -14,7 +14,7 @@ static void make_chunks(void) {
 }
 
 #define CLIENT_SAMPLES_FROM 35
-#define SAMPLES (CLIENT_SAMPLES_FROM + 12)
+#define SAMPLES (CLIENT_SAMPLES_FROM + 13)
 
 /* Samples of the root group's commands. */
 static struct command root_sample(unsigned i) {
@@ -194,6 +194,7 @@ static struct command client_sample(unsigned i) {
         {.kind = COMMAND_CHUNK_MARK, .u.mark = {.digest = {{1}}, .k = 2, .config_index = 3, .since = 4}},
         {.kind = COMMAND_BUCKET_STORAGE,
          .u.bucket = {.bucket = named("b/k"), .shard = 3, .storage = {5, STORAGE_CODED, 60000, COMPRESSION_ZSTD}}},
+        {.kind = COMMAND_FEED, .u.feed = {FEED_TRIM, "photos", 5, 6, 3, 7}},
         {.kind = COMMAND_FENCE_LOAD,
          .u.loaded = {{(const uint8_t *)"position-name", 13}, {.lock = {{9}}, .token = 7}}}};
     return samples[i - CLIENT_SAMPLES_FROM];
@@ -426,6 +427,9 @@ static void check_late_kind(const struct command *a, const struct command *b) {
     } else if (a->kind == COMMAND_CHUNK_MARK) {
         assert_true(same_digest(a->u.mark.digest, b->u.mark.digest) && a->u.mark.k == b->u.mark.k);
         assert_true(a->u.mark.config_index == b->u.mark.config_index && a->u.mark.since == b->u.mark.since);
+    } else if (a->kind == COMMAND_FEED) {
+        assert_string_equal(a->u.feed.bucket, b->u.feed.bucket);
+        assert_true(a->u.feed.serial == b->u.feed.serial && a->u.feed.sequence == b->u.feed.sequence);
     } else if (a->kind == COMMAND_ERA_RAISE) {
         assert_int_equal(a->u.era, b->u.era);
     } else if (a->kind == COMMAND_FENCE_LOAD) {
@@ -720,6 +724,9 @@ static struct query late_query_sample(enum query_kind kind) {
     }
     if (kind == QUERY_FENCES) {
         return (struct query){.kind = kind, .after_fence = {(const uint8_t *)"position", 8}};
+    }
+    if (kind == QUERY_FEED) {
+        return (struct query){.kind = kind, .feed = {FEED_READ, "photos", 5, 6, 3, 7}};
     }
     if (kind == QUERY_MARK) {
         return (struct query){.kind = kind, .digest = chunked(3).digest};

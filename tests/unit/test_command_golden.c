@@ -259,6 +259,10 @@ static void golden_objects(struct golden *g) {
     c.kind = COMMAND_BUCKET_STORAGE;
     c.u.bucket.storage = (struct storage_policy){1700000000000, STORAGE_CODED, 60000, COMPRESSION_ZSTD};
     golden_command(g, "bucket-storage", &c);
+    c = (struct command){.kind = COMMAND_FEED, .u.feed = {FEED_TRIM, "photos", 1700000000000, 6, 15, 70000}};
+    golden_command(g, "feed", &c);
+    query_encode(&(const struct query){.kind = QUERY_FEED, .feed = c.u.feed}, &g->buf);
+    golden_done(g, "query", "feed");
     command_result_encode(&(const struct command_result){.version = version_of(1), .flags = SYSTEM_FLAGS}, &g->buf);
     golden_done(g, "result", "result-flags");
     name_row_encode(
@@ -572,7 +576,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 103);
+    assert_int_equal(g.count, 105);
     assert_int_equal(g.faults, 0);
 }
 
@@ -580,7 +584,7 @@ static void test_commands_withstand_corruption(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, corrupt);
-    assert_int_equal(g.count, 103);
+    assert_int_equal(g.count, 105);
 }
 
 int main(void) {

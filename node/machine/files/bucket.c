@@ -5,6 +5,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
+#include "node/machine/files/feed_internal.h"
 #include "node/machine/files/old_versions_internal.h"
 
 void machine_count_subtract(uint64_t *count, uint64_t by) {
@@ -76,7 +77,8 @@ int machine_partition_get(struct apply_context *a, const char *bucket, size_t si
 }
 
 int machine_partition_of(struct apply_context *a, const struct name *n, struct bucket_partition *out) {
-    return machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), out);
+    int rc = machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), out);
+    return rc ? rc : feed_open(a, n, out);
 }
 
 int machine_partition_put(struct apply_context *a, struct bucket_partition *s) {
@@ -207,6 +209,16 @@ int machine_bucket(struct txn *t, const struct query *q, struct page *page) {
     return rc == 0 && page_has_space(page) ? add_bucket(page, row_key_slice(&key), value) : rc;
 }
 
+/* Moves past the rows of feeds, if the last read has found one. `rc` is the result of that read. */
+static int skip_feeds(struct txn *t, const struct machine_arc *arc, int rc, struct slice *key, struct slice *value) {
+    struct row_key behind;
+    if ((rc != 0 && rc != ERR_DAMAGED) || !feed_is_key(*key) || get_u64(key->bytes) != arc->first) {
+        return rc;
+    }
+    feed_key_behind(arc, &behind);
+    return txn_seek(t, TABLE_BUCKETS, row_key_slice(&behind), key, value);
+}
+
 int machine_buckets(struct txn *t, const struct machine_arc *arc, const struct query *q, struct page *page) {
     struct row_key at, last;
     struct slice key, value;
@@ -216,10 +228,11 @@ int machine_buckets(struct txn *t, const struct machine_arc *arc, const struct q
     }
     int rc = q->from_start ? txn_seek(t, TABLE_BUCKETS, row_key_slice(&at), &key, &value)
                            : txn_next(t, TABLE_BUCKETS, row_key_slice(&at), &key, &value);
+    rc = skip_feeds(t, arc, rc, &key, &value);
     while (rc == 0 && key.size > sizeof(uint64_t) && machine_arc_holds(arc, get_u64(key.bytes)) &&
            page_has_space(page)) {
         rc = add_bucket(page, key, value);
-        rc = rc ? rc : txn_next(t, TABLE_BUCKETS, key, &key, &value);
+        rc = rc ? rc : skip_feeds(t, arc, txn_next(t, TABLE_BUCKETS, key, &key, &value), &key, &value);
     }
     bool others = rc == ERR_DAMAGED && key.size > sizeof(uint64_t) && !machine_arc_holds(arc, get_u64(key.bytes));
     return others ? ERR_NOT_FOUND : rc;

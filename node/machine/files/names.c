@@ -6,6 +6,7 @@
 #include "crypto/errors.h"
 #include "node/machine/files/marks_internal.h"
 #include "node/machine/files/current_internal.h"
+#include "node/machine/files/feed_internal.h"
 #include "node/machine/files/upload_internal.h"
 
 #define ABORTED_LOOKS 2
@@ -192,6 +193,7 @@ static int name_put(struct apply_context *a, const struct command *c, struct com
         return rc;
     }
     rc = a->decided ? 0 : refuse_put(a, c, &now, &s.value.record, &r->status);
+    r->status = r->status ? r->status : feed_refusal(a, &s);
     if (rc != 0 || r->status != 0) {
         return rc;
     }
@@ -213,6 +215,7 @@ static int name_put(struct apply_context *a, const struct command *c, struct com
     s.value.count.bytes += c->u.put.size;
     rc = rc == 0 && completes_upload(c) ? machine_upload_complete(a, c, r, &s) : rc;
     rc = rc ? rc : machine_partition_put(a, &s);
+    rc = rc ? rc : feed_add_current(a, &c->u.put.name, completes_upload(c) ? FEED_COMPLETED : FEED_STORED, &s);
     rc = rc ? rc : machine_fence_see(a, &c->u.put.name, &c->u.put.fence);
     row_key_version(name_position(&c->u.put.name), &c->u.put.version, &key);
     return rc || c->u.put.is_inline ? rc : forget_aborted(a, &key);
@@ -256,9 +259,13 @@ static int refuse_rm(struct apply_context *a, const struct command *c, const str
 }
 
 static int purge(struct apply_context *a, const struct name *n, const struct current *now, struct bucket_partition *s) {
+    const uint64_t retained = s->value.count.retained;
     int rc = machine_old_versions_check(a, n, s);
     rc = rc ? rc : current_discard(a, n, now, s);
     rc = rc ? rc : retained_drop_all(a, n, s);
+    if (rc == 0 && (now->exists || s->value.count.retained != retained)) { /* Feeds ignore undo versions. */
+        rc = feed_add_removal(a, n, FEED_REMOVED, &now->head.version, false, s);
+    }
     return rc ? rc : machine_old_versions_clear(a, n, s);
 }
 
@@ -275,6 +282,10 @@ static int remove_current(struct apply_context *a, const struct command *c, cons
     }
     rc = rc == 0 && null.exists ? retained_drop(a, n, &null, s) : rc;
     rc = rc == 0 && marks ? retained_add_marker(a, n, s, &marker) : rc;
+    if (rc == 0) {
+        rc = feed_add_removal(a, n, marks ? FEED_MARKED : FEED_REMOVED, marks ? &marker : &now->head.version,
+                              s->value.record.versioning == VERSIONING_ENABLED, s);
+    }
     if (rc == 0 && marks && c->u.rm.as_object) {
         r->version = marker;
         r->modified_ms = a->wall_ms;
@@ -299,6 +310,7 @@ static int name_rm(struct apply_context *a, const struct command *c, struct comm
     }
     current_report(&now, r);
     rc = refuse_rm(a, c, &now, &s, &r->status);
+    r->status = r->status ? r->status : feed_refusal(a, &s);
     if (rc != 0 || r->status != 0 || a->prepares) {
         return rc;
     }
@@ -322,42 +334,38 @@ static int name_check(struct apply_context *a, const struct command *c, struct c
 /* The old version is taken out before the current one replaces it, because the number of undo versions is limited. It
  * counts as a new version for versioning, so a name never has two `null` versions. */
 static int restore_undo(struct apply_context *a, const struct command *c, const struct row_key *old_versions,
-                        struct command_result *r) {
+                        struct bucket_partition *s, struct command_result *r) {
     const struct name *n = &c->u.version.name;
     struct row_key key;
     struct current now;
-    struct bucket_partition s;
     struct retained null;
     struct buf row;
     buf_init(&row, MACHINE_ROW_MAX);
-    int rc = machine_partition_of(a, n, &s);
-    rc = rc ? rc : find_replaced_null(a, n, &s, &null);
-    rc = rc ? rc : machine_old_versions_take(a, n, old_versions, &s, &row);
+    int rc = find_replaced_null(a, n, s, &null);
+    rc = rc ? rc : machine_old_versions_take(a, n, old_versions, s, &row);
     rc = rc ? rc : current_get(a, n, &key, &now);
-    rc = rc ? rc : current_retire(a, n, &now, &s);
-    rc = rc == 0 && null.exists ? retained_drop(a, n, &null, &s) : rc;
+    rc = rc ? rc : current_retire(a, n, &now, s);
+    rc = rc == 0 && null.exists ? retained_drop(a, n, &null, s) : rc;
     rc = rc ? rc
-            : current_set(a, c, n, &row, s.value.record.versioning == VERSIONING_ENABLED ? SYSTEM_VERSIONED : 0, &s, r);
+            : current_set(a, c, n, &row, s->value.record.versioning == VERSIONING_ENABLED ? SYSTEM_VERSIONED : 0, s, r);
     buf_release(&row);
-    return rc ? rc : machine_partition_put(a, &s);
+    return rc;
 }
 
 /* Only the order of the versions changes. */
 static int restore_retained(struct apply_context *a, const struct command *c, const struct retained *old,
-                            struct command_result *r) {
+                            struct bucket_partition *s, struct command_result *r) {
     const struct name *n = &c->u.version.name;
     struct row_key key;
     struct current now;
-    struct bucket_partition s;
     struct buf row;
     buf_init(&row, MACHINE_ROW_MAX);
-    int rc = machine_partition_of(a, n, &s);
-    rc = rc ? rc : retained_take(a, n, old, &s, &row);
+    int rc = retained_take(a, n, old, s, &row);
     rc = rc ? rc : current_get(a, n, &key, &now);
-    rc = rc ? rc : current_retain(a, n, &now, &s);
-    rc = rc ? rc : current_set(a, c, n, &row, 0, &s, r);
+    rc = rc ? rc : current_retain(a, n, &now, s);
+    rc = rc ? rc : current_set(a, c, n, &row, 0, s, r);
     buf_release(&row);
-    return rc ? rc : machine_partition_put(a, &s);
+    return rc;
 }
 
 /* For a version of zeros, the newest one that is not a marker. */
@@ -383,6 +391,7 @@ static int name_restore(struct apply_context *a, const struct command *c, struct
     struct row_key key, old_versions;
     struct current now;
     struct retained retained = {0};
+    struct bucket_partition s;
     CHECK(c->kind == COMMAND_NAME_RESTORE);
     int rc = current_get(a, n, &key, &now);
     current_report(&now, r);
@@ -402,10 +411,17 @@ static int name_restore(struct apply_context *a, const struct command *c, struct
     }
     rc = rc == ERR_NOT_FOUND ? 0 : rc;
     rc = rc ? rc : machine_fence_check(a, n, &(const struct fence){0}, &r->status);
-    if (r->status) {
+    if (rc != 0 || r->status != 0) {
         return rc;
     }
-    return rc ? rc : undoes ? restore_undo(a, c, &old_versions, r) : restore_retained(a, c, &retained, r);
+    rc = machine_partition_of(a, n, &s);
+    r->status = rc ? 0 : feed_refusal(a, &s);
+    if (rc != 0 || r->status != 0) {
+        return rc;
+    }
+    rc = undoes ? restore_undo(a, c, &old_versions, &s, r) : restore_retained(a, c, &retained, &s, r);
+    rc = rc ? rc : feed_add_current(a, n, FEED_STORED, &s);
+    return rc ? rc : machine_partition_put(a, &s);
 }
 
 /* Sets *ret_used if the version's references are still needed: by a running put, or by the outbox, which finds list

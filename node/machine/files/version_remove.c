@@ -2,6 +2,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/machine/files/current_internal.h"
+#include "node/machine/files/feed_internal.h"
 
 struct version_removal {
     struct bucket_partition shard;
@@ -98,6 +99,7 @@ int machine_remove_version(struct apply_context *a, const struct command *c, str
         return remove_undo(a, c, &x, r);
     }
     r->status = rc ? 0 : refusal(a, c, &x);
+    r->status = rc || r->status ? r->status : feed_refusal(a, &x.shard);
     bool changes_current = x.is_current || x.successor.exists;
     if (rc == 0 && r->status == 0 && changes_current) {
         rc = machine_fence_check(a, n, &c->u.rm.fence, &r->status);
@@ -115,6 +117,7 @@ int machine_remove_version(struct apply_context *a, const struct command *c, str
     rc = x.is_current ? remove_current(a, c, &x) : retained_drop(a, n, &x.target, &x.shard);
     rc = rc == 0 && x.successor.exists ? promote(a, c, &x) : rc;
     rc = rc == 0 && changes_current ? machine_fence_see(a, n, &c->u.rm.fence) : rc;
+    rc = rc ? rc : feed_add_removal(a, n, FEED_REMOVED, &r->version, r->flags & SYSTEM_VERSIONED, &x.shard);
     return rc ? rc : machine_partition_put(a, &x.shard);
 }
 

@@ -4,6 +4,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "node/machine/files/feed_internal.h"
 #include "node/machine/files/marks_internal.h"
 #include "dht/ring.h"
 #include "node/wire/name.h"
@@ -153,7 +154,7 @@ static int check_arc_row(const struct machine_arc *arc, enum txn_table table, st
     case TABLE_OLD_VERSIONS:
         return check_name(table, key, value, space);
     case TABLE_BUCKETS:
-        return check_bucket(key, value);
+        return feed_is_key(key) ? feed_row_check(arc, key, value) : check_bucket(key, value);
     case TABLE_SPACES:
         return key.size == POSITION_SIZE && get_u64(key.bytes) == arc->first ? space_era_decode(value, &era)
                                                                              : space_row_check(key, value);

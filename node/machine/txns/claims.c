@@ -3,6 +3,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "dht/ring.h"
+#include "node/machine/files/feed_internal.h"
 #include "node/machine/spaces/space_internal.h"
 #include "node/machine/txns/txns_internal.h"
 
@@ -86,6 +87,7 @@ int machine_has_txns(struct txn *t, const struct machine_arc *arc, bool *ret_has
 
 int machine_has_holds(struct txn *t, const struct machine_arc *arc, bool *ret_has) {
     int rc = machine_has_txns(t, arc, ret_has);
+    rc = rc || *ret_has ? rc : feed_any_started(t, arc, ret_has);
     return rc || *ret_has ? rc : has_rows(t, arc, TABLE_FENCES, ret_has);
 }
 

@@ -1,0 +1,112 @@
+/* The feeds of buckets in shoal_gateway.h. */
+#include "cli/lib/shoal_gateway.h"
+
+#include <string.h>
+
+#include "cli/lib/files_internal.h"
+#include "crypto/errors.h"
+
+_Static_assert(SHOAL_FEED_PARTITIONS == NAME_PARTITIONS && SHOAL_FEED_CHANGES_MAX == FEED_CHANGES_MAX &&
+                   (int)SHOAL_CHANGE_MARKED == FEED_MARKED,
+               "the public constants are those of the protocol");
+
+struct lib_feed_op {
+    struct shoal_op base;
+    struct name bucket;
+    bool has_page;
+    struct rows_reader rows;
+    struct shoal_feed_state state;
+    struct shoal_file file;
+    struct shoal_change change;
+};
+
+static const struct lib_family feed_family = {.size = sizeof(struct lib_feed_op)};
+
+static struct shoal_op *request(struct shoal *s, const struct shoal_feed *feed, enum feed_action action,
+                                uint32_t partition, uint64_t sequence) {
+    struct shoal_op *op = lib_begin(s, &feed_family);
+    if (!op) {
+        return NULL;
+    }
+    struct name *bucket = &((struct lib_feed_op *)op)->bucket;
+    if (!feed || !feed->bucket || name_set_bucket(bucket, feed->bucket, strlen(feed->bucket)) != 0 ||
+        partition >= NAME_PARTITIONS) {
+        return lib_refuse(op, ERR_INVALID, "feed: give a bucket, and a partition below %d", NAME_PARTITIONS);
+    }
+    struct client_message m = {.kind = CLIENT_FEED,
+                               .u.feed = {.action = (uint8_t)action,
+                                          .created_ms = feed->created_ms,
+                                          .serial = feed->serial,
+                                          .partition = (uint8_t)partition,
+                                          .sequence = sequence}};
+    memcpy(m.u.feed.bucket, bucket->bucket, bucket->bucket_size);
+    const struct client_call_params params = {
+        .request = &m, .verb = "feed", .effect = action == FEED_READ ? CLIENT_EFFECT_NONE : CLIENT_EFFECT_IDEMPOTENT};
+    return lib_started(op, client_call(s->core, NULL, &params));
+}
+
+struct shoal_op *shoal_feed_start(struct shoal *s, const struct shoal_feed *feed) {
+    return request(s, feed, FEED_START, 0, 0);
+}
+
+struct shoal_op *shoal_feed_stop(struct shoal *s, const struct shoal_feed *feed) {
+    return request(s, feed, FEED_STOP, 0, 0);
+}
+
+struct shoal_op *shoal_feed_read(struct shoal *s, const struct shoal_feed *feed, uint32_t partition, uint64_t after) {
+    return request(s, feed, FEED_READ, partition, after);
+}
+
+struct shoal_op *shoal_feed_trim(struct shoal *s, const struct shoal_feed *feed, uint32_t partition, uint64_t last) {
+    return request(s, feed, FEED_TRIM, partition, last);
+}
+
+static int take_state(struct shoal_op *op, void *ret_state) {
+    struct lib_feed_op *f = (struct lib_feed_op *)op;
+    const struct client_message *m;
+    if (!f->has_page) {
+        int rc = client_call_next(op->core, &m, &f->rows);
+        if (rc != 0) {
+            return rc;
+        }
+        f->has_page = true;
+        f->state = (struct shoal_feed_state){.count = m->u.feed_state.count, .ended = m->u.feed_state.ended};
+    }
+    *(const struct shoal_feed_state **)ret_state = &f->state;
+    return 0;
+}
+
+int shoal_feed_result(struct shoal_op *op, const struct shoal_feed_state **ret_state) {
+    return lib_wait(op, &feed_family, take_state, (void *)ret_state);
+}
+
+/* The cursor moves only after a success, so that a retry skips no change. */
+static int take_change(struct shoal_op *op, void *ret_change) {
+    struct lib_feed_op *f = (struct lib_feed_op *)op;
+    const struct shoal_feed_state *state;
+    struct feed_change row;
+    char name[NAME_TEXT_MAX + 1];
+    int rc = take_state(op, (void *)&state);
+    struct rows_reader rest = f->rows;
+    if (rc != 0 || rest.left == 0) {
+        return rc ? rc : CLIENT_DONE;
+    }
+    if (rows_next(&rest, &row) != 0) {
+        return lib_fail(op, ERR_PROTOCOL, "feed: the node has sent a malformed change");
+    }
+    f->file = (struct shoal_file){.size = row.size, .attributes = lib_attributes(&row.attributes)};
+    memcpy(f->file.version.bytes, row.version, sizeof(f->file.version.bytes));
+    memcpy(f->file.digest.bytes, row.digest.bytes, sizeof(f->file.digest.bytes));
+    lib_describe_system(&f->file, &row.attributes.system);
+    const size_t size = name_text_in(&f->bucket, row.key.bytes, row.key.size, name);
+    rc = lib_describe_file(op, &f->file, (struct client_text){name, size});
+    f->rows = rc == 0 ? rest : f->rows;
+    f->change =
+        (struct shoal_change){.sequence = row.sequence, .time_ms = row.time_ms, .kind = row.kind, .file = &f->file};
+    *(const struct shoal_change **)ret_change = &f->change;
+    return rc;
+}
+
+int shoal_feed_next(struct shoal_op *op, const struct shoal_change **ret_change) {
+    return lib_wait(op, &feed_family, take_change, (void *)ret_change);
+}

@@ -1,0 +1,114 @@
+/* The requests with which a consumer starts, reads, trims and stops the feed of a bucket (node/wire/feed.h). */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "crypto/errors.h"
+#include "node/service/operation_internal.h"
+
+#define GROUP_TIMEOUT_MS 20000
+
+struct feed_work {
+    struct feed_request request;
+    struct feed_change rows[FEED_PAGE_MAX];
+};
+
+static void free_work(struct service_request *r) {
+    free(r->work);
+    r->work = NULL;
+}
+
+static void refuse(struct service_request *r, int status) {
+    free_work(r);
+    request_refuse(r, status,
+                   status == ERR_STALE         ? "the feed has been started or stopped with a later serial"
+                   : status == ERR_NOT_FOUND   ? "the feed has not been started with this serial"
+                   : status == ERR_UNAVAILABLE ? "an arc has no quorum; see 'shoal status'"
+                                               : err_text(status));
+}
+
+static void reply(struct service_request *r, const struct feed_state *state, uint32_t count) {
+    struct feed_work *w = r->work;
+    r->work = NULL;
+    request_reply_rows(r, &(struct client_message){.kind = CLIENT_FEED_REPLY, .u.feed_state = *state}, w->rows, count);
+    free(w);
+}
+
+static void page_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct service_request *r = ctx;
+    struct feed_work *w = r->work;
+    struct page_reader page = {0};
+    struct feed_state state = {0};
+    uint32_t count = 0;
+    (void)config;
+    int rc = status ? status : page_open(result, size, &page);
+    rc = rc ? rc : page_feed_state(&page, &state);
+    rc = rc == 0 && page.left > FEED_PAGE_MAX ? ERR_PROTOCOL : rc;
+    while (rc == 0 && page.left > 0) {
+        rc = page_feed_next(&page, &w->rows[count++]);
+    }
+    if (rc == 0 && (state.serial != w->request.serial || !state.started)) {
+        rc = state.serial > w->request.serial ? ERR_STALE : ERR_NOT_FOUND;
+    }
+    if (rc != 0) {
+        refuse(r, rc);
+    } else {
+        reply(r, &state, count);
+    }
+}
+
+static void send_request(struct service_request *r);
+
+/* A start or a stop visits the partitions in turn. It is idempotent, so the client repeats one that fails halfway. */
+static void command_applied(void *ctx, int status, const struct raft_config *config,
+                            const struct command_result *result) {
+    struct service_request *r = ctx;
+    struct feed_request *q = &((struct feed_work *)r->work)->request;
+    (void)config;
+    if (status != 0) {
+        refuse(r, status);
+    } else if (result->live || (q->action != FEED_TRIM && ++q->partition < NAME_PARTITIONS)) {
+        send_request(r);
+    } else {
+        reply(r, &(const struct feed_state){0}, 0);
+    }
+}
+
+static void send_request(struct service_request *r) {
+    const struct feed_request *q = &((const struct feed_work *)r->work)->request;
+    struct groups *g = r->node->groups;
+    const uint32_t group = groups_of(g, feed_request_position(q));
+    if (q->action == FEED_READ) {
+        groups_query(g, group, &(const struct query){.kind = QUERY_FEED, .feed = *q}, GROUP_TIMEOUT_MS, page_read, r);
+    } else {
+        groups_command(g, group, &(const struct command){.kind = COMMAND_FEED, .u.feed = *q}, GROUP_TIMEOUT_MS,
+                       command_applied, r);
+    }
+}
+
+static void feed_begin(struct service_request *r, const struct client_message *m) {
+    if (!feed_request_valid(&m->u.feed)) {
+        request_refuse(r, ERR_INVALID, "a feed needs the name of a bucket, and the creation time in its record");
+        return;
+    }
+    struct feed_work *w = r->work = malloc(sizeof(*w));
+    if (!w) {
+        refuse(r, ERR_NOMEM);
+        return;
+    }
+    w->request = m->u.feed;
+    w->request.partition = m->u.feed.action < FEED_START ? m->u.feed.partition : 0;
+    send_request(r);
+}
+
+static void describe_feed(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+    if (m->u.feed.action >= FEED_START) {
+        (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s recording the changes of bucket %s",
+                       m->u.feed.action == FEED_START ? "start" : "stop", m->u.feed.bucket);
+    }
+}
+
+static const struct operation operations[] = {
+    {OPERATION(CLIENT_FEED, "feed", feed_begin, ACCESS_ADMIN, NAMES_SWARM), GATE(FEATURE_FEEDS),
+     .describe = describe_feed, .release = free_work},
+};
+const struct family feed_family = {operations, sizeof(operations) / sizeof(operations[0])};
