@@ -64,7 +64,7 @@ static int read_options(struct cli_args *args, struct s3_command *c) {
             }
         }
     }
-    return CLI_END;
+    return s3_webhooks_check(args, &c->gateway.webhooks);
 }
 
 /* Clients must not use up the descriptors that the gateway needs to reach the swarm. */
@@ -152,6 +152,10 @@ static const struct cli_option options[] = {
      .read = read_proxy, .repeats = true},
     {"region", 0, "NAME", "Report this region (default us-east-1). Clients may sign for any region.",
      CLI_FIELD(read_region, const char *, struct s3_command, gateway.region)},
+    {"webhook", 0, "NAME=URL", "Let buckets send events to this URL, by its name. May be repeated.",
+     CLI_FIELD(s3_webhooks_read_url, struct s3_webhooks, struct s3_command, gateway.webhooks), .repeats = true},
+    {"webhook-token-file", 0, "NAME=FILE", "Send the token in this file to that webhook. May be repeated.",
+     CLI_FIELD(s3_webhooks_read_token_path, struct s3_webhooks, struct s3_command, gateway.webhooks), .repeats = true},
     {"access-log", 0, "FILE", "Append a line for each request to this file, or to standard output for -.",
      CLI_TEXT(struct s3_command, access_log)},
     {"max-connections", 0, "N", "Serve at most N connections at a time (default 1024). Idle ones yield to others.",

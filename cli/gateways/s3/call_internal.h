@@ -16,6 +16,8 @@ struct s3_service {
     uv_loop_t *loop;
     struct shoal *shoal;
     struct s3_config *config;
+    const struct s3_webhooks *webhooks;
+    struct s3_delivery *delivery;
     struct http_server *server, *website_server; /* the second may be NULL */
     const char *region;
     const struct s3_hosts *hosts;

@@ -12,6 +12,7 @@
 #include "cli/gateways/s3/body/body_internal.h"
 #include "cli/gateways/s3/buckets/config.h"
 #include "cli/gateways/s3/dispatch_internal.h"
+#include "cli/gateways/s3/events/notifier.h"
 #include "cli/gateways/s3/head.h"
 #include "cli/gateways/s3/buckets/lifecycle_worker.h"
 #include "cli/term/command.h"
@@ -53,6 +54,7 @@ static void send_metrics(struct s3_call *c) {
     const size_t visitors = c->service->website_server ? http_server_connections(c->service->website_server) : 0;
     s3_metrics_write(&c->service->metrics, http_server_connections(c->service->server) + visitors,
                      is_healthy(c->service), &text);
+    s3_delivery_write_metrics(c->service->delivery, &(struct prometheus){.out = &text});
     if (text.error) {
         s3_fail(&c->request, S3_InternalError);
     } else {
@@ -153,6 +155,9 @@ static void serve(struct s3_gateway *g, bool tls) {
     CHECK(uv_signal_start(&g->terminate, stop_requested, SIGTERM) == 0);
     g->service.config = s3_config_open(g->service.shoal, &g->loop);
     struct s3_lifecycle_worker *lifecycle = s3_lifecycle_worker_open(g->service.shoal, g->service.config, &g->loop);
+    g->service.delivery = s3_delivery_open(g->service.shoal, &g->loop, g->service.webhooks, g->service.region);
+    struct s3_notifier *notifier =
+        g->service.webhooks->count > 0 ? s3_notifier_open(g->service.shoal, &g->loop, g->service.delivery) : NULL;
 
     if (g->service.website_server) {
         printf("websites at %s://%s\n", tls ? "https" : "http", http_server_address(g->service.website_server));
@@ -166,6 +171,8 @@ static void serve(struct s3_gateway *g, bool tls) {
     if (g->service.website_server) {
         http_server_close(g->service.website_server);
     }
+    s3_notifier_close(notifier);
+    s3_delivery_close(g->service.delivery);
     s3_lifecycle_worker_close(lifecycle);
     s3_config_close(g->service.config);
     uv_close((uv_handle_t *)&g->interrupt, NULL);
@@ -216,6 +223,7 @@ int s3_gateway_run(struct shoal *s, const struct s3_gateway_options *options) {
     (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT);
     g->service.loop = &g->loop;
     g->service.shoal = s;
+    g->service.webhooks = &options->webhooks;
     g->service.region = options->region;
     g->service.hosts = &options->hosts;
     g->service.proxies = &options->proxies;

@@ -3,6 +3,7 @@
 #define SHOAL_S3_GATEWAY_H
 
 #include "cli/gateways/http/server.h"
+#include "cli/gateways/s3/events/webhook.h"
 #include "cli/gateways/s3/head.h"
 #include "cli/gateways/s3/proxy.h"
 #include "cli/lib/shoal.h"
@@ -10,6 +11,7 @@
 struct s3_gateway_options {
     struct http_options http;   /* without handlers */
     const char *website_listen; /* of a second server with the same options, or NULL */
+    struct s3_webhooks webhooks;
     const char *region;
     struct s3_hosts hosts;
     struct s3_proxies proxies;

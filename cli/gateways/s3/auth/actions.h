@@ -60,6 +60,8 @@
     X(DELETE_BUCKET_WEBSITE, "DeleteBucketWebsite", BUCKET, OWNER, BUCKET, NONE) \
     X(GET_LIFECYCLE, "GetLifecycleConfiguration", BUCKET, OWNER, BUCKET, NONE) \
     X(PUT_LIFECYCLE, "PutLifecycleConfiguration", BUCKET, OWNER, BUCKET, NONE) \
+    X(GET_BUCKET_NOTIFICATION, "GetBucketNotification", BUCKET, OWNER, BUCKET, NONE) \
+    X(PUT_BUCKET_NOTIFICATION, "PutBucketNotification", BUCKET, OWNER, BUCKET, NONE) \
     X(GET_BUCKET_TAGGING, "GetBucketTagging", BUCKET, OWNER, BUCKET, NONE) \
     X(PUT_BUCKET_TAGGING, "PutBucketTagging", BUCKET, OWNER, BUCKET, NONE) \
     X(GET_PUBLIC_ACCESS_BLOCK, "GetBucketPublicAccessBlock", BUCKET, OWNER, BUCKET, NONE) \

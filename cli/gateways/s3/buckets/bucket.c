@@ -132,11 +132,8 @@ static bool apply_xml(struct s3_bucket *b, enum s3_setting setting, const char *
     } else {
         s3_copy_children(&x, root);
     }
-    s3_xml_finish(&x);
-    bool fits = !x.text.error && x.text.size <= SHOAL_VALUE_MAX;
-    b->documents[setting] = fits ? http_arena_copy(&b->arena, x.text.bytes, x.text.size) : NULL;
-    s3_xml_release(&x);
-    return fits || s3_refuse(why, S3_MaxMessageLengthExceeded, "The <%s> is larger than 32 KiB.", kind->root);
+    b->documents[setting] = s3_finish_document(&b->arena, &x, kind->root, why);
+    return b->documents[setting] != NULL;
 }
 
 bool s3_bucket_apply(struct s3_bucket *b, enum s3_setting setting, const char *document, size_t size,

@@ -119,3 +119,14 @@ void s3_copy_children(struct s3_xml *x, const struct s3_element *element) {
         }
     }
 }
+
+const char *s3_finish_document(struct http_arena *a, struct s3_xml *x, const char *root, struct s3_refusal *why) {
+    s3_xml_finish(x);
+    const bool fits = !x->text.error && x->text.size <= SHOAL_VALUE_MAX;
+    const char *text = fits ? http_arena_copy(a, x->text.bytes, x->text.size) : NULL;
+    s3_xml_release(x);
+    if (!fits) {
+        (void)s3_refuse(why, S3_MaxMessageLengthExceeded, "The <%s> is larger than 32 KiB.", root);
+    }
+    return text;
+}

@@ -1,0 +1,101 @@
+#include "cli/gateways/s3/events/event_json.h"
+
+#include <ctype.h>
+#include <string.h>
+#include <strings.h>
+
+#include "cli/gateways/s3/objects/object_record.h"
+#include "cli/term/json.h"
+#include "crypto/check.h"
+
+#define META_PREFIX "x-amz-meta-"
+
+/* Keys are encoded as in a form: a space is a plus sign. */
+static const char *encode_key(struct http_arena *a, const char *key) {
+    char *text = http_url_encode(a, key, false), *to = text;
+    for (const char *from = text; *from; to++) {
+        const bool is_space = http_starts_with(from, "%20");
+        *to = (char)(is_space ? '+' : *from);
+        from += is_space ? strlen("%20") : 1;
+    }
+    *to = '\0';
+    return text;
+}
+
+/* Receivers that were written for MinIO look for X-Amz-Meta-Name, but for content-type. */
+static const char *metadata_name(struct http_arena *a, const char *header) {
+    char *name = http_lowercase(a, header, strlen(header));
+    for (size_t i = 0; name[i] && http_starts_with(header, META_PREFIX); i++) {
+        name[i] = (char)(i == 0 || name[i - 1] == '-' ? toupper((unsigned char)name[i]) : name[i]);
+    }
+    return name;
+}
+
+static void put_content(struct json_writer *w, struct http_arena *a, const struct shoal_file *file,
+                        const struct s3_object *o) {
+    const char *type = http_pair_value(o->headers, o->header_count, "content-type");
+    char etag[S3_ETAG_SIZE];
+    s3_etag_text(&o->summary, etag);
+    json_open_object(w, "userMetadata");
+    for (size_t i = 0; i < o->header_count; i++) {
+        JSON_PUT(w, json_text(metadata_name(a, o->headers[i].name), o->headers[i].value));
+    }
+    for (size_t i = 0; i < file->meta_count; i++) {
+        const struct shoal_meta *m = &file->meta[i];
+        JSON_PUT(w, json_text(metadata_name(a, http_arena_printf(a, META_PREFIX "%s", m->key)), m->value));
+        type = !type && file->system.summary_size == 0 && strcasecmp(m->key, "content-type") == 0 ? m->value : type;
+    }
+    json_close(w);
+    JSON_PUT(w, json_uint("size", o->summary.size), json_sized_text("eTag", etag + 1, strlen(etag) - 2),
+             json_text("contentType", type ? type : "binary/octet-stream"));
+}
+
+/* A change has no request, so the members that describe one are present but empty. */
+static void put_record(struct json_writer *w, struct http_arena *a, const char *bucket, const char *rule_id,
+                       const struct shoal_change *change) {
+    const struct shoal_file *file = change->file;
+    struct s3_object o;
+    char time[HTTP_DATE_SIZE];
+    const bool has_content = change->kind <= SHOAL_CHANGE_COMPLETED && s3_object_decode(a, file, &o) == 0;
+    http_format_iso_date(change->time_ms, time);
+    JSON_PUT(w, json_text("eventTime", time), json_text("eventName", s3_event_name(change->kind)));
+    JSON_PUT_OBJECT(w, "userIdentity", json_text("principalId", has_content ? o.summary.owner : ""));
+    JSON_PUT_OBJECT(w, "requestParameters", json_text("sourceIPAddress", ""));
+    JSON_PUT_OBJECT(w, "responseElements", json_text("x-amz-request-id", ""), json_text("x-amz-id-2", ""));
+    JSON_PUT_OBJECT(w, "source", json_text("host", ""), json_text("port", ""), json_text("userAgent", ""));
+    json_open_object(w, "s3");
+    JSON_PUT(w, json_text("s3SchemaVersion", "1.0"), json_text("configurationId", rule_id));
+    json_open_object(w, "bucket");
+    JSON_PUT(w, json_text("name", bucket), json_text("arn", http_arena_printf(a, "arn:aws:s3:::%s", bucket)));
+    JSON_PUT_OBJECT(w, "ownerIdentity", json_text("principalId", ""));
+    json_close(w);
+    json_open_object(w, "object");
+    JSON_PUT(w, json_text("key", encode_key(a, file->key)),
+             json_if(file->is_versioned, json_hex("versionId", file->version.bytes, sizeof(file->version.bytes))),
+             json_text("sequencer", http_arena_printf(a, "%016" PRIX64, change->sequence)));
+    if (has_content) {
+        put_content(w, a, file, &o);
+    }
+}
+
+char *s3_event_json(const char *region, const char *bucket, const struct s3_event_rule *rule,
+                    const struct shoal_change *change) {
+    struct http_arena a = {0};
+    char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+    CHECK(out);
+    struct json_writer w = json_begin_object(out);
+    JSON_PUT(&w, json_text("EventName", s3_event_name(change->kind)),
+             json_text("Key", http_arena_printf(&a, "%s/%s", bucket, change->file->key)));
+    json_open_array(&w, "Records");
+    json_open_object(&w, NULL);
+    JSON_PUT(&w, json_text("eventVersion", "2.0"), json_text("eventSource", "minio:s3"),
+             json_text("awsRegion", region));
+    put_record(&w, &a, bucket, rule->id, change);
+    json_end(&w);
+    const bool written = !ferror(out);
+    CHECK(fclose(out) == 0 && written);
+    http_arena_release(&a);
+    return text;
+}

@@ -1,0 +1,116 @@
+/* Gets and puts the notification rules of a bucket. */
+#include <string.h>
+
+#include "cli/gateways/s3/auth/access_key.h"
+#include "cli/gateways/s3/buckets/bucket.h"
+#include "cli/gateways/s3/call_internal.h"
+#include "cli/gateways/s3/events/rules.h"
+#include "cli/gateways/s3/events/webhook.h"
+
+static const char *row_of(struct s3_request *r) {
+    return s3_printf(r, S3_NOTIFY_ROW_FORMAT, r->bucket, r->settings->record.created_ms);
+}
+
+static void row_read(struct s3_request *r, struct shoal_op *op, int status) {
+    const struct shoal_key *row;
+    status = shoal_key_next(op, &row);
+    if (status == 0) {
+        s3_add_header(r, "Content-Type", "application/xml");
+        s3_send_bytes(r, 200, row->value, row->value_size);
+    } else if (status == SHOAL_ERR_NOT_FOUND) {
+        (void)s3_begin_xml(r, S3_NOTIFY_ROOT);
+        s3_send_xml(r, 200);
+    } else if (status != SHOAL_PENDING) {
+        s3_fail_op(r, op, status);
+    }
+}
+
+void s3_get_bucket_notification(struct s3_request *r) {
+    s3_follow(r, shoal_kv_get(r->shoal, S3_CONFIG_SPACE, row_of(r), NULL), row_read);
+}
+
+/* The row is stored first, and the feed follows. If the request ends between the two, the notifier finishes it. */
+struct rules_change {
+    struct s3_event_rules rules;
+    struct shoal_feed feed;
+    const char *document;
+};
+
+/* A stale serial means that another request has already replaced these rules. */
+static void feed_changed(struct s3_request *r, struct shoal_op *op, int status) {
+    if (status < 0 && status != SHOAL_ERR_STALE) {
+        s3_fail_op(r, op, status);
+    } else {
+        s3_send(r, 200);
+    }
+}
+
+static void row_stored(struct s3_request *r, struct shoal_op *op, int status) {
+    struct rules_change *c = r->state;
+    const struct shoal_txn_result *result;
+    status = status < 0 ? status : shoal_txn_result(op, &result);
+    if (status == SHOAL_ERR_PRECONDITION) {
+        s3_send(r, 200);
+    } else if (status != 0) {
+        s3_fail_op(r, op, status);
+    } else {
+        c->feed.serial = result->revision;
+        s3_await(r, (c->rules.count > 0 ? shoal_feed_start : shoal_feed_stop)(r->shoal, &c->feed), feed_changed);
+    }
+}
+
+/* An empty configuration only replaces an existing one. */
+static void store_row(struct s3_request *r) {
+    const struct rules_change *c = r->state;
+    const struct shoal_step steps[] = {
+        {.kind = SHOAL_STEP_PUT, .key = row_of(r), .value = c->document, .value_size = strlen(c->document)},
+        {.kind = SHOAL_IF_VERSION, .relation = SHOAL_GREATER, .key = row_of(r)}};
+    s3_await(r, shoal_txn(r->shoal, S3_CONFIG_SPACE, steps, c->rules.count > 0 ? 1 : 2, NULL), row_stored);
+}
+
+/* The read shows whether the swarm has feeds, so that no rules are stored before an upgrade is finalized. */
+static void feed_probed(struct s3_request *r, struct shoal_op *op, int status) {
+    if (status < 0 && status != SHOAL_ERR_NOT_FOUND && status != SHOAL_ERR_STALE) {
+        s3_fail_op(r, op, status);
+    } else {
+        store_row(r);
+    }
+}
+
+static bool check_webhooks(struct s3_request *r, const struct s3_event_rules *rules, struct s3_refusal *why) {
+    for (size_t i = 0; i < rules->count; i++) {
+        if (!s3_webhook_find(s3_call_of(r)->service->webhooks, rules->rules[i].webhook)) {
+            return s3_refuse(why, S3_InvalidArgument,
+                             "The gateway has no webhook '%.64s'; start it with 'shoal s3 --webhook NAME=URL'.",
+                             rules->rules[i].webhook);
+        }
+    }
+    return true;
+}
+
+static bool normalize(struct s3_request *r, const struct s3_element *root, const char **ret_document,
+                      struct s3_refusal *why) {
+    struct s3_xml x;
+    s3_xml_init(&x, S3_NOTIFY_ROOT);
+    s3_copy_children(&x, root);
+    *ret_document = s3_finish_document(&r->arena, &x, S3_NOTIFY_ROOT, why);
+    return *ret_document != NULL;
+}
+
+void s3_put_bucket_notification(struct s3_request *r) {
+    const struct s3_element *root = s3_read_xml(r, S3_NOTIFY_ROOT);
+    struct rules_change *c = r->state = s3_alloc(r, sizeof(*c));
+    struct s3_refusal why;
+    if (!root) {
+        return;
+    }
+    c->feed = (struct shoal_feed){.bucket = r->bucket, .created_ms = r->settings->record.created_ms};
+    if (!s3_event_rules_parse(&r->arena, root, &c->rules, &why) || !check_webhooks(r, &c->rules, &why) ||
+        !normalize(r, root, &c->document, &why)) {
+        s3_fail_as(r, &why);
+    } else if (c->rules.count > 0) {
+        s3_await(r, shoal_feed_read(r->shoal, &c->feed, 0, UINT64_MAX), feed_probed);
+    } else {
+        store_row(r);
+    }
+}

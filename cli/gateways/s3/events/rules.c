@@ -1,0 +1,136 @@
+#include "cli/gateways/s3/events/rules.h"
+
+#include <string.h>
+#include <strings.h>
+
+#include "crypto/check.h"
+
+#define EVENT_RULES_MAX 100
+#define ARN_FIELDS 6 /* arn:PARTITION:sqs:REGION:NAME:webhook */
+#define KIND(name) (1u << SHOAL_CHANGE_##name)
+#define REPORTED_AS_PUT (KIND(MARKED) << 1) /* no change has this kind */
+
+/* The first rows are in the order of enum shoal_change_kind. */
+static const struct event_type {
+    const char *name;
+    unsigned kinds;
+} event_types[] = {{"s3:ObjectCreated:Put", KIND(STORED)},
+                   {"s3:ObjectCreated:CompleteMultipartUpload", KIND(COMPLETED)},
+                   {"s3:ObjectRemoved:Delete", KIND(REMOVED)},
+                   {"s3:ObjectRemoved:DeleteMarkerCreated", KIND(MARKED)},
+                   {"s3:ObjectCreated:*", KIND(STORED) | KIND(COMPLETED)},
+                   {"s3:ObjectRemoved:*", KIND(REMOVED) | KIND(MARKED)},
+                   {"s3:ObjectCreated:Post", REPORTED_AS_PUT},
+                   {"s3:ObjectCreated:Copy", REPORTED_AS_PUT}};
+
+const char *s3_event_name(enum shoal_change_kind kind) {
+    CHECK(kind <= SHOAL_CHANGE_MARKED);
+    return event_types[kind].name;
+}
+
+static unsigned kinds_of(const char *name) {
+    for (size_t i = 0; i < sizeof(event_types) / sizeof(event_types[0]); i++) {
+        if (strcmp(event_types[i].name, name) == 0) {
+            return event_types[i].kinds;
+        }
+    }
+    return 0;
+}
+
+/* A rule that could never match is refused (I20). */
+static bool read_events(const struct s3_element *element, struct s3_event_rule *rule, struct s3_refusal *why) {
+    for (const struct s3_element *e = s3_xml_child(element, "Event"); e; e = s3_xml_next(e)) {
+        if (kinds_of(e->text) == 0) {
+            return s3_refuse(why, S3_InvalidArgument,
+                             "The event '%.64s' is not supported; use s3:ObjectCreated:* and s3:ObjectRemoved:* (with "
+                             "mc: --event put,delete).",
+                             e->text);
+        }
+        rule->kinds |= kinds_of(e->text);
+    }
+    return !(rule->kinds & REPORTED_AS_PUT) || (rule->kinds & KIND(STORED)) ||
+           s3_refuse(why, S3_InvalidArgument,
+                     "Copies and POST uploads are reported as s3:ObjectCreated:Put; add that event to the rule.");
+}
+
+static bool read_filter(const struct s3_element *filter, struct s3_event_rule *rule, struct s3_refusal *why) {
+    const struct s3_element *key = s3_xml_child(filter, "S3Key");
+    if (!s3_expect_children(filter, "/S3Key?", why) || !s3_expect_children(key, "/FilterRule*", why)) {
+        return false;
+    }
+    for (const struct s3_element *e = s3_xml_child(key, "FilterRule"); e; e = s3_xml_next(e)) {
+        if (!s3_expect_children(e, "Name Value", why)) {
+            return false;
+        }
+        const char *name = s3_xml_child_text(e, "Name");
+        const char **value = strcasecmp(name, "prefix") == 0   ? &rule->prefix
+                             : strcasecmp(name, "suffix") == 0 ? &rule->suffix
+                                                               : NULL;
+        if (!value || **value != '\0') {
+            return s3_refuse(why, S3_InvalidArgument, "A filter has at most one prefix and one suffix.");
+        }
+        *value = s3_xml_child_text(e, "Value");
+        if (strchr(*value, '*')) {
+            return s3_refuse(why, S3_InvalidArgument, "A prefix or a suffix cannot have the wildcard '*'.");
+        }
+    }
+    return true;
+}
+
+/* Any partition and region are accepted, so the ARNs of MinIO stay valid. */
+static bool read_arn(struct http_arena *a, const char *arn, struct s3_event_rule *rule, struct s3_refusal *why) {
+    char *rest = http_arena_copy(a, arn, strlen(arn));
+    const char *fields[ARN_FIELDS];
+    size_t count = 0;
+    while (rest && count < ARN_FIELDS) {
+        fields[count++] = strsep(&rest, ":");
+    }
+    if (rest || count < ARN_FIELDS || strcmp(fields[0], "arn") != 0 || strcmp(fields[2], "sqs") != 0 ||
+        strcmp(fields[5], "webhook") != 0) {
+        return s3_refuse(why, S3_InvalidArgument,
+                         "The queue must be arn:shoal:sqs::NAME:webhook, with a name from 'shoal s3 --webhook'.");
+    }
+    rule->webhook = fields[4];
+    return true;
+}
+
+bool s3_event_rules_parse(struct http_arena *a, const struct s3_element *root, struct s3_event_rules *out,
+                          struct s3_refusal *why) {
+    const size_t count = s3_count_children(root, "QueueConfiguration");
+    if (s3_xml_child(root, "TopicConfiguration") || s3_xml_child(root, "CloudFunctionConfiguration") ||
+        s3_xml_child(root, "EventBridgeConfiguration")) {
+        return s3_refuse(why, S3_NotImplemented, "Events go only to webhooks; use a <QueueConfiguration>.");
+    }
+    if (!s3_expect_children(root, "/QueueConfiguration*", why)) {
+        return false;
+    }
+    if (count > EVENT_RULES_MAX) {
+        return s3_refuse(why, S3_InvalidArgument, "A bucket has at most %d notification rules.", EVENT_RULES_MAX);
+    }
+    *out = (struct s3_event_rules){.rules = count > 0 ? http_arena_alloc(a, count * sizeof(*out->rules)) : NULL};
+    for (const struct s3_element *e = root->children; out->count < count; e = e->next) {
+        struct s3_event_rule *rule = &out->rules[out->count++];
+        const char *id = s3_xml_child_text(e, "Id");
+        *rule = (struct s3_event_rule){.id = id ? id : "", .prefix = "", .suffix = ""};
+        if (!s3_expect_children(e, "Id? Queue Event+ /Filter?", why) || !read_events(e, rule, why) ||
+            !read_filter(s3_xml_child(e, "Filter"), rule, why) ||
+            !read_arn(a, s3_xml_child_text(e, "Queue"), rule, why)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+const struct s3_event_rule *s3_event_rules_match(const struct s3_event_rules *rules, const char *webhook,
+                                                 const struct shoal_change *change) {
+    const char *key = change->file->key;
+    const size_t size = strlen(key);
+    for (size_t i = 0; i < rules->count; i++) {
+        const struct s3_event_rule *r = &rules->rules[i];
+        if ((r->kinds >> change->kind & 1) && strcmp(r->webhook, webhook) == 0 && http_starts_with(key, r->prefix) &&
+            strlen(r->suffix) <= size && strcmp(key + size - strlen(r->suffix), r->suffix) == 0) {
+            return r;
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,36 @@
+/* The notification rules of a bucket. Pure.
+ *
+ * They are the row notify/NAME/CREATED of the configuration space, as a <NotificationConfiguration>. Unlike the other
+ * settings (buckets/config.h), the row outlives its bucket until the last events are delivered. Its revision is the
+ * serial of the bucket's feed. A row without rules stands for a feed that has yet to be stopped. */
+#ifndef SHOAL_S3_EVENT_RULES_H
+#define SHOAL_S3_EVENT_RULES_H
+
+#include <inttypes.h>
+
+#include "cli/gateways/s3/xml/document.h"
+#include "cli/lib/shoal_gateway.h"
+
+#define S3_NOTIFY_ROW "notify/"
+#define S3_NOTIFY_ROW_FORMAT S3_NOTIFY_ROW "%s/%" PRIu64
+#define S3_NOTIFY_ROOT "NotificationConfiguration"
+
+struct s3_event_rule {
+    const char *id, *webhook, *prefix, *suffix; /* none is NULL */
+    unsigned kinds;                             /* bit N stands for the enum shoal_change_kind N */
+};
+struct s3_event_rules {
+    struct s3_event_rule *rules;
+    size_t count;
+};
+
+/* The rules point into the arena and the document. */
+bool s3_event_rules_parse(struct http_arena *a, const struct s3_element *root, struct s3_event_rules *out,
+                          struct s3_refusal *why);
+/* Returns the first rule that sends the change to this webhook, or NULL. */
+const struct s3_event_rule *s3_event_rules_match(const struct s3_event_rules *rules, const char *webhook,
+                                                 const struct shoal_change *change);
+/* Such as "s3:ObjectCreated:Put". */
+const char *s3_event_name(enum shoal_change_kind kind);
+
+#endif

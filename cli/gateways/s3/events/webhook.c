@@ -1,0 +1,209 @@
+#include "cli/gateways/s3/events/webhook.h"
+
+#include <stdatomic.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/term/libcurl.h"
+#include "crypto/check.h"
+#include "node/text/text.h"
+
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+#define TOKEN_SIZE_MAX 8192
+#define HEADER_SIZE (TOKEN_SIZE_MAX + sizeof("Authorization: Bearer "))
+#define CONNECT_TIMEOUT_MS 10000L
+#define POST_TIMEOUT_MS 60000L
+
+/* ---- options ---------------------------------------------------------------------------------------------------- */
+
+const struct s3_webhook *s3_webhook_find(const struct s3_webhooks *webhooks, const char *name) {
+    for (size_t i = 0; i < webhooks->count; i++) {
+        if (strcmp(webhooks->list[i].name, name) == 0) {
+            return &webhooks->list[i];
+        }
+    }
+    return NULL;
+}
+
+/* Reads NAME=VALUE. */
+static int read_named(const struct cli_value *v, bool is_url) {
+    struct s3_webhooks *all = v->field;
+    struct s3_webhook named = {0};
+    const size_t size = strspn(v->text, NAME_CHARACTERS);
+    if (size == 0 || size > S3_WEBHOOK_NAME_MAX || v->text[size] != '=') {
+        return cli_refuse(v->args, "--%s needs %s, with a name of at most %d letters, digits, '.', '-' and '_'",
+                          v->option->name, v->option->argument, S3_WEBHOOK_NAME_MAX);
+    }
+    memcpy(named.name, v->text, size);
+    const struct s3_webhook *known = s3_webhook_find(all, named.name);
+    const size_t index = known ? (size_t)(known - all->list) : all->count;
+    if (index == S3_WEBHOOKS_MAX) {
+        return cli_refuse(v->args, "a gateway has at most %d webhooks", S3_WEBHOOKS_MAX);
+    }
+    if (!known) {
+        all->list[all->count++] = named;
+    }
+    *(is_url ? &all->list[index].url : &all->list[index].token_path) = v->text + size + 1;
+    return CLI_END;
+}
+
+int s3_webhooks_read_url(const struct cli_value *v) {
+    return read_named(v, true);
+}
+
+int s3_webhooks_read_token_path(const struct cli_value *v) {
+    return read_named(v, false);
+}
+
+/* As in MinIO, a token with a space includes its scheme. Returns NULL, or the cause of a failure. */
+static const char *read_authorization(const char *path, char out[HEADER_SIZE]) {
+    struct text text;
+    int error = text_load(path, TOKEN_SIZE_MAX, &text);
+    if (error != 0) {
+        return text_strerror(error);
+    }
+    while (text.size > 0 && text.bytes[text.size - 1] == '\n') {
+        text.bytes[--text.size] = '\0';
+    }
+    const char *token = text_trim(text.bytes), *end = token;
+    while (*end >= ' ' && *end <= '~') {
+        end++;
+    }
+    const bool valid = end > token && *end == '\0';
+    (void)snprintf(out, HEADER_SIZE, "Authorization: %s%s", strchr(token, ' ') ? "" : "Bearer ", token);
+    text_release(&text);
+    return valid ? NULL : "it must hold one line of ASCII";
+}
+
+int s3_webhooks_check(struct cli_args *args, const struct s3_webhooks *webhooks) {
+    for (const struct s3_webhook *w = webhooks->list; w < webhooks->list + webhooks->count; w++) {
+        char reason[LIBCURL_REASON_SIZE], header[HEADER_SIZE];
+        if (!w->url) {
+            return cli_refuse(args, "the webhook %s has a token but no URL; add --webhook %s=URL", w->name, w->name);
+        }
+        if (!libcurl_check_url(w->url, reason)) {
+            return cli_refuse(args, "--webhook %s: %s", w->name, reason);
+        }
+        const char *cause = w->token_path ? read_authorization(w->token_path, header) : NULL;
+        explicit_bzero(header, sizeof(header));
+        if (cause) {
+            return cli_refuse(args, "--webhook-token-file %s: cannot read the token's file: %s", w->name, cause);
+        }
+    }
+    return CLI_END;
+}
+
+/* ---- posting ---------------------------------------------------------------------------------------------------- */
+
+struct s3_poster {
+    uv_async_t finished;
+    const struct s3_webhook *webhook;
+    s3_post_done *done;
+    void *ctx;
+    uv_thread_t thread;
+    bool has_thread;
+    atomic_bool interrupted;
+    /* The thread owns the rest while it runs. */
+    struct libcurl curl;
+    CURL *request;
+    char *json;
+    char failure[LIBCURL_REASON_SIZE];
+};
+
+static size_t discard_body(const char *bytes, size_t size, size_t count, void *ctx) {
+    (void)bytes, (void)ctx;
+    return size * count;
+}
+
+static int is_interrupted(void *ctx, curl_off_t to_receive, curl_off_t received, curl_off_t to_send, curl_off_t sent) {
+    (void)to_receive, (void)received, (void)to_send, (void)sent;
+    return atomic_load(&((struct s3_poster *)ctx)->interrupted);
+}
+
+static CURLcode perform(struct s3_poster *p, struct curl_slist *authorization /* or NULL */) {
+    char type[] = "Content-Type: application/json", no_expect[] = "Expect:";
+    struct curl_slist headers = {type, &(struct curl_slist){no_expect, authorization}};
+    CURLcode rc = libcurl_prepare(&p->curl, p->request, p->webhook->url, POST_TIMEOUT_MS);
+    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
+    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_NOSIGNAL, 1L);
+    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_HTTPHEADER, &headers);
+    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_POSTFIELDS, p->json);
+    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_WRITEFUNCTION, discard_body);
+    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_XFERINFOFUNCTION, is_interrupted);
+    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_XFERINFODATA, p);
+    rc = rc ? rc : p->curl.easy_setopt(p->request, CURLOPT_NOPROGRESS, 0L);
+    rc = rc ? rc : p->curl.easy_perform(p->request);
+    (void)p->curl.easy_setopt(p->request, CURLOPT_HTTPHEADER, NULL);
+    return rc;
+}
+
+/* The token is read for each post, so it can be replaced without a restart. */
+static void post(void *arg) {
+    struct s3_poster *p = arg;
+    char header[HEADER_SIZE];
+    long status = 0;
+    const char *path = p->webhook->token_path, *cause = path ? read_authorization(path, header) : NULL;
+    CURLcode rc = cause ? CURLE_OK : perform(p, path ? &(struct curl_slist){header, NULL} : NULL);
+    rc = rc ? rc : p->curl.easy_getinfo(p->request, CURLINFO_RESPONSE_CODE, &status);
+    explicit_bzero(header, sizeof(header));
+    if (cause) {
+        (void)snprintf(p->failure, sizeof(p->failure), "cannot read the token's file: %s", cause);
+    } else if (rc != CURLE_OK) {
+        (void)snprintf(p->failure, sizeof(p->failure), "%s", p->curl.easy_strerror(rc));
+    } else if (status / 100 != 2) {
+        (void)snprintf(p->failure, sizeof(p->failure), "HTTP status %ld", status);
+    }
+    (void)uv_async_send(&p->finished);
+}
+
+static void join(struct s3_poster *p) {
+    CHECK(!p->has_thread || uv_thread_join(&p->thread) == 0);
+    p->has_thread = false;
+    free(p->json);
+    p->json = NULL;
+}
+
+static void post_finished(uv_async_t *handle) {
+    struct s3_poster *p = handle->data;
+    join(p);
+    p->done(p->ctx, p->failure[0] ? p->failure : NULL);
+}
+
+void s3_poster_send(struct s3_poster *p, char *json) {
+    CHECK(!p->json);
+    p->json = json;
+    p->failure[0] = '\0';
+    atomic_store(&p->interrupted, false);
+    int rc = uv_thread_create(&p->thread, post, p);
+    p->has_thread = rc == 0;
+    if (rc != 0) {
+        (void)snprintf(p->failure, sizeof(p->failure), "cannot start a thread: %s", uv_strerror(rc));
+        (void)uv_async_send(&p->finished);
+    }
+}
+
+void s3_poster_interrupt(struct s3_poster *p) {
+    atomic_store(&p->interrupted, true);
+}
+
+struct s3_poster *s3_poster_open(uv_loop_t *loop, const struct s3_webhook *webhook, s3_post_done *done, void *ctx) {
+    struct s3_poster *p = calloc(1, sizeof(*p));
+    CHECK(p && libcurl_load(&p->curl, p->failure) && uv_async_init(loop, &p->finished, post_finished) == 0);
+    p->finished.data = p;
+    p->webhook = webhook;
+    p->done = done;
+    p->ctx = ctx;
+    p->request = p->curl.easy_init();
+    CHECK(p->request);
+    return p;
+}
+
+static void poster_closed(uv_handle_t *handle) {
+    free(handle->data);
+}
+
+void s3_poster_close(struct s3_poster *p) {
+    join(p);
+    p->curl.easy_cleanup(p->request);
+    uv_close((uv_handle_t *)&p->finished, poster_closed);
+}
