@@ -57,7 +57,8 @@ static void table_read(void *ctx, int status, const struct raft_config *config, 
     (void)config;
     int rc = status ? status : table_take_root(result, size, &table);
     if (rc || v->roster->state != ROSTER_RUNNING) {
-        finish(v, rc ? rc : ERR_ABORTED, "its swarm has no quorum");
+        finish(v, rc ? rc : ERR_ABORTED,
+               "its swarm has no quorum; start the other members, or see 'shoal help rescue' if they are lost");
     } else if ((v->node = predecessor(v, table)) == 0) {
         finish(v, 0, "");
     } else {

@@ -57,7 +57,7 @@ struct sim_fixture {
 struct sim_fixture *sim_fixture_new(struct script *s, const struct fixture_options *options);
 /* Heals all faults, starts every member, and runs the final checks of a healthy, idle swarm. Frees the fixture. */
 void fixture_end(struct sim_fixture *d);
-/* Frees the fixture without the final checks, for a swarm that cannot recover. */
+/* Frees the fixture without the final checks. */
 void fixture_abandon(struct sim_fixture *d);
 
 /* Returns zeroed memory that lives until fixture_end, for the contexts of callbacks that may fire late. */
