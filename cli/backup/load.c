@@ -89,6 +89,7 @@ static int claim_swarm(const struct load_params *p, bool *ret_resumed) {
         return rc;
     }
     rc = check_empty(p->shoal);
+    rc = rc || p->force ? rc : load_check_space(p);
     return rc ? rc
               : cli_finish(shoal_kv_put(p->shoal, LOAD_SPACE, LOAD_KEY, claim, strlen(claim),
                                         SHOAL_OPTIONS(shoal_write_options, .if_absent = true)));

@@ -16,6 +16,7 @@ struct load_params {
     const struct archive *archive;
     const struct saved_snapshot *snapshot;
     struct catalog *catalog;
+    bool force; /* skip load_check_space */
 };
 
 struct load_result {
@@ -25,6 +26,9 @@ struct load_result {
 
 /* Refuses a swarm that has data, unless that comes from an unfinished restore of this snapshot. */
 int load_snapshot(const struct load_params *p, struct load_result *out);
+
+/* load_check.c: refuses a snapshot that cannot fit, and warns of one that may not. */
+int load_check_space(const struct load_params *p);
 
 /* Gives a bucket that the swarm does not have its saved record, settings and storage policy. */
 int load_missing_bucket(struct shoal *s, const struct catalog_item *bucket);

@@ -20,7 +20,7 @@
 #define ALL_SNAPSHOTS UINT64_MAX
 
 struct restore_options {
-    bool json, verify, list, skip_corrupt, overwrite, dry_run, has_version;
+    bool json, verify, list, skip_corrupt, overwrite, dry_run, force, has_version;
     uint64_t number; /* 0: the newest */
     const char *directory;
     struct file_selection selection;
@@ -94,7 +94,8 @@ static int restore_all(const struct cli_args *args, const struct restore_options
     struct archive archive;
     struct saved_snapshot snapshot = {0};
     struct catalog catalog;
-    struct load_params p = {.args = args, .archive = &archive, .snapshot = &snapshot, .catalog = &catalog};
+    struct load_params p = {
+        .args = args, .archive = &archive, .snapshot = &snapshot, .catalog = &catalog, .force = o->force};
     struct load_result result;
     struct catalog_totals totals;
     int rc = blocks_open(&archive, args->operands[0], ARCHIVE_RESTORE);
@@ -252,6 +253,9 @@ static int check_options(struct cli_args *args, const struct restore_options *o)
     if (o->has_version && o->selection.count != 1) {
         return cli_refuse(args, "restore: --version requires exactly one name");
     }
+    if (o->force && (is_partial || o->verify || o->list)) {
+        return cli_refuse(args, "restore: --force applies only to a whole snapshot; to replace files, use --overwrite");
+    }
     if (is_partial ? o->skip_corrupt : o->overwrite || o->dry_run) {
         return cli_refuse(args, is_partial ? "restore: --skip-corrupt applies only to a whole snapshot"
                                            : "restore: --overwrite and --dry-run require a name or --to");
@@ -288,6 +292,8 @@ static const struct cli_option options[] = {
     {"dry-run", 'n', NULL, "Print what would be done, and change nothing.", CLI_FLAG(struct restore_options, dry_run)},
     {"skip-corrupt", 0, NULL, "Leave out file versions that are corrupt in BACKUP, and exit with 7 if any.",
      CLI_FLAG(struct restore_options, skip_corrupt)},
+    {"force", 0, NULL, "Load a whole snapshot even if the swarm has too little free space for it.",
+     CLI_FLAG(struct restore_options, force)},
     {"list", 0, NULL, "List the snapshots. With --snapshot or NAME, list the files in them.",
      CLI_FLAG(struct restore_options, list)},
     {"verify", 0, NULL, "Check every snapshot in BACKUP against its checksums, without a swarm.",
@@ -300,7 +306,7 @@ const struct cli_command command_restore = {
     .summary = "list a backup, and restore files or a whole swarm from it",
     .synopsis = "  shoal restore [-d DIR] [--snapshot N] [--version ID] [--overwrite] [-n] [--json] BACKUP NAME...\n"
                 "  shoal restore --to PATH [--snapshot N] [--version ID] [--overwrite] [-n] [--json] BACKUP [NAME...]\n"
-                "  shoal restore [-d DIR] [--snapshot N] [--skip-corrupt] [--json] BACKUP\n"
+                "  shoal restore [-d DIR] [--snapshot N] [--skip-corrupt] [--force] [--json] BACKUP\n"
                 "  shoal restore --list [--snapshot N|all] [--json] BACKUP [NAME...]\n"
                 "  shoal restore --verify [--json] BACKUP\n",
     .options = options,
@@ -308,7 +314,7 @@ const struct cli_command command_restore = {
         "BACKUP is a directory that 'shoal backup' wrote. NAME is a file, a folder, a bucket, or a prefix\n"
         "that ends in '*'. With NAME, the command stores the files that the running swarm lacks, and repairs\n"
         "those that it cannot read. It reports each file with other content, and leaves it unchanged.\n\n"
-        "Without NAME and --to, it loads the whole snapshot into an empty swarm of any size. Revisions and\n"
+        "Without NAME and --to, it loads the whole snapshot into an empty swarm, if it fits. Revisions and\n"
         "lock tokens continue above those of the old swarm. Files get new version ids and storage times.\n"
         "Start other clients only afterwards. If the command is interrupted, run it again to resume. Jobs\n"
         "are signed for one swarm, so submit them again; the command lists those that were active.\n\n"

@@ -71,11 +71,11 @@ static char *status_summarize(const struct shoal_swarm *swarm) {
     }
     stable.reason_count = 0;
     stable.clocks_differ_ms = swarm->clocks_differ_ms > 0;
-    stable.coded_chunks = stable.coded_bytes = 0;
+    stable.coded_chunks = stable.coded_bytes = stable.usable = 0;
     stable.node_count = 1;
     for (size_t i = 0; i < swarm->node_count; i++) {
         struct shoal_node node = *swarm->nodes[i];
-        node.used = node.unreachable_ms = node.out_after_ms = 0;
+        node.used = node.usable = node.unreachable_ms = node.out_after_ms = 0;
         node.scrub_rows = node.scrub_chunks = node.scrub_corrupt = node.scrub_permille = 0;
         node.maintenance_ms = node.maintenance_ms > 0;
         node.clock_offset_ms = 0;
@@ -165,10 +165,10 @@ static const struct cli_option options[] = {
     {"json", 0, NULL,
      "Print {verdict: {state, reasons: [{name, state, what, remedy}]}, time, swarm, self, epoch, replicas, "
      "clocks_differ_ms, arcs: {total, healthy, under_replicated, leaderless}, copies: [arcs with no replica, with "
-     "one, ...], damage: {state, chunks, journal, replicas, local: {found, mended}}, coded: {chunks, bytes}, "
+     "one, ...], damage: {state, chunks, journal, replicas, local: {found, mended}}, coded: {chunks, bytes}, usable, "
      "members: [{node, name, id, addr, zone, state, alive, capacity, leaders, replicas, clock_off, used, disk, "
      "clock_ms, damage: {found, mended}, silent_ms, out_ms, maintenance_ms, scrub: {running, done, rows, chunks, "
-     "damaged, last}, host}]}.",
+     "damaged, last}, host, usable}]}.",
      CLI_FLAG(struct status_run, json)},
     {0}};
 
@@ -186,7 +186,8 @@ const struct cli_command command_status = {
         "An arc is a slice of the data, replicated on a fixed set of nodes. It is healthy when all its\n"
         "replicas are on working disks, under-replicated when one is not, and leaderless when no leader is\n"
         "reachable, usually because it has no quorum. The 'damage' line counts the corruption that the local\n"
-        "node has found and repaired since it started. The 'coded' line counts erasure-coded chunks.\n\n"
+        "node has found and repaired since it started. The 'coded' line counts erasure-coded chunks. The\n"
+        "'free' line estimates the size of the replicated files that still fit (in JSON: usable).\n\n"
         "In the member table, * marks the local node. The columns are:\n"
         "  state           joining, up, draining, out (unreachable for too long; it comes up again when it\n"
         "                  returns) or gone (permanently).\n"
@@ -200,7 +201,7 @@ const struct cli_command command_status = {
         "clock_ms is the lead of a node's clock over the majority's; a clock that is off by more than 30 s\n"
         "is reported and ignored. The reason names are stable: leaderless, unreadable, chunks, stale,\n"
         "unconfirmed, copies, shards, lost, hung, full, damage, few, clock, clocks and moving, and the notes\n"
-        "replicas, decoding, electing, maintenance, drain, out, relay, mended, spread, hosts and omitted. host\n"
-        "is null if it is unknown.\n",
+        "space, replicas, decoding, electing, maintenance, drain, out, relay, mended, spread, hosts, zones\n"
+        "and omitted. host and usable are null if they are unknown.\n",
     .run = status_run,
 };

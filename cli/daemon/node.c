@@ -381,7 +381,8 @@ static int host_open_disk(struct host *h) {
     char reason[STORE_REPORT_TEXT] = "";
     enum disk_env failed = DISK_LOG;
     const struct uv_disk_options options = {.dir = h->dir.path,
-                                            .capacity = h->capacity,
+                                            .capacity = h->allowed,
+                                            .may_grow = true,
                                             .reason = reason,
                                             .reason_size = sizeof(reason),
                                             .ret_failed = &failed,

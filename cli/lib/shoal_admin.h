@@ -46,6 +46,7 @@ struct shoal_corruption { /* its layout never changes */
     const char *kind;
     uint64_t found, repaired;
 };
+#define SHOAL_USABLE_UNKNOWN UINT64_MAX /* without `with_health`, or from an unreachable or older node */
 struct shoal_node {
     uint32_t number;
     uint8_t id[32];
@@ -68,6 +69,7 @@ struct shoal_node {
     uint32_t scrub_permille;
     uint64_t scrub_rows, scrub_chunks, scrub_corrupt; /* of the current pass, or else of the last one */
     uint64_t scrubbed_ms;                             /* the end of the last pass, since 1970; 0: none */
+    uint64_t usable; /* the bytes of file data that still fit on it, or SHOAL_USABLE_UNKNOWN */
 };
 struct shoal_swarm { /* as the responding node sees it */
     int health;
@@ -85,8 +87,11 @@ struct shoal_swarm { /* as the responding node sees it */
     const struct shoal_node *const *nodes; /* also those that are gone */
     size_t node_count;
     uint64_t coded_chunks, coded_bytes; /* erasure-coded chunks in arcs with a leader, and their content */
+    uint64_t usable;                    /* the bytes of replicated files that still fit, or SHOAL_USABLE_UNKNOWN */
+    uint32_t first_full;                /* the node that is full then */
 };
-/* `with_health` takes a second request, and fills in the health, its reasons, the hosts and the coded chunks. */
+/* `with_health` takes a second request, and fills in the health, its reasons, the hosts, the coded chunks and the
+ * usable space. */
 struct shoal_op *shoal_status_get(struct shoal *s, bool with_health);
 int shoal_status_result(struct shoal_op *op, const struct shoal_swarm **ret_swarm);
 

@@ -47,6 +47,7 @@ struct shoal_op *shoal_status_get(struct shoal *s, bool with_health) {
 
 static void describe_node(const struct client_member *m, const struct facts *facts, struct shoal_node *out) {
     const struct fact *host = facts_find(facts, FACT_HOST, m->node);
+    const struct fact *usable = facts_find(facts, FACT_USABLE, m->node);
     *out = (struct shoal_node){.number = m->node,
                                .name = m->name,
                                .address = m->addr,
@@ -58,6 +59,7 @@ static void describe_node(const struct client_member *m, const struct facts *fac
                                .disk = disk_state_name(m->disk),
                                .capacity = m->capacity,
                                .used = m->used,
+                               .usable = usable ? usable->value : SHOAL_USABLE_UNKNOWN,
                                .leaders = m->leaders,
                                .replicas = m->replicas,
                                .clock_offset_ms = m->clock_ms,
@@ -103,6 +105,9 @@ static void describe_swarm(struct lib_status_op *s, const struct client_status *
     const struct fact coded = facts_sum(&r->facts, FACT_CODED);
     s->swarm.coded_chunks = coded.value;
     s->swarm.coded_bytes = coded.other;
+    const struct fact *fit = facts_find(&r->facts, FACT_FILES_FIT, 0);
+    s->swarm.usable = fit ? fit->value : SHOAL_USABLE_UNKNOWN;
+    s->swarm.first_full = fit ? (uint32_t)fit->other : 0;
     for (int kind = 0; kind < CORRUPTION_KINDS_COUNT; kind++) {
         const struct corruption_tally *count = &m->u.status_reply.damage[kind];
         s->corruption[kind] =

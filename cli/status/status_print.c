@@ -46,15 +46,18 @@ static void print_corruption(FILE *out, const struct shoal_swarm *s) {
 
 static void print_head(FILE *out, const struct status_page *a) {
     const struct shoal_swarm *s = a->swarm;
-    char swarm[HEX_SIZE(sizeof(s->id))], time[FORMAT_TIME_MAX];
+    char swarm[HEX_SIZE(sizeof(s->id))], time[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX];
     hex_encode(s->id, sizeof(s->id), swarm);
     format_time(a->time_ms, time);
     fprintf(out, "\ntime      %s\nswarm     %s\nepoch     %llu\nreplicas  %u\n", time, swarm,
             (unsigned long long)s->epoch, s->replicas);
     fprintf(out, "arcs      %u: %u healthy, %u under-replicated, %u leaderless\n", s->arcs, s->arcs_healthy,
             s->arcs_under_replicated, s->arcs_leaderless);
+    if (s->usable != SHOAL_USABLE_UNKNOWN) {
+        format_size(s->usable, size);
+        fprintf(out, "free      %s for files, until node %u is full\n", size, s->first_full);
+    }
     if (s->coded_chunks > 0) {
-        char size[FORMAT_SIZE_MAX];
         format_size(s->coded_bytes, size);
         fprintf(out, "coded     %llu %s, %s\n", (unsigned long long)s->coded_chunks,
                 s->coded_chunks == 1 ? "chunk" : "chunks", size);
@@ -144,6 +147,10 @@ static void put_corruption(struct json_writer *w, const char *key, uint64_t foun
     JSON_PUT_OBJECT(w, key, json_uint("found", found), json_uint("mended", repaired));
 }
 
+static void put_usable(struct json_writer *w, uint64_t bytes) {
+    JSON_PUT(w, json_or_null(bytes != SHOAL_USABLE_UNKNOWN, json_uint("usable", bytes)));
+}
+
 static void put_swarm(struct json_writer *w, const struct status_page *a) {
     const struct shoal_swarm *s = a->swarm;
     JSON_PUT(w, json_time("time", a->time_ms), json_hex("swarm", s->id, sizeof(s->id)), json_uint("self", s->self),
@@ -163,6 +170,7 @@ static void put_swarm(struct json_writer *w, const struct status_page *a) {
     }
     json_close(w);
     JSON_PUT_OBJECT(w, "coded", json_uint("chunks", s->coded_chunks), json_uint("bytes", s->coded_bytes));
+    put_usable(w, s->usable);
 }
 
 static void put_member(struct json_writer *w, const struct shoal_node *m) {
@@ -183,6 +191,7 @@ static void put_member(struct json_writer *w, const struct shoal_node *m) {
              json_or_null(m->maintenance_ms > 0, json_uint("maintenance_ms", m->maintenance_ms)));
     scrubbed_print_json(w, m);
     JSON_PUT(w, json_text("host", m->host));
+    put_usable(w, m->usable);
     json_close(w);
 }
 

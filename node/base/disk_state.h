@@ -21,4 +21,7 @@ enum disk_state {
 
 const char *disk_state_name(enum disk_state state);
 
+/* A node warns when less than this part of its capacity is usable. */
+#define DISK_WARNING_PARTS 10
+
 #endif

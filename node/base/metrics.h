@@ -86,6 +86,7 @@
     X(GAUGE, disk_capacity_bytes, NONE, NONE, "Bytes that this node may use.")                                       \
     X(GAUGE, disk_used_bytes, NONE, NONE, "Bytes that this node uses.")                                              \
     X(GAUGE, disk_free_bytes, NONE, NONE, "Bytes free on the file system of this node.")                             \
+    X(GAUGE, disk_usable_bytes, NONE, NONE, "Bytes of file data that still fit on this node.")                       \
     X(COUNTER, disk_refusals, STORE, NONE, "Writes refused because the disk was full.")                              \
     X(DURATION, disk_commit_duration, STORE, NONE, "Time to commit and sync a storage transaction.")                 \
     X(COUNTER, disk_commit_bytes, STORE, NONE, "Bytes written to disk by storage transactions.")                     \

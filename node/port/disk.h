@@ -119,12 +119,19 @@ uint64_t disk_used_bytes(const struct disk *d);
  */
 int disk_has_space(const struct disk *d, enum disk_env env, uint64_t size);
 /*
- * Limits the disk usage to `allowed_bytes`, or to the whole file system if 0. Returns the resulting capacity. An
- * increase over the limit at opening may not take full effect until the disk is opened again.
+ * Limits the disk usage to `allowed_bytes`, or to the whole file system if 0. Returns the resulting capacity, which
+ * follows the present size of the file system. An increase may not take full effect until the disk is opened again.
  */
 uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes);
 /* Lets DISK_CHUNKS grow beyond the file size limit, in a layout that needs FEATURE_CHUNK_FILES. */
 void disk_allow_chunk_files(struct disk *d);
+struct disk_space {
+    uint64_t usable_bytes;      /* of chunks that still fit */
+    uint64_t file_system_bytes; /* the same without the node's limits */
+    uint64_t file_system;       /* equal for nodes that share one; 0: unknown */
+    bool outgrown;              /* the capacity is higher once the disk is opened again */
+};
+struct disk_space disk_space(const struct disk *d);
 /* Returns 1 if there is no space for another chunk. */
 int disk_full(const struct disk *d);
 int disk_space_low(const struct disk *d); /* 1 if little space is left for chunks; see free_space_low() */

@@ -32,6 +32,24 @@ static void note_full(struct node *n) {
     n->disks.blocks_removals = blocks_removals;
 }
 
+/* The warning is repeated only after there was twice the space. */
+static void note_space(struct node *n) {
+    const struct disk_space space = disk_space(n->params.disk);
+    const struct member *own = members_find(roster_members(n->roster), n->swarm.self);
+    const bool low = own && space.usable_bytes < own->capacity / DISK_WARNING_PARTS * (n->disks.low ? 2 : 1);
+    if (low && !n->disks.low && !n->disks.full) {
+        log_event_as(n->params.log, LOG_DISK, LOG_WARNING, LOG_FIELDS({"usable_bytes", space.usable_bytes}),
+                     "only %" PRIu64 " MiB more fit on this node; free some space, enlarge the disk or add a node",
+                     space.usable_bytes >> 20);
+    }
+    if (space.outgrown && !n->disks.outgrown) {
+        log_event(n->params.log, LOG_LIMIT, NULL,
+                  "the disk or its limit has grown beyond the node's memory maps; restart the node to use all of it");
+    }
+    n->disks.low = low;
+    n->disks.outgrown = space.outgrown;
+}
+
 void disks_note_wait(struct node *n) {
     const struct full_stores stores = full_stores_of(n->params.disk);
     if (stores.waits && !n->disks.waits) {
@@ -103,7 +121,9 @@ void disks_check(struct node *n) {
     if (groups_has_feature(n->groups, FEATURE_CHUNK_FILES)) {
         disk_allow_chunk_files(n->params.disk);
     }
+    roster_follow_disk(n->roster);
     note_full(n);
+    note_space(n);
     disks_note_wait(n);
     for (enum disk_env env = 0; env < DISK_ENVS; env++) {
         note_hung(n, env);

@@ -11,6 +11,7 @@ void measure(void *node) {
     groups_measure(n->groups);
     chunks_measure(n->chunks);
     disk_measure(n->params.disk, &n->metrics);
+    n->metrics.disk_usable_bytes = disk_space(n->params.disk).usable_bytes;
     for (int kind = 0; kind < CORRUPTION_KINDS_COUNT; kind++) {
         n->metrics.damage_found[kind] = n->corruption.counts[kind].found;
         n->metrics.damage_mended[kind] = n->corruption.counts[kind].mended;

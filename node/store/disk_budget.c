@@ -132,16 +132,28 @@ uint64_t disk_budget_to_return(uint64_t used_bytes, uint64_t spare_bytes, bool a
     return least(above(spare_bytes, all ? 0 : kept), RETURNED_MAX);
 }
 
-bool free_space_allows(const struct disk_usage *r, enum disk_use use, uint64_t size) {
-    CHECK(use < DISK_USES);
-    uint64_t free_space = space_available(r, use, size);
+static uint64_t within_limits(const struct disk_usage *r, enum disk_use use, uint64_t free_space) {
     if (use != DISK_USE_LOGS) {
         uint64_t reserve = use == DISK_USE_CHUNKS ? disk_budget_reserve(r->capacity) : 0;
         CHECK(reserve <= r->capacity);
         free_space = least(free_space, above(r->capacity - reserve, r->used_bytes));
         free_space = r->most[use] > 0 ? least(free_space, above(r->most[use], r->held[use])) : free_space;
     }
+    return free_space;
+}
+
+bool free_space_allows(const struct disk_usage *r, enum disk_use use, uint64_t size) {
+    CHECK(use < DISK_USES);
+    uint64_t free_space = within_limits(r, use, space_available(r, use, size));
     return free_space > 0 && size <= free_space;
+}
+
+uint64_t free_space_in_file_system(const struct disk_usage *r) {
+    return above(r->free_bytes, disk_budget_reserve(r->capacity)) + r->spare[DISK_USE_CHUNKS];
+}
+
+uint64_t free_space_usable(const struct disk_usage *r) {
+    return free_space_exhausted(r) ? 0 : within_limits(r, DISK_USE_CHUNKS, free_space_in_file_system(r));
 }
 
 bool free_space_exhausted(const struct disk_usage *r) {

@@ -65,6 +65,9 @@ uint64_t disk_budget_headroom(uint64_t capacity, enum disk_use use);
 
 /* Whether `size` bytes may be written. Logs may exceed the capacity, or a full node could not delete anything. */
 bool free_space_allows(const struct disk_usage *r, enum disk_use use, uint64_t size);
+/* The bytes of chunks that still fit: into the file system alone, and within the node's limits too. */
+uint64_t free_space_in_file_system(const struct disk_usage *r);
+uint64_t free_space_usable(const struct disk_usage *r);
 /* Whether there is no space for another chunk, so that the node may be unable to store its share. */
 bool free_space_exhausted(const struct disk_usage *r);
 /* Whether space for chunks is low, so that optional data should be dropped before a write has to be refused. */

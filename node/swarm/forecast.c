@@ -1,5 +1,5 @@
-/* Estimates whether the stored data would fit after a change of the placement. Keys are hashed, so all arcs are taken
- * to be equally large. */
+/* Predictions from a placement: whether the stored data would fit after a change, how much more fits, and the effect of
+ * a lost zone. Keys are hashed, so all arcs are taken to be equally large. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -129,4 +129,96 @@ int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, 
 
 int forecast_hosts(const struct roster *r, const struct facts *hosts, struct forecast *out) {
     return forecast(r, 0, table_replicas(r).count, hosts, out);
+}
+
+/* The bytes by which each arc can grow until this node is full. Nodes on one file system share its free space. */
+static uint64_t arc_growth(const struct facts *facts, const struct fact *own, const struct node_load *loads) {
+    uint64_t sharing = 0, bytes = own->value / loads[own->node].after;
+    for (uint32_t i = 0; own->text[0] != '\0' && i < facts->count; i++) {
+        const struct fact *f = &facts->items[i];
+        if (f->kind == FACT_USABLE && f->node <= MEMBERS_MAX && strcmp(f->text, own->text) == 0) {
+            sharing += loads[f->node].after;
+        }
+    }
+    return sharing > 0 && own->other / sharing < bytes ? own->other / sharing : bytes;
+}
+
+void forecast_add_files_fit(const struct roster *r, struct facts *facts) {
+    struct fact fit = {.kind = FACT_FILES_FIT};
+    struct node_load *loads = r->placement ? calloc(MEMBERS_MAX + 1, sizeof(*loads)) : NULL;
+    if (!loads) {
+        return;
+    }
+    count_after(r, r->placement, loads);
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct fact *f = &facts->items[i];
+        if (f->kind != FACT_USABLE || f->node > MEMBERS_MAX || loads[f->node].after == 0) {
+            continue;
+        }
+        const uint64_t bytes = times(arc_growth(facts, f, loads), UINT64_C(1) << r->swarm.settings.bits);
+        if (fit.other == 0 || bytes < fit.value) {
+            fit.value = bytes;
+            fit.other = f->node;
+        }
+    }
+    free(loads);
+    if (fit.other != 0) {
+        facts_add(facts, &fit);
+    }
+}
+
+static const char *zone_of(const struct roster *r, uint32_t node) {
+    const struct member *row = members_find(r->members, node);
+    return row ? row->zone : "";
+}
+
+/* Whether the arc loses its quorum with the zone. With fewer than three replicas, it does with any node. */
+static bool needs_zone(const struct roster *r, uint32_t arc, const char *zone) {
+    const uint32_t *nodes = NULL;
+    unsigned count = placement_of(r->placement, arc, &nodes), inside = 0;
+    for (unsigned k = 0; k < count; k++) {
+        inside += strcmp(zone_of(r, nodes[k]), zone) == 0;
+    }
+    return count >= 3 && 2 * inside >= count;
+}
+
+static bool has_several_zones(const struct roster *r) {
+    const char *first = NULL;
+    for (size_t i = 0; i < members_count(r->members); i++) {
+        const struct member *row = members_at(r->members, i);
+        if (member_serves(row) && first && strcmp(first, row->zone) != 0) {
+            return true;
+        }
+        first = member_serves(row) ? row->zone : first;
+    }
+    return false;
+}
+
+static bool lists_zone(const struct facts *facts, const char *zone) {
+    for (uint32_t i = 0; i < facts->count; i++) {
+        if (facts->items[i].kind == FACT_FEW_ZONES && strcmp(facts->items[i].text, zone) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Nodes without a zone, and a swarm in a single one, make no claim to survive its loss. */
+void forecast_add_zone_loss(const struct roster *r, struct facts *out) {
+    const uint32_t arcs = r->placement && has_several_zones(r) ? UINT32_C(1) << r->swarm.settings.bits : 0;
+    for (uint32_t first = 0; first < arcs && out->dropped == 0; first++) {
+        const uint32_t *nodes = NULL;
+        for (unsigned k = placement_of(r->placement, first, &nodes); k-- > 0;) {
+            const char *zone = zone_of(r, nodes[k]);
+            if (zone[0] == '\0' || !needs_zone(r, first, zone) || lists_zone(out, zone)) {
+                continue;
+            }
+            struct fact fact = {.kind = FACT_FEW_ZONES};
+            for (uint32_t arc = first; arc < arcs; arc++) {
+                fact.value += needs_zone(r, arc, zone);
+            }
+            fact_set_text(&fact, zone);
+            facts_add(out, &fact);
+        }
+    }
 }

@@ -227,6 +227,7 @@ void table_serve(struct roster *r, struct peers_call *call, const uint8_t *body,
 /* settings.c: the row that this node wants in the table, and applying the row that the table has */
 struct member settings_wanted(const struct roster *r);
 void settings_take(struct roster *r);
+bool settings_follow_disk(struct roster *r);                           /* returns whether the capacity has grown */
 bool settings_change_due(const struct roster *r, struct command *out); /* the command for params.change, if it is due */
 
 /* endorsements.c: the signatures that prove the table. A record has the layout of PROOF_SIGNATURE_SIZE. */
@@ -275,6 +276,8 @@ struct forecast {
 int forecast_space(const struct roster *r, uint32_t leaving, uint32_t replicas, struct forecast *out);
 /* For the current table with the hosts of the UNPUBLISHED_HOST facts. ERR_NOMEM; ERR_INVALID: a host is invalid. */
 int forecast_hosts(const struct roster *r, const struct facts *hosts, struct forecast *out);
+void forecast_add_files_fit(const struct roster *r, struct facts *facts); /* from its USABLE facts */
+void forecast_add_zone_loss(const struct roster *r, struct facts *out);
 
 /* host_check.c, host_facts.c: the start of placement by host */
 bool host_check_passed(const struct roster *r); /* space is no reason to withhold this node's host */

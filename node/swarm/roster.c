@@ -169,6 +169,12 @@ void roster_readdress(struct roster *r, const char *addr) {
     }
 }
 
+void roster_follow_disk(struct roster *r) {
+    if (r->state == ROSTER_RUNNING && settings_follow_disk(r)) {
+        announce_fire(&r->announce);
+    }
+}
+
 void roster_run(struct roster *r) {
     r->state = ROSTER_RUNNING;
     groups_set_placement(r->params.groups, r->members, r->placement);

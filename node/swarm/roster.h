@@ -93,6 +93,8 @@ int roster_start(struct roster *r, const struct swarm_row *swarm, const struct m
 void roster_run(struct roster *r); /* call when the groups are loaded */
 /* Changes this node's advertised address. */
 void roster_readdress(struct roster *r, const char *addr);
+/* Call it periodically. It raises this node's capacity when its file system has grown. */
+void roster_follow_disk(struct roster *r);
 
 uint32_t roster_self(const struct roster *r);
 const struct members *roster_members(const struct roster *r);

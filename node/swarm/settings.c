@@ -2,9 +2,13 @@
  * This node's settings: name, zone and capacity. The startup values apply until the member table has them. From then on
  * the table is authoritative, including changes that were made while the node was down.
  */
+#include <inttypes.h>
 #include <string.h>
 
 #include "node/swarm/internal.h"
+
+/* A new capacity moves data, and the size of a file system in a shared pool changes all the time. */
+#define GROWTH_PARTS 32
 
 /* One row selects the bounds for all. They need no forecast, because no node's upper bound rises. */
 static bool selects_tight_bounds(const struct roster *r) {
@@ -43,6 +47,21 @@ struct member settings_wanted(const struct roster *r) {
     return want;
 }
 
+static uint64_t limit_disk(const struct roster *r) {
+    return disk_set_limit(r->params.disk, r->own.allowed);
+}
+
+bool settings_follow_disk(struct roster *r) {
+    const uint64_t capacity = limit_disk(r);
+    const bool grown = capacity > r->own.capacity + r->own.capacity / GROWTH_PARTS;
+    if (grown) {
+        log_event_as(r->params.log, LOG_DISK, LOG_INFO, LOG_FIELDS({"capacity_bytes", capacity}),
+                     "the file system has grown: the capacity is now %" PRIu64 " MiB", capacity >> 20);
+        r->own.capacity = capacity;
+    }
+    return grown;
+}
+
 void settings_take(struct roster *r) {
     const struct member *row = members_find(r->members, r->swarm.self);
     if (!row || row->name[0] == '\0') {
@@ -50,7 +69,7 @@ void settings_take(struct roster *r) {
     }
     if (row->allowed != r->own.allowed) {
         r->own.allowed = row->allowed;
-        r->own.capacity = disk_set_limit(r->params.disk, row->allowed);
+        r->own.capacity = limit_disk(r);
     }
     r->params.settled(r->params.ctx, row);
 }

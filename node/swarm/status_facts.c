@@ -1,5 +1,7 @@
 /* Gathers the facts of a STATUS_DETAILS_REPLY (node/wire/facts.h): this node's own, and those that the reachable
  * members report about themselves. A member that does not respond in time adds nothing. */
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -95,6 +97,16 @@ static void add_full_stores(const struct roster *r, struct facts *out) {
     }
 }
 
+static void add_usable(const struct roster *r, struct facts *out) {
+    const struct disk_space space = disk_space(r->params.disk);
+    struct fact fact = {
+        .kind = FACT_USABLE, .node = r->swarm.self, .value = space.usable_bytes, .other = space.file_system_bytes};
+    if (space.file_system != 0) {
+        (void)snprintf(fact.text, sizeof(fact.text), "%" PRIx64, space.file_system);
+    }
+    facts_add(out, &fact);
+}
+
 static void add_counts(const struct roster *r, enum fact_kind kind, uint64_t value, uint64_t other, struct facts *out) {
     if (value > 0 || other > 0) {
         facts_add(out, &(struct fact){.kind = kind, .node = r->swarm.self, .value = value, .other = other});
@@ -110,11 +122,12 @@ static void add_coded(const struct roster *r, struct facts *out) {
 }
 
 /* Facts about this node. Peers get them too, up to FACTS_PEER_MAX. */
-static fact_source *const own_sources[] = {host_check_add_facts, incarnations_add_facts, add_coded,
-                                           unreadable_add_facts, add_lost_chunks,        add_full_stores};
+static fact_source *const own_sources[] = {add_usable,     host_check_add_facts, incarnations_add_facts,
+                                           add_coded,      unreadable_add_facts, add_lost_chunks,
+                                           add_full_stores};
 /* This node's view of the swarm and its members. A response to OP_FACTS omits them. */
-static fact_source *const view_sources[] = {add_contact, add_refused_peers, add_refusing_peers,
-                                            replica_count_add_facts};
+static fact_source *const view_sources[] = {add_contact, add_refused_peers, add_refusing_peers, replica_count_add_facts,
+                                            forecast_add_zone_loss};
 
 static void add_own(const struct roster *r, struct facts *out) {
     for (size_t i = 0; i < sizeof(own_sources) / sizeof(own_sources[0]); i++) {
@@ -163,6 +176,7 @@ static void poll_free(struct waiter *w) {
 
 static void poll_complete(struct timer *t) {
     struct facts_poll *p = CONTAINER(t, struct facts_poll, timer);
+    forecast_add_files_fit(p->roster, &p->facts);
     add_hosts(p->roster, &p->facts); /* last, so that they displace no warning */
     facts_note_omissions(&p->facts, status_rows_omitted(p->roster));
     p->done(p->ctx, &p->facts);

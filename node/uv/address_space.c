@@ -4,6 +4,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/mman.h>
+#include <time.h>
 
 #include "crypto/check.h"
 
@@ -12,6 +13,9 @@
 #define FINE ((uint64_t)16 << 20)
 /* Each of glibc's malloc arenas reserves 64 MiB, so threads share this many when address space is short. */
 #define HEAPS 2
+/* The kernel maps this much in microseconds. An emulator keeps a record for each page, and takes far longer. */
+#define TRIAL_BYTES ((uint64_t)4 << 30)
+#define TRIAL_NS 3000000
 
 /* Maps and unmaps an inaccessible range, which uses no memory. */
 static bool can_map(uint64_t bytes) {
@@ -42,4 +46,16 @@ uint64_t address_space(uint64_t wanted) {
         }
     }
     return fits;
+}
+
+static uint64_t cpu_ns(void) {
+    struct timespec t;
+    CHECK(clock_gettime(CLOCK_THREAD_CPUTIME_ID, &t) == 0);
+    return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
+}
+
+bool address_space_is_ample(uint64_t wanted) {
+    const uint64_t began_ns = cpu_ns();
+    const bool is_cheap = can_map(TRIAL_BYTES) && cpu_ns() - began_ns < TRIAL_NS;
+    return is_cheap && wanted < UINT64_MAX / 4 && can_map(2 * wanted + OTHERS);
 }

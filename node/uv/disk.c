@@ -17,6 +17,7 @@
 #define CHECK_STATE_MS 1000
 #define CHECK_STATE_READS 2048
 #define CHECK_RETRY_MS 20
+#define GROWTH_MAX 16                /* the factor by which a file system can grow while its stores are open */
 #define FILE_LIMIT_LEAST (16u << 20) /* two files of the journal, or four transactions of chunks */
 
 static enum disk_use use_of(enum disk_env env) {
@@ -78,9 +79,12 @@ int disk_has_space(const struct disk *d, enum disk_env env, uint64_t size) {
 }
 
 uint64_t disk_set_limit(struct disk *d, uint64_t allowed_bytes) {
-    uint64_t whole = uv_disk_total_bytes(d->dir), most = disk_budget_map_holds(d->maps.bytes[DISK_USE_CHUNKS]);
+    const struct writer *w = &d->writers[DISK_CHUNKS];
+    uint64_t whole = atomic_load(&w->total_bytes), most = disk_budget_map_holds(d->maps.bytes[DISK_USE_CHUNKS]);
     uint64_t capacity = disk_budget_capacity(allowed_bytes, whole);
-    if (whole > 0) { /* otherwise the directory could not be examined */
+    most = most > w->capacity ? most : w->capacity; /* most_bytes() covers maps that were cut */
+    if (whole > 0) {                                /* otherwise the directory could not be examined */
+        d->outgrown = capacity > most && !d->maps.cut;
         d->capacity = capacity < most ? capacity : most;
     }
     return d->capacity;
@@ -105,6 +109,15 @@ int disk_full(const struct disk *d) {
     const struct disk_usage usage = usage_of(d, DISK_CHUNKS);
     return free_space_exhausted(&usage) || is_full_apart(d, DISK_META) || is_full_apart(d, DISK_LOG) ||
            disk_waits_for_space(d, DISK_META) || disk_waits_for_space(d, DISK_LOG);
+}
+
+struct disk_space disk_space(const struct disk *d) {
+    const struct disk_usage usage = usage_of(d, DISK_CHUNKS);
+    return (struct disk_space){.usable_bytes =
+                                   disk_full(d) || !disk_has_space(d, DISK_CHUNKS, 0) ? 0 : free_space_usable(&usage),
+                               .file_system_bytes = free_space_in_file_system(&usage),
+                               .file_system = d->file_system,
+                               .outgrown = d->outgrown};
 }
 
 int disk_space_low(const struct disk *d) {
@@ -280,13 +293,24 @@ static void on_async(uv_async_t *async) {
 
 /* ---- opening ---- */
 
-static int share_address_space(struct disk *d) {
-    disk_budget_maps(d->capacity, UINT64_MAX, &d->maps);
+/* Sizes the maps for a capacity, and returns their sum. */
+static uint64_t plan_maps(struct disk *d, uint64_t capacity) {
     uint64_t wanted = 0;
+    disk_budget_maps(capacity, UINT64_MAX, &d->maps);
     for (size_t use = 0; use < DISK_USES; use++) {
         wanted += d->maps.bytes[use];
     }
-    uint64_t given = address_space(wanted);
+    return wanted;
+}
+
+/* LMDB cannot resize a map while it has readers. The maps therefore cover the capacity `grown` if that is cheap. */
+static int share_address_space(struct disk *d, uint64_t grown) {
+    for (; grown > d->capacity; grown /= 2) {
+        if (address_space_is_ample(plan_maps(d, grown))) {
+            return 0;
+        }
+    }
+    uint64_t given = address_space(plan_maps(d, d->capacity));
     disk_budget_maps(d->capacity, given, &d->maps);
     return d->maps.cut && given < DISK_BUDGET_MAPS_MIN ? ERR_NOMEM : 0;
 }
@@ -464,7 +488,9 @@ int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct 
     init_shared(d);
     (void)signal(SIGXFSZ, SIG_IGN);
     int rc = locate_stores(d);
-    rc = rc ? rc : share_address_space(d);
+    d->file_system = file_system_fingerprint(d->writers[DISK_CHUNKS].device);
+    const bool grows = options->may_grow && whole < UINT64_MAX / 8 / GROWTH_MAX;
+    rc = rc ? rc : share_address_space(d, grows ? disk_budget_capacity(options->capacity, whole * GROWTH_MAX) : 0);
     rc = rc ? rc : open_stores(d);
     rc = rc ? rc : start_threads(d, pool_threads);
     if (rc != 0 && options->ret_failed) {

@@ -56,7 +56,8 @@ struct writer {
     struct {
         struct durations took;
         uint64_t bytes;
-    } commits; /* mutex */
+    } commits;                    /* mutex */
+    _Atomic uint64_t total_bytes; /* of its file system */
     _Atomic uint64_t used_bytes;
     _Atomic uint64_t spare_bytes;
     _Atomic uint64_t free_bytes; /* of its file system */
@@ -112,7 +113,9 @@ struct disk {
     uv_async_t async;
     uv_idle_t turn; /* active while there are threads to wake */
     char dir[PATH_SIZE];
-    uint64_t capacity;
+    _Atomic uint64_t capacity;
+    bool outgrown;        /* the maps limit the capacity */
+    uint64_t file_system; /* see struct disk_space */
     struct disk_budget_maps maps;
     struct store *stores[DISK_ENVS];
     bool read_only[DISK_ENVS];

@@ -46,6 +46,7 @@ static void refresh_free(struct writer *w) {
     for (struct writer *other = first; other < all + DISK_ENVS; other++) {
         if (other->device == w->device) {
             atomic_store(&other->free_bytes, space.free_bytes);
+            atomic_store(&other->total_bytes, space.total_bytes);
         }
     }
     uv_mutex_unlock(&first->free_mutex);
@@ -303,7 +304,7 @@ void writer_main(void *writer) {
             writer_refresh(w);
         }
         if (rc == 0 && !w->txn && uv_hrtime() - w->gave_back_ns >= (w->gives_more ? GIVE_MORE_NS : GIVE_BACK_NS)) {
-            bool all = w->env == DISK_CHUNKS && disk_budget_needs_spare(w->capacity, writer_free_bytes(w));
+            bool all = w->env == DISK_CHUNKS && disk_budget_needs_spare(w->disk->capacity, writer_free_bytes(w));
             w->gives_more = store_return_space(w->disk->stores[w->env], all);
             w->gave_back_ns = uv_hrtime();
         }

@@ -8,6 +8,7 @@
 #include "crypto/digest.h"
 
 #define MACHINE_ID "/etc/machine-id"
+#define BOOT_ID "/proc/sys/kernel/random/boot_id"
 #define MACHINE_ID_SIZE 32
 
 struct birth {
@@ -17,8 +18,8 @@ struct birth {
     char machine[MACHINE_ID_SIZE];
 };
 
-static void read_machine(char out[MACHINE_ID_SIZE]) {
-    FILE *f = fopen(MACHINE_ID, "re");
+static void read_id(const char *path, char out[MACHINE_ID_SIZE]) {
+    FILE *f = fopen(path, "re");
     if (f) {
         if (fread(out, 1, MACHINE_ID_SIZE, f) != MACHINE_ID_SIZE) {
             memset(out, 0, MACHINE_ID_SIZE); /* too short to be an id, such as "uninitialized" */
@@ -41,7 +42,18 @@ void directory_fingerprint(const char *dir, uint8_t out[DISK_FINGERPRINT_SIZE]) 
         birth.seconds = st.stx_btime.tv_sec;
         birth.nanoseconds = st.stx_btime.tv_nsec;
     }
-    read_machine(birth.machine);
+    read_id(MACHINE_ID, birth.machine);
     digest_of((const uint8_t *)&birth, sizeof(birth), &d);
     memcpy(out, d.bytes, DISK_FINGERPRINT_SIZE);
+}
+
+/* Containers have machine ids of their own, but share the kernel's boot id and its device numbers. */
+uint64_t file_system_fingerprint(uint64_t device) {
+    char boot[MACHINE_ID_SIZE] = "";
+    struct digest d;
+    uint64_t fingerprint;
+    read_id(BOOT_ID, boot);
+    digest_of_parts((const struct digest_part[]){{boot, sizeof(boot)}, {&device, sizeof(device)}}, 2, &d);
+    memcpy(&fingerprint, d.bytes, sizeof(fingerprint));
+    return boot[0] != '\0' ? fingerprint : 0;
 }

@@ -10,5 +10,7 @@
  * fingerprint, so such a clone is not detected. The result is all zeros if the directory cannot be examined.
  */
 void directory_fingerprint(const char *dir, uint8_t out[DISK_FINGERPRINT_SIZE]);
+/* Identifies a mounted file system among those of all running machines. Returns 0 if that is impossible. */
+uint64_t file_system_fingerprint(uint64_t device);
 
 #endif

@@ -22,6 +22,7 @@ struct uv_disk_options {
     /* By environment, except DISK_LOG: it is opened as store_options.read_only says, and must get no writes. */
     bool read_only[DISK_ENVS];
     bool waits_for_space;      /* see disk_waits_for_space(); without it, such a write fails with ERR_NO_SPACE */
+    bool may_grow;             /* reserve address space for a larger file system, up to `capacity` */
     bool checks_in_background; /* see disk_checking(); without it, the opening checks all of DISK_META */
 };
 

@@ -30,7 +30,10 @@
     X(DECODING, "of their coded chunks, `value` wait to be decoded because the number of replicas has changed")  \
     X(FULL_STORES, "`node` has no space in the directories `text`; if `value` is 1, not even for removals")      \
     X(LOST_FILE, "`text` is the name of a file that needs one of the LOST_CHUNKS of `node`")                     \
-    X(OMITTED, "the status lacks the rows of `value` members, and this list lacks `other` facts")
+    X(OMITTED, "the status lacks the rows of `value` members, and this list lacks `other` facts")                \
+    X(USABLE, "`value` more bytes fit on `node`, and `other` on its file system, which `text` may identify")     \
+    X(FILES_FIT, "`value` more bytes of replicated files fit into the swarm, until member `other` is full")      \
+    X(FEW_ZONES, "`value` arcs would have no quorum without the zone `text`")
 
 enum fact_kind {
 #define FACT_KIND_ENUM(id, meaning) FACT_##id,

@@ -718,6 +718,12 @@ int disk_full(const struct disk *d) {
     return free_space_exhausted(&usage);
 }
 
+struct disk_space disk_space(const struct disk *d) {
+    const struct disk_usage usage = usage_now(d);
+    return (struct disk_space){.usable_bytes = free_space_usable(&usage),
+                               .file_system_bytes = free_space_in_file_system(&usage)};
+}
+
 int disk_space_low(const struct disk *d) {
     const struct disk_usage usage = usage_now(d);
     return free_space_low(&usage);

@@ -26,6 +26,7 @@ function expandStatus(status) {
     return {
         ...status,
         verdict: { state: 'degraded', reasons: [{ name: 'copies', state: 'degraded', what, remedy: 'start them' }] },
+        usable: 58 * TIB,
         arcs: { total: ARCS, healthy, under_replicated: ARCS - healthy, leaderless: 0 },
         members: numbers.map(node => ({
             ...status.members[0],
@@ -35,6 +36,7 @@ function expandStatus(status) {
             zone: `room-${node % 3}`,
             addr: `192.0.2.${node}:7440`,
             capacity: 8 * TIB,
+            usable: 3 * TIB,
             used: (2 + node % 5) * TIB,
             replicas: shares[node - 1].arcs,
             ...DEAD.includes(node) && unreachable,

@@ -31,6 +31,8 @@ tests:
       - {series: 'shoal_disk_used_bytes{node="1"}', values: 90x20}
       - {series: 'shoal_disk_capacity_bytes{node="3"}', values: 100x20}
       - {series: 'shoal_disk_free_bytes{node="3"}', values: 2x20}
+      - {series: 'shoal_disk_capacity_bytes{node="4"}', values: 100x20}
+      - {series: 'shoal_disk_usable_bytes{node="4"}', values: 8x20}
     promql_expr_test:
       - expr: count by (alertname, node) (ALERTS{alertstate="firing"})
         eval_time: 20m
@@ -42,5 +44,6 @@ tests:
           - {labels: '{alertname="ShoalNodeUnreachable",node="2"}', value: 1}
           - {labels: '{alertname="ShoalDiskAlmostFull",node="1"}', value: 1}
           - {labels: '{alertname="ShoalDiskAlmostFull",node="3"}', value: 1}
+          - {labels: '{alertname="ShoalDiskAlmostFull",node="4"}', value: 1}
           - {labels: '{alertname="ShoalCorruptionFound",node="1"}', value: 1}
           - {labels: '{alertname="ShoalRequestsFailing"}', value: 1}

@@ -44,6 +44,7 @@ groups:
         expr: >
           shoal_disk_used_bytes / shoal_disk_capacity_bytes > 0.85
           or shoal_disk_free_bytes / shoal_disk_capacity_bytes < 0.05
+          or shoal_disk_usable_bytes / shoal_disk_capacity_bytes < 0.1
         for: 10m
         labels: {severity: warning}
         annotations:

@@ -130,6 +130,10 @@ static void write_verdict(struct prometheus *p, const struct shoal_swarm *s) {
     prometheus_sample(p, PROMETHEUS_LABELS("state", "healthy"), s->arcs_healthy);
     prometheus_sample(p, PROMETHEUS_LABELS("state", "under_replicated"), s->arcs_under_replicated);
     prometheus_sample(p, PROMETHEUS_LABELS("state", "leaderless"), s->arcs_leaderless);
+    if (s->usable != SHOAL_USABLE_UNKNOWN) {
+        prometheus_family(p, "shoal_swarm_usable_bytes", "gauge", "Bytes of replicated files that still fit.");
+        prometheus_sample(p, NULL, s->usable);
+    }
 }
 
 void web_exposition_print(struct web_exposition *e, const struct shoal_swarm *swarm, FILE *out) {

@@ -631,6 +631,46 @@ static bool reason_hosts(const struct swarm_seen *s, struct verdict_reason *out)
     return true;
 }
 
+static bool reason_zones(const struct swarm_seen *s, struct verdict_reason *out) {
+    const uint64_t arcs = largest_value(s, FACT_FEW_ZONES);
+    const struct fact *worst = NULL;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < s->facts->count; i++) {
+        const struct fact *f = &s->facts->items[i];
+        count += f->kind == FACT_FEW_ZONES;
+        worst = !worst && f->kind == FACT_FEW_ZONES && f->value == arcs ? f : worst;
+    }
+    if (!worst) {
+        return false;
+    }
+    add(out->problem, "if zone %s fails, ", worst->text);
+    add_arcs(s, clamp_arcs(s, arcs), "has no quorum", "have no quorum", out);
+    if (count > 1) {
+        add(out->problem, "; %" PRIu32 " other %s also needed by some arcs", count - 1,
+            count == 2 ? "zone is" : "zones are");
+    }
+    return true;
+}
+
+static bool reason_space(const struct swarm_seen *s, struct verdict_reason *out) {
+    const struct fact *fit = facts_find(s->facts, FACT_FILES_FIT, 0);
+    struct node_list low = {0};
+    for (size_t i = 0; i < s->count; i++) {
+        const struct client_member *m = &s->members[i];
+        const struct fact *usable =
+            serves_now(m) && m->disk == DISK_WORKS ? facts_find(s->facts, FACT_USABLE, m->node) : NULL;
+        if (usable && usable->value < m->capacity / DISK_WARNING_PARTS) {
+            list_append(&low, m->node);
+        }
+    }
+    add_list(out->problem, low);
+    add(out->problem, low.count == 1 ? " is low on space" : " are low on space");
+    if (fit) {
+        add(out->problem, ": about %" PRIu64 " MiB more of files fit", fit->value >> 20);
+    }
+    return low.count > 0;
+}
+
 /* The remedy names the directories of one node, preferably of one that cannot free space by itself. */
 static bool reason_full(const struct swarm_seen *s, struct verdict_reason *out) {
     const struct fact *worst = NULL;
@@ -716,6 +756,10 @@ static const struct verdict_row {
      .state = VERDICT_DEGRADED,
      .describe = reason_moving,
      .remedy = "wait: rebalancing is automatic"},
+    {.name = "space",
+     .state = VERDICT_OK,
+     .describe = reason_space,
+     .remedy = "free some space, enlarge the disk, raise the limit with 'shoal set NODE capacity=SIZE', or add a node"},
     {.name = "replicas",
      .state = VERDICT_OK,
      .describe = reason_replicas,
@@ -763,6 +807,10 @@ static const struct verdict_row {
      .describe = reason_hosts,
      .remedy = "add nodes on other machines; if these are separate machines with one machine id, start each node with "
                "--host NAME"},
+    {.name = "zones",
+     .state = VERDICT_OK,
+     .describe = reason_zones,
+     .remedy = "to survive the loss of a zone, use at least three zones of similar capacity"},
     {.name = "omitted",
      .state = VERDICT_OK,
      .describe = reason_omitted,

@@ -24,6 +24,7 @@
  * @property {boolean} alive
  * @property {number} capacity
  * @property {number | null} used
+ * @property {number | null} usable
  * @property {string | null} disk
  * @property {number} leaders
  * @property {number} replicas
@@ -41,6 +42,7 @@
  * @property {number} self
  * @property {number} replicas
  * @property {{total: number, healthy: number, under_replicated: number, leaderless: number}} arcs
+ * @property {number | null} usable
  * @property {Member[]} members
  */
 /**

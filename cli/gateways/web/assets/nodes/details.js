@@ -38,6 +38,7 @@ export function openNode(member, admin, onChange) {
             ['Host', member.host && visible(member.host)],
             ['Zone', member.zone !== '' && visible(member.zone)],
             ['Disk', `${member.used === null ? 'unknown use' : size(member.used)} of ${size(member.capacity)}`],
+            ['Free', member.usable !== null && size(member.usable)],
             ['Groups', `serves ${number(member.replicas)}, leads ${number(member.leaders)}`],
             ['Last scrub', scrub && (scrub.last === null ? 'none has finished' : dateTime(scrub.last))],
             ['Corruption', damage && `${number(damage.found)} found, ${number(damage.mended)} repaired`],

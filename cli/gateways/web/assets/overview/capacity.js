@@ -6,9 +6,9 @@ import { bar, card, facts, muted, usageBar } from '../ui/widgets.js';
 
 /** @import { Member, Overview } from '../lib/types.js' */
 
-/** @param {Member} member */
-function fullness(member) {
-    return (member.used ?? 0) / Math.max(member.capacity, 1);
+/** @param {Member} member Other programs' files and the reserve count too. */
+function fullness({ capacity, usable, used }) {
+    return (usable === null ? used ?? 0 : Math.max(capacity - usable, 0)) / Math.max(capacity, 1);
 }
 
 /** @param {Overview} overview */
@@ -18,7 +18,7 @@ export function capacity({ capacity: { used, total }, status }) {
         h('p', { class: 'figure' }, size(used), ' ', muted(`of ${size(total)} used`)),
         usageBar(used, total),
         facts([
-            ['Free', `${size(Math.max(total - used, 0))} for all replicas`],
+            ['Free', status.usable === null ? 'unknown' : `${size(status.usable)} for files`],
             ['Fullest node', fullest && `${memberName(fullest)}, ${percent(fullness(fullest))}`],
         ]),
     ]);
