@@ -193,6 +193,14 @@ bool members_share_host(const struct member *a, const struct member *b) {
     return a->host[0] != '\0' && strcmp(a->host, b->host) == 0;
 }
 
+bool members_in_domain(const struct members *m, struct member_domain domain, uint32_t node) {
+    if (node == domain.node || domain.kind == DOMAIN_NODE || !m) {
+        return node == domain.node;
+    }
+    const struct member *a = members_find(m, domain.node), *b = members_find(m, node);
+    return a && b && (domain.kind == DOMAIN_HOST ? members_share_host(a, b) : strcmp(a->zone, b->zone) == 0);
+}
+
 const char *member_state_name(enum member_state s) {
     static const char *const names[STATES] = {
         [MEMBER_JOINING] = "joining", [MEMBER_UP] = "up",     [MEMBER_DRAINING] = "draining",

@@ -105,6 +105,13 @@ bool members_tight_bounds(const struct members *m); /* some row has `tight_bound
 bool member_transition_allowed(enum member_state from, enum member_state to);
 bool member_serves(const struct member *row); /* placement uses only members that are UP */
 bool members_share_host(const struct member *a, const struct member *b);
+/* A failure domain: the member `node` alone, or with all others of its host or its zone. With node 0 it is empty. */
+enum domain_kind { DOMAIN_NODE, DOMAIN_HOST, DOMAIN_ZONE, DOMAIN_KINDS };
+struct member_domain {
+    uint32_t node;
+    enum domain_kind kind;
+};
+bool members_in_domain(const struct members *m /* or NULL */, struct member_domain domain, uint32_t node);
 const char *member_state_name(enum member_state s);
 /*
  * A name is printable ASCII without spaces or '='. It is neither empty nor a number, so it can stand for a node's

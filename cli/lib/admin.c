@@ -85,10 +85,12 @@ struct shoal_op *shoal_node_change(struct shoal *s, uint32_t node, int action,
                    [SHOAL_NODE_REMOVE] = {"remove", CLIENT_DISMISS, CLIENT_EFFECT_ONCE},
                    [SHOAL_NODE_CHECK_STOP] = {"ok-to-stop", CLIENT_MAY_STOP, CLIENT_EFFECT_NONE},
                    [SHOAL_NODE_CHECK_DRAIN] = {"drain", CLIENT_MAY_DRAIN, CLIENT_EFFECT_NONE},
-                   [SHOAL_NODE_SET] = {"set", CLIENT_SET, CLIENT_EFFECT_ONCE}};
+                   [SHOAL_NODE_SET] = {"set", CLIENT_SET, CLIENT_EFFECT_ONCE},
+                   [SHOAL_NODE_CHECK_STOP_HOST] = {"ok-to-stop", CLIENT_MAY_STOP_HOST, CLIENT_EFFECT_NONE},
+                   [SHOAL_NODE_CHECK_STOP_ZONE] = {"ok-to-stop", CLIENT_MAY_STOP_ZONE, CLIENT_EFFECT_NONE}};
     struct client_message m = {.kind = CLIENT_MEMBER, .u.member.node = node};
     struct shoal_node_options o;
-    if ((node == 0 && s && shoal_is_remote(s)) || action < SHOAL_NODE_DRAIN || action > SHOAL_NODE_SET) {
+    if ((node == 0 && s && shoal_is_remote(s)) || action < SHOAL_NODE_DRAIN || action > SHOAL_NODE_CHECK_STOP_ZONE) {
         return request(s, "shoal_node_change", &m, CLIENT_EFFECT_NONE, "give a node's number and an action");
     }
     const char *refusal =

@@ -116,7 +116,9 @@ enum shoal_node_action {
     SHOAL_NODE_REMOVE,     /* at once, for a node that will not come back */
     SHOAL_NODE_CHECK_STOP, /* these two change nothing, and fail if the step would be unsafe */
     SHOAL_NODE_CHECK_DRAIN,
-    SHOAL_NODE_SET
+    SHOAL_NODE_SET,
+    SHOAL_NODE_CHECK_STOP_HOST, /* as CHECK_STOP, for all nodes of the node's host or zone; protocol version 10 */
+    SHOAL_NODE_CHECK_STOP_ZONE
 };
 struct shoal_node_options {
     size_t size;

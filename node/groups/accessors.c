@@ -60,13 +60,14 @@ bool groups_places(const struct groups *g, uint32_t group, uint32_t node) {
     return places;
 }
 
-bool groups_majority_reachable(const struct groups *g, const struct raft_config *c, uint8_t flag, uint32_t without) {
+bool groups_majority_reachable(const struct groups *g, const struct raft_config *c, uint8_t flag,
+                               struct member_domain without) {
     uint32_t voters = 0, alive = 0;
     for (uint32_t i = 0; i < c->count; i++) {
         const struct raft_replica *row = &c->replicas[i];
         if (row->flags & flag) {
             voters++;
-            alive += row->node != without && peers_alive(g->params.peers, row->node);
+            alive += !members_in_domain(g->members, without, row->node) && peers_alive(g->params.peers, row->node);
         }
     }
     return voters == 0 || alive * 2 > voters;

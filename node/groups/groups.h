@@ -225,8 +225,8 @@ uint64_t groups_steps(const struct groups *g); /* Steps of all replicas, includi
 /* Counts the locally led arcs. An arc is healthy if every node of its placement holds a current replica, is missing no
  * chunks, and can store more. */
 void groups_health(struct groups *g, uint32_t *ret_led, uint32_t *ret_healthy, uint32_t *ret_under);
-/* Reports the locally led groups whose configuration includes `node`. out->led points into `space`. */
-void groups_census(const struct groups *g, uint32_t node, struct buf *space, struct census *out);
+/* Reports the locally led groups whose configuration includes a node of `about`. out->led points into `space`. */
+void groups_census(const struct groups *g, struct member_domain about, struct buf *space, struct census *out);
 struct arc_view;
 struct groups_node {
     bool readable;     /* Input: the node is reachable and its disk is readable. */

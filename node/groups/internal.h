@@ -454,9 +454,10 @@ bool groups_is_gone(const struct groups *g, uint32_t node);        /* Whether th
 uint32_t groups_other_members(const struct groups *g);             /* Counts the other members that are not gone. */
 /* Returns whether the placement assigns the group to the node. Returns true while no placement is known. */
 bool groups_places(const struct groups *g, uint32_t group, uint32_t node);
-/* Returns whether a majority of the voters with `flag` is reachable. Node `without`, unless 0, counts as
+/* Returns whether a majority of the voters with `flag` is reachable. The nodes in `without` count as
  * unreachable. */
-bool groups_majority_reachable(const struct groups *g, const struct raft_config *c, uint8_t flag, uint32_t without);
+bool groups_majority_reachable(const struct groups *g, const struct raft_config *c, uint8_t flag,
+                               struct member_domain without);
 
 /* defer.c: deferred work */
 /* Schedules the flush of all collected work for the end of this loop iteration. */
@@ -607,8 +608,8 @@ void rebuild_note_intact(struct replica *r); /* Call when every row was read wit
 /* coded.c */
 void coded_note_effects(struct replica *r, const struct machine_effects *effects);
 void coded_refresh(struct groups *g);
-/* Whether the reachable voters other than `node` have enough copies or shards of every chunk. */
-bool coded_readable_without(const struct replica *r, uint32_t node);
+/* Whether the reachable voters outside `without` have enough copies or shards of every chunk. */
+bool coded_readable_without(const struct replica *r, struct member_domain without);
 
 /* missing_chunks.c */
 void missing_chunks_fire(struct timer *t);
@@ -732,8 +733,8 @@ bool reconcile_healthy(const struct replica *r);
 bool reconcile_taking_over(const struct replica *r);
 /* Returns whether the group cannot tolerate the loss of a voter. Its repair is then not throttled. */
 bool reconcile_is_thin(const struct replica *r);
-/* Returns whether the reachable, caught-up voters form a quorum without node `without`. */
-bool reconcile_goes_on(const struct replica *r, uint32_t without);
+/* Returns whether the reachable, caught-up voters form a quorum without those in `without`. */
+bool reconcile_goes_on(const struct replica *r, struct member_domain without);
 /* Returns whether a replica is active, intact and within GROUPS_SLACK entries of the commit index. */
 bool replica_caught_up(const struct raft_status *st, uint64_t id);
 

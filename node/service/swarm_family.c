@@ -99,8 +99,14 @@ static void revoke_begin(struct service_request *r, const struct client_message 
     roster_revoke(r->node->roster, m->u.tickets.id, changed, r);
 }
 
+static bool checks_domain(const struct client_message *m) {
+    return m->u.member.action == CLIENT_MAY_STOP_HOST || m->u.member.action == CLIENT_MAY_STOP_ZONE;
+}
+
 static void member_begin(struct service_request *r, const struct client_message *m) {
-    roster_change(r->node->roster, m, changed, r);
+    if (!checks_domain(m) || request_needs(r, FEATURE_STOP_DOMAINS)) {
+        roster_change(r->node->roster, m, changed, r);
+    }
 }
 
 static void replicas_decided(void *ctx, int status, const char *message,
@@ -123,7 +129,7 @@ static void describe_member_change(const struct client_message *m, char out[AUDI
                                                       [CLIENT_SET] = "change the settings of"};
     const char *verb = verbs[m->u.member.action] ? verbs[m->u.member.action] : "change";
     if (m->u.member.action == CLIENT_MAY_STOP || m->u.member.action == CLIENT_MAY_DRAIN ||
-        m->u.member.action == CLIENT_MAY_DISMISS) {
+        m->u.member.action == CLIENT_MAY_DISMISS || checks_domain(m)) {
         return;
     }
     if (m->u.member.node == 0) {

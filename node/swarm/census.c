@@ -1,6 +1,7 @@
 /*
- * A census queries all members about one of them: whether they reach it, and which groups still depend on it. Each
- * member reports on the groups that it leads, so the responses together cover every group that has a leader.
+ * A census queries all members about one of them, or its failure domain: whether they reach it, and which groups still
+ * depend on it. Each member reports on the groups that it leads, so the responses together cover every group that has a
+ * leader.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,7 +22,7 @@ struct census_query {
 struct census_round {
     struct waiter waiter;
     struct roster *roster;
-    uint32_t about;
+    struct member_domain about;
     uint32_t waiting;
     struct census_sum sum;
     struct timer timer; /* calls `done` from a later loop iteration */
@@ -32,10 +33,10 @@ struct census_round {
     struct census_query requests[]; /* one for each member; no response arrives after the round is freed */
 };
 
-static bool may_hold(struct roster *r, uint32_t group, uint32_t node) {
+static bool may_hold(struct roster *r, uint32_t group, struct member_domain about) {
     const struct route *route = groups_route(r->params.groups, group);
     for (uint8_t i = 0; i < route->count; i++) {
-        if (route->nodes[i] == node) {
+        if (members_in_domain(r->members, about, route->nodes[i])) {
             return true;
         }
     }
@@ -87,7 +88,7 @@ static void take_response(struct census_round *c, uint32_t from, const struct ce
         c->led[i] |= response->led[i];
     }
     sum->epoch = response->epoch < sum->epoch ? response->epoch : sum->epoch;
-    sum->heard = sum->heard || (response->heard && from != c->about);
+    sum->heard = sum->heard || (response->heard && from != c->about.node);
     sum->named += response->named;
     sum->stuck += response->stuck;
     sum->stranded += response->stranded;
@@ -122,7 +123,7 @@ static void round_request(struct census_round *c, uint32_t node, const struct bu
 }
 
 /* Unreachable members are skipped; any group that they lead counts as leaderless. */
-void census_take(struct roster *r, uint32_t about, census_cb *done, void *ctx) {
+void census_take(struct roster *r, struct member_domain about, census_cb *done, void *ctx) {
     size_t members = members_count(r->members);
     struct census_round *c = calloc(1, sizeof(*c) + members * sizeof(c->requests[0]));
     struct buf body;
@@ -138,7 +139,7 @@ void census_take(struct roster *r, uint32_t about, census_cb *done, void *ctx) {
     c->waiter.free = round_free;
     LIST_INSERT_HEAD(&r->waiters, &c->waiter, link);
     buf_init(&body, PEER_BODY_MAX);
-    census_request_encode(&(const struct census_request){about}, &body);
+    census_request_encode(&(const struct census_request){about.node, (uint8_t)about.kind}, &body);
     for (size_t i = 0; i < members; i++) {
         const struct member *m = members_at(r->members, i);
         if (m->state != MEMBER_GONE && peers_alive(r->params.peers, m->node)) {
@@ -151,13 +152,14 @@ void census_take(struct roster *r, uint32_t about, census_cb *done, void *ctx) {
     }
 }
 
-void census_stop_remedy(const struct roster *r, uint32_t node, char *out, size_t size) {
+void census_stop_remedy(const struct roster *r, struct member_domain about, char *out, size_t size) {
     uint32_t members = 0, unreachable = 0, replicas = table_replicas(r).count;
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *m = members_at(r->members, i);
         if (m->state != MEMBER_GONE && m->state != MEMBER_JOINING) {
             members++;
-            bool is_down = m->node != node && m->node != r->swarm.self && !peers_alive(r->params.peers, m->node);
+            bool is_down = !members_in_domain(r->members, about, m->node) && m->node != r->swarm.self &&
+                           !peers_alive(r->params.peers, m->node);
             unreachable = is_down && (unreachable == 0 || m->state != MEMBER_OUT) ? m->node : unreachable;
         }
     }
@@ -172,6 +174,9 @@ void census_stop_remedy(const struct roster *r, uint32_t node, char *out, size_t
                        replicas);
     } else if (unreachable != 0) {
         (void)snprintf(out, size, "node %" PRIu32 " is unreachable: start it first", unreachable);
+    } else if (about.kind != DOMAIN_NODE) {
+        (void)snprintf(out, size, "stop its nodes one at a time, or spread the swarm evenly over at least three %s",
+                       about.kind == DOMAIN_HOST ? "hosts" : "zones");
     } else {
         (void)snprintf(out, size, "wait until 'shoal status' reports ok");
     }
@@ -181,11 +186,12 @@ void census_stop_remedy(const struct roster *r, uint32_t node, char *out, size_t
  * After this node has lost writes, its replicas are passive and do not vote. The leader of an idle group does not
  * notice that, so this node itself counts each group that it may share with `about` as halting.
  */
-static uint32_t count_unreachable_shared(struct roster *r, uint32_t about) {
-    const bool is_unreachable = about != r->swarm.self && incarnations_await_rebuild(r->incarnations);
+static uint32_t count_unreachable_shared(struct roster *r, struct member_domain about) {
+    const bool is_unreachable =
+        !members_in_domain(r->members, about, r->swarm.self) && incarnations_await_rebuild(r->incarnations);
     uint32_t count = 0;
     for (uint32_t group = 0; is_unreachable && group < groups_count(r->params.groups); group++) {
-        count += may_hold(r, group, r->swarm.self) && may_hold(r, group, about);
+        count += may_hold(r, group, (struct member_domain){.node = r->swarm.self}) && may_hold(r, group, about);
     }
     return count;
 }
@@ -198,8 +204,9 @@ void census_serve(struct roster *r, struct peers_call *call, const uint8_t *body
     buf_init(&space, PEER_BODY_MAX);
     buf_init(&out, PEER_BODY_MAX);
     if (!rc) {
-        groups_census(r->params.groups, request.node, &space, &census);
-        census.halting += count_unreachable_shared(r, request.node);
+        const struct member_domain about = {request.node, (enum domain_kind)request.domain};
+        groups_census(r->params.groups, about, &space, &census);
+        census.halting += count_unreachable_shared(r, about);
         census_encode(&census, &out);
         rc = space.error ? space.error : out.error;
     }

@@ -28,6 +28,8 @@ struct change {
     struct roster *roster;
     enum client_action action;
     uint32_t target;
+    enum domain_kind domain;                           /* for CLIENT_MAY_STOP: the members that stop with the target */
+    char subject[MEMBER_ZONE_SIZE + MEMBER_HOST_SIZE]; /* their name in messages, such as "node 3" */
     bool force;
     bool dry_run; /* for a removal */
     bool revokes; /* for a removal: also revoke the tickets that the member created */
@@ -58,6 +60,20 @@ static const enum member_state goals[CLIENT_ACTIONS] = {
 
 static const char *verb_of(const struct change *c) {
     return c->action == CLIENT_SET && c->settings.which == SETTING_AWAY ? "maintain" : verbs[c->action];
+}
+
+static struct member_domain domain_of(const struct change *c) {
+    return (struct member_domain){c->target, c->domain};
+}
+
+static void name_subject(struct change *c) {
+    const char *name = c->domain == DOMAIN_HOST ? c->row.host : c->row.zone;
+    if (c->domain == DOMAIN_NODE || name[0] == '\0') {
+        (void)snprintf(c->subject, sizeof(c->subject), "%snode %" PRIu32,
+                       c->domain == DOMAIN_ZONE ? "the zone of " : "", c->target);
+    } else {
+        (void)snprintf(c->subject, sizeof(c->subject), "%s %s", c->domain == DOMAIN_HOST ? "host" : "zone", name);
+    }
 }
 
 static void change_free(struct waiter *w) {
@@ -258,15 +274,19 @@ static void count_fire(struct timer *t) {
     struct change *c = CONTAINER(t, struct change, timer);
     if (c->roster->state == ROSTER_RUNNING) {
         c->censuses++;
-        census_take(c->roster, c->target, counted, c);
+        census_take(c->roster, domain_of(c), counted, c);
     }
+}
+
+static void count_later(struct change *c) {
+    c->timer.fire = count_fire;
+    timer_start(c->roster->params.timers, &c->timer, clock_now_ms(c->roster->params.clock) + CHANGE_CENSUS_PAUSE_MS);
 }
 
 /* The other replicas have a quorum, but some of them lack their shards. */
 static void refuse_unreadable(struct change *c, uint32_t arcs) {
-    finish(c, ERR_REFUSED,
-           "without node %" PRIu32 ", %" PRIu32 " %s would have too few shards or copies to read every file; %s",
-           c->row.node, arcs, arcs == 1 ? "arc" : "arcs",
+    finish(c, ERR_REFUSED, "without %s, %" PRIu32 " %s would have too few shards or copies to read every file; %s",
+           c->subject, arcs, arcs == 1 ? "arc" : "arcs",
            c->action == CLIENT_MAY_STOP ? "wait until 'shoal status' reports ok"
                                         : "start the node so that the others can repair, or use --force if it is lost");
 }
@@ -277,6 +297,11 @@ static void counted(void *ctx, const struct census_sum *sum) {
     bool is_query = c->action == CLIENT_MAY_STOP;
     if (sum->heard && !is_query) {
         refuse_alive(c); /* another member reaches it */
+        return;
+    }
+    if (c->domain != DOMAIN_NODE && sum->epoch < members_epoch(c->roster->members) &&
+        c->censuses < CHANGE_CENSUSES_MAX) {
+        count_later(c); /* an older table may have other members in the domain */
         return;
     }
     if (sum->stranded == 0 && sum->unreadable > 0) {
@@ -292,25 +317,23 @@ static void counted(void *ctx, const struct census_sum *sum) {
         return;
     }
     if (c->censuses < CHANGE_CENSUSES_MAX && (sum->unled > 0 || !is_query)) {
-        c->timer.fire = count_fire;
-        timer_start(c->roster->params.timers, &c->timer,
-                    clock_now_ms(c->roster->params.clock) + CHANGE_CENSUS_PAUSE_MS);
+        count_later(c);
         return;
     }
     if (sum->stranded == 0) {
         /* Both a leader and a follower may have counted an arc. */
         const uint32_t arcs = groups_count(c->roster->params.groups) - 1, halting = sum->halting + sum->unled;
         finish(c, ERR_REFUSED,
-               "without node %" PRIu32 ", %" PRIu32
+               "without %s, %" PRIu32
                " arcs would be unavailable while other replicas catch up; wait until 'shoal status' reports ok",
-               c->row.node, halting < arcs ? halting : arcs);
+               c->subject, halting < arcs ? halting : arcs);
         return;
     }
     char remedy[CLIENT_MESSAGE_MAX / 2] = "start the nodes that are down, or use --force if they are lost";
     if (is_query) {
-        census_stop_remedy(c->roster, c->target, remedy, sizeof(remedy));
+        census_stop_remedy(c->roster, domain_of(c), remedy, sizeof(remedy));
     }
-    finish(c, ERR_REFUSED, "without node %" PRIu32 ", there would be no quorum for %s%s; %s", c->row.node,
+    finish(c, ERR_REFUSED, "without %s, there would be no quorum for %s%s; %s", c->subject,
            group_names(sum, names, sizeof(names)), sum->stranded > sum->listed ? " and others" : "", remedy);
 }
 
@@ -374,12 +397,12 @@ static void decide_replicas(struct change *c) {
 /* Finishes the change if it would take away the only relay. */
 static bool refuse_only_relay(struct change *c) {
     bool takes_away = c->action == CLIENT_MAY_STOP || goals[c->action] == MEMBER_DRAINING;
-    uint32_t dependants = takes_away ? nat_dependants(c->roster, c->target) : 0;
+    uint32_t dependants = takes_away ? nat_dependants(c->roster, domain_of(c)) : 0;
     if (dependants > 0) {
         finish(c, ERR_REFUSED,
-               "node %" PRIu32 " is the only relay, and %" PRIu32 " nodes behind NAT cannot reach each other without "
+               "%s is the only relay, and %" PRIu32 " nodes behind NAT cannot reach each other without "
                "it; start or add another reachable node first",
-               c->target, dependants);
+               c->subject, dependants);
     }
     return dependants > 0;
 }
@@ -391,7 +414,8 @@ static void decide(struct change *c) {
         return;
     }
     c->row = *row;
-    if (row->state == MEMBER_UP && refuse_only_relay(c)) {
+    name_subject(c);
+    if ((row->state == MEMBER_UP || c->domain != DOMAIN_NODE) && refuse_only_relay(c)) {
         return;
     }
     bool drained = c->action == CLIENT_DRAIN && row->state == MEMBER_GONE;
@@ -475,9 +499,17 @@ static struct change *change_new(struct roster *r, enum client_action action, ui
 
 void roster_change(struct roster *r, const struct client_message *m, roster_changed_cb *done, void *ctx) {
     CHECK(m->kind == CLIENT_MEMBER);
-    const bool dry_run = m->u.member.action == CLIENT_MAY_DISMISS;
-    struct change *c =
-        change_new(r, dry_run ? CLIENT_DISMISS : (enum client_action)m->u.member.action, m->u.member.node, ctx);
+    const enum client_action action = (enum client_action)m->u.member.action;
+    const bool dry_run = action == CLIENT_MAY_DISMISS;
+    const enum domain_kind domain = action == CLIENT_MAY_STOP_HOST   ? DOMAIN_HOST
+                                    : action == CLIENT_MAY_STOP_ZONE ? DOMAIN_ZONE
+                                                                     : DOMAIN_NODE;
+    struct change *c = change_new(r,
+                                  dry_run                 ? CLIENT_DISMISS
+                                  : domain != DOMAIN_NODE ? CLIENT_MAY_STOP
+                                                          : action,
+                                  m->u.member.node, ctx);
+    c->domain = domain;
     c->dry_run = dry_run;
     c->force = m->u.member.force;
     c->settings = m->u.member.settings;

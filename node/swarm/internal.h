@@ -290,9 +290,9 @@ void replica_count_add_facts(const struct roster *r, struct facts *out);
 void replica_count_follow(struct roster *r); /* periodically */
 
 /* census.c: queries all members about one of them. `done` is called once, later, but not after roster_free. */
-void census_take(struct roster *r, uint32_t about, census_cb *done, void *ctx);
-/* Writes the remedy for a node that cannot be stopped without the loss of a quorum. */
-void census_stop_remedy(const struct roster *r, uint32_t node, char *out, size_t size);
+void census_take(struct roster *r, struct member_domain about, census_cb *done, void *ctx);
+/* Writes the remedy for nodes that cannot be stopped without the loss of a quorum. */
+void census_stop_remedy(const struct roster *r, struct member_domain about, char *out, size_t size);
 void census_serve(struct roster *r, struct peers_call *call, const uint8_t *body, size_t size);
 
 /* unreadable.c: tracks the files that a rescue has lost */

@@ -30,17 +30,18 @@ bool nat_check_own(struct roster *r) {
     return other == 0;
 }
 
-uint32_t nat_dependants(const struct roster *r, uint32_t node) {
-    const struct member *relay = members_find(r->members, node);
+uint32_t nat_dependants(const struct roster *r, struct member_domain about) {
     uint32_t behind_nat = 0;
+    bool serves = false;
     for (size_t i = 0; i < members_count(r->members); i++) {
         const struct member *row = members_at(r->members, i);
-        if (member_behind_nat(row)) {
+        if (members_in_domain(r->members, about, row->node)) {
+            serves = serves || (!member_behind_nat(row) && peers_alive(r->params.peers, row->node));
+        } else if (member_behind_nat(row)) {
             behind_nat += row->state != MEMBER_GONE;
-        } else if (row->node != node && row->state == MEMBER_UP && peers_alive(r->params.peers, row->node)) {
+        } else if (row->state == MEMBER_UP && peers_alive(r->params.peers, row->node)) {
             return 0;
         }
     }
-    bool serves = relay && !member_behind_nat(relay) && peers_alive(r->params.peers, node);
     return serves && behind_nat > 1 ? behind_nat : 0;
 }

@@ -9,7 +9,8 @@
 uint32_t nat_conflict(const struct roster *r, const uint8_t id[32]);
 /* Ends this node if its own address has such a conflict, and returns false then. */
 bool nat_check_own(struct roster *r);
-/* The number of members behind NAT that have no other running relay than this node; 0 if there are fewer than two. */
-uint32_t nat_dependants(const struct roster *r, uint32_t node);
+/* The number of members behind NAT that have no other running relay than those in `about`; 0 if there are fewer than
+ * two. */
+uint32_t nat_dependants(const struct roster *r, struct member_domain about);
 
 #endif

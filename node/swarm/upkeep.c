@@ -371,7 +371,7 @@ static bool next_command(void *ctx, struct leader_task_item *i, struct command *
     bool decided = c->state == CARE_DECIDED;
     if (c->state == CARE_POLLING) {
         leader_task_wait(i);
-        census_take(u->roster, c->about, census_taken, c);
+        census_take(u->roster, (struct member_domain){.node = c->about}, census_taken, c);
     }
     c->state = CARE_OVER;
     *out = c->command;

@@ -191,13 +191,15 @@ enum client_removal {
 };
 
 enum client_action {
-    CLIENT_DRAIN,       /* move the member's data away, then remove it */
-    CLIENT_DRAIN_STOP,  /* cancel a drain */
-    CLIENT_DISMISS,     /* remove the member at once, abandoning its data */
-    CLIENT_MAY_STOP,    /* dry run: can its node be stopped for a while? */
-    CLIENT_MAY_DRAIN,   /* dry run: would DRAIN succeed? */
-    CLIENT_SET,         /* change the member's settings */
-    CLIENT_MAY_DISMISS, /* dry run: would DISMISS succeed? */
+    CLIENT_DRAIN,         /* move the member's data away, then remove it */
+    CLIENT_DRAIN_STOP,    /* cancel a drain */
+    CLIENT_DISMISS,       /* remove the member at once, abandoning its data */
+    CLIENT_MAY_STOP,      /* dry run: can its node be stopped for a while? */
+    CLIENT_MAY_DRAIN,     /* dry run: would DRAIN succeed? */
+    CLIENT_SET,           /* change the member's settings */
+    CLIENT_MAY_DISMISS,   /* dry run: would DISMISS succeed? */
+    CLIENT_MAY_STOP_HOST, /* as MAY_STOP, for all members of its host together */
+    CLIENT_MAY_STOP_ZONE, /* the same for its zone */
     CLIENT_ACTIONS
 };
 

@@ -357,7 +357,8 @@ struct table_proof {
     size_t signatures_size;
 };
 struct census_request {
-    uint32_t node; /* the member to report on */
+    uint32_t node;  /* the member to report on */
+    uint8_t domain; /* enum domain_kind: the members that count as stopped with it (FEATURE_STOP_DOMAINS) */
 };
 
 /*

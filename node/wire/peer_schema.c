@@ -291,8 +291,9 @@ const struct schema table_proof_schema = {SCHEMA(struct table_proof, proof_field
 
 /* ---- census ----------------------------------------------------------------------------------------------------- */
 
-static const struct field census_request_fields[] = {F_NONZERO(struct census_request, node)};
-const struct schema census_request_schema = {SCHEMA(struct census_request, census_request_fields)};
+static const struct field census_request_fields[] = {F_NONZERO(struct census_request, node),
+                                                     F_RANGE(struct census_request, domain, 0, DOMAIN_KINDS - 1)};
+const struct schema census_request_schema = {SCHEMA(struct census_request, census_request_fields), .later = 1};
 
 static bool census_valid(const void *value) {
     const struct census *c = value;

@@ -41,7 +41,8 @@
     X(LOST_CHUNKS, 10, "listing the lost data of other nodes") \
     X(NEIGHBOURS, 10, "connecting to neighbours only")         \
     X(FEEDS, 10, "event notifications")                        \
-    X(TIGHT_BOUNDS, 10, "tighter bounds on a node's load")
+    X(TIGHT_BOUNDS, 10, "tighter bounds on a node's load")     \
+    X(STOP_DOMAINS, 10, "checking the stop of a host or a zone")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Nodes know their hosts. With four nodes on three hosts, the loss of any host leaves every arc available. A drain does not
-# wait for a dead node that others can replace.
+# wait for a dead node that others can replace. Status and ok-to-stop know which hosts and zones are needed.
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 
@@ -40,6 +40,25 @@ wait_for 20 "the note leaves the exit status at 0" says 1 0 '^ok$'
 grep -q '^note: there are fewer hosts than replicas' "$work/stdout" || fail "the text has no note: $(cat "$work/stdout")"
 ok "status notes too few hosts and exits with 0"
 
+refused 1 'without host .*no quorum.*at least three hosts' "a host with two replicas may not stop" \
+    shoal 1 ok-to-stop --host "$(status_json 1 '.members[1].host')"
+refused 3 "no node has the zone 'attic'" "an unknown zone" shoal 1 ok-to-stop --zone attic
+refused 2 'only one of' "a node and a host" shoal 1 ok-to-stop --host north 1
+
+# --- two zones ---
+
+shows 1 'all(.verdict.reasons[]; .name != "zones")' || fail "a swarm without zones has a note about them"
+for setting in '1 zone=attic' '2 zone=cellar' '3 zone=cellar'; do
+    # shellcheck disable=SC2086 # two words
+    shoal 1 set $setting >/dev/null || fail "cannot set $setting"
+done
+wait_for 20 "two zones leave the exit status at 0" says 1 0 '^ok$'
+grep -qx 'note: if zone cellar fails, all 16 arcs have no quorum' "$work/stdout" || fail "no note: $(cat "$work/stdout")"
+refused 1 'without zone cellar, .*no quorum' "the larger zone may not stop" shoal 1 ok-to-stop --zone cellar
+wait_for 20 "the smaller zone may stop" shoal 2 ok-to-stop --zone attic >/dev/null
+shoal 1 set 3 zone=garage >/dev/null || fail "cannot set a third zone"
+shows 1 'all(.verdict.reasons[]; .name != "zones")' || fail "three zones are enough for three replicas"
+
 # --- four nodes on three hosts ---
 
 stop_node 2
@@ -47,12 +66,14 @@ start 2 --host host2
 stop_node 3
 echo 'host = host3' >"$work/3.conf"
 start 3 --config "$work/3.conf"
-join 4 1 --host north
+join 4 1 --host north --zone attic
 wait_for 20 "the new hosts are published" shows 1 '[.members[].host] == ["north", "host2", "host3", "north"]'
 wait_for 60 "the nodes of one host share the arcs" shows 1 \
     '[.members[].replicas] | .[1] == 17 and .[2] == 17 and .[0] + .[3] == 17 and .[3] > 0'
 await_healthy 1 4
 shows 1 "$has_note | not" || fail "three hosts are enough for three replicas"
+wait_for 20 "a host with two nodes may stop" shoal 2 ok-to-stop --host north >"$work/advice"
+grep -q 'for its nodes: 1 4$' "$work/advice" || fail "the nodes of the host are not named"
 random_file "$work/file" 2500000
 put 1 "$work/file" file >/dev/null || fail "a put fails"
 
@@ -62,6 +83,7 @@ for lost in '1 4' 2 3; do
     kill_nodes $lost
     wait_for 30 "every arc has a leader and two replicas without nodes $lost" shows "$via" \
         '.arcs.leaderless == 0 and .copies[2] == 16'
+    [ "$lost" = '1 4' ] || refused 1 "node $lost is unreachable" "a second host may not stop" shoal "$via" ok-to-stop --host north
     must_be_same "$via" file "$work/file"
     put "$via" "$work/file" "without-${lost% *}" >/dev/null || fail "a put fails without nodes $lost"
     for n in $lost; do

@@ -382,7 +382,7 @@ static inline void sample_census(struct samples *s) {
     sample_done(s, "peer", "census", "unreadable", 0);
     census_encode(&(struct census){0}, &s->buf);
     sample_done(s, "peer", "census", "nothing", 0);
-    census_request_encode(&(const struct census_request){UINT32_MAX}, &s->buf);
+    census_request_encode(&(const struct census_request){.node = UINT32_MAX}, &s->buf);
     sample_done(s, "peer", "census-request", "max", 0);
 }
 

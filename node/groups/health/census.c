@@ -2,13 +2,18 @@
 #include "node/groups/internal.h"
 #include "node/wire/telemetry.h"
 
-static bool holds_node(const struct raft_config *c, uint32_t node) {
-    return raft_config_find_node(c, node) != NULL;
+static bool holds_any(const struct groups *g, const struct raft_config *c, struct member_domain about) {
+    bool holds = false;
+    for (uint32_t i = 0; i < c->count; i++) {
+        holds = holds || members_in_domain(g->members, about, c->replicas[i].node);
+    }
+    return holds;
 }
 
 /* Checks both the effective configuration, which may be uncommitted, and the committed one. */
-static bool names(const struct replica *r, uint32_t node) {
-    return holds_node(raft_config(r->raft), node) || holds_node(raft_config_committed(r->raft), node);
+static bool names(const struct replica *r, struct member_domain about) {
+    return holds_any(r->groups, raft_config(r->raft), about) ||
+           holds_any(r->groups, raft_config_committed(r->raft), about);
 }
 
 /* Returns whether the move is blocked: every reachable node of the placement already votes, but another is
@@ -29,17 +34,17 @@ static bool stuck(const struct replica *r) {
     return dead;
 }
 
-static void count_group(const struct replica *r, uint32_t node, struct census *out) {
+static void count_group(const struct replica *r, struct member_domain about, struct census *out) {
     const struct groups *g = r->groups;
     const struct raft_config *c = raft_config(r->raft);
-    if (!names(r, node)) {
+    if (!names(r, about)) {
         return;
     }
     out->named++;
     out->stuck += stuck(r);
-    out->unreadable += !coded_readable_without(r, node);
-    out->halting += !reconcile_goes_on(r, node);
-    if (groups_majority_reachable(g, c, RAFT_VOTER, node) && groups_majority_reachable(g, c, RAFT_VOTER_OLD, node)) {
+    out->unreadable += !coded_readable_without(r, about);
+    out->halting += !reconcile_goes_on(r, about);
+    if (groups_majority_reachable(g, c, RAFT_VOTER, about) && groups_majority_reachable(g, c, RAFT_VOTER_OLD, about)) {
         return;
     }
     out->stranded++;
@@ -48,9 +53,9 @@ static void count_group(const struct replica *r, uint32_t node, struct census *o
     }
 }
 
-void groups_census(const struct groups *g, uint32_t node, struct buf *space, struct census *out) {
+void groups_census(const struct groups *g, struct member_domain about, struct buf *space, struct census *out) {
     *out = (struct census){.epoch = g->members ? members_epoch(g->members) : 0,
-                           .heard = peers_alive_first_hand(g->params.peers, node)};
+                           .heard = peers_alive_first_hand(g->params.peers, about.node)};
     size_t size = g->count / 8 + 1;
     uint8_t *led = buf_extend(space, size);
     if (!led) {
@@ -66,7 +71,7 @@ void groups_census(const struct groups *g, uint32_t node, struct buf *space, str
         raft_status(r->raft, &st);
         if (st.own_term_committed) { /* Until then, the leader's configuration may be rolled back. */
             led[i / 8] |= (uint8_t)(1u << (i % 8));
-            count_group(r, node, out);
+            count_group(r, about, out);
         }
     }
     out->led = led;

@@ -86,27 +86,28 @@ static bool is_readable(const struct groups *g, uint32_t node) {
 }
 
 /* Counts the readable voters that have a copy or their own shard of every chunk. */
-static uint32_t count_complete(const struct replica *r, uint32_t without) {
+static uint32_t count_complete(const struct replica *r, struct member_domain without) {
     const struct raft_config *c = raft_config(r->raft);
     uint32_t count = 0;
     for (uint32_t i = 0; i < c->count; i++) {
         const struct raft_replica *row = &c->replicas[i];
-        count += (row->flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0 && row->node != without &&
-                 is_readable(r->groups, row->node) && !missing_chunks_at(r->groups, row->node, r->group);
+        count += (row->flags & (RAFT_VOTER | RAFT_VOTER_OLD)) != 0 &&
+                 !members_in_domain(r->groups->members, without, row->node) && is_readable(r->groups, row->node) &&
+                 !missing_chunks_at(r->groups, row->node, r->group);
     }
     return count;
 }
 
 /* An arc that is being decoded has shards but no marks. Its replicas lack chunks until they have full copies, and one
  * complete replica is enough. */
-bool coded_readable_without(const struct replica *r, uint32_t node) {
+bool coded_readable_without(const struct replica *r, struct member_domain without) {
     uint32_t k = mark_counts_k_max(marks_of(r));
     return r->group == GROUPS_ROOT || !peers_has_feature(r->groups->params.peers, FEATURE_CODED_CHUNKS) ||
-           count_complete(r, node) >= (k > 0 ? k : 1);
+           count_complete(r, without) >= (k > 0 ? k : 1);
 }
 
 static void summarize_arc(const struct replica *r, struct coded_summary *out) {
-    uint32_t needed = mark_counts_k_max(marks_of(r)), complete = count_complete(r, 0);
+    uint32_t needed = mark_counts_k_max(marks_of(r)), complete = count_complete(r, (struct member_domain){0});
     uint8_t placed_k = groups_placed_k(r->groups, r->group);
     for (unsigned k = SHARD_K_MIN; k <= SHARD_K_MAX; k++) {
         out->chunks += marks_of(r)->chunks[k];

@@ -165,8 +165,8 @@ static void send_request(struct replica *r, uint32_t node, enum peer_op op, uint
 }
 
 static bool propose(struct replica *r, const struct raft_config *c) {
-    if (!groups_majority_reachable(r->groups, c, RAFT_VOTER, 0) ||
-        !groups_majority_reachable(r->groups, c, RAFT_VOTER_OLD, 0)) {
+    if (!groups_majority_reachable(r->groups, c, RAFT_VOTER, (struct member_domain){0}) ||
+        !groups_majority_reachable(r->groups, c, RAFT_VOTER_OLD, (struct member_domain){0})) {
         return false;
     }
     CHECK(raft_config_check(c) == 0);
@@ -478,19 +478,20 @@ static bool keeps_up(const struct replica *r, const struct raft_status *st, cons
     return replica_caught_up(st, row->id) || (steady && is_near(st, progress_of(st, row->id)));
 }
 
-static bool goes_on(const struct replica *r, const struct raft_status *st, uint8_t flag, uint32_t without) {
+static bool goes_on(const struct replica *r, const struct raft_status *st, uint8_t flag, struct member_domain without) {
     const struct raft_config *c = raft_config(r->raft);
     uint32_t voters = 0, fit = 0;
     for (uint32_t i = 0; i < c->count; i++) {
         const struct raft_replica *row = &c->replicas[i];
         bool here = row->id == r->id || (peers_alive(r->groups->params.peers, row->node) && keeps_up(r, st, row));
         voters += (row->flags & flag) != 0;
-        fit += (row->flags & flag) != 0 && row->node != without && here && !groups_is_unfit(r->groups, row->node);
+        fit += (row->flags & flag) != 0 && !members_in_domain(r->groups->members, without, row->node) && here &&
+               !groups_is_unfit(r->groups, row->node);
     }
     return voters == 0 || 2 * fit > voters;
 }
 
-bool reconcile_goes_on(const struct replica *r, uint32_t without) {
+bool reconcile_goes_on(const struct replica *r, struct member_domain without) {
     struct raft_status st;
     raft_status(r->raft, &st);
     return goes_on(r, &st, RAFT_VOTER, without) && goes_on(r, &st, RAFT_VOTER_OLD, without);

@@ -210,8 +210,9 @@ uint32_t groups_blocked(const struct groups *g) {
     uint32_t count = 0;
     for (uint32_t i = 0; g->running && i < g->count; i++) {
         const struct replica *r = g->replicas[i];
-        count += i != GROUPS_ROOT && r && r->passive &&
-                 !groups_majority_reachable(g, raft_config(r->raft), RAFT_VOTER, g->self);
+        count +=
+            i != GROUPS_ROOT && r && r->passive &&
+            !groups_majority_reachable(g, raft_config(r->raft), RAFT_VOTER, (struct member_domain){.node = g->self});
     }
     return count;
 }

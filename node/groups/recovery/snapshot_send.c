@@ -230,7 +230,8 @@ static void snapshot_acknowledged(void *ctx, int status, const uint8_t *body, si
     }
     s->number++;
     /* Do not throttle if the group's clients wait for this snapshot, or would after one more failure. */
-    bool needed = !r || reconcile_is_thin(r) || !reconcile_goes_on(r, s->node) || backlog_is_over_budget(r);
+    bool needed = !r || reconcile_is_thin(r) || !reconcile_goes_on(r, (struct member_domain){.node = s->node}) ||
+                  backlog_is_over_budget(r);
     uint64_t wait_ms = needed ? 0 : pace_wait_ms(&s->groups->pace, now_of(s), PACE_SNAPSHOTS);
     if (wait_ms == 0) {
         disk_view_read(s->view, &s->op);
