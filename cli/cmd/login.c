@@ -13,7 +13,7 @@
 #define NAMES_SIZE 512
 
 struct login_request {
-    const char *name;
+    const char *name, *peer;
     bool prints, shows_status, json;
 };
 
@@ -77,9 +77,10 @@ static int log_in(struct cli_args *args, const struct login_request *r, struct s
     if (read_ticket(args, ticket) == CLI_STOP) {
         return args->exit;
     }
-    int rc = shoal_login(
-        ticket, SHOAL_OPTIONS(shoal_login_options, .name = r->name, .client_name = r->name, .no_store = r->prints),
-        ret_handle);
+    int rc = shoal_login(ticket,
+                         SHOAL_OPTIONS(shoal_login_options, .name = r->name, .client_name = r->name,
+                                       .no_store = r->prints, .peer = r->peer),
+                         ret_handle);
     explicit_bzero(ticket, sizeof(ticket));
     return rc == 0 ? CLI_DONE : report_failure(rc);
 }
@@ -99,8 +100,9 @@ static int select_login(struct cli_args *args, char names[NAMES_SIZE]) {
     return count == 1 ? CLI_END : cli_refuse(args, "%s: choose a login with -s: %s", args->command->name, names);
 }
 
-static int open_login(struct cli_args *args, struct shoal **ret_handle) {
-    int rc = shoal_open(SHOAL_OPTIONS(shoal_open_options, .swarm = args->swarm, .remote = true), ret_handle);
+static int open_login(struct cli_args *args, const char *peer, struct shoal **ret_handle) {
+    int rc =
+        shoal_open(SHOAL_OPTIONS(shoal_open_options, .swarm = args->swarm, .remote = true, .peer = peer), ret_handle);
     return rc == 0 ? CLI_DONE : report_failure(rc);
 }
 
@@ -111,6 +113,7 @@ static int login_run(struct cli_args *args) {
     if (cli_parse(args, &r) == CLI_STOP) {
         return args->exit;
     }
+    r.shows_status = r.shows_status || (r.peer && args->swarm);
     if (args->operand_count > 1) {
         (void)cli_refuse(args, "login: too many arguments; put the ticket in quotes if it spans several lines");
     } else if (r.shows_status ? r.name || r.prints || args->operand_count > 0 : r.prints && r.json) {
@@ -120,7 +123,7 @@ static int login_run(struct cli_args *args) {
     } else if (r.shows_status) {
         (void)select_login(args, names);
     }
-    int exit_code = args->exit ? args->exit : r.shows_status ? open_login(args, &s) : log_in(args, &r, &s);
+    int exit_code = args->exit ? args->exit : r.shows_status ? open_login(args, r.peer, &s) : log_in(args, &r, &s);
     exit_code = exit_code ? exit_code : r.prints ? print_credentials(s) : print_identity(s, &r);
     shoal_close(s);
     return exit_code ? exit_code : cli_finish_output();
@@ -133,6 +136,9 @@ static const struct cli_option login_options[] = {
      CLI_TEXT(struct login_request, name)},
     {"print", 0, NULL, "Print the credentials as one line, instead of storing them.",
      CLI_FLAG(struct login_request, prints)},
+    {"peer", 0, "HOST:PORT",
+     "Look for the swarm at this address too, if its nodes have moved. The login remembers it; 'none' removes it.",
+     CLI_TEXT(struct login_request, peer)},
     {"status", 0, NULL, "Connect, and show the client's name and rights.",
      CLI_FLAG(struct login_request, shows_status)},
     {"json", 0, NULL, "Print {name, access, prefixes, key, expires}.", CLI_FLAG(struct login_request, json)},
@@ -141,8 +147,8 @@ static const struct cli_option login_options[] = {
 const struct cli_command command_login = {
     .name = "login",
     .summary = "use a swarm from this machine, without running a node",
-    .synopsis = "  shoal login [--as NAME] [--print | --json] [TICKET]\n"
-                "  shoal login --status [-s NAME] [--json]\n",
+    .synopsis = "  shoal login [--as NAME] [--peer HOST:PORT] [--print | --json] [TICKET]\n"
+                "  shoal login --status [-s NAME] [--peer HOST:PORT] [--json]\n",
     .options = login_options,
     .location_help = "With --status, use this login.",
     .description =
@@ -158,7 +164,7 @@ const struct cli_command command_login = {
 
 static int log_out(struct cli_args *args) {
     struct shoal *s;
-    int exit_code = open_login(args, &s);
+    int exit_code = open_login(args, NULL, &s);
     int rc = exit_code ? 0 : shoal_logout(s);
     if (rc != 0) {
         cli_error("logout: %s; --forget removes the login without revoking its key", shoal_error());

@@ -241,7 +241,8 @@ const struct cli_option node_option_table[] = {
      SETTING(read_advertise, 0)},
     {"peer", 0, "HOST:PORT",
      "Look for the swarm at this address too (up to 4 times; remembered). Needed only if this node and the others "
-     "know no current address of each other and share no LAN. A domain without a port is looked up as _shoal._tcp "
+     "know no current address of each other and share no LAN, or if the nodes of a ticket have moved. A domain without "
+     "a port is looked up as _shoal._tcp "
      "SRV records.",
      SETTING(read_peer, ROW_REPEATS), .repeats = true},
     {"discovery", 0, "on|off",

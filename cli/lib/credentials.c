@@ -13,6 +13,7 @@
 #define FORMAT_NAME "shoal-credentials-"
 #define FORMAT FORMAT_NAME "1"
 #define SPACES " \t\r\n\"'"
+#define ADDRESS_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]%"
 #define HEX_DIGITS ((size_t)64) /* of a key or an id */
 
 _Static_assert(CREDENTIALS_TEXT_SIZE > 512 + CLIENT_ENDPOINTS_MAX * (8 + HEX_DIGITS + CLIENT_ENDPOINT_SIZE),
@@ -57,11 +58,34 @@ static bool parse_node(struct word w, struct lib_target *t) {
     return parse_key((struct word){w.bytes, HEX_DIGITS}, e->id);
 }
 
+bool credentials_set_peer(struct lib_target *t, const char *address, size_t size) {
+    const bool removes = size == strlen(MEMBER_ADDR_NONE) && memcmp(address, MEMBER_ADDR_NONE, size) == 0;
+    struct client_endpoint peer = {.remote = true, .by_hand = true};
+    uint32_t kept = 0;
+    (void)snprintf(peer.address, sizeof(peer.address), "%.*s", (int)size, address);
+    const char *colon = strrchr(peer.address, ':');
+    if (!removes && (strspn(peer.address, ADDRESS_CHARACTERS) != size || !colon || colon == peer.address ||
+                     colon[1] == '\0' || colon[1 + strspn(colon + 1, "0123456789")] != '\0')) {
+        return false;
+    }
+    for (uint32_t i = 0; i < t->endpoint_count; i++) {
+        if (!t->endpoints[i].by_hand && kept < CLIENT_ENDPOINTS_MAX - 1) {
+            t->endpoints[kept++] = t->endpoints[i];
+        }
+    }
+    t->endpoint_count = kept + !removes;
+    if (!removes) {
+        memmove(&t->endpoints[1], &t->endpoints[0], kept * sizeof(peer));
+        t->endpoints[0] = peer;
+    }
+    return true;
+}
+
 /* Ignores unknown words, which later releases may add. */
 static bool parse_words(const char *text, struct lib_target *t) {
     struct client_credentials *c = &t->credentials;
     uint8_t seed[IDENTITY_SEED_SIZE];
-    bool valid = true, has_swarm = false, has_key = false;
+    bool valid = true, has_swarm = false, has_key = false, has_node = false;
     for (struct word w; valid && next_word(&text, &w);) {
         if (strip(&w, "swarm=")) {
             valid = has_swarm = parse_key(w, c->swarm);
@@ -70,11 +94,13 @@ static bool parse_words(const char *text, struct lib_target *t) {
         } else if (strip(&w, "txn-ids=")) {
             valid = (size_t)snprintf(c->txn_ids, sizeof(c->txn_ids), "%.*s", (int)w.size, w.bytes) < sizeof(c->txn_ids);
         } else if (strip(&w, "node=")) {
-            valid = parse_node(w, t);
+            valid = has_node = parse_node(w, t);
+        } else if (strip(&w, "peer=")) {
+            valid = credentials_set_peer(t, w.bytes, w.size);
         }
     }
     explicit_bzero(seed, sizeof(seed));
-    return valid && has_swarm && has_key && c->txn_ids[0] != '\0' && t->endpoint_count > 0;
+    return valid && has_swarm && has_key && c->txn_ids[0] != '\0' && has_node;
 }
 
 static int parse_text(const char *text, const char *source, struct lib_target *out) {
@@ -114,9 +140,11 @@ void credentials_format(const struct lib_target *t, char separator, char out[CRE
     size_t size = (size_t)snprintf(out, CREDENTIALS_TEXT_SIZE, FORMAT "%cswarm=%s%ckey=%s%ctxn-ids=%s", separator,
                                    swarm, separator, hex, separator, t->credentials.txn_ids);
     for (uint32_t i = 0; i < t->endpoint_count; i++) {
-        hex_encode(t->endpoints[i].id, IDENTITY_PUBLIC_SIZE, hex);
-        size += (size_t)snprintf(out + size, CREDENTIALS_TEXT_SIZE - size, "%cnode=%s@%s", separator, hex,
-                                 t->endpoints[i].address);
+        const struct client_endpoint *e = &t->endpoints[i];
+        hex_encode(e->id, IDENTITY_PUBLIC_SIZE, hex);
+        size +=
+            (size_t)snprintf(out + size, CREDENTIALS_TEXT_SIZE - size, "%c%s%s%s%s", separator,
+                             e->by_hand ? "peer=" : "node=", e->by_hand ? "" : hex, e->by_hand ? "" : "@", e->address);
     }
     explicit_bzero(hex, sizeof(hex));
 }

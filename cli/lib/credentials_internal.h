@@ -2,7 +2,7 @@
  *
  * Credentials are words separated by white space, so the same text works as a file and as an environment variable:
  *
- *   shoal-credentials-1 swarm=HEX key=HEX txn-ids=PREFIX node=HEX@HOST:PORT ...
+ *   shoal-credentials-1 swarm=HEX key=HEX txn-ids=PREFIX [peer=HOST:PORT] node=HEX@HOST:PORT ...
  *
  * A login is such a file, $XDG_CONFIG_HOME/shoal/NAME.credentials. */
 #ifndef SHOAL_LIB_CREDENTIALS_INTERNAL_H
@@ -29,6 +29,9 @@ struct lib_target {
 
 /* `source` names the text in errors. */
 int credentials_parse(const char *text, const char *source, struct lib_target *out);
+/* Makes the address the first endpoint, in place of an earlier one by hand; "none" only removes that. Returns false if
+ * it is not HOST:PORT. It sets no message. */
+bool credentials_set_peer(struct lib_target *t, const char *address, size_t size);
 void credentials_format(const struct lib_target *target, char separator, char out[CREDENTIALS_TEXT_SIZE]);
 /* Copies the current credentials and endpoints of a remote client. */
 void credentials_of_client(const struct client *c, struct lib_target *out);
@@ -54,6 +57,8 @@ void lib_store_endpoints(struct shoal *s);
 
 /* Finds the nodes that the options and the environment select. `out` is zeroed. */
 int lib_find_target(const struct shoal_open_options *options, struct lib_target *out);
+/* Applies the option `peer`, unless it is NULL. */
+int lib_set_peer(struct lib_target *target, const char *peer);
 
 /* ---- handle.c ---- */
 

@@ -85,7 +85,7 @@ static int find_dirs(const struct shoal_open_options *o, struct lib_target *out)
     return rc;
 }
 
-int lib_find_target(const struct shoal_open_options *o, struct lib_target *out) {
+static int find_nodes(const struct shoal_open_options *o, struct lib_target *out) {
     if ((o->dir_count > 0) + (o->swarm != NULL) + (o->credentials != NULL) > 1 || (o->dir_count > 0 && o->remote)) {
         return lib_set_error(ERR_INVALID, "shoal_open: set only one of `dirs`, `swarm` and `credentials`");
     }
@@ -102,4 +102,21 @@ int lib_find_target(const struct shoal_open_options *o, struct lib_target *out) 
         return set_dir(&out->endpoints[out->endpoint_count++], variable("SHOAL_DATA"));
     }
     return o->remote || shoal_environment_is_remote() ? find_remote(out) : find_default(out);
+}
+
+int lib_set_peer(struct lib_target *target, const char *peer) {
+    if (peer && !target->remote) {
+        return lib_set_error(ERR_INVALID, "shoal_open: `peer` needs a login or credentials");
+    }
+    return !peer || credentials_set_peer(target, peer, strlen(peer))
+               ? 0
+               : lib_set_error(
+                     ERR_INVALID,
+                     "invalid peer address: expected the HOST:PORT of a node, such as shoal.example.org:7440");
+}
+
+int lib_find_target(const struct shoal_open_options *o, struct lib_target *out) {
+    int rc = find_nodes(o, out);
+    rc = rc ? rc : lib_set_peer(out, o->peer);
+    return rc == 0 && o->peer && out->login[0] != '\0' ? login_update(out) : rc;
 }

@@ -61,6 +61,7 @@ int shoal_login(const char *ticket, const struct shoal_login_options *options, s
     }
     struct shoal *s = NULL;
     int rc = target_from_ticket(ticket, o.client_name, target);
+    rc = rc ? rc : lib_set_peer(target, o.peer);
     rc = rc || o.no_store ? rc : login_prepare(name);
     rc = rc ? rc : lib_open(&(const struct shoal_open_options){.retry_ms = o.retry_ms}, target, &s);
     rc = rc ? rc : shoal_finish(shoal_connect(s));

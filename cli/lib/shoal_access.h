@@ -31,6 +31,7 @@ struct shoal_login_options {
     const char *client_name; /* in the swarm, if the ticket has none; the default is the host name */
     bool no_store;           /* write no file; see shoal_export_credentials */
     uint64_t retry_ms;       /* as in shoal_open_options */
+    const char *peer;        /* likewise, for a member that the ticket names */
 };
 
 /* Creates a key, registers it with a client ticket, and stores the login under $XDG_CONFIG_HOME/shoal. It blocks, and

@@ -108,6 +108,9 @@ struct shoal_open_options {
     const char *credentials; /* the text from shoal_export_credentials or 'shoal login --print' */
     bool remote;             /* leave local nodes and $SHOAL_DATA out of the default */
     uint8_t padding[7];
+    /* The HOST:PORT of any member that the login or the credentials know, if their addresses no longer work. A login
+     * remembers it, until it gets another one or "none". */
+    const char *peer;
 };
 
 /* Creates a handle, which connects on first use. After a failure *ret_handle is NULL, and shoal_error has the

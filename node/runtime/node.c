@@ -425,6 +425,7 @@ static int make_roster(struct node *n) {
                                .report = &n->report,
                                .tuning = np->tuning.members,
                                .host = n->host,
+                               .seeds = (const char(*)[MEMBER_ADDR_SIZE])n->seeds,
                                .admitted = boot_admitted,
                                .requires = on_requires,
                                .begun = boot_start,

@@ -41,7 +41,7 @@ struct remote_server {
     struct remote_params params;
     const struct service_params *node;
     struct authorizer authorizer;
-    uint8_t knock_key[KNOCK_KEY_SIZE];
+    uint8_t knock_key[KNOCK_KEY_SIZE], any_knock_key[KNOCK_KEY_SIZE];
     uint32_t handshakes, handshakes_max; /* in state HANDSHAKE */
     uint32_t open, open_max;             /* that have a struct connection */
     uint64_t window_ends_ms;
@@ -325,7 +325,8 @@ bool remote_server_take(struct remote_server *s, struct net_conn *net, const uin
     static const struct net_handler handler = {
         .received = conn_received, .drained = conn_drained, .closed = conn_closed};
     uint64_t now_ms = clock_now_ms(s->node->clock);
-    if (s->stopped || !knock_verify(s->knock_key, first + KNOCK_SIZE, SESSION_FIRST_SIZE, first)) {
+    if (s->stopped || !(knock_verify(s->knock_key, first + KNOCK_SIZE, SESSION_FIRST_SIZE, first) ||
+                        knock_verify(s->any_knock_key, first + KNOCK_SIZE, SESSION_FIRST_SIZE, first))) {
         return false;
     }
     struct remote_conn *c = calloc(1, sizeof(*c));
@@ -368,6 +369,7 @@ int remote_server_new(const struct remote_params *params, struct remote_server *
     s->announce.fire = announce_fire;
     const struct access_prologue prologue = access_prologue_of(roster_swarm_id(s->node->roster));
     knock_key(prologue.bytes, sizeof(prologue.bytes), params->identity->dh_public, s->knock_key);
+    knock_key(prologue.bytes, sizeof(prologue.bytes), (const uint8_t[32]){0}, s->any_knock_key);
     authorizer_init(&s->authorizer, s->node);
     TAILQ_INIT(&s->conns);
     *ret_server = s;

@@ -65,6 +65,11 @@ struct table_gossip {
 };
 
 /* rejoin.c */
+struct ticket_walk {
+    uint32_t address, keys_tried;
+    bool proved; /* the node at the address has proved the expected key */
+};
+
 struct rejoin {
     struct timer timer;
     uint32_t checks;    /* consecutive checks that found the table outdated or no majority reachable */
@@ -73,10 +78,10 @@ struct rejoin {
     bool requesting;
     struct ticket ticket; /* host_count 0: none */
     bool ticket_expired, joining;
-    bool base_format;         /* the host runs 361ed56, which rejects a request with a version */
-    bool omits_address;       /* the last host could not dial this node */
-    uint32_t host;            /* of the ticket, to try next */
-    unsigned failures_logged; /* a bit for each host */
+    bool base_format;   /* the host runs 361ed56, which rejects a request with a version */
+    bool omits_address; /* the last host could not dial this node */
+    struct ticket_walk walk;
+    unsigned failures_logged; /* a bit for each address */
 };
 
 /* The responses of all members to one request for their versions. */
@@ -129,9 +134,8 @@ struct roster {
     struct {
         const struct ticket *ticket;
         struct report *report;
-        size_t host; /* index of the ticket's host that is being tried */
-        size_t
-            status_host; /* the host that gave `status`; one that responded takes precedence over an unreachable one */
+        struct ticket_walk walk;
+        const char *status_address; /* gave `status`; a member takes precedence over a stranger, and that over none */
         int status;
         uint32_t active;  /* the protocol version in the response; 0: this start was no join */
         bool base_format; /* that host runs 361ed56, which rejects a request with a version */
@@ -262,6 +266,13 @@ int gossip_decode_table(const struct roster *r, const uint8_t *bytes, size_t siz
 int gossip_take_delta(struct roster *r, uint32_t from, const uint8_t *bytes, size_t size); /* from is 0 during a join */
 /* Fetches reports if `table`, the response to a root query, is newer than the local one. Frees `table`. */
 void gossip_from_root(struct roster *r, struct members *table);
+
+/* ticket_walk.c: the addresses and keys to try with a ticket. A walk starts as zeros. */
+/* NULL after the last address. */
+const char *ticket_walk_address(const struct roster *r, const struct ticket *t, const struct ticket_walk *w);
+const uint8_t *ticket_walk_key(const struct ticket *t, const struct ticket_walk *w);
+/* Moves on after an attempt has failed with `status`. Returns whether the walk has left the address. */
+bool ticket_walk_advance(const struct ticket *t, struct ticket_walk *w, int status);
 
 /* forecast.c: the disk space that another placement would need */
 struct forecast {

@@ -1,4 +1,4 @@
-/* The joining node's side of a join (see admit.c): presents the ticket to each of its hosts in turn. */
+/* The joining node's side of a join (see admit.c): presents the ticket at each address in turn. */
 #include <string.h>
 
 #include "node/swarm/internal.h"
@@ -7,6 +7,7 @@
 
 static void prove(void *ctx, const uint8_t handshake[32], struct join_request *out) {
     struct roster *r = ctx;
+    r->joining.walk.proved = true;
     memcpy(out->ticket, r->joining.ticket->id, sizeof(out->ticket));
     ticket_prove(r->joining.ticket->secret, handshake, out->proof);
     out->row = r->own;
@@ -41,7 +42,8 @@ const char *join_remedy(int status) {
     case ERR_UNREACHABLE:
     case ERR_TIMEOUT:
     case ERR_CLOSED:
-        return "the node is unreachable; check that it is running and that no firewall or NAT blocks that address";
+        return "the node is unreachable; check that it is running and that no firewall or NAT blocks that address. If "
+               "it has moved, add --peer HOST:PORT";
     default:
         return err_text(status);
     }
@@ -99,7 +101,7 @@ static void join_behind_nat(struct roster *r) {
                  "connections itself and may need a relay. For direct connections, open or forward the port",
                  r->own.addr);
     r->joining.behind_nat = true;
-    r->joining.host = r->joining.status_host = 0;
+    r->joining.walk = (struct ticket_walk){0};
     r->joining.status = 0;
     join_next(r);
 }
@@ -117,7 +119,7 @@ static void join_unreachable(struct roster *r) {
                       "cannot join through %s: this node is unreachable from there at %s; open the port in the "
                       "firewall, pass a reachable address with --advertise HOST:PORT, or use --advertise none behind "
                       "NAT. The ticket is still valid",
-                      r->joining.ticket->hosts[r->joining.status_host].addr, r->own.addr);
+                      r->joining.status_address, r->own.addr);
     }
 }
 
@@ -132,18 +134,21 @@ static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
         join_next(r); /* retry the same host without the version */
         return;
     }
+    const char *address = ticket_walk_address(r, r->joining.ticket, &r->joining.walk);
     int rc = status ? status : join_reply_decode(body, size, &reply);
     if (may_differ(rc)) {
-        /* Prefer a host's refusal to the failure to reach another host. */
-        if (r->joining.status == 0 || !is_away(rc)) {
+        if (r->joining.status == 0 || (!is_away(rc) && (r->joining.walk.proved || is_away(r->joining.status)))) {
             r->joining.status = rc;
-            r->joining.status_host = r->joining.host;
+            r->joining.status_address = address;
         }
-        if (++r->joining.host < r->joining.ticket->host_count) {
+        (void)ticket_walk_advance(r->joining.ticket, &r->joining.walk, rc);
+        if (ticket_walk_address(r, r->joining.ticket, &r->joining.walk)) {
             join_next(r);
             return;
         }
         rc = r->joining.status;
+    } else {
+        r->joining.status_address = address;
     }
     rc = rc ? rc : take_reply(r, &reply);
     if (rc == ERR_EXPIRED) {
@@ -155,16 +160,16 @@ static void joined(void *ctx, int status, const uint8_t *body, size_t size) {
         return;
     }
     if (rc) {
-        report_failed(r->joining.report, rc, "cannot join through %s: %s",
-                      r->joining.ticket->hosts[r->joining.status_host].addr, join_remedy(rc));
+        report_failed(r->joining.report, rc, "cannot join through %s: %s", r->joining.status_address, join_remedy(rc));
         return;
     }
     r->params.admitted(r->params.ctx, &r->swarm);
 }
 
 static void join_next(struct roster *r) {
-    const struct ticket_host *host = &r->joining.ticket->hosts[r->joining.host];
-    peers_join(r->params.peers, r->joining.ticket->swarm, host->addr, host->id, prove, JOIN_RESPONSE_MS, joined, r);
+    const struct ticket *t = r->joining.ticket;
+    peers_join(r->params.peers, t->swarm, ticket_walk_address(r, t, &r->joining.walk),
+               ticket_walk_key(t, &r->joining.walk), prove, JOIN_RESPONSE_MS, joined, r);
 }
 
 void roster_join(struct roster *r, const struct ticket *ticket, const struct member *own, bool detect_nat,

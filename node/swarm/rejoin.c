@@ -135,7 +135,8 @@ static void drop_ticket(struct roster *r) {
 }
 
 static void prove_ticket(void *ctx, const uint8_t handshake[32], struct join_request *out) {
-    const struct roster *r = ctx;
+    struct roster *r = ctx;
+    r->rejoin.walk.proved = true;
     memcpy(out->ticket, r->rejoin.ticket.id, sizeof(out->ticket));
     ticket_prove(r->rejoin.ticket.secret, handshake, out->proof);
     out->row = r->own;
@@ -172,36 +173,39 @@ static void ticket_responded(void *ctx, int status, const uint8_t *body, size_t 
     j->base_format = status == ERR_PROTOCOL && !j->base_format;
     /* A host probes the address in the request, but leaves the row of a known member unchanged. */
     j->omits_address = status == ERR_NOT_THERE ? !j->omits_address : j->omits_address;
+    const char *address = ticket_walk_address(r, &j->ticket, &j->walk);
+    const unsigned bit = 1u << j->walk.address;
     int rc = status ? status : adopt_reply(r, body, size);
     if (rc == 0) {
         drop_ticket(r);
     } else if (rc == ERR_REFUSED) {
         log_event(r->params.log, LOG_REMOVED, NULL,
                   "the member at %s, which the ticket names, reports that this node was removed from the swarm",
-                  j->ticket.hosts[j->host].addr);
+                  address);
         table_leave(r);
-    } else if (!j->base_format) {
-        if (!(j->failures_logged & (1u << j->host))) {
-            j->failures_logged |= 1u << j->host;
-            log_event(r->params.log, LOG_TABLE, NULL, "cannot fetch the member table from %s with the ticket: %s",
-                      j->ticket.hosts[j->host].addr, join_remedy(rc));
-        }
-        j->host = (j->host + 1) % j->ticket.host_count;
+    } else if (!j->base_format && ticket_walk_advance(&j->ticket, &j->walk, rc) && !(j->failures_logged & bit)) {
+        j->failures_logged |= bit;
+        log_event(r->params.log, LOG_TABLE, NULL, "cannot fetch the member table from %s with the ticket: %s", address,
+                  join_remedy(rc));
     }
 }
 
 static void use_ticket(struct roster *r) {
     struct rejoin *j = &r->rejoin;
     for (uint32_t i = 0; i < j->ticket.host_count && !j->joining; i++) {
-        const struct ticket_host *host = &j->ticket.hosts[j->host];
-        const struct member *known = members_find_id(r->members, host->id);
+        if (!ticket_walk_address(r, &j->ticket, &j->walk)) {
+            j->walk = (struct ticket_walk){0};
+        }
+        const uint8_t *key = ticket_walk_key(&j->ticket, &j->walk);
+        const struct member *known = members_find_id(r->members, key);
+        j->walk.proved = false;
         if (known && (known->node == r->swarm.self || known->state == MEMBER_GONE)) {
-            j->host = (j->host + 1) % j->ticket.host_count;
+            (void)ticket_walk_advance(&j->ticket, &j->walk, ERR_AUTH);
             continue;
         }
         j->joining = true;
-        peers_join(r->params.peers, j->ticket.swarm, host->addr, host->id, prove_ticket, REJOIN_REQUEST_MS,
-                   ticket_responded, r);
+        peers_join(r->params.peers, j->ticket.swarm, ticket_walk_address(r, &j->ticket, &j->walk), key, prove_ticket,
+                   REJOIN_REQUEST_MS, ticket_responded, r);
     }
 }
 

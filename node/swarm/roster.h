@@ -53,6 +53,7 @@ struct roster_params {
     struct members_tuning tuning;
     const char
         *host; /* of this node, published once the swarm supports it; lasts as long as the roster. May be NULL. */
+    const char (*seeds)[MEMBER_ADDR_SIZE]; /* PEERS_ADDRS of them, as for peers_add_seed, or ""; they last as long */
     /* A swarm has admitted this node and sent its member table, which is being written to disk. */
     void (*admitted)(void *ctx, const struct swarm_row *swarm);
     /* The directory requires this protocol version now: swarm rows that are written later must have it. */

@@ -102,3 +102,49 @@ for n in 1 2 3; do
 done
 [ "$(status_json 1 "[.members[].addr] | index(\"127.0.0.1:$nobody\")")" = null ] || fail "a wrong address is published"
 ok "a member that says a wrong address is found where it was, and the table does not believe it"
+
+# --- clients and tickets --------------------------------------------------------------------------------------------------
+
+export XDG_CONFIG_HOME="$work/config"
+address_of() { # N
+    echo "127.0.0.1:$(cat "$work/$1.port")"
+}
+for_clients=$(shoal 1 invite --client --uses 9) || fail "no ticket"
+for_nodes=$(shoal 1 invite --uses 2) || fail "no tickets"
+"$SHOAL" login "$for_clients" >/dev/null || fail "cannot log in"
+printed=$("$SHOAL" login --print "$for_clients") || fail "cannot log in"
+
+kill_nodes 1 2 3 4
+mv "$work/1.port" "$work/0.port"
+for n in 2 3 4; do
+    mv "$work/$n.port" "$work/$((n - 1)).port"
+done
+mv "$work/0.port" "$work/4.port"
+for n in 1 2 3 4; do
+    launch "$n"
+done
+await_healthy 1 4
+expect 0 "a login follows members that have exchanged their addresses" "$SHOAL" ls -s default
+expect 0 "and so do printed credentials" env SHOAL_CREDENTIALS="$printed" "$SHOAL" ls
+expect 0 "and a client's ticket" "$SHOAL" login --as exchanged "$for_clients"
+start 5 --join "$for_nodes"
+await_healthy 1 5
+ok "and a node's ticket"
+
+kill_nodes 1 2 3 4 5
+start_elsewhere 3
+for n in 1 2 4; do
+    start_elsewhere "$n" --peer "$(address_of 3)"
+done
+await 1 2 3 4
+wait_for 60 "a quorum at the new addresses" shoal 3 invite >/dev/null 2>&1
+refused 5 'have moved, see --peer' "a login after all have moved" "$SHOAL" ls -s default
+refused 1 'expected the HOST:PORT' "an address without a port" "$SHOAL" login --status -s default --peer nowhere
+wait_for 30 "a login finds the swarm at a given address" "$SHOAL" login --status -s default --peer "$(address_of 3)" >/dev/null
+grep -qx "peer=$(address_of 3)" "$XDG_CONFIG_HOME/shoal/default.credentials" || fail "the address is not remembered"
+expect 0 "it no longer needs that address" "$SHOAL" login --status -s default --peer none
+! grep -q '^peer=' "$XDG_CONFIG_HOME/shoal/default.credentials" || fail "the address is not removed"
+expect 0 "printed credentials take an address" env SHOAL_CREDENTIALS="$printed peer=$(address_of 3)" "$SHOAL" ls
+expect 0 "and so does a client's ticket" "$SHOAL" login --as moved --peer "$(address_of 3)" "$for_clients"
+start 6 --join "$for_nodes" --peer "$(address_of 3)"
+ok "and a node's ticket"

@@ -102,6 +102,18 @@ static void an_impostor_does_not_learn_the_clients_identity(void **state) {
     release(&f);
 }
 
+static void a_known_member_is_accepted_at_the_address_of_another(void **state) {
+    struct client_endpoint endpoints[CLIENT_ENDPOINTS_MAX];
+    struct fixture f;
+    (void)state;
+    shake_hands(&f, 2);
+    assert_int_equal(session_state(f.node), SESSION_OPEN);
+    assert_int_equal(client_endpoints(f.client, endpoints), 2);
+    assert_memory_equal(endpoints[0].id, identity_of(2).public_key, IDENTITY_PUBLIC_SIZE);
+    assert_memory_equal(endpoints[1].id, identity_of(1).public_key, IDENTITY_PUBLIC_SIZE);
+    release(&f);
+}
+
 static void a_new_list_drops_removed_members_and_keeps_the_working_address(void **state) {
     const struct client_message access = {.kind = CLIENT_ACCESS,
                                           .u.access = {.message = {"", 0}, .name = {"me", 2}, .prefixes = {"", 0}}};
@@ -227,6 +239,7 @@ static void a_long_upload_is_retried_a_limited_number_of_times(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_impostor_does_not_learn_the_clients_identity),
+        cmocka_unit_test(a_known_member_is_accepted_at_the_address_of_another),
         cmocka_unit_test(a_new_list_drops_removed_members_and_keeps_the_working_address),
         cmocka_unit_test(a_revocation_leaves_the_outcome_of_a_sent_change_unknown),
         cmocka_unit_test(a_refused_retry_leaves_the_outcome_of_an_idempotent_change_unknown),

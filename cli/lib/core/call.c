@@ -108,7 +108,10 @@ static void give_up(struct client_call *call, int status, const char *message) {
     } else if (status == ERR_UNSURE && call->params.effect == CLIENT_EFFECT_NONE) {
         client_op_fail(op, ERR_UNAVAILABLE, "%s: %s", subject_of(call, subject), err_text(ERR_UNAVAILABLE));
     } else if (message && status == ERR_UNREACHABLE && op->client->remote) {
-        client_op_fail(op, status, "no node of the swarm is reachable; the last error: %s", message);
+        client_op_fail(op, status,
+                       "no node of the swarm is reachable; the last error: %s. If the nodes have moved, see --peer in "
+                       "'shoal help login'",
+                       message);
     } else if (message) {
         client_op_fail(op, status, "%s", message);
     } else if (status == ERR_PROTOCOL) {

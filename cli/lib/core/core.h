@@ -23,7 +23,8 @@ struct client_op;
 struct client_endpoint {
     char address[CLIENT_ENDPOINT_SIZE]; /* a data directory, or HOST:PORT if `remote`; only the driver interprets it */
     bool remote;
-    uint8_t id[IDENTITY_PUBLIC_SIZE]; /* `remote`: the member whose key must be there */
+    bool by_hand; /* `remote`: the user has given the address, so it is never dropped, and it has no `id` */
+    uint8_t id[IDENTITY_PUBLIC_SIZE]; /* `remote`: the member that is expected there; any endpoint's is accepted */
 };
 
 struct client_params {

@@ -12,7 +12,7 @@
 #define WIRE_KEPT ((size_t)4096) /* an idle connection frees a larger buffer */
 
 _Static_assert(MEMBER_ADDR_SIZE <= CLIENT_ENDPOINT_SIZE && TICKET_ADDR_SIZE <= CLIENT_ENDPOINT_SIZE, "addresses fit");
-_Static_assert(ACCESS_NODES_MAX < CLIENT_ENDPOINTS_MAX, "a refreshed list also keeps the endpoint in use");
+_Static_assert(ACCESS_NODES_MAX + 2 <= CLIENT_ENDPOINTS_MAX, "a refreshed list keeps the endpoints in use and by hand");
 
 static const struct client_endpoint *endpoint_of(const struct client_conn *conn) {
     return &conn->client->nodes[conn->node].endpoint;
@@ -92,12 +92,23 @@ static void remove_endpoint(struct client *c, uint32_t index) {
 }
 
 /* A member that is no longer listed may have been removed, so its key must no longer be trusted. The sender's endpoint
- * stays even if it is not listed: it works, perhaps through a forwarded port. */
+ * stays even if it is not listed: it works, perhaps through a forwarded port. Behind an address by hand, that keeps the
+ * sender's key. */
 static void replace_endpoints(struct client_conn *sender, const struct access_node *nodes, uint32_t count) {
     struct client *c = sender->client;
-    bool known[ACCESS_NODES_MAX] = {0};
+    bool known[ACCESS_NODES_MAX] = {0}, keeps_key = endpoint_of(sender)->by_hand;
+    if (!keeps_key) { /* another connection may have exchanged the key meanwhile */
+        memcpy(c->nodes[sender->node].endpoint.id, sender->session->id, IDENTITY_PUBLIC_SIZE);
+    }
+    for (uint32_t k = 0; k < count; k++) {
+        keeps_key = keeps_key && memcmp(nodes[k].id, sender->session->id, sizeof(nodes[k].id)) != 0;
+    }
     for (uint32_t i = c->node_count; i-- > 0;) {
-        bool stays = i == sender->node;
+        bool stays = i == sender->node || c->nodes[i].endpoint.by_hand;
+        if (keeps_key && memcmp(c->nodes[i].endpoint.id, sender->session->id, IDENTITY_PUBLIC_SIZE) == 0) {
+            stays = true;
+            keeps_key = false;
+        }
         for (uint32_t k = 0; k < count; k++) {
             if (!known[k] && is_endpoint(&c->nodes[i].endpoint, &nodes[k])) {
                 stays = known[k] = true;
@@ -195,14 +206,15 @@ static int new_noise(struct client_conn *conn, const struct access_prologue *pro
 
 void client_session_start(struct client_conn *conn) {
     const struct access_prologue prologue = access_prologue_of(conn->client->remote->credentials.swarm);
-    uint8_t dh[32], key[KNOCK_KEY_SIZE], *knock;
+    uint8_t dh[32] = {0}, key[KNOCK_KEY_SIZE], *knock;
     struct client_session *s = conn->session = calloc(1, sizeof(*s));
     if (!s) {
         client_conn_fail(conn, ERR_NOMEM, NULL);
         return;
     }
     buf_init(&s->wire, 2 * BATCH_MAX);
-    int rc = identity_dh_public(endpoint_of(conn)->id, dh);
+    s->for_any = endpoint_of(conn)->by_hand || conn->client->nodes[conn->node].knocks_for_any;
+    int rc = s->for_any ? 0 : identity_dh_public(endpoint_of(conn)->id, dh);
     rc = rc ? rc : new_noise(conn, &prologue);
     rc = rc ? rc : wire_reserve(conn, KNOCK_SIZE, &knock);
     rc = rc ? rc : session_start(s->noise, wire_reserve, conn);
@@ -222,14 +234,36 @@ void client_session_free(struct client_session *s) {
     }
 }
 
-/* If the key is wrong, the connection closes before it sends the last handshake message, which names the client. */
+/* Returns the endpoint of the member that has proved its key, or NULL. */
+static struct client_endpoint *find_proved(const struct client_conn *conn) {
+    const struct client *c = conn->client;
+    for (uint32_t i = 0; i < c->node_count; i++) {
+        struct client_endpoint *e = &c->nodes[(conn->node + i) % c->node_count].endpoint;
+        uint8_t dh[32];
+        if (!e->by_hand && identity_dh_public(e->id, dh) == 0 &&
+            memcmp(dh, session_remote_key(conn->session->noise), sizeof(dh)) == 0) {
+            return e;
+        }
+    }
+    return NULL;
+}
+
+/* If the key is unknown, the connection closes before it sends the last handshake message, which names the client. If
+ * it is that of another endpoint, the two exchange their keys, so that none is forgotten. */
 static int check_node_key(void *ctx) {
     struct client_conn *conn = ctx;
-    uint8_t dh[32];
-    if (identity_dh_public(endpoint_of(conn)->id, dh) != 0 ||
-        memcmp(dh, session_remote_key(conn->session->noise), sizeof(dh)) != 0) {
+    struct client_node *node = &conn->client->nodes[conn->node];
+    struct client_endpoint *proved = find_proved(conn);
+    if (!proved) {
         return ERR_AUTH;
     }
+    memcpy(conn->session->id, proved->id, sizeof(proved->id));
+    if (proved != &node->endpoint && !node->endpoint.by_hand) {
+        memcpy(proved->id, node->endpoint.id, sizeof(proved->id));
+        memcpy(node->endpoint.id, conn->session->id, sizeof(proved->id));
+        conn->client->remote->endpoints_revision++;
+    }
+    node->knocks_for_any = false;
     conn->client->has_connected = true;
     return 0;
 }
@@ -245,7 +279,8 @@ void client_session_receive(struct client_conn *conn, const uint8_t *bytes, size
     }
     (void)snprintf(message, sizeof(message),
                    conn->session->admitted ? "node at %s: the connection delivered corrupt data; check the network"
-                                           : "%s did not prove the key of a member of this swarm; check the network",
+                                           : "%s did not prove the key of a member that this login knows; check the "
+                                             "network, or log in with a new ticket",
                    endpoint_of(conn)->address);
     client_conn_fail(conn, rc == ERR_NOMEM ? rc : ERR_CLOSED, rc == ERR_NOMEM ? NULL : message);
 }
@@ -259,6 +294,7 @@ void client_session_closed(struct client_conn *conn, int status, const char *mes
                        endpoint_of(conn)->address);
         message = cause;
         conn->client->was_turned_away = true;
+        conn->client->nodes[conn->node].knocks_for_any = !conn->session->for_any; /* an older node needs its own key */
     }
     client_conn_fail(conn, status, message);
 }

@@ -17,8 +17,9 @@ struct client_session {
     struct session *noise;
     struct buf wire; /* the bytes for the socket */
     size_t wire_sent;
-    size_t plain_size; /* of the bytes of conn->out that `wire` holds */
-    bool admitted;
+    size_t plain_size;                /* of the bytes of conn->out that `wire` holds */
+    uint8_t id[IDENTITY_PUBLIC_SIZE]; /* of the node, once it has proved its key */
+    bool for_any, admitted;
 };
 
 /* Queues the knock and the first handshake message. On failure the connection fails. */
