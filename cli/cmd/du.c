@@ -97,6 +97,9 @@ static int list_folders(const struct cli_args *args, struct du *du) {
     if (du->stored.shoal && !du->found && du->prefix[0] != '\0') {
         return names_report_empty_folder("du", du->prefix);
     }
+    if (!du->found) {
+        names_explain_empty(args, du->prefix);
+    }
     print(du, du->prefix, strlen(du->prefix), &du->all);
     return finish(du);
 }

@@ -16,7 +16,7 @@
 #define CLUSTER_MAX 8 /* bytes of short options in one argument */
 
 struct ls {
-    bool details, digest, json, versions, human;
+    bool details, digest, json, versions, human, found;
     uint64_t at_ms;
     struct json_writer list;
     struct listing_params listing;
@@ -54,6 +54,7 @@ static void ls_print_text(const struct ls *ls, const struct shoal_file *e) {
 static bool ls_each(void *ctx, const struct shoal_file *e) {
     struct ls *ls = ctx;
     CHECK(e->name[0] != '\0');
+    ls->found = true;
     if (ls->json) {
         file_json_entry(&ls->list, e, is_folder(ls, e), ls->versions);
     } else {
@@ -86,6 +87,9 @@ static int ls_list(struct ls *ls, const struct cli_args *args) {
                                                          : snapshot_list(args, &ls->listing, ls->at_ms, NULL);
     if (exit_code != CLI_DONE) {
         return exit_code;
+    }
+    if (!ls->found && ls->at_ms == SNAPSHOT_NOW && strcmp(ls->listing.prefix, "/") != 0) {
+        names_explain_empty(args, ls->listing.prefix);
     }
     if (ls->json) {
         json_end(&ls->list);

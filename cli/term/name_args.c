@@ -208,6 +208,40 @@ void names_warn_of_dots(const char *name) {
     }
 }
 
+static void hint_at_buckets(struct shoal *s, const char *command) {
+    const struct shoal_bucket *b;
+    struct shoal_op *op = shoal_bucket_list(s, NULL);
+    int rc;
+    while ((rc = shoal_bucket_next(op, &b)) == 0 && strcmp(b->name, "default") == 0) {
+    }
+    if (rc == 0) {
+        cli_error("note: without a bucket, %s shows the bucket 'default', which is empty; try 'shoal %s %s/', or "
+                  "'shoal bucket ls' for all buckets",
+                  command, command, b->name);
+    }
+}
+
+void names_explain_empty(const struct cli_args *args, const char *prefix) {
+    char bucket[NAMES_TEXT_SIZE];
+    const struct shoal_bucket *b;
+    struct shoal *s;
+    const size_t size = strcspn(prefix, "/");
+    if (cli_connect(args, &(const struct cli_connect_params){.lazy = true, .quiet = true}, -1, &s) != CLI_DONE) {
+        return;
+    }
+    (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)size, prefix);
+    if (prefix[0] == '\0') {
+        hint_at_buckets(s, args->command->name);
+    } else if (is_bucket_name(bucket, size)
+                   ? strcmp(bucket, "default") != 0 &&
+                         shoal_bucket_next(shoal_bucket_list(s, bucket), &b) == SHOAL_ERR_NOT_FOUND
+                   : prefix[size] == '/') {
+        cli_error("note: there is no bucket '%s'%s; 'shoal ls /' lists the buckets", bucket,
+                  prefix[size] == '/' ? "" : ", and no name in the bucket 'default' starts so");
+    }
+    shoal_close(s);
+}
+
 int names_report_empty_folder(const char *command, const char *folder) {
     cli_error("%s: there is nothing below '%s': 'shoal ls /' lists the buckets, and 'shoal ls' the default bucket",
               command, folder);

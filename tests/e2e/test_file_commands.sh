@@ -26,6 +26,27 @@ printf 'second\n' >second
 
 # --- folders --------------------------------------------------------------------------------------------------------
 
+notes() { # PHRASE COMMAND...: it succeeds, and its standard error has the phrase, or is empty without one
+    local phrase="$1"
+    shift
+    expect 0 "$*" "$@"
+    if [ -n "$phrase" ]; then
+        said_once "$phrase" "$*" "$work/stderr"
+    else
+        [ ! -s "$work/stderr" ] || fail "$*: $(cat "$work/stderr")"
+    fi
+}
+notes '' shoal ls
+shoal put first hints/a || fail "cannot store"
+for command in ls du; do
+    notes "bucket 'default', which is empty; try 'shoal $command hints/'" shoal $command
+    notes "no bucket 'hnits'; " shoal $command hnits/a
+    notes "no bucket 'hnits', and no name" shoal $command --json hnits
+    notes '' shoal $command hints/none
+    notes '' shoal $command hints
+done
+shoal rm --now hints/a || fail "cannot remove"
+
 for name in default/docs/a default/docs/b default/docs/deep/c default/docs/deep/d default/docs/deep/er/e docs-old top; do
     shoal put first "$name" || fail "cannot store $name"
 done
