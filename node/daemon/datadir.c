@@ -144,6 +144,17 @@ static bool is_part(const char *name) {
     return found;
 }
 
+/* The mode of the node's key file, or 0 if it has none. */
+static mode_t key_mode(const struct datadir *d) {
+    struct stat st;
+    for (int key = PARTS_KEYS - 1; key > PARTS_KEY_NONE; key--) {
+        if (fstatat(d->fd, parts_key_name((enum parts_key)key), &st, 0) == 0 && S_ISREG(st.st_mode)) {
+            return st.st_mode;
+        }
+    }
+    return 0;
+}
+
 /* Some file systems ignore modes. identity_file_check() then refuses the key. */
 static void make_private(int parent, const char *name, const struct stat *st) {
     if (st->st_uid == geteuid() && (S_ISREG(st->st_mode) || S_ISDIR(st->st_mode)) && (st->st_mode & OTHERS_ACCESS)) {
@@ -156,9 +167,9 @@ static void make_private(int parent, const char *name, const struct stat *st) {
 }
 
 /*
- * Makes this user's entries of a directory private. `path` is relative to the data directory, and is empty or ends in a
- * slash. If others can write to the data directory, a part that belongs to one of them may have been planted, and is
- * refused. Root may own mount points and links.
+ * Makes this user's entries of a directory private, unless there is no key: the directory may then be a mistyped one.
+ * `path` is relative to the data directory, and is empty or ends in a slash. If others can write to the data directory,
+ * a part that belongs to one of them may have been planted, and is refused. Root may own mount points and links.
  */
 static int protect_entries(struct datadir *d, const char *path, int depth, bool is_shared) {
     int fd = openat(d->fd, depth == 0 ? "." : path, O_RDONLY | O_DIRECTORY | O_CLOEXEC), rc = 0;
@@ -167,13 +178,16 @@ static int protect_entries(struct datadir *d, const char *path, int depth, bool 
         sys_close(fd);
         return 0; /* opening the store reports the cause */
     }
+    const bool has_key = key_mode(d) != 0;
     for (const struct dirent *e; rc == 0 && (e = readdir(list)) != NULL;) {
         char below[(STORE_DEPTH + 1) * (NAME_MAX + 1) + 1];
         struct stat st;
         if (!counts_as_content(e->d_name) || fstatat(fd, e->d_name, &st, AT_SYMLINK_NOFOLLOW) != 0) {
             continue;
         }
-        make_private(fd, e->d_name, &st);
+        if (has_key) {
+            make_private(fd, e->d_name, &st);
+        }
         if (depth == 0 && !is_part(e->d_name)) {
             continue;
         }
@@ -198,12 +212,9 @@ static int protect_entries(struct datadir *d, const char *path, int depth, bool 
  */
 static int datadir_protect(struct datadir *d, const struct stat *dir) {
     const bool is_shared = dir->st_uid != geteuid() || (dir->st_mode & OTHERS_WRITE);
-    struct stat key;
-    if (fstatat(d->fd, parts_key_name(PARTS_KEY_WHOLE), &key, 0) != 0 || !S_ISREG(key.st_mode)) {
-        key.st_mode = 0;
-    }
-    int rc = is_shared || (key.st_mode & OTHERS_ACCESS) ? protect_entries(d, "", 0, is_shared) : 0;
-    d->key_was_readable = key.st_mode & (dir->st_mode & S_ISGID ? S_IROTH : S_IRGRP | S_IROTH);
+    const mode_t key = key_mode(d);
+    int rc = is_shared || (key & OTHERS_ACCESS) ? protect_entries(d, "", 0, is_shared) : 0;
+    d->key_was_readable = key & (dir->st_mode & S_ISGID ? S_IROTH : S_IRGRP | S_IROTH);
     if (rc == 0 && (dir->st_mode & OTHERS_WRITE) && !(dir->st_mode & S_ISVTX)) {
         const bool closed = dir->st_uid == geteuid() && fchmod(d->fd, dir->st_mode & ALLPERMS & ~OTHERS_WRITE) == 0;
         d->is_world_writable = !closed && (dir->st_mode & S_IWOTH);

@@ -56,6 +56,10 @@ done
 
 # --- modes and links ---
 
+mkdir -m 775 "$work/project" "$work/project/identity" "$work/project/log"
+expect 1 "a mistyped directory is refused" shoal project node --listen 127.0.0.1:0
+[ "$(stat -c %a "$work/project/identity" "$work/project/log" | xargs)" = "775 775" ] || fail "its entries were changed"
+
 stop_node 1
 chmod -R a+rX "$work/1"
 start 1
