@@ -80,10 +80,16 @@ void peer_note_contact(struct peer *peer) {
     peer->contact_ms = clock_now_ms(peer->peers->params.clock);
 }
 
-void peers_ping_now(struct peers *p) {
+static void advance_round(struct peers *p) {
     uint64_t now = clock_now_ms(p->params.clock);
-    if (p->pause_ms > PEERS_PING_MS && p->pinging.slot != 0 && p->pinging.at_ms > now) {
+    if (p->pinging.slot != 0 && p->pinging.at_ms > now) {
         timer_start(p->params.timers, &p->pinging, now);
+    }
+}
+
+void peers_ping_now(struct peers *p) {
+    if (p->pause_ms > PEERS_PING_MS) {
+        advance_round(p);
     }
 }
 
@@ -100,6 +106,9 @@ void peer_used(struct peer *peer) {
 void peer_active(struct peer *peer) {
     peers_note_activity(peer->peers);
     peer_used(peer);
+    if (peer->used_ms >= peer->active_ms + PEERS_IDLE_MS) {
+        advance_round(peer->peers); /* the peer keeps the long timeout until its next ping */
+    }
     peer->active_ms = peer->used_ms;
 }
 
