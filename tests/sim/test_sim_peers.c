@@ -345,14 +345,14 @@ static void a_removed_member_is_cut_off_and_stays_out(void **state) {
     peers_set_members(f->hosts[1].station.peers, f->members);
     struct raw *after = raw_dial(f, 1, AS_MEMBER, &f->hosts[RAW].identity);
     run_ms(f, 1000);
-    assert_null(before->conn);
+    assert_int_equal(before->removal_notices, 1);
     assert_int_equal(after->removal_notices, 1);
-    if (after->conn) {
-        raw_request(after, 1, OP_MEMBERS, 1); /* the request is ignored, and the connection closes soon */
-    }
+    raw_request(before, 1, OP_MEMBERS, 1); /* the requests are ignored, and the connections close soon */
+    raw_request(after, 1, OP_MEMBERS, 1);
     run_ms(f, PEERS_HANDSHAKE_MS);
+    assert_null(before->conn);
     assert_null(after->conn);
-    assert_int_equal(f->hosts[1].requests, 0);
+    assert_int_equal(f->hosts[0].requests + f->hosts[1].requests, 0);
 }
 
 static void a_removed_member_gets_a_notice_on_every_connection(void **state) {
