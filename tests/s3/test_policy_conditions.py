@@ -52,6 +52,7 @@ REQUESTS = {
             ("BucketAcl", "acl"),
             ("BucketCORS", "cors"),
             ("BucketWebsite", "website"),
+            ("BucketNotification", "notification"),
             ("LifecycleConfiguration", "lifecycle"),
             ("BucketTagging", "tagging"),
             ("BucketPublicAccessBlock", "publicAccessBlock"),
