@@ -12,6 +12,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/wire/client.h"
+#include "node/wire/enrol.h"
 #include "node/wire/peer.h"
 
 #define FAMILY_BUF_MAX (2 * FRAME_MAX)
@@ -74,6 +75,27 @@ static inline void family_touch(const void *bytes, size_t size) {
 
 PEER_BODIES(FAMILY_BODY)
 PEER_SIMPLE_FRAMES(FAMILY_FRAME)
+
+static inline int schema_pass(const struct schema *schema, void *message, const uint8_t *bytes, size_t size) {
+    int rc = schema_decode(schema, bytes, size, message);
+    if (rc) {
+        CHECK(rc == ERR_PROTOCOL);
+        return rc;
+    }
+    struct buf again;
+    buf_init(&again, FAMILY_BUF_MAX);
+    schema_encode(schema, message, &again);
+    family_same(&again, 0, bytes, size);
+    return 0;
+}
+
+static inline int enrol_request_pass(const uint8_t *bytes, size_t size) {
+    return schema_pass(&enrol_request_schema, &(struct enrol_request){0}, bytes, size);
+}
+
+static inline int enrol_response_pass(const uint8_t *bytes, size_t size) {
+    return schema_pass(&enrol_response_schema, &(struct enrol_response){0}, bytes, size);
+}
 
 static inline int routes_pass(const uint8_t *bytes, size_t size) {
     struct rows_reader rows;
@@ -289,6 +311,8 @@ static const struct wire_family peer_families[] = {
     {"backlog-piece", backlog_piece_pass},
     {"backlog-reply", backlog_reply_pass},
     {"usage", peer_usage_pass},
+    {"enrol-request", enrol_request_pass},
+    {"enrol-response", enrol_response_pass},
 };
 static const struct wire_family raft_families[] = {{"batch", raft_batch_pass}, {"config", raft_config_pass}};
 static const struct wire_family client_families[] = {{"client", client_pass}};

@@ -369,6 +369,14 @@ static inline void sample_proof(struct samples *s) {
     sample_done(s, "peer", "table-proof", "usual", 0);
 }
 
+static inline void sample_enrolment(struct samples *s) {
+    const struct enrol_request request = {ENROL_PROPOSE, {1}, "shoal-0:7440", "shoal-1:7440", {2}};
+    schema_encode(&enrol_request_schema, &request, &s->buf);
+    sample_done(s, "peer", "enrol-request", "usual", 0);
+    schema_encode(&enrol_response_schema, &(const struct enrol_response){ENROL_WAIT, {3}, "no quorum"}, &s->buf);
+    sample_done(s, "peer", "enrol-response", "usual", 0);
+}
+
 static inline void sample_census(struct samples *s) {
     struct census census = {.epoch = 7, .heard = true, .named = 300, .stuck = 2, .stranded = 3, .listed = 2};
     census.groups[0] = 1;
@@ -489,6 +497,7 @@ static inline void samples_each(sample_sink *sink, void *ctx) {
     sample_members(&s);
     sample_census(&s);
     sample_proof(&s);
+    sample_enrolment(&s);
     sample_versions(&s);
     sample_missing_chunks(&s);
     sample_raft(&s);
