@@ -52,11 +52,11 @@ def sign(key, method, target, headers, body, signer=None):
     lines = [method, path, "&".join(map("=".join, encoded))]
     lines += [f"{name}:{' '.join(headers[name].split())}" for name in names]
     lines += ["", ";".join(names), headers["x-amz-content-sha256"]]
-    signature = signer.sign("", sha256("\n".join(lines).encode()))
+    signature = signer.sign("", sha256("\n".join(lines).encode(errors="surrogateescape")))
     fields = f"Credential={signer.credential}, SignedHeaders={';'.join(names)}, Signature={signature}"
     headers["authorization"] = f"{ALGORITHM} {fields}"
 
 
 def head_bytes(method, target, headers):
     lines = [f"{method} {target} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items()), "", ""]
-    return "\r\n".join(lines).encode()
+    return "\r\n".join(lines).encode(errors="surrogateescape")

@@ -166,6 +166,16 @@ def test_an_event_describes_its_object(receiver: Receiver, notifier: Gateway, s3
     }
 
 
+def test_a_header_that_is_not_utf8_gives_valid_json(receiver: Receiver, notifier: Gateway, bucket: str) -> None:
+    set_rules(notifier, bucket, rule())
+    headers = {"content-type": "text/\udce9", "x-amz-meta-a": "\udcb0\udcff", "x-amz-meta-b": "é"}  # raw bytes, and UTF-8
+    assert notifier.raw("PUT", f"/{bucket}/k", headers).status == 200
+    receiver.expect(bucket, {"k": [PUT]})
+    described = receiver.records(bucket)[0]["s3"]["object"]
+    assert described["contentType"] == "text/é"
+    assert described["userMetadata"] == {"content-type": "text/é", "X-Amz-Meta-A": "°ÿ", "X-Amz-Meta-B": "é"}
+
+
 def test_all_routes_notify(swarm: Swarm, receiver: Receiver, notifier: Gateway, s3: Any, bucket: str) -> None:
     set_rules(notifier, bucket, rule(), rule(suffix="d"), rule("two", [DELETE], prefix="c", suffix="d"))
     swarm.shoal("put", "-", f"{bucket}/command", stdin=b"x" * 100000)

@@ -22,13 +22,28 @@ static const char *encode_key(struct http_arena *a, const char *key) {
     return text;
 }
 
+/* JSON must be UTF-8, but a header can have any byte. A receiver would refuse such an event, and so stall its feed. */
+static const char *as_utf8(struct http_arena *a, const char *text) {
+    if (http_is_utf8(text, strlen(text))) {
+        return text;
+    }
+    char *converted = http_arena_alloc(a, 2 * strlen(text) + 1), *to = converted;
+    for (const uint8_t *latin1 = (const uint8_t *)text; *latin1; latin1++) {
+        if (*latin1 >= 0x80) {
+            *to++ = (char)(0xc0 | *latin1 >> 6);
+        }
+        *to++ = (char)(*latin1 >= 0x80 ? 0x80 | (*latin1 & 0x3f) : *latin1);
+    }
+    return converted;
+}
+
 /* Receivers that were written for MinIO look for X-Amz-Meta-Name, but for content-type. */
-static const char *metadata_name(struct http_arena *a, const char *header) {
+static void put_metadata(struct json_writer *w, struct http_arena *a, const char *header, const char *value) {
     char *name = http_lowercase(a, header, strlen(header));
     for (size_t i = 0; name[i] && http_starts_with(header, META_PREFIX); i++) {
         name[i] = (char)(i == 0 || name[i - 1] == '-' ? toupper((unsigned char)name[i]) : name[i]);
     }
-    return name;
+    JSON_PUT(w, json_text(as_utf8(a, name), as_utf8(a, value)));
 }
 
 static void put_content(struct json_writer *w, struct http_arena *a, const struct shoal_file *file,
@@ -38,16 +53,16 @@ static void put_content(struct json_writer *w, struct http_arena *a, const struc
     s3_etag_text(&o->summary, etag);
     json_open_object(w, "userMetadata");
     for (size_t i = 0; i < o->header_count; i++) {
-        JSON_PUT(w, json_text(metadata_name(a, o->headers[i].name), o->headers[i].value));
+        put_metadata(w, a, o->headers[i].name, o->headers[i].value);
     }
     for (size_t i = 0; i < file->meta_count; i++) {
         const struct shoal_meta *m = &file->meta[i];
-        JSON_PUT(w, json_text(metadata_name(a, http_arena_printf(a, META_PREFIX "%s", m->key)), m->value));
+        put_metadata(w, a, http_arena_printf(a, META_PREFIX "%s", m->key), m->value);
         type = !type && file->system.summary_size == 0 && strcasecmp(m->key, "content-type") == 0 ? m->value : type;
     }
     json_close(w);
     JSON_PUT(w, json_uint("size", o->summary.size), json_sized_text("eTag", etag + 1, strlen(etag) - 2),
-             json_text("contentType", type ? type : "binary/octet-stream"));
+             json_text("contentType", type ? as_utf8(a, type) : "binary/octet-stream"));
 }
 
 /* A change has no request, so the members that describe one are present but empty. */
