@@ -1,6 +1,7 @@
-# Gives `shoal version` the commit that it was built from: "unknown" outside a git checkout. The build runs this file as
-# a script each time, and the header changes only when the commit does.
+# Gives `shoal version` the commit that it was built from: outside a git checkout, $SHOAL_COMMIT or "unknown". The build
+# runs this file as a script each time, and the header changes only when the commit does.
 if(CMAKE_SCRIPT_MODE_FILE)
+  set(commit "$ENV{SHOAL_COMMIT}")
   if(EXISTS ${SOURCE}/.git)
     execute_process(COMMAND git -C ${SOURCE} describe --always --dirty --abbrev=12 --exclude=*
                     OUTPUT_VARIABLE commit OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
