@@ -13,6 +13,7 @@ function quoted(text) {
 # The options of a command end with the command itself, or at "--".
 function note_commands(text,    words, count, i, word, found) {
     sub(/(^|[ \t])#.*/, "", text)
+    sub(/docker exec shoal /, "", text) # the name of a container
     gsub(/[|;&()'"]/, " ; ", text)
     count = split(text, words, /[ \t]+/)
     for (i = 1; i < count; i++) {
