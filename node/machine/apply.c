@@ -77,7 +77,9 @@ int machine_apply(struct txn *t, const struct machine_arc *arc, struct machine_t
     buf_init(&a.row, MACHINE_ROW_MAX);
     size_t mark = result->size;
     bool waits = false;
+    txn_bound_scans(t, arc->root ? UINT64_MAX : arc->last);
     int rc = c.client != 0 ? apply_once(&a, &c, result) : apply_command(&a, &c, result, &waits);
+    txn_bound_scans(t, UINT64_MAX);
     buf_release(&a.row);
     if (apply_tolerates_corruption(&a, rc)) {
         result->size = mark;

@@ -716,7 +716,9 @@ int machine_query_at(struct txn *t, const struct machine_arc *arc, struct machin
         return ERR_INVALID;
     }
     const struct query_context a = {.t = t, .arc = arc, .applied = applied, .q = &q, .out = out};
+    txn_bound_scans(t, arc->root ? UINT64_MAX : arc->last);
     int rc = row->response(&a);
+    txn_bound_scans(t, UINT64_MAX);
     CHECK(rc != ERR_NOT_FOUND);
     return rc;
 }
@@ -763,6 +765,8 @@ int machine_query_waits(struct txn *t, const struct machine_arc *arc, const uint
         return rc;
     }
     held = false;
+    txn_bound_scans(t, arc->last);
     rc = machine_find_holder(t, &mine, &holder, &held);
+    txn_bound_scans(t, UINT64_MAX);
     return rc == 0 && held ? ERR_BUSY : rc;
 }

@@ -31,6 +31,7 @@ struct txn {
     bool write;
     int error; /* the first error after which the transaction can only be aborted */
     uint64_t written_bytes;
+    uint64_t ignored_positions; /* how many of the highest ones lie beyond the bound of txn_bound_scans() */
     /* The slices last returned to the caller, while they are valid. A put must not take its input from them. */
     struct slice lent_key;
     struct slice lent_value;

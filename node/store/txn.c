@@ -156,6 +156,10 @@ int txn_require_forms(struct txn *t) {
     return txn_result(t, t->ops->require_forms(t));
 }
 
+void txn_bound_scans(struct txn *t, uint64_t last) {
+    t->ignored_positions = UINT64_MAX - last;
+}
+
 static int seek_checked(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key,
                         struct slice *ret_value) {
     struct slice found = {0}, stored, value;
@@ -165,6 +169,10 @@ static int seek_checked(struct txn *t, enum txn_table table, struct slice key, s
     }
     if (rc == 0 && ret_value) {
         rc = verify(table, found, stored, &value);
+    }
+    if (rc == ERR_DAMAGED && found.size >= sizeof(uint64_t) &&
+        get_u64(found.bytes) > UINT64_MAX - t->ignored_positions) {
+        return ERR_NOT_FOUND;
     }
     if (rc != 0 && rc != ERR_DAMAGED) {
         return rc;

@@ -83,6 +83,11 @@ int txn_seek(struct txn *t, enum txn_table table, struct slice key, struct slice
 /* First entry with key > `key`. */
 int txn_next(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key, struct slice *ret_value);
 /*
+ * From now on, a seek that finds a corrupt row whose key starts with a number (8 bytes, big-endian) above `last`
+ * returns ERR_NOT_FOUND. A scan reads one row beyond its range, and must not fail for that row. UINT64_MAX: no bound.
+ */
+void txn_bound_scans(struct txn *t, uint64_t last);
+/*
  * Deletes at most `max` rows, corrupt or not, with keys from `first` to `last` inclusive or starting with `last`. If
  * *ret_deleted < max, none are left.
  */

@@ -75,6 +75,24 @@ static void corruption_in_the_next_arc_does_not_affect_this_one(void **state) {
     assert_true(same_digest(digest, before));
 }
 
+/* Rebuilding this arc would not remove such a row, so the arc would never serve again. */
+static void a_query_ignores_corruption_in_a_later_arc(void **state) {
+    static const enum query_kind scans[] = {QUERY_PENDING, QUERY_REFS,   QUERY_OUTBOX, QUERY_EXPIRED, QUERY_BUCKETS,
+                                            QUERY_SPACES,  QUERY_LEASES, QUERY_TXNS,   QUERY_FENCES};
+    static const uint8_t key[48] = {0xff}, value[8] = {0};
+    struct world *w = *state;
+    w->arc = (struct machine_arc){.first = 0, .last = UINT64_MAX / 2};
+    for (enum txn_table table = 0; table < TABLE_COUNT; table++) {
+        struct txn *t = begin(w->store, true);
+        assert_int_equal(txn_put(t, table, (struct slice){key, sizeof(key)}, (struct slice){value, sizeof(value)}), 0);
+        assert_int_equal(store_commit(t), 0);
+        rot(w, table);
+    }
+    for (size_t i = 0; i < sizeof(scans) / sizeof(scans[0]); i++) {
+        assert_int_equal(world_query(w, &(const struct query){.kind = scans[i], .from_start = true}), 0);
+    }
+}
+
 static void a_snapshot_ends_at_a_corrupt_row(void **state) {
     struct world *w = *state;
     struct machine_cursor c;
@@ -200,6 +218,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_corrupt_row_is_a_storage_error),
         TEST(corruption_in_the_next_arc_does_not_affect_this_one),
+        TEST(a_query_ignores_corruption_in_a_later_arc),
         TEST(a_snapshot_ends_at_a_corrupt_row),
         TEST(last_copy_put_replaces_a_corrupt_row),
         TEST(last_copy_corrupt_row_can_be_removed),

@@ -234,8 +234,7 @@ int machine_buckets(struct txn *t, const struct machine_arc *arc, const struct q
         rc = add_bucket(page, key, value);
         rc = rc ? rc : skip_feeds(t, arc, txn_next(t, TABLE_BUCKETS, key, &key, &value), &key, &value);
     }
-    bool others = rc == ERR_DAMAGED && key.size > sizeof(uint64_t) && !machine_arc_holds(arc, get_u64(key.bytes));
-    return others ? ERR_NOT_FOUND : rc;
+    return rc;
 }
 
 /* ---- encodings and command rows ---- */
