@@ -36,5 +36,6 @@ void begin_forge(struct plan_fault *f) {
         return;
     }
     plan_describe(f, "node %" PRIu32, f->host);
+    f->plan->swarm->forged = true;
     fault_step_after(f, forge_step, 0);
 }

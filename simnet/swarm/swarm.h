@@ -105,6 +105,7 @@ struct swarm {
     struct doomed_file doomed[SWARM_DOOMED_MAX];
     uint32_t doomed_count;
     bool misreads;                    /* A disk has had misdirected reads. */
+    bool forged;                      /* A member has sent forged messages. */
     bool low_on_disk;                 /* A disk has been nearly full. */
     char failure[SWARM_MESSAGE_SIZE]; /* The first violation, or empty. */
 };

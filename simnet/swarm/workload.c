@@ -299,11 +299,12 @@ static void log_result(struct worker *w, const struct user_result *r) {
 /* ---- responses --------------------------------------------------------------------------------------------------- */
 
 /* Returns whether no injected fault can explain this result. */
-static bool unexplained(const struct swarm *w, const struct user_result *r) {
+static bool unexplained(const struct swarm *w, const struct user_request *q, const struct user_result *r) {
+    bool full = w->low_on_disk || (w->forged && q->kind == USER_STORAGE); /* Decoding trusts each member's usage. */
     bool corrupt = w->corruption_tally > 0 || w->misreads; /* The nodes with good copies may be unreachable. */
     return r->broken || r->status == ERR_INVALID || r->status == ERR_DAMAGED || r->status == ERR_PROTOCOL ||
            (r->status == ERR_CORRUPT && !corrupt) || r->status == ERR_TOO_LARGE || r->status == ERR_AUTH ||
-           r->status == ERR_REFUSED || (r->status == ERR_NO_SPACE && !w->low_on_disk);
+           r->status == ERR_REFUSED || (r->status == ERR_NO_SPACE && !full);
 }
 
 static void note_failure(struct workload *l, const struct user_request *q, const struct user_result *r) {
@@ -360,7 +361,7 @@ static void on_done(void *ctx, const struct user_result *result) {
     struct workload *l = w->load;
     w->busy = false;
     log_result(w, result);
-    if (unexplained(l->swarm, result)) {
+    if (unexplained(l->swarm, &w->request, result)) {
         note_failure(l, &w->request, result);
     }
     if (is_of_name(w->request.kind)) {
