@@ -6,6 +6,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/files.h"
+#include "cli/lib/core/registry.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
 #include "simnet/world/content.h"
@@ -93,6 +94,45 @@ void scenario_client_retries(struct script *s) {
 
 void scenario_client_uploads(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_UPLOADERS);
+}
+
+static void ignore_progress(void *ctx, struct client_op *op) {
+    (void)ctx;
+    (void)op;
+}
+
+static bool is_published(const void *op) {
+    struct client_registration state = {0};
+    return client_service_state(op, &state) == 0 && state.published;
+}
+
+static void describe(struct sim_fixture *d, struct sim_driver *driver, struct client_op *op, const char *info) {
+    (void)sim_driver_client(driver);
+    client_service_update(op, space_bytes_from(info));
+    script_require(d->script, fixture_run_until(d, ROUND_MS, is_published, op), "the description is published");
+}
+
+void scenario_client_late_update(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
+    const struct sim_driver_params through = {
+        .hosts = (const uint32_t[]){1, 2}, .host_count = 2, .retry_ms = CLIENT_RETRY_MS, .ready = ignore_progress};
+    const struct client_register_params p = {.name = "web", .address = "a:1", .ttl_ms = ROUND_MS, .persistent = true};
+    struct client_instance listed = {0};
+    struct sim_driver *driver = sim_driver_new(d->stage.swarm.sim, &through);
+    struct client_op *op = client_service_register(sim_driver_client(driver), NULL, &p);
+    describe(d, driver, op, "1");
+    fixture_run_for(d, 100);
+    fixture_isolate(d, 1, true);
+    describe(d, driver, op, "2"); /* Node 1 keeps the first attempt. */
+    describe(d, driver, op, "3");
+    fixture_isolate(d, 1, false);
+    fixture_run_for(d, ROUND_MS);
+    op = client_service_list(sim_driver_client(driver), NULL, p.name);
+    fixture_run_for(d, ROUND_MS);
+    script_expect(s, client_service_next(op, &listed) == 0 && listed.info.size == 1 && listed.info.bytes[0] == '3',
+                  "the latest description is not listed");
+    sim_driver_free(driver);
+    fixture_end(d);
 }
 
 /* ---- files ------------------------------------------------------------------------------------------------------- */

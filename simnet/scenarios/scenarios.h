@@ -349,6 +349,7 @@
     X(client_barriers, "client-barriers", "barriers whose parties time out, crash and fail over")                      \
     X(client_queue, "client-queue", "a queue whose producers and workers crash and fail over")                         \
     X(client_registry, "client-registry", "service instances that lose their leases and their nodes")                  \
+    X(client_late_update, "client-late-update", "an instance's old description arrives after its new one")             \
     X(client_txns, "client-txns", "I5, transactions and watches of clients that lose connections")                     \
     X(verified_get, "verified-get", "I8, chunks and inline files that only their digests show to be wrong")            \
     X(client_retries, "client-retries", "I5, lost responses and failovers between old and new nodes")                  \

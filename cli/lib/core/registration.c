@@ -19,7 +19,8 @@ struct instance_key {
     char grant_id[HEX_SIZE(GRANT_ID_BYTES)]; /* of a request for a lease whose response is missing; "": none */
     struct buf grant_info; /* which that request wrote; an id identifies only a request with the same steps */
     uint64_t grant_version;
-    uint64_t written; /* the version of `info` that it has; 0: none */
+    uint64_t written;  /* the version of `info` that it has; 0: none */
+    uint64_t revision; /* of the space, in the response to the last write */
     uint64_t retry_at_ms;
 };
 
@@ -75,7 +76,7 @@ static void prepare_grant(struct registration_keeper *r, struct instance_key *k)
     k->renewed_ms = now_of(r); /* the lease may be as old as the first request */
 }
 
-/* With a new lease, or with the current one if the key still has it. */
+/* With a new lease, or with the current one if the key still has it. A delayed attempt must not undo a later write. */
 static void write_key(struct registration_keeper *r, struct instance_key *k) {
     if (k->lease == 0 && k->grant_id[0] == '\0') {
         prepare_grant(r, k);
@@ -86,16 +87,18 @@ static void write_key(struct registration_keeper *r, struct instance_key *k) {
         return;
     }
     const struct space_text key = space_text_from(r->address);
-    const struct space_step steps[] = {{.kind = SPACE_IF_LEASE, .keys.key = key, .number = k->lease},
-                                       {.when = SPACE_THEN,
-                                        .kind = SPACE_PUT,
-                                        .keys.key = key,
-                                        .value = {info->bytes, info->size},
-                                        .number = k->lease ? k->lease : LEASE_NEW},
-                                       client_lease_step(SPACE_GRANT, k->ttl_ms)};
+    const struct space_step steps[] = {
+        {.kind = SPACE_IF_LEASE, .keys.key = key, .number = k->lease},
+        {.kind = SPACE_IF_CHANGED, .keys.key = key, .relation = SPACE_LESS, .number = k->revision + 1},
+        {.when = SPACE_THEN,
+         .kind = SPACE_PUT,
+         .keys.key = key,
+         .value = {info->bytes, info->size},
+         .number = k->lease ? k->lease : LEASE_NEW},
+        client_lease_step(SPACE_GRANT, k->ttl_ms)};
     const struct client_txn_params p = {.space = k->space,
-                                        .steps = k->lease ? steps : steps + 1,
-                                        .count = 2,
+                                        .steps = k->lease ? steps : steps + 2,
+                                        .count = k->lease ? 3 : 2,
                                         .id = k->lease ? NULL : k->grant_id,
                                         .idempotent = true,
                                         .timeouts = k->timeouts};
@@ -171,6 +174,7 @@ static void leave(struct registration_keeper *r) {
 
 static void key_written(struct registration_keeper *r, struct instance_key *k) {
     const struct space_response *a = client_txn_response(r->request, NULL);
+    k->revision = a->revision;
     if (!a->held) {
         k->renewed_ms = 0; /* a renewal finds out why */
         return;
