@@ -23,6 +23,18 @@ static struct slice row_key(const struct row *r) {
     return (struct slice){r->key, r->size};
 }
 
+/* Returns whether a peer remembers more of the member's journal than the host has. The host must then retire its
+ * replicas (I9), for example after a clone has run in its place. */
+static bool will_retire(struct swarm *w, uint32_t host, uint32_t node) {
+    const uint64_t record = copies_record_number(sim_host_store(sim_host(w->sim, host), DISK_LOG));
+    for (uint32_t other = 1; other <= w->count; other++) {
+        if (other != host && swarm_present(w, other) && copies_incarnation_mark(w, other, node).record > record) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool rot_state_expendable(struct swarm *w, uint32_t host, uint32_t group) {
     const struct raft_config *c = checker_config(w->raft_checker, group);
     uint32_t voters = 0, good = 0;
@@ -35,7 +47,8 @@ bool rot_state_expendable(struct swarm *w, uint32_t host, uint32_t group) {
         here = here || holder == host;
         if ((c->replicas[i].flags & RAFT_VOTER) != 0) {
             voters++;
-            good += holder != 0 && holder != host && checker_state_good(w->raft_checker, holder, group);
+            good += holder != 0 && holder != host && checker_state_good(w->raft_checker, holder, group) &&
+                    !will_retire(w, holder, c->replicas[i].node);
         }
     }
     return here && good > voters / 2;
