@@ -11,7 +11,9 @@ set -u
 export LC_ALL=C
 unset SHOAL_DATA SHOAL_SWARM SHOAL_CREDENTIALS SHOAL_CREDENTIALS_FILE NOTIFY_SOCKET
 # What a sanitizer finds must not look like an exit status of the program.
-export ASAN_OPTIONS="${ASAN_OPTIONS:-}:exitcode=99" UBSAN_OPTIONS="${UBSAN_OPTIONS:-}:exitcode=99"
+# Up to GCC 13, the leak check crashes if it has misread the thread-local block of a library that dlopen loaded.
+export ASAN_OPTIONS="${ASAN_OPTIONS:-}:exitcode=99:intercept_tls_get_addr=0"
+export UBSAN_OPTIONS="${UBSAN_OPTIONS:-}:exitcode=99"
 export TSAN_OPTIONS="${TSAN_OPTIONS:-}:exitcode=99" LSAN_OPTIONS="${LSAN_OPTIONS:-}:exitcode=99"
 
 SHOAL=${SHOAL:?the program to test}
