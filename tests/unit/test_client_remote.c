@@ -11,6 +11,7 @@
 #include "crypto/knock.h"
 #include "cli/lib/core/call.h"
 #include "cli/lib/core/remote.h"
+#include "cli/lib/core/spaces.h"
 
 struct fixture {
     struct client *client;
@@ -200,6 +201,27 @@ static void a_refused_retry_leaves_the_outcome_of_an_idempotent_change_unknown(v
     release(&f);
 }
 
+static void a_failed_repetition_leaves_the_outcome_of_a_transaction_unknown(void **state) {
+    const struct client_message access = {.kind = CLIENT_ACCESS,
+                                          .u.access = {.message = {"", 0}, .name = {"me", 2}, .prefixes = {"", 0}}};
+    const struct space_step step = {.when = SPACE_THEN, .kind = SPACE_REMOVE, .keys.key = {"a", 1}};
+    const struct client_txn_params params = {.space = "s", .steps = &step, .count = 1, .persist_until_ms = 2000};
+    struct fixture f;
+    (void)state;
+    shake_hands(&f, 1);
+    struct client_op *txn = client_txn(f.client, NULL, &params);
+    node_sends(&f, &access);
+    node_sends(&f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.message = {"", 0}});
+    client_op_fail(LIST_FIRST(&txn->children), ERR_UNSURE, "no response");
+    advance(&f, 1);
+    client_step(f.client, &(const struct client_event){.kind = CLIENT_EVENT_TICK, .now_ms = 3000}); /* ends the pause */
+    assert_true(client_txn_was_repeated(txn));
+    client_op_fail(LIST_FIRST(&txn->children), ERR_UNREACHABLE, "no node");
+    advance(&f, 1);
+    assert_int_equal(txn->status, ERR_UNSURE);
+    release(&f);
+}
+
 static void a_long_upload_is_retried_a_limited_number_of_times(void **state) {
     const struct client_message access = {.kind = CLIENT_ACCESS,
                                           .u.access = {.message = {"", 0}, .name = {"me", 2}, .prefixes = {"", 0}}};
@@ -243,6 +265,7 @@ int main(void) {
         cmocka_unit_test(a_new_list_drops_removed_members_and_keeps_the_working_address),
         cmocka_unit_test(a_revocation_leaves_the_outcome_of_a_sent_change_unknown),
         cmocka_unit_test(a_refused_retry_leaves_the_outcome_of_an_idempotent_change_unknown),
+        cmocka_unit_test(a_failed_repetition_leaves_the_outcome_of_a_transaction_unknown),
         cmocka_unit_test(a_long_upload_is_retried_a_limited_number_of_times),
     };
     return crypto_init() != 0 ? 1 : cmocka_run_group_tests(tests, NULL, NULL);

@@ -42,6 +42,10 @@ static void txn_failed(struct client_txn *t) {
         client_op_free(t->call);
         t->call = NULL;
         client_op_schedule_at(&t->op, t->retry_at_ms);
+    } else if (t->repeated && status != ERR_UNSURE) {
+        client_op_fail(&t->op, ERR_UNSURE,
+                       "txn %s: a node failed, so the change may have been applied; the retry failed with: %s",
+                       t->space, client_op_error(t->call));
     } else if (t->once != 0 && t->effect != CLIENT_EFFECT_NONE &&
                (status == ERR_PRECONDITION || status == ERR_FULL || status == ERR_EXPIRED || status == ERR_TOO_LARGE)) {
         client_op_fail(&t->op, status, "%s; a retry with this --id returns the same result for 24 hours",
