@@ -211,9 +211,11 @@ static bool node_reports_healthy(struct stage *t, uint32_t number, struct user_r
  */
 static bool reaches_one(struct stage *t, uint32_t number) {
     const struct swarm_node *n = swarm_node(&t->swarm, number);
+    const struct member *own = n->ready ? members_find(node_members(n->node), n->number) : NULL;
+    const bool drains = own && (n->leaving || own->state == MEMBER_DRAINING); /* a cancellation may come too late */
     uint32_t known = 0;
     bool gone = false;
-    for (uint32_t other = stage_next(t, 0); n->leaving && n->ready && other != 0; other = stage_next(t, other)) {
+    for (uint32_t other = stage_next(t, 0); drains && other != 0; other = stage_next(t, other)) {
         const struct swarm_node *o = swarm_node(&t->swarm, other);
         const struct member *it = o->ready && other != number ? members_find(node_members(o->node), n->number) : NULL;
         const struct member *row = it ? members_find(node_members(n->node), o->number) : NULL;
