@@ -35,6 +35,7 @@ static void unregister_replica(struct replica *r, bool led) {
     }
     r->dead = true;
     g->replicas[r->group] = NULL;
+    g->needs_steps = UINT64_MAX;
     if (led) {
         hooks->leader(hooks->ctx, r->group, false);
     }
