@@ -62,7 +62,7 @@ while [ "$point" -le "$points" ]; do
         *:small:134 | *:writer:134 | *:small:1 | *:writer:1 | starting:large:1) ;;
         *) fail "allocation $number ($(cat "$work/kind")) failed while $phase, and the node ended with status $code" ;;
         esac
-        [ "$(grep -c '^shoal: ' "$work/1.log")" -eq 1 ] && grep -q '^shoal: .*out of memory' "$work/1.log" || {
+        [ "$(grep -c '^shoal: ' "$work/1.log")" -eq 1 ] && grep -Eq '^shoal: .*(out of|Cannot allocate) memory' "$work/1.log" || {
             cat "$work/1.log"
             fail "allocation $number failed, and the node did not say so in one sentence"
         }
