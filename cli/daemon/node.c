@@ -177,9 +177,11 @@ static void host_on_hangup(void *ctx) {
               "received SIGHUP: a node has nothing to reload; restart it to change its options");
 }
 
+/* A stopped node still uses the disk when a connection ends, so no socket may report anything from here on. */
 static void host_on_disk_closed(void *ctx) {
     struct host *h = ctx;
     h->disk = NULL;
+    uv_world_disconnect(&h->world);
     uv_world_stop(&h->world);
 }
 

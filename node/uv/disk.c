@@ -201,13 +201,8 @@ static void stop_threads(struct disk *d) {
 }
 
 static void disk_free(struct disk *d) {
-    for (size_t i = 0; i < DISK_VIEWS_MAX; i++) {
-        if (d->views[i].open) {
-            store_abort(d->views[i].lane->view);
-        }
-    }
+    CHECK(d->stopped);
     for (size_t env = 0; env < DISK_ENVS; env++) {
-        store_close(d->stores[env]);
         uv_cond_destroy(&d->writers[env].wake);
         uv_mutex_destroy(&d->writers[env].mutex);
         uv_mutex_destroy(&d->writers[env].free_mutex);
@@ -218,24 +213,24 @@ static void disk_free(struct disk *d) {
     free(d);
 }
 
-static void disk_closed(struct disk *d) {
-    void (*closed)(void *ctx) = d->on_closed;
-    void *ctx = d->on_closed_ctx;
-    CHECK(d->stopped);
-    disk_free(d);
-    if (closed) {
-        closed(ctx);
-    }
-}
-
 static void on_handle_closed(uv_handle_t *handle) {
     struct disk *d = handle->data;
     if (--d->open_handles == 0) {
-        disk_closed(d);
+        disk_free(d);
     }
 }
 
-static void close_handles(struct disk *d) {
+/* Closes the stores at once. The handles' close callbacks free `d` later. */
+static void shut_down(struct disk *d) {
+    stop_threads(d);
+    for (size_t i = 0; i < DISK_VIEWS_MAX; i++) {
+        if (d->views[i].open) {
+            store_abort(d->views[i].lane->view);
+        }
+    }
+    for (size_t env = 0; env < DISK_ENVS; env++) {
+        store_close(d->stores[env]);
+    }
     d->open_handles = 2;
     uv_close((uv_handle_t *)&d->turn, on_handle_closed);
     uv_close((uv_handle_t *)&d->async, on_handle_closed);
@@ -243,8 +238,8 @@ static void close_handles(struct disk *d) {
 
 static void close_when_idle(struct disk *d) {
     if (d->closing && !d->stopped && (d->unfinished == 0 || d->failed)) {
-        stop_threads(d);
-        close_handles(d);
+        shut_down(d);
+        d->on_closed(d->on_closed_ctx);
     }
 }
 
@@ -500,13 +495,7 @@ int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct 
         (void)snprintf(options->reason, options->reason_size, "%s", d->reports[d->opening].text);
     }
     if (rc != 0) {
-        /* The handles' close callbacks free `d` when the loop runs again. */
-        stop_threads(d);
-        for (size_t env = 0; env < DISK_ENVS; env++) {
-            store_close(d->stores[env]); /* The caller may retry at once. */
-            d->stores[env] = NULL;
-        }
-        close_handles(d);
+        shut_down(d);
         return rc;
     }
     *ret_disk = d;

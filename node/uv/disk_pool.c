@@ -176,7 +176,7 @@ void disk_view_close(struct disk_view *v) {
     struct disk *d = v->disk;
     CHECK(v->open);
     if (d->failed) {
-        return; /* a read may still be running and will never be reported; disk_free() ends the view */
+        return; /* a read may still be running and will never be reported; closing the disk ends the view */
     }
     uv_mutex_lock(&d->pool_mutex);
     CHECK(!v->lane->queue.first && !v->lane->busy);

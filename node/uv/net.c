@@ -127,7 +127,10 @@ void net_disable_discovery(struct net *n) {
 }
 
 void net_shut(struct net *n) {
-    CHECK(n->magic == NET_MAGIC && !n->shut);
+    CHECK(n->magic == NET_MAGIC);
+    if (n->shut) {
+        return;
+    }
     n->shut = true;
     struct net_conn *c;
     TAILQ_FOREACH(c, &n->conns, link) {

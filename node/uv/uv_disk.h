@@ -42,8 +42,9 @@ const char *uv_disk_network_file_system(const struct disk *d, enum disk_env env)
 int uv_disk_open(uv_loop_t *loop, const struct uv_disk_options *options, struct disk **ret_disk);
 /*
  * Completes all queued operations without delay, including those that `done` callbacks queue meanwhile. Then stops the
- * threads, closes the open views and the environments, frees the disk, and calls `closed` on the loop. A write that is
- * waiting for space fails. After a disk failure, queued operations are dropped without a callback.
+ * threads, closes the open views and the environments, and calls `closed` before any other callback of the loop. The
+ * disk is usable until that call, and is freed at the end of the loop iteration. A write that is waiting for space
+ * fails. After a disk failure, queued operations are dropped without a callback.
  */
 void uv_disk_close(struct disk *d, void (*closed)(void *ctx), void *ctx);
 

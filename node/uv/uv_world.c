@@ -148,6 +148,10 @@ void uv_world_stop(struct uv_world *w) {
     uv_stop(w->loop);
 }
 
+void uv_world_disconnect(struct uv_world *w) {
+    net_shut(w->net);
+}
+
 static void signals_shut(struct uv_signals *s) {
     CHECK(s->magic == SIGNALS_MAGIC);
     for (int i = 0; i < SIGNALS_COUNT; i++) {

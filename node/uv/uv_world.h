@@ -44,6 +44,8 @@ int uv_world_on_signal(struct uv_world *w, void (*stop)(void *ctx), void (*hangu
 void uv_world_run(struct uv_world *w);
 /* Makes uv_world_run() return after the current loop iteration. */
 void uv_world_stop(struct uv_world *w);
+/* Closes all sockets without a further callback. Nothing may use the net afterwards. */
+void uv_world_disconnect(struct uv_world *w);
 /* Closes all handles without callbacks to their owners, and frees everything. Waits for a running name lookup. */
 void uv_world_release(struct uv_world *w);
 
