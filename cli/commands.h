@@ -30,6 +30,9 @@
     COMMAND(bucket) \
     COMMAND(stat) \
     COMMAND(digest) \
+    TOPIC("Share a file system") \
+    COMMAND(mount) \
+    COMMAND(snapshot) \
     TOPIC("Serve S3 clients") \
     COMMAND(s3) \
     COMMAND(key) \

@@ -40,7 +40,8 @@
     X(-30, UNSURE, "outcome unknown: the change may have been applied, or may still be") \
     X(-31, DENIED, "permission denied")                                                  \
     X(-32, LOCKED, "protected by an object lock")                                        \
-    X(-33, NO_BUCKET, "no such bucket")
+    X(-33, NO_BUCKET, "no such bucket")                                                  \
+    X(-34, LAYOUT, "the bucket's layout does not allow this")
 
 enum shoal_error {
     ERR_NONE = 0,

@@ -5,6 +5,7 @@
 
 #include "cli/term/bucket_text.h"
 #include "cli/term/format.h"
+#include "cli/term/fs_call.h"
 #include "cli/term/json.h"
 #include "cli/term/options.h"
 #include "crypto/errors.h"
@@ -47,6 +48,24 @@ static void complete(const struct bucket_command *c, struct shoal_bucket_setting
     if (versions && !keep) {
         s->keep_ms = 0;
     }
+}
+
+/* Takes layout= out of the operands, because it is no setting that a bucket can change. */
+static int take_layout(struct bucket_command *c, bool creates) {
+    int kept = 2;
+    for (int i = 2; i < c->args->operand_count; i++) {
+        char *text = c->args->operands[i];
+        const bool is_fs = strcasecmp(text, "layout=fs") == 0;
+        if (strncmp(text, "layout=", strlen("layout=")) != 0) {
+            c->args->operands[kept++] = text;
+        } else if (!creates || (!is_fs && strcasecmp(text, "layout=flat") != 0)) {
+            return cli_refuse(c->args, "bucket: '%s': give layout=fs or layout=flat, and only to 'create'", text);
+        } else {
+            c->record.layout = is_fs ? SHOAL_LAYOUT_FS : SHOAL_LAYOUT_FLAT;
+        }
+    }
+    c->args->operand_count = kept < c->args->operand_count ? kept : c->args->operand_count;
+    return CLI_END;
 }
 
 static int check_settings(struct bucket_command *c) {
@@ -350,15 +369,18 @@ static int change_settings(struct bucket_command *c, bool creates) {
                        : refuse(c, ERR_NOT_FOUND, "no such bucket: use 'shoal bucket create' with the same settings");
     }
     take_settings(c, &b.settings);
-    exit_code = c->sets_storage ? change_storage(c) : CLI_DONE;
+    const bool creates_fs = c->record.layout == SHOAL_LAYOUT_FS;
+    c->record.size = sizeof(c->record);
+    exit_code = creates_fs ? cli_finish(shoal_bucket_create(c->shoal, c->bucket, &c->record)) : CLI_DONE;
+    exit_code = exit_code == CLI_DONE && c->sets_storage ? change_storage(c) : exit_code;
     if (exit_code == CLI_DONE && c->record.versioning != SHOAL_VERSIONING_OFF) {
         exit_code = send_record(c, &b.record);
     }
     if (exit_code == CLI_DONE && (creates || c->sets_limits)) {
         exit_code = send_settings(c, &b.settings);
     }
-    return exit_code == CLI_DONE && creates && c->record.versioning == SHOAL_VERSIONING_OFF ? send_record(c, &b.record)
-                                                                                            : exit_code;
+    const bool lacks_record = creates && !creates_fs && c->record.versioning == SHOAL_VERSIONING_OFF;
+    return exit_code == CLI_DONE && lacks_record ? send_record(c, &b.record) : exit_code;
 }
 
 static int bucket_create(struct bucket_command *c) {
@@ -386,15 +408,20 @@ static int abort_uploads(struct bucket_command *c) {
 }
 
 static int bucket_rm(struct bucket_command *c) {
+    bool is_fs = false;
     struct shoal_bucket b;
     int exit_code = find(c, NULL, &b);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    exit_code = fs_check_layout(c->shoal, c->bucket, &is_fs);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
     if (b.files > 0) {
         return refuse(c, ERR_PRECONDITION, "there are files in it: remove them permanently with 'shoal rm -r --now'");
     }
-    if (b.old_versions > 0) {
+    if (b.old_versions > 0 && !is_fs) {
         return refuse(c, ERR_PRECONDITION, "it holds kept versions: remove them with 'shoal rm -r --now'");
     }
     exit_code = b.record.created_ms != 0 ? cli_finish(shoal_bucket_delete(c->shoal, c->bucket, NULL)) : CLI_DONE;
@@ -451,7 +478,8 @@ static int bucket_run(struct cli_args *args) {
         return cli_refuse(args, "bucket: --stored applies only to stat");
     }
     if (cli_expect_operands(args, verb->least, verb->most) == CLI_STOP ||
-        (verb->most > 1 && check_name(&c, name) == CLI_STOP) || check_settings(&c) == CLI_STOP) {
+        (verb->most > 1 && check_name(&c, name) == CLI_STOP) ||
+        take_layout(&c, verb->run == bucket_create) == CLI_STOP || check_settings(&c) == CLI_STOP) {
         return args->exit;
     }
     int exit_code = cli_connect(args, NULL, -1, &c.shoal);
@@ -485,6 +513,7 @@ const struct cli_command command_bucket = {
         "A bucket is the part of a name before the first slash. Names without a slash are in bucket default.\n"
         "A bucket exists as soon as it has a file; use 'create' to choose its settings first. 'rm' removes\n"
         "an empty bucket, and aborts its multipart uploads.\n\n"
+        "layout=fs, with 'create', makes the bucket a file system for 'shoal mount'. It cannot be changed.\n\n"
         "versions=N keeps N old versions of each replaced or removed file: 0 to 100, default 1.\n\n"
         "keep=TIME keeps each old version for TIME, such as 12h, 30d or forever. The default is 1h, or less\n"
         "when a disk is nearly full. In a bucket with neither setting, versions= alone implies keep=forever,\n"

@@ -92,6 +92,11 @@ static const char *apply_options(const struct shoal_bucket_options *o, struct bu
         o->default_retention > RETENTION_COMPLIANCE) {
         return "the versioning or retention mode is unknown";
     }
+    if (o->layout > LAYOUT_FS ||
+        (o->layout == LAYOUT_FS && (change->action != BUCKET_CREATE || o->versioning || o->object_lock))) {
+        return "the layout fs is only for a new bucket, without versioning or object lock";
+    }
+    change->layout = (uint8_t)o->layout;
     bool enables = change->action == BUCKET_CREATE && o->object_lock && o->versioning == VERSIONING_OFF;
     change->adopt = o->adopt;
     change->if_created_ms = o->if_created_ms;

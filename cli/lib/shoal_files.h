@@ -276,6 +276,8 @@ struct shoal_op *shoal_bucket_set(struct shoal *s, const char *name, const struc
 /* Reads only the record, with one query. shoal_bucket_next returns it without counts, or SHOAL_ERR_NO_BUCKET. */
 struct shoal_op *shoal_bucket_head(struct shoal *s, const char *name);
 
+enum shoal_layout { SHOAL_LAYOUT_FLAT, SHOAL_LAYOUT_FS /* a file system; see shoal_fs.h */ };
+
 /* `created_ms`, `versioning` and `object_lock` need admin access, and so does a deletion. */
 struct shoal_bucket_options {
     size_t size;
@@ -290,6 +292,7 @@ struct shoal_bucket_options {
     int default_retention;
     uint32_t default_days, default_years;
     uint8_t padding[4];
+    uint64_t layout; /* create: enum shoal_layout. It cannot be changed. */
 };
 /* Each changes the record atomically. The first fails with SHOAL_ERR_EXISTS, and the others with SHOAL_ERR_NO_BUCKET.
  * A deletion fails with SHOAL_ERR_IN_USE while there are files, or versions or markers that versioning keeps. */

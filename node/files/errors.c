@@ -37,6 +37,8 @@ const char *files_remedy(int status) {
     case ERR_FULL: /* a quota has its own message */
         return "the bucket's backlog of event notifications is full; repair its webhook, or remove its notification "
                "rules";
+    case ERR_LAYOUT:
+        return "the bucket has the layout fs, which does not support this; use it through 'shoal mount'";
     case ERR_BUSY:
         return "the node is overloaded; retry later";
     default:

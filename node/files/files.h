@@ -59,10 +59,13 @@ struct files_result {
     char message[FILES_MESSAGE_MAX]; /* if status != 0: one line with the object and the remedy */
     struct version version;
     uint64_t size, modified_ms;
-    uint64_t before; /* put: bytes that were already stored (deduplicated) */
-    uint8_t flags;   /* with as_object: those of the version's system part */
+    uint64_t before;     /* put: bytes that were already stored (deduplicated) */
+    uint8_t flags;       /* with as_object: those of the version's system part */
+    struct digest chunk; /* put with a chunk_version */
 };
 typedef void files_done_cb(void *ctx, const struct files_result *result);
+/* The default error text for a status. */
+const char *files_remedy(int status);
 
 /* Whether the swarm's version allows this name. */
 bool files_allow_name(const struct files *f, const struct name *name);
@@ -101,6 +104,9 @@ struct files_put_params {
     struct upload_ref upload; /* it stores this part of an upload to the name */
     bool begins_upload;       /* it stores the record of a new upload, whose id is the version of the result */
     bool hides_deduplication; /* see struct chunk_writer; `before` of the result stays 0 */
+    /* Unless zeros, the put stores its content as one chunk with a reference of this version, and commits no name.
+     * `modified_ms` of the result is the time of the reference. */
+    struct version chunk_version;
     struct idempotency_key key;
     void (*more)(void *ctx);
     files_done_cb *done;
@@ -117,6 +123,9 @@ void files_put_abandon(struct files_put *p);
 /* The bytes that all puts are storing: complete chunks and inline files. `spent` is called when this decreases. */
 size_t files_storing(const struct files *f);
 void files_watch_storing(struct files *f, void (*spent)(void *ctx), void *ctx);
+/* These add and subtract bytes that another module keeps for a later put. */
+void files_will_store(struct files *f, size_t size);
+void files_stored(struct files *f, size_t size);
 
 #define FILES_DATA_MAX (128 * 1024) /* maximum size of one `data` call for a chunk */
 

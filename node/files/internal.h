@@ -105,8 +105,6 @@ void files_fail(struct files_result *result, int status, const char *verb, const
 /* Like files_fail(), for an error from the group of the name `at`. A corruption error names the arc and the node. */
 void files_fail_at(const struct files *f, const struct name *at, struct files_result *result, int status,
                    const char *verb, const char *name, size_t name_size);
-/* The default error text for a status. */
-const char *files_remedy(int status);
 
 /* put.c, get.c, list.c, single_command.c (stat and remove) */
 void put_release(struct files *f);

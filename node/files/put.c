@@ -119,7 +119,11 @@ static void put_progress(struct files_put *p) {
     p->writer.progress_ms = clock_now_ms(p->files->params.clock);
 }
 
-static void put_spent(struct files *f, size_t size) {
+void files_will_store(struct files *f, size_t size) {
+    f->storing += size;
+}
+
+void files_stored(struct files *f, size_t size) {
     CHECK(size <= f->storing);
     f->storing -= size;
     if (size > 0 && f->spent && !f->stopped) {
@@ -135,7 +139,7 @@ static void put_over(struct files_put *p) {
     p->writer.over = true;
     p->last = 0;
     buf_release(&p->fill);
-    put_spent(p->files, last);
+    files_stored(p->files, last);
     timer_start(p->files->params.timers, &p->timer, clock_now_ms(p->files->params.clock));
 }
 
@@ -339,7 +343,17 @@ static void put_close(struct files_put *p) {
     }
 }
 
+static bool stores_one_chunk(const struct files_put *p) {
+    return memcmp(&p->params.chunk_version, &(const struct version){0}, sizeof(struct version)) != 0;
+}
+
 static void put_advance(struct files_put *p) {
+    if (p->state == PUT_DRAINING && p->active == 0 && stores_one_chunk(p)) {
+        CHECK(p->sequence.levels[0].count == 1);
+        p->result = (struct files_result){
+            .size = p->size, .modified_ms = p->writer.since_ms, .chunk = p->sequence.levels[0].chunks[0].digest};
+        put_over(p);
+    }
     if (p->state == PUT_DRAINING && p->active == 0) {
         put_close(p);
     }
@@ -488,7 +502,7 @@ void files_put_end(struct files_put *p) {
     }
     CHECK(p->unconfirmed.count == 0);
     chunk_writer_flush(&p->writer);
-    if (p->fill.size > 0 && (p->cut || p->size > INLINE_MAX)) {
+    if (p->fill.size > 0 && (p->cut || p->size > INLINE_MAX || stores_one_chunk(p))) {
         cut_chunk(p);
     }
     if (p->state == PUT_FILLING) {
@@ -529,7 +543,7 @@ static void chunk_ended(struct chunk_writer *w, struct chunk_ref *ref, size_t si
     struct files_put *p = CONTAINER(w, struct files_put, writer);
     CHECK(p->magic == PUT_MAGIC && p->active > 0 && p->storing >= size);
     p->storing -= size;
-    put_spent(p->files, size);
+    files_stored(p->files, size);
     if (durable) {
         struct put_chunk *c = CONTAINER(ref, struct put_chunk, ref);
         CHECK(!c->durable);
@@ -906,6 +920,7 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
     buf_init(&p->fill, CHUNK_STORED_MAX);
     put_u64(p->version.bytes, random_u64(f->params.random));
     put_u64(p->version.bytes + sizeof(uint64_t), random_u64(f->params.random));
+    p->version = stores_one_chunk(p) ? params->chunk_version : p->version;
     p->writer = (struct chunk_writer){.chunks = f->params.chunks,
                                       .always_sends = params->hides_deduplication,
                                       .failed = chunk_failed,

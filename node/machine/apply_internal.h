@@ -72,6 +72,10 @@ int machine_claim(struct apply_context *a, const struct claims *mine, struct com
 /* Checks whether a prepared transaction conflicts with ending a lease and deleting its keys. */
 int machine_claim_lease(struct apply_context *a, const struct digest *space, uint64_t lease, bool *ret_held);
 
+/* names.c: the checks before a version with chunks is stored (I7). */
+int machine_version_close(struct apply_context *a, const struct name *n, const struct version *v, bool *ret_closed);
+bool machine_version_is_late(const struct apply_context *a, uint64_t since_ms);
+
 /* outbox.c: queues the release of the chunks of a version that is no longer stored. */
 int machine_outbox_add(struct apply_context *a, const struct name *n, const struct version *v, struct slice chunks);
 
@@ -84,6 +88,7 @@ struct bucket_partition {
     struct row_key key;
     struct bucket_value value;
     bool unsure;            /* A row of unknown size was removed, so machine_partition_put must recount. */
+    bool is_fs;             /* The bucket has the layout fs. Only machine_partition_of sets it. */
     struct feed_state feed; /* Only machine_partition_of sets it, and only `started` and `count`. */
 };
 int machine_partition_get(struct apply_context *a, const char *bucket, size_t size, unsigned shard,

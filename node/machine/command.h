@@ -18,6 +18,7 @@
 #include "node/wire/attributes.h"
 #include "node/wire/bucket.h"
 #include "node/wire/feed.h"
+#include "node/wire/fs.h"
 #include "node/wire/listing.h"
 #include "node/wire/protocol.h"
 #include "node/wire/space.h"
@@ -117,7 +118,8 @@ enum name_removal {
     X(REF_CLASS, ref_class)                     /* sets whether references need whole copies; idempotent */            \
     X(CHUNK_MARK, chunk_mark)         /* lets replicas replace their copies of a chunk with shards; idempotent */      \
     X(BUCKET_STORAGE, bucket_storage) /* sets one partition's copy of a bucket's storage policy */                     \
-    X(FEED, feed)                     /* starts, trims or stops one partition's part of a feed; idempotent */
+    X(FEED, feed)                     /* starts, trims or stops one partition's part of a feed; idempotent */          \
+    X(FS, fs)                         /* changes the tree of a bucket with the layout fs */
 
 enum command_kind {
 #define COMMAND_ENUM(id, name) COMMAND_##id,
@@ -260,6 +262,10 @@ struct command {
         struct fence_entry loaded; /* FENCE_LOAD */
         struct feed_request feed;
         struct {
+            struct name name; /* See fs_name_of. */
+            struct fs_request request;
+        } fs;
+        struct {
             enum leases_verdict verdict;
             uint64_t term;             /* The term in which the proposer led and reached the verdict. */
             struct space_bytes leases; /* Encoded. */
@@ -366,9 +372,10 @@ struct command_result {
      *   TXN_DECIDE      with ERR_ABORTED: a waiting party aborted the transaction
      *   TXN_RESOLVE     the intent still existed, and was applied
      *   UPLOAD_END      parts remain to be released
-     *   FEED            changes remain to be deleted */
+     *   FEED            changes remain to be deleted
+     *   FS              `more` of the response */
     bool live;
-    struct space_bytes response; /* SPACE_TXN: for space_response_decode. Points into the input. */
+    struct space_bytes response; /* SPACE_TXN: for space_response_decode. FS: an fs_response. Points into the input. */
     uint8_t flags;               /* With as_object: the flags of the version's system part. */
 };
 void command_result_encode(const struct command_result *r, struct buf *out);
@@ -417,6 +424,8 @@ enum query_kind {
     QUERY_MARK,            /* -> machine_mark_response: the mark of one chunk (FEATURE_CODED_CHUNKS) */
     QUERY_MARKS,           /* -> machine_marks_response: the counts of the arc's marks (FEATURE_CODED_CHUNKS) */
     QUERY_FEED,            /* -> page_feed_state, then page_feed_next (FEATURE_FEEDS) */
+    QUERY_FS,              /* -> struct fs_response; fails with ERR_LAYOUT or ERR_NO_BUCKET (FEATURE_FS) */
+    QUERY_FS_DUE,          /* -> page_fs_due_next: the arc's trees. Its fields are those of QUERY_EXPIRED. */
     QUERY_KINDS
 };
 
@@ -452,6 +461,7 @@ struct query {
     struct key_filter filter;
     struct key_bytes from; /* The first key. Unless `version` is zero, only its rows after that version are listed. */
     struct feed_request feed;
+    struct fs_request fs; /* with `name` from fs_name_of */
 };
 void query_encode(const struct query *q, struct buf *out);
 int query_decode(const uint8_t *bytes, size_t size, struct query *out);
@@ -616,7 +626,8 @@ int page_ticket_next(struct page_reader *p, struct ticket_row *out);
 
 int page_fence_next(struct page_reader *p, struct fence_entry *out); /* The id points into the input. */
 int page_feed_state(struct page_reader *p, struct feed_state *out);
-int page_feed_next(struct page_reader *p, struct feed_change *out); /* It points into the input. */
+int page_feed_next(struct page_reader *p, struct feed_change *out);                /* It points into the input. */
+int page_fs_due_next(struct page_reader *p, struct name *ret_name, bool *ret_due); /* due: FS_REAP has work */
 int page_number_next(struct page_reader *p, uint64_t *ret_number);
 int page_access_next(struct page_reader *p, struct access_record *out);
 

@@ -17,6 +17,7 @@
  *   LEASES   digest of a space, lease [, key]                 -> the lease's duration; an attached key
  *   FENCES   as NAMES                                         -> a lock, and its highest token
  *   TXNS     position, tag, transaction, part                 -> intents and decisions
+ *   FS       as BUCKETS, tag, ...                             -> see fs/README.md
  *   CLIENTS  first position of the arc, client [, seq]        -> ack_below and stamp; a stored result
  *
  * The whole table ROOT belongs to the root group, and includes that group's exactly-once rows. */
@@ -99,8 +100,9 @@ int machine_query(struct txn *t, const struct machine_arc *arc, const uint8_t *q
  * that, to convert the group's time to the wall clock. */
 int machine_query_at(struct txn *t, const struct machine_arc *arc, struct machine_time applied, const uint8_t *query,
                      size_t size, struct buf *out);
-/* Checks whether the arc has a hold: a cross-group transaction, a fence or a feed, which can block a command that
- * would otherwise succeed. machine_known_result must not be used then. Returns storage errors. */
+/* Checks whether the arc has a hold: a cross-group transaction, a fence, a feed or a bucket with the layout fs,
+ * which can block a command that would otherwise succeed. machine_known_result must not be used then. Returns storage
+ * errors. */
 int machine_has_holds(struct txn *t, const struct machine_arc *arc, bool *ret_has);
 /* Returns ERR_BUSY if a prepared transaction writes data that the query reads. That transaction may already have
  * committed, so the current data would not be a linearizable response. */

@@ -43,6 +43,7 @@ void page_put_bucket(struct page *p, struct slice bucket, struct slice value);
 void page_put_space(struct page *p, struct slice value);
 void page_put_fence(struct page *p, const struct fence_entry *e);
 void page_put_feed_state(struct page *p, const struct feed_state *state);
+void page_put_fs_due(struct page *p, const struct name *name, bool due);
 void page_put_txn(struct page *p, const struct txn_row *row);
 void page_put_lease(struct page *p, const struct lease_name *name, struct slice value);
 

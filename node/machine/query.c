@@ -8,6 +8,7 @@
 #include "node/machine/files/feed_internal.h"
 #include "node/machine/files/marks_internal.h"
 #include "node/machine/files/old_versions_internal.h"
+#include "node/machine/fs/layout_internal.h"
 #include "node/machine/root/root_clients_internal.h"
 #include "node/machine/spaces/space_internal.h"
 #include "node/machine/txns/txns_internal.h"
@@ -29,6 +30,7 @@ struct query_row {
     bool (*valid)(const struct query *q); /* Further conditions for the decoder only; may be NULL. */
     bool (*belongs)(const struct machine_arc *arc, const struct query *q); /* NULL for a query of the root group. */
     int (*response)(const struct query_context *a);
+    bool is_flat; /* It reads the names of one bucket, and fails with ERR_LAYOUT if that has a tree instead. */
 };
 
 /* ---- one row ---- */
@@ -489,6 +491,28 @@ static bool feed_belongs(const struct machine_arc *arc, const struct query *q) {
     return machine_arc_holds(arc, feed_request_position(&q->feed));
 }
 
+/* ---- file systems ---- */
+
+static int response_of_fs(const struct query_context *a) {
+    return fs_query(a->t, a->q, a->out);
+}
+
+static int fill_fs_due(const struct query_context *a, struct page *page) {
+    return fs_fill_due(a->t, a->arc, a->q, page);
+}
+
+static int page_of_fs_due(const struct query_context *a) {
+    return response_page(a, fill_fs_due, page_limit(a->q, BUCKETS_PAGE_MAX), PAGE_BYTES_MAX);
+}
+
+static int check_flat(const struct query_context *a, const struct query_row *row) {
+    const struct name *n = &a->q->name;
+    const unsigned partition = row->belongs == name_belongs ? name_partition(n) : a->q->shard;
+    bool is_fs = false;
+    int rc = row->is_flat ? fs_has_layout(a->t, n->bucket, n->bucket_size, partition, &is_fs) : 0;
+    return is_fs ? ERR_LAYOUT : rc;
+}
+
 /* ---- encodings ---- */
 
 static void put_after(const void *value, struct buf *out) {
@@ -593,6 +617,13 @@ static const struct field entries_fields[] = {F_OWN(struct query, name, field_bu
 static const struct field parts_fields[] = {F_OWN(struct query, name, field_any_name), F_UINT(struct query, limit)};
 static const struct field feed_fields[] = {F_PART(struct query, feed, feed_request_schema)};
 
+static const struct field fs_fields[] = {F_OWN(struct query, name, field_name),
+                                         F_PART(struct query, fs, fs_request_schema)};
+
+static bool fs_valid(const struct query *q) {
+    return fs_is_query(&q->fs) && fs_is_name_of_blocks(&q->name);
+}
+
 static bool feed_valid(const struct query *q) {
     return feed_request_valid(&q->feed);
 }
@@ -621,39 +652,44 @@ static bool parts_valid(const struct query *q) {
     { SCHEMA(struct query, list) }
 
 static const struct query_row rows[QUERY_KINDS] = {
-    [QUERY_NAME] = {FIELDS(name_fields), NULL, name_belongs, query_name},
-    [QUERY_LIST] = {FIELDS(list_fields), shard_valid, partition_belongs, page_of_names},
-    [QUERY_PENDING] = {FIELDS(refs_fields), NULL, refs_belong, page_of_refs},
-    [QUERY_REFS] = {FIELDS(refs_fields), NULL, refs_belong, page_of_refs},
-    [QUERY_REF] = {FIELDS(ref_fields), NULL, digest_belongs, query_ref},
-    [QUERY_USED] = {FIELDS(digest_fields), NULL, digest_belongs, query_used},
-    [QUERY_OUTBOX] = {FIELDS(outbox_fields), NULL, outbox_belongs, page_of_outbox},
-    [QUERY_ROOT] = {{0}, NULL, NULL, page_of_root},
-    [QUERY_TICKET] = {FIELDS(ticket_fields), NULL, NULL, page_of_ticket},
-    [QUERY_TICKETS] = {FIELDS(tickets_fields), NULL, NULL, page_of_tickets},
-    [QUERY_VERSION] = {FIELDS(version_fields), NULL, name_belongs, query_version},
-    [QUERY_ENTRIES] = {FIELDS(entries_fields), entries_valid, partition_belongs, page_of_entries},
-    [QUERY_PARTS] = {FIELDS(parts_fields), parts_valid, name_belongs, page_of_entries},
-    [QUERY_UPLOADS_EXPIRED] = {FIELDS(over_fields), NULL, over_belongs, page_of_uploads_over},
-    [QUERY_OBJECT] = {FIELDS(version_fields), NULL, name_belongs, query_object},
-    [QUERY_OLD_VERSIONS] = {FIELDS(old_versions_fields), shard_valid, partition_belongs, page_of_old_versions},
-    [QUERY_EXPIRED] = {FIELDS(over_fields), NULL, over_belongs, page_of_over},
-    [QUERY_BUCKET] = {FIELDS(bucket_fields), shard_valid, partition_belongs, page_of_buckets},
-    [QUERY_BUCKETS] = {FIELDS(buckets_fields), NULL, buckets_belong, page_of_buckets},
-    [QUERY_SPACE] = {FIELDS(space_fields), space_valid, space_belongs, keys_of_space},
-    [QUERY_CHANGES] = {FIELDS(space_fields), space_valid, space_belongs, changes_of_space},
-    [QUERY_SPACES] = {FIELDS(spaces_fields), NULL, spaces_belong, page_of_spaces},
-    [QUERY_LEASES] = {FIELDS(leases_fields), NULL, leases_belong, page_of_leases},
-    [QUERY_RENEW] = {FIELDS(renew_fields), renew_valid, renew_belongs, leases_left},
-    [QUERY_TXNS] = {FIELDS(txns_fields), NULL, txns_belong, page_of_txns},
-    [QUERY_CLIENT] = {FIELDS(client_fields), NULL, NULL, page_of_clients},
-    [QUERY_CLIENTS] = {FIELDS(client_fields), NULL, NULL, page_of_clients},
-    [QUERY_FENCES] = {FIELDS(fences_fields), NULL, fences_belong, page_of_fences},
-    [QUERY_ERA] = {{0}, NULL, any_arc, page_of_era},
-    [QUERY_MARK] = {FIELDS(digest_fields), NULL, digest_belongs, page_of_mark},
-    [QUERY_MARKS] = {{0}, NULL, any_arc, page_of_mark},
-    [QUERY_FEED] = {FIELDS(feed_fields), feed_valid, feed_belongs, page_of_feed},
-    [QUERY_VERSION_TIMES] = {FIELDS(old_versions_fields), shard_valid, partition_belongs, page_of_old_versions},
+    [QUERY_NAME] = {FIELDS(name_fields), NULL, name_belongs, .response = query_name, .is_flat = true},
+    [QUERY_LIST] = {FIELDS(list_fields), shard_valid, partition_belongs, .response = page_of_names, .is_flat = true},
+    [QUERY_PENDING] = {FIELDS(refs_fields), NULL, refs_belong, .response = page_of_refs},
+    [QUERY_REFS] = {FIELDS(refs_fields), NULL, refs_belong, .response = page_of_refs},
+    [QUERY_REF] = {FIELDS(ref_fields), NULL, digest_belongs, .response = query_ref},
+    [QUERY_USED] = {FIELDS(digest_fields), NULL, digest_belongs, .response = query_used},
+    [QUERY_OUTBOX] = {FIELDS(outbox_fields), NULL, outbox_belongs, .response = page_of_outbox},
+    [QUERY_ROOT] = {{0}, NULL, NULL, .response = page_of_root},
+    [QUERY_TICKET] = {FIELDS(ticket_fields), NULL, NULL, .response = page_of_ticket},
+    [QUERY_TICKETS] = {FIELDS(tickets_fields), NULL, NULL, .response = page_of_tickets},
+    [QUERY_VERSION] = {FIELDS(version_fields), NULL, name_belongs, .response = query_version, .is_flat = true},
+    [QUERY_ENTRIES] = {FIELDS(entries_fields), entries_valid, partition_belongs, .response = page_of_entries,
+                       .is_flat = true},
+    [QUERY_PARTS] = {FIELDS(parts_fields), parts_valid, name_belongs, .response = page_of_entries},
+    [QUERY_UPLOADS_EXPIRED] = {FIELDS(over_fields), NULL, over_belongs, .response = page_of_uploads_over},
+    [QUERY_OBJECT] = {FIELDS(version_fields), NULL, name_belongs, .response = query_object, .is_flat = true},
+    [QUERY_OLD_VERSIONS] = {FIELDS(old_versions_fields), shard_valid, partition_belongs,
+                            .response = page_of_old_versions, .is_flat = true},
+    [QUERY_EXPIRED] = {FIELDS(over_fields), NULL, over_belongs, .response = page_of_over},
+    [QUERY_BUCKET] = {FIELDS(bucket_fields), shard_valid, partition_belongs, .response = page_of_buckets},
+    [QUERY_BUCKETS] = {FIELDS(buckets_fields), NULL, buckets_belong, .response = page_of_buckets},
+    [QUERY_SPACE] = {FIELDS(space_fields), space_valid, space_belongs, .response = keys_of_space},
+    [QUERY_CHANGES] = {FIELDS(space_fields), space_valid, space_belongs, .response = changes_of_space},
+    [QUERY_SPACES] = {FIELDS(spaces_fields), NULL, spaces_belong, .response = page_of_spaces},
+    [QUERY_LEASES] = {FIELDS(leases_fields), NULL, leases_belong, .response = page_of_leases},
+    [QUERY_RENEW] = {FIELDS(renew_fields), renew_valid, renew_belongs, .response = leases_left},
+    [QUERY_TXNS] = {FIELDS(txns_fields), NULL, txns_belong, .response = page_of_txns},
+    [QUERY_CLIENT] = {FIELDS(client_fields), NULL, NULL, .response = page_of_clients},
+    [QUERY_CLIENTS] = {FIELDS(client_fields), NULL, NULL, .response = page_of_clients},
+    [QUERY_FENCES] = {FIELDS(fences_fields), NULL, fences_belong, .response = page_of_fences},
+    [QUERY_ERA] = {{0}, NULL, any_arc, .response = page_of_era},
+    [QUERY_MARK] = {FIELDS(digest_fields), NULL, digest_belongs, .response = page_of_mark},
+    [QUERY_MARKS] = {{0}, NULL, any_arc, .response = page_of_mark},
+    [QUERY_FEED] = {FIELDS(feed_fields), feed_valid, feed_belongs, .response = page_of_feed},
+    [QUERY_FS] = {FIELDS(fs_fields), fs_valid, name_belongs, .response = response_of_fs},
+    [QUERY_FS_DUE] = {FIELDS(over_fields), NULL, over_belongs, .response = page_of_fs_due},
+    [QUERY_VERSION_TIMES] = {FIELDS(old_versions_fields), shard_valid, partition_belongs,
+                             .response = page_of_old_versions, .is_flat = true},
 };
 
 /* ---- public functions ---- */
@@ -717,7 +753,8 @@ int machine_query_at(struct txn *t, const struct machine_arc *arc, struct machin
     }
     const struct query_context a = {.t = t, .arc = arc, .applied = applied, .q = &q, .out = out};
     txn_bound_scans(t, arc->root ? UINT64_MAX : arc->last);
-    int rc = row->response(&a);
+    int rc = check_flat(&a, row);
+    rc = rc ? rc : row->response(&a);
     txn_bound_scans(t, UINT64_MAX);
     CHECK(rc != ERR_NOT_FOUND);
     return rc;
@@ -735,8 +772,8 @@ static bool claims_of_query(const struct query *q, struct claims *out) {
         claims_name(&q->name, false, out);
         return true;
     }
-    if (q->kind == QUERY_BUCKET) {
-        claims_bucket(&q->name, q->shard, false, out);
+    if (q->kind == QUERY_BUCKET || q->kind == QUERY_FS) {
+        claims_bucket(&q->name, q->kind == QUERY_FS ? name_partition(&q->name) : q->shard, false, out);
         return true;
     }
     if (q->kind == QUERY_FEED) { /* A bucket whose creation is only prepared here must not appear as deleted. */

@@ -110,6 +110,7 @@ static void on_started(void *ctx, int status) {
                                           .ctx = n,
                                           .chunks = n->chunks,
                                           .files = n->files,
+                                          .fs = n->fs,
                                           .spaces = n->spaces,
                                           .txns = n->txns,
                                           .groups = n->groups,

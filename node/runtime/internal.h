@@ -74,6 +74,7 @@ struct node {
     struct chunks *chunks;
     struct txns *txns;
     struct files *files;
+    struct fs *fs;
     struct spaces *spaces;
     struct service *service;
     struct local_server *local_server;

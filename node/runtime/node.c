@@ -263,6 +263,7 @@ static void on_leader(void *ctx, uint32_t group, bool leading) {
     txns_leader(n->txns, group, leading);
     files_leader(n->files, group, leading);
     spaces_leader(n->spaces, group, leading);
+    fs_leader(n->fs, group, leading);
     boot_check_ready(n);
 }
 
@@ -492,6 +493,7 @@ static int make_parts(struct node *n) {
     struct spaces_params sp = {
         .tuning = np->tuning.spaces, .clock = np->clock, .timers = &n->timers, .groups = n->groups, .txns = n->txns};
     rc = rc ? rc : spaces_new(&sp, &n->spaces);
+    rc = rc ? rc : fs_new(&fp, n->files, n->spaces, &n->fs);
     return rc ? rc : make_roster(n);
 }
 
@@ -558,6 +560,7 @@ void node_free(struct node *n) {
     remote_server_free(n->remote_server);
     service_free(n->service);
     roster_free(n->roster);
+    fs_free(n->fs);
     files_free(n->files);
     spaces_free(n->spaces);
     txns_free(n->txns);

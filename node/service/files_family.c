@@ -458,6 +458,9 @@ static void storage_set_begin(struct service_request *r, const struct client_mes
 }
 
 static void bucket_change_begin(struct service_request *r, const struct client_message *m) {
+    if (m->u.bucket.change.layout == LAYOUT_FS && !request_needs(r, FEATURE_FS)) {
+        return;
+    }
     files_bucket_change(r->node->files, m->u.bucket.bucket.bytes, m->u.bucket.bucket.size, &m->u.bucket.change, changed,
                         r);
 }

@@ -139,6 +139,8 @@ static bool names_allowed(struct rights_check *c, enum rights_names names, const
         return listed_files(c, m);
     case NAMES_BUCKET:
         return bucket_allowed(c, m->u.bucket.bucket, BUCKET_COVERED);
+    case NAMES_FS:
+        return bucket_allowed(c, m->u.fs.bucket, BUCKET_COVERED);
     case NAMES_IN_BUCKET:
         return bucket_allowed(c, m->u.bucket.bucket, BUCKET_PARTLY_COVERED);
     case NAMES_BUCKETS:

@@ -9,6 +9,7 @@
 
 #include "node/chunks/chunks.h"
 #include "node/files/files.h"
+#include "node/fs/fs.h"
 #include "node/service/intake.h"
 #include "node/service/usage.h"
 #include "node/spaces/spaces.h"
@@ -104,6 +105,7 @@ struct service_params {
     struct groups *groups;
     struct chunks *chunks;
     struct files *files;
+    struct fs *fs;
     struct spaces *spaces;
     struct txns *txns;
     struct roster *roster;

@@ -215,6 +215,10 @@ static uint32_t read_weight(const struct operation *op, const struct client_mess
     if (m->kind == CLIENT_GET || (m->kind == CLIENT_KEYS && m->u.space.keys.span == SPACE_ONE)) {
         return 1;
     }
+    if (m->kind == CLIENT_FS_QUERY) {
+        const uint8_t fs_op = m->u.fs.request.op;
+        return fs_op == FS_LOOKUP || fs_op == FS_GETATTR ? 1 : PAGE_WEIGHT;
+    }
     enum client_kind response = client_response_kind(m->kind);
     return client_schema(response)->rows || response == CLIENT_TEXT ? PAGE_WEIGHT : 0;
 }

@@ -93,9 +93,9 @@ static void round_fire(struct timer *t) {
     buf_release(&b);
 }
 
-void spaces_renew(struct spaces *s, struct space_text space, uint64_t lease, spaces_renew_cb *cb, void *ctx) {
-    struct renewal renewal = {.name.lease = lease, .cb = cb, .ctx = ctx};
-    uint32_t group = spaces_group(s, space, &renewal.name.space);
+void spaces_renew_lease(struct spaces *s, const struct lease_name *name, spaces_renew_cb *cb, void *ctx) {
+    const struct renewal renewal = {.name = *name, .cb = cb, .ctx = ctx};
+    uint32_t group = groups_of(s->params.groups, ring_position(&name->space));
     for (struct renewal_round *r = TAILQ_FIRST(&s->rounds); r && r->timer.slot != 0; r = TAILQ_NEXT(r, link)) {
         if (r->group == group && r->count < LEASES_MAX) {
             round_add(r, &renewal);
@@ -103,6 +103,12 @@ void spaces_renew(struct spaces *s, struct space_text space, uint64_t lease, spa
         }
     }
     round_add(round_new(s, group), &renewal);
+}
+
+void spaces_renew(struct spaces *s, struct space_text space, uint64_t lease, spaces_renew_cb *cb, void *ctx) {
+    struct lease_name name = {.lease = lease};
+    space_id_of(space, &name.space);
+    spaces_renew_lease(s, &name, cb, ctx);
 }
 
 void space_renewals_release(struct spaces *s) {

@@ -73,6 +73,7 @@ void spaces_set(struct spaces *s, struct space_text space, uint64_t bytes_max, b
 /* Renews a lease. `status` is 0, ERR_EXPIRED if the lease no longer exists, or the query's error. */
 typedef void spaces_renew_cb(void *ctx, int status);
 void spaces_renew(struct spaces *s, struct space_text space, uint64_t lease, spaces_renew_cb *cb, void *ctx);
+void spaces_renew_lease(struct spaces *s, const struct lease_name *name, spaces_renew_cb *cb, void *ctx);
 
 /* A watch delivers the changes to some keys after a revision: each change once, in order, and in whole revisions.
  *

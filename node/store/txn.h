@@ -57,6 +57,9 @@ enum txn_table {
         TABLE_COUNT
 };
 
+/* meta: the trees of file systems. They use a table that every release creates, so that stores keep their format. */
+#define TABLE_FS TABLE_HARD
+
 struct slice {
     const uint8_t *bytes;
     size_t size;

@@ -36,5 +36,6 @@ const struct schema bucket_record_schema = {SCHEMA(struct bucket_record, record_
 
 static const struct field change_fields[] = {
     F_RANGE(struct bucket_change, action, 0, BUCKET_DELETE), F_BOOL(struct bucket_change, adopt),
-    F_UINT(struct bucket_change, if_created_ms), F_STRUCT(struct bucket_change, record, bucket_record_schema)};
-const struct schema bucket_change_schema = {SCHEMA(struct bucket_change, change_fields)};
+    F_UINT(struct bucket_change, if_created_ms), F_STRUCT(struct bucket_change, record, bucket_record_schema),
+    F_RANGE(struct bucket_change, layout, 0, LAYOUT_FS)};
+const struct schema bucket_change_schema = {SCHEMA(struct bucket_change, change_fields), .later = 1};

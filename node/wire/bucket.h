@@ -53,12 +53,15 @@ uint64_t bucket_retention_ms(const struct bucket_record *r);
 
 enum bucket_action { BUCKET_CREATE, BUCKET_UPDATE, BUCKET_DELETE };
 
+enum bucket_layout { LAYOUT_FLAT, LAYOUT_FS /* fs.h; needs FEATURE_FS */ };
+
 struct bucket_change {
     uint8_t action;         /* enum bucket_action */
     bool adopt;             /* CREATE: the bucket may have files. UPDATE: it may lack a record */
     uint64_t if_created_ms; /* UPDATE, DELETE: only the record with this date; 0: any */
     /* UPDATE sets the versioning unless that is OFF, and the default retention with `object_lock`. */
     struct bucket_record record;
+    uint8_t layout; /* CREATE: enum bucket_layout. It is no part of the record, which older clients decode. */
 };
 extern const struct schema bucket_change_schema;
 

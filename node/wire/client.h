@@ -20,6 +20,7 @@
 #include "node/wire/facts.h"
 #include "node/wire/feed.h"
 #include "node/wire/frame.h"
+#include "node/wire/fs.h"
 #include "node/wire/listing.h"
 #include "node/wire/multiplex.h"
 #include "node/wire/pieces.h"
@@ -171,7 +172,11 @@
       ROWS(lost_row, LOST_ROWS_MAX))                                                                                   \
     X(FEED, FEED_REPLY, "action: 0 reads a page, 1 trims, 2 starts, 3 stops the feed of a bucket (feed.h)",            \
       FIELDS(feed))                                                                                                    \
-    X(FEED_REPLY, NOTHING, "blank except after a read", FIELDS(feed_reply), ROWS(feed_change, FEED_PAGE_MAX))
+    X(FEED_REPLY, NOTHING, "blank except after a read", FIELDS(feed_reply), ROWS(feed_change, FEED_PAGE_MAX))          \
+    X(FS_QUERY, FS_REPLY, "a query or FS_READ in a bucket with the layout fs (fs.h)", FIELDS(fs))                      \
+    X(FS_CHANGE, FS_REPLY, "a change or FS_RENEW; followed by DATA with its `data`, and END", FIELDS(fs))              \
+    X(FS_STORE, FS_REPLY, "stores a block as a chunk; followed by DATA with its patches, and END", FIELDS(fs))         \
+    X(FS_REPLY, NOTHING, "", FIELDS(fs_reply))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -484,6 +489,11 @@ struct client_message {
         } stored;
         struct feed_request feed;
         struct feed_state feed_state;
+        struct {
+            struct client_text bucket;
+            struct fs_request request; /* without `data` */
+        } fs;
+        struct fs_response fs_response;
         struct multiplex_open open;
         struct {
             uint64_t id;

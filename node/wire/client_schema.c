@@ -155,6 +155,9 @@ static const struct field bucket_change_fields[] = {F_TEXT(message, u.bucket.buc
 static const struct field bucket_set_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
                                                  F_PART(message, u.bucket.settings, bucket_settings_schema)};
 static const struct field feed_fields[] = {F_PART(message, u.feed, feed_request_schema)};
+static const struct field fs_fields[] = {F_TEXT(message, u.fs.bucket, NAME_BUCKET_MAX),
+                                         F_PART(message, u.fs.request, fs_request_schema)};
+static const struct field fs_reply_fields[] = {F_PART(message, u.fs_response, fs_response_schema)};
 static const struct field feed_reply_fields[] = {F_PART(message, u.feed_state, feed_state_schema)};
 static const struct field bucket_storage_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX)};
 static const struct field storage_reply_fields[] = {F_STRUCT(message, u.bucket.storage, storage_policy_schema)};
@@ -448,7 +451,7 @@ enum client_kind client_response_kind(enum client_kind request) {
 bool client_kind_is_keyed(enum client_kind kind) {
     return kind == CLIENT_PUT || kind == CLIENT_RM || kind == CLIENT_RESTORE || kind == CLIENT_TRANSACT ||
            kind == CLIENT_COMPOSE || kind == CLIENT_UPDATE || kind == CLIENT_COMPOSE_PIECES ||
-           kind == CLIENT_UPLOAD_BEGIN || kind == CLIENT_UPLOAD_ABORT;
+           kind == CLIENT_UPLOAD_BEGIN || kind == CLIENT_UPLOAD_ABORT || kind == CLIENT_FS_CHANGE;
 }
 
 bool client_request_is_keyed(const struct client_message *m) {

@@ -512,9 +512,10 @@ struct client_op *client_call(struct client *c, struct client_op *parent, const 
     call->params = *params;
     call->params.request = NULL;
     call->params.body = NULL;
+    call->params.body_bytes = NULL;
     call->params.resumes |= params->streams;
     call->kind = params->request ? params->request->kind : CLIENT_NOTHING;
-    call->has_body = params->body != NULL;
+    call->has_body = params->body || params->body_bytes;
     client_channel_init(&call->channel, &call->op);
     buf_init(&call->request, FRAME_PREFIX_SIZE + CLIENT_REQUEST_MAX);
     buf_init(&call->body, SIZE_MAX);
@@ -527,6 +528,8 @@ struct client_op *client_call(struct client *c, struct client_op *parent, const 
     }
     if (params->body) {
         buf_append(&call->body, params->body->bytes, params->body->size);
+    } else if (params->body_bytes) {
+        buf_append(&call->body, params->body_bytes->bytes, params->body_bytes->size);
     }
     if (call->body.error || (params->body && params->body->error)) {
         client_op_fail_as(&call->op, NULL);

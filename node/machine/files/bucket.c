@@ -7,6 +7,7 @@
 #include "node/machine/command_row_internal.h"
 #include "node/machine/files/feed_internal.h"
 #include "node/machine/files/old_versions_internal.h"
+#include "node/machine/fs/layout_internal.h"
 
 void machine_count_subtract(uint64_t *count, uint64_t by) {
     *count -= by < *count ? by : *count;
@@ -78,7 +79,9 @@ int machine_partition_get(struct apply_context *a, const char *bucket, size_t si
 
 int machine_partition_of(struct apply_context *a, const struct name *n, struct bucket_partition *out) {
     int rc = machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), out);
-    return rc ? rc : feed_open(a, n, out);
+    rc = rc ? rc : txn_get(a->t, TABLE_FS, row_key_slice(&out->key), NULL);
+    out->is_fs = rc == 0;
+    return rc != 0 && rc != ERR_NOT_FOUND ? rc : feed_open(a, n, out);
 }
 
 int machine_partition_put(struct apply_context *a, struct bucket_partition *s) {
@@ -180,7 +183,12 @@ static int bucket_change(struct apply_context *a, const struct command *c, struc
     }
     r->modified_ms = s.value.record.created_ms;
     r->status = change_record(&c->u.bucket.change, &s.value);
-    return r->status != 0 || a->prepares ? 0 : machine_partition_put(a, &s);
+    rc = r->status ? 0 : fs_layout_check(a, c, &s, r);
+    if (rc != 0 || r->status != 0 || a->prepares) {
+        return rc;
+    }
+    rc = fs_layout_apply(a, c, &s);
+    return rc ? rc : machine_partition_put(a, &s);
 }
 
 bool bucket_within_quota(const struct bucket_settings *s, const struct bucket_count *held, bool one_more,
@@ -254,7 +262,9 @@ static bool storage_valid(const struct command *c) {
 }
 
 static bool change_valid(const struct command *c) {
-    return c->u.bucket.change.record.created_ms != 0 && bucket_record_valid(&c->u.bucket.change.record);
+    const struct bucket_change *change = &c->u.bucket.change;
+    return change->record.created_ms != 0 && bucket_record_valid(&change->record) &&
+           (change->layout == LAYOUT_FLAT || change->action == BUCKET_CREATE);
 }
 
 static void claim_change(const struct command *c, struct claims *out) {

@@ -6,6 +6,7 @@
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
 #include "node/machine/files/feed_internal.h"
+#include "node/machine/fs/layout_internal.h"
 #include "node/machine/spaces/space_internal.h"
 
 #define TRIM_ROWS_MAX 4096 /* for one command */
@@ -228,11 +229,12 @@ static int trim(struct apply_context *a, const struct feed_request *q, uint64_t 
 static int feed_apply(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct feed_request *q = &c->u.feed;
     uint64_t serial = 0, count = 0;
-    bool has_serial = false, started = false;
+    bool has_serial = false, started = false, is_fs = false;
     CHECK(c->kind == COMMAND_FEED);
     int rc = number_load(a, TAG_SERIAL, q, &serial, &has_serial);
     rc = rc ? rc : number_load(a, TAG_COUNT, q, &count, &started);
-    r->status = q->serial < serial ? ERR_STALE : 0;
+    rc = rc || q->action != FEED_START ? rc : fs_has_layout(a->t, q->bucket, strlen(q->bucket), q->partition, &is_fs);
+    r->status = q->serial < serial ? ERR_STALE : is_fs ? ERR_LAYOUT : 0;
     if (rc != 0 || r->status != 0) {
         return rc;
     }

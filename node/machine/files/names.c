@@ -8,6 +8,7 @@
 #include "node/machine/files/current_internal.h"
 #include "node/machine/files/feed_internal.h"
 #include "node/machine/files/upload_internal.h"
+#include "node/machine/fs/layout_internal.h"
 
 #define ABORTED_LOOKS 2
 
@@ -36,7 +37,7 @@ static int is_old_version(struct apply_context *a, const struct name *n, const s
 /* Sets *ret_closed if the version may no longer be put (I7): it was aborted, or was stored earlier. Its references may
  * then be released already, or belong to an old version. If the version is marked as being written, clears that
  * mark. */
-static int version_close(struct apply_context *a, const struct name *n, const struct version *v, bool *ret_closed) {
+int machine_version_close(struct apply_context *a, const struct name *n, const struct version *v, bool *ret_closed) {
     struct row_key key;
     struct slice value;
     struct version_value known;
@@ -96,8 +97,8 @@ static int write_name(struct apply_context *a, const struct command *c, const st
 }
 
 /* After such a long pause the version may have been aborted, and the record of that may have expired. */
-static bool is_late(const struct apply_context *a, const struct command *c) {
-    return c->u.put.since_ms > 0 && a->wall_ms > c->u.put.since_ms && a->wall_ms - c->u.put.since_ms > VERSION_LATE_MS;
+bool machine_version_is_late(const struct apply_context *a, uint64_t since_ms) {
+    return since_ms > 0 && a->wall_ms > since_ms && a->wall_ms - since_ms > VERSION_LATE_MS;
 }
 
 /* Deletes expired rows among the next few in ABORTED. Commands that settle or store a version call this, so old rows
@@ -139,9 +140,9 @@ static int refuse_put(struct apply_context *a, const struct command *c, const st
     bool closed = false;
     int rc = 0;
     if (!c->u.put.is_inline) { /* An inline version has no references, so it cannot have been aborted. */
-        rc = version_close(a, &c->u.put.name, &c->u.put.version, &closed);
+        rc = machine_version_close(a, &c->u.put.name, &c->u.put.version, &closed);
     }
-    if (rc != 0 || closed || is_late(a, c)) {
+    if (rc != 0 || closed || machine_version_is_late(a, c->u.put.since_ms)) {
         *ret_status = ERR_ABORTED;
         return rc;
     }
@@ -178,7 +179,8 @@ static int name_put(struct apply_context *a, const struct command *c, struct com
     CHECK(c->kind == COMMAND_NAME_PUT);
     int rc = machine_partition_of(a, &c->u.put.name, &s);
     rc = rc ? rc : current_get(a, &c->u.put.name, &key, &now);
-    if (rc != 0) {
+    if (rc != 0 || s.is_fs) {
+        r->status = ERR_LAYOUT;
         return rc;
     }
     current_report(&now, r);
@@ -305,7 +307,8 @@ static int name_rm(struct apply_context *a, const struct command *c, struct comm
     }
     int rc = machine_partition_of(a, n, &s);
     rc = rc ? rc : current_get(a, n, &key, &now);
-    if (rc != 0) {
+    if (rc != 0 || s.is_fs) {
+        r->status = ERR_LAYOUT;
         return rc;
     }
     current_report(&now, r);
@@ -445,8 +448,11 @@ static int version_settle(struct apply_context *a, const struct command *c, stru
     struct current now;
     bool known = false, used = false;
     CHECK(c->kind == COMMAND_VERSION_SETTLE);
-    int rc = current_get(a, &c->u.version.name, &key, &now);
-    if (rc != 0) {
+    int rc = fs_is_name_of_blocks(&c->u.version.name)
+                 ? fs_holds_reference(a->t, &c->u.version.name, &c->u.version.version, &r->live)
+                 : 0;
+    rc = rc || r->live ? rc : current_get(a, &c->u.version.name, &key, &now);
+    if (rc != 0 || r->live) {
         return rc;
     }
     current_report(&now, r);
@@ -481,7 +487,7 @@ static int version_keep(struct apply_context *a, const struct command *c, struct
     if (rc != 0 || current_is(&now, &c->u.version.version)) {
         return rc;
     }
-    rc = version_close(a, n, &c->u.version.version, &closed);
+    rc = machine_version_close(a, n, &c->u.version.version, &closed);
     if (rc == 0 && lasts_ms > 0 && !closed) {
         row_key_version(name_position(n), &c->u.version.version, &key);
         rc = version_record(a, &key, &kept);

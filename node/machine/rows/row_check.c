@@ -6,6 +6,7 @@
 #include "crypto/errors.h"
 #include "node/machine/files/feed_internal.h"
 #include "node/machine/files/marks_internal.h"
+#include "node/machine/fs/layout_internal.h"
 #include "dht/ring.h"
 #include "node/wire/name.h"
 #include "node/machine/root/root_clients_internal.h"
@@ -160,6 +161,8 @@ static int check_arc_row(const struct machine_arc *arc, enum txn_table table, st
                                                                              : space_row_check(key, value);
     case TABLE_FENCES:
         return fence_row_check(value);
+    case TABLE_FS:
+        return fs_row_check(key, value);
     case TABLE_TXNS:
         return txn_row_check(key, value);
     case TABLE_LEASES:

@@ -88,6 +88,7 @@ int machine_has_txns(struct txn *t, const struct machine_arc *arc, bool *ret_has
 int machine_has_holds(struct txn *t, const struct machine_arc *arc, bool *ret_has) {
     int rc = machine_has_txns(t, arc, ret_has);
     rc = rc || *ret_has ? rc : feed_any_started(t, arc, ret_has);
+    rc = rc || *ret_has ? rc : has_rows(t, arc, TABLE_FS, ret_has);
     return rc || *ret_has ? rc : has_rows(t, arc, TABLE_FENCES, ret_has);
 }
 

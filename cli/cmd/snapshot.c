@@ -1,0 +1,92 @@
+/* shoal snapshot: manages the snapshots of a bucket with the layout fs. */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/term/connect.h"
+#include "cli/term/format.h"
+#include "cli/term/fs_call.h"
+#include "cli/term/json.h"
+#include "cli/term/options.h"
+
+static void print_snapshots(const struct shoal_fs_result *r, bool json) {
+    struct json_writer list = json_begin_array(stdout, JSON_ONE_PER_LINE);
+    for (uint64_t i = 0; i < r->number; i++) {
+        const struct shoal_fs_snapshot *s = &r->snapshots[i];
+        char created[FORMAT_TIME_MAX], size[FORMAT_SIZE_MAX];
+        if (json) {
+            json_open_object(&list, NULL);
+            JSON_PUT(&list, json_text("name", s->name), json_time("created", s->created_ms),
+                     json_uint("files", s->inodes), json_uint("size", s->bytes));
+            json_close(&list);
+            continue;
+        }
+        format_time(s->created_ms, created);
+        format_size(s->bytes, size);
+        printf("%s  %10" PRIu64 "  %10s  ", created, s->inodes, size);
+        format_name(stdout, s->name, strlen(s->name));
+        putchar('\n');
+    }
+    if (json) {
+        json_end(&list);
+    }
+}
+
+static int refuse(const struct cli_args *args, int error) {
+    const char *reason = error == EEXIST   ? "a snapshot has this name; choose another, or remove it"
+                         : error == ENOENT ? "no such snapshot; see 'shoal snapshot ls'"
+                         : error == ENOSPC ? "the bucket has 1024 snapshots; remove one"
+                         : error == EINVAL || error == ENAMETOOLONG ? "a name is 1 to 63 bytes of UTF-8 without a slash"
+                                                                    : strerror(error);
+    cli_error("snapshot %s %s: %s", args->operands[0], args->operands[1], reason);
+    return error == ENOENT ? CLI_NOT_FOUND : error == EEXIST ? CLI_PRECONDITION : CLI_FAILED;
+}
+
+static int snapshot_run(struct cli_args *args) {
+    const struct shoal_fs_result *r = NULL;
+    struct shoal *s = NULL;
+    if (cli_parse(args, NULL) == CLI_STOP || cli_expect_operands(args, 2, 3) == CLI_STOP) {
+        return args->exit;
+    }
+    const char *verb = args->operands[0];
+    const bool lists = strcmp(verb, "ls") == 0, creates = strcmp(verb, "create") == 0;
+    if (!lists && !creates && strcmp(verb, "rm") != 0) {
+        return cli_refuse(args, "snapshot: unknown action '%s': use create, ls or rm", verb);
+    }
+    if (cli_expect_operands(args, lists ? 2 : 3, lists ? 2 : 3) == CLI_STOP) {
+        return args->exit;
+    }
+    const struct shoal_fs_call call = {.kind = lists     ? SHOAL_FS_SNAPSHOTS
+                                               : creates ? SHOAL_FS_SNAPSHOT
+                                                         : SHOAL_FS_SNAPSHOT_REMOVE,
+                                       .name = lists ? NULL : args->operands[2]};
+    int exit_code = cli_connect(args, NULL, -1, &s);
+    exit_code = exit_code ? exit_code : fs_call_or_report(s, args->operands[1], call, &r);
+    if (exit_code == CLI_DONE && r->error != 0) {
+        exit_code = refuse(args, r->error);
+    } else if (exit_code == CLI_DONE && lists) {
+        print_snapshots(r, cli_given(args, "json"));
+        exit_code = cli_finish_output();
+    }
+    shoal_close(s);
+    return exit_code;
+}
+
+static const struct cli_option options[] = {{"json", 0, NULL, "Print [{name, created, files, size}].", CLI_NO_FIELD},
+                                            {0}};
+
+const struct cli_command command_snapshot = {
+    .name = "snapshot",
+    .summary = "take, list and remove snapshots of a file system",
+    .synopsis = "  shoal snapshot [-d DIR] create BUCKET NAME\n"
+                "  shoal snapshot [-d DIR] [--json] ls BUCKET\n"
+                "  shoal snapshot [-d DIR] rm BUCKET NAME\n",
+    .options = options,
+    .description =
+        "A snapshot keeps a bucket with layout=fs as it is at one moment, with every write that was closed or\n"
+        "synced by then. Taking one copies nothing. It uses space as files change, and that does not count\n"
+        "against the bucket's quota. Read it with 'shoal mount --snapshot NAME'.\n\n"
+        "'ls' prints the time, the number of files and directories, their size, and the name.\n",
+    .run = snapshot_run,
+};

@@ -1,0 +1,82 @@
+/* The state of a FUSE session. One thread does everything but the invalidation of the kernel's pages. */
+#ifndef SHOAL_MOUNT_ADAPTER_H
+#define SHOAL_MOUNT_ADAPTER_H
+
+#include <bsd/sys/queue.h>
+#include <pthread.h>
+
+#include "cli/gateways/mount/libfuse_internal.h"
+#include "cli/gateways/mount/session.h"
+#include "cli/lib/shoal_fs.h"
+
+/* Drops the kernel's pages of inodes, in order. That waits for reads and writes of those pages, so the thread that
+ * serves them must not do it. */
+struct invalidator {
+    const struct libfuse *fuse;
+    struct fuse_session *session;
+    pthread_t thread;
+    int inodes[2];       /* a pipe to the thread */
+    int done_fd;         /* an eventfd that counts the inodes that it has handled */
+    uint64_t sent, done; /* only the main thread uses these */
+};
+
+struct kernel_request;
+typedef void reply_function(struct kernel_request *r, const struct shoal_fs_result *result);
+
+struct kernel_request {
+    TAILQ_ENTRY(kernel_request) link;
+    struct fuse_adapter *adapter;
+    fuse_req_t req; /* NULL: nobody waits for the reply */
+    struct shoal_op *op;
+    enum shoal_fs_kind kind;
+    reply_function *reply; /* for a success; NULL: the reply has no content */
+    struct fuse_file_info file;
+    size_t size; /* of the reply, or of the write */
+    uint64_t offset;
+    bool with_attributes;
+    pid_t pid;
+    uint64_t started_ms;
+    bool has_ended;
+    uint64_t after; /* its reply waits until the invalidator has done so many */
+};
+
+struct fuse_adapter {
+    const struct mount_params *params;
+    struct libfuse fuse;
+    struct fuse_session *session;
+    struct shoal_op *fs;
+    struct invalidator invalidator;
+    TAILQ_HEAD(, kernel_request) running, delayed;
+    struct {
+        struct shoal_op *op;
+        uint64_t bytes, read_ms;
+    } usable;
+    bool logs_to_syslog;
+    uint64_t logged_ms;
+};
+
+/* invalidator.c. The first returns false with errno set. */
+bool invalidator_start(struct invalidator *v, const struct libfuse *fuse, struct fuse_session *session);
+/* Returns false if too many are waiting. */
+bool invalidator_add(struct invalidator *v, uint64_t inode);
+void invalidator_collect(struct invalidator *v); /* call when done_fd is readable */
+void invalidator_stop(struct invalidator *v);    /* after the kernel has ended the session */
+
+/* requests.c */
+void adapter_log(struct fuse_adapter *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
+/* Starts the call. `r` is a template, of which it takes `req`, `reply` and the members that the reply needs. */
+void request_start(struct fuse_adapter *a, const struct kernel_request *r, struct shoal_fs_call *call);
+void request_release_handle(struct fuse_adapter *a, struct shoal_fs_handle *handle);
+void requests_invalidated(struct fuse_adapter *a);
+/* Replies to the requests of processes that are being killed, which the kernel would otherwise keep waiting. */
+void requests_check_callers(struct fuse_adapter *a);
+void requests_abort(struct fuse_adapter *a);
+
+/* replies.c */
+reply_function reply_entry, reply_attr, reply_open, reply_write, reply_data, reply_xattr, reply_directory, reply_lock,
+    reply_offset, reply_statfs;
+
+/* operations.c */
+void operations_get(struct fuse_lowlevel_ops *out, bool with_locks);
+
+#endif

@@ -1,0 +1,42 @@
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "cli/gateways/mount/internal.h"
+
+static void *invalidate(void *arg) {
+    const struct invalidator *v = arg;
+    for (uint64_t inode; read(v->inodes[0], &inode, sizeof(inode)) == sizeof(inode);) {
+        (void)v->fuse->lowlevel_notify_inval_inode(v->session, inode, 0, 0); /* the kernel may not have the inode */
+        (void)eventfd_write(v->done_fd, 1);
+    }
+    return NULL;
+}
+
+bool invalidator_start(struct invalidator *v, const struct libfuse *fuse, struct fuse_session *session) {
+    *v = (struct invalidator){.fuse = fuse, .session = session, .done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)};
+    if (v->done_fd < 0 || pipe2(v->inodes, O_CLOEXEC) != 0 || fcntl(v->inodes[1], F_SETFL, O_NONBLOCK) != 0) {
+        return false;
+    }
+    errno = pthread_create(&v->thread, NULL, invalidate, v);
+    return errno == 0;
+}
+
+bool invalidator_add(struct invalidator *v, uint64_t inode) {
+    const bool added = write(v->inodes[1], &inode, sizeof(inode)) == sizeof(inode);
+    v->sent += added;
+    return added;
+}
+
+void invalidator_collect(struct invalidator *v) {
+    eventfd_t count = 0;
+    v->done += eventfd_read(v->done_fd, &count) == 0 ? count : 0;
+}
+
+void invalidator_stop(struct invalidator *v) {
+    close(v->inodes[1]);
+    pthread_join(v->thread, NULL);
+    close(v->inodes[0]);
+    close(v->done_fd);
+}

@@ -1,0 +1,19 @@
+/* Mounts a bucket through FUSE, and serves the kernel's requests with the calls of shoal_fs.h. */
+#ifndef SHOAL_MOUNT_SESSION_H
+#define SHOAL_MOUNT_SESSION_H
+
+#include "cli/lib/shoal.h"
+
+struct mount_params {
+    struct shoal *shoal; /* opened with `no_thread` */
+    const char *bucket, *directory;
+    uint64_t snapshot;
+    const char *options; /* further ones for the kernel, separated by commas; may be NULL */
+    bool read_only, foreground;
+};
+
+/* Returns an exit code when the file system has been unmounted. Unless `foreground` is set, the process exits once it
+ * is mounted, and a child continues. */
+int session_run(const struct mount_params *params);
+
+#endif

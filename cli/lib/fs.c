@@ -1,0 +1,52 @@
+/* The operations of shoal_fs.h, over cli/lib/mount. */
+#include "cli/lib/internal.h"
+#include "cli/lib/mount/mount.h"
+#include "crypto/errors.h"
+
+static const struct lib_family mount_family = {.size = sizeof(struct shoal_op)};
+static const struct lib_family call_family = {.size = sizeof(struct shoal_op)};
+
+struct shoal_op *shoal_fs_open(struct shoal *s, const char *bucket, const struct shoal_fs_options *options) {
+    struct shoal_fs_options o;
+    struct shoal_op *op = lib_begin(s, &mount_family);
+    if (!op) {
+        return NULL;
+    }
+    if (!lib_options(options, &o, sizeof(o))) {
+        return lib_refuse(op, ERR_INVALID, "fs: " LIB_BAD_OPTIONS);
+    }
+    if (lib_keep_running(s) != 0) {
+        return lib_refuse(op, ERR_NOMEM, "fs: cannot start a thread");
+    }
+    return lib_started(op, mount_new(s->core, bucket ? bucket : "", &o));
+}
+
+struct shoal_op *shoal_fs_call(struct shoal_op *fs, const struct shoal_fs_call *call) {
+    struct shoal_fs_call c;
+    struct shoal_op *op = fs ? lib_begin(fs->handle, &call_family) : NULL;
+    if (!op) {
+        return NULL;
+    }
+    if (fs->family != &mount_family || !fs->core || !call || !lib_options(call, &c, sizeof(c))) {
+        return lib_refuse(op, ERR_INVALID, "fs: give an open file system, and a call with its `size`");
+    }
+    return lib_started(op, mount_call(fs->core, &c));
+}
+
+static int take_result(struct shoal_op *op, void *ret_result) {
+    *(const struct shoal_fs_result **)ret_result = mount_result(op->core);
+    return op->core->status;
+}
+
+int shoal_fs_result(struct shoal_op *op, const struct shoal_fs_result **ret_result) {
+    return lib_wait(op, &call_family, take_result, (void *)ret_result);
+}
+
+void shoal_fs_interrupt(struct shoal_op *op) {
+    if (op && op->core && op->family == &call_family) {
+        pthread_mutex_lock(&op->handle->mutex);
+        mount_interrupt(op->core);
+        lib_flush(op->handle);
+        pthread_mutex_unlock(&op->handle->mutex);
+    }
+}

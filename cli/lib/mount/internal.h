@@ -1,0 +1,251 @@
+/* The state of a mount, and the functions that the files of this folder share. A file calls only those above it. */
+#ifndef SHOAL_MOUNT_INTERNAL_H
+#define SHOAL_MOUNT_INTERNAL_H
+
+#include <errno.h>
+
+#include "cli/lib/core/spaces.h"
+#include "cli/lib/mount/mount.h"
+#include "node/wire/fs_patches.h"
+
+#define MOUNT_VALID_MS 1000 /* for attributes and names */
+#define MOUNT_SLOTS 65536
+#define MOUNT_FILE_BUCKETS 1024
+#define MOUNT_RETRIES 64
+#define MOUNT_MESSAGE_SIZE 256
+
+/* What the mount remembers of an inode, which is also the most that the caller may have cached. */
+struct mount_slot {
+    struct fs_inode inode;
+    uint64_t valid_until_ms;
+    uint64_t named_until_ms; /* the caller may have a name of it until then */
+    uint64_t named_moves;    /* `moves` when it learned that name */
+    uint64_t paged;          /* `content` of the pages that it may have */
+};
+
+/* The buffered writes to one block. */
+struct dirty_block {
+    TAILQ_ENTRY(dirty_block) link;
+    uint64_t index;
+    struct buf patches;
+    bool must_fold; /* the group has refused them as patches, or as the whole block */
+    struct client_op *store;
+    struct fs_extent stored; /* has a chunk once `store` has succeeded */
+};
+
+/* Writes that are committed together. */
+struct write_batch {
+    TAILQ_HEAD(dirty_blocks, dirty_block) blocks; /* by rising index */
+    uint32_t count;
+    size_t bytes;
+    struct fs_set set;
+    int64_t now_ns;
+    uint64_t lease;
+    uint64_t since_ms;
+};
+
+/* A block as the group has it, or the request for it. */
+struct cached_block {
+    TAILQ_ENTRY(cached_block) link; /* of the mount, least recently used first */
+    LIST_ENTRY(cached_block) file_link;
+    struct mount_file *file;
+    uint64_t index;
+    struct client_op *load; /* it owns the bytes, unless `copy` does */
+    struct buf copy;
+    struct space_bytes patches;
+    int error;
+    size_t cost;
+    bool is_loaded, is_ahead;
+};
+
+struct lock_owner {
+    LIST_ENTRY(lock_owner) link;
+    uint64_t owner;
+    bool is_flock;
+    const struct shoal_fs_handle *handle;
+};
+
+/* A file that is open. Its operation commits the writes, and is the parent of its requests. */
+struct mount_file {
+    struct client_op op;
+    struct mount *mount;
+    LIST_ENTRY(mount_file) link, bucket_link;
+    uint32_t refs;
+    LIST_HEAD(, shoal_fs_handle) handles;
+    struct fs_inode inode; /* as committed */
+    uint64_t paged;        /* as in its slot */
+
+    struct write_batch batches[2];
+    struct write_batch *dirty, *flushing;
+    uint64_t started, ended, wanted; /* count the batches */
+    uint32_t stores;
+    struct client_op *commit;
+    uint32_t committing; /* the first blocks of `flushing` that it contains */
+
+    LIST_HEAD(, cached_block) cached;
+    uint64_t read_end; /* the index after the last block that was read */
+    uint32_t read_ahead;
+
+    LIST_HEAD(, lock_owner) owners;
+    uint64_t lease; /* of their locks; 0 without any */
+};
+
+struct shoal_fs_handle {
+    LIST_ENTRY(shoal_fs_handle) link; /* of its file, or of the mount's directories */
+    struct mount_file *file;          /* NULL for a directory */
+    uint32_t calls;
+    bool writes;
+    bool has_lost_locks;
+    int error, status; /* of a write, until it is reported */
+
+    /* One page of a directory. */
+    struct fs_inode directory;
+    struct buf page, cursor;
+    uint64_t page_offset, page_count;
+    uint64_t page_ms, page_changes; /* when it was requested */
+    bool has_page, has_more;
+};
+
+struct mount_stats {
+    size_t dirty_bytes, cached_bytes;
+    uint32_t files, stores, blocks_ahead;
+};
+
+struct mount {
+    struct client_op op;
+    char bucket[NAME_BUCKET_MAX + 1];
+    struct shoal_fs_options options;
+    LIST_HEAD(, mount_call) calls;
+    LIST_HEAD(, mount_file) files;
+    LIST_HEAD(, mount_file) buckets[MOUNT_FILE_BUCKETS];
+    LIST_HEAD(, shoal_fs_handle) directories;
+    TAILQ_HEAD(, cached_block) cached;
+    struct mount_stats now;
+    struct mount_slot *slots; /* MOUNT_SLOTS, by inode number */
+    uint64_t changes;         /* counts the starts and the ends of this mount's changes */
+    struct {
+        uint32_t thread;
+        uint64_t until_ms;
+    } retries[MOUNT_RETRIES];         /* the opens that have failed with ESTALE */
+    char message[MOUNT_MESSAGE_SIZE]; /* of the last request that has failed */
+
+    struct {
+        uint64_t id; /* 0: none */
+        struct client_op *request;
+        uint64_t due_ms, used_ms;
+        bool is_wanted;
+        uint32_t failures; /* of grants */
+        int status;        /* of the last of them */
+    } lease;
+    struct {
+        struct client_op *request;
+        bool is_change, has_orphans;
+        uint64_t due_ms, orphanings;
+    } keep;
+};
+
+struct mount_call {
+    struct client_op op;
+    struct mount *mount;
+    LIST_ENTRY(mount_call) link;
+    struct shoal_fs_call in; /* its pointers lead to the copies below */
+    char names[2][FS_NAME_MAX + 1];
+    struct buf data;
+    struct mount_file *file; /* it has a reference */
+    uint32_t stage;
+    bool waits; /* for mount_wake */
+    bool is_interrupted;
+    uint64_t batch; /* that it waits for; 0: none yet */
+    uint64_t done;  /* bytes, or a count of its own */
+    uint64_t resume_ms;
+
+    struct client_op *request;
+    bool is_asking;
+    uint64_t asked_ms;
+    struct fs_request asked;            /* without its names and data */
+    const struct fs_response *response; /* of the last request that has ended */
+
+    struct shoal_fs_result result;
+    struct buf out;
+};
+typedef void mount_step(struct mount_call *c);
+
+static inline uint64_t mount_now_ms(const struct mount *m) {
+    return client_now_ms(m->op.client);
+}
+
+/* ---- request.c ---- */
+
+/* Returns NULL if memory runs out. */
+struct client_op *mount_request(struct mount *m, struct client_op *parent, const struct fs_request *q);
+/* For a request that has ended, or is NULL: takes its response, or else returns its status and keeps its message. */
+int mount_response(struct mount *m, struct client_op *request, const struct fs_response **ret_response);
+int mount_errno(int status, enum fs_refusal refusal);
+void mount_wake(struct mount *m); /* runs the calls that wait */
+
+void call_finish(struct mount_call *c, int error);
+void call_fail(struct mount_call *c, int status);
+/* Sends the request, unless it has been sent. Returns true once, when c->response has arrived. */
+bool call_ask(struct mount_call *c, const struct fs_request *q);
+/* The same, but a refusal ends the call. */
+bool call_get(struct mount_call *c, const struct fs_request *q);
+/* A request with the call's time, inodes and names. */
+struct fs_request call_request(const struct mount_call *c, enum fs_op op);
+
+/* ---- cache.c: inodes and blocks ---- */
+
+struct mount_file *file_find(const struct mount *m, uint64_t number); /* NULL unless it is open */
+struct mount_slot *slot_find(const struct mount *m, uint64_t number); /* NULL if it is unknown */
+/* Records an inode from a response to a request of that time, and returns the newest one known. `own` is 1 if the
+ * request has changed its content. */
+struct fs_inode mount_learn(struct mount *m, const struct fs_inode *inode, uint64_t asked_ms, unsigned own);
+struct cached_block *block_find(const struct mount_file *f, uint64_t index);
+struct cached_block *block_new(struct mount_file *f, uint64_t index, size_t cost); /* NULL if memory runs out */
+void block_used(struct cached_block *b);
+void block_free(struct cached_block *b);
+void blocks_drop(struct mount_file *f);
+
+/* ---- flush.c: buffered writes ---- */
+
+/* Buffers bytes of one block. Returns 0, ENOMEM, or EAGAIN until mount_wake. */
+int file_buffer(struct mount_file *f, uint64_t offset, const uint8_t *bytes, uint32_t size, int64_t now_ns);
+/* Returns true when the writes that were buffered at its first call have been committed, or have failed. */
+bool call_sync(struct mount_call *c, struct mount_file *f);
+void flush_step(struct mount_file *f);
+void batch_clear(struct mount_file *f, struct write_batch *b);
+/* The inode with the buffered writes. */
+struct fs_inode file_inode(const struct mount_file *f);
+/* The handles of all files that had locks under this lease return EIO from now on. */
+void mount_lease_ended(struct mount *m, uint64_t lease);
+
+/* ---- read.c ---- */
+
+mount_step read_step;
+void loads_step(struct mount_file *f);
+
+/* ---- files.c: open files, and attributes ---- */
+
+struct mount_file *file_get(struct mount *m, const struct fs_inode *inode); /* adds a reference; NULL: no memory */
+void file_put(struct mount_file *f);
+bool call_holds(struct mount_call *c, uint64_t number); /* sets c->file if the inode is open, and returns whether */
+/* Describes an inode from mount_learn. With `is_named`, the caller gets it under a name. */
+void mount_describe(struct mount *m, const struct fs_inode *inode, bool is_named, struct shoal_fs_stat *out);
+void call_describe(struct mount_call *c, const struct fs_inode *inode, bool is_named); /* also sets is_changed */
+void handle_free(struct shoal_fs_handle *h);
+int call_open(struct mount_call *c, const struct fs_inode *inode); /* returns a value of errno */
+/* After a lookup has failed, the thread's next open is another system call. */
+void mount_end_retry(struct mount *m, uint32_t thread);
+mount_step getattr_step, setattr_step, open_step, fsync_step, sync_step;
+
+/* ---- the other calls ---- */
+
+mount_step write_step, punch_step, copy_step, seek_step;                                  /* write.c */
+mount_step lookup_step, readlink_step, make_step, link_step, remove_step, rename_step;    /* names.c */
+mount_step opendir_step, readdir_step;                                                    /* directories.c */
+mount_step lock_step, test_lock_step, close_step, release_step;                           /* locks.c */
+mount_step read_xattr_step, change_xattr_step, usage_step, snapshot_step, snapshots_step; /* plain.c */
+
+/* locks.c: grants and renews the lease, and returns the time of its next work. */
+uint64_t lease_step(struct mount *m);
+
+#endif

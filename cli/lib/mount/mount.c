@@ -1,0 +1,266 @@
+/* The mount's own operation, and the table of its calls. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "cli/lib/mount/internal.h"
+
+#define KEEP_EVERY_MS (FS_ORPHAN_MS / 3)
+
+_Static_assert(SHOAL_FS_ROOT == FS_ROOT && SHOAL_FS_NAME_MAX == FS_NAME_MAX && SHOAL_FS_BLOCK == FS_BLOCK &&
+                   SHOAL_FS_INODES_MAX == FS_INODES_MAX && (int)SHOAL_FS_NO_REPLACE == FS_NO_REPLACE &&
+                   (int)SHOAL_FS_EXCHANGE == FS_EXCHANGE && (int)SHOAL_FS_MUST_EXIST == FS_MUST_EXIST &&
+                   (int)SHOAL_FS_SIZE == FS_SET_SIZE && (int)SHOAL_FS_MODIFIED == FS_SET_MODIFIED &&
+                   (int)SHOAL_FS_EXCLUSIVE == FS_EXCLUSIVE,
+               "the public constants are those of the protocol");
+
+/* ---- keeping removed files that are open ---- */
+
+static void send_keep(struct mount *m) {
+    const struct mount_file *f;
+    struct buf list;
+    buf_init(&list, FS_DATA_MAX);
+    LIST_FOREACH(f, &m->files, link) {
+        uint8_t number[sizeof(f->inode.number)];
+        put_u64(number, f->inode.number);
+        buf_append(&list, number, sizeof(number));
+    }
+    const struct fs_request q = {.op = FS_KEEP, .data = fs_bytes_of(&list)};
+    m->keep.request = list.error ? NULL : mount_request(m, &m->op, &q);
+    m->keep.has_orphans = !m->keep.request;
+    buf_release(&list);
+}
+
+/* A query shows whether any inode has become an orphan, so open files alone cause no writes. */
+static void keep_responded(struct mount *m) {
+    const struct fs_response *r = NULL;
+    struct fs_usage usage = {0};
+    int rc = mount_response(m, m->keep.request, &r);
+    if (m->keep.is_change) {
+        m->keep.has_orphans |= rc == 0 ? r->number > 0 : rc != ERR_DENIED;
+    } else if (rc == 0 && schema_decode(&fs_usage_schema, r->data.bytes, r->data.size, &usage) == 0) {
+        m->keep.has_orphans |= usage.orphanings != m->keep.orphanings;
+        m->keep.orphanings = usage.orphanings;
+    }
+    client_op_free(m->keep.request);
+    m->keep.request = NULL;
+    m->keep.is_change = !m->keep.is_change && m->keep.has_orphans && m->now.files > 0;
+    if (m->keep.is_change) {
+        send_keep(m);
+    }
+}
+
+static uint64_t keep_step(struct mount *m) {
+    const uint64_t now = mount_now_ms(m);
+    while (m->keep.request && m->keep.request->status != CLIENT_PENDING) {
+        keep_responded(m);
+    }
+    if (m->keep.request || m->now.files == 0 || m->options.snapshot != 0) {
+        m->keep.due_ms = m->keep.request ? m->keep.due_ms : 0;
+        return CLIENT_NEVER;
+    }
+    if (m->keep.due_ms != 0 && now >= m->keep.due_ms) {
+        m->keep.is_change = false;
+        m->keep.request = mount_request(m, &m->op, &(const struct fs_request){.op = FS_USAGE});
+    }
+    m->keep.due_ms = m->keep.due_ms > now ? m->keep.due_ms : now + KEEP_EVERY_MS;
+    return m->keep.due_ms;
+}
+
+/* ---- the mount ---- */
+
+static void mount_run(struct client_op *op) {
+    const uint64_t lease_ms = lease_step((struct mount *)op), keep_ms = keep_step((struct mount *)op);
+    client_op_schedule_at(op, lease_ms < keep_ms ? lease_ms : keep_ms);
+}
+
+static void mount_stop(struct client_op *op) {
+    struct mount *m = (struct mount *)op;
+    while (!LIST_EMPTY(&m->calls)) {
+        client_op_fail(&LIST_FIRST(&m->calls)->op, ERR_ABORTED, "the file system was closed");
+    }
+    for (struct shoal_fs_handle *h = LIST_FIRST(&m->directories), *next; h; h = next) {
+        next = LIST_NEXT(h, link);
+        handle_free(h);
+    }
+}
+
+static void mount_release(struct client_op *op) {
+    free(((struct mount *)op)->slots);
+}
+
+struct client_op *mount_new(struct client *c, const char *bucket, const struct shoal_fs_options *options) {
+    static const struct client_op_type type = {.step = mount_run, .stop = mount_stop, .release = mount_release};
+    struct name name;
+    struct mount *m = client_op_new(c, NULL, &type, sizeof(*m));
+    if (!m) {
+        return NULL;
+    }
+    TAILQ_INIT(&m->cached);
+    m->options = *options;
+    m->slots = calloc(MOUNT_SLOTS, sizeof(*m->slots));
+    if (!m->slots) {
+        client_op_fail_as(&m->op, NULL);
+    } else if (name_set_bucket(&name, bucket, strlen(bucket)) != 0) {
+        client_op_fail(&m->op, ERR_INVALID, "invalid bucket name: use at most 63 of a-z, 0-9, '.' and '-'");
+    } else {
+        memcpy(m->bucket, name.bucket, name.bucket_size);
+    }
+    return &m->op;
+}
+
+/* ---- calls ---- */
+
+enum call_need {
+    NEEDS_WRITE = 1,  /* it is refused in a snapshot */
+    NEEDS_HANDLE = 2, /* of any kind */
+    NEEDS_FILE = 4 | NEEDS_HANDLE,
+    NEEDS_LOCKS = 8 | NEEDS_FILE /* it is refused once the file's locks have expired */
+};
+
+static const struct {
+    mount_step *step;
+    unsigned needs;
+} kinds[] = {
+    [SHOAL_FS_LOOKUP] = {lookup_step, 0},
+    [SHOAL_FS_GETATTR] = {getattr_step, 0},
+    [SHOAL_FS_SETATTR] = {setattr_step, NEEDS_WRITE},
+    [SHOAL_FS_READLINK] = {readlink_step, 0},
+    [SHOAL_FS_MAKE] = {make_step, NEEDS_WRITE},
+    [SHOAL_FS_CREATE] = {make_step, NEEDS_WRITE},
+    [SHOAL_FS_LINK] = {link_step, NEEDS_WRITE},
+    [SHOAL_FS_UNLINK] = {remove_step, NEEDS_WRITE},
+    [SHOAL_FS_RMDIR] = {remove_step, NEEDS_WRITE},
+    [SHOAL_FS_RENAME] = {rename_step, NEEDS_WRITE},
+    [SHOAL_FS_OPEN] = {open_step, 0},
+    [SHOAL_FS_READ] = {read_step, NEEDS_LOCKS},
+    [SHOAL_FS_WRITE] = {write_step, NEEDS_WRITE | NEEDS_LOCKS},
+    [SHOAL_FS_FSYNC] = {fsync_step, NEEDS_FILE},
+    [SHOAL_FS_CLOSE] = {close_step, NEEDS_FILE},
+    [SHOAL_FS_RELEASE] = {release_step, NEEDS_HANDLE},
+    [SHOAL_FS_ALLOCATE] = {setattr_step, NEEDS_WRITE | NEEDS_LOCKS},
+    [SHOAL_FS_PUNCH] = {punch_step, NEEDS_WRITE | NEEDS_LOCKS},
+    [SHOAL_FS_COPY] = {copy_step, NEEDS_WRITE | NEEDS_LOCKS},
+    [SHOAL_FS_SEEK] = {seek_step, NEEDS_FILE},
+    [SHOAL_FS_OPENDIR] = {opendir_step, 0},
+    [SHOAL_FS_READDIR] = {readdir_step, NEEDS_HANDLE},
+    [SHOAL_FS_GETXATTR] = {read_xattr_step, 0},
+    [SHOAL_FS_LISTXATTR] = {read_xattr_step, 0},
+    [SHOAL_FS_SETXATTR] = {change_xattr_step, NEEDS_WRITE},
+    [SHOAL_FS_REMOVEXATTR] = {change_xattr_step, NEEDS_WRITE},
+    [SHOAL_FS_TEST_LOCK] = {test_lock_step, NEEDS_FILE},
+    [SHOAL_FS_LOCK] = {lock_step, NEEDS_WRITE | NEEDS_FILE},
+    [SHOAL_FS_USAGE] = {usage_step, 0},
+    [SHOAL_FS_SYNC] = {sync_step, 0},
+    [SHOAL_FS_SNAPSHOT] = {snapshot_step, NEEDS_WRITE},
+    [SHOAL_FS_SNAPSHOT_REMOVE] = {snapshot_step, NEEDS_WRITE},
+    [SHOAL_FS_SNAPSHOTS] = {snapshots_step, 0},
+};
+
+static bool needs(const struct shoal_fs_call *in, enum call_need need) {
+    return (kinds[in->kind].needs & need) == need;
+}
+
+/* Returns a value of errno. A call that changes the size may name the handle through which it does so. */
+static int check_call(const struct mount *m, const struct shoal_fs_call *in) {
+    const struct shoal_fs_handle *h = in->handle, *target = in->kind == SHOAL_FS_COPY ? in->to_handle : h;
+    if (in->kind >= sizeof(kinds) / sizeof(kinds[0]) || in->lock.mode > SHOAL_FS_EXCLUSIVE ||
+        (in->data_size > 0 && !in->data)) {
+        return EINVAL;
+    }
+    if (needs(in, NEEDS_HANDLE) && (!h || !target || (needs(in, NEEDS_FILE) && (!h->file || !target->file)) ||
+                                    (in->kind == SHOAL_FS_READDIR && h->file))) {
+        return EBADF;
+    }
+    if ((in->name && strlen(in->name) > FS_NAME_MAX) || (in->to_name && strlen(in->to_name) > FS_NAME_MAX) ||
+        (in->kind == SHOAL_FS_MAKE && in->data_size > FS_TARGET_MAX)) {
+        return ENAMETOOLONG;
+    }
+    if (m->options.snapshot != 0 && (needs(in, NEEDS_WRITE) || (in->flags & SHOAL_FS_WRITES))) {
+        return EROFS;
+    }
+    const bool uses_locks = needs(in, NEEDS_LOCKS) || in->kind == SHOAL_FS_SETATTR;
+    return uses_locks && target && target->has_lost_locks ? EIO : 0;
+}
+
+static void call_run(struct client_op *op) {
+    struct mount_call *c = (struct mount_call *)op;
+    c->waits = false;
+    kinds[c->in.kind].step(c);
+}
+
+static void call_stop(struct client_op *op) {
+    struct mount_call *c = (struct mount_call *)op;
+    struct shoal_fs_handle *const handles[] = {c->in.handle, c->in.to_handle};
+    LIST_REMOVE(c, link);
+    for (size_t i = 0; i < sizeof(handles) / sizeof(handles[0]); i++) {
+        if (handles[i] && --handles[i]->calls == 1) {
+            mount_wake(c->mount); /* the other call may be the handle's release */
+        }
+    }
+    if (c->file) {
+        file_put(c->file);
+    }
+}
+
+static void call_release(struct client_op *op) {
+    buf_release(&((struct mount_call *)op)->data);
+    buf_release(&((struct mount_call *)op)->out);
+}
+
+static void call_take(struct mount_call *c, const struct shoal_fs_call *in) {
+    c->in = *in;
+    c->in.to_handle = in->kind == SHOAL_FS_COPY ? in->to_handle : NULL;
+    c->in.name = memcpy(c->names[0], in->name ? in->name : "", in->name ? strlen(in->name) : 0);
+    c->in.to_name = memcpy(c->names[1], in->to_name ? in->to_name : "", in->to_name ? strlen(in->to_name) : 0);
+    if (c->in.to_handle) {
+        c->in.to_handle->calls++;
+    }
+    if (in->handle) {
+        in->handle->calls++;
+    }
+    if (in->handle && in->handle->file) {
+        c->in.inode = in->handle->file->inode.number;
+        (void)call_holds(c, c->in.inode);
+    }
+}
+
+/* The first step runs at once, so most writes need no copy of their data. */
+struct client_op *mount_call(struct client_op *mount, const struct shoal_fs_call *call) {
+    static const struct client_op_type type = {.step = call_run, .stop = call_stop, .release = call_release};
+    struct mount *m = (struct mount *)mount;
+    struct mount_call *c = client_op_new(mount->client, NULL, &type, sizeof(*c));
+    if (!c) {
+        return NULL;
+    }
+    c->mount = m;
+    LIST_INSERT_HEAD(&m->calls, c, link);
+    buf_init(&c->data, SIZE_MAX);
+    buf_init(&c->out, SIZE_MAX);
+    int rc = check_call(m, call);
+    if (mount->status != CLIENT_PENDING) {
+        client_op_fail_as(&c->op, mount);
+    } else if (rc != 0) {
+        call_finish(c, rc);
+    } else {
+        call_take(c, call);
+        call_run(&c->op);
+    }
+    if (c->op.status == CLIENT_PENDING && call->data_size > 0) {
+        buf_append(&c->data, call->data, call->data_size);
+        c->in.data = c->data.bytes;
+        if (c->data.error) {
+            call_finish(c, ENOMEM);
+        }
+    }
+    return &c->op;
+}
+
+const struct shoal_fs_result *mount_result(const struct client_op *call) {
+    return &((const struct mount_call *)call)->result;
+}
+
+void mount_interrupt(struct client_op *call) {
+    ((struct mount_call *)call)->is_interrupted = true;
+    client_op_schedule(call);
+}

@@ -1,0 +1,170 @@
+/* libshoal: a bucket with the layout `fs`, as inodes and the calls of a file system. 'shoal mount' passes the kernel's
+ * requests to these calls. This header is not included by shoal.h, but follows its conventions.
+ *
+ * The caller plays the part of the kernel. It checks permissions, may cache attributes, names and content as the
+ * results allow, and starts no write of a file while it changes that file's size. */
+#ifndef LIBSHOAL_FS_H
+#define LIBSHOAL_FS_H
+
+#include "shoal_core.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#define SHOAL_FS_ROOT 1 /* the inode of the root directory */
+#define SHOAL_FS_NAME_MAX 255
+#define SHOAL_FS_BLOCK 1048576
+#define SHOAL_FS_INODES_MAX 10000000
+
+struct shoal_fs_options {
+    size_t size;
+    uint64_t snapshot; /* the number of a snapshot, which can only be read; 0: the present tree */
+    bool waits;        /* calls wait for a node and a quorum for up to 23 hours, instead of the handle's `retry_ms` */
+    uint8_t padding[7];
+};
+
+/* Returns an operation that lasts until it is freed, which drops the writes that it has not committed. It sends nothing
+ * before the first call. */
+struct shoal_op *shoal_fs_open(struct shoal *s, const char *bucket, const struct shoal_fs_options *options);
+
+/* The comments name the members of the call, and after the arrow those of the result. */
+enum shoal_fs_kind {
+    SHOAL_FS_LOOKUP,   /* inode, name, thread -> stat */
+    SHOAL_FS_GETATTR,  /* inode -> stat */
+    SHOAL_FS_SETATTR,  /* inode, parts, to -> stat */
+    SHOAL_FS_READLINK, /* inode -> data */
+    SHOAL_FS_MAKE,     /* inode, name, to: mode, uid, gid and device; data: a link's target -> stat */
+    SHOAL_FS_CREATE,   /* the same for a file, which it opens -> stat, handle */
+    SHOAL_FS_LINK,     /* inode, name; to_inode: the file -> stat */
+    SHOAL_FS_UNLINK,   /* inode, name */
+    SHOAL_FS_RMDIR,    /* inode, name */
+    SHOAL_FS_RENAME,   /* inode, name, to_inode, to_name, SHOAL_FS_NO_REPLACE, SHOAL_FS_EXCHANGE */
+    /* inode, thread, SHOAL_FS_WRITES -> stat, handle. ESTALE: the inode has lost a name since a result allowed that
+     * name to be cached, so the thread must look it up again. */
+    SHOAL_FS_OPEN,
+    SHOAL_FS_READ,     /* handle, offset, length -> data */
+    SHOAL_FS_WRITE,    /* handle, offset, data. It is buffered for up to five seconds. */
+    SHOAL_FS_FSYNC,    /* handle: commits the file's writes, and reports their failure once for each handle */
+    SHOAL_FS_CLOSE,    /* handle, lock: owner. The same, and releases that owner's locks of fcntl(2). */
+    SHOAL_FS_RELEASE,  /* handle: ends it, and the locks that were taken through it */
+    SHOAL_FS_ALLOCATE, /* handle, offset, length: extends the file, but reserves nothing */
+    SHOAL_FS_PUNCH,    /* handle, offset, length */
+    /* handle, offset, length, to_handle, to_offset -> number: the bytes that now share their chunks. EOPNOTSUPP: the
+     * caller must copy them. */
+    SHOAL_FS_COPY,
+    SHOAL_FS_SEEK,        /* handle, offset, SHOAL_FS_TO_HOLE -> number */
+    SHOAL_FS_OPENDIR,     /* inode -> handle */
+    SHOAL_FS_READDIR,     /* handle; offset: the entries read so far; length: at most so many -> entries */
+    SHOAL_FS_GETXATTR,    /* inode, name -> data */
+    SHOAL_FS_LISTXATTR,   /* inode -> data: terminated names */
+    SHOAL_FS_SETXATTR,    /* inode, name, data, SHOAL_FS_NO_REPLACE, SHOAL_FS_MUST_EXIST */
+    SHOAL_FS_REMOVEXATTR, /* inode, name */
+    SHOAL_FS_TEST_LOCK,   /* handle, lock -> lock: a conflicting one, or SHOAL_FS_UNLOCKED */
+    /* handle, lock, SHOAL_FS_WAIT. Locks hold for ten seconds after the last contact with the swarm. If they expire,
+     * the swarm refuses the writes that were made under them, and the file's handles return EIO. */
+    SHOAL_FS_LOCK,
+    SHOAL_FS_USAGE,           /* -> usage */
+    SHOAL_FS_SYNC,            /* commits the writes of all files */
+    SHOAL_FS_SNAPSHOT,        /* name -> number. It needs admin access, and so does the next. */
+    SHOAL_FS_SNAPSHOT_REMOVE, /* name */
+    SHOAL_FS_SNAPSHOTS        /* -> snapshots, oldest first */
+};
+
+enum shoal_fs_flag {
+    SHOAL_FS_WRITES = 1,
+    SHOAL_FS_TO_HOLE = 2,
+    SHOAL_FS_WAIT = 4,
+    SHOAL_FS_NO_REPLACE = 8,
+    SHOAL_FS_EXCHANGE = 16,
+    SHOAL_FS_MUST_EXIST = 32
+};
+
+enum shoal_fs_part {
+    SHOAL_FS_MODE = 1,
+    SHOAL_FS_UID = 2,
+    SHOAL_FS_GID = 4,
+    SHOAL_FS_SIZE = 8,
+    SHOAL_FS_ACCESSED = 16,
+    SHOAL_FS_MODIFIED = 32
+};
+
+struct shoal_fs_stat { /* its layout never changes */
+    uint64_t inode;
+    uint32_t mode, links, uid, gid;
+    uint64_t device;
+    uint64_t size, stored;                        /* the second is without holes */
+    int64_t accessed_ns, modified_ns, changed_ns; /* since 1970; reads do not change the first */
+    uint32_t valid_ms;                            /* how long the caller may cache all this */
+    uint32_t name_valid_ms;                       /* and the name under which it was found */
+};
+
+enum shoal_fs_lock_mode { SHOAL_FS_UNLOCKED, SHOAL_FS_SHARED, SHOAL_FS_EXCLUSIVE };
+
+struct shoal_fs_lock { /* its layout never changes */
+    uint64_t owner;
+    uint64_t first, last; /* inclusive */
+    uint32_t pid;         /* in a result: 0 if another mount holds the lock */
+    uint16_t mode;
+    uint16_t is_flock; /* locks of flock(2) and of fcntl(2) do not affect each other */
+};
+
+struct shoal_fs_handle;
+
+struct shoal_fs_call {
+    size_t size;
+    uint32_t kind, flags;
+    int64_t now_ns; /* since 1970; it dates a change */
+    uint64_t inode, to_inode;
+    const char *name, *to_name;
+    struct shoal_fs_handle *handle, *to_handle;
+    uint64_t offset, to_offset, length;
+    const void *data;
+    size_t data_size;
+    uint32_t thread; /* identifies the system call across its lookups */
+    uint32_t parts;
+    struct shoal_fs_stat to;
+    struct shoal_fs_lock lock;
+};
+
+struct shoal_fs_entry { /* its layout never changes */
+    char name[SHOAL_FS_NAME_MAX + 1];
+    struct shoal_fs_stat stat; /* only the inode and the type are current if valid_ms is 0 */
+};
+
+struct shoal_fs_snapshot { /* its layout never changes */
+    char name[64];
+    uint64_t number, created_ms, inodes, bytes;
+};
+
+struct shoal_fs_result {
+    int error;           /* 0, or a value of errno */
+    int status;          /* if the swarm has not decided that error: its cause, such as SHOAL_ERR_NO_BUCKET */
+    const char *message; /* with a status */
+    struct shoal_fs_stat stat;
+    bool is_changed; /* another client has changed the content of stat.inode, so the caller must drop its cache */
+    struct shoal_fs_handle *handle;
+    const void *data;
+    size_t data_size;
+    uint64_t number;
+    const struct shoal_fs_entry *entries; /* `number` of them, beginning with "." and ".."; 0 at the end */
+    const struct shoal_fs_snapshot *snapshots;
+    struct shoal_fs_lock lock;
+    struct {
+        uint64_t inodes, bytes;
+        uint64_t inodes_max, bytes_max; /* the quotas; 0: none */
+    } usage;
+};
+
+/* Copies the call's names and data. A call that is freed before its end may leave a handle or a lock behind. */
+struct shoal_op *shoal_fs_call(struct shoal_op *fs, const struct shoal_fs_call *call);
+/* Returns 0 also for a call that has ended with an error. */
+int shoal_fs_result(struct shoal_op *op, const struct shoal_fs_result **ret_result);
+/* Ends a call with EINTR if it waits for a lock. It has no effect on others. */
+void shoal_fs_interrupt(struct shoal_op *op);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

@@ -1,0 +1,14 @@
+/* Single calls on a bucket with the layout fs, for commands. */
+#ifndef SHOAL_CLI_FS_CALL_H
+#define SHOAL_CLI_FS_CALL_H
+
+#include "cli/lib/shoal_fs.h"
+
+/* Prints a failure, and returns an exit code. A refusal is in the result's `error` instead. The result lasts until the
+ * handle is closed. */
+int fs_call_or_report(struct shoal *s, const char *bucket, struct shoal_fs_call call,
+                      const struct shoal_fs_result **ret_result);
+/* Returns an exit code. Buckets that do not exist, and those of an earlier release, are flat. */
+int fs_check_layout(struct shoal *s, const char *bucket, bool *ret_is_fs);
+
+#endif

@@ -1,0 +1,39 @@
+/* The end of a request. */
+#include <stdlib.h>
+
+#include "crypto/check.h"
+#include "node/base/container.h"
+#include "node/fs/internal.h"
+
+void fs_call_free(struct fs_call *call) {
+    struct fs *fs = call->fs;
+    if (call->waits) {
+        TAILQ_REMOVE(&fs->waiting, call, wait_link);
+    }
+    TAILQ_REMOVE(&fs->calls, call, link);
+    timer_stop(fs->params.timers, &call->timer);
+    buf_release(&call->given);
+    buf_release(&call->patches);
+    free(call);
+}
+
+void fs_call_end(struct fs_call *call, int status, const struct fs_response *response) {
+    CHECK(!call->reads && (status != 0 || response));
+    files_stored(call->fs->files, call->given.size);
+    if (call->params.done) {
+        call->params.done(call->params.ctx, status, status ? NULL : response);
+    }
+    fs_call_free(call);
+}
+
+static void failure_due(struct timer *t) {
+    struct fs_call *call = CONTAINER(t, struct fs_call, timer);
+    fs_call_end(call, call->status, NULL);
+}
+
+void fs_call_fail_soon(struct fs_call *call, int status) {
+    CHECK(status != 0);
+    call->status = status;
+    call->timer.fire = failure_due;
+    timer_start(call->fs->params.timers, &call->timer, clock_now_ms(call->fs->params.clock));
+}

@@ -1,0 +1,52 @@
+/* The state of the module, and of one request. */
+#ifndef SHOAL_NODE_FS_INTERNAL_H
+#define SHOAL_NODE_FS_INTERNAL_H
+
+#include <bsd/sys/queue.h>
+
+#include "node/fs/fs.h"
+#include "node/groups/leader_task.h"
+#include "node/wire/fs_patches.h"
+
+struct fs {
+    struct files_params params;
+    struct files *files;
+    struct spaces *spaces;
+    struct leader_task *reaper;
+    TAILQ_HEAD(, fs_call) calls;
+    TAILQ_HEAD(, fs_call) waiting; /* reads that wait for their turn */
+    uint32_t reading;
+};
+
+struct fs_call {
+    struct fs *fs;
+    TAILQ_ENTRY(fs_call) link, wait_link;
+    struct fs_call_params params; /* `name` and `request` point to the copies below */
+    struct name name;
+    struct fs_request request; /* without its names and data */
+    struct timer timer;
+    int status; /* that the timer reports */
+
+    /* FS_READ and FS_STORE */
+    bool waits, reads;
+    uint32_t attempts;
+    struct buf given;      /* the patches of a FS_STORE, which count as bytes that the node is storing */
+    struct buf patches;    /* of the block's row */
+    struct fs_block block; /* without them */
+    struct fs_inode inode;
+    struct fetch *fetch;
+    struct fs_extent stored;
+};
+
+/* call.c: both report the result, and free the call. The second does so from the loop. */
+void fs_call_end(struct fs_call *call, int status, const struct fs_response *response);
+void fs_call_fail_soon(struct fs_call *call, int status);
+void fs_call_free(struct fs_call *call);
+
+/* blocks.c */
+void fs_blocks_begin(struct fs_call *call, struct space_bytes patches);
+
+/* reaper.c */
+int fs_reaper_new(struct fs *fs);
+
+#endif

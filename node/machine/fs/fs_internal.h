@@ -1,0 +1,152 @@
+/* The tree of a bucket with the layout `fs`; see README.md. Functions return storage errors. A handler refuses a
+ * request through fs_refuse, before its first write. */
+#ifndef SHOAL_MACHINE_FS_H
+#define SHOAL_MACHINE_FS_H
+
+#include "node/machine/apply_internal.h"
+#include "node/machine/page_internal.h"
+#include "node/wire/fs_patches.h"
+
+/* The byte after the bucket in a key. The key without a tag marks a partition of such a bucket. */
+enum fs_tag {
+    FS_TAG_BLOCK = 'b',
+    FS_TAG_ENTRY = 'e',
+    FS_TAG_HEAD = 'h',
+    FS_TAG_INODE = 'i',
+    FS_TAG_LOCKS = 'l',
+    FS_TAG_ORPHAN = 'o',
+    FS_TAG_PAST = 'p',
+    FS_TAG_HOLD = 'r',
+    FS_TAG_SNAPSHOT = 's',
+    FS_TAG_SWEEP = 'w',
+    FS_TAG_XATTR = 'x',
+    FS_TAG_END = UINT8_MAX
+};
+
+struct fs_head {
+    uint64_t next_inode;
+    uint64_t first_inode; /* lower ones, apart from the root, belong to a deleted bucket of this name */
+    uint64_t patch_bytes;
+    uint64_t orphanings;
+    uint64_t epoch;           /* of the rows that are written now */
+    uint64_t newest_snapshot; /* its epoch, or 0 */
+};
+
+struct fs_hold {
+    struct digest digest;
+    uint32_t size;
+    uint64_t blocks; /* the rows that use the chunk, also those of snapshots */
+    uint64_t inode;  /* the first user */
+};
+
+struct fs_orphan {
+    uint64_t directory; /* with the name: its last link */
+    struct space_bytes name;
+};
+extern const struct schema fs_head_schema, fs_hold_schema, fs_orphan_schema;
+
+/* One request in progress. */
+struct fs_tree {
+    struct txn *t;
+    struct apply_context *a; /* NULL for a query */
+    const struct name *name; /* see fs_name_of */
+    struct row_key base;
+    struct fs_head head;
+    struct bucket_partition partition; /* only for a command; it counts the inodes and their bytes */
+    const struct fs_request *q;
+    struct fs_response response;
+    struct buf data;    /* of the response, unless the handler sets that itself */
+    struct buf patches; /* of the block that fs_block_get has read */
+    uint8_t cursor[FS_NAME_MAX + 1];
+};
+typedef int fs_handler(struct fs_tree *x);
+
+static inline int fs_refuse(struct fs_tree *x, enum fs_refusal refusal) {
+    x->response.refusal = x->response.refusal ? x->response.refusal : (uint8_t)refusal;
+    return 0;
+}
+
+/* Whether the handler must return `rc` now. */
+static inline bool fs_stops(const struct fs_tree *x, int rc) {
+    return rc != 0 || x->response.refusal != FS_OK;
+}
+
+/* ---- rows.c ---- */
+
+int fs_tree_init(struct fs_tree *x, struct txn *t, const struct name *name, const struct fs_request *q);
+void fs_tree_release(struct fs_tree *x);
+void fs_key(const struct fs_tree *x, enum fs_tag tag, struct row_key *out);
+void fs_key_of(const struct fs_tree *x, enum fs_tag tag, uint64_t number, struct row_key *out);
+void fs_key_add(struct row_key *key, const void *bytes, size_t size);
+void fs_key_add_number(struct row_key *key, uint64_t number);
+
+/* Rows that snapshots do not keep. The first finds the first row at or after *at whose key begins with the first
+ * `prefix_size` bytes of it, and moves *at there. Both return ERR_NOT_FOUND. */
+int fs_plain_seek(const struct fs_tree *x, size_t prefix_size, struct row_key *at, struct slice *ret_value);
+int fs_plain_get(const struct fs_tree *x, const struct row_key *key, const struct schema *s, void *out);
+int fs_plain_put(struct fs_tree *x, const struct row_key *key, const struct schema *s, const void *value);
+
+/* Rows that snapshots keep: inodes, entries, blocks and extended attributes. A query reads them as of its snapshot.
+ * fs_row_seek may then find a key for which fs_row_get returns ERR_NOT_FOUND. */
+#define FS_EPOCH_SIZE 8
+int fs_row_seek(const struct fs_tree *x, size_t prefix_size, struct row_key *at);
+int fs_row_get(const struct fs_tree *x, const struct row_key *key, struct slice *ret_value);
+/* Call before a row is written or deleted. *ret_kept, unless NULL, tells whether a snapshot keeps the old value. */
+int fs_row_retire(struct fs_tree *x, const struct row_key *key, bool *ret_kept);
+/* Begins the new value in a->row, for apply_put_row. */
+struct buf *fs_row_begin(struct fs_tree *x);
+int fs_row_delete(struct fs_tree *x, const struct row_key *key); /* retires it too */
+
+/* ---- inodes.c ---- */
+
+int fs_inode_find(const struct fs_tree *x, uint64_t number, struct fs_inode *out); /* ERR_NOT_FOUND */
+int fs_inode_get(struct fs_tree *x, uint64_t number, struct fs_inode *out);        /* refuses a missing one */
+int fs_file_get(struct fs_tree *x, uint64_t number, struct fs_inode *out);         /* also all but a regular file */
+int fs_inode_put(struct fs_tree *x, const struct fs_inode *inode);
+int fs_inode_changed(struct fs_tree *x, struct fs_inode *inode); /* counts and dates a change, and writes the row */
+static inline bool fs_is_directory(const struct fs_inode *inode) {
+    return (inode->mode & FS_TYPE) == FS_DIRECTORY;
+}
+/* Refuses the request if the quota does not allow the inode to grow so much. */
+void fs_check_growth(struct fs_tree *x, const struct fs_inode *inode, uint64_t bytes);
+/* Sets `stored`, and adjusts the bucket's counts. */
+void fs_count_stored(struct fs_tree *x, struct fs_inode *inode, uint64_t stored);
+
+/* ---- blocks.c ---- */
+
+void fs_block_key(const struct fs_tree *x, uint64_t inode, uint64_t index, struct row_key *out);
+int fs_block_decode(struct slice value, struct fs_block *out);
+/* A hole is blank. The patches are copied to x->patches. */
+int fs_block_get(struct fs_tree *x, uint64_t inode, uint64_t index, struct fs_block *out);
+/* Finds the first block at or after *index. ERR_NOT_FOUND. */
+int fs_block_next(const struct fs_tree *x, uint64_t inode, uint64_t *index);
+uint32_t fs_block_end(const struct fs_block *b);
+/* Replaces a block with `b`, which may be a hole, and adjusts the holds and the inode. The caller writes the inode. */
+int fs_block_set(struct fs_tree *x, struct fs_inode *inode, uint64_t index, const struct fs_block *b);
+/* Releases the chunk and the patches of a row that has been deleted. */
+int fs_block_release(struct fs_tree *x, const struct fs_chunk *chunk, size_t patch_bytes);
+/* Refuses a chunk whose reference may have been dropped (I7). */
+int fs_chunk_check(struct fs_tree *x, const struct fs_extent *e);
+
+/* ---- the handlers ---- */
+
+fs_handler fs_lookup, fs_readdir, fs_create, fs_link, fs_remove, fs_rename;             /* namespace.c */
+fs_handler fs_getattr, fs_block_row, fs_seek, fs_setattr, fs_write, fs_punch, fs_clone; /* content.c */
+fs_handler fs_getxattr, fs_listxattr, fs_setxattr, fs_removexattr;                      /* xattrs.c */
+fs_handler fs_session, fs_test_lock, fs_lock;                                           /* locks.c */
+fs_handler fs_snapshots, fs_snapshot, fs_snapshot_remove;                               /* snapshots.c */
+fs_handler fs_keep, fs_reap;                                                            /* orphans.c */
+
+/* locks.c */
+int fs_lease_exists(const struct fs_tree *x, uint64_t lease, bool *ret_exists);
+int fs_locks_check(struct slice value);
+
+/* snapshots.c: deletes a batch of the rows that only removed snapshots needed. */
+int fs_sweep(struct fs_tree *x);
+
+/* orphans.c: records that the inode has lost its last link. The caller writes the inode. */
+int fs_orphan_add(struct fs_tree *x, struct fs_inode *inode, uint64_t directory, struct space_bytes name);
+/* Whether FS_REAP has work at this time. */
+int fs_reap_is_due(struct fs_tree *x, uint64_t stamp_ms, bool *ret_due);
+
+#endif

@@ -1,0 +1,74 @@
+/* Marks the partitions of a bucket with the layout `fs`, when it is created, and resets its tree when it is deleted. */
+#include "crypto/errors.h"
+#include "node/machine/fs/fs_internal.h"
+#include "node/machine/fs/layout_internal.h"
+
+static int is_marked(struct txn *t, const struct row_key *partition, bool *ret_has) {
+    int rc = txn_get(t, TABLE_FS, row_key_slice(partition), NULL);
+    *ret_has = rc == 0;
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+int fs_has_layout(struct txn *t, const char *bucket, size_t size, unsigned partition, bool *ret_has) {
+    struct row_key key;
+    row_key_bucket(bucket, size, partition, &key);
+    return is_marked(t, &key, ret_has);
+}
+
+/* Returns false if another partition holds the tree. */
+static bool tree_name(const struct command *c, struct name *out) {
+    const struct name *bucket = &c->u.bucket.bucket;
+    return fs_name_of(bucket->bucket, bucket->bucket_size, out) == 0 && name_partition(out) == c->u.bucket.shard;
+}
+
+int fs_layout_check(struct apply_context *a, const struct command *c, const struct bucket_partition *s,
+                    struct command_result *r) {
+    const struct bucket_change *change = &c->u.bucket.change;
+    const struct bucket_count *count = &s->value.count;
+    struct name name;
+    struct fs_tree x;
+    bool has = false;
+    int rc = is_marked(a->t, &s->key, &has);
+    if (change->layout == LAYOUT_FS && !has && (count->names > 0 || count->retained > 0)) {
+        r->status = ERR_EXISTS;
+    } else if ((has || change->layout == LAYOUT_FS) && s->value.record.versioning != VERSIONING_OFF) {
+        r->status = ERR_LAYOUT;
+    } else if (rc == 0 && has && change->action == BUCKET_DELETE && tree_name(c, &name)) {
+        rc = fs_tree_init(&x, a->t, &name, &(const struct fs_request){0});
+        r->status = x.head.newest_snapshot != 0 ? ERR_IN_USE : 0;
+        fs_tree_release(&x);
+    }
+    return rc;
+}
+
+/* The head stays, so that a later bucket of this name reuses no inode number. FS_REAP deletes the orphans. */
+static int reset_tree(struct apply_context *a, const struct name *name, struct bucket_partition *s) {
+    struct fs_tree x;
+    struct row_key key;
+    size_t deleted = 0;
+    int rc = fs_tree_init(&x, a->t, name, &(const struct fs_request){0});
+    x.a = a;
+    x.head.first_inode = x.head.next_inode;
+    s->value.count = (struct bucket_count){0};
+    fs_key(&x, FS_TAG_HEAD, &key);
+    rc = rc ? rc : fs_plain_put(&x, &key, &fs_head_schema, &x.head);
+    fs_key_of(&x, FS_TAG_INODE, FS_ROOT, &key);
+    rc = rc ? rc : apply_del_row(a, TABLE_FS, &key);
+    fs_key_of(&x, FS_TAG_XATTR, FS_ROOT, &key);
+    rc = rc ? rc : txn_del_range(a->t, TABLE_FS, row_key_slice(&key), row_key_slice(&key), SIZE_MAX, &deleted);
+    fs_tree_release(&x);
+    return rc;
+}
+
+int fs_layout_apply(struct apply_context *a, const struct command *c, struct bucket_partition *s) {
+    const struct bucket_change *change = &c->u.bucket.change;
+    struct name name;
+    bool has = false;
+    if (change->layout == LAYOUT_FS) {
+        cbor_put_uint(&a->row, change->layout);
+        return apply_put_row(a, TABLE_FS, &s->key);
+    }
+    int rc = change->action == BUCKET_DELETE ? is_marked(a->t, &s->key, &has) : 0;
+    rc = rc == 0 && has && tree_name(c, &name) ? reset_tree(a, &name, s) : rc;
+    return rc == 0 && has ? apply_del_row(a, TABLE_FS, &s->key) : rc;
+}

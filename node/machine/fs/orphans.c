@@ -1,0 +1,141 @@
+/* Inodes without links. They stay for as long as the bucket keeps removed files, and while a mount has them open. Their
+ * rows are ordered by time, so only the first can be due. */
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "node/machine/files/old_versions_internal.h"
+#include "node/machine/fs/fs_internal.h"
+
+static void orphan_key(const struct fs_tree *x, const struct fs_inode *inode, struct row_key *out) {
+    fs_key_of(x, FS_TAG_ORPHAN, inode->orphaned_ms, out);
+    fs_key_add_number(out, inode->number);
+}
+
+int fs_orphan_add(struct fs_tree *x, struct fs_inode *inode, uint64_t directory, struct space_bytes name) {
+    struct bucket_count *c = &x->partition.value.count;
+    struct row_key key;
+    machine_count_subtract(&c->names, 1);
+    machine_count_subtract(&c->bytes, inode->stored);
+    c->old_versions++;
+    c->old_bytes += inode->stored;
+    x->head.orphanings++;
+    inode->links = 0;
+    inode->orphaned_ms = x->a->stamp_ms;
+    orphan_key(x, inode, &key);
+    return fs_plain_put(x, &key, &fs_orphan_schema, &(const struct fs_orphan){directory, name});
+}
+
+static int renew(struct fs_tree *x, struct fs_inode *inode) {
+    struct row_key key;
+    struct slice value;
+    orphan_key(x, inode, &key);
+    int rc = txn_get(x->t, TABLE_FS, row_key_slice(&key), &value);
+    if (rc != 0) {
+        return rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc;
+    }
+    buf_append(&x->a->row, value.bytes, value.size);
+    rc = apply_del_row(x->a, TABLE_FS, &key);
+    inode->orphaned_ms = x->a->stamp_ms;
+    orphan_key(x, inode, &key);
+    rc = rc ? rc : apply_put_row(x->a, TABLE_FS, &key);
+    return rc ? rc : fs_inode_put(x, inode);
+}
+
+int fs_keep(struct fs_tree *x) {
+    const struct space_bytes list = x->q->data;
+    int rc = 0;
+    if (list.size % sizeof(uint64_t) != 0) {
+        return fs_refuse(x, FS_INVALID);
+    }
+    for (size_t at = 0; at < list.size && rc == 0; at += sizeof(uint64_t)) {
+        struct fs_inode inode;
+        rc = fs_inode_find(x, get_u64(list.bytes + at), &inode);
+        if (rc == 0 && inode.links == 0 && inode.number >= x->head.first_inode) {
+            x->response.number++;
+            rc = renew(x, &inode);
+        }
+        rc = rc == ERR_NOT_FOUND || apply_tolerates_corruption(x->a, rc) ? 0 : rc;
+    }
+    return rc;
+}
+
+/* ---- deleting ---- */
+
+/* Finds the oldest orphan, if its time is over. ERR_NOT_FOUND. */
+static int find_due(const struct fs_tree *x, uint64_t stamp_ms, struct row_key *ret_key, uint64_t *ret_inode) {
+    const struct bucket_settings *s = &x->partition.value.settings;
+    const size_t prefix = x->base.size + 1;
+    fs_key(x, FS_TAG_ORPHAN, ret_key);
+    int rc = fs_plain_seek(x, prefix, ret_key, NULL);
+    if (rc != 0 || ret_key->size != prefix + 2 * sizeof(uint64_t)) {
+        return rc ? rc : ERR_CORRUPT;
+    }
+    const uint64_t since_ms = get_u64(ret_key->bytes + prefix), age_ms = stamp_ms > since_ms ? stamp_ms - since_ms : 0;
+    const bool keeps = s->versions > 0 && (!(x->q->flags & FS_LOW_SPACE) || undo_is_configured(s));
+    *ret_inode = get_u64(ret_key->bytes + prefix + sizeof(uint64_t));
+    const bool is_over = age_ms > FS_ORPHAN_MS && (!keeps || (s->lasts_ms > 0 && age_ms > s->lasts_ms));
+    return is_over || *ret_inode < x->head.first_inode ? 0 : ERR_NOT_FOUND;
+}
+
+int fs_reap_is_due(struct fs_tree *x, uint64_t stamp_ms, bool *ret_due) {
+    struct row_key key;
+    uint64_t inode = 0;
+    int rc = find_due(x, stamp_ms, &key, &inode);
+    if (rc == ERR_NOT_FOUND) {
+        fs_key(x, FS_TAG_SWEEP, &key);
+        rc = txn_get(x->t, TABLE_FS, row_key_slice(&key), NULL);
+    }
+    *ret_due = rc == 0;
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+/* The inode goes first, so that no request sees a file with only some of its blocks. */
+static int delete_inode(struct fs_tree *x, uint64_t number) {
+    struct bucket_count *c = &x->partition.value.count;
+    struct fs_inode inode = {0};
+    struct row_key key;
+    int rc = fs_inode_find(x, number, &inode);
+    if (rc != 0 && !apply_tolerates_corruption(x->a, rc)) {
+        return rc == ERR_NOT_FOUND ? 0 : rc;
+    }
+    if (number >= x->head.first_inode) {
+        machine_count_subtract(&c->old_versions, 1);
+        machine_count_subtract(&c->old_bytes, rc == 0 ? inode.stored : 0);
+    }
+    fs_key_of(x, FS_TAG_LOCKS, number, &key);
+    rc = apply_del_row(x->a, TABLE_FS, &key);
+    fs_key_of(x, FS_TAG_INODE, number, &key);
+    return rc ? rc : fs_row_delete(x, &key);
+}
+
+/* Deletes one block or extended attribute of a deleted inode. ERR_NOT_FOUND if none is left. */
+static int delete_part(struct fs_tree *x, uint64_t number) {
+    struct row_key at;
+    uint64_t index = 0;
+    int rc = fs_block_next(x, number, &index);
+    if (rc != ERR_NOT_FOUND) {
+        return rc ? rc : fs_block_set(x, &(struct fs_inode){.number = number}, index, &(const struct fs_block){0});
+    }
+    fs_key_of(x, FS_TAG_XATTR, number, &at);
+    rc = fs_row_seek(x, at.size, &at);
+    return rc ? rc : fs_row_delete(x, &at);
+}
+
+int fs_reap(struct fs_tree *x) {
+    for (uint32_t rows = 0; rows < FS_PAGE_MAX; rows++) {
+        struct row_key key;
+        uint64_t number = 0;
+        int rc = find_due(x, x->a->stamp_ms, &key, &number);
+        if (rc == ERR_NOT_FOUND) {
+            return fs_sweep(x);
+        }
+        rc = rc ? rc : delete_inode(x, number);
+        rc = rc ? rc : delete_part(x, number);
+        rc = rc == ERR_NOT_FOUND ? apply_del_row(x->a, TABLE_FS, &key) : rc;
+        if (rc != 0) {
+            return rc;
+        }
+    }
+    x->response.more = true;
+    return 0;
+}

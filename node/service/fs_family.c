@@ -1,0 +1,129 @@
+/* The requests for buckets with the layout `fs` (node/wire/fs.h). */
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "node/service/operation_internal.h"
+#include "node/wire/fs_patches.h"
+
+struct fs_work {
+    struct name name;
+    struct fs_request request;
+    uint8_t names[2][FS_NAME_MAX + 1];
+    struct buf body;
+    struct fs_call *call; /* NULL while the body arrives */
+};
+
+static void free_work(struct service_request *r) {
+    struct fs_work *w = r->work;
+    if (w) {
+        buf_release(&w->body);
+    }
+    free(w);
+    r->work = NULL;
+}
+
+static void abandon(struct service_request *r) {
+    const struct fs_work *w = r->work;
+    if (w->call) {
+        fs_forget(w->call);
+    }
+    free_work(r);
+}
+
+static const char *reason_of(int status) {
+    switch (status) {
+    case ERR_LAYOUT:
+        return "the bucket is not a file system; create one with 'shoal bucket create NAME layout=fs'";
+    case ERR_INVALID:
+        return "invalid request, or invalid name of a bucket";
+    default:
+        return files_remedy(status);
+    }
+}
+
+static void responded(void *ctx, int status, const struct fs_response *response) {
+    struct service_request *r = ctx;
+    free_work(r);
+    if (status != 0) {
+        request_refuse(r, status, reason_of(status));
+    } else {
+        request_reply(r, &(const struct client_message){.kind = CLIENT_FS_REPLY, .u.fs_response = *response});
+    }
+}
+
+static void start(struct service_request *r) {
+    struct fs_work *w = r->work;
+    const struct fs_call_params params = {.name = &w->name,
+                                          .request = &w->request,
+                                          .key = r->channel->key,
+                                          .is_limited = rights_have_prefixes(&r->channel->principal->rights),
+                                          .done = responded,
+                                          .ctx = r};
+    w->request.data = fs_bytes_of(&w->body);
+    w->call = w->body.error ? NULL : fs_call(r->node->fs, &params);
+    if (!w->call) {
+        responded(r, w->body.error ? w->body.error : ERR_NOMEM, NULL);
+        return;
+    }
+    buf_release(&w->body);
+}
+
+static struct space_bytes keep_name(uint8_t out[FS_NAME_MAX + 1], struct space_bytes name) {
+    if (name.size > 0) {
+        memcpy(out, name.bytes, name.size);
+    }
+    return (struct space_bytes){out, name.size};
+}
+
+/* Each kind of message has its own rights and its own limit, so it carries only its own operations. */
+static enum client_kind kind_of(const struct fs_request *q) {
+    if (fs_is_query(q) || q->op == FS_READ) {
+        return CLIENT_FS_QUERY;
+    }
+    return q->op == FS_STORE ? CLIENT_FS_STORE : q->op == FS_REAP ? CLIENT_NOTHING : CLIENT_FS_CHANGE;
+}
+
+static void fs_begin(struct service_request *r, const struct client_message *m) {
+    const struct fs_request *q = &m->u.fs.request;
+    struct fs_work *w = r->work = calloc(1, sizeof(*w));
+    if (!w || kind_of(q) != m->kind || fs_name_of(m->u.fs.bucket.bytes, m->u.fs.bucket.size, &w->name) != 0) {
+        responded(r, w ? ERR_INVALID : ERR_NOMEM, NULL);
+        return;
+    }
+    w->request = *q;
+    w->request.name = keep_name(w->names[0], q->name);
+    w->request.to_name = keep_name(w->names[1], q->to_name);
+    buf_init(&w->body, m->kind == CLIENT_FS_STORE ? FS_PATCHES_SIZE_MAX : FS_DATA_MAX);
+    if (m->kind == CLIENT_FS_QUERY) {
+        start(r);
+    }
+}
+
+static void fs_input(struct service_request *r, const struct client_message *m) {
+    if (m->kind == CLIENT_END) {
+        start(r);
+    } else {
+        buf_append(&((struct fs_work *)r->work)->body, m->u.data.bytes, m->u.data.size);
+    }
+}
+
+static size_t fs_held(const struct service_request *r) {
+    return ((const struct fs_work *)r->work)->body.size;
+}
+
+/* A snapshot keeps data beyond the quota, and its removal may destroy the only way back. */
+static bool changes_snapshots(const struct client_message *m) {
+    return m->u.fs.request.op == FS_SNAPSHOT || m->u.fs.request.op == FS_SNAPSHOT_REMOVE;
+}
+
+static const struct operation operations[] = {
+    {OPERATION(CLIENT_FS_QUERY, "fs", fs_begin, ACCESS_READ, NAMES_FS), GATE(FEATURE_FS), .abandon = abandon,
+     .release = free_work},
+    {OPERATION(CLIENT_FS_CHANGE, "fs", fs_begin, ACCESS_WRITE, NAMES_FS), GATE(FEATURE_FS), .input = fs_input,
+     .held = fs_held, .body_max = FS_DATA_MAX, .abandon = abandon, .release = free_work,
+     .rule.needs_admin = changes_snapshots, AUDIT("add or remove a snapshot of bucket", u.fs.bucket)},
+    {OPERATION(CLIENT_FS_STORE, "fs", fs_begin, ACCESS_WRITE, NAMES_FS), GATE(FEATURE_FS), .input = fs_input,
+     .held = fs_held, .abandon = abandon, .release = free_work},
+};
+const struct family fs_family = {operations, sizeof(operations) / sizeof(operations[0])};

@@ -1,0 +1,265 @@
+/* The requests, responses and limits of a bucket with the layout `fs` (FEATURE_FS). One group holds the bucket's tree
+ * of inodes, and decides each request alone. See node/machine/fs/README.md. */
+#ifndef SHOAL_WIRE_FS_H
+#define SHOAL_WIRE_FS_H
+
+#include "node/base/chunk_header.h"
+#include "node/wire/name.h"
+#include "node/wire/space.h"
+
+#define FS_ROOT 1 /* the inode of the root directory */
+#define FS_NAME_MAX 255
+#define FS_TARGET_MAX 4095 /* of a symbolic link */
+#define FS_LINKS_MAX 65000
+#define FS_INODES_MAX 10000000
+#define FS_SIZE_MAX (UINT64_C(1) << 52)
+#define FS_XATTR_BYTES_MAX (128 * 1024) /* of one inode, with 128 for each attribute */
+#define FS_XATTR_VALUE_MAX 65536
+#define FS_LOCKS_MAX 1024 /* ranges on one inode */
+#define FS_SNAPSHOTS_MAX 1024
+#define FS_SNAPSHOT_NAME_MAX 63
+#define FS_PAGE_MAX 256 /* entries in a response, and rows that a command deletes or copies */
+#define FS_LEASE_MS 10000
+#define FS_ORPHAN_MS 60000 /* an inode stays for at least this long after its last link, and after each FS_KEEP */
+
+#define FS_BLOCK ((uint32_t)CHUNK_PLAIN_MAX)
+#define FS_PATCH_BYTES (32 * 1024)    /* a larger change of a block is stored as a chunk */
+#define FS_ROW_PATCHES_MAX 32         /* in the row of one block */
+#define FS_ROW_BYTES_MAX (129 * 1024) /* their encoded size */
+#define FS_DATA_MAX (192 * 1024)      /* `data` of a change */
+#define FS_KEEP_MAX (FS_DATA_MAX / 8) /* inodes in FS_KEEP, and so the open files of a mount */
+#define FS_NONCE_SIZE 16
+
+/* The types in a mode, as in inode(7). */
+#define FS_TYPE 0170000u
+#define FS_DIRECTORY 0040000u
+#define FS_FILE 0100000u
+#define FS_SYMLINK 0120000u
+#define FS_SET_GROUP 02000u
+#define FS_PERMISSIONS 07777u
+
+/* The numbers are stored in logs, so add new operations at the end of their kind. The comments name the fields of the
+ * request, and after the arrow those of the response. A response has `inode` wherever an inode was found or changed. */
+enum fs_op {
+    FS_LOOKUP,    /* inode, name */
+    FS_GETATTR,   /* inode. With FS_WITH_DATA -> data: the patches of a small file or a link; more: it has others */
+    FS_READDIR,   /* inode, name: the cursor -> data, number: struct fs_entry; more, name: the next cursor */
+    FS_BLOCK_ROW, /* inode, offset: a block's index -> data: struct fs_block, which is blank for a hole */
+    FS_SEEK,      /* inode, offset, FS_TO_HOLE -> number: the offset */
+    FS_GETXATTR,  /* inode, name -> data */
+    FS_LISTXATTR, /* inode -> data: terminated names */
+    FS_TEST_LOCK, /* inode, lock -> lock: a conflicting one, or FS_UNLOCKED */
+    FS_USAGE,     /* -> data: struct fs_usage */
+    FS_SNAPSHOTS, /* -> data, number: struct fs_snapshot */
+    FS_QUERIES,
+
+    FS_CREATE = 32, /* inode, name, set: mode, uid and gid; offset: a device; data: a link's target -> directory */
+    FS_LINK,        /* inode, name, to_inode: the file -> directory */
+    FS_REMOVE,      /* inode, name, FS_OF_DIRECTORY -> directory */
+    FS_RENAME,      /* inode, name, to_inode, to_name, FS_NO_REPLACE, FS_EXCHANGE -> directory, replaced */
+    FS_SETATTR,     /* inode, set -> more: the file is still longer, so repeat */
+    FS_WRITE,       /* inode, set without a size, data: struct fs_extent, by rising index. FS_FOLD -> data: indexes */
+    FS_PUNCH,       /* inode, offset and length: whole blocks -> more: repeat */
+    FS_CLONE,       /* inode and offset: the target; to_inode, to_offset and length: the source -> number: bytes */
+    FS_SETXATTR,    /* inode, name, data, FS_NO_REPLACE, FS_MUST_EXIST */
+    FS_REMOVEXATTR, /* inode, name */
+    FS_SESSION,     /* -> number: a new lease of FS_LEASE_MS */
+    FS_LOCK,        /* inode, lock */
+    FS_KEEP,        /* data: inodes that are open -> number: how many have no link */
+    FS_SNAPSHOT,    /* name -> number: its epoch */
+    FS_SNAPSHOT_REMOVE, /* name */
+    FS_REAP,            /* FS_LOW_SPACE -> more: repeat. Only nodes send it. */
+    FS_CHANGES_END,
+
+    /* A node serves these itself. */
+    FS_READ = 96, /* inode, offset: a block's index -> data: its content, as patches */
+    FS_RENEW,     /* lease */
+    FS_STORE      /* inode, offset: a block's index, FS_WHOLE; data: patches -> data: struct fs_extent with a chunk */
+};
+
+enum fs_flag {
+    FS_WITH_DATA = 1,
+    FS_TO_HOLE = 2,
+    FS_OF_DIRECTORY = 4,
+    FS_NO_REPLACE = 8,
+    FS_EXCHANGE = 16,
+    FS_MUST_EXIST = 32,
+    FS_LOW_SPACE = 64,
+    FS_WHOLE = 128 /* the patches replace all content of the block */
+};
+
+/* X(name, errno). A refusal changes nothing. The numbers are stored, so add new ones at the end. */
+#define FS_REFUSALS(X)                                                                               \
+    X(INVALID, EINVAL)                                                                               \
+    X(NO_ENTRY, ENOENT)                                                                              \
+    X(NO_INODE, ESTALE) /* also a snapshot that has been removed */                                  \
+    X(EXISTS, EEXIST)                                                                                \
+    X(NOT_DIRECTORY, ENOTDIR)                                                                        \
+    X(IS_DIRECTORY, EISDIR)                                                                          \
+    X(NOT_EMPTY, ENOTEMPTY)                                                                          \
+    X(TOO_MANY_LINKS, EMLINK)                                                                        \
+    X(TOO_DEEP, ENAMETOOLONG)                                                                        \
+    X(TOO_LARGE, EFBIG)                                                                              \
+    X(NO_SPACE, ENOSPC)                                                                              \
+    X(OVER_QUOTA, EDQUOT)                                                                            \
+    X(NO_XATTR, ENODATA)                                                                             \
+    X(NO_DATA, ENXIO)                                                                                \
+    X(LOCKED, EAGAIN)                                                                                \
+    X(TOO_MANY_LOCKS, ENOLCK)                                                                        \
+    X(LEASE_ENDED, EIO)                                                                              \
+    X(CORRUPT, EIO)     /* a row is corrupt on every replica; a part of the change may be applied */ \
+    X(CHUNK_GONE, EIO)  /* a chunk was stored too long ago, and must be stored again */              \
+    X(FOLD, EOPNOTSUPP) /* some blocks need a new chunk from FS_STORE, without FS_WHOLE */
+
+enum fs_refusal {
+    FS_OK,
+#define FS_REFUSAL_ENUM(name, error) FS_##name,
+    FS_REFUSALS(FS_REFUSAL_ENUM)
+#undef FS_REFUSAL_ENUM
+        FS_REFUSAL_KINDS
+};
+
+/* Times are in nanoseconds since 1970, by the clock of the client that made the change. */
+struct fs_inode {
+    uint64_t number; /* never reused in a bucket; 0: there is no inode */
+    uint32_t mode, links, uid, gid;
+    uint64_t device;
+    uint64_t size;
+    uint64_t stored; /* the size without holes */
+    int64_t accessed_ns, modified_ns, changed_ns;
+    uint64_t change;  /* counts all changes */
+    uint64_t content; /* counts the changes of the content */
+    uint64_t moves;   /* counts the names that it has lost */
+    uint32_t xattr_bytes;
+    uint64_t parent;      /* of a directory */
+    uint64_t orphaned_ms; /* without links: the group's time of the removal, or of the last FS_KEEP */
+};
+extern const struct schema fs_inode_schema;
+
+enum fs_set_part {
+    FS_SET_MODE = 1,
+    FS_SET_UID = 2,
+    FS_SET_GID = 4,
+    FS_SET_SIZE = 8,
+    FS_SET_ACCESSED = 16,
+    FS_SET_MODIFIED = 32,
+    FS_SET_AT_LEAST = 64, /* with FS_SET_SIZE: a longer file stays as it is */
+    FS_SET_PARTS = 127
+};
+struct fs_set {
+    uint8_t parts;
+    uint32_t mode, uid, gid;
+    uint64_t size;
+    int64_t accessed_ns, modified_ns;
+};
+/* Applies every part but the size. */
+void fs_set_apply(const struct fs_set *set, struct fs_inode *inode);
+
+enum fs_lock_mode { FS_UNLOCKED, FS_SHARED, FS_EXCLUSIVE };
+/* Locks of flock(2) and of fcntl(2) do not affect each other. */
+struct fs_lock {
+    uint8_t mode; /* enum fs_lock_mode */
+    bool is_flock;
+    uint64_t lease, owner; /* together they identify the holder */
+    uint64_t first, last;  /* inclusive */
+    uint32_t pid;
+};
+extern const struct schema fs_lock_schema;
+
+struct fs_request {
+    uint8_t op; /* enum fs_op */
+    uint32_t flags;
+    uint64_t snapshot; /* a query reads this epoch; 0: the present */
+    uint64_t lease;    /* unless 0, a change is refused once this lease has ended */
+    int64_t now_ns;
+    uint64_t inode, to_inode;
+    struct space_bytes name, to_name;
+    uint64_t offset, to_offset, length;
+    struct fs_set set;
+    struct fs_lock lock;
+    struct space_bytes data; /* a client sends it as the body of its request */
+};
+extern const struct schema fs_request_schema;
+
+static inline bool fs_is_query(const struct fs_request *q) {
+    return q->op < FS_QUERIES;
+}
+static inline bool fs_is_change(const struct fs_request *q) {
+    return q->op >= FS_CREATE && q->op < FS_CHANGES_END;
+}
+
+struct fs_response {
+    uint8_t refusal; /* enum fs_refusal */
+    bool more;
+    uint64_t number;
+    struct fs_inode inode, directory, replaced;
+    struct fs_lock lock;
+    struct space_bytes name, data;
+};
+extern const struct schema fs_response_schema;
+
+struct fs_entry {
+    struct space_bytes name;
+    struct fs_inode inode;
+};
+extern const struct schema fs_entry_schema;
+
+/* A chunk and its reference. The reference's id is derived from the bucket and the nonce, so that a client cannot name
+ * a reference of another bucket. */
+struct fs_chunk {
+    uint32_t size; /* of its content; 0: there is no chunk */
+    struct digest digest;
+    uint8_t nonce[FS_NONCE_SIZE];
+};
+
+/* The content of a block is the first `valid` bytes of its chunk, overlaid with its patches (fs_patches.h). */
+struct fs_block {
+    uint64_t revision; /* `content` of the inode after the block's last change; 0: a hole */
+    struct fs_chunk chunk;
+    uint32_t valid;
+    struct space_bytes patches;
+};
+extern const struct schema fs_block_schema;
+
+#define FS_ANY_REVISION UINT64_MAX /* the chunk may replace any block that is no longer than it */
+
+/* A change of one block: either patches, or a chunk that replaces the block. */
+struct fs_extent {
+    uint64_t index;
+    struct space_bytes patches;
+    struct fs_chunk chunk;
+    uint64_t revision; /* of the block from which the chunk was made */
+    uint64_t since_ms; /* the wall time at which its reference was committed */
+};
+extern const struct schema fs_extent_schema;
+
+struct fs_usage {
+    uint64_t inodes, bytes;         /* of the files with links, without the root */
+    uint64_t inodes_max, bytes_max; /* the quotas; 0: none */
+    uint64_t orphanings;            /* how often an inode has lost its last link */
+};
+extern const struct schema fs_usage_schema;
+
+struct fs_snapshot {
+    uint64_t epoch;
+    char name[FS_SNAPSHOT_NAME_MAX + 1];
+    uint64_t created_ms;
+    uint64_t inodes, bytes;
+};
+extern const struct schema fs_snapshot_schema;
+
+/* Reads the concatenated rows in `data`. */
+static inline struct rows_reader fs_rows(const struct schema *row, struct space_bytes data, uint64_t count) {
+    return (struct rows_reader){row, data.bytes, data.size, 0, count};
+}
+
+/* Whether it is a name in a directory: 1 to FS_NAME_MAX bytes without NUL or a slash, other than "." and "..". */
+bool fs_name_valid(struct space_bytes name);
+/* The name under which the bucket's blocks refer to their chunks. Its partition holds the tree. ERR_INVALID. */
+int fs_name_of(const char *bucket, size_t size, struct name *out);
+bool fs_is_name_of_blocks(const struct name *n);
+void fs_reference_id(const struct name *n, const struct fs_chunk *chunk, uint8_t out[16]);
+/* The id of the space that holds the bucket's leases. It has no name, and lies at the position of the tree. */
+void fs_lease_space(const struct name *n, struct digest *out);
+
+#endif
