@@ -4,6 +4,7 @@ set(packaging ${CMAKE_CURRENT_LIST_DIR})
 set(packaging_out ${CMAKE_BINARY_DIR}/packaging)
 
 install(TARGETS shoal RUNTIME DESTINATION ${CMAKE_INSTALL_BINDIR} COMPONENT program)
+install(PROGRAMS ${packaging}/mount.shoal DESTINATION ${CMAKE_INSTALL_SBINDIR})
 
 function(shoal_unit name unit_description unit_suffix)
   configure_file(${packaging}/shoal.service.in ${packaging_out}/${name} @ONLY)

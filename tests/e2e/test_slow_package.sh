@@ -145,6 +145,7 @@ for file in man/man1/shoal.1.gz bash-completion/completions/shoal zsh/vendor-com
     fish/vendor_completions.d/shoal.fish doc/shoal/manual/install.md doc/shoal/copyright; do
     [ -s "$root/usr/share/$file" ] || fail "the package lacks $file"
 done
+[ -x "$root/usr/sbin/mount.shoal" ] || fail "the package lacks mount.shoal"
 expect 0 "installing founds and starts nothing" as_root '[ ! -e /var/lib/shoal ]; ! systemctl is-active shoal'
 as_root 'systemctl start shoal' 2>/dev/null && fail "the service starts without a node"
 unit_has shoal ActiveState failed || fail "a service without a node is restarted"
