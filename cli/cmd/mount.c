@@ -1,11 +1,15 @@
-/* shoal mount: makes a bucket with the layout fs a directory of this machine. */
-#include <signal.h>
+/* shoal mount: makes a bucket a directory of this machine. */
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/gateways/mount/session.h"
 #include "cli/term/connect.h"
 #include "cli/term/fs_call.h"
 #include "cli/term/options.h"
+
+#define WAIT_EVERY_MS 1000
 
 struct mount_command {
     struct mount_params session;
@@ -16,15 +20,59 @@ struct mount_command {
 static int find_snapshot(struct mount_params *p, const char *name) {
     const struct shoal_fs_result *r = NULL;
     int exit_code = fs_call_or_report(p->shoal, p->bucket, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOTS}, &r);
-    for (uint64_t i = 0; exit_code == CLI_DONE && name && i < r->number; i++) {
+    for (uint64_t i = 0; exit_code == CLI_DONE && i < r->number; i++) {
         p->snapshot = strcmp(r->snapshots[i].name, name) == 0 ? r->snapshots[i].number : p->snapshot;
     }
-    if (exit_code == CLI_DONE && name && p->snapshot == 0) {
+    if (exit_code == CLI_DONE && p->snapshot == 0) {
         cli_error("mount: bucket %s has no snapshot '%s'; see 'shoal snapshot ls %s'", p->bucket, name, p->bucket);
         return CLI_NOT_FOUND;
     }
-    p->read_only |= name != NULL;
+    p->read_only = true;
     return exit_code;
+}
+
+static int find_bucket(struct mount_params *p) {
+    const struct shoal_bucket *unused = NULL;
+    bool is_fs = false;
+    int exit_code = fs_check_layout(p->shoal, p->bucket, &is_fs);
+    if (exit_code != CLI_DONE || is_fs) {
+        return exit_code;
+    }
+    struct shoal_op *op = shoal_bucket_list(p->shoal, p->bucket);
+    int rc = shoal_bucket_next(op, &unused);
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        cli_error("mount: there is no bucket %s; create it with 'shoal bucket create %s layout=fs'", p->bucket,
+                  p->bucket);
+    }
+    exit_code = rc == SHOAL_ERR_NOT_FOUND ? CLI_NOT_FOUND : cli_report(op, rc);
+    shoal_op_free(op);
+    if (exit_code == CLI_DONE && !p->read_only) {
+        p->notice = "this is an ordinary bucket, so it is mounted read-only; for a writable copy, run 'shoal bucket "
+                    "create NEW layout=fs', mount NEW, and copy the files into it with 'cp -a'";
+    }
+    p->is_flat = exit_code == CLI_DONE;
+    p->read_only |= p->is_flat;
+    return exit_code;
+}
+
+/* When all machines start together, the node is reachable before the bucket has a quorum. */
+static int find_source(struct mount_command *c) {
+    for (;;) {
+        int exit_code = c->snapshot ? find_snapshot(&c->session, c->snapshot) : find_bucket(&c->session);
+        if (exit_code != CLI_UNAVAILABLE || !c->waits) {
+            return exit_code;
+        }
+        (void)poll(NULL, 0, WAIT_EVERY_MS);
+    }
+}
+
+/* A mount in the background leaves its working directory, and must still find its node after a restart. */
+static void make_absolute(char dir[CLI_DIR_MAX]) {
+    char *absolute = dir[0] != '/' ? realpath(dir, NULL) : NULL;
+    if (absolute) {
+        (void)snprintf(dir, CLI_DIR_MAX, "%s", absolute);
+    }
+    free(absolute);
 }
 
 static int mount_run(struct cli_args *args) {
@@ -39,10 +87,13 @@ static int mount_run(struct cli_args *args) {
     }
     p->bucket = args->operands[0];
     p->directory = args->operands[1];
+    if (!p->foreground) {
+        make_absolute(args->dir);
+    }
     int exit_code = c.waits ? cli_await_swarm(args, &p->shoal)
                             : cli_connect(args, &(const struct cli_connect_params){.no_thread = true}, -1, &p->shoal);
     exit_code = exit_code || p->shoal ? exit_code : CLI_FAILED;
-    exit_code = exit_code ? exit_code : find_snapshot(p, c.snapshot); /* it also checks the bucket */
+    exit_code = exit_code ? exit_code : find_source(&c);
     exit_code = exit_code ? exit_code : session_run(p);
     shoal_close(p->shoal);
     return exit_code;
@@ -54,7 +105,9 @@ static const struct cli_option options[] = {
      CLI_FLAG(struct mount_command, session.foreground)},
     {"read-only", 'r', NULL, "Refuse all changes.", CLI_FLAG(struct mount_command, session.read_only)},
     {"snapshot", 0, "NAME", "Mount this snapshot, read-only.", CLI_TEXT(struct mount_command, snapshot)},
-    {"wait", 0, NULL, "Wait until a node is reachable, instead of failing.", CLI_FLAG(struct mount_command, waits)},
+    {"wait", 0, NULL, "Wait for a node and a quorum, instead of failing.", CLI_FLAG(struct mount_command, waits)},
+    {"metrics-listen", 0, "ADDRESS", "Serve Prometheus metrics at http://HOST:PORT/_shoal/metrics.",
+     CLI_TEXT(struct mount_command, session.metrics_listen)},
     {"options", 'o', "LIST", "Pass options of mount.fuse3(8) to the kernel, such as allow_other,suid,dev.",
      CLI_TEXT(struct mount_command, session.options)},
     {0}};
@@ -62,7 +115,7 @@ static const struct cli_option options[] = {
 const struct cli_command command_mount = {
     .name = "mount",
     .summary = "mount a bucket as a file system",
-    .synopsis = "  shoal mount [-d DIR] [-f] [-r] [--snapshot NAME] [--wait] [-o LIST] BUCKET DIRECTORY\n",
+    .synopsis = "  shoal mount [-d DIR] [-f] [-r] [--snapshot NAME] [OPTION...] BUCKET DIRECTORY\n",
     .options = options,
     .nonempty_values = true,
     .description =
@@ -71,6 +124,7 @@ const struct cli_command command_mount = {
         "root with 'fusermount3 -u DIRECTORY'.\n\n"
         "close and fsync return once a majority of the replicas has the data. A later open on any machine sees\n"
         "it. flock and fcntl locks hold between machines. Without a quorum, calls wait.\n\n"
+        "An ordinary bucket is mounted read-only. In /etc/fstab, the source is shoal:BUCKET and the type is shoal.\n\n"
         "Example:\n\n"
         "    shoal mount home /mnt/home\n",
     .run = mount_run,

@@ -21,6 +21,16 @@ struct shoal_op *shoal_fs_open(struct shoal *s, const char *bucket, const struct
     return lib_started(op, mount_new(s->core, bucket ? bucket : "", &o));
 }
 
+uint64_t shoal_fs_buffered(struct shoal_op *fs) {
+    if (!fs || !fs->core || fs->family != &mount_family) {
+        return 0;
+    }
+    pthread_mutex_lock(&fs->handle->mutex);
+    const uint64_t bytes = mount_buffered(fs->core);
+    pthread_mutex_unlock(&fs->handle->mutex);
+    return bytes;
+}
+
 struct shoal_op *shoal_fs_call(struct shoal_op *fs, const struct shoal_fs_call *call) {
     struct shoal_fs_call c;
     struct shoal_op *op = fs ? lib_begin(fs->handle, &call_family) : NULL;

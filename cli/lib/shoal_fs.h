@@ -21,12 +21,18 @@ struct shoal_fs_options {
     size_t size;
     uint64_t snapshot; /* the number of a snapshot, which can only be read; 0: the present tree */
     bool waits;        /* calls wait for a node and a quorum for up to 23 hours, instead of the handle's `retry_ms` */
-    uint8_t padding[7];
+    /* The bucket is an ordinary one, which can only be read. Its inodes belong to `uid` and `gid`. One that is not open
+     * may be forgotten, and gives ESTALE until it is looked up again. */
+    bool is_flat;
+    uint8_t padding[6];
+    uint32_t uid, gid;
 };
 
 /* Returns an operation that lasts until it is freed, which drops the writes that it has not committed. It sends nothing
  * before the first call. */
 struct shoal_op *shoal_fs_open(struct shoal *s, const char *bucket, const struct shoal_fs_options *options);
+/* The bytes of memory that hold writes which are not yet committed. */
+uint64_t shoal_fs_buffered(struct shoal_op *fs);
 
 /* The comments name the members of the call, and after the arrow those of the result. */
 enum shoal_fs_kind {

@@ -74,7 +74,7 @@ BEGIN {
     allow("cli/gateways/http", "node/base node/text")
     allow("cli/gateways/s3", "cli/gateways/http cli/term cli/proc")
     allow("cli/gateways/web", "cli/gateways/s3 cli/jobs cli/status")
-    allow("cli/gateways/mount", "cli/term cli/proc")
+    allow("cli/gateways/mount", "cli/gateways/http cli/term cli/proc")
     allow("cli/serve", "cli/gateways/s3 cli/coord")
     allow("cli/cmd", "cli/serve cli/gateways/mount cli/gateways/web cli/jobs cli/gateways/s3 cli/status cli/bench cli/tree cli/coord cli/backup")
     allow("cli", "cli/cmd")
@@ -104,7 +104,7 @@ BEGIN {
     allow("tests/e2e/preload", "")
     allow("tests/bench", "node/uv simnet cli/gateways/s3")
 
-    foreign("^uv\\.h$", "node/uv cli/lib cli/gateways/http cli/gateways/s3 cli/gateways/web cli/serve tests/unit tests/port tests/e2e tests/bench")
+    foreign("^uv\\.h$", "node/uv cli/lib cli/gateways/http cli/gateways/s3 cli/gateways/web cli/gateways/mount cli/serve tests/unit tests/port tests/e2e tests/bench")
     foreign("^jansson\\.h$", commands)
     foreign("^utf8proc\\.h$", "cli/tree")
     foreign("^lmdb\\.h$", "node/store tests/unit")

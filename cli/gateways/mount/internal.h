@@ -35,7 +35,7 @@ struct kernel_request {
     uint64_t offset;
     bool with_attributes;
     pid_t pid;
-    uint64_t started_ms;
+    uint64_t started_ms, started_ns; /* the second is by uv_hrtime */
     bool has_ended;
     uint64_t after; /* its reply waits until the invalidator has done so many */
 };
@@ -46,6 +46,7 @@ struct fuse_adapter {
     struct fuse_session *session;
     struct shoal_op *fs;
     struct invalidator invalidator;
+    struct mount_metrics *metrics; /* NULL unless they are served */
     TAILQ_HEAD(, kernel_request) running, delayed;
     struct {
         struct shoal_op *op;
@@ -62,10 +63,18 @@ bool invalidator_add(struct invalidator *v, uint64_t inode);
 void invalidator_collect(struct invalidator *v); /* call when done_fd is readable */
 void invalidator_stop(struct invalidator *v);    /* after the kernel has ended the session */
 
+/* metrics.c. The first prints its error, and metrics_close must follow it in any case. */
+bool metrics_open(struct fuse_adapter *a);
+void metrics_count(const struct kernel_request *r, int error, const struct shoal_fs_result *result);
+int metrics_fd(const struct mount_metrics *m); /* to be polled; -1 without a server */
+/* Serves the clients, and returns the timeout for the next poll: this one, or a shorter one. */
+int metrics_serve(struct mount_metrics *m, bool is_readable, int timeout_ms);
+void metrics_close(struct mount_metrics *m);
+
 /* requests.c */
 void adapter_log(struct fuse_adapter *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Starts the call. `r` is a template, of which it takes `req`, `reply` and the members that the reply needs. */
-void request_start(struct fuse_adapter *a, const struct kernel_request *r, struct shoal_fs_call *call);
+/* Starts the call. From the template it takes `req`, `reply` and the members that the reply needs. */
+void request_start(struct fuse_adapter *a, const struct kernel_request *template, struct shoal_fs_call *call);
 void request_release_handle(struct fuse_adapter *a, struct shoal_fs_handle *handle);
 void requests_invalidated(struct fuse_adapter *a);
 /* Replies to the requests of processes that are being killed, which the kernel would otherwise keep waiting. */

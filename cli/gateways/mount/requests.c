@@ -7,6 +7,7 @@
 #include <string.h>
 #include <syslog.h>
 #include <time.h>
+#include <uv.h>
 
 #include "cli/gateways/mount/internal.h"
 #include "cli/term/command.h"
@@ -52,6 +53,7 @@ static void request_end(struct kernel_request *r) {
                     : result->message ? result->message
                                       : strerror(error));
     }
+    metrics_count(r, error, result);
     if (r->req && (error != 0 || !r->reply)) {
         a->fuse.reply_err(r->req, error_of(r, error));
     } else if (r->req) {
@@ -103,6 +105,7 @@ static void interrupted(fuse_req_t req, void *ctx) {
 void request_start(struct fuse_adapter *a, const struct kernel_request *template, struct shoal_fs_call *call) {
     struct kernel_request *r = malloc(sizeof(*r));
     const pid_t pid = template->req ? a->fuse.req_ctx(template->req)->pid : 0;
+    const uint64_t started_ns = uv_hrtime();
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now);
     call->size = sizeof(*call);
@@ -122,6 +125,7 @@ void request_start(struct fuse_adapter *a, const struct kernel_request *template
     r->kind = call->kind;
     r->pid = pid;
     r->started_ms = shoal_now_ms();
+    r->started_ns = started_ns;
     TAILQ_INSERT_TAIL(&a->running, r, link);
     if (call->flags & SHOAL_FS_WAIT) {
         a->fuse.req_interrupt_func(r->req, interrupted, r);

@@ -90,12 +90,13 @@ static void serve(struct fuse_adapter *a, int signal_fd) {
     struct pollfd fds[] = {{.fd = a->fuse.session_fd(a->session), .events = POLLIN},
                            {.fd = shoal_fd(s), .events = POLLIN},
                            {.fd = a->invalidator.done_fd, .events = POLLIN},
-                           {.fd = signal_fd, .events = POLLIN}};
+                           {.fd = signal_fd, .events = POLLIN},
+                           {.fd = metrics_fd(a->metrics), .events = POLLIN}};
     struct fuse_buf buffer = {0};
     uint64_t checked_ms = 0;
     bool runs = fcntl(fds[0].fd, F_SETFL, O_NONBLOCK) == 0;
     while (runs) {
-        int timeout_ms = shoal_poll_timeout(s);
+        int timeout_ms = metrics_serve(a->metrics, fds[4].revents != 0, shoal_poll_timeout(s));
         if (!TAILQ_EMPTY(&a->running) && (timeout_ms < 0 || timeout_ms > CHECK_CALLERS_MS)) {
             timeout_ms = CHECK_CALLERS_MS;
         }
@@ -132,11 +133,17 @@ static int sync_files(struct fuse_adapter *a) {
 static int run_mounted(struct fuse_adapter *a) {
     struct interrupt signals;
     interrupt_open(&signals);
+    if (a->params->notice) {
+        adapter_log(a, "%s", a->params->notice);
+    }
     if (!a->params->foreground && daemon(0, 0) != 0) {
         cli_error("mount: cannot continue in the background: %s", strerror(errno));
         return CLI_FAILED;
     }
     a->logs_to_syslog = !a->params->foreground;
+    if (a->params->notice && a->logs_to_syslog) {
+        adapter_log(a, "%s", a->params->notice);
+    }
     if (!invalidator_start(&a->invalidator, &a->fuse, a->session)) {
         adapter_log(a, "cannot start a thread: %s", strerror(errno));
         return CLI_FAILED;
@@ -164,14 +171,16 @@ int session_run(const struct mount_params *params) {
     TAILQ_INIT(&a.running);
     TAILQ_INIT(&a.delayed);
     a.fs = shoal_fs_open(params->shoal, params->bucket,
-                         SHOAL_OPTIONS(shoal_fs_options, .snapshot = params->snapshot, .waits = true));
-    if (libfuse_load(&a.fuse) && session_mount(&a)) {
+                         SHOAL_OPTIONS(shoal_fs_options, .snapshot = params->snapshot, .waits = true,
+                                       .is_flat = params->is_flat, .uid = getuid(), .gid = getgid()));
+    if (libfuse_load(&a.fuse) && metrics_open(&a) && session_mount(&a)) {
         exit_code = run_mounted(&a);
         a.fuse.session_unmount(a.session);
     }
     if (a.session) {
         a.fuse.session_destroy(a.session);
     }
+    metrics_close(a.metrics);
     shoal_op_free(a.fs);
     return exit_code;
 }

@@ -8,8 +8,10 @@ struct mount_params {
     struct shoal *shoal; /* opened with `no_thread` */
     const char *bucket, *directory;
     uint64_t snapshot;
-    const char *options; /* further ones for the kernel, separated by commas; may be NULL */
-    bool read_only, foreground;
+    const char *options;        /* further ones for the kernel, separated by commas; may be NULL */
+    const char *metrics_listen; /* HOST:PORT, or NULL */
+    const char *notice;         /* printed and logged once it is mounted; may be NULL */
+    bool is_flat, read_only, foreground;
 };
 
 /* Returns an exit code when the file system has been unmounted. Unless `foreground` is set, the process exits once it

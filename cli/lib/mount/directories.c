@@ -11,7 +11,7 @@ void opendir_step(struct mount_call *c) {
     if (h) {
         h->directory.number = c->in.inode;
         buf_init(&h->page, FS_PATCHES_SIZE_MAX);
-        buf_init(&h->cursor, FS_NAME_MAX + 1);
+        buf_init(&h->cursor, NAME_KEY_MAX); /* in a flat bucket, it need not be a valid name */
         LIST_INSERT_HEAD(&c->mount->directories, h, link);
     }
     c->result.handle = h;

@@ -121,6 +121,7 @@ struct mount {
     LIST_HEAD(, shoal_fs_handle) directories;
     TAILQ_HEAD(, cached_block) cached;
     struct mount_stats now;
+    struct flat_inodes *flat; /* NULL unless the bucket is flat */
     struct mount_slot *slots; /* MOUNT_SLOTS, by inode number */
     uint64_t changes;         /* counts the starts and the ends of this mount's changes */
     struct {

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
-#include "cli/lib/mount/internal.h"
+#include "cli/lib/mount/flat_internal.h"
 
 #define KEEP_EVERY_MS (FS_ORPHAN_MS / 3)
 
@@ -13,6 +13,10 @@ _Static_assert(SHOAL_FS_ROOT == FS_ROOT && SHOAL_FS_NAME_MAX == FS_NAME_MAX && S
                    (int)SHOAL_FS_SIZE == FS_SET_SIZE && (int)SHOAL_FS_MODIFIED == FS_SET_MODIFIED &&
                    (int)SHOAL_FS_EXCLUSIVE == FS_EXCLUSIVE,
                "the public constants are those of the protocol");
+
+static bool is_read_only(const struct mount *m) {
+    return m->options.snapshot != 0 || m->options.is_flat;
+}
 
 /* ---- keeping removed files that are open ---- */
 
@@ -55,7 +59,7 @@ static uint64_t keep_step(struct mount *m) {
     while (m->keep.request && m->keep.request->status != CLIENT_PENDING) {
         keep_responded(m);
     }
-    if (m->keep.request || m->now.files == 0 || m->options.snapshot != 0) {
+    if (m->keep.request || m->now.files == 0 || is_read_only(m)) {
         m->keep.due_ms = m->keep.request ? m->keep.due_ms : 0;
         return CLIENT_NEVER;
     }
@@ -86,6 +90,7 @@ static void mount_stop(struct client_op *op) {
 }
 
 static void mount_release(struct client_op *op) {
+    flat_release((struct mount *)op);
     free(((struct mount *)op)->slots);
 }
 
@@ -99,7 +104,7 @@ struct client_op *mount_new(struct client *c, const char *bucket, const struct s
     TAILQ_INIT(&m->cached);
     m->options = *options;
     m->slots = calloc(MOUNT_SLOTS, sizeof(*m->slots));
-    if (!m->slots) {
+    if (!m->slots || (options->is_flat && !flat_init(m))) {
         client_op_fail_as(&m->op, NULL);
     } else if (name_set_bucket(&name, bucket, strlen(bucket)) != 0) {
         client_op_fail(&m->op, ERR_INVALID, "invalid bucket name: use at most 63 of a-z, 0-9, '.' and '-'");
@@ -109,10 +114,14 @@ struct client_op *mount_new(struct client *c, const char *bucket, const struct s
     return &m->op;
 }
 
+uint64_t mount_buffered(const struct client_op *mount) {
+    return ((const struct mount *)mount)->now.dirty_bytes;
+}
+
 /* ---- calls ---- */
 
 enum call_need {
-    NEEDS_WRITE = 1,  /* it is refused in a snapshot */
+    NEEDS_WRITE = 1,  /* it is refused in a snapshot and in a flat bucket */
     NEEDS_HANDLE = 2, /* of any kind */
     NEEDS_FILE = 4 | NEEDS_HANDLE,
     NEEDS_LOCKS = 8 | NEEDS_FILE /* it is refused once the file's locks have expired */
@@ -176,7 +185,7 @@ static int check_call(const struct mount *m, const struct shoal_fs_call *in) {
         (in->kind == SHOAL_FS_MAKE && in->data_size > FS_TARGET_MAX)) {
         return ENAMETOOLONG;
     }
-    if (m->options.snapshot != 0 && (needs(in, NEEDS_WRITE) || (in->flags & SHOAL_FS_WRITES))) {
+    if (is_read_only(m) && (needs(in, NEEDS_WRITE) || (in->flags & SHOAL_FS_WRITES))) {
         return EROFS;
     }
     const bool uses_locks = needs(in, NEEDS_LOCKS) || in->kind == SHOAL_FS_SETATTR;

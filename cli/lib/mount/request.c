@@ -5,11 +5,14 @@
 #include "crypto/errors.h"
 #include "cli/lib/core/call.h"
 #include "cli/lib/core/lease.h"
-#include "cli/lib/mount/internal.h"
+#include "cli/lib/mount/flat_internal.h"
 
 #define WAIT_MS ((uint64_t)23 * 3600 * 1000) /* a group recognizes a repeated change for a day */
 
 struct client_op *mount_request(struct mount *m, struct client_op *parent, const struct fs_request *q) {
+    if (m->flat) {
+        return flat_request(m, parent, q, m->options.waits ? WAIT_MS : 0);
+    }
     const bool reads = fs_is_query(q) || q->op == FS_READ;
     struct client_message message = {.kind = reads               ? CLIENT_FS_QUERY
                                              : q->op == FS_STORE ? CLIENT_FS_STORE
@@ -36,7 +39,11 @@ struct client_op *mount_request(struct mount *m, struct client_op *parent, const
 
 int mount_response(struct mount *m, struct client_op *request, const struct fs_response **ret_response) {
     const struct client_message *message = NULL;
-    int rc = request ? client_call_next(request, &message, NULL) : ERR_NOMEM;
+    int rc = !request ? ERR_NOMEM : m->flat ? request->status : client_call_next(request, &message, NULL);
+    if (rc == 0 && m->flat) {
+        *ret_response = flat_response(request);
+        return 0;
+    }
     if (rc == 0 && message->kind == CLIENT_FS_REPLY) {
         m->changes += request->changes;
         *ret_response = &message->u.fs_response;

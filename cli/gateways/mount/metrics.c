@@ -1,0 +1,180 @@
+/* The mount's counters, and the HTTP server that reports them. They name no file, because it asks for no credentials.
+ */
+#include <errno.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <string.h>
+#include <uv.h>
+
+#include "cli/gateways/http/server.h"
+#include "cli/gateways/mount/internal.h"
+#include "cli/term/command.h"
+#include "node/base/prometheus.h"
+
+#define METRICS_PATH "/_shoal/metrics"
+#define METRICS_SIZE_MAX ((size_t)1 << 20)
+#define CONNECTIONS_MAX 16
+#define CLIENT_TIMEOUT_MS 30000
+#define ERRORS (EHWPOISON + 1)
+
+static const uint64_t bounds_us[] = {100,    500,    1000,   2500,    5000,     10000,   25000,
+                                     100000, 250000, 500000, 1000000, 10000000, 60000000};
+#define BOUNDS (sizeof(bounds_us) / sizeof(bounds_us[0]))
+
+// clang-format off
+#define KIND(name) [SHOAL_FS_##name] = #name,
+static const char *const kind_names[] = {
+    KIND(LOOKUP) KIND(GETATTR) KIND(SETATTR) KIND(READLINK) KIND(MAKE) KIND(CREATE) KIND(LINK) KIND(UNLINK) KIND(RMDIR)
+    KIND(RENAME) KIND(OPEN) KIND(READ) KIND(WRITE) KIND(FSYNC) KIND(CLOSE) KIND(RELEASE) KIND(ALLOCATE) KIND(PUNCH)
+    KIND(COPY) KIND(SEEK) KIND(OPENDIR) KIND(READDIR) KIND(GETXATTR) KIND(LISTXATTR) KIND(SETXATTR) KIND(REMOVEXATTR)
+    KIND(TEST_LOCK) KIND(LOCK) KIND(USAGE)};
+// clang-format on
+#define KINDS (sizeof(kind_names) / sizeof(kind_names[0]))
+
+struct mount_metrics {
+    uv_loop_t loop;
+    struct http_server *server;
+    struct kind_metrics {
+        uint64_t count, sum_us;
+        uint64_t durations[BOUNDS + 1];
+        uint64_t errors[ERRORS];
+    } kinds[KINDS];
+    uint64_t read_bytes, written_bytes;
+};
+
+void metrics_count(const struct kernel_request *r, int error, const struct shoal_fs_result *result) {
+    struct mount_metrics *m = r->adapter->metrics;
+    if (!m || r->kind >= KINDS || !kind_names[r->kind]) {
+        return;
+    }
+    struct kind_metrics *k = &m->kinds[r->kind];
+    const uint64_t duration_us = (uv_hrtime() - r->started_ns) / 1000;
+    size_t bound = 0;
+    while (bound < BOUNDS && duration_us > bounds_us[bound]) {
+        bound++;
+    }
+    k->count++;
+    k->sum_us += duration_us;
+    k->durations[bound]++;
+    k->errors[error < ERRORS ? error : EIO]++;
+    m->read_bytes += error == 0 && r->kind == SHOAL_FS_READ ? result->data_size : 0;
+    m->written_bytes += error == 0 && r->kind == SHOAL_FS_WRITE ? r->size : 0;
+}
+
+static void write_single(struct prometheus *p, const char *name, const char *type, const char *help, uint64_t value) {
+    prometheus_family(p, name, type, help);
+    prometheus_sample(p, NULL, value);
+}
+
+static void write_metrics(const struct fuse_adapter *a, struct buf *out) {
+    const struct mount_metrics *m = a->metrics;
+    struct prometheus p = {.out = out, .lower_case = true, .short_bounds = true};
+    const struct kernel_request *r;
+    uint64_t active = 0;
+    TAILQ_FOREACH(r, &a->running, link) {
+        active++;
+    }
+    write_single(&p, "shoal_mount_active_calls", "gauge", "Calls in progress.", active);
+    write_single(&p, "shoal_mount_buffered_bytes", "gauge", "Memory of uncommitted writes.", shoal_fs_buffered(a->fs));
+    write_single(&p, "shoal_mount_read_bytes_total", "counter", "Bytes that the kernel has read.", m->read_bytes);
+    write_single(&p, "shoal_mount_written_bytes_total", "counter", "Bytes that it has written.", m->written_bytes);
+    prometheus_family(&p, "shoal_mount_calls_total", "counter", "Finished calls, by kind.");
+    for (size_t i = 0; i < KINDS; i++) {
+        if (m->kinds[i].count > 0) {
+            prometheus_sample(&p, PROMETHEUS_LABELS("call", kind_names[i]), m->kinds[i].count);
+        }
+    }
+    prometheus_family(&p, "shoal_mount_errors_total", "counter", "Failed calls, by kind and error.");
+    for (size_t i = 0; i < KINDS; i++) {
+        for (int error = 1; error < ERRORS; error++) {
+            if (m->kinds[i].errors[error] > 0) {
+                prometheus_sample(&p, PROMETHEUS_LABELS("call", kind_names[i], "error", strerrorname_np(error)),
+                                  m->kinds[i].errors[error]);
+            }
+        }
+    }
+    prometheus_family(&p, "shoal_mount_call_duration_seconds", "histogram", "Time from a request to its reply.");
+    for (size_t i = 0; i < KINDS; i++) {
+        if (m->kinds[i].count > 0) {
+            prometheus_histogram(&p, PROMETHEUS_LABELS("call", kind_names[i]), bounds_us, BOUNDS, m->kinds[i].durations,
+                                 m->kinds[i].sum_us);
+        }
+    }
+}
+
+/* ---- the server ---- */
+
+static void head_arrived(struct http_request *http, void *ctx) {
+    const bool reads = strcmp(http->method, "GET") == 0 || strcmp(http->method, "HEAD") == 0;
+    uint8_t *bytes = NULL;
+    size_t size = 0;
+    struct buf text;
+    if (!reads || strcmp(http->target, METRICS_PATH) != 0) {
+        http_respond(http, 404, NULL, 0);
+        return;
+    }
+    buf_init(&text, METRICS_SIZE_MAX);
+    write_metrics(ctx, &text);
+    buf_detach(&text, &bytes, &size);
+    http_add_header(http, "Content-Type", "text/plain; version=0.0.4");
+    http_respond(http, bytes ? 200 : 500, bytes, size);
+}
+
+static void request_finished(struct http_request *http) {
+    (void)http;
+}
+
+bool metrics_open(struct fuse_adapter *a) {
+    static const struct http_handlers handlers = {.head = head_arrived, .finished = request_finished};
+    const struct http_options options = {.listen = a->params->metrics_listen,
+                                         .connections_max = CONNECTIONS_MAX,
+                                         .timeout_ms = CLIENT_TIMEOUT_MS,
+                                         .handlers = &handlers,
+                                         .ctx = a};
+    char error[HTTP_ERROR_SIZE] = "out of memory, or too many open files";
+    if (!options.listen) {
+        return true;
+    }
+    struct mount_metrics *m = calloc(1, sizeof(*m));
+    if (m && uv_loop_init(&m->loop) == 0) {
+        (void)signal(SIGPIPE, SIG_IGN);
+        a->metrics = m;
+        m->server = http_server_open(&m->loop, &options, error);
+    } else {
+        free(m);
+    }
+    if (!a->metrics || !a->metrics->server) {
+        cli_error("mount: --metrics-listen: %s", error);
+        return false;
+    }
+    cli_error("mount: metrics are at http://%s" METRICS_PATH, http_server_address(a->metrics->server));
+    return true;
+}
+
+int metrics_fd(const struct mount_metrics *m) {
+    return m ? uv_backend_fd(&m->loop) : -1;
+}
+
+int metrics_serve(struct mount_metrics *m, bool is_readable, int timeout_ms) {
+    if (!m) {
+        return timeout_ms;
+    }
+    uv_update_time(&m->loop);
+    if (is_readable || uv_backend_timeout(&m->loop) == 0) {
+        (void)uv_run(&m->loop, UV_RUN_NOWAIT);
+    }
+    const int own_ms = uv_backend_timeout(&m->loop);
+    return own_ms >= 0 && (timeout_ms < 0 || own_ms < timeout_ms) ? own_ms : timeout_ms;
+}
+
+void metrics_close(struct mount_metrics *m) {
+    if (!m) {
+        return;
+    }
+    if (m->server) {
+        http_server_close(m->server);
+    }
+    (void)uv_run(&m->loop, UV_RUN_DEFAULT);
+    (void)uv_loop_close(&m->loop);
+    free(m);
+}

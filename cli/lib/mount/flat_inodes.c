@@ -1,0 +1,152 @@
+/* The inodes of a flat bucket. The number of a folder is a hash of its key, and that of a file a hash of its key and
+ * version, so a forgotten inode gets the same number again. Only the way back to the key needs memory. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "cli/lib/mount/flat_internal.h"
+
+#define TABLE_SIZE 65536
+#define KIND_BYTES_MAX ((size_t)32 << 20) /* for files, and again for folders; open ones may exceed it */
+#define EVICTION_TRIES 8                  /* for each new inode */
+#define FILE_MODE 0644u
+#define FOLDER_MODE 0755u
+#define ACCESS_BITS 0777u
+
+struct flat_inodes {
+    LIST_HEAD(, flat_inode) table[TABLE_SIZE];
+    struct flat_kind {
+        TAILQ_HEAD(, flat_inode) used; /* least recently first */
+        size_t bytes;
+    } files, folders; /* apart, so that a listing of many files does not evict a working directory */
+    uint64_t changes;
+};
+
+static struct flat_kind *kind_of(struct flat_inodes *all, const struct flat_inode *n) {
+    return flat_is_folder(n) ? &all->folders : &all->files;
+}
+
+static struct flat_inode *find(const struct flat_inodes *all, uint64_t number) {
+    struct flat_inode *n = LIST_FIRST(&all->table[number % TABLE_SIZE]);
+    while (n && n->inode.number != number) {
+        n = LIST_NEXT(n, table_link);
+    }
+    return n;
+}
+
+/* The folders above it count as used too, because a walk of a tree returns to them. */
+static void mark_used(struct flat_inodes *all, struct flat_inode *n) {
+    for (; n; n = n->inode.number == FS_ROOT ? NULL : find(all, n->inode.parent)) {
+        TAILQ_REMOVE(&kind_of(all, n)->used, n, link);
+        TAILQ_INSERT_TAIL(&kind_of(all, n)->used, n, link);
+    }
+}
+
+static bool is_open(const struct mount *m, uint64_t number) {
+    const struct shoal_fs_handle *h = LIST_FIRST(&m->directories);
+    while (h && h->directory.number != number) {
+        h = LIST_NEXT(h, link);
+    }
+    return number == FS_ROOT || h || file_find(m, number);
+}
+
+static void evict(struct mount *m, struct flat_kind *kind) {
+    struct flat_inode *n = TAILQ_FIRST(&kind->used), *next;
+    for (unsigned tries = 0; n && tries < EVICTION_TRIES && kind->bytes > KIND_BYTES_MAX; tries++, n = next) {
+        next = TAILQ_NEXT(n, link);
+        TAILQ_REMOVE(&kind->used, n, link);
+        if (is_open(m, n->inode.number)) {
+            TAILQ_INSERT_TAIL(&kind->used, n, link);
+        } else {
+            kind->bytes -= sizeof(*n) + n->key_size;
+            LIST_REMOVE(n, table_link);
+            free(n);
+        }
+    }
+}
+
+static uint64_t number_of(struct client_text key, const uint8_t version[FLAT_VERSION_SIZE]) {
+    const struct digest_part parts[] = {{version, FLAT_VERSION_SIZE}, {key.bytes, key.size}};
+    struct digest digest;
+    digest_of_parts(parts, sizeof(parts) / sizeof(parts[0]), &digest);
+    return key.size == 0 ? FS_ROOT : FS_ROOT + 1 + (get_u64(digest.bytes) >> 1);
+}
+
+/* A stored set-user-ID bit would give the rights of the user who has mounted the bucket, so it is dropped. */
+static void describe_file(const struct client_entry *e, struct fs_inode *inode) {
+    const uint32_t mode = e->attributes.mode;
+    const bool is_link = (mode & FS_TYPE) == FS_SYMLINK && e->size > 0 && e->size <= FS_TARGET_MAX;
+    inode->mode = (is_link ? FS_SYMLINK : FS_FILE) | (mode & (FS_TYPE | ACCESS_BITS) ? mode & ACCESS_BITS : FILE_MODE);
+    inode->size = inode->stored = e->size;
+    inode->changed_ns = (int64_t)(e->modified_ms * 1000000);
+    inode->modified_ns = e->attributes.changed_ns ? (int64_t)e->attributes.changed_ns : inode->changed_ns;
+    inode->accessed_ns = inode->modified_ns;
+}
+
+const struct flat_inode *flat_inode_add(struct mount *m, uint64_t parent, struct client_text key,
+                                        const struct client_entry *file) {
+    static const uint8_t no_version[FLAT_VERSION_SIZE];
+    struct flat_inodes *all = m->flat;
+    const uint8_t *version = file ? file->version : no_version;
+    const uint64_t number = number_of(key, version);
+    struct flat_inode *n = find(all, number);
+    CHECK(key.size <= NAME_KEY_MAX);
+    if (!n) {
+        struct flat_kind *kind = file ? &all->files : &all->folders;
+        evict(m, kind);
+        n = calloc(1, sizeof(*n) + key.size);
+        if (!n) {
+            return NULL;
+        }
+        n->inode = (struct fs_inode){.number = number,
+                                     .mode = file ? FS_FILE : FS_DIRECTORY | FOLDER_MODE,
+                                     .uid = m->options.uid,
+                                     .gid = m->options.gid,
+                                     .content = 1,
+                                     .parent = parent};
+        n->key_size = key.size;
+        memcpy(n->key, key.bytes, key.size);
+        memcpy(n->version, version, sizeof(n->version));
+        LIST_INSERT_HEAD(&all->table[number % TABLE_SIZE], n, table_link);
+        TAILQ_INSERT_TAIL(&kind->used, n, link);
+        kind->bytes += sizeof(*n) + key.size;
+    }
+    if (file) {
+        describe_file(file, &n->inode);
+    }
+    n->inode.links = 1; /* for a folder, this tells find(1) that the number of subfolders is unknown */
+    n->inode.change = ++all->changes;
+    mark_used(all, n);
+    return n;
+}
+
+struct flat_inode *flat_inode_find(struct mount *m, uint64_t number) {
+    struct flat_inode *n = find(m->flat, number);
+    mark_used(m->flat, n);
+    return n;
+}
+
+void flat_inode_unlink(struct mount *m, struct flat_inode *n) {
+    n->inode.links = 0;
+    n->inode.moves++;
+    n->inode.change = ++m->flat->changes;
+}
+
+bool flat_init(struct mount *m) {
+    m->flat = calloc(1, sizeof(*m->flat));
+    if (m->flat) {
+        TAILQ_INIT(&m->flat->files.used);
+        TAILQ_INIT(&m->flat->folders.used);
+    }
+    return m->flat && flat_inode_add(m, FS_ROOT, client_text_of(""), NULL);
+}
+
+void flat_release(struct mount *m) {
+    for (size_t i = 0; m->flat && i < TABLE_SIZE; i++) {
+        for (struct flat_inode *n = LIST_FIRST(&m->flat->table[i]), *next; n; n = next) {
+            next = LIST_NEXT(n, table_link);
+            free(n);
+        }
+    }
+    free(m->flat);
+}

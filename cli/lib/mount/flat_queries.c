@@ -1,0 +1,355 @@
+/* Answers the mount's queries on a flat bucket with stats, listings and ranged gets. A folder hides a file of the same
+ * name, and a key is left out from its first component that is no valid name. */
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "cli/lib/core/files.h"
+#include "cli/lib/mount/flat_internal.h"
+
+#define RETRY_EVERY_MS 250
+
+struct flat_query {
+    struct client_op op;
+    struct mount *mount;
+    struct fs_request request;    /* its name is in `name` */
+    char name[NAME_KEY_MAX + 1];  /* FS_READDIR: the cursor, which is the rest of a key after the folder */
+    char path[NAME_TEXT_MAX + 1]; /* of the inode, with the bucket */
+    size_t key_at, path_size;
+    uint8_t version[FLAT_VERSION_SIZE];
+    struct client_op *child;
+    bool is_second_stage;
+    uint64_t retry_at_ms, give_up_ms;
+    struct buf page; /* FS_READDIR: struct page_entry */
+    size_t listed;   /* also counts invalid names */
+    size_t decided;  /* so many entries of the page are in `data`, or hidden */
+    struct buf data;
+    struct fs_response response;
+};
+
+struct page_entry {
+    char name[FS_NAME_MAX + 2]; /* terminated; that of a folder ends with a slash */
+    struct fs_inode inode;
+};
+
+/* The functions that return an int return 0 when they are done, CLIENT_PENDING, or an error. */
+
+static void end_child(struct flat_query *q) {
+    client_op_free(q->child);
+    q->child = NULL;
+}
+
+static int refuse(struct flat_query *q, enum fs_refusal refusal) {
+    q->response.refusal = (uint8_t)refusal;
+    return 0;
+}
+
+/* ---- requests to the swarm ---- */
+
+struct flat_path {
+    char bytes[NAME_TEXT_MAX + NAME_KEY_MAX + 2];
+    struct client_text name, key;
+};
+
+static void path_below(const struct flat_query *q, const char *name, const char *end, struct flat_path *out) {
+    const size_t size = (size_t)snprintf(out->bytes, sizeof(out->bytes), "%s%s%s", q->path, name, end);
+    out->name = (struct client_text){out->bytes, size};
+    out->key = (struct client_text){out->bytes + q->key_at, size - q->key_at};
+}
+
+static int list_next(struct flat_query *q, const struct client_list_params *p, struct client_listed *out) {
+    q->child = q->child ? q->child : client_list(q->op.client, &q->op, p);
+    return q->child ? client_list_next(q->child, out) : ERR_NOMEM;
+}
+
+static int has_folder(struct flat_query *q, const char *name, bool *ret_has) {
+    struct client_listed first;
+    struct flat_path path;
+    path_below(q, name, "/", &path);
+    const struct client_list_params p = {.scope = LISTING_FILES, .prefix = path.name, .page_size = 1};
+    int rc = path.key.size > NAME_KEY_MAX ? CLIENT_DONE : list_next(q, &p, &first);
+    if (rc != 0 && rc != CLIENT_DONE) {
+        return rc;
+    }
+    *ret_has = rc == 0;
+    end_child(q);
+    return 0;
+}
+
+/* Sets *ret_file to the current version, or to NULL if there is none. */
+static int stat_file(struct flat_query *q, const char *name, uint64_t parent, const struct flat_inode **ret_file) {
+    const struct client_message *m = NULL;
+    struct flat_path path;
+    path_below(q, name, "", &path);
+    const struct client_message request = {.kind = CLIENT_STAT, .u.get.name = path.name};
+    q->child = q->child ? q->child : client_file_request(q->op.client, &q->op, &request, NULL);
+    int rc = q->child ? client_call_next(q->child, &m, NULL) : ERR_NOMEM;
+    *ret_file = NULL;
+    if (rc != 0) {
+        return rc == ERR_NOT_FOUND ? 0 : rc;
+    }
+    struct client_entry e = {.size = m->u.stat_reply.size,
+                             .modified_ms = m->u.stat_reply.modified_ms,
+                             .attributes = m->u.stat_reply.attributes};
+    memcpy(e.version, m->u.stat_reply.version, sizeof(e.version));
+    *ret_file = flat_inode_add(q->mount, parent, path.key, &e);
+    return *ret_file ? 0 : ERR_NOMEM;
+}
+
+/* ---- inodes and content ---- */
+
+static int lookup(struct flat_query *q) {
+    const struct flat_inode *n = NULL;
+    struct flat_path path;
+    struct name parsed;
+    bool is_folder = false;
+    path_below(q, q->name, "", &path);
+    if (!fs_name_valid(q->request.name) || name_parse(path.name.bytes, path.name.size, &parsed) != 0) {
+        return refuse(q, FS_NO_ENTRY);
+    }
+    int rc = q->is_second_stage ? 0 : has_folder(q, q->name, &is_folder);
+    if (rc != 0) {
+        return rc;
+    }
+    q->is_second_stage = true;
+    if (is_folder) {
+        path_below(q, q->name, "/", &path);
+        n = flat_inode_add(q->mount, q->request.inode, path.key, NULL);
+        rc = n ? 0 : ERR_NOMEM;
+    } else {
+        rc = stat_file(q, q->name, q->request.inode, &n);
+    }
+    if (rc != 0 || !n) {
+        return rc ? rc : refuse(q, FS_NO_ENTRY);
+    }
+    q->response.inode = n->inode;
+    return 0;
+}
+
+static int read_block(struct flat_query *q) {
+    struct client_message m = {
+        .kind = CLIENT_GET,
+        .u.get = {.name = {q->path, q->path_size}, .offset = q->request.offset * FS_BLOCK, .length = FS_BLOCK}};
+    const uint8_t *bytes = NULL;
+    size_t size = 0;
+    int rc;
+    if (!q->child) {
+        memcpy(m.u.get.version, q->version, sizeof(q->version));
+        buf_clear(&q->data);
+        q->child = client_get(q->op.client, &q->op, &(const struct client_get_params){.request = &m});
+    }
+    while ((rc = q->child ? client_get_read(q->child, &bytes, &size) : ERR_NOMEM) == 0) {
+        fs_patches_write(&q->data, fs_patches_end(fs_bytes_of(&q->data)), bytes, (uint32_t)size);
+    }
+    return rc == CLIENT_DONE ? 0 : rc == ERR_NOT_FOUND || rc == ERR_STALE ? refuse(q, FS_NO_INODE) : rc;
+}
+
+/* A version never changes, so only an open has a reason to ask the swarm: its name may have a newer one. */
+static int getattr(struct flat_query *q) {
+    const struct flat_inode *current = NULL;
+    const uint32_t type = q->response.inode.mode & FS_TYPE;
+    if (!(q->request.flags & FS_WITH_DATA) || type == FS_DIRECTORY) {
+        return 0;
+    }
+    if (type == FS_SYMLINK) {
+        return read_block(q);
+    }
+    int rc = stat_file(q, "", q->response.inode.parent, &current);
+    struct flat_inode *n = rc == 0 ? flat_inode_find(q->mount, q->request.inode) : NULL;
+    if (!n) {
+        return rc ? rc : refuse(q, FS_NO_INODE);
+    }
+    if (n != current) {
+        flat_inode_unlink(q->mount, n);
+    }
+    q->response.inode = n->inode;
+    q->response.more = true;
+    return 0;
+}
+
+static int seek(struct flat_query *q) {
+    q->response.number = q->request.flags & FS_TO_HOLE ? q->response.inode.size : q->request.offset;
+    return refuse(q, q->request.offset < q->response.inode.size ? FS_OK : FS_NO_DATA);
+}
+
+static int usage(struct flat_query *q) {
+    struct client_bucket b = {0};
+    q->child = q->child ? q->child : client_buckets(q->op.client, &q->op, q->mount->bucket);
+    int rc = q->child ? client_buckets_next(q->child, &b) : ERR_NOMEM;
+    if (rc != 0 && rc != CLIENT_DONE && rc != ERR_NOT_FOUND) {
+        return rc;
+    }
+    schema_encode(&fs_usage_schema, &(const struct fs_usage){.inodes = b.names, .bytes = b.bytes}, &q->data);
+    return 0;
+}
+
+/* ---- directories ---- */
+
+/* Moves the cursor to the entry, and adds it to the page if it has a valid name. */
+static int take_listed(struct flat_query *q, const struct client_listed *e) {
+    const struct client_text name = e->entry.name;
+    const char *slash = memchr(name.bytes, '/', name.size); /* names in the default bucket may have none */
+    const size_t key_at = slash ? (size_t)(slash + 1 - name.bytes) : 0, folder_size = q->path_size - q->key_at;
+    const struct client_text key = {name.bytes + key_at, name.size - key_at};
+    if (key.size < folder_size + e->is_folder || key.size > NAME_KEY_MAX) {
+        return ERR_PROTOCOL;
+    }
+    const size_t size = key.size - folder_size;
+    memcpy(q->name, key.bytes + folder_size, size);
+    q->name[size] = '\0';
+    q->listed++;
+    if (!fs_name_valid((struct space_bytes){(const uint8_t *)q->name, size - e->is_folder})) {
+        return 0;
+    }
+    const struct flat_inode *n = flat_inode_add(q->mount, q->request.inode, key, e->is_folder ? NULL : &e->entry);
+    if (!n) {
+        return ERR_NOMEM;
+    }
+    struct page_entry entry = {.inode = n->inode};
+    memcpy(entry.name, q->name, size);
+    buf_append(&q->page, &entry, sizeof(entry));
+    return q->page.error;
+}
+
+static int list_page(struct flat_query *q) {
+    struct client_listed e;
+    struct flat_path after;
+    int rc;
+    path_below(q, q->name, "", &after);
+    const struct client_list_params p = {.scope = LISTING_FILES,
+                                         .prefix = {q->path, q->path_size},
+                                         .delimiter = {"/", 1},
+                                         .after = {after.key.bytes, q->name[0] ? after.key.size : 0},
+                                         .page_size = FS_PAGE_MAX + 1};
+    while ((rc = list_next(q, &p, &e)) == 0 && q->listed < FS_PAGE_MAX && (rc = take_listed(q, &e)) == 0) {
+    }
+    q->response.more = rc == 0;
+    q->response.name = space_bytes_from(q->name);
+    return rc == CLIENT_DONE ? 0 : rc;
+}
+
+/* Whether the folder `name`/ sorts after this later entry. Names such as "a.txt" lie between "a" and "a/". */
+static bool folder_may_follow(const char *name, const char *later) {
+    const size_t size = strlen(name);
+    return strncmp(name, later, size) == 0 && (uint8_t)later[size] < '/';
+}
+
+static int is_hidden(struct flat_query *q, const struct page_entry *file, const struct page_entry *end, bool *ret_is) {
+    const size_t size = strlen(file->name);
+    const struct page_entry *next = file + 1;
+    while (next < end && folder_may_follow(file->name, next->name)) {
+        next++;
+    }
+    *ret_is = next < end && strncmp(file->name, next->name, size) == 0 && next->name[size] == '/';
+    return q->response.more && folder_may_follow(file->name, q->name) ? has_folder(q, file->name, ret_is) : 0;
+}
+
+static int read_folder(struct flat_query *q) {
+    if (!q->is_second_stage) {
+        int rc = list_page(q);
+        if (rc != 0) {
+            return rc;
+        }
+        end_child(q);
+        q->is_second_stage = true;
+    }
+    const struct page_entry *entries = (const void *)q->page.bytes;
+    for (const size_t count = q->page.size / sizeof(*entries); q->decided < count; q->decided++) {
+        const struct page_entry *e = &entries[q->decided];
+        const bool is_folder = (e->inode.mode & FS_TYPE) == FS_DIRECTORY;
+        const struct fs_entry row = {{(const uint8_t *)e->name, strlen(e->name) - is_folder}, e->inode};
+        bool hidden = false;
+        int rc = is_folder ? 0 : is_hidden(q, e, entries + count, &hidden);
+        if (rc != 0) {
+            return rc;
+        }
+        if (!hidden) {
+            schema_encode(&fs_entry_schema, &row, &q->data);
+            q->response.number++;
+        }
+    }
+    return 0;
+}
+
+/* ---- the operation ---- */
+
+static int answer(struct flat_query *q) {
+    const bool is_folder = (q->response.inode.mode & FS_TYPE) == FS_DIRECTORY;
+    if (q->response.inode.number == 0) {
+        return refuse(q, FS_NO_INODE);
+    }
+    switch (q->request.op) {
+    case FS_LOOKUP:
+        return is_folder ? lookup(q) : refuse(q, FS_NOT_DIRECTORY);
+    case FS_READDIR:
+        return is_folder ? read_folder(q) : refuse(q, FS_NOT_DIRECTORY);
+    case FS_GETATTR:
+        return getattr(q);
+    case FS_READ:
+        return read_block(q);
+    case FS_SEEK:
+        return seek(q);
+    case FS_USAGE:
+        return usage(q);
+    case FS_GETXATTR:
+        return refuse(q, FS_NO_XATTR);
+    default:
+        return refuse(q, q->request.op == FS_LISTXATTR ? FS_OK : FS_INVALID);
+    }
+}
+
+static void query_step(struct client_op *op) {
+    struct flat_query *q = (struct flat_query *)op;
+    const uint64_t now = client_now_ms(op->client);
+    int rc = now < q->retry_at_ms ? CLIENT_PENDING : answer(q);
+    rc = rc ? rc : q->data.error;
+    if (rc == 0) {
+        end_child(q);
+        q->response.data = fs_bytes_of(&q->data);
+        client_op_finish(op);
+    } else if (rc < 0 && client_is_node_failure(rc) && now < q->give_up_ms) {
+        end_child(q);
+        q->retry_at_ms = now + RETRY_EVERY_MS;
+        client_op_schedule_at(op, q->retry_at_ms);
+    } else if (rc < 0 && q->child && q->child->status < 0) {
+        client_op_fail_as(op, q->child);
+    } else if (rc < 0) {
+        client_op_fail(op, rc, "%s: %s", q->path, err_text(rc));
+    }
+}
+
+static void query_release(struct client_op *op) {
+    buf_release(&((struct flat_query *)op)->page);
+    buf_release(&((struct flat_query *)op)->data);
+}
+
+struct client_op *flat_request(struct mount *m, struct client_op *parent, const struct fs_request *request,
+                               uint64_t retry_ms) {
+    static const struct client_op_type type = {.step = query_step, .release = query_release};
+    const struct flat_inode *n = flat_inode_find(m, request->op == FS_USAGE ? FS_ROOT : request->inode);
+    struct flat_query *q = client_op_new(m->op.client, parent, &type, sizeof(*q));
+    if (!q) {
+        return NULL;
+    }
+    q->mount = m;
+    q->request = *request;
+    q->give_up_ms = mount_now_ms(m) + retry_ms;
+    buf_init(&q->page, FS_PAGE_MAX * sizeof(struct page_entry));
+    buf_init(&q->data, FS_PATCHES_SIZE_MAX);
+    CHECK(request->name.size < sizeof(q->name));
+    if (request->name.size > 0) {
+        q->request.name.bytes = memcpy(q->name, request->name.bytes, request->name.size);
+    }
+    if (n) {
+        q->response.inode = n->inode;
+        q->key_at = strlen(m->bucket) + 1;
+        q->path_size = (size_t)snprintf(q->path, sizeof(q->path), "%s/%.*s", m->bucket, (int)n->key_size, n->key);
+        memcpy(q->version, n->version, sizeof(q->version));
+    }
+    return &q->op;
+}
+
+const struct fs_response *flat_response(const struct client_op *request) {
+    return &((const struct flat_query *)request)->response;
+}
