@@ -59,6 +59,24 @@ struct cached_block *block_new(struct mount_file *f, uint64_t index, size_t cost
     return b;
 }
 
+void block_update(struct cached_block *b, struct space_bytes patches) {
+    if (!b || !b->is_loaded || b->error != 0) {
+        block_free(b); /* its response may be from before the commit */
+        return;
+    }
+    struct mount *m = b->file->mount;
+    if (b->load) {
+        buf_append(&b->copy, b->patches.bytes, b->patches.size);
+        client_op_free(b->load);
+        b->load = NULL;
+    }
+    fs_patches_merge(&b->copy, patches);
+    b->patches = fs_bytes_of(&b->copy);
+    m->now.cached_bytes += sizeof(*b) + b->copy.capacity - b->cost;
+    b->cost = sizeof(*b) + b->copy.capacity;
+    block_free(b->copy.error || m->now.cached_bytes > CACHED_BYTES_MAX ? b : NULL);
+}
+
 void blocks_drop(struct mount_file *f) {
     for (struct cached_block *b = LIST_FIRST(&f->cached), *next; b; b = next) {
         next = LIST_NEXT(b, file_link);

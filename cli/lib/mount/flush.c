@@ -186,11 +186,6 @@ static void flush_failed(struct mount_file *f, int status, enum fs_refusal refus
 
 /* ---- chunks ---- */
 
-static bool needs_chunk(const struct dirty_block *d) {
-    return d->must_fold || d->patches.size > FS_PATCH_BYTES + FS_ROW_PATCHES_MAX * FS_PATCH_HEAD ||
-           fs_patches_count(fs_bytes_of(&d->patches)) > FS_ROW_PATCHES_MAX;
-}
-
 /* The group checks that the block has no bytes beyond these, so a wrong guess costs only time. */
 static bool seems_whole(const struct mount_file *f, const struct dirty_block *d) {
     struct space_bytes rest = fs_bytes_of(&d->patches);
@@ -198,6 +193,12 @@ static bool seems_whole(const struct mount_file *f, const struct dirty_block *d)
     CHECK(fs_patches_next(&rest, &p));
     return p.size == FS_BLOCK ||
            (!d->must_fold && p.offset == 0 && rest.size == 0 && d->index * FS_BLOCK + p.size >= f->inode.size);
+}
+
+/* A change of a part of a block stays a patch for longer, because its chunk would be read and stored again. */
+static bool needs_chunk(const struct mount_file *f, const struct dirty_block *d) {
+    const size_t most = seems_whole(f, d) ? FS_PATCH_BYTES + FS_PATCH_HEAD : FS_ROW_BYTES_MAX / 2;
+    return d->must_fold || d->patches.size > most || fs_patches_count(fs_bytes_of(&d->patches)) > FS_ROW_PATCHES_MAX;
 }
 
 /* Starts or ends the block's FS_STORE. Returns false after a failure. */
@@ -243,7 +244,7 @@ static bool stores_step(struct mount_file *f) {
         }
     }
     TAILQ_FOREACH(d, &f->flushing->blocks, link) {
-        const bool is_needed = d->stored.chunk.size == 0 && needs_chunk(d);
+        const bool is_needed = d->stored.chunk.size == 0 && needs_chunk(f, d);
         if (is_needed && !d->store && (f->stores == 0 || f->mount->now.stores < STORES_MAX) && !store_step(f, d)) {
             return false;
         }
@@ -305,7 +306,7 @@ static void commit_ended(struct mount_file *f) {
         (void)mount_learn(f->mount, &r->inode, f->flushing->since_ms, 1);
         for (struct dirty_block *d = TAILQ_FIRST(&f->flushing->blocks), *next; f->committing-- > 0; d = next) {
             next = TAILQ_NEXT(d, link);
-            block_free(block_find(f, d->index));
+            block_update(block_find(f, d->index), fs_bytes_of(&d->patches));
             dirty_block_free(f, f->flushing, d);
         }
         f->ended += f->flushing->count == 0;

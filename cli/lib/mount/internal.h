@@ -204,6 +204,7 @@ struct cached_block *block_find(const struct mount_file *f, uint64_t index);
 struct cached_block *block_new(struct mount_file *f, uint64_t index, size_t cost); /* NULL if memory runs out */
 void block_used(struct cached_block *b);
 void block_free(struct cached_block *b);
+void block_update(struct cached_block *b, struct space_bytes patches); /* after their commit; `b` may be NULL */
 void blocks_drop(struct mount_file *f);
 
 /* ---- flush.c: buffered writes ---- */
