@@ -1,0 +1,222 @@
+"""Checks of two mounts of one bucket, for test_slow_mount.sh: mount_checks.py CHECK DIRECTORY_A DIRECTORY_B ROUNDS."""
+
+import contextlib
+import ctypes
+import errno
+import fcntl
+import mmap
+import multiprocessing
+import os
+import random
+import signal
+import sqlite3
+import sys
+import time
+from pathlib import Path
+
+MIB = 1 << 20
+
+
+def fails(code, function, *args):
+    try:
+        function(*args)
+    except OSError as error:
+        assert error.errno == code, f"{function.__name__}{args}: {error}, not {errno.errorcode[code]}"
+    else:
+        raise AssertionError(f"{function.__name__}{args} has not failed with {errno.errorcode[code]}")
+
+
+def on_both(function, a, b, *args):
+    """Runs the function on each mount at once, with the mount's number and a barrier, and returns both results."""
+    barrier, results = multiprocessing.Barrier(2), multiprocessing.SimpleQueue()
+    workers = [
+        multiprocessing.Process(target=lambda n=n, top=top: results.put(function(top, n, barrier, *args)))
+        for n, top in enumerate((a, b))
+    ]
+    for worker in workers:
+        worker.start()
+    for worker in workers:
+        worker.join()
+        assert worker.exitcode == 0
+    return [results.get(), results.get()]
+
+
+def names(a, b, _rounds):
+    odd = os.fsdecode(b"\xff\n" + b"x" * 253)
+    (a / "d/e").mkdir(parents=True)
+    (a / "d/e" / odd).write_text("odd")
+    fails(errno.ENAMETOOLONG, (a / (odd + "x")).touch)
+    os.link(a / "d/e" / odd, a / "hard")
+    os.symlink("d/e", a / "soft")
+    os.mkfifo(a / "fifo")
+    os.setxattr(a / "hard", "user.colour", b"\0red")
+    os.utime(a / "hard", ns=(1, -1_234_567_891))
+    os.rename(a / "d", a / "moved")
+    assert os.listdir(b / "moved/e") == [odd]
+    seen = (b / "moved/e" / odd).stat()
+    assert (seen.st_nlink, seen.st_atime_ns, seen.st_mtime_ns) == (2, 1, -1_234_567_891)
+    assert os.getxattr(b / "hard", "user.colour") == b"\0red"
+    assert os.readlink(b / "soft") == "d/e" and (b / "fifo").is_fifo()
+    fails(errno.ENOTEMPTY, os.rmdir, b / "moved")
+    with open(b / "hard") as removed:
+        os.unlink(a / "hard")
+        os.unlink(a / "moved/e" / odd)
+        assert removed.read() == "odd"
+    (a / "many").mkdir()
+    for number in range(300):
+        os.symlink("x", a / "many" / str(number))
+    for entry in os.scandir(b / "many"):  # A removal must not make the listing skip an entry.
+        os.unlink(entry.path)
+    os.rmdir(a / "many")
+
+
+def change_content(rng, fd, model):
+    offset = rng.choice([rng.randrange(3 * MIB), rng.randrange(3) * MIB, len(model)])
+    size = rng.choice([1, 4096, rng.randrange(1, 100_000), rng.randrange(1, 2 * MIB)])
+    inside = min(size, max(len(model) - offset, 0))
+    action = rng.choice(["write", "write", "map", "punch", "truncate", "sync"])
+    if action == "write":
+        model.extend(bytes(max(offset - len(model), 0)))
+        model[offset : offset + size] = data = rng.randbytes(size)
+        assert os.pwrite(fd, data, offset) == size
+    elif action == "map" and inside:
+        with mmap.mmap(fd, 0) as mapped:
+            mapped[offset : offset + inside] = model[offset : offset + inside] = rng.randbytes(inside)
+    elif action == "punch":
+        assert ctypes.CDLL(None).fallocate(fd, 3, ctypes.c_long(offset), ctypes.c_long(size)) == 0
+        model[offset : offset + inside] = bytes(inside)
+    elif action == "truncate":
+        model[:] = model[:offset].ljust(offset, b"\0")
+        os.ftruncate(fd, offset)
+    else:
+        os.fsync(fd)
+
+
+def content(a, b, rounds):
+    """The mounts take turns to change a file, and each must find what the other has closed."""
+    rng, model = random.Random(rounds), bytearray()
+    for turn in range(rounds // 5):
+        fd = os.open((a, b)[turn % 2] / "file", os.O_RDWR | os.O_CREAT)
+        assert os.pread(fd, len(model) + 1, 0) == model, f"turn {turn}"
+        for _ in range(5):
+            change_content(rng, fd, model)
+        os.close(fd)
+    with open(a / "file") as source, open(a / "copy", "w") as target:
+        while os.copy_file_range(source.fileno(), target.fileno(), 1 << 30):
+            pass
+    assert (b / "copy").read_bytes() == model
+
+
+def fresh_reads(a, b, rounds):
+    """Each read follows the other mount's close at once, while its own caches are warm."""
+    for turn in range(rounds):
+        for how in ("in place", "replaced", "moved away"):
+            text = f"{turn} {how} " * (1 + turn % 7)
+            if how == "in place":
+                (a / "file").write_text(text)
+            else:
+                (a / "new").write_text(text)
+                if how == "moved away":
+                    os.rename(a / "file", a / "old")
+                os.rename(a / "new", a / "file")
+            assert (b / "file").read_text() == text, f"a stale read in turn {turn}: {how}"
+
+
+def create_all(top, _number, barrier, rounds):
+    won = set()
+    for turn in range(rounds):
+        barrier.wait(60)
+        with contextlib.suppress(FileExistsError):
+            os.close(os.open(top / f"only{turn}", os.O_CREAT | os.O_EXCL))
+            won.add(turn)
+        barrier.wait(60)
+        os.close(os.open(top / f"any{turn}", os.O_CREAT))
+    return won
+
+
+def exclusive_creation(a, b, rounds):
+    first, second = on_both(create_all, a, b, rounds)
+    assert not first & second and len(first | second) == rounds
+
+
+def insert_rows(top, number, barrier, count):
+    database = sqlite3.connect(top / "db", timeout=120, isolation_level=None)
+    barrier.wait(60)
+    for row in range(count):
+        database.execute("insert into t values (?, ?, randomblob(300))", (number, row))
+
+
+def sqlite(a, b, rounds):
+    count = min(rounds, 100)
+    with contextlib.closing(sqlite3.connect(a / "db", isolation_level=None)) as database:
+        database.execute("create table t (writer, row, filler)")
+    on_both(insert_rows, a, b, count)
+    database = sqlite3.connect(b / "db")
+    assert database.execute("pragma integrity_check").fetchall() == [("ok",)]
+    assert database.execute("select count(distinct writer || ' ' || row) from t").fetchall() == [(2 * count,)]
+
+
+def cross(top, number, barrier, rounds):
+    """One mount moves x into y while the other moves y into x."""
+    own, other = ("x", "y") if number == 0 else ("y", "x")
+    moved = set()
+    for turn in range(rounds):
+        barrier.wait(60)
+        try:
+            os.rename(top / f"{turn}/{own}", top / f"{turn}/{other}/{own}")
+            moved.add(turn)
+        except OSError as error:
+            assert error.errno in (errno.EINVAL, errno.ENOENT), error
+    return moved
+
+
+def crossing_renames(a, b, rounds):
+    for turn in range(rounds):
+        (a / f"{turn}/x").mkdir(parents=True)
+        (a / f"{turn}/y").mkdir()
+    first, second = on_both(cross, a, b, rounds)
+    assert not first & second and len(first | second) == rounds
+    for turn in range(rounds):
+        assert (b / f"{turn}/y/x" if turn in first else b / f"{turn}/x/y").is_dir()
+
+
+def locks(a, b, _rounds):
+    (a / "file").write_text("before")
+    with open(a / "file", "r+") as holder, open(b / "file", "r+") as waiter:
+        fcntl.lockf(holder, fcntl.LOCK_EX, 10, 0)
+        fails(errno.EAGAIN, fcntl.lockf, waiter, fcntl.LOCK_SH | fcntl.LOCK_NB, 1, 9)
+        fcntl.lockf(waiter, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, 10)
+        fcntl.flock(waiter, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        fails(errno.EAGAIN, fcntl.flock, holder, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        assert os.pread(waiter.fileno(), 9, 0) == b"before"
+        os.pwrite(holder.fileno(), b"after it", 0)
+        fcntl.lockf(holder, fcntl.LOCK_UN)
+        fcntl.lockf(waiter, fcntl.LOCK_SH, 1, 0)
+        assert os.pread(waiter.fileno(), 9, 0) == b"after it"
+
+
+def lost_lock(a, b, _rounds):
+    """Stops mount A, whose process is $MOUNT_PID, while it has a lock and a buffered write."""
+    pid = int(os.environ["MOUNT_PID"])
+    holder = os.open(a / "file", os.O_RDWR | os.O_CREAT)
+    fcntl.flock(holder, fcntl.LOCK_EX)
+    os.write(holder, b"too late")
+    os.kill(pid, signal.SIGSTOP)
+    try:
+        since = time.monotonic()
+        with open(b / "file", "r+") as successor:
+            fcntl.flock(successor, fcntl.LOCK_EX)
+            print(f"the lock was free after {time.monotonic() - since:.1f} s")
+            successor.write("next")
+    finally:
+        os.kill(pid, signal.SIGCONT)
+    fails(errno.EIO, os.fsync, holder)
+    fails(errno.EIO, os.write, holder, b"more")
+    fails(errno.EIO, os.close, holder)
+    assert (a / "file").read_text() == (b / "file").read_text() == "next"
+
+
+if __name__ == "__main__":
+    check, first_mount, second_mount, round_count = sys.argv[1:]
+    Path(first_mount, check).mkdir()
+    globals()[check](Path(first_mount, check), Path(second_mount, check), int(round_count))

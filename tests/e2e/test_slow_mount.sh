@@ -1,0 +1,89 @@
+#!/bin/sh
+# shoal mount: two mounts of one bucket on three nodes, with ordinary programs, crashes, a quota and a full swarm.
+# ROUNDS (default 30) scales the checks that repeat.
+# shellcheck source=tests/e2e/lib.sh
+. "$(dirname "$0")/lib.sh"
+rounds=${ROUNDS:-30}
+(: <>/dev/fuse && command -v fusermount3) >/dev/null 2>&1 || skip 'mounting needs fuse3 and access to /dev/fuse'
+
+at_end() {
+    for name in a b; do
+        fusermount3 -uzq "$work/$name" 2>/dev/null
+    done
+}
+
+serves() { # NAME
+    grep -q " $work/$1 " /proc/mounts && stat -f "$work/$1" >/dev/null 2>&1
+}
+
+mount_at() { # NAME NODE BUCKET [OPTION...]
+    local name="$1" node="$2" bucket="$3"
+    shift 3
+    mkdir -p "$work/$name" 2>/dev/null
+    "$SHOAL" mount -f -d "$work/$node" "$@" "$bucket" "$work/$name" 2>>"$work/$name.log" &
+    echo $! >"$work/$name.pid"
+    pids="$pids $!"
+    wait_for 30 "mount $name" serves "$name"
+}
+
+unmount() { # NAME
+    fusermount3 -u "$work/$1" || fail "$1 cannot be unmounted"
+    wait "$(pid_of "$1")" || fail "mount $1 ends with a failure"
+}
+
+swarm 3 --arcs 4 --capacity "$((400 + rounds * 4))MiB"
+shoal 1 bucket create home layout=fs || fail 'no bucket'
+mount_at a 1 home
+mount_at b 2 home
+
+for check in names content fresh_reads exclusive_creation sqlite crossing_renames locks lost_lock; do
+    MOUNT_PID=$(pid_of a) python3 "$e2e/mount_checks.py" "$check" "$work/a" "$work/b" "$rounds" || fail "$check"
+    ok "$check"
+done
+
+# Each round appends to a file, syncs it, and kills the mount with the file still open.
+: >"$work/expected"
+for round in $(seq $((rounds / 10))); do
+    random_file "$work/piece" $((round % 3 * 70000 + 100))
+    cat "$work/piece" >>"$work/expected"
+    python3 -c 'import os, sys
+log = os.open(sys.argv[1], os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+os.write(log, sys.stdin.buffer.read())
+os.fsync(log)
+os.kill(int(sys.argv[2]), 9)' "$work/a/log" "$(pid_of a)" <"$work/piece" || fail 'an append fails'
+    wait "$(pid_of a)" 2>/dev/null
+    mount_at a 1 home
+    cmp "$work/a/log" "$work/expected" || fail 'a synced append is lost'
+done
+ok "$((rounds / 10)) synced appends survive the death of their mount, whose mount point is cleared"
+
+shoal 1 snapshot create home before || fail 'no snapshot'
+echo more >>"$work/a/log"
+rm -r "$work/a/names"
+unmount b
+mount_at b 2 home --snapshot before
+cmp "$work/b/log" "$work/expected" || fail 'a file of the snapshot has changed'
+[ -p "$work/b/names/fifo" ] || fail 'the snapshot has lost a name'
+touch "$work/b/new" 2>/dev/null && fail 'a snapshot accepts a write'
+unmount b
+ok 'a snapshot keeps its content'
+
+kill_nodes 2 3
+mkdir "$work/a/waits" &
+waiter=$!
+timeout -s KILL 2 mkdir "$work/a/killed/x"
+running "$waiter" || fail 'a call does not wait for a quorum'
+start 2 --capacity "$((400 + rounds * 4))MiB"
+wait "$waiter" || fail 'a call does not continue when the quorum returns'
+start 3 --capacity "$((400 + rounds * 4))MiB"
+ok 'without a quorum, a call waits and can be killed'
+
+shoal 1 bucket create small layout=fs size=3MB || fail 'no second bucket'
+mount_at b 2 small
+head -c 4000000 /dev/urandom | dd of="$work/b/large" bs=1M 2>&1 | grep -q 'quota exceeded' || fail 'no EDQUOT'
+ok 'a quota gives EDQUOT'
+dd if=/dev/urandom of="$work/a/huge" bs=1M count=$((500 + rounds * 4)) 2>&1 | grep -q 'No space left' || fail 'no ENOSPC'
+rm "$work/a/huge" || fail 'a full swarm refuses a removal'
+ok 'a full swarm gives ENOSPC'
+unmount a
+unmount b
