@@ -137,7 +137,7 @@
     X(ERA, ERA_REPLY, "raises the era of every arc to at least this one; 0 only reads", FIELDS(era))                   \
     X(ERA_REPLY, NOTHING, "the highest era of any arc", FIELDS(era_reply))                                             \
     X(UPDATE, RESULT, "changes the attributes or the lock of a version in place", FIELDS(update))                      \
-    X(BUCKET_CHANGE, RESULT, "creates, updates or deletes the record of a bucket", FIELDS(bucket_change))              \
+    X(BUCKET_CHANGE, RESULT, "creates, updates or deletes the record of a bucket", FIELDS(bucket_change), .later = 1)  \
     X(ENTRIES, ENTRIES_REPLY, "one page of a listing (listing.h); continue with its last key, version and part",       \
       FIELDS(entries), .valid = entries_valid)                                                                         \
     X(ENTRIES_REPLY, NOTHING, "kind: 0 current, 1 old, 2 folder", FIELDS(list), ROWS(listed, LISTING_PAGE_MAX))        \

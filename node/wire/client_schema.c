@@ -151,7 +151,11 @@ static const struct field restore_fields[] = {F_TEXT(message, u.get.name, CLIENT
 static const struct field buckets_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
                                               F_BOOL(message, u.bucket.one), F_BOOL(message, u.bucket.record_only)};
 static const struct field bucket_change_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
-                                                    F_PART(message, u.bucket.change, bucket_change_schema)};
+                                                    F_RANGE(message, u.bucket.change.action, 0, BUCKET_DELETE),
+                                                    F_BOOL(message, u.bucket.change.adopt),
+                                                    F_UINT(message, u.bucket.change.if_created_ms),
+                                                    F_STRUCT(message, u.bucket.change.record, bucket_record_schema),
+                                                    F_RANGE(message, u.bucket.change.layout, 0, LAYOUT_FS)};
 static const struct field bucket_set_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
                                                  F_PART(message, u.bucket.settings, bucket_settings_schema)};
 static const struct field feed_fields[] = {F_PART(message, u.feed, feed_request_schema)};
