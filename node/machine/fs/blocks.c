@@ -4,7 +4,6 @@
 
 #include "crypto/errors.h"
 #include "node/machine/fs/fs_internal.h"
-#include "node/machine/fs/layout_internal.h"
 
 /* ---- holds ---- */
 
@@ -13,16 +12,6 @@ static void hold_key(const struct fs_tree *x, const struct fs_chunk *chunk, stru
     fs_reference_id(x->name, chunk, ret_id->bytes);
     fs_key(x, FS_TAG_HOLD, out);
     fs_key_add(out, ret_id->bytes, sizeof(ret_id->bytes));
-}
-
-int fs_holds_reference(struct txn *t, const struct name *n, const struct version *id, bool *ret_holds) {
-    struct row_key key;
-    row_key_bucket(n->bucket, n->bucket_size, name_partition(n), &key);
-    key.bytes[key.size++] = FS_TAG_HOLD;
-    fs_key_add(&key, id->bytes, sizeof(id->bytes));
-    int rc = txn_get(t, TABLE_FS, row_key_slice(&key), NULL);
-    *ret_holds = rc == 0;
-    return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
 int fs_chunk_check(struct fs_tree *x, const struct fs_extent *e) {

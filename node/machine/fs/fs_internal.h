@@ -89,6 +89,7 @@ int fs_plain_put(struct fs_tree *x, const struct row_key *key, const struct sche
 /* Rows that snapshots keep: inodes, entries, blocks and extended attributes. A query reads them as of its snapshot.
  * fs_row_seek may then find a key for which fs_row_get returns ERR_NOT_FOUND. */
 #define FS_EPOCH_SIZE 8
+#define FS_PAST_TAIL (1 + FS_EPOCH_SIZE) /* of a past row's key: a zero, which no name contains, and the epoch */
 int fs_row_seek(const struct fs_tree *x, size_t prefix_size, struct row_key *at);
 int fs_row_get(const struct fs_tree *x, const struct row_key *key, struct slice *ret_value);
 /* Call before a row is written or deleted. *ret_kept, unless NULL, tells whether a snapshot keeps the old value. */

@@ -15,6 +15,16 @@ int fs_has_layout(struct txn *t, const char *bucket, size_t size, unsigned parti
     return is_marked(t, &key, ret_has);
 }
 
+int fs_holds_reference(struct txn *t, const struct name *n, const struct version *id, bool *ret_holds) {
+    struct row_key key;
+    row_key_bucket(n->bucket, n->bucket_size, name_partition(n), &key);
+    key.bytes[key.size++] = FS_TAG_HOLD;
+    fs_key_add(&key, id->bytes, sizeof(id->bytes));
+    int rc = txn_get(t, TABLE_FS, row_key_slice(&key), NULL);
+    *ret_holds = rc == 0;
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
 /* Returns false if another partition holds the tree. */
 static bool tree_name(const struct command *c, struct name *out) {
     const struct name *bucket = &c->u.bucket.bucket;

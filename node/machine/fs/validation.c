@@ -1,0 +1,71 @@
+/* Validates the rows that a peer sends in a snapshot of the arc. */
+#include "crypto/errors.h"
+#include "node/machine/fs/fs_internal.h"
+#include "node/machine/fs/layout_internal.h"
+
+static int check_value(const struct schema *s, bool key_fits, struct slice value) {
+    union {
+        struct fs_head head;
+        struct fs_hold hold;
+        struct fs_orphan orphan;
+        struct fs_snapshot snapshot;
+        struct fs_inode inode;
+        struct fs_block block;
+    } any;
+    return key_fits ? schema_decode(s, value.bytes, value.size, &any) : ERR_PROTOCOL;
+}
+
+/* `rest` is the key after its tag. */
+static int check_kept_row(uint8_t tag, struct slice rest, struct slice value) {
+    const size_t number = sizeof(uint64_t);
+    if (value.size < FS_EPOCH_SIZE || rest.size < number) {
+        return ERR_PROTOCOL;
+    }
+    value = (struct slice){value.bytes + FS_EPOCH_SIZE, value.size - FS_EPOCH_SIZE};
+    struct space_bytes name = {rest.bytes + number, rest.size - number};
+    switch (tag) {
+    case FS_TAG_INODE:
+        return check_value(&fs_inode_schema, name.size == 0, value);
+    case FS_TAG_BLOCK:
+        return check_value(&fs_block_schema, name.size == number, value);
+    case FS_TAG_ENTRY:
+        name.size -= name.size > 0 && name.bytes[name.size - 1] == '/';
+        return fs_name_valid(name) && value.size == number ? 0 : ERR_PROTOCOL;
+    case FS_TAG_XATTR:
+        return name.size > 0 && name.size <= FS_NAME_MAX && value.size <= FS_XATTR_VALUE_MAX ? 0 : ERR_PROTOCOL;
+    default:
+        return ERR_PROTOCOL;
+    }
+}
+
+int fs_row_check(struct slice key, struct slice value) {
+    const size_t number = sizeof(uint64_t), base = key.size > number ? number + 1 + key.bytes[number] : SIZE_MAX;
+    struct name name;
+    if (key.size < base || name_set_bucket(&name, (const char *)key.bytes + number + 1, key.bytes[number]) != 0) {
+        return ERR_PROTOCOL;
+    }
+    if (key.size == base) {
+        return 0;
+    }
+    const struct slice rest = {key.bytes + base + 1, key.size - base - 1};
+    switch (key.bytes[base]) {
+    case FS_TAG_HEAD:
+        return check_value(&fs_head_schema, rest.size == 0, value);
+    case FS_TAG_HOLD:
+        return check_value(&fs_hold_schema, rest.size == VERSION_SIZE, value);
+    case FS_TAG_ORPHAN:
+        return check_value(&fs_orphan_schema, rest.size == 2 * number, value);
+    case FS_TAG_SNAPSHOT:
+        return check_value(&fs_snapshot_schema, rest.size == number, value);
+    case FS_TAG_LOCKS:
+        return rest.size == number ? fs_locks_check(value) : ERR_PROTOCOL;
+    case FS_TAG_SWEEP:
+        return rest.size == 0 && value.size <= TXN_KEY_MAX - base ? 0 : ERR_PROTOCOL;
+    case FS_TAG_PAST:
+        return rest.size > 1 + FS_PAST_TAIL
+                   ? check_kept_row(rest.bytes[0], (struct slice){rest.bytes + 1, rest.size - 1 - FS_PAST_TAIL}, value)
+                   : ERR_PROTOCOL;
+    default:
+        return check_kept_row(key.bytes[base], rest, value);
+    }
+}
