@@ -14,7 +14,7 @@ static void make_chunks(void) {
 }
 
 #define CLIENT_SAMPLES_FROM 35
-#define SAMPLES (CLIENT_SAMPLES_FROM + 13)
+#define SAMPLES (CLIENT_SAMPLES_FROM + 14)
 
 /* Samples of the root group's commands. */
 static struct command root_sample(unsigned i) {
@@ -195,6 +195,8 @@ static struct command client_sample(unsigned i) {
         {.kind = COMMAND_BUCKET_STORAGE,
          .u.bucket = {.bucket = named("b/k"), .shard = 3, .storage = {5, STORAGE_CODED, 60000, COMPRESSION_ZSTD}}},
         {.kind = COMMAND_FEED, .u.feed = {FEED_TRIM, "photos", 5, 6, 3, 7}},
+        {.kind = COMMAND_FS,
+         .u.fs = {named("home/(blocks)"), {.op = FS_SETXATTR, .inode = 2, .data = {(const uint8_t *)"value", 5}}}},
         {.kind = COMMAND_FENCE_LOAD,
          .u.loaded = {{(const uint8_t *)"position-name", 13}, {.lock = {{9}}, .token = 7}}}};
     return samples[i - CLIENT_SAMPLES_FROM];
@@ -430,6 +432,9 @@ static void check_late_kind(const struct command *a, const struct command *b) {
     } else if (a->kind == COMMAND_FEED) {
         assert_string_equal(a->u.feed.bucket, b->u.feed.bucket);
         assert_true(a->u.feed.serial == b->u.feed.serial && a->u.feed.sequence == b->u.feed.sequence);
+    } else if (a->kind == COMMAND_FS) {
+        check_name(&a->u.fs.name, &b->u.fs.name);
+        assert_true(a->u.fs.request.op == b->u.fs.request.op && a->u.fs.request.data.size == b->u.fs.request.data.size);
     } else if (a->kind == COMMAND_ERA_RAISE) {
         assert_int_equal(a->u.era, b->u.era);
     } else if (a->kind == COMMAND_FENCE_LOAD) {
@@ -728,6 +733,12 @@ static struct query late_query_sample(enum query_kind kind) {
     if (kind == QUERY_FEED) {
         return (struct query){.kind = kind, .feed = {FEED_READ, "photos", 5, 6, 3, 7}};
     }
+    if (kind == QUERY_FS) {
+        return (struct query){.kind = kind, .name = named("home/(blocks)"), .fs = {.op = FS_GETATTR, .inode = 2}};
+    }
+    if (kind == QUERY_FS_DUE) {
+        return (struct query){.kind = kind, .name = named("home/(blocks)"), .no_room = true, .before_ms = 5};
+    }
     if (kind == QUERY_MARK) {
         return (struct query){.kind = kind, .digest = chunked(3).digest};
     }
@@ -824,6 +835,7 @@ static void check_query(const struct query *a, const struct query *b) {
     assert_true(a->revision == b->revision);
     assert_int_equal(a->leases.size, b->leases.size);
     assert_int_equal(a->after_fence.size, b->after_fence.size);
+    assert_true(a->fs.op == b->fs.op && a->fs.inode == b->fs.inode);
 }
 
 static void test_queries(void **state) {

@@ -236,6 +236,34 @@ static void golden_root_commands(struct golden *g) {
     golden_command(g, "root-rescue", &c);
 }
 
+static void golden_file_systems(struct golden *g) {
+    const struct name name = name_of("home/(blocks)");
+    struct command c = {.kind = COMMAND_FS, .u.fs.name = name};
+    c.u.fs.request = (struct fs_request){.op = FS_RENAME,
+                                         .flags = FS_EXCHANGE,
+                                         .lease = 2,
+                                         .now_ns = -3,
+                                         .inode = 4,
+                                         .to_inode = 5,
+                                         .name = {(const uint8_t *)"from", 4},
+                                         .to_name = {(const uint8_t *)"to", 2},
+                                         .offset = 6,
+                                         .to_offset = 7,
+                                         .length = 8,
+                                         .set = {FS_SET_PARTS, 0644, 9, 10, 11, 12, -13},
+                                         .lock = {FS_SHARED, true, 14, 15, 16, 17, 18},
+                                         .data = {(const uint8_t *)"data", 4}};
+    golden_command(g, "fs", &c);
+    query_encode(&(const struct query){.kind = QUERY_FS, .name = name, .fs = {FS_READDIR, .snapshot = 2, .inode = 3}},
+                 &g->buf);
+    golden_done(g, "query", "fs");
+    query_encode(&(const struct query){.kind = QUERY_FS_DUE, .name = name, .before_ms = 5, .no_room = true}, &g->buf);
+    golden_done(g, "query", "fs-due");
+    c = (struct command){.kind = COMMAND_BUCKET_CHANGE, .u.bucket = {.bucket = name, .shard = 15}};
+    c.u.bucket.change = (struct bucket_change){.record.created_ms = 1700000000000, .layout = LAYOUT_FS};
+    golden_command(g, "bucket-create-fs", &c);
+}
+
 static void golden_objects(struct golden *g) {
     const struct system_part system = {
         (const uint8_t *)"etag", 4, (const uint8_t *)"headers", 7, {RETENTION_COMPLIANCE, 1800000000000, true},
@@ -253,8 +281,9 @@ static void golden_objects(struct golden *g) {
         .kind = COMMAND_NAME_UPDATE,
         .u.update = {name, version_of(1), true, {UPDATE_ALL, {.mode = 0644, .system = system}, true, true}}};
     golden_command(g, "name-update", &c);
-    c = (struct command){.kind = COMMAND_BUCKET_CHANGE,
-                         .u.bucket = {.bucket = name, .shard = 15, .change = {BUCKET_UPDATE, true, 5, record}}};
+    c = (struct command){
+        .kind = COMMAND_BUCKET_CHANGE,
+        .u.bucket = {.bucket = name, .shard = 15, .change = {BUCKET_UPDATE, true, 5, record, LAYOUT_FLAT}}};
     golden_command(g, "bucket-change", &c);
     c.kind = COMMAND_BUCKET_STORAGE;
     c.u.bucket.storage = (struct storage_policy){1700000000000, STORAGE_CODED, 60000, COMPRESSION_ZSTD};
@@ -526,6 +555,7 @@ static void golden_each(struct golden *g, golden_sink *sink) {
     golden_old_versions_commands(g);
     golden_clients(g);
     golden_objects(g);
+    golden_file_systems(g);
     golden_uploads(g);
     golden_root_commands(g);
     golden_space_commands(g);
@@ -576,7 +606,7 @@ static void test_encodings_are_as_checked_in(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, compare);
-    assert_int_equal(g.count, 105);
+    assert_int_equal(g.count, 109);
     assert_int_equal(g.faults, 0);
 }
 
@@ -584,7 +614,7 @@ static void test_commands_withstand_corruption(void **state) {
     (void)state;
     struct golden g;
     golden_each(&g, corrupt);
-    assert_int_equal(g.count, 105);
+    assert_int_equal(g.count, 109);
 }
 
 int main(void) {

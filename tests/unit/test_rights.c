@@ -53,6 +53,9 @@ static const struct row {
     [CLIENT_STORED_SIZE] = {SWARM, ACCESS_READ, {0}},
     [CLIENT_UPDATE] = {NAMED, ACCESS_WRITE, {FIELD(update.name)}},
     [CLIENT_BUCKET_CHANGE] = {BUCKET, ACCESS_WRITE, {FIELD(bucket.bucket)}},
+    [CLIENT_FS_QUERY] = {BUCKET, ACCESS_READ, {FIELD(fs.bucket)}},
+    [CLIENT_FS_CHANGE] = {BUCKET, ACCESS_WRITE, {FIELD(fs.bucket)}},
+    [CLIENT_FS_STORE] = {BUCKET, ACCESS_WRITE, {FIELD(fs.bucket)}},
     [CLIENT_KEYS] = {NAMED, ACCESS_READ, {FIELD(space.name)}},
     [CLIENT_WATCH] = {NAMED, ACCESS_READ, {FIELD(space.name)}},
     [CLIENT_SPACES] = {ANY_NAMES, ACCESS_READ, {0}},
@@ -193,7 +196,9 @@ static void only_an_admin_weakens_or_imposes_protection(void **state) {
          .u.bucket = {.bucket = bucket, .change.record.versioning = VERSIONING_SUSPENDED}},
         {.kind = CLIENT_BUCKET_CHANGE, .u.bucket = {.bucket = bucket, .change.record.object_lock = true}},
         {.kind = CLIENT_BUCKET_CHANGE, .u.bucket = {.bucket = bucket, .change.action = BUCKET_DELETE}},
-        {.kind = CLIENT_BUCKET_CHANGE, .u.bucket = {.bucket = bucket, .change.record.created_ms = 1}}};
+        {.kind = CLIENT_BUCKET_CHANGE, .u.bucket = {.bucket = bucket, .change.record.created_ms = 1}},
+        {.kind = CLIENT_FS_CHANGE, .u.fs = {.bucket = bucket, .request.op = FS_SNAPSHOT}},
+        {.kind = CLIENT_FS_CHANGE, .u.fs = {.bucket = bucket, .request.op = FS_SNAPSHOT_REMOVE}}};
     (void)state;
     for (size_t i = 0; i < COUNT(requests); i++) {
         assert_false(allows(&app_writer, &requests[i]));

@@ -34,6 +34,8 @@ enum s3_error s3_error_of(int status) {
         return S3_QuotaExceeded;
     case SHOAL_ERR_NO_BUCKET:
         return S3_NoSuchBucket;
+    case SHOAL_ERR_LAYOUT:
+        return S3_NotImplemented;
     case SHOAL_ERR_LOCKED:
     case SHOAL_ERR_DENIED:
         return S3_AccessDenied;

@@ -22,7 +22,7 @@ class ClosedError(ShoalError, ValueError):
 
 
 class InvalidError(ShoalError, ValueError):
-    """An argument is invalid."""
+    """An argument is invalid, or the bucket's layout does not allow the call."""
 
 
 class TooLargeError(InvalidError):
@@ -139,4 +139,5 @@ BY_STATUS: dict[str, type[ShoalError]] = {
     "DENIED": DeniedError,
     "LOCKED": DeniedError,
     "NO_BUCKET": NotFoundError,
+    "LAYOUT": InvalidError,
 }
