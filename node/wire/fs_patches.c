@@ -4,10 +4,13 @@
 
 #include "crypto/check.h"
 
+/* A merge takes quadratic time. A mount can exceed its own limit when it merges a failed flush with later writes. */
+#define VALID_PATCHES_MAX (2 * FS_PATCHES_MAX)
+
 bool fs_patches_valid(struct space_bytes patches) {
     uint64_t least = 0;
-    for (size_t at = 0; at < patches.size;) {
-        if (patches.size - at <= FS_PATCH_HEAD) {
+    for (size_t at = 0, count = 0; at < patches.size; count++) {
+        if (patches.size - at <= FS_PATCH_HEAD || count == VALID_PATCHES_MAX) {
             return false;
         }
         const uint64_t offset = get_u32(patches.bytes + at), size = get_u32(patches.bytes + at + 4);
