@@ -155,7 +155,7 @@ $1 == "file" {
     else if (!((folder, below) in may))
         print path ":" line ": " folder " may not include \"" name "\""
     else if (name ~ /internal\.h$/ && folder != "tests/unit" && path != "tests/e2e/read_rows.c" &&
-             path != "tests/fuzz/fuzz_remote.c")
+             path != "tests/fuzz/fuzz_remote.c" && path != "tests/fuzz/fuzz_fs.c")
         print path ":" line ": \"" name "\" is for " below " alone"
     # What it shows to others, and to whom.
     if (name ~ /\.h$/ && below != folder && !tests) outside[name] = 1

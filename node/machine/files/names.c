@@ -418,7 +418,7 @@ static int name_restore(struct apply_context *a, const struct command *c, struct
         return rc;
     }
     rc = machine_partition_of(a, n, &s);
-    r->status = rc ? 0 : feed_refusal(a, &s);
+    r->status = rc ? 0 : s.is_fs ? ERR_LAYOUT : feed_refusal(a, &s);
     if (rc != 0 || r->status != 0) {
         return rc;
     }

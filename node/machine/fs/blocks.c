@@ -36,8 +36,12 @@ static int hold_add(struct fs_tree *x, const struct fs_chunk *chunk, uint64_t in
     hold_key(x, chunk, &id, &key);
     int rc = fs_plain_get(x, &key, &fs_hold_schema, &hold);
     if (rc == ERR_NOT_FOUND) {
-        hold = (struct fs_hold){.digest = chunk->digest, .size = chunk->size, .inode = inode};
-    } else if (rc != 0) {
+        const struct fs_hold first = {.digest = chunk->digest, .size = chunk->size, .blocks = 1, .inode = inode};
+        rc = fs_plain_put(x, &key, &fs_hold_schema, &first);
+        row_key_version(name_position(x->name), &id, &key); /* An earlier extent of this write may have released it. */
+        return rc ? rc : apply_del_row(x->a, TABLE_OUTBOX, &key);
+    }
+    if (rc != 0) {
         return apply_tolerates_corruption(x->a, rc) ? 0 : rc; /* A corrupt hold keeps its chunk for ever. */
     }
     hold.blocks++;
@@ -117,6 +121,12 @@ int fs_block_release(struct fs_tree *x, const struct fs_chunk *chunk, size_t pat
     return chunk->size > 0 ? hold_drop(x, chunk) : 0;
 }
 
+/* Snapshots must not show a corrupt block as a hole, so they get one whose chunk does not exist. */
+static int retire_corrupt(struct fs_tree *x, const struct row_key *key) {
+    const struct fs_block lost = {.revision = 1, .chunk.size = FS_BLOCK, .valid = FS_BLOCK};
+    return fs_row_retire_as(x, key, &fs_block_schema, &lost);
+}
+
 int fs_block_set(struct fs_tree *x, struct fs_inode *inode, uint64_t index, const struct fs_block *b) {
     struct row_key key;
     struct fs_block old, next = *b;
@@ -126,10 +136,11 @@ int fs_block_set(struct fs_tree *x, struct fs_inode *inode, uint64_t index, cons
     if (rc != 0 && !apply_tolerates_corruption(x->a, rc)) {
         return rc;
     }
+    const bool is_damaged = rc == ERR_DAMAGED;
     old = rc == 0 ? old : (struct fs_block){0};
     const uint32_t old_end = fs_block_end(&old), end = fs_block_end(b);
     fs_count_stored(x, inode, (inode->stored > old_end ? inode->stored - old_end : 0) + end);
-    rc = fs_row_retire(x, &key, &kept);
+    rc = is_damaged ? retire_corrupt(x, &key) : fs_row_retire(x, &key, &kept);
     rc = rc == 0 && b->chunk.size > 0 ? hold_add(x, &b->chunk, inode->number) : rc;
     if (rc == 0 && end > 0) {
         next.revision = inode->content;

@@ -94,6 +94,8 @@ int fs_row_seek(const struct fs_tree *x, size_t prefix_size, struct row_key *at)
 int fs_row_get(const struct fs_tree *x, const struct row_key *key, struct slice *ret_value);
 /* Call before a row is written or deleted. *ret_kept, unless NULL, tells whether a snapshot keeps the old value. */
 int fs_row_retire(struct fs_tree *x, const struct row_key *key, bool *ret_kept);
+/* The same for a corrupt row. The snapshots that may have seen it get `value` instead. */
+int fs_row_retire_as(struct fs_tree *x, const struct row_key *key, const struct schema *s, const void *value);
 /* Begins the new value in a->row, for apply_put_row. */
 struct buf *fs_row_begin(struct fs_tree *x);
 int fs_row_delete(struct fs_tree *x, const struct row_key *key); /* retires it too */

@@ -31,12 +31,23 @@ static bool tree_name(const struct command *c, struct name *out) {
     return fs_name_of(bucket->bucket, bucket->bucket_size, out) == 0 && name_partition(out) == c->u.bucket.shard;
 }
 
+/* The partition's counts do not decide this alone, because they are lost with a corrupt row. */
+static int check_deletion(struct txn *t, const struct name *name, int *ret_status) {
+    struct fs_tree x;
+    struct row_key at;
+    int rc = fs_tree_init(&x, t, name, &(const struct fs_request){0});
+    fs_key_of(&x, FS_TAG_ENTRY, FS_ROOT, &at);
+    rc = rc ? rc : fs_plain_seek(&x, at.size, &at, NULL);
+    *ret_status = rc == 0 || x.head.newest_snapshot != 0 ? ERR_IN_USE : 0;
+    fs_tree_release(&x);
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
 int fs_layout_check(struct apply_context *a, const struct command *c, const struct bucket_partition *s,
                     struct command_result *r) {
     const struct bucket_change *change = &c->u.bucket.change;
     const struct bucket_count *count = &s->value.count;
     struct name name;
-    struct fs_tree x;
     bool has = false;
     int rc = is_marked(a->t, &s->key, &has);
     if (change->layout == LAYOUT_FS && !has && (count->names > 0 || count->retained > 0)) {
@@ -44,9 +55,7 @@ int fs_layout_check(struct apply_context *a, const struct command *c, const stru
     } else if ((has || change->layout == LAYOUT_FS) && s->value.record.versioning != VERSIONING_OFF) {
         r->status = ERR_LAYOUT;
     } else if (rc == 0 && has && change->action == BUCKET_DELETE && tree_name(c, &name)) {
-        rc = fs_tree_init(&x, a->t, &name, &(const struct fs_request){0});
-        r->status = x.head.newest_snapshot != 0 ? ERR_IN_USE : 0;
-        fs_tree_release(&x);
+        rc = check_deletion(a->t, &name, &r->status);
     }
     return rc;
 }
@@ -63,6 +72,8 @@ static int reset_tree(struct apply_context *a, const struct name *name, struct b
     fs_key(&x, FS_TAG_HEAD, &key);
     rc = rc ? rc : fs_plain_put(&x, &key, &fs_head_schema, &x.head);
     fs_key_of(&x, FS_TAG_INODE, FS_ROOT, &key);
+    rc = rc ? rc : apply_del_row(a, TABLE_FS, &key);
+    fs_key_of(&x, FS_TAG_LOCKS, FS_ROOT, &key);
     rc = rc ? rc : apply_del_row(a, TABLE_FS, &key);
     fs_key_of(&x, FS_TAG_XATTR, FS_ROOT, &key);
     rc = rc ? rc : txn_del_range(a->t, TABLE_FS, row_key_slice(&key), row_key_slice(&key), SIZE_MAX, &deleted);

@@ -237,9 +237,30 @@ static int unlink_inode(struct fs_tree *x, struct fs_inode *directory, struct sp
     return rc ? rc : fs_inode_changed(x, inode);
 }
 
+/* Such an entry makes its directory unreadable. Its inode is unknown, and so is never deleted. */
+static int remove_corrupt_entry(struct fs_tree *x) {
+    struct fs_inode *directory = &x->response.directory;
+    struct row_key key;
+    struct slice value;
+    int rc = directory_get(x, x->q->inode, directory);
+    for (int of_directory = 0; rc == 0 && of_directory < 2; of_directory++) {
+        entry_key(x, directory->number, x->q->name, of_directory, &key);
+        if (txn_get(x->t, TABLE_FS, row_key_slice(&key), &value) == ERR_DAMAGED) {
+            machine_count_subtract(&x->partition.value.count.names, 1);
+            rc = entry_remove(x, directory, x->q->name,
+                              &(struct fs_inode){.mode = of_directory ? FS_DIRECTORY : FS_FILE});
+            return rc ? rc : directory_changed(x, directory);
+        }
+    }
+    return rc ? rc : ERR_DAMAGED;
+}
+
 int fs_remove(struct fs_tree *x) {
     struct fs_link l;
     int rc = link_expect(x, true, &l);
+    if (apply_tolerates_corruption(x->a, rc)) {
+        return remove_corrupt_entry(x);
+    }
     rc = fs_stops(x, rc) ? rc : check_removal(x, &l.inode, x->q->flags & FS_OF_DIRECTORY);
     if (fs_stops(x, rc)) {
         return rc;

@@ -55,6 +55,12 @@ static void past_key(const struct fs_tree *x, const struct row_key *key, struct 
     fs_key_add(out, key->bytes + x->base.size, key->size - x->base.size);
 }
 
+static void past_key_until(const struct fs_tree *x, const struct row_key *key, uint64_t epoch, struct row_key *out) {
+    past_key(x, key, out);
+    fs_key_add(out, "", 1);
+    fs_key_add_number(out, epoch);
+}
+
 /* ---- the request ---- */
 
 int fs_tree_init(struct fs_tree *x, struct txn *t, const struct name *name, const struct fs_request *q) {
@@ -141,9 +147,7 @@ int fs_row_get(const struct fs_tree *x, const struct row_key *key, struct slice 
     if (rc != ERR_NOT_FOUND || x->q->snapshot == 0) {
         return rc;
     }
-    past_key(x, key, &past);
-    fs_key_add(&past, "", 1);
-    fs_key_add_number(&past, x->q->snapshot + 1);
+    past_key_until(x, key, x->q->snapshot + 1, &past);
     return strip_epoch(x, fs_plain_seek(x, past.size - FS_EPOCH_SIZE, &past, ret_value), ret_value);
 }
 
@@ -158,11 +162,21 @@ int fs_row_retire(struct fs_tree *x, const struct row_key *key, bool *ret_kept) 
     if (!kept) {
         return rc == ERR_NOT_FOUND || apply_tolerates_corruption(x->a, rc) ? 0 : rc;
     }
-    past_key(x, key, &past);
-    fs_key_add(&past, "", 1);
-    fs_key_add_number(&past, x->head.epoch);
+    past_key_until(x, key, x->head.epoch, &past);
     buf_append(&x->a->row, value.bytes, value.size);
     return apply_put_row(x->a, TABLE_FS, &past);
+}
+
+int fs_row_retire_as(struct fs_tree *x, const struct row_key *key, const struct schema *s, const void *value) {
+    static const uint8_t first_epoch[FS_EPOCH_SIZE];
+    struct row_key past;
+    past_key_until(x, key, x->head.epoch, &past);
+    int rc = x->head.newest_snapshot ? txn_get(x->t, TABLE_FS, row_key_slice(&past), NULL) : 0;
+    if (rc != ERR_NOT_FOUND) {
+        return rc;
+    }
+    buf_append(&x->a->row, first_epoch, sizeof(first_epoch));
+    return fs_plain_put(x, &past, s, value);
 }
 
 struct buf *fs_row_begin(struct fs_tree *x) {

@@ -3,6 +3,8 @@
 #include "node/machine/fs/fs_internal.h"
 #include "node/machine/fs/layout_internal.h"
 
+#define COUNTER_MAX (UINT64_MAX / 2) /* of the counters that must never wrap to 0 */
+
 static int check_value(const struct schema *s, bool key_fits, struct slice value) {
     union {
         struct fs_head head;
@@ -12,7 +14,11 @@ static int check_value(const struct schema *s, bool key_fits, struct slice value
         struct fs_inode inode;
         struct fs_block block;
     } any;
-    return key_fits ? schema_decode(s, value.bytes, value.size, &any) : ERR_PROTOCOL;
+    int rc = key_fits ? schema_decode(s, value.bytes, value.size, &any) : ERR_PROTOCOL;
+    if (rc == 0 && s == &fs_head_schema) {
+        return any.head.next_inode <= COUNTER_MAX && any.head.epoch <= COUNTER_MAX ? 0 : ERR_PROTOCOL;
+    }
+    return rc == 0 && s == &fs_hold_schema && any.hold.blocks > COUNTER_MAX ? ERR_PROTOCOL : rc;
 }
 
 /* `rest` is the key after its tag. */
