@@ -172,7 +172,7 @@ void setattr_step(struct mount_call *c) {
     }
     q.lease = f && has_size ? f->lease : 0;
     while ((!f || c->request || call_sync(c, f)) && call_get(c, &q)) {
-        const bool is_own = has_size && !(q.set.parts & FS_SET_AT_LEAST && c->response->inode.size > q.set.size);
+        const bool is_own = has_size && !(q.set.parts & FS_SET_AT_LEAST); /* which may have changed nothing */
         const struct fs_inode inode = mount_learn(c->mount, &c->response->inode, c->asked_ms, is_own);
         if (f && has_size) {
             blocks_drop(f);
@@ -197,11 +197,10 @@ void mount_end_retry(struct mount *m, uint32_t thread) {
  * looks up all names for that, so the repetition always passes. */
 static bool is_stale(struct mount_call *c, const struct fs_inode *inode) {
     struct mount *m = c->mount;
-    const struct mount_slot *s = slot_find(m, inode->number);
     const uint32_t at = c->in.thread % MOUNT_RETRIES;
     const bool repeats = m->retries[at].thread == c->in.thread && m->retries[at].until_ms > c->asked_ms;
     mount_end_retry(m, c->in.thread);
-    if (repeats || !s || s->named_until_ms <= c->asked_ms || s->named_moves >= inode->moves) {
+    if (repeats || c->done >= inode->moves) {
         return false;
     }
     m->retries[at].thread = c->in.thread;
@@ -223,7 +222,8 @@ int call_open(struct mount_call *c, const struct fs_inode *inode) {
     h->file = f;
     h->writes = c->in.kind == SHOAL_FS_CREATE || (c->in.flags & SHOAL_FS_WRITES);
     LIST_INSERT_HEAD(&f->handles, h, link);
-    m->keep.has_orphans |= inode->links == 0;
+    /* The file may have been removed after this response was sent, and before the last list was made. */
+    m->keep.has_orphans |= inode->links == 0 || c->asked_ms <= m->keep.listed_ms;
     c->result.handle = h;
     return 0;
 }
@@ -242,6 +242,10 @@ static void keep_content(struct mount_file *f, const struct fs_response *r) {
 void open_step(struct mount_call *c) {
     struct fs_request q = call_request(c, FS_GETATTR);
     q.flags = FS_WITH_DATA;
+    if (!c->is_asking) { /* While it waits, the caller may learn another name of the inode. */
+        const struct mount_slot *s = slot_find(c->mount, q.inode);
+        c->done = s && s->named_until_ms > mount_now_ms(c->mount) ? s->named_moves : UINT64_MAX;
+    }
     if (!call_get(c, &q)) {
         return;
     }

@@ -147,29 +147,9 @@ int file_buffer(struct mount_file *f, uint64_t offset, const uint8_t *bytes, uin
 
 /* ---- failures ---- */
 
-void mount_lease_ended(struct mount *m, uint64_t lease) {
-    struct mount_file *f;
-    struct shoal_fs_handle *h;
-    m->lease.id = m->lease.id == lease ? 0 : m->lease.id;
-    LIST_FOREACH(f, &m->files, link) {
-        if (lease == 0 || f->lease != lease) {
-            continue;
-        }
-        f->lease = f->paged = 0;
-        LIST_FOREACH(h, &f->handles, link) {
-            h->has_lost_locks = true;
-        }
-        for (struct lock_owner *o = LIST_FIRST(&f->owners), *next; o; o = next) {
-            next = LIST_NEXT(o, link);
-            free(o);
-        }
-        LIST_INIT(&f->owners);
-    }
-}
-
 static void flush_failed(struct mount_file *f, int status, enum fs_refusal refusal) {
     struct shoal_fs_handle *h;
-    if (status == 0 && refusal == FS_LEASE_ENDED) {
+    if (status == 0 ? refusal == FS_LEASE_ENDED : client_is_node_failure(status)) {
         mount_lease_ended(f->mount, f->flushing->lease);
     }
     LIST_FOREACH(h, &f->handles, link) {
@@ -303,9 +283,11 @@ static void commit_ended(struct mount_file *f) {
     const struct fs_response *r = NULL;
     int rc = mount_response(f->mount, f->commit, &r);
     if (rc == 0 && r->refusal == FS_OK) {
-        (void)mount_learn(f->mount, &r->inode, f->flushing->since_ms, 1);
+        /* A block that was loaded after a later commit must not get these writes again. */
+        const bool is_last = mount_learn(f->mount, &r->inode, f->flushing->since_ms, 1).content == r->inode.content;
         for (struct dirty_block *d = TAILQ_FIRST(&f->flushing->blocks), *next; f->committing-- > 0; d = next) {
             next = TAILQ_NEXT(d, link);
+            block_free(is_last ? NULL : block_find(f, d->index));
             block_update(block_find(f, d->index), fs_bytes_of(&d->patches));
             dirty_block_free(f, f->flushing, d);
         }

@@ -141,7 +141,7 @@ struct mount {
     struct {
         struct client_op *request;
         bool is_change, has_orphans;
-        uint64_t due_ms, orphanings;
+        uint64_t due_ms, listed_ms, orphanings;
     } keep;
 };
 
@@ -183,6 +183,9 @@ struct client_op *mount_request(struct mount *m, struct client_op *parent, const
 int mount_response(struct mount *m, struct client_op *request, const struct fs_response **ret_response);
 int mount_errno(int status, enum fs_refusal refusal);
 void mount_wake(struct mount *m); /* runs the calls that wait */
+/* The handles of all files that had locks under this lease return EIO from now on. The mount also gives a lease up if a
+ * change under it has an unknown outcome, because only the lease's end keeps that from being applied later. */
+void mount_lease_ended(struct mount *m, uint64_t lease);
 
 void call_finish(struct mount_call *c, int error);
 void call_fail(struct mount_call *c, int status);
@@ -217,8 +220,6 @@ void flush_step(struct mount_file *f);
 void batch_clear(struct mount_file *f, struct write_batch *b);
 /* The inode with the buffered writes. */
 struct fs_inode file_inode(const struct mount_file *f);
-/* The handles of all files that had locks under this lease return EIO from now on. */
-void mount_lease_ended(struct mount *m, uint64_t lease);
 
 /* ---- read.c ---- */
 

@@ -32,6 +32,7 @@ static void send_keep(struct mount *m) {
     const struct fs_request q = {.op = FS_KEEP, .data = fs_bytes_of(&list)};
     m->keep.request = list.error ? NULL : mount_request(m, &m->op, &q);
     m->keep.has_orphans = !m->keep.request;
+    m->keep.listed_ms = mount_now_ms(m);
     buf_release(&list);
 }
 
@@ -170,7 +171,13 @@ static bool needs(const struct shoal_fs_call *in, enum call_need need) {
     return (kinds[in->kind].needs & need) == need;
 }
 
-/* Returns a value of errno. A call that changes the size may name the handle through which it does so. */
+/* A call that changes the size may name the handle through which it does so. */
+static bool lacks_locks(const struct shoal_fs_call *in) {
+    const struct shoal_fs_handle *target = in->kind == SHOAL_FS_COPY ? in->to_handle : in->handle;
+    return (needs(in, NEEDS_LOCKS) || in->kind == SHOAL_FS_SETATTR) && target && target->has_lost_locks;
+}
+
+/* Returns a value of errno. */
 static int check_call(const struct mount *m, const struct shoal_fs_call *in) {
     const struct shoal_fs_handle *h = in->handle, *target = in->kind == SHOAL_FS_COPY ? in->to_handle : h;
     if (in->kind >= sizeof(kinds) / sizeof(kinds[0]) || in->lock.mode > SHOAL_FS_EXCLUSIVE ||
@@ -188,14 +195,18 @@ static int check_call(const struct mount *m, const struct shoal_fs_call *in) {
     if (is_read_only(m) && (needs(in, NEEDS_WRITE) || (in->flags & SHOAL_FS_WRITES))) {
         return EROFS;
     }
-    const bool uses_locks = needs(in, NEEDS_LOCKS) || in->kind == SHOAL_FS_SETATTR;
-    return uses_locks && target && target->has_lost_locks ? EIO : 0;
+    return 0;
 }
 
+/* The locks may expire while the call waits. Its next request would then carry no lease. */
 static void call_run(struct client_op *op) {
     struct mount_call *c = (struct mount_call *)op;
     c->waits = false;
-    kinds[c->in.kind].step(c);
+    if (lacks_locks(&c->in)) {
+        call_finish(c, EIO);
+    } else {
+        kinds[c->in.kind].step(c);
+    }
 }
 
 static void call_stop(struct client_op *op) {

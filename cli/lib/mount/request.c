@@ -1,5 +1,6 @@
 /* Sends the mount's requests, and ends its calls. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "crypto/errors.h"
@@ -86,6 +87,26 @@ void mount_wake(struct mount *m) {
     }
 }
 
+void mount_lease_ended(struct mount *m, uint64_t lease) {
+    struct mount_file *f;
+    struct shoal_fs_handle *h;
+    m->lease.id = m->lease.id == lease ? 0 : m->lease.id;
+    LIST_FOREACH(f, &m->files, link) {
+        if (lease == 0 || f->lease != lease) {
+            continue;
+        }
+        f->lease = f->paged = 0;
+        LIST_FOREACH(h, &f->handles, link) {
+            h->has_lost_locks = true;
+        }
+        for (struct lock_owner *o = LIST_FIRST(&f->owners), *next; o; o = next) {
+            next = LIST_NEXT(o, link);
+            free(o);
+        }
+        LIST_INIT(&f->owners);
+    }
+}
+
 /* ---- calls ---- */
 
 void call_finish(struct mount_call *c, int error) {
@@ -116,6 +137,9 @@ bool call_ask(struct mount_call *c, const struct fs_request *q) {
     }
     c->is_asking = false;
     int rc = mount_response(c->mount, c->request, &c->response);
+    if (client_is_node_failure(rc)) {
+        mount_lease_ended(c->mount, c->asked.lease);
+    }
     if (rc != 0) {
         call_fail(c, rc);
     }
