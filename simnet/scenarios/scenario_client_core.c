@@ -92,6 +92,10 @@ void scenario_client_retries(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_RETRIERS);
 }
 
+void scenario_client_mounts(struct script *s) {
+    run_load(s, 1u << SPACE_LOAD_MOUNTS);
+}
+
 void scenario_client_uploads(struct script *s) {
     run_load(s, 1u << SPACE_LOAD_UPLOADERS);
 }

@@ -353,6 +353,7 @@
     X(client_txns, "client-txns", "I5, transactions and watches of clients that lose connections")                     \
     X(verified_get, "verified-get", "I8, chunks and inline files that only their digests show to be wrong")            \
     X(client_retries, "client-retries", "I5, lost responses and failovers between old and new nodes")                  \
+    X(client_mounts, "client-mounts", "I5, I6, names, data, locks and snapshots of mounts that crash and pause")       \
     X(client_files, "client-files", "I5, puts and gets that continue through another node")                            \
     X(client_uploads, "client-uploads", "multipart uploads and composed ranges of clients that crash and fail over")   \
     X(listing_model, "listing-model", "folders, versions and uploads with long keys, in pages of any size")            \

@@ -17,6 +17,7 @@
 #include "simnet/swarm/holdings.h"
 #include "simnet/swarm/machines.h"
 #include "simnet/swarm/storage.h"
+#include "simnet/swarm/tree_audit.h"
 #include "simnet/swarm/checker.h"
 
 #define AUDIT_ROWS_MAX (1u << 22)
@@ -131,7 +132,7 @@ static bool table_empty(struct txn *t, enum txn_table table) {
 static bool rows_are_served(struct audit *a, uint32_t i, struct txn *t) {
     static const enum txn_table tables[] = {TABLE_NAMES,        TABLE_REFS,    TABLE_ABORTED, TABLE_CLIENTS,
                                             TABLE_OLD_VERSIONS, TABLE_BUCKETS, TABLE_SPACES,  TABLE_LEASES,
-                                            TABLE_FENCES,       TABLE_TXNS};
+                                            TABLE_FENCES,       TABLE_TXNS,    TABLE_FS};
     const struct groups *g = node_groups(a->swarm->nodes[i].node);
     for (size_t k = 0; k < sizeof(tables) / sizeof(tables[0]); k++) {
         uint8_t last[TXN_KEY_MAX];
@@ -224,6 +225,17 @@ static bool read_names(struct audit *a, uint32_t i, struct txn *t, enum txn_tabl
     return rc == ERR_NOT_FOUND || violation(a, "node %" PRIu32 ": a row cannot be read", i + 1);
 }
 
+static void add_block(void *ctx, struct slice bucket, const struct version *id, const struct chunk_ref *chunk) {
+    struct audit *a = ctx;
+    a->bucket = bucket;
+    CHECK(add_needed(a, id, chunk, 1));
+}
+
+static bool read_trees(struct audit *a, uint32_t i, struct txn *t) {
+    const char *wrong = tree_audit(node_groups(a->swarm->nodes[i].node), t, add_block, a);
+    return !wrong || violation(a, "node %" PRIu32 ": %s", i + 1, wrong);
+}
+
 static bool read_node(struct audit *a, uint32_t i, struct chunk_ref *space, struct name_row *row) {
     struct swarm_node *n = &a->swarm->nodes[i];
     struct txn *t = begin_read(n, DISK_META);
@@ -231,7 +243,7 @@ static bool read_node(struct audit *a, uint32_t i, struct chunk_ref *space, stru
     good = good && (table_empty(t, TABLE_TXNS) ||
                     violation(a, "node %" PRIu32 ": a cross-group transaction is unresolved", i + 1));
     good = good && (table_empty(t, TABLE_STAGE) || violation(a, "node %" PRIu32 ": a partial snapshot is left", i + 1));
-    good = good && rows_are_served(a, i, t) && read_refs(a, i, t);
+    good = good && rows_are_served(a, i, t) && read_refs(a, i, t) && read_trees(a, i, t);
     good = good && read_names(a, i, t, TABLE_NAMES, space, row) && read_names(a, i, t, TABLE_OLD_VERSIONS, space, row);
     store_abort(t);
     t = begin_read(n, DISK_CHUNKS);

@@ -3,6 +3,7 @@
  * - Every group has its intended configuration, and all of its replicas have the same state.
  * - Every reference has its chunk and a live version, and every chunk has a reference.
  * - Every live version has its references, and each chunk has the form that its buckets require.
+ * - The trees of file systems are sound (tree_audit.h). Their blocks count as live versions.
  * - No node has rows of an arc that it does not serve.
  */
 #ifndef SHOAL_AUDIT_H

@@ -77,7 +77,7 @@ static uint32_t replica_count(const struct swarm *w) {
     return count;
 }
 
-static void check_chunk(struct swarm *w, const char *name, struct acked_chunk *chunk) {
+void durability_check_chunk(struct swarm *w, const char *name, struct acked_chunk *chunk) {
     uint32_t group = group_of(w, &chunk->digest);
     const struct raft_config *config = checker_config(w->raft_checker, group);
     struct chunk_census c = {0};
@@ -118,7 +118,7 @@ static void check_chunk(struct swarm *w, const char *name, struct acked_chunk *c
 
 static void check(struct durability_checker *p, uint32_t name) {
     for (uint32_t i = 0; i < p->list[name].count && history_is_current(p->history, name); i++) {
-        check_chunk(p->swarm, p->history->names[name].text, &p->list[name].chunks[i]);
+        durability_check_chunk(p->swarm, p->history->names[name].text, &p->list[name].chunks[i]);
     }
 }
 
@@ -177,7 +177,7 @@ static void configured(void *ctx, uint32_t group) {
         for (uint32_t i = 0; i < p->list[name].count; i++) {
             struct acked_chunk *chunk = &p->list[name].chunks[i];
             if (group_of(p->swarm, &chunk->digest) == group && history_is_current(p->history, name)) {
-                check_chunk(p->swarm, p->history->names[name].text, chunk);
+                durability_check_chunk(p->swarm, p->history->names[name].text, chunk);
             }
         }
     }

@@ -33,6 +33,8 @@ void durability_init(struct durability_checker *p, struct swarm *w, const struct
  * minority. After a fault has destroyed a disk, k shards suffice until the repair. A violation calls swarm_fail.
  */
 void durability_acknowledged(struct durability_checker *p, uint32_t name, uint64_t content, uint64_t size);
+/* The same check for one chunk of the file with this name. */
+void durability_check_chunk(struct swarm *w, const char *name, struct acked_chunk *chunk);
 /* Repeats the check for one name, chosen in rotation by the current time. */
 void durability_sample(struct durability_checker *p);
 void durability_check_all(struct durability_checker *p);

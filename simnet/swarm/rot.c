@@ -13,6 +13,8 @@
 #include "simnet/swarm/copies.h"
 
 #define ROT_TRIES 16
+#define TREE_CHANCE (PRNG_MILLION / 4)
+#define TREE_ROWS_MAX 512
 
 struct row {
     uint8_t key[TXN_KEY_MAX];
@@ -90,6 +92,19 @@ static bool corrupt(struct swarm *w, uint32_t host, enum txn_table table, const 
                                  : sim_disk_rot_row(h, DISK_META, table, row_key(r), random);
 }
 
+/* The rows of a tree share one position, so a random key would always find the first. */
+static bool find_in_trees(struct swarm *w, uint32_t host, struct prng *prng, struct row *out) {
+    if (!find(w, host, TABLE_FS, (struct slice){NULL, 0}, out) || !prng_chance(prng, TREE_CHANCE)) {
+        return false;
+    }
+    for (uint64_t skipped = prng_below(prng, TREE_ROWS_MAX); skipped > 0; skipped--) {
+        struct row next = *out;
+        next.key[next.size++] = 0;
+        (void)find(w, host, TABLE_FS, row_key(&next), out);
+    }
+    return true;
+}
+
 bool rot_any(struct swarm *w, uint32_t host, struct prng *prng, enum txn_table *ret_table, uint32_t *ret_group) {
     static const enum txn_table tables[] = {
         TABLE_NAMES,   TABLE_REFS,         TABLE_OUTBOX,  TABLE_ABORTED, TABLE_CLIENTS, TABLE_ROOT, TABLE_STAGE,
@@ -100,7 +115,9 @@ bool rot_any(struct swarm *w, uint32_t host, struct prng *prng, enum txn_table *
         *ret_table = tables[prng_below(prng, sizeof(tables) / sizeof(tables[0]))];
         prng_fill(prng, from, sizeof(from));
         uint64_t random = prng_u64(prng);
-        if (!find(w, host, *ret_table, (struct slice){from, sizeof(from)}, &r)) {
+        if (find_in_trees(w, host, prng, &r)) {
+            *ret_table = TABLE_FS;
+        } else if (!find(w, host, *ret_table, (struct slice){from, sizeof(from)}, &r)) {
             continue;
         }
         *ret_group = group_of(w, *ret_table, &r);

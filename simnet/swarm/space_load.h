@@ -20,7 +20,8 @@
     X(VERSIONING_WORKLOAD, versioning_workload) \
     X(BUCKET_WORKLOAD, bucket_workload)         \
     X(SUBMITTERS, submitters)                   \
-    X(RETRIERS, retriers)
+    X(RETRIERS, retriers)                       \
+    X(MOUNTS, mounts)
 
 enum space_load_kind {
 #define SPACE_LOAD_ENUM(id, name) SPACE_LOAD_##id,

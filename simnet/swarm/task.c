@@ -155,7 +155,7 @@ static void start_ordinary_process(struct task_process *p) {
     }
     struct sim_driver_params params = {.hosts = p->hosts, .host_count = p->host_count, .ready = op_ready, .ctx = p};
     params.retry_ms = fails_over || prng_chance(&p->prng, PRNG_MILLION / 2) ? CLIENT_RETRY_MS : 0;
-    params.plain_hosts = age == 0 ? UINT64_MAX : age == 1 ? prng_u64(&p->prng) : 0;
+    params.plain_hosts = p->pool->needs_new_nodes ? 0 : age == 0 ? UINT64_MAX : age == 1 ? prng_u64(&p->prng) : 0;
     p->driver = sim_driver_new(sim_of(p), &params);
     if (p->pool->faulty && prng_chance(&p->prng, PRNG_MILLION / 2)) {
         sim_driver_cut(p->driver, (uint32_t)prng_below(&p->prng, CUT_CHANCE_MAX), UINT32_MAX);
@@ -164,6 +164,7 @@ static void start_ordinary_process(struct task_process *p) {
 
 static void start_process(struct task_process *p) {
     p->resumes_us = 0;
+    p->starts++;
     (p == &p->pool->processes[UNRELIABLE_PROCESS] ? start_unreliable_process : start_ordinary_process)(p);
 }
 
@@ -180,12 +181,21 @@ static void crash_process(struct task_process *p) {
     }
 }
 
+static void suspend_for(struct task_process *p, uint64_t for_us) {
+    p->resumes_us = sim_now_us(sim_of(p)) + for_us;
+    sim_note(sim_of(p), "process %d is suspended until %" PRIu64, (int)(p - p->pool->processes), p->resumes_us);
+    sim_driver_suspend(p->driver, p->resumes_us);
+}
+
 static void suspend_process(struct task_process *p) {
-    const uint64_t now_us = sim_now_us(sim_of(p));
-    if (now_us > p->resumes_us) {
-        p->resumes_us = now_us + prng_below(&p->prng, SUSPEND_MAX_US);
-        sim_note(sim_of(p), "process %d is suspended until %" PRIu64, (int)(p - p->pool->processes), p->resumes_us);
-        sim_driver_suspend(p->driver, p->resumes_us);
+    if (sim_now_us(sim_of(p)) > p->resumes_us) {
+        suspend_for(p, prng_below(&p->prng, SUSPEND_MAX_US));
+    }
+}
+
+void task_suspend(struct task *t, uint64_t for_us) {
+    if (t->process->pool->faulty) {
+        suspend_for(t->process, for_us);
     }
 }
 

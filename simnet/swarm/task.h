@@ -33,12 +33,14 @@ struct task_process {
     uint32_t hosts[3], host_count;
     struct event fault;
     uint64_t resumes_us;
+    uint32_t starts; /* A crash frees all operations of the process, and starts it again. */
     SLIST_HEAD(, task) tasks;
 };
 
 struct task_pool {
     struct swarm *swarm;
-    bool faulty; /* Its processes have faults. */
+    bool faulty;          /* Its processes have faults. */
+    bool needs_new_nodes; /* A workload sends requests that release 361ed56 lacks. */
     uint64_t fault_gap_us;
     struct task_process processes[TASK_PROCESSES];
 };
@@ -93,6 +95,8 @@ void task_expect_fault(struct task *t, int status);
 uint64_t task_now_us(const struct task *t);
 /* Calls the type's `timer` after this time, unless the operation has ended. */
 void task_set_timer(struct task *t, uint64_t after_us);
+/* Suspends the task's process, unless the faults have ended. */
+void task_suspend(struct task *t, uint64_t for_us);
 /* Frees the unfinished operation. */
 void task_abandon(struct task *t);
 uint64_t task_draw_ttl_ms(struct task *t);
