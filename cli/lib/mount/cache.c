@@ -87,14 +87,6 @@ void blocks_drop(struct mount_file *f) {
 
 /* ---- inodes ---- */
 
-struct mount_file *file_find(const struct mount *m, uint64_t number) {
-    struct mount_file *f = LIST_FIRST(&m->buckets[number % MOUNT_FILE_BUCKETS]);
-    while (f && f->inode.number != number) {
-        f = LIST_NEXT(f, bucket_link);
-    }
-    return f;
-}
-
 struct mount_slot *slot_find(const struct mount *m, uint64_t number) {
     struct mount_slot *s = &m->slots[number % MOUNT_SLOTS];
     return number != 0 && s->inode.number == number ? s : NULL;

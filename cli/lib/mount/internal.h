@@ -175,6 +175,15 @@ static inline uint64_t mount_now_ms(const struct mount *m) {
     return client_now_ms(m->op.client);
 }
 
+/* Returns NULL unless the file is open. */
+static inline struct mount_file *file_find(const struct mount *m, uint64_t number) {
+    struct mount_file *f = LIST_FIRST(&m->buckets[number % MOUNT_FILE_BUCKETS]);
+    while (f && f->inode.number != number) {
+        f = LIST_NEXT(f, bucket_link);
+    }
+    return f;
+}
+
 /* ---- request.c ---- */
 
 /* Returns NULL if memory runs out. */
@@ -198,7 +207,6 @@ struct fs_request call_request(const struct mount_call *c, enum fs_op op);
 
 /* ---- cache.c: inodes and blocks ---- */
 
-struct mount_file *file_find(const struct mount *m, uint64_t number); /* NULL unless it is open */
 struct mount_slot *slot_find(const struct mount *m, uint64_t number); /* NULL if it is unknown */
 /* Records an inode from a response to a request of that time, and returns the newest one known. `own` is 1 if the
  * request has changed its content. */
