@@ -75,7 +75,7 @@ static void check_entries(struct run *r, struct model_tree *t, uint64_t epoch, u
 static void check_xattrs(struct run *r, const struct model_inode *i, uint64_t epoch) {
     uint8_t names[2 * XATTRS] = {0};
     size_t size = 0;
-    for (uint8_t name = '0'; name < '0' + XATTRS; name++) {
+    for (uint8_t name = '0'; name != '0' + XATTRS; name++) {
         const struct model_xattr *x = &i->xattrs[name - '0'];
         const struct fs_response got = tree_run(
             &r->world, (struct fs_request){FS_GETXATTR, .snapshot = epoch, .inode = i->number, .name = {&name, 1}});
@@ -417,7 +417,7 @@ static void change_an_xattr(struct run *r) {
     if (below(r, 30) == 0) { /* Large values do not stay, because they slow down every digest. */
         change(r, set_xattr(r, inode, FS_XATTR_VALUE_MAX + below(r, 2)));
         change(r, set_xattr(r, inode, FS_XATTR_VALUE_MAX - 200 * below(r, 3)));
-        for (uint8_t name = '0'; name < '0' + XATTRS; name++) {
+        for (uint8_t name = '0'; name != '0' + XATTRS; name++) {
             change(r, (struct fs_request){FS_REMOVEXATTR, .inode = inode, .name = {&name, 1}});
         }
     }
@@ -536,7 +536,7 @@ static void delete_the_bucket(struct run *r) {
             }
         }
     }
-    for (uint8_t name = '0'; name < '0' + SNAPSHOTS; name++) {
+    for (uint8_t name = '0'; name != '0' + SNAPSHOTS; name++) {
         if (m->epochs[name - '0'] != 0) {
             assert_int_equal(bucket_change(&r->world, BUCKET_DELETE, LAYOUT_FLAT), ERR_IN_USE);
             change(r, (struct fs_request){FS_SNAPSHOT_REMOVE, .name = {&name, 1}});

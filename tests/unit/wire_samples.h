@@ -470,7 +470,7 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
     } else if (kind == CLIENT_RESULT) {
         m.u.result.status = most ? ERR_DAMAGED : ERR_NOT_FOUND;
     } else if (kind == CLIENT_MEMBER && most) {
-        m.u.member.action = CLIENT_SET; /* the last one of its first release */
+        m.u.member.action = CLIENT_SET;                 /* the last one of its first release */
     } else if (kind == CLIENT_BUCKET_CHANGE && !most) { /* the pinned values */
         m.u.bucket.change.action = BUCKET_CREATE;
         m.u.bucket.change.if_created_ms = 5;
