@@ -14,6 +14,8 @@
 
 #define REF_KEY_SIZE (DIGEST_SIZE + VERSION_SIZE)
 
+enum file_stage { STAGE_CURRENT, STAGE_OLD, STAGE_TREES };
+
 /* Corrupt rows are skipped. */
 static int next_row(struct txn *t, enum txn_table table, struct salvage_cursor *c, struct slice *ret_value) {
     int rc = ERR_DAMAGED;
@@ -40,18 +42,24 @@ static bool decode_file(const struct salvage_cursor *c, struct slice value, stru
         return false;
     }
     out->version = row.version;
-    out->is_current = !c->in_old_versions;
+    out->label = (struct salvage_label){out->name, row.version};
+    out->is_current = c->stage == STAGE_CURRENT;
     out->chunk_count = row.is_inline ? 0 : row.chunk_count;
     return true;
 }
 
 int salvage_next_file(struct txn *t, struct salvage_cursor *cursor, struct salvage_file *out) {
+    static const enum txn_table tables[] = {
+        [STAGE_CURRENT] = TABLE_NAMES, [STAGE_OLD] = TABLE_OLD_VERSIONS, [STAGE_TREES] = TABLE_FS};
+    out->is_block = false;
     for (;;) {
+        const bool in_trees = cursor->stage == STAGE_TREES;
         struct slice value;
-        int rc = next_row(t, cursor->in_old_versions ? TABLE_OLD_VERSIONS : TABLE_NAMES, cursor, &value);
-        if (rc == ERR_NOT_FOUND && !cursor->in_old_versions) {
-            *cursor = (struct salvage_cursor){.in_old_versions = true};
-        } else if (rc != 0 || decode_file(cursor, value, out)) {
+        int rc = next_row(t, tables[cursor->stage], cursor, &value);
+        if (rc == ERR_NOT_FOUND && !in_trees) {
+            *cursor = (struct salvage_cursor){.stage = (uint8_t)(cursor->stage + 1)};
+        } else if (rc != 0 || (in_trees ? salvage_tree_row(t, (struct slice){cursor->key, cursor->key_size}, value, out)
+                                        : decode_file(cursor, value, out))) {
             return rc;
         }
     }

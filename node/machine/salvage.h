@@ -6,15 +6,24 @@
 
 /* A position among the rows of all arcs. All zeros is the beginning. */
 struct salvage_cursor {
-    bool in_old_versions; /* For files: the cursor is in the old versions, which follow the current ones. */
+    uint8_t stage; /* For files: the current versions come first, then the old ones, and then the trees. */
     uint8_t key[TXN_KEY_MAX];
     size_t key_size;
 };
 
-struct salvage_file {
+/* Identifies a loss for the user. A file in a bucket with the layout fs has the key "(inode N)". */
+struct salvage_label {
     struct name name;
     struct version version;
-    bool is_current;
+};
+
+/* A version of a file, or a row of a tree. There, a file is first one item for each of its chunks, and later one item
+ * without chunks. */
+struct salvage_file {
+    struct name name; /* with the version: as in its references */
+    struct version version;
+    struct salvage_label label; /* only with chunks */
+    bool is_current, is_block;
     uint32_t chunk_count; /* 0 if the content is inline. */
     struct chunk_ref chunks[COMMAND_CHUNKS_MAX];
 };
@@ -29,6 +38,12 @@ struct salvage_ref {
 /* Each reads the next intact row and moves the cursor to it. ERR_NOT_FOUND after the last one. */
 int salvage_next_file(struct txn *t, struct salvage_cursor *cursor, struct salvage_file *out);
 int salvage_next_ref(struct txn *t, struct salvage_cursor *cursor, struct salvage_ref *out);
+
+/* fs/salvage_tree.c. The first decodes a row of TABLE_FS for salvage_next_file. The second returns false unless the
+ * label is that of a block. Its query tells the third whether a file with a name still has that block. */
+bool salvage_tree_row(struct txn *t, struct slice key, struct slice value, struct salvage_file *out);
+bool salvage_label_query(const struct salvage_label *label, struct query *out);
+bool salvage_label_is_gone(const struct salvage_label *label, int status, const uint8_t *result, size_t size);
 
 /* Makes every reference of the arc pending, so that its leader checks it against the file's group. Each one needs
  * whole copies afterwards. */

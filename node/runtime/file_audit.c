@@ -46,6 +46,8 @@ struct file_audit {
     bool is_stopped;
     bool in_refs; /* all files are done */
     uint64_t readable;
+    uint64_t broken_inodes;  /* `readable` counts them too */
+    struct name last_broken; /* the blocks of an inode are adjacent */
     struct shard_shortage shortage;
     struct salvage_cursor cursor;
     bool has_row; /* the last scan ended at a row that needs work */
@@ -340,13 +342,18 @@ static void begin_file(struct file_audit *a) {
 }
 
 static void end_file(struct file_audit *a) {
+    const struct salvage_label *label = &a->file.label;
     if (!a->is_incomplete) {
-        a->readable += a->file.is_current;
-    } else if (a->file.is_current) {
-        a->params.events.lost(a->params.events.ctx, FILE_UNREADABLE, &a->file.name);
+        a->readable += a->file.is_current && !a->file.is_block;
+    } else if (!a->file.is_current) {
+        a->params.events.lost(a->params.events.ctx, FILE_VERSION_UNREADABLE, &label->name);
+    } else if (!a->file.is_block || strcmp(label->name.key, a->last_broken.key) != 0 ||
+               strcmp(label->name.bucket, a->last_broken.bucket) != 0) {
+        a->broken_inodes += a->file.is_block;
+        a->last_broken = a->file.is_block ? label->name : a->last_broken;
+        a->params.events.lost(a->params.events.ctx, FILE_UNREADABLE, &label->name);
+        a->ref = (struct salvage_ref){.version = label->version, .name = label->name};
         add_change(a, CHANGE_UNREADABLE, false);
-    } else {
-        a->params.events.lost(a->params.events.ctx, FILE_VERSION_UNREADABLE, &a->file.name);
     }
 }
 
@@ -445,7 +452,7 @@ void file_audit_free(struct file_audit *a) {
 }
 
 uint64_t file_audit_readable(const struct file_audit *a) {
-    return a->readable;
+    return a->readable > a->broken_inodes ? a->readable - a->broken_inodes : 0;
 }
 
 struct shard_shortage file_audit_shortage(const struct file_audit *a) {

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "node/base/container.h"
+#include "node/machine/salvage.h"
 #include "node/swarm/internal.h"
 
 #define PREFIX "unreadable/"
@@ -118,20 +119,38 @@ static void schedule(struct unreadable *u) {
     }
 }
 
+static void file_checked(const struct unreadable_file *file) {
+    struct unreadable *u = file->owner;
+    CHECK(u->pending > 0);
+    u->resolved += file->is_resolved;
+    u->pending--;
+    schedule(u);
+}
+
+static struct salvage_label label_of(const struct unreadable_file *file) {
+    struct salvage_label label = {.name = file->name};
+    memcpy(label.version.bytes, file->key + PREFIX_SIZE, VERSION_SIZE);
+    return label;
+}
+
+static void block_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct unreadable_file *file = ctx;
+    const struct salvage_label label = label_of(file);
+    (void)config;
+    file->is_resolved = salvage_label_is_gone(&label, status, result, size);
+    file_checked(file);
+}
+
 static void name_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
     struct unreadable_file *file = ctx;
-    struct unreadable *u = file->owner;
     struct chunk_ref *space = malloc(COMMAND_CHUNKS_MAX * sizeof(*space));
     struct name_row row;
     (void)config;
-    CHECK(u->pending > 0);
     int rc = status != 0 || !space ? ERR_UNAVAILABLE : machine_name_response(result, size, space, &row);
     file->is_resolved =
         rc == ERR_NOT_FOUND || (rc == 0 && memcmp(row.version.bytes, file->key + PREFIX_SIZE, VERSION_SIZE) != 0);
     free(space);
-    u->resolved += file->is_resolved;
-    u->pending--;
-    schedule(u);
+    file_checked(file);
 }
 
 static void page_loaded(struct disk_op *op, int status) {
@@ -152,10 +171,13 @@ static void page_loaded(struct disk_op *op, int status) {
     u->resolved = 0;
     u->pending = s->page_count;
     for (uint32_t i = 0; i < s->page_count; i++) {
-        const struct query query = {.kind = QUERY_NAME, .name = s->page[i].name};
+        const struct salvage_label label = label_of(&s->page[i]);
+        struct query query;
+        const bool is_block = salvage_label_query(&label, &query);
+        query = is_block ? query : (struct query){.kind = QUERY_NAME, .name = label.name};
         s->page[i].owner = u;
-        groups_query(groups, groups_of(groups, name_position(&query.name)), &query, QUERY_TIMEOUT_MS, name_read,
-                     &s->page[i]);
+        groups_query(groups, groups_of(groups, name_position(&query.name)), &query, QUERY_TIMEOUT_MS,
+                     is_block ? block_read : name_read, &s->page[i]);
     }
     schedule(u);
 }

@@ -1,0 +1,101 @@
+/* Presents the rows of trees to the audit of `shoal rescue`; see salvage.h. The audit follows the blocks, also those of
+ * snapshots and orphans. Unlike a hold, a block tells exactly which file needs its chunk. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "crypto/errors.h"
+#include "node/machine/fs/fs_internal.h"
+#include "node/machine/salvage.h"
+
+#define LABEL_START "(inode "
+/* The version of a label has a check of its name, the index of a block, and the start of the nonce of its chunk. */
+#define INDEX_AT 4
+#define NONCE_AT 8
+
+static bool make_label(const struct name *tree, uint64_t inode, uint64_t index, const struct fs_chunk *chunk,
+                       struct salvage_label *out) {
+    char key[sizeof(LABEL_START "18446744073709551615)")], text[NAME_TEXT_MAX + 1];
+    struct digest check;
+    out->name = *tree;
+    const bool is_valid =
+        name_set_key(&out->name, key, (size_t)snprintf(key, sizeof(key), LABEL_START "%" PRIu64 ")", inode)) == 0;
+    digest_of(text, name_text(&out->name, text), &check);
+    put_u64(out->version.bytes, index);
+    memcpy(out->version.bytes, check.bytes, INDEX_AT);
+    memcpy(out->version.bytes + NONCE_AT, chunk->nonce, VERSION_SIZE - NONCE_AT);
+    return is_valid;
+}
+
+static bool is_linked(struct txn *t, const struct name *tree, uint64_t number) {
+    struct fs_tree x;
+    struct fs_inode inode = {0};
+    (void)fs_tree_init(&x, t, tree, &(const struct fs_request){0}); /* an inode is found without the head */
+    const bool is_found = fs_inode_find(&x, number, &inode) == 0;
+    fs_tree_release(&x);
+    return is_found && inode.links > 0;
+}
+
+/* `rest` is the key after the tag of the block. */
+static void take_block(struct txn *t, const uint8_t *rest, bool is_past, struct slice value, struct salvage_file *out) {
+    const uint64_t inode = get_u64(rest), index = get_u64(rest + sizeof(inode));
+    struct fs_block b;
+    if (fs_block_decode(value, &b) == 0 && b.chunk.size > 0 &&
+        make_label(&out->name, inode, index, &b.chunk, &out->label)) {
+        fs_reference_id(&out->name, &b.chunk, out->version.bytes);
+        out->chunks[0] = (struct chunk_ref){b.chunk.digest, b.chunk.size};
+        out->chunk_count = 1;
+        out->is_block = true;
+        out->is_current = !is_past && is_linked(t, &out->name, inode);
+    }
+}
+
+bool salvage_tree_row(struct txn *t, struct slice key, struct slice value, struct salvage_file *out) {
+    const size_t number = sizeof(uint64_t), base = key.size > number ? number + 1 + key.bytes[number] : SIZE_MAX;
+    struct fs_inode inode;
+    if (key.size <= base || fs_name_of((const char *)key.bytes + number + 1, key.bytes[number], &out->name) != 0) {
+        return false;
+    }
+    const bool is_past = key.bytes[base] == FS_TAG_PAST;
+    const size_t tag_at = base + is_past;
+    out->is_current = false;
+    out->chunk_count = 0;
+    if (value.size < FS_EPOCH_SIZE) {
+        return true;
+    }
+    value = (struct slice){value.bytes + FS_EPOCH_SIZE, value.size - FS_EPOCH_SIZE};
+    if (key.size > tag_at + 2 * number && key.bytes[tag_at] == FS_TAG_BLOCK) {
+        take_block(t, key.bytes + tag_at + 1, is_past, value, out);
+    } else if (key.bytes[base] == FS_TAG_INODE &&
+               schema_decode(&fs_inode_schema, value.bytes, value.size, &inode) == 0) {
+        out->is_current = inode.links > 0 && (inode.mode & FS_TYPE) == FS_FILE;
+    }
+    return true;
+}
+
+bool salvage_label_query(const struct salvage_label *label, struct query *out) {
+    struct salvage_label expected;
+    if (strncmp(label->name.key, LABEL_START, strlen(LABEL_START)) != 0) {
+        return false;
+    }
+    *out = (struct query){.kind = QUERY_FS,
+                          .fs = {.op = FS_BLOCK_ROW,
+                                 .inode = strtoull(label->name.key + strlen(LABEL_START), NULL, 10),
+                                 .offset = get_u64(label->version.bytes) & UINT32_MAX}};
+    return fs_name_of(label->name.bucket, label->name.bucket_size, &out->name) == 0 &&
+           make_label(&out->name, out->fs.inode, 0, &(const struct fs_chunk){0}, &expected) &&
+           memcmp(expected.version.bytes, label->version.bytes, INDEX_AT) == 0;
+}
+
+bool salvage_label_is_gone(const struct salvage_label *label, int status, const uint8_t *result, size_t size) {
+    struct fs_response r;
+    struct fs_block b;
+    if (status != 0 || schema_decode(&fs_response_schema, result, size, &r) != 0) {
+        return status == ERR_NO_BUCKET || status == ERR_LAYOUT;
+    }
+    return r.refusal == FS_NO_INODE ||
+           (r.refusal == FS_OK && fs_block_decode((struct slice){r.data.bytes, r.data.size}, &b) == 0 &&
+            (r.inode.links == 0 ||
+             memcmp(b.chunk.nonce, label->version.bytes + NONCE_AT, VERSION_SIZE - NONCE_AT) != 0));
+}
