@@ -232,7 +232,6 @@ int snapshot_commit(struct archive *a, struct saved_snapshot *s) {
     char name[NAME_SIZE];
     s->number = a->count > 0 ? a->numbers[a->count - 1] + 1 : 1;
     snapshot_name(s->number, name);
-    s->format = ARCHIVE_FORMAT_NEWEST;
     int rc = CLI_DONE;
     if (s->format > a->format) {
         a->format = s->format;
@@ -360,7 +359,7 @@ int archive_prepare(struct archive *a, const struct digest *swarm) {
         return CLI_PRECONDITION;
     }
     a->swarm = *swarm;
-    a->format = a->is_new ? ARCHIVE_FORMAT_NEWEST : a->format;
+    a->format = a->is_new ? ARCHIVE_FORMAT_PACKS : a->format;
     a->is_prepared = true;
     int rc = archive_make_directory(a, TEMPORARY);
     rc = rc ? rc : archive_each(a, TEMPORARY, remove_temporary, NULL);

@@ -8,9 +8,12 @@
 
 #include "cli/backup/record.h"
 
-/* Format 2 adds packs, sorted catalogues and lost versions. An older directory gets it with its next snapshot. */
+/* Format 2 adds packs, sorted catalogues and lost versions. An older directory gets it with its next snapshot. Format 3
+ * adds buckets with the layout fs, and only a snapshot with such a bucket has it. */
 #define ARCHIVE_FORMAT_LOG 1
-#define ARCHIVE_FORMAT_NEWEST 2
+#define ARCHIVE_FORMAT_PACKS 2
+#define ARCHIVE_FORMAT_TREES 3
+#define ARCHIVE_FORMAT_NEWEST ARCHIVE_FORMAT_TREES
 #define ARCHIVE_KEEP_DEFAULT 7
 #define ARCHIVE_KEEP_MAX 100000
 #define ARCHIVE_BLOCKS "blocks"
@@ -68,7 +71,7 @@ typedef int archive_visitor(struct archive *a, int directory_fd, const char *nam
 int archive_each(struct archive *a, const char *directory, archive_visitor *visit, void *ctx);
 
 int snapshot_read(const struct archive *a, uint64_t number, struct saved_snapshot *out);
-/* Completes a backup, and sets s->number and s->format. */
+/* Completes a backup, and sets s->number. */
 int snapshot_commit(struct archive *a, struct saved_snapshot *s);
 /* Durably removes each snapshot a->numbers[i] for which kept[i] is false. Only blocks_sweep and archive_close may
  * follow. */

@@ -11,7 +11,7 @@
 #include "cli/backup/runs.h"
 
 struct catalog_totals {
-    uint64_t files, bytes, old_versions, old_bytes, lost_versions, buckets, spaces, keys, fences;
+    uint64_t files, bytes, old_versions, old_bytes, lost_versions, buckets, trees, spaces, keys, fences;
 };
 
 struct catalog {

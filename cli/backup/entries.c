@@ -1,8 +1,11 @@
 #include "cli/backup/entries.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
+#include "cli/backup/inodes.h"
 #include "crypto/check.h"
 
 char *catalog_key(const char *kind, const char *name, const char *part) {
@@ -14,6 +17,12 @@ json_t *catalog_get_value(struct catalog *c, const char *key) {
     json_t *value = text ? json_loads(text, 0, NULL) : NULL;
     free(text);
     return value;
+}
+
+struct catalog_cursor *catalog_scan_bucket(struct catalog *c, const char *bucket) {
+    char prefix[sizeof(CATALOG_KIND("file") "\"/") + SHOAL_BUCKET_MAX];
+    (void)snprintf(prefix, sizeof(prefix), CATALOG_KIND("file") "\"%s/", bucket);
+    return catalog_scan(c, prefix);
 }
 
 /* ---- values ----------------------------------------------------------------------------------------------------- */
@@ -58,6 +67,36 @@ bool catalog_ends_with_marker(const json_t *versions) {
     return json_is_true(json_object_get(json_array_get(versions, json_array_size(versions) - 1), "marker"));
 }
 
+bool catalog_file_is_fs(const json_t *file) {
+    return json_object_get(json_array_get(json_object_get(file, "versions"), 0), "inode") != NULL;
+}
+
+bool catalog_bucket_is_fs(const json_t *bucket) {
+    return json_integer_value(json_object_get(bucket, "layout")) == SHOAL_LAYOUT_FS;
+}
+
+/* A file is too small for the numbers that need a string. */
+bool catalog_get_extent(const json_t *extents, size_t index, uint64_t *ret_offset, uint64_t *ret_size) {
+    json_int_t offset = 0, size = 0;
+    const bool valid = json_unpack(json_array_get(extents, index), "[II]", &offset, &size) == 0;
+    *ret_offset = (uint64_t)offset;
+    *ret_size = (uint64_t)size;
+    return valid && offset >= 0 && size > 0;
+}
+
+static bool get_extents(const json_t *version, struct saved_version *out) {
+    out->inode = json_object_get(version, "inode");
+    out->extents = json_object_get(version, "extents");
+    out->data_size = out->extents ? 0 : out->size;
+    bool valid = !out->extents || (out->inode && json_is_array(out->extents) && S_ISREG(out->attributes.mode));
+    uint64_t end = 0, offset = 0, size = 0;
+    for (size_t i = 0; valid && i < json_array_size(out->extents); i++, end = offset + size) {
+        valid = catalog_get_extent(out->extents, i, &offset, &size) && offset >= end && offset + size <= out->size;
+        out->data_size += size;
+    }
+    return valid;
+}
+
 bool catalog_get_version(const json_t *version, struct saved_version *out) {
     const json_t *composed = json_object_get(version, "composed"), *digest = json_object_get(version, "digest");
     uint64_t mode = 0;
@@ -75,7 +114,7 @@ bool catalog_get_version(const json_t *version, struct saved_version *out) {
         record_get_bytes(json_object_get(version, "user"), out->user, sizeof(out->user), &out->attributes.user_size);
     out->attributes.mode = (uint32_t)mode;
     out->attributes.user = out->user;
-    return valid && get_system(version, out);
+    return valid && get_system(version, out) && get_extents(version, out);
 }
 
 bool catalog_get_fence(const json_t *key, const json_t *v, uint8_t id[CATALOG_FENCE_ID_MAX], struct shoal_fence *out) {
@@ -135,10 +174,13 @@ static bool file_is_valid(const struct catalog_item *item) {
     const json_t *versions = json_object_get(item->value, "versions"),
                  *removed = json_object_get(item->value, "removed");
     struct saved_version v;
-    bool valid = shoal_check_name(item->name, strlen(item->name), NULL) == 0 && json_is_boolean(removed) &&
-                 json_array_size(versions) > 0;
+    const bool is_fs = catalog_file_is_fs(item->value);
+    bool valid = (is_fs ? json_is_false(removed) && json_array_size(versions) == 1
+                        : shoal_check_name(item->name, strlen(item->name), NULL) == 0) &&
+                 json_is_boolean(removed) && json_array_size(versions) > 0;
     for (size_t i = 0; valid && i < json_array_size(versions); i++) {
-        valid = catalog_get_version(json_array_get(versions, i), &v);
+        valid =
+            catalog_get_version(json_array_get(versions, i), &v) && (is_fs ? inode_is_valid(item->name, &v) : !v.inode);
     }
     return valid;
 }
@@ -196,6 +238,7 @@ static void count_item(const struct catalog_item *item, struct catalog_totals *t
         }
     }
     t->buckets += strcmp(item->kind, "bucket") == 0;
+    t->trees += strcmp(item->kind, "bucket") == 0 && catalog_bucket_is_fs(item->value);
     t->fences += strcmp(item->kind, "fence") == 0;
     *(item->part ? &t->keys : &t->spaces) += strcmp(item->kind, "space") == 0;
 }

@@ -15,6 +15,9 @@ char *catalog_key(const char *kind, const char *name, const char *part /* or NUL
 /* Returns the parsed value, for the caller to release, or NULL. */
 json_t *catalog_get_value(struct catalog *c, const char *key);
 
+/* Scans the files whose names start with the bucket and a slash. */
+struct catalog_cursor *catalog_scan_bucket(struct catalog *c, const char *bucket);
+
 /* entries_store.c: reads and validates a snapshot's catalogue. It initializes `out`, which is empty after a failure. */
 int catalog_load(const struct archive *a, const struct saved_snapshot *s, struct catalog *out);
 /* entries_store.c: stores `c`, as its differences from the loaded or empty catalogue `previous` if that is shorter.
@@ -35,7 +38,14 @@ struct saved_version {
     bool is_marker;
     bool is_lost; /* the swarm could not supply it: it has no blocks and no metadata, and `digest` is the swarm's */
     const json_t *blocks;
+    const json_t *inode;   /* NULL unless its bucket has the layout fs; see inodes.h */
+    const json_t *extents; /* NULL unless it has holes; the blocks and the digest then cover only these ranges */
+    uint64_t data_size;    /* of the blocks */
 };
+bool catalog_get_extent(const json_t *extents, size_t index, uint64_t *ret_offset, uint64_t *ret_size);
+/* Whether the value of a file belongs to a bucket with the layout fs, and whether that of a bucket has it. */
+bool catalog_file_is_fs(const json_t *file);
+bool catalog_bucket_is_fs(const json_t *bucket);
 bool catalog_get_version(const json_t *version, struct saved_version *out);
 /* Returns the current element of "versions" in the value of a file, or NULL if the file is removed or NULL. */
 const json_t *catalog_current_version(const json_t *file);

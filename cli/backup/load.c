@@ -154,6 +154,11 @@ static int create_record(struct shoal *s, const struct catalog_item *item) {
     if (rc == CLI_DONE && found_ms != 0 && found_ms != saved.created_ms) {
         rc = cli_finish(shoal_bucket_delete(s, item->name, NULL));
     }
+    if (rc == CLI_DONE && catalog_bucket_is_fs(item->value) && (found_ms == 0 || found_ms != saved.created_ms)) {
+        saved.adopt = true;
+        saved.layout = SHOAL_LAYOUT_FS;
+        return cli_finish(shoal_bucket_create(s, item->name, &saved));
+    }
     if (rc != CLI_DONE || saved.created_ms == 0) {
         return rc;
     }

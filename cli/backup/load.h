@@ -43,6 +43,18 @@ struct load_sender {
 /* load_files.c: stores the content of a saved version. It does not report CLI_PRECONDITION. */
 int load_content(struct load_sender *sender, struct shoal *s, const char *name, const struct saved_version *v,
                  struct shoal_change_options *options, struct shoal_version *ret_version);
+
+struct tree_load {
+    const struct cli_args *args;
+    struct catalog *catalog; /* without lost versions */
+    struct load_sender *sender;
+    bool is_whole; /* directories that exist get their saved attributes too */
+    bool overwrite, dry_run, json;
+    atomic_uint_fast64_t restored, repaired, unchanged, failed; /* output */
+};
+/* load_tree.c: stores the files of the buckets with the layout fs, which must exist unless it is a dry run. */
+int load_trees(struct tree_load *p);
+
 /* load_files.c: stores the versions that the swarm lacks, and then compares the digests of all. The buckets must keep
  * all old versions meanwhile. */
 int load_files(const struct load_params *p, uint64_t *ret_sent_bytes);

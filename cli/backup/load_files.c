@@ -135,6 +135,9 @@ static int complete_name(struct file_loader *l, struct shoal *s, const struct ca
 
 static int load_name(void *ctx, struct shoal *s, const struct catalog_item *file) {
     struct file_loader *l = ctx;
+    if (catalog_file_is_fs(file->value)) {
+        return CLI_DONE;
+    }
     struct listed_name *n = listing_find(&l->stored, file->name);
     const int rc = complete_name(l, s, file, n);
     listed_name_free(n);
@@ -147,7 +150,8 @@ static int list_buckets(struct file_loader *l) {
     for (const struct catalog_entry *e; rc == CLI_DONE && (e = catalog_next(cursor));) {
         struct catalog_item bucket;
         catalog_item_init(&bucket, e);
-        rc = listing_add_bucket(l->params->shoal, bucket.name, false, &l->stored);
+        rc = catalog_bucket_is_fs(bucket.value) ? CLI_DONE
+                                                : listing_add_bucket(l->params->shoal, bucket.name, false, &l->stored);
         catalog_item_release(&bucket);
     }
     catalog_cursor_free(cursor);
@@ -173,6 +177,9 @@ int load_files(const struct load_params *p, uint64_t *ret_sent_bytes) {
     for (int round = 0; rc == CLI_DONE && l.incomplete && round < ROUNDS_MAX; round++) {
         rc = run_round(&l);
     }
+    rc = rc ? rc
+            : load_trees(
+                  &(struct tree_load){.args = p->args, .catalog = p->catalog, .sender = &l.sender, .is_whole = true});
     progress_clear(&l.sender.progress);
     if (l.sender.corrupt) {
         cli_error("the backup is corrupt; use --skip-corrupt to finish the restore without these versions");

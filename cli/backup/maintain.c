@@ -83,7 +83,7 @@ static bool blocks_are_intact(struct verifier *v, const struct saved_version *sa
         total += size;
     }
     (void)snprintf(fault, BLOCK_FAULT_SIZE, "its blocks do not add up to its size");
-    return total == saved->size;
+    return total == saved->data_size;
 }
 
 bool verifier_check(struct verifier *v, uint64_t snapshot, const char *name, const struct saved_version *saved,

@@ -218,6 +218,9 @@ static int merge_file(const struct name_merge *m, const json_t *file) {
 static int merge_entry(void *ctx, struct shoal *s, const struct catalog_item *item) {
     struct merger *merger = ctx;
     const struct name_merge m = {.merger = merger, .shoal = s, .name = item->name};
+    if (catalog_file_is_fs(item->value)) {
+        return CLI_DONE;
+    }
     const int rc = strcmp(item->kind, "file") == 0 ? merge_file(&m, item->value) : load_missing_bucket(s, item);
     if (rc != CLI_DONE) {
         merger->failure = rc;
@@ -234,6 +237,12 @@ static int merge_all(struct merger *m, const char *prefix, uint64_t *ret_failed)
 
 int partial_merge(const struct partial_params *p) {
     struct merger m = {.params = p, .sender.archive = p->archive};
+    struct tree_load trees = {.args = p->args,
+                              .catalog = p->catalog,
+                              .sender = &m.sender,
+                              .overwrite = p->overwrite,
+                              .dry_run = p->dry_run,
+                              .json = p->json};
     uint64_t failed = 0;
     progress_init(&m.sender.progress, "restore", PROGRESS_SIZE_UNKNOWN);
     int rc = p->dry_run ? CLI_DONE : merge_all(&m, CATALOG_KIND("bucket"), &failed);
@@ -241,6 +250,12 @@ int partial_merge(const struct partial_params *p) {
         return rc;
     }
     rc = merge_all(&m, CATALOG_KIND("file"), &failed);
+    const int loaded = rc == CLI_UNAVAILABLE ? rc : load_trees(&trees);
+    rc = rc ? rc : loaded;
+    m.restored += trees.restored;
+    m.repaired += trees.repaired;
+    m.unchanged += trees.unchanged;
+    failed += trees.failed;
     progress_clear(&m.sender.progress);
     if (p->json) {
         JSON_LINE(stdout, json_uint("restored", m.restored), json_uint("repaired", m.repaired),

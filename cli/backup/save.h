@@ -4,6 +4,7 @@
 
 #include "cli/backup/entries.h"
 #include "cli/term/connect.h"
+#include "cli/term/progress.h"
 
 struct save_params {
     const struct cli_args *args;
@@ -16,6 +17,18 @@ struct save_params {
 /* Adds the buckets and the files, with a mark on each lost version. Sets *ret_read_bytes to the size of the content
  * that was downloaded. */
 int save_files(const struct save_params *p, struct catalog *out, uint64_t *ret_read_bytes);
+
+struct tree_save {
+    const struct save_params *save;
+    struct catalog *resumed, *out; /* the first has the files of an interrupted run */
+    struct progress *progress;
+    atomic_uint_fast64_t *read_bytes;
+    void (*journal)(void *ctx, const char *key, const char *value); /* receives each file that was read */
+    void *ctx;
+};
+/* save_tree.c, for save_files: adds the files of a bucket with the layout fs. */
+int save_tree(const struct tree_save *p, const char *bucket);
+
 /* Adds the spaces, each at one revision. Counts the keys that it leaves out because they have a lease. */
 int save_spaces(struct shoal *s, struct catalog *out, uint64_t *ret_leased_keys);
 int save_fences(struct shoal *s, struct catalog *out);

@@ -14,6 +14,7 @@
 #include "cli/backup/digest_map.h"
 #include "cli/backup/listing.h"
 #include "cli/backup/save.h"
+#include "cli/term/fs_call.h"
 #include "cli/term/progress.h"
 #include "cli/tree/worker_pool.h"
 #include "crypto/check.h"
@@ -32,6 +33,7 @@ struct file_saver {
     atomic_uint_fast64_t read_bytes;
     atomic_int failure; /* an exit code; no further file is tried */
     struct catalog *catalog;
+    json_t *trees;        /* the names of the buckets with the layout fs */
     pthread_mutex_t lock; /* for the members below */
     FILE *journal;
     struct digest_map displaced;
@@ -61,7 +63,8 @@ static int open_journal(struct file_saver *s) {
     return CLI_DONE;
 }
 
-static void journal_file(struct file_saver *s, const char *key, const char *value) {
+static void journal_file(void *saver, const char *key, const char *value) {
+    struct file_saver *s = saver;
     char *text = NULL;
     CHECK(asprintf(&text, "%s\t%s", key, value) > 0);
     char *line = record_seal(text);
@@ -194,7 +197,7 @@ static bool reuse(const struct file_saver *s, json_t *const sources[SOURCES], en
     struct saved_version saved;
     for (size_t i = 0; i < json_array_size(known); i++) {
         json_t *candidate = json_array_get(known, i);
-        if (is_version(candidate, v) && catalog_get_version(candidate, &saved) &&
+        if (is_version(candidate, v) && catalog_get_version(candidate, &saved) && !saved.inode &&
             (saved.is_lost ? source == SOURCE_THIS_RUN
                            : blocks_are_stored(s->params.archive, saved.blocks, saved.size, verify))) {
             record_append(versions, json_incref(candidate));
@@ -393,12 +396,15 @@ static bool submit_name(struct file_saver *s, struct worker_pool *pool, const st
 
 /* ---- passes ----------------------------------------------------------------------------------------------------- */
 
-static json_t *describe_bucket(const struct shoal_bucket *bucket, const struct shoal_storage_policy *p) {
+static json_t *describe_bucket(const struct shoal_bucket *bucket, const struct shoal_storage_policy *p, bool is_fs) {
     const struct shoal_bucket_settings *b = &bucket->settings;
     const struct shoal_bucket_record *r = &bucket->record;
     json_t *v = record_pack("{sososososo}", "changed_ms", record_number(b->changed_ms), "versions",
                             record_number(b->versions), "keep_ms", record_number(b->keep_ms), "files_max",
                             record_number(b->files_max), "bytes_max", record_number(b->bytes_max));
+    if (is_fs) {
+        add_member(v, "layout", record_number(SHOAL_LAYOUT_FS));
+    }
     if (r->created_ms != 0) {
         add_member(v, "record",
                    record_pack("{sosssisbsisoso}", "created_ms", record_number(r->created_ms), "owner", r->owner,
@@ -415,16 +421,33 @@ static json_t *describe_bucket(const struct shoal_bucket *bucket, const struct s
 }
 
 /* The bucket may have been removed since it was listed. */
-static int save_bucket(struct file_saver *s, const struct shoal_bucket *b) {
+static int save_bucket(struct file_saver *s, const struct shoal_bucket *b, bool is_fs) {
     const struct shoal_storage_policy *policy;
     struct shoal_op *op = shoal_bucket_storage(s->params.shoal, b->name);
     int status = shoal_bucket_storage_result(op, &policy);
     int rc = status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_VERSION ? CLI_DONE : cli_report(op, status);
     if (rc == CLI_DONE) {
         catalog_set(s->catalog, catalog_key("bucket", b->name, NULL),
-                    record_text(describe_bucket(b, status == 0 ? policy : NULL)));
+                    record_text(describe_bucket(b, status == 0 ? policy : NULL, is_fs)));
     }
     shoal_op_free(op);
+    return rc;
+}
+
+/* Notes a bucket with the layout fs when it first appears. One snapshot cannot have files of both layouts in a bucket.
+ */
+static int check_layout(struct file_saver *s, const char *bucket, bool *ret_is_fs) {
+    char *key = catalog_key("bucket", bucket, NULL);
+    json_t *earlier = catalog_get_value(s->catalog, key);
+    int rc = fs_check_layout(s->params.shoal, bucket, ret_is_fs);
+    if (rc == CLI_DONE && earlier && catalog_bucket_is_fs(earlier) != *ret_is_fs) {
+        cli_error("the bucket %s was removed during the backup", bucket);
+        rc = CLI_FAILED;
+    } else if (rc == CLI_DONE && !earlier && *ret_is_fs) {
+        record_append(s->trees, json_string(bucket));
+    }
+    json_decref(earlier);
+    free(key);
     return rc;
 }
 
@@ -434,9 +457,12 @@ static int list_names(struct file_saver *s, struct catalog *names) {
     struct shoal_op *op = shoal_bucket_list(s->params.shoal, NULL);
     int status = 0, rc = CLI_DONE;
     while (rc == CLI_DONE && (status = shoal_bucket_next(op, &b)) == 0) {
-        rc = save_bucket(s, b);
-        rc =
-            rc ? rc : listing_add_bucket(s->params.shoal, b->name, b->record.versioning != SHOAL_VERSIONING_OFF, names);
+        bool is_fs = false;
+        rc = check_layout(s, b->name, &is_fs);
+        rc = rc ? rc : save_bucket(s, b, is_fs);
+        rc = rc || is_fs
+                 ? rc
+                 : listing_add_bucket(s->params.shoal, b->name, b->record.versioning != SHOAL_VERSIONING_OFF, names);
     }
     rc = rc ? rc : cli_report(op, status);
     shoal_op_free(op);
@@ -467,12 +493,24 @@ static int run_pass(struct file_saver *s) {
 
 int save_files(const struct save_params *p, struct catalog *out, uint64_t *ret_read_bytes) {
     struct file_saver s = {.params = *p, .lock = PTHREAD_MUTEX_INITIALIZER, .catalog = out, .needs_pass = true};
+    const struct tree_save trees = {.save = p,
+                                    .resumed = &s.resumed,
+                                    .out = out,
+                                    .progress = &s.progress,
+                                    .read_bytes = &s.read_bytes,
+                                    .journal = journal_file,
+                                    .ctx = &s};
+    s.trees = record_pack("[]");
     catalog_init(&s.resumed, p->archive);
     progress_init(&s.progress, "backup", PROGRESS_SIZE_UNKNOWN);
     int rc = open_journal(&s);
     for (s.pass = 1; rc == CLI_DONE && s.needs_pass && s.pass <= PASSES_MAX; s.pass++) {
         rc = run_pass(&s);
     }
+    for (size_t i = 0; rc == CLI_DONE && i < json_array_size(s.trees); i++) {
+        rc = save_tree(&trees, json_string_value(json_array_get(s.trees, i)));
+    }
+    json_decref(s.trees);
     progress_clear(&s.progress);
     if (s.journal) {
         (void)fclose(s.journal);

@@ -28,6 +28,21 @@ static json_t *find_version(const json_t *file, const struct shoal_version *id) 
     return NULL;
 }
 
+static void add_parents(struct catalog *c, const char *name, struct catalog *out) {
+    char *path = strdup(name);
+    bool is_known = false;
+    CHECK(path);
+    for (char *slash; !is_known && (slash = strrchr(path, '/')); *slash = '\0') {
+        slash[1] = '\0';
+        char *key = catalog_key("parent", path, NULL), *known = catalog_get(out, key);
+        char *file = catalog_key("file", path, NULL);
+        is_known = known != NULL;
+        catalog_set(out, key, is_known ? known : catalog_get(c, file));
+        free(file);
+    }
+    free(path);
+}
+
 /* Takes `text`, the value of the file. Returns false if that is NULL, or lacks the selected version. */
 static bool add_file(const struct file_selection *s, struct catalog *c, const char *name, char *text,
                      struct catalog *out) {
@@ -44,6 +59,11 @@ static bool add_file(const struct file_selection *s, struct catalog *c, const ch
     catalog_set(out, catalog_key("file", name, NULL), text);
     full[strcspn(selection_full_name(name, full), "/")] = '\0';
     char *bucket = catalog_key("bucket", full, NULL);
+    json_t *settings = catalog_get_value(c, bucket);
+    if (catalog_bucket_is_fs(settings)) {
+        add_parents(c, name, out);
+    }
+    json_decref(settings);
     catalog_set(out, bucket, catalog_get(c, bucket));
     return true;
 }
@@ -84,7 +104,9 @@ static bool add_name(const struct file_selection *s, struct catalog *c, const ch
         return false;
     }
     const bool is_folder = text[size - 1] == '/' || (has_scheme && !strchr(text, '/'));
-    if (!is_folder && shoal_check_name(text, size, name) == 0 && add_named_file(s, c, name, out)) {
+    /* With the layout fs, a name keeps even the bucket "default". */
+    if (!is_folder && ((shoal_check_name(text, size, name) == 0 && add_named_file(s, c, name, out)) ||
+                       add_named_file(s, c, text, out))) {
         return true;
     }
     (void)snprintf(name, sizeof(name), "%s%s", text, text[size - 1] == '/' ? "" : "/");

@@ -85,6 +85,7 @@ static int take_snapshot(struct backup_run *b, const struct cli_args *args) {
     if (rc == CLI_DONE) {
         catalog_count(&b->catalog, &b->totals);
         b->snapshot.lost_versions = b->totals.lost_versions;
+        b->snapshot.format = b->totals.trees > 0 ? ARCHIVE_FORMAT_TREES : ARCHIVE_FORMAT_PACKS;
         rc = catalog_store(&b->archive, &b->catalog, &b->previous, &b->snapshot.catalog);
     }
     rc = rc ? rc : snapshot_commit(&b->archive, &b->snapshot);
@@ -194,7 +195,8 @@ const struct cli_command command_backup = {
     .options = options,
     .description = "Adds a snapshot of the running swarm to the directory BACKUP: files with their old versions and\n"
                    "metadata, bucket settings, spaces and fences. Keys with a lease are left out. Only new content is\n"
-                   "written. If the command is interrupted, run it again; earlier snapshots are not affected.\n\n"
+                   "written. If the command is interrupted, run it again; earlier snapshots are not affected.\n"
+                   "A bucket with layout=fs is saved as it was at one moment.\n\n"
                    "If the swarm has lost the data of a file, the snapshot has all other files, and the command names\n"
                    "the lost versions. An old snapshot that has the last good copy of such a file is not removed.\n\n"
                    "The exit code is 7 if the snapshot lacks lost versions, or if old snapshots are corrupt or could\n"

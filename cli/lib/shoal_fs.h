@@ -36,6 +36,8 @@ uint64_t shoal_fs_buffered(struct shoal_op *fs);
 
 /* The comments name the members of the call, and after the arrow those of the result. */
 enum shoal_fs_kind {
+    /* With the inode 0, the name is a version from shoal_lost_next in hexadecimal. It then finds the file that first
+     * had the lost chunk. ESTALE: only copies of that file, or snapshots, have it now. */
     SHOAL_FS_LOOKUP,   /* inode, name, thread -> stat */
     SHOAL_FS_GETATTR,  /* inode -> stat */
     SHOAL_FS_SETATTR,  /* inode, parts, to -> stat */
@@ -101,6 +103,8 @@ struct shoal_fs_stat { /* its layout never changes */
     uint64_t device;
     uint64_t size, stored;                        /* the second is without holes */
     int64_t accessed_ns, modified_ns, changed_ns; /* since 1970; reads do not change the first */
+    uint64_t change, content;                     /* count all committed changes, and those of the content */
+    uint64_t xattr_bytes;                         /* 0 without extended attributes */
     uint32_t valid_ms;                            /* how long the caller may cache all this */
     uint32_t name_valid_ms;                       /* and the name under which it was found */
 };

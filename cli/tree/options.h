@@ -14,7 +14,7 @@ extern const struct cli_option tree_common_options[], tree_local_options[], tree
     "The first --include or --exclude that matches a path decides. If a pattern has no effect but\n"   \
     "resembles a file that would be deleted or overwritten, the command changes nothing.\n"
 
-/* Takes the next bytes of a file. It and read_content print their errors, and return an exit code. */
+/* Takes the next bytes of a file, or NULL for a hole. It and read_content print their errors, and return exit codes. */
 typedef int tree_sink(void *ctx, const uint8_t *bytes, size_t size);
 /* Supplies the files of a restore in place of the swarm. Several threads call it at once. */
 struct tree_source {

@@ -50,7 +50,9 @@ static int fail_request(struct file_restoring *f, int rc) {
 static int take_bytes(void *ctx, const uint8_t *bytes, size_t size) {
     struct file_restoring *f = ctx;
     int error = 0;
-    if (f->temp.fd >= 0) {
+    if (!bytes) {
+        error = lseek(f->temp.fd, (off_t)size, SEEK_CUR) < 0 ? errno : 0;
+    } else if (f->temp.fd >= 0) {
         error = file_write(f->temp.fd, bytes, size, f->metadata.flags & METADATA_SPARSE);
     } else {
         memcpy(f->worker->block + f->taken, bytes, size);

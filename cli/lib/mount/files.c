@@ -101,6 +101,9 @@ void mount_describe(struct mount *m, const struct fs_inode *inode, bool is_named
                                   .accessed_ns = i.accessed_ns,
                                   .modified_ns = i.modified_ns,
                                   .changed_ns = i.changed_ns,
+                                  .change = i.change,
+                                  .content = i.content,
+                                  .xattr_bytes = i.xattr_bytes,
                                   .valid_ms = s && s->valid_until_ms > now ? (uint32_t)(s->valid_until_ms - now) : 0};
     if (is_named && out->valid_ms > 0 && (s->named_until_ms <= now || s->named_moves == i.moves)) {
         out->name_valid_ms = out->valid_ms;

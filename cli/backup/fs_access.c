@@ -1,0 +1,224 @@
+#include "cli/backup/fs_access.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/backup/listing.h"
+#include "cli/term/command.h"
+#include "cli/term/name_escape.h"
+#include "crypto/check.h"
+#include "node/base/buf.h"
+#include "node/system/system.h"
+
+#define LARGE_READS_MAX 4
+#define ENTRIES_MAX 256 /* of one call */
+#define NS_PER_MS 1000000
+#define ESCAPED_NAME_SIZE (3 * SHOAL_FS_NAME_MAX + 1)
+
+void access_open(struct fs_access *a, struct shoal *s, const char *bucket, uint64_t snapshot) {
+    a->fs = shoal_fs_open(s, bucket, SHOAL_OPTIONS(shoal_fs_options, .snapshot = snapshot));
+    a->bucket = bucket;
+    CHECK(a->fs && sem_init(&a->large_reads, 0, LARGE_READS_MAX) == 0);
+}
+
+void access_close(struct fs_access *a) {
+    shoal_op_free(a->fs);
+    (void)sem_destroy(&a->large_reads);
+}
+
+int access_call(struct fs_access *a, struct shoal_fs_call call, struct fs_reply *reply) {
+    const struct shoal_fs_result *r = NULL;
+    call.size = sizeof(call);
+    call.now_ns = (int64_t)(sys_wall_ms() * NS_PER_MS);
+    shoal_op_free(reply->op);
+    reply->op = shoal_fs_call(a->fs, &call);
+    const int status = shoal_fs_result(reply->op, &r);
+    reply->r = status == 0
+                   ? *r
+                   : (struct shoal_fs_result){.error = EIO, .status = status, .message = shoal_op_error(reply->op)};
+    return reply->r.error;
+}
+
+void access_release(struct fs_access *a, struct shoal_fs_handle *h) {
+    struct fs_reply reply = {0};
+    if (h) {
+        (void)access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_RELEASE, .handle = h}, &reply);
+    }
+    shoal_op_free(reply.op);
+}
+
+int access_report(const struct fs_reply *reply, const char *name) {
+    if (reply->r.error == 0) {
+        return CLI_DONE;
+    }
+    cli_error("%s: %s", name, reply->r.status ? reply->r.message : strerror(reply->r.error));
+    return reply->r.status ? cli_exit_of(reply->r.status) : CLI_FAILED;
+}
+
+int access_do(struct fs_access *a, struct shoal_fs_call call, const char *name) {
+    struct fs_reply reply = {0};
+    (void)access_call(a, call, &reply);
+    const int rc = access_report(&reply, name);
+    shoal_op_free(reply.op);
+    return rc;
+}
+
+/* ---- the walk --------------------------------------------------------------------------------------------------- */
+
+/* A directory that is being read. The levels are on the heap, because a tree may have any depth. */
+struct walk_level {
+    struct walk_level *above;
+    struct shoal_fs_handle *handle;
+    struct fs_reply page;
+    uint64_t offset, next; /* of the next entry: in the directory, and in the page */
+    size_t path_size;
+};
+
+static const char *path_set(struct buf *path, size_t kept, const char *name, bool is_directory) {
+    char escaped[ESCAPED_NAME_SIZE];
+    CHECK(name_escape(name, escaped, sizeof(escaped)));
+    path->size = kept;
+    buf_append(path, escaped, strlen(escaped));
+    buf_append(path, "/", is_directory);
+    buf_append(path, "", 1);
+    CHECK(!path->error);
+    path->size--;
+    return (const char *)path->bytes;
+}
+
+static struct walk_level *descend(struct fs_access *a, struct walk_level *above, uint64_t inode, size_t path_size) {
+    struct walk_level *l = calloc(1, sizeof(*l));
+    CHECK(l && access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_OPENDIR, .inode = inode}, &l->page) == 0);
+    l->above = above;
+    l->handle = l->page.r.handle;
+    l->path_size = path_size;
+    return l;
+}
+
+static struct walk_level *ascend(struct fs_access *a, struct walk_level *l) {
+    struct walk_level *above = l->above;
+    shoal_op_free(l->page.op);
+    access_release(a, l->handle);
+    free(l);
+    return above;
+}
+
+int access_walk(struct fs_access *a, access_visitor *visit, void *ctx) {
+    struct fs_reply root = {0};
+    struct walk_level *l = NULL;
+    struct buf path;
+    buf_init(&path, SIZE_MAX);
+    (void)access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR, .inode = SHOAL_FS_ROOT}, &root);
+    int rc = access_report(&root, a->bucket);
+    if (rc == CLI_DONE) {
+        visit(ctx, path_set(&path, 0, a->bucket, true), &root.r.stat);
+        l = descend(a, NULL, SHOAL_FS_ROOT, path.size);
+    }
+    while (l) {
+        if (rc == CLI_DONE && l->next == l->page.r.number) {
+            (void)access_call(
+                a,
+                (struct shoal_fs_call){
+                    .kind = SHOAL_FS_READDIR, .handle = l->handle, .offset = l->offset, .length = ENTRIES_MAX},
+                &l->page);
+            rc = access_report(&l->page, path_set(&path, l->path_size, "", false));
+            l->next = 0;
+        }
+        if (rc != CLI_DONE || l->page.r.number == 0) {
+            l = ascend(a, l);
+            continue;
+        }
+        const struct shoal_fs_entry *e = &l->page.r.entries[l->next++];
+        l->offset++;
+        if (strcmp(e->name, ".") != 0 && strcmp(e->name, "..") != 0) {
+            CHECK(e->stat.links > 0); /* only a change through this access leaves the attributes out */
+            visit(ctx, path_set(&path, l->path_size, e->name, S_ISDIR(e->stat.mode)), &e->stat);
+            l = S_ISDIR(e->stat.mode) ? descend(a, l, e->stat.inode, path.size) : l;
+        }
+    }
+    shoal_op_free(root.op);
+    buf_release(&path);
+    return rc;
+}
+
+/* ---- content ---------------------------------------------------------------------------------------------------- */
+
+static void add_extent(json_t *extents, uint64_t offset, uint64_t size) {
+    const size_t last = json_array_size(extents) - 1;
+    uint64_t last_offset = 0, last_size = 0;
+    if (catalog_get_extent(extents, last, &last_offset, &last_size) && last_offset + last_size == offset) {
+        CHECK(json_array_remove(extents, last) == 0);
+        offset = last_offset;
+        size += last_size;
+    }
+    record_append(extents, record_pack("[oo]", record_number(offset), record_number(size)));
+}
+
+/* The swarm reports holes only in whole blocks. Trimming each block also makes the extents depend only on the content.
+ */
+static void take_block(struct content_read *c, struct shoal_hasher *hasher, uint64_t offset, const uint8_t *bytes,
+                       size_t size) {
+    size_t first = 0;
+    while (c->extents && size > 0 && bytes[size - 1] == 0) {
+        size--;
+    }
+    while (c->extents && first < size && bytes[first] == 0) {
+        first++;
+    }
+    if (first == size) {
+        return;
+    }
+    if (c->extents) {
+        add_extent(c->extents, offset + first, size - first);
+    }
+    if (c->writer) {
+        block_writer_add(c->writer, bytes + first, size - first);
+    }
+    shoal_hasher_add(hasher, bytes + first, size - first);
+    progress_add(c->progress, size - first);
+    c->size += size - first;
+}
+
+static void read_file(struct fs_access *a, struct content_read *c, struct shoal_hasher *hasher,
+                      struct fs_reply *reply) {
+    int error = access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = c->stat->inode}, reply);
+    struct shoal_fs_call call = {.handle = reply->r.handle, .length = SHOAL_FS_BLOCK};
+    for (; error == 0 && call.offset < c->stat->size && (!c->writer || c->writer->status == CLI_DONE);
+         call.offset += SHOAL_FS_BLOCK) {
+        call.kind = SHOAL_FS_SEEK;
+        if (c->extents && (error = access_call(a, call, reply)) == 0) {
+            call.offset = reply->r.number;
+        }
+        call.kind = SHOAL_FS_READ;
+        if (error == 0 && (error = access_call(a, call, reply)) == 0) {
+            take_block(c, hasher, call.offset, reply->r.data, reply->r.data_size);
+        }
+    }
+    reply->r.error = error == ENXIO ? 0 : error; /* the rest is a hole */
+    access_release(a, call.handle);
+}
+
+int access_read(struct fs_access *a, struct content_read *c) {
+    const bool is_large = c->stat->stored > SHOAL_FS_BLOCK;
+    struct fs_reply reply = {0};
+    struct shoal_digest digest;
+    while (is_large && sem_wait(&a->large_reads) != 0) {
+    }
+    struct shoal_hasher *hasher = shoal_hasher_new();
+    CHECK(hasher);
+    if (S_ISREG(c->stat->mode) && c->stat->size > 0) {
+        read_file(a, c, hasher, &reply);
+    } else if (S_ISLNK(c->stat->mode) &&
+               access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_READLINK, .inode = c->stat->inode}, &reply) ==
+                   0) {
+        take_block(c, hasher, 0, reply.r.data, reply.r.data_size);
+    }
+    CHECK(shoal_hasher_finish(hasher, &digest) == 0 && (!is_large || sem_post(&a->large_reads) == 0));
+    memcpy(c->digest.bytes, digest.bytes, DIGEST_SIZE);
+    c->is_lost = status_is_corrupt(reply.r.status);
+    const int rc = c->is_lost ? CLI_DONE : access_report(&reply, c->name);
+    shoal_op_free(reply.op);
+    return rc;
+}

@@ -1,0 +1,33 @@
+/* The files of a bucket with the layout fs in a catalogue. Each name is a file with one version, which also describes
+ * its inode. A name has the escapes of name_escape.h, and that of a directory ends with a slash. */
+#ifndef SHOAL_BACKUP_INODES_H
+#define SHOAL_BACKUP_INODES_H
+
+#include "cli/backup/entries.h"
+#include "cli/lib/shoal_fs.h"
+
+#define INODE_XATTR_MAX 65536 /* bytes of a value */
+#define INODE_KEY_SIZE 17
+
+/* Sixteen hexadecimal digits, which sort as the numbers do. The caller frees them. */
+char *inode_key(uint64_t number);
+
+/* Returns a version without a digest and blocks. Takes `xattrs`, an array of [name, value]. */
+json_t *inode_describe(const struct shoal_fs_stat *stat, json_t *xattrs);
+/* Returns false if the version's inode is malformed. */
+bool inode_get_stat(const struct saved_version *v, struct shoal_fs_stat *out);
+
+struct saved_xattr {
+    char name[SHOAL_FS_NAME_MAX + 1];
+    uint8_t value[INODE_XATTR_MAX];
+    size_t size;
+};
+bool inode_get_xattr(const struct saved_version *v, size_t index, struct saved_xattr *out); /* false after the last */
+bool inode_is_valid(const char *name, const struct saved_version *v);
+
+/* Passes the content of any version to `sink`, in order and without its holes. */
+typedef int content_sink(void *ctx, uint64_t offset, const uint8_t *bytes, size_t size);
+int version_read(const struct archive *a, const char *name, const struct saved_version *v, content_sink *sink,
+                 void *ctx, bool *ret_corrupt);
+
+#endif

@@ -1,0 +1,461 @@
+/* Restores the files of buckets with the layout fs, in four steps:
+ *
+ *   1. Create the directories, and the inodes with one name. Of the others, find those that the swarm still has.
+ *   2. Restore one of the remaining names of each inode.
+ *   3. Add the further hard links.
+ *   4. Set the attributes of the directories, whose times the other steps change.
+ *
+ * An inode is completed under a temporary name. So a name that exists is whole, and a restore can be repeated. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/backup/fs_access.h"
+#include "cli/backup/inodes.h"
+#include "cli/backup/load.h"
+#include "cli/term/format.h"
+#include "cli/term/name_escape.h"
+#include "crypto/check.h"
+#include "node/base/buf.h"
+
+#define TEMPORARY_START ".shoal-restore-"
+#define TEMPORARY_TAG_SIZE 16
+#define ABSENT 0           /* as an inode: a dry run would create the directory */
+#define BLOCKED UINT64_MAX /* the directory cannot be created */
+#define ATTRIBUTES (SHOAL_FS_MODE | SHOAL_FS_UID | SHOAL_FS_GID | SHOAL_FS_ACCESSED | SHOAL_FS_MODIFIED)
+
+struct directory_level {
+    size_t path_size;
+    uint64_t inode;
+};
+
+struct tree_loader {
+    struct tree_load *params;
+    struct fs_access access;
+    struct worker_pool pool;
+    char *path;        /* of the last directory that was found */
+    struct buf levels; /* a directory_level for it and for those above it */
+    /* The values of these are keys of inodes in the swarm. */
+    struct catalog linked; /* by the key of a saved inode with several names; ABSENT until it is restored */
+    struct catalog first_links, later_links; /* by name: the parent; for steps 2 and 3 */
+    struct catalog directories;              /* by name: those whose attributes are to be set */
+    atomic_int failure;                      /* an exit code */
+};
+
+/* One name. */
+struct name_job {
+    struct tree_loader *loader;
+    char *name, *base; /* the second is its last component, without escapes */
+    uint64_t inode;    /* of its directory, or for a directory its own */
+    bool defers;       /* it is left to step 2, unless the swarm has it */
+    json_t *file;      /* the members below point into it */
+    struct saved_version version;
+    struct shoal_fs_stat stat;
+    struct shoal_fs_handle *handle;
+    struct buf target; /* of a link */
+};
+
+static char *copy_text(const char *text, size_t size) {
+    char *copy = strndup(text, size);
+    CHECK(copy);
+    return copy;
+}
+
+static json_t *find_file(const struct tree_loader *l, const char *kind, const char *name) {
+    char *key = catalog_key(kind, name, NULL);
+    json_t *file = catalog_get_value(l->params->catalog, key);
+    free(key);
+    return file;
+}
+
+static int count_failure(struct tree_loader *l, int rc) {
+    if (rc != CLI_DONE) {
+        l->params->failed++;
+        l->failure = l->failure == CLI_UNAVAILABLE ? CLI_UNAVAILABLE : rc;
+    }
+    return rc;
+}
+
+/* Returns true in a dry run, after it has printed the action. */
+static bool only_plans(const struct tree_loader *l, const char *verb, const char *name) {
+    if (l->params->dry_run && !l->params->json) {
+        flockfile(stdout);
+        format_planned(verb, name);
+        funlockfile(stdout);
+    }
+    return l->params->dry_run;
+}
+
+/* ---- writing an inode ------------------------------------------------------------------------------------------- */
+
+static int write_bytes(void *ctx, uint64_t offset, const uint8_t *bytes, size_t size) {
+    struct name_job *j = ctx;
+    struct load_sender *sender = j->loader->params->sender;
+    sender->sent_bytes += size;
+    progress_add(&sender->progress, size);
+    if (!j->handle) {
+        buf_append(&j->target, bytes, size);
+        CHECK(!j->target.error);
+        return CLI_DONE;
+    }
+    return access_do(
+        &j->loader->access,
+        (struct shoal_fs_call){
+            .kind = SHOAL_FS_WRITE, .handle = j->handle, .offset = offset, .data = bytes, .data_size = size},
+        j->name);
+}
+
+static int write_content(struct name_job *j) {
+    struct load_sender *sender = j->loader->params->sender;
+    bool is_corrupt = false;
+    const int rc = version_read(sender->archive, j->name, &j->version, write_bytes, j, &is_corrupt);
+    if (is_corrupt) {
+        sender->corrupt = true;
+    }
+    return rc;
+}
+
+static int set_attributes(const struct name_job *j, uint64_t inode) {
+    struct fs_access *a = &j->loader->access;
+    struct saved_xattr x;
+    int rc = CLI_DONE;
+    for (size_t i = 0; rc == CLI_DONE && inode_get_xattr(&j->version, i, &x); i++) {
+        rc = access_do(
+            a,
+            (struct shoal_fs_call){
+                .kind = SHOAL_FS_SETXATTR, .inode = inode, .name = x.name, .data = x.value, .data_size = x.size},
+            j->name);
+    }
+    const uint32_t parts = ATTRIBUTES | (j->version.extents ? SHOAL_FS_SIZE : 0);
+    return rc ? rc
+              : access_do(
+                    a, (struct shoal_fs_call){.kind = SHOAL_FS_SETATTR, .inode = inode, .parts = parts, .to = j->stat},
+                    j->name);
+}
+
+/* Creates the inode under a temporary name, or links the inode *inode there unless that is ABSENT. */
+static int create_temporary(struct name_job *j, const char *temporary, uint64_t *inode) {
+    struct fs_access *a = &j->loader->access;
+    struct fs_reply reply = {0};
+    const bool is_new = *inode == ABSENT;
+    int rc = is_new && S_ISLNK(j->stat.mode) ? write_content(j) : CLI_DONE;
+    const struct shoal_fs_call call = {.kind = !is_new                 ? SHOAL_FS_LINK
+                                               : S_ISREG(j->stat.mode) ? SHOAL_FS_CREATE
+                                                                       : SHOAL_FS_MAKE,
+                                       .inode = j->inode,
+                                       .name = temporary,
+                                       .to_inode = *inode,
+                                       .to = j->stat,
+                                       .data = j->target.bytes,
+                                       .data_size = j->target.size};
+    if (rc == CLI_DONE && access_call(a, call, &reply) == EEXIST &&
+        access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_UNLINK, .inode = j->inode, .name = temporary}, &reply) ==
+            0) {
+        (void)access_call(a, call, &reply);
+    }
+    rc = rc ? rc : access_report(&reply, j->name);
+    *inode = reply.r.stat.inode;
+    j->handle = reply.r.handle;
+    shoal_op_free(reply.op);
+    rc = rc || !j->handle ? rc : write_content(j);
+    rc = rc || !is_new ? rc : set_attributes(j, *inode);
+    rc = rc || !j->handle ? rc
+                          : access_do(a, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC, .handle = j->handle}, j->name);
+    access_release(a, j->handle);
+    return rc;
+}
+
+static int put_name(struct name_job *j, bool replaces, uint64_t *inode) {
+    char temporary[sizeof(TEMPORARY_START) - 1 + HEX_SIZE(TEMPORARY_TAG_SIZE)];
+    struct fs_reply reply = {0};
+    struct digest tag;
+    digest_of(j->base, strlen(j->base), &tag);
+    hex_encode(tag.bytes, TEMPORARY_TAG_SIZE, stpcpy(temporary, TEMPORARY_START));
+    struct shoal_fs_call call = {.kind = SHOAL_FS_RENAME,
+                                 .flags = replaces ? 0 : SHOAL_FS_NO_REPLACE,
+                                 .inode = j->inode,
+                                 .name = temporary,
+                                 .to_inode = j->inode,
+                                 .to_name = j->base};
+    int rc = create_temporary(j, temporary, inode);
+    rc = rc ? rc : access_do(&j->loader->access, call, j->name);
+    if (rc != CLI_DONE && rc != CLI_UNAVAILABLE) {
+        call.kind = SHOAL_FS_UNLINK;
+        (void)access_call(&j->loader->access, call, &reply);
+    }
+    shoal_op_free(reply.op);
+    return rc;
+}
+
+/* ---- one name --------------------------------------------------------------------------------------------------- */
+
+enum name_state { NAME_ABSENT, NAME_SAME, NAME_UNREADABLE /* but it has the saved size and time */, NAME_DIFFERS };
+
+static int compare(const struct name_job *j, const struct shoal_fs_stat *found, enum name_state *out) {
+    struct content_read c = {.name = j->name, .stat = found, .progress = &j->loader->params->sender->progress};
+    *out = NAME_DIFFERS;
+    if ((found->mode & S_IFMT) != (j->stat.mode & S_IFMT) || found->size != j->stat.size ||
+        found->device != j->stat.device) {
+        return CLI_DONE;
+    }
+    c.extents = j->version.extents ? record_pack("[]") : NULL;
+    const int rc = access_read(&j->loader->access, &c);
+    if (c.is_lost) {
+        *out = found->modified_ns == j->stat.modified_ns ? NAME_UNREADABLE : NAME_DIFFERS;
+    } else if (digest_equal(&c.digest, &j->version.digest) &&
+               (!c.extents || json_equal(c.extents, j->version.extents))) {
+        *out = NAME_SAME;
+    }
+    json_decref(c.extents);
+    return rc;
+}
+
+static int examine(const struct name_job *j, enum name_state *out, uint64_t *ret_inode) {
+    const struct shoal_fs_call lookup = {.kind = SHOAL_FS_LOOKUP, .inode = j->inode, .name = j->base};
+    struct fs_reply found = {0};
+    int rc = CLI_DONE;
+    *out = NAME_ABSENT;
+    if (j->inode != ABSENT && access_call(&j->loader->access, lookup, &found) != ENOENT) {
+        rc = access_report(&found, j->name);
+        rc = rc ? rc : compare(j, &found.r.stat, out);
+    }
+    *ret_inode = found.r.stat.inode;
+    shoal_op_free(found.op);
+    return rc;
+}
+
+/* Returns BLOCKED if there is no entry. */
+static uint64_t find_inode(struct catalog *c, const char *key) {
+    char *text = catalog_get(c, key);
+    const uint64_t inode = text ? strtoull(text, NULL, 16) : BLOCKED;
+    free(text);
+    return inode;
+}
+
+static int restore_name(struct name_job *j) {
+    static const char *const verbs[] = {
+        [NAME_ABSENT] = "restore", [NAME_UNREADABLE] = "repair", [NAME_DIFFERS] = "overwrite"};
+    struct tree_loader *l = j->loader;
+    enum name_state state;
+    uint64_t inode;
+    int rc = examine(j, &state, &inode);
+    if (rc == CLI_DONE && state != NAME_SAME && j->defers) {
+        catalog_set(&l->first_links, copy_text(j->name, SIZE_MAX), inode_key(j->inode));
+        return CLI_DONE;
+    }
+    if (rc == CLI_DONE && state == NAME_DIFFERS && !l->params->overwrite) {
+        cli_error("%s has other content in the swarm, and was not replaced; %s", j->name,
+                  l->params->is_whole ? "remove it and restore again" : "use --overwrite, or restore it with --to");
+        rc = CLI_FAILED;
+    }
+    if (rc == CLI_DONE && state != NAME_SAME && !only_plans(l, verbs[state], j->name)) {
+        char *key = inode_key(j->stat.inode);
+        inode = j->stat.links > 1 ? find_inode(&l->linked, key) : ABSENT;
+        free(key);
+        rc = put_name(j, state != NAME_ABSENT, &inode);
+    }
+    if (rc != CLI_DONE) {
+        return rc;
+    }
+    if (j->stat.links > 1) {
+        catalog_set(&l->linked, inode_key(j->stat.inode), inode_key(inode));
+    }
+    *(state == NAME_SAME         ? &l->params->unchanged
+      : state == NAME_UNREADABLE ? &l->params->repaired
+                                 : &l->params->restored) += 1;
+    progress_add_file(&l->params->sender->progress, 0);
+    return CLI_DONE;
+}
+
+/* A directory above a selected file may be in the catalogue only as its parent; see selection.h. */
+static struct name_job *job_new(struct tree_loader *l, const char *name, uint64_t inode) {
+    json_t *file = find_file(l, "file", name);
+    file = file ? file : find_file(l, "parent", name);
+    struct name_job *j = calloc(1, sizeof(*j));
+    const size_t end = strlen(name) - (name[strlen(name) - 1] == '/');
+    const char *slash = memrchr(name, '/', end), *base = slash ? slash + 1 : name;
+    CHECK(j);
+    j->loader = l;
+    j->name = copy_text(name, SIZE_MAX);
+    j->base = copy_text(base, (size_t)(name + end - base));
+    j->inode = inode;
+    j->file = file;
+    name_unescape(j->base);
+    buf_init(&j->target, SIZE_MAX);
+    if (!catalog_get_version(catalog_current_version(file), &j->version) || !inode_get_stat(&j->version, &j->stat)) {
+        cli_error("%s: the snapshot has no inode for it", name);
+        j->inode = BLOCKED;
+    }
+    return j;
+}
+
+static void job_free(void *job) {
+    struct name_job *j = job;
+    json_decref(j->file);
+    buf_release(&j->target);
+    free(j->name);
+    free(j->base);
+    free(j);
+}
+
+static int run_job(void *ctx, struct pool_worker *w, void *job) {
+    struct tree_loader *l = ctx;
+    struct name_job *j = job;
+    int rc = CLI_FAILED;
+    (void)w;
+    if (j->inode != BLOCKED && l->failure != CLI_UNAVAILABLE) {
+        rc = S_ISDIR(j->stat.mode) ? set_attributes(j, j->inode) : restore_name(j);
+    }
+    job_free(j);
+    return count_failure(l, rc);
+}
+
+/* ---- directories ------------------------------------------------------------------------------------------------ */
+
+static bool is_selected(const struct tree_loader *l, const char *name) {
+    json_t *file = find_file(l, "file", name);
+    const bool has_file = file != NULL;
+    json_decref(file);
+    return has_file;
+}
+
+/* Finds or creates a directory. A root that was never changed counts as new. */
+static uint64_t open_directory(struct tree_loader *l, const char *name, uint64_t parent, bool is_root) {
+    struct name_job *j = job_new(l, name, parent);
+    struct shoal_fs_call call = {
+        .kind = is_root ? SHOAL_FS_GETATTR : SHOAL_FS_LOOKUP, .inode = parent, .name = j->base, .to = j->stat};
+    struct fs_reply reply = {0};
+    int rc = j->inode == BLOCKED ? CLI_FAILED : CLI_DONE;
+    const bool is_missing = rc == CLI_DONE && (parent == ABSENT || access_call(&l->access, call, &reply) == ENOENT ||
+                                               (l->params->dry_run && reply.r.status == SHOAL_ERR_NO_BUCKET));
+    const bool is_planned = is_missing && only_plans(l, "restore", name);
+    if (is_missing && !is_planned) {
+        call.kind = SHOAL_FS_MAKE;
+        (void)access_call(&l->access, call, &reply);
+    }
+    rc = rc || is_planned ? rc : access_report(&reply, name);
+    if (rc == CLI_DONE && !is_planned && !S_ISDIR(reply.r.stat.mode)) {
+        cli_error("%s is no directory in the swarm, so nothing below it is restored; move it away", name);
+        rc = CLI_FAILED;
+    }
+    const bool is_new = is_missing || reply.r.stat.change == 0;
+    if (count_failure(l, rc) == CLI_DONE && !l->params->dry_run &&
+        (is_new || l->params->is_whole || (l->params->overwrite && is_selected(l, name)))) {
+        catalog_set(&l->directories, copy_text(name, SIZE_MAX), inode_key(reply.r.stat.inode));
+    }
+    l->params->restored += rc == CLI_DONE && is_missing && !is_root;
+    shoal_op_free(reply.op);
+    job_free(j);
+    return rc ? BLOCKED : is_planned ? ABSENT : reply.r.stat.inode;
+}
+
+static struct directory_level last_level(const struct tree_loader *l) {
+    struct directory_level level = {.inode = SHOAL_FS_ROOT};
+    if (l->levels.size > 0) {
+        memcpy(&level, l->levels.bytes + l->levels.size - sizeof(level), sizeof(level));
+    }
+    return level;
+}
+
+/* Returns the inode of the name up to its last slash. The names below a directory are adjacent in a catalogue. */
+static uint64_t find_directory(struct tree_loader *l, const char *name) {
+    while (l->levels.size > 0 && strncmp(l->path, name, last_level(l).path_size) != 0) {
+        l->levels.size -= sizeof(struct directory_level);
+    }
+    struct directory_level level = last_level(l);
+    for (const char *slash; level.inode != BLOCKED && (slash = strchr(name + level.path_size, '/'));) {
+        level.path_size = (size_t)(slash + 1 - name);
+        free(l->path);
+        l->path = copy_text(name, level.path_size);
+        level.inode = open_directory(l, l->path, level.inode, l->levels.size == 0);
+        buf_append(&l->levels, &level, sizeof(level));
+        CHECK(!l->levels.error);
+    }
+    return level.inode;
+}
+
+/* ---- the steps -------------------------------------------------------------------------------------------------- */
+
+static void submit_file(struct tree_loader *l, const struct catalog_entry *e) {
+    json_t *key = json_loads(e->key, 0, NULL);
+    const char *name = json_string_value(json_array_get(key, 1));
+    const uint64_t directory = find_directory(l, name);
+    if (name[strlen(name) - 1] != '/') {
+        struct name_job *j = job_new(l, name, directory);
+        j->defers = j->stat.links > 1;
+        (void)pool_submit(&l->pool, j);
+    }
+    json_decref(key);
+}
+
+static void submit_first_link(struct tree_loader *l, const struct catalog_entry *e) {
+    struct name_job *j = job_new(l, e->key, strtoull(e->value, NULL, 16));
+    char *key = inode_key(j->stat.inode);
+    if (find_inode(&l->linked, key) == BLOCKED) {
+        catalog_set(&l->linked, key, inode_key(ABSENT));
+        (void)pool_submit(&l->pool, j);
+    } else {
+        catalog_set(&l->later_links, copy_text(j->name, SIZE_MAX), inode_key(j->inode));
+        job_free(j);
+        free(key);
+    }
+}
+
+static void submit_later(struct tree_loader *l, const struct catalog_entry *e) {
+    (void)pool_submit(&l->pool, job_new(l, e->key, strtoull(e->value, NULL, 16)));
+}
+
+/* Takes the cursor. */
+static void run_step(struct tree_loader *l, struct catalog_cursor *cursor,
+                     void (*submit)(struct tree_loader *l, const struct catalog_entry *e)) {
+    pool_start(&l->pool, &(const struct pool_params){.interrupt_fd = -1, .work = run_job, .drop = job_free, .ctx = l});
+    l->pool.workers_max = l->pool.workers_max < ACCESS_WORKERS ? l->pool.workers_max : ACCESS_WORKERS;
+    for (const struct catalog_entry *e; l->failure != CLI_UNAVAILABLE && (e = catalog_next(cursor));) {
+        submit(l, e);
+    }
+    catalog_cursor_free(cursor);
+    const int rc = pool_finish(&l->pool);
+    l->failure = l->failure ? l->failure : rc;
+}
+
+static int load_tree(struct tree_load *p, struct shoal *s, const char *bucket) {
+    struct tree_loader l = {.params = p};
+    struct catalog *const tables[] = {&l.linked, &l.first_links, &l.later_links, &l.directories};
+    access_open(&l.access, s, bucket, 0);
+    buf_init(&l.levels, SIZE_MAX);
+    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
+        catalog_init(tables[i], p->sender->archive);
+    }
+    run_step(&l, catalog_scan_bucket(p->catalog, bucket), submit_file);
+    run_step(&l, catalog_scan(&l.first_links, ""), submit_first_link);
+    run_step(&l, catalog_scan(&l.later_links, ""), submit_later);
+    run_step(&l, catalog_scan(&l.directories, ""), submit_later);
+    for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++) {
+        catalog_clear(tables[i]);
+    }
+    buf_release(&l.levels);
+    free(l.path);
+    access_close(&l.access);
+    return l.failure;
+}
+
+int load_trees(struct tree_load *p) {
+    struct catalog_cursor *cursor = catalog_scan(p->catalog, CATALOG_KIND("bucket"));
+    struct shoal *s = NULL;
+    int rc = CLI_DONE;
+    for (const struct catalog_entry *e; rc != CLI_UNAVAILABLE && (e = catalog_next(cursor));) {
+        struct catalog_item bucket;
+        catalog_item_init(&bucket, e);
+        if (catalog_bucket_is_fs(bucket.value)) {
+            int loaded = s ? CLI_DONE : cli_connect(p->args, NULL, -1, &s);
+            loaded = loaded ? loaded : load_tree(p, s, bucket.name);
+            rc = loaded ? loaded : rc;
+        }
+        catalog_item_release(&bucket);
+    }
+    catalog_cursor_free(cursor);
+    shoal_close(s);
+    return rc;
+}

@@ -1,0 +1,301 @@
+/* Saves a bucket with the layout fs from a snapshot of its own. The names are sorted by their inodes, and so are the
+ * saved files. A file is therefore read once for all its links, and not again after a rename (I19). */
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "cli/backup/fs_access.h"
+#include "cli/backup/inodes.h"
+#include "cli/backup/save.h"
+#include "crypto/check.h"
+#include "node/system/system.h"
+
+#define SNAPSHOT_START "shoal-backup-"
+#define SNAPSHOT_TAG_SIZE 8
+#define SNAPSHOT_NAME_SIZE (sizeof(SNAPSHOT_START) - 1 + HEX_SIZE(SNAPSHOT_TAG_SIZE))
+#define ABANDONED_MS ((uint64_t)7 * 24 * 3600 * 1000) /* for the snapshot of another backup directory */
+
+enum saved_source { SAVED_PREVIOUS, SAVED_RESUMED, SAVED_SOURCES };
+
+struct tree_saver {
+    const struct tree_save *params;
+    struct fs_access access;             /* to the snapshot */
+    struct catalog saved[SAVED_SOURCES]; /* an inode's key -> the value of a file */
+    struct catalog found;                /* an inode's key and a name -> its stat as in memory, in hexadecimal */
+    atomic_int failure;                  /* an exit code; no further file is tried */
+};
+
+struct inode_job {
+    struct shoal_fs_stat stat;
+    json_t *names;
+};
+
+/* ---- one inode -------------------------------------------------------------------------------------------------- */
+
+static void set_member(json_t *object, const char *name, json_t *value) {
+    CHECK(json_object_set_new(object, name, value) == 0);
+}
+
+static int read_xattrs(struct tree_saver *s, const struct shoal_fs_stat *stat, const char *name, json_t *out) {
+    struct fs_reply list = {0}, value = {0};
+    struct shoal_fs_call call = {.kind = SHOAL_FS_LISTXATTR, .inode = stat->inode};
+    (void)access_call(&s->access, call, &list);
+    int rc = access_report(&list, name);
+    call.kind = SHOAL_FS_GETXATTR;
+    for (size_t at = 0; rc == CLI_DONE && at < list.r.data_size; at += strlen(call.name) + 1) {
+        call.name = (const char *)list.r.data + at;
+        CHECK(memchr(call.name, '\0', list.r.data_size - at));
+        (void)access_call(&s->access, call, &value);
+        rc = access_report(&value, name);
+        record_append(out, record_pack("[oo]", record_hex(call.name, strlen(call.name)),
+                                       record_hex(value.r.data, value.r.data_size)));
+    }
+    shoal_op_free(list.op);
+    shoal_op_free(value.op);
+    return rc;
+}
+
+/* The root is the only inode that a later bucket of the same name has too. */
+static int describe(struct tree_saver *s, const struct shoal_fs_stat *stat, const char *name, const json_t *previous,
+                    json_t **ret_version) {
+    const json_t *inode = json_object_get(catalog_current_version(previous), "inode");
+    uint64_t change = 0;
+    const bool is_unchanged = !s->params->save->full && stat->inode != SHOAL_FS_ROOT &&
+                              record_get_number(inode, "change", &change) && change == stat->change;
+    json_t *xattrs = is_unchanged ? json_incref(json_object_get(inode, "xattrs")) : record_pack("[]");
+    *ret_version = inode_describe(stat, xattrs);
+    return is_unchanged || stat->xattr_bytes == 0 ? CLI_DONE : read_xattrs(s, stat, name, xattrs);
+}
+
+/* Takes the content over if the saved file has it. With `verify`, the blocks are read. */
+static bool reuse(const struct tree_saver *s, const json_t *file, bool verify, json_t *version) {
+    const json_t *known = catalog_current_version(file);
+    struct saved_version v;
+    if (!json_equal(json_object_get(known, "version"), json_object_get(version, "version")) ||
+        !catalog_get_version(known, &v) || v.is_lost ||
+        !blocks_are_stored(s->params->save->archive, v.blocks, v.data_size, verify)) {
+        return false;
+    }
+    set_member(version, "digest", record_hex(&v.digest, DIGEST_SIZE));
+    set_member(version, "blocks", json_incref(json_object_get(known, "blocks")));
+    if (v.extents) {
+        set_member(version, "extents", json_incref(json_object_get(known, "extents")));
+    }
+    return true;
+}
+
+/* A lost file has no known digest, so it gets one that matches no content (I18). */
+static void describe_lost(const char *name, json_t *version) {
+    char *text = record_text(record_pack("[sO]", name, json_object_get(version, "version")));
+    struct digest digest;
+    digest_of(text, strlen(text), &digest);
+    free(text);
+    set_member(version, "digest", record_hex(&digest, DIGEST_SIZE));
+    set_member(version, "blocks", record_pack("[]"));
+    set_member(version, "lost", json_true());
+}
+
+static int download(struct tree_saver *s, const struct shoal_fs_stat *stat, const char *name, const json_t *previous,
+                    json_t *version) {
+    struct block_writer w;
+    json_t *blocks = record_pack("[]");
+    struct content_read c = {.name = name,
+                             .stat = stat,
+                             .extents = S_ISREG(stat->mode) && stat->stored < stat->size ? record_pack("[]") : NULL,
+                             .writer = &w,
+                             .progress = s->params->progress};
+    block_writer_init(&w, s->params->save->archive, blocks);
+    const int rc = access_read(&s->access, &c), written = block_writer_finish(&w, rc == CLI_DONE && !c.is_lost);
+    *s->params->read_bytes += c.size;
+    if (!c.is_lost) {
+        set_member(version, "digest", record_hex(&c.digest, DIGEST_SIZE));
+        set_member(version, "blocks", json_incref(blocks));
+        CHECK(!c.extents || json_object_set(version, "extents", c.extents) == 0);
+    } else if (reuse(s, previous, true, version)) {
+        cli_error("warning: the swarm cannot read %s, so the snapshot takes it from the previous one; "
+                  "'shoal restore BACKUP NAME' repairs it",
+                  name);
+    } else {
+        describe_lost(name, version);
+    }
+    json_decref(blocks);
+    json_decref(c.extents);
+    return rc ? rc : written;
+}
+
+static void record_names(const struct tree_saver *s, const json_t *names, json_t *version, bool is_new) {
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        char *key = catalog_key("file", json_string_value(json_array_get(names, i)), NULL);
+        char *value = record_text(record_pack("{s[O]sb}", "versions", version, "removed", false));
+        if (is_new && i == 0) {
+            s->params->journal(s->params->ctx, key, value);
+        }
+        catalog_set(s->params->out, key, value);
+        progress_add_file(s->params->progress, 0);
+    }
+}
+
+static void free_job(void *job) {
+    json_decref(((struct inode_job *)job)->names);
+    free(job);
+}
+
+/* The blocks of an interrupted run were not synced, so they are verified. */
+static int save_inode(void *ctx, struct pool_worker *w, void *job) {
+    struct tree_saver *s = ctx;
+    const struct inode_job *j = job;
+    const char *name = json_string_value(json_array_get(j->names, 0));
+    char *key = inode_key(j->stat.inode);
+    json_t *previous = catalog_get_value(&s->saved[SAVED_PREVIOUS], key);
+    json_t *resumed = catalog_get_value(&s->saved[SAVED_RESUMED], key), *version = NULL;
+    (void)w;
+    int rc = s->failure ? s->failure : describe(s, &j->stat, name, previous, &version);
+    const bool is_new = rc == CLI_DONE && (s->params->save->full || !reuse(s, previous, false, version)) &&
+                        !reuse(s, resumed, true, version);
+    rc = is_new ? download(s, &j->stat, name, previous, version) : rc;
+    if (rc == CLI_DONE) {
+        record_names(s, j->names, version, is_new);
+    } else {
+        s->failure = rc;
+    }
+    json_decref(version);
+    json_decref(previous);
+    json_decref(resumed);
+    free(key);
+    free_job(job);
+    return rc;
+}
+
+/* ---- the tree --------------------------------------------------------------------------------------------------- */
+
+static void index_files(struct catalog *c, const char *bucket, struct catalog *out) {
+    struct catalog_cursor *cursor = catalog_scan_bucket(c, bucket);
+    for (const struct catalog_entry *e; (e = catalog_next(cursor));) {
+        json_t *file = json_loads(e->value, 0, NULL);
+        struct saved_version v;
+        struct shoal_fs_stat stat;
+        if (catalog_get_version(catalog_current_version(file), &v) && v.inode && inode_get_stat(&v, &stat)) {
+            char *value = strdup(e->value);
+            CHECK(value);
+            catalog_set(out, inode_key(stat.inode), value);
+        }
+        json_decref(file);
+    }
+    catalog_cursor_free(cursor);
+}
+
+static void note_name(void *found, const char *name, const struct shoal_fs_stat *stat) {
+    char *key = NULL, *value = malloc(HEX_SIZE(sizeof(*stat)));
+    CHECK(value && asprintf(&key, "%016" PRIx64 "%s", stat->inode, name) > 0);
+    hex_encode((const uint8_t *)stat, sizeof(*stat), value);
+    catalog_set(found, key, value);
+}
+
+static int save_inodes(struct tree_saver *s) {
+    struct catalog_cursor *cursor = catalog_scan(&s->found, "");
+    const struct catalog_entry *e = catalog_next(cursor);
+    struct worker_pool pool;
+    pool_start(&pool, &(const struct pool_params){.interrupt_fd = -1, .work = save_inode, .drop = free_job, .ctx = s});
+    pool.workers_max = pool.workers_max < ACCESS_WORKERS ? pool.workers_max : ACCESS_WORKERS;
+    for (bool more = true; more && e && !s->failure;) {
+        char inode[INODE_KEY_SIZE - 1];
+        struct inode_job *j = malloc(sizeof(*j));
+        CHECK(j && hex_decode(e->value, sizeof(j->stat), (uint8_t *)&j->stat) == 0);
+        j->names = record_pack("[]");
+        memcpy(inode, e->key, sizeof(inode));
+        for (; e && memcmp(e->key, inode, sizeof(inode)) == 0; e = catalog_next(cursor)) {
+            record_append(j->names, json_string(e->key + sizeof(inode)));
+        }
+        more = pool_submit(&pool, j);
+    }
+    catalog_cursor_free(cursor);
+    const int rc = pool_finish(&pool);
+    return s->failure ? s->failure : rc;
+}
+
+static int save_snapshot(const struct tree_save *p, const char *bucket, uint64_t snapshot) {
+    struct tree_saver s = {.params = p};
+    struct catalog *const sources[SAVED_SOURCES] = {[SAVED_PREVIOUS] = p->save->previous, [SAVED_RESUMED] = p->resumed};
+    access_open(&s.access, p->save->shoal, bucket, snapshot);
+    catalog_init(&s.found, p->save->archive);
+    for (size_t i = 0; i < SAVED_SOURCES; i++) {
+        catalog_init(&s.saved[i], p->save->archive);
+        index_files(sources[i], bucket, &s.saved[i]);
+    }
+    int rc = access_walk(&s.access, note_name, &s.found);
+    rc = rc ? rc : save_inodes(&s);
+    for (size_t i = 0; i < SAVED_SOURCES; i++) {
+        catalog_clear(&s.saved[i]);
+    }
+    catalog_clear(&s.found);
+    access_close(&s.access);
+    return rc;
+}
+
+/* ---- the snapshot ----------------------------------------------------------------------------------------------- */
+
+/* The name belongs to the backup's directory, whose lock therefore shows that no other run is using it. */
+static int name_snapshot(const struct archive *a, char out[SNAPSHOT_NAME_SIZE]) {
+    char *path = realpath(a->path, NULL);
+    struct stat st;
+    struct digest tag;
+    if (!path || fstat(a->fd, &st) != 0) {
+        const int rc = archive_fail(a, "read", ".");
+        free(path);
+        return rc;
+    }
+    digest_of_parts((const struct digest_part[]){{&st.st_ino, sizeof(st.st_ino)}, {path, strlen(path)}}, 2, &tag);
+    hex_encode(tag.bytes, SNAPSHOT_TAG_SIZE, stpcpy(out, SNAPSHOT_START));
+    free(path);
+    return CLI_DONE;
+}
+
+static int remove_snapshot(struct fs_access *a, const char *name) {
+    struct fs_reply reply = {0};
+    const int error = access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOT_REMOVE, .name = name}, &reply);
+    const int rc = error == ENOENT ? CLI_DONE : access_report(&reply, a->bucket);
+    shoal_op_free(reply.op);
+    return rc;
+}
+
+static int remove_leftovers(struct fs_access *a, const char *own) {
+    struct fs_reply list = {0};
+    (void)access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOTS}, &list);
+    int rc = access_report(&list, a->bucket);
+    for (uint64_t i = 0; rc == CLI_DONE && i < list.r.number; i++) {
+        const struct shoal_fs_snapshot *s = &list.r.snapshots[i];
+        const bool is_of_backup = strlen(s->name) == strlen(own) && strncmp(s->name, own, strlen(SNAPSHOT_START)) == 0;
+        if (is_of_backup && (strcmp(s->name, own) == 0 || s->created_ms + ABANDONED_MS < sys_wall_ms())) {
+            rc = remove_snapshot(a, s->name);
+        }
+    }
+    shoal_op_free(list.op);
+    return rc;
+}
+
+int save_tree(const struct tree_save *p, const char *bucket) {
+    char name[SNAPSHOT_NAME_SIZE] = "";
+    struct fs_access present;
+    struct fs_reply taken = {0};
+    access_open(&present, p->save->shoal, bucket, 0);
+    int rc = name_snapshot(p->save->archive, name);
+    rc = rc ? rc : remove_leftovers(&present, name);
+    if (rc == CLI_DONE) {
+        (void)access_call(&present, (struct shoal_fs_call){.kind = SHOAL_FS_SNAPSHOT, .name = name}, &taken);
+        rc = access_report(&taken, bucket);
+    }
+    if (rc != CLI_DONE) {
+        cli_error("cannot take a snapshot of the bucket %s; see 'shoal snapshot ls %s'", bucket, bucket);
+    } else {
+        rc = save_snapshot(p, bucket, taken.r.number);
+        if (remove_snapshot(&present, name) != CLI_DONE) {
+            cli_error("warning: the bucket %s keeps its snapshot %s until the next backup", bucket, name);
+        }
+    }
+    shoal_op_free(taken.op);
+    access_close(&present);
+    return rc;
+}
