@@ -1,19 +1,28 @@
 /* shoal lost: lists the versions that need a lost chunk. Each member knows only the chunks that it has failed to
  * repair, so the command merges the listings of all members. */
+#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/backup/fs_access.h"
 #include "cli/term/connect.h"
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/options.h"
+#include "crypto/check.h"
 #include "crypto/digest.h"
+#include "node/base/codec.h"
+
+#define BLOCKS_KEY "(blocks)" /* all chunks of a bucket with the layout fs are listed under this name */
 
 struct lost_entry {
     struct shoal_lost lost;
     char *name; /* owns lost.name */
+    /* In a bucket with the layout fs: */
+    const char *state;
+    uint64_t inode; /* 0 unless its path is still to be found */
 };
 
 struct lost_rows {
@@ -31,7 +40,7 @@ static bool rows_add(struct lost_rows *rows, const struct shoal_lost *lost) {
         rows->items = items;
         rows->capacity = capacity;
     }
-    struct lost_entry entry = {*lost, strdup(lost->name)};
+    struct lost_entry entry = {.lost = *lost, .name = strdup(lost->name)};
     if (!entry.name) {
         return false;
     }
@@ -94,6 +103,84 @@ static int compare_rows(const void *left, const void *right) {
     return order ? order : memcmp(&a->chunk, &b->chunk, sizeof(a->chunk));
 }
 
+/* ---- buckets with the layout fs ---------------------------------------------------------------------------------- */
+
+static void rename_entry(struct lost_entry *e, const char *name) {
+    free(e->name);
+    e->lost.name = e->name = strdup(name);
+    CHECK(e->name);
+}
+
+/* The version becomes the inode and its content counter, as in a backup, so that the chunks of a file share a line. */
+static void find_inode(struct fs_access *a, struct lost_entry *e) {
+    char id[HEX_SIZE(sizeof(e->lost.version.bytes))], name[SHOAL_NAME_MAX];
+    struct fs_reply reply = {0};
+    hex_encode(e->lost.version.bytes, sizeof(e->lost.version.bytes), id);
+    const int error = access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_LOOKUP, .name = id}, &reply);
+    const struct shoal_fs_stat *stat = &reply.r.stat;
+    if (error == 0) {
+        (void)snprintf(name, sizeof(name), "%s/(inode %" PRIu64 ")", a->bucket, stat->inode);
+        rename_entry(e, name);
+        put_u64(e->lost.version.bytes, stat->inode);
+        put_u64(e->lost.version.bytes + sizeof(stat->inode), stat->content);
+        e->inode = stat->links > 0 ? stat->inode : 0;
+        e->state = stat->links > 0 ? "current" : "old";
+    } else if (reply.r.status == 0) {
+        e->state = error == ENOENT ? "old" : "unknown";
+    }
+    shoal_op_free(reply.op);
+}
+
+static int compare_inodes(const void *left, const void *right) {
+    const uint64_t a = ((const struct lost_entry *)left)->inode, b = ((const struct lost_entry *)right)->inode;
+    return (a > b) - (a < b);
+}
+
+/* The last of several hard links stays. */
+static void note_path(void *ctx, const char *name, const struct shoal_fs_stat *stat) {
+    const struct lost_rows *rows = ctx;
+    const struct lost_entry wanted = {.inode = stat->inode};
+    struct lost_entry *e = bsearch(&wanted, rows->items, rows->count, sizeof(wanted), compare_inodes);
+    while (e && e > rows->items && e[-1].inode == stat->inode) {
+        e--;
+    }
+    for (; e && e < rows->items + rows->count && e->inode == stat->inode; e++) {
+        rename_entry(e, name);
+    }
+}
+
+/* `rows` have one name. An inode does not know its names, so this walks the tree. */
+static void find_paths(struct shoal *s, struct lost_rows *rows) {
+    char bucket[SHOAL_BUCKET_MAX + 1];
+    struct fs_access a;
+    (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(rows->items->name, "/"), rows->items->name);
+    access_open(&a, s, strchr(rows->items->name, '/') ? bucket : "default", 0);
+    for (size_t i = 0; i < rows->count; i++) {
+        find_inode(&a, &rows->items[i]);
+    }
+    qsort(rows->items, rows->count, sizeof(rows->items[0]), compare_inodes);
+    if (rows->items[rows->count - 1].inode != 0) {
+        (void)access_walk(&a, note_path, rows);
+    }
+    access_close(&a);
+}
+
+static void sort_rows(struct shoal *s, struct lost_rows *rows) {
+    qsort(rows->items, rows->count, sizeof(rows->items[0]), compare_rows);
+    for (size_t first = 0, end = 0; first < rows->count; first = end) {
+        const char *name = rows->items[first].name, *slash = strchr(name, '/');
+        while (end < rows->count && strcmp(rows->items[end].name, name) == 0) {
+            end++;
+        }
+        if (strcmp(slash ? slash + 1 : name, BLOCKS_KEY) == 0) {
+            find_paths(s, &(struct lost_rows){.items = rows->items + first, .count = end - first});
+        }
+    }
+    qsort(rows->items, rows->count, sizeof(rows->items[0]), compare_rows);
+}
+
+/* ---- output ------------------------------------------------------------------------------------------------------ */
+
 static const char *state_of(struct shoal *s, const struct shoal_lost *lost) {
     if (lost->part != 0) {
         return "upload";
@@ -126,7 +213,7 @@ static void print_version(const struct shoal_lost *lost, const char *state, uint
 /* Several members list the same chunk. */
 static void print_rows(struct shoal *s, struct lost_rows *rows, bool json) {
     if (rows->count > 0) {
-        qsort(rows->items, rows->count, sizeof(rows->items[0]), compare_rows);
+        sort_rows(s, rows);
     }
     struct json_writer list = json_begin_array(stdout, NULL);
     for (size_t first = 0, end = 0; first < rows->count; first = end) {
@@ -135,7 +222,8 @@ static void print_rows(struct shoal *s, struct lost_rows *rows, bool json) {
         for (end = first + 1; end < rows->count && compare_versions(lost, &rows->items[end].lost) == 0; end++) {
             bytes += compare_rows(&rows->items[end - 1], &rows->items[end]) != 0 ? rows->items[end].lost.size : 0;
         }
-        print_version(lost, state_of(s, lost), bytes, json ? &list : NULL);
+        print_version(lost, rows->items[first].state ? rows->items[first].state : state_of(s, lost), bytes,
+                      json ? &list : NULL);
     }
     if (json) {
         json_end(&list);
@@ -168,6 +256,8 @@ const struct cli_command command_lost = {
         "Prints one line for each version that needs a chunk which no replica can supply: the version, its\n"
         "state, the amount that is lost, and the name. The state is current, old (replaced or removed, but\n"
         "still kept), upload (a part of an unfinished S3 upload) or unknown (the name has no quorum).\n\n"
+        "In a bucket with layout=fs, a removed file is BUCKET/(inode N), and a chunk that only snapshots or\n"
+        "copies of its first file still use is BUCKET/(blocks). 'shoal backup' names every unreadable file.\n\n"
         "Restore a file with 'shoal restore', put it again, or remove it with 'shoal rm --now'. Remove an old\n"
         "version with 'shoal rm --version'. Nodes find corruption when they read, repair or scrub a chunk; run\n"
         "'shoal scrub --now' on each node to check all data.\n\n"

@@ -4,10 +4,12 @@
  * A lost item stays in the table, is retried rarely, and does not count as missing. It also does not count against the
  * limit of the table, or enough of them would stop all other repairs. */
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/chunks/repair_internal.h"
+#include "node/wire/fs.h"
 
 #define LOST_AFTER_FAILURES 5 /* With the backoff they take 7.5 s, which a transient read error does not outlast. */
 #define LOST_RETRY_MS 60000
@@ -33,6 +35,9 @@ static void keep_name(struct repair_item *it, const struct name *name) {
     char text[NAME_TEXT_MAX + 1], shown[NAME_SHOWN_SIZE];
     struct lost_example *unused = NULL;
     name_show(text, name_text(name, text), shown);
+    if (fs_is_name_of_blocks(name)) { /* `shoal lost` finds the path */
+        (void)snprintf(shown, sizeof(shown), "a file in %s/", name->bucket);
+    }
     for (struct lost_example *e = r->examples; e < r->examples + CHUNKS_LOST_NAMES; e++) {
         if (e->item && strcmp(e->name, shown) == 0) {
             return;

@@ -5,6 +5,8 @@
 #include "crypto/errors.h"
 #include "node/machine/fs/fs_internal.h"
 
+#define USER_ROWS_MAX 65536 /* a longer file is taken to use the chunk */
+
 /* ---- holds ---- */
 
 static void hold_key(const struct fs_tree *x, const struct fs_chunk *chunk, struct version *ret_id,
@@ -109,6 +111,30 @@ int fs_block_next(const struct fs_tree *x, uint64_t inode, uint64_t *index) {
     }
     *index = get_u64(at.bytes + size - sizeof(*index));
     return 0;
+}
+
+int fs_find_user(struct fs_tree *x) {
+    char text[HEX_SIZE(VERSION_SIZE)] = "";
+    struct version id;
+    struct row_key key;
+    struct fs_hold hold;
+    if (hex_decode(memcpy(text, x->q->name.bytes, sizeof(text) - 1), VERSION_SIZE, id.bytes) != 0) {
+        return fs_refuse(x, FS_INVALID);
+    }
+    fs_key(x, FS_TAG_HOLD, &key);
+    fs_key_add(&key, id.bytes, sizeof(id.bytes));
+    int rc = fs_plain_get(x, &key, &fs_hold_schema, &hold);
+    if (rc != 0) {
+        return rc == ERR_NOT_FOUND ? fs_refuse(x, FS_NO_ENTRY) : rc;
+    }
+    rc = fs_inode_get(x, hold.inode, &x->response.inode);
+    struct fs_block b = {0};
+    for (uint64_t index = 0, rows = 0;
+         !fs_stops(x, rc) && rows < USER_ROWS_MAX && !digest_equal(&b.chunk.digest, &hold.digest); index++, rows++) {
+        rc = fs_block_next(x, hold.inode, &index);
+        rc = rc ? rc : fs_block_get(x, hold.inode, index, &b);
+    }
+    return rc == ERR_NOT_FOUND ? fs_refuse(x, FS_NO_INODE) : rc;
 }
 
 uint32_t fs_block_end(const struct fs_block *b) {
