@@ -10,6 +10,8 @@
 #include "crypto/check.h"
 #include "node/base/codec.h"
 
+#define OWN_XATTRS "shoal." /* a mount hides them too */
+
 /* Returns the JSON value into which `out` points, for the caller to release. */
 static json_t *find_current(const struct partial_params *p, const struct tree_entry *e, struct saved_version *out) {
     char *key = catalog_key("file", e->name, NULL);
@@ -41,6 +43,9 @@ static void describe_inode(const char *name, const struct saved_version *v, stru
     buf_init(&xattrs, SIZE_MAX);
     for (size_t i = 0; inode_get_xattr(v, i, &x); i++) {
         uint8_t size[sizeof(uint16_t)];
+        if (strncmp(x.name, OWN_XATTRS, strlen(OWN_XATTRS)) == 0) {
+            continue;
+        }
         put_u16(size, (uint16_t)x.size);
         buf_append(&xattrs, x.name, strlen(x.name) + 1);
         buf_append(&xattrs, size, sizeof(size));

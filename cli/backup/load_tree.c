@@ -117,7 +117,7 @@ static int write_content(struct name_job *j) {
     return rc;
 }
 
-static int set_attributes(const struct name_job *j, uint64_t inode) {
+static int set_attributes(struct name_job *j, uint64_t inode) {
     struct fs_access *a = &j->loader->access;
     struct saved_xattr x;
     int rc = CLI_DONE;
@@ -128,11 +128,25 @@ static int set_attributes(const struct name_job *j, uint64_t inode) {
                 .kind = SHOAL_FS_SETXATTR, .inode = inode, .name = x.name, .data = x.value, .data_size = x.size},
             j->name);
     }
-    const uint32_t parts = ATTRIBUTES | (j->version.extents ? SHOAL_FS_SIZE : 0);
     return rc ? rc
-              : access_do(
-                    a, (struct shoal_fs_call){.kind = SHOAL_FS_SETATTR, .inode = inode, .parts = parts, .to = j->stat},
-                    j->name);
+              : access_do(a,
+                          (struct shoal_fs_call){
+                              .kind = SHOAL_FS_SETATTR, .inode = inode, .parts = ATTRIBUTES, .to = j->stat},
+                          j->name);
+}
+
+/* The content comes before the extended attributes, because its change deletes those that describe it. */
+static int write_file(struct name_job *j, uint64_t inode) {
+    struct fs_access *a = &j->loader->access;
+    const struct shoal_fs_call resize = {
+        .kind = SHOAL_FS_SETATTR, .inode = inode, .parts = SHOAL_FS_SIZE, .to = j->stat};
+    const struct shoal_fs_call sync = {.kind = SHOAL_FS_FSYNC, .handle = j->handle};
+    struct saved_xattr first;
+    int rc = write_content(j);
+    rc = rc || !j->version.extents ? rc : access_do(a, resize, j->name);
+    rc = rc || !inode_get_xattr(&j->version, 0, &first) ? rc : access_do(a, sync, j->name);
+    rc = rc ? rc : set_attributes(j, inode);
+    return rc ? rc : access_do(a, sync, j->name);
 }
 
 /* Creates the inode under a temporary name, or links the inode *inode there unless that is ABSENT. */
@@ -159,10 +173,7 @@ static int create_temporary(struct name_job *j, const char *temporary, uint64_t 
     *inode = reply.r.stat.inode;
     j->handle = reply.r.handle;
     shoal_op_free(reply.op);
-    rc = rc || !j->handle ? rc : write_content(j);
-    rc = rc || !is_new ? rc : set_attributes(j, *inode);
-    rc = rc || !j->handle ? rc
-                          : access_do(a, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC, .handle = j->handle}, j->name);
+    rc = rc || !is_new ? rc : (j->handle ? write_file : set_attributes)(j, *inode);
     access_release(a, j->handle);
     return rc;
 }
