@@ -199,17 +199,38 @@ static bool is_version(const uint8_t *result, size_t size) {
     return found;
 }
 
-static void version_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
-    struct pull *p = ctx;
+static void version_checked(struct pull *p, bool exists) {
     struct repair_item *it = pull_item(p);
-    (void)config;
-    if (status == 0 && is_version(result, size) && !it->gone) {
+    if (exists && !it->gone) {
         it->acknowledged = true;
         read_references(p);
     } else {
         it->settled = false;
         pull_fetch(p);
     }
+}
+
+static void hold_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct fs_response r;
+    (void)config;
+    version_checked(ctx, status == 0 && schema_decode(&fs_response_schema, result, size, &r) == 0 &&
+                             (r.refusal == FS_OK || r.refusal == FS_NO_INODE));
+}
+
+/* In a bucket with the layout fs, a hold takes the place of the version; see fs_find_user. */
+static void version_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct pull *p = ctx;
+    struct groups *g = p->repair->chunks->params.groups;
+    char id[HEX_SIZE(VERSION_SIZE)];
+    (void)config;
+    if (status != ERR_LAYOUT || !fs_is_name_of_blocks(&p->name)) {
+        version_checked(p, status == 0 && is_version(result, size));
+        return;
+    }
+    hex_encode(p->after.bytes, VERSION_SIZE, id);
+    const struct query q = {
+        .kind = QUERY_FS, .name = p->name, .fs = {.op = FS_LOOKUP, .name = {(const uint8_t *)id, sizeof(id) - 1}}};
+    groups_query(g, groups_of(g, name_position(&p->name)), &q, CHUNKS_ATTEMPT_MS, hold_read, p);
 }
 
 /* A reference stays pending long after its put has ended. The put is over if its version exists (I6). */

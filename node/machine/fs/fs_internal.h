@@ -128,7 +128,7 @@ uint32_t fs_block_end(const struct fs_block *b);
 int fs_block_set(struct fs_tree *x, struct fs_inode *inode, uint64_t index, const struct fs_block *b);
 /* Releases the chunk and the patches of a row that has been deleted. */
 int fs_block_release(struct fs_tree *x, const struct fs_chunk *chunk, size_t patch_bytes);
-/* FS_LOOKUP without a directory, for `shoal lost`: the name is the id of a reference in hexadecimal. Finds the inode
+/* FS_LOOKUP without a directory, for lost chunks: the name is the id of a reference in hexadecimal. Finds the inode
  * that first used the chunk. Refuses with FS_NO_ENTRY without a hold, and with FS_NO_INODE if only others use it. */
 int fs_find_user(struct fs_tree *x);
 /* Refuses a chunk whose reference may have been dropped (I7). */
