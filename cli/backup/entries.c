@@ -75,15 +75,6 @@ bool catalog_bucket_is_fs(const json_t *bucket) {
     return json_integer_value(json_object_get(bucket, "layout")) == SHOAL_LAYOUT_FS;
 }
 
-/* A file is too small for the numbers that need a string. */
-bool catalog_get_extent(const json_t *extents, size_t index, uint64_t *ret_offset, uint64_t *ret_size) {
-    json_int_t offset = 0, size = 0;
-    const bool valid = json_unpack(json_array_get(extents, index), "[II]", &offset, &size) == 0;
-    *ret_offset = (uint64_t)offset;
-    *ret_size = (uint64_t)size;
-    return valid && offset >= 0 && size > 0;
-}
-
 static bool get_extents(const json_t *version, struct saved_version *out) {
     out->inode = json_object_get(version, "inode");
     out->extents = json_object_get(version, "extents");
@@ -91,7 +82,7 @@ static bool get_extents(const json_t *version, struct saved_version *out) {
     bool valid = !out->extents || (out->inode && json_is_array(out->extents) && S_ISREG(out->attributes.mode));
     uint64_t end = 0, offset = 0, size = 0;
     for (size_t i = 0; valid && i < json_array_size(out->extents); i++, end = offset + size) {
-        valid = catalog_get_extent(out->extents, i, &offset, &size) && offset >= end && offset + size <= out->size;
+        valid = inode_get_extent(out->extents, i, &offset, &size) && offset >= end && offset + size <= out->size;
         out->data_size += size;
     }
     return valid;

@@ -42,7 +42,6 @@ struct saved_version {
     const json_t *extents; /* NULL unless it has holes; the blocks and the digest then cover only these ranges */
     uint64_t data_size;    /* of the blocks */
 };
-bool catalog_get_extent(const json_t *extents, size_t index, uint64_t *ret_offset, uint64_t *ret_size);
 /* Whether the value of a file belongs to a bucket with the layout fs, and whether that of a bucket has it. */
 bool catalog_file_is_fs(const json_t *file);
 bool catalog_bucket_is_fs(const json_t *bucket);

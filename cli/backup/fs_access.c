@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cli/backup/inodes.h"
 #include "cli/backup/listing.h"
 #include "cli/term/command.h"
 #include "cli/term/name_escape.h"
@@ -68,8 +69,8 @@ int access_do(struct fs_access *a, struct shoal_fs_call call, const char *name) 
 /* ---- the walk --------------------------------------------------------------------------------------------------- */
 
 /* A directory that is being read. The levels are on the heap, because a tree may have any depth. */
-struct walk_level {
-    struct walk_level *above;
+struct open_level {
+    struct open_level *above;
     struct shoal_fs_handle *handle;
     struct fs_reply page;
     uint64_t offset, next; /* of the next entry: in the directory, and in the page */
@@ -88,8 +89,8 @@ static const char *path_set(struct buf *path, size_t kept, const char *name, boo
     return (const char *)path->bytes;
 }
 
-static struct walk_level *descend(struct fs_access *a, struct walk_level *above, uint64_t inode, size_t path_size) {
-    struct walk_level *l = calloc(1, sizeof(*l));
+static struct open_level *descend(struct fs_access *a, struct open_level *above, uint64_t inode, size_t path_size) {
+    struct open_level *l = calloc(1, sizeof(*l));
     CHECK(l && access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_OPENDIR, .inode = inode}, &l->page) == 0);
     l->above = above;
     l->handle = l->page.r.handle;
@@ -97,8 +98,8 @@ static struct walk_level *descend(struct fs_access *a, struct walk_level *above,
     return l;
 }
 
-static struct walk_level *ascend(struct fs_access *a, struct walk_level *l) {
-    struct walk_level *above = l->above;
+static struct open_level *ascend(struct fs_access *a, struct open_level *l) {
+    struct open_level *above = l->above;
     shoal_op_free(l->page.op);
     access_release(a, l->handle);
     free(l);
@@ -107,7 +108,7 @@ static struct walk_level *ascend(struct fs_access *a, struct walk_level *l) {
 
 int access_walk(struct fs_access *a, access_visitor *visit, void *ctx) {
     struct fs_reply root = {0};
-    struct walk_level *l = NULL;
+    struct open_level *l = NULL;
     struct buf path;
     buf_init(&path, SIZE_MAX);
     (void)access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_GETATTR, .inode = SHOAL_FS_ROOT}, &root);
@@ -148,7 +149,7 @@ int access_walk(struct fs_access *a, access_visitor *visit, void *ctx) {
 static void add_extent(json_t *extents, uint64_t offset, uint64_t size) {
     const size_t last = json_array_size(extents) - 1;
     uint64_t last_offset = 0, last_size = 0;
-    if (catalog_get_extent(extents, last, &last_offset, &last_size) && last_offset + last_size == offset) {
+    if (inode_get_extent(extents, last, &last_offset, &last_size) && last_offset + last_size == offset) {
         CHECK(json_array_remove(extents, last) == 0);
         offset = last_offset;
         size += last_size;

@@ -64,6 +64,15 @@ bool inode_get_xattr(const struct saved_version *v, size_t index, struct saved_x
     return valid;
 }
 
+/* No offset in a file exceeds 2^53, so none is a string. */
+bool inode_get_extent(const json_t *extents, size_t index, uint64_t *ret_offset, uint64_t *ret_size) {
+    json_int_t offset = 0, size = 0;
+    const bool valid = json_unpack(json_array_get(extents, index), "[II]", &offset, &size) == 0;
+    *ret_offset = (uint64_t)offset;
+    *ret_size = (uint64_t)size;
+    return valid && offset >= 0 && size > 0;
+}
+
 bool inode_is_valid(const char *name, const struct saved_version *v) {
     const json_t *xattrs = json_object_get(v->inode, "xattrs");
     const char *last_slash = strrchr(name, '/');
@@ -87,7 +96,7 @@ struct extent_cursor {
 static int pass_block(struct extent_cursor *at, const uint8_t *bytes, size_t size, content_sink *sink, void *ctx) {
     int rc = CLI_DONE;
     for (size_t done = 0, part; rc == CLI_DONE && done < size; done += part) {
-        CHECK(at->size > 0 || catalog_get_extent(at->extents, at->next++, &at->offset, &at->size));
+        CHECK(at->size > 0 || inode_get_extent(at->extents, at->next++, &at->offset, &at->size));
         part = size - done < at->size ? size - done : (size_t)at->size;
         rc = sink(ctx, at->offset, bytes + done, part);
         at->offset += part;

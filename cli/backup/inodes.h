@@ -7,7 +7,7 @@
 #include "cli/lib/shoal_fs.h"
 
 #define INODE_XATTR_MAX 65536 /* bytes of a value */
-#define INODE_KEY_SIZE 17
+#define INODE_KEY_SIZE 17     /* with its terminator */
 
 /* Sixteen hexadecimal digits, which sort as the numbers do. The caller frees them. */
 char *inode_key(uint64_t number);
@@ -23,6 +23,7 @@ struct saved_xattr {
     size_t size;
 };
 bool inode_get_xattr(const struct saved_version *v, size_t index, struct saved_xattr *out); /* false after the last */
+bool inode_get_extent(const json_t *extents, size_t index, uint64_t *ret_offset, uint64_t *ret_size);
 bool inode_is_valid(const char *name, const struct saved_version *v);
 
 /* Passes the content of any version to `sink`, in order and without its holes. */

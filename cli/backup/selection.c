@@ -106,7 +106,7 @@ static bool add_name(const struct file_selection *s, struct catalog *c, const ch
     const bool is_folder = text[size - 1] == '/' || (has_scheme && !strchr(text, '/'));
     /* With the layout fs, a name keeps even the bucket "default". */
     if (!is_folder && ((shoal_check_name(text, size, name) == 0 && add_named_file(s, c, name, out)) ||
-                       add_named_file(s, c, text, out))) {
+                       (name_is_plain(text) && add_named_file(s, c, text, out)))) {
         return true;
     }
     (void)snprintf(name, sizeof(name), "%s%s", text, text[size - 1] == '/' ? "" : "/");

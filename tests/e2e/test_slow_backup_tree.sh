@@ -1,5 +1,6 @@
 #!/bin/sh
 # A bucket with the layout fs survives a backup, a restore and a rescue, and a lost chunk costs only its file.
+# shellcheck shell=dash
 # shellcheck source=tests/e2e/lib.sh
 . "$(dirname "$0")/lib.sh"
 # shellcheck source=tests/e2e/backup_lib.sh
@@ -110,7 +111,8 @@ stop_node 1
 must corrupt_marks 1 lost
 
 expect 0 "a rescue with a lost chunk" shoal 5 rescue --from "$work/1" --yes
-grep -q "^  home/(inode $inode)$" stdout && grep -q '^readable files: *8$' stdout || fail "its report: $(cat stdout)"
+grep -q "^  home/(inode $inode)$" stdout || fail "it does not name the file: $(cat stdout)"
+grep -q '^readable files: *8$' stdout || fail "it counts the file as readable: $(cat stdout)"
 start 5
 wait_for 60 "status names the file" reports 5 "home/(inode $inode)"
 expect 0 "a repair from the backup" shoal 5 restore --json "$b" home/moved/doomed
@@ -120,7 +122,8 @@ stop_node 5
 
 start 1
 expect 7 "a backup with a lost chunk" shoal 1 backup --json "$work/new"
-[ "$(result .lost_versions)" = 1 ] && grep -q 'lacks home/moved/doomed' stderr || fail "its report: $(cat stdout stderr)"
+[ "$(result .lost_versions)" = 1 ] || fail "its result: $(cat stdout)"
+grep -q 'lacks home/moved/doomed' stderr || fail "it does not name the file: $(cat stderr)"
 wait_for 60 "lost names the path" lists_loss
 expect 0 "a full backup takes the file from the previous one" shoal 1 backup --full --keep 1 "$b"
 expect 0 "the pruned backup is intact" "$SHOAL" backup --verify "$b"

@@ -1,7 +1,7 @@
 # Shared by the backup tests of buckets with the layout fs, after lib.sh. They need root, FUSE and extended attributes.
 # shellcheck shell=dash disable=SC2154 # lib.sh sets $work
 
-[ "$(id -u)" -eq 0 ] && (: <>/dev/fuse) 2>/dev/null || skip 'needs root and /dev/fuse'
+([ "$(id -u)" -eq 0 ] && : <>/dev/fuse) 2>/dev/null || skip 'needs root and /dev/fuse'
 command -v setfattr >/dev/null || skip 'needs attr'
 m=$work/mount
 mkdir "$m"
