@@ -234,6 +234,7 @@ static void get_fields(const struct schema *s, struct cbor_reader *r, unsigned c
     }
     for (unsigned i = count; i < s->count; i++) {
         memset((uint8_t *)out + s->fields[i].at, 0, s->fields[i].size);
+        memset((uint8_t *)out + s->fields[i].count_at, 0, s->fields[i].count_size);
     }
     cbor_require(r, !r->error && (!s->valid || s->valid(out)));
 }
