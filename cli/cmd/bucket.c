@@ -161,9 +161,12 @@ static void print_record(const struct shoal_bucket_record *r) {
 }
 
 static void print_json(struct json_writer *w, const struct shoal_bucket *b, const struct shoal_storage_policy *p,
-                       const uint64_t *stored_bytes) {
+                       const char *layout, const uint64_t *stored_bytes) {
     json_open_object(w, NULL);
     bucket_print_members(w, b, p);
+    if (layout) {
+        JSON_PUT(w, json_text("layout", layout));
+    }
     if (stored_bytes) {
         JSON_PUT(w, json_uint("stored_size", *stored_bytes));
     }
@@ -188,7 +191,7 @@ static int print_line(struct bucket_command *c, struct json_writer *list, const 
         if (exit_code != CLI_DONE) {
             return exit_code;
         }
-        print_json(list, b, &policy, NULL);
+        print_json(list, b, &policy, NULL, NULL);
     } else {
         char size[FORMAT_SIZE_MAX];
         format_size(b->bytes, size);
@@ -261,8 +264,9 @@ static int bucket_stat(struct bucket_command *c) {
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
+    const char *layout = fs_layout_name(c->shoal, c->bucket);
     if (c->json) {
-        print_json(JSON_TO(stdout), &b, &policy, c->stored ? &stored_bytes : NULL);
+        print_json(JSON_TO(stdout), &b, &policy, layout, c->stored ? &stored_bytes : NULL);
         return 0;
     }
     format_size(b.bytes, size);
@@ -278,6 +282,9 @@ static int bucket_stat(struct bucket_command *c) {
         puts(b.record.versioning == SHOAL_VERSIONING_ENABLED
                  ? "keeps     all versions: versioning is enabled"
                  : "keeps     the versions from before versioning was suspended");
+    }
+    if (layout) {
+        printf("layout    %s\n", layout);
     }
     print_record(&b.record);
     print_storage(&policy);
@@ -424,7 +431,12 @@ static int bucket_rm(struct bucket_command *c) {
     if (b.old_versions > 0 && !is_fs) {
         return refuse(c, ERR_PRECONDITION, "it holds kept versions: remove them with 'shoal rm -r --now'");
     }
-    exit_code = b.record.created_ms != 0 ? cli_finish(shoal_bucket_delete(c->shoal, c->bucket, NULL)) : CLI_DONE;
+    const int rc = b.record.created_ms != 0 ? shoal_finish(shoal_bucket_delete(c->shoal, c->bucket, NULL)) : 0;
+    if (rc == SHOAL_ERR_IN_USE && is_fs) {
+        return refuse(c, ERR_PRECONDITION,
+                      "it has snapshots: list them with 'shoal snapshot ls', and remove them with 'shoal snapshot rm'");
+    }
+    exit_code = cli_report_last(rc);
     exit_code = exit_code ? exit_code : abort_uploads(c);
     return exit_code ? exit_code : send_settings(c, NULL);
 }
@@ -493,7 +505,7 @@ static const struct cli_option options[] = {
     {"json", 0, NULL,
      "Print {name, files, size, kept_versions, kept_size, versions, keep_seconds, files_max, size_max, class, "
      "after_seconds, compress} for each bucket. One that was created explicitly adds {created, owner, versioning, "
-     "object_lock}, and a default retention {retention, retention_days, retention_years}.",
+     "object_lock}, and a default retention {retention, retention_days, retention_years}. stat adds {layout}.",
      CLI_FLAG(struct bucket_command, json)},
     {"stored", 0, NULL,
      "Add the files' disk space on all nodes together, or the field stored_size. This takes a request per file.",

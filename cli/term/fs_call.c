@@ -18,16 +18,27 @@ int fs_call_or_report(struct shoal *s, const char *bucket, struct shoal_fs_call 
                    : report(bucket, (*ret_result)->status, (*ret_result)->message);
 }
 
-/* It frees its operations, because a backup checks every bucket. */
-int fs_check_layout(struct shoal *s, const char *bucket, bool *ret_is_fs) {
+/* It frees its operations, because a backup checks every bucket. Returns the status of a failure. */
+static int find_layout(struct shoal *s, const char *bucket, bool reports, bool *ret_is_fs) {
     const struct shoal_fs_result *result = NULL;
     struct shoal_op *fs = shoal_fs_open(s, bucket, NULL);
     struct shoal_op *op = shoal_fs_call(fs, SHOAL_OPTIONS(shoal_fs_call, .kind = SHOAL_FS_USAGE));
     const int ended = shoal_fs_result(op, &result), rc = ended != 0 ? ended : result->status;
     const bool is_flat = rc == SHOAL_ERR_LAYOUT || rc == SHOAL_ERR_NO_BUCKET || rc == SHOAL_ERR_VERSION;
-    const int exit_code = report(bucket, is_flat ? 0 : rc, ended != 0 ? shoal_op_error(op) : result->message);
+    if (reports && !is_flat) {
+        (void)report(bucket, rc, ended != 0 ? shoal_op_error(op) : result->message);
+    }
     *ret_is_fs = rc == 0;
     shoal_op_free(op);
     shoal_op_free(fs);
-    return exit_code;
+    return is_flat ? 0 : rc;
+}
+
+int fs_check_layout(struct shoal *s, const char *bucket, bool *ret_is_fs) {
+    return cli_exit_of(find_layout(s, bucket, true, ret_is_fs));
+}
+
+const char *fs_layout_name(struct shoal *s, const char *bucket) {
+    bool is_fs = false;
+    return find_layout(s, bucket, false, &is_fs) != 0 ? NULL : is_fs ? "fs" : "flat";
 }

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/term/connect.h"
+#include "cli/term/fs_call.h"
 #include "cli/term/name_args.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/transfer.h"
@@ -43,6 +45,36 @@ static int vacate_folder(void *ctx, struct pool_worker *w, void *job) {
                                 &removed);
 }
 
+/* Whether the whole of a directory moves to another one in the same bucket. */
+static bool may_be_rename(const struct transfer *t) {
+    const struct tree_options *o = t->options;
+    const size_t bucket = strcspn(t->from, "/") + 1;
+    return o->plan.direction == PLAN_MOVE && o->filter.count == 0 && !o->dry_run &&
+           strncmp(t->from, t->to, bucket) == 0 && t->from[bucket] != '\0' && t->to[bucket] != '\0';
+}
+
+/* A bucket with the layout fs renames a directory in one step, unless the new one has entries. */
+static int rename_directory(struct transfer *t, bool *ret_renamed) {
+    char bucket[SHOAL_BUCKET_MAX + 1];
+    struct shoal *s;
+    (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(t->from, "/"), t->from);
+    int exit_code = cli_connect(t->options->args, NULL, -1, &s);
+    const char *layout = exit_code == CLI_DONE ? fs_layout_name(s, bucket) : NULL;
+    if (layout && strcmp(layout, "fs") == 0) {
+        const int rc = shoal_finish(shoal_move(s, t->from, t->to, NULL));
+        *ret_renamed = rc == 0;
+        exit_code = rc == ERR_PRECONDITION ? CLI_DONE : cli_report_last(rc);
+    }
+    shoal_close(s);
+    for (size_t i = 0; *ret_renamed && i < t->source.count; i++) {
+        struct tree_entry *e = t->source.all[i];
+        if (!e->is_directory) {
+            transfer_done(t, &(const struct plan_action){.kind = ACTION_TRANSFER, .entry = e});
+        }
+    }
+    return exit_code;
+}
+
 int tree_copy(struct tree_options *o, const char *from, const char *to, bool if_absent) {
     struct tree_copying *c = calloc(1, sizeof(*c));
     CHECK(c);
@@ -54,7 +86,11 @@ int tree_copy(struct tree_options *o, const char *from, const char *to, bool if_
     if (exit_code == CLI_DONE && remote_index_is_empty(&t->source)) {
         exit_code = names_report_empty_folder(o->command, from);
     }
-    if (exit_code == CLI_DONE && transfer_plan(t)) {
+    bool renamed = false;
+    if (exit_code == CLI_DONE && may_be_rename(t)) {
+        exit_code = rename_directory(t, &renamed);
+    }
+    if (exit_code == CLI_DONE && !renamed && transfer_plan(t)) {
         transfer_run(t, 1 << ACTION_DIRECTORY | 1 << ACTION_TRANSFER, copy_entry, c);
         if (transfer_may_delete(t)) {
             transfer_run(t, 1 << ACTION_VACATE, vacate_folder, c);

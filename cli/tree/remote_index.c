@@ -57,6 +57,11 @@ static bool normalize(const char *name, char *out) {
     return outside == 0;
 }
 
+/* A bucket with the layout fs can hold one. */
+static bool is_special(uint32_t mode) {
+    return S_ISFIFO(mode) || S_ISSOCK(mode) || S_ISCHR(mode) || S_ISBLK(mode);
+}
+
 static bool add_entry(void *ctx, const struct shoal_file *listed) {
     const struct index_reader *r = ctx;
     char name[REMOTE_NAME_SIZE + sizeof("default/")], path[sizeof(name)];
@@ -82,6 +87,9 @@ static bool add_entry(void *ctx, const struct shoal_file *listed) {
     }
     struct tree_entry *e = entries_add(r->entries, is_directory || path[0] != '\0' ? path : "unnamed", is_directory);
     e->state = is_inside || !r->for_local_paths ? ENTRY_PRESENT : ENTRY_UNNAMEABLE;
+    if (e->state == ENTRY_PRESENT && is_special(listed->attributes.mode) && listed->size == 0) {
+        e->state = ENTRY_SPECIAL;
+    }
     e->name = strdup(name);
     CHECK(e->name);
     e->size = listed->size;

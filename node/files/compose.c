@@ -23,6 +23,7 @@
 
 #include "node/base/container.h"
 #include "node/files/sequence_internal.h"
+#include "node/files/tree_internal.h"
 #include "node/machine/rows/row_digest.h"
 #include "node/wire/pieces.h"
 
@@ -66,6 +67,10 @@ struct composing {
     size_t kept;        /* its share of files->parts_kept */
     uint64_t missed_ms; /* since when reads have been failing, or 0 */
     struct files_result result;
+    /* For another attempt, if a bucket has the layout fs: */
+    struct files_compose_params request;
+    struct kept_attributes attributes;
+    struct tree_compose *tree;
 };
 
 static const char *verb_of(enum files_composition kind) {
@@ -91,6 +96,7 @@ static void composing_free(struct composing *c) {
     }
     free(c->parts);
     buf_release(&c->names);
+    attributes_release(&c->attributes);
     sequence_reader_release(&c->chunks);
     sequence_release(&c->gathered);
     free(c);
@@ -210,6 +216,30 @@ static void find_first_result(struct composing *c) {
     groups_query(g, groups_of(g, name_position(&q.name)), &q, FILES_TIMEOUT_MS, state_read, c);
 }
 
+static void tree_composed(void *ctx, const struct files_result *result) {
+    struct composing *c = ctx;
+    c->tree = NULL;
+    c->result = *result;
+    report(c);
+}
+
+static void continue_in_tree(struct composing *c) {
+    struct piece *pieces = calloc(c->count, sizeof(*pieces));
+    CHECK(pieces);
+    for (uint32_t i = 0; i < c->count; i++) {
+        pieces[i] = c->parts[i].piece;
+    }
+    c->request.attributes = c->attributes.are;
+    c->tree = tree_compose_begin(c->files, &(const struct tree_compose_params){.request = &c->request,
+                                                                               .verb = verb_of(c->kind),
+                                                                               .to = &c->to,
+                                                                               .pieces = pieces,
+                                                                               .count = c->count,
+                                                                               .done = tree_composed,
+                                                                               .ctx = c});
+    free(pieces);
+}
+
 static void composed(void *ctx, const struct files_result *result) {
     struct composing *c = ctx;
     bool crowded = c->files->parts_kept >= PARTS_KEPT_MAX;
@@ -221,8 +251,10 @@ static void composed(void *ctx, const struct files_result *result) {
         go_on(next);
     }
     const int status = result->status;
-    if (c->completes && c->parts &&
-        (status == ERR_NOT_FOUND || status == ERR_STALE || status == ERR_PRECONDITION || status == ERR_FULL)) {
+    if (status == ERR_LAYOUT && c->state != COMPOSING_NAMING && c->request.fence.token == 0) {
+        continue_in_tree(c);
+    } else if (c->completes && c->parts &&
+               (status == ERR_NOT_FOUND || status == ERR_STALE || status == ERR_PRECONDITION || status == ERR_FULL)) {
         find_first_result(c);
     } else {
         report(c);
@@ -552,6 +584,11 @@ struct composing *files_compose_begin(struct files *f, const struct files_compos
                                                                  .more = put_wants,
                                                                  .done = composed,
                                                                  .ctx = c});
+    put_stays_flat(c->put);
+    c->request = *params;
+    if (attributes_keep(&c->attributes, &params->attributes) != 0) {
+        put_fail(c->put, ERR_NOMEM, NULL);
+    }
     return c;
 }
 
@@ -656,7 +693,9 @@ void files_compose_end(struct composing *c) {
 
 void files_compose_abandon(struct composing *c) {
     c->done = NULL;
-    if (c->put) {
+    if (c->tree) {
+        tree_compose_abandon(c->tree);
+    } else if (c->put) {
         files_put_abandon(c->put);
         c->put = NULL;
         composing_unref(c);

@@ -167,8 +167,9 @@ static void decide(struct conversion *c, const struct storage_policy *policy) {
     c->step = step_for(c, policy);
 }
 
-static void policy_read(void *ctx, int status, const struct storage_policy *policy) {
+static void policy_read(void *ctx, int status, const struct storage_policy *policy, bool is_fs) {
     struct conversion *c = ctx;
+    (void)is_fs;
     c->step = CONVERSION_NONE;
     if (status == 0) {
         decide(c, policy);

@@ -38,7 +38,7 @@ const char *files_remedy(int status) {
         return "the bucket's backlog of event notifications is full; repair its webhook, or remove its notification "
                "rules";
     case ERR_LAYOUT:
-        return "the bucket has the layout fs, which does not support this; use it through 'shoal mount'";
+        return "the bucket has the layout fs, which does not support this; use a flat bucket, or 'shoal mount'";
     case ERR_BUSY:
         return "the node is overloaded; retry later";
     default:

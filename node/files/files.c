@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "node/files/internal.h"
+#include "node/files/tree_internal.h"
 #include "node/machine/rows/row_digest.h"
 
 int files_new(const struct files_params *params, struct files **ret_files) {
@@ -20,6 +21,8 @@ int files_new(const struct files_params *params, struct files **ret_files) {
     TAILQ_INIT(&f->quota_queries);
     TAILQ_INIT(&f->policy_queries);
     TAILQ_INIT(&f->stored_sizes);
+    TAILQ_INIT(&f->tree_gets);
+    TAILQ_INIT(&f->tree_compositions);
     int rc = outbox_new(f);
     rc = rc ? rc : old_versions_new(f);
     rc = rc ? rc : upload_sweep_new(f);
@@ -54,6 +57,8 @@ void files_free(struct files *f) {
     quota_release(f);
     policy_release(f);
     stored_size_release(f);
+    tree_gets_release(f);
+    tree_compositions_release(f);
     free(f);
 }
 
@@ -87,6 +92,11 @@ size_t files_storing(const struct files *f) {
 void files_watch_storing(struct files *f, void (*spent)(void *ctx), void *ctx) {
     f->spent = spent;
     f->spent_ctx = ctx;
+}
+
+void files_set_block_reader(struct files *f, files_block_reader *read, void *reader) {
+    f->read_block = read;
+    f->block_reader = reader;
 }
 
 bool files_busy(const struct files *f) {

@@ -144,10 +144,11 @@ struct files_head {
 struct files_get_params {
     const char *name;
     size_t name_size;
-    struct version version;  /* zeros: the current version */
-    uint64_t offset, length; /* length UINT64_MAX: to the end */
-    bool as_object;          /* a marker, or an offset past the end, gives a head and no data */
-    bool verifies_inline;    /* the reader verifies a whole inline file with the digest in its head (I8) */
+    struct version version;   /* zeros: the current version */
+    struct upload_ref upload; /* it reads this part of an upload to the name, whatever its version */
+    uint64_t offset, length;  /* length UINT64_MAX: to the end */
+    bool as_object;           /* a marker, or an offset past the end, gives a head and no data */
+    bool verifies_inline;     /* the reader verifies a whole inline file with the digest in its head (I8) */
     void (*head)(void *ctx, const struct files_head *head);
     void (*data)(void *ctx, const uint8_t *bytes, size_t size);
     /* If set, it is offered the content of each whole chunk before `data` is. It returns whether it takes `buffer`,
@@ -316,6 +317,13 @@ void files_bucket_set(struct files *f, const char *bucket, size_t size, const st
 /* Needs FEATURE_CODED_CHUNKS. The policy gets the present time, or its own `changed_ms` if that is later. */
 void files_bucket_set_storage(struct files *f, const char *bucket, size_t size, const struct storage_policy *policy,
                               files_done_cb *done, void *ctx);
+
+/* All of the operations above also serve buckets with the layout `fs`, whose blocks node/fs reads. The reader responds
+ * like FS_READ, and returns false if memory runs out. */
+typedef void files_block_cb(void *ctx, int status, const struct fs_response *response);
+typedef bool files_block_reader(void *reader, const struct name *tree, const struct fs_request *q, files_block_cb *done,
+                                void *ctx);
+void files_set_block_reader(struct files *f, files_block_reader *read, void *reader);
 
 /* Hooks for the groups; see struct groups_hooks. */
 void files_applied(struct files *f, uint32_t group, const struct machine_effect *effects, size_t count);

@@ -15,6 +15,7 @@
 #include "node/base/container.h"
 #include "node/files/pin_internal.h"
 #include "node/files/sequence_internal.h"
+#include "node/files/tree_internal.h"
 #include "node/machine/rows/row_digest.h"
 
 #define GET_MAGIC 0x47455421u
@@ -63,6 +64,7 @@ struct files_get {
     uint64_t progress_ms;
     struct timer timer;
     struct files_result result;
+    struct tree_get *tree; /* it reads from a bucket with the layout fs, and stays NAMING meanwhile */
 };
 
 static void get_free(struct files_get *g) {
@@ -96,7 +98,7 @@ static void pin_changed(struct pin_holder *h) {
 }
 
 static void pin_version(struct files_get *g) {
-    if (!g->pin.pin) {
+    if (!g->pin.pin && !name_is_upload(&g->name)) {
         pin_acquire(g->files, &g->name, &g->head.version, &g->pin);
     }
 }
@@ -508,9 +510,30 @@ static bool reader_verifies_row(const struct files_get *g, const struct name_row
            g->params.length >= row->size;
 }
 
+static void tree_read(void *ctx, const struct files_result *result) {
+    struct files_get *g = ctx;
+    g->tree = NULL;
+    g->result = *result;
+    get_over(g);
+}
+
+static void continue_in_tree(struct files_get *g) {
+    if (g->params.layout) {
+        get_fail(g, ERR_NOT_FOUND, "a file in a bucket with the layout fs has no list of chunks");
+        return;
+    }
+    g->state = GET_NAMING;
+    g->tree = tree_get_begin(g->files, &g->name, &g->params, tree_read, g);
+    tree_get_pause(g->tree, g->paused);
+}
+
 static void first_look(struct files_get *g, const struct name_row *row, int rc, struct sequence *chunks) {
     drop_slots(g);
     pin_release(&g->pin);
+    if (rc == ERR_LAYOUT) {
+        continue_in_tree(g);
+        return;
+    }
     if (rc == 0 && !reader_verifies_row(g, row) && !name_row_intact(row)) {
         get_fail(
             g, ERR_CORRUPT,
@@ -591,6 +614,7 @@ struct files_get *files_get_begin(struct files *f, const struct files_get_params
         get_over(g);
     } else {
         g->text_size = name_text(&g->name, g->text);
+        CHECK(params->upload.part == 0 || name_set_upload(&g->name, params->upload.id, params->upload.part) == 0);
         get_name(g);
     }
     return g;
@@ -598,11 +622,17 @@ struct files_get *files_get_begin(struct files *f, const struct files_get_params
 
 void files_get_pause(struct files_get *g) {
     g->paused = true;
+    if (g->tree) {
+        tree_get_pause(g->tree, true);
+    }
 }
 
 void files_get_resume(struct files_get *g) {
     CHECK(g->magic == GET_MAGIC);
     g->paused = false;
+    if (g->tree) {
+        tree_get_pause(g->tree, false);
+    }
     g->progress_ms = clock_now_ms(g->files->params.clock);
     if (g->state == GET_READING) {
         get_soon(g);
@@ -612,6 +642,10 @@ void files_get_resume(struct files_get *g) {
 void files_get_abandon(struct files_get *g) {
     CHECK(g->magic == GET_MAGIC);
     g->abandoned = true;
+    if (g->tree) {
+        tree_get_abandon(g->tree);
+        g->tree = NULL;
+    }
     if (g->state != GET_OVER) {
         get_over(g);
     }

@@ -35,6 +35,7 @@ struct cached_policy {
     char bucket[NAME_BUCKET_MAX + 1];
     uint64_t read_ms; /* when its query was sent */
     struct storage_policy policy;
+    bool is_fs;
 };
 
 struct files {
@@ -61,6 +62,11 @@ struct files {
     TAILQ_HEAD(, stored_size) stored_sizes;
     TAILQ_HEAD(, policy_query) policy_queries;
     struct cached_policy policies[POLICIES_CACHED];
+    TAILQ_HEAD(, tree_get) tree_gets;
+    TAILQ_HEAD(, tree_compose) tree_compositions;
+    uint32_t tree_blocks; /* in the windows of all tree_gets */
+    files_block_reader *read_block;
+    void *block_reader;
     struct pin *pins; /* by version */
     struct leader_task *outbox, *old_versions, *upload_sweep, *convert_notice;
     uint64_t notice_due_ms; /* see convert_notice.c */
@@ -124,6 +130,7 @@ void put_imports(struct files_put *p);
 const struct chunk_ref *put_unconfirmed(const struct files_put *p); /* NULL: none is left */
 void put_rewrite(struct files_put *p, uint8_t *stored, size_t size);
 void put_describe(struct files_put *p, const struct attributes *attributes);
+void put_stays_flat(struct files_put *p);            /* it fails with ERR_LAYOUT in a bucket with the layout fs */
 void put_in_place(struct files_put *p);              /* it is a rename within the bucket, and adds no file */
 void put_frees(struct files_put *p, uint64_t bytes); /* its commit frees this much of the bucket's quota */
 void put_completes(struct files_put *p, const struct upload_completion *completion);
@@ -159,7 +166,9 @@ void quota_release(struct files *f);
 
 /* policy.c: the storage policy of a name's bucket */
 bool policy_known(struct files *f, const struct name *n, struct storage_policy *out); /* false: call policy_fetch */
-typedef void policy_cb(void *ctx, int status, const struct storage_policy *policy);   /* the defaults after a failure */
+bool policy_is_of_fs(struct files *f, const struct name *n); /* the known one belongs to a bucket with that layout */
+/* After a failure it gets the defaults. */
+typedef void policy_cb(void *ctx, int status, const struct storage_policy *policy, bool is_fs);
 void policy_fetch(struct files *f, const struct name *n, policy_cb *done, void *ctx);
 void policy_forget(struct files *f, const struct name *n);
 void policy_release(struct files *f);

@@ -3,11 +3,12 @@
  * stream is queried for its likely share of the page. If one runs out before the page is full, the merge waits for more
  * of it.
  */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "node/base/container.h"
-#include "node/files/internal.h"
+#include "node/files/tree_internal.h"
 
 #define SPREAD 8 /* entries beyond one and a half times a stream's share; hardly any stream needs more */
 #define PAGE_TEXT_MAX (512 * 1024) /* bytes of names and summaries that end a page */
@@ -27,6 +28,8 @@ struct list {
     struct timer timer;
     struct query query; /* for all streams; the key of its name is the prefix */
     char delimiter[LISTING_DELIMITER_MAX];
+    struct key_bound from; /* for another attempt in a tree: the first key, or the last one of old versions */
+    struct version after_version;
     uint32_t limit, open;
     struct list_stream *streams;  /* NAME_PARTITIONS of them */
     struct client_entry *entries; /* each owns one block with its name and its summary */
@@ -207,6 +210,60 @@ static void merge(struct list *l) {
     list_report(l, more);
 }
 
+/* ---- a bucket with the layout fs --------------------------------------------------------------------------------- */
+
+static int add_objects(struct list *l, const struct fs_response *r) {
+    struct rows_reader rows = fs_rows(&fs_object_schema, r->data, r->number);
+    int rc = r->number <= l->limit ? 0 : ERR_PROTOCOL;
+    for (struct fs_object o; rc == 0 && (rc = rows_next(&rows, &o)) == 0;) {
+        struct list_entry e = {.key_size = o.key.size,
+                               .size = o.size,
+                               .modified_ms = o.modified_ms,
+                               .digest = o.digest,
+                               .attributes = o.attributes,
+                               .ended_ms = o.ended_ms,
+                               .kind = o.kind};
+        memcpy(e.key, o.key.bytes, o.key.size);
+        memcpy(e.version.bytes, &o.version, sizeof(e.version.bytes));
+        rc = add_entry(l, &e);
+    }
+    return rc == ERR_NOT_FOUND ? 0 : rc;
+}
+
+static void tree_listed(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct list *l = ctx;
+    const struct tree_response r = tree_response_of(status, result, size);
+    char path[NAME_SHOWN_SIZE], remedy[FILES_MESSAGE_MAX];
+    (void)config;
+    int rc = r.status ? r.status : add_objects(l, &r.fs);
+    if (r.fs.refusal == FS_INVALID) {
+        name_show((const char *)r.fs.data.bytes, r.fs.data.size, path);
+        (void)snprintf(
+            remedy, sizeof(remedy),
+            "the path '%s' is not UTF-8 or has more than 1024 bytes, so it cannot be listed; rename it through a mount",
+            path);
+        files_fail(&l->result, rc, "ls", l->query.name.bucket, l->query.name.bucket_size, remedy);
+    } else if (rc != 0) {
+        fail(l, rc);
+    }
+    list_report(l, r.fs.more);
+}
+
+static void list_in_tree(struct list *l) {
+    const struct name *prefix = &l->query.name;
+    const bool is_old = l->query.kind == QUERY_OLD_VERSIONS || l->query.kind == QUERY_VERSION_TIMES;
+    struct fs_path_request p = {.action = is_old ? FS_PATH_LIST_OLD : FS_PATH_LIST,
+                                .key = {(const uint8_t *)l->from.bytes, l->from.size},
+                                .version = tree_version(&l->after_version),
+                                .filter = l->query.filter,
+                                .limit = l->limit};
+    p.filter.prefix = (struct key_bytes){prefix->key, prefix->key_size};
+    l->result = (struct files_result){0};
+    tree_query(l->files, prefix, &p, tree_listed, l);
+}
+
+/* ---- responses --------------------------------------------------------------------------------------------------- */
+
 static int take_response(struct list_stream *s, const uint8_t *result, size_t size) {
     free(s->response);
     s->response = malloc(size ? size : 1);
@@ -233,7 +290,9 @@ static void listed(void *ctx, int status, const struct raft_config *config, cons
     if (--l->open > 0) {
         return;
     }
-    if (l->result.status) {
+    if (l->result.status == ERR_LAYOUT && l->count == 0) {
+        list_in_tree(l);
+    } else if (l->result.status) {
         list_report(l, false);
     } else {
         merge(l);
@@ -291,7 +350,12 @@ void files_list(struct files *f, const struct files_list_params *params) {
     struct query q = l->query;
     memcpy(q.after, after.key, after.key_size);
     q.after_size = after.key_size;
-    q.version = params->after_version;
+    q.version = l->after_version = params->after_version;
+    if (params->old_versions) {
+        key_bound_at((struct key_bytes){after.key, after.key_size}, &l->from);
+    } else {
+        key_bound_after(&l->query.filter, (struct key_bytes){after.key, after.key_size}, &l->from);
+    }
     query_all(l, &q);
 }
 
@@ -342,6 +406,7 @@ void files_entries(struct files *f, const struct files_entries_params *params) {
         key_bound_after(filter, params->after, &bound);
     }
     q.from = (struct key_bytes){bound.bytes, bound.size};
+    key_bound_after(filter, params->after, &l->from);
     query_all(l, &q);
 }
 

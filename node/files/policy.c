@@ -33,15 +33,20 @@ bool policy_known(struct files *f, const struct name *n, struct storage_policy *
     return true;
 }
 
+bool policy_is_of_fs(struct files *f, const struct name *n) {
+    const struct cached_policy *c = entry_of(f, n);
+    return c->is_fs && strcmp(c->bucket, n->bucket) == 0;
+}
+
 void policy_forget(struct files *f, const struct name *n) {
     *entry_of(f, n) = (struct cached_policy){.read_ms = clock_now_ms(f->params.clock) + 1};
 }
 
 /* A response does not replace the result of a later query, or undo a later policy_forget(). */
-static void remember(const struct policy_query *q, const struct storage_policy *policy) {
+static void remember(const struct policy_query *q, const struct bucket_row *row) {
     struct cached_policy *c = entry_of(q->files, &q->name);
     if (q->sent_ms >= c->read_ms) {
-        *c = (struct cached_policy){.read_ms = q->sent_ms, .policy = *policy};
+        *c = (struct cached_policy){.read_ms = q->sent_ms, .policy = row->storage, .is_fs = row->is_fs};
         memcpy(c->bucket, q->name.bucket, sizeof(c->bucket));
     }
 }
@@ -60,9 +65,9 @@ static void policy_read(void *ctx, int status, const struct raft_config *config,
     rc = rc ? rc : page_bucket_next(&page, &row);
     rc = rc == ERR_NOT_FOUND ? 0 : rc;
     if (rc == 0) {
-        remember(q, &row.storage);
+        remember(q, &row);
     }
-    q->done(q->ctx, rc, &row.storage);
+    q->done(q->ctx, rc, &row.storage, row.is_fs);
     query_free(q);
 }
 

@@ -3,88 +3,13 @@
 #include <string.h>
 
 #include "node/base/container.h"
-#include "node/files/walk_internal.h"
-#include "node/wire/file_digest.h"
+#include "node/files/put_internal.h"
 
 #define PUT_MAGIC 0x50555421u
 #define PUT_SLOW_MS 2000   /* a chunk that takes longer was queued, so the window shrinks */
 #define PUT_WINDOW_LEAST 2 /* one is sent while the other is synced */
 #define PUT_WINDOW_FIRST 8 /* until the links are known to be fast */
 #define PUT_REFERENCES 32  /* unanswered commands for chunks that are stored already */
-
-/* A chunk, tracked until it and all chunks before it are durable. */
-struct put_chunk {
-    struct chunk_ref ref;
-    TAILQ_ENTRY(put_chunk) link;
-    uint64_t cut_ms;
-    uint8_t *held; /* its stored bytes, until the policy is known */
-    size_t held_size;
-    bool is_extra;  /* a list or a rewritten chunk: not part of the sequence */
-    bool is_stored; /* from put_chunks(): durable once all of those are referenced */
-    bool durable;
-};
-
-/* Stored chunks of one group that get their references with one command. */
-struct put_batch {
-    struct files_put *put; /* NULL: unused */
-    struct chunk_ref *chunks;
-    uint32_t count;
-};
-
-/*
- * The states of a put. Any failure leads to OVER.
- *
- *   FILLING ──end──▶ DRAINING ──chunks durable──▶ CLOSING ──lists durable──▶ CHECKING_QUOTA ──▶ NAMING ──▶ OVER
- */
-enum put_state { PUT_FILLING, PUT_DRAINING, PUT_CLOSING, PUT_CHECKING_QUOTA, PUT_NAMING, PUT_OVER };
-
-/* In state OVER: the next lookup that a retry needs, to report the result of an earlier attempt. */
-enum put_lookup { LOOKUP_NOTHING, LOOKUP_OUTCOME, LOOKUP_SIZE };
-
-enum put_policy { POLICY_UNKNOWN, POLICY_REQUESTED, POLICY_KNOWN };
-
-struct files_put {
-    uint32_t magic;
-    struct files *files;
-    TAILQ_ENTRY(files_put) link;
-    struct files_put_params params;
-    struct name name;
-    struct kept_attributes attributes;
-    char text[NAME_TEXT_MAX + 1];
-    size_t text_size;
-    struct version version;
-    enum put_state state;
-    bool abandoned, reported;
-    enum put_lookup lookup;
-    enum put_policy policy; /* whether the writer has the bucket's storage policy */
-    uint32_t refs;          /* pending callbacks; freed at 0 once the result is reported */
-    struct buf fill;        /* the chunk being gathered, header included */
-    size_t last;            /* bytes of an inline file, counted in files->storing */
-    uint64_t size;
-    uint64_t before; /* bytes that were already stored (deduplicated) */
-    bool cut;        /* it has chunks, and is not inline */
-    bool in_place;   /* it renames within its bucket */
-    bool replaces;   /* put_replace() set its condition, not the client */
-    bool moves;      /* the command `from` removes the source in the same transaction */
-    struct command from;
-    uint64_t freed; /* bytes of the bucket's quota that its commit frees */
-    struct upload_completion completes;
-    TAILQ_HEAD(, put_chunk) chunks;
-    struct sequence_writer sequence;
-    struct digest digest; /* of the content */
-    struct chunk_writer writer;
-    uint32_t window;             /* maximum chunks in flight */
-    uint32_t active;             /* chunks that are not durable yet */
-    size_t storing;              /* their size in bytes */
-    struct walk stored;          /* existing chunks that still need a reference */
-    uint32_t referencing;        /* unanswered commands for those */
-    struct put_batch *batches;   /* PUT_REFERENCES of them; NULL until the first is needed */
-    bool imports;                /* some stored chunks come from another bucket */
-    struct sequence unconfirmed; /* stored chunks that may be shards, but need full copies */
-    struct slow_version slow;
-    struct timer timer; /* checks progress; in state OVER, reports the result */
-    struct files_result result;
-};
 
 static void chunk_free(struct files_put *p, struct put_chunk *c) {
     TAILQ_REMOVE(&p->chunks, c, link);
@@ -101,6 +26,7 @@ static void put_free(struct files_put *p) {
     walk_release(&p->stored);
     sequence_release(&p->unconfirmed);
     free(p->batches);
+    tree_put_free(p->tree);
     while (!TAILQ_EMPTY(&p->chunks)) {
         chunk_free(p, TAILQ_FIRST(&p->chunks));
     }
@@ -223,6 +149,50 @@ void put_refuse(struct files_put *p, const struct files_result *why) {
     }
 }
 
+/* ---- another layout ---------------------------------------------------------------------------------------------- */
+
+static bool stores_one_chunk(const struct files_put *p) {
+    return memcmp(&p->params.chunk_version, &(const struct version){0}, sizeof(struct version)) != 0;
+}
+
+/* Blocks and the rows of uploads are stored in the same way in both layouts. */
+static bool depends_on_layout(const struct files_put *p) {
+    return !stores_one_chunk(p) && !name_is_upload(&p->name);
+}
+
+static void store_whole(struct files *f, const struct files_put_params *params, const uint8_t *bytes, size_t size) {
+    struct files_put *p = files_put_begin(f, params);
+    files_put_data(p, bytes, size);
+    files_put_end(p);
+}
+
+/* Passes the content so far to tree_put.c. No chunk has been written, so all of it is still here. */
+static void continue_in_tree(struct files_put *p) {
+    const size_t storing = p->storing;
+    p->tree = tree_put_new(p, (struct put_calls){.store = store_whole, .unref = put_unref});
+    while (!TAILQ_EMPTY(&p->chunks)) {
+        struct put_chunk *c = TAILQ_FIRST(&p->chunks);
+        CHECK(c->held && p->refs > 1);
+        tree_put_data(p->tree, c->held + CHUNK_HEADER_SIZE, c->held_size - CHUNK_HEADER_SIZE);
+        chunk_free(p, c);
+        p->refs--;
+    }
+    if (p->fill.size > 0) {
+        tree_put_data(p->tree, p->fill.bytes + CHUNK_HEADER_SIZE, p->fill.size - CHUNK_HEADER_SIZE);
+    }
+    if (p->state != PUT_FILLING) {
+        tree_put_end(p->tree);
+    }
+    p->active = 0;
+    p->storing = 0;
+    put_over(p);
+    files_stored(p->files, storing);
+}
+
+void put_stays_flat(struct files_put *p) {
+    p->stays_flat = true;
+}
+
 /* ---- the name ---------------------------------------------------------------------------------------------------- */
 
 /* Returns the error text, or NULL for the status's default. */
@@ -239,7 +209,12 @@ static void put_responded(struct files_put *p, int status, bool raced, const str
         put_unref(p);
         return;
     }
-    if (status) {
+    if (status == ERR_LAYOUT && !p->stays_flat && !p->cut) {
+        continue_in_tree(p);
+    } else if (status == ERR_LAYOUT && !p->stays_flat) {
+        release_references(p);
+        put_fail(p, ERR_UNAVAILABLE, "the node found the bucket's layout only after the upload; retry");
+    } else if (status) {
         /* If the client has the result from another node, the group may have dropped it: this version may be live. */
         bool forgotten = status == ERR_STALE && p->params.key.key != 0;
         if (r->status && status != ERR_UNAVAILABLE && !forgotten) {
@@ -343,15 +318,13 @@ static void put_close(struct files_put *p) {
     }
 }
 
-static bool stores_one_chunk(const struct files_put *p) {
-    return memcmp(&p->params.chunk_version, &(const struct version){0}, sizeof(struct version)) != 0;
-}
-
 static void put_advance(struct files_put *p) {
     if (p->state == PUT_DRAINING && p->active == 0 && stores_one_chunk(p)) {
         CHECK(p->sequence.levels[0].count == 1);
-        p->result = (struct files_result){
-            .size = p->size, .modified_ms = p->writer.since_ms, .chunk = p->sequence.levels[0].chunks[0].digest};
+        p->result = (struct files_result){.size = p->size,
+                                          .before = p->before,
+                                          .modified_ms = p->writer.since_ms,
+                                          .chunk = p->sequence.levels[0].chunks[0].digest};
         put_over(p);
     }
     if (p->state == PUT_DRAINING && p->active == 0) {
@@ -367,13 +340,18 @@ static void put_advance(struct files_put *p) {
 static void reference_stored(struct files_put *p);
 
 /* A failure to read the policy does not fail the put. It stores whole copies, which convert.c can code later. */
-static void policy_found(void *ctx, int status, const struct storage_policy *policy) {
+static void policy_found(void *ctx, int status, const struct storage_policy *policy, bool is_fs) {
     struct files_put *p = ctx;
     struct put_chunk *c;
     (void)status;
     CHECK(p->policy == POLICY_REQUESTED);
     p->writer.policy = *policy;
     p->policy = POLICY_KNOWN;
+    if (is_fs && depends_on_layout(p) && p->stays_flat) {
+        put_fail(p, ERR_LAYOUT, NULL);
+    } else if (is_fs && depends_on_layout(p) && p->state <= PUT_DRAINING) {
+        continue_in_tree(p);
+    }
     TAILQ_FOREACH(c, &p->chunks, link) {
         if (c->held) {
             chunk_write(&p->writer, &c->ref, c->held, c->held_size);
@@ -385,7 +363,8 @@ static void policy_found(void *ctx, int status, const struct storage_policy *pol
 }
 
 static bool has_policy(struct files_put *p) {
-    if (p->policy == POLICY_UNKNOWN && policy_known(p->files, &p->name, &p->writer.policy)) {
+    if (p->policy == POLICY_UNKNOWN && policy_known(p->files, &p->name, &p->writer.policy) &&
+        !(policy_is_of_fs(p->files, &p->name) && depends_on_layout(p))) {
         p->policy = POLICY_KNOWN;
     } else if (p->policy == POLICY_UNKNOWN) {
         p->policy = POLICY_REQUESTED;
@@ -449,6 +428,9 @@ static int gather_chunks(struct files_put *p) {
 
 void files_put_data(struct files_put *p, const uint8_t *bytes, size_t size) {
     CHECK(p->magic == PUT_MAGIC);
+    if (p->tree) {
+        tree_put_data(p->tree, bytes, size);
+    }
     while (size > 0 && p->state == PUT_FILLING) {
         if (p->fill.size == 0) {
             (void)buf_extend(&p->fill, CHUNK_HEADER_SIZE);
@@ -471,11 +453,14 @@ void files_put_data(struct files_put *p, const uint8_t *bytes, size_t size) {
 }
 
 bool files_put_wants(const struct files_put *p) {
+    if (p->tree) {
+        return tree_put_wants(p->tree);
+    }
     return p->state == PUT_FILLING && p->active < p->window && p->stored.level_count == 0;
 }
 
 size_t files_put_held(const struct files_put *p) {
-    return p->fill.size;
+    return p->tree ? tree_put_held(p->tree) : p->fill.size;
 }
 
 size_t put_keeps(const struct files_put *p) {
@@ -497,6 +482,9 @@ void files_put_set_system(struct files_put *p, const struct system_part *system)
 
 void files_put_end(struct files_put *p) {
     CHECK(p->magic == PUT_MAGIC);
+    if (p->tree) {
+        tree_put_end(p->tree);
+    }
     if (p->state != PUT_FILLING) {
         return;
     }
@@ -813,6 +801,9 @@ static void put_fire(struct timer *t) {
     struct files *f = p->files;
     uint64_t now = clock_now_ms(f->params.clock);
     CHECK(p->magic == PUT_MAGIC);
+    if (p->tree && !tree_put_is_over(p->tree)) {
+        return;
+    }
     if (p->state == PUT_OVER) {
         put_report(p);
         return;
@@ -972,6 +963,9 @@ void files_put_abandon(struct files_put *p) {
     CHECK(p->magic == PUT_MAGIC);
     p->abandoned = true;
     p->params.more = NULL;
+    if (p->tree) {
+        tree_put_fail(p->tree, ERR_CLOSED, NULL);
+    }
     if (p->state != PUT_OVER) {
         put_fail(p, ERR_CLOSED, NULL);
     }

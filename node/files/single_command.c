@@ -4,6 +4,7 @@
 
 #include "node/base/container.h"
 #include "node/files/sequence_internal.h"
+#include "node/files/tree_internal.h"
 #include "node/machine/rows/row_digest.h"
 
 #define TOO_MANY_VERSIONS "the name has more than 256 old versions; remove some with 'shoal rm --version' first"
@@ -23,11 +24,14 @@ struct small {
     files_done_cb *done;
     files_stat_cb *stat_done;
     void *ctx;
+    struct files_change_params change; /* for another attempt in a tree; of a stat only `version` */
+    struct kept_attributes update;
 };
 
 static void small_free(struct small *s) {
     TAILQ_REMOVE(&s->files->single_commands, s, link);
     timer_stop(s->files->params.timers, &s->timer);
+    attributes_release(&s->update);
     free(s);
 }
 
@@ -76,11 +80,87 @@ static void name_upload(struct small *s, const uint8_t id[UPLOAD_ID_SIZE], uint3
     }
 }
 
+/* ---- a bucket with the layout fs --------------------------------------------------------------------------------- */
+
+static void change_in_tree(struct small *s);
+
+static void tree_changed(void *ctx, int status, const struct raft_config *config, const struct command_result *result) {
+    struct small *s = ctx;
+    struct tree_response r = tree_result_of(status, result);
+    (void)config;
+    if (r.status == 0 && r.fs.more) {
+        change_in_tree(s);
+        return;
+    }
+    r.remedy = r.status == ERR_NOT_FOUND ? s->missing : r.remedy;
+    tree_report(&r, s->verb, &s->name, &s->result);
+    s->done(s->ctx, &s->result);
+    small_free(s);
+}
+
+static void change_in_tree(struct small *s) {
+    const struct files_change_params *c = &s->change;
+    const bool names_old = c->change == FILES_RESTORE || c->change == FILES_FORGET;
+    struct fs_path_request p = tree_request(c->change == FILES_RESTORE  ? FS_PATH_RESTORE
+                                            : c->change == FILES_UPDATE ? FS_PATH_UPDATE
+                                                                        : FS_PATH_REMOVE,
+                                            &s->name);
+    p.version = tree_version(names_old ? &c->match : &c->version);
+    p.condition = (uint8_t)(c->change == FILES_FORGET ? CONDITION_ANY : c->condition);
+    p.match = tree_version(&c->match);
+    p.as_object = c->as_object;
+    p.is_final = c->change == FILES_REMOVE_NOW && files_query_of(&s->name, &c->version).kind == QUERY_NAME;
+    p.attributes = s->update.are;
+    p.parts = c->update.parts;
+    p.if_revision = c->update.if_revision;
+    tree_change(s->files, &s->name, &p, &s->change.key, tree_changed, s);
+}
+
+static bool works_in_tree(const struct files_change_params *c) {
+    return c->fence.token == 0 && c->change != FILES_GUARD && c->change != FILES_ABORT &&
+           !(c->update.parts & (UPDATE_RETENTION | UPDATE_LEGAL_HOLD));
+}
+
+static void tree_stated(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
+    struct small *s = ctx;
+    struct groups *g = s->files->params.groups;
+    struct tree_response r = tree_response_of(status, result, size);
+    const struct name tree = tree_name(&s->name);
+    const uint32_t group = groups_of(g, name_position(&tree));
+    const bool is_inline = r.object.size <= INLINE_MAX;
+    struct files_stat stat = {.digest = r.object.digest,
+                              .composed = r.object.is_composed,
+                              .attributes = r.object.attributes,
+                              .chunks = is_inline ? 0 : (uint32_t)((r.object.size + FS_BLOCK - 1) / FS_BLOCK),
+                              .is_inline = is_inline,
+                              .arc = group - 1,
+                              .route = *groups_route(g, group)};
+    (void)config;
+    r.remedy = r.status == ERR_NOT_FOUND ? s->missing : r.remedy;
+    tree_report(&r, s->verb, &s->name, &stat.result);
+    memcpy(stat.name, s->text, s->text_size + 1);
+    stat.route.leader = groups_known_leader(g, group);
+    stat.chunk_replicas_min = s->as_object ? 0 : stat.route.count;
+    s->stat_done(s->ctx, &stat);
+    small_free(s);
+}
+
+static void stat_in_tree(struct small *s) {
+    struct fs_path_request p = tree_request(FS_PATH_STAT, &s->name);
+    p.version = tree_version(&s->change.version);
+    p.as_object = s->as_object;
+    tree_query(s->files, &s->name, &p, tree_stated, s);
+}
+
 /* ---- one command ------------------------------------------------------------------------------------------------- */
 
 static void changed(void *ctx, int status, const struct raft_config *config, const struct command_result *r) {
     struct small *s = ctx;
     (void)config;
+    if (status == ERR_LAYOUT && works_in_tree(&s->change)) {
+        change_in_tree(s);
+        return;
+    }
     if (status) {
         small_fail(s, status, &s->result);
     }
@@ -137,6 +217,8 @@ void files_change(struct files *f, const struct files_change_params *params) {
         [FILES_GUARD] = "guard", [FILES_UPDATE] = "update", [FILES_ABORT] = "abort"};
     struct small *s = small_new(f, verbs[params->change], params->name, params->name_size);
     s->as_object = params->as_object;
+    s->change = *params;
+    CHECK(attributes_keep(&s->update, &params->update.to) == 0);
     s->done = params->done;
     s->ctx = params->ctx;
     if (params->change == FILES_RESTORE || params->change == FILES_FORGET ||
@@ -186,6 +268,10 @@ static void stated(void *ctx, int status, const struct raft_config *config, cons
     struct sequence chunks = {0};
     (void)config;
     int rc = status ? status : sequence_of_response(result, size, &chunks, &row);
+    if (rc == ERR_LAYOUT) {
+        stat_in_tree(s);
+        return;
+    }
     if (rc) {
         small_fail(s, rc, &stat.result);
     } else {
@@ -212,6 +298,7 @@ void files_stat(struct files *f, const char *name, size_t name_size, const struc
     struct small *s = small_new(f, "stat", name, name_size);
     s->stat_done = done;
     s->as_object = as_object;
+    s->change.version = *version;
     s->ctx = ctx;
     if (s->result.status) {
         return;

@@ -4,6 +4,12 @@
 #include "crypto/errors.h"
 #include "node/fs/internal.h"
 
+/* A client of the bucket may have written any digest into a row, and the reader may be that client. */
+static bool read_block(void *fs, const struct name *tree, const struct fs_request *q, files_block_cb *done, void *ctx) {
+    const struct fs_call_params params = {.name = tree, .request = q, .is_limited = true, .done = done, .ctx = ctx};
+    return fs_call(fs, &params) != NULL;
+}
+
 int fs_new(const struct files_params *params, struct files *files, struct spaces *spaces, struct fs **ret_fs) {
     struct fs *fs = calloc(1, sizeof(*fs));
     if (!fs) {
@@ -17,6 +23,7 @@ int fs_new(const struct files_params *params, struct files *files, struct spaces
         fs_free(fs);
         return rc;
     }
+    files_set_block_reader(files, read_block, fs);
     *ret_fs = fs;
     return 0;
 }

@@ -202,6 +202,13 @@ void page_put_bucket(struct page *p, struct slice bucket, struct slice value) {
     buf_append(b, value.bytes, value.size);
 }
 
+void page_put_fs_bucket(struct page *p, struct slice bucket, struct slice value) {
+    struct buf *b = begin_row(p, BUCKET_ROW_FIELDS + 1);
+    cbor_put_text(b, (const char *)bucket.bytes, bucket.size);
+    buf_append(b, value.bytes, value.size);
+    cbor_put_uint(b, LAYOUT_FS);
+}
+
 void page_put_space(struct page *p, struct slice value) {
     buf_append(begin_row(p, 0), value.bytes, value.size);
 }
@@ -436,9 +443,12 @@ int page_bucket_next(struct page_reader *p, struct bucket_row *out) {
     if (rc != 0) {
         return rc;
     }
-    cbor_expect_array(&r, BUCKET_ROW_FIELDS);
+    const uint64_t items = cbor_get_array(&r, BUCKET_ROW_FIELDS + 1);
+    cbor_require(&r, items >= BUCKET_ROW_FIELDS);
     fields_get_bucket(&r, &name);
     bucket_value_read(&r, &value);
+    const bool is_fs = items > BUCKET_ROW_FIELDS;
+    cbor_require(&r, !is_fs || cbor_get_uint(&r, LAYOUT_FS) == LAYOUT_FS);
     rc = row_end(p, &r);
     if (rc == 0) {
         *out = (struct bucket_row){.bucket_size = name.bucket_size,
@@ -446,7 +456,8 @@ int page_bucket_next(struct page_reader *p, struct bucket_row *out) {
                                    .settings = value.settings,
                                    .count = value.count,
                                    .record = value.record,
-                                   .storage = value.storage};
+                                   .storage = value.storage,
+                                   .is_fs = is_fs};
         memcpy(out->bucket, name.bucket, sizeof(out->bucket));
     }
     return rc;

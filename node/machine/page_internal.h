@@ -40,6 +40,7 @@ void page_put_encoded(struct page *p, struct slice value); /* One CBOR item. */
 void page_put_ticket(struct page *p, const uint8_t id[TICKET_ID_SIZE], struct slice value);
 void page_put_old_version(struct page *p, struct slice bucket, const struct name_head *head, bool over);
 void page_put_bucket(struct page *p, struct slice bucket, struct slice value);
+void page_put_fs_bucket(struct page *p, struct slice bucket, struct slice value); /* with its layout */
 void page_put_space(struct page *p, struct slice value);
 void page_put_fence(struct page *p, const struct fence_entry *e);
 void page_put_feed_state(struct page *p, const struct feed_state *state);

@@ -509,7 +509,8 @@ static int check_flat(const struct query_context *a, const struct query_row *row
     const struct name *n = &a->q->name;
     const unsigned partition = row->belongs == name_belongs ? name_partition(n) : a->q->shard;
     bool is_fs = false;
-    int rc = row->is_flat ? fs_has_layout(a->t, n->bucket, n->bucket_size, partition, &is_fs) : 0;
+    const bool of_uploads = name_is_upload(n) || (a->q->kind == QUERY_ENTRIES && a->q->scope == LISTING_UPLOADS);
+    int rc = row->is_flat && !of_uploads ? fs_has_layout(a->t, n->bucket, n->bucket_size, partition, &is_fs) : 0;
     return is_fs ? ERR_LAYOUT : rc;
 }
 

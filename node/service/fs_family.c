@@ -78,6 +78,9 @@ static struct space_bytes keep_name(uint8_t out[FS_NAME_MAX + 1], struct space_b
 
 /* Each kind of message has its own rights and its own limit, so it carries only its own operations. */
 static enum client_kind kind_of(const struct fs_request *q) {
+    if (q->op == FS_PATH_READ || q->op == FS_PATH_CHANGE) {
+        return CLIENT_NOTHING;
+    }
     if (fs_is_query(q) || q->op == FS_READ) {
         return CLIENT_FS_QUERY;
     }

@@ -51,6 +51,7 @@ enum fs_op {
     FS_TEST_LOCK, /* inode, lock -> lock: a conflicting one, or FS_UNLOCKED */
     FS_USAGE,     /* -> data: struct fs_usage */
     FS_SNAPSHOTS, /* -> data, number: struct fs_snapshot */
+    FS_PATH_READ, /* data: struct fs_path_request (fs_path.h). Only nodes send it. */
     FS_QUERIES,
 
     FS_CREATE = 32, /* inode, name, set: mode, uid and gid; offset: a device; data: a link's target -> directory */
@@ -69,6 +70,7 @@ enum fs_op {
     FS_SNAPSHOT,    /* name -> number: its epoch */
     FS_SNAPSHOT_REMOVE, /* name */
     FS_REAP,            /* FS_LOW_SPACE -> more: repeat. Only nodes send it. */
+    FS_PATH_CHANGE,     /* as FS_PATH_READ */
     FS_CHANGES_END,
 
     /* A node serves these itself. */

@@ -154,10 +154,12 @@ static const char *read_row(struct audited_tree *a, struct slice key, size_t bas
     case 'i':
         return read_inode(a, rest, after(value, NUMBER));
     case 'l':
+    case 'n':
     case 'x':
         inode_at(a, rest)->has_rows = true;
         return NULL;
     case 'o':
+    case 'u':
         return "a removed file of a tree has not been deleted";
     case 'p':
         return read_past(a, key, base, value);

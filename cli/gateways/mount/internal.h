@@ -83,7 +83,9 @@ void requests_abort(struct fuse_adapter *a);
 
 /* replies.c */
 reply_function reply_entry, reply_attr, reply_open, reply_write, reply_data, reply_xattr, reply_directory, reply_lock,
-    reply_offset, reply_statfs;
+    reply_offset, reply_statfs, reply_xattr_names;
+/* The attributes that hold the metadata of the file commands and S3 are hidden from programs. */
+bool xattr_is_reserved(const char *name);
 
 /* operations.c */
 void operations_get(struct fuse_lowlevel_ops *out, bool with_locks);

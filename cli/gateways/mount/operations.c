@@ -157,17 +157,20 @@ static void on_readlink(fuse_req_t req, fuse_ino_t inode) {
 /* An ACL would be stored, but not enforced. */
 static bool refuses_xattr(fuse_req_t req, const char *name) {
     const bool is_acl = strncmp(name, "system.", strlen("system.")) == 0;
-    if (is_acl) {
+    const bool is_refused = is_acl || xattr_is_reserved(name);
+    if (is_refused) {
         fail(req, EOPNOTSUPP);
     }
-    return is_acl;
+    return is_refused;
 }
 
 static void on_getxattr(fuse_req_t req, fuse_ino_t inode, const char *name, size_t size) {
     if (!name || !refuses_xattr(req, name)) {
-        request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_xattr, .size = size},
-                      &(struct shoal_fs_call){
-                          .kind = name ? SHOAL_FS_GETXATTR : SHOAL_FS_LISTXATTR, .inode = inode, .name = name});
+        request_start(
+            adapter,
+            &(const struct kernel_request){.req = req, .reply = name ? reply_xattr : reply_xattr_names, .size = size},
+            &(struct shoal_fs_call){
+                .kind = name ? SHOAL_FS_GETXATTR : SHOAL_FS_LISTXATTR, .inode = inode, .name = name});
     }
 }
 

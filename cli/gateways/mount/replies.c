@@ -78,6 +78,29 @@ void reply_xattr(struct kernel_request *r, const struct shoal_fs_result *result)
     }
 }
 
+bool xattr_is_reserved(const char *name) {
+    return strncmp(name, "shoal.", strlen("shoal.")) == 0;
+}
+
+void reply_xattr_names(struct kernel_request *r, const struct shoal_fs_result *result) {
+    const char *all = (const char *)result->data;
+    char *names = malloc(result->data_size + 1);
+    struct shoal_fs_result shown = {.data = (const void *)names};
+    if (!names) {
+        r->adapter->fuse.reply_err(r->req, ENOMEM);
+        return;
+    }
+    for (size_t at = 0, size; at < result->data_size; at += size) {
+        size = strnlen(all + at, result->data_size - at) + 1;
+        if (size <= result->data_size - at && !xattr_is_reserved(all + at)) {
+            memcpy(names + shown.data_size, all + at, size);
+            shown.data_size += size;
+        }
+    }
+    reply_xattr(r, &shown);
+    free(names);
+}
+
 void reply_directory(struct kernel_request *r, const struct shoal_fs_result *result) {
     const struct libfuse *fuse = &r->adapter->fuse;
     char *out = malloc(r->size);

@@ -213,7 +213,13 @@ int machine_bucket(struct txn *t, const struct query *q, struct page *page) {
     struct row_key key;
     struct slice value;
     row_key_bucket(q->name.bucket, q->name.bucket_size, q->shard, &key);
-    int rc = txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &value);
+    bool is_fs = false;
+    int rc = fs_has_layout(t, q->name.bucket, q->name.bucket_size, q->shard, &is_fs);
+    rc = rc ? rc : txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &value);
+    if (rc == 0 && is_fs && page_has_space(page)) {
+        page_put_fs_bucket(page, (struct slice){(const uint8_t *)q->name.bucket, q->name.bucket_size}, value);
+        return 0;
+    }
     return rc == 0 && page_has_space(page) ? add_bucket(page, row_key_slice(&key), value) : rc;
 }
 

@@ -8,6 +8,7 @@
 #include "crypto/errors.h"
 #include "node/machine/command_row_internal.h"
 #include "node/machine/page_internal.h"
+#include "node/machine/fs/layout_internal.h"
 
 _Static_assert(FENCE_ID_MAX <= TXN_KEY_MAX &&
                    FENCE_ID_MAX == FENCE_ID_MIN + 1 + NAME_BUCKET_MAX + NAME_INDEX_KEY + DIGEST_SIZE,
@@ -77,7 +78,8 @@ int fence_row_check(struct slice value) {
 /* ---- the command ---- */
 
 static int name_fence(struct apply_context *a, const struct command *c, struct command_result *r) {
-    int rc = machine_fence_check(a, &c->u.fence.name, &c->u.fence.fence, &r->status);
+    int rc = fs_refuse_name(a->t, &c->u.fence.name, &r->status);
+    rc = rc || r->status ? rc : machine_fence_check(a, &c->u.fence.name, &c->u.fence.fence, &r->status);
     return rc == 0 && r->status == 0 ? machine_fence_see(a, &c->u.fence.name, &c->u.fence.fence) : rc;
 }
 

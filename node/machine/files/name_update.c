@@ -80,9 +80,10 @@ static int name_update(struct apply_context *a, const struct command *c, struct 
     if (rc == 0 && c->u.update.as_object && s.value.record.created_ms == 0) {
         rc = ERR_NO_BUCKET;
     }
+    rc = rc == 0 && s.is_fs ? ERR_LAYOUT : rc;
     rc = rc ? rc : find_row(a, n, &c->u.update.version, &row);
     if (rc != 0) {
-        r->status = rc == ERR_NOT_FOUND || rc == ERR_NO_BUCKET ? rc : 0;
+        r->status = rc == ERR_NOT_FOUND || rc == ERR_NO_BUCKET || rc == ERR_LAYOUT ? rc : 0;
         return r->status ? 0 : rc;
     }
     r->version = row.head.version;

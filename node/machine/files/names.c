@@ -179,7 +179,7 @@ static int name_put(struct apply_context *a, const struct command *c, struct com
     CHECK(c->kind == COMMAND_NAME_PUT);
     int rc = machine_partition_of(a, &c->u.put.name, &s);
     rc = rc ? rc : current_get(a, &c->u.put.name, &key, &now);
-    if (rc != 0 || s.is_fs) {
+    if (rc != 0 || (s.is_fs && !name_is_upload(&c->u.put.name))) { /* Multipart uploads are flat in any bucket. */
         r->status = ERR_LAYOUT;
         return rc;
     }
@@ -327,7 +327,8 @@ static int name_check(struct apply_context *a, const struct command *c, struct c
     struct row_key key;
     struct current now;
     int rc = current_get(a, &c->u.rm.name, &key, &now);
-    if (rc == 0) {
+    rc = rc ? rc : fs_refuse_name(a->t, &c->u.rm.name, &r->status);
+    if (rc == 0 && r->status == 0) {
         current_report(&now, r);
         r->status = current_refusal(&now, c->u.rm.condition, &c->u.rm.match);
     }
@@ -398,7 +399,8 @@ static int name_restore(struct apply_context *a, const struct command *c, struct
     CHECK(c->kind == COMMAND_NAME_RESTORE);
     int rc = current_get(a, n, &key, &now);
     current_report(&now, r);
-    if (rc != 0 || current_is(&now, &c->u.version.version)) {
+    rc = rc ? rc : fs_refuse_name(a->t, n, &r->status);
+    if (rc != 0 || r->status != 0 || current_is(&now, &c->u.version.version)) {
         return rc;
     }
     if (now.exists && c->u.version.if_gone) {

@@ -3,6 +3,7 @@
 #include "crypto/errors.h"
 #include "node/machine/files/current_internal.h"
 #include "node/machine/files/feed_internal.h"
+#include "node/machine/fs/layout_internal.h"
 
 struct version_removal {
     struct bucket_partition shard;
@@ -95,6 +96,10 @@ int machine_remove_version(struct apply_context *a, const struct command *c, str
     const struct name *n = &c->u.rm.name;
     struct version_removal x;
     int rc = plan(a, n, &c->u.rm.version, &x);
+    if (rc == 0 && x.shard.is_fs) {
+        r->status = ERR_LAYOUT;
+        return 0;
+    }
     if (rc == 0 && !x.is_current && !x.target.exists && !c->u.rm.as_object) {
         return remove_undo(a, c, &x, r);
     }
@@ -149,7 +154,8 @@ static int old_version_drop(struct apply_context *a, const struct command *c, st
     CHECK(c->kind == COMMAND_OLD_VERSION_DROP);
     int rc = machine_undo_find(a->t, n, &c->u.version.version, &key);
     if (rc == ERR_NOT_FOUND) {
-        return drop_retained(a, c, r);
+        rc = fs_refuse_name(a->t, n, &r->status);
+        return rc || r->status ? rc : drop_retained(a, c, r);
     }
     rc = rc ? rc : machine_partition_get(a, n->bucket, n->bucket_size, name_partition(n), &s);
     rc = rc ? rc : machine_old_versions_forget(a, n, &key, &s);

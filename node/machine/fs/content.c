@@ -60,6 +60,11 @@ int fs_seek(struct fs_tree *x) {
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
+static int content_changes(struct fs_tree *x, struct fs_inode *inode) {
+    inode->content++;
+    return fs_description_clear(x, inode);
+}
+
 /* ---- removing content ---- */
 
 /* Deletes at most FS_PAGE_MAX of the blocks from `index` to before `end`, and sets `more` if others remain. */
@@ -127,9 +132,9 @@ int fs_setattr(struct fs_tree *x) {
         return rc ? rc : fs_refuse(x, FS_TOO_LARGE);
     }
     if (has_size && (set->size > inode->size || !(set->parts & FS_SET_AT_LEAST))) {
-        inode->content++;
+        rc = content_changes(x, inode);
         inode->modified_ns = x->q->now_ns;
-        if (set->size < inode->size) {
+        if (rc == 0 && set->size < inode->size) {
             rc = shrink(x, inode, set->size);
         } else {
             inode->size = set->size;
@@ -146,13 +151,17 @@ int fs_punch(struct fs_tree *x) {
     if (fs_stops(x, rc) || q->offset % FS_BLOCK != 0 || q->length % FS_BLOCK != 0) {
         return rc ? rc : fs_refuse(x, FS_INVALID);
     }
-    inode->content++;
+    rc = content_changes(x, inode);
     inode->modified_ns = q->now_ns;
-    rc = delete_blocks(x, inode, q->offset / FS_BLOCK, q->offset / FS_BLOCK + q->length / FS_BLOCK);
+    rc = rc ? rc : delete_blocks(x, inode, q->offset / FS_BLOCK, q->offset / FS_BLOCK + q->length / FS_BLOCK);
     return rc ? rc : fs_inode_changed(x, inode);
 }
 
 /* ---- adding content ---- */
+
+bool fs_takes_small_files(const struct fs_tree *x) {
+    return x->head.patch_bytes < SMALL_FILE_BYTES_MAX;
+}
 
 static bool patches_fit(const struct fs_tree *x, const struct fs_block *b) {
     return b->patches.size == 0 ||
@@ -211,7 +220,7 @@ int fs_write(struct fs_tree *x) {
     if (fs_stops(x, rc)) {
         return rc;
     }
-    inode->content++;
+    rc = content_changes(x, inode);
     for (struct fs_extent e; rc == 0 && rows.offset < rows.size;) {
         struct fs_block b;
         uint32_t old_end = 0;
@@ -269,7 +278,7 @@ int fs_clone(struct fs_tree *x) {
     if (fs_stops(x, rc) || length == 0) {
         return rc;
     }
-    inode->content++;
+    rc = content_changes(x, inode);
     for (uint64_t i = 0; rc == 0 && i * FS_BLOCK < length; i++) {
         struct fs_block b;
         rc = fs_block_get(x, q->to_inode, q->to_offset / FS_BLOCK + i, &b);

@@ -14,10 +14,12 @@ enum fs_tag {
     FS_TAG_HEAD = 'h',
     FS_TAG_INODE = 'i',
     FS_TAG_LOCKS = 'l',
+    FS_TAG_NAME = 'n',
     FS_TAG_ORPHAN = 'o',
     FS_TAG_PAST = 'p',
     FS_TAG_HOLD = 'r',
     FS_TAG_SNAPSHOT = 's',
+    FS_TAG_OLD = 'u',
     FS_TAG_SWEEP = 'w',
     FS_TAG_XATTR = 'x',
     FS_TAG_END = UINT8_MAX
@@ -42,6 +44,7 @@ struct fs_hold {
 struct fs_orphan {
     uint64_t directory; /* with the name: its last link */
     struct space_bytes name;
+    struct space_bytes old; /* the key of its row in old_names.c, after the tag; may be empty */
 };
 extern const struct schema fs_head_schema, fs_hold_schema, fs_orphan_schema;
 
@@ -142,6 +145,25 @@ fs_handler fs_getxattr, fs_listxattr, fs_setxattr, fs_removexattr;              
 fs_handler fs_session, fs_test_lock, fs_lock;                                           /* locks.c */
 fs_handler fs_snapshots, fs_snapshot, fs_snapshot_remove;                               /* snapshots.c */
 fs_handler fs_keep, fs_reap;                                                            /* orphans.c */
+fs_handler fs_path_read, fs_path_change;                                                /* paths.c */
+
+/* namespace.c */
+int fs_entry_get(const struct fs_tree *x, const struct row_key *key, struct fs_inode *out); /* ERR_NOT_FOUND */
+/* Adds the entry under a free name, and writes both inodes. The caller counts the link. */
+int fs_entry_link(struct fs_tree *x, uint64_t directory, struct space_bytes name, struct fs_inode *inode);
+
+/* content.c: whether a file may still consist of patches alone. */
+bool fs_takes_small_files(const struct fs_tree *x);
+
+/* objects.c: deletes the digest and the metadata of a put, when the content changes. The caller writes the inode. */
+int fs_description_clear(struct fs_tree *x, struct fs_inode *inode);
+#define FS_XATTR_OVERHEAD 128 /* counts against the inode's limit, and so bounds the number of rows */
+
+/* old_names.c. *ret_key is empty if the orphan does not become an old version. */
+int fs_directory_named(struct fs_tree *x, const struct fs_inode *directory, struct space_bytes name);
+int fs_old_add(struct fs_tree *x, const struct fs_inode *inode, uint64_t directory, struct space_bytes name,
+               struct row_key *ret_key);
+bool fs_old_row_valid(struct slice rest, struct slice value);
 
 /* locks.c */
 int fs_lease_exists(const struct fs_tree *x, uint64_t lease, bool *ret_exists);
@@ -152,6 +174,11 @@ int fs_sweep(struct fs_tree *x);
 
 /* orphans.c: records that the inode has lost its last link. The caller writes the inode. */
 int fs_orphan_add(struct fs_tree *x, struct fs_inode *inode, uint64_t directory, struct space_bytes name);
+/* These two write an orphan that undo cannot restore, and that therefore lasts only FS_ORPHAN_MS. */
+int fs_orphan_create(struct fs_tree *x, uint32_t mode, struct fs_inode *out);
+int fs_orphan_discard(struct fs_tree *x, struct fs_inode *inode);
+/* Gives an orphan one link. The caller adds the entry, and writes the inode. */
+int fs_orphan_adopt(struct fs_tree *x, struct fs_inode *inode);
 /* Whether FS_REAP has work at this time. */
 int fs_reap_is_due(struct fs_tree *x, uint64_t stamp_ms, bool *ret_due);
 

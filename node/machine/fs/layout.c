@@ -25,6 +25,13 @@ int fs_holds_reference(struct txn *t, const struct name *n, const struct version
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
 
+int fs_refuse_name(struct txn *t, const struct name *n, int *ret_status) {
+    bool has = false;
+    int rc = fs_has_layout(t, n->bucket, n->bucket_size, name_partition(n), &has);
+    *ret_status = has ? ERR_LAYOUT : 0;
+    return rc;
+}
+
 /* Returns false if another partition holds the tree. */
 static bool tree_name(const struct command *c, struct name *out) {
     const struct name *bucket = &c->u.bucket.bucket;

@@ -24,7 +24,7 @@ static void entry_key(const struct fs_tree *x, uint64_t directory, struct space_
 
 /* Reads the inode of an entry. Without an intact copy of its row, a command gets a stand-in, so that the entry can be
  * removed. */
-static int entry_get(const struct fs_tree *x, const struct row_key *key, struct fs_inode *out) {
+int fs_entry_get(const struct fs_tree *x, const struct row_key *key, struct fs_inode *out) {
     struct slice value;
     int rc = fs_row_get(x, key, &value);
     if (rc != 0 || value.size != sizeof(out->number)) {
@@ -57,10 +57,10 @@ static int link_get(struct fs_tree *x, uint64_t directory, struct space_bytes na
         return rc;
     }
     entry_key(x, directory, name, false, &key);
-    rc = entry_get(x, &key, &out->inode);
+    rc = fs_entry_get(x, &key, &out->inode);
     if (rc == ERR_NOT_FOUND) {
         entry_key(x, directory, name, true, &key);
-        rc = entry_get(x, &key, &out->inode);
+        rc = fs_entry_get(x, &key, &out->inode);
     }
     return rc == ERR_NOT_FOUND ? 0 : rc;
 }
@@ -81,6 +81,10 @@ static int entry_add(struct fs_tree *x, struct fs_inode *directory, struct space
     entry_key(x, directory->number, name, fs_is_directory(inode), &key);
     directory->links += fs_is_directory(inode);
     inode->parent = fs_is_directory(inode) ? directory->number : 0;
+    int rc = fs_is_directory(inode) ? fs_directory_named(x, inode, name) : 0;
+    if (rc != 0) {
+        return rc;
+    }
     put_u64(number, inode->number);
     buf_append(fs_row_begin(x), number, sizeof(number));
     return apply_put_row(x->a, TABLE_FS, &key);
@@ -134,7 +138,7 @@ int fs_readdir(struct fs_tree *x) {
             return rc == ERR_NOT_FOUND ? 0 : rc ? rc : ERR_CORRUPT;
         }
         e.name.size = at.size - prefix - (at.bytes[at.size - 1] == '/');
-        rc = entry_get(x, &at, &e.inode);
+        rc = fs_entry_get(x, &at, &e.inode);
         if (rc == 0) {
             schema_encode(&fs_entry_schema, &e, &x->data);
             r->number++;
@@ -214,6 +218,14 @@ int fs_link(struct fs_tree *x) {
     rc = rc ? rc : directory_changed(x, &l.directory);
     x->response.directory = l.directory;
     return rc;
+}
+
+int fs_entry_link(struct fs_tree *x, uint64_t directory, struct space_bytes name, struct fs_inode *inode) {
+    struct fs_inode parent;
+    int rc = directory_get(x, directory, &parent);
+    rc = fs_stops(x, rc) ? rc : entry_add(x, &parent, name, inode);
+    rc = fs_stops(x, rc) ? rc : fs_inode_changed(x, inode);
+    return fs_stops(x, rc) ? rc : directory_changed(x, &parent);
 }
 
 /* ---- removing names ---- */

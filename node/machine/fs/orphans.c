@@ -1,10 +1,12 @@
 /* Inodes without links. They stay for as long as the bucket keeps removed files, and while a mount has them open. Their
- * rows are ordered by time, so only the first can be due. */
+ * rows are ordered by time, in two queues, so only the first of each can be due. */
 #include <string.h>
 
 #include "crypto/errors.h"
 #include "node/machine/files/old_versions_internal.h"
 #include "node/machine/fs/fs_internal.h"
+
+#define DISCARDED (UINT64_C(1) << 63) /* in `orphaned_ms`: the bucket's retention does not apply */
 
 static void orphan_key(const struct fs_tree *x, const struct fs_inode *inode, struct row_key *out) {
     fs_key_of(x, FS_TAG_ORPHAN, inode->orphaned_ms, out);
@@ -13,7 +15,8 @@ static void orphan_key(const struct fs_tree *x, const struct fs_inode *inode, st
 
 int fs_orphan_add(struct fs_tree *x, struct fs_inode *inode, uint64_t directory, struct space_bytes name) {
     struct bucket_count *c = &x->partition.value.count;
-    struct row_key key;
+    struct fs_orphan orphan = {.directory = directory, .name = name};
+    struct row_key key, old;
     machine_count_subtract(&c->names, 1);
     machine_count_subtract(&c->bytes, inode->stored);
     c->old_versions++;
@@ -22,7 +25,58 @@ int fs_orphan_add(struct fs_tree *x, struct fs_inode *inode, uint64_t directory,
     inode->links = 0;
     inode->orphaned_ms = x->a->stamp_ms;
     orphan_key(x, inode, &key);
-    return fs_plain_put(x, &key, &fs_orphan_schema, &(const struct fs_orphan){directory, name});
+    int rc = fs_old_add(x, inode, directory, name, &old);
+    if (rc == 0 && old.size > 0) {
+        orphan.old = (struct space_bytes){old.bytes + x->base.size + 1, old.size - x->base.size - 1};
+    }
+    return rc ? rc : fs_plain_put(x, &key, &fs_orphan_schema, &orphan);
+}
+
+/* Deletes the row that makes the orphan with this key an old version. */
+static int forget_path(struct fs_tree *x, const struct row_key *key) {
+    struct fs_orphan orphan;
+    struct row_key old;
+    int rc = fs_plain_get(x, key, &fs_orphan_schema, &orphan);
+    if (rc != 0 || orphan.old.size == 0) {
+        return rc == ERR_NOT_FOUND || apply_tolerates_corruption(x->a, rc) ? 0 : rc;
+    }
+    fs_key(x, FS_TAG_OLD, &old);
+    fs_key_add(&old, orphan.old.bytes, orphan.old.size);
+    return apply_del_row(x->a, TABLE_FS, &old);
+}
+
+static int dequeue(struct fs_tree *x, const struct fs_inode *inode) {
+    struct row_key key;
+    orphan_key(x, inode, &key);
+    int rc = forget_path(x, &key);
+    return rc ? rc : apply_del_row(x->a, TABLE_FS, &key);
+}
+
+int fs_orphan_discard(struct fs_tree *x, struct fs_inode *inode) {
+    struct row_key key;
+    int rc = dequeue(x, inode);
+    inode->orphaned_ms |= DISCARDED;
+    orphan_key(x, inode, &key);
+    rc = rc ? rc : fs_plain_put(x, &key, &fs_orphan_schema, &(const struct fs_orphan){0});
+    return rc ? rc : fs_inode_put(x, inode);
+}
+
+int fs_orphan_create(struct fs_tree *x, uint32_t mode, struct fs_inode *out) {
+    *out = (struct fs_inode){.number = x->head.next_inode++, .mode = mode, .content = 1, .orphaned_ms = x->a->stamp_ms};
+    x->partition.value.count.old_versions++;
+    return fs_orphan_discard(x, out);
+}
+
+int fs_orphan_adopt(struct fs_tree *x, struct fs_inode *inode) {
+    struct bucket_count *c = &x->partition.value.count;
+    int rc = dequeue(x, inode);
+    machine_count_subtract(&c->old_versions, 1);
+    machine_count_subtract(&c->old_bytes, inode->stored);
+    c->names++;
+    c->bytes += inode->stored;
+    inode->links = 1;
+    inode->orphaned_ms = 0;
+    return rc;
 }
 
 static int renew(struct fs_tree *x, struct fs_inode *inode) {
@@ -35,7 +89,7 @@ static int renew(struct fs_tree *x, struct fs_inode *inode) {
     }
     buf_append(&x->a->row, value.bytes, value.size);
     rc = apply_del_row(x->a, TABLE_FS, &key);
-    inode->orphaned_ms = x->a->stamp_ms;
+    inode->orphaned_ms = x->a->stamp_ms | (inode->orphaned_ms & DISCARDED);
     orphan_key(x, inode, &key);
     rc = rc ? rc : apply_put_row(x->a, TABLE_FS, &key);
     return rc ? rc : fs_inode_put(x, inode);
@@ -61,20 +115,28 @@ int fs_keep(struct fs_tree *x) {
 
 /* ---- deleting ---- */
 
-/* Finds the oldest orphan, if its time is over. ERR_NOT_FOUND. */
-static int find_due(const struct fs_tree *x, uint64_t stamp_ms, struct row_key *ret_key, uint64_t *ret_inode) {
+/* Finds the oldest orphan of a queue, if its time is over. ERR_NOT_FOUND. */
+static int find_due_in(const struct fs_tree *x, uint64_t queue, uint64_t stamp_ms, struct row_key *ret_key,
+                       uint64_t *ret_inode) {
     const struct bucket_settings *s = &x->partition.value.settings;
     const size_t prefix = x->base.size + 1;
-    fs_key(x, FS_TAG_ORPHAN, ret_key);
+    fs_key_of(x, FS_TAG_ORPHAN, queue, ret_key);
     int rc = fs_plain_seek(x, prefix, ret_key, NULL);
     if (rc != 0 || ret_key->size != prefix + 2 * sizeof(uint64_t)) {
         return rc ? rc : ERR_CORRUPT;
     }
-    const uint64_t since_ms = get_u64(ret_key->bytes + prefix), age_ms = stamp_ms > since_ms ? stamp_ms - since_ms : 0;
-    const bool keeps = s->versions > 0 && (!(x->q->flags & FS_LOW_SPACE) || undo_is_configured(s));
+    const uint64_t order = get_u64(ret_key->bytes + prefix), since_ms = order & ~DISCARDED;
+    const uint64_t age_ms = stamp_ms > since_ms ? stamp_ms - since_ms : 0;
+    const bool keeps =
+        !(order & DISCARDED) && s->versions > 0 && (!(x->q->flags & FS_LOW_SPACE) || undo_is_configured(s));
     *ret_inode = get_u64(ret_key->bytes + prefix + sizeof(uint64_t));
     const bool is_over = age_ms > FS_ORPHAN_MS && (!keeps || (s->lasts_ms > 0 && age_ms > s->lasts_ms));
     return is_over || *ret_inode < x->head.first_inode ? 0 : ERR_NOT_FOUND;
+}
+
+static int find_due(const struct fs_tree *x, uint64_t stamp_ms, struct row_key *ret_key, uint64_t *ret_inode) {
+    int rc = find_due_in(x, 0, stamp_ms, ret_key, ret_inode);
+    return rc == ERR_NOT_FOUND ? find_due_in(x, DISCARDED, stamp_ms, ret_key, ret_inode) : rc;
 }
 
 int fs_reap_is_due(struct fs_tree *x, uint64_t stamp_ms, bool *ret_due) {
@@ -104,6 +166,8 @@ static int delete_inode(struct fs_tree *x, uint64_t number) {
     }
     fs_key_of(x, FS_TAG_LOCKS, number, &key);
     rc = apply_del_row(x->a, TABLE_FS, &key);
+    fs_key_of(x, FS_TAG_NAME, number, &key);
+    rc = rc ? rc : apply_del_row(x->a, TABLE_FS, &key);
     fs_key_of(x, FS_TAG_INODE, number, &key);
     return rc ? rc : fs_row_delete(x, &key);
 }
@@ -129,6 +193,7 @@ int fs_reap(struct fs_tree *x) {
         if (rc == ERR_NOT_FOUND) {
             return fs_sweep(x);
         }
+        rc = rc ? rc : forget_path(x, &key);
         rc = rc ? rc : delete_inode(x, number);
         rc = rc ? rc : delete_part(x, number);
         rc = rc == ERR_NOT_FOUND ? apply_del_row(x->a, TABLE_FS, &key) : rc;

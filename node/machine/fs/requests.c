@@ -6,6 +6,7 @@
 #include "node/machine/command_row_internal.h"
 #include "node/machine/fs/fs_internal.h"
 #include "node/machine/fs/layout_internal.h"
+#include "node/wire/fs_path.h"
 
 static int bucket_get(struct fs_tree *x) {
     struct bucket_value *v = &x->partition.value;
@@ -41,6 +42,7 @@ static const struct {
     [FS_TEST_LOCK] = {.run = fs_test_lock},
     [FS_USAGE] = {.run = fs_usage},
     [FS_SNAPSHOTS] = {.run = fs_snapshots},
+    [FS_PATH_READ] = {.run = fs_path_read},
     [FS_CREATE] = {.run = fs_create, .adds_bytes = true},
     [FS_LINK] = {.run = fs_link, .adds_bytes = true},
     [FS_REMOVE] = {.run = fs_remove},
@@ -57,6 +59,7 @@ static const struct {
     [FS_SNAPSHOT] = {.run = fs_snapshot},
     [FS_SNAPSHOT_REMOVE] = {.run = fs_snapshot_remove},
     [FS_REAP] = {.run = fs_reap},
+    [FS_PATH_CHANGE] = {.run = fs_path_change},
 };
 
 /* Returns the reason why the bucket has no tree in *ret_status. */
@@ -187,7 +190,12 @@ static bool belongs(const struct machine_arc *arc, const struct command *c) {
 }
 
 static bool adds_bytes(const struct command *c) {
-    return operations[c->u.fs.request.op].adds_bytes;
+    const struct fs_request *q = &c->u.fs.request;
+    struct fs_path_request p;
+    if (q->op == FS_PATH_CHANGE && schema_decode(&fs_path_request_schema, q->data.bytes, q->data.size, &p) == 0) {
+        return p.action == FS_PATH_BEGIN || p.action == FS_PATH_PUT;
+    }
+    return operations[q->op].adds_bytes;
 }
 
 /* The tree must not change while the deletion of its bucket is prepared. */

@@ -19,9 +19,10 @@ static const struct field hold_fields[] = {F_FIXED(struct fs_hold, digest), F_RA
                                            F_NONZERO(struct fs_hold, blocks), F_UINT(struct fs_hold, inode)};
 const struct schema fs_hold_schema = {SCHEMA(struct fs_hold, hold_fields)};
 
-static const struct field orphan_fields[] = {F_UINT(struct fs_orphan, directory),
-                                             F_BYTES(struct fs_orphan, name.bytes, name.size, FS_NAME_MAX)};
-const struct schema fs_orphan_schema = {SCHEMA(struct fs_orphan, orphan_fields)};
+static const struct field orphan_fields[] = {
+    F_UINT(struct fs_orphan, directory), F_BYTES(struct fs_orphan, name.bytes, name.size, FS_NAME_MAX),
+    F_BYTES(struct fs_orphan, old.bytes, old.size, NAME_OLD_VERSION_KEY + sizeof(uint64_t))};
+const struct schema fs_orphan_schema = {SCHEMA(struct fs_orphan, orphan_fields), .later = 1};
 
 /* ---- keys ---- */
 

@@ -65,6 +65,10 @@ int fs_row_check(struct slice key, struct slice value) {
         return check_value(&fs_snapshot_schema, rest.size == number, value);
     case FS_TAG_LOCKS:
         return rest.size == number ? fs_locks_check(value) : ERR_PROTOCOL;
+    case FS_TAG_NAME:
+        return rest.size == number && fs_name_valid((struct space_bytes){value.bytes, value.size}) ? 0 : ERR_PROTOCOL;
+    case FS_TAG_OLD:
+        return fs_old_row_valid(rest, value) ? 0 : ERR_PROTOCOL;
     case FS_TAG_SWEEP:
         return rest.size == 0 && value.size <= TXN_KEY_MAX - base ? 0 : ERR_PROTOCOL;
     case FS_TAG_PAST:

@@ -4,11 +4,10 @@
 #include "crypto/errors.h"
 #include "node/machine/fs/fs_internal.h"
 
-#define XATTR_OVERHEAD 128  /* counts against the inode's limit, and so bounds the number of rows */
 #define LIST_ROWS_MAX 65536 /* a snapshot's list skips the attributes that were added later */
 
 static uint32_t cost_of(const struct fs_request *q, size_t value_size) {
-    return (uint32_t)(XATTR_OVERHEAD + q->name.size + value_size);
+    return (uint32_t)(FS_XATTR_OVERHEAD + q->name.size + value_size);
 }
 
 /* Reads the inode and the attribute. A missing attribute has a value without bytes. */

@@ -1,0 +1,100 @@
+/* The state of a put, which put.c and tree_put.c share. */
+#ifndef SHOAL_FILES_PUT_H
+#define SHOAL_FILES_PUT_H
+
+#include "node/files/walk_internal.h"
+#include "node/wire/file_digest.h"
+
+/* A chunk, tracked until it and all chunks before it are durable. */
+struct put_chunk {
+    struct chunk_ref ref;
+    TAILQ_ENTRY(put_chunk) link;
+    uint64_t cut_ms;
+    uint8_t *held; /* its stored bytes, until the policy is known */
+    size_t held_size;
+    bool is_extra;  /* a list or a rewritten chunk: not part of the sequence */
+    bool is_stored; /* from put_chunks(): durable once all of those are referenced */
+    bool durable;
+};
+
+/* Stored chunks of one group that get their references with one command. */
+struct put_batch {
+    struct files_put *put; /* NULL: unused */
+    struct chunk_ref *chunks;
+    uint32_t count;
+};
+
+/*
+ * The states of a put. Any failure leads to OVER.
+ *
+ *   FILLING ──end──▶ DRAINING ──chunks durable──▶ CLOSING ──lists durable──▶ CHECKING_QUOTA ──▶ NAMING ──▶ OVER
+ */
+enum put_state { PUT_FILLING, PUT_DRAINING, PUT_CLOSING, PUT_CHECKING_QUOTA, PUT_NAMING, PUT_OVER };
+
+/* In state OVER: the next lookup that a retry needs, to report the result of an earlier attempt. */
+enum put_lookup { LOOKUP_NOTHING, LOOKUP_OUTCOME, LOOKUP_SIZE };
+
+enum put_policy { POLICY_UNKNOWN, POLICY_REQUESTED, POLICY_KNOWN };
+
+struct files_put {
+    uint32_t magic;
+    struct files *files;
+    TAILQ_ENTRY(files_put) link;
+    struct files_put_params params;
+    struct name name;
+    struct kept_attributes attributes;
+    char text[NAME_TEXT_MAX + 1];
+    size_t text_size;
+    struct version version;
+    enum put_state state;
+    bool abandoned, reported;
+    enum put_lookup lookup;
+    enum put_policy policy; /* whether the writer has the bucket's storage policy */
+    uint32_t refs;          /* pending callbacks; freed at 0 once the result is reported */
+    struct buf fill;        /* the chunk being gathered, header included */
+    size_t last;            /* bytes of an inline file, counted in files->storing */
+    uint64_t size;
+    uint64_t before; /* bytes that were already stored (deduplicated) */
+    bool cut;        /* it has chunks, and is not inline */
+    bool in_place;   /* it renames within its bucket */
+    bool replaces;   /* put_replace() set its condition, not the client */
+    bool moves;      /* the command `from` removes the source in the same transaction */
+    struct command from;
+    uint64_t freed; /* bytes of the bucket's quota that its commit frees */
+    struct upload_completion completes;
+    TAILQ_HEAD(, put_chunk) chunks;
+    struct sequence_writer sequence;
+    struct digest digest; /* of the content */
+    struct chunk_writer writer;
+    uint32_t window;             /* maximum chunks in flight */
+    uint32_t active;             /* chunks that are not durable yet */
+    size_t storing;              /* their size in bytes */
+    struct walk stored;          /* existing chunks that still need a reference */
+    uint32_t referencing;        /* unanswered commands for those */
+    struct put_batch *batches;   /* PUT_REFERENCES of them; NULL until the first is needed */
+    bool imports;                /* some stored chunks come from another bucket */
+    struct sequence unconfirmed; /* stored chunks that may be shards, but need full copies */
+    struct slow_version slow;
+    struct timer timer; /* checks progress; in state OVER, reports the result */
+    struct files_result result;
+    bool stays_flat;       /* it cannot continue in a bucket with the layout fs */
+    struct tree_put *tree; /* it has continued there; the state is then OVER */
+};
+
+/* What tree_put.c needs from put.c. */
+struct put_calls {
+    void (*store)(struct files *f, const struct files_put_params *params, const uint8_t *bytes, size_t size);
+    void (*unref)(struct files_put *p);
+};
+
+/* tree_put.c. When it is over, it sets the put's result and starts the put's timer. */
+struct tree_put *tree_put_new(struct files_put *p, struct put_calls calls);
+void tree_put_free(struct tree_put *t); /* Accepts NULL. */
+void tree_put_data(struct tree_put *t, const uint8_t *bytes, size_t size);
+void tree_put_end(struct tree_put *t);
+void tree_put_fail(struct tree_put *t, int status, const char *remedy);
+bool tree_put_is_over(const struct tree_put *t);
+bool tree_put_wants(const struct tree_put *t);
+size_t tree_put_held(const struct tree_put *t);
+
+#endif

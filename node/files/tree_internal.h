@@ -1,0 +1,62 @@
+/* Buckets with the layout `fs`. Each operation first runs as for a flat bucket, and continues with these functions
+ * after ERR_LAYOUT. So flat buckets pay nothing, and a node caches nothing that could become stale. */
+#ifndef SHOAL_FILES_TREE_H
+#define SHOAL_FILES_TREE_H
+
+#include "node/files/internal.h"
+#include "node/wire/fs_path.h"
+
+#define TREE_KEEP_MS (FS_ORPHAN_MS / 3) /* between the FS_KEEPs of an inode that an operation uses */
+#define TREE_NO_FENCES "a bucket with the layout fs has no fences; lock the file through a mount instead"
+
+/* ---- tree_request.c: `n` is any name in the bucket ---- */
+
+struct name tree_name(const struct name *n);
+struct fs_path_request tree_request(enum fs_path_action action, const struct name *n);
+struct fs_version tree_version(const struct version *v);
+void tree_query(struct files *f, const struct name *n, const struct fs_path_request *p, groups_cb *cb, void *ctx);
+/* A group keeps one result for a key, which may be the ERR_LAYOUT of the flat attempt. So this first moves *key to the
+ * next of a series of sessions, which is the same for every retry. NULL: no key. */
+void tree_change(struct files *f, const struct name *n, const struct fs_path_request *p, struct idempotency_key *key,
+                 groups_command_cb *cb, void *ctx);
+void tree_key_advance(struct idempotency_key *key);
+void tree_command(struct files *f, const struct name *n, struct fs_request q, groups_command_cb *cb, void *ctx);
+void tree_keep(struct files *f, const struct name *n, uint64_t inode); /* best effort */
+
+struct tree_response {
+    int status;         /* also for a refusal */
+    const char *remedy; /* NULL: the default */
+    struct fs_response fs;
+    struct fs_object object; /* the first one, if there is any */
+};
+struct tree_response tree_response_of(int status, const uint8_t *bytes, size_t size);
+struct tree_response tree_result_of(int status, const struct command_result *r);
+/* The version, size and date of the object, or the failure. */
+void tree_report(const struct tree_response *r, const char *verb, const struct name *n, struct files_result *out);
+
+/* ---- tree_get.c: it calls `head` and `data` of the parameters, which must outlast it ---- */
+
+struct tree_get;
+struct tree_get *tree_get_begin(struct files *f, const struct name *n, const struct files_get_params *params,
+                                files_done_cb *done, void *ctx);
+void tree_get_pause(struct tree_get *g, bool paused);
+void tree_get_abandon(struct tree_get *g);
+void tree_gets_release(struct files *f);
+
+/* ---- tree_compose.c ---- */
+
+struct tree_compose_params {
+    const struct files_compose_params *request; /* copied; its name is not used */
+    const char *verb;
+    const struct name *to;
+    const struct piece *pieces; /* copied; their names must outlast the operation */
+    uint32_t count;
+    files_done_cb *done;
+    void *ctx;
+};
+/* It runs to its end, unless it is abandoned before its commit. `done` is called in either case. */
+struct tree_compose *tree_compose_begin(struct files *f, const struct tree_compose_params *params);
+void tree_compose_abandon(struct tree_compose *c);
+void tree_compositions_release(struct files *f);
+
+#endif

@@ -1,0 +1,125 @@
+/* Sends requests by path to the group that holds a bucket's tree, and turns their refusals into errors. */
+#include "node/files/tree_internal.h"
+
+#define NS_PER_MS 1000000
+#define SESSION_STEP 4 /* groups ignore the two lowest bits of a session */
+
+_Static_assert(sizeof(struct fs_version) == VERSION_SIZE, "clients see it as any other version");
+_Static_assert((int)FS_IF_ANY == CONDITION_ANY && (int)FS_IF_ABSENT == CONDITION_ABSENT &&
+                   (int)FS_IF_MATCH == CONDITION_MATCH,
+               "conditions are the same numbers for both layouts");
+_Static_assert(INLINE_MAX == FS_PATCH_BYTES, "a file without chunks has the digest of an inline file");
+
+struct name tree_name(const struct name *n) {
+    struct name tree;
+    CHECK(fs_name_of(n->bucket, n->bucket_size, &tree) == 0);
+    return tree;
+}
+
+struct fs_path_request tree_request(enum fs_path_action action, const struct name *n) {
+    return (struct fs_path_request){.action = (uint8_t)action, .key = {(const uint8_t *)n->key, n->key_size}};
+}
+
+struct fs_version tree_version(const struct version *v) {
+    struct fs_version out;
+    memcpy(&out, v->bytes, sizeof(out));
+    return out;
+}
+
+static struct space_bytes encode(const struct fs_path_request *p, struct buf *out) {
+    buf_init(out, FS_DATA_MAX);
+    schema_encode(&fs_path_request_schema, p, out);
+    CHECK(out->error == 0);
+    return (struct space_bytes){out->bytes, out->size};
+}
+
+void tree_query(struct files *f, const struct name *n, const struct fs_path_request *p, groups_cb *cb, void *ctx) {
+    struct groups *g = f->params.groups;
+    struct buf data;
+    const struct query q = {
+        .kind = QUERY_FS, .name = tree_name(n), .fs = {.op = FS_PATH_READ, .data = encode(p, &data)}};
+    groups_query(g, groups_of(g, name_position(&q.name)), &q, FILES_TIMEOUT_MS, cb, ctx);
+    buf_release(&data);
+}
+
+static void send_once(struct files *f, const struct name *n, struct fs_request q, const struct idempotency_key *key,
+                      groups_command_cb *cb, void *ctx) {
+    struct groups *g = f->params.groups;
+    q.now_ns = (int64_t)clock_wall_ms(f->params.clock) * NS_PER_MS;
+    struct command c = {.kind = COMMAND_FS, .u.fs = {.name = tree_name(n), .request = q}};
+    groups_command_once(g, groups_of(g, name_position(&c.u.fs.name)), &c,
+                        key ? key : &(const struct idempotency_key){0}, FILES_TIMEOUT_MS, cb, ctx);
+}
+
+void tree_command(struct files *f, const struct name *n, struct fs_request q, groups_command_cb *cb, void *ctx) {
+    send_once(f, n, q, NULL, cb, ctx);
+}
+
+void tree_key_advance(struct idempotency_key *key) {
+    key->session += key->key != 0 ? SESSION_STEP : 0;
+}
+
+void tree_change(struct files *f, const struct name *n, const struct fs_path_request *p, struct idempotency_key *key,
+                 groups_command_cb *cb, void *ctx) {
+    struct buf data;
+    if (key) {
+        tree_key_advance(key);
+    }
+    send_once(f, n, (struct fs_request){.op = FS_PATH_CHANGE, .data = encode(p, &data)}, key, cb, ctx);
+    buf_release(&data);
+}
+
+void tree_keep(struct files *f, const struct name *n, uint64_t inode) {
+    uint8_t number[sizeof(inode)];
+    put_u64(number, inode);
+    tree_command(f, n, (struct fs_request){.op = FS_KEEP, .data = {number, sizeof(number)}}, files_ignore_result, NULL);
+}
+
+static const struct {
+    int status;
+    const char *remedy;
+} refusals[FS_REFUSAL_KINDS] = {
+    [FS_INVALID] = {ERR_INVALID, "in a bucket with the layout fs a key is a path: each part has 1 to 255 bytes and is "
+                                 "neither '.' nor '..', and only a directory, which has no content, ends with a slash"},
+    [FS_NO_ENTRY] = {ERR_NOT_FOUND, NULL},
+    [FS_NO_INODE] = {ERR_ABORTED, NULL},
+    [FS_EXISTS] = {ERR_PRECONDITION, NULL},
+    [FS_NOT_DIRECTORY] = {ERR_INVALID, "a part of this path is a file or a link, and in a bucket with the layout fs it "
+                                       "cannot also be a directory; remove it first"},
+    [FS_IS_DIRECTORY] = {ERR_INVALID, "this is a directory, and in a bucket with the layout fs it cannot also be a "
+                                      "file; remove it first with 'shoal rm -r'"},
+    [FS_TOO_LARGE] = {ERR_TOO_LARGE, "the file is too large, or is a symbolic link without a valid target"},
+    [FS_NO_SPACE] = {ERR_NO_SPACE, "the bucket has as many files and directories as the layout fs allows"},
+    [FS_OVER_QUOTA] = {ERR_FULL, "the bucket's quota is exceeded; see 'shoal bucket stat'"},
+    [FS_CORRUPT] = {ERR_DAMAGED, NULL},
+    [FS_CHUNK_GONE] = {ERR_ABORTED, NULL}};
+
+struct tree_response tree_response_of(int status, const uint8_t *bytes, size_t size) {
+    struct tree_response r = {0};
+    r.status = status ? status : schema_decode(&fs_response_schema, bytes, size, &r.fs);
+    if (r.status != 0) {
+        return (struct tree_response){.status = r.status};
+    }
+    if (r.fs.refusal != FS_OK) {
+        r.status = refusals[r.fs.refusal].status ? refusals[r.fs.refusal].status : ERR_INVALID;
+        r.remedy = refusals[r.fs.refusal].remedy;
+    } else if (r.fs.number > 0) {
+        struct rows_reader rows = fs_rows(&fs_object_schema, r.fs.data, r.fs.number);
+        r.status = rows_next(&rows, &r.object);
+    }
+    return r;
+}
+
+struct tree_response tree_result_of(int status, const struct command_result *r) {
+    return tree_response_of(status, r->response.bytes, r->response.size);
+}
+
+void tree_report(const struct tree_response *r, const char *verb, const struct name *n, struct files_result *out) {
+    char text[NAME_TEXT_MAX + 1];
+    if (r->status != 0) {
+        files_fail(out, r->status, verb, text, name_text(n, text), r->remedy);
+        return;
+    }
+    *out = (struct files_result){.size = r->object.size, .modified_ms = r->object.modified_ms};
+    memcpy(out->version.bytes, &r->object.version, sizeof(out->version.bytes));
+}

@@ -1,0 +1,81 @@
+/* The tree as the file commands and S3 see it (node/wire/fs_path.h). */
+#ifndef SHOAL_MACHINE_FS_PATHS_H
+#define SHOAL_MACHINE_FS_PATHS_H
+
+#include "node/machine/fs/fs_internal.h"
+#include "node/wire/fs_path.h"
+
+/* ---- objects.c ---- */
+
+#define FS_DEFAULT_FILE (FS_FILE | 0644u)
+#define FS_DEFAULT_DIRECTORY (FS_DIRECTORY | 0755u)
+
+/* A directory that is not FS_NAMED vanishes with its last key, and is a key itself only while it is empty. */
+enum fs_standing {
+    FS_NAMED,
+    FS_IMPLIED, /* it was created as the parent of a key */
+    FS_UNNAMED  /* its key was removed while it had entries, and can be restored later */
+};
+
+/* What a put knows about a file beyond its inode. It is the extended attribute `shoal.object`. */
+struct fs_description {
+    bool exists;      /* not stored */
+    uint8_t standing; /* enum fs_standing */
+    uint64_t stored_ms;
+    struct digest digest; /* zeros: unknown */
+    struct attributes attributes;
+};
+
+/* The attributes point into the transaction. */
+int fs_description_get(const struct fs_tree *x, const struct fs_inode *inode, struct fs_description *out);
+/* It adjusts the inode, which the caller writes. */
+int fs_description_set(struct fs_tree *x, struct fs_inode *inode, const struct fs_description *d);
+/* Gives the inode the permissions, the time and the owner that the attributes record. */
+void fs_attributes_apply(const struct attributes *a, struct fs_inode *inode);
+bool fs_attributes_owner(const struct attributes *a, struct fs_inode *out); /* false: they record none */
+struct fs_version fs_version_of(const struct fs_inode *inode);
+bool fs_version_is(const struct fs_version *v, const struct fs_inode *inode);
+bool fs_version_is_blank(const struct fs_version *v);
+/* The attributes of the inode, which point into the transaction or into x->patches. */
+void fs_attributes_of(struct fs_tree *x, const struct fs_inode *inode, const struct fs_description *d,
+                      struct attributes *out);
+/* Completes the object from the inode, and adds it to the response. */
+int fs_object_add(struct fs_tree *x, const struct fs_inode *inode, struct fs_object o, bool is_whole);
+int fs_is_empty(const struct fs_tree *x, const struct fs_inode *directory, bool *ret_empty);
+int fs_is_key(const struct fs_tree *x, const struct fs_inode *inode, bool *ret_is);
+
+/* ---- old_names.c ---- */
+
+/* Finds an old version of a key, or the latest for a blank version. ERR_NOT_FOUND. */
+int fs_old_find(const struct fs_tree *x, struct space_bytes key, const struct fs_version *v, struct fs_inode *out);
+int fs_old_list(struct fs_tree *x, const struct fs_path_request *p);
+
+/* ---- path_listing.c ---- */
+
+#define FS_LISTING_BYTES_MAX (256 * 1024) /* end a page */
+int fs_path_list(struct fs_tree *x, const struct fs_path_request *p);
+
+/* ---- path_walk.c ---- */
+
+/* Where a key leads. */
+struct fs_place {
+    struct space_bytes key;
+    struct space_bytes name;   /* its last component */
+    bool of_directory;         /* it ends with a slash */
+    uint8_t obstacle;          /* the refusal for a key that cannot be created */
+    struct fs_inode directory; /* the deepest parent that exists */
+    size_t rest;               /* the offset of the key's part below that one */
+    uint32_t missing;          /* parents that do not exist */
+    struct fs_inode inode;     /* of any type; number 0: none */
+    bool exists;               /* the inode is this key */
+};
+
+int fs_place_find(struct fs_tree *x, struct space_bytes key, struct fs_place *out);
+/* Creates the missing parents, with the owner that the attributes record. */
+int fs_place_make(struct fs_tree *x, struct fs_place *at, const struct attributes *owner);
+/* Removes the parents that have become empty, unless they are FS_NAMED. */
+int fs_place_prune(struct fs_tree *x, const struct fs_place *at);
+/* Runs the handler of a request by inode. */
+int fs_run(struct fs_tree *x, fs_handler *handler, struct fs_request q);
+
+#endif

@@ -1,0 +1,160 @@
+/* Requests by path to node/machine/fs: what they leave behind, and for how long. */
+#include "node/wire/fs_path.h"
+#include "tests/unit/fs_world.h"
+
+#define STEPS 4000
+#define DAY_MS (UINT64_C(24) * 3600 * 1000)
+
+static const char *const keys[] = {"a",   "a/", "a/b",   "a/b/", "a/b/c", "a/b/d/",
+                                   "a/e", "f",  "f/g/h", "f/g/", "a//",   ".."};
+
+static int tree_setup(void **state) {
+    (void)world_setup(state);
+    return bucket_change(*state, BUCKET_CREATE, LAYOUT_FS);
+}
+
+static struct fs_response path_run(struct world *w, struct fs_path_request p) {
+    struct buf data;
+    buf_init(&data, FS_DATA_MAX);
+    schema_encode(&fs_path_request_schema, &p, &data);
+    const uint8_t op = p.action < FS_PATH_BEGIN ? FS_PATH_READ : FS_PATH_CHANGE;
+    const struct fs_response r = tree_run(w, (struct fs_request){op, .data = fs_bytes_of(&data)});
+    buf_release(&data);
+    return r;
+}
+
+static struct fs_object path_ok(struct world *w, struct fs_path_request p) {
+    const struct fs_response r = path_run(w, p);
+    struct rows_reader rows = fs_rows(&fs_object_schema, r.data, r.number);
+    struct fs_object o = {0};
+    assert_int_equal(r.refusal, FS_OK);
+    assert_int_equal(rows_next(&rows, &o), r.number > 0 ? 0 : ERR_NOT_FOUND);
+    return o;
+}
+
+static struct fs_version put_text(struct world *w, const char *key) {
+    return path_ok(w, (struct fs_path_request){FS_PATH_PUT, bytes_of(key), .content = bytes_of("text")}).version;
+}
+
+static void reap_after(struct world *w, uint64_t ms) {
+    w->stamp_ms += ms;
+    (void)tree_repeat(w, (struct fs_request){.op = FS_REAP});
+}
+
+static void only_what_undo_can_restore_is_kept(void **state) {
+    struct world *w = *state;
+    (void)put_text(w, "kept");
+    (void)put_text(w, "d/purged");
+    (void)path_ok(w, (struct fs_path_request){FS_PATH_REMOVE, .key = bytes_of("kept")});
+    (void)path_ok(w, (struct fs_path_request){FS_PATH_REMOVE, bytes_of("d/purged"), .is_final = true});
+    const uint64_t hidden = path_run(w, (struct fs_path_request){FS_PATH_BEGIN, .key = bytes_of("x")}).inode.number;
+    reap_after(w, FS_ORPHAN_MS / 2);
+    assert_int_equal(tree_rows(w, FS_TAG_ORPHAN), 4);
+    reap_after(w, FS_ORPHAN_MS);
+    assert_int_equal(tree_rows(w, FS_TAG_ORPHAN), 1);
+    assert_int_equal(path_run(w, (struct fs_path_request){FS_PATH_PUT, bytes_of("x"), .inode = hidden}).refusal,
+                     FS_NO_INODE);
+    assert_int_equal(path_ok(w, (struct fs_path_request){FS_PATH_RESTORE, .key = bytes_of("kept")}).size,
+                     strlen("text"));
+}
+
+/* A client's rights may cover only one of the keys. */
+static void a_version_belongs_to_its_key(void **state) {
+    struct world *w = *state;
+    const struct fs_version versions[] = {put_text(w, "secret"), put_text(w, "secret")};
+    (void)put_text(w, "public");
+    for (size_t i = 0; i < COUNT(versions); i++) {
+        (void)path_ok(w, (struct fs_path_request){FS_PATH_STAT, bytes_of("secret"), .version = versions[i]});
+        const uint8_t actions[] = {FS_PATH_STAT, FS_PATH_RESTORE, FS_PATH_REMOVE};
+        for (size_t k = 0; k < COUNT(actions); k++) {
+            const struct fs_path_request p = {actions[k], bytes_of("public"), .version = versions[i]};
+            assert_int_equal(path_run(w, p).refusal, FS_NO_ENTRY);
+        }
+    }
+}
+
+static void old_versions_are_listed_in_pages(void **state) {
+    struct world *w = *state;
+    const struct fs_version a1 = put_text(w, "a"), a2 = put_text(w, "a"), b = put_text(w, "a-b");
+    const struct fs_version expected[] = {a2, a1, b, {{0}, {0}}};
+    struct fs_path_request p = {FS_PATH_LIST_OLD, .limit = 1};
+    (void)put_text(w, "a");
+    (void)put_text(w, "a-b");
+    for (size_t i = 0; i < COUNT(expected); i++) {
+        p.version = path_ok(w, p).version;
+        p.key = bytes_of(i < 2 ? "a" : "a-b");
+        assert_memory_equal(&p.version, &expected[i], sizeof(p.version));
+    }
+}
+
+static struct fs_usage usage_of(struct world *w) {
+    const struct fs_response r = tree_ok(w, (struct fs_request){.op = FS_USAGE});
+    struct fs_usage usage;
+    assert_int_equal(schema_decode(&fs_usage_schema, r.data.bytes, r.data.size, &usage), 0);
+    return usage;
+}
+
+static void remove_all(struct world *w) {
+    char key[NAME_KEY_MAX];
+    for (struct fs_object o; (o = path_ok(w, (struct fs_path_request){FS_PATH_LIST, .limit = 1})).key.size > 0;) {
+        memcpy(key, o.key.bytes, o.key.size);
+        (void)path_ok(w, (struct fs_path_request){FS_PATH_REMOVE, .key = {(const uint8_t *)key, o.key.size}});
+    }
+}
+
+static void random_changes_leave_no_rows_behind(void **state) {
+    struct world *w = *state;
+    uint64_t seed = 1, applied = 0;
+    for (int step = 0; step < STEPS; step++) {
+        struct fs_path_request p = {.action = (uint8_t)(FS_PATH_PUT + draw(&seed, FS_PATH_UPDATE + 1 - FS_PATH_PUT))};
+        p.key = bytes_of(keys[draw(&seed, COUNT(keys))]);
+        p.to_key = bytes_of(keys[draw(&seed, COUNT(keys))]);
+        p.condition = draw(&seed, 4) == 0 ? FS_IF_ABSENT : FS_IF_ANY;
+        p.is_final = draw(&seed, 4) == 0;
+        p.content = bytes_of(draw(&seed, 2) ? "text" : "");
+        const size_t inodes = tree_rows(w, FS_TAG_INODE), orphans = tree_rows(w, FS_TAG_ORPHAN);
+        const enum fs_refusal refusal = path_run(w, p).refusal;
+        applied += refusal == FS_OK;
+        assert_int_not_equal(refusal, FS_CORRUPT);
+        assert_true(refusal == FS_OK ||
+                    (inodes == tree_rows(w, FS_TAG_INODE) && orphans == tree_rows(w, FS_TAG_ORPHAN)));
+        assert_int_equal(usage_of(w).inodes, tree_rows(w, FS_TAG_ENTRY));
+        if (step % 100 == 0) {
+            check_rows(w, TABLE_FS);
+            reap_after(w, DAY_MS);
+        }
+    }
+    assert_true(applied > STEPS / 10);
+    remove_all(w);
+    reap_after(w, DAY_MS);
+    assert_int_equal(usage_of(w).inodes + usage_of(w).bytes, 0);
+    assert_int_equal(tree_rows(w, FS_TAG_INODE), 1);
+    for (const char *tag = "benoux"; *tag; tag++) {
+        assert_int_equal(tree_rows(w, (enum fs_tag)tag[0]), 0);
+    }
+}
+
+static void an_omitted_string_is_decoded_as_empty(void **state) {
+    struct fs_orphan orphan = {0};
+    struct buf row;
+    (void)state;
+    buf_init(&row, MACHINE_ROW_MAX);
+    schema_encode(&fs_orphan_schema, &orphan, &row);
+    orphan.old.size = 1;
+    assert_int_equal(schema_decode(&fs_orphan_schema, row.bytes, row.size, &orphan), 0);
+    assert_int_equal(orphan.old.size, 0);
+    buf_release(&row);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, tree_setup, world_teardown)
+
+int main(void) {
+    const struct CMUnitTest tests[] = {
+        TEST(only_what_undo_can_restore_is_kept),
+        TEST(a_version_belongs_to_its_key),
+        TEST(old_versions_are_listed_in_pages),
+        TEST(random_changes_leave_no_rows_behind),
+        cmocka_unit_test(an_omitted_string_is_decoded_as_empty),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
