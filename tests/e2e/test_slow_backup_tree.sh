@@ -34,6 +34,8 @@ must put_text 1 flat/file text
 must shoal 1 backup "$b"
 [ "$(format)" = 2 ] || fail "a backup without a file system has format $(format)"
 must shoal 1 bucket create home layout=fs size=1G compress=zstd
+must put_text 1 home/stored text --meta colour=red
+stored=$(stat_json 1 home/stored '[.meta.colour, .digest] | join(" ")')
 attach 1
 fill_tree
 describe_tree "$m" >first.txt
@@ -65,6 +67,7 @@ expect 0 "a restore" shoal 2 restore --snapshot 2 "$b"
     "$(shoal 1 bucket --json ls | jq -c '.[] | [.name, .size_max, .compress]')" ] || fail "the settings differ"
 detach
 tree_is 2 first.txt "it has all attributes"
+[ "$(stat_json 2 home/stored '[.meta.colour, .digest] | join(" ")')" = "$stored" ] || fail "the metadata of a put differs"
 
 expect 0 "a restore to a directory" "$SHOAL" restore --snapshot 2 --to out "$b" home/docs
 [ "$(stat -c '%h %s' out/home/docs/link) $(stat -c %s out/home/docs/sparse)" = '2 5 9437184' ] || fail "its links or holes differ"
@@ -92,7 +95,7 @@ stop_node 3
 
 stop_node 1
 expect 0 "a rescue" shoal 4 rescue --from "$work/1" --yes
-grep -q '^readable files: *8$' stdout || fail "it does not count the files: $(cat stdout)"
+grep -q '^readable files: *9$' stdout || fail "it does not count the files: $(cat stdout)"
 start 4
 tree_is 4 second.txt "it keeps the tree"
 stop_node 4
@@ -112,7 +115,7 @@ must corrupt_marks 1 lost
 
 expect 0 "a rescue with a lost chunk" shoal 5 rescue --from "$work/1" --yes
 grep -q "^  home/(inode $inode)$" stdout || fail "it does not name the file: $(cat stdout)"
-grep -q '^readable files: *8$' stdout || fail "it counts the file as readable: $(cat stdout)"
+grep -q '^readable files: *9$' stdout || fail "it counts the file as readable: $(cat stdout)"
 start 5
 wait_for 60 "status names the file" reports 5 "home/(inode $inode)"
 expect 0 "a repair from the backup" shoal 5 restore --json "$b" home/moved/doomed
