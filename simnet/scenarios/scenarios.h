@@ -354,6 +354,10 @@
     X(verified_get, "verified-get", "I8, chunks and inline files that only their digests show to be wrong")            \
     X(client_retries, "client-retries", "I5, lost responses and failovers between old and new nodes")                  \
     X(client_mounts, "client-mounts", "I5, I6, names, data, locks and snapshots of mounts that crash and pause")       \
+    X(mount_allocate, "mount-allocate", "an fallocate that changes nothing, after a write of another mount")           \
+    X(mount_unsure_lock, "mount-unsure-lock", "a lock whose grant does not reach the mount")                           \
+    X(mount_slow_uplink, "mount-slow-uplink",                                                                          \
+      "I7, a batch of writes whose first chunks expire before its last are stored")                                    \
     X(client_files, "client-files", "I5, puts and gets that continue through another node")                            \
     X(client_uploads, "client-uploads", "multipart uploads and composed ranges of clients that crash and fail over")   \
     X(listing_model, "listing-model", "folders, versions and uploads with long keys, in pages of any size")            \

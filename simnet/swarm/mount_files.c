@@ -8,6 +8,8 @@
 #define PAGE_BYTES (MOUNT_PAGE_CELLS * MOUNT_CELL_STRIDE)
 #define LAPSE_CHANCE (PRNG_MILLION / 16)
 #define LAPSE_US (16 * SIM_SECOND) /* A pause that outlasts a lease. */
+#define BEAT_US SIM_SECOND         /* Editors sync at its multiples, so that their commits race. */
+#define LINGER_US SIM_SECOND       /* The most that a program keeps a file open after its work. */
 #define SNAPSHOT_READS 3
 #define SNAPSHOT_PAUSE_US (3 * SIM_SECOND)
 
@@ -113,13 +115,14 @@ static void editor_next(struct program *p, const struct shoal_fs_result *r) {
         write_cell(p, EDIT_WRITTEN, i, p->s.written[i]);
     } else if (read_page(p, r, EDIT_READ)) {
         judge_page(p);
+        p->due_us = (task_now_us(&p->task) / BEAT_US + 1) * BEAT_US;
         program_call(p, EDIT_SYNCED, (struct shoal_fs_call){.kind = p->s.first % 2 ? SHOAL_FS_FSYNC : SHOAL_FS_CLOSE},
                      0);
     }
 }
 
 static void editor_run(struct program *p, const struct shoal_fs_result *r) {
-    static const uint32_t counts[] = {0, 0, 0, 1, 1, 3, 12, MOUNT_PAGE_CELLS};
+    static const uint32_t counts[] = {0, 0, 1, 3, 12, 20, 34};
     struct prng *prng = &p->task.prng;
     if (p->s.step == 0) {
         p->s.page = (uint32_t)prng_below(prng, MOUNT_PAGES);
@@ -128,6 +131,7 @@ static void editor_run(struct program *p, const struct shoal_fs_result *r) {
         p->s.as_of_us = p->s.start_us;
         open_file(p, EDIT_OPENED, p->s.count > 0 ? SHOAL_FS_WRITES : 0);
     } else if (p->s.step == EDIT_SYNCED) {
+        p->due_us = task_now_us(&p->task) + prng_below(prng, LINGER_US);
         program_judge(p, p->s.has_missed ? "a read lacks an earlier write of its own handle" : NULL);
         for (uint32_t i = 0; i < MOUNT_PAGE_CELLS; i++) {
             if (p->s.written[i] != 0) {
@@ -144,7 +148,7 @@ static void editor_run(struct program *p, const struct shoal_fs_result *r) {
     }
 }
 
-const struct program_type editor_type = {.run = editor_run, .idle_us = SIM_SECOND, .opens_shared = true};
+const struct program_type editor_type = {.run = editor_run, .idle_us = 200 * SIM_MS, .opens_shared = true};
 
 /* ---- changing a value under a lock ------------------------------------------------------------------------------- */
 
@@ -217,6 +221,7 @@ static void lock_holder_run(struct program *p, const struct shoal_fs_result *r) 
         }
         break;
     case HOLD_UNLOCKED:
+        p->due_us = task_now_us(&p->task) + prng_below(&p->task.prng, LINGER_US);
         program_call(p, HOLD_SYNCED, (struct shoal_fs_call){.kind = SHOAL_FS_FSYNC}, 0);
         break;
     default:

@@ -181,6 +181,10 @@ static bool needs_chunk(const struct mount_file *f, const struct dirty_block *d)
     return d->must_fold || d->patches.size > most || fs_patches_count(fs_bytes_of(&d->patches)) > FS_ROW_PATCHES_MAX;
 }
 
+static bool is_ready(const struct mount_file *f, const struct dirty_block *d) {
+    return d->stored.chunk.size > 0 || !needs_chunk(f, d);
+}
+
 /* Starts or ends the block's FS_STORE. Returns false after a failure. */
 static bool store_step(struct mount_file *f, struct dirty_block *d) {
     struct mount *m = f->mount;
@@ -214,7 +218,7 @@ static bool store_step(struct mount_file *f, struct dirty_block *d) {
     return true;
 }
 
-/* Returns true when every block of the batch can be committed. */
+/* Returns true when every block of the batch can be committed, or the first one of a slow batch. */
 static bool stores_step(struct mount_file *f) {
     struct dirty_block *d;
     bool ready = true;
@@ -224,13 +228,13 @@ static bool stores_step(struct mount_file *f) {
         }
     }
     TAILQ_FOREACH(d, &f->flushing->blocks, link) {
-        const bool is_needed = d->stored.chunk.size == 0 && needs_chunk(f, d);
+        const bool is_needed = !is_ready(f, d);
         if (is_needed && !d->store && (f->stores == 0 || f->mount->now.stores < STORES_MAX) && !store_step(f, d)) {
             return false;
         }
         ready = ready && !is_needed;
     }
-    return ready;
+    return ready || (f->flushing->is_slow && is_ready(f, TAILQ_FIRST(&f->flushing->blocks)));
 }
 
 /* ---- commits ---- */
@@ -244,7 +248,7 @@ static void commit_begin(struct mount_file *f) {
     TAILQ_FOREACH(d, &b->blocks, link) {
         const struct fs_extent patched = {.index = d->index, .patches = fs_bytes_of(&d->patches)};
         const struct fs_extent *e = d->stored.chunk.size > 0 ? &d->stored : &patched;
-        if (data.size + e->patches.size + EXTENT_OVERHEAD > FS_DATA_MAX) {
+        if (!is_ready(f, d) || data.size + e->patches.size + EXTENT_OVERHEAD > FS_DATA_MAX) {
             break;
         }
         schema_encode(&fs_extent_schema, e, &data);
@@ -265,6 +269,7 @@ static bool prepare_retry(struct mount_file *f, const struct fs_response *r) {
     struct cbor_reader indexes;
     struct dirty_block *d;
     bool retries = false;
+    f->flushing->is_slow |= r->refusal == FS_CHUNK_GONE;
     cbor_reader_init(&indexes, r->data.bytes, r->data.size);
     uint64_t index = cbor_get_uint(&indexes, UINT64_MAX);
     TAILQ_FOREACH(d, &f->flushing->blocks, link) {

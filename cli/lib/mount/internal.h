@@ -42,6 +42,7 @@ struct write_batch {
     int64_t now_ns;
     uint64_t lease;
     uint64_t since_ms;
+    bool is_slow; /* its chunks have expired while they waited for the others */
 };
 
 /* A block as the group has it, or the request for it. */
