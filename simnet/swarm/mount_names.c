@@ -111,6 +111,7 @@ enum { REPLACE_WRITE = 1, REPLACE_SHRINK, REPLACE_EXTEND, REPLACE_CLOSE, REPLACE
 static void replacer_run(struct program *p, const struct shoal_fs_result *r) {
     struct mounts *m = p->mounts;
     const uint64_t top = m->directories[0], size = size_of(p, p->s.number);
+    (void)r;
     switch (p->s.step) {
     case 0:
         create(p, REPLACE_WRITE);
@@ -142,7 +143,6 @@ static void replacer_run(struct program *p, const struct shoal_fs_result *r) {
         p->kernel->current_until_us = 0;
         p->kernel->renames++;
     }
-    (void)r;
 }
 
 const struct program_type replacer_type = {.run = replacer_run, .idle_us = 2 * SIM_SECOND};

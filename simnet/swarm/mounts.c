@@ -7,12 +7,13 @@
 #include "crypto/errors.h"
 #include "cli/lib/core/files.h"
 #include "simnet/swarm/space_load.h"
+#include "simnet/swarm/storage.h"
 
 #define CALL_PAUSE_US (15 * SIM_MS)
 #define SETUP_PAUSE_US (100 * SIM_MS)
 
 /* The directories and the files follow the last step. */
-enum { SETUP_BUCKET, SETUP_RETENTION, SETUP_TOP, SETUP_FILES = SETUP_TOP + TREE_DIRECTORIES };
+enum { SETUP_BUCKET, SETUP_RETENTION, SETUP_STORAGE, SETUP_TOP, SETUP_FILES = SETUP_TOP + TREE_DIRECTORIES };
 
 const char *mounts_directory_name(uint32_t directory) {
     static const char *const names[TREE_DIRECTORIES] = {"top", "a", "a-", "b"};
@@ -30,21 +31,35 @@ static struct kernel *kernel_of(struct task *t, struct client *c) {
     return k;
 }
 
+/* In a mixed run, a node may not know yet that the swarm has been upgraded. */
+static void expect_fault(struct task *t, int status) {
+    if (status != ERR_VERSION || !t->group->pool->swarm->mixed) {
+        task_expect_fault(t, status);
+    }
+}
+
 /* ---- the setup --------------------------------------------------------------------------------------------------- */
+
+static struct client_op *configure_bucket(const struct mounts *m, struct client *c) {
+    static const enum client_kind kinds[SETUP_TOP] = {CLIENT_BUCKET_CHANGE, CLIENT_BUCKET_SET,
+                                                      CLIENT_BUCKET_STORAGE_SET};
+    const struct client_message request = {.kind = kinds[m->founded],
+                                           .u.bucket = {.bucket = client_text_of(MOUNTS_BUCKET),
+                                                        .change = {.action = BUCKET_CREATE, .layout = LAYOUT_FS},
+                                                        .settings = {.changed_ms = 1}, /* It keeps no removed files. */
+                                                        .storage = m->policy.storage}};
+    return client_file_request(c, NULL, &request, NULL);
+}
 
 /* After a failure it begins again in a new top directory, where no late request can disturb it. */
 static struct client_op *founder_start(struct task *t, struct client *c) {
     struct mounts *m = (struct mounts *)t->group;
-    struct client_message request = {.kind = m->founded == SETUP_BUCKET ? CLIENT_BUCKET_CHANGE : CLIENT_BUCKET_SET,
-                                     .u.bucket.bucket = client_text_of(MOUNTS_BUCKET)};
     char name[16];
     if (m->is_set_up) {
         return NULL;
     }
     if (m->founded < SETUP_TOP) {
-        request.u.bucket.change = (struct bucket_change){.action = BUCKET_CREATE, .layout = LAYOUT_FS};
-        request.u.bucket.settings = (struct bucket_settings){.changed_ms = 1}; /* It keeps no removed files. */
-        return client_file_request(c, NULL, &request, NULL);
+        return configure_bucket(m, c);
     }
     const bool is_top = m->founded == SETUP_TOP, is_file = m->founded >= SETUP_FILES;
     (void)snprintf(name, sizeof(name), "%" PRIu32, m->attempts++);
@@ -58,10 +73,8 @@ static struct client_op *founder_start(struct task *t, struct client *c) {
 static void founder_ended(struct task *t, int status) {
     struct mounts *m = (struct mounts *)t->group;
     const struct shoal_fs_result *r = status == 0 && m->founded >= SETUP_TOP ? mount_result(t->op) : NULL;
-    if (status == ERR_VERSION || (r && r->status == ERR_VERSION)) {
-        m->founded = m->founded < SETUP_TOP ? m->founded : SETUP_TOP;
-    } else if ((status != 0 && status != ERR_EXISTS) || (r && r->error != 0)) {
-        task_expect_fault(t, r ? r->status : status);
+    if ((status != 0 && status != ERR_EXISTS) || (r && r->error != 0)) {
+        expect_fault(t, r ? r->status : status);
         m->founded = m->founded < SETUP_TOP ? m->founded : SETUP_TOP;
     } else {
         if (r) {
@@ -144,7 +157,7 @@ static void invalidate(struct program *p, const struct shoal_fs_result *r) {
 /* A write returns the error of an earlier one, whose cause the release reports. */
 static bool has_fault(struct program *p, const struct shoal_fs_result *r) {
     if (r->status != 0) {
-        task_expect_fault(&p->task, r->status);
+        expect_fault(&p->task, r->status);
         return true;
     }
     if ((r->error == EIO && p->type->loses_locks) ||
@@ -196,6 +209,11 @@ static void mounts_init(struct task_group *g) {
     struct mounts *m = (struct mounts *)g;
     cells_init(&m->cells);
     g->pool->needs_new_nodes = true;
+    if (g->pool->swarm->coded) { /* No file is written before the bucket has this policy. */
+        storage_draw(0, &g->prng, &m->policy);
+        (void)snprintf(m->policy.name, sizeof(m->policy.name), MOUNTS_BUCKET "/");
+        storage_record(g->pool->swarm, &m->policy, 0);
+    }
     m->uses_flock = prng_chance(&g->prng, PRNG_MILLION / 2);
     task_add(g, &m->founder, &founder);
     for (uint32_t i = 0; i < MOUNT_PROGRAMS; i++) {

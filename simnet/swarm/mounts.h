@@ -13,6 +13,7 @@
 #include "simnet/judges/cells.h"
 #include "simnet/judges/tree.h"
 #include "simnet/swarm/task.h"
+#include "simnet/world/user.h"
 
 #define MOUNTS_BUCKET "tree"
 #define MOUNT_PROGRAMS 15
@@ -93,6 +94,7 @@ struct mounts {
     struct task founder;
     uint32_t founded, attempts; /* Steps of the setup. */
     bool is_set_up, uses_flock;
+    struct user_request policy; /* The storage policy of the bucket. */
     uint64_t directories[TREE_DIRECTORIES], files[MOUNT_FILES];
     struct kernel kernels[TASK_PROCESSES];
     struct program programs[MOUNT_PROGRAMS];
