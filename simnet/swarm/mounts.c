@@ -31,9 +31,9 @@ static struct kernel *kernel_of(struct task *t, struct client *c) {
     return k;
 }
 
-/* In a mixed run, a node may not know yet that the swarm has been upgraded. */
-static void expect_fault(struct task *t, int status) {
-    if (status != ERR_VERSION || !t->group->pool->swarm->mixed) {
+/* Until its first response, a client cannot tell a node that lags or fails from one that is too old. */
+static void expect_fault(struct task *t, int status, bool is_new) {
+    if (status != ERR_VERSION || !is_new) {
         task_expect_fault(t, status);
     }
 }
@@ -74,7 +74,7 @@ static void founder_ended(struct task *t, int status) {
     struct mounts *m = (struct mounts *)t->group;
     const struct shoal_fs_result *r = status == 0 && m->founded >= SETUP_TOP ? mount_result(t->op) : NULL;
     if ((status != 0 && status != ERR_EXISTS) || (r && r->error != 0)) {
-        expect_fault(t, r ? r->status : status);
+        expect_fault(t, r ? r->status : status, true);
         m->founded = m->founded < SETUP_TOP ? m->founded : SETUP_TOP;
     } else {
         if (r) {
@@ -157,9 +157,10 @@ static void invalidate(struct program *p, const struct shoal_fs_result *r) {
 /* A write returns the error of an earlier one, whose cause the release reports. */
 static bool has_fault(struct program *p, const struct shoal_fs_result *r) {
     if (r->status != 0) {
-        expect_fault(&p->task, r->status);
+        expect_fault(&p->task, r->status, !p->kernel->has_responded);
         return true;
     }
+    p->kernel->has_responded = true;
     if ((r->error == EIO && p->type->loses_locks) ||
         ((r->error == EIO || r->error == ENOSPC) && p->s.call.kind == SHOAL_FS_WRITE)) {
         return true;

@@ -41,6 +41,7 @@ struct kernel_file {
 struct kernel {
     uint32_t start; /* Of its process. */
     struct client_op *mount;
+    bool has_responded;
     struct kernel_file files[MOUNT_FILES];
     uint64_t current, current_until_us, renames; /* The inode of the name "current"; `renames` is its version. */
 };

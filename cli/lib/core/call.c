@@ -284,7 +284,10 @@ static void refused(struct client_call *call) {
         return;
     }
     (void)snprintf(message, sizeof(message), "%.*s", (int)m->u.result.message.size, m->u.result.message.bytes);
-    attempt_failed(call, m->u.result.status, message[0] ? message : NULL);
+    /* The node has missed the upgrade or lost its member table, and will soon know better. */
+    const bool lags = m->u.result.status == ERR_VERSION && call->op.client->has_seen_fs &&
+                      client_response_kind(call->kind) == CLIENT_FS_REPLY;
+    attempt_failed(call, lags ? ERR_UNAVAILABLE : m->u.result.status, message[0] ? message : NULL);
 }
 
 /* The caller first takes the responses that precede a failure, so that a resumed stream loses none. */
@@ -384,6 +387,7 @@ int client_call_next(struct client_op *op, const struct client_message **ret_mes
     }
     client_frame_free(op->client, call->taken);
     call->taken = client_channel_take(&call->channel);
+    op->client->has_seen_fs |= call->taken->message.kind == CLIENT_FS_REPLY;
     call->failures = shows_progress(&call->taken->message) ? 0 : call->failures;
     client_op_schedule(op);
     *ret_message = &call->taken->message;
