@@ -51,10 +51,12 @@ enum shoal_fs_kind {
     /* inode, thread, SHOAL_FS_WRITES -> stat, handle. ESTALE: the inode has lost a name since a result allowed that
      * name to be cached, so the thread must look it up again. */
     SHOAL_FS_OPEN,
-    SHOAL_FS_READ,     /* handle, offset, length -> data */
-    SHOAL_FS_WRITE,    /* handle, offset, data. It is buffered for up to five seconds. */
+    SHOAL_FS_READ, /* handle, offset, length -> data */
+    /* handle, offset, data. It is buffered for up to five seconds. With SHOAL_FS_APPEND it goes to the end that the
+     * mount knows, and sets is_changed if `offset` was another. */
+    SHOAL_FS_WRITE,
     SHOAL_FS_FSYNC,    /* handle: commits the file's writes, and reports their failure once for each handle */
-    SHOAL_FS_CLOSE,    /* handle, lock: owner. The same, and releases that owner's locks of fcntl(2). */
+    SHOAL_FS_CLOSE,    /* handle, lock: owner. Also releases its locks of fcntl(2), but keeps the failure. */
     SHOAL_FS_RELEASE,  /* handle: ends it, and the locks that were taken through it */
     SHOAL_FS_ALLOCATE, /* handle, offset, length: extends the file, but reserves nothing */
     SHOAL_FS_PUNCH,    /* handle, offset, length */
@@ -85,7 +87,8 @@ enum shoal_fs_flag {
     SHOAL_FS_WAIT = 4,
     SHOAL_FS_NO_REPLACE = 8,
     SHOAL_FS_EXCHANGE = 16,
-    SHOAL_FS_MUST_EXIST = 32
+    SHOAL_FS_MUST_EXIST = 32,
+    SHOAL_FS_APPEND = 64
 };
 
 enum shoal_fs_part {

@@ -195,6 +195,45 @@ def locks(a, b, _rounds):
         assert os.pread(waiter.fileno(), 9, 0) == b"after it"
 
 
+def appends(a, b, rounds):
+    """The mounts take turns, first with an open for each append, then with a lock. Some lines fill whole pages."""
+    lines = [f"{turn}\n".encode() * (1 + turn % 3 * 5000) for turn in range(2 * min(rounds, 100))]
+    for turn, line in enumerate(lines):
+        with open((a, b)[turn % 2] / "log", "ab", buffering=0) as log:
+            log.write(line)
+    logs = [os.open(top / "log", os.O_WRONLY | os.O_APPEND) for top in (a, b)]
+    for turn, line in enumerate(lines):
+        fcntl.flock(logs[turn % 2], fcntl.LOCK_EX)
+        os.write(logs[turn % 2], line)
+        fcntl.flock(logs[turn % 2], fcntl.LOCK_UN)
+    assert (a / "log").read_bytes() == (b / "log").read_bytes() == b"".join(lines) * 2
+
+
+def reopened_lock(a, b, _rounds):
+    """The release of a lock is still waiting for a write when the next open file takes the lock."""
+    writer = os.open(a / "file", os.O_WRONLY | os.O_CREAT)
+    for _ in range(4):
+        with open(a / "file") as first:
+            fcntl.flock(first, fcntl.LOCK_EX)
+            os.pwrite(writer, os.urandom(MIB), 0)
+        with open(a / "file") as second, open(b / "file") as rival:
+            fcntl.flock(second, fcntl.LOCK_EX)
+            os.fsync(writer)
+            fails(errno.EAGAIN, fcntl.flock, rival, fcntl.LOCK_EX | fcntl.LOCK_NB)
+
+
+def over_quota(a, _b, _rounds):
+    """A's bucket has a quota of 3 MB."""
+    (a / "document").write_text("good")
+    draft = os.open(a / "draft", os.O_WRONLY | os.O_CREAT)
+    os.write(draft, os.urandom(4 * MIB))
+    for _ in range(2):
+        fails(errno.EDQUOT, os.rename, a / "draft", a / "document")
+    fails(errno.EDQUOT, os.close, os.dup(draft))
+    fails(errno.EDQUOT, os.fsync, draft)
+    assert (a / "document").read_text() == "good"
+
+
 def lost_lock(a, b, _rounds):
     """Stops mount A, whose process is $MOUNT_PID, while it has a lock and a buffered write."""
     pid = int(os.environ["MOUNT_PID"])

@@ -36,7 +36,7 @@ shoal 1 bucket create home layout=fs || fail 'no bucket'
 mount_at a 1 home
 mount_at b 2 home
 
-for check in names content fresh_reads exclusive_creation sqlite crossing_renames locks lost_lock; do
+for check in names content fresh_reads exclusive_creation sqlite crossing_renames locks appends reopened_lock lost_lock; do
     MOUNT_PID=$(pid_of a) python3 "$e2e/mount_checks.py" "$check" "$work/a" "$work/b" "$rounds" || fail "$check"
     ok "$check"
 done
@@ -80,8 +80,8 @@ ok 'without a quorum, a call waits and can be killed'
 
 shoal 1 bucket create small layout=fs size=3MB || fail 'no second bucket'
 mount_at b 2 small
-head -c 4000000 /dev/urandom | dd of="$work/b/large" bs=1M 2>&1 | grep -q 'quota exceeded' || fail 'no EDQUOT'
-ok 'a quota gives EDQUOT'
+python3 "$e2e/mount_checks.py" over_quota "$work/b" "$work/b" 0 || fail over_quota
+ok 'a quota gives EDQUOT, which a rename and every close report'
 dd if=/dev/urandom of="$work/a/huge" bs=1M count=$((500 + rounds * 4)) 2>&1 | grep -q 'No space left' || fail 'no ENOSPC'
 rm "$work/a/huge" || fail 'a full swarm refuses a removal'
 ok 'a full swarm gives ENOSPC'

@@ -205,11 +205,13 @@ static void on_read(fuse_req_t req, fuse_ino_t inode, size_t size, off_t offset,
     CALL(req, reply_data, .kind = SHOAL_FS_READ, .handle = handle_of(file), .offset = (uint64_t)offset, .length = size);
 }
 
+/* The kernel appends at the size that it has cached, even after an open or a lock has invalidated that. */
 static void on_write(fuse_req_t req, fuse_ino_t inode, const char *bytes, size_t size, off_t offset,
                      struct fuse_file_info *file) {
     (void)inode;
     request_start(adapter, &(const struct kernel_request){.req = req, .reply = reply_write, .size = size},
                   &(struct shoal_fs_call){.kind = SHOAL_FS_WRITE,
+                                          .flags = (file->flags & O_APPEND) && !file->writepage ? SHOAL_FS_APPEND : 0,
                                           .handle = handle_of(file),
                                           .offset = (uint64_t)offset,
                                           .data = bytes,

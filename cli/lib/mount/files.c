@@ -265,28 +265,35 @@ void open_step(struct mount_call *c) {
 
 /* ---- syncing ---- */
 
+/* A close keeps the error, because it may be that of a copy of the descriptor, as in a child process. */
 void fsync_step(struct mount_call *c) {
     struct shoal_fs_handle *h = c->in.handle;
     if (call_sync(c, c->file)) {
         const int error = h->error ? h->error : h->has_lost_locks ? EIO : 0;
         c->result.status = h->status;
-        h->error = h->status = 0;
+        if (c->in.kind == SHOAL_FS_FSYNC) {
+            h->error = h->status = 0;
+        }
         call_finish(c, error);
     }
 }
 
-/* It reports a failure that no handle has reported yet. */
+int file_error(const struct mount_file *f) {
+    const struct shoal_fs_handle *h = LIST_FIRST(&f->handles);
+    while (h && h->error == 0) {
+        h = LIST_NEXT(h, link);
+    }
+    return h ? h->error : 0;
+}
+
 void sync_step(struct mount_call *c) {
-    const struct shoal_fs_handle *h;
     struct mount_file *f;
     bool is_done = true;
     int error = 0;
     LIST_FOREACH(f, &c->mount->files, link) {
         c->batch = 0;
         is_done = call_sync(c, f) && is_done;
-        LIST_FOREACH(h, &f->handles, link) {
-            error = error ? error : h->error;
-        }
+        error = error ? error : file_error(f);
     }
     c->waits = !is_done;
     if (is_done) {

@@ -156,6 +156,7 @@ static void flush_failed(struct mount_file *f, int status, enum fs_refusal refus
         h->error = h->writes ? mount_errno(status, refusal) : 0;
         h->status = h->writes ? status : 0;
     }
+    f->mount->has_dropped_writes = true;
     f->started += f->dirty->count > 0;
     f->ended = f->started;
     f->paged = 0;

@@ -97,7 +97,7 @@ struct shoal_fs_handle {
     uint32_t calls;
     bool writes;
     bool has_lost_locks;
-    int error, status; /* of a write, until it is reported */
+    int error, status; /* of a write, until an fsync reports it */
 
     /* One page of a directory. */
     struct fs_inode directory;
@@ -124,6 +124,7 @@ struct mount {
     struct mount_stats now;
     struct flat_inodes *flat; /* NULL unless the bucket is flat */
     struct mount_slot *slots; /* MOUNT_SLOTS, by inode number */
+    bool has_dropped_writes;  /* ever */
     uint64_t changes;         /* counts the starts and the ends of this mount's changes */
     struct {
         uint32_t thread;
@@ -244,6 +245,7 @@ bool call_holds(struct mount_call *c, uint64_t number); /* sets c->file if the i
 void mount_describe(struct mount *m, const struct fs_inode *inode, bool is_named, struct shoal_fs_stat *out);
 void call_describe(struct mount_call *c, const struct fs_inode *inode, bool is_named); /* also sets is_changed */
 void handle_free(struct shoal_fs_handle *h);
+int file_error(const struct mount_file *f);                        /* of dropped writes, while any handle has it */
 int call_open(struct mount_call *c, const struct fs_inode *inode); /* returns a value of errno */
 /* After a lookup has failed, the thread's next open is another system call. */
 void mount_end_retry(struct mount *m, uint32_t thread);

@@ -120,6 +120,21 @@ static int owner_add(struct mount_call *c) {
     return 0;
 }
 
+/* The kernel does not wait for a release, and may give the number of its owner to the next open file. So a file's locks
+ * and releases take turns, or the release could end the new lock. Returns false until mount_wake. */
+static bool has_turn(struct mount_call *c) {
+    const struct mount_call *other;
+    LIST_FOREACH(other, &c->mount->calls, link) {
+        const bool releases = other->in.kind == SHOAL_FS_RELEASE && other->in.handle->calls == 1;
+        const bool locks = other->in.kind == SHOAL_FS_LOCK && other->is_asking && other->asked.op == FS_LOCK;
+        if (other->file == c->file && (c->in.kind == SHOAL_FS_LOCK ? releases : locks)) {
+            c->waits = true;
+            return false;
+        }
+    }
+    return true;
+}
+
 /* ---- locking ---- */
 
 static struct fs_request lock_request(const struct mount_call *c, enum fs_op op, const struct shoal_fs_lock *l) {
@@ -223,9 +238,10 @@ void lock_step(struct mount_call *c) {
     }
     if (!c->is_asking && c->in.handle->has_lost_locks) {
         call_finish(c, EIO);
-    } else if (c->is_asking || (call_sync(c, c->file) && call_has_lease(c))) {
+    } else if (c->is_asking || (call_sync(c, c->file) && has_turn(c) && call_has_lease(c))) {
         const struct fs_request q = lock_request(c, FS_LOCK, &c->in.lock);
         if (call_ask(c, &q)) {
+            mount_wake(c->mount);
             lock_responded(c);
         }
     }
@@ -249,7 +265,7 @@ void release_step(struct mount_call *c) {
     struct shoal_fs_handle *h = c->in.handle;
     struct mount_file *f = h->file;
     c->waits = h->calls > 1;
-    if (c->waits || (f && h->writes && !call_sync(c, f))) {
+    if (c->waits || (f && h->writes && !call_sync(c, f)) || (f && !c->is_asking && !has_turn(c))) {
         return;
     }
     for (const struct lock_owner *o = f ? LIST_FIRST(&f->owners) : NULL; o || c->is_asking;) {

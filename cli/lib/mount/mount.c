@@ -218,6 +218,9 @@ static void call_stop(struct client_op *op) {
             mount_wake(c->mount); /* the other call may be the handle's release */
         }
     }
+    if (c->in.kind == SHOAL_FS_LOCK || c->in.kind == SHOAL_FS_RELEASE) {
+        mount_wake(c->mount); /* another one may have waited for its turn */
+    }
     if (c->file) {
         file_put(c->file);
     }

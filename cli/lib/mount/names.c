@@ -94,17 +94,30 @@ void remove_step(struct mount_call *c) {
     }
 }
 
-/* A file's writes are committed before it gets its new name, because many programs rename without fsync. */
+/* A file's writes are committed before it gets its new name, because many programs rename without fsync. For the same
+ * reason, their failure ends the call. */
+static bool source_is_committed(struct mount_call *c) {
+    if (!c->file || c->is_asking) {
+        return true;
+    }
+    const bool has_ended = call_sync(c, c->file);
+    if (has_ended && file_error(c->file) != 0) {
+        call_finish(c, file_error(c->file));
+        return false;
+    }
+    return has_ended;
+}
+
 void rename_step(struct mount_call *c) {
     struct fs_request q = call_request(c, FS_LOOKUP);
-    c->stage += c->stage == 0 && !c->request && c->mount->now.dirty_bytes == 0;
+    c->stage += c->stage == 0 && !c->request && c->mount->now.dirty_bytes == 0 && !c->mount->has_dropped_writes;
     if (c->stage == 0 && call_get(c, &q)) {
         (void)call_holds(c, c->response->inode.number);
         c->stage++;
     }
     q.op = FS_RENAME;
     q.flags = c->in.flags & (FS_NO_REPLACE | FS_EXCHANGE);
-    if (c->stage == 1 && (!c->file || call_sync(c, c->file)) && call_get(c, &q)) {
+    if (c->stage == 1 && source_is_committed(c) && call_get(c, &q)) {
         struct mount_slot *source = slot_find(c->mount, q.inode);
         if (source && q.inode != q.to_inode) {
             source->valid_until_ms = 0; /* the response has only the target directory */

@@ -20,6 +20,12 @@ static bool buffer(struct mount_call *c, uint64_t offset, const uint8_t *bytes, 
 }
 
 void write_step(struct mount_call *c) {
+    if ((c->in.flags & SHOAL_FS_APPEND) && c->stage++ == 0) {
+        const uint64_t end = file_inode(c->file).size;
+        c->result.stat.inode = c->in.inode;
+        c->result.is_changed = end != c->in.offset;
+        c->in.offset = end;
+    }
     if (c->in.offset > FS_SIZE_MAX || c->in.data_size > FS_SIZE_MAX - c->in.offset) {
         call_finish(c, EFBIG);
     } else if (buffer(c, c->in.offset, c->in.data, c->in.data_size)) {
