@@ -166,8 +166,8 @@ static void begin_reading(struct tree_get *g, const struct fs_object *o) {
                                     .digest = o->digest,
                                     .composed = o->is_composed,
                                     .attributes = o->attributes};
-    g->inode = get_u64(o->version.inode);
-    g->content = get_u64(o->version.content);
+    g->inode = o->inode;
+    g->content = o->content;
     g->at = p->offset < o->size ? p->offset : o->size;
     g->end = g->at + (p->length < o->size - g->at ? p->length : o->size - g->at);
     g->is_reading = true;

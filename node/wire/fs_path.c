@@ -25,6 +25,8 @@ const struct schema fs_path_request_schema = {SCHEMA(struct fs_path_request, req
 static const struct field object_fields[] = {F_DATA(struct fs_object, key, NAME_KEY_MAX),
                                              F_RANGE(struct fs_object, kind, 0, ENTRY_FOLDER),
                                              F_FIXED(struct fs_object, version),
+                                             F_UINT(struct fs_object, inode),
+                                             F_UINT(struct fs_object, content),
                                              F_RANGE(struct fs_object, size, 0, FS_SIZE_MAX),
                                              F_UINT(struct fs_object, modified_ms),
                                              F_UINT(struct fs_object, ended_ms),

@@ -30,7 +30,7 @@ enum fs_condition { FS_IF_ANY, FS_IF_ABSENT, FS_IF_MATCH };
 
 /* It changes with the content of a file. Zeros select the current or the latest version, and all ones the current. */
 struct fs_version {
-    uint8_t inode[8], content[8];
+    uint8_t bytes[16];
 };
 
 struct fs_path_request {
@@ -57,6 +57,7 @@ struct fs_object {
     struct space_bytes key; /* only in a listing */
     uint8_t kind;           /* enum entry_kind; a folder has only a key */
     struct fs_version version;
+    uint64_t inode, content; /* as in struct fs_inode; only for FS_PATH_STAT */
     uint64_t size, modified_ms, ended_ms;
     struct digest digest;
     bool is_composed;             /* the content was written through a mount, so the digest only identifies it */

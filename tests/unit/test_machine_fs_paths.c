@@ -63,6 +63,7 @@ static void a_version_belongs_to_its_key(void **state) {
     struct world *w = *state;
     const struct fs_version versions[] = {put_text(w, "secret"), put_text(w, "secret")};
     (void)put_text(w, "public");
+    assert_memory_not_equal(&versions[0], &versions[1], sizeof(uint32_t)); /* `get --resume` names its file by these */
     for (size_t i = 0; i < COUNT(versions); i++) {
         (void)path_ok(w, (struct fs_path_request){FS_PATH_STAT, bytes_of("secret"), .version = versions[i]});
         const uint8_t actions[] = {FS_PATH_STAT, FS_PATH_RESTORE, FS_PATH_REMOVE};
@@ -76,7 +77,7 @@ static void a_version_belongs_to_its_key(void **state) {
 static void old_versions_are_listed_in_pages(void **state) {
     struct world *w = *state;
     const struct fs_version a1 = put_text(w, "a"), a2 = put_text(w, "a"), b = put_text(w, "a-b");
-    const struct fs_version expected[] = {a2, a1, b, {{0}, {0}}};
+    const struct fs_version expected[] = {a2, a1, b, {{0}}};
     struct fs_path_request p = {FS_PATH_LIST_OLD, .limit = 1};
     (void)put_text(w, "a");
     (void)put_text(w, "a-b");

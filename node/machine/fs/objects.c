@@ -170,20 +170,26 @@ void fs_attributes_of(struct fs_tree *x, const struct fs_inode *inode, const str
 
 /* ---- objects ---- */
 
-struct fs_version fs_version_of(const struct fs_inode *inode) {
+/* It is a digest, because clients tell versions apart by their first bytes. */
+static struct fs_version version_of(const struct fs_inode *inode) {
+    uint8_t numbers[2 * sizeof(uint64_t)];
+    struct digest d;
     struct fs_version v;
-    put_u64(v.inode, inode->number);
-    put_u64(v.content, fs_is_directory(inode) ? 0 : inode->content);
+    put_u64(numbers, inode->number);
+    put_u64(numbers + sizeof(uint64_t), fs_is_directory(inode) ? 0 : inode->content);
+    digest_of(numbers, sizeof(numbers), &d);
+    memcpy(v.bytes, d.bytes, sizeof(v.bytes));
     return v;
 }
 
 bool fs_version_is(const struct fs_version *v, const struct fs_inode *inode) {
-    const struct fs_version own = fs_version_of(inode);
+    const struct fs_version own = version_of(inode);
     return memcmp(v, &own, sizeof(own)) == 0;
 }
 
 bool fs_version_is_blank(const struct fs_version *v) {
-    return get_u64(v->inode) == get_u64(v->content) && (get_u64(v->inode) == 0 || get_u64(v->inode) == UINT64_MAX);
+    const uint64_t first = get_u64(v->bytes);
+    return first == get_u64(v->bytes + sizeof(first)) && (first == 0 || first == UINT64_MAX);
 }
 
 /* `sync` compares symbolic links by their digests. */
@@ -210,7 +216,9 @@ int fs_object_add(struct fs_tree *x, const struct fs_inode *inode, struct fs_obj
     const uint64_t changed_ms = inode->changed_ns > 0 ? (uint64_t)inode->changed_ns / NS_PER_MS : 0;
     struct fs_description d;
     int rc = fs_description_get(x, inode, &d);
-    o.version = fs_version_of(inode);
+    o.version = version_of(inode);
+    o.inode = is_whole ? inode->number : 0;
+    o.content = is_whole ? inode->content : 0;
     o.size = fs_is_directory(inode) ? 0 : inode->size;
     o.modified_ms = d.exists ? d.stored_ms : changed_ms;
     o.digest = d.digest;
