@@ -1,5 +1,8 @@
 #include "cli/term/fs_call.h"
 
+#include <string.h>
+
+#include "cli/lib/shoal_gateway.h"
 #include "cli/term/command.h"
 
 static int report(const char *bucket, int status, const char *message) {
@@ -38,7 +41,25 @@ int fs_check_layout(struct shoal *s, const char *bucket, bool *ret_is_fs) {
     return cli_exit_of(find_layout(s, bucket, true, ret_is_fs));
 }
 
+/* Otherwise the node would refuse the request for the layout, and log that. */
+static bool may_use_whole_bucket(struct shoal *s, const char *bucket) {
+    const struct shoal_client *rights = NULL;
+    struct shoal_op *op = shoal_is_remote(s) ? shoal_rights(s) : NULL;
+    const size_t count = op && shoal_rights_result(op, &rights) == 0 ? rights->prefix_count : 0;
+    bool may = count == 0;
+    for (size_t i = 0; i < count && !may; i++) {
+        const char *prefix = rights->prefixes[i];
+        const size_t size = strcspn(prefix, "/");
+        may = size == strlen(bucket) && strncmp(prefix, bucket, size) == 0 && strlen(prefix) <= size + 1;
+    }
+    shoal_op_free(op);
+    return may;
+}
+
 const char *fs_layout_name(struct shoal *s, const char *bucket) {
     bool is_fs = false;
-    return find_layout(s, bucket, false, &is_fs) != 0 ? NULL : is_fs ? "fs" : "flat";
+    if (!may_use_whole_bucket(s, bucket) || find_layout(s, bucket, false, &is_fs) != 0) {
+        return NULL;
+    }
+    return is_fs ? "fs" : "flat";
 }
