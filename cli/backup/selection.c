@@ -96,7 +96,7 @@ static bool add_prefix(const struct file_selection *s, struct catalog *c, const 
 }
 
 static bool add_name(const struct file_selection *s, struct catalog *c, const char *text, struct catalog *out) {
-    char name[SHOAL_NAME_MAX + 2];
+    char name[SHOAL_NAME_MAX + 2], full[FULL_NAME_SIZE];
     const bool has_scheme = strncmp(text, SCHEME, strlen(SCHEME)) == 0;
     text += has_scheme ? strlen(SCHEME) : 0;
     const size_t size = strlen(text);
@@ -106,7 +106,7 @@ static bool add_name(const struct file_selection *s, struct catalog *c, const ch
     const bool is_folder = text[size - 1] == '/' || (has_scheme && !strchr(text, '/'));
     /* With the layout fs, a name keeps even the bucket "default". */
     if (!is_folder && ((shoal_check_name(text, size, name) == 0 && add_named_file(s, c, name, out)) ||
-                       (name_is_plain(text) && add_named_file(s, c, text, out)))) {
+                       (name_is_plain(text) && add_named_file(s, c, selection_full_name(text, full), out)))) {
         return true;
     }
     (void)snprintf(name, sizeof(name), "%s%s", text, text[size - 1] == '/' ? "" : "/");

@@ -45,12 +45,24 @@ static int vacate_folder(void *ctx, struct pool_worker *w, void *job) {
                                 &removed);
 }
 
+static bool new_names_fit(const struct transfer *t) {
+    char to[2 * REMOTE_NAME_SIZE];
+    for (size_t i = 0; i < t->source.count; i++) {
+        const struct tree_entry *e = t->source.all[i];
+        int size = snprintf(to, sizeof(to), "%s%s", t->to, e->name ? e->name + strlen(t->from) : "");
+        if (shoal_check_name(to, (size_t)size, NULL) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Whether the whole of a directory moves to another one in the same bucket. */
 static bool may_be_rename(const struct transfer *t) {
     const struct tree_options *o = t->options;
     const size_t bucket = strcspn(t->from, "/") + 1;
     return o->plan.direction == PLAN_MOVE && o->filter.count == 0 && !o->dry_run &&
-           strncmp(t->from, t->to, bucket) == 0 && t->from[bucket] != '\0' && t->to[bucket] != '\0';
+           strncmp(t->from, t->to, bucket) == 0 && t->from[bucket] != '\0' && t->to[bucket] != '\0' && new_names_fit(t);
 }
 
 /* A bucket with the layout fs renames a directory in one step, unless the new one has entries. */

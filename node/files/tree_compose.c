@@ -6,7 +6,8 @@
 
 #include "node/files/tree_internal.h"
 
-#define KEY_STEPS 16 /* separate the keys of the put from those that the flat attempt has used */
+#define STREAMS_MAX 8 /* each buffers several blocks, so further ones wait */
+#define KEY_STEPS 16  /* separate the keys of the put from those that the flat attempt has used */
 
 struct tree_compose {
     struct files *files;
@@ -18,7 +19,7 @@ struct tree_compose {
     void *ctx;
     struct files_put *put; /* NULL once it is over */
     struct files_get *get; /* of the current piece, or NULL */
-    bool is_committing;
+    bool is_waiting, is_streaming, is_committing;
     struct version read;        /* the version of the current piece */
     struct files_result result; /* a failure of a piece, or that of the put */
     uint32_t count, taken;
@@ -30,7 +31,11 @@ static void compose_free(struct tree_compose *c) {
     free(c);
 }
 
+static void start_streams(struct files *f);
+
 static void finish(struct tree_compose *c) {
+    struct files *f = c->files;
+    c->is_waiting = false;
     if (c->get) {
         files_get_abandon(c->get);
     }
@@ -39,6 +44,7 @@ static void finish(struct tree_compose *c) {
     }
     c->done(c->ctx, &c->result);
     compose_free(c);
+    start_streams(f);
 }
 
 static void fail(struct tree_compose *c, int status, const char *remedy) {
@@ -200,6 +206,21 @@ static void begin_put(struct tree_compose *c) {
     c->put = files_put_begin(c->files, &params);
 }
 
+/* The streams come before the waiting compositions in the list. */
+static void start_streams(struct files *f) {
+    uint32_t streams = 0;
+    for (struct tree_compose *c = TAILQ_FIRST(&f->tree_compositions); c && streams < STREAMS_MAX;
+         c = TAILQ_NEXT(c, link)) {
+        if (c->is_waiting) {
+            c->is_waiting = false;
+            c->is_streaming = true;
+            begin_put(c);
+            read_piece(c);
+        }
+        streams += c->is_streaming;
+    }
+}
+
 struct tree_compose *tree_compose_begin(struct files *f, const struct tree_compose_params *params) {
     struct tree_compose *c = calloc(1, sizeof(*c) + params->count * sizeof(c->pieces[0]));
     const struct files_compose_params *q = params->request;
@@ -215,8 +236,8 @@ struct tree_compose *tree_compose_begin(struct files *f, const struct tree_compo
     TAILQ_INSERT_TAIL(&f->tree_compositions, c, link);
     take_name(c, &c->pieces[0]);
     if (q->kind != FILES_MOVE || strcmp(c->from.bucket, c->to.bucket) != 0) {
-        begin_put(c);
-        read_piece(c);
+        c->is_waiting = true;
+        start_streams(f);
         return c;
     }
     struct fs_path_request move = tree_request(FS_PATH_MOVE, &c->from);

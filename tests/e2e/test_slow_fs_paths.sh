@@ -125,6 +125,15 @@ if (: <>/dev/fuse && command -v fusermount3) >/dev/null 2>&1; then
     must mv -r home/copied/ home/renamed/
     is 'mv -r is a rename' "$inode" stat -c %i m/renamed/many
 
+    must put tree/many/1 home/implied/file
+    chmod 700 m/implied
+    must get -r home/implied/ implied/
+    is 'a copy has the mode that the mount gave an implied directory' 700 stat -c %a implied
+    long=$(printf '%0250d' 0)
+    must put tree/many/1 "home/long/$long/$long/$long/file"
+    expect 1 'mv -r makes no path that is too long' shoal 1 mv -r home/long/ "home/$long/$long/"
+    must ls -r home/
+
     for file in both m/both; do
         printf patch | dd of=$file bs=1 seek=20000000 conv=notrunc status=none
     done

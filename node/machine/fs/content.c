@@ -139,6 +139,8 @@ int fs_setattr(struct fs_tree *x) {
         } else {
             inode->size = set->size;
         }
+    } else if (fs_is_directory(inode) && (set->parts & (FS_SET_MODE | FS_SET_UID | FS_SET_GID))) {
+        rc = fs_description_adopt(x, inode);
     }
     fs_set_apply(set, inode);
     return rc ? rc : fs_inode_changed(x, inode);

@@ -157,6 +157,8 @@ bool fs_takes_small_files(const struct fs_tree *x);
 
 /* objects.c: deletes the digest and the metadata of a put, when the content changes. The caller writes the inode. */
 int fs_description_clear(struct fs_tree *x, struct fs_inode *inode);
+/* Makes a directory that a put has implied a key, so that copies keep its mode and owner. */
+int fs_description_adopt(struct fs_tree *x, struct fs_inode *directory);
 #define FS_XATTR_OVERHEAD 128 /* counts against the inode's limit, and so bounds the number of rows */
 
 /* old_names.c. *ret_key is empty if the orphan does not become an old version. */

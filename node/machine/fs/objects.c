@@ -77,6 +77,14 @@ int fs_description_set(struct fs_tree *x, struct fs_inode *inode, const struct f
     return rc;
 }
 
+int fs_description_adopt(struct fs_tree *x, struct fs_inode *directory) {
+    struct fs_description d;
+    int rc = fs_description_get(x, directory, &d);
+    const bool is_named = rc != 0 || d.standing == FS_NAMED;
+    d.standing = FS_NAMED;
+    return is_named ? rc : fs_description_set(x, directory, &d);
+}
+
 /* ---- attributes ---- */
 
 /* `user` of the attributes, cut around the owner. */
