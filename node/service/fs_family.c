@@ -6,6 +6,8 @@
 #include "node/service/operation_internal.h"
 #include "node/wire/fs_patches.h"
 
+#define LARGE_BODY (32 * 1024) /* a body that starts with this much is allocated whole, and not moved as it grows */
+
 struct fs_work {
     struct name name;
     struct fs_request request;
@@ -104,11 +106,15 @@ static void fs_begin(struct service_request *r, const struct client_message *m) 
 }
 
 static void fs_input(struct service_request *r, const struct client_message *m) {
+    struct buf *body = &((struct fs_work *)r->work)->body;
     if (m->kind == CLIENT_END) {
         start(r);
-    } else {
-        buf_append(&((struct fs_work *)r->work)->body, m->u.data.bytes, m->u.data.size);
+        return;
     }
+    if (body->capacity == 0 && m->u.data.size >= LARGE_BODY && buf_extend(body, body->limit)) {
+        buf_clear(body);
+    }
+    buf_append(body, m->u.data.bytes, m->u.data.size);
 }
 
 static size_t fs_held(const struct service_request *r) {

@@ -123,22 +123,20 @@ part_synced() {
     done
 }
 
-# Equal content would be stored once, so each write has its own.
+# Equal content would be stored once, so each write has its own. The files stay, because freeing one would slow the next.
 part_large() {
     for run in $runs; do
         openssl rand -out "$dir/large" $((size << 20))
         sync
-        measure large-write 1 dd if="$dir/large" of="$top/large" bs=1M conv=fsync status=none
+        measure large-write 1 dd if="$dir/large" of="$top/large$run" bs=1M conv=fsync status=none
         drop_caches
-        measure large-read 1 dd if="$top/large" bs=1M status=none
-        rm "$top/large"
+        measure large-read 1 dd if="$top/large$run" bs=1M status=none
         [ "$system" = shoal ] || continue
         openssl rand -out "$dir/large" $((size << 20))
         sync
-        measure large-put 1 "$shoal" put -d "$dir/1" "$dir/large" flat/large
+        measure large-put 1 "$shoal" put -d "$dir/1" "$dir/large" "flat/large$run"
         drop_caches
-        measure large-get 1 "$shoal" cat -d "$dir/1" flat/large
-        "$shoal" rm -d "$dir/1" --now flat/large >/dev/null
+        measure large-get 1 "$shoal" cat -d "$dir/1" "flat/large$run"
     done
 }
 

@@ -14,11 +14,13 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "cli/gateways/http/heap.h"
 #include "cli/gateways/mount/internal.h"
 #include "cli/proc/notify.h"
 #include "cli/term/command.h"
 #include "cli/term/interrupt.h"
 
+#define HEAP_KEPT_MIB 64 /* two batches of writes */
 #define CHECK_CALLERS_MS 500
 #define LAST_SYNC_MS 30000
 
@@ -168,6 +170,7 @@ static int run_mounted(struct fuse_adapter *a) {
 int session_run(const struct mount_params *params) {
     struct fuse_adapter a = {.params = params, .usable.bytes = SHOAL_USABLE_UNKNOWN};
     int exit_code = CLI_FAILED;
+    heap_reuse_buffers(HEAP_KEPT_MIB);
     TAILQ_INIT(&a.running);
     TAILQ_INIT(&a.delayed);
     a.fs = shoal_fs_open(params->shoal, params->bucket,

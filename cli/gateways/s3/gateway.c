@@ -1,13 +1,13 @@
 /* The gateway's loop, its own routes, and its start and stop. */
 #include "cli/gateways/s3/gateway.h"
 
-#include <malloc.h>
 #include <signal.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/gateways/http/heap.h"
 #include "cli/proc/notify.h"
 #include "cli/gateways/s3/body/body_internal.h"
 #include "cli/gateways/s3/buckets/config.h"
@@ -21,8 +21,7 @@
 #define METRICS_SIZE_MAX ((size_t)4 << 20)
 #define STOP_GRACE_MS 30000
 #define STOP_CHECK_MS 20
-#define HEAP_BUFFER_MAX (4 << 20) /* larger buffers get a mapping of their own */
-#define HEAP_KEPT (16 << 20)      /* of freed memory */
+#define HEAP_KEPT_MIB 16
 /* No bucket name has an underscore. */
 #define HEALTH_PATH "/_shoal/health"
 #define METRICS_PATH "/_shoal/metrics"
@@ -218,9 +217,7 @@ int s3_gateway_run(struct shoal *s, const struct s3_gateway_options *options) {
         return CLI_FAILED;
     }
     (void)signal(SIGPIPE, SIG_IGN);
-    /* By default, the buffers of transfers go back to the kernel, and each reuse costs page faults. */
-    (void)mallopt(M_MMAP_THRESHOLD, HEAP_BUFFER_MAX);
-    (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT);
+    heap_reuse_buffers(HEAP_KEPT_MIB);
     g->service.loop = &g->loop;
     g->service.shoal = s;
     g->service.webhooks = &options->webhooks;

@@ -1,10 +1,10 @@
 #include "cli/gateways/web/server.h"
 
-#include <malloc.h>
 #include <signal.h>
 #include <sys/random.h>
 #include <uv.h>
 
+#include "cli/gateways/http/heap.h"
 #include "cli/proc/notify.h"
 #include "cli/term/client_print.h"
 #include "cli/term/connect.h"
@@ -17,8 +17,7 @@
 #define SWEEP_MS 2000
 #define STOP_GRACE_MS 30000
 #define STOP_CHECK_MS 20
-#define HEAP_BUFFER_MAX (4 << 20) /* transfer buffers up to this size are reused without page faults */
-#define HEAP_KEPT (16 << 20)
+#define HEAP_KEPT_MIB 16
 
 struct web_server {
     struct web_service service;
@@ -135,8 +134,7 @@ int web_server_run(struct shoal *s, const struct web_options *options) {
         return CLI_FAILED;
     }
     (void)signal(SIGPIPE, SIG_IGN);
-    (void)mallopt(M_MMAP_THRESHOLD, HEAP_BUFFER_MAX);
-    (void)mallopt(M_TRIM_THRESHOLD, HEAP_KEPT);
+    heap_reuse_buffers(HEAP_KEPT_MIB);
     int exit_code = check_node(&w.service);
     exit_code = exit_code ? exit_code : cli_report_last(shoal_attach_uv(s, &w.loop));
     exit_code = exit_code ? exit_code : open_http(&w, options->http);

@@ -26,7 +26,9 @@ struct client_call {
     struct client_call_params params; /* without the request and the body */
     enum call_state state;
     enum client_kind kind; /* CLIENT_NOTHING: it only connects */
-    struct buf request, body;
+    struct buf request;
+    struct buf copy;
+    struct space_bytes body; /* in `copy`, or borrowed */
     bool has_body;
     size_t body_sent;
     struct client_channel channel;
@@ -497,7 +499,7 @@ static void call_release(struct client_op *op) {
     client_frame_free(op->client, call->taken);
     client_frame_free(op->client, call->refusal);
     buf_release(&call->request);
-    buf_release(&call->body);
+    buf_release(&call->copy);
 }
 
 /* A key costs rows in the group, so a call that cannot be retried gets none. */
@@ -522,7 +524,7 @@ struct client_op *client_call(struct client *c, struct client_op *parent, const 
     call->has_body = params->body || params->body_bytes;
     client_channel_init(&call->channel, &call->op);
     buf_init(&call->request, FRAME_PREFIX_SIZE + CLIENT_REQUEST_MAX);
-    buf_init(&call->body, SIZE_MAX);
+    buf_init(&call->copy, SIZE_MAX);
     if (needs_key(call, params->request)) {
         call->key = ++c->last_key;
         TAILQ_INSERT_TAIL(&c->keyed, call, keyed_link);
@@ -531,11 +533,12 @@ struct client_op *client_call(struct client *c, struct client_op *parent, const 
         set_request(call, params->request);
     }
     if (params->body) {
-        buf_append(&call->body, params->body->bytes, params->body->size);
-    } else if (params->body_bytes) {
-        buf_append(&call->body, params->body_bytes->bytes, params->body_bytes->size);
+        buf_append(&call->copy, params->body->bytes, params->body->size);
+    } else if (params->body_bytes && !params->borrows_body) {
+        buf_append(&call->copy, params->body_bytes->bytes, params->body_bytes->size);
     }
-    if (call->body.error || (params->body && params->body->error)) {
+    call->body = params->borrows_body ? *params->body_bytes : (struct space_bytes){call->copy.bytes, call->copy.size};
+    if (call->copy.error || (params->body && params->body->error)) {
         client_op_fail_as(&call->op, NULL);
     }
     return &call->op;

@@ -24,6 +24,7 @@ struct client_call_params {
     enum client_effect effect;
     const struct buf *body;               /* copied, and sent as DATA and END; NULL: none */
     const struct space_bytes *body_bytes; /* the same */
+    bool borrows_body;                    /* `body_bytes` is not copied, and must not change until the call is freed */
     bool streams;                         /* the caller sends DATA and END with client_call_write and client_call_end */
     bool resumes;                         /* the caller handles CLIENT_RESTART; implied by `streams` */
     bool reports_unsure;                  /* fails with ERR_UNSURE if the change was sent and its outcome is unknown */

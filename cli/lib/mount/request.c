@@ -25,6 +25,7 @@ struct client_op *mount_request(struct mount *m, struct client_op *parent, const
                                              : fs_is_change(q) ? CLIENT_EFFECT_ONCE
                                                                : CLIENT_EFFECT_IDEMPOTENT,
                                    .body_bytes = reads ? NULL : &q->data,
+                                   .borrows_body = q->op == FS_STORE,
                                    .retry_ms = m->options.waits ? WAIT_MS : 0};
     message.u.fs.request.data = (struct space_bytes){0};
     message.u.fs.request.snapshot = m->options.snapshot;
