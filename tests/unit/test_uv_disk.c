@@ -462,6 +462,36 @@ static void test_close_from_inside_the_last_done(void **state) {
     free(b);
 }
 
+struct late_user {
+    uv_check_t check; /* first: its callback casts back */
+    struct place *place;
+    struct disk *disk;
+    uint32_t uses;
+};
+
+static void use_until_closed(uv_check_t *check) {
+    struct late_user *u = (struct late_user *)check;
+    if (u->place->open > 0) {
+        struct disk_view *view = disk_view_open(u->disk, DISK_META);
+        assert_non_null(view);
+        disk_view_close(view);
+        u->uses++;
+    }
+}
+
+/* Other callbacks of the loop, such as that of a socket, may use the disk until `closed` is called. */
+static void test_a_closing_disk_is_usable_until_it_reports_its_close(void **state) {
+    struct place *p = *state;
+    struct late_user user = {.place = p, .disk = p->disk};
+    assert_int_equal(uv_check_init(&p->loop, &user.check), 0);
+    assert_int_equal(uv_check_start(&user.check, use_until_closed), 0);
+    (void)uv_run(&p->loop, UV_RUN_NOWAIT);
+    assert_int_equal(user.uses, 1);
+    place_close(p);
+    uv_close((uv_handle_t *)&user.check, NULL);
+    (void)uv_run(&p->loop, UV_RUN_NOWAIT);
+}
+
 static void test_free_space_shrinks_with_use_and_meta_has_a_reserve(void **state) {
     struct place *p = *state;
     assert_true(disk_has_space(p->disk, DISK_CHUNKS, 1u << 20));
@@ -514,6 +544,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(test_closing_commits_pending_writes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_close_finishes_queued_and_follow_up_operations, setup, teardown),
         cmocka_unit_test_setup_teardown(test_close_from_inside_the_last_done, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_a_closing_disk_is_usable_until_it_reports_its_close, setup, teardown),
         cmocka_unit_test_setup_teardown(test_free_space_shrinks_with_use_and_meta_has_a_reserve, setup, teardown),
         cmocka_unit_test_setup_teardown(test_a_directory_in_use_or_missing_is_refused, setup, teardown),
     };
