@@ -36,6 +36,7 @@
     TOPIC("Serve S3 clients") \
     COMMAND(s3) \
     COMMAND(key) \
+    COMMAND(sse_key) \
     TOPIC("Coordinate programs") \
     COMMAND(kv) \
     COMMAND(counter) \

@@ -9,6 +9,7 @@
 #include "cli/tree/transfer.h"
 #include "crypto/check.h"
 #include "node/base/codec.h"
+#include "node/base/s3_record.h"
 
 #define OWN_XATTRS "shoal." /* a mount hides them too */
 
@@ -97,6 +98,29 @@ static int read_content(const void *ctx, const struct tree_entry *e, tree_sink *
     return rc;
 }
 
+/* A file system keeps the system part in an extended attribute (struct fs_description in node/machine/fs). */
+static bool is_encrypted(const struct saved_version *v) {
+    struct saved_xattr x;
+    for (size_t i = 0; v->inode && inode_get_xattr(v, i, &x); i++) {
+        if (strcmp(x.name, OWN_XATTRS "object") == 0) {
+            struct cbor_reader r;
+            size_t size = 0;
+            cbor_reader_init(&r, x.value, x.size);
+            for (int group = 0; group < 2; group++) { /* {standing, time, digest}, then {mode, time, user} */
+                (void)cbor_get_array(&r, x.size);
+                (void)cbor_get_uint(&r, UINT64_MAX);
+                (void)cbor_get_uint(&r, UINT64_MAX);
+                (void)cbor_get_bytes(&r, x.size, &size);
+            }
+            (void)cbor_get_array(&r, x.size);
+            (void)cbor_get_uint(&r, UINT64_MAX); /* the flags */
+            const uint8_t *summary = cbor_get_bytes(&r, x.size, &size);
+            return !r.error && s3_record_is_encrypted(summary, size);
+        }
+    }
+    return s3_record_is_encrypted(v->system.summary, v->system.summary_size);
+}
+
 /* Returns NULL unless 'get -r' cannot write such a file. */
 static const char *find_obstacle(const char *name, const struct saved_version *v) {
     const uint32_t mode = v->attributes.mode;
@@ -119,7 +143,9 @@ struct extraction {
 static void add_entry(void *ctx, const char *name, const struct saved_version *v, bool is_current) {
     struct extraction *x = ctx;
     struct shoal_file listed = {.name = name, .size = v->size};
-    const char *obstacle = v->inode ? find_obstacle(name, v) : NULL;
+    const char *obstacle = is_current && v->size > 0 && is_encrypted(v) ? "an object with server-side encryption"
+                           : v->inode                                   ? find_obstacle(name, v)
+                                                                        : NULL;
     memcpy(listed.digest.bytes, v->digest.bytes, DIGEST_SIZE);
     listed.attributes.mode = v->attributes.mode | (v->inode ? METADATA_ESCAPED : 0);
     if (obstacle) {

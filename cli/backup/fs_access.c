@@ -184,7 +184,8 @@ static void take_block(struct content_read *c, struct shoal_hasher *hasher, uint
 
 static void read_file(struct fs_access *a, struct content_read *c, struct shoal_hasher *hasher,
                       struct fs_reply *reply) {
-    int error = access_call(a, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .inode = c->stat->inode}, reply);
+    int error = access_call(
+        a, (struct shoal_fs_call){.kind = SHOAL_FS_OPEN, .flags = SHOAL_FS_RAW, .inode = c->stat->inode}, reply);
     struct shoal_fs_call call = {.handle = reply->r.handle, .length = SHOAL_FS_BLOCK};
     for (; error == 0 && call.offset < c->stat->size && (!c->writer || c->writer->status == CLI_DONE);
          call.offset += SHOAL_FS_BLOCK) {

@@ -49,7 +49,7 @@ static int read_version(const struct name_merge *m, struct shoal_version id, enu
     const uint8_t *bytes;
     size_t size;
     int status;
-    struct shoal_op *op = shoal_get(m->shoal, m->name, SHOAL_OPTIONS(shoal_get_options, .version = id));
+    struct shoal_op *op = shoal_get(m->shoal, m->name, SHOAL_OPTIONS(shoal_get_options, .version = id, .raw = true));
     while ((status = shoal_read(op, &bytes, &size)) == 0) {
         progress_add(&m->merger->sender.progress, size);
     }

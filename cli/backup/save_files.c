@@ -148,8 +148,8 @@ static int download(struct file_saver *s, struct shoal *shoal, const struct list
                     json_t *versions, enum download *out) {
     const struct shoal_file *f;
     struct block_writer w;
-    struct shoal_op *op =
-        shoal_get(shoal, n->name, SHOAL_OPTIONS(shoal_get_options, .version = wanted, .as_object = n->is_versioned));
+    struct shoal_op *op = shoal_get(
+        shoal, n->name, SHOAL_OPTIONS(shoal_get_options, .version = wanted, .as_object = n->is_versioned, .raw = true));
     int status = shoal_file_info(op, &f), rc = CLI_DONE;
     *out = status_is_corrupt(status) ? DOWNLOAD_CORRUPT : DOWNLOAD_ABSENT;
     if (status != 0) {

@@ -95,6 +95,9 @@ static int get_read_options(struct cli_args *args, struct get *g) {
     if (g->recursive && cli_given(args, "version")) {
         return cli_refuse(args, "get: --version cannot be used with -r; use --at");
     }
+    if (g->recursive && g->request.raw) {
+        return cli_refuse(args, "get: --raw cannot be used with -r");
+    }
     g->options.tree_option = g->options.json ? "json" : g->options.tree_option;
     if (tree_options_finish(args, &g->options, g->recursive) == CLI_STOP ||
         cli_expect_operands(args, 1, 2) == CLI_STOP) {
@@ -247,6 +250,7 @@ static int get_open(struct get *g, const struct node_guard *guard, const struct 
     g->op = shoal_get(g->shoal, g->name, &g->request);
     int rc = shoal_file_info(g->op, ret_stored);
     if (rc != 0) {
+        g->output.kept = g->output.kept && g->had > 0;
         return get_report(g, g->op, rc);
     }
     if (g->resumes && memcmp(&version, &(*ret_stored)->version, sizeof(version)) != 0) {
@@ -334,6 +338,8 @@ static const struct cli_option get_options[] = {
     {"range", 0, "A-B", "Fetch only bytes A to B, counted from 0. 'A-' means to the end.", .read = get_read_range},
     {"resume", 0, NULL, "Keep a partial download in a .shoal-part file, and continue from one.",
      CLI_FLAG(struct get, resumes)},
+    {"raw", 0, NULL, "Fetch the ciphertext of an object that an S3 gateway has encrypted.",
+     CLI_FLAG(struct get, request.raw)},
     {"recursive", 'r', NULL, "Restore everything in FOLDER into DIRECTORY, and never outside of it.",
      CLI_FLAG(struct get, recursive)},
     {CLI_INCLUDE(tree_common_options, struct get, options)},

@@ -1,5 +1,6 @@
 /* shoal s3: the S3 gateway. */
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <sys/resource.h>
@@ -17,6 +18,7 @@
 struct s3_command {
     struct s3_gateway_options gateway;
     const char *access_log;
+    struct s3_master_keys master_keys;
 };
 
 static bool is_name(const char *text) {
@@ -48,6 +50,22 @@ static int read_region(const struct cli_value *v) {
     return is_name(v->text) ? cli_read_text(v) : cli_refuse(v->args, "--region needs a name such as us-east-1");
 }
 
+/* The error omits the path, which may be a key, given by mistake. */
+static int read_master_keys(struct cli_args *args, struct s3_command *c) {
+    const char *path = c->gateway.master_keys_path, *text = getenv(S3_KEYS_VARIABLE);
+    const bool has_text = text && text[0];
+    char cause[S3_KEYS_ERROR_SIZE];
+    c->gateway.master_keys = &c->master_keys;
+    if (path && has_text) {
+        return cli_refuse(args, "give only one of --sse-keys-file and " S3_KEYS_VARIABLE);
+    }
+    if (path ? !s3_master_keys_load(path, &c->master_keys, cause)
+             : has_text && !s3_master_keys_parse(text, &c->master_keys, cause)) {
+        return cli_refuse(args, "%s: %s", path ? "--sse-keys-file" : S3_KEYS_VARIABLE, cause);
+    }
+    return CLI_END;
+}
+
 static int read_options(struct cli_args *args, struct s3_command *c) {
     if (cli_parse(args, c) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
         return CLI_STOP;
@@ -64,7 +82,7 @@ static int read_options(struct cli_args *args, struct s3_command *c) {
             }
         }
     }
-    return s3_webhooks_check(args, &c->gateway.webhooks);
+    return read_master_keys(args, c) == CLI_STOP ? CLI_STOP : s3_webhooks_check(args, &c->gateway.webhooks);
 }
 
 /* Clients must not use up the descriptors that the gateway needs to reach the swarm. */
@@ -152,6 +170,8 @@ static const struct cli_option options[] = {
      .read = read_proxy, .repeats = true},
     {"region", 0, "NAME", "Report this region (default us-east-1). Clients may sign for any region.",
      CLI_FIELD(read_region, const char *, struct s3_command, gateway.region)},
+    {"sse-keys-file", 0, "FILE", "Support server-side encryption (SSE-S3) with the keys from 'shoal sse-key'.",
+     CLI_TEXT(struct s3_command, gateway.master_keys_path)},
     {"webhook", 0, "NAME=URL", "Let buckets send events to this URL, by its name. May be repeated.",
      CLI_FIELD(s3_webhooks_read_url, struct s3_webhooks, struct s3_command, gateway.webhooks), .repeats = true},
     {"webhook-token-file", 0, "NAME=FILE", "Send the token in this file to that webhook. May be repeated.",
@@ -174,15 +194,16 @@ const struct cli_command command_s3 = {
     .summary = "serve the swarm's files through the S3 API",
     .synopsis = "  shoal s3 [-d DIR] [--listen HOST:PORT] [--cert FILE --key FILE] [--domain NAME]... [OPTION...]\n",
     .options = options,
-    .description =
-        "Runs an S3 gateway in the foreground, and prints 'ready: S3 gateway at URL' when it listens. S3\n"
-        "clients and the other commands see the same files. A gateway keeps no state, so any number can\n"
-        "run, on the machines of nodes or elsewhere with an admin login. Clients need an access key:\n"
-        "  shoal key new alice --create-buckets\n"
-        "  aws --endpoint-url http://127.0.0.1:3900 s3 mb s3://photos\n\n"
-        "GET /_shoal/health returns 200 while the gateway reaches the swarm, and 503 otherwise.\n"
-        "GET /_shoal/metrics returns Prometheus metrics. Neither needs a signature.\n\n"
-        "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds. SIGHUP reloads\n"
-        "the certificate, and so does a change of its files. A gateway waits for a node that is not running.\n",
+    .description = "Runs an S3 gateway in the foreground, and prints 'ready: S3 gateway at URL' when it listens. S3\n"
+                   "clients and the other commands see the same files. A gateway keeps no state, so any number can\n"
+                   "run, on the machines of nodes or elsewhere with an admin login. Clients need an access key:\n"
+                   "  shoal key new alice --create-buckets\n"
+                   "  aws --endpoint-url http://127.0.0.1:3900 s3 mb s3://photos\n\n"
+                   "GET /_shoal/health returns 200 while the gateway reaches the swarm, and 503 otherwise.\n"
+                   "GET /_shoal/metrics returns Prometheus metrics. Neither needs a signature.\n\n"
+                   "The variable " S3_KEYS_VARIABLE " may hold the text of the key file instead.\n\n"
+                   "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds. SIGHUP reloads\n"
+                   "the key file and the certificate. A change of its files also reloads the certificate. A gateway\n"
+                   "waits for a node that is not running.\n",
     .run = s3_run,
 };

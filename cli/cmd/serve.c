@@ -1,12 +1,15 @@
 /* shoal serve: a node, the S3 gateway and the dashboard under one supervisor. */
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/gateways/s3/objects/master_keys.h"
 #include "cli/serve/children.h"
 #include "cli/serve/declared.h"
 #include "cli/serve/probes.h"
 #include "cli/serve/settings.h"
 #include "cli/term/run.h"
+#include "crypto/check.h"
 #include "node/daemon/datadir.h"
 
 #define S3_ADDRESS "127.0.0.1:3900"
@@ -17,6 +20,12 @@ static int run_command(void *ctx) {
     struct serve_command_line *line = ctx;
     optind = 0; /* resets getopt */
     return cli_run(line->command, line->count, line->words);
+}
+
+static int run_s3(void *ctx) {
+    struct serve_settings *s = ctx;
+    CHECK(!s->sse_keys || setenv(S3_KEYS_VARIABLE, s->sse_keys, 1) == 0);
+    return run_command(&s->s3);
 }
 
 static int run_probes(void *ctx) {
@@ -45,7 +54,7 @@ static int supervise(const struct cli_args *args, struct serve_settings *s, stru
         {"shoal-declare", "the creation of the key and buckets", NULL, SERVE_TASK, 3, declares ? run_declared : NULL,
          declared},
         {"shoal-web", "the dashboard", "web", SERVE_HELPER, 3, web ? run_command : NULL, &s->web},
-        {"shoal-s3", "the S3 gateway", "s3", SERVE_HELPER, 4, s3 ? run_command : NULL, &s->s3},
+        {"shoal-s3", "the S3 gateway", "s3", SERVE_HELPER, 4, s3 ? run_s3 : NULL, s},
     };
     return serve_children_run(children, sizeof(children) / sizeof(children[0]), status);
 }
@@ -106,7 +115,8 @@ const struct cli_command command_serve = {
         "command prints a line that starts with 'serving:' when all processes are ready. 'check' exits with\n"
         "status 0 if /readyz succeeds, and with 1 otherwise.\n\n"
         "A gateway that exits is restarted. If the node exits, so does the command, with the node's status.\n"
-        "SIGTERM and SIGINT stop the gateways and then the node. SIGHUP reloads the certificates.\n",
+        "SIGTERM and SIGINT stop the gateways and then the node. SIGHUP reloads the certificates and the\n"
+        "key file of the S3 gateway.\n",
     .opens_dir = true,
     .run = serve_run,
 };

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "cli/tree/safe_path.h"
+#include "node/base/s3_record.h"
 
 int input_fetch(struct shoal *s, const char *name, struct shoal_version version, int fd, struct shoal_digest *out,
                 char error[INPUT_ERROR_SIZE]) {
@@ -39,5 +40,7 @@ int input_fetch(struct shoal *s, const char *name, struct shoal_version version,
 int input_pin(struct shoal *s, const char *name, const struct shoal_file *file, struct shoal_digest *out,
               char error[INPUT_ERROR_SIZE]) {
     *out = file->digest;
-    return file->composed ? input_fetch(s, name, file->version, -1, out, error) : 0;
+    /* The fetch of an encrypted object fails here, and not later on each agent. */
+    const bool fetches = file->composed || s3_record_is_encrypted(file->system.summary, file->system.summary_size);
+    return fetches ? input_fetch(s, name, file->version, -1, out, error) : 0;
 }

@@ -287,6 +287,7 @@ struct shoal_op *shoal_get(struct shoal *s, const char *name, const struct shoal
     memcpy(m.u.get.version, o.version.bytes, sizeof(m.u.get.version));
     const struct client_get_params p = {.request = &m,
                                         .resumes = o.resume,
+                                        .raw = o.raw,
                                         .window = o.window,
                                         .hasher = s->no_thread ? NULL : &lib_threaded_hasher,
                                         .worker = s->no_thread ? NULL : &lib_threaded_worker};

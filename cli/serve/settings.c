@@ -6,6 +6,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "cli/gateways/s3/objects/master_keys.h"
 #include "cli/term/pasted_ticket.h"
 #include "crypto/check.h"
 #include "node/text/text.h"
@@ -17,7 +18,8 @@
 
 /* Lists of words, for is_among(). */
 #define JOINING_OPTIONS "join join-file peer peers expect swarm-secret-file"
-#define OTHER_VARIABLES "DATA SECRET_KEY SWARM_SECRET SWARM CREDENTIALS CREDENTIALS_FILE CGROUP JOB_KEY LIBRARY"
+#define OTHER_VARIABLES \
+    "DATA SECRET_KEY S3_SSE_KEYS SWARM_SECRET SWARM CREDENTIALS CREDENTIALS_FILE CGROUP JOB_KEY LIBRARY"
 
 /* The `data` of a row that belongs to another command. */
 static const struct serve_source {
@@ -178,8 +180,9 @@ int serve_settings_read(struct cli_args *args, struct serve_settings *out) {
     }
     out->joins |= read_variable(out, PREFIX "SWARM_SECRET") != NULL;
     out->secret_key = read_variable(out, PREFIX "SECRET_KEY");
+    out->sse_keys = read_variable(out, S3_KEYS_VARIABLE);
     /* The node passes its environment on to health checks. */
-    CHECK(unsetenv(PREFIX "SECRET_KEY") == 0 && unsetenv(PREFIX "JOIN") == 0);
+    CHECK(unsetenv(PREFIX "SECRET_KEY") == 0 && unsetenv(PREFIX "JOIN") == 0 && unsetenv(S3_KEYS_VARIABLE) == 0);
     return rc;
 }
 

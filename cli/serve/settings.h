@@ -15,7 +15,7 @@ struct serve_command_line {
 
 struct serve_settings {
     struct http_arena arena; /* holds all texts; release it after a failure too */
-    const char *access_key, *access_key_file, *secret_key, *secret_key_file, *buckets;
+    const char *access_key, *access_key_file, *secret_key, *secret_key_file, *sse_keys, *buckets;
     const char *s3_listen, *web_listen, *probe_listen; /* never NULL */
     struct serve_command_line init, node, s3, web;
     bool joins; /* an option names other nodes, so an empty directory must not found a swarm of its own (I11) */

@@ -27,7 +27,8 @@ static bool has_key_after(const char *text, const char *mark) {
 static bool is_preamble(char *line) {
     char *name = skip(line, "export ");
     size_t size = strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_");
-    return *line == '#' || *line == '\n' || (size > 0 && name[size] == '=' && skip(name, VARIABLE) == name);
+    return *line == '#' || *line == '\n' || skip(line, "shoal-sse-use:") > line ||
+           (size > 0 && name[size] == '=' && skip(name, VARIABLE) == name);
 }
 
 /* Only the first line after the preamble counts, so that a document which quotes a secret is still backed up. */
@@ -43,6 +44,9 @@ static bool is_secret(char *text) {
     }
     if (skip(text, "shoal-job-secret") > text || skip(text, "shoal-identity-") > text) {
         return has_key_after(text, " ");
+    }
+    if (skip(text, "shoal-sse-key:") > text) {
+        return has_key_after(skip(text, "shoal-sse-key:"), ":");
     }
     struct ticket ticket = {0};
     bool is_ticket = (skip(text, "shoal2") > text || skip(text, "shoal3") > text) &&

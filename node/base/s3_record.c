@@ -102,6 +102,11 @@ int s3_record_details_decode(const uint8_t *bytes, size_t size, struct s3_record
     return decode(&details_schema, bytes, size, out);
 }
 
+bool s3_record_is_encrypted(const uint8_t *summary, size_t size) {
+    struct s3_record_summary s;
+    return size > 0 && s3_record_summary_decode(summary, size, &s) == 0 && s.encrypted;
+}
+
 bool s3_record_append_without_owner(const uint8_t *summary, size_t size, struct buf *out) {
     struct s3_record_summary scratch;
     return append_without(&summary_schema, offsetof(struct s3_record_summary, owner), &scratch,

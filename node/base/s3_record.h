@@ -1,6 +1,7 @@
 /*
  * The layout of an object's S3 data in the system part of a file. The S3 gateway gives the fields their meaning
- * (cli/gateways/s3/objects/object_record.h). A node only removes the owner and the ACL from a copy.
+ * (cli/gateways/s3/objects/object_record.h). Others only remove the owner and the ACL from a copy, and refuse to pass
+ * encrypted content on as the file.
  *
  * Both halves of the system part are CBOR arrays: a format number, and then the members of a struct below, in order. A
  * later release may append items to either array, and must raise the number for any other change.
@@ -39,6 +40,10 @@ void s3_record_details_encode(const struct s3_record_details *details, struct bu
  * undefined after an error. */
 int s3_record_summary_decode(const uint8_t *bytes, size_t size, struct s3_record_summary *out);
 int s3_record_details_decode(const uint8_t *bytes, size_t size, struct s3_record_details *out);
+
+/* Whether the stored content is the ciphertext of SSE-C or SSE-S3. The input may be empty, or any other bytes. */
+bool s3_record_is_encrypted(const uint8_t *summary, size_t size);
+#define S3_RECORD_ENCRYPTED "the object has server-side encryption; read it through an S3 gateway"
 
 /* These append a summary with an empty owner, or details with an empty ACL. All other bytes are kept, including items
  * of later releases. They return false, and append nothing, if the input is not in this format. */

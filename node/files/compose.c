@@ -21,6 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "node/base/s3_record.h"
 #include "node/base/container.h"
 #include "node/files/sequence_internal.h"
 #include "node/files/tree_internal.h"
@@ -333,6 +334,8 @@ static void part_read(void *ctx, int status, const struct raft_config *config, c
         fail(c, p, ERR_CORRUPT, "the stored file is corrupt: it does not match its digest");
     } else if (c->put && !has_range(&p->piece, row.size)) {
         fail(c, p, ERR_INVALID, "the range ends past the end of the file");
+    } else if (c->put && compose_hides_encryption(&c->request, &row.attributes)) {
+        fail(c, p, ERR_DENIED, S3_RECORD_ENCRYPTED);
     } else if (c->put) {
         take_row(c, p, &row, &chunks);
     }

@@ -23,3 +23,8 @@ void put_describe_private(struct files_put *p, const struct attributes *source) 
     }
     buf_release(&b);
 }
+
+bool compose_hides_encryption(const struct files_compose_params *request, const struct attributes *source) {
+    return request->kind != FILES_COPY && request->kind != FILES_MOVE && !request->as_object &&
+           s3_record_is_encrypted(source->system.summary, source->system.summary_size);
+}

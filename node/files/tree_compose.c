@@ -4,6 +4,7 @@
  * the source of a move or the completed upload. Equal chunks are still stored once. */
 #include <stdlib.h>
 
+#include "node/base/s3_record.h"
 #include "node/files/tree_internal.h"
 
 #define STREAMS_MAX 8 /* each buffers several blocks, so further ones wait */
@@ -112,6 +113,8 @@ static void piece_begun(void *ctx, const struct files_head *head) {
         fail(c, ERR_NOT_FOUND, "a part of the upload was replaced; list its parts");
     } else if (p->length != PIECE_TO_END && p->length > head->size - p->offset) {
         fail(c, ERR_INVALID, "the range ends past the end of the file");
+    } else if (compose_hides_encryption(&c->request, &head->attributes)) {
+        fail(c, ERR_DENIED, S3_RECORD_ENCRYPTED);
     } else if (c->request.kind == FILES_COPY || c->request.kind == FILES_MOVE) {
         put_describe_private(c->put, &head->attributes);
     } else if (!has_version && p->part == 0 && same_bucket && c->request.upload.part == 0 &&

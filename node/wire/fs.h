@@ -42,7 +42,7 @@
  * request, and after the arrow those of the response. A response has `inode` wherever an inode was found or changed. */
 enum fs_op {
     FS_LOOKUP,    /* inode, name */
-    FS_GETATTR,   /* inode. With FS_WITH_DATA -> data: the patches of a small file or a link; more: it has others */
+    FS_GETATTR,   /* inode. FS_WITH_DATA -> data: patches of a small file or link; more: has others; number: has SSE */
     FS_READDIR,   /* inode, name: the cursor -> data, number: struct fs_entry; more, name: the next cursor */
     FS_BLOCK_ROW, /* inode, offset: a block's index -> data: struct fs_block, which is blank for a hole */
     FS_SEEK,      /* inode, offset, FS_TO_HOLE -> number: the offset */

@@ -86,8 +86,9 @@ grep -q 'shutting down' stderr || fail "the node was not stopped in order"
 
 # --- one node ---
 
-serve 1 SHOAL_S3_DOMAIN=a.test,b.test SHOAL_WEB_OPEN_METRICS=true SHOAL_BUCKET=mistyped
-[ "$(grep -o 'ignoring SHOAL_[A-Z0-9_]*' 1.log | grep -E 'BUCKET|PORT|SERVICE')" = 'ignoring SHOAL_BUCKET' ] ||
+serve 1 SHOAL_S3_DOMAIN=a.test,b.test SHOAL_WEB_OPEN_METRICS=true SHOAL_BUCKET=mistyped \
+    SHOAL_S3_SSE_KEYS="$("$SHOAL" sse-key add - first)"
+[ "$(grep -o 'ignoring SHOAL_[A-Z0-9_]*' 1.log | grep -E 'BUCKET|PORT|SERVICE|SSE')" = 'ignoring SHOAL_BUCKET' ] ||
     fail "only the mistyped variable deserves a warning"
 s3 1 200 /photos/a --upload-file secret && s3 1 200 /a -H 'Host: photos.b.test' && cmp body secret || fail "S3: $(cat body)"
 s3 1 200 / && grep -q '<Name>backups<' body && s3 1 200 /third -X PUT || fail "the declared buckets: $(cat body)"
@@ -99,6 +100,8 @@ expect 0 "check" "$SHOAL" serve check --probe-listen "${probes#http://}"
 
 kill -KILL "$(child 1 s3)"
 wait_for 30 "the gateway is restarted" s3 1 200 /photos/a
+s3 1 200 /third/a --upload-file secret -H 'x-amz-server-side-encryption: AES256' && s3 1 200 /third/a && cmp body secret ||
+    fail "SSE-S3: $(cat body)"
 signal HUP "$(pid_of 1)"
 wait_for 30 "SIGHUP reaches the node" grep -q 'received SIGHUP' 1.log
 kill -STOP "$(child 1 node)"

@@ -1,6 +1,7 @@
-/* Any bytes as the system part of a file, and as a Range or If-Match header. The first byte is the size of the summary.
- * Neither the parts of an object that is accepted nor a range may lie outside it. */
+/* Any bytes as the system part of a file, as a Range or If-Match header, and as a file of master keys. The first byte
+ * is the size of the summary. Neither the parts of an object that is accepted nor a range may lie outside it. */
 #include "cli/gateways/s3/objects/conditions.h"
+#include "cli/gateways/s3/objects/master_keys.h"
 #include "crypto/check.h"
 
 #define FILE_SIZE 12
@@ -22,6 +23,15 @@ static void check_record(struct http_arena *arena, const struct shoal_file *file
     }
 }
 
+static void check_key_file(const char *text) {
+    struct s3_master_keys keys;
+    char error[S3_KEYS_ERROR_SIZE];
+    if (s3_master_keys_parse(text, &keys, error)) {
+        const struct s3_master_key *current = &keys.at[keys.current];
+        CHECK(s3_master_name_is_valid(current->name) && s3_master_key_find(&keys, current->name) == current);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct http_arena arena = {0};
     struct http_range_spec spec;
@@ -38,6 +48,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         CHECK(range.length > 0 && range.offset < FILE_SIZE && range.length <= FILE_SIZE - range.offset);
     }
     (void)s3_etag_matches(header, &(const struct s3_summary){0}, true);
+    check_key_file(header);
     http_arena_release(&arena);
     return 0;
 }

@@ -1,11 +1,87 @@
-"""Encryption with the client's key (SSE-C)."""
+"""Server-side encryption, with the client's key (SSE-C) and with the gateway's (SSE-S3)."""
+
+import contextlib
+import http.client
+import itertools
+import json
+import os
+import pathlib
+import shutil
+import signal
+import subprocess
+from collections.abc import Iterator
+from typing import Any
 
 import pytest
-from harness import error_of
+from harness import SHOAL, Gateway, Process, Swarm, error_of, wait_for
 from objects import CHECKSUMS, MIB, Upload, base64_of, content, crc32, etag_of, read
+from test_signatures import post
 
 SEGMENT = 64 * 1024
 KEY, OTHER_KEY = ({"SSECustomerAlgorithm": "AES256", "SSECustomerKey": letter * 32} for letter in "ab")
+SSE = {"ServerSideEncryption": "AES256"}
+ENCRYPTED = ["c", "s3", "copy"]
+NUMBERS = itertools.count(1)
+REFUSAL = b"read it through an S3 gateway"
+NOT_IMPLEMENTED = (501, "NotImplemented")
+
+
+@pytest.fixture(scope="module")
+def small() -> Iterator[Swarm]:
+    """Some tests back up or search all data, which the shared swarm has too much of."""
+    with Swarm(pathlib.Path(os.environ["WORK"]) / "encrypting") as started:
+        yield started
+
+
+@pytest.fixture(scope="module")
+def key_file(small: Swarm, tmp_path_factory: pytest.TempPathFactory) -> pathlib.Path:
+    path = tmp_path_factory.mktemp("sse") / "keys"
+    small.shoal("sse-key", "add", path, "first")
+    return path
+
+
+@pytest.fixture(scope="module")
+def keyed_gateway(small: Swarm, key_file: pathlib.Path) -> Gateway:
+    return small.start_gateway("--sse-keys-file", key_file, "--website-domain", "web.test")
+
+
+@pytest.fixture(scope="module")
+def keyed(keyed_gateway: Gateway) -> Any:
+    return keyed_gateway.client()
+
+
+@pytest.fixture(scope="module")
+def keyless(small: Swarm) -> Any:
+    return small.start_gateway().client()
+
+
+@pytest.fixture
+def safe(keyed: Any) -> str:
+    """A bucket of the small swarm."""
+    name = f"safe-{next(NUMBERS)}"
+    keyed.create_bucket(Bucket=name)
+    return name
+
+
+@pytest.fixture(scope="module", params=["flat", "fs"])
+def mixed(request: pytest.FixtureRequest, small: Swarm, keyed: Any) -> str:
+    """A bucket with the objects ENCRYPTED and "plain", and some folders."""
+    name = f"mixed-{request.param}"
+    small.shoal("bucket", "create", name, f"layout={request.param}")
+    small.shoal("key", "allow", "main", name, "--owner")
+    keyed.put_object(Bucket=name, Key="c", Body=b"data", **KEY)
+    keyed.put_object(Bucket=name, Key="s3", Body=content(MIB), **SSE)
+    keyed.put_object(Bucket=name, Key="plain", Body=b"data")
+    keyed.put_object(Bucket=name, Key="folder/", **SSE)
+    keyed.put_object(Bucket=name, Key="empty/")
+    keyed.copy_object(Bucket=name, Key="folder/copy/", CopySource=f"{name}/empty/", **SSE)
+    small.shoal("cp", f"{name}/s3", f"{name}/copy")
+    return name
+
+
+def by_default(algorithm: str = "AES256", **more: str) -> dict[str, Any]:
+    rule = {"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": algorithm, **more}, "BucketKeyEnabled": False}
+    return {"ServerSideEncryptionConfiguration": {"Rules": [rule]}}
 
 
 def of_source(key):
@@ -27,7 +103,7 @@ def test_nothing_is_readable_without_the_key(s3, swarm, bucket):
     assert error_of(read, s3, bucket, "a") == (400, "InvalidRequest")
     assert error_of(read, s3, bucket, "a", **OTHER_KEY) == (400, "InvalidArgument")
     assert error_of(s3.copy_object, Bucket=bucket, Key="b", CopySource=f"{bucket}/a") == (400, "InvalidRequest")
-    stored = swarm.run("get", f"{bucket}/a", "-").stdout
+    stored = swarm.run("get", "--raw", f"{bucket}/a", "-").stdout
     assert len(stored) > len(data) and data not in stored
 
 
@@ -62,3 +138,184 @@ def test_a_copy_changes_the_key(s3, bucket, source, target):
     upload.copy(1, f"{bucket}/a", CopySourceRange="bytes=70000-200000", **of_source(source))
     upload.complete()
     assert read(s3, bucket, "c", **target) == data[70000:200001]
+
+
+@pytest.mark.parametrize("size", [0, 1, SEGMENT, 3 * SEGMENT + 1])
+def test_sse_s3_keeps_the_etag_checksum_and_versions(keyed: Any, safe: str, size: int) -> None:
+    data = content(size)
+    keyed.put_bucket_versioning(Bucket=safe, VersioningConfiguration={"Status": "Enabled"})
+    put = keyed.put_object(Bucket=safe, Key="a", Body=data, **SSE)
+    assert (put["ETag"], put["ServerSideEncryption"]) == (etag_of(data), "AES256")
+    keyed.put_object_tagging(Bucket=safe, Key="a", Tagging={"TagSet": [{"Key": "t", "Value": "1"}]})
+    assert "ServerSideEncryption" not in keyed.put_object(Bucket=safe, Key="a", Body=b"plain")
+    got = keyed.get_object(Bucket=safe, Key="a", VersionId=put["VersionId"], ChecksumMode="ENABLED")
+    assert (got["Body"].read(), got["ChecksumCRC32"]) == (data, base64_of(crc32(data)))
+    assert got["ServerSideEncryption"] == "AES256"
+    assert error_of(read, keyed, safe, "a", VersionId=put["VersionId"], **KEY) == (400, "InvalidRequest")
+
+
+def test_sse_s3_uploads_and_copies(keyed: Any, safe: str) -> None:
+    first = content(5 * MIB + 77)
+    keyed.put_object(Bucket=safe, Key="source", Body=first[:200_000], **SSE)
+    upload = Upload(keyed, safe, "a", ChecksumAlgorithm="CRC32", ChecksumType="FULL_OBJECT", **SSE)
+    assert upload.add(1, first)["ServerSideEncryption"] == "AES256"
+    upload.copy(2, f"{safe}/source", CopySourceRange="bytes=70000-199999")
+    assert keyed.list_parts(**upload.address)["Parts"][0]["ChecksumCRC32"] == base64_of(crc32(first))
+    whole = first + first[70_000:200_000]
+    for done in upload.complete(), upload.complete():
+        assert (done["ServerSideEncryption"], done["ChecksumCRC32"]) == ("AES256", base64_of(crc32(whole)))
+    assert read(keyed, safe, "a", Range=f"bytes={5 * MIB}-") == whole[5 * MIB :]
+    for source, target in [({}, SSE), ({}, KEY), (KEY, SSE), ({}, {}), ({}, SSE)]:
+        copy = {"CopySource": f"{safe}/a", "MetadataDirective": "REPLACE", **of_source(source), **target}
+        keyed.copy_object(Bucket=safe, Key="a", **copy)
+        got = keyed.get_object(Bucket=safe, Key="a", **(KEY if target is KEY else {}))
+        assert (got["Body"].read(), "ServerSideEncryption" in got) == (whole, target is SSE)
+
+
+def test_a_default_encrypts_every_new_object(keyless: Any, keyed: Any, small: Swarm, safe: str) -> None:
+    marker = b"a marker in the content of " + safe.encode()
+    keyed.put_object(Bucket=safe, Key="old", Body=b"old")
+    assert error_of(keyless.put_bucket_encryption, Bucket=safe, **by_default()) == NOT_IMPLEMENTED
+    keyed.put_bucket_encryption(Bucket=safe, **by_default())
+    assert by_default().items() <= keyed.get_bucket_encryption(Bucket=safe).items()
+    keyed.put_object(Bucket=safe, Key="small", Body=marker)
+    keyed.put_object(Bucket=safe, Key="large", Body=content(MIB) + marker)
+    upload = Upload(keyed, safe, "parts")
+    upload.add(1, marker)
+    upload.complete()
+    keyed.copy_object(Bucket=safe, Key="old", CopySource=f"{safe}/old")
+    for key in "small", "large", "parts", "old":
+        assert keyed.head_object(Bucket=safe, Key=key)["ServerSideEncryption"] == "AES256"
+    assert "ServerSideEncryption" not in keyed.put_object(Bucket=safe, Key="own", Body=marker, **KEY)
+
+    wait_for("the other gateway has the default", lambda: has_default(keyless, safe))
+    assert error_of(keyless.put_object, Bucket=safe, Key="small", Body=marker) == NOT_IMPLEMENTED
+    keyed.delete_bucket_encryption(Bucket=safe)
+    assert "ServerSideEncryption" not in keyed.put_object(Bucket=safe, Key="plain", Body=marker.upper())
+    files = [*small.data(1).rglob("*"), *(process.log for process in [*small.nodes.values(), *small.gateways])]
+    found = [(marker in data, marker.upper() in data) for data in (f.read_bytes() for f in files if f.is_file())]
+    assert (False, True) in found and not any(encrypted for encrypted, _ in found)
+
+
+def has_default(s3: Any, bucket: str) -> bool:
+    try:
+        return bool(s3.get_bucket_encryption(Bucket=bucket))
+    except s3.exceptions.ClientError:
+        return False
+
+
+def test_other_encryption_is_refused(keyed: Any, safe: str) -> None:
+    for request, error in [
+        ({"ServerSideEncryption": "aws:kms"}, NOT_IMPLEMENTED),
+        ({"ServerSideEncryption": "aws:kms", "SSEKMSKeyId": "k"}, NOT_IMPLEMENTED),
+        ({"ServerSideEncryption": "AES128"}, (400, "InvalidArgument")),
+        ({**SSE, "SSEKMSKeyId": "k"}, (400, "InvalidArgument")),
+        ({**SSE, **KEY}, (400, "InvalidArgument")),
+    ]:
+        assert error_of(keyed.put_object, Bucket=safe, Key="a", **request) == error, request
+    assert error_of(keyed.put_bucket_encryption, Bucket=safe, **by_default("aws:kms")) == NOT_IMPLEMENTED
+    assert error_of(keyed.put_bucket_encryption, Bucket=safe, **by_default(KMSMasterKeyID="k"))[0] == 400
+    assert not has_default(keyed, safe) and "Contents" not in keyed.list_objects_v2(Bucket=safe)
+
+
+def test_a_form_and_a_website_use_sse_s3(keyed: Any, keyed_gateway: Gateway, safe: str) -> None:
+    fields = {"x-amz-server-side-encryption": "AES256", "acl": "public-read"}
+    form = keyed.generate_presigned_post(safe, "index.html", fields, [{name: fields[name]} for name in fields])
+    assert post(keyed_gateway, safe, form["fields"], b"page").headers["x-amz-server-side-encryption"] == "AES256"
+    keyed.put_bucket_website(Bucket=safe, WebsiteConfiguration={"IndexDocument": {"Suffix": "index.html"}})
+    assert keyed_gateway.raw("GET", "/", {"host": f"{safe}.web.test"}, key=None).body == b"page"
+
+
+def test_no_command_returns_ciphertext(keyed: Any, small: Swarm, mixed: str, tmp_path: pathlib.Path) -> None:
+    out, backup = tmp_path / "out", tmp_path / "backup"
+    out.mkdir()
+    for name in (f"{mixed}/{key}" for key in ENCRYPTED):
+        for command in ["get", "--resume", name, out], ["cat", name], ["compose", f"{mixed}/joined", name, f"{mixed}/plain"]:
+            result = small.run(*command)
+            assert (result.returncode, result.stdout, REFUSAL in result.stderr) == (1, b"", True), command
+    assert small.run("sync", "--back", out, f"{mixed}/").returncode == 1
+    small.shoal("backup", backup)
+    assert small.run("restore", "--to", out / "restored", backup, f"{mixed}/").returncode == 1
+    assert [f.name for f in out.rglob("*") if f.is_file()] == ["plain", "plain"]
+    assert len(list(out.rglob("folder/copy"))) == 2
+    small.shoal("rm", "--now", f"{mixed}/copy")
+    small.shoal("restore", backup, f"{mixed}/copy")
+    assert read(keyed, mixed, "copy") == content(MIB)
+
+
+def test_the_dashboard_returns_no_ciphertext(small: Swarm, mixed: str, tmp_path: pathlib.Path) -> None:
+    headers = {"Authorization": "Bearer " + small.shoal("web", "token").strip()}
+    web = Process(tmp_path / "web", "web", "-d", small.data(1), "--listen", "127.0.0.1:0")
+    try:
+        for name in (f"{mixed}/{key}" for key in ENCRYPTED):
+            for request in ("GET", f"/api/content?name={name}"), ("POST", "/api/share", json.dumps({"name": name})):
+                with contextlib.closing(http.client.HTTPConnection("127.0.0.1", web.port)) as connection:
+                    connection.request(*request, headers=headers)
+                    response = connection.getresponse()
+                    assert (response.status, REFUSAL in response.read()) == (403, True), request
+    finally:
+        web.stop()
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(not os.access("/dev/fuse", os.W_OK) or not shutil.which("fusermount3"), reason="needs FUSE")
+def test_a_mount_returns_no_ciphertext(small: Swarm, mixed: str, tmp_path: pathlib.Path) -> None:
+    with subprocess.Popen([SHOAL, "mount", "-d", small.data(1), "-f", "-r", mixed, tmp_path]) as mount:
+        try:
+            wait_for("the mount", lambda: tmp_path.is_mount() or mount.poll() is not None)
+            if not tmp_path.is_mount():
+                pytest.skip("FUSE mounts are not allowed here")
+            assert (tmp_path / "plain").read_bytes() == b"data"
+            for key in ENCRYPTED:
+                with pytest.raises(PermissionError):
+                    (tmp_path / key).read_bytes()
+        finally:
+            mount.terminate()
+
+
+def test_a_key_file_is_private(small: Swarm, key_file: pathlib.Path, safe: str) -> None:
+    before = key_file.read_bytes()
+    for verb, name in ("add", "first"), ("use", "missing"):
+        assert small.run("sse-key", verb, key_file, name).returncode == 1
+    assert (key_file.read_bytes(), key_file.stat().st_mode & 0o777) == (before, 0o600)
+    small.run("put", "-r", key_file.parent, f"{safe}/")
+    assert not [f for f in json.loads(small.shoal("ls", "-r", "--json", f"{safe}/")) if f["name"].endswith("keys")]
+
+
+def test_a_master_key_is_retired(keyless: Any, small: Swarm, tmp_path: pathlib.Path, safe: str) -> None:
+    path = tmp_path / "keys"
+    small.shoal("sse-key", "add", path, "old")
+    old_line = path.read_text()
+    gateway = small.start_gateway("--sse-keys-file", path)
+    client = gateway.client()
+
+    def reload(text: str) -> None:
+        path.write_text(text)
+        logged = gateway.log.read_text()
+        gateway.process.send_signal(signal.SIGHUP)
+        wait_for("the gateway has read its keys", lambda: gateway.log.read_text() != logged)
+
+    def left_behind() -> list[str]:
+        lines = small.run("sse-key", "rewrap", path).stderr.decode().splitlines()
+        return sorted(line.split(f"{safe}/")[1].split(",")[0] for line in lines if f" {safe}/" in line)
+
+    for _ in range(2):
+        client.put_object(Bucket=safe, Key="undo", Body=b"0", **SSE)
+    client.put_bucket_versioning(Bucket=safe, VersioningConfiguration={"Status": "Enabled"})
+    versions = [client.put_object(Bucket=safe, Key="a", Body=body, **SSE)["VersionId"] for body in (b"1", b"2")]
+    upload = Upload(client, safe, "open", **SSE)
+    upload.add(1, b"3")
+    assert error_of(read, keyless, safe, "a") == (503, "ServiceUnavailable")
+
+    small.shoal("sse-key", "add", path, "new")
+    small.shoal("sse-key", "use", path, "new")
+    both = path.read_text()
+    reload(both)
+    assert left_behind() == ["open", "undo"]
+    upload.complete()
+    reload(both.replace(old_line, ""))
+    reload("not a key")
+    assert [read(client, safe, "a", VersionId=version) for version in versions] == [b"1", b"2"]
+    assert (read(client, safe, "open"), read(client, safe, "undo")) == (b"3", b"0")
+    reload(small.shoal("sse-key", "add", "-", "new"))
+    assert error_of(read, client, safe, "a") == (500, "InternalError")

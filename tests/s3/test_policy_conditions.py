@@ -41,7 +41,6 @@ REQUESTS = {
     "ListBucketMultipartUploads": "GET ?uploads=",
     "GetBucketLocation": "GET ?location=",
     "GetBucketRequestPayment": "GET ?requestPayment=",
-    "GetEncryptionConfiguration": "GET ?encryption=",
     "GetBucketPolicyStatus": "GET ?policyStatus=",
     "DeleteBucket": "DELETE ",
     **{
@@ -54,6 +53,7 @@ REQUESTS = {
             ("BucketWebsite", "website"),
             ("BucketNotification", "notification"),
             ("LifecycleConfiguration", "lifecycle"),
+            ("EncryptionConfiguration", "encryption"),
             ("BucketTagging", "tagging"),
             ("BucketPublicAccessBlock", "publicAccessBlock"),
             ("BucketOwnershipControls", "ownershipControls"),

@@ -9,6 +9,7 @@
 
 #include "cli/gateways/s3/call_internal.h"
 #include "cli/gateways/s3/objects/encryption.h"
+#include "cli/gateways/s3/objects/master_keys.h"
 #include "cli/gateways/s3/objects/part_table.h"
 #include "node/base/s3_record.h"
 
@@ -140,7 +141,7 @@ static void a_segment_opens_only_unchanged_and_at_its_position(void **state) {
     call->request.headers = headers;
     call->request.header_count = 3;
     memcpy(&o.encryption, bytes_of("000102030405060708090a0b0c0d0e0f8466d970170cfabdb5ec892fe8990bda"),
-           sizeof(o.encryption));
+           S3_SALT_SIZE + S3_KEY_CHECK_SIZE);
     assert_null(s3_hash_load());
     assert_true(s3_cipher_unlock(&call->request, &o, false, &cipher));
     for (size_t at = 0; at < none; at++) {
@@ -153,6 +154,64 @@ static void a_segment_opens_only_unchanged_and_at_its_position(void **state) {
     s3_call_free(call);
 }
 
+#define DIGITS "000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
+#define KEY_A S3_KEY_WORD "a:" DIGITS
+
+static void a_key_file_is_read_whole_or_not_at_all(void **state) {
+    static const char *const invalid[] = {"",
+                                          "# " KEY_A,
+                                          DIGITS,
+                                          KEY_A "0",
+                                          S3_KEY_WORD "a:0g" DIGITS,
+                                          S3_KEY_WORD ":" DIGITS,
+                                          S3_KEY_WORD DIGITS ":" DIGITS,
+                                          KEY_A " " KEY_A,
+                                          KEY_A " " S3_USE_WORD "b",
+                                          KEY_A " " S3_USE_WORD};
+    struct s3_master_keys keys;
+    char error[S3_KEYS_ERROR_SIZE];
+    (void)state;
+    assert_true(s3_master_keys_parse("# keys\r\n" KEY_A "," S3_KEY_WORD "b:" DIGITS "\n" S3_USE_WORD "gone " S3_USE_WORD
+                                     "b # since May",
+                                     &keys, error));
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
+        assert_false(s3_master_keys_parse(invalid[i], &keys, error));
+        assert_null(strstr(error, "0a0b0c"));
+    }
+    assert_int_equal(keys.count, 2);
+    assert_int_equal(keys.current, 1);
+}
+
+/* The key was wrapped with PyNaCl. */
+static void a_wrapped_key_opens_only_unchanged_and_for_its_parts(void **state) {
+    struct s3_object o = {
+        .summary = {.size = 7, .part_count = 2}, .part_table = (const uint8_t *)"ab", .part_table_size = 2};
+    struct s3_master_keys keys;
+    uint8_t key[S3_KEY_SIZE];
+    char error[S3_KEYS_ERROR_SIZE];
+    (void)state;
+    assert_true(s3_master_keys_parse(KEY_A, &keys, error));
+    memcpy(o.encryption.wrapped_key,
+           bytes_of("6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e94cc274b7c3aaf42775b519a"
+                    "3ae293250014010a1a8e01509b302c52c2d46e48fb63967eff752a8972b75300319de431"),
+           S3_WRAPPED_KEY_SIZE);
+    assert_true(s3_unwrap_key(&keys.at[0], &o, key));
+    assert_memory_equal(key, "kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk", sizeof(key));
+    struct s3_object changed[] = {o, o, o, o};
+    s3_wrap_key(&keys, key, &changed[0]);
+    s3_wrap_key(&keys, key, &changed[1]);
+    assert_memory_not_equal(changed[0].encryption.wrapped_key, changed[1].encryption.wrapped_key, S3_WRAPPED_KEY_SIZE);
+    changed[0].summary.size--;
+    changed[1].summary.part_count--;
+    changed[2].part_table = (const uint8_t *)"ba";
+    changed[3].encryption.wrapped_key[S3_KEY_SIZE] ^= 1;
+    for (size_t i = 0; i < sizeof(changed) / sizeof(changed[0]); i++) {
+        assert_false(s3_unwrap_key(&keys.at[0], &changed[i], key));
+    }
+    keys.at[0].bytes[0] ^= 1;
+    assert_false(s3_unwrap_key(&keys.at[0], &o, key));
+}
+
 static int release_arena(void **state) {
     (void)state;
     http_arena_release(&arena);
@@ -163,6 +222,8 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(format_1_is_read_and_written_unchanged),
         cmocka_unit_test(a_truncated_or_later_record_is_refused),
+        cmocka_unit_test(a_key_file_is_read_whole_or_not_at_all),
+        cmocka_unit_test(a_wrapped_key_opens_only_unchanged_and_for_its_parts),
         cmocka_unit_test(a_private_copy_loses_only_the_owner_and_the_acl),
         cmocka_unit_test(a_part_table_gives_up_its_checksums_before_its_sizes),
         cmocka_unit_test(a_segment_opens_only_unchanged_and_at_its_position),

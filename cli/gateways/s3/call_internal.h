@@ -20,6 +20,7 @@ struct s3_service {
     struct s3_delivery *delivery;
     struct http_server *server, *website_server; /* the second may be NULL */
     const char *region;
+    struct s3_master_keys *master_keys;
     const struct s3_hosts *hosts;
     const struct s3_proxies *proxies;
     struct s3_signing_cache signing_keys;

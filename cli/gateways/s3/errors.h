@@ -78,6 +78,8 @@
     X(UnresolvableGrantByEmailAddress, 400, "The gateway cannot grant rights by email address.")          \
     X(XAmzContentSHA256Mismatch, 400, "The body does not match x-amz-content-sha256.")
 
+#define S3_NO_KMS "The gateway does not support SSE-KMS (aws:kms); use AES256 (SSE-S3) or SSE-C."
+
 enum s3_error {
     S3_OK,
 #define S3_ERROR_CONSTANT(code, status, message) S3_##code,

@@ -29,7 +29,8 @@
 struct s3_gateway {
     struct s3_service service;
     uv_loop_t loop;
-    uv_signal_t interrupt, terminate;
+    uv_signal_t interrupt, terminate, hangup;
+    const char *master_keys_path;
     uv_timer_t stop_timer;
     uint64_t stop_at_ms; /* 0 while it serves */
 };
@@ -146,12 +147,25 @@ static void stop_requested(uv_signal_t *handle, int signal) {
     (void)uv_timer_start(&g->stop_timer, stop_check_due, 0, STOP_CHECK_MS);
 }
 
+static void reload_requested(uv_signal_t *handle, int signal) {
+    const struct s3_gateway *g = handle->data;
+    struct s3_master_keys *keys = g->service.master_keys;
+    char cause[S3_KEYS_ERROR_SIZE];
+    (void)signal;
+    if (s3_master_keys_load(g->master_keys_path, keys, cause)) {
+        cli_error("s3: reloaded the master keys; the current one is %s", keys->at[keys->current].name);
+    } else {
+        cli_error("s3: keeping the old master keys: %s: %s", g->master_keys_path, cause);
+    }
+}
+
 static void serve(struct s3_gateway *g, bool tls) {
     CHECK(uv_signal_init(&g->loop, &g->interrupt) == 0 && uv_signal_init(&g->loop, &g->terminate) == 0);
-    CHECK(uv_timer_init(&g->loop, &g->stop_timer) == 0);
-    g->interrupt.data = g->terminate.data = g->stop_timer.data = g;
+    CHECK(uv_signal_init(&g->loop, &g->hangup) == 0 && uv_timer_init(&g->loop, &g->stop_timer) == 0);
+    g->interrupt.data = g->terminate.data = g->hangup.data = g->stop_timer.data = g;
     CHECK(uv_signal_start(&g->interrupt, stop_requested, SIGINT) == 0);
     CHECK(uv_signal_start(&g->terminate, stop_requested, SIGTERM) == 0);
+    CHECK(!g->master_keys_path || uv_signal_start(&g->hangup, reload_requested, SIGHUP) == 0);
     g->service.config = s3_config_open(g->service.shoal, &g->loop);
     struct s3_lifecycle_worker *lifecycle = s3_lifecycle_worker_open(g->service.shoal, g->service.config, &g->loop);
     g->service.delivery = s3_delivery_open(g->service.shoal, &g->loop, g->service.webhooks, g->service.region);
@@ -176,6 +190,7 @@ static void serve(struct s3_gateway *g, bool tls) {
     s3_config_close(g->service.config);
     uv_close((uv_handle_t *)&g->interrupt, NULL);
     uv_close((uv_handle_t *)&g->terminate, NULL);
+    uv_close((uv_handle_t *)&g->hangup, NULL);
     uv_close((uv_handle_t *)&g->stop_timer, NULL);
 }
 
@@ -222,6 +237,8 @@ int s3_gateway_run(struct shoal *s, const struct s3_gateway_options *options) {
     g->service.shoal = s;
     g->service.webhooks = &options->webhooks;
     g->service.region = options->region;
+    g->service.master_keys = options->master_keys;
+    g->master_keys_path = options->master_keys_path;
     g->service.hosts = &options->hosts;
     g->service.proxies = &options->proxies;
     g->service.logs_access = options->http.access_log != NULL;

@@ -5,6 +5,7 @@
 #include "cli/gateways/http/server.h"
 #include "cli/gateways/s3/events/webhook.h"
 #include "cli/gateways/s3/head.h"
+#include "cli/gateways/s3/objects/master_keys.h"
 #include "cli/gateways/s3/proxy.h"
 #include "cli/lib/shoal.h"
 
@@ -15,6 +16,8 @@ struct s3_gateway_options {
     const char *region;
     struct s3_hosts hosts;
     struct s3_proxies proxies;
+    struct s3_master_keys *master_keys; /* may be empty */
+    const char *master_keys_path;       /* from which SIGHUP reloads them, or NULL */
 };
 
 /* Takes over `s`, which has no thread. Prints the ready line, and serves until SIGINT or SIGTERM. Returns an exit

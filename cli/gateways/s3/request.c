@@ -38,6 +38,7 @@ struct s3_call *s3_call_new(struct s3_service *service, struct http_request *htt
                                      .id = c->id,
                                      .time_ms = sys_wall_ms(),
                                      .region = service->region,
+                                     .master_keys = service->master_keys,
                                      .method = http->method,
                                      .client_address = http->client_address,
                                      .tls_version = http->tls_version,

@@ -41,6 +41,8 @@ struct s3_request {
     uint64_t time_ms;             /* of its arrival, since 1970 */
     const char *region;           /* that the gateway reports */
 
+    const struct s3_master_keys *master_keys; /* master_keys.h; they may be reloaded between two steps */
+
     const char *method;
     const char *bucket; /* NULL for the service; decoded, and not validated */
     const char *key;    /* NULL for a bucket; decoded, 1 to 1024 bytes of UTF-8 */

@@ -64,7 +64,9 @@ enum s3_body_kind {
     X(GetBucketNotificationConfiguration, "GET", S3_ON_BUCKET, "notification", S3_GET_BUCKET_NOTIFICATION, S3_BODY_NONE, s3_get_bucket_notification) \
     X(PutBucketNotificationConfiguration, "PUT", S3_ON_BUCKET, "notification", S3_PUT_BUCKET_NOTIFICATION, S3_BODY_DOCUMENT, s3_put_bucket_notification) \
     X(GetBucketRequestPayment, "GET", S3_ON_BUCKET, "requestPayment", S3_GET_BUCKET_REQUEST_PAYMENT, S3_BODY_NONE, s3_get_request_payment) \
-    X(GetBucketEncryption, "GET", S3_ON_BUCKET, "encryption", S3_GET_ENCRYPTION, S3_BODY_NONE, s3_get_bucket_encryption) \
+    X(GetBucketEncryption, "GET", S3_ON_BUCKET, "encryption", S3_GET_ENCRYPTION, S3_BODY_NONE, s3_get_setting) \
+    X(PutBucketEncryption, "PUT", S3_ON_BUCKET, "encryption", S3_PUT_ENCRYPTION, S3_BODY_DOCUMENT, s3_put_setting) \
+    X(DeleteBucketEncryption, "DELETE", S3_ON_BUCKET, "encryption", S3_PUT_ENCRYPTION, S3_BODY_NONE, s3_delete_setting) \
     /* The end of the operations on the service and on buckets. */
 
 #define S3_OBJECT_ROUTES(X) \

@@ -26,7 +26,10 @@ static const struct restricted_header {
     /* Some clients repeat the headers of an upload in each of its requests. */
     {"x-amz-object-lock-mode x-amz-object-lock-retain-until-date x-amz-object-lock-legal-hold",
      "PutObject PostObject CopyObject CreateMultipartUpload UploadPart UploadPartCopy CompleteMultipartUpload"},
-    {"x-amz-object-lock- x-amz-server-side-encryption-aws-kms-key-id x-amz-server-side-encryption-context", ""},
+    {"x-amz-object-lock-", ""},
+    /* These operations refuse SSE-KMS with a message of their own. */
+    {"x-amz-server-side-encryption-aws-kms-key-id x-amz-server-side-encryption-context",
+     "PutObject PostObject CopyObject CreateMultipartUpload"},
 };
 
 /* S3 leaves names that begin with "x-" to clients, and SDKs add x-id. Only a presigned URL can hold headers. */

@@ -9,6 +9,7 @@
 #include "cli/gateways/web/auth.h"
 #include "cli/gateways/web/parameters.h"
 #include "cli/gateways/web/preconditions.h"
+#include "node/base/s3_record.h"
 
 #define WINDOW_BYTES (2 << 20)
 #define SHARE_DEFAULT_MS WEB_DAY_MS
@@ -37,6 +38,14 @@ static uint64_t returns_of(const struct shoal_file *f) {
 
 static uint64_t shared_returns(struct web_request *r) {
     return web_count(r, "returns", 0, 0, UINT32_MAX / SHOAL_RETURN_STEP);
+}
+
+/* Returns false after sending an error. */
+static bool check_unencrypted(struct web_request *r, const struct shoal_file *f) {
+    if (s3_record_is_encrypted(f->system.summary, f->system.summary_size)) {
+        web_fail(r, SHOAL_ERR_DENIED, S3_RECORD_ENCRYPTED);
+    }
+    return !r->over;
 }
 
 /* ---- content ---------------------------------------------------------------------------------------------------- */
@@ -126,7 +135,7 @@ static void file_found(struct web_request *r) {
                                                    returns_of(f) != shared_returns(r))))) {
         web_fail(r, SHOAL_ERR_NOT_FOUND, "the shared file was replaced or removed");
     }
-    if (r->over || !web_has_result(r, rc)) {
+    if (r->over || !web_has_result(r, rc) || !check_unencrypted(r, f)) {
         return;
     }
     d->file_size = f->size;
@@ -210,7 +219,7 @@ static void share_signed(struct web_request *r) {
 static void share_found(struct web_request *r) {
     struct web_share *s = r->state;
     const struct shoal_file *f;
-    if (web_has_result(r, shoal_file_info(r->op, &f))) {
+    if (web_has_result(r, shoal_file_info(r->op, &f)) && check_unencrypted(r, f)) {
         s->version = web_version_text(r, &f->version);
         s->returns = returns_of(f);
         web_follow(r, shoal_attest(r->shoal, share_purpose(r, s->name, s->version, s->returns), s->lifetime_ms),

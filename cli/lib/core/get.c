@@ -9,6 +9,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/chunk_queue_internal.h"
+#include "node/base/s3_record.h"
 #include "node/wire/file_layout.h"
 
 #define GET_WINDOW MULTIPLEX_CHUNKS_WINDOW
@@ -20,7 +21,7 @@ struct client_get {
     struct client_message request; /* its offset and length are those of the bytes that are still to arrive */
     char name[CLIENT_NAME_MAX];
     uint64_t window;
-    bool resumes;
+    bool resumes, raw;
     uint64_t resumed_size; /* the bytes that client_get_have must supply */
     bool has_head;
     bool is_inline; /* the whole file comes in one DATA, which the node has not verified */
@@ -172,6 +173,11 @@ static struct client_op *begin_call(struct client_get *g, const struct client_me
 }
 
 static void take_head(struct client_get *g, const struct client_message *m) {
+    const struct system_part *system = &m->u.head.attributes.system;
+    if (!g->raw && m->u.head.size > 0 && s3_record_is_encrypted(system->summary, system->summary_size)) {
+        client_op_fail(&g->op, ERR_DENIED, "get %.*s: " S3_RECORD_ENCRYPTED, (int)g->request.u.get.name.size, g->name);
+        return;
+    }
     if (g->request.u.get.offset > m->u.head.size && g->request.u.get.as_object) {
         g->request.u.get.offset = m->u.head.size;
     }
@@ -444,6 +450,7 @@ struct client_op *client_get(struct client *c, struct client_op *parent, const s
     }
     buf_init(&g->head_frame, SIZE_MAX);
     g->resumes = params->resumes;
+    g->raw = params->raw;
     g->hasher = params->hasher;
     g->worker = params->worker;
     g->window = params->window ? params->window : GET_WINDOW;

@@ -253,8 +253,10 @@ void open_step(struct mount_call *c) {
         return;
     }
     const struct fs_inode inode = mount_learn(c->mount, &c->response->inode, c->asked_ms, 0);
+    const bool is_refused = c->response->number != 0 && !(c->in.flags & SHOAL_FS_RAW);
     int rc = (inode.mode & FS_TYPE) != FS_FILE  ? EINVAL
              : is_stale(c, &c->response->inode) ? ESTALE
+             : is_refused                       ? EACCES
                                                 : call_open(c, &inode);
     if (rc == 0) {
         keep_content(c->result.handle->file, c->response);

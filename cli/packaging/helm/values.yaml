@@ -21,6 +21,9 @@ s3:
   secretKey: ""
   # These buckets are created if they are missing.
   buckets: []
+  # For server-side encryption: a Secret of your own whose key sse-keys is a file from 'shoal sse-key'. The chart does not
+  # create it, because 'helm uninstall' would delete the keys and keep the volumes.
+  sseKeysSecret: ""
 
 # A Secret of your own with the keys access-key, secret-key and swarm-secret ('openssl rand -hex 32'). Use it with Argo CD
 # and other tools that run 'helm template', because they would get new random secrets each time.

@@ -130,6 +130,7 @@ class GetOptions(Structure):
         ("resume", c_bool),
         ("as_object", c_bool),
         ("window", c_uint32),
+        ("raw", c_bool),
     ]
 
 

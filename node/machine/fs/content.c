@@ -2,7 +2,8 @@
  * file that is extended shows zeros. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "node/machine/fs/fs_internal.h"
+#include "node/base/s3_record.h"
+#include "node/machine/fs/paths_internal.h"
 
 /* Patches burden the one group that holds the tree. Beyond the first of these totals, small files need chunks, and
  * beyond the second, every write does. */
@@ -13,6 +14,13 @@
 
 /* ---- queries ---- */
 
+static int report_encryption(struct fs_tree *x, const struct fs_inode *inode) {
+    struct fs_description d;
+    const int rc = fs_description_get(x, inode, &d);
+    x->response.number = s3_record_is_encrypted(d.attributes.system.summary, d.attributes.system.summary_size);
+    return rc;
+}
+
 int fs_getattr(struct fs_tree *x) {
     struct fs_inode *inode = &x->response.inode;
     struct fs_block b = {0};
@@ -20,7 +28,8 @@ int fs_getattr(struct fs_tree *x) {
     if (fs_stops(x, rc) || !(x->q->flags & FS_WITH_DATA)) {
         return rc;
     }
-    rc = inode->size <= FS_PATCH_BYTES ? fs_block_get(x, inode->number, 0, &b) : 0;
+    rc = report_encryption(x, inode);
+    rc = rc == 0 && inode->size <= FS_PATCH_BYTES ? fs_block_get(x, inode->number, 0, &b) : rc;
     x->response.more = inode->size > FS_PATCH_BYTES || b.chunk.size > 0;
     x->response.data = x->response.more ? (struct space_bytes){0} : b.patches;
     return rc;

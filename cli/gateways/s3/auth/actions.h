@@ -44,6 +44,7 @@
     X(GET_BUCKET_OBJECT_LOCK, "GetBucketObjectLockConfiguration", BUCKET, ANY, BUCKET, NONE) \
     X(GET_BUCKET_REQUEST_PAYMENT, "GetBucketRequestPayment", BUCKET, ANY, BUCKET, NONE) \
     X(GET_ENCRYPTION, "GetEncryptionConfiguration", BUCKET, ANY, BUCKET, NONE) \
+    X(PUT_ENCRYPTION, "PutEncryptionConfiguration", BUCKET, OWNER, BUCKET, NONE) \
     X(DELETE_BUCKET, "DeleteBucket", BUCKET, OWNER, BUCKET, NONE) \
     X(PUT_BUCKET_VERSIONING, "PutBucketVersioning", BUCKET, OWNER, BUCKET, NONE) \
     X(PUT_BUCKET_OBJECT_LOCK, "PutBucketObjectLockConfiguration", BUCKET, OWNER, BUCKET, NONE) \

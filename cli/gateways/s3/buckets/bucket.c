@@ -93,6 +93,26 @@ static bool read_lifecycle(struct s3_bucket *b, const struct s3_element *root, s
     return b->lifecycle != NULL;
 }
 
+/* A bucket key saves requests to a KMS, so it has no effect on AES256. */
+static bool read_encryption(struct s3_bucket *b, const struct s3_element *root, struct s3_refusal *why) {
+    const struct s3_element *rule = s3_xml_child(root, "Rule");
+    const struct s3_element *applied = s3_xml_child(rule, "ApplyServerSideEncryptionByDefault");
+    (void)b;
+    if (!s3_expect_children(root, "/Rule", why) ||
+        !s3_expect_children(rule, "/ApplyServerSideEncryptionByDefault BucketKeyEnabled?", why) ||
+        !s3_expect_children(applied, "SSEAlgorithm KMSMasterKeyID?", why) ||
+        !s3_child_bool(rule, "BucketKeyEnabled", &(bool){false}, why)) {
+        return false;
+    }
+    const char *algorithm = s3_xml_child_text(applied, "SSEAlgorithm");
+    const char *kms_key = s3_xml_child_text(applied, "KMSMasterKeyID");
+    if (http_starts_with(algorithm, "aws:kms")) {
+        return s3_refuse(why, S3_NotImplemented, S3_NO_KMS);
+    }
+    return (strcmp(algorithm, "AES256") == 0 && !(kms_key && kms_key[0])) ||
+           s3_refuse(why, S3_InvalidArgument, "<SSEAlgorithm> must be AES256, without a <KMSMasterKeyID>.");
+}
+
 /* The names are stored. */
 static const struct setting_kind {
     const char *name, *root; /* NULL: the document is not XML */
@@ -106,6 +126,7 @@ static const struct setting_kind {
     [S3_SETTING_WEBSITE] = {"website", "WebsiteConfiguration", read_website},
     [S3_SETTING_LIFECYCLE] = {"lifecycle", "LifecycleConfiguration", read_lifecycle},
     [S3_SETTING_TAGS] = {"tags", NULL, NULL},
+    [S3_SETTING_ENCRYPTION] = {"encryption", "ServerSideEncryptionConfiguration", read_encryption},
 };
 
 const char *s3_setting_name(enum s3_setting setting) {
@@ -139,6 +160,7 @@ static bool apply_xml(struct s3_bucket *b, enum s3_setting setting, const char *
 bool s3_bucket_apply(struct s3_bucket *b, enum s3_setting setting, const char *document, size_t size,
                      struct s3_refusal *why) {
     CHECK(setting < S3_SETTINGS && b->references == 1);
+    b->encrypts = b->encrypts || setting == S3_SETTING_ENCRYPTION;
     if (kinds[setting].root) {
         return apply_xml(b, setting, document, size, why);
     }

@@ -18,6 +18,7 @@ enum s3_setting {
     S3_SETTING_WEBSITE,
     S3_SETTING_LIFECYCLE,
     S3_SETTING_TAGS,
+    S3_SETTING_ENCRYPTION,
     S3_SETTINGS
 };
 enum s3_ownership { S3_OBJECT_WRITER, S3_BUCKET_OWNER_PREFERRED, S3_BUCKET_OWNER_ENFORCED };
@@ -37,6 +38,7 @@ struct s3_bucket {
     const struct s3_element *cors;
     const struct s3_website *website;
     const struct s3_lifecycle *lifecycle;
+    bool encrypts; /* new objects get SSE-S3 by default; also if that document is unreadable */
 };
 
 /* Returns a bucket without settings, with one reference. */

@@ -6,6 +6,7 @@
 #include "cli/gateways/s3/buckets/lookup.h"
 #include "cli/gateways/s3/auth/policy.h"
 #include "cli/gateways/s3/routes.h"
+#include "cli/gateways/s3/objects/encryption.h"
 #include "cli/gateways/s3/objects/tags.h"
 #include "node/text/text.h"
 #include "crypto/check.h"
@@ -20,7 +21,8 @@ static const struct setting_route {
                       {"cors", S3_SETTING_CORS, S3_NoSuchCORSConfiguration},
                       {"website", S3_SETTING_WEBSITE, S3_NoSuchWebsiteConfiguration},
                       {"lifecycle", S3_SETTING_LIFECYCLE, S3_NoSuchLifecycleConfiguration},
-                      {"tagging", S3_SETTING_TAGS, S3_NoSuchTagSet}};
+                      {"tagging", S3_SETTING_TAGS, S3_NoSuchTagSet},
+                      {"encryption", S3_SETTING_ENCRYPTION, S3_ServerSideEncryptionConfigurationNotFoundError}};
 
 static const struct setting_route *route_of(const struct s3_request *r) {
     size_t i = 0;
@@ -71,7 +73,7 @@ void s3_put_setting(struct s3_request *r) {
         s3_failf(r, S3_AccessDenied, "The public access block of the bucket does not allow a public policy.");
     } else if (draft->ownership == S3_BUCKET_OWNER_ENFORCED && r->settings->acl[0] != '\0') {
         s3_failf(r, S3_InvalidBucketAclWithObjectOwnership, "Make the bucket's ACL private first.");
-    } else {
+    } else if (!draft->encrypts || s3_require_master_key(r)) {
         s3_store_setting(r, setting, draft->documents[setting], setting == S3_SETTING_POLICY ? 204 : 200);
     }
 }
@@ -107,14 +109,10 @@ void s3_put_bucket_tagging(struct s3_request *r) {
     }
 }
 
-/* s3cmd and Terraform read these two settings of every bucket. */
+/* s3cmd and Terraform read this setting of every bucket. */
 void s3_get_request_payment(struct s3_request *r) {
     s3_xml_text(s3_begin_xml(r, "RequestPaymentConfiguration"), "Payer", "BucketOwner");
     s3_send_xml(r, 200);
-}
-
-void s3_get_bucket_encryption(struct s3_request *r) {
-    s3_fail(r, S3_ServerSideEncryptionConfigurationNotFoundError);
 }
 
 void s3_preflight(struct s3_request *r) {

@@ -244,7 +244,7 @@ static void copy_whole(struct s3_request *r, struct s3_copy *c) {
     }
     if (!c->replaces_tags && o->tag_count > 0 && !s3_allows_object(r, &c->from, S3_GET_OBJECT_TAGGING, source)) {
         s3_failf(r, S3_AccessDenied, "Copying the tags needs the right to read them; set x-amz-tagging-directive.");
-    } else if (s3_copy_keeps_key(r) &&
+    } else if (s3_copy_keeps_key(r) && s3_has_master_key(o) == s3_has_master_key(source) &&
                (algorithm == S3_NO_CHECKSUM || algorithm == source->summary.checksum.algorithm)) {
         inherit_content(c);
         compose_target(r);
@@ -357,8 +357,8 @@ static bool parse_directive(struct s3_request *r, const char *header, bool *ret_
 
 static bool changes_nothing(const struct s3_request *r, const struct s3_copy *c) {
     return strcmp(c->from.name, r->name) == 0 && !c->from.has_version && !c->replaces_metadata && !c->replaces_tags &&
-           s3_copy_keeps_key(r) && !s3_header(r, "x-amz-storage-class") && !s3_header(r, "x-amz-checksum-algorithm") &&
-           !s3_header(r, S3_REDIRECT_HEADER);
+           s3_copy_keeps_key(r) && !s3_has_master_key(&c->target.object) && !s3_header(r, "x-amz-storage-class") &&
+           !s3_header(r, "x-amz-checksum-algorithm") && !s3_header(r, S3_REDIRECT_HEADER);
 }
 
 void s3_copy_object(struct s3_request *r) {

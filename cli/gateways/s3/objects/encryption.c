@@ -4,11 +4,13 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "cli/gateways/s3/buckets/bucket.h"
+#include "cli/gateways/s3/objects/master_keys.h"
 #include "crypto/check.h"
 
-#define KEY_SIZE 32
 #define TAG_SIZE (S3_SEGMENT_OVERHEAD - S3_SEGMENT_NONCE_SIZE)
-#define HEADER "x-amz-server-side-encryption-customer-"
+#define SSE_HEADER "x-amz-server-side-encryption"
+#define HEADER SSE_HEADER "-customer-"
 #define SOURCE_HEADER "x-amz-copy-source-server-side-encryption-customer-"
 
 /* The program loads libcrypto only when it runs a gateway. */
@@ -26,18 +28,19 @@ struct s3_cipher {
     LIBCRYPTO_FUNCTIONS(FUNCTION_POINTER)
 #undef FUNCTION_POINTER
     EVP_CIPHER_CTX *context;
-    uint8_t digest_key[KEY_SIZE];
+    uint8_t key[S3_KEY_SIZE], digest_key[S3_KEY_SIZE];
+    bool hides_md5;
 };
 
 /* The first byte of each input to HMAC. These numbers determine stored data. */
 enum s3_key_purpose { FOR_CONTENT = 1, FOR_CHECK, FOR_DIGESTS, FOR_ETAG, FOR_CHECKSUM, FOR_LONG_CHECKSUM };
 
-static void derive(const uint8_t key[KEY_SIZE], enum s3_key_purpose purpose, const uint8_t input[S3_SALT_SIZE],
+static void derive(const uint8_t key[S3_KEY_SIZE], enum s3_key_purpose purpose, const uint8_t input[S3_SALT_SIZE],
                    uint8_t out[S3_SHA256_SIZE]) {
     uint8_t message[1 + S3_SALT_SIZE] = {(uint8_t)purpose};
     _Static_assert(S3_SALT_SIZE == S3_MD5_SIZE, "the input is a salt or an MD5");
     memcpy(message + 1, input, S3_SALT_SIZE);
-    s3_hmac(S3_SHA256, key, KEY_SIZE, message, sizeof(message), out);
+    s3_hmac(S3_SHA256, key, S3_KEY_SIZE, message, sizeof(message), out);
 }
 
 /* ---- the client's key ------------------------------------------------------------------------------------------- */
@@ -57,7 +60,7 @@ bool s3_copy_keeps_key(const struct s3_request *r) {
     return target && source ? strcmp(target, source) == 0 : !target && !source;
 }
 
-static bool read_key(struct s3_request *r, bool is_source, uint8_t out[KEY_SIZE]) {
+static bool read_key(struct s3_request *r, bool is_source, uint8_t out[S3_KEY_SIZE]) {
     const char *prefix = is_source ? SOURCE_HEADER : HEADER;
     const char *algorithm = s3_header(r, s3_printf(r, "%salgorithm", prefix));
     const char *key = s3_header(r, s3_printf(r, "%skey", prefix));
@@ -69,10 +72,10 @@ static bool read_key(struct s3_request *r, bool is_source, uint8_t out[KEY_SIZE]
         s3_failf(r, S3_InvalidArgument, "SSE-C needs all of %salgorithm, -key and -key-MD5.", prefix);
     } else if (strcmp(algorithm, "AES256") != 0) {
         s3_fail(r, S3_InvalidEncryptionAlgorithmError);
-    } else if (!http_parse_base64(key, KEY_SIZE, out, &size) || size != KEY_SIZE) {
+    } else if (!http_parse_base64(key, S3_KEY_SIZE, out, &size) || size != S3_KEY_SIZE) {
         s3_failf(r, S3_InvalidArgument, "%skey must be the base64 of 32 bytes.", prefix);
     } else {
-        s3_hash_bytes(S3_MD5, out, KEY_SIZE, digest);
+        s3_hash_bytes(S3_MD5, out, S3_KEY_SIZE, digest);
         http_base64(digest, sizeof(digest), expected);
         if (strcmp(md5, expected) == 0) {
             return true;
@@ -82,9 +85,60 @@ static bool read_key(struct s3_request *r, bool is_source, uint8_t out[KEY_SIZE]
     return false;
 }
 
-void s3_add_encryption_headers(struct s3_request *r) {
+void s3_add_encryption_headers(struct s3_request *r, const struct s3_object *o) {
+    s3_add_header(r, SSE_HEADER, s3_has_master_key(o) ? "AES256" : NULL);
     s3_add_header(r, HEADER "algorithm", s3_header(r, HEADER "algorithm"));
     s3_add_header(r, HEADER "key-MD5", s3_header(r, HEADER "key-md5"));
+}
+
+/* ---- the gateway's keys ----------------------------------------------------------------------------------------- */
+
+bool s3_require_master_key(struct s3_request *r) {
+    if (r->master_keys->count == 0) {
+        s3_failf(r, S3_NotImplemented,
+                 "The gateway has no key for server-side encryption; make one with 'shoal sse-key add FILE NAME', and "
+                 "start all gateways with --sse-keys-file FILE.");
+    }
+    return r->master_keys->count > 0;
+}
+
+static bool check_requested_encryption(struct s3_request *r) {
+    const char *algorithm = s3_header(r, SSE_HEADER);
+    const bool names_kms = s3_header(r, SSE_HEADER "-aws-kms-key-id") || s3_header(r, SSE_HEADER "-context");
+    if (algorithm && has_key(r, false)) {
+        s3_failf(r, S3_InvalidArgument, "A request cannot have both an SSE-C key and " SSE_HEADER ".");
+    } else if (algorithm ? http_starts_with(algorithm, "aws:kms") : names_kms) {
+        s3_failf(r, S3_NotImplemented, S3_NO_KMS);
+    } else if (algorithm && (names_kms || strcmp(algorithm, "AES256") != 0)) {
+        s3_failf(r, S3_InvalidArgument, SSE_HEADER " must be AES256, without a KMS key or context.");
+    } else {
+        return true;
+    }
+    return false;
+}
+
+/* Another gateway may have a key that this one lacks, so the client should retry. */
+static bool unwrap_key(struct s3_request *r, const struct s3_object *o, const char *subject, uint8_t out[S3_KEY_SIZE]) {
+    const struct s3_master_key *master = s3_master_key_find(r->master_keys, o->encryption.master);
+    const char *name = http_url_encode(&r->arena, o->encryption.master, false);
+    if (!master) {
+        s3_failf(r, S3_ServiceUnavailable,
+                 "The %s is encrypted with the master key '%s', which this gateway lacks; give it the other gateways' "
+                 "--sse-keys-file.",
+                 subject, name);
+    } else if (!s3_unwrap_key(master, o, out)) {
+        s3_failf(r, S3_InternalError, "The %s is corrupt, or was encrypted with another master key named '%s'.",
+                 subject, name);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+void s3_cipher_wrap(const struct s3_request *r, const struct s3_cipher *c, struct s3_object *o) {
+    if (s3_has_master_key(o)) {
+        s3_wrap_key(r->master_keys, c->key, o);
+    }
 }
 
 /* ---- the object's key ------------------------------------------------------------------------------------------- */
@@ -94,6 +148,7 @@ static void cipher_release(void *ctx) {
     if (c->context) {
         c->EVP_CIPHER_CTX_free(c->context);
     }
+    sodium_memzero(c->key, sizeof(c->key));
     sodium_memzero(c->digest_key, sizeof(c->digest_key));
 }
 
@@ -103,16 +158,18 @@ static bool resolve(const char *name, void *ret_function) {
     return symbol != NULL;
 }
 
-static struct s3_cipher *cipher_new(struct s3_request *r, const uint8_t key[KEY_SIZE], const uint8_t *salt) {
+static struct s3_cipher *cipher_new(struct s3_request *r, const uint8_t key[S3_KEY_SIZE], const struct s3_object *o) {
     struct s3_cipher *c = s3_alloc(r, sizeof(*c));
-    uint8_t content_key[KEY_SIZE];
+    uint8_t content_key[S3_KEY_SIZE];
     bool ready = true;
 #define RESOLVE(name) ready = resolve(#name, (void *)&c->name) && ready;
     LIBCRYPTO_FUNCTIONS(RESOLVE)
 #undef RESOLVE
     s3_defer(r, cipher_release, c);
-    derive(key, FOR_DIGESTS, salt, c->digest_key);
-    derive(key, FOR_CONTENT, salt, content_key);
+    memcpy(c->key, key, sizeof(c->key));
+    c->hides_md5 = !s3_has_master_key(o);
+    derive(key, FOR_DIGESTS, o->encryption.salt, c->digest_key);
+    derive(key, FOR_CONTENT, o->encryption.salt, content_key);
     c->context = ready ? c->EVP_CIPHER_CTX_new() : NULL;
     ready = c->context && c->EVP_CipherInit_ex(c->context, c->EVP_aes_256_gcm(), NULL, content_key, NULL, 1) == 1;
     sodium_memzero(content_key, sizeof(content_key));
@@ -123,22 +180,24 @@ static struct s3_cipher *cipher_new(struct s3_request *r, const uint8_t key[KEY_
 }
 
 bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_cipher **ret_cipher) {
-    uint8_t key[KEY_SIZE], check[S3_SHA256_SIZE];
+    uint8_t key[S3_KEY_SIZE], check[S3_SHA256_SIZE];
     *ret_cipher = NULL;
-    o->summary.encrypted = has_key(r, false);
-    if (s3_header(r, "x-amz-server-side-encryption")) {
-        s3_failf(r, o->summary.encrypted ? S3_InvalidArgument : S3_NotImplemented,
-                 "The gateway encrypts only with the client's key (SSE-C); omit x-amz-server-side-encryption.");
+    o->summary.encrypted = has_key(r, false) || s3_header(r, SSE_HEADER) || r->settings->encrypts;
+    if (!check_requested_encryption(r)) {
         return false;
     }
     if (!o->summary.encrypted) {
         return true;
     }
-    if (read_key(r, false, key)) {
+    if (!has_key(r, false) && s3_require_master_key(r)) {
+        randombytes_buf(key, sizeof(key));
+        s3_wrap_key(r->master_keys, key, o);
+    }
+    if (has_key(r, false) ? read_key(r, false, key) : s3_has_master_key(o)) {
         randombytes_buf(o->encryption.salt, sizeof(o->encryption.salt));
         derive(key, FOR_CHECK, o->encryption.salt, check);
         memcpy(o->encryption.key_check, check, sizeof(o->encryption.key_check));
-        *ret_cipher = cipher_new(r, key, o->encryption.salt);
+        *ret_cipher = cipher_new(r, key, o);
     }
     sodium_memzero(key, sizeof(key));
     return *ret_cipher != NULL;
@@ -146,20 +205,23 @@ bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_ciphe
 
 bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *o, bool is_source, struct s3_cipher **ret_cipher) {
     const char *subject = is_source ? "source" : s3_query(r, "uploadId") ? "upload" : "object";
-    uint8_t key[KEY_SIZE], check[S3_SHA256_SIZE];
+    uint8_t key[S3_KEY_SIZE], check[S3_SHA256_SIZE];
     *ret_cipher = NULL;
-    if (o->summary.encrypted != has_key(r, is_source)) {
+    if (s3_needs_customer_key(o) != has_key(r, is_source)) {
         s3_failf(r, S3_InvalidRequest, "The %s is %s.", subject,
-                 o->summary.encrypted ? "encrypted with SSE-C; send its key" : "not encrypted; send no SSE-C key");
+                 has_key(r, is_source) ? "not encrypted with SSE-C; send no key"
+                                       : "encrypted with SSE-C; send its key");
         return false;
     }
     if (!o->summary.encrypted) {
         return true;
     }
-    if (read_key(r, is_source, key)) {
+    if (s3_has_master_key(o)) {
+        *ret_cipher = unwrap_key(r, o, subject, key) ? cipher_new(r, key, o) : NULL;
+    } else if (read_key(r, is_source, key)) {
         derive(key, FOR_CHECK, o->encryption.salt, check);
         if (s3_secrets_equal(check, o->encryption.key_check, sizeof(o->encryption.key_check))) {
-            *ret_cipher = cipher_new(r, key, o->encryption.salt);
+            *ret_cipher = cipher_new(r, key, o);
         } else {
             s3_failf(r, S3_InvalidArgument, "The %s is encrypted with another SSE-C key.", subject);
         }
@@ -204,7 +266,7 @@ uint64_t s3_sealed_size(uint64_t size) {
 
 void s3_cipher_hide_md5(const struct s3_cipher *c, struct s3_summary *summary) {
     uint8_t hash[S3_SHA256_SIZE];
-    if (c) {
+    if (c && c->hides_md5) {
         derive(c->digest_key, FOR_ETAG, summary->md5, hash);
         memcpy(summary->md5, hash, sizeof(summary->md5));
     }

@@ -1,8 +1,10 @@
-/* Server-side encryption with a key that the client provides (SSE-C).
+/* Server-side encryption, with a key that the client provides (SSE-C), or with a random one that is stored with the
+ * object, wrapped by a master key (SSE-S3).
  *
- * Each object has a random salt. HMAC-SHA256 of the client's key and that salt gives the key of the object and a check
- * value; only the salt and the check value are stored. Each part is cut into segments of 64 KiB, so that a range can be
- * read by itself. An empty part has one empty segment. A segment is stored as
+ * Each object has a random salt. HMAC-SHA256 of the key and that salt gives the key of the content and a check value;
+ * the salt and the check value are stored. Each part is cut into segments of 64 KiB, so that a range can be read by
+ * itself. An empty part of an upload has one empty segment. An empty object needs none, so it can be a directory of a
+ * file system. A segment is stored as
  *
  *     random nonce (12 bytes) | AES-256-GCM ciphertext | tag (16 bytes)
  *
@@ -21,16 +23,20 @@
 struct s3_cipher;
 
 bool s3_has_customer_key(const struct s3_request *r);
-/* Whether a copy names one key for its source and its target, or none for either. */
+/* Whether a copy names one SSE-C key for its source and its target, or none for either. */
 bool s3_copy_keeps_key(const struct s3_request *r);
 
 /* Both set *ret_cipher to NULL for an object without encryption, and return false after responding with an error. The
- * first marks a new object as encrypted if the request has a key. The second requires the key of an existing object or
- * upload, from the x-amz-copy-source- headers if `is_source`. */
+ * first marks a new object as encrypted if the request or the bucket's default demands it. The second needs an existing
+ * object or upload as it is stored. It takes an SSE-C key from the x-amz-copy-source- headers if `is_source`. */
 bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_cipher **ret_cipher);
 bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *o, bool is_source, struct s3_cipher **ret_cipher);
-/* Confirms the request's key in the response, if it has one. */
-void s3_add_encryption_headers(struct s3_request *r);
+/* Wraps the key of an SSE-S3 object for its present size and parts. It does nothing for other objects. */
+void s3_cipher_wrap(const struct s3_request *r, const struct s3_cipher *c, struct s3_object *o);
+/* Responds with an error and returns false if the gateway has no master key. */
+bool s3_require_master_key(struct s3_request *r);
+/* Confirms the encryption of the object in the response. */
+void s3_add_encryption_headers(struct s3_request *r, const struct s3_object *o);
 
 struct s3_segment {
     uint32_t part; /* the number with which it was uploaded, or 0 */
@@ -45,7 +51,8 @@ bool s3_cipher_open(struct s3_cipher *c, const struct s3_segment *segment, uint8
 uint64_t s3_sealed_size(uint64_t size);
 
 /* A digest of the plaintext would let a reader without the key confirm a guess. So the ETag is a keyed hash of the MD5,
- * and the checksum is stored masked. Masking again restores it. Both do nothing if `c` is NULL. */
+ * and the checksum is stored masked. Masking again restores it. Both do nothing if `c` is NULL. SSE-S3 keeps its MD5,
+ * because clients compare that ETag with their content. */
 void s3_cipher_hide_md5(const struct s3_cipher *c, struct s3_summary *summary);
 void s3_cipher_mask_checksum(const struct s3_cipher *c, struct s3_summary *summary);
 

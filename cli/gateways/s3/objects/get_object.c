@@ -8,6 +8,7 @@
 #include <sys/param.h>
 
 #include "cli/gateways/s3/objects/conditions.h"
+#include "cli/gateways/s3/buckets/bucket.h"
 #include "cli/gateways/s3/buckets/lifecycle.h"
 #include "cli/gateways/s3/objects/multipart.h"
 #include "cli/gateways/s3/objects/object_headers.h"
@@ -71,7 +72,7 @@ static unsigned add_headers(struct s3_request *r, const struct s3_get *g) {
     s3_add_header(r, "Accept-Ranges", "bytes");
     s3_add_metadata_headers(r, o);
     add_checksum_headers(r, g);
-    s3_add_encryption_headers(r);
+    s3_add_encryption_headers(r, o);
     s3_add_lock_headers(r, &g->address, o);
     if (o->tag_count > 0 && s3_allows_object(r, &g->address, S3_GET_OBJECT_TAGGING, o)) {
         s3_add_headerf(r, "x-amz-tagging-count", "%zu", o->tag_count);
@@ -236,7 +237,10 @@ static void description_arrived(struct s3_request *r, struct shoal_op *op, int s
         return;
     }
     struct s3_object *o = s3_take_object(r, &g->address, op);
-    if (o && accept_object(r, g, o)) {
+    if (o && o->summary.encrypted) { /* its stored range is another one */
+        s3_drop(r, op);
+        object_found(r, o);
+    } else if (o && accept_object(r, g, o)) {
         s3_reader_adopt(&g->reader, op, g->range.length);
         await_prefix(r, g);
         prefix_arrived(r, op, 0);
@@ -264,7 +268,8 @@ static struct s3_get *parse_request(struct s3_request *r) {
 /* A request that revalidates a cached copy mostly needs no content. */
 static bool needs_head(const struct s3_request *r, const struct s3_get *g) {
     return g->part_number > 0 || (g->has_range && (g->spec.is_suffix || s3_header(r, "if-range"))) ||
-           s3_has_customer_key(r) || s3_header(r, "if-none-match") || s3_header(r, "if-modified-since");
+           s3_has_customer_key(r) || r->settings->encrypts || s3_header(r, "if-none-match") ||
+           s3_header(r, "if-modified-since");
 }
 
 void s3_get_object(struct s3_request *r) {
@@ -276,7 +281,7 @@ void s3_get_object(struct s3_request *r) {
         const struct shoal_get_options *options =
             SHOAL_OPTIONS(shoal_get_options, .window = s3_read_window(r), .version = g->address.version,
                           .offset = g->has_range ? g->spec.first : 0,
-                          .length = is_bounded ? g->spec.last - g->spec.first + 1 : 0, .as_object = true);
+                          .length = is_bounded ? g->spec.last - g->spec.first + 1 : 0, .as_object = true, .raw = true);
         s3_follow(r, shoal_get(r->shoal, r->name, options), description_arrived);
     }
 }

@@ -103,7 +103,8 @@ bool s3_checksum_type_of_request(struct s3_request *r, struct s3_summary *summar
 /* ---- operations ------------------------------------------------------------------------------------------------- */
 
 static void upload_begun(struct s3_request *r, struct shoal_op *op, int status) {
-    const struct s3_summary *summary = &((const struct s3_target *)r->state)->object.summary;
+    const struct s3_object *o = &((const struct s3_target *)r->state)->object;
+    const struct s3_summary *summary = &o->summary;
     const struct shoal_file *file = NULL;
     char id[S3_VERSION_ID_SIZE];
     int rc = status < 0 ? status : shoal_file_info(op, &file);
@@ -111,7 +112,7 @@ static void upload_begun(struct s3_request *r, struct shoal_op *op, int status) 
         s3_fail_op(r, op, rc);
         return;
     }
-    s3_add_encryption_headers(r);
+    s3_add_encryption_headers(r, o);
     if (summary->checksum.algorithm != S3_NO_CHECKSUM) {
         s3_add_header(r, "x-amz-checksum-algorithm", s3_algorithm_info(summary->checksum.algorithm)->name);
         s3_add_header(r, "x-amz-checksum-type", s3_checksum_type(summary));

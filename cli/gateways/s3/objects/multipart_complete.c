@@ -54,10 +54,11 @@ static void compute_etag(const struct s3_completion *c, uint8_t out[S3_MD5_SIZE]
     s3_hash_finish(&hash, out);
 }
 
-/* Only checksums need the key of an encrypted upload, and many clients send it only for them. */
+/* Only checksums need the SSE-C key of an upload, and many clients send it only for them. */
 static bool unlock(struct s3_request *r, struct s3_target *t) {
     t->cipher = NULL;
-    return (!s3_has_customer_key(r) && t->object.summary.checksum.algorithm == S3_NO_CHECKSUM) ||
+    return (!s3_has_customer_key(r) && !s3_has_master_key(&t->object) &&
+            t->object.summary.checksum.algorithm == S3_NO_CHECKSUM) ||
            s3_cipher_unlock(r, &t->object, false, &t->cipher);
 }
 
@@ -172,7 +173,7 @@ static bool set_checksum(struct s3_request *r, struct s3_completion *c) {
     if (!choose_checksum(r, c, summary) || summary->checksum.algorithm == S3_NO_CHECKSUM) {
         return !s3_is_over(r);
     }
-    if (!unlock(r, &c->target) || !combine_checksums(r, c, summary)) {
+    if ((!c->target.cipher && !unlock(r, &c->target)) || !combine_checksums(r, c, summary)) {
         return false;
     }
     const char *actual = s3_checksum_text(&r->arena, summary);

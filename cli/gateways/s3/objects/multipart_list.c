@@ -71,7 +71,8 @@ static void parts_arrived(struct s3_request *r, struct shoal_op *op, int status)
 static void upload_read(struct s3_request *r, struct shoal_op *op, int status) {
     struct s3_part_listing *l = r->state;
     const struct s3_object *upload = s3_take_upload(r, op, status);
-    if (!upload || (s3_has_customer_key(r) && !s3_cipher_unlock(r, upload, false, &l->cipher))) {
+    if (!upload ||
+        ((s3_has_customer_key(r) || s3_has_master_key(upload)) && !s3_cipher_unlock(r, upload, false, &l->cipher))) {
         return;
     }
     l->xml = s3_begin_xml(r, "ListPartsResult");

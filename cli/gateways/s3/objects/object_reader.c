@@ -34,7 +34,7 @@ void s3_reader_start(struct s3_reader *reader, struct s3_request *r, const char 
     }
     reader->op = shoal_get(r->shoal, name,
                            SHOAL_OPTIONS(shoal_get_options, .version = o->version, .offset = range.offset,
-                                         .length = range.length, .window = s3_read_window(r)));
+                                         .length = range.length, .window = s3_read_window(r), .raw = true));
 }
 
 void s3_reader_adopt(struct s3_reader *reader, struct shoal_op *op, uint64_t length) {

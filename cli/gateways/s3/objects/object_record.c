@@ -12,6 +12,12 @@ static size_t checksum_size(enum s3_algorithm algorithm) {
     return algorithm == S3_NO_CHECKSUM ? 0 : s3_algorithm_info(algorithm)->size;
 }
 
+static size_t encryption_size(const struct s3_object *o) {
+    return s3_has_master_key(o)   ? offsetof(struct s3_encryption, master) + strlen(o->encryption.master)
+           : o->summary.encrypted ? offsetof(struct s3_encryption, wrapped_key)
+                                  : 0;
+}
+
 /* ---- decoding --------------------------------------------------------------------------------------------------- */
 
 static int decode_error(int rc) {
@@ -89,7 +95,8 @@ static int decode_details(struct http_arena *a, const struct shoal_system *syste
         return decode_error(rc);
     }
     if (!get_pairs(a, d.headers, &o->headers, &o->header_count) || !get_pairs(a, d.tags, &o->tags, &o->tag_count) ||
-        d.encryption.size != (o->summary.encrypted ? sizeof(o->encryption) : 0) || d.upload.size > sizeof(o->upload)) {
+        d.encryption.size > (o->summary.encrypted ? sizeof(o->encryption) - 1 : 0) ||
+        d.upload.size > sizeof(o->upload)) {
         return SHOAL_ERR_CORRUPT;
     }
     o->acl = d.acl.size > 0 ? http_arena_copy(a, d.acl.bytes, d.acl.size) : "";
@@ -99,7 +106,7 @@ static int decode_details(struct http_arena *a, const struct shoal_system *syste
     if (d.part_table.size > 0) {
         o->part_table = (const uint8_t *)http_arena_copy(a, d.part_table.bytes, d.part_table.size);
     }
-    return 0;
+    return d.encryption.size == encryption_size(o) ? 0 : SHOAL_ERR_CORRUPT;
 }
 
 int s3_object_decode(struct http_arena *a, const struct shoal_file *file, struct s3_object *out) {
@@ -146,13 +153,12 @@ static void encode_details(struct buf *b, const struct s3_object *o) {
     buf_init(&tags, SHOAL_DETAILS_MAX);
     put_pairs(&headers, o->headers, o->header_count);
     put_pairs(&tags, o->tags, o->tag_count);
-    const struct s3_record_details record = {
-        .headers = {headers.bytes, headers.size},
-        .tags = {tags.bytes, tags.size},
-        .acl = {(const uint8_t *)o->acl, o->acl ? strlen(o->acl) : 0},
-        .encryption = {(const uint8_t *)&o->encryption, o->summary.encrypted ? sizeof(o->encryption) : 0},
-        .upload = {o->upload.bytes, has_upload ? sizeof(o->upload) : 0},
-        .part_table = {o->part_table, o->part_table_size}};
+    const struct s3_record_details record = {.headers = {headers.bytes, headers.size},
+                                             .tags = {tags.bytes, tags.size},
+                                             .acl = {(const uint8_t *)o->acl, o->acl ? strlen(o->acl) : 0},
+                                             .encryption = {(const uint8_t *)&o->encryption, encryption_size(o)},
+                                             .upload = {o->upload.bytes, has_upload ? sizeof(o->upload) : 0},
+                                             .part_table = {o->part_table, o->part_table_size}};
     s3_record_details_encode(&record, b);
     if (headers.error || tags.error) {
         b->error = ERR_TOO_LARGE;

@@ -13,6 +13,9 @@
 #define S3_VERSION_ID_SIZE 33
 #define S3_SALT_SIZE 16
 #define S3_KEY_CHECK_SIZE 16
+#define S3_KEY_SIZE 32
+#define S3_WRAPPED_KEY_SIZE 72
+#define S3_MASTER_NAME_MAX 32
 
 /* The half that listings carry. */
 struct s3_summary {
@@ -25,8 +28,12 @@ struct s3_summary {
     char owner[SHOAL_OWNER_MAX + 1]; /* empty: the owner of the bucket */
 };
 
+/* It is stored as these bytes: for SSE-C up to `wrapped_key`, and for SSE-S3 up to the end of the name. Release 0.3.0
+ * refuses the longer form. It would accept an appended item, and drop it with the key when it changes a tag. */
 struct s3_encryption {
     uint8_t salt[S3_SALT_SIZE], key_check[S3_KEY_CHECK_SIZE];
+    uint8_t wrapped_key[S3_WRAPPED_KEY_SIZE]; /* master_keys.h */
+    char master[S3_MASTER_NAME_MAX + 1];      /* the name of the master key; empty except for SSE-S3 */
 };
 
 struct s3_object {
@@ -50,6 +57,14 @@ struct s3_object {
     uint32_t revision;
     bool is_versioned;
 };
+
+static inline bool s3_has_master_key(const struct s3_object *o) {
+    return o->encryption.master[0] != '\0';
+}
+
+static inline bool s3_needs_customer_key(const struct s3_object *o) {
+    return o->summary.encrypted && !s3_has_master_key(o);
+}
 
 /* Both return 0, SHOAL_ERR_VERSION for the format of a later release, or SHOAL_ERR_CORRUPT. A summary can also be read
  * from the entry of a listing. An object has copies of everything in the arena. */

@@ -90,6 +90,7 @@ void s3_target_set_content(struct s3_target *t, uint64_t size, const uint8_t md5
 bool s3_target_encode(struct s3_request *r, struct s3_target *t) {
     struct s3_object stored = t->object;
     s3_cipher_mask_checksum(t->cipher, &stored.summary);
+    s3_cipher_wrap(r, t->cipher, &stored);
     t->options.size = sizeof(t->options);
     t->options.as_object = true;
     t->options.attributes = stored.attributes;
@@ -190,7 +191,7 @@ void s3_target_stored(struct s3_request *r, struct shoal_op *op) {
         o->modified_ms = file->modified_ms;
         o->is_versioned = file->is_versioned;
     }
-    s3_add_encryption_headers(r);
+    s3_add_encryption_headers(r, o);
     if (t->options.part > 0) {
         return;
     }

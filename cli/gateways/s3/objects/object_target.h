@@ -19,7 +19,7 @@ struct s3_target {
 
 /* These return false after responding with an error. */
 
-/* Reads the metadata, the tags, the ACL, the lock and the SSE-C key of a new object. */
+/* Reads the metadata, the tags, the ACL, the lock and the encryption of a new object. */
 bool s3_target_from_request(struct s3_request *r, struct s3_target *t);
 /* Authorizes the ACL and the tags of a new object. The function above includes this. */
 bool s3_target_is_allowed(struct s3_request *r, const struct s3_object *o);

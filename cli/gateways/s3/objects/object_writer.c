@@ -9,7 +9,7 @@ void s3_writer_start(struct s3_writer *w, struct s3_request *r, const struct sho
                      struct s3_cipher *cipher, uint64_t size) {
     struct shoal_change_options o = *options;
     o.rewindable = true;
-    o.expected_size = size == S3_SIZE_UNKNOWN ? 0 : cipher ? s3_sealed_size(size) : size;
+    o.expected_size = size == S3_SIZE_UNKNOWN || size == 0 ? 0 : cipher ? s3_sealed_size(size) : size;
     *w = (struct s3_writer){.op = shoal_put(r->shoal, r->name, &o), .cipher = cipher, .segment.part = o.part};
     if (cipher) {
         w->buffer = s3_alloc(r, S3_SEGMENT_SIZE + S3_SEGMENT_OVERHEAD);
@@ -55,7 +55,7 @@ int s3_writer_write(struct s3_writer *w, const uint8_t *bytes, size_t size, size
 int s3_writer_finish(struct s3_writer *w, const struct shoal_system *system) {
     if (!w->ended) {
         w->segment.is_last = true;
-        int rc = w->cipher ? send_segment(w) : 0;
+        int rc = w->cipher && (w->segment.size > 0 || w->segment.part > 0) ? send_segment(w) : 0;
         rc = rc == 0 ? shoal_write_end_with(w->op, system) : rc;
         if (rc != 0) {
             return rc;

@@ -92,11 +92,12 @@ static void body_collected(struct s3_request *r) {
     struct s3_put *p = r->state;
     p->content = r->body;
     p->content_size = (size_t)r->body_size;
-    if (p->target.cipher) {
+    const bool seals = p->target.cipher && (r->body_size > 0 || p->target.options.part > 0);
+    if (seals) {
         p->content = s3_seal_bytes(r, p->target.cipher, p->target.options.part, r->body, p->content_size);
         p->content_size = (size_t)s3_sealed_size(r->body_size);
     }
-    if (p->target.cipher && !p->content) {
+    if (seals && !p->content) {
         s3_fail(r, S3_InternalError);
     } else if (take_digests(r)) {
         store_content(r);

@@ -84,7 +84,7 @@ static void head_received(struct s3_request *r, struct shoal_op *op, int status)
     struct s3_object *o = s3_decode_or_fail(r, file);
     if (o) {
         v->failure = S3_AccessDenied;
-        v->next(r, !o->summary.encrypted && s3_allows_object(r, &address, S3_GET_OBJECT, o) ? o : NULL);
+        v->next(r, !s3_needs_customer_key(o) && s3_allows_object(r, &address, S3_GET_OBJECT, o) ? o : NULL);
     }
 }
 

@@ -58,6 +58,9 @@ spec:
             - {name: SHOAL_SWARM_SECRET_FILE, value: /secrets/swarm-secret}
             - {name: SHOAL_ACCESS_KEY_FILE, value: /secrets/access-key}
             - {name: SHOAL_SECRET_KEY_FILE, value: /secrets/secret-key}
+            {{- if .Values.s3.sseKeysSecret }}
+            - {name: SHOAL_S3_SSE_KEYS_FILE, value: /sse/sse-keys}
+            {{- end }}
             {{- range $name, $value := .Values.env }}
             - {name: {{ quote $name }}, value: {{ quote $value }}}
             {{- end }}
@@ -82,11 +85,18 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: secrets, mountPath: /secrets, readOnly: true}
+            {{- if .Values.s3.sseKeysSecret }}
+            - {name: sse, mountPath: /sse, readOnly: true}
+            {{- end }}
       volumes:
         - name: secrets
           secret:
             secretName: {{ include "shoal.secretName" . }}
             defaultMode: 288 # 0440
+        {{- with .Values.s3.sseKeysSecret }}
+        - name: sse
+          secret: {secretName: {{ quote . }}, defaultMode: 288}
+        {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data

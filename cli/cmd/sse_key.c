@@ -1,0 +1,159 @@
+/* shoal sse-key: manages the file with the master keys of SSE-S3. */
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+#include "cli/gateways/s3/objects/rewrap.h"
+#include "cli/term/connect.h"
+#include "cli/term/options.h"
+#include "cli/tree/safe_path.h"
+#include "crypto/check.h"
+#include "node/system/system.h"
+#include "node/text/text.h"
+
+#define LINE_SIZE (sizeof(S3_KEY_WORD ":\n") + S3_MASTER_NAME_MAX + S3_KEY_DIGITS_SIZE)
+
+struct sse_key_command {
+    const char *path, *name;
+    struct s3_master_keys keys;
+};
+
+static int report(const struct sse_key_command *c, const char *cause) {
+    cli_error("%s: %s", c->path, cause);
+    return CLI_FAILED;
+}
+
+/* ---- changing the file ------------------------------------------------------------------------------------------ */
+
+static int sync_directory_of(const char *path) {
+    char copy[PATH_MAX];
+    (void)snprintf(copy, sizeof(copy), "%s", path);
+    const int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int error = fd < 0 || fsync(fd) != 0 ? errno : 0;
+    sys_close(fd);
+    return error;
+}
+
+/* Appends only a line that leaves the file valid. */
+static int append_checked(struct sse_key_command *c, int fd, const struct text *old, const char *line) {
+    const size_t size_max = old->size + 1 + LINE_SIZE;
+    const off_t old_size = lseek(fd, 0, SEEK_END);
+    char cause[S3_KEYS_ERROR_SIZE], *all = malloc(size_max);
+    CHECK(all);
+    const size_t size = (size_t)snprintf(all, size_max, "%s%s%s", old->bytes,
+                                         old->size > 0 && old->bytes[old->size - 1] != '\n' ? "\n" : "", line);
+    int exit_code = CLI_DONE;
+    if (old_size != (off_t)old->size || size > S3_KEY_FILE_MAX) {
+        exit_code = report(c, "only a UTF-8 file below 64 KiB, without a byte order mark, can be changed");
+    } else if (!s3_master_keys_parse(all, &c->keys, cause)) {
+        cli_error("%s is unchanged, because it would be invalid: %s", c->path, cause);
+        exit_code = CLI_FAILED;
+    } else {
+        int error = file_write(fd, (const uint8_t *)all + old->size, size - old->size, false);
+        if (error != 0 && ftruncate(fd, old_size) != 0) {
+            (void)report(c, "its last line is incomplete; remove that line");
+        }
+        error = error ? error : fsync(fd) != 0 ? errno : sync_directory_of(c->path);
+        exit_code = error ? report(c, strerror(error)) : CLI_DONE;
+    }
+    explicit_bzero(all, size_max);
+    free(all);
+    return exit_code;
+}
+
+static int append_line(struct sse_key_command *c, const char *line, int flags) {
+    struct text old = {0};
+    const int fd = open(c->path, O_RDWR | O_APPEND | O_CLOEXEC | flags, 0600);
+    const int error = fd < 0 || flock(fd, LOCK_EX) != 0 ? errno : text_read(fd, S3_KEY_FILE_MAX, TEXT_EXACT, &old);
+    const int exit_code = error ? report(c, text_strerror(error)) : append_checked(c, fd, &old, line);
+    text_release(&old);
+    sys_close(fd);
+    if (exit_code == CLI_DONE) {
+        printf("keys: %zu, current: %s\n", c->keys.count, c->keys.at[c->keys.current].name);
+    }
+    return exit_code;
+}
+
+static int add_key(struct sse_key_command *c) {
+    char digits[S3_KEY_DIGITS_SIZE], line[LINE_SIZE];
+    int exit_code = CLI_DONE;
+    s3_master_key_generate(digits);
+    (void)snprintf(line, sizeof(line), S3_KEY_WORD "%s:%s\n", c->name, digits);
+    if (strcmp(c->path, "-") == 0) {
+        fputs(line, stdout);
+    } else if ((exit_code = append_line(c, line, O_CREAT)) == CLI_DONE) {
+        printf("Keep a copy of %s outside the swarm: objects cannot be read without their key.\n", c->path);
+    }
+    explicit_bzero(digits, sizeof(digits));
+    explicit_bzero(line, sizeof(line));
+    return exit_code;
+}
+
+static int use_key(struct sse_key_command *c) {
+    char line[LINE_SIZE];
+    (void)snprintf(line, sizeof(line), S3_USE_WORD "%s\n", c->name);
+    return append_line(c, line, 0);
+}
+
+/* ---- changing the objects --------------------------------------------------------------------------------------- */
+
+static int rewrap(const struct cli_args *args, struct sse_key_command *c) {
+    struct s3_rewrap w = {.keys = &c->keys};
+    char cause[S3_KEYS_ERROR_SIZE];
+    if (!s3_master_keys_load(c->path, &c->keys, cause)) {
+        return report(c, cause);
+    }
+    int exit_code = cli_connect(args, NULL, -1, &w.shoal);
+    exit_code = exit_code ? exit_code : s3_rewrap_all(&w);
+    shoal_close(w.shoal);
+    if (exit_code == CLI_DONE) {
+        printf("%" PRIu64 " rewrapped with %s, %" PRIu64 " had that key, %" PRIu64 " keep another\n", w.rewrapped,
+               c->keys.at[c->keys.current].name, w.current, w.left);
+    }
+    return exit_code == CLI_DONE && w.left > 0 ? CLI_FAILED : exit_code;
+}
+
+static int sse_key_run(struct cli_args *args) {
+    if (cli_parse(args, NULL) == CLI_STOP) {
+        return args->exit;
+    }
+    const char *verb = args->operand_count > 0 ? args->operands[0] : "";
+    const bool adds = strcmp(verb, "add") == 0, rewraps = strcmp(verb, "rewrap") == 0;
+    if (!adds && !rewraps && strcmp(verb, "use") != 0) {
+        return cli_refuse(args, "sse-key: expected add, use or rewrap");
+    }
+    if (cli_expect_operands(args, rewraps ? 2 : 3, rewraps ? 2 : 3) == CLI_STOP) {
+        return args->exit;
+    }
+    struct sse_key_command c = {.path = args->operands[1], .name = rewraps ? NULL : args->operands[2]};
+    if (!rewraps && !s3_master_name_is_valid(c.name)) {
+        return cli_refuse(args, "sse-key: a name has 1 to %d letters, digits, '.', '-' and '_'", S3_MASTER_NAME_MAX);
+    }
+    const int exit_code = rewraps ? rewrap(args, &c) : adds ? add_key(&c) : use_key(&c);
+    explicit_bzero(&c.keys, sizeof(c.keys));
+    return exit_code ? exit_code : cli_finish_output();
+}
+
+const struct cli_command command_sse_key = {
+    .name = "sse-key",
+    .summary = "manage the master keys for server-side encryption",
+    .synopsis = "  shoal sse-key add FILE|- NAME\n"
+                "  shoal sse-key use FILE NAME\n"
+                "  shoal sse-key [-d DIR] rewrap FILE\n",
+    .description = "FILE holds the master keys of SSE-S3, for 'shoal s3 --sse-keys-file'. All gateways need the same\n"
+                   "file. An object whose master key is lost cannot be read.\n\n"
+                   "'add' appends a random key to FILE, which it creates if necessary, or prints the key for -. The\n"
+                   "first key is the current one, which protects new objects. 'use' makes another key current; run it\n"
+                   "when all gateways have that key. Gateways read the file at their start, and on SIGHUP.\n\n"
+                   "'rewrap' changes all stored objects to the current key, without reading their content. It names\n"
+                   "those that keep another key, and then exits with status 1. It can be interrupted and repeated.\n"
+                   "Backups and snapshots still need the old keys.\n",
+    .run = sse_key_run,
+};

@@ -1,0 +1,153 @@
+#include "cli/gateways/s3/objects/master_keys.h"
+
+#include <sodium.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "crypto/check.h"
+#include "node/base/buf.h"
+#include "node/text/text.h"
+
+#define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_"
+#define SEPARATORS " \t\r\n,"
+#define NONCE_SIZE crypto_aead_xchacha20poly1305_ietf_NPUBBYTES
+
+_Static_assert(S3_KEY_SIZE == crypto_aead_xchacha20poly1305_ietf_KEYBYTES &&
+                   S3_WRAPPED_KEY_SIZE == NONCE_SIZE + S3_KEY_SIZE + crypto_aead_xchacha20poly1305_ietf_ABYTES,
+               "a wrapped key is a nonce, the encrypted key and a tag");
+
+const struct s3_master_key *s3_master_key_find(const struct s3_master_keys *keys, const char *name) {
+    for (size_t i = 0; i < keys->count; i++) {
+        if (strcmp(keys->at[i].name, name) == 0) {
+            return &keys->at[i];
+        }
+    }
+    return NULL;
+}
+
+/* Returns the text after the name, or NULL if the text does not begin with a name. */
+static const char *read_name(const char *text, char out[S3_MASTER_NAME_MAX + 1]) {
+    const size_t size = strspn(text, NAME_CHARACTERS);
+    if (size == 0 || size > S3_MASTER_NAME_MAX) {
+        return NULL;
+    }
+    memcpy(out, text, size);
+    out[size] = '\0';
+    return text + size;
+}
+
+bool s3_master_name_is_valid(const char *name) {
+    char copy[S3_MASTER_NAME_MAX + 1];
+    const char *end = read_name(name, copy);
+    return end && *end == '\0';
+}
+
+void s3_master_key_generate(char out[S3_KEY_DIGITS_SIZE]) {
+    uint8_t key[S3_KEY_SIZE];
+    crypto_aead_xchacha20poly1305_ietf_keygen(key);
+    sodium_bin2hex(out, S3_KEY_DIGITS_SIZE, key, sizeof(key));
+    sodium_memzero(key, sizeof(key));
+}
+
+/* ---- the key file ----------------------------------------------------------------------------------------------- */
+
+/* These two return NULL, or the fault of the word. */
+static const char *read_key(const char *text, const char *end, struct s3_master_keys *keys) {
+    if (keys->count == S3_MASTER_KEYS_MAX) {
+        return "too many keys; remove retired ones";
+    }
+    struct s3_master_key *k = &keys->at[keys->count];
+    const char *colon = read_name(text, k->name);
+    if (!colon || *colon != ':' || end - colon != S3_KEY_DIGITS_SIZE ||
+        sodium_hex2bin(k->bytes, sizeof(k->bytes), colon + 1, 2 * sizeof(k->bytes), NULL, NULL, NULL) != 0) {
+        return "expected " S3_KEY_WORD "NAME: and 64 hexadecimal digits";
+    }
+    if (s3_master_key_find(keys, k->name)) {
+        return "an earlier key has the same name";
+    }
+    keys->count++;
+    return NULL;
+}
+
+static const char *read_word(const char *word, const char *end, struct s3_master_keys *keys,
+                             char used[S3_MASTER_NAME_MAX + 1]) {
+    if (http_starts_with(word, S3_KEY_WORD)) {
+        return read_key(word + strlen(S3_KEY_WORD), end, keys);
+    }
+    return http_starts_with(word, S3_USE_WORD) && read_name(word + strlen(S3_USE_WORD), used) == end
+               ? NULL
+               : "expected a key from 'shoal sse-key add', or " S3_USE_WORD "NAME";
+}
+
+bool s3_master_keys_parse(const char *text, struct s3_master_keys *out, char error[S3_KEYS_ERROR_SIZE]) {
+    struct s3_master_keys keys = {0};
+    char used[S3_MASTER_NAME_MAX + 1] = "";
+    const char *fault = NULL;
+    unsigned line = 1;
+    for (const char *at = text, *end; *at && !fault; at = end) {
+        end = at + strcspn(at, *at == '#' ? "\n" : SEPARATORS);
+        if (end == at) {
+            line += *end++ == '\n';
+        } else if (*at != '#') {
+            fault = read_word(at, end, &keys, used);
+        }
+    }
+    const struct s3_master_key *current = s3_master_key_find(&keys, used[0] ? used : keys.at[0].name);
+    if (fault) {
+        (void)snprintf(error, S3_KEYS_ERROR_SIZE, "line %u: %s", line, fault);
+    } else if (!current) {
+        (void)snprintf(error, S3_KEYS_ERROR_SIZE, "there is no key%s%s; 'shoal sse-key add' makes one",
+                       used[0] ? " named " : "", used);
+    } else {
+        keys.current = (size_t)(current - keys.at);
+        *out = keys;
+    }
+    sodium_memzero(&keys, sizeof(keys));
+    return !fault && current;
+}
+
+bool s3_master_keys_load(const char *path, struct s3_master_keys *out, char error[S3_KEYS_ERROR_SIZE]) {
+    struct text text;
+    const int cause = text_load(path, S3_KEY_FILE_MAX, &text);
+    if (cause != 0) {
+        (void)snprintf(error, S3_KEYS_ERROR_SIZE, "cannot read the file: %s", text_strerror(cause));
+        return false;
+    }
+    const bool parsed = s3_master_keys_parse(text.bytes, out, error);
+    text_release(&text);
+    return parsed;
+}
+
+/* ---- wrapping --------------------------------------------------------------------------------------------------- */
+
+/* The name of the object is left out, because nodes move and copy objects without a key. */
+static void hash_layout(const struct s3_object *o, uint8_t out[crypto_generichash_BYTES]) {
+    crypto_generichash_state state;
+    uint8_t sizes[12];
+    put_u64(sizes, o->summary.size);
+    put_u32(sizes + 8, o->summary.part_count);
+    CHECK(crypto_generichash_init(&state, NULL, 0, crypto_generichash_BYTES) == 0 &&
+          crypto_generichash_update(&state, sizes, sizeof(sizes)) == 0 &&
+          crypto_generichash_update(&state, o->part_table, o->part_table_size) == 0 &&
+          crypto_generichash_final(&state, out, crypto_generichash_BYTES) == 0);
+}
+
+void s3_wrap_key(const struct s3_master_keys *keys, const uint8_t key[S3_KEY_SIZE], struct s3_object *o) {
+    const struct s3_master_key *master = &keys->at[keys->current];
+    uint8_t layout[crypto_generichash_BYTES], *nonce = o->encryption.wrapped_key;
+    CHECK(keys->current < keys->count);
+    hash_layout(o, layout);
+    randombytes_buf(nonce, NONCE_SIZE);
+    CHECK(crypto_aead_xchacha20poly1305_ietf_encrypt(nonce + NONCE_SIZE, NULL, key, S3_KEY_SIZE, layout, sizeof(layout),
+                                                     NULL, nonce, master->bytes) == 0);
+    memcpy(o->encryption.master, master->name, sizeof(master->name));
+}
+
+bool s3_unwrap_key(const struct s3_master_key *master, const struct s3_object *o, uint8_t out[S3_KEY_SIZE]) {
+    const uint8_t *nonce = o->encryption.wrapped_key;
+    uint8_t layout[crypto_generichash_BYTES];
+    hash_layout(o, layout);
+    return crypto_aead_xchacha20poly1305_ietf_decrypt(out, NULL, NULL, nonce + NONCE_SIZE,
+                                                      S3_WRAPPED_KEY_SIZE - NONCE_SIZE, layout, sizeof(layout), nonce,
+                                                      master->bytes) == 0;
+}

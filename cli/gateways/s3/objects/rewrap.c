@@ -1,0 +1,102 @@
+#include "cli/gateways/s3/objects/rewrap.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/term/connect.h"
+#include "node/base/s3_record.h"
+
+#define ATTEMPTS_MAX 8
+
+static int leave(struct s3_rewrap *w, const char *name, const struct s3_object *o, const char *cause) {
+    char version[S3_VERSION_ID_SIZE];
+    s3_version_id_text(&o->version, true, version);
+    cli_error("%s, version %s, keeps the key '%s': %s", name, version, o->encryption.master, cause);
+    w->left++;
+    return 0;
+}
+
+static int store_wrapped(struct s3_rewrap *w, struct http_arena *a, const char *name, const struct s3_object *o) {
+    const struct s3_master_key *master = s3_master_key_find(w->keys, o->encryption.master);
+    struct s3_object changed = *o;
+    struct shoal_system system;
+    uint8_t key[S3_KEY_SIZE];
+    if (!master || !s3_unwrap_key(master, o, key)) {
+        return leave(w, name, o, master ? "the file's key of that name does not open it" : "the file has no such key");
+    }
+    s3_wrap_key(w->keys, key, &changed);
+    explicit_bzero(key, sizeof(key));
+    if (!s3_object_encode(a, &changed, &system)) {
+        return leave(w, name, o, "its headers and tags leave no space for a longer key name");
+    }
+    const int rc =
+        shoal_finish(shoal_update(w->shoal, name,
+                                  SHOAL_OPTIONS(shoal_update_options, .version = o->version, .if_revision = true,
+                                                .revision = o->revision, .system = &system)));
+    w->rewrapped += rc == 0;
+    /* A version that is kept only for undo cannot be updated, but can become current again. */
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        const int found = shoal_finish(shoal_stat(w->shoal, name, &o->version));
+        return found == 0 ? leave(w, name, o, "it is kept for undo; let it expire, or use 'shoal rm --version'")
+                          : found;
+    }
+    return rc;
+}
+
+/* Returns 0, or an error whose message is shoal_error(). */
+static int rewrap_version(struct s3_rewrap *w, const struct shoal_file *listed, bool is_upload) {
+    struct shoal_op *op = is_upload ? shoal_upload_stat(w->shoal, listed->name, &listed->version, 0)
+                                    : shoal_stat(w->shoal, listed->name, &listed->version);
+    const struct shoal_file *file;
+    struct http_arena arena = {0};
+    struct s3_object o;
+    if (shoal_file_info(op, &file) != 0) {
+        return shoal_finish(op);
+    }
+    int rc = 0;
+    if (s3_object_decode(&arena, file, &o) != 0) {
+        cli_error("%s: its S3 attributes are corrupt, or from a later release", listed->name);
+        w->left++;
+    } else if (strcmp(o.encryption.master, w->keys->at[w->keys->current].name) == 0) {
+        w->current++;
+    } else if (s3_has_master_key(&o)) {
+        rc = is_upload ? leave(w, listed->name, &o, "it is an open multipart upload; complete or abort it")
+                       : store_wrapped(w, &arena, listed->name, &o);
+    }
+    http_arena_release(&arena);
+    shoal_op_free(op);
+    return rc;
+}
+
+static int rewrap_listed(struct s3_rewrap *w, const char *prefix, bool uploads) {
+    struct shoal_op *op =
+        shoal_list(w->shoal, prefix, SHOAL_OPTIONS(shoal_list_options, .old_versions = !uploads, .uploads = uploads));
+    const struct shoal_file *f;
+    int status = 0, exit_code = CLI_DONE;
+    while (exit_code == CLI_DONE && (status = shoal_file_next(op, &f)) == 0) {
+        int rc = s3_record_is_encrypted(f->system.summary, f->system.summary_size) ? SHOAL_ERR_PRECONDITION : 0;
+        for (unsigned attempt = 0; rc == SHOAL_ERR_PRECONDITION && attempt < ATTEMPTS_MAX; attempt++) {
+            rc = rewrap_version(w, f, uploads);
+        }
+        exit_code = cli_report_last(rc == SHOAL_ERR_NOT_FOUND ? 0 : rc);
+    }
+    exit_code = exit_code ? exit_code : cli_report(op, status);
+    shoal_op_free(op);
+    return exit_code;
+}
+
+/* Uploads come first, so that one which is completed meanwhile is found as an object. */
+int s3_rewrap_all(struct s3_rewrap *w) {
+    struct shoal_op *op = shoal_bucket_list(w->shoal, NULL);
+    const struct shoal_bucket *b;
+    int status = 0, exit_code = CLI_DONE;
+    while (exit_code == CLI_DONE && (status = shoal_bucket_next(op, &b)) == 0) {
+        char prefix[SHOAL_BUCKET_MAX + 2];
+        (void)snprintf(prefix, sizeof(prefix), "%s/", b->name);
+        exit_code = rewrap_listed(w, prefix, true);
+        exit_code = exit_code ? exit_code : rewrap_listed(w, prefix, false);
+    }
+    exit_code = exit_code ? exit_code : cli_report(op, status);
+    shoal_op_free(op);
+    return exit_code;
+}

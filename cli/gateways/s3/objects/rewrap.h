@@ -1,0 +1,19 @@
+/* Wraps the keys of stored SSE-S3 objects with the current master key, so that older ones can be retired. It blocks. */
+#ifndef SHOAL_S3_REWRAP_H
+#define SHOAL_S3_REWRAP_H
+
+#include "cli/gateways/s3/objects/master_keys.h"
+
+struct s3_rewrap {
+    struct shoal *shoal;
+    const struct s3_master_keys *keys;
+    /* The results count versions and open uploads. */
+    uint64_t current; /* that had the current key already */
+    uint64_t rewrapped;
+    uint64_t left; /* that keep another key; each is reported on standard error */
+};
+
+/* Visits all buckets. Returns an exit code, which is CLI_DONE also if some versions are left. */
+int s3_rewrap_all(struct s3_rewrap *w);
+
+#endif
