@@ -68,6 +68,18 @@ touch "$work/b/new" 2>/dev/null && fail 'a snapshot accepts a write'
 unmount b
 ok 'a snapshot keeps its content'
 
+holds_nothing() { # NODE
+    mdb_stat -s refs "$work/$1/meta" | grep -q 'Entries: 0$' && mdb_stat -s chunks "$work/$1/chunks" | grep -q 'Entries: 0$'
+}
+holds_nothing 1 && fail 'the check for garbage does not see the files'
+shoal 1 bucket set home keep=1s || fail 'the retention cannot be set'
+shoal 1 snapshot rm home before || fail 'the snapshot cannot be removed'
+find "$work/a" -mindepth 1 -delete || fail 'the tree cannot be removed'
+for node in 1 2 3; do
+    wait_for 300 "node $node holds no chunk or reference" holds_nothing "$node"
+done
+ok 'no chunk or reference remains after the retention time'
+
 kill_nodes 2 3
 mkdir "$work/a/waits" &
 waiter=$!
