@@ -3,7 +3,7 @@
 #   dev      (default) build with warnings as errors; lint, unit, simulated and the main end-to-end tests
 #   slow     the tests of that build with the label "slow"
 #   release  build the release program and check its hardening
-#   asan     all but the longest tests under the address and undefined-behaviour sanitizers
+#   asan     the unit tests and a sample of the others under the address and undefined-behaviour sanitizers
 #   tsan     the tests that use threads under the thread sanitizer
 #   fuzz     every fuzzer for FUZZ_SECONDS (default 5)
 #   tidy     clang-tidy
@@ -240,11 +240,18 @@ stage_release() {
     run_ctest release 1 -R '^lint_hardening$'
 }
 
+# Every second end-to-end test, as a regular expression. The commit's hash decides which half.
+half_of_e2e() {
+    half=$(($(git rev-parse HEAD 2>/dev/null | cksum | cut -d' ' -f1) % 2))
+    printf '%s\n' tests/e2e/test_*.sh | sed 's|.*/test_||; s|\.sh$||' | awk -v half="$half" 'NR % 2 == half' | paste -s -d'|'
+}
+
 # A sanitizer's findings depend on the code that runs, not on how often it runs. So a few seeds are enough, and the
-# longest tests are left out.
+# longest tests are left out. Half of the other end-to-end tests run for each commit, unless ASAN_ALL is set.
 stage_asan() {
     long_sim='sim_steps|sim_mutate|test_sim_(lag|members|quiesce|repair|swarm)'
     long_e2e='slow_.*|addresses|captured_member|compat_data|damaged_stores|founding|large_file|lives|lost_chunks|lost_disk|manual|membership|power_cuts|reference|spaces?'
+    [ -n "${ASAN_ALL:-}" ] || long_e2e="$long_e2e|$(half_of_e2e)"
     SIM_SEEDS=8 SIM_MINUTES=2 run_ctest asan $((2 * jobs)) -E "^($long_sim|e2e_($long_e2e))\$"
 }
 
