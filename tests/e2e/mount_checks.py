@@ -30,7 +30,7 @@ def on_both(function, a, b, *args):
     """Runs the function on each mount at once, with the mount's number and a barrier, and returns both results."""
     barrier, results = multiprocessing.Barrier(2), multiprocessing.SimpleQueue()
     workers = [
-        multiprocessing.Process(target=lambda n=n, top=top: results.put(function(top, n, barrier, *args)))
+        multiprocessing.Process(target=lambda n=n, top=top: results.put((n, function(top, n, barrier, *args))))
         for n, top in enumerate((a, b))
     ]
     for worker in workers:
@@ -38,7 +38,8 @@ def on_both(function, a, b, *args):
     for worker in workers:
         worker.join()
         assert worker.exitcode == 0
-    return [results.get(), results.get()]
+    by_mount = dict(results.get() for _ in workers)
+    return by_mount[0], by_mount[1]
 
 
 def names(a, b, _rounds):
