@@ -41,7 +41,8 @@
     X(-31, DENIED, "permission denied")                                                  \
     X(-32, LOCKED, "protected by an object lock")                                        \
     X(-33, NO_BUCKET, "no such bucket")                                                  \
-    X(-34, LAYOUT, "the bucket's layout does not allow this")
+    X(-34, LAYOUT, "the bucket's layout does not allow this")                            \
+    X(-35, ENCRYPTED, "the bucket's encryption does not allow this")
 
 enum shoal_error {
     ERR_NONE = 0,

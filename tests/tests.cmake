@@ -26,7 +26,7 @@ foreach(source ${unit_tests})
   get_filename_component(name ${source} NAME_WE)
   if(name MATCHES "^test_uv_|_threads$")
     shoal_test(${name} ${source} shoal_uv unit threads)
-  elseif(name MATCHES "^test_(client_(negotiation|remote|verdict)$|cron$|jobs?_)")
+  elseif(name MATCHES "^test_(client_(negotiation|remote|sealed_put|verdict)$|cron$|jobs?_)")
     shoal_test(${name} ${source} shoal_jobs unit)
   elseif(name MATCHES "^test_(raft_|rights$)") # these need the disk of a bare core, or the simulated ports
     shoal_test(${name} ${source} shoal_scenarios unit)

@@ -75,6 +75,12 @@ bool catalog_bucket_is_fs(const json_t *bucket) {
     return json_integer_value(json_object_get(bucket, "layout")) == SHOAL_LAYOUT_FS;
 }
 
+bool catalog_get_key_id(const json_t *bucket, struct shoal_key_id *out) {
+    const json_t *id = json_object_get(bucket, "key_id");
+    size_t size = 0;
+    return id && record_get_bytes(id, out->bytes, sizeof(out->bytes), &size) && size == sizeof(out->bytes);
+}
+
 static bool get_extents(const json_t *version, struct saved_version *out) {
     out->inode = json_object_get(version, "inode");
     out->extents = json_object_get(version, "extents");

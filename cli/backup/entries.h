@@ -45,6 +45,7 @@ struct saved_version {
 /* Whether the value of a file belongs to a bucket with the layout fs, and whether that of a bucket has it. */
 bool catalog_file_is_fs(const json_t *file);
 bool catalog_bucket_is_fs(const json_t *bucket);
+bool catalog_get_key_id(const json_t *bucket, struct shoal_key_id *out); /* false unless it is encrypted */
 bool catalog_get_version(const json_t *version, struct saved_version *out);
 /* Returns the current element of "versions" in the value of a file, or NULL if the file is removed or NULL. */
 const json_t *catalog_current_version(const json_t *file);

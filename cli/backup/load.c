@@ -159,6 +159,12 @@ static int create_record(struct shoal *s, const struct catalog_item *item) {
         saved.layout = SHOAL_LAYOUT_FS;
         return cli_finish(shoal_bucket_create(s, item->name, &saved));
     }
+    struct shoal_key_id key_id;
+    if (rc == CLI_DONE && catalog_get_key_id(item->value, &key_id) && (found_ms == 0 || found_ms != saved.created_ms)) {
+        rc = cli_finish(shoal_bucket_create(s, item->name,
+                                            SHOAL_OPTIONS(shoal_bucket_options, .owner = saved.owner,
+                                                          .created_ms = saved.created_ms, .key_id = key_id)));
+    }
     if (rc != CLI_DONE || saved.created_ms == 0) {
         return rc;
     }

@@ -13,6 +13,7 @@
 
 #include "cli/backup/digest_map.h"
 #include "cli/backup/listing.h"
+#include "cli/term/bucket_keys.h"
 #include "cli/backup/save.h"
 #include "cli/term/fs_call.h"
 #include "cli/term/progress.h"
@@ -426,9 +427,15 @@ static int save_bucket(struct file_saver *s, const struct shoal_bucket *b, bool 
     struct shoal_op *op = shoal_bucket_storage(s->params.shoal, b->name);
     int status = shoal_bucket_storage_result(op, &policy);
     int rc = status == SHOAL_ERR_NOT_FOUND || status == SHOAL_ERR_VERSION ? CLI_DONE : cli_report(op, status);
+    struct shoal_key_id key_id;
+    bool is_encrypted = false;
+    rc = rc ? rc : bucket_keys_find_id(s->params.shoal, b->name, &key_id, &is_encrypted);
     if (rc == CLI_DONE) {
-        catalog_set(s->catalog, catalog_key("bucket", b->name, NULL),
-                    record_text(describe_bucket(b, status == 0 ? policy : NULL, is_fs)));
+        json_t *v = describe_bucket(b, status == 0 ? policy : NULL, is_fs);
+        if (is_encrypted) {
+            add_member(v, "key_id", record_hex(key_id.bytes, sizeof(key_id.bytes)));
+        }
+        catalog_set(s->catalog, catalog_key("bucket", b->name, NULL), record_text(v));
     }
     shoal_op_free(op);
     return rc;

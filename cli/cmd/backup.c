@@ -205,5 +205,6 @@ const struct cli_command command_backup = {
                    "Examples:\n\n"
                    "    shoal backup --keep 30 swarm-backup\n"
                    "    shoal backup --verify swarm-backup\n",
+    .encryption = SHOAL_ENCRYPTION_CIPHERTEXT,
     .run = backup_run,
 };

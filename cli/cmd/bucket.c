@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/term/bucket_keys.h"
 #include "cli/term/bucket_text.h"
 #include "cli/term/format.h"
 #include "cli/term/fs_call.h"
@@ -19,7 +20,7 @@ struct bucket_command {
     struct cli_args *args;
     struct shoal *shoal;
     const char *bucket;
-    bool json, stored;
+    bool json, stored, encrypt;
     bool sets_limits, sets_storage; /* a setting of that kind was given */
     struct shoal_bucket_options record;
 };
@@ -161,11 +162,14 @@ static void print_record(const struct shoal_bucket_record *r) {
 }
 
 static void print_json(struct json_writer *w, const struct shoal_bucket *b, const struct shoal_storage_policy *p,
-                       const char *layout, const uint64_t *stored_bytes) {
+                       const char *layout, bool encrypted, const uint64_t *stored_bytes) {
     json_open_object(w, NULL);
     bucket_print_members(w, b, p);
     if (layout) {
         JSON_PUT(w, json_text("layout", layout));
+    }
+    if (encrypted) {
+        JSON_PUT(w, json_bool("encrypted", true));
     }
     if (stored_bytes) {
         JSON_PUT(w, json_uint("stored_size", *stored_bytes));
@@ -191,7 +195,7 @@ static int print_line(struct bucket_command *c, struct json_writer *list, const 
         if (exit_code != CLI_DONE) {
             return exit_code;
         }
-        print_json(list, b, &policy, NULL, NULL);
+        print_json(list, b, &policy, NULL, false, NULL);
     } else {
         char size[FORMAT_SIZE_MAX];
         format_size(b->bytes, size);
@@ -254,10 +258,13 @@ static void print_storage(const struct shoal_storage_policy *p) {
 static int bucket_stat(struct bucket_command *c) {
     struct shoal_storage_policy policy;
     struct shoal_bucket b;
+    struct shoal_key_id key_id;
+    bool encrypted = false;
     uint64_t stored_bytes = 0;
     char size[FORMAT_SIZE_MAX], kept[FORMAT_SIZE_MAX], most[FORMAT_SIZE_MAX];
     int exit_code = find(c, NULL, &b);
     exit_code = exit_code ? exit_code : find_storage(c, c->bucket, &policy);
+    exit_code = exit_code ? exit_code : bucket_keys_find_id(c->shoal, c->bucket, &key_id, &encrypted);
     if (exit_code == CLI_DONE && c->stored) {
         exit_code = stored_sum_of_bucket(c->shoal, c->bucket, &stored_bytes);
     }
@@ -266,7 +273,7 @@ static int bucket_stat(struct bucket_command *c) {
     }
     const char *layout = fs_layout_name(c->shoal, c->bucket);
     if (c->json) {
-        print_json(JSON_TO(stdout), &b, &policy, layout, c->stored ? &stored_bytes : NULL);
+        print_json(JSON_TO(stdout), &b, &policy, layout, encrypted, c->stored ? &stored_bytes : NULL);
         return 0;
     }
     format_size(b.bytes, size);
@@ -285,6 +292,9 @@ static int bucket_stat(struct bucket_command *c) {
     }
     if (layout) {
         printf("layout    %s\n", layout);
+    }
+    if (encrypted) {
+        puts("encrypted by its clients");
     }
     print_record(&b.record);
     print_storage(&policy);
@@ -371,6 +381,10 @@ static int change_settings(struct bucket_command *c, bool creates) {
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
+    if (exists && c->encrypt) {
+        return refuse(c, ERR_EXISTS,
+                      "the bucket already exists, and only a new one can be encrypted: choose another name");
+    }
     if (exists == creates) {
         return creates ? refuse(c, ERR_EXISTS, "the bucket already exists: change it with 'shoal bucket set'")
                        : refuse(c, ERR_NOT_FOUND, "no such bucket: use 'shoal bucket create' with the same settings");
@@ -379,6 +393,7 @@ static int change_settings(struct bucket_command *c, bool creates) {
     const bool creates_fs = c->record.layout == SHOAL_LAYOUT_FS;
     c->record.size = sizeof(c->record);
     exit_code = creates_fs ? cli_finish(shoal_bucket_create(c->shoal, c->bucket, &c->record)) : CLI_DONE;
+    exit_code = c->encrypt ? bucket_keys_create(c->shoal, c->bucket) : exit_code;
     exit_code = exit_code == CLI_DONE && c->sets_storage ? change_storage(c) : exit_code;
     if (exit_code == CLI_DONE && c->record.versioning != SHOAL_VERSIONING_OFF) {
         exit_code = send_record(c, &b.record);
@@ -386,7 +401,7 @@ static int change_settings(struct bucket_command *c, bool creates) {
     if (exit_code == CLI_DONE && (creates || c->sets_limits)) {
         exit_code = send_settings(c, &b.settings);
     }
-    const bool lacks_record = creates && !creates_fs && c->record.versioning == SHOAL_VERSIONING_OFF;
+    const bool lacks_record = creates && !creates_fs && !c->encrypt && c->record.versioning == SHOAL_VERSIONING_OFF;
     return exit_code == CLI_DONE && lacks_record ? send_record(c, &b.record) : exit_code;
 }
 
@@ -441,19 +456,39 @@ static int bucket_rm(struct bucket_command *c) {
     return exit_code ? exit_code : send_settings(c, NULL);
 }
 
+/* ---- keys -------------------------------------------------------------------------------------------------------- */
+
+static int key_export(struct bucket_command *c) {
+    return bucket_keys_export(c->bucket);
+}
+
+static int key_import(struct bucket_command *c) {
+    return bucket_keys_import(c->shoal, c->bucket);
+}
+
+static int key_forget(struct bucket_command *c) {
+    return bucket_keys_forget(c->bucket);
+}
+
+/* ---- the command ------------------------------------------------------------------------------------------------- */
+
 static const struct bucket_verb {
     const char *name;
     int least, most; /* operands, with the verb */
     int (*run)(struct bucket_command *c);
-} verbs[] = {{"ls", 1, 1, bucket_ls},
-             {"stat", 2, 2, bucket_stat},
-             {"create", 2, OPERANDS_MAX, bucket_create},
-             {"set", 3, OPERANDS_MAX, bucket_set},
-             {"rm", 2, 2, bucket_rm}};
+    bool on_key, offline; /* it follows the word "key"; it needs no node */
+} verbs[] = {{"ls", 1, 1, bucket_ls, false, false},
+             {"stat", 2, 2, bucket_stat, false, false},
+             {"create", 2, OPERANDS_MAX, bucket_create, false, false},
+             {"set", 3, OPERANDS_MAX, bucket_set, false, false},
+             {"rm", 2, 2, bucket_rm, false, false},
+             {"export", 2, 2, key_export, true, true},
+             {"import", 2, 2, key_import, true, false},
+             {"forget", 2, 2, key_forget, true, true}};
 
-static const struct bucket_verb *verb_of(const char *name) {
+static const struct bucket_verb *verb_of(const char *name, bool on_key) {
     for (size_t i = 0; i < sizeof(verbs) / sizeof(verbs[0]); i++) {
-        if (strcmp(verbs[i].name, name) == 0) {
+        if (strcmp(verbs[i].name, name) == 0 && verbs[i].on_key == on_key) {
             return &verbs[i];
         }
     }
@@ -482,9 +517,21 @@ static int bucket_run(struct cli_args *args) {
     if (cli_parse(args, &c) == CLI_STOP || cli_expect_operands(args, 1, OPERANDS_MAX) == CLI_STOP) {
         return args->exit;
     }
-    const struct bucket_verb *verb = verb_of(args->operands[0]);
+    const bool on_key = strcmp(args->operands[0], "key") == 0;
+    if (on_key && args->operand_count > 1) {
+        args->operands++;
+        args->operand_count--;
+    }
+    const struct bucket_verb *verb = verb_of(args->operands[0], on_key);
+    if (on_key && (!verb || args->operand_count != 2)) { /* a further operand may be a key, so it is not printed */
+        return cli_refuse(
+            args, "bucket key: give export, import or forget, and a bucket; import reads the key from standard input");
+    }
     if (!verb) {
-        return cli_refuse(args, "bucket: unknown action '%s': use ls, stat, create, set or rm", args->operands[0]);
+        return cli_refuse(args, "bucket: unknown action '%s': use ls, stat, create, set, rm or key", args->operands[0]);
+    }
+    if (c.encrypt && verb->run != bucket_create) {
+        return cli_refuse(args, "bucket: --encrypt applies only to create: sync the files into a new bucket");
     }
     if (c.stored && verb->run != bucket_stat) {
         return cli_refuse(args, "bucket: --stored applies only to stat");
@@ -494,7 +541,11 @@ static int bucket_run(struct cli_args *args) {
         take_layout(&c, verb->run == bucket_create) == CLI_STOP || check_settings(&c) == CLI_STOP) {
         return args->exit;
     }
-    int exit_code = cli_connect(args, NULL, -1, &c.shoal);
+    if (c.encrypt && c.record.layout == SHOAL_LAYOUT_FS) {
+        return cli_refuse(args, "bucket: layout=fs cannot have --encrypt, because nodes must read its blocks: run "
+                                "gocryptfs over the mount");
+    }
+    int exit_code = verb->offline ? CLI_DONE : cli_connect(args, NULL, -1, &c.shoal);
     exit_code = exit_code ? exit_code : verb->run(&c);
     exit_code = exit_code ? exit_code : cli_finish_output();
     shoal_close(c.shoal);
@@ -505,8 +556,12 @@ static const struct cli_option options[] = {
     {"json", 0, NULL,
      "Print {name, files, size, kept_versions, kept_size, versions, keep_seconds, files_max, size_max, class, "
      "after_seconds, compress} for each bucket. One that was created explicitly adds {created, owner, versioning, "
-     "object_lock}, and a default retention {retention, retention_days, retention_years}. stat adds {layout}.",
+     "object_lock}, and a default retention {retention, retention_days, retention_years}. stat adds {layout}, and "
+     "{encrypted} for an encrypted bucket.",
      CLI_FLAG(struct bucket_command, json)},
+    {"encrypt", 0, NULL,
+     "Encrypt the names and the content of the new bucket on its clients, and print its recovery key.",
+     CLI_FLAG(struct bucket_command, encrypt)},
     {"stored", 0, NULL,
      "Add the files' disk space on all nodes together, or the field stored_size. This takes a request per file.",
      CLI_FLAG(struct bucket_command, stored)},
@@ -517,15 +572,19 @@ const struct cli_command command_bucket = {
     .summary = "list buckets, and set their quotas, retention, coding and compression",
     .synopsis = "  shoal bucket [-d DIR] [--json] ls\n"
                 "  shoal bucket [-d DIR] [--json] [--stored] stat BUCKET\n"
-                "  shoal bucket [-d DIR] create BUCKET [SETTING=VALUE...]\n"
+                "  shoal bucket [-d DIR] create [--encrypt] BUCKET [SETTING=VALUE...]\n"
                 "  shoal bucket [-d DIR] set BUCKET SETTING=VALUE...\n"
-                "  shoal bucket [-d DIR] rm BUCKET\n",
+                "  shoal bucket [-d DIR] rm BUCKET\n"
+                "  shoal bucket [-d DIR] key export|import|forget BUCKET\n",
     .options = options,
     .description =
         "A bucket is the part of a name before the first slash. Names without a slash are in bucket default.\n"
         "A bucket exists as soon as it has a file; use 'create' to choose its settings first. 'rm' removes\n"
         "an empty bucket, and aborts its multipart uploads.\n\n"
         "layout=fs, with 'create', makes the bucket a file system for 'shoal mount'. It cannot be changed.\n\n"
+        "With --encrypt, no node can read the bucket's files. The key is stored in ~/.config/shoal/buckets,\n"
+        "or in $SHOAL_BUCKET_KEYS, and the files are lost without it. 'key export' prints the recovery key,\n"
+        "'key import' reads it from standard input on another machine, and 'key forget' stops using it.\n\n"
         "versions=N keeps N old versions of each replaced or removed file: 0 to 100, default 1.\n\n"
         "keep=TIME keeps each old version for TIME, such as 12h, 30d or forever. The default is 1h, or less\n"
         "when a disk is nearly full. In a bucket with neither setting, versions= alone implies keep=forever,\n"
@@ -548,5 +607,6 @@ const struct cli_command command_bucket = {
         "Examples:\n\n"
         "    shoal bucket set backup versions=10 keep=30d\n"
         "    shoal bucket create video class=coded\n",
+    .encryption = SHOAL_ENCRYPTION_CIPHERTEXT,
     .run = bucket_run,
 };

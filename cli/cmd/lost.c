@@ -249,6 +249,7 @@ static const struct cli_option options[] = {
 
 const struct cli_command command_lost = {
     .name = "lost",
+    .encryption = SHOAL_ENCRYPTION_CIPHERTEXT,
     .summary = "list the files whose data is lost",
     .synopsis = "  shoal lost [-d DIR] [--json]\n",
     .options = options,

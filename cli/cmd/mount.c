@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/gateways/mount/session.h"
+#include "cli/term/bucket_keys.h"
 #include "cli/term/connect.h"
 #include "cli/term/fs_call.h"
 #include "cli/term/options.h"
@@ -31,6 +32,17 @@ static int find_snapshot(struct mount_params *p, const char *name) {
     return exit_code;
 }
 
+/* Any request on a file reports a missing or wrong key, which a mount could only turn into an errno. */
+static int check_key(const struct mount_params *p) {
+    char name[SHOAL_BUCKET_MAX + sizeof("/x")];
+    struct shoal_key_id id;
+    bool is_encrypted = false;
+    const int exit_code = bucket_keys_find_id(p->shoal, p->bucket, &id, &is_encrypted);
+    (void)snprintf(name, sizeof(name), "%s/x", p->bucket);
+    const int rc = is_encrypted ? shoal_finish(shoal_stat(p->shoal, name, NULL)) : 0;
+    return rc == 0 || rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_CORRUPT ? exit_code : cli_report_last(rc);
+}
+
 static int find_bucket(struct mount_params *p) {
     const struct shoal_bucket *unused = NULL;
     bool is_fs = false;
@@ -46,6 +58,7 @@ static int find_bucket(struct mount_params *p) {
     }
     exit_code = rc == SHOAL_ERR_NOT_FOUND ? CLI_NOT_FOUND : cli_report(op, rc);
     shoal_op_free(op);
+    exit_code = exit_code ? exit_code : check_key(p);
     if (exit_code == CLI_DONE && !p->read_only) {
         p->notice = "this is an ordinary bucket, so it is mounted read-only; for a writable copy, run 'shoal bucket "
                     "create NEW layout=fs', mount NEW, and copy the files into it with 'cp -a'";

@@ -323,5 +323,6 @@ const struct cli_command command_restore = {
         "Examples:\n\n"
         "    shoal restore --list swarm-backup\n"
         "    shoal restore --overwrite swarm-backup docs/report.pdf\n",
+    .encryption = SHOAL_ENCRYPTION_CIPHERTEXT,
     .run = restore_run,
 };

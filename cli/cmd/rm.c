@@ -114,6 +114,11 @@ static int rm_run(struct cli_args *args) {
     return exit_code;
 }
 
+static int rm_read_ciphertext(const struct cli_value *v) {
+    v->args->ciphertext = true;
+    return CLI_END;
+}
+
 static const struct cli_option options[] = {
     {"recursive", 'r', NULL, "Remove everything in FOLDER. Exit with status 3 if it is empty.",
      CLI_FLAG(struct rm_command, recursive)},
@@ -126,6 +131,8 @@ static const struct cli_option options[] = {
     {"bypass-governance", 0, NULL,
      "Override a governance retention; needs admin access. With --version, V may also be the current version.",
      CLI_FLAG(struct rm_command, how.bypass_governance)},
+    {"ciphertext", 0, NULL, "Take the names in an encrypted bucket as they are stored. This needs no key.",
+     .read = rm_read_ciphertext},
     {NAMES_FENCE_OPTION(struct rm_command, guard)},
     {0}};
 

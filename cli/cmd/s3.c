@@ -205,5 +205,6 @@ const struct cli_command command_s3 = {
                    "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds. SIGHUP reloads\n"
                    "the key file and the certificate. A change of its files also reloads the certificate. A gateway\n"
                    "waits for a node that is not running.\n",
+    .encryption = SHOAL_ENCRYPTION_READ_ONLY,
     .run = s3_run,
 };

@@ -197,5 +197,6 @@ const struct cli_command command_web = {
         "returns the metrics of all nodes with a 'node' label.\n\n"
         "SIGTERM and SIGINT let the requests in progress finish, for at most 30 seconds. SIGHUP reloads\n"
         "the certificate, and so does a change of its files. A gateway waits for a node that is not running.\n",
+    .encryption = SHOAL_ENCRYPTION_NO_KEYS,
     .run = web_run,
 };

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "cli/jobs/input_pin.h"
+#include "cli/jobs/output_check.h"
 #include "crypto/check.h"
 
 #define STATS_IN_FLIGHT 64
@@ -115,12 +116,26 @@ static int pin_one(const struct submit_args *a, const struct task_list *list, st
     return cli_exit_of(rc);
 }
 
+static int check_output_buckets(const struct submit_args *a, const struct task_list *list, struct shoal *s) {
+    struct output_check check = {0};
+    int rc = 0;
+    for (size_t i = 0; rc == 0 && i < file_count(&a->outputs, list); i++) {
+        char *name = file_name(&a->outputs, list, i);
+        rc = output_check(&check, s, name);
+        free(name);
+    }
+    if (rc != 0) {
+        cli_error("%s: %s", a->cli->command->name, check.error);
+    }
+    return cli_exit_of(rc);
+}
+
 int submit_files_pin(const struct submit_args *a, const struct task_list *list, struct shoal *s,
                      struct shoal_job_pin **ret_pins) {
     const size_t count = file_count(&a->inputs, list);
     struct shoal_op *stats[STATS_IN_FLIGHT] = {0};
     struct shoal_job_pin *pins = *ret_pins = count > 0 ? calloc(count, sizeof(*pins)) : NULL;
-    int exit_code = CLI_DONE;
+    int exit_code = check_output_buckets(a, list, s);
     CHECK(pins || count == 0);
     for (size_t i = 0, started = 0; i < count && exit_code == CLI_DONE; i++) {
         for (; started < count && started < i + STATS_IN_FLIGHT; started++) {

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/jobs/input_pin.h"
+#include "cli/jobs/output_check.h"
 
 #define STATE_ARCHIVE "state.tar"
 #define UPLOAD_BLOCK_SIZE ((size_t)128 * 1024)
@@ -46,7 +47,13 @@ bool task_files_fetch(struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
             return false;
         }
     }
+    struct output_check check = {0};
     for (shoal_strings name = spec->outputs; name && *name; name++) {
+        const int rc = output_check(&check, t->shoal, *name);
+        if (rc != 0) {
+            t->permanent = rc == SHOAL_ERR_ENCRYPTED;
+            return job_fail(message, "%s", check.error);
+        }
         if (!workspace_make_parents(t->launch->workspace, *name)) {
             return job_fail(message, "cannot create the directory of the output %.120s: %s", *name, strerror(errno));
         }

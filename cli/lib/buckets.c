@@ -96,6 +96,10 @@ static const char *apply_options(const struct shoal_bucket_options *o, struct bu
         (o->layout == LAYOUT_FS && (change->action != BUCKET_CREATE || o->versioning || o->object_lock))) {
         return "the layout fs is only for a new bucket, without versioning or object lock";
     }
+    if (bucket_key_id_is_set(o->key_id.bytes) && (change->action != BUCKET_CREATE || o->layout != LAYOUT_FLAT)) {
+        return "only a new bucket with the layout flat can be encrypted";
+    }
+    memcpy(change->key_id, o->key_id.bytes, sizeof(change->key_id));
     change->layout = (uint8_t)o->layout;
     bool enables = change->action == BUCKET_CREATE && o->object_lock && o->versioning == VERSIONING_OFF;
     change->adopt = o->adopt;

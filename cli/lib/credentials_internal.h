@@ -14,6 +14,7 @@
 #include "cli/lib/core/remote.h"
 
 #define CREDENTIALS_TEXT_SIZE ((size_t)24 * 1024)
+#define LOGIN_DIR_SIZE (PATH_MAX - 128)
 
 struct lib_target {
     bool acts; /* for the client with this key: */
@@ -39,6 +40,7 @@ void lib_target_free(struct lib_target *target); /* wipes it; NULL is fine */
 
 /* ---- login_files.c ---- */
 
+bool login_find_dir(char out[LOGIN_DIR_SIZE]); /* it sets no message */
 /* With `private`, refuses a file that other users can access. */
 int credentials_read_file(const char *path, bool private, struct lib_target *out);
 int login_load(const char *name, struct lib_target *out);

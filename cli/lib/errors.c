@@ -14,7 +14,7 @@ _Static_assert(SAME_ERROR(INVALID) && SAME_ERROR(NOMEM) && SAME_ERROR(IO) && SAM
                    SAME_ERROR(NO_SPACE) && SAME_ERROR(ABORTED) && SAME_ERROR(PROTOCOL) && SAME_ERROR(IN_USE) &&
                    SAME_ERROR(VERSION) && SAME_ERROR(UNREACHABLE) && SAME_ERROR(STALE) && SAME_ERROR(FULL) &&
                    SAME_ERROR(UNSURE) && SAME_ERROR(DENIED) && SAME_ERROR(LOCKED) && SAME_ERROR(NO_BUCKET) &&
-                   SAME_ERROR(LAYOUT),
+                   SAME_ERROR(LAYOUT) && SAME_ERROR(ENCRYPTED),
                "the public errors are those of crypto/errors.h");
 
 static const struct {

@@ -340,7 +340,7 @@ static int take_response(struct lib_file_op *f) {
     if (f->streams) {
         return client_put_result(core, &f->response);
     }
-    return f->response ? 0 : client_call_next(core, &f->response, NULL);
+    return f->response ? 0 : client_file_response(core, &f->response);
 }
 
 static int take_info(struct shoal_op *op, void *ret_file) {

@@ -5,7 +5,7 @@
 #include "cli/lib/internal.h"
 #include "cli/lib/core/files.h"
 
-extern const struct client_hasher lib_threaded_hasher;
+extern const struct client_hasher lib_threaded_hasher, lib_serial_hasher;
 extern const struct client_worker lib_threaded_worker;
 
 /* Encodes the options of a change into a PUT, COMPOSE, RM, RESTORE or COPY. The attributes may point into `space`,

@@ -9,6 +9,7 @@
 
 #include "cli/lib/credentials_internal.h"
 #include "cli/lib/internal.h"
+#include "cli/lib/shoal_encryption.h"
 #include "cli/lib/shoal_gateway.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/call.h"
@@ -67,6 +68,7 @@ int lib_open(const struct shoal_open_options *o, const struct lib_target *target
     TAILQ_INIT(&s->sleepers);
     int rc = s->received ? open_descriptors(s) : ERR_NOMEM;
     rc = rc ? rc : open_core(s, o, target);
+    rc = rc ? rc : shoal_set_encryption(s, target->acts ? SHOAL_ENCRYPTION_NO_KEYS : SHOAL_ENCRYPTION_KEYS);
     if (rc != 0) {
         shoal_close(s);
         return rc == ERR_NOMEM ? lib_set_error(rc, "%s", err_text(rc)) : rc;

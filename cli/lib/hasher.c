@@ -27,6 +27,7 @@ struct shoal_hasher {
     uint64_t size;      /* bytes added so far */
     struct file_sections sections;
     int status;
+    bool no_thread;
 };
 
 static size_t chunk_count(const struct hasher_batch *b) {
@@ -90,7 +91,7 @@ void shoal_hasher_add(struct shoal_hasher *h, const void *bytes, size_t size) {
         }
         memcpy(*content + at, next, take);
         b->size += take;
-        b->runs = b->size == h->batch_size && lib_start_thread(&b->thread, batch_digest, b);
+        b->runs = b->size == h->batch_size && !h->no_thread && lib_start_thread(&b->thread, batch_digest, b);
         h->size += take;
         next += take;
         size -= take;
@@ -136,8 +137,17 @@ static void *begin(uint64_t size) {
     return size > CHUNK_PLAIN_MAX ? shoal_hasher_new() : NULL;
 }
 
+static void *begin_serial(uint64_t size) {
+    struct shoal_hasher *h = begin(size);
+    if (h) {
+        h->no_thread = true;
+    }
+    return h;
+}
+
 static void add(void *state, const uint8_t *bytes, size_t size) {
     shoal_hasher_add(state, bytes, size);
 }
 
 const struct client_hasher lib_threaded_hasher = {.begin = begin, .add = add, .finish = finish};
+const struct client_hasher lib_serial_hasher = {.begin = begin_serial, .add = add, .finish = finish};

@@ -18,10 +18,9 @@
 #define SUFFIX ".credentials"
 #define TEMPORARY_SUFFIX ".new"
 #define FILE_SIZE_MAX (4 * CREDENTIALS_TEXT_SIZE) /* in UTF-32 */
-#define DIR_SIZE (PATH_MAX - 128)
 
 struct login_path {
-    char dir[DIR_SIZE], file[PATH_MAX], temporary[PATH_MAX];
+    char dir[LOGIN_DIR_SIZE], file[PATH_MAX], temporary[PATH_MAX];
 };
 
 static int file_failed(const char *action, const char *path) {
@@ -32,12 +31,12 @@ static int file_failed(const char *action, const char *path) {
 }
 
 /* The XDG Base Directory Specification ignores a relative path. */
-static bool find_dir(char out[DIR_SIZE]) {
+bool login_find_dir(char out[LOGIN_DIR_SIZE]) {
     const char *config = secure_getenv("XDG_CONFIG_HOME"), *home = secure_getenv("HOME");
-    int size = config && config[0] == '/' ? snprintf(out, DIR_SIZE, "%s/shoal", config)
-               : home && home[0] != '\0'  ? snprintf(out, DIR_SIZE, "%s/.config/shoal", home)
+    int size = config && config[0] == '/' ? snprintf(out, LOGIN_DIR_SIZE, "%s/shoal", config)
+               : home && home[0] != '\0'  ? snprintf(out, LOGIN_DIR_SIZE, "%s/.config/shoal", home)
                                           : -1;
-    return size > 0 && size < DIR_SIZE;
+    return size > 0 && size < LOGIN_DIR_SIZE;
 }
 
 static int find_path(const char *name, struct login_path *out) {
@@ -46,7 +45,7 @@ static int find_path(const char *name, struct login_path *out) {
             ERR_INVALID,
             "invalid login name: use 1 to 48 characters from [A-Za-z0-9._@-], starting with a letter or digit");
     }
-    if (!find_dir(out->dir)) {
+    if (!login_find_dir(out->dir)) {
         return lib_set_error(ERR_INVALID, "cannot determine the directory of logins; set XDG_CONFIG_HOME or HOME");
     }
     (void)snprintf(out->file, sizeof(out->file), "%s/%s" SUFFIX, out->dir, name);
@@ -81,9 +80,9 @@ int credentials_read_file(const char *path, bool private, struct lib_target *out
 }
 
 size_t login_list(char *names, size_t size) {
-    char path[DIR_SIZE];
+    char path[LOGIN_DIR_SIZE];
     size_t count = 0;
-    DIR *dir = find_dir(path) ? opendir(path) : NULL;
+    DIR *dir = login_find_dir(path) ? opendir(path) : NULL;
     names[0] = '\0';
     for (const struct dirent *e; dir && (e = readdir(dir)) != NULL;) {
         const char *suffix = strrchr(e->d_name, '.');

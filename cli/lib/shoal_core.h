@@ -72,7 +72,8 @@ enum shoal_status {
     SHOAL_ERR_DENIED = -31,      /* the client's rights do not allow it */
     SHOAL_ERR_LOCKED = -32,      /* an object lock protects the version */
     SHOAL_ERR_NO_BUCKET = -33,   /* the bucket has no record */
-    SHOAL_ERR_LAYOUT = -34       /* the bucket's layout does not allow the request */
+    SHOAL_ERR_LAYOUT = -34,      /* the bucket's layout does not allow the request */
+    SHOAL_ERR_ENCRYPTED = -35    /* a bucket's key is missing or wrong, or its encryption does not allow the request */
 };
 
 /* A sentence for a status, and its name, such as "NOT_FOUND". Both are constants. */

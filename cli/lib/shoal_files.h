@@ -280,6 +280,10 @@ struct shoal_op *shoal_bucket_head(struct shoal *s, const char *name);
 
 enum shoal_layout { SHOAL_LAYOUT_FLAT, SHOAL_LAYOUT_FS /* a file system; see shoal_fs.h */ };
 
+struct shoal_key_id { /* identifies the key of an encrypted bucket; all zeros: none */
+    uint8_t bytes[16];
+};
+
 /* `created_ms`, `versioning` and `object_lock` need admin access, and so does a deletion. */
 struct shoal_bucket_options {
     size_t size;
@@ -294,7 +298,8 @@ struct shoal_bucket_options {
     int default_retention;
     uint32_t default_days, default_years;
     uint8_t padding[4];
-    uint64_t layout; /* create: enum shoal_layout. It cannot be changed. */
+    uint64_t layout;            /* create: enum shoal_layout. It cannot be changed. */
+    struct shoal_key_id key_id; /* create: encrypts a flat bucket for ever; see shoal_encryption.h */
 };
 /* Each changes the record atomically. The first fails with SHOAL_ERR_EXISTS, and the others with SHOAL_ERR_NO_BUCKET.
  * A deletion fails with SHOAL_ERR_IN_USE while there are files, or versions or markers that versioning keeps. */

@@ -27,7 +27,7 @@ static int take_policy(struct shoal_op *op, void *ret_policy) {
     struct shoal_storage_policy *policy = &((struct lib_policy_op *)op)->policy;
     const struct client_message *m;
     if (policy->size == 0) {
-        int rc = client_call_next(op->core, &m, NULL);
+        int rc = client_file_response(op->core, &m);
         if (rc != 0) {
             return rc;
         }
@@ -98,7 +98,7 @@ static int take_stored_size(struct shoal_op *op, void *unused) {
     struct lib_stored_op *s = (struct lib_stored_op *)op;
     const struct client_message *m;
     (void)unused;
-    int rc = s->known ? 0 : client_call_next(op->core, &m, NULL);
+    int rc = s->known ? 0 : client_file_response(op->core, &m);
     if (rc == 0 && !s->known) {
         s->known = true;
         s->bytes = m->u.stored.bytes;

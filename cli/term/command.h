@@ -37,6 +37,7 @@ struct cli_command {
      * gets a connected handle. Both return an exit code, or the CLI_STOP of cli_refuse(). */
     int (*run)(struct cli_args *args);
     int (*query)(struct cli_args *args, struct shoal *s);
+    int encryption;       /* enum shoal_encryption, for its handles */
     bool opens_dir;       /* it opens the data directory itself, so it never defaults to the system node */
     bool local_only;      /* it has no -s; implied by `opens_dir` */
     bool manages_logins;  /* it has no -d */
@@ -70,6 +71,7 @@ struct cli_args {
     bool dir_given;        /* by -d */
     const char *swarm;     /* the login that -s names, or NULL */
     bool remote;           /* the command uses a remote swarm, and `dir` is empty */
+    bool ciphertext;       /* by an option: it uses encrypted buckets as they are stored */
     int operand_count;
     char **operands;
     int after_dashes;     /* the number of words after the first "--", or -1 without one */

@@ -50,6 +50,12 @@ static void explain_failure(const char *dir, int status) {
     }
 }
 
+static int encryption_of(const struct cli_args *args) {
+    return args->ciphertext ? SHOAL_ENCRYPTION_CIPHERTEXT
+           : args->command  ? args->command->encryption
+                            : SHOAL_ENCRYPTION_KEYS;
+}
+
 int cli_connect(const struct cli_args *args, const struct cli_connect_params *params, int interrupt_fd,
                 struct shoal **ret_handle) {
     const struct cli_connect_params p = params ? *params : (struct cli_connect_params){0};
@@ -63,6 +69,7 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
         shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = dirs, .dir_count = args->remote ? 0 : p.failover_count + 1,
                                  .no_thread = p.no_thread, .swarm = args->swarm, .remote = args->remote),
                    ret_handle);
+    rc = rc ? rc : shoal_set_encryption(*ret_handle, encryption_of(args));
     rc = rc ? rc : shoal_set_interrupt(*ret_handle, interrupt_fd);
     rc = rc || p.lazy ? rc : shoal_finish(shoal_connect(*ret_handle));
     if (rc != 0) {

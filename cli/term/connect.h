@@ -2,7 +2,7 @@
 #ifndef SHOAL_CLI_CONNECT_H
 #define SHOAL_CLI_CONNECT_H
 
-#include "cli/lib/shoal.h"
+#include "cli/lib/shoal_encryption.h"
 #include "cli/term/command.h"
 
 struct cli_connect_params {

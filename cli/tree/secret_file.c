@@ -4,7 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/lib/shoal_encryption.h"
 #include "cli/term/pasted_ticket.h"
+#include "crypto/bucket_key.h"
 #include "node/text/text.h"
 #include "cli/tree/safe_path.h"
 
@@ -47,6 +49,9 @@ static bool is_secret(char *text) {
     }
     if (skip(text, "shoal-sse-key:") > text) {
         return has_key_after(skip(text, "shoal-sse-key:"), ":");
+    }
+    if (skip(text, BUCKET_KEY_PREFIX) > text) {
+        return shoal_bucket_key_parse(text, strlen(text), NULL) == 0;
     }
     struct ticket ticket = {0};
     bool is_ticket = (skip(text, "shoal2") > text || skip(text, "shoal3") > text) &&

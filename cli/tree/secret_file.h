@@ -1,5 +1,5 @@
-/* Recognizes the files that hold Shoal's own secrets: logins and other credentials, job, node and master keys, and
- * tickets. Options and variables can put them anywhere, so their content decides, not their path. */
+/* Recognizes the files that hold Shoal's own secrets: logins and other credentials, job, node, bucket and master keys,
+ * and tickets. Options and variables can put them anywhere, so their content decides, not their path. */
 #ifndef SHOAL_SECRET_FILE_H
 #define SHOAL_SECRET_FILE_H
 

@@ -172,6 +172,9 @@ static void add_row(struct bucket_work *w, const struct bucket_row *row) {
     if (row->record.created_ms > b->record.created_ms) {
         b->record = row->record;
     }
+    if (bucket_key_id_is_set(row->key_id)) {
+        memcpy(b->key_id, row->key_id, sizeof(b->key_id));
+    }
     if (w->record_only) {
         return;
     }
@@ -375,10 +378,16 @@ void files_buckets(struct files *f, uint64_t connection, const char *after, size
     list_begin(w, w->connection ? KEPT_ROWS : BUCKETS_PAGE_MAX, done, ctx);
 }
 
-void files_bucket_stat(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx) {
+void files_bucket_partition(struct files *f, const char *bucket, size_t size, unsigned partition,
+                            files_buckets_cb *done, void *ctx) {
     struct bucket_work *w = work_new(f, "bucket stat", bucket, size, false);
-    w->places = NAME_PARTITIONS;
+    w->next = partition < NAME_PARTITIONS ? partition : 0;
+    w->places = partition < NAME_PARTITIONS ? partition + 1 : NAME_PARTITIONS;
     list_begin(w, 1, done, ctx);
+}
+
+void files_bucket_stat(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx) {
+    files_bucket_partition(f, bucket, size, NAME_PARTITIONS, done, ctx);
 }
 
 /* One partition is enough, because a read of any partition waits for a change of the record that is in progress. */

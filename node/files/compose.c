@@ -21,6 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "crypto/sealed_file.h"
 #include "node/base/s3_record.h"
 #include "node/base/container.h"
 #include "node/files/sequence_internal.h"
@@ -264,6 +265,28 @@ static void composed(void *ctx, const struct files_result *result) {
 
 /* ---- parts ------------------------------------------------------------------------------------------------------- */
 
+/* A seal is bound to its name, so only a client with the key can copy or move its file. Returns false after failing. */
+static bool replace_seal(struct composing *c, const struct composed_part *p, struct name_row *row) {
+    const struct system_part *given = &c->attributes.are.system;
+    struct system_part *system = &row->attributes.system;
+    if (c->kind != FILES_COPY && c->kind != FILES_MOVE) {
+        return true;
+    }
+    if (given->summary_size > 0 && memcmp(&row->version, &c->request.sealed, sizeof(row->version)) != 0) {
+        fail(c, p, ERR_STALE, PUT_RACED);
+        return false;
+    }
+    if (seal_is_present(system->summary, system->summary_size, NULL) != (given->summary_size > 0)) {
+        fail(c, p, ERR_ENCRYPTED, NULL);
+        return false;
+    }
+    if (given->summary_size > 0) {
+        system->summary = given->summary;
+        system->summary_size = given->summary_size;
+    }
+    return true;
+}
+
 static void take_row(struct composing *c, struct composed_part *p, const struct name_row *row,
                      struct sequence *chunks) {
     const struct name name = name_of(c, p);
@@ -336,7 +359,7 @@ static void part_read(void *ctx, int status, const struct raft_config *config, c
         fail(c, p, ERR_INVALID, "the range ends past the end of the file");
     } else if (c->put && compose_hides_encryption(&c->request, &row.attributes)) {
         fail(c, p, ERR_DENIED, S3_RECORD_ENCRYPTED);
-    } else if (c->put) {
+    } else if (c->put && replace_seal(c, p, &row)) {
         take_row(c, p, &row, &chunks);
     }
     sequence_release(&chunks);

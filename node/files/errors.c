@@ -39,6 +39,9 @@ const char *files_remedy(int status) {
                "rules";
     case ERR_LAYOUT:
         return "the bucket has the layout fs, which does not support this; use a flat bucket, or 'shoal mount'";
+    case ERR_ENCRYPTED:
+        return "the bucket is encrypted, and accepts only files that are sealed with its key; use release 0.4.0 or "
+               "later on a machine that has the key";
     case ERR_BUSY:
         return "the node is overloaded; retry later";
     default:

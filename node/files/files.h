@@ -212,7 +212,8 @@ struct files_compose_params {
     size_t name_size;
     enum name_condition condition;
     struct version match;
-    struct attributes attributes; /* COMPOSE */
+    struct attributes attributes; /* COMPOSE; a copy or a move has at most a summary, which is the new seal */
+    struct version sealed;        /* the version of the source that this seal is for */
     struct fence fence;           /* of both names */
     bool as_object;
     struct upload_ref upload;   /* PIECES: the part to store, or with part 0 the upload to complete */
@@ -295,6 +296,7 @@ struct files_bucket {
     struct bucket_count count;
     struct bucket_record record;
     struct storage_policy storage;
+    uint8_t key_id[BUCKET_KEY_ID_SIZE];
 };
 typedef void files_buckets_cb(void *ctx, const struct files_result *result, const struct files_bucket *buckets,
                               uint32_t count, bool more);
@@ -303,6 +305,9 @@ void files_buckets(struct files *f, uint64_t connection, const char *after, size
                    void *ctx);
 /* Returns one bucket, or ERR_NOT_FOUND. */
 void files_bucket_stat(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx);
+/* As files_bucket_stat, from one partition, or from all if that is NAME_PARTITIONS. */
+void files_bucket_partition(struct files *f, const char *bucket, size_t size, unsigned partition,
+                            files_buckets_cb *done, void *ctx);
 /* Returns its record without counts, from one partition, or ERR_NO_BUCKET. */
 void files_bucket_head(struct files *f, const char *bucket, size_t size, files_buckets_cb *done, void *ctx);
 /* Changes the record in all partitions atomically. A new record without a date gets the current time. */

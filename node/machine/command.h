@@ -571,6 +571,7 @@ struct bucket_row {
     struct bucket_count count;
     struct bucket_record record;
     struct storage_policy storage;
+    uint8_t key_id[BUCKET_KEY_ID_SIZE];
     bool is_fs; /* Only in the response to QUERY_BUCKET. */
 };
 int page_bucket_next(struct page_reader *p, struct bucket_row *out);

@@ -458,6 +458,7 @@ int page_bucket_next(struct page_reader *p, struct bucket_row *out) {
                                    .record = value.record,
                                    .storage = value.storage,
                                    .is_fs = is_fs};
+        memcpy(out->key_id, value.key_id, sizeof(out->key_id));
         memcpy(out->bucket, name.bucket, sizeof(out->bucket));
     }
     return rc;

@@ -258,11 +258,17 @@ static void restore_begin(struct service_request *r, const struct client_message
 }
 
 static void copy_begin(struct service_request *r, const struct client_message *m) {
+    const struct system_part seal = {.summary = m->u.copy.seal.bytes, .summary_size = m->u.copy.seal.size};
+    if (seal.summary_size > 0 && !request_needs(r, FEATURE_ENCRYPTION)) {
+        return;
+    }
     struct composing *c = files_compose_begin(
         r->node->files, &(const struct files_compose_params){.kind = m->u.copy.moves ? FILES_MOVE : FILES_COPY,
                                                              .name = m->u.copy.to.bytes,
                                                              .name_size = m->u.copy.to.size,
                                                              .condition = (enum name_condition)m->u.copy.condition,
+                                                             .attributes.system = seal,
+                                                             .sealed = version_of(m->u.copy.version),
                                                              .fence = m->u.copy.fence,
                                                              .hides_deduplication = hides_deduplication(r),
                                                              .key = r->channel->key,
@@ -457,7 +463,34 @@ static void storage_set_begin(struct service_request *r, const struct client_mes
     }
 }
 
+static void key_found(void *ctx, const struct files_result *result, const struct files_bucket *buckets, uint32_t count,
+                      bool more) {
+    struct client_message m = {.kind = CLIENT_BUCKET_KEY_REPLY};
+    (void)more;
+    if (result->status != 0 && result->status != ERR_NOT_FOUND) {
+        request_result(ctx, result);
+        return;
+    }
+    if (count > 0) {
+        memcpy(m.u.bucket.change.key_id, buckets->key_id, sizeof(buckets->key_id));
+    }
+    request_reply(ctx, &m);
+}
+
+/* Clients send this before their first request in a bucket, so the refusal for a hidden one is left to that request. */
+static void key_begin(struct service_request *r, const struct client_message *m) {
+    const struct client_text bucket = m->u.bucket.bucket;
+    if (rights_cover_bucket(&r->channel->principal->rights, bucket) == BUCKET_HIDDEN) {
+        request_reply(r, &(struct client_message){.kind = CLIENT_BUCKET_KEY_REPLY});
+    } else {
+        files_bucket_partition(r->node->files, bucket.bytes, bucket.size, m->u.bucket.partition, key_found, r);
+    }
+}
+
 static void bucket_change_begin(struct service_request *r, const struct client_message *m) {
+    if (bucket_key_id_is_set(m->u.bucket.change.key_id) && !request_needs(r, FEATURE_ENCRYPTION)) {
+        return;
+    }
     if (m->u.bucket.change.layout == LAYOUT_FS && !request_needs(r, FEATURE_FS)) {
         return;
     }
@@ -506,6 +539,7 @@ static const struct operation operations[] = {
     {OPERATION(CLIENT_UPDATE, "update", update_begin, ACCESS_WRITE, NAMES_UPDATE), GATE(FEATURE_OBJECTS),
      .rule.needs_admin = lifts_lock, AUDIT("lift the object lock of", u.update.name)},
     {OPERATION(CLIENT_BUCKET_STORAGE, "bucket stat", storage_begin, ACCESS_READ, NAMES_IN_BUCKET)},
+    {OPERATION(CLIENT_BUCKET_KEY, "bucket stat", key_begin, ACCESS_READ, NAMES_NONE)},
     {OPERATION(CLIENT_BUCKET_STORAGE_SET, "bucket set", storage_set_begin, ACCESS_ADMIN, NAMES_ALL),
      AUDIT("change the storage policy of bucket", u.bucket.bucket)},
     /* The form of a chunk would reveal that a bucket with another policy holds the same content. */

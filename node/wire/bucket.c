@@ -34,8 +34,10 @@ static const struct field record_fields[] = {
     F_RANGE(struct bucket_record, default_years, 0, BUCKET_RETENTION_YEARS_MAX)};
 const struct schema bucket_record_schema = {SCHEMA(struct bucket_record, record_fields)};
 
-static const struct field change_fields[] = {
-    F_RANGE(struct bucket_change, action, 0, BUCKET_DELETE), F_BOOL(struct bucket_change, adopt),
-    F_UINT(struct bucket_change, if_created_ms), F_STRUCT(struct bucket_change, record, bucket_record_schema),
-    F_RANGE(struct bucket_change, layout, 0, LAYOUT_FS)};
-const struct schema bucket_change_schema = {SCHEMA(struct bucket_change, change_fields), .later = 1};
+static const struct field change_fields[] = {F_RANGE(struct bucket_change, action, 0, BUCKET_DELETE),
+                                             F_BOOL(struct bucket_change, adopt),
+                                             F_UINT(struct bucket_change, if_created_ms),
+                                             F_STRUCT(struct bucket_change, record, bucket_record_schema),
+                                             F_RANGE(struct bucket_change, layout, 0, LAYOUT_FS),
+                                             F_FIXED(struct bucket_change, key_id)};
+const struct schema bucket_change_schema = {SCHEMA(struct bucket_change, change_fields), .later = 2};

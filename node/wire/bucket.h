@@ -2,6 +2,7 @@
 #ifndef SHOAL_BUCKET_H
 #define SHOAL_BUCKET_H
 
+#include "crypto/bucket_key.h"
 #include "node/wire/attributes.h"
 
 #define BUCKET_VERSIONS_MAX 100 /* old versions of one name */
@@ -62,6 +63,7 @@ struct bucket_change {
     /* UPDATE sets the versioning unless that is OFF, and the default retention with `object_lock`. */
     struct bucket_record record;
     uint8_t layout; /* CREATE: enum bucket_layout. It is no part of the record, which older clients decode. */
+    uint8_t key_id[BUCKET_KEY_ID_SIZE]; /* CREATE: it accepts only files with a seal of this key (FEATURE_ENCRYPTION) */
 };
 extern const struct schema bucket_change_schema;
 

@@ -70,7 +70,7 @@
     X(PEERS, PEERS_REPLY, "one page; continue with its last node as `after`", FIELDS(peers))                           \
     X(PEERS_REPLY, NOTHING, "the node's addresses for the other members, and the state of each connection",            \
       FIELDS(list), ROWS(peer, CLIENT_LIST_MAX))                                                                       \
-    X(COPY, RESULT, "copies a file to another name; moves: also removes the old name", FIELDS(copy))                   \
+    X(COPY, RESULT, "copies a file to another name; moves: also removes the old name", FIELDS(copy), .later = 2)       \
     X(RESTORE, RESULT, "restores an old version; without a version, the latest", FIELDS(restore))                      \
     X(BUCKETS, BUCKETS_REPLY, "one page, or one bucket; continue with its last name as `after`", FIELDS(buckets),      \
       .later = 1)                                                                                                      \
@@ -137,7 +137,7 @@
     X(ERA, ERA_REPLY, "raises the era of every arc to at least this one; 0 only reads", FIELDS(era))                   \
     X(ERA_REPLY, NOTHING, "the highest era of any arc", FIELDS(era_reply))                                             \
     X(UPDATE, RESULT, "changes the attributes or the lock of a version in place", FIELDS(update))                      \
-    X(BUCKET_CHANGE, RESULT, "creates, updates or deletes the record of a bucket", FIELDS(bucket_change), .later = 1)  \
+    X(BUCKET_CHANGE, RESULT, "creates, updates or deletes the record of a bucket", FIELDS(bucket_change), .later = 2)  \
     X(ENTRIES, ENTRIES_REPLY, "one page of a listing (listing.h); continue with its last key, version and part",       \
       FIELDS(entries), .valid = entries_valid)                                                                         \
     X(ENTRIES_REPLY, NOTHING, "kind: 0 current, 1 old, 2 folder", FIELDS(list), ROWS(listed, LISTING_PAGE_MAX))        \
@@ -176,7 +176,9 @@
     X(FS_QUERY, FS_REPLY, "a query or FS_READ in a bucket with the layout fs (fs.h)", FIELDS(fs))                      \
     X(FS_CHANGE, FS_REPLY, "a change or FS_RENEW; followed by DATA with its `data`, and END", FIELDS(fs))              \
     X(FS_STORE, FS_REPLY, "stores a block as a chunk; followed by DATA with its patches, and END", FIELDS(fs))         \
-    X(FS_REPLY, NOTHING, "", FIELDS(fs_reply))
+    X(FS_REPLY, NOTHING, "", FIELDS(fs_reply))                                                                         \
+    X(BUCKET_KEY, BUCKET_KEY_REPLY, "reads the id of a bucket's key; partition 16: from all", FIELDS(bucket_key))      \
+    X(BUCKET_KEY_REPLY, NOTHING, "zeros: the bucket is not encrypted", FIELDS(key_reply))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -337,7 +339,8 @@ struct client_message {
             bool one;
             struct bucket_settings settings; /* BUCKET_SET */
             bool record_only;                /* BUCKETS of one: reads a single partition, and no counts */
-            struct bucket_change change;     /* BUCKET_CHANGE */
+            struct bucket_change change;     /* BUCKET_CHANGE; BUCKET_KEY_REPLY: key_id */
+            uint8_t partition;               /* BUCKET_KEY */
             struct storage_policy storage;   /* BUCKET_STORAGE_REPLY, BUCKET_STORAGE_SET */
         } bucket;
         struct {
@@ -345,6 +348,8 @@ struct client_message {
             bool moves;
             uint8_t condition; /* enum client_condition for the new name; not MATCH */
             struct fence fence;
+            uint8_t version[16];     /* with a seal: the version that the source must have */
+            struct space_bytes seal; /* in an encrypted bucket: replaces the summary */
         } copy;
         struct {
             bool more;

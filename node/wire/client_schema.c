@@ -68,9 +68,12 @@ static const struct field rm_fields[] = {F_TEXT(message, u.put.name, CLIENT_NAME
                                          F_BOOL(message, u.put.bypass_governance)};
 
 static const struct field copy_fields[] = {F_TEXT(message, u.copy.from, CLIENT_NAME_MAX),
-                                           F_TEXT(message, u.copy.to, CLIENT_NAME_MAX), F_BOOL(message, u.copy.moves),
+                                           F_TEXT(message, u.copy.to, CLIENT_NAME_MAX),
+                                           F_BOOL(message, u.copy.moves),
                                            F_RANGE(message, u.copy.condition, 0, CLIENT_ABSENT),
-                                           F_PART(message, u.copy.fence, fence_schema)};
+                                           F_PART(message, u.copy.fence, fence_schema),
+                                           F_FIXED(message, u.copy.version),
+                                           F_BYTES(message, u.copy.seal.bytes, u.copy.seal.size, SYSTEM_SUMMARY_MAX)};
 
 static const struct field data_fields[] = {F_BYTES(message, u.data.bytes, u.data.size, CLIENT_DATA_MAX)};
 
@@ -155,7 +158,11 @@ static const struct field bucket_change_fields[] = {F_TEXT(message, u.bucket.buc
                                                     F_BOOL(message, u.bucket.change.adopt),
                                                     F_UINT(message, u.bucket.change.if_created_ms),
                                                     F_STRUCT(message, u.bucket.change.record, bucket_record_schema),
-                                                    F_RANGE(message, u.bucket.change.layout, 0, LAYOUT_FS)};
+                                                    F_RANGE(message, u.bucket.change.layout, 0, LAYOUT_FS),
+                                                    F_FIXED(message, u.bucket.change.key_id)};
+static const struct field bucket_key_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
+                                                 F_RANGE(message, u.bucket.partition, 0, NAME_PARTITIONS)};
+static const struct field key_reply_fields[] = {F_FIXED(message, u.bucket.change.key_id)};
 static const struct field bucket_set_fields[] = {F_TEXT(message, u.bucket.bucket, CLIENT_NAME_MAX),
                                                  F_PART(message, u.bucket.settings, bucket_settings_schema)};
 static const struct field feed_fields[] = {F_PART(message, u.feed, feed_request_schema)};

@@ -43,7 +43,8 @@
     X(FEEDS, 10, "event notifications")                          \
     X(TIGHT_BOUNDS, 10, "tighter bounds on a node's load")       \
     X(STOP_DOMAINS, 10, "checking the stop of a host or a zone") \
-    X(FS, 10, "buckets with the layout fs")
+    X(FS, 10, "buckets with the layout fs")                      \
+    X(ENCRYPTION, 10, "encrypted buckets")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

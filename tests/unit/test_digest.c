@@ -118,7 +118,7 @@ static void every_error_has_a_name_and_a_sentence(void **state) {
             assert_string_not_equal(err_name(code), err_name(other));
         }
     }
-    assert_false(err_known(ERR_LAYOUT - 1));
+    assert_false(err_known(ERR_ENCRYPTED - 1));
 }
 
 int main(void) {

@@ -448,6 +448,7 @@ static inline void sample_raft(struct samples *s) {
 static inline void clear_later_fields(const struct schema *schema, void *value) {
     for (unsigned i = (unsigned)schema->count - schema->later; i < schema->count; i++) {
         memset((uint8_t *)value + schema->fields[i].at, 0, schema->fields[i].size);
+        memset((uint8_t *)value + schema->fields[i].count_at, 0, schema->fields[i].count_size);
     }
 }
 

@@ -38,6 +38,7 @@ enum s3_error s3_error_of(int status) {
         return S3_NotImplemented;
     case SHOAL_ERR_LOCKED:
     case SHOAL_ERR_DENIED:
+    case SHOAL_ERR_ENCRYPTED:
         return S3_AccessDenied;
     case SHOAL_ERR_AUTH: /* the gateway's own login, so another gateway may succeed */
     case SHOAL_ERR_UNSURE:

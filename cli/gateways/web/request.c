@@ -194,7 +194,7 @@ static unsigned http_status_of(int error) {
                 {SHOAL_ERR_PRECONDITION, 409}, {SHOAL_ERR_REFUSED, 409},   {SHOAL_ERR_IN_USE, 409},
                 {SHOAL_ERR_LOCKED, 409},       {SHOAL_ERR_STALE, 409},     {SHOAL_ERR_VERSION, 409},
                 {SHOAL_ERR_LAYOUT, 409},       {SHOAL_ERR_TOO_LARGE, 413}, {SHOAL_ERR_FULL, 507},
-                {SHOAL_ERR_NO_SPACE, 507}};
+                {SHOAL_ERR_NO_SPACE, 507},     {SHOAL_ERR_ENCRYPTED, 409}};
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         if (rows[i].error == error) {
             return rows[i].status;

@@ -104,7 +104,7 @@ static void move_output(struct jobs_agent *a, struct jobs_attempt *at, const cha
 /* ERR_STALE is temporary: the move raced with an earlier move of the same output, which may have succeeded. */
 static bool is_permanent(int status) {
     return status == ERR_INVALID || status == ERR_TOO_LARGE || status == ERR_DENIED || status == ERR_FULL ||
-           status == ERR_NOT_FOUND;
+           status == ERR_NOT_FOUND || status == ERR_ENCRYPTED;
 }
 
 static void output_moved(struct jobs_agent *a, struct jobs_attempt *at) {

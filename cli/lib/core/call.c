@@ -183,6 +183,10 @@ static void count_long_upload(struct client_call *call) {
 static void attempt_failed(struct client_call *call, int status, const char *message) {
     struct client *c = call->op.client;
     bool is_of_node = client_is_node_failure(status) || (!call->opened && status != ERR_NOMEM);
+    if (call->params.optional && status == ERR_CLOSED && is_unknown_to_node(call)) {
+        give_up(call, status, NULL);
+        return;
+    }
     count_long_upload(call);
     call->failed_ms = call->failures++ == 0 ? c->now_ms : call->failed_ms;
     if (is_of_node) {
@@ -510,7 +514,7 @@ static bool needs_key(const struct client_call *call, const struct client_messag
 
 struct client_op *client_call(struct client *c, struct client_op *parent, const struct client_call_params *params) {
     static const struct client_op_type type = {.step = call_step, .stop = call_stop, .release = call_release};
-    CHECK(params->verb && !(params->body && params->streams));
+    CHECK(params->verb && !(params->body && params->streams) && (params->body_bytes || !params->borrows_body));
     struct client_call *call = client_op_new(c, parent, &type, sizeof(*call));
     if (!call) {
         return NULL;

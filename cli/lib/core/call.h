@@ -29,7 +29,8 @@ struct client_call_params {
     bool resumes;                         /* the caller handles CLIENT_RESTART; implied by `streams` */
     bool reports_unsure;                  /* fails with ERR_UNSURE if the change was sent and its outcome is unknown */
     bool accepts_chunks;                  /* a GET whose caller verifies chunks; see multiplex_open */
-    uint64_t window;                      /* bytes of responses that may wait for the caller; 0: 64 KiB */
+    bool optional;            /* the caller can do without it, so the failure with an older node is not retried */
+    uint64_t window;          /* bytes of responses that may wait for the caller; 0: 64 KiB */
     uint64_t idle_timeout_ms; /* an attempt times out after this long without progress; 0: CLIENT_IDLE_TIMEOUT_MS */
     uint64_t failover_ms;     /* the same if there is another node to try; doubles after each round; 0: as above */
     uint64_t retry_ms;        /* how long it is retried after its first failure; 0: the client's setting */

@@ -1,5 +1,5 @@
-#include "cli/lib/core/files.h"
-
+/* The requests on files and buckets that have one response. */
+#include "cli/lib/core/stored_internal.h"
 #include "crypto/check.h"
 
 static const struct {
@@ -26,23 +26,41 @@ static const struct {
     [CLIENT_GUARD] = {"guard", CLIENT_EFFECT_IDEMPOTENT, 0},
 };
 
-struct client_op *client_file_request(struct client *c, struct client_op *parent, const struct client_message *request,
-                                      const struct buf *body) {
+const char *stored_verb(const struct client_message *request) {
+    const bool moves = request->kind == CLIENT_COPY && request->u.copy.moves;
+    return moves ? "mv" : request->kind == CLIENT_GET ? "get" : requests[request->kind].verb;
+}
+
+struct client_text *stored_name_of(struct client_message *request) {
+    switch (request->kind) {
+    case CLIENT_BUCKET_SET:
+    case CLIENT_BUCKET_CHANGE:
+    case CLIENT_BUCKET_STORAGE:
+    case CLIENT_BUCKET_STORAGE_SET:
+        return NULL;
+    case CLIENT_GET:
+    case CLIENT_STAT:
+    case CLIENT_STORED_SIZE:
+    case CLIENT_RESTORE:
+        return &request->u.get.name;
+    case CLIENT_COPY:
+        return &request->u.copy.from;
+    case CLIENT_UPDATE:
+        return &request->u.update.name;
+    default:
+        return &request->u.put.name;
+    }
+}
+
+struct client_op *stored_request(struct client *c, struct client_op *parent, const struct client_message *request,
+                                 const struct buf *body) {
     enum client_kind kind = request->kind;
     CHECK(requests[kind].verb &&
           (body != NULL) == (kind == CLIENT_PUT || kind == CLIENT_COMPOSE || kind == CLIENT_COMPOSE_PIECES));
-    bool moves = kind == CLIENT_COPY && request->u.copy.moves;
     return client_call(c, parent,
                        &(const struct client_call_params){.request = request,
-                                                          .verb = moves ? "mv" : requests[kind].verb,
+                                                          .verb = stored_verb(request),
                                                           .effect = requests[kind].effect,
                                                           .body = body,
                                                           .idle_timeout_ms = requests[kind].idle_timeout_ms});
-}
-
-struct client_op *client_guard(struct client *c, struct client_op *parent, const char *name, struct space_text space,
-                               uint64_t token) {
-    struct client_message m = {.kind = CLIENT_GUARD, .u.put = {.name = client_text_of(name), .fence.token = token}};
-    space_id_of(space, &m.u.put.fence.lock);
-    return client_file_request(c, parent, &m, NULL);
 }

@@ -1,21 +1,24 @@
-/* Operations on files. Each function that starts one copies its arguments, and returns NULL if memory runs out. */
+/* Operations on files. Each function that starts one copies its arguments, and returns NULL if memory runs out. With a
+ * keyring, they encrypt and decrypt (gate.c). */
 #ifndef SHOAL_CLIENT_FILES_H
 #define SHOAL_CLIENT_FILES_H
 
 #include "cli/lib/core/call.h"
 #include "node/wire/file_digest.h"
 
-/* ---- files.c: one request with one response; take it with client_call_next ---- */
+/* ---- one request with one response ---- */
 
 /* STAT, STORED_SIZE, RM, RESTORE, COPY, UPDATE, BUCKET_SET, BUCKET_CHANGE, BUCKET_STORAGE, BUCKET_STORAGE_SET,
  * UPLOAD_BEGIN, UPLOAD_ABORT or GUARD; or PUT, COMPOSE or COMPOSE_PIECES with its whole stream in `body`. */
 struct client_op *client_file_request(struct client *c, struct client_op *parent, const struct client_message *request,
                                       const struct buf *body);
+/* Takes the response, which is valid until the operation is freed. Returns 0 once, CLIENT_PENDING or an error. */
+int client_file_response(struct client_op *op, const struct client_message **ret_response);
 /* Makes a file refuse writes with a lower token than this one. `space` is that of the lock. */
 struct client_op *client_guard(struct client *c, struct client_op *parent, const char *name, struct space_text space,
                                uint64_t token);
 
-/* ---- put.c: a streamed upload ---- */
+/* ---- a streamed upload ---- */
 
 /* An upload that is not `rewindable` keeps this many bytes, so that it can move to another node by itself. */
 #define CLIENT_PUT_KEPT_MAX ((size_t)4 * 1024 * 1024)
@@ -27,7 +30,7 @@ int client_put_write(struct client_op *op, const uint8_t *bytes, size_t size, si
 int client_put_end(struct client_op *op, const struct system_part *system /* or NULL */);
 int client_put_result(struct client_op *op, const struct client_message **ret_result);
 
-/* ---- get.c: a verified download that resumes on another node ---- */
+/* ---- a verified download that resumes on another node ---- */
 
 /* Lets a driver hash on other threads. `finish` is called exactly once after a successful `begin`; `out` may be NULL.
  */
@@ -59,7 +62,7 @@ int client_get_have(struct client_op *op, const uint8_t *bytes, size_t size);
 /* The bytes are valid until the next call. CLIENT_DONE means that the content was complete and matched its digest. */
 int client_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size);
 
-/* ---- list.c: paged listings ---- */
+/* ---- paged listings ---- */
 
 struct client_list_params {
     enum listing_scope scope;
@@ -73,6 +76,7 @@ struct client_list_params {
     uint32_t page_size; /* 0: the largest */
     bool old_versions;  /* LISTING_FILES: merges all of them in, after the current version of each name */
     bool end_times;
+    bool any_one; /* the caller needs only one entry, which need not be the first */
 };
 
 struct client_listed {

@@ -9,6 +9,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/chunk_queue_internal.h"
+#include "cli/lib/core/stored_internal.h"
 #include "node/base/s3_record.h"
 #include "node/wire/file_layout.h"
 
@@ -245,13 +246,13 @@ static void get_step(struct client_op *op) {
     }
 }
 
-int client_get_head(struct client_op *op, const struct client_message **ret_head) {
+int stored_get_head(struct client_op *op, const struct client_message **ret_head) {
     const struct client_get *g = (const struct client_get *)op;
     *ret_head = &g->head;
     return is_readable(g) ? 0 : op->status;
 }
 
-int client_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
+int stored_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
     struct client_get *g = (struct client_get *)op;
     if (!is_readable(g) || op->status != CLIENT_PENDING) {
         return op->status == 0 ? ERR_INVALID : op->status;
@@ -409,7 +410,7 @@ static bool deliver(struct client_get *g, const uint8_t **ret_bytes, size_t *ret
     return false;
 }
 
-int client_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
+int stored_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
     struct client_get *g = (struct client_get *)op;
     if (g->chunks) {
         chunk_queue_release_taken(g->chunks);
@@ -441,7 +442,7 @@ static bool is_for_whole_file(const struct client_message *request) {
     return request->u.get.offset == 0 && request->u.get.length == CLIENT_SIZE_UNKNOWN;
 }
 
-struct client_op *client_get(struct client *c, struct client_op *parent, const struct client_get_params *params) {
+struct client_op *stored_get(struct client *c, struct client_op *parent, const struct client_get_params *params) {
     static const struct client_op_type type = {.step = get_step, .release = get_release};
     CHECK(params->request->kind == CLIENT_GET);
     struct client_get *g = client_op_new(c, parent, &type, sizeof(*g));

@@ -5,6 +5,7 @@
 #include "cli/lib/core/op.h"
 
 #define CLIENT_SPARE_FRAMES 16
+#define CLIENT_KNOWN_BUCKETS 64
 
 struct client_frame;
 struct client_call;
@@ -14,6 +15,12 @@ struct client_node {
     uint64_t plain_until_ms; /* until then it counts as a release that carries one request at a time on a connection */
     bool knocks_for_any;     /* another member may have its address now */
     bool closed_negotiation; /* it closed the last connection without a response to MULTIPLEX */
+};
+
+struct client_known_bucket {
+    char name[NAME_BUCKET_MAX + 1];
+    uint8_t key_id[BUCKET_KEY_ID_SIZE]; /* zeros: it is not encrypted */
+    uint64_t until_ms;
 };
 
 struct client {
@@ -47,6 +54,9 @@ struct client {
 
     uint64_t last_key;
     TAILQ_HEAD(, client_call) keyed; /* unfinished calls with an idempotency key, lowest first */
+
+    const struct client_keyring *keyring;
+    struct client_known_bucket known_buckets[CLIENT_KNOWN_BUCKETS]; /* by a hash of the name */
 };
 
 /* Makes sure that `count` more timers can start without an allocation. ERR_NOMEM. */

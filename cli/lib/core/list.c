@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/stored_internal.h"
 #include "cli/lib/core/pager_internal.h"
 #include "node/wire/name.h"
 
@@ -210,7 +210,7 @@ static void fall_back_if_refused(struct client_list *l) {
     }
 }
 
-int client_list_next(struct client_op *op, struct client_listed *out) {
+int stored_list_next(struct client_op *op, struct client_listed *out) {
     struct client_list *l = (struct client_list *)op;
     struct name_stream *current = &l->current, *old = &l->old;
     fall_back_if_refused(l);
@@ -303,7 +303,7 @@ static void begin_entries(struct client_list *l, const struct client_list_params
     l->old.state = CLIENT_DONE;
 }
 
-struct client_op *client_list(struct client *c, struct client_op *parent, const struct client_list_params *params) {
+struct client_op *stored_list(struct client *c, struct client_op *parent, const struct client_list_params *params) {
     static const struct client_op_type type = {.step = list_step, .release = list_release};
     struct client_list *l = client_op_new(c, parent, &type, sizeof(*l));
     if (!l) {

@@ -2,7 +2,7 @@
  * finds the chunks that are stored already, and the idempotency key keeps the name from being committed twice. */
 #include "crypto/check.h"
 #include "crypto/errors.h"
-#include "cli/lib/core/files.h"
+#include "cli/lib/core/stored_internal.h"
 
 struct client_put {
     struct client_op op;
@@ -87,7 +87,7 @@ static void keep(struct client_put *p, const uint8_t *bytes, size_t size) {
     p->resent = p->kept.size;
 }
 
-int client_put_write(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size) {
+int stored_put_write(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size) {
     struct client_put *p = (struct client_put *)op;
     *ret_size = 0;
     int rc = caller_state(p);
@@ -112,7 +112,7 @@ static int keep_system(struct client_put *p, const struct system_part *system) {
     return rc ? rc : schema_decode(&system_schema, p->system_bytes.bytes, p->system_bytes.size, &p->system);
 }
 
-int client_put_end(struct client_op *op, const struct system_part *system) {
+int stored_put_end(struct client_op *op, const struct system_part *system) {
     struct client_put *p = (struct client_put *)op;
     int rc = caller_state(p);
     if ((rc == 0 || rc == CLIENT_PENDING) && keep_system(p, system) != 0) {
@@ -127,7 +127,7 @@ int client_put_end(struct client_op *op, const struct system_part *system) {
     return rc;
 }
 
-int client_put_result(struct client_op *op, const struct client_message **ret_result) {
+int stored_put_result(struct client_op *op, const struct client_message **ret_result) {
     struct client_put *p = (struct client_put *)op;
     if (op->status == CLIENT_PENDING && p->rewind_due) {
         p->rewind_due = false;
@@ -142,7 +142,7 @@ static void put_release(struct client_op *op) {
     buf_release(&((struct client_put *)op)->system_bytes);
 }
 
-struct client_op *client_put(struct client *c, struct client_op *parent, const struct client_message *request,
+struct client_op *stored_put(struct client *c, struct client_op *parent, const struct client_message *request,
                              bool rewindable) {
     static const struct client_op_type type = {.step = put_step, .release = put_release};
     CHECK(request->kind == CLIENT_PUT);

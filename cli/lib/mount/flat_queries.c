@@ -67,7 +67,7 @@ static int has_folder(struct flat_query *q, const char *name, bool *ret_has) {
     struct client_listed first;
     struct flat_path path;
     path_below(q, name, "/", &path);
-    const struct client_list_params p = {.scope = LISTING_FILES, .prefix = path.name, .page_size = 1};
+    const struct client_list_params p = {.scope = LISTING_FILES, .prefix = path.name, .page_size = 1, .any_one = true};
     int rc = path.key.size > NAME_KEY_MAX ? CLIENT_DONE : list_next(q, &p, &first);
     if (rc != 0 && rc != CLIENT_DONE) {
         return rc;
@@ -84,7 +84,7 @@ static int stat_file(struct flat_query *q, const char *name, uint64_t parent, co
     path_below(q, name, "", &path);
     const struct client_message request = {.kind = CLIENT_STAT, .u.get.name = path.name};
     q->child = q->child ? q->child : client_file_request(q->op.client, &q->op, &request, NULL);
-    int rc = q->child ? client_call_next(q->child, &m, NULL) : ERR_NOMEM;
+    int rc = q->child ? client_file_response(q->child, &m) : ERR_NOMEM;
     *ret_file = NULL;
     if (rc != 0) {
         return rc == ERR_NOT_FOUND ? 0 : rc;

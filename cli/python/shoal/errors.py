@@ -140,4 +140,5 @@ BY_STATUS: dict[str, type[ShoalError]] = {
     "LOCKED": DeniedError,
     "NO_BUCKET": NotFoundError,
     "LAYOUT": InvalidError,
+    "ENCRYPTED": DeniedError,
 }

@@ -157,17 +157,22 @@ static int change_record(const struct bucket_change *change, struct bucket_value
     if (change->action == BUCKET_CREATE && (exists || !(empty || change->adopt))) {
         return ERR_EXISTS;
     }
+    if (bucket_key_id_is_set(change->key_id) && (!empty || v->count.old_versions > 0)) {
+        return ERR_EXISTS; /* plain files would remain */
+    }
     if (exists ? change->if_created_ms != 0 && change->if_created_ms != record->created_ms
                : change->action == BUCKET_UPDATE && !change->adopt) {
         return ERR_NO_BUCKET;
     }
     if (change->action == BUCKET_DELETE) {
         *record = (struct bucket_record){0};
+        memset(v->key_id, 0, sizeof(v->key_id));
         return empty ? 0 : ERR_IN_USE;
     }
     if (!exists) {
         record->created_ms = change->record.created_ms;
         memcpy(record->owner, change->record.owner, sizeof(record->owner));
+        memcpy(v->key_id, change->key_id, sizeof(v->key_id));
     }
     return apply_modes(&change->record, record);
 }
@@ -270,7 +275,9 @@ static bool storage_valid(const struct command *c) {
 static bool change_valid(const struct command *c) {
     const struct bucket_change *change = &c->u.bucket.change;
     return change->record.created_ms != 0 && bucket_record_valid(&change->record) &&
-           (change->layout == LAYOUT_FLAT || change->action == BUCKET_CREATE);
+           (change->layout == LAYOUT_FLAT || change->action == BUCKET_CREATE) &&
+           (!bucket_key_id_is_set(change->key_id) ||
+            (change->action == BUCKET_CREATE && change->layout == LAYOUT_FLAT));
 }
 
 static void claim_change(const struct command *c, struct claims *out) {

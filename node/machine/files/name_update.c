@@ -92,6 +92,7 @@ static int name_update(struct apply_context *a, const struct command *c, struct 
     r->status = refusal(a, &c->u.update.change, &row.head.attributes.system, &s.value.record);
     if (r->status == 0 && (c->u.update.change.parts & (UPDATE_ATTRIBUTES | UPDATE_SYSTEM))) {
         rc = machine_fence_check(a, n, &(const struct fence){0}, &r->status);
+        r->status = bucket_key_id_is_set(s.value.key_id) ? ERR_ENCRYPTED : r->status;
     }
     if (rc != 0 || r->status != 0 || a->prepares) {
         return rc;

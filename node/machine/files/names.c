@@ -4,6 +4,7 @@
 
 #include "crypto/check.h"
 #include "crypto/errors.h"
+#include "crypto/sealed_file.h"
 #include "node/machine/files/marks_internal.h"
 #include "node/machine/files/current_internal.h"
 #include "node/machine/files/feed_internal.h"
@@ -160,6 +161,13 @@ static bool completes_upload(const struct command *c) {
     return !version_is_zero(&c->u.put.completes.upload);
 }
 
+/* The parts of an upload need none, because a restore repairs chunks through them. */
+static bool lacks_seal(const struct command *c, const struct bucket_partition *s) {
+    const struct system_part *system = &c->u.put.attributes.system;
+    return bucket_key_id_is_set(s->value.key_id) && !name_is_upload(&c->u.put.name) &&
+           !seal_is_present(system->summary, system->summary_size, s->value.key_id);
+}
+
 /* The record or a part of an upload has no old versions, and its lock has no effect. */
 static int put_upload_row(struct apply_context *a, const struct command *c, const struct row_key *key,
                           struct bucket_partition *s) {
@@ -195,6 +203,7 @@ static int name_put(struct apply_context *a, const struct command *c, struct com
         return rc;
     }
     rc = a->decided ? 0 : refuse_put(a, c, &now, &s.value.record, &r->status);
+    r->status = r->status == 0 && lacks_seal(c, &s) ? ERR_ENCRYPTED : r->status;
     r->status = r->status ? r->status : feed_refusal(a, &s);
     if (rc != 0 || r->status != 0) {
         return rc;

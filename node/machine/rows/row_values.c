@@ -11,6 +11,7 @@
 #define BUCKET_FIELDS 6
 #define BUCKET_RECORD_FIELDS 9 /* Later fields are omitted while they are blank. */
 #define BUCKET_STORAGE_FIELDS 10
+#define BUCKET_KEY_FIELDS 11
 #define TICKET_FIELDS 6
 
 static struct cbor_reader reader_of(struct slice value) {
@@ -226,6 +227,9 @@ const struct schema retained_value_schema = {SCHEMA(struct retained_value, retai
 /* ---- BUCKETS ---- */
 
 static unsigned bucket_fields(const struct bucket_value *v) {
+    if (bucket_key_id_is_set(v->key_id)) {
+        return BUCKET_KEY_FIELDS;
+    }
     if (v->storage.changed_ms != 0) {
         return BUCKET_STORAGE_FIELDS;
     }
@@ -248,10 +252,13 @@ void bucket_value_encode(const struct bucket_value *v, struct buf *out) {
     if (bucket_fields(v) >= BUCKET_STORAGE_FIELDS) {
         schema_encode(&storage_policy_schema, &v->storage, out);
     }
+    if (bucket_fields(v) >= BUCKET_KEY_FIELDS) {
+        cbor_put_bytes(out, v->key_id, sizeof(v->key_id));
+    }
 }
 
 void bucket_value_read(struct cbor_reader *r, struct bucket_value *out) {
-    uint64_t fields = cbor_get_array(r, BUCKET_STORAGE_FIELDS);
+    uint64_t fields = cbor_get_array(r, BUCKET_KEY_FIELDS);
     *out = (struct bucket_value){0};
     out->shard = (unsigned)cbor_get_uint(r, NAME_PARTITIONS - 1);
     schema_get_array(&bucket_settings_schema, r, &out->settings);
@@ -266,6 +273,9 @@ void bucket_value_read(struct cbor_reader *r, struct bucket_value *out) {
     }
     if (fields > BUCKET_RECORD_FIELDS) {
         schema_get_array(&storage_policy_schema, r, &out->storage);
+    }
+    if (fields > BUCKET_STORAGE_FIELDS) {
+        cbor_get_fixed(r, out->key_id, sizeof(out->key_id));
     }
     cbor_require(r, fields == bucket_fields(out));
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "crypto/errors.h"
+#include "crypto/sealed_file.h"
 #include "node/base/codec.h"
 #include "node/base/s3_record.h"
 
@@ -36,9 +37,14 @@ static void summarize_plain_file(const struct shoal_file *file, struct s3_summar
     memcpy(out->md5, file->digest.bytes, sizeof(out->md5));
 }
 
+/* A file in an encrypted bucket has a seal instead, and is served as it is stored. */
+static bool has_record(const struct shoal_file *file) {
+    return file->system.summary_size > 0 && !seal_is_present(file->system.summary, file->system.summary_size, NULL);
+}
+
 int s3_summary_decode(const struct shoal_file *file, struct s3_summary *out) {
     struct s3_record_summary s;
-    if (file->system.summary_size == 0) {
+    if (!has_record(file)) {
         summarize_plain_file(file, out);
         return 0;
     }
@@ -120,7 +126,7 @@ int s3_object_decode(struct http_arena *a, const struct shoal_file *file, struct
     size_t user_size = file->attributes.user_size;
     out->attributes.user = user_size > 0 ? (const uint8_t *)http_arena_copy(a, file->attributes.user, user_size) : NULL;
     int rc = s3_summary_decode(file, &out->summary);
-    return rc != 0 || file->system.summary_size == 0 ? rc : decode_details(a, &file->system, out);
+    return rc != 0 || !has_record(file) ? rc : decode_details(a, &file->system, out);
 }
 
 /* ---- encoding --------------------------------------------------------------------------------------------------- */

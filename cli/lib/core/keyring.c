@@ -1,0 +1,215 @@
+/* The local key alone decides whether to encrypt. The bucket's key id only turns a missing or wrong key into an error,
+ * so a node that lies about it gets no plain text from a client that has the key. */
+#include "cli/lib/core/keyring.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/lib/core/internal.h"
+#include "crypto/errors.h"
+#include "crypto/name_cipher.h"
+
+#define KNOWN_MS 10000 /* how long a bucket's key id is cached */
+
+static const uint8_t no_id[BUCKET_KEY_ID_SIZE];
+
+void client_set_keyring(struct client *c, const struct client_keyring *keyring) {
+    c->keyring = keyring;
+}
+
+struct client_op *client_bucket_key_id(struct client *c, struct client_op *parent, const char *bucket,
+                                       unsigned partition, const char *verb) {
+    const struct client_message m = {.kind = CLIENT_BUCKET_KEY,
+                                     .u.bucket = {.bucket = client_text_of(bucket), .partition = (uint8_t)partition}};
+    return client_call(c, parent, &(const struct client_call_params){.request = &m, .verb = verb, .optional = true});
+}
+
+/* Returns false if the bucket cannot be encrypted: it is invalid, or is the default bucket. */
+static bool bucket_of(struct client_text name, struct name *out) {
+    const char *slash = name.size > 0 ? memchr(name.bytes, '/', name.size) : NULL;
+    return slash && name_set_bucket(out, name.bytes, (size_t)(slash - name.bytes)) == 0 &&
+           strcmp(out->bucket, "default") != 0;
+}
+
+static struct client_known_bucket *slot_of(struct client *c, const char *bucket) {
+    size_t hash = 0;
+    for (const char *at = bucket; *at != '\0'; at++) {
+        hash = hash * 31 + (uint8_t)*at;
+    }
+    return &c->known_buckets[hash % CLIENT_KNOWN_BUCKETS];
+}
+
+static bool is_known(struct client *c, const char *bucket, const uint8_t id[BUCKET_KEY_ID_SIZE]) {
+    const struct client_known_bucket *k = slot_of(c, bucket);
+    return c->now_ms < k->until_ms && strcmp(k->name, bucket) == 0 && memcmp(k->key_id, id, sizeof(k->key_id)) == 0;
+}
+
+static void remember(struct client *c, const struct name *n, const uint8_t id[BUCKET_KEY_ID_SIZE]) {
+    struct client_known_bucket *k = slot_of(c, n->bucket);
+    memcpy(k->name, n->bucket, n->bucket_size + 1);
+    memcpy(k->key_id, id, sizeof(k->key_id));
+    k->until_ms = c->now_ms + KNOWN_MS;
+}
+
+static int load_key(const struct client *c, const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {
+    return c->keyring->load ? c->keyring->load(bucket, out, error) : ERR_NOT_FOUND;
+}
+
+/* Keys are never cached, so one that was stored a moment ago is used. */
+bool keyring_knows_plain(struct client *c, struct client_text name) {
+    char error[CLIENT_ERROR_MAX];
+    struct bucket_key key;
+    struct name n;
+    if (!c->keyring || !bucket_of(name, &n)) {
+        return true;
+    }
+    const bool is_plain = is_known(c, n.bucket, no_id) && load_key(c, n.bucket, &key, error) == ERR_NOT_FOUND;
+    bucket_key_release(&key);
+    return is_plain;
+}
+
+/* ---- a lookup --------------------------------------------------------------------------------------------------- */
+
+static int fail(struct client_op *owner, int status, const char *verb, struct client_text name, const char *cause) {
+    char shown[NAME_SHOWN_SIZE];
+    name_show(name.bytes, name.size, shown);
+    client_op_fail(owner, status, "%s %s: %s", verb, shown, cause);
+    return status;
+}
+
+/* The lookup reads the partition that the request needs anyway, so an unavailable arc affects no further names. */
+static unsigned partition_of(const struct key_lookup *l, struct name *n, struct client_text name) {
+    char stored[NAME_CIPHER_MAX + 1];
+    struct client_text key = {name.bytes + n->bucket_size + 1, name.size - n->bucket_size - 1};
+    if (l->has_key) {
+        key = client_text_of(name_cipher_encrypt(&l->key, key.bytes, key.size, stored) == 0 ? stored : "");
+    }
+    return name_set_key(n, key.bytes, key.size) == 0 ? name_partition(n) : 0;
+}
+
+static int request_id(struct client_op *owner, struct key_lookup *l, const char *bucket, unsigned partition,
+                      const char *verb) {
+    client_op_free(l->call);
+    l->reads_all = partition == NAME_PARTITIONS;
+    l->call = client_bucket_key_id(owner->client, owner, bucket, partition, verb);
+    if (!l->call || l->call->status < 0) {
+        client_op_fail_as(owner, l->call);
+    }
+    return owner->status;
+}
+
+static int fail_for_id(struct client_op *owner, const struct key_lookup *l, const char *bucket, const uint8_t *id) {
+    const char *refusal = owner->client->keyring->refusal;
+    if (!l->has_key && refusal) {
+        client_op_fail(owner, ERR_ENCRYPTED, "bucket %s is encrypted, and %s", bucket, refusal);
+    } else if (!l->has_key) {
+        client_op_fail(owner, ERR_ENCRYPTED,
+                       "bucket %s is encrypted, and its key is missing on this machine; run 'shoal bucket key import "
+                       "%s' with the recovery key",
+                       bucket, bucket);
+    } else if (bucket_key_id_is_set(id)) {
+        client_op_fail(owner, ERR_ENCRYPTED,
+                       "this machine has the wrong key for bucket %s; run 'shoal bucket key forget %s', and import the "
+                       "right one",
+                       bucket, bucket);
+    } else {
+        client_op_fail(owner, ERR_ENCRYPTED,
+                       "this machine has a key for bucket %s, but the swarm has no encrypted bucket of that name; if "
+                       "you expect that, run 'shoal bucket key forget %s'",
+                       bucket, bucket);
+    }
+    return ERR_ENCRYPTED;
+}
+
+/* The node's message names the lookup, which the user has not requested. */
+static int fail_as_call(struct client_op *owner, const struct client_op *call, const char *verb,
+                        struct client_text name) {
+    const char *cause = client_call_refusal(call) ? strstr(client_op_error(call), ": ") : NULL;
+    if (cause && client_is_node_failure(call->status)) {
+        return fail(owner, call->status, verb, name, cause + strlen(": "));
+    }
+    client_op_fail_as(owner, call);
+    return call->status;
+}
+
+static int take_id(struct client_op *owner, struct key_lookup *l, const struct name *n, const char *verb,
+                   struct client_text name) {
+    const struct client_message *m = NULL;
+    const int rc = client_call_next(l->call, &m, NULL);
+    if (rc == ERR_DAMAGED || rc == ERR_CORRUPT || rc == ERR_DENIED) {
+        return 0; /* the request itself reports this, if it is affected */
+    }
+    if (rc != 0 && rc != ERR_VERSION) {
+        return rc < 0 ? fail_as_call(owner, l->call, verb, name) : rc;
+    }
+    const uint8_t *id = rc == 0 ? m->u.bucket.change.key_id : no_id;
+    if (memcmp(id, l->has_key ? l->key.id : no_id, BUCKET_KEY_ID_SIZE) == 0) {
+        remember(owner->client, n, id);
+        return 0;
+    }
+    /* One partition may have lost its record in a rescue. */
+    return bucket_key_id_is_set(id) || l->reads_all ? fail_for_id(owner, l, n->bucket, id)
+                                                    : request_id(owner, l, n->bucket, NAME_PARTITIONS, verb);
+}
+
+int keyring_lookup(struct client_op *owner, struct key_lookup *l, const char *verb, struct client_text name) {
+    char error[CLIENT_ERROR_MAX];
+    struct client *c = owner->client;
+    struct name n;
+    int rc;
+    if (!c->keyring || !bucket_of(name, &n)) {
+        l->has_key = false;
+        return 0;
+    }
+    if (l->call) {
+        rc = take_id(owner, l, &n, verb, name);
+        if (rc != CLIENT_PENDING) {
+            client_op_free(l->call);
+            l->call = NULL;
+        }
+        return rc;
+    }
+    rc = load_key(c, n.bucket, &l->key, error);
+    if (rc != 0 && rc != ERR_NOT_FOUND) {
+        return fail(owner, rc, verb, name, error);
+    }
+    l->has_key = rc == 0;
+    return is_known(c, n.bucket, l->has_key ? l->key.id : no_id)
+               ? 0
+               : request_id(owner, l, n.bucket, partition_of(l, &n, name), verb);
+}
+
+/* ---- names that must be plain ----------------------------------------------------------------------------------- */
+
+void plain_names_init(struct plain_names *p) {
+    *p = (struct plain_names){0};
+    buf_init(&p->names, SIZE_MAX);
+}
+
+void plain_names_add(struct plain_names *p, struct client *c, struct client_text name) {
+    if (!keyring_knows_plain(c, name)) {
+        buf_append(&p->names, name.bytes, name.size);
+        buf_append(&p->names, "", 1);
+    }
+}
+
+int plain_names_check(struct plain_names *p, struct client_op *owner, const char *verb, const char *remedy) {
+    if (p->names.error) {
+        client_op_fail_as(owner, NULL);
+        return ERR_NOMEM;
+    }
+    while (p->checked < p->names.size) {
+        const struct client_text name = client_text_of((const char *)p->names.bytes + p->checked);
+        const int rc = keyring_lookup(owner, &p->lookup, verb, name);
+        if (rc != 0 || p->lookup.has_key) {
+            return rc ? rc : fail(owner, ERR_ENCRYPTED, verb, name, remedy);
+        }
+        p->checked += name.size + 1;
+    }
+    return 0;
+}
+
+void plain_names_release(struct plain_names *p) {
+    buf_release(&p->names);
+    bucket_key_release(&p->lookup.key);
+}

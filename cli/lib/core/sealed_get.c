@@ -1,0 +1,224 @@
+/* A download from an encrypted bucket. It requests the blocks that hold the range. The seal gives their nonce and their
+ * number, so each block that decrypts is the right one, and no digest is needed. The digest in the seal verifies only
+ * the bytes that a caller already has. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/lib/core/sealed_internal.h"
+#include "crypto/errors.h"
+
+#define READ_MAX (4 * SEALED_BLOCK_PLAIN) /* decrypted at a time */
+#define FORGED_CONTENT "the content does not decrypt, so it was changed without the key"
+
+struct sealed_get {
+    struct sealed s;
+    const struct client_get_params *params;
+    bool has_head;
+    struct client_message head;
+    uint8_t user[ATTRIBUTES_USER_MAX];
+    struct seal seal;
+    uint64_t start, end; /* the range of the plain content */
+    uint64_t block;      /* the next one */
+    bool needs_header;
+    const uint8_t *input; /* the rest of the child's last result */
+    size_t input_size;
+    struct buf partial; /* the start of the header or of the next block */
+    struct buf out;
+    struct file_digester *digester; /* only while it resumes */
+    uint64_t had;
+};
+
+static uint64_t lesser(uint64_t a, uint64_t b) {
+    return a < b ? a : b;
+}
+
+static uint64_t blocks_up_to(uint64_t offset) {
+    return (offset + SEALED_BLOCK_PLAIN - 1) / SEALED_BLOCK_PLAIN;
+}
+
+static uint64_t stored_offset(uint64_t block) {
+    return SEALED_HEADER_SIZE + block * SEALED_BLOCK_STORED;
+}
+
+static bool take_head(struct sealed_get *g, const struct client_message *m) {
+    const struct sealed_description d = {&g->head.u.head.size, g->head.u.head.digest, &g->head.u.head.attributes};
+    g->head = *m;
+    g->head.u.head.composed = false;
+    if (!sealed_describe(g->s.key, g->s.name.plain + g->s.name.key_at, d, g->user, &g->seal)) {
+        return sealed_fail(&g->s, ERR_CORRUPT, SEALED_FORGED);
+    }
+    if (g->start > g->seal.size && !g->params->request->u.get.as_object) {
+        return sealed_fail(&g->s, ERR_INVALID, "the offset is past the end of the file");
+    }
+    g->start = lesser(g->start, g->seal.size);
+    g->end = lesser(g->end, g->seal.size);
+    g->needs_header = g->block == 0 && m->u.head.size > 0;
+    if (g->params->resumes && g->start > 0 && g->end == g->seal.size) {
+        g->digester = aligned_alloc(_Alignof(struct file_digester), sizeof(*g->digester));
+        if (!g->digester) {
+            return sealed_fail(&g->s, ERR_NOMEM, err_text(ERR_NOMEM));
+        }
+        file_digester_init(g->digester, g->seal.size);
+    }
+    return true;
+}
+
+static void get_step(struct client_op *op) {
+    struct sealed_get *g = (struct sealed_get *)op;
+    const struct client_message *m;
+    if (!g->has_head && stored_get_head(g->s.child, &m) == 0) {
+        g->has_head = take_head(g, m);
+    }
+    if (g->s.child->status < 0) {
+        (void)sealed_fail_as_child(&g->s);
+    } else if (g->has_head) {
+        client_op_notify(op);
+    }
+}
+
+int sealed_get_head(struct client_op *op, const struct client_message **ret_head) {
+    const struct sealed_get *g = (const struct sealed_get *)op;
+    *ret_head = &g->head;
+    return g->has_head ? 0 : op->status;
+}
+
+int sealed_get_have(struct client_op *op, const uint8_t *bytes, size_t size) {
+    struct sealed_get *g = (struct sealed_get *)op;
+    if (!g->has_head || op->status != CLIENT_PENDING) {
+        return op->status == 0 ? ERR_INVALID : op->status;
+    }
+    if (!g->params->resumes || size > g->start - g->had) {
+        return ERR_INVALID;
+    }
+    g->had += size;
+    if (g->digester) {
+        file_digester_add(g->digester, bytes, size);
+    }
+    return 0;
+}
+
+/* ---- decryption ------------------------------------------------------------------------------------------------- */
+
+/* Returns the next `size` bytes of the input, which are valid until the next call, or NULL if more must arrive. */
+static const uint8_t *take_input(struct sealed_get *g, size_t size) {
+    const size_t part = lesser(size - g->partial.size, g->input_size);
+    const uint8_t *bytes = g->input;
+    g->input += part;
+    g->input_size -= part;
+    if (part == size) {
+        return bytes;
+    }
+    buf_append(&g->partial, bytes, part);
+    if (g->partial.size < size) {
+        return NULL;
+    }
+    buf_clear(&g->partial);
+    return g->partial.bytes;
+}
+
+static void take_header(struct sealed_get *g) {
+    uint8_t expected[SEALED_HEADER_SIZE];
+    const uint8_t *header = take_input(g, sizeof(expected));
+    sealed_header(&g->seal, expected);
+    g->needs_header = header == NULL;
+    if (header && memcmp(header, expected, sizeof(expected)) != 0) {
+        (void)sealed_fail(&g->s, ERR_CORRUPT, FORGED_CONTENT);
+    }
+}
+
+static void take_block(struct sealed_get *g) {
+    if (g->block >= blocks_up_to(g->seal.size)) {
+        client_op_fail_protocol(&g->s.op);
+        return;
+    }
+    const size_t size = lesser(g->seal.size - g->block * SEALED_BLOCK_PLAIN, SEALED_BLOCK_PLAIN);
+    const uint8_t *stored = take_input(g, size + SEALED_TAG_SIZE);
+    uint8_t *out = stored ? buf_extend(&g->out, size) : NULL;
+    if (out && !sealed_block_decrypt(g->s.key, &g->seal, g->block++, stored, size, out)) {
+        (void)sealed_fail(&g->s, ERR_CORRUPT, FORGED_CONTENT);
+    }
+}
+
+static void content_ended(struct sealed_get *g) {
+    if (g->needs_header || (g->start < g->end && g->block < blocks_up_to(g->end))) {
+        (void)sealed_fail(&g->s, ERR_CORRUPT, FORGED_CONTENT);
+    } else if (g->digester && !file_digester_matches(g->digester, &g->seal.content)) {
+        (void)sealed_fail(&g->s, ERR_CORRUPT, "the bytes before the offset differ from those of the file");
+    } else {
+        client_op_finish(&g->s.op);
+    }
+}
+
+/* Returns false if no input is available. */
+static bool fill_input(struct sealed_get *g) {
+    const int rc = g->input_size > 0 ? 0 : stored_get_read(g->s.child, &g->input, &g->input_size);
+    if (rc == CLIENT_DONE) {
+        content_ended(g);
+    } else if (rc < 0) {
+        (void)sealed_fail_as_child(&g->s);
+    }
+    return rc == 0;
+}
+
+int sealed_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size) {
+    struct sealed_get *g = (struct sealed_get *)op;
+    if (g->has_head && g->params->resumes && g->had < g->start) {
+        client_op_fail(op, ERR_INVALID, "get: the bytes before the offset must be supplied before the rest is read");
+    }
+    while (g->has_head && op->status == CLIENT_PENDING && fill_input(g)) {
+        const uint64_t at = g->block * SEALED_BLOCK_PLAIN;
+        buf_clear(&g->out);
+        while (op->status == CLIENT_PENDING && g->input_size > 0 && g->out.size < READ_MAX) {
+            (g->needs_header ? take_header : take_block)(g);
+            if (g->out.error || g->partial.error) {
+                client_op_fail_as(op, NULL);
+            }
+        }
+        const uint64_t from = at > g->start ? at : g->start, to = lesser(at + g->out.size, g->end);
+        if (op->status == CLIENT_PENDING && from < to) {
+            *ret_bytes = g->out.bytes + (from - at);
+            *ret_size = to - from;
+            if (g->digester) {
+                file_digester_add(g->digester, *ret_bytes, *ret_size);
+            }
+            return 0;
+        }
+    }
+    return op->status == 0 ? CLIENT_DONE : op->status;
+}
+
+static void get_release(struct client_op *op) {
+    struct sealed_get *g = (struct sealed_get *)op;
+    buf_release(&g->partial);
+    buf_release(&g->out);
+    free(g->digester);
+}
+
+struct client_op *sealed_get(struct client_op *gate, const struct bucket_key *key,
+                             const struct client_get_params *params) {
+    static const struct client_op_type type = {.step = get_step, .release = get_release};
+    struct client_message m = *params->request;
+    struct client_get_params stored = *params;
+    struct sealed_get *g = client_op_new(gate->client, gate, &type, sizeof(*g));
+    if (!g) {
+        return NULL;
+    }
+    g->s.key = key;
+    g->s.verb = "get";
+    g->params = params;
+    buf_init(&g->partial, SEALED_BLOCK_STORED);
+    buf_init(&g->out, READ_MAX + SEALED_BLOCK_PLAIN);
+    g->start = lesser(m.u.get.offset, SEALED_SIZE_MAX);
+    g->end = g->start + lesser(m.u.get.length, SEALED_SIZE_MAX);
+    g->block = g->start / SEALED_BLOCK_PLAIN;
+    if (sealed_set_name(&g->s, m.u.get.name, &g->s.name)) {
+        m.u.get.name = client_text_of(g->s.name.stored);
+        m.u.get.offset = g->block > 0 ? stored_offset(g->block) : 0;
+        m.u.get.length =
+            g->end < SEALED_SIZE_MAX ? stored_offset(blocks_up_to(g->end)) - m.u.get.offset : CLIENT_SIZE_UNKNOWN;
+        stored.request = &m;
+        stored.resumes = false;
+        (void)sealed_set_child(&g->s, stored_get(gate->client, &g->s.op, &stored));
+    }
+    return &g->s.op;
+}

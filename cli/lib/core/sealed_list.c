@@ -1,0 +1,196 @@
+/* A listing of an encrypted bucket. Encrypted names have another order and share only whole folders, so it lists the
+ * prefix's last folder to its end, and then sorts the names that match.
+ *
+ * An entry that fails its seal hides no other one. The listing reports the others, and then fails instead of ending. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/lib/core/sealed_internal.h"
+#include "crypto/errors.h"
+#include "crypto/name_cipher.h"
+
+#define ENTRIES_MAX ((size_t)1 << 24)
+
+struct sealed_entry {
+    struct client_listed listed; /* its name has no pointer until the listing is complete */
+    size_t name_at;              /* in `names`, so it also gives the order of arrival */
+};
+
+struct sealed_list {
+    struct sealed s; /* its name is the folder */
+    const struct client_list_params *params;
+    struct buf entries, names;
+    bool complete;
+    size_t reported;
+    size_t forged_count;
+    char forged[NAME_SHOWN_SIZE]; /* the first one */
+};
+
+static size_t entry_count(const struct sealed_list *l) {
+    return l->entries.size / sizeof(struct sealed_entry);
+}
+
+static void note_forged(struct sealed_list *l, struct client_text name) {
+    if (l->forged_count++ == 0) {
+        name_show(name.bytes, name.size, l->forged);
+    }
+}
+
+/* `after` also excludes its folder, whose name is its beginning and so sorts before it. */
+static bool is_selected(const struct sealed_list *l, struct client_text name) {
+    const struct client_list_params *p = l->params;
+    const size_t key_at = l->s.name.key_at;
+    return name.size >= p->prefix.size && memcmp(name.bytes, p->prefix.bytes, p->prefix.size) == 0 &&
+           name_key_order(name.bytes + key_at, name.size - key_at, p->after.bytes, p->after.size) > 0;
+}
+
+/* A folder or a delete marker has no seal. It claims no more than a member can achieve by deleting files. */
+static bool open_entry(const struct sealed_list *l, const char *key, struct client_listed *e) {
+    struct client_entry *stored = &e->entry;
+    const struct sealed_description d = {&stored->size, stored->digest, &stored->attributes};
+    const uint8_t flags = stored->attributes.system.flags;
+    struct seal seal;
+    if (!e->is_folder && !(flags & SYSTEM_MARKER)) {
+        return sealed_describe(l->s.key, key, d, NULL, &seal);
+    }
+    stored->size = 0;
+    stored->attributes = (struct attributes){.system.flags = flags};
+    return e->is_folder ? l->params->delimiter.size > 0 : l->params->old_versions || l->params->scope != LISTING_FILES;
+}
+
+static void add_entry(struct sealed_list *l, struct client_listed e) {
+    char plain[NAME_TEXT_MAX + 1];
+    const struct client_text stored = e.entry.name;
+    const size_t key_at = l->s.name.key_at;
+    memcpy(plain, l->s.name.plain, key_at);
+    const int rc = stored.size <= key_at
+                       ? ERR_CORRUPT
+                       : name_cipher_decrypt(l->s.key, stored.bytes + key_at, stored.size - key_at, plain + key_at);
+    if (rc != 0 && rc != ERR_CORRUPT) {
+        (void)sealed_fail_for_name(&l->s, rc);
+        return;
+    }
+    if (rc != 0 || !cbor_is_text((const uint8_t *)plain, strlen(plain))) {
+        note_forged(l, stored);
+        return;
+    }
+    const struct client_text name = client_text_of(plain);
+    if (!is_selected(l, name)) {
+        return;
+    }
+    if (!open_entry(l, plain + key_at, &e)) {
+        note_forged(l, name);
+        return;
+    }
+    e.entry.name = (struct client_text){NULL, name.size};
+    buf_append(&l->entries, &(const struct sealed_entry){e, l->names.size}, sizeof(struct sealed_entry));
+    buf_append(&l->names, name.bytes, name.size);
+    if (l->entries.error == ERR_TOO_LARGE) {
+        (void)sealed_fail(&l->s, ERR_TOO_LARGE, "there are too many names to sort in memory; list a smaller folder");
+    } else if (l->entries.error || l->names.error) {
+        client_op_fail_as(&l->s.op, NULL);
+    }
+}
+
+static int compare_entries(const void *left, const void *right) {
+    const struct sealed_entry *a = left, *b = right;
+    int order = client_name_order(a->listed.entry.name, b->listed.entry.name);
+    order = order ? order : a->listed.is_old - b->listed.is_old;
+    return order ? order : (a->name_at > b->name_at) - (a->name_at < b->name_at);
+}
+
+static void sort_entries(struct sealed_list *l) {
+    struct sealed_entry *entries = (void *)l->entries.bytes;
+    for (size_t i = 0; i < entry_count(l); i++) {
+        entries[i].listed.entry.name.bytes = (const char *)l->names.bytes + entries[i].name_at;
+    }
+    if (entry_count(l) > 0) {
+        qsort(entries, entry_count(l), sizeof(*entries), compare_entries);
+    }
+}
+
+static void list_step(struct client_op *op) {
+    struct sealed_list *l = (struct sealed_list *)op;
+    struct client_listed e;
+    int rc = 0;
+    while (rc == 0 && !l->complete && op->status == CLIENT_PENDING) {
+        rc = stored_list_next(l->s.child, &e);
+        if (rc == 0) {
+            add_entry(l, e);
+        } else if (rc < 0) {
+            (void)sealed_fail_as_child(&l->s);
+        }
+        l->complete = rc == CLIENT_DONE || (l->params->any_one && entry_count(l) > 0);
+        if (l->complete && op->status == CLIENT_PENDING) {
+            sort_entries(l);
+            client_op_notify(op);
+        }
+    }
+}
+
+int sealed_list_next(struct client_op *op, struct client_listed *out) {
+    struct sealed_list *l = (struct sealed_list *)op;
+    if (op->status == CLIENT_PENDING && l->complete && l->reported < entry_count(l)) {
+        *out = ((const struct sealed_entry *)(const void *)l->entries.bytes)[l->reported++].listed;
+        return 0;
+    }
+    if (l->complete && l->forged_count > 0) {
+        client_op_fail(op, ERR_CORRUPT,
+                       "ls %s: " SEALED_FORGED " (%zu in this listing); put it again, or remove it with 'shoal rm "
+                       "--now', and with --ciphertext if its name is unreadable",
+                       l->forged, l->forged_count);
+    } else if (l->complete) {
+        client_op_finish(op);
+    }
+    return op->status == 0 ? CLIENT_DONE : op->status;
+}
+
+static void list_release(struct client_op *op) {
+    buf_release(&((struct sealed_list *)op)->entries);
+    buf_release(&((struct sealed_list *)op)->names);
+}
+
+/* Returns NULL if the listing works in an encrypted bucket. */
+static const char *refusal_of(const struct client_list_params *p) {
+    static const uint8_t no_version[sizeof(p->after_version)];
+    if (p->scope == LISTING_UPLOADS || p->scope == LISTING_PARTS) {
+        return SEALED_NO_UPLOADS;
+    }
+    if (p->delimiter.size > 1 || (p->delimiter.size == 1 && p->delimiter.bytes[0] != '/')) {
+        return "an encrypted bucket can be listed only with the delimiter '/'";
+    }
+    return memcmp(p->after_version, no_version, sizeof(no_version)) != 0
+               ? "a listing of an encrypted bucket can begin after a key, but not after a version"
+               : NULL;
+}
+
+struct client_op *sealed_list(struct client_op *gate, const struct bucket_key *key,
+                              const struct client_list_params *params) {
+    static const struct client_op_type type = {.step = list_step, .release = list_release};
+    const char *prefix = params->prefix.bytes, *slash = memrchr(prefix, '/', params->prefix.size);
+    struct sealed_list *l = client_op_new(gate->client, gate, &type, sizeof(*l));
+    if (!l) {
+        return NULL;
+    }
+    l->s.key = key;
+    l->s.verb = "ls";
+    l->params = params;
+    buf_init(&l->entries, ENTRIES_MAX * sizeof(struct sealed_entry));
+    buf_init(&l->names, ENTRIES_MAX * NAME_TEXT_MAX);
+    if (!sealed_set_name(&l->s, (struct client_text){prefix, (size_t)(slash + 1 - prefix)}, &l->s.name)) {
+        return &l->s.op;
+    }
+    const struct client_list_params stored = {.scope = params->scope,
+                                              .prefix = client_text_of(l->s.name.stored),
+                                              .delimiter = params->delimiter,
+                                              .page_size = params->any_one ? params->page_size : 0,
+                                              .old_versions = params->old_versions,
+                                              .end_times = params->end_times};
+    if (refusal_of(params)) {
+        (void)sealed_fail(&l->s, ERR_ENCRYPTED, refusal_of(params));
+    } else {
+        (void)sealed_set_child(&l->s, stored_list(gate->client, &l->s.op, &stored));
+    }
+    return &l->s.op;
+}

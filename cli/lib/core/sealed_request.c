@@ -1,0 +1,108 @@
+/* The requests without content in an encrypted bucket. A copy or a move first reads the source's seal, and sends one
+ * for the new name. The node applies it only to that version. */
+#include <string.h>
+
+#include "cli/lib/core/sealed_internal.h"
+#include "crypto/errors.h"
+
+struct sealed_request {
+    struct sealed s;
+    struct client_message request, response;
+    struct sealed_name to; /* of a copy */
+    bool reads_source;
+    uint8_t user[ATTRIBUTES_USER_MAX];
+};
+
+static bool send_request(struct sealed_request *r, const struct client_message *m) {
+    return sealed_set_child(&r->s, stored_request(r->s.op.client, &r->s.op, m, NULL));
+}
+
+static bool open_stat(struct sealed_request *r, struct seal *ret_seal) {
+    struct client_message *m = &r->response;
+    const struct sealed_description d = {&m->u.stat_reply.size, m->u.stat_reply.digest, &m->u.stat_reply.attributes};
+    m->u.stat_reply.name = client_text_of(r->s.name.plain);
+    m->u.stat_reply.composed = false;
+    return sealed_describe(r->s.key, r->s.name.plain + r->s.name.key_at, d, r->user, ret_seal) ||
+           sealed_fail(&r->s, ERR_CORRUPT, SEALED_FORGED);
+}
+
+static void send_copy(struct sealed_request *r, const struct seal *seal) {
+    uint8_t nonce[SEALED_NONCE_SIZE], box[SEAL_SIZE];
+    struct client_message m = r->request;
+    client_random(r->s.op.client, nonce, sizeof(nonce));
+    seal_close(r->s.key, nonce, r->to.plain + r->to.key_at, seal, box);
+    m.u.copy.from = client_text_of(r->s.name.stored);
+    m.u.copy.to = client_text_of(r->to.stored);
+    m.u.copy.seal = (struct space_bytes){box, sizeof(box)};
+    memcpy(m.u.copy.version, r->response.u.stat_reply.version, sizeof(m.u.copy.version));
+    r->reads_source = false;
+    (void)send_request(r, &m);
+}
+
+static void request_step(struct client_op *op) {
+    struct sealed_request *r = (struct sealed_request *)op;
+    const struct client_message *m;
+    struct seal seal = {0};
+    const int rc = client_call_next(r->s.child, &m, NULL);
+    if (rc < 0) {
+        (void)sealed_fail_as_child(&r->s);
+    }
+    if (rc != 0) {
+        return;
+    }
+    r->response = *m;
+    if (m->kind == CLIENT_RESULT) {
+        r->response.u.result.size = sealed_plain_size(m->u.result.size);
+        r->response.u.result.before = sealed_plain_size(m->u.result.before);
+    }
+    if (m->kind == CLIENT_STAT_REPLY && !open_stat(r, &seal)) {
+        return;
+    }
+    if (r->reads_source) {
+        send_copy(r, &seal);
+    } else {
+        client_op_finish(op);
+    }
+}
+
+int sealed_request_response(struct client_op *op, const struct client_message **ret_response) {
+    *ret_response = op->status == 0 ? &((const struct sealed_request *)op)->response : NULL;
+    return op->status;
+}
+
+/* Returns NULL if the request works in an encrypted bucket. */
+static const char *refusal_of(const struct client_message *m) {
+    const bool on_upload = m->kind == CLIENT_UPLOAD_BEGIN || m->kind == CLIENT_UPLOAD_ABORT ||
+                           (m->kind == CLIENT_STAT && upload_ref_is_set(&m->u.get.upload));
+    if (m->kind == CLIENT_UPDATE && (m->u.update.change.parts & (UPDATE_ATTRIBUTES | UPDATE_SYSTEM))) {
+        return "the attributes of a file in an encrypted bucket cannot change in place; put the file again";
+    }
+    return on_upload ? SEALED_NO_UPLOADS : NULL;
+}
+
+struct client_op *sealed_request(struct client_op *gate, const struct bucket_key *key,
+                                 const struct client_message *request) {
+    static const struct client_op_type type = {.step = request_step};
+    struct sealed_request *r = client_op_new(gate->client, gate, &type, sizeof(*r));
+    if (!r) {
+        return NULL;
+    }
+    r->s.key = key;
+    r->s.verb = stored_verb(request);
+    r->request = *request;
+    r->reads_source = request->kind == CLIENT_COPY;
+    struct client_text *name = stored_name_of(&r->request);
+    if (!sealed_set_name(&r->s, *name, &r->s.name) ||
+        (r->reads_source && !sealed_set_name(&r->s, request->u.copy.to, &r->to))) {
+        return &r->s.op;
+    }
+    *name = client_text_of(r->s.name.stored);
+    if (refusal_of(request)) {
+        (void)sealed_fail(&r->s, ERR_ENCRYPTED, refusal_of(request));
+    } else if (r->reads_source) {
+        (void)send_request(r, &(const struct client_message){.kind = CLIENT_STAT, .u.get.name = *name});
+    } else {
+        (void)send_request(r, &r->request);
+    }
+    return &r->s.op;
+}

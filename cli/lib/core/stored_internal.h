@@ -1,0 +1,36 @@
+/* The operations of files.h on names and bytes as the nodes store them. Only gate.c and the sealed operations use them.
+ */
+#ifndef SHOAL_CLIENT_STORED_H
+#define SHOAL_CLIENT_STORED_H
+
+#include "cli/lib/core/files.h"
+
+/* ---- files.c; the result is a call ---- */
+
+struct client_op *stored_request(struct client *c, struct client_op *parent, const struct client_message *request,
+                                 const struct buf *body);
+const char *stored_verb(const struct client_message *request); /* also of a GET */
+/* The first name in the request, or NULL if it concerns a whole bucket. */
+struct client_text *stored_name_of(struct client_message *request);
+
+/* ---- put.c ---- */
+
+struct client_op *stored_put(struct client *c, struct client_op *parent, const struct client_message *request,
+                             bool rewindable);
+int stored_put_write(struct client_op *op, const uint8_t *bytes, size_t size, size_t *ret_size);
+int stored_put_end(struct client_op *op, const struct system_part *system);
+int stored_put_result(struct client_op *op, const struct client_message **ret_result);
+
+/* ---- get.c ---- */
+
+struct client_op *stored_get(struct client *c, struct client_op *parent, const struct client_get_params *params);
+int stored_get_head(struct client_op *op, const struct client_message **ret_head);
+int stored_get_have(struct client_op *op, const uint8_t *bytes, size_t size);
+int stored_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret_size);
+
+/* ---- list.c ---- */
+
+struct client_op *stored_list(struct client *c, struct client_op *parent, const struct client_list_params *params);
+int stored_list_next(struct client_op *op, struct client_listed *out);
+
+#endif

@@ -1,0 +1,238 @@
+/* The functions of shoal_encryption.h, and the files of bucket keys. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "cli/lib/core/keyring.h"
+#include "cli/lib/credentials_internal.h"
+#include "cli/lib/files_internal.h"
+#include "cli/lib/shoal_encryption.h"
+#include "crypto/errors.h"
+#include "node/system/system.h"
+
+#define SUFFIX_SIZE 32 /* of the name of a temporary or a forgotten file */
+#define KEY_PATH_SIZE (PATH_MAX - SUFFIX_SIZE)
+
+_Static_assert(SHOAL_RECOVERY_KEY_SIZE == BUCKET_RECOVERY_SIZE && sizeof(struct shoal_key_id) == BUCKET_KEY_ID_SIZE,
+               "the public sizes are those of the format");
+
+/* ---- reading keys ----------------------------------------------------------------------------------------------- */
+
+static bool find_path(const char *bucket, char out[KEY_PATH_SIZE]) {
+    char logins[LOGIN_DIR_SIZE];
+    const char *dir = secure_getenv("SHOAL_BUCKET_KEYS");
+    const int size = dir && dir[0] != '\0'    ? snprintf(out, KEY_PATH_SIZE, "%s/%s.key", dir, bucket)
+                     : login_find_dir(logins) ? snprintf(out, KEY_PATH_SIZE, "%s/buckets/%s.key", logins, bucket)
+                                              : -1;
+    return size > 0 && size < KEY_PATH_SIZE;
+}
+
+/* A directory that this user cannot search holds none of its keys, as under sudo with another user's $HOME. */
+static int load_key(const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {
+    char path[KEY_PATH_SIZE], text[BUCKET_KEY_FILE_SIZE], cause[128];
+    struct stat st;
+    if (!find_path(bucket, path)) {
+        return ERR_NOT_FOUND;
+    }
+    if (lstat(path, &st) != 0 && (errno == ENOENT || errno == ENOTDIR || errno == EACCES)) {
+        return ERR_NOT_FOUND;
+    }
+    const ssize_t size = stat(path, &st) == 0 ? sys_read_file(AT_FDCWD, path, O_NONBLOCK, text, sizeof(text)) : -1;
+    int rc = 0;
+    if (size < 0) {
+        rc = ERR_IO;
+        (void)snprintf(error, CLIENT_ERROR_MAX, "cannot read %.700s: %s", path,
+                       strerror_r(errno, cause, sizeof(cause)));
+    } else if ((st.st_mode & (S_IRWXG | S_IRWXO)) != 0) {
+        rc = ERR_REFUSED;
+        (void)snprintf(error, CLIENT_ERROR_MAX,
+                       "%.700s holds a secret key, but other users can access it; run 'chmod 600' on it", path);
+    } else if (!bucket_key_parse_file(text, (size_t)size, out)) {
+        rc = ERR_ENCRYPTED;
+        (void)snprintf(error, CLIENT_ERROR_MAX,
+                       "the key file %.700s is corrupt; run 'shoal bucket key forget %s', and import the recovery key",
+                       path, bucket);
+    }
+    explicit_bzero(text, sizeof(text));
+    return rc;
+}
+
+int shoal_set_encryption(struct shoal *s, int encryption) {
+    static const struct client_keyring without_threads = {.load = load_key, .hasher = &lib_serial_hasher};
+    static const struct client_keyring keyrings[] = {
+        [SHOAL_ENCRYPTION_KEYS] = {.load = load_key, .hasher = &lib_threaded_hasher},
+        [SHOAL_ENCRYPTION_NO_KEYS] = {.refusal =
+                                          "this server holds no key; use the shoal command on a machine that has it"},
+        [SHOAL_ENCRYPTION_READ_ONLY] = {.refusal = "this server holds no key, so it only serves the ciphertext; write "
+                                                   "with the shoal command on a machine that has the key",
+                                        .reads_ciphertext = true}};
+    if (!s || encryption < 0 || encryption > SHOAL_ENCRYPTION_CIPHERTEXT) {
+        return lib_set_error(ERR_INVALID, "shoal_set_encryption: give a handle, and a value of enum shoal_encryption");
+    }
+    pthread_mutex_lock(&s->mutex);
+    client_set_keyring(s->core, encryption == SHOAL_ENCRYPTION_CIPHERTEXT             ? NULL
+                                : encryption == SHOAL_ENCRYPTION_KEYS && s->no_thread ? &without_threads
+                                                                                      : &keyrings[encryption]);
+    pthread_mutex_unlock(&s->mutex);
+    return 0;
+}
+
+/* ---- the id in the swarm ---------------------------------------------------------------------------------------- */
+
+struct lib_key_id_op {
+    struct shoal_op base;
+    bool known;
+    struct shoal_key_id id;
+};
+
+static const struct lib_family key_id_family = {.size = sizeof(struct lib_key_id_op)};
+
+struct shoal_op *shoal_bucket_key_id(struct shoal *s, const char *bucket) {
+    struct shoal_op *op = lib_begin(s, &key_id_family);
+    return op ? lib_started(op,
+                            client_bucket_key_id(s->core, NULL, bucket ? bucket : "", NAME_PARTITIONS, "bucket stat"))
+              : NULL;
+}
+
+/* A node of an earlier release has no encrypted buckets. */
+static int take_key_id(struct shoal_op *op, void *out) {
+    struct lib_key_id_op *k = (struct lib_key_id_op *)op;
+    const struct client_message *m;
+    const int rc = k->known ? 0 : client_call_next(op->core, &m, NULL);
+    if (rc == 0 && !k->known) {
+        k->known = true;
+        memcpy(k->id.bytes, m->u.bucket.change.key_id, sizeof(k->id.bytes));
+    }
+    *(struct shoal_key_id *)out = k->id;
+    return rc == ERR_VERSION ? 0 : rc;
+}
+
+int shoal_bucket_key_id_result(struct shoal_op *op, struct shoal_key_id *out) {
+    return lib_wait(op, &key_id_family, take_key_id, out);
+}
+
+/* ---- managing keys ---------------------------------------------------------------------------------------------- */
+
+static int file_failed(const char *action, const char *path) {
+    char cause[128];
+    const int error = errno;
+    return lib_set_error(error == ENOSPC ? ERR_NO_SPACE : ERR_IO, "cannot %s %s: %s", action, path,
+                         strerror_r(error, cause, sizeof(cause)));
+}
+
+static int no_key(const char *bucket) {
+    return lib_set_error(ERR_NOT_FOUND, "this machine has no key for bucket %s", bucket);
+}
+
+static int checked_path(const char *bucket, char out[KEY_PATH_SIZE]) {
+    struct name n;
+    if (crypto_init() != 0) {
+        return lib_set_error(ERR_IO, "cannot initialize libsodium");
+    }
+    if (!bucket || name_set_bucket(&n, bucket, strlen(bucket)) != 0 || strcmp(bucket, "default") == 0) {
+        return lib_set_error(ERR_INVALID, "only a bucket with a valid name other than 'default' can be encrypted");
+    }
+    return find_path(bucket, out)
+               ? 0
+               : lib_set_error(ERR_INVALID, "cannot determine the directory of keys; set HOME or SHOAL_BUCKET_KEYS");
+}
+
+int shoal_bucket_key_generate(char out[SHOAL_RECOVERY_KEY_SIZE]) {
+    uint8_t secret[BUCKET_SECRET_SIZE];
+    if (crypto_init() != 0 || getentropy(secret, sizeof(secret)) != 0) {
+        return lib_set_error(ERR_IO, "the system provides no random numbers (getentropy)");
+    }
+    bucket_key_format_recovery(secret, out);
+    explicit_bzero(secret, sizeof(secret));
+    return 0;
+}
+
+/* Without `out`, it only checks the text. */
+static int parse_key(const char *text, size_t size, struct bucket_key *out) {
+    uint8_t secret[BUCKET_SECRET_SIZE];
+    if (crypto_init() != 0 || !text || !bucket_key_parse_recovery(text, size, secret)) {
+        return lib_set_error(ERR_INVALID, "the recovery key is incomplete or mistyped; it is '" BUCKET_KEY_PREFIX
+                                          "' and 16 groups of 4 characters");
+    }
+    const int rc = out ? bucket_key_derive(secret, out) : 0;
+    explicit_bzero(secret, sizeof(secret));
+    return rc ? lib_set_error(rc, "%s", err_text(rc)) : 0;
+}
+
+int shoal_bucket_key_parse(const char *text, size_t size, struct shoal_key_id *out) {
+    struct bucket_key key;
+    const int rc = parse_key(text, size, out ? &key : NULL);
+    if (rc == 0 && out) {
+        memcpy(out->bytes, key.id, sizeof(out->bytes));
+    }
+    bucket_key_release(&key);
+    return rc;
+}
+
+/* The random part keeps concurrent processes, and several forgotten keys of a bucket, apart. */
+static bool unique_path(const char *path, const char *suffix, char out[PATH_MAX]) {
+    uint64_t number = 0;
+    const bool is_random = getentropy(&number, sizeof(number)) == 0;
+    (void)snprintf(out, PATH_MAX, "%s.%016llx.%s", path, (unsigned long long)number, suffix);
+    return is_random;
+}
+
+/* link(2) never replaces a key that another process has just stored. Returns ERR_EXISTS without a message. */
+static int store_key(const char *path, const struct bucket_key *key) {
+    char text[BUCKET_KEY_FILE_SIZE], temporary[PATH_MAX];
+    bucket_key_format_file(key, text);
+    const struct sys_file file = {.bytes = text, .size = strlen(text), .mode = S_IRUSR | S_IWUSR};
+    const bool created = sys_make_parents(path, S_IRWXU) && unique_path(path, "new", temporary) &&
+                         sys_create_file(AT_FDCWD, temporary, &file);
+    const bool stored = created && link(temporary, path) == 0 && sys_sync_parent(AT_FDCWD, path);
+    const int rc = stored ? 0 : created && errno == EEXIST ? ERR_EXISTS : file_failed("write", path);
+    if (created) {
+        (void)unlink(temporary);
+    }
+    explicit_bzero(text, sizeof(text));
+    return rc;
+}
+
+int shoal_bucket_key_import(const char *bucket, const char *text, size_t size) {
+    char path[KEY_PATH_SIZE], error[CLIENT_ERROR_MAX];
+    struct bucket_key key, stored;
+    int rc = checked_path(bucket, path);
+    rc = rc ? rc : parse_key(text, size, &key);
+    rc = rc ? rc : store_key(path, &key);
+    if (rc == ERR_EXISTS && load_key(bucket, &stored, error) == 0 && memcmp(stored.id, key.id, sizeof(key.id)) == 0) {
+        rc = 0;
+    } else if (rc == ERR_EXISTS) {
+        (void)lib_set_error(rc, "%s holds another key; run 'shoal bucket key forget %s' first", path, bucket);
+    }
+    bucket_key_release(&key);
+    bucket_key_release(&stored);
+    return rc;
+}
+
+int shoal_bucket_key_export(const char *bucket, char out[SHOAL_RECOVERY_KEY_SIZE]) {
+    char path[KEY_PATH_SIZE], error[CLIENT_ERROR_MAX];
+    struct bucket_key key;
+    int rc = checked_path(bucket, path);
+    if (rc != 0) {
+        return rc;
+    }
+    rc = load_key(bucket, &key, error);
+    if (rc == 0) {
+        bucket_key_format_recovery(key.secret, out);
+    }
+    bucket_key_release(&key);
+    return rc == ERR_NOT_FOUND ? no_key(bucket) : rc ? lib_set_error(rc, "%s", error) : 0;
+}
+
+int shoal_bucket_key_forget(const char *bucket) {
+    char path[KEY_PATH_SIZE], forgotten[PATH_MAX];
+    const int rc = checked_path(bucket, path);
+    if (rc != 0 || (unique_path(path, "forgotten", forgotten) && rename(path, forgotten) == 0 &&
+                    sys_sync_parent(AT_FDCWD, path))) {
+        return rc;
+    }
+    return errno == ENOENT ? no_key(bucket) : file_failed("rename", path);
+}

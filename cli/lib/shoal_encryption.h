@@ -1,0 +1,47 @@
+/* libshoal: encrypted buckets. The conventions are those of shoal.h.
+ *
+ * If this machine has a key for a bucket, every function on its files encrypts and decrypts names, content and
+ * attributes, and needs no further call. A missing or wrong key gives SHOAL_ERR_ENCRYPTED, and so do multipart uploads,
+ * compositions, transactions, system parts and copies to or from another bucket. A file that was changed without the
+ * key gives SHOAL_ERR_CORRUPT. A listing is sorted in memory before it returns its first name. */
+#ifndef SHOAL_ENCRYPTION_H
+#define SHOAL_ENCRYPTION_H
+
+#include "shoal.h"
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+enum shoal_encryption {
+    SHOAL_ENCRYPTION_KEYS,      /* use this machine's keys; the default of shoal_open */
+    SHOAL_ENCRYPTION_NO_KEYS,   /* refuse encrypted buckets; the default of shoal_open_for */
+    SHOAL_ENCRYPTION_READ_ONLY, /* read their ciphertext, and refuse changes */
+    SHOAL_ENCRYPTION_CIPHERTEXT /* send all names and bytes as they are, as a backup does */
+};
+/* Call it before the handle's first operation on a file. */
+int shoal_set_encryption(struct shoal *s, int encryption);
+
+/* Reads the id of a bucket's key. It is all zeros unless the bucket exists and is encrypted. */
+struct shoal_op *shoal_bucket_key_id(struct shoal *s, const char *bucket);
+int shoal_bucket_key_id_result(struct shoal_op *op, struct shoal_key_id *out);
+
+/* The keys are the files BUCKET.key in $SHOAL_BUCKET_KEYS, or else in the folder `buckets` beside the logins. These
+ * functions leave their message in shoal_error. A recovery key is a secret. */
+#define SHOAL_RECOVERY_KEY_SIZE 91
+/* Writes a new recovery key, and stores nothing. Import it, and then pass its id to shoal_bucket_create. */
+int shoal_bucket_key_generate(char out[SHOAL_RECOVERY_KEY_SIZE]);
+/* Finds a recovery key in pasted or typed text. `out` may be NULL. SHOAL_ERR_INVALID if there is none. */
+int shoal_bucket_key_parse(const char *text, size_t size, struct shoal_key_id *out);
+/* Stores that key durably. SHOAL_ERR_EXISTS if this machine has another one for the bucket. */
+int shoal_bucket_key_import(const char *bucket, const char *text, size_t size);
+/* These two return SHOAL_ERR_NOT_FOUND if this machine has no key for the bucket. */
+int shoal_bucket_key_export(const char *bucket, char out[SHOAL_RECOVERY_KEY_SIZE]);
+/* Stops using the key. Its file is only renamed, because it may be the last copy. */
+int shoal_bucket_key_forget(const char *bucket);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

@@ -1,0 +1,109 @@
+#include "cli/term/bucket_keys.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/term/connect.h"
+
+#define INPUT_MAX 16384
+
+int bucket_keys_find_id(struct shoal *s, const char *bucket, struct shoal_key_id *out, bool *ret_is_encrypted) {
+    struct shoal_op *op = shoal_bucket_key_id(s, bucket);
+    *out = (struct shoal_key_id){0};
+    const int exit_code = cli_report(op, shoal_bucket_key_id_result(op, out));
+    shoal_op_free(op);
+    *ret_is_encrypted = memcmp(out, &(const struct shoal_key_id){0}, sizeof(*out)) != 0;
+    return exit_code;
+}
+
+/* The key is durable before the bucket exists. It stays if the outcome is unknown, and a retry then uses it. */
+int bucket_keys_create(struct shoal *s, const char *bucket) {
+    struct shoal_bucket_options options = {.size = sizeof(options)};
+    char key[SHOAL_RECOVERY_KEY_SIZE];
+    int rc = shoal_bucket_key_export(bucket, key);
+    const bool is_new = rc == SHOAL_ERR_NOT_FOUND;
+    if (is_new && (rc = shoal_bucket_key_generate(key)) == 0) {
+        rc = shoal_bucket_key_import(bucket, key, strlen(key));
+    }
+    const bool is_stored = rc == 0;
+    rc = rc ? rc : shoal_bucket_key_parse(key, strlen(key), &options.key_id);
+    rc = rc ? rc : shoal_finish(shoal_bucket_create(s, bucket, &options));
+    const int exit_code = cli_report_last(rc);
+    if (rc == 0) {
+        cli_error("bucket %s is encrypted with %s. Keep a copy of this recovery key elsewhere: without it, nobody can "
+                  "read the files",
+                  bucket, is_new ? "a new key" : "the key that this machine already had for that name");
+        puts(key);
+    } else if (is_new && is_stored && !shoal_status_is_transient(rc)) {
+        (void)shoal_bucket_key_forget(bucket);
+    }
+    explicit_bzero(key, sizeof(key));
+    return exit_code;
+}
+
+int bucket_keys_export(const char *bucket) {
+    char key[SHOAL_RECOVERY_KEY_SIZE];
+    const int rc = shoal_bucket_key_export(bucket, key);
+    if (rc == 0) {
+        puts(key);
+    }
+    explicit_bzero(key, sizeof(key));
+    return cli_report_last(rc);
+}
+
+/* A terminal sends no end of file after a paste, so the input also ends with the key, or there with an empty line. */
+static ssize_t read_key(char out[INPUT_MAX]) {
+    const bool is_terminal = isatty(STDIN_FILENO);
+    size_t size = 0;
+    if (is_terminal) {
+        fputs("Recovery key (an empty line ends it): ", stderr);
+    }
+    while (size < INPUT_MAX && shoal_bucket_key_parse(out, size, NULL) != 0) {
+        const ssize_t got = read(STDIN_FILENO, out + size, INPUT_MAX - size);
+        if (got < 0 && errno != EINTR) {
+            return -1;
+        }
+        if (got == 0 || (is_terminal && got == 1 && out[size] == '\n')) {
+            break;
+        }
+        size += got > 0 ? (size_t)got : 0;
+    }
+    return (ssize_t)size;
+}
+
+static int store_if_right(const char *bucket, const struct shoal_key_id *expected, const char *text, size_t size) {
+    struct shoal_key_id id;
+    const int rc = shoal_bucket_key_parse(text, size, &id);
+    if (rc == 0 && memcmp(&id, expected, sizeof(id)) != 0) {
+        cli_error("this is the wrong key for bucket %s: it is valid, but belongs to another bucket", bucket);
+        return CLI_FAILED;
+    }
+    return cli_report_last(rc ? rc : shoal_bucket_key_import(bucket, text, size));
+}
+
+int bucket_keys_import(struct shoal *s, const char *bucket) {
+    char text[INPUT_MAX] = "";
+    struct shoal_key_id expected;
+    bool is_encrypted = false;
+    int exit_code = bucket_keys_find_id(s, bucket, &expected, &is_encrypted);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    if (!is_encrypted) {
+        cli_error("the swarm has no encrypted bucket %s; see 'shoal bucket ls'", bucket);
+        return CLI_NOT_FOUND;
+    }
+    const ssize_t size = read_key(text);
+    if (size < 0) {
+        cli_error("cannot read the recovery key from standard input: %s", strerror(errno));
+    }
+    exit_code = size < 0 ? CLI_FAILED : store_if_right(bucket, &expected, text, (size_t)size);
+    explicit_bzero(text, sizeof(text));
+    return exit_code;
+}
+
+int bucket_keys_forget(const char *bucket) {
+    return cli_report_last(shoal_bucket_key_forget(bucket));
+}
