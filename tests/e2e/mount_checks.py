@@ -123,6 +123,16 @@ def fresh_reads(a, b, rounds):
             assert (b / "file").read_text() == text, f"a stale read in turn {turn}: {how}"
 
 
+def shortened(a, b, _rounds):
+    """B reads without a stat, while its kernel still has the old size."""
+    for size in range(100_000, 3 * MIB, 250_000):
+        (b / "file").write_bytes(os.urandom(5 * MIB))
+        os.truncate(a / "file", size)
+        fd = os.open(b / "file", os.O_RDONLY)
+        assert len(os.pread(fd, size + MIB, 0)) == size
+        os.close(fd)
+
+
 def create_all(top, _number, barrier, rounds):
     won = set()
     for turn in range(rounds):

@@ -218,7 +218,7 @@ static void call_stop(struct client_op *op) {
             mount_wake(c->mount); /* the other call may be the handle's release */
         }
     }
-    if (c->in.kind == SHOAL_FS_LOCK || c->in.kind == SHOAL_FS_RELEASE) {
+    if (c->in.kind == SHOAL_FS_LOCK || c->in.kind == SHOAL_FS_RELEASE || c->in.kind == SHOAL_FS_READ) {
         mount_wake(c->mount); /* another one may have waited for its turn */
     }
     if (c->file) {

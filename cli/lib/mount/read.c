@@ -108,10 +108,22 @@ static int read_part(struct mount_call *c, uint64_t offset, uint32_t size) {
     return 0;
 }
 
+static bool has_lower_read(const struct mount_call *c) {
+    const struct mount_call *other;
+    LIST_FOREACH(other, &c->mount->calls, link) {
+        if (other->file == c->file && other->in.kind == SHOAL_FS_READ && other->in.offset < c->in.offset) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* If another mount has shortened the file, the kernel takes the new size from the first short read that ends, and
+ * fills the rest with zeros. A read beyond the end therefore must not overtake the read that contains the end. */
 void read_step(struct mount_call *c) {
     const uint64_t size = file_inode(c->file).size, rest = size > c->in.offset ? size - c->in.offset : 0;
     uint64_t length = c->in.length < READ_MAX ? c->in.length : READ_MAX;
-    int rc = 0;
+    int rc = rest == 0 && has_lower_read(c) ? EAGAIN : 0;
     length = length < rest ? length : rest;
     while (rc == 0 && c->out.size < length) {
         const uint64_t offset = c->in.offset + c->out.size, space = FS_BLOCK - offset % FS_BLOCK;
