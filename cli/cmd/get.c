@@ -15,6 +15,7 @@
 #include "cli/term/progress.h"
 #include "cli/tree/transfer.h"
 #include "crypto/check.h"
+#include "node/base/s3_record.h"
 
 #define PART_SIZE 4 /* bytes of the version that identify its partial file */
 
@@ -257,6 +258,10 @@ static int get_open(struct get *g, const struct node_guard *guard, const struct 
         cli_error("get %s: the file was replaced just now; retry", g->name);
         g->output.kept = false;
         return CLI_FAILED;
+    }
+    if (!g->request.raw && (*ret_stored)->size > 0 &&
+        s3_record_is_encrypted((*ret_stored)->system.summary, (*ret_stored)->system.summary_size)) {
+        cli_error(S3_RECORD_CIPHERTEXT_WARNING, g->name);
     }
     const char *path = g->resumes ? NULL : get_local_path(g, &(*ret_stored)->attributes);
     if (path && output_open(&g->output, path, g->base, guard) != 0) {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/term/command.h"
 #include "cli/tree/safe_path.h"
 #include "node/base/s3_record.h"
 
@@ -40,7 +41,10 @@ int input_fetch(struct shoal *s, const char *name, struct shoal_version version,
 int input_pin(struct shoal *s, const char *name, const struct shoal_file *file, struct shoal_digest *out,
               char error[INPUT_ERROR_SIZE]) {
     *out = file->digest;
-    /* The fetch of an encrypted object fails here, and not later on each agent. */
-    const bool fetches = file->composed || s3_record_is_encrypted(file->system.summary, file->system.summary_size);
-    return fetches ? input_fetch(s, name, file->version, -1, out, error) : 0;
+    /* The fetch of an SSE-S3 object fails here, and not later on each agent. */
+    const bool has_master_key = s3_record_has_master_key(file->system.details, file->system.details_size);
+    if (!has_master_key && s3_record_is_encrypted(file->system.summary, file->system.summary_size)) {
+        cli_error(S3_RECORD_CIPHERTEXT_WARNING, name);
+    }
+    return file->composed || has_master_key ? input_fetch(s, name, file->version, -1, out, error) : 0;
 }

@@ -152,7 +152,7 @@ struct shoal_get_options {
     bool resume;     /* the caller has the bytes before `offset`, and passes them to shoal_get_have before it reads */
     bool as_object;  /* a marker, or an offset past the end, gives the description and no bytes */
     uint32_t window; /* bytes that the node may send ahead of shoal_read; the default is 4 MiB */
-    bool raw;        /* return the ciphertext of an object with SSE-C or SSE-S3, instead of SHOAL_ERR_DENIED */
+    bool raw;        /* return the ciphertext of an object with SSE-S3, instead of SHOAL_ERR_DENIED */
     uint8_t padding[7];
 };
 /* Reads a file. All bytes come from one version, which stays readable on that node even if it is replaced or removed.

@@ -11,6 +11,7 @@
 #include "cli/tree/safe_path.h"
 
 #define VARIABLE "SHOAL_CREDENTIALS="
+#define SSE_KEY_WORD "shoal-sse-key:"
 #define KEY_DIGITS 64
 #define FILE_SIZE_MAX 65536
 #define HEAD_SIZE 4096 /* the secret is near the start */
@@ -25,6 +26,12 @@ static bool has_key_after(const char *text, const char *mark) {
     return key && strspn(key + strlen(mark), "0123456789abcdefABCDEF") == KEY_DIGITS;
 }
 
+/* Master keys may follow a variable's name, other words or a comment mark. */
+static bool line_has_master_key(const char *line) {
+    const char *word = strstr(line, SSE_KEY_WORD);
+    return word && word < strchrnul(line, '\n') && has_key_after(word + strlen(SSE_KEY_WORD), ":");
+}
+
 /* Returns true for an empty line, a comment, or another variable in the environment file of a service. */
 static bool is_preamble(char *line) {
     char *name = skip(line, "export ");
@@ -37,6 +44,9 @@ static bool is_preamble(char *line) {
 static bool is_secret(char *text) {
     text = text_skip_blanks(text);
     while (is_preamble(text)) {
+        if (line_has_master_key(text)) {
+            return true;
+        }
         text = text_skip_blanks(skip(strchrnul(text, '\n'), "\n"));
     }
     text = skip(skip(text, "export "), VARIABLE);
@@ -47,8 +57,8 @@ static bool is_secret(char *text) {
     if (skip(text, "shoal-job-secret") > text || skip(text, "shoal-identity-") > text) {
         return has_key_after(text, " ");
     }
-    if (skip(text, "shoal-sse-key:") > text) {
-        return has_key_after(skip(text, "shoal-sse-key:"), ":");
+    if (skip(text, SSE_KEY_WORD) > text) {
+        return line_has_master_key(text);
     }
     if (skip(text, BUCKET_KEY_PREFIX) > text) {
         return shoal_bucket_key_parse(text, strlen(text), NULL) == 0;

@@ -20,7 +20,8 @@ from test_signatures import post
 SEGMENT = 64 * 1024
 KEY, OTHER_KEY = ({"SSECustomerAlgorithm": "AES256", "SSECustomerKey": letter * 32} for letter in "ab")
 SSE = {"ServerSideEncryption": "AES256"}
-ENCRYPTED = ["c", "s3", "copy"]
+WITH_SSE_S3 = ["s3", "copy"]
+ENCRYPTED = ["c", *WITH_SSE_S3]
 NUMBERS = itertools.count(1)
 REFUSAL = b"read it through an S3 gateway"
 NOT_IMPLEMENTED = (501, "NotImplemented")
@@ -103,7 +104,7 @@ def test_nothing_is_readable_without_the_key(s3, swarm, bucket):
     assert error_of(read, s3, bucket, "a") == (400, "InvalidRequest")
     assert error_of(read, s3, bucket, "a", **OTHER_KEY) == (400, "InvalidArgument")
     assert error_of(s3.copy_object, Bucket=bucket, Key="b", CopySource=f"{bucket}/a") == (400, "InvalidRequest")
-    stored = swarm.run("get", "--raw", f"{bucket}/a", "-").stdout
+    stored = swarm.run("get", f"{bucket}/a", "-").stdout
     assert len(stored) > len(data) and data not in stored
 
 
@@ -172,6 +173,14 @@ def test_sse_s3_uploads_and_copies(keyed: Any, safe: str) -> None:
         assert (got["Body"].read(), "ServerSideEncryption" in got) == (whole, target is SSE)
 
 
+@pytest.mark.parametrize("last", [b"", b"x"])
+def test_sse_s3_completes_a_short_part(keyed: Any, safe: str, last: bytes) -> None:
+    upload = Upload(keyed, safe, "a", **SSE)
+    upload.add(1, last)
+    upload.complete()
+    assert read(keyed, safe, "a") == last
+
+
 def test_a_default_encrypts_every_new_object(keyless: Any, keyed: Any, small: Swarm, safe: str) -> None:
     marker = b"a marker in the content of " + safe.encode()
     keyed.put_object(Bucket=safe, Key="old", Body=b"old")
@@ -226,41 +235,57 @@ def test_a_form_and_a_website_use_sse_s3(keyed: Any, keyed_gateway: Gateway, saf
     assert keyed_gateway.raw("GET", "/", {"host": f"{safe}.web.test"}, key=None).body == b"page"
 
 
-def test_no_command_returns_ciphertext(keyed: Any, small: Swarm, mixed: str, tmp_path: pathlib.Path) -> None:
+def test_no_command_returns_sse_s3(keyed: Any, small: Swarm, mixed: str, tmp_path: pathlib.Path) -> None:
     out, backup = tmp_path / "out", tmp_path / "backup"
     out.mkdir()
-    for name in (f"{mixed}/{key}" for key in ENCRYPTED):
+    for name in (f"{mixed}/{key}" for key in WITH_SSE_S3):
         for command in ["get", "--resume", name, out], ["cat", name], ["compose", f"{mixed}/joined", name, f"{mixed}/plain"]:
             result = small.run(*command)
             assert (result.returncode, result.stdout, REFUSAL in result.stderr) == (1, b"", True), command
     assert small.run("sync", "--back", out, f"{mixed}/").returncode == 1
     small.shoal("backup", backup)
     assert small.run("restore", "--to", out / "restored", backup, f"{mixed}/").returncode == 1
-    assert [f.name for f in out.rglob("*") if f.is_file()] == ["plain", "plain"]
+    assert sorted(f.name for f in out.rglob("*") if f.is_file()) == ["c", "plain", "plain"]
     assert len(list(out.rglob("folder/copy"))) == 2
     small.shoal("rm", "--now", f"{mixed}/copy")
     small.shoal("restore", backup, f"{mixed}/copy")
     assert read(keyed, mixed, "copy") == content(MIB)
 
 
-def test_the_dashboard_returns_no_ciphertext(small: Swarm, mixed: str, tmp_path: pathlib.Path) -> None:
+def test_commands_return_sse_c_with_a_warning(small: Swarm, mixed: str, safe: str, tmp_path: pathlib.Path) -> None:
+    name, warning = f"{mixed}/c", f"warning: {mixed}/c is encrypted with SSE-C".encode()
+    stored = small.run("get", "--raw", name, "-").stdout
+    for command in ["get", name, tmp_path / "got"], ["cat", name], ["compose", f"{safe}/joined", name, name]:
+        result = small.run(*command)
+        assert (result.returncode, warning in result.stderr) == (0, True), command
+    assert warning in small.run("sync", "--back", tmp_path, f"{mixed}/").stderr
+    assert len(stored) == len(b"data") + 28
+    assert (tmp_path / "got").read_bytes() == (tmp_path / "c").read_bytes() == stored
+    assert small.run("cat", f"{safe}/joined").stdout == 2 * stored
+
+
+def test_the_dashboard_refuses_only_sse_s3(small: Swarm, mixed: str, tmp_path: pathlib.Path) -> None:
     headers = {"Authorization": "Bearer " + small.shoal("web", "token").strip()}
     web = Process(tmp_path / "web", "web", "-d", small.data(1), "--listen", "127.0.0.1:0")
     try:
-        for name in (f"{mixed}/{key}" for key in ENCRYPTED):
+        for name in (f"{mixed}/{key}" for key in WITH_SSE_S3):
             for request in ("GET", f"/api/content?name={name}"), ("POST", "/api/share", json.dumps({"name": name})):
                 with contextlib.closing(http.client.HTTPConnection("127.0.0.1", web.port)) as connection:
                     connection.request(*request, headers=headers)
                     response = connection.getresponse()
                     assert (response.status, REFUSAL in response.read()) == (403, True), request
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", web.port)) as connection:
+            connection.request("GET", f"/api/content?name={mixed}/c", headers=headers)
+            assert connection.getresponse().read() == small.run("cat", f"{mixed}/c").stdout
     finally:
         web.stop()
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(not os.access("/dev/fuse", os.W_OK) or not shutil.which("fusermount3"), reason="needs FUSE")
-def test_a_mount_returns_no_ciphertext(small: Swarm, mixed: str, tmp_path: pathlib.Path) -> None:
-    with subprocess.Popen([SHOAL, "mount", "-d", small.data(1), "-f", "-r", mixed, tmp_path]) as mount:
+def test_a_mount_returns_no_ciphertext(keyed: Any, small: Swarm, mixed: str, tmp_path: pathlib.Path) -> None:
+    writes = mixed == "mixed-fs"
+    with subprocess.Popen([SHOAL, "mount", "-d", small.data(1), "-f" if writes else "-fr", mixed, tmp_path]) as mount:
         try:
             wait_for("the mount", lambda: tmp_path.is_mount() or mount.poll() is not None)
             if not tmp_path.is_mount():
@@ -269,6 +294,15 @@ def test_a_mount_returns_no_ciphertext(small: Swarm, mixed: str, tmp_path: pathl
             for key in ENCRYPTED:
                 with pytest.raises(PermissionError):
                     (tmp_path / key).read_bytes()
+            if writes:
+                for size in 1, 2 * MIB:
+                    with pytest.raises(OSError, match="Invalid argument"):
+                        os.truncate(tmp_path / "s3", size)
+                assert read(keyed, mixed, "s3") == content(MIB)
+                keyed.put_object(Bucket=mixed, Key="emptied", Body=b"data", **SSE)
+                os.truncate(tmp_path / "emptied", 0)
+                assert (tmp_path / "emptied").read_bytes() == b""
+                (tmp_path / "emptied").unlink()
         finally:
             mount.terminate()
 
@@ -278,8 +312,20 @@ def test_a_key_file_is_private(small: Swarm, key_file: pathlib.Path, safe: str) 
     for verb, name in ("add", "first"), ("use", "missing"):
         assert small.run("sse-key", verb, key_file, name).returncode == 1
     assert (key_file.read_bytes(), key_file.stat().st_mode & 0o777) == (before, 0o600)
+    for number, start in enumerate([b"A=1\nSHOAL_S3_SSE_KEYS=", b"export SHOAL_S3_SSE_KEYS='shoal-sse-use:first,"]):
+        (key_file.parent / f"{number}.keys").write_bytes(start + before)
+    (key_file.parent / "template").write_text("SHOAL_S3_SSE_KEYS=shoal-sse-key:NAME:DIGITS\n" * 2)
     small.run("put", "-r", key_file.parent, f"{safe}/")
-    assert not [f for f in json.loads(small.shoal("ls", "-r", "--json", f"{safe}/")) if f["name"].endswith("keys")]
+    listed = json.loads(small.shoal("ls", "-r", "--json", f"{safe}/"))
+    assert [f["name"].rpartition("/")[2] for f in listed] == ["template"]
+
+
+def test_rewrap_refuses_a_login_with_prefixes(small: Swarm, key_file: pathlib.Path, safe: str) -> None:
+    ticket = small.shoal("invite", "--client", "--prefix", f"{safe}/").encode()
+    login = subprocess.run([SHOAL, "login", "--print"], input=ticket, capture_output=True, check=True)
+    env = {"SHOAL_CREDENTIALS": login.stdout.decode().strip()}
+    result = subprocess.run([SHOAL, "sse-key", "rewrap", key_file], env=env, capture_output=True, check=False)
+    assert (result.returncode, b"limited to prefixes" in result.stderr) == (1, True)
 
 
 def test_a_master_key_is_retired(keyless: Any, small: Swarm, tmp_path: pathlib.Path, safe: str) -> None:
@@ -319,3 +365,4 @@ def test_a_master_key_is_retired(keyless: Any, small: Swarm, tmp_path: pathlib.P
     assert (read(client, safe, "open"), read(client, safe, "undo")) == (b"3", b"0")
     reload(small.shoal("sse-key", "add", "-", "new"))
     assert error_of(read, client, safe, "a") == (500, "InternalError")
+    assert left_behind() == ["a", "a", "open", "undo", "undo"]

@@ -151,6 +151,14 @@ static void a_segment_opens_only_unchanged_and_at_its_position(void **state) {
     assert_false(opens(cipher, (struct s3_segment){3, 8, true, 5}, none));
     assert_false(opens(cipher, (struct s3_segment){3, 7, false, 5}, none));
     assert_true(opens(cipher, (struct s3_segment){3, 7, true, 5}, none));
+
+    struct s3_summary part = {.size = 1};
+    assert_true(s3_cipher_accepts_part(cipher, &part));
+    part.size = 0;
+    assert_false(s3_cipher_accepts_part(cipher, &part));
+    s3_hash_bytes(S3_MD5, (const uint8_t *)"", 0, part.md5);
+    s3_cipher_hide_md5(cipher, &part);
+    assert_true(s3_cipher_accepts_part(cipher, &part));
     s3_call_free(call);
 }
 
@@ -166,13 +174,15 @@ static void a_key_file_is_read_whole_or_not_at_all(void **state) {
                                           S3_KEY_WORD ":" DIGITS,
                                           S3_KEY_WORD DIGITS ":" DIGITS,
                                           KEY_A " " KEY_A,
+                                          KEY_A ",# rotated," S3_KEY_WORD "b:" DIGITS,
+                                          KEY_A ", # rotated, " S3_USE_WORD "a",
                                           KEY_A " " S3_USE_WORD "b",
                                           KEY_A " " S3_USE_WORD};
     struct s3_master_keys keys;
     char error[S3_KEYS_ERROR_SIZE];
     (void)state;
-    assert_true(s3_master_keys_parse("# keys\r\n" KEY_A "," S3_KEY_WORD "b:" DIGITS "\n" S3_USE_WORD "gone " S3_USE_WORD
-                                     "b # since May",
+    assert_true(s3_master_keys_parse("# keys, one retired\r\n#" KEY_A "\n" KEY_A "," S3_KEY_WORD "b:" DIGITS
+                                     "\n" S3_USE_WORD "gone " S3_USE_WORD "b # since May",
                                      &keys, error));
     for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
         assert_false(s3_master_keys_parse(invalid[i], &keys, error));
@@ -182,7 +192,7 @@ static void a_key_file_is_read_whole_or_not_at_all(void **state) {
     assert_int_equal(keys.current, 1);
 }
 
-/* The key was wrapped with PyNaCl. */
+/* The key was wrapped in Python, with hashlib and libsodium. */
 static void a_wrapped_key_opens_only_unchanged_and_for_its_parts(void **state) {
     struct s3_object o = {
         .summary = {.size = 7, .part_count = 2}, .part_table = (const uint8_t *)"ab", .part_table_size = 2};
@@ -193,23 +203,25 @@ static void a_wrapped_key_opens_only_unchanged_and_for_its_parts(void **state) {
     assert_true(s3_master_keys_parse(KEY_A, &keys, error));
     memcpy(o.encryption.wrapped_key,
            bytes_of("6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e6e94cc274b7c3aaf42775b519a"
-                    "3ae293250014010a1a8e01509b302c52c2d46e48fb63967eff752a8972b75300319de431"),
+                    "3ae293250014010a1a8e01509b302c52c2d46e483a3d3a4538689f2295ede2abe18e65f9"),
            S3_WRAPPED_KEY_SIZE);
-    assert_true(s3_unwrap_key(&keys.at[0], &o, key));
+    assert_false(s3_unwrap_key(&keys.at[0], &o, true, key));
+    assert_true(s3_unwrap_key(&keys.at[0], &o, false, key));
     assert_memory_equal(key, "kkkkkkkkkkkkkkkkkkkkkkkkkkkkkkkk", sizeof(key));
-    struct s3_object changed[] = {o, o, o, o};
-    s3_wrap_key(&keys, key, &changed[0]);
-    s3_wrap_key(&keys, key, &changed[1]);
+    struct s3_object changed[] = {o, o, o, o, o};
+    s3_wrap_key(&keys, key, true, &changed[4]);
+    s3_wrap_key(&keys, key, false, &changed[0]);
+    s3_wrap_key(&keys, key, false, &changed[1]);
     assert_memory_not_equal(changed[0].encryption.wrapped_key, changed[1].encryption.wrapped_key, S3_WRAPPED_KEY_SIZE);
     changed[0].summary.size--;
     changed[1].summary.part_count--;
     changed[2].part_table = (const uint8_t *)"ba";
     changed[3].encryption.wrapped_key[S3_KEY_SIZE] ^= 1;
     for (size_t i = 0; i < sizeof(changed) / sizeof(changed[0]); i++) {
-        assert_false(s3_unwrap_key(&keys.at[0], &changed[i], key));
+        assert_false(s3_unwrap_key(&keys.at[0], &changed[i], false, key));
     }
     keys.at[0].bytes[0] ^= 1;
-    assert_false(s3_unwrap_key(&keys.at[0], &o, key));
+    assert_false(s3_unwrap_key(&keys.at[0], &o, false, key));
 }
 
 static int release_arena(void **state) {

@@ -1,4 +1,5 @@
 /* The cases of node/machine/fs that the model does not reach: limits, work in steps, flat commands and corrupt rows. */
+#include "node/base/s3_record.h"
 #include "tests/unit/fs_world.h"
 
 #define MANY (3 * FS_PAGE_MAX + 7)
@@ -64,6 +65,46 @@ static void each_step_of_a_truncation_leaves_a_prefix(void **state) {
         blocks = left;
     }
     assert_int_equal(world_rows(w, TABLE_OUTBOX), MANY - 1);
+}
+
+/* Stores a struct fs_description, as the put of an S3 gateway does. */
+static void mark_as_encrypted(struct world *w, uint64_t inode) {
+    const struct digest unknown = {0};
+    struct buf summary, value;
+    buf_init(&summary, FS_DATA_MAX);
+    buf_init(&value, FS_DATA_MAX);
+    s3_record_summary_encode(&(const struct s3_record_summary){.encrypted = true}, &summary);
+    const struct attributes a = {.system = {.summary = summary.bytes, .summary_size = summary.size}};
+    cbor_put_array(&value, 5);
+    cbor_put_uint(&value, 0);
+    cbor_put_uint(&value, 0);
+    cbor_put_bytes(&value, unknown.bytes, sizeof(unknown.bytes));
+    schema_encode(&attributes_schema, &a, &value);
+    schema_encode(&system_schema, &a.system, &value);
+    (void)tree_ok(w, (struct fs_request){FS_SETXATTR, .inode = inode, .name = bytes_of("shoal.object"),
+                                         .data = fs_bytes_of(&value)});
+    buf_release(&summary);
+    buf_release(&value);
+}
+
+static void an_encrypted_file_can_only_be_emptied(void **state) {
+    struct world *w = *state;
+    const uint64_t inode = file_of(w, "f", MANY), plain = file_of(w, "g", 1);
+    const struct fs_extent e = whole(0, 1);
+    const struct fs_request refused[] = {{FS_SETATTR, .inode = inode, .set = {FS_SET_SIZE, .size = 5}},
+                                         {FS_PUNCH, .inode = inode, .length = FS_BLOCK},
+                                         {FS_CLONE, .inode = inode, .to_inode = plain, .length = FS_BLOCK},
+                                         {FS_CLONE, .inode = plain, .to_inode = inode, .length = FS_BLOCK}};
+    mark_as_encrypted(w, inode);
+    for (size_t i = 0; i < COUNT(refused); i++) {
+        assert_int_equal(tree_run(w, refused[i]).refusal, FS_INVALID);
+    }
+    for (bool more = true; more;) {
+        assert_int_equal(write_extents(w, inode, &e, 1), FS_INVALID);
+        more = tree_ok(w, (struct fs_request){FS_SETATTR, .inode = inode, .set = {FS_SET_SIZE}}).more;
+    }
+    assert_int_equal(tree_rows(w, FS_TAG_XATTR), 0);
+    assert_int_equal(write_extents(w, inode, &e, 1), FS_OK);
 }
 
 static void large_punches_and_clones_take_steps(void **state) {
@@ -334,6 +375,7 @@ static void a_tree_whose_counts_are_lost_is_not_empty(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(each_step_of_a_truncation_leaves_a_prefix),
+        TEST(an_encrypted_file_can_only_be_emptied),
         TEST(large_punches_and_clones_take_steps),
         TEST(a_snapshot_keeps_a_file_that_is_being_deleted),
         TEST(a_listing_continues_after_a_removed_entry),

@@ -41,8 +41,8 @@ static uint64_t shared_returns(struct web_request *r) {
 }
 
 /* Returns false after sending an error. */
-static bool check_unencrypted(struct web_request *r, const struct shoal_file *f) {
-    if (s3_record_is_encrypted(f->system.summary, f->system.summary_size)) {
+static bool check_no_master_key(struct web_request *r, const struct shoal_file *f) {
+    if (s3_record_has_master_key(f->system.details, f->system.details_size)) {
         web_fail(r, SHOAL_ERR_DENIED, S3_RECORD_ENCRYPTED);
     }
     return !r->over;
@@ -135,7 +135,7 @@ static void file_found(struct web_request *r) {
                                                    returns_of(f) != shared_returns(r))))) {
         web_fail(r, SHOAL_ERR_NOT_FOUND, "the shared file was replaced or removed");
     }
-    if (r->over || !web_has_result(r, rc) || !check_unencrypted(r, f)) {
+    if (r->over || !web_has_result(r, rc) || !check_no_master_key(r, f)) {
         return;
     }
     d->file_size = f->size;
@@ -219,7 +219,7 @@ static void share_signed(struct web_request *r) {
 static void share_found(struct web_request *r) {
     struct web_share *s = r->state;
     const struct shoal_file *f;
-    if (web_has_result(r, shoal_file_info(r->op, &f)) && check_unencrypted(r, f)) {
+    if (web_has_result(r, shoal_file_info(r->op, &f)) && check_no_master_key(r, f)) {
         s->version = web_version_text(r, &f->version);
         s->returns = returns_of(f);
         web_follow(r, shoal_attest(r->shoal, share_purpose(r, s->name, s->version, s->returns), s->lifetime_ms),

@@ -175,7 +175,7 @@ static struct client_op *begin_call(struct client_get *g, const struct client_me
 
 static void take_head(struct client_get *g, const struct client_message *m) {
     const struct system_part *system = &m->u.head.attributes.system;
-    if (!g->raw && m->u.head.size > 0 && s3_record_is_encrypted(system->summary, system->summary_size)) {
+    if (!g->raw && m->u.head.size > 0 && s3_record_has_master_key(system->details, system->details_size)) {
         client_op_fail(&g->op, ERR_DENIED, "get %.*s: " S3_RECORD_ENCRYPTED, (int)g->request.u.get.name.size, g->name);
         return;
     }

@@ -14,10 +14,10 @@
 
 /* ---- queries ---- */
 
-static int report_encryption(struct fs_tree *x, const struct fs_inode *inode) {
+static int find_encryption(const struct fs_tree *x, const struct fs_inode *inode, bool *ret_encrypted) {
     struct fs_description d;
     const int rc = fs_description_get(x, inode, &d);
-    x->response.number = s3_record_is_encrypted(d.attributes.system.summary, d.attributes.system.summary_size);
+    *ret_encrypted = s3_record_is_encrypted(d.attributes.system.summary, d.attributes.system.summary_size);
     return rc;
 }
 
@@ -28,7 +28,9 @@ int fs_getattr(struct fs_tree *x) {
     if (fs_stops(x, rc) || !(x->q->flags & FS_WITH_DATA)) {
         return rc;
     }
-    rc = report_encryption(x, inode);
+    bool encrypted = false;
+    rc = find_encryption(x, inode, &encrypted);
+    x->response.number = encrypted;
     rc = rc == 0 && inode->size <= FS_PATCH_BYTES ? fs_block_get(x, inode->number, 0, &b) : rc;
     x->response.more = inode->size > FS_PATCH_BYTES || b.chunk.size > 0;
     x->response.data = x->response.more ? (struct space_bytes){0} : b.patches;
@@ -72,6 +74,15 @@ int fs_seek(struct fs_tree *x) {
 static int content_changes(struct fs_tree *x, struct fs_inode *inode) {
     inode->content++;
     return fs_description_clear(x, inode);
+}
+
+/* As fs_file_get, but refuses a file that an S3 gateway has encrypted. A change deletes its description, and a clone
+ * has none, so the key would be lost and the ciphertext would pass for plain content. */
+static int plain_file_get(struct fs_tree *x, uint64_t number, struct fs_inode *out) {
+    bool encrypted = false;
+    int rc = fs_file_get(x, number, out);
+    rc = fs_stops(x, rc) || out->size == 0 ? rc : find_encryption(x, out, &encrypted);
+    return rc == 0 && encrypted ? fs_refuse(x, FS_INVALID) : rc;
 }
 
 /* ---- removing content ---- */
@@ -132,22 +143,31 @@ static int shrink(struct fs_tree *x, struct fs_inode *inode, uint64_t size) {
     return fs_block_set(x, inode, first - 1, &last);
 }
 
+/* An encrypted file keeps its description until the last step, when no ciphertext is left. */
+static int resize(struct fs_tree *x, struct fs_inode *inode, uint64_t size) {
+    bool encrypted = false;
+    int rc = 0;
+    inode->content++;
+    inode->modified_ns = x->q->now_ns;
+    if (size < inode->size) {
+        rc = shrink(x, inode, size);
+    } else {
+        inode->size = size;
+    }
+    rc = rc == 0 && x->response.more ? find_encryption(x, inode, &encrypted) : rc;
+    return rc != 0 || encrypted ? rc : fs_description_clear(x, inode);
+}
+
 int fs_setattr(struct fs_tree *x) {
     const struct fs_set *set = &x->q->set;
     struct fs_inode *inode = &x->response.inode;
     const bool has_size = set->parts & FS_SET_SIZE;
-    int rc = (has_size ? fs_file_get : fs_inode_get)(x, x->q->inode, inode);
+    int rc = (!has_size ? fs_inode_get : set->size > 0 ? plain_file_get : fs_file_get)(x, x->q->inode, inode);
     if (fs_stops(x, rc) || (has_size && set->size > FS_SIZE_MAX)) {
         return rc ? rc : fs_refuse(x, FS_TOO_LARGE);
     }
     if (has_size && (set->size > inode->size || !(set->parts & FS_SET_AT_LEAST))) {
-        rc = content_changes(x, inode);
-        inode->modified_ns = x->q->now_ns;
-        if (rc == 0 && set->size < inode->size) {
-            rc = shrink(x, inode, set->size);
-        } else {
-            inode->size = set->size;
-        }
+        rc = resize(x, inode, set->size);
     } else if (fs_is_directory(inode) && (set->parts & (FS_SET_MODE | FS_SET_UID | FS_SET_GID))) {
         rc = fs_description_adopt(x, inode);
     }
@@ -158,7 +178,7 @@ int fs_setattr(struct fs_tree *x) {
 int fs_punch(struct fs_tree *x) {
     const struct fs_request *q = x->q;
     struct fs_inode *inode = &x->response.inode;
-    int rc = fs_file_get(x, q->inode, inode);
+    int rc = plain_file_get(x, q->inode, inode);
     if (fs_stops(x, rc) || q->offset % FS_BLOCK != 0 || q->length % FS_BLOCK != 0) {
         return rc ? rc : fs_refuse(x, FS_INVALID);
     }
@@ -226,7 +246,7 @@ static int check_extents(struct fs_tree *x) {
 int fs_write(struct fs_tree *x) {
     struct rows_reader rows = fs_rows(&fs_extent_schema, x->q->data, FS_PAGE_MAX);
     struct fs_inode *inode = &x->response.inode;
-    int rc = fs_file_get(x, x->q->inode, inode);
+    int rc = plain_file_get(x, x->q->inode, inode);
     rc = fs_stops(x, rc) ? rc : check_extents(x);
     if (fs_stops(x, rc)) {
         return rc;
@@ -283,8 +303,8 @@ int fs_clone(struct fs_tree *x) {
     if (q->offset % FS_BLOCK != 0 || q->to_offset % FS_BLOCK != 0 || q->inode == q->to_inode) {
         return fs_refuse(x, FS_FOLD);
     }
-    int rc = fs_file_get(x, q->inode, inode);
-    rc = fs_stops(x, rc) ? rc : fs_file_get(x, q->to_inode, &source);
+    int rc = plain_file_get(x, q->inode, inode);
+    rc = fs_stops(x, rc) ? rc : plain_file_get(x, q->to_inode, &source);
     rc = fs_stops(x, rc) ? rc : check_clone(x, &source, &length);
     if (fs_stops(x, rc) || length == 0) {
         return rc;

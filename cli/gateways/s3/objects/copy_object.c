@@ -187,7 +187,7 @@ static void read_source(struct s3_request *r, struct s3_copy *c, enum s3_algorit
     c->is_read = false;
     s3_hash_init(&c->md5, S3_MD5);
     s3_hash_init(&c->checksum, algorithm != S3_NO_CHECKSUM ? algorithm : s3_target_default_checksum(&c->target));
-    if (!s3_target_encode(r, &c->target)) {
+    if (!s3_target_encode_provisional(r, &c->target)) {
         return;
     }
     if (c->rewrites) {

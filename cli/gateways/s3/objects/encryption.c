@@ -118,7 +118,8 @@ static bool check_requested_encryption(struct s3_request *r) {
 }
 
 /* Another gateway may have a key that this one lacks, so the client should retry. */
-static bool unwrap_key(struct s3_request *r, const struct s3_object *o, const char *subject, uint8_t out[S3_KEY_SIZE]) {
+static bool unwrap_key(struct s3_request *r, const struct s3_object *o, const char *subject, bool is_upload,
+                       uint8_t out[S3_KEY_SIZE]) {
     const struct s3_master_key *master = s3_master_key_find(r->master_keys, o->encryption.master);
     const char *name = http_url_encode(&r->arena, o->encryption.master, false);
     if (!master) {
@@ -126,7 +127,7 @@ static bool unwrap_key(struct s3_request *r, const struct s3_object *o, const ch
                  "The %s is encrypted with the master key '%s', which this gateway lacks; give it the other gateways' "
                  "--sse-keys-file.",
                  subject, name);
-    } else if (!s3_unwrap_key(master, o, out)) {
+    } else if (!s3_unwrap_key(master, o, is_upload, out)) {
         s3_failf(r, S3_InternalError, "The %s is corrupt, or was encrypted with another master key named '%s'.",
                  subject, name);
     } else {
@@ -135,9 +136,9 @@ static bool unwrap_key(struct s3_request *r, const struct s3_object *o, const ch
     return false;
 }
 
-void s3_cipher_wrap(const struct s3_request *r, const struct s3_cipher *c, struct s3_object *o) {
+void s3_cipher_wrap(const struct s3_request *r, const struct s3_cipher *c, bool is_provisional, struct s3_object *o) {
     if (s3_has_master_key(o)) {
-        s3_wrap_key(r->master_keys, c->key, o);
+        s3_wrap_key(r->master_keys, c->key, is_provisional, o);
     }
 }
 
@@ -191,7 +192,7 @@ bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_ciphe
     }
     if (!has_key(r, false) && s3_require_master_key(r)) {
         randombytes_buf(key, sizeof(key));
-        s3_wrap_key(r->master_keys, key, o);
+        s3_wrap_key(r->master_keys, key, true, o);
     }
     if (has_key(r, false) ? read_key(r, false, key) : s3_has_master_key(o)) {
         randombytes_buf(o->encryption.salt, sizeof(o->encryption.salt));
@@ -204,7 +205,9 @@ bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_ciphe
 }
 
 bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *o, bool is_source, struct s3_cipher **ret_cipher) {
-    const char *subject = is_source ? "source" : s3_query(r, "uploadId") ? "upload" : "object";
+    /* A repeated completion names the upload, but finds the object. */
+    const bool is_upload = !is_source && s3_query(r, "uploadId") && o->summary.part_count == 0;
+    const char *subject = is_source ? "source" : is_upload ? "upload" : "object";
     uint8_t key[S3_KEY_SIZE], check[S3_SHA256_SIZE];
     *ret_cipher = NULL;
     if (s3_needs_customer_key(o) != has_key(r, is_source)) {
@@ -217,7 +220,7 @@ bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *o, bool is_s
         return true;
     }
     if (s3_has_master_key(o)) {
-        *ret_cipher = unwrap_key(r, o, subject, key) ? cipher_new(r, key, o) : NULL;
+        *ret_cipher = unwrap_key(r, o, subject, is_upload, key) ? cipher_new(r, key, o) : NULL;
     } else if (read_key(r, is_source, key)) {
         derive(key, FOR_CHECK, o->encryption.salt, check);
         if (s3_secrets_equal(check, o->encryption.key_check, sizeof(o->encryption.key_check))) {
@@ -270,6 +273,16 @@ void s3_cipher_hide_md5(const struct s3_cipher *c, struct s3_summary *summary) {
         derive(c->digest_key, FOR_ETAG, summary->md5, hash);
         memcpy(summary->md5, hash, sizeof(summary->md5));
     }
+}
+
+bool s3_cipher_accepts_part(const struct s3_cipher *c, const struct s3_summary *part) {
+    struct s3_summary empty = {0};
+    if (!c || part->size > 0) {
+        return true;
+    }
+    s3_hash_bytes(S3_MD5, (const uint8_t *)"", 0, empty.md5);
+    s3_cipher_hide_md5(c, &empty);
+    return memcmp(part->md5, empty.md5, sizeof(empty.md5)) == 0;
 }
 
 /* The mask depends on the ETag, so two contents never share one. */

@@ -32,7 +32,7 @@ bool s3_copy_keeps_key(const struct s3_request *r);
 bool s3_cipher_create(struct s3_request *r, struct s3_object *o, struct s3_cipher **ret_cipher);
 bool s3_cipher_unlock(struct s3_request *r, const struct s3_object *o, bool is_source, struct s3_cipher **ret_cipher);
 /* Wraps the key of an SSE-S3 object for its present size and parts. It does nothing for other objects. */
-void s3_cipher_wrap(const struct s3_request *r, const struct s3_cipher *c, struct s3_object *o);
+void s3_cipher_wrap(const struct s3_request *r, const struct s3_cipher *c, bool is_provisional, struct s3_object *o);
 /* Responds with an error and returns false if the gateway has no master key. */
 bool s3_require_master_key(struct s3_request *r);
 /* Confirms the encryption of the object in the response. */
@@ -55,5 +55,8 @@ uint64_t s3_sealed_size(uint64_t size);
  * because clients compare that ETag with their content. */
 void s3_cipher_hide_md5(const struct s3_cipher *c, struct s3_summary *summary);
 void s3_cipher_mask_checksum(const struct s3_cipher *c, struct s3_summary *summary);
+/* Checks a listed part whose ETag the client has confirmed. A false size fails authentication when the part is read,
+ * but an empty part is never read, so it must have the ETag of no content. Returns true if `c` is NULL. */
+bool s3_cipher_accepts_part(const struct s3_cipher *c, const struct s3_summary *part);
 
 #endif

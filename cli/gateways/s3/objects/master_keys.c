@@ -79,6 +79,17 @@ static const char *read_word(const char *word, const char *end, struct s3_master
                : "expected a key from 'shoal sse-key add', or " S3_USE_WORD "NAME";
 }
 
+/* A file whose lines were joined with commas would lose all keys after its first comment. */
+static const char *check_comment(const char *comment, const char *end) {
+    for (const char *at = comment; at < end; at++) {
+        const char *word = *at == ',' ? at + 1 + strspn(at + 1, " \t") : NULL;
+        if (word && (http_starts_with(word, S3_KEY_WORD) || http_starts_with(word, S3_USE_WORD))) {
+            return "a comment hides the keys after it; remove the comment";
+        }
+    }
+    return NULL;
+}
+
 bool s3_master_keys_parse(const char *text, struct s3_master_keys *out, char error[S3_KEYS_ERROR_SIZE]) {
     struct s3_master_keys keys = {0};
     char used[S3_MASTER_NAME_MAX + 1] = "";
@@ -88,8 +99,8 @@ bool s3_master_keys_parse(const char *text, struct s3_master_keys *out, char err
         end = at + strcspn(at, *at == '#' ? "\n" : SEPARATORS);
         if (end == at) {
             line += *end++ == '\n';
-        } else if (*at != '#') {
-            fault = read_word(at, end, &keys, used);
+        } else {
+            fault = *at == '#' ? check_comment(at, end) : read_word(at, end, &keys, used);
         }
     }
     const struct s3_master_key *current = s3_master_key_find(&keys, used[0] ? used : keys.at[0].name);
@@ -121,32 +132,35 @@ bool s3_master_keys_load(const char *path, struct s3_master_keys *out, char erro
 /* ---- wrapping --------------------------------------------------------------------------------------------------- */
 
 /* The name of the object is left out, because nodes move and copy objects without a key. */
-static void hash_layout(const struct s3_object *o, uint8_t out[crypto_generichash_BYTES]) {
+static void hash_layout(const struct s3_object *o, bool is_provisional, uint8_t out[crypto_generichash_BYTES]) {
     crypto_generichash_state state;
-    uint8_t sizes[12];
-    put_u64(sizes, o->summary.size);
-    put_u32(sizes + 8, o->summary.part_count);
+    uint8_t head[13];
+    put_u64(head, o->summary.size);
+    put_u32(head + 8, o->summary.part_count);
+    head[12] = is_provisional;
     CHECK(crypto_generichash_init(&state, NULL, 0, crypto_generichash_BYTES) == 0 &&
-          crypto_generichash_update(&state, sizes, sizeof(sizes)) == 0 &&
+          crypto_generichash_update(&state, head, sizeof(head)) == 0 &&
           crypto_generichash_update(&state, o->part_table, o->part_table_size) == 0 &&
           crypto_generichash_final(&state, out, crypto_generichash_BYTES) == 0);
 }
 
-void s3_wrap_key(const struct s3_master_keys *keys, const uint8_t key[S3_KEY_SIZE], struct s3_object *o) {
+void s3_wrap_key(const struct s3_master_keys *keys, const uint8_t key[S3_KEY_SIZE], bool is_provisional,
+                 struct s3_object *o) {
     const struct s3_master_key *master = &keys->at[keys->current];
     uint8_t layout[crypto_generichash_BYTES], *nonce = o->encryption.wrapped_key;
     CHECK(keys->current < keys->count);
-    hash_layout(o, layout);
+    hash_layout(o, is_provisional, layout);
     randombytes_buf(nonce, NONCE_SIZE);
     CHECK(crypto_aead_xchacha20poly1305_ietf_encrypt(nonce + NONCE_SIZE, NULL, key, S3_KEY_SIZE, layout, sizeof(layout),
                                                      NULL, nonce, master->bytes) == 0);
     memcpy(o->encryption.master, master->name, sizeof(master->name));
 }
 
-bool s3_unwrap_key(const struct s3_master_key *master, const struct s3_object *o, uint8_t out[S3_KEY_SIZE]) {
+bool s3_unwrap_key(const struct s3_master_key *master, const struct s3_object *o, bool is_provisional,
+                   uint8_t out[S3_KEY_SIZE]) {
     const uint8_t *nonce = o->encryption.wrapped_key;
     uint8_t layout[crypto_generichash_BYTES];
-    hash_layout(o, layout);
+    hash_layout(o, is_provisional, layout);
     return crypto_aead_xchacha20poly1305_ietf_decrypt(out, NULL, NULL, nonce + NONCE_SIZE,
                                                       S3_WRAPPED_KEY_SIZE - NONCE_SIZE, layout, sizeof(layout), nonce,
                                                       master->bytes) == 0;

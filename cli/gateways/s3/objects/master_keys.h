@@ -36,9 +36,12 @@ bool s3_master_name_is_valid(const char *name);
 void s3_master_key_generate(char out[S3_KEY_DIGITS_SIZE]);
 
 /* Stores the key of an object in o->encryption, encrypted with XChaCha20-Poly1305 under the current master key. The tag
- * also covers the size and the part table, so an object cannot be cut off between two parts. */
-void s3_wrap_key(const struct s3_master_keys *keys, const uint8_t key[S3_KEY_SIZE], struct s3_object *o);
+ * also covers the size and the part table, so an object cannot be cut off between two parts. A provisional record
+ * is that of an upload, a part or a put that has only begun. It cannot pass for that of an empty object. */
+void s3_wrap_key(const struct s3_master_keys *keys, const uint8_t key[S3_KEY_SIZE], bool is_provisional,
+                 struct s3_object *o);
 /* Returns false if the master key is another one than its name suggests, or the object's record was altered. */
-bool s3_unwrap_key(const struct s3_master_key *master, const struct s3_object *o, uint8_t out[S3_KEY_SIZE]);
+bool s3_unwrap_key(const struct s3_master_key *master, const struct s3_object *o, bool is_provisional,
+                   uint8_t out[S3_KEY_SIZE]);
 
 #endif

@@ -129,7 +129,7 @@ void s3_create_multipart_upload(struct s3_request *r) {
     struct s3_target *t = r->state = s3_alloc(r, sizeof(*t));
     struct s3_summary *summary = &t->object.summary;
     if (s3_target_from_request(r, t) && s3_algorithm_of_request(r, &summary->checksum.algorithm) &&
-        s3_checksum_type_of_request(r, summary) && s3_target_encode(r, t)) {
+        s3_checksum_type_of_request(r, summary) && s3_target_encode_provisional(r, t)) {
         s3_await(r, shoal_upload_begin(r->shoal, r->name, &t->options), upload_begun);
     }
 }

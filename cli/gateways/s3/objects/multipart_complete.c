@@ -242,7 +242,8 @@ static bool match_part(struct s3_completion *c, const struct shoal_file *file) {
     struct s3_chosen_part *chosen = &c->chosen[c->matched];
     struct s3_summary stored;
     if (file->part != c->parts[c->matched].number || s3_summary_decode(file, &stored) != 0 || !chosen->has_md5 ||
-        memcmp(stored.md5, chosen->md5, sizeof(stored.md5)) != 0) {
+        memcmp(stored.md5, chosen->md5, sizeof(stored.md5)) != 0 ||
+        !s3_cipher_accepts_part(c->target.cipher, &stored)) {
         return false;
     }
     s3_cipher_mask_checksum(c->target.cipher, &stored);

@@ -9,6 +9,8 @@
 #include "node/base/codec.h"
 #include "node/base/s3_record.h"
 
+_Static_assert(offsetof(struct s3_encryption, wrapped_key) == S3_RECORD_SSE_C_SIZE, "SSE-C has no wrapped key");
+
 static size_t checksum_size(enum s3_algorithm algorithm) {
     return algorithm == S3_NO_CHECKSUM ? 0 : s3_algorithm_info(algorithm)->size;
 }

@@ -87,10 +87,10 @@ void s3_target_set_content(struct s3_target *t, uint64_t size, const uint8_t md5
     s3_cipher_hide_md5(t->cipher, summary);
 }
 
-bool s3_target_encode(struct s3_request *r, struct s3_target *t) {
+static bool encode(struct s3_request *r, struct s3_target *t, bool is_provisional) {
     struct s3_object stored = t->object;
     s3_cipher_mask_checksum(t->cipher, &stored.summary);
-    s3_cipher_wrap(r, t->cipher, &stored);
+    s3_cipher_wrap(r, t->cipher, is_provisional, &stored);
     t->options.size = sizeof(t->options);
     t->options.as_object = true;
     t->options.attributes = stored.attributes;
@@ -100,6 +100,14 @@ bool s3_target_encode(struct s3_request *r, struct s3_target *t) {
         return false;
     }
     return true;
+}
+
+bool s3_target_encode(struct s3_request *r, struct s3_target *t) {
+    return encode(r, t, t->options.part > 0);
+}
+
+bool s3_target_encode_provisional(struct s3_request *r, struct s3_target *t) {
+    return encode(r, t, true);
 }
 
 /* ---- conditions ------------------------------------------------------------------------------------------------- */

@@ -25,6 +25,8 @@ bool s3_target_from_request(struct s3_request *r, struct s3_target *t);
 bool s3_target_is_allowed(struct s3_request *r, const struct s3_object *o);
 /* Fills the options from the object, and keeps their conditions and their part. */
 bool s3_target_encode(struct s3_request *r, struct s3_target *t);
+/* The same for an object whose content is still to come. */
+bool s3_target_encode_provisional(struct s3_request *r, struct s3_target *t);
 
 /* The algorithm for content whose request names none. As in S3, it is CRC64NVME where possible. */
 enum s3_algorithm s3_target_default_checksum(const struct s3_target *t);

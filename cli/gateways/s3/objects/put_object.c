@@ -162,7 +162,7 @@ static void receive_body(struct s3_request *r) {
         s3_read_body(r, &options);
     } else if (r->body_size != S3_SIZE_UNKNOWN && r->body_size > S3_UPLOAD_SIZE_MAX) {
         s3_failf(r, S3_EntityTooLarge, "One request can store at most 5 GiB; use a multipart upload.");
-    } else if (s3_target_encode(r, &p->target)) {
+    } else if (s3_target_encode_provisional(r, &p->target)) {
         options.complete = body_streamed;
         s3_writer_start(&p->writer, r, &p->target.options, p->target.cipher, r->body_size);
         s3_follow(r, p->writer.op, stream_advanced);

@@ -16,16 +16,11 @@ static int leave(struct s3_rewrap *w, const char *name, const struct s3_object *
     return 0;
 }
 
-static int store_wrapped(struct s3_rewrap *w, struct http_arena *a, const char *name, const struct s3_object *o) {
-    const struct s3_master_key *master = s3_master_key_find(w->keys, o->encryption.master);
+static int store_wrapped(struct s3_rewrap *w, struct http_arena *a, const char *name, const struct s3_object *o,
+                         const uint8_t key[S3_KEY_SIZE]) {
     struct s3_object changed = *o;
     struct shoal_system system;
-    uint8_t key[S3_KEY_SIZE];
-    if (!master || !s3_unwrap_key(master, o, key)) {
-        return leave(w, name, o, master ? "the file's key of that name does not open it" : "the file has no such key");
-    }
-    s3_wrap_key(w->keys, key, &changed);
-    explicit_bzero(key, sizeof(key));
+    s3_wrap_key(w->keys, key, false, &changed);
     if (!s3_object_encode(a, &changed, &system)) {
         return leave(w, name, o, "its headers and tags leave no space for a longer key name");
     }
@@ -43,6 +38,24 @@ static int store_wrapped(struct s3_rewrap *w, struct http_arena *a, const char *
     return rc;
 }
 
+static int rewrap_object(struct s3_rewrap *w, struct http_arena *a, const char *name, const struct s3_object *o,
+                         bool is_upload) {
+    const struct s3_master_key *master = s3_master_key_find(w->keys, o->encryption.master);
+    uint8_t key[S3_KEY_SIZE];
+    int rc = 0;
+    if (!master || !s3_unwrap_key(master, o, is_upload, key)) {
+        return leave(w, name, o, master ? "the file's key of that name does not open it" : "the file has no such key");
+    }
+    if (master == &w->keys->at[w->keys->current]) {
+        w->current++;
+    } else {
+        rc = is_upload ? leave(w, name, o, "it is an open multipart upload; complete or abort it")
+                       : store_wrapped(w, a, name, o, key);
+    }
+    explicit_bzero(key, sizeof(key));
+    return rc;
+}
+
 /* Returns 0, or an error whose message is shoal_error(). */
 static int rewrap_version(struct s3_rewrap *w, const struct shoal_file *listed, bool is_upload) {
     struct shoal_op *op = is_upload ? shoal_upload_stat(w->shoal, listed->name, &listed->version, 0)
@@ -57,11 +70,8 @@ static int rewrap_version(struct s3_rewrap *w, const struct shoal_file *listed, 
     if (s3_object_decode(&arena, file, &o) != 0) {
         cli_error("%s: its S3 attributes are corrupt, or from a later release", listed->name);
         w->left++;
-    } else if (strcmp(o.encryption.master, w->keys->at[w->keys->current].name) == 0) {
-        w->current++;
     } else if (s3_has_master_key(&o)) {
-        rc = is_upload ? leave(w, listed->name, &o, "it is an open multipart upload; complete or abort it")
-                       : store_wrapped(w, &arena, listed->name, &o);
+        rc = rewrap_object(w, &arena, listed->name, &o, is_upload);
     }
     http_arena_release(&arena);
     shoal_op_free(op);
@@ -85,11 +95,29 @@ static int rewrap_listed(struct s3_rewrap *w, const char *prefix, bool uploads) 
     return exit_code;
 }
 
+/* Listings omit the names that a client cannot read, so a success would not mean that the old key is unused. */
+static int require_all_names(struct shoal *s) {
+    const struct shoal_client *client = NULL;
+    struct shoal_op *op = shoal_whoami(s);
+    int exit_code = cli_report(op, shoal_whoami_result(op, &client));
+    if (exit_code == CLI_DONE && client->prefix_count > 0) {
+        cli_error("sse-key: rewrap must see all buckets, and client %s is limited to prefixes; run it on a node, or "
+                  "log in with a ticket without --prefix",
+                  client->name);
+        exit_code = CLI_FAILED;
+    }
+    shoal_op_free(op);
+    return exit_code;
+}
+
 /* Uploads come first, so that one which is completed meanwhile is found as an object. */
 int s3_rewrap_all(struct s3_rewrap *w) {
+    int status = 0, exit_code = shoal_is_remote(w->shoal) ? require_all_names(w->shoal) : CLI_DONE;
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
     struct shoal_op *op = shoal_bucket_list(w->shoal, NULL);
     const struct shoal_bucket *b;
-    int status = 0, exit_code = CLI_DONE;
     while (exit_code == CLI_DONE && (status = shoal_bucket_next(op, &b)) == 0) {
         char prefix[SHOAL_BUCKET_MAX + 2];
         (void)snprintf(prefix, sizeof(prefix), "%s/", b->name);
