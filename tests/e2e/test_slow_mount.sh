@@ -12,8 +12,9 @@ at_end() {
     done
 }
 
+# In this order: stat fails until a stale mount is cleared, so the entry that grep then finds is the new one.
 serves() { # NAME
-    grep -q " $work/$1 " /proc/mounts && stat -f "$work/$1" >/dev/null 2>&1
+    stat -f "$work/$1" >/dev/null 2>&1 && grep -q " $work/$1 " /proc/mounts
 }
 
 mount_at() { # NAME NODE BUCKET [OPTION...]
