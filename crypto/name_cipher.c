@@ -194,3 +194,12 @@ int name_cipher_encrypt(const struct bucket_key *key, const char *path, size_t s
 int name_cipher_decrypt(const struct bucket_key *key, const char *path, size_t size, char out[NAME_CIPHER_MAX + 1]) {
     return transform_path(key, false, path, size, out);
 }
+
+size_t name_cipher_size(const char *path) {
+    size_t total = 0;
+    for (size_t size; *path != '\0'; path += size > 0 ? size : 1) {
+        size = strcspn(path, "/");
+        total += size > 0 ? BASE32_SIZE(size + BLOCK - size % BLOCK) : 1;
+    }
+    return total;
+}

@@ -12,5 +12,7 @@
 int name_cipher_encrypt(const struct bucket_key *key, const char *path, size_t size, char out[NAME_CIPHER_MAX + 1]);
 /* ERR_CORRUPT: no path encrypts to this text. The cipher is not authenticated, so a success proves nothing. */
 int name_cipher_decrypt(const struct bucket_key *key, const char *path, size_t size, char out[NAME_CIPHER_MAX + 1]);
+/* The size of the encrypted path, without the terminator. */
+size_t name_cipher_size(const char *path);
 
 #endif

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/term/bucket_keys.h"
 #include "cli/term/used_links.h"
 #include "crypto/check.h"
 
@@ -89,6 +90,7 @@ static int claim_swarm(const struct load_params *p, bool *ret_resumed) {
         return rc;
     }
     rc = check_empty(p->shoal);
+    rc = rc ? rc : load_check_keys(p->args, p->catalog, true);
     rc = rc || p->force ? rc : load_check_space(p);
     return rc ? rc
               : cli_finish(shoal_kv_put(p->shoal, LOAD_SPACE, LOAD_KEY, claim, strlen(claim),
@@ -180,6 +182,41 @@ static int complete_record(struct shoal *s, const struct catalog_item *item) {
     CHECK(catalog_get_record(item->value, &saved));
     bool differs = saved.versioning == SHOAL_VERSIONING_SUSPENDED || saved.default_retention != SHOAL_RETENTION_NONE;
     return differs ? cli_finish(shoal_bucket_update(s, item->name, &saved)) : CLI_DONE;
+}
+
+static int check_key(void *ctx, struct shoal *s, const struct catalog_item *bucket) {
+    const bool *replaces_records = ctx;
+    struct shoal_key_id saved = {0}, found;
+    const bool was_encrypted = catalog_get_key_id(bucket->value, &saved);
+    bool is_encrypted = false;
+    if (!was_encrypted && bucket_keys_may_have(bucket->name)) {
+        cli_error("bucket %s is not encrypted in the backup, but this machine has a key for it; restore with --to, and "
+                  "then sync the files",
+                  bucket->name);
+        return CLI_FAILED;
+    }
+    int rc = bucket_keys_find_id(s, bucket->name, &found, &is_encrypted);
+    bool differs = is_encrypted && memcmp(&saved, &found, sizeof(found)) != 0;
+    if (rc == CLI_DONE && was_encrypted && !is_encrypted && !*replaces_records) {
+        const struct shoal_bucket *b;
+        struct shoal_op *op = shoal_bucket_list(s, bucket->name);
+        const int status = shoal_bucket_next(op, &b);
+        differs = status == 0;
+        rc = status == SHOAL_ERR_NOT_FOUND ? CLI_DONE : cli_report(op, status);
+        shoal_op_free(op);
+    }
+    if (differs) {
+        cli_error("bucket %s is not encrypted with the same key in the backup and in the swarm; restore into a swarm "
+                  "without that bucket",
+                  bucket->name);
+    }
+    return differs ? CLI_FAILED : rc;
+}
+
+int load_check_keys(const struct cli_args *args, struct catalog *catalog, bool replaces_records) {
+    struct catalog_work w = {
+        .args = args, .workers_max = POOL_WORKERS_PER_HANDLE, .work = check_key, .ctx = &replaces_records};
+    return catalog_each_item(catalog, CATALOG_KIND("bucket"), &w);
 }
 
 int load_missing_bucket(struct shoal *s, const struct catalog_item *bucket) {

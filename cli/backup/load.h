@@ -30,6 +30,9 @@ int load_snapshot(const struct load_params *p, struct load_result *out);
 /* load_check.c: refuses a snapshot that cannot fit, and warns of one that may not. */
 int load_check_space(const struct load_params *p);
 
+/* A restore sends names and bytes as they were saved. This refuses buckets that are now encrypted differently. */
+int load_check_keys(const struct cli_args *args, struct catalog *catalog, bool replaces_records);
+
 /* Gives a bucket that the swarm does not have its saved record, settings and storage policy. */
 int load_missing_bucket(struct shoal *s, const struct catalog_item *bucket);
 

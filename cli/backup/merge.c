@@ -245,7 +245,8 @@ int partial_merge(const struct partial_params *p) {
                               .json = p->json};
     uint64_t failed = 0;
     progress_init(&m.sender.progress, "restore", PROGRESS_SIZE_UNKNOWN);
-    int rc = p->dry_run ? CLI_DONE : merge_all(&m, CATALOG_KIND("bucket"), &failed);
+    int rc = load_check_keys(p->args, p->catalog, false);
+    rc = rc || p->dry_run ? rc : merge_all(&m, CATALOG_KIND("bucket"), &failed);
     if (rc != CLI_DONE) {
         return rc;
     }

@@ -383,7 +383,10 @@ static int change_settings(struct bucket_command *c, bool creates) {
     }
     if (exists && c->encrypt) {
         return refuse(c, ERR_EXISTS,
-                      "the bucket already exists, and only a new one can be encrypted: choose another name");
+                      bucket_keys_print_if_used(c->shoal, c->bucket)
+                          ? "the bucket already exists, and is encrypted with this machine's key: keep a copy of that "
+                            "recovery key, and change settings with 'shoal bucket set'"
+                          : "the bucket already exists, and only a new one can be encrypted: choose another name");
     }
     if (exists == creates) {
         return creates ? refuse(c, ERR_EXISTS, "the bucket already exists: change it with 'shoal bucket set'")

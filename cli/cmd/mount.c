@@ -39,7 +39,7 @@ static int check_key(const struct mount_params *p) {
     bool is_encrypted = false;
     const int exit_code = bucket_keys_find_id(p->shoal, p->bucket, &id, &is_encrypted);
     (void)snprintf(name, sizeof(name), "%s/x", p->bucket);
-    const int rc = is_encrypted ? shoal_finish(shoal_stat(p->shoal, name, NULL)) : 0;
+    const int rc = is_encrypted || bucket_keys_may_have(p->bucket) ? shoal_finish(shoal_stat(p->shoal, name, NULL)) : 0;
     return rc == 0 || rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_CORRUPT ? exit_code : cli_report_last(rc);
 }
 

@@ -124,6 +124,7 @@ static int check_output_buckets(const struct submit_args *a, const struct task_l
         rc = output_check(&check, s, name);
         free(name);
     }
+    rc = shoal_status_is_transient(rc) ? 0 : rc; /* the agent checks again */
     if (rc != 0) {
         cli_error("%s: %s", a->cli->command->name, check.error);
     }

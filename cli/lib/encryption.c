@@ -37,8 +37,15 @@ static int load_key(const char *bucket, struct bucket_key *out, char error[CLIEN
     if (!find_path(bucket, path)) {
         return ERR_NOT_FOUND;
     }
-    if (lstat(path, &st) != 0 && (errno == ENOENT || errno == ENOTDIR || errno == EACCES)) {
-        return ERR_NOT_FOUND;
+    if (lstat(path, &st) != 0) {
+        if (errno == ENOENT || errno == ENOTDIR || errno == EACCES || errno == ELOOP || errno == ENAMETOOLONG) {
+            return ERR_NOT_FOUND;
+        }
+        (void)snprintf(error, CLIENT_ERROR_MAX,
+                       "cannot look for the key %.600s: %s; to do without its keys, set SHOAL_BUCKET_KEYS to another "
+                       "directory",
+                       path, strerror_r(errno, cause, sizeof(cause)));
+        return ERR_UNREACHABLE;
     }
     const ssize_t size = stat(path, &st) == 0 ? sys_read_file(AT_FDCWD, path, O_NONBLOCK, text, sizeof(text)) : -1;
     int rc = 0;
@@ -112,6 +119,11 @@ static int take_key_id(struct shoal_op *op, void *out) {
 
 int shoal_bucket_key_id_result(struct shoal_op *op, struct shoal_key_id *out) {
     return lib_wait(op, &key_id_family, take_key_id, out);
+}
+
+struct shoal_op *shoal_check_plain(struct shoal *s, const char *name) {
+    struct shoal_op *op = lib_begin(s, &lib_plain_family);
+    return op ? lib_started(op, client_check_plain(s->core, client_text_of(name ? name : ""))) : NULL;
 }
 
 /* ---- managing keys ---------------------------------------------------------------------------------------------- */
@@ -224,7 +236,9 @@ int shoal_bucket_key_export(const char *bucket, char out[SHOAL_RECOVERY_KEY_SIZE
         bucket_key_format_recovery(key.secret, out);
     }
     bucket_key_release(&key);
-    return rc == ERR_NOT_FOUND ? no_key(bucket) : rc ? lib_set_error(rc, "%s", error) : 0;
+    return rc == ERR_NOT_FOUND ? no_key(bucket)
+           : rc                ? lib_set_error(rc == ERR_UNREACHABLE ? ERR_IO : rc, "%s", error)
+                               : 0;
 }
 
 int shoal_bucket_key_forget(const char *bucket) {

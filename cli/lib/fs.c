@@ -1,10 +1,36 @@
 /* The operations of shoal_fs.h, over cli/lib/mount. */
+#include "cli/lib/core/keyring.h"
 #include "cli/lib/internal.h"
 #include "cli/lib/mount/mount.h"
 #include "crypto/errors.h"
 
-static const struct lib_family mount_family = {.size = sizeof(struct shoal_op)};
+struct lib_mount_op {
+    struct shoal_op base;
+    struct key_pin pin;
+};
+
+static void release_pin(struct shoal_op *op) {
+    key_pin_release(&((struct lib_mount_op *)op)->pin);
+}
+
+static const struct lib_family mount_family = {.size = sizeof(struct lib_mount_op), .release = release_pin};
 static const struct lib_family call_family = {.size = sizeof(struct shoal_op)};
+
+/* The layout fs sends plain text. A flat mount keeps its key, because it may cover the directory of keys. */
+static void apply_key(struct key_pin *pin, struct client_op *mount, const char *bucket, bool is_flat) {
+    char error[CLIENT_ERROR_MAX];
+    pin->status = keyring_load(mount->client, bucket, &pin->key, error);
+    if (pin->status != 0 && pin->status != ERR_NOT_FOUND) {
+        client_op_fail(mount, pin->status, "%s", error);
+    } else if (is_flat) {
+        keyring_pin(mount->client, bucket, pin);
+    } else if (pin->status == 0) {
+        client_op_fail(mount, ERR_ENCRYPTED,
+                       "this machine has a key for this bucket, and the layout fs cannot be encrypted; if you expect "
+                       "that layout, run 'shoal bucket key forget %s'",
+                       bucket);
+    }
+}
 
 struct shoal_op *shoal_fs_open(struct shoal *s, const char *bucket, const struct shoal_fs_options *options) {
     struct shoal_fs_options o;
@@ -18,7 +44,11 @@ struct shoal_op *shoal_fs_open(struct shoal *s, const char *bucket, const struct
     if (lib_keep_running(s) != 0) {
         return lib_refuse(op, ERR_NOMEM, "fs: cannot start a thread");
     }
-    return lib_started(op, mount_new(s->core, bucket ? bucket : "", &o));
+    struct client_op *mount = mount_new(s->core, bucket ? bucket : "", &o);
+    if (mount && bucket && mount->status == CLIENT_PENDING) {
+        apply_key(&((struct lib_mount_op *)op)->pin, mount, bucket, o.is_flat);
+    }
+    return lib_started(op, mount);
 }
 
 uint64_t shoal_fs_buffered(struct shoal_op *fs) {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/lib/core/keyring.h"
 #include "cli/lib/internal.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
@@ -105,6 +106,17 @@ static uint64_t time_after(uint64_t ms) {
     return ms > CLIENT_NEVER - now_ms ? CLIENT_NEVER : now_ms + ms;
 }
 
+/* A wait sends all earlier requests, and those on files may first need the response to a lookup. */
+static void finish_lookups(struct shoal *s, struct lib_waiter *w, uint64_t until_ms) {
+    while (!s->poller && !w->interrupted) {
+        const uint64_t busy_ms = keyring_busy_until_ms(s->core), end_ms = busy_ms < until_ms ? busy_ms : until_ms;
+        if (end_ms == 0 || shoal_now_ms() >= end_ms) {
+            return;
+        }
+        lib_waiter_block(s, w, end_ms);
+    }
+}
+
 /* A flush may make the operation ready without a waiter to wake, so another attempt always follows it. */
 static int wait_for(struct shoal_op *op, lib_attempt *attempt, void *arg) {
     struct shoal *s = op->handle;
@@ -127,6 +139,7 @@ static int wait_for(struct shoal_op *op, lib_attempt *attempt, void *arg) {
         expired = shoal_now_ms() >= until_ms;
     }
     op->waiter = NULL;
+    finish_lookups(s, &w, until_ms);
     lib_waiter_release(s, &w);
     return rc == CLIENT_PENDING && w.interrupted ? lib_fail(op, ERR_ABORTED, "interrupted") : rc;
 }

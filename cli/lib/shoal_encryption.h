@@ -3,7 +3,10 @@
  * If this machine has a key for a bucket, every function on its files encrypts and decrypts names, content and
  * attributes, and needs no further call. A missing or wrong key gives SHOAL_ERR_ENCRYPTED, and so do multipart uploads,
  * compositions, transactions, system parts and copies to or from another bucket. A file that was changed without the
- * key gives SHOAL_ERR_CORRUPT. A listing is sorted in memory before it returns its first name. */
+ * key gives SHOAL_ERR_CORRUPT. A listing is sorted in memory before it returns its first name.
+ *
+ * With a key for the bucket, shoal_fs_open fails unless `is_flat` is set. With `is_flat`, the handle does not look for
+ * that bucket's key again until the file system is freed. */
 #ifndef SHOAL_ENCRYPTION_H
 #define SHOAL_ENCRYPTION_H
 
@@ -25,6 +28,9 @@ int shoal_set_encryption(struct shoal *s, int encryption);
 /* Reads the id of a bucket's key. It is all zeros unless the bucket exists and is encrypted. */
 struct shoal_op *shoal_bucket_key_id(struct shoal *s, const char *bucket);
 int shoal_bucket_key_id_result(struct shoal_op *op, struct shoal_key_id *out);
+/* Fails with SHOAL_ERR_ENCRYPTED if this machine has a key for the bucket of this file, or if the swarm has it as
+ * encrypted. It needs only the arc of that name, and does not send the name. */
+struct shoal_op *shoal_check_plain(struct shoal *s, const char *name);
 
 /* The keys are the files BUCKET.key in $SHOAL_BUCKET_KEYS, or else in the folder `buckets` beside the logins. These
  * functions leave their message in shoal_error. A recovery key is a secret. */

@@ -18,29 +18,70 @@ int bucket_keys_find_id(struct shoal *s, const char *bucket, struct shoal_key_id
     return exit_code;
 }
 
-/* The key is durable before the bucket exists. It stays if the outcome is unknown, and a retry then uses it. */
+bool bucket_keys_may_have(const char *name) {
+    char bucket[SHOAL_BUCKET_MAX + 1], key[SHOAL_RECOVERY_KEY_SIZE];
+    (void)snprintf(bucket, sizeof(bucket), "%.*s", (int)strcspn(name, "/"), name);
+    const int rc = shoal_bucket_key_export(bucket, key);
+    explicit_bzero(key, sizeof(key));
+    return rc != SHOAL_ERR_NOT_FOUND && rc != SHOAL_ERR_INVALID;
+}
+
+/* Returns 0 if the bucket is encrypted with this key, SHOAL_ERR_PRECONDITION if it is not, or another error. */
+static int compare_key(struct shoal *s, const char *bucket, const char *key) {
+    struct shoal_key_id mine, its;
+    struct shoal_op *op = shoal_bucket_key_id(s, bucket);
+    int rc = shoal_bucket_key_id_result(op, &its);
+    shoal_op_free(op);
+    rc = rc ? rc : shoal_bucket_key_parse(key, strlen(key), &mine);
+    return rc == 0 && memcmp(&mine, &its, sizeof(its)) != 0 ? SHOAL_ERR_PRECONDITION : rc;
+}
+
+static int find_or_store_key(const char *bucket, char out[SHOAL_RECOVERY_KEY_SIZE], bool *ret_is_new) {
+    int rc = shoal_bucket_key_export(bucket, out);
+    if (rc == SHOAL_ERR_NOT_FOUND && (rc = shoal_bucket_key_generate(out)) == 0) {
+        rc = shoal_bucket_key_import(bucket, out, strlen(out));
+        *ret_is_new = rc == 0;
+    }
+    return rc == SHOAL_ERR_EXISTS ? shoal_bucket_key_export(bucket, out) : rc; /* a concurrent command was first */
+}
+
+/* The key is durable before the bucket exists. It stays if the outcome is unknown, and a retry then uses it. After a
+ * failure the bucket may have it all the same, from this request or from a concurrent command. */
 int bucket_keys_create(struct shoal *s, const char *bucket) {
     struct shoal_bucket_options options = {.size = sizeof(options)};
     char key[SHOAL_RECOVERY_KEY_SIZE];
-    int rc = shoal_bucket_key_export(bucket, key);
-    const bool is_new = rc == SHOAL_ERR_NOT_FOUND;
-    if (is_new && (rc = shoal_bucket_key_generate(key)) == 0) {
-        rc = shoal_bucket_key_import(bucket, key, strlen(key));
-    }
-    const bool is_stored = rc == 0;
+    bool is_new = false;
+    int rc = find_or_store_key(bucket, key, &is_new);
     rc = rc ? rc : shoal_bucket_key_parse(key, strlen(key), &options.key_id);
-    rc = rc ? rc : shoal_finish(shoal_bucket_create(s, bucket, &options));
-    const int exit_code = cli_report_last(rc);
-    if (rc == 0) {
+    if (rc != 0) {
+        explicit_bzero(key, sizeof(key));
+        return cli_report_last(rc);
+    }
+    struct shoal_op *op = shoal_bucket_create(s, bucket, &options);
+    rc = shoal_wait(op);
+    const int compared = rc ? compare_key(s, bucket, key) : 0;
+    const int exit_code = compared ? cli_report(op, rc) : CLI_DONE;
+    shoal_op_free(op);
+    if (compared == 0) {
         cli_error("bucket %s is encrypted with %s. Keep a copy of this recovery key elsewhere: without it, nobody can "
                   "read the files",
                   bucket, is_new ? "a new key" : "the key that this machine already had for that name");
         puts(key);
-    } else if (is_new && is_stored && !shoal_status_is_transient(rc)) {
+    } else if (is_new && !shoal_status_is_transient(rc) && !shoal_status_is_transient(compared)) {
         (void)shoal_bucket_key_forget(bucket);
     }
     explicit_bzero(key, sizeof(key));
     return exit_code;
+}
+
+bool bucket_keys_print_if_used(struct shoal *s, const char *bucket) {
+    char key[SHOAL_RECOVERY_KEY_SIZE];
+    const bool is_used = shoal_bucket_key_export(bucket, key) == 0 && compare_key(s, bucket, key) == 0;
+    if (is_used) {
+        puts(key);
+    }
+    explicit_bzero(key, sizeof(key));
+    return is_used;
 }
 
 int bucket_keys_export(const char *bucket) {

@@ -21,13 +21,15 @@ int fs_call_or_report(struct shoal *s, const char *bucket, struct shoal_fs_call 
                    : report(bucket, (*ret_result)->status, (*ret_result)->message);
 }
 
-/* It frees its operations, because a backup checks every bucket. Returns the status of a failure. */
+/* It frees its operations, because a backup checks every bucket. Returns the status of a failure. A bucket for which
+ * the handle has a key can be used only as a flat one. */
 static int find_layout(struct shoal *s, const char *bucket, bool reports, bool *ret_is_fs) {
     const struct shoal_fs_result *result = NULL;
     struct shoal_op *fs = shoal_fs_open(s, bucket, NULL);
     struct shoal_op *op = shoal_fs_call(fs, SHOAL_OPTIONS(shoal_fs_call, .kind = SHOAL_FS_USAGE));
     const int ended = shoal_fs_result(op, &result), rc = ended != 0 ? ended : result->status;
-    const bool is_flat = rc == SHOAL_ERR_LAYOUT || rc == SHOAL_ERR_NO_BUCKET || rc == SHOAL_ERR_VERSION;
+    const bool is_flat =
+        rc == SHOAL_ERR_LAYOUT || rc == SHOAL_ERR_ENCRYPTED || rc == SHOAL_ERR_NO_BUCKET || rc == SHOAL_ERR_VERSION;
     if (reports && !is_flat) {
         (void)report(bucket, rc, ended != 0 ? shoal_op_error(op) : result->message);
     }

@@ -9,11 +9,13 @@
 #include <unistd.h>
 
 #include "cli/tree/digest_file.h"
+#include "cli/term/bucket_keys.h"
 #include "cli/term/interrupt.h"
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/safe_path.h"
 #include "cli/tree/secret_file.h"
+#include "crypto/name_cipher.h"
 #include "node/system/system.h"
 
 #define COARSEST_NS 2000000000u         /* FAT */
@@ -45,9 +47,16 @@ static bool is_mount_root(int at, const char *name) {
            (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
 
+/* Only a long path needs a look for the bucket's key. */
+static bool can_be_stored(const char *prefix, const struct tree_entry *e) {
+    char name[REMOTE_NAME_SIZE];
+    return remote_name(prefix, e, name) &&
+           (name_cipher_size(name + strcspn(name, "/") + 1) <= NAME_CIPHER_MAX || !bucket_keys_may_have(name));
+}
+
 static void add_child(const struct scan_params *p, struct tree_entries *l, const struct tree_entry *above, int at,
                       const struct dirent *child) {
-    char path[PATH_MAX], name[REMOTE_NAME_SIZE];
+    char path[PATH_MAX];
     struct stat st;
     (void)snprintf(path, sizeof(path), "%s%s%s", above->path, above->path[0] != '\0' ? "/" : "", child->d_name);
     if (p->only && !entries_find(p->only, path, false) && !entries_find(p->only, path, true)) {
@@ -65,7 +74,7 @@ static void add_child(const struct scan_params *p, struct tree_entries *l, const
     e->is_mount = e->is_directory && (e->device != above->device || is_mount_root(at, child->d_name));
     if (!e->is_directory && !S_ISREG(st.st_mode) && !S_ISLNK(st.st_mode)) {
         e->state = ENTRY_SPECIAL;
-    } else if (p->prefix && !remote_name(p->prefix, e, name)) {
+    } else if (p->prefix && !can_be_stored(p->prefix, e)) {
         e->state = ENTRY_UNNAMEABLE;
     } else if (e->is_directory && !filter_descends(p->filter, path)) {
         e->state = ENTRY_NOT_WALKED;

@@ -82,7 +82,7 @@ static const char *state_text(const struct tree_entry *e) {
                               : SECRET_FILE_NOTICE;
     case ENTRY_UNNAMEABLE:
         return e->name ? "this name leads outside of the destination: fetch it with 'shoal get NAME FILE'"
-                       : "the path is too long to store: a key has at most 1024 bytes";
+                       : "the path is too long to store: a key has at most 1024 bytes, after any encryption";
     default:
         return strerror(e->error);
     }

@@ -32,8 +32,8 @@ struct bucket_work {
     const char *verb;
     struct name bucket; /* the target bucket; with `all`, the one after which to list */
     bool all, sets, record_only;
-    enum bucket_action action; /* of a change of the record */
-    uint64_t timeout_ms;       /* for each request */
+    struct bucket_change change; /* of the record */
+    uint64_t timeout_ms;         /* for each request */
     struct bucket_settings settings;
     struct storage_policy storage; /* if it has a time, it is set instead of the settings */
     uint32_t next, places;         /* next and total number of groups or partitions to contact */
@@ -497,11 +497,39 @@ static void record_changed(void *ctx, int status, uint32_t which, const struct c
     for (unsigned shard = 0; shard < NAME_PARTITIONS; shard++) {
         existed = existed || results[shard].modified_ms != 0;
     }
-    status = status == 0 && w->action == BUCKET_DELETE && !existed ? ERR_NO_BUCKET : status;
+    status = status == 0 && w->change.action == BUCKET_DELETE && !existed ? ERR_NO_BUCKET : status;
     if (status) {
         fail(w, status, change_remedy(status));
     }
     report(w);
+}
+
+static void commit_change(struct bucket_work *w) {
+    struct command *commands = calloc(NAME_PARTITIONS, sizeof(*commands));
+    for (unsigned shard = 0; commands && shard < NAME_PARTITIONS; shard++) {
+        commands[shard] = (struct command){.kind = COMMAND_BUCKET_CHANGE,
+                                           .u.bucket = {.bucket = w->bucket, .shard = shard, .change = w->change}};
+    }
+    if (!commands || txns_commit(w->files->params.txns, commands, NAME_PARTITIONS, record_changed, w) != 0) {
+        fail_later(w, ERR_NOMEM, NULL);
+    }
+    free(commands);
+}
+
+/* A partition that has lost the record gets the key id back from the others, whichever client adopts the bucket. */
+static void key_id_found(void *ctx, const struct files_result *result, const struct files_bucket *rows, uint32_t count,
+                         bool more) {
+    struct bucket_work *w = ctx;
+    (void)more;
+    if (result->status != 0 && result->status != ERR_NOT_FOUND) {
+        fail_later(w, result->status, NULL);
+        return;
+    }
+    memset(w->change.key_id, 0, sizeof(w->change.key_id));
+    if (count > 0) {
+        memcpy(w->change.key_id, rows->key_id, sizeof(rows->key_id));
+    }
+    commit_change(w);
 }
 
 void files_bucket_change(struct files *f, const char *bucket, size_t size, const struct bucket_change *change,
@@ -509,26 +537,21 @@ void files_bucket_change(struct files *f, const char *bucket, size_t size, const
     static const char *const verbs[] = {
         [BUCKET_CREATE] = "bucket create", [BUCKET_UPDATE] = "bucket set", [BUCKET_DELETE] = "bucket rm"};
     struct bucket_work *w = work_new(f, verbs[change->action], bucket, size, false);
-    struct bucket_change dated = *change;
-    w->action = (enum bucket_action)change->action;
+    w->change = *change;
     w->done = done;
     w->ctx = ctx;
     if (w->result.status) {
         return;
     }
-    if (dated.record.created_ms == 0) {
+    if (w->change.record.created_ms == 0) {
         uint64_t now = clock_wall_ms(f->params.clock);
-        dated.record.created_ms = now > 0 ? now : 1;
+        w->change.record.created_ms = now > 0 ? now : 1;
     }
-    struct command *commands = calloc(NAME_PARTITIONS, sizeof(*commands));
-    for (unsigned shard = 0; commands && shard < NAME_PARTITIONS; shard++) {
-        commands[shard] = (struct command){.kind = COMMAND_BUCKET_CHANGE,
-                                           .u.bucket = {.bucket = w->bucket, .shard = shard, .change = dated}};
+    if (change->action == BUCKET_UPDATE && change->adopt) {
+        bucket_count(f, &w->bucket, w->timeout_ms, key_id_found, w);
+    } else {
+        commit_change(w);
     }
-    if (!commands || txns_commit(f->params.txns, commands, NAME_PARTITIONS, record_changed, w) != 0) {
-        fail_later(w, ERR_NOMEM, NULL);
-    }
-    free(commands);
 }
 
 void buckets_release(struct files *f) {

@@ -463,28 +463,31 @@ static void storage_set_begin(struct service_request *r, const struct client_mes
     }
 }
 
+/* Prefixes cannot select encrypted names. In an ordinary bucket, a refusal is left to the request that follows. */
 static void key_found(void *ctx, const struct files_result *result, const struct files_bucket *buckets, uint32_t count,
                       bool more) {
+    struct service_request *r = ctx;
     struct client_message m = {.kind = CLIENT_BUCKET_KEY_REPLY};
     (void)more;
     if (result->status != 0 && result->status != ERR_NOT_FOUND) {
-        request_result(ctx, result);
+        request_result(r, result);
         return;
     }
-    if (count > 0) {
+    if (count > 0 && r->channel && bucket_key_id_is_set(buckets->key_id)) {
+        if (rights_cover_bucket(&r->channel->principal->rights, client_text_of(buckets->name)) != BUCKET_COVERED) {
+            request_refuse(r, ERR_ENCRYPTED,
+                           "permission denied: an encrypted bucket needs a client whose prefix is the whole bucket; "
+                           "see 'shoal login --status'");
+            return;
+        }
         memcpy(m.u.bucket.change.key_id, buckets->key_id, sizeof(buckets->key_id));
     }
-    request_reply(ctx, &m);
+    request_reply(r, &m);
 }
 
-/* Clients send this before their first request in a bucket, so the refusal for a hidden one is left to that request. */
 static void key_begin(struct service_request *r, const struct client_message *m) {
     const struct client_text bucket = m->u.bucket.bucket;
-    if (rights_cover_bucket(&r->channel->principal->rights, bucket) == BUCKET_HIDDEN) {
-        request_reply(r, &(struct client_message){.kind = CLIENT_BUCKET_KEY_REPLY});
-    } else {
-        files_bucket_partition(r->node->files, bucket.bytes, bucket.size, m->u.bucket.partition, key_found, r);
-    }
+    files_bucket_partition(r->node->files, bucket.bytes, bucket.size, m->u.bucket.partition, key_found, r);
 }
 
 static void bucket_change_begin(struct service_request *r, const struct client_message *m) {

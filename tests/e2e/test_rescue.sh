@@ -120,6 +120,7 @@ name=0
 while [ $((name += 1)) -le $files ]; do
     put 6 "$work/small" "$name/file" || fail "cannot store"
 done
+SHOAL_BUCKET_KEYS=$work/keys shoal 6 bucket create --encrypt private >/dev/null 2>&1 || fail "no encrypted bucket"
 kill_nodes 6 7
 refused 1 'empty-arcs' "lost arcs are not given up by the way" rescue 7 --alone --yes
 grep -q '^arcs that are lost: *[0-9]' "$work/stdout" || fail "lost arcs are not named"
@@ -140,3 +141,11 @@ done
 [ "$kept" -gt 0 ] && [ "$kept" -lt $files ] || fail "$kept of $files files are left"
 put 7 "$work/large" large && must_be_same 7 large "$work/large" || fail "its chunks have no place"
 ok "arcs without a copy begin empty: $kept of $files files are left"
+
+shoal 7 bucket set private versioning=suspended || fail "the record is not restored"
+name=0
+while [ $((name += 1)) -le 16 ]; do
+    SHOAL_BUCKET_KEYS=$work/no-keys run put 7 "$work/small" "private/$name"
+    grep -q 'key is missing' "$work/stderr" || fail "a lost arc of an encrypted bucket takes plain text"
+done
+ok "a restored record has its key id"

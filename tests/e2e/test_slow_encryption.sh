@@ -129,6 +129,33 @@ tr 'a-z0-' 'A-ZO ' <recovery | fold -w 30 | elsewhere shoal 1 bucket key import 
 elsewhere must_be_same 1 private/MARKER/c $big
 cp other-keys/second.key other-keys/public.key
 refused 1 'no encrypted bucket' 'a bucket that has lost its flag' elsewhere put 1 $big public/MARKER
+refused 1 'output cannot be' "a job's output there" elsewhere shoal 1 run --out public/MARKER -- true
+refused 1 'output cannot be' 'an output without the key' env SHOAL_BUCKET_KEYS=no-keys "$SHOAL" run -d 1 --out private/MARKER -- true
+ln -s loop loop
+expect 0 'an ordinary bucket, with a loop for a home' env XDG_CONFIG_HOME="$work/loop" "$SHOAL" cat -d 1 public/plain
+
+part=$(printf 'MARKER%0214d' 0)
+mkdir -p "long/$part/$part" && echo only >"long/$part/$part/$part" && echo short >long/MARKER
+refused 1 'path is too long' 'a path that is too long only when encrypted' shoal 1 sync long private/long/
+run shoal 1 sync --back --delete long private/long/
+[ -f "long/$part/$part/$part" ] || fail 'sync has deleted a file that it cannot store'
+
+for prefix in private/docs/ public/ private/; do
+    shoal 1 invite --client --prefix $prefix | "$SHOAL" login --as "to-$(basename $prefix)" >/dev/null || fail 'no login'
+done
+refused 1 'the whole bucket' 'a prefix in the bucket' "$SHOAL" ls -s to-docs private/
+refused 1 'the whole bucket' 'a hidden bucket' "$SHOAL" ls -s to-public private/
+refused 1 'the whole bucket' 'and no key' env SHOAL_BUCKET_KEYS=no-keys "$SHOAL" cat -s to-public private/MARKER/c
+refused 1 "'public/plain' is outside" 'a hidden ordinary bucket' "$SHOAL" cat -s to-docs public/plain
+expect 0 'the bucket as the prefix' "$SHOAL" stat -s to-private private/MARKER/c
+
+refused 4 "this machine's key" 'a repeated create' shoal 1 bucket create --encrypt private
+cmp -s stdout recovery || fail 'a repeated create does not print the key'
+shoal 1 bucket create --encrypt race >race.1 2>/dev/null &
+rival=$!
+shoal 2 bucket create --encrypt race >race.2 2>/dev/null
+wait $rival
+shoal 1 ls race/ && [ "$(sort -u race.1 race.2)" = "$(shoal 1 bucket key export race)" ] || fail 'concurrent creates'
 
 # --- a member without the key -----------------------------------------------------------------------------------------
 
@@ -195,6 +222,12 @@ shoal 4 restore backup >/dev/null || fail 'restore'
 expect 0 'the restored bucket' shoal 4 get -r private/docs/ restored
 diff -r tree restored || fail 'the restored tree differs'
 
+# The bucket "public" is plain in the backup.
+refused 1 'has a key for it' 'plain files for a bucket with a key' elsewhere shoal 4 restore backup public/plain
+shoal 4 rm --now public/plain || fail 'the plain bucket stays'
+SHOAL_BUCKET_KEYS=$work/new-keys shoal 4 bucket create --encrypt public >/dev/null 2>&1
+refused 1 'the same key' 'plain files for an encrypted bucket' shoal 4 restore backup public/plain
+
 # --- mounts -----------------------------------------------------------------------------------------------------------
 
 mount_bucket() { # BUCKET
@@ -213,7 +246,16 @@ if (: <>/dev/fuse && command -v fusermount3 && command -v gocryptfs) >/dev/null 
     mount_bucket private
     diff -r tree mount/docs || fail 'the mounted tree differs'
     unmount
+    cp -a config mount/config
+    XDG_CONFIG_HOME=$work/mount/config mount_bucket private
+    timeout 60 cmp $big mount/docs/MARKER.3000000 || fail 'a mount over the directory of keys'
+    unmount
+    rm -r mount/config
     shoal 1 bucket create files layout=fs
+    cp other-keys/second.key other-keys/files.key
+    refused 1 'has a key for bucket' 'layout=fs in place of an encrypted bucket' elsewhere shoal 1 mount files mount
+    refused 1 'layout fs cannot be' 'its snapshot' elsewhere shoal 1 mount --snapshot any files mount
+    [ "$(elsewhere shoal 1 bucket stat --json files | jq -r .layout)" = fs ] || fail 'a key hides the layout'
     echo passphrase >passphrase
     mount_bucket files
     gocryptfs -q -init -scryptn 10 -passfile passphrase mount || fail 'gocryptfs -init'

@@ -1,4 +1,5 @@
-/* A local client against a scripted node: when it takes the node for an older release, and for how long. */
+/* A local client against a scripted node: when it takes the node for an older release, and for how long; and how it
+ * looks up the keys of buckets. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,21 +9,22 @@
 
 #include "crypto/errors.h"
 #include "cli/lib/core/call.h"
+#include "cli/lib/core/keyring.h"
 
 #define MINUTE_MS 60000
 
 struct fixture {
     struct client *client;
     struct client_op *call;
-    struct client_conn *conn; /* the latest one */
-    enum client_kind first;   /* the first message on it */
+    struct client_conn *conn;           /* the latest one */
+    enum client_kind first;             /* the first message on it */
+    struct client_message last, before; /* the last two that were sent, without their texts */
     uint64_t now_ms;
 };
 
-static enum client_kind first_kind(const uint8_t *bytes) {
-    struct client_message m;
-    assert_int_equal(client_decode(bytes + FRAME_PREFIX_SIZE, get_u32(bytes), &m, NULL), 0);
-    return m.kind;
+static void record(struct fixture *f, const uint8_t *bytes) {
+    f->before = f->last;
+    assert_int_equal(client_decode(bytes + FRAME_PREFIX_SIZE, get_u32(bytes), &f->last, NULL), 0);
 }
 
 static void step(struct fixture *f, struct client_event event) {
@@ -41,7 +43,8 @@ static enum client_kind run(struct fixture *f, struct client_event event) {
             is_new = true;
             step(f, (struct client_event){.kind = CLIENT_EVENT_CONNECTED, .conn = out.conn});
         } else if (out.kind == CLIENT_OUTPUT_SEND) {
-            f->first = is_new ? first_kind(out.bytes) : f->first;
+            record(f, out.bytes);
+            f->first = is_new ? f->last.kind : f->first;
             is_new = false;
             step(f, (struct client_event){.kind = CLIENT_EVENT_SENT, .conn = out.conn, .size = out.size});
         }
@@ -114,12 +117,66 @@ static void a_later_request_negotiates_again(void **state) {
     assert_int_equal(start_request(f), CLIENT_MULTIPLEX);
 }
 
+/* ---- lookups of keys; an old node has a connection for each request ---- */
+
+static int load_status;
+
+static int load_no_key(const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {
+    (void)bucket;
+    (void)out;
+    error[0] = '\0';
+    return load_status;
+}
+
+static void use_keyring(struct fixture *f) {
+    static const struct client_keyring keyring = {.load = load_no_key};
+    load_status = ERR_NOT_FOUND;
+    client_set_keyring(f->client, &keyring);
+    assert_int_equal(node_refuses(f, ERR_VERSION), CLIENT_STAT);
+}
+
+static void a_request_does_not_overtake_one_with_a_slower_lookup(void **state) {
+    struct fixture *f = *state;
+    const struct client_message rm = {.kind = CLIENT_RM, .u.put.name = {"b/f", 3}};
+    const struct client_message stat = {.kind = CLIENT_STAT, .u.get.name = {"b/f", 3}};
+    use_keyring(f);
+    assert_non_null(client_file_request(f->client, NULL, &rm, NULL));
+    assert_int_equal(run(f, (struct client_event){.kind = CLIENT_EVENT_WORK}), CLIENT_BUCKET_KEY);
+    assert_non_null(client_file_request(f->client, NULL, &stat, NULL));
+    assert_int_equal(run(f, (struct client_event){.kind = CLIENT_EVENT_WORK}), CLIENT_BUCKET_KEY);
+    assert_true(keyring_busy_until_ms(f->client) > f->now_ms);
+    (void)node_refuses(f, ERR_VERSION);
+    assert_int_equal(f->before.kind, CLIENT_RM);
+    assert_int_equal(f->last.kind, CLIENT_STAT);
+    assert_int_equal(keyring_busy_until_ms(f->client), 0);
+}
+
+static int check_plain(struct fixture *f, const char *name) {
+    const struct client_op *op = client_check_plain(f->client, client_text_of(name));
+    (void)run(f, (struct client_event){.kind = CLIENT_EVENT_WORK});
+    if (op->status == CLIENT_PENDING) {
+        assert_true(f->last.kind == CLIENT_BUCKET_KEY && f->last.u.bucket.partition < NAME_PARTITIONS);
+        (void)node_refuses(f, ERR_VERSION);
+    }
+    return op->status;
+}
+
+static void unreachable_keys_stop_only_buckets_that_were_never_plain(void **state) {
+    use_keyring(*state);
+    assert_int_equal(check_plain(*state, "b/f"), 0);
+    load_status = ERR_UNREACHABLE;
+    assert_int_equal(check_plain(*state, "b/f"), 0);
+    assert_int_equal(check_plain(*state, "c/f"), ERR_IO);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_the_second_closed_negotiation_means_an_old_node, setup, teardown),
         cmocka_unit_test_setup_teardown(a_version_error_means_an_old_node, setup, teardown),
         cmocka_unit_test_setup_teardown(an_overloaded_node_is_not_an_old_node, setup, teardown),
         cmocka_unit_test_setup_teardown(a_later_request_negotiates_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_request_does_not_overtake_one_with_a_slower_lookup, setup, teardown),
+        cmocka_unit_test_setup_teardown(unreachable_keys_stop_only_buckets_that_were_never_plain, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -91,6 +91,7 @@ static void names_are_those_of_rclone(void **state) {
     for (size_t i = 0; i < sizeof(vectors) / sizeof(vectors[0]); i++) {
         assert_int_equal(name_cipher_encrypt(&key, vectors[i][0], strlen(vectors[i][0]), out), 0);
         assert_string_equal(out, vectors[i][1]);
+        assert_int_equal(name_cipher_size(vectors[i][0]), strlen(out));
         assert_int_equal(name_cipher_decrypt(&key, vectors[i][1], strlen(vectors[i][1]), out), 0);
         assert_string_equal(out, vectors[i][0]);
     }

@@ -150,6 +150,18 @@ static void only_adoption_gives_a_bucket_with_files_a_record(void **state) {
     assert_int_equal(apply(w, c), ERR_NO_BUCKET);
 }
 
+static void adoption_restores_the_key_id_of_a_partition_with_files(void **state) {
+    struct world *w = *state;
+    struct command c = change(BUCKET_CREATE, (struct bucket_record){0});
+    c.u.bucket.change.adopt = true;
+    c.u.bucket.change.key_id[0] = 1;
+    assert_int_equal(apply(w, put_inline(NAME, 1, "x")), 0);
+    assert_int_equal(apply(w, c), ERR_EXISTS);
+    c.u.bucket.change.action = BUCKET_UPDATE;
+    assert_int_equal(apply(w, c), 0);
+    assert_int_equal(apply(w, put_inline(NAME, 2, "x")), ERR_ENCRYPTED);
+}
+
 static int prepare(struct world *w, struct command part) {
     struct buf b;
     uint64_t position;
@@ -582,6 +594,7 @@ int main(void) {
                                        TEST(undo_versions_are_invisible_and_do_not_block_a_deletion),
                                        TEST(a_marker_blocks_a_deletion),
                                        TEST(only_adoption_gives_a_bucket_with_files_a_record),
+                                       TEST(adoption_restores_the_key_id_of_a_partition_with_files),
                                        TEST(a_prepared_deletion_holds_back_puts),
                                        TEST(a_prepared_put_holds_back_deletions_and_promotions),
                                        TEST(versions_have_no_limit),

@@ -43,6 +43,7 @@ int client_new(const struct client_params *params, struct client **ret_client) {
     TAILQ_INIT(&c->ready);
     TAILQ_INIT(&c->outputs);
     TAILQ_INIT(&c->keyed);
+    TAILQ_INIT(&c->lookups);
     *ret_client = c;
     return 0;
 }

@@ -100,7 +100,7 @@ static void gate_step(struct client_op *op) {
 
 static void gate_release(struct client_op *op) {
     struct client_gate *g = (struct client_gate *)op;
-    bucket_key_release(&g->lookup.key);
+    key_lookup_release(&g->lookup);
     plain_names_release(&g->names);
     buf_release(&g->frame);
     buf_release(&g->body);

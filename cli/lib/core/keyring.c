@@ -10,6 +10,7 @@
 #include "crypto/name_cipher.h"
 
 #define KNOWN_MS 10000 /* how long a bucket's key id is cached */
+#define BUSY_MS 1000   /* a slower lookup probably lacks a quorum, and must not delay other operations */
 
 static const uint8_t no_id[BUCKET_KEY_ID_SIZE];
 
@@ -51,11 +52,34 @@ static void remember(struct client *c, const struct name *n, const uint8_t id[BU
     k->until_ms = c->now_ms + KNOWN_MS;
 }
 
-static int load_key(const struct client *c, const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {
-    return c->keyring->load ? c->keyring->load(bucket, out, error) : ERR_NOT_FOUND;
+/* An unreachable directory may hold a key, unless this client has found none there before. */
+int keyring_load(struct client *c, const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {
+    const struct client_known_bucket *k = slot_of(c, bucket);
+    const struct key_pin *pin;
+    LIST_FOREACH(pin, &c->pins, link) {
+        if (strcmp(pin->bucket, bucket) == 0) {
+            *out = pin->key;
+            return pin->status;
+        }
+    }
+    const int rc = c->keyring && c->keyring->load ? c->keyring->load(bucket, out, error) : ERR_NOT_FOUND;
+    const bool was_plain = strcmp(k->name, bucket) == 0 && !bucket_key_id_is_set(k->key_id);
+    return rc != ERR_UNREACHABLE ? rc : was_plain ? ERR_NOT_FOUND : ERR_IO;
 }
 
-/* Keys are never cached, so one that was stored a moment ago is used. */
+void keyring_pin(struct client *c, const char *bucket, struct key_pin *pin) {
+    (void)snprintf(pin->bucket, sizeof(pin->bucket), "%s", bucket);
+    LIST_INSERT_HEAD(&c->pins, pin, link);
+}
+
+void key_pin_release(struct key_pin *pin) {
+    if (pin->bucket[0] != '\0') {
+        LIST_REMOVE(pin, link);
+    }
+    bucket_key_release(&pin->key);
+}
+
+/* Keys are not cached, so one that was stored a moment ago is used. */
 bool keyring_knows_plain(struct client *c, struct client_text name) {
     char error[CLIENT_ERROR_MAX];
     struct bucket_key key;
@@ -63,7 +87,7 @@ bool keyring_knows_plain(struct client *c, struct client_text name) {
     if (!c->keyring || !bucket_of(name, &n)) {
         return true;
     }
-    const bool is_plain = is_known(c, n.bucket, no_id) && load_key(c, n.bucket, &key, error) == ERR_NOT_FOUND;
+    const bool is_plain = is_known(c, n.bucket, no_id) && keyring_load(c, n.bucket, &key, error) == ERR_NOT_FOUND;
     bucket_key_release(&key);
     return is_plain;
 }
@@ -125,11 +149,24 @@ static int fail_for_id(struct client_op *owner, const struct key_lookup *l, cons
 static int fail_as_call(struct client_op *owner, const struct client_op *call, const char *verb,
                         struct client_text name) {
     const char *cause = client_call_refusal(call) ? strstr(client_op_error(call), ": ") : NULL;
-    if (cause && client_is_node_failure(call->status)) {
+    if (cause && (client_is_node_failure(call->status) || call->status == ERR_ENCRYPTED)) {
         return fail(owner, call->status, verb, name, cause + strlen(": "));
     }
     client_op_fail_as(owner, call);
     return call->status;
+}
+
+/* The first response for a bucket serves all its requests, and they continue in the order in which they began. Each has
+ * sent its own query, because a shared one would make them all depend on one arc. */
+static void resume_in_order(struct client *c) {
+    const struct key_lookup *l;
+    TAILQ_FOREACH(l, &c->lookups, link) {
+        if (l->owner->runnable) {
+            TAILQ_REMOVE(&c->runnable, l->owner, run_link);
+            TAILQ_INSERT_TAIL(&c->runnable, l->owner, run_link);
+        }
+        client_op_schedule(l->owner);
+    }
 }
 
 static int take_id(struct client_op *owner, struct key_lookup *l, const struct name *n, const char *verb,
@@ -145,11 +182,31 @@ static int take_id(struct client_op *owner, struct key_lookup *l, const struct n
     const uint8_t *id = rc == 0 ? m->u.bucket.change.key_id : no_id;
     if (memcmp(id, l->has_key ? l->key.id : no_id, BUCKET_KEY_ID_SIZE) == 0) {
         remember(owner->client, n, id);
-        return 0;
+        client_op_free(l->call);
+        l->call = NULL;
+        resume_in_order(owner->client);
+        return CLIENT_PENDING;
     }
     /* One partition may have lost its record in a rescue. */
     return bucket_key_id_is_set(id) || l->reads_all ? fail_for_id(owner, l, n->bucket, id)
                                                     : request_id(owner, l, n->bucket, NAME_PARTITIONS, verb);
+}
+
+static void stop_waiting(struct key_lookup *l) {
+    if (l->owner) {
+        TAILQ_REMOVE(&l->owner->client->lookups, l, link);
+        l->owner = NULL;
+    }
+}
+
+void key_lookup_release(struct key_lookup *l) {
+    stop_waiting(l);
+    bucket_key_release(&l->key);
+}
+
+uint64_t keyring_busy_until_ms(const struct client *c) {
+    const struct key_lookup *newest = TAILQ_LAST(&c->lookups, key_lookups);
+    return newest ? newest->started_ms + BUSY_MS : 0;
 }
 
 int keyring_lookup(struct client_op *owner, struct key_lookup *l, const char *verb, struct client_text name) {
@@ -161,22 +218,28 @@ int keyring_lookup(struct client_op *owner, struct key_lookup *l, const char *ve
         l->has_key = false;
         return 0;
     }
-    if (l->call) {
-        rc = take_id(owner, l, &n, verb, name);
+    if (l->owner) {
+        const bool is_confirmed = !l->call || is_known(c, n.bucket, l->has_key ? l->key.id : no_id);
+        rc = is_confirmed ? 0 : take_id(owner, l, &n, verb, name);
         if (rc != CLIENT_PENDING) {
             client_op_free(l->call);
             l->call = NULL;
+            stop_waiting(l);
         }
         return rc;
     }
-    rc = load_key(c, n.bucket, &l->key, error);
+    rc = keyring_load(c, n.bucket, &l->key, error);
     if (rc != 0 && rc != ERR_NOT_FOUND) {
         return fail(owner, rc, verb, name, error);
     }
     l->has_key = rc == 0;
-    return is_known(c, n.bucket, l->has_key ? l->key.id : no_id)
-               ? 0
-               : request_id(owner, l, n.bucket, partition_of(l, &n, name), verb);
+    if (is_known(c, n.bucket, l->has_key ? l->key.id : no_id)) {
+        return 0;
+    }
+    l->owner = owner;
+    l->started_ms = c->now_ms;
+    TAILQ_INSERT_TAIL(&c->lookups, l, link);
+    return request_id(owner, l, n.bucket, partition_of(l, &n, name), verb);
 }
 
 /* ---- names that must be plain ----------------------------------------------------------------------------------- */
@@ -211,5 +274,30 @@ int plain_names_check(struct plain_names *p, struct client_op *owner, const char
 
 void plain_names_release(struct plain_names *p) {
     buf_release(&p->names);
-    bucket_key_release(&p->lookup.key);
+    key_lookup_release(&p->lookup);
+}
+
+struct plain_check {
+    struct client_op op;
+    struct plain_names names;
+};
+
+static void check_step(struct client_op *op) {
+    if (plain_names_check(&((struct plain_check *)op)->names, op, "check", "the bucket is encrypted") == 0) {
+        client_op_finish(op);
+    }
+}
+
+static void check_release(struct client_op *op) {
+    plain_names_release(&((struct plain_check *)op)->names);
+}
+
+struct client_op *client_check_plain(struct client *c, struct client_text name) {
+    static const struct client_op_type type = {.step = check_step, .release = check_release};
+    struct plain_check *p = client_op_new(c, NULL, &type, sizeof(*p));
+    if (p) {
+        plain_names_init(&p->names);
+        plain_names_add(&p->names, c, name);
+    }
+    return p ? &p->op : NULL;
 }

@@ -157,7 +157,8 @@ static int change_record(const struct bucket_change *change, struct bucket_value
     if (change->action == BUCKET_CREATE && (exists || !(empty || change->adopt))) {
         return ERR_EXISTS;
     }
-    if (bucket_key_id_is_set(change->key_id) && (!empty || v->count.old_versions > 0)) {
+    if (change->action == BUCKET_CREATE && bucket_key_id_is_set(change->key_id) &&
+        (!empty || v->count.old_versions > 0)) {
         return ERR_EXISTS; /* plain files would remain */
     }
     if (exists ? change->if_created_ms != 0 && change->if_created_ms != record->created_ms
@@ -277,7 +278,7 @@ static bool change_valid(const struct command *c) {
     return change->record.created_ms != 0 && bucket_record_valid(&change->record) &&
            (change->layout == LAYOUT_FLAT || change->action == BUCKET_CREATE) &&
            (!bucket_key_id_is_set(change->key_id) ||
-            (change->action == BUCKET_CREATE && change->layout == LAYOUT_FLAT));
+            ((change->action == BUCKET_CREATE || change->adopt) && change->layout == LAYOUT_FLAT));
 }
 
 static void claim_change(const struct command *c, struct claims *out) {
