@@ -86,12 +86,12 @@ static int claim_swarm(const struct load_params *p, bool *ret_resumed) {
                   (int)strcspn(found, " "), found);
         return CLI_PRECONDITION;
     }
+    rc = rc || *ret_resumed ? rc : check_empty(p->shoal);
+    rc = rc ? rc : load_check_keys(p->args, p->catalog, true);
     if (rc != CLI_DONE || *ret_resumed) {
         return rc;
     }
-    rc = check_empty(p->shoal);
-    rc = rc ? rc : load_check_keys(p->args, p->catalog, true);
-    rc = rc || p->force ? rc : load_check_space(p);
+    rc = p->force ? CLI_DONE : load_check_space(p);
     return rc ? rc
               : cli_finish(shoal_kv_put(p->shoal, LOAD_SPACE, LOAD_KEY, claim, strlen(claim),
                                         SHOAL_OPTIONS(shoal_write_options, .if_absent = true)));

@@ -205,8 +205,13 @@ void key_lookup_release(struct key_lookup *l) {
 }
 
 uint64_t keyring_busy_until_ms(const struct client *c) {
-    const struct key_lookup *newest = TAILQ_LAST(&c->lookups, key_lookups);
-    return newest ? newest->started_ms + BUSY_MS : 0;
+    const struct key_lookup *l;
+    TAILQ_FOREACH_REVERSE(l, &c->lookups, key_lookups, link) {
+        if (l->owner->status == CLIENT_PENDING) {
+            return l->started_ms + BUSY_MS;
+        }
+    }
+    return 0;
 }
 
 int keyring_lookup(struct client_op *owner, struct key_lookup *l, const char *verb, struct client_text name) {
