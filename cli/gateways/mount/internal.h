@@ -26,7 +26,7 @@ typedef void reply_function(struct kernel_request *r, const struct shoal_fs_resu
 struct kernel_request {
     TAILQ_ENTRY(kernel_request) link;
     struct fuse_adapter *adapter;
-    fuse_req_t req; /* NULL: nobody waits for the reply */
+    fuse_req_t req; /* NULL: no reply is needed */
     struct shoal_op *op;
     enum shoal_fs_kind kind;
     reply_function *reply; /* for a success; NULL: the reply has no content */
