@@ -13,6 +13,7 @@ int files_new(const struct files_params *params, struct files **ret_files) {
     f->params = *params;
     TAILQ_INIT(&f->puts);
     TAILQ_INIT(&f->gets);
+    TAILQ_INIT(&f->new_gets);
     TAILQ_INIT(&f->waiting_gets);
     TAILQ_INIT(&f->single_commands);
     TAILQ_INIT(&f->lists);

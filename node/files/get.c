@@ -6,6 +6,9 @@
  *
  * If a chunk cannot be fetched, the name is read again. If the version is unchanged, the fetch is retried. If it was
  * replaced and nothing has been delivered yet, the get restarts with the new version.
+ *
+ * All gets share the node's chunk slots. A get with a small window pauses several times in each chunk, so it keeps its
+ * slots during a short pause. After a longer one it is stalled, and loses them as soon as another get needs one.
  */
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,6 +24,7 @@
 #define GET_MAGIC 0x47455421u
 #define TAKEN_SIZE_MIN (CHUNK_PLAIN_MAX / 2) /* a shorter chunk may fill only a small part of its buffer */
 #define GET_PIN_TRIES 3                      /* a name may change faster than it can be pinned */
+#define GET_STALL_MS 50
 
 enum get_state { GET_NAMING, GET_READING, GET_OVER };
 enum get_place { PLACE_NONE, PLACE_QUEUED, PLACE_TURN }; /* its place in the queue for chunk slots */
@@ -49,8 +53,13 @@ struct files_get {
     bool abandoned, reported, paused, headed, recheck;
     bool looking;      /* a query of the name is pending */
     bool verifies_all; /* a chunk had the wrong size; only a verified fetch tries another copy */
+    bool stalled;      /* its pause is long, or is expected to be */
+    bool is_slow;      /* its last pause was long */
+    uint64_t paused_ms;
+    struct timer stall_timer;
     enum get_place place;
     uint64_t lined_ms; /* when it joined the queue */
+    struct get_queue *line;
     TAILQ_ENTRY(files_get) line_link;
     uint32_t refs;
     struct files_head head;
@@ -70,6 +79,7 @@ struct files_get {
 static void get_free(struct files_get *g) {
     TAILQ_REMOVE(&g->files->gets, g, link);
     timer_stop(g->files->params.timers, &g->timer);
+    timer_stop(g->files->params.timers, &g->stall_timer);
     for (int i = 0; i < FILES_GET_WINDOW; i++) {
         free(g->slots[i].bytes);
     }
@@ -109,10 +119,14 @@ static bool has_places(const struct files *f) {
     return f->get_chunks + f->get_turns < f->params.tuning.gets_chunks;
 }
 
+static bool has_waiting(const struct files *f) {
+    return !TAILQ_EMPTY(&f->new_gets) || !TAILQ_EMPTY(&f->waiting_gets);
+}
+
 static void place_leave(struct files_get *g) {
     struct files *f = g->files;
     if (g->place == PLACE_QUEUED) {
-        TAILQ_REMOVE(&f->waiting_gets, g, line_link);
+        TAILQ_REMOVE(g->line, g, line_link);
     } else if (g->place == PLACE_TURN) {
         CHECK(f->get_turns > 0);
         f->get_turns--;
@@ -120,9 +134,11 @@ static void place_leave(struct files_get *g) {
     g->place = PLACE_NONE;
 }
 
+/* The queues alternate, so that a small read does not wait for a turn of every long one, and neither kind starves. */
 static void let_next(struct files *f) {
-    struct files_get *g;
-    while (has_places(f) && (g = TAILQ_FIRST(&f->waiting_gets)) != NULL) {
+    while (has_places(f) && has_waiting(f)) {
+        f->served_new_get = TAILQ_EMPTY(&f->waiting_gets) || (!f->served_new_get && !TAILQ_EMPTY(&f->new_gets));
+        struct files_get *g = TAILQ_FIRST(f->served_new_get ? &f->new_gets : &f->waiting_gets);
         place_leave(g);
         g->place = PLACE_TURN;
         f->get_turns++;
@@ -158,10 +174,10 @@ static void drop_slots(struct files_get *g) {
     }
 }
 
-/* A paused get releases its slots while others are waiting, and fetches those chunks again later. */
+/* A stalled get releases its slots while others are waiting, and fetches those chunks again later. */
 static void give_back(struct files_get *g) {
-    bool waited_for = !TAILQ_EMPTY(&g->files->waiting_gets);
-    if (waited_for && g->paused && g->state == GET_READING && !g->looking && !g->recheck) {
+    bool waited_for = has_waiting(g->files);
+    if (waited_for && g->stalled && g->state == GET_READING && !g->looking && !g->recheck) {
         pin_version(g);
         drop_slots(g);
     }
@@ -177,10 +193,11 @@ static void all_give_back(struct files *f) {
 /* Whether the get may fetch the chunk that it needs next. If not, it is queued and woken later. */
 static bool place_take(struct files_get *g) {
     struct files *f = g->files;
-    if (g->place == PLACE_NONE && !(has_places(f) && TAILQ_EMPTY(&f->waiting_gets))) {
+    if (g->place == PLACE_NONE && (!has_places(f) || has_waiting(f))) {
         g->place = PLACE_QUEUED;
         g->lined_ms = clock_now_ms(f->params.clock);
-        TAILQ_INSERT_TAIL(&f->waiting_gets, g, line_link);
+        g->line = g->headed ? &f->waiting_gets : &f->new_gets;
+        TAILQ_INSERT_TAIL(g->line, g, line_link);
         all_give_back(f);
     }
     if (g->place == PLACE_QUEUED) {
@@ -191,6 +208,36 @@ static bool place_take(struct files_get *g) {
     }
     place_leave(g);
     return true;
+}
+
+static bool is_prompt(const struct files_get *g) {
+    return !g->stalled && !g->is_slow;
+}
+
+/* A get reads ahead only within an equal share of the slots. A prompt one shares them only with other prompt ones. */
+static bool may_read_ahead(const struct files_get *g) {
+    const struct files *f = g->files;
+    const struct files_get *other;
+    uint32_t used = 0, readers = 0;
+    if (!has_places(f) || has_waiting(f)) {
+        return false;
+    }
+    for (int i = 0; i < FILES_GET_WINDOW; i++) {
+        used += g->slots[i].state != SLOT_EMPTY;
+    }
+    TAILQ_FOREACH(other, &f->gets, link) {
+        readers += other->state == GET_READING && (is_prompt(other) || !is_prompt(g));
+    }
+    return (used + 1) * readers <= f->params.tuning.gets_chunks;
+}
+
+static void stall_fire(struct timer *t) {
+    struct files_get *g = CONTAINER(t, struct files_get, stall_timer);
+    CHECK(g->magic == GET_MAGIC && g->paused);
+    g->stalled = true;
+    place_leave(g); /* it would never use a slot that it waits for */
+    let_next(g->files);
+    give_back(g);
 }
 
 static void get_over(struct files_get *g) {
@@ -275,11 +322,11 @@ static int query_ahead(struct files_get *g) {
         if (g->slots[i].state != SLOT_EMPTY || (rc = sequence_place(&g->fetch_cursor, &next)) != 0) {
             continue;
         }
-        bool needed = next.start <= g->at && !g->paused;
-        bool ahead = has_places(g->files) && TAILQ_EMPTY(&g->files->waiting_gets);
-        if (needed ? place_take(g) : ahead) {
-            slot_fetch(g, &g->slots[i], &next);
+        bool needed = next.start <= g->at && !g->stalled;
+        if (!(needed ? place_take(g) : may_read_ahead(g))) {
+            break;
         }
+        slot_fetch(g, &g->slots[i], &next);
     }
     return rc == ERR_BUSY ? 0 : rc;
 }
@@ -420,10 +467,6 @@ static void read_on(struct files_get *g) {
             get_done(g);
         }
         return;
-    }
-    if (g->paused) { /* it was paused while it waited for a slot, which it would never use */
-        place_leave(g);
-        let_next(g->files);
     }
     give_back(g);
     int rc = g->recheck ? 0 : query_ahead(g);
@@ -606,6 +649,7 @@ struct files_get *files_get_begin(struct files *f, const struct files_get_params
     g->files = f;
     g->params = *params;
     g->timer.fire = get_fire;
+    g->stall_timer.fire = stall_fire;
     g->pin.changed = pin_changed;
     g->fetch_cursor = (struct sequence_reader){.chunks = f->params.chunks, .ready = list_ready};
     g->progress_ms = clock_now_ms(f->params.clock);
@@ -621,6 +665,10 @@ struct files_get *files_get_begin(struct files *f, const struct files_get_params
 }
 
 void files_get_pause(struct files_get *g) {
+    if (!g->paused) {
+        g->paused_ms = clock_now_ms(g->files->params.clock);
+        timer_start(g->files->params.timers, &g->stall_timer, g->paused_ms + (g->is_slow ? 0 : GET_STALL_MS));
+    }
     g->paused = true;
     if (g->tree) {
         tree_get_pause(g->tree, true);
@@ -629,7 +677,9 @@ void files_get_pause(struct files_get *g) {
 
 void files_get_resume(struct files_get *g) {
     CHECK(g->magic == GET_MAGIC);
-    g->paused = false;
+    g->is_slow = g->paused ? clock_now_ms(g->files->params.clock) >= g->paused_ms + GET_STALL_MS : g->is_slow;
+    g->paused = g->stalled = false;
+    timer_stop(g->files->params.timers, &g->stall_timer);
     if (g->tree) {
         tree_get_pause(g->tree, false);
     }

@@ -38,6 +38,8 @@ struct cached_policy {
     bool is_fs;
 };
 
+TAILQ_HEAD(get_queue, files_get);
+
 struct files {
     struct files_params params;
     bool stopped;
@@ -46,9 +48,11 @@ struct files {
     size_t storing; /* see files_storing() */
     void (*spent)(void *ctx);
     void *spent_ctx;
-    uint32_t get_chunks;                  /* chunks in the windows of all gets */
-    uint32_t get_turns;                   /* slots reserved for gets that have left the queue */
-    TAILQ_HEAD(, files_get) waiting_gets; /* gets waiting for a slot for their next chunk */
+    uint32_t get_chunks;           /* chunks in the windows of all gets */
+    uint32_t get_turns;            /* slots reserved for gets that have left the queue */
+    struct get_queue new_gets;     /* gets waiting for a slot for their first chunk */
+    struct get_queue waiting_gets; /* for a later one */
+    bool served_new_get;           /* the last turn went to one of `new_gets` */
     TAILQ_HEAD(, small) single_commands;
     TAILQ_HEAD(, list) lists;
     TAILQ_HEAD(, composing) compositions;

@@ -146,7 +146,7 @@ static void stream_respond(struct channel *channel, const struct client_message 
 static bool stream_take_data(struct channel *channel, uint8_t *buffer, const uint8_t *bytes, size_t size) {
     struct request_stream *s = stream_of(channel);
     struct connection *c = s->connection;
-    if (!s->has_large_window || s->cancelled ||
+    if (!s->has_large_window || s->cancelled || s->responded + size / 2 > s->window ||
         account_check(&c->account, RESOURCE_UNSENT_BYTES, size) != ACCOUNT_FITS) {
         return false;
     }

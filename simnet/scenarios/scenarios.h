@@ -138,6 +138,8 @@
     X(steps, "steps", "I6, I7, put, compose, cp, mv or rm crashes at a step that the seed selects")                    \
     X(narrow_put, "narrow-put", "I14, a large file is stored over links of 3 Mbit/s")                                  \
     X(narrow_many, "narrow-many", "I14, many files are stored at once over links of 3 Mbit/s")                         \
+    X(downloads_fair, "downloads-fair", "48 downloads with unequal windows share a connection equally")                \
+    X(downloads_stalled, "downloads-stalled", "a small read overtakes 200 downloads whose callers stop reading")       \
     X(narrow_get, "narrow-get", "I14, a large file is read over links of 3 Mbit/s")                                    \
     X(get_replaced, "get-replaced", "a file is replaced during a get whose connections then break")                    \
     X(tree_removed, "tree-removed", "a leader crashes while it releases a removed file's nested chunk lists")          \

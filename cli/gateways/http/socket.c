@@ -12,6 +12,8 @@
 
 #define HOST_SIZE 256
 #define PORT_MAX 65535
+/* Of one connection, in the kernel. Otherwise the server produces megabytes for each client that does not read. */
+#define UNSENT_MAX (256 * 1024)
 
 /* An IPv4 client of an IPv6 socket keeps its IPv4 address, which is the one that rules name. */
 void http_host_text(const struct sockaddr *address, char out[HTTP_ADDRESS_SIZE]) {
@@ -58,6 +60,7 @@ static int listen_at(const struct addrinfo *at, char address[HTTP_ADDRESS_SIZE])
     if (at->ai_family == AF_INET6) {
         (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){0}, sizeof(int)); /* [::] includes IPv4 */
     }
+    (void)setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){UNSENT_MAX}, sizeof(int)); /* connections inherit it */
     if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int)) != 0 ||
         bind(fd, at->ai_addr, at->ai_addrlen) != 0 || listen(fd, SOMAXCONN) != 0 ||
         getsockname(fd, &bound.any, &size) != 0) {

@@ -8,6 +8,8 @@
 #define UNSENT_MAX ((size_t)256 * 1024) /* streams stop here, so that other requests do not queue behind them */
 #define DATA_BLOCK ((size_t)128 * 1024) /* stays in the processor's cache */
 #define CREDIT_STEPS 4                  /* credit is returned in this many parts of the window */
+#define SHARED_WINDOW_MIN (2 * DATA_BLOCK)
+#define SHARED_WINDOW_MS 250
 
 void client_channel_init(struct client_channel *ch, struct client_op *op) {
     *ch = (struct client_channel){.op = op};
@@ -95,6 +97,32 @@ void client_channel_send(struct client_channel *ch, const struct client_message 
     client_conn_send(conn, m);
 }
 
+/* Downloads share a connection in proportion to their windows. While the caller of one waits for content, the others
+ * therefore use no larger window than it has. A slow caller always has content queued, and so limits nobody. */
+static uint64_t fair_window(struct client_channel *ch, const struct client_frame *taken) {
+    struct client_conn *conn = ch->conn;
+    const uint64_t now_ms = conn->client->now_ms;
+    const uint64_t own = ch->window > SHARED_WINDOW_MIN ? ch->window : SHARED_WINDOW_MIN;
+    if (ch->request == CLIENT_GET && now_ms < conn->shared_until_ms && conn->shared_window < own) {
+        return conn->shared_window;
+    }
+    if (ch->queued == 0 && taken->message.kind == CLIENT_DATA) {
+        conn->shared_window = own;
+        conn->shared_until_ms = now_ms + SHARED_WINDOW_MS;
+    }
+    return ch->window;
+}
+
+static void return_credit(struct client_channel *ch, uint64_t window) {
+    const uint64_t withheld = ch->window - window;
+    if (ch->consumed >= withheld + window / CREDIT_STEPS) {
+        const struct client_message m = {.kind = CLIENT_CREDIT,
+                                         .u.control = {.id = ch->id, .bytes = ch->consumed - withheld}};
+        ch->consumed = withheld;
+        client_conn_send(ch->conn, &m);
+    }
+}
+
 struct client_frame *client_channel_take(struct client_channel *ch) {
     struct client_frame *frame = STAILQ_FIRST(&ch->responses);
     if (!frame) {
@@ -106,10 +134,8 @@ struct client_frame *client_channel_take(struct client_channel *ch) {
     ch->active_ms = ch->op->client->now_ms;
     if (ch->state == CHANNEL_OPEN && ch->conn->plain) {
         client_conn_set_reading(ch->conn, ch->queued <= ch->window);
-    } else if (ch->state == CHANNEL_OPEN && ch->consumed >= ch->window / CREDIT_STEPS) {
-        const struct client_message m = {.kind = CLIENT_CREDIT, .u.control = {.id = ch->id, .bytes = ch->consumed}};
-        ch->consumed = 0;
-        client_conn_send(ch->conn, &m);
+    } else if (ch->state == CHANNEL_OPEN) {
+        return_credit(ch, fair_window(ch, frame));
     }
     return frame;
 }

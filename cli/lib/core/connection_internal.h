@@ -72,6 +72,7 @@ struct client_conn {
     struct client_channel **open; /* sorted by id */
     size_t open_count, open_capacity;
     uint64_t last_id, sending_id, receiving_id;
+    uint64_t shared_window, shared_until_ms; /* limits the windows of all downloads; see channel.c */
 
     struct timer timer;
     uint64_t received_ms, pinged_ms; /* pinged_ms is 0 unless a response to PING is due */
