@@ -162,19 +162,22 @@ static int put_read_options(struct cli_args *args, struct put *p) {
 
 static void print_json(const struct put *p) {
     JSON_LINE(stdout, json_text("name", p->name), json_hex("version", p->upload.version.bytes, VERSION_SIZE),
-              json_uint("size", p->upload.size), json_uint("already_stored", p->upload.before));
+              json_uint("size", p->upload.size), json_uint("already_stored", p->upload.before),
+              json_uint("sent", p->upload.sent));
 }
 
 static int print_stored(const struct put *p) {
-    char size[FORMAT_SIZE_MAX], before[FORMAT_SIZE_MAX];
+    const struct upload *u = &p->upload;
+    char size[FORMAT_SIZE_MAX];
     if (p->options.json) {
         print_json(p);
-    } else if (p->upload.before > 0) {
-        format_size(p->upload.size, size);
-        format_size(p->upload.before, before);
+    } else if (u->before > 0 || u->sent != u->size) {
+        format_size(u->size, size);
         fputs("stored ", stdout);
         format_name(stdout, p->name, strlen(p->name));
-        printf(": %s, %s of it was there already\n", size, before);
+        printf(": %s", size);
+        upload_print_savings(u->size, u->before, u->sent);
+        putchar('\n');
     }
     return cli_finish_output();
 }
@@ -296,8 +299,8 @@ static const struct cli_option options[] = {
     {CLI_INCLUDE(tree_common_options, struct put, options)},
     {CLI_INCLUDE(tree_local_options, struct put, options)},
     {"json", 0, NULL,
-     "Print {name, version, size, already_stored} for each file, or with -r {stored, skipped, failed, size, "
-     "already_stored}. Sizes are in bytes.",
+     "Print {name, version, size, already_stored, sent} for each file, or with -r {stored, skipped, failed, size, "
+     "already_stored, sent}. Sizes are in bytes.",
      CLI_FLAG(struct put, options.json)},
     {0}};
 
@@ -313,7 +316,7 @@ const struct cli_command command_put = {
         "NAME is BUCKET/KEY, or KEY in bucket default. It defaults to the last part of FILE, which is also\n"
         "appended to a NAME that ends in a slash. FOLDER defaults to default/ and the last part of DIRECTORY.\n\n"
         "Exit status 0 means that the data is on the disks of a majority of its replicas. Retry an\n"
-        "interrupted put within an hour, and the data that had arrived is not replicated again. A file that\n"
+        "interrupted put within an hour, and the data that had arrived is not transferred again. A file that\n"
         "grows while it is read is stored as it was when opened; one that is rewritten is not "
         "stored.\n\n" TREE_PATTERN_USAGE "\n"
         "Examples:\n\n"

@@ -59,7 +59,8 @@ static const struct cli_option options[] = {
     {.table = tree_local_options},
     {.table = tree_restore_options},
     {"json", 0, NULL,
-     "Print the summary as {stored or fetched, unchanged, removed, skipped, failed, size, already_stored}. -v and -n "
+     "Print the summary as {stored or fetched, unchanged, removed, skipped, failed, size, already_stored, sent}. -v "
+     "and -n "
      "add {actions: [{action, name}]}.",
      CLI_FLAG(struct tree_options, json)},
     {0}};

@@ -76,6 +76,7 @@ static struct shoal_op *change(struct shoal *s, const char *name, struct client_
         (void)lib_refuse(op, ERR_INVALID, "%s: %s", name, reason);
     } else if (f->streams) {
         m->u.put.size = o.expected_size ? o.expected_size : CLIENT_SIZE_UNKNOWN;
+        m->u.put.offered = o.offer_digests;
         (void)lib_started(op, client_put(s->core, NULL, m, o.rewindable));
     } else {
         (void)lib_started(op, client_file_request(s->core, NULL, m, body));
@@ -300,8 +301,10 @@ static struct client_text describe(struct lib_file_op *op) {
     const struct client_message *m = op->response;
     struct shoal_file *f = &op->file;
     if (m->kind == CLIENT_RESULT) {
-        *f = (struct shoal_file){
-            .size = m->u.result.size, .modified_ms = m->u.result.modified_ms, .deduplicated = m->u.result.before};
+        *f = (struct shoal_file){.size = m->u.result.size,
+                                 .modified_ms = m->u.result.modified_ms,
+                                 .deduplicated = m->u.result.before,
+                                 .sent = op->streams ? m->u.result.sent : 0};
         memcpy(f->version.bytes, m->u.result.version, sizeof(f->version.bytes));
         lib_describe_system(f, &(const struct system_part){.flags = m->u.result.flags});
     } else if (m->kind == CLIENT_HEAD) {

@@ -92,6 +92,7 @@ struct shoal_file {
     bool is_marker;    /* a delete marker, without content */
     const char *key;   /* `name` without its bucket */
     uint32_t part;     /* from shoal_upload_parts */
+    uint64_t sent;     /* from shoal_put: bytes of content that were sent to a node, in all attempts */
 };
 #define SHOAL_RETURN_STEP 65536
 
@@ -125,6 +126,10 @@ struct shoal_change_options {
     /* put, compose: store this part of an upload to the name, in place of an earlier one with that number. */
     struct shoal_version upload;
     uint32_t part;
+    /* shoal_put with `rewindable`: sends only the chunks that the swarm lacks, also after SHOAL_REWIND. It buffers 4
+     * MiB and hashes the content, which pays off through a login. It has no effect in an encrypted bucket. */
+    bool offer_digests;
+    uint8_t padding[7];
 };
 
 /* Waits for the description of the file. For a change, that is the end of the operation. */

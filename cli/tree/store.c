@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <semaphore.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,10 +19,13 @@
 #include "crypto/errors.h"
 #include "node/system/system.h"
 
+#define OFFERING_UPLOADS_MAX 12
+
 struct tree_storing {
     struct transfer transfer;
     const struct shoal_attributes *pairs; /* from --meta */
     int root;
+    sem_t offering; /* bounds the buffers of such uploads */
 };
 
 static int store_file(struct tree_storing *s, struct tree_entry *e, struct upload *u) {
@@ -38,7 +42,13 @@ static int store_file(struct tree_storing *s, struct tree_entry *e, struct uploa
     }
     e->metadata.mtime_ns = metadata_time_of(&u->opened.st_mtim);
     e->size = u->expected_size = (uint64_t)u->opened.st_size;
-    return upload_run(u);
+    const bool offers = upload_offers_digests(u);
+    while (offers && sem_wait(&s->offering) != 0) {
+        CHECK(errno == EINTR);
+    }
+    const int exit_code = upload_run(u);
+    CHECK(!offers || sem_post(&s->offering) == 0);
+    return exit_code;
 }
 
 /* The content of a symbolic link is its target. A directory has none. */
@@ -80,6 +90,8 @@ static int store_entry(void *ctx, struct pool_worker *w, void *job) {
     int exit_code = S_ISREG(e->metadata.mode) ? store_file(s, e, &u) : store_other(s, e, &u);
     upload_close(&u);
     t->already_stored += u.before;
+    t->sent += u.sent;
+    t->uploaded += u.size;
     if (exit_code == CLI_DONE) {
         transfer_done(t, job);
     }
@@ -146,7 +158,7 @@ static void report_incomplete(struct transfer *t) {
 int tree_store(struct tree_options *o, const char *directory, const char *folder,
                const struct shoal_attributes *pairs) {
     struct tree_storing *s = calloc(1, sizeof(*s));
-    CHECK(s);
+    CHECK(s && sem_init(&s->offering, 0, OFFERING_UPLOADS_MAX) == 0);
     struct transfer *t = &s->transfer;
     transfer_init(t, o, directory, folder);
     s->pairs = pairs;
@@ -162,6 +174,7 @@ int tree_store(struct tree_options *o, const char *directory, const char *folder
     exit_code = exit_code == CLI_DONE ? transfer_finish(t) : exit_code;
     sys_close(s->root);
     transfer_release(t);
+    CHECK(sem_destroy(&s->offering) == 0);
     free(s);
     return exit_code;
 }

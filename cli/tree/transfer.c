@@ -12,6 +12,7 @@
 #include "cli/tree/filter_review.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/secret_file.h"
+#include "cli/tree/upload.h"
 #include "crypto/check.h"
 
 #define SHOWN_PATH_SIZE (2 * PATH_MAX)
@@ -263,7 +264,7 @@ static void print_json_summary(const struct transfer *t) {
     json_set_gap(&w, NULL);
     JSON_PUT(&w, json_uint("failed", t->failed), json_uint("size", t->progress.files_bytes),
              json_uint("already_stored", t->already_stored), json_uint("unchanged", t->plan.unchanged),
-             json_uint("removed", t->removed), json_uint("skipped", t->skipped));
+             json_uint("removed", t->removed), json_uint("skipped", t->skipped), json_uint("sent", t->sent));
     json_end(&w);
 }
 
@@ -281,10 +282,7 @@ static void print_summary(const struct transfer *t) {
         format_size(t->progress.files_bytes, size);
         printf(", %s", size);
     }
-    if (t->already_stored > 0) {
-        format_size(t->already_stored, size);
-        printf(", %s of it was there already", size);
-    }
+    upload_print_savings(t->uploaded, t->already_stored, t->sent);
     if (o->skip_unchanged) {
         printf("; %" PRIu64 " unchanged", t->plan.unchanged);
     }

@@ -25,6 +25,7 @@ struct transfer {
     struct json_writer json; /* valid with --json once an action is listed */
     uint64_t skipped;
     atomic_ullong failed, removed, already_stored;
+    atomic_ullong uploaded, sent; /* bytes of the stored files, and those that were sent for them */
 };
 
 /* Executes one action and prints its errors. Returns an exit code. */

@@ -6,12 +6,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/term/format.h"
 #include "cli/tree/metadata_io.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"
 
 #define PAUSE_MS 60000                 /* without a byte to read */
 #define GENERATED_FILE_MAX (64u << 20) /* bytes of a file in a tree that reports no size, as in /proc */
+#define OFFERED_SIZE_MIN (1u << 20)    /* a smaller file is not worth a round trip */
 #define CHECKSUM_PRIME 0x9e3779b97f4a7c15u
 
 struct upload_reader {
@@ -172,6 +174,18 @@ void upload_report_xattrs(const char *path, int error) {
               error == E2BIG ? "with --meta they may have at most 2000 bytes" : strerror(error));
 }
 
+void upload_print_savings(uint64_t size, uint64_t before, uint64_t sent) {
+    char text[FORMAT_SIZE_MAX];
+    if (before > 0) {
+        format_size(before, text);
+        printf(", %s of it was there already", text);
+    }
+    if (sent != size) {
+        format_size(sent, text);
+        printf("; %s sent", text);
+    }
+}
+
 /* Combines the metadata with the user's pairs. The attributes of `out` point into `space`. */
 static int encode_options(struct upload *u, struct buf *space, struct shoal_change_options *out) {
     *out = u->options;
@@ -201,6 +215,7 @@ static int report_result(struct upload *u, const struct shoal_op *op, int rc, co
     u->version = stored->version;
     u->size = stored->size;
     u->before = stored->deduplicated;
+    u->sent = stored->sent;
     if (u->xattr_error) {
         upload_report_xattrs(u->path, u->xattr_error);
     }
@@ -224,6 +239,10 @@ static int send_all(struct upload *u, struct shoal_op *op) {
     return exit_code ? exit_code : report_result(u, op, rc, stored);
 }
 
+bool upload_offers_digests(const struct upload *u) {
+    return shoal_is_remote(u->shoal) && S_ISREG(u->opened.st_mode) && u->expected_size >= OFFERED_SIZE_MIN;
+}
+
 int upload_run(struct upload *u) {
     struct shoal_change_options options;
     struct buf space;
@@ -232,6 +251,7 @@ int upload_run(struct upload *u) {
     }
     options.rewindable = S_ISREG(u->opened.st_mode);
     options.expected_size = options.rewindable ? u->expected_size : 0;
+    options.offer_digests = upload_offers_digests(u);
     struct shoal_op *op = shoal_put(u->shoal, u->name, &options);
     buf_release(&space);
     int exit_code = send_all(u, op);
@@ -250,6 +270,7 @@ int upload_block(struct upload *u, size_t size) {
     buf_release(&space);
     int rc = shoal_file_info(op, &stored);
     int exit_code = report_result(u, op, rc, stored);
+    u->sent = size;
     shoal_op_free(op);
     return exit_code;
 }

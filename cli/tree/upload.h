@@ -28,6 +28,7 @@ struct upload {
     /* Set once the file is stored: */
     struct shoal_version version;
     uint64_t size, before; /* its bytes, and how many of them were stored already */
+    uint64_t sent;         /* bytes of content, in all attempts */
 };
 
 /* Opens the file or starts the command, and sets `opened`, the size and the metadata. */
@@ -35,9 +36,14 @@ int upload_open(struct upload *u, const struct metadata_policy *policy);
 /* Stores the content of `fd`. A regular file is read up to the size that it had when it was opened. If its extended
  * attributes cannot be stored, the file is stored without them and the result is CLI_FAILED. */
 int upload_run(struct upload *u);
-/* The same for the first `size` bytes of `block`. */
+/* Whether upload_run skips the chunks that the swarm has, for which it buffers 4 MiB. */
+bool upload_offers_digests(const struct upload *u);
+/* As upload_run, for the first `size` bytes of `block`. */
 int upload_block(struct upload *u, size_t size);
 void upload_close(struct upload *u);
 void upload_report_xattrs(const char *path, int error);
+/* Continues a line on standard output with the bytes that were stored already, and with those sent unless that is
+ * `size`. */
+void upload_print_savings(uint64_t size, uint64_t before, uint64_t sent);
 
 #endif

@@ -12,6 +12,8 @@ int files_new(const struct files_params *params, struct files **ret_files) {
     }
     f->params = *params;
     TAILQ_INIT(&f->puts);
+    TAILQ_INIT(&f->offered_puts);
+    TAILQ_INIT(&f->offers);
     TAILQ_INIT(&f->gets);
     TAILQ_INIT(&f->new_gets);
     TAILQ_INIT(&f->waiting_gets);
@@ -49,6 +51,8 @@ void files_free(struct files *f) {
     settle_free(f->settle);
     convert_free(f->convert);
     put_release(f);
+    offered_puts_release(f);
+    offers_release(f);
     get_release(f);
     pins_release(f);
     list_release(f);

@@ -64,6 +64,7 @@ struct files_result {
     struct digest chunk; /* put with a chunk_version */
 };
 typedef void files_done_cb(void *ctx, const struct files_result *result);
+typedef bool files_may_read_cb(void *ctx, const struct name *name);
 /* The default error text for a status. */
 const char *files_remedy(int status);
 
@@ -108,6 +109,7 @@ struct files_put_params {
      * `modified_ms` of the result is the time of the reference. */
     struct version chunk_version;
     struct idempotency_key key;
+    files_may_read_cb *may_read; /* offered_put_begin: as for an offer */
     void (*more)(void *ctx);
     files_done_cb *done;
     void *ctx;
@@ -119,6 +121,26 @@ size_t files_put_held(const struct files_put *p); /* buffered bytes that do not 
 void files_put_set_system(struct files_put *p, const struct system_part *system); /* its summary and details only */
 void files_put_end(struct files_put *p);
 void files_put_abandon(struct files_put *p);
+
+/* The same for a put whose data is a series of records (node/wire/offer.h). `system` may be blank. */
+struct offered_put;
+struct offered_put *offered_put_begin(struct files *f, const struct files_put_params *params);
+void offered_put_data(struct offered_put *o, const uint8_t *bytes, size_t size);
+bool offered_put_wants(const struct offered_put *o);
+size_t offered_put_held(const struct offered_put *o);
+void offered_put_end(struct offered_put *o, const struct system_part *system);
+void offered_put_abandon(struct offered_put *o);
+
+/* Looks for a chunk by its digest. `done` gets its content, or NULL and 0 if it cannot be found now. */
+struct files_offer;
+struct files_offer_params {
+    struct digest digest;
+    files_may_read_cb *may_read; /* only references of these names count; NULL: all do */
+    void (*done)(void *ctx, const uint8_t *content, size_t size);
+    void *ctx;
+};
+struct files_offer *files_offer(struct files *f, const struct files_offer_params *params);
+void files_offer_cancel(struct files_offer *o); /* suppresses its callbacks */
 
 /* The bytes that all puts are storing: complete chunks and inline files. `spent` is called when this decreases. */
 size_t files_storing(const struct files *f);

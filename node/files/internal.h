@@ -44,6 +44,8 @@ struct files {
     struct files_params params;
     bool stopped;
     TAILQ_HEAD(, files_put) puts;
+    TAILQ_HEAD(, offered_put) offered_puts;
+    TAILQ_HEAD(, files_offer) offers;
     TAILQ_HEAD(, files_get) gets;
     size_t storing; /* see files_storing() */
     void (*spent)(void *ctx);
@@ -121,7 +123,9 @@ void put_release(struct files *f);
 void get_release(struct files *f);
 void list_release(struct files *f);
 void small_release(struct files *f);
-void pins_release(struct files *f); /* pin.c */
+void pins_release(struct files *f);         /* pin.c */
+void offers_release(struct files *f);       /* offer.c */
+void offered_puts_release(struct files *f); /* offered_put.c */
 
 /*
  * put.c: appends chunks that are already stored, instead of data. Takes ownership of the array. files_put_wants()

@@ -33,9 +33,38 @@ static bool may_use_later_fields(struct service_request *r, const struct client_
 
 /* ---- put -------------------------------------------------------------------------------------------------------- */
 
+/* The blocks of a file system belong to no single name. */
+static bool may_read(void *ctx, const struct name *name) {
+    const struct access_rights *rights = &((const struct service_request *)ctx)->channel->principal->rights;
+    char text[NAME_TEXT_MAX + 1];
+    if (fs_is_name_of_blocks(name)) {
+        return rights_cover_bucket(rights, client_text_of(name->bucket)) == BUCKET_COVERED;
+    }
+    return access_covers(rights, text, name_text(name, text));
+}
+
+static void offer_found(void *ctx, const uint8_t *content, size_t size) {
+    (void)content;
+    request_result(ctx, &(const struct files_result){.size = size});
+}
+
+static void offer_begin(struct service_request *r, const struct client_message *m) {
+    const struct files_offer_params p = {
+        .digest = m->u.put.digest, .may_read = hides_deduplication(r) ? may_read : NULL, .done = offer_found, .ctx = r};
+    r->work = files_offer(r->node->files, &p);
+}
+
+static void offer_abandon(struct service_request *r) {
+    files_offer_cancel(r->work);
+}
+
+static bool put_wants(const struct service_request *r) {
+    return r->offered ? offered_put_wants(r->work) : files_put_wants(r->work);
+}
+
 static void put_more(void *ctx) {
     struct service_request *r = ctx;
-    if (files_put_wants(r->work)) {
+    if (put_wants(r)) {
         request_hold(r, false);
     }
 }
@@ -45,7 +74,7 @@ static void put_stored(void *ctx, const struct files_result *result) {
 }
 
 static void put_begin(struct service_request *r, const struct client_message *m) {
-    if (!may_use_later_fields(r, m)) {
+    if (!may_use_later_fields(r, m) || (m->u.put.offered && !request_needs(r, FEATURE_OFFERS))) {
         return;
     }
     struct files_put_params p = {.verb = "put",
@@ -60,13 +89,19 @@ static void put_begin(struct service_request *r, const struct client_message *m)
                                  .upload = m->u.put.upload,
                                  .hides_deduplication = hides_deduplication(r),
                                  .key = r->channel->key,
+                                 .may_read = hides_deduplication(r) ? may_read : NULL,
                                  .more = put_more,
                                  .done = put_stored,
                                  .ctx = r};
-    r->work = files_put_begin(r->node->files, &p);
+    r->offered = m->u.put.offered;
+    r->work = r->offered ? (void *)offered_put_begin(r->node->files, &p) : files_put_begin(r->node->files, &p);
 }
 
 static void put_end(struct service_request *r, const struct system_part *system) {
+    if (r->offered) {
+        offered_put_end(r->work, system);
+        return;
+    }
     if (!system_is_blank(system) && !groups_has_feature(r->node->groups, FEATURE_OBJECTS)) {
         files_put_abandon(r->work);
         request_refuse_feature(r, FEATURE_OBJECTS);
@@ -84,20 +119,26 @@ static void put_input(struct service_request *r, const struct client_message *m)
         put_end(r, &m->u.end.system);
         return;
     }
-    if (m->u.data.size > 0) { /* an empty DATA is a keepalive */
+    if (m->u.data.size > 0 && r->offered) {
+        offered_put_data(r->work, m->u.data.bytes, m->u.data.size);
+    } else if (m->u.data.size > 0) { /* an empty DATA is a keepalive */
         files_put_data(r->work, m->u.data.bytes, m->u.data.size);
     }
-    if (!files_put_wants(r->work)) {
+    if (!put_wants(r)) {
         request_hold(r, true);
     }
 }
 
 static size_t put_held(const struct service_request *r) {
-    return files_put_held(r->work);
+    return r->offered ? offered_put_held(r->work) : files_put_held(r->work);
 }
 
 static void put_abandon(struct service_request *r) {
-    files_put_abandon(r->work);
+    if (r->offered) {
+        offered_put_abandon(r->work);
+    } else {
+        files_put_abandon(r->work);
+    }
 }
 
 /* ---- get -------------------------------------------------------------------------------------------------------- */
@@ -520,6 +561,8 @@ static bool changes_modes(const struct client_message *m) {
 static const struct operation operations[] = {
     {OPERATION(CLIENT_PUT, "put", put_begin, ACCESS_WRITE, NAMES_PUT), .input = put_input, .held = put_held,
      .abandon = put_abandon},
+    {OPERATION(CLIENT_OFFER, "put", offer_begin, ACCESS_WRITE, NAMES_PUT), GATE(FEATURE_OFFERS),
+     .abandon = offer_abandon},
     {OPERATION(CLIENT_GET, "get", get_begin, ACCESS_READ, NAMES_GET), .pause = get_pause, .drained = get_drained,
      .abandon = get_abandon},
     {OPERATION(CLIENT_LAYOUT, "get", layout_begin, ACCESS_READ, NAMES_GET), .abandon = get_abandon},

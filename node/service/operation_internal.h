@@ -84,6 +84,7 @@ struct service_request {
     void *work;              /* state of the operation */
     struct requests *all;    /* the requests in progress, including this one */
     struct channel *channel; /* NULL if the client is gone; responses are then dropped */
+    bool offered;            /* PUT: `work` is a struct offered_put */
     bool checks_body;        /* `body` collects the body for the rights check */
     bool audits_body;        /* and for audit_steps */
     struct buf body;

@@ -46,7 +46,7 @@
  */
 #define CLIENT_MESSAGES(X)                                                                                             \
     X(PUT, RESULT, "followed by DATA and END; a RESULT before END is a failure, and the rest is discarded",            \
-      FIELDS(put), .later = 3)                                                                                         \
+      FIELDS(put), .later = 4)                                                                                         \
     X(DATA, NOTHING, "at most 1 MiB", FIELDS(data))                                                                    \
     X(END, NOTHING, "system: replaces the summary and the details of a PUT", FIELDS(end), .later = 1)                  \
     X(GET, HEAD, "followed by DATA and END; a RESULT at any point is a failure", FIELDS(get), .later = 1)              \
@@ -178,7 +178,8 @@
     X(FS_STORE, FS_REPLY, "stores a block as a chunk; followed by DATA with its patches, and END", FIELDS(fs))         \
     X(FS_REPLY, NOTHING, "", FIELDS(fs_reply))                                                                         \
     X(BUCKET_KEY, BUCKET_KEY_REPLY, "reads the id of a bucket's key; partition 16: from all", FIELDS(bucket_key))      \
-    X(BUCKET_KEY_REPLY, NOTHING, "zeros: the bucket is not encrypted", FIELDS(key_reply))
+    X(BUCKET_KEY_REPLY, NOTHING, "zeros: the bucket is not encrypted", FIELDS(key_reply))                              \
+    X(OFFER, RESULT, "size: that of the chunk if a PUT may skip it (offer.h), or else 0", FIELDS(offer))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -290,6 +291,8 @@ struct client_message {
             uint8_t version[16];          /* RM: removes only this one, current or not */
             bool bypass_governance;       /* RM */
             struct upload_ref upload;     /* PUT, COMPOSE_PIECES, UPLOAD_ABORT */
+            bool offered;                 /* PUT: its body is a series of records (offer.h) */
+            struct digest digest;         /* OFFER */
         } put;                            /* PUT, RM, COMPOSE; GUARD: name */
         struct {
             struct system_part system;
@@ -512,6 +515,7 @@ struct client_message {
             uint64_t size, modified_ms;
             uint64_t before; /* PUT: bytes that were already stored (deduplicated) */
             uint8_t flags;   /* with as_object: those of the version's system part */
+            uint64_t sent;   /* PUT: content that the client has sent in all attempts; it is not on the wire */
         } result;
     } u;
 };

@@ -44,7 +44,8 @@
     X(TIGHT_BOUNDS, 10, "tighter bounds on a node's load")       \
     X(STOP_DOMAINS, 10, "checking the stop of a host or a zone") \
     X(FS, 10, "buckets with the layout fs")                      \
-    X(ENCRYPTION, 10, "encrypted buckets")
+    X(ENCRYPTION, 10, "encrypted buckets")                       \
+    X(OFFERS, 10, "skipping chunks that the swarm has")
 
 enum feature {
 #define FEATURE_ENUM(id, version, name) FEATURE_##id,

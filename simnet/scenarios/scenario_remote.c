@@ -7,8 +7,10 @@
 #include "crypto/errors.h"
 #include "cli/lib/core/files.h"
 #include "cli/lib/core/remote.h"
+#include "node/wire/offer.h"
 #include "simnet/scenarios/fixture.h"
 #include "simnet/scenarios/scenarios.h"
+#include "simnet/world/content.h"
 #include "simnet/world/driver.h"
 
 #define NODES 3
@@ -246,6 +248,149 @@ void scenario_remote_rights(struct script *s) {
     script_expect(s, stored_before(d, c, "app/4") == 0, "the client learns that another file has the same content");
     remove_files(d, owner, files, sizeof(files) / sizeof(files[0]));
     remove_files(d, owner, (const char *const[]){"app/2", "app/4", "secret/2", "secret/3", "shared/b/4"}, 5);
+    fixture_end(d);
+}
+
+/* ---- offers ----------------------------------------------------------------------------------------------------- */
+
+#define MIB ((uint64_t)CHUNK_PLAIN_MAX)
+#define OFFERED_SIZE (3 * MIB + MIB / 2)
+#define DROPPED_SIZE (16 * MIB)
+#define DROP_EVERY (3 * MIB + MIB / 2)
+#define BLOCK_SIZE ((size_t)64 * 1024)
+#define BLOCK_MS 5 /* a link of 100 Mbit/s */
+
+struct offered_file {
+    const char *name;
+    uint64_t content, size;
+    uint64_t changed;    /* The bytes before this offset have another content. */
+    uint64_t drop_every; /* The link breaks whenever the nodes have received this much; 0: never. */
+    bool gives_up;       /* The client ends at the first break. */
+};
+
+static uint64_t received_bytes(struct sim_fixture *d) {
+    struct metrics all = {0};
+    swarm_metrics(&d->stage.swarm, &all);
+    return all.client_received_bytes;
+}
+
+static void fill_block(const struct offered_file *f, uint64_t at, uint8_t *block, size_t size) {
+    content_fill(at < f->changed ? f->content + 1 : f->content, at, block, size);
+}
+
+/* Writes the rest of one block, and returns the next offset. */
+static uint64_t write_block(const struct offered_file *f, struct client_op *op, uint64_t at) {
+    uint8_t block[BLOCK_SIZE];
+    const struct client_message *m;
+    size_t size = at < f->size ? BLOCK_SIZE - at % BLOCK_SIZE : 0;
+    fill_block(f, at, block, size);
+    int rc = size > 0 ? client_put_write(op, block, size, &size) : client_put_result(op, &m);
+    rc = size > 0 && at + size == f->size ? client_put_end(op, NULL) : rc;
+    return rc == CLIENT_RESTART ? 0 : at + size;
+}
+
+/* Returns the bytes that the client reports as sent. */
+static uint64_t put_offered(struct sim_fixture *d, const struct login *login, const struct offered_file *f) {
+    const struct client_message *m,
+        put = {.kind = CLIENT_PUT, .u.put = {.name = client_text_of(f->name), .size = f->size, .offered = true}};
+    struct sim_driver *c = remote_client(d, login, 2);
+    struct client_op *op = client_put(sim_driver_client(c), NULL, &put, true);
+    uint64_t at = 0, dropped_at = received_bytes(d), sent = 0;
+    const uint64_t before = dropped_at;
+    for (int i = 0; i < RESPONSE_MS && op->status == CLIENT_PENDING && !d->script->failed; i++) {
+        (void)sim_driver_client(c);
+        at = write_block(f, op, at);
+        fixture_run_for(d, BLOCK_MS);
+        if (f->drop_every > 0 && received_bytes(d) >= dropped_at + f->drop_every) {
+            dropped_at = received_bytes(d);
+            sim_driver_disconnect(c);
+            if (f->gives_up) {
+                break;
+            }
+            fixture_run_for(d, CLIENT_RETRY_MS / 2); /* The breaks together outlast the time for retries. */
+        }
+    }
+    if (client_put_result(op, &m) == 0) {
+        sent = m->u.result.sent;
+        script_expect(d->script, received_bytes(d) - before <= sent + BLOCK_SIZE,
+                      "the client sends more than it reports");
+    }
+    script_expect(d->script, op->status == 0 || f->gives_up, "the put of %s fails: %s", f->name, client_op_error(op));
+    sim_driver_free(c);
+    fixture_run_for(d, 1000);
+    return sent;
+}
+
+static void expect_content(struct sim_fixture *d, struct sim_driver *c, const struct offered_file *f) {
+    const struct client_message *m, stat = {.kind = CLIENT_STAT, .u.get.name = client_text_of(f->name)};
+    struct client_op *op = run(d, c, &stat, NULL);
+    struct file_digester digester;
+    uint8_t block[BLOCK_SIZE];
+    struct digest stored = {0};
+    file_digester_init(&digester, f->size);
+    for (uint64_t at = 0; at < f->size; at += BLOCK_SIZE) {
+        fill_block(f, at, block, BLOCK_SIZE);
+        file_digester_add(&digester, block, BLOCK_SIZE);
+    }
+    if (client_call_next(op, &m, NULL) == 0) {
+        memcpy(stored.bytes, m->u.stat_reply.digest, sizeof(stored.bytes));
+    }
+    script_expect(d->script, file_digester_matches(&digester, &stored), "%s has the wrong content", f->name);
+}
+
+static void expect_sent(struct sim_fixture *d, const struct login *login, struct offered_file f, uint64_t least,
+                        uint64_t most) {
+    const uint64_t sent = put_offered(d, login, &f);
+    script_expect(d->script, sent >= least && sent <= most, "the put of %s sends %" PRIu64 " bytes", f.name, sent);
+    expect_content(d, local_client(d, 1), &f);
+}
+
+/* Sends the digest of the content's first chunk without an offer. */
+static int put_digest(struct sim_fixture *d, const struct login *login, uint64_t content, size_t record_size) {
+    const struct client_message put = {.kind = CLIENT_PUT,
+                                       .u.put = {.name = client_text_of("app/digest"), .size = MIB, .offered = true}};
+    uint8_t *stored = fixture_alloc(d, CHUNK_STORED_MAX), record[OFFER_DIGEST_RECORD_SIZE] = {OFFER_DIGEST};
+    struct digest digest;
+    chunk_header_encode(stored, 0, MIB);
+    content_fill(content, 0, stored + CHUNK_HEADER_SIZE, MIB);
+    digest_of(stored, CHUNK_STORED_MAX, &digest);
+    memcpy(record + 1, digest.bytes, sizeof(digest.bytes));
+    const struct buf body = {.bytes = record, .size = record_size};
+    const struct client_op *op = run(d, remote_client(d, login, 1), &put, &body);
+    return op->status;
+}
+
+void scenario_remote_offers(struct script *s) {
+    static const char *const names[] = {"secret/1", "secret/2", "app/1", "app/2", "app/3", "app/digest"};
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 2});
+    if (s->failed) {
+        fixture_end(d);
+        return;
+    }
+    const struct login *all = log_in(d, "all", ""), *app = log_in(d, "app", "app/\n");
+    const uint64_t size = OFFERED_SIZE;
+    expect_sent(d, all, (struct offered_file){.name = "secret/1", .content = 2, .size = size}, size, size);
+    expect_sent(d, all, (struct offered_file){.name = "secret/2", .content = 2, .size = size}, 0, 0);
+    script_expect(s, put_digest(d, app, 2, OFFER_DIGEST_RECORD_SIZE) < 0, "a digest gives access to another's chunk");
+    expect_sent(d, app, (struct offered_file){.name = "app/1", .content = 2, .size = size}, size, size);
+    script_expect(s, put_digest(d, app, 2, OFFER_DIGEST_RECORD_SIZE) == 0, "a client cannot use its own chunk");
+    script_expect(s, put_digest(d, app, 2, DIGEST_SIZE) == ERR_INVALID, "a truncated record is accepted");
+    expect_sent(d, app, (struct offered_file){.name = "app/2", .content = 2, .size = size, .changed = MIB}, MIB, MIB);
+    struct offered_file cut = {.name = "app/3", .content = 6, .size = size, .drop_every = 2 * MIB + BLOCK_SIZE};
+    cut.gives_up = true;
+    script_require(s, put_offered(d, app, &cut) == 0, "a put is interrupted");
+    expect_sent(d, app, (struct offered_file){.name = "app/3", .content = 6, .size = size}, MIB / 2, size - 2 * MIB);
+    remove_files(d, local_client(d, 1), names, sizeof(names) / sizeof(names[0]));
+    fixture_end(d);
+}
+
+void scenario_remote_resume(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .replicas = 1});
+    const struct offered_file f = {.name = "app/1", .content = 2, .size = DROPPED_SIZE, .drop_every = DROP_EVERY};
+    if (!s->failed) {
+        expect_sent(d, log_in(d, "app", "app/\n"), f, DROPPED_SIZE, DROPPED_SIZE / 10 * 13);
+        remove_files(d, local_client(d, 1), &f.name, 1);
+    }
     fixture_end(d);
 }
 

@@ -384,6 +384,8 @@
     X(deaf, "deaf", "I13, clients request a file and never read it, beside one that does")                             \
     X(pipelines, "pipelines", "I13, clients send the next put without waiting for the response")                       \
     X(remote_login, "remote-login", "a login that works on every node at once, false keys, and a failed node")         \
+    X(remote_offers, "remote-offers", "a remote put skips the chunks that its client may read, and no others")         \
+    X(remote_resume, "remote-resume", "a remote put continues although its link keeps breaking, and repeats little")   \
     X(remote_rights, "remote-rights", "a client with prefixes: listings, compose and deduplication")                   \
     X(remote_revoked, "remote-revoked", "a revocation while a node is isolated, and a restart of all nodes")           \
     X(compressed_copies, "compressed-copies", "compression by claims, in a repair, and a peer's wrong frame")          \

@@ -79,7 +79,7 @@ static void put_sends_the_file_in_blocks_and_waits_for_the_response(void **state
     assert_int_equal(m->u.data.size, 1000);
     assert_int_equal(m->u.data.bytes[999], 'a' + (size - 1) % 23);
     receive(f, CLIENT_END);
-    response_result(f, 0, "");
+    respond(f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result = {.message = {"", 0}, .size = size}});
     assert_int_equal(finish(f), CLI_DONE);
     assert_string_equal(f->out, "");
     assert_string_equal(f->err, "");

@@ -38,6 +38,7 @@ static const struct row {
     [CLIENT_LS_TIMES] = {NAMED, ACCESS_READ, {FIELD(ls.prefix)}},
     [CLIENT_BUCKETS] = {ANY_NAMES, ACCESS_READ, {0}},
     [CLIENT_PUT] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
+    [CLIENT_OFFER] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
     [CLIENT_RM] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
     [CLIENT_GUARD] = {NAMED, ACCESS_WRITE, {FIELD(put.name)}},
     [CLIENT_RESTORE] = {NAMED, ACCESS_WRITE, {FIELD(get.name)}},

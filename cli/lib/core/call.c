@@ -211,6 +211,10 @@ static void attempt_failed(struct client_call *call, int status, const char *mes
     }
 }
 
+void client_call_note_progress(struct client_op *op) {
+    call_of(op)->failures = 0;
+}
+
 void client_call_fail_over(struct client_op *op, int status, const char *message) {
     if (op->status == CLIENT_PENDING && call_of(op)->state == CALL_ATTEMPTING) {
         attempt_failed(call_of(op), status, message);

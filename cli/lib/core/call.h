@@ -58,6 +58,8 @@ bool client_call_accepts_chunks(const struct client_op *op);
 bool client_call_needs_restart(const struct client_op *op);
 /* Continues after CLIENT_RESTART with another request of the same kind, or with the same one if `request` is NULL. */
 void client_call_restart(struct client_op *op, const struct client_message *request);
+/* Restarts the count of failures and the time for retries, after progress that only the caller can recognize. */
+void client_call_note_progress(struct client_op *op);
 /* Treats the current attempt as failed with this status, for a failure that only the caller can recognize. */
 void client_call_fail_over(struct client_op *op, int status, const char *message);
 

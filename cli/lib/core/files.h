@@ -23,6 +23,7 @@ struct client_op *client_guard(struct client *c, struct client_op *parent, const
 /* An upload that is not `rewindable` keeps this many bytes, so that it can move to another node by itself. */
 #define CLIENT_PUT_KEPT_MAX ((size_t)4 * 1024 * 1024)
 
+/* With `offered` in the request, a rewindable upload skips the chunks that the swarm has. */
 struct client_op *client_put(struct client *c, struct client_op *parent, const struct client_message *request,
                              bool rewindable);
 /* These three return 0, CLIENT_PENDING or an error. CLIENT_RESTART asks for the content again, from its start. */

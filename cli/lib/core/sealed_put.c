@@ -137,6 +137,8 @@ static int flush(struct sealed_put *p) {
         p->result = *m;
         p->result.u.result.size = sealed_plain_size(m->u.result.size);
         p->result.u.result.before = 0; /* only an earlier attempt can have had the same ciphertext */
+        const uint64_t overhead = m->u.result.size - p->result.u.result.size;
+        p->result.u.result.sent -= overhead < m->u.result.sent ? overhead : m->u.result.sent;
         client_op_finish(&p->s.op);
     }
     return rc;
@@ -256,6 +258,7 @@ struct client_op *sealed_put(struct client_op *gate, const struct bucket_key *ke
     }
     set_attributes(p, &request->u.put.attributes);
     m.u.put.name = client_text_of(p->s.name.stored);
+    m.u.put.offered = false; /* no attempt has the chunks of another */
     m.u.put.attributes = (struct attributes){.system.lock = system->lock};
     m.u.put.size =
         m.u.put.size > 0 && m.u.put.size <= SEALED_SIZE_MAX ? sealed_stored_size(m.u.put.size) : m.u.put.size;

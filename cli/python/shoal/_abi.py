@@ -95,6 +95,7 @@ class File(Structure):
         ("is_marker", c_bool),
         ("key", c_char_p),
         ("part", c_uint32),
+        ("sent", c_uint64),
     ]
 
 
