@@ -1,5 +1,6 @@
 /* Reads one chunk and verifies its digest. The local disk comes first, then the nodes that are likely to respond
- * soonest, by the power of two choices (Mitzenmacher 2001). A replica responds with the form that it holds, so a fetch
+ * soonest. Those of this node's zone are preferred, and among similar ones the power of two choices spreads the load
+ * (Mitzenmacher 2001). A replica responds with the form that it holds, so a fetch
  * needs no knowledge of a conversion: it ends with the first whole copy, or with the first k shards that decode to the
  * digest.
  *
@@ -26,6 +27,8 @@
 #define FETCH_NODES_MAX (ROUTE_NODES_MAX + PLACEMENT_REPLICAS_MAX + 2 * RAFT_REPLICAS_MAX)
 /* at once: the missing shards, and one more for each that is late */
 #define FETCH_REQUESTS_MAX (2 * (SHARD_K_MAX - 1))
+#define OTHER_ZONE_MS 500 /* another zone is used only if it saves this much time */
+#define SIMILAR_MS 10     /* nodes are similar up to twice the response time, plus this */
 
 enum attempt_kind { ATTEMPT_LOCAL, ATTEMPT_WHOLE, ATTEMPT_SHARDS };
 
@@ -458,6 +461,10 @@ static uint32_t take_candidate(struct fetch *x, uint32_t i) {
     return node;
 }
 
+static bool is_in_other_zone(const struct fetch *x, uint32_t node) {
+    return groups_in_other_zone(x->chunks->params.groups, node);
+}
+
 /* A data shard needs no decoding, which outweighs small differences in latency. Only a replica knows the slots. */
 static uint64_t cost(struct fetch *x, const struct raft_config *config, uint32_t node) {
     const struct raft_replica *replica = x->shards.count > 0 ? raft_config_find_node(config, node) : NULL;
@@ -471,8 +478,31 @@ static uint32_t choose(struct fetch *x) {
     groups_info(c->params.groups, x->group, &info);
     uint32_t n = x->candidate_count;
     uint32_t a = (uint32_t)(random_u64(c->params.random) % n), b = (uint32_t)(random_u64(c->params.random) % n);
-    return take_candidate(x,
-                          cost(x, &info.config, x->candidates[a]) <= cost(x, &info.config, x->candidates[b]) ? a : b);
+    uint64_t costs[FETCH_NODES_MAX];
+    uint32_t best = 0;
+    bool has_own_zone = false;
+    for (uint32_t i = 0; i < n; i++) {
+        has_own_zone = has_own_zone || !is_in_other_zone(x, x->candidates[i]);
+    }
+    for (uint32_t i = 0; i < n; i++) {
+        const bool is_far = has_own_zone && is_in_other_zone(x, x->candidates[i]);
+        costs[i] = cost(x, &info.config, x->candidates[i]) + (is_far ? OTHER_ZONE_MS * LATENCY_SCORE_MS : 0);
+        best = costs[i] < costs[best] ? i : best;
+    }
+    const uint32_t drawn = costs[a] <= costs[b] ? a : b;
+    const bool is_similar = costs[drawn] <= 2 * costs[best] + (uint64_t)SIMILAR_MS * LATENCY_SCORE_MS &&
+                            is_in_other_zone(x, x->candidates[drawn]) == is_in_other_zone(x, x->candidates[best]);
+    return take_candidate(x, is_similar ? drawn : best);
+}
+
+/* A request within the zone is repeated in another one only when that would have responded too. */
+static uint64_t late_after_ms(struct fetch *x, uint32_t node) {
+    uint64_t others_ms = x->candidate_count > 0 && !is_in_other_zone(x, node) ? UINT64_MAX : 0;
+    for (uint32_t i = 0; i < x->candidate_count; i++) {
+        const uint64_t ms = is_in_other_zone(x, x->candidates[i]) ? latency_late_ms(x->chunks, x->candidates[i]) : 0;
+        others_ms = ms < others_ms ? ms : others_ms;
+    }
+    return latency_late_ms(x->chunks, node) + others_ms;
 }
 
 static void request_next(struct fetch *x) {
@@ -481,7 +511,8 @@ static void request_next(struct fetch *x) {
     CHECK(k && x->request_count < FETCH_REQUESTS_MAX);
     *k = (struct fetch_request){
         .chunks = c, .fetch = x, .node = choose(x), .requested_ms = clock_now_ms(c->params.clock)};
-    k->late_at_ms = k->requested_ms + latency_late_ms(c, k->node);
+    k->late_at_ms = k->requested_ms + late_after_ms(x, k->node);
+    latency_note_request(c, k->node);
     TAILQ_INSERT_TAIL(&c->requests, k, link);
     x->requests[x->request_count++] = k;
     send_get(c, k->node, &x->digest, false, responded, k);

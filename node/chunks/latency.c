@@ -1,18 +1,23 @@
 /* Each node's response time is a moving average and a mean deviation, as in TCP (RFC 6298). Lateness is measured
- * against the node's own history, so few responses count as late when all nodes are slow. */
+ * against the node's own history, so few responses count as late when all nodes are slow.
+ *
+ * A slow node gets no requests, and so no samples. Its score therefore fades, until one request measures it again. */
+#include <limits.h>
 #include <stdlib.h>
 
 #include "node/chunks/latency_internal.h"
 
-#define LATENCY_WEIGHT 8   /* A new sample counts for an eighth of the average. */
-#define DEVIATION_WEIGHT 4 /* It counts for a quarter of the deviation. */
+#define LATENCY_WEIGHT LATENCY_SCORE_MS /* A new sample counts for an eighth of the average. */
+#define DEVIATION_WEIGHT 4              /* It counts for a quarter of the deviation. */
 #define LATE_DEVIATIONS 4
 #define LATE_LEAST_MS 20
 #define LATE_UNKNOWN_MS 200 /* for a node without samples */
+#define SCORE_HALVES_MS 4000
 
 struct latency {
     uint32_t node;
     bool known;
+    uint64_t requested_ms;
     uint64_t average_ms8;   /* times LATENCY_WEIGHT */
     uint64_t deviation_ms4; /* times DEVIATION_WEIGHT */
     UT_hash_handle hh;
@@ -39,8 +44,14 @@ void latency_learn(struct chunks *c, uint32_t node, uint64_t took_ms) {
     l->known = true;
 }
 
+void latency_note_request(struct chunks *c, uint32_t node) {
+    latency_of(c, node)->requested_ms = clock_now_ms(c->params.clock);
+}
+
 uint64_t latency_score(struct chunks *c, uint32_t node) {
-    return latency_of(c, node)->average_ms8;
+    const struct latency *l = latency_of(c, node);
+    const uint64_t halvings = (clock_now_ms(c->params.clock) - l->requested_ms) / SCORE_HALVES_MS;
+    return halvings < CHAR_BIT * sizeof(l->average_ms8) ? l->average_ms8 >> halvings : 0;
 }
 
 uint64_t latency_late_ms(struct chunks *c, uint32_t node) {

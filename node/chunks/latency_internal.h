@@ -4,6 +4,9 @@
 
 #include "node/chunks/internal.h"
 
+#define LATENCY_SCORE_MS 8 /* the score of a millisecond */
+
+void latency_note_request(struct chunks *c, uint32_t node);
 void latency_learn(struct chunks *c, uint32_t node, uint64_t took_ms);
 /* The average, in units that only serve to compare nodes. */
 uint64_t latency_score(struct chunks *c, uint32_t node);

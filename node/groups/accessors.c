@@ -32,6 +32,12 @@ enum member_state groups_member_state(const struct groups *g, uint32_t node) {
     return m ? m->state : MEMBER_UP;
 }
 
+bool groups_in_other_zone(const struct groups *g, uint32_t node) {
+    const struct member *own = g->members ? members_find(g->members, g->self) : NULL;
+    const struct member *other = own ? members_find(g->members, node) : NULL;
+    return other && strcmp(other->zone, own->zone) != 0;
+}
+
 bool groups_is_gone(const struct groups *g, uint32_t node) {
     return groups_member_state(g, node) == MEMBER_GONE;
 }

@@ -145,6 +145,40 @@ void scenario_remote_login(struct script *s) {
     fixture_end(d);
 }
 
+static void expect_node(struct sim_fixture *d, struct sim_driver *c, uint32_t node) {
+    struct client_endpoint endpoints[CLIENT_ENDPOINTS_MAX];
+    expect_status(d, run(d, c, &(const struct client_message){.kind = CLIENT_WHOAMI}, NULL), 0, "a request");
+    (void)client_endpoints(sim_driver_client(c), endpoints);
+    script_expect(d->script, strcmp(endpoints[0].address, sim_host_addr(fixture_host(d, node))) == 0,
+                  "the client uses %s instead of node %" PRIu32, endpoints[0].address, node);
+    sim_driver_free(c);
+}
+
+void scenario_remote_nearest(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES});
+    if (s->failed) {
+        fixture_end(d);
+        return;
+    }
+    struct login *login = log_in(d, "laptop", "");
+    struct client_endpoint endpoints[CLIENT_ENDPOINTS_MAX];
+    struct sim_driver *c = remote_client(d, login, 1);
+    expect_status(d, run(d, c, NULL, NULL), 0, "a connection");
+    const struct sim_driver_params stored = {.host_count = client_endpoints(sim_driver_client(c), endpoints),
+                                             .credentials = &login->credentials,
+                                             .endpoints = endpoints,
+                                             .retry_ms = CLIENT_RETRY_MS,
+                                             .ready = ignore_ready};
+    sim_client_link_set(fixture_host(d, 2), 30000, 0);
+    sim_client_link_set(fixture_host(d, 1), 2000, 0);
+    expect_node(d, sim_driver_new(d->stage.swarm.sim, &stored), 1);
+    sim_client_link_set(fixture_host(d, 1), 15000, 0);
+    expect_node(d, sim_driver_new(d->stage.swarm.sim, &stored), 3);
+    fixture_pause_one(d, 3, 2000); /* Its kernel still accepts connections. */
+    expect_node(d, sim_driver_new(d->stage.swarm.sim, &stored), 1);
+    fixture_end(d);
+}
+
 /* ---- rights ----------------------------------------------------------------------------------------------------- */
 
 static void append_name(char names[NAMES_SIZE], struct client_text name) {
@@ -388,7 +422,10 @@ void scenario_remote_resume(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .replicas = 1});
     const struct offered_file f = {.name = "app/1", .content = 2, .size = DROPPED_SIZE, .drop_every = DROP_EVERY};
     if (!s->failed) {
-        expect_sent(d, log_in(d, "app", "app/\n"), f, DROPPED_SIZE, DROPPED_SIZE / 10 * 13);
+        for (uint32_t node = 1; node <= NODES; node++) {
+            sim_client_link_set(fixture_host(d, node), 0, 4000);
+        }
+        expect_sent(d, log_in(d, "app", "app/\n"), f, DROPPED_SIZE + 1, 2 * DROPPED_SIZE);
         remove_files(d, local_client(d, 1), &f.name, 1);
     }
     fixture_end(d);

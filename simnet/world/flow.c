@@ -22,6 +22,14 @@ static struct path *stream_path(const struct stream *st, const struct net_conn *
     return st->kind == NET_LOCAL ? NULL : sim_path(st->sim, from->host, to->host);
 }
 
+/* Returns NULL for a local client. */
+static const struct sim_link *stream_link(const struct stream *st, const struct net_conn *from) {
+    if (st->kind != NET_LOCAL) {
+        return &stream_path(st, from)->link;
+    }
+    return st->port != 0 ? &st->sim->hosts[st->ends[1].host - 1].client_link : NULL;
+}
+
 /* A connection joins two addresses, so it carries nothing once either host has changed its address. */
 static bool has_moved(const struct stream *st) {
     for (int i = 0; i < 2; i++) {
@@ -48,7 +56,7 @@ uint64_t stream_delay(struct stream *st, const struct net_conn *from, size_t siz
     struct path *p = stream_path(st, from);
     if (!p) {
         return SIM_LOCAL_US + prng_exponential(prng_at(&st->sim->local_prng, st->sim->now_us), SIM_LOCAL_JITTER_US) +
-               size / SIM_LOCAL_BYTES_PER_US;
+               size / SIM_LOCAL_BYTES_PER_US + (st->port != 0 ? stream_link(st, from)->delay_us : 0);
     }
     uint64_t delay = p->link.delay_us + prng_exponential(prng_at(&p->delay, st->sim->now_us), p->link.jitter_us) +
                      size / SIM_BYTES_PER_US;
@@ -98,8 +106,9 @@ static struct segment *segment_for(struct flow *f, size_t size, uint64_t now_us)
     return g;
 }
 
-static uint64_t transmission_us(const struct path *p, size_t size) {
-    return p && p->link.bytes_per_ms > 0 ? (uint64_t)size * SIM_MS / p->link.bytes_per_ms : 0;
+static uint64_t transmission_us(const struct net_conn *from, size_t size) {
+    const struct sim_link *link = stream_link(from->stream, from);
+    return link && link->bytes_per_ms > 0 ? (uint64_t)size * SIM_MS / link->bytes_per_ms : 0;
 }
 
 static void launch(struct net_conn *from, struct segment *g) {
@@ -108,7 +117,7 @@ static void launch(struct net_conn *from, struct segment *g) {
     uint64_t at = st->sim->now_us + stream_delay(st, from, g->size) + 1;
     struct path *p = stream_path(st, from);
     g->at_us = at > f->last_at_us ? at : f->last_at_us;
-    g->at_us += transmission_us(p, g->size);
+    g->at_us += transmission_us(from, g->size);
     CHECK(g->at_us > 0);
     f->last_at_us = g->at_us;
     f->flying += g->size;
@@ -167,7 +176,7 @@ uint8_t *flow_extend(struct net_conn *from, size_t size) {
         f->unsent += size;
     } else {
         f->flying += size;
-        f->last_at_us += transmission_us(stream_path(from->stream, from), size); /* Delays the next segment. */
+        f->last_at_us += transmission_us(from, size); /* Delays the next segment. */
     }
     flow_push(from);
     return buffer;

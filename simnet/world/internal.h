@@ -85,6 +85,7 @@ struct sim_host {
     uint32_t number;
     uint32_t place; /* N in the address "nodeN", or 0 if the host has no address. */
     uint16_t port;
+    struct sim_link client_link;
     char addr[SIM_ADDR_SIZE];
     bool up;
     bool hidden;

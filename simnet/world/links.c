@@ -19,6 +19,10 @@ void sim_link_set(struct sim *s, uint32_t from, uint32_t to, const struct sim_li
     sim_path(s, from, to)->link = *link;
 }
 
+void sim_client_link_set(struct sim_host *h, uint32_t delay_us, uint32_t bytes_per_ms) {
+    h->client_link = (struct sim_link){.delay_us = delay_us, .bytes_per_ms = bytes_per_ms};
+}
+
 static void path_block(struct sim *s, uint32_t from, uint32_t to, bool blocked) {
     CHECK(from != to);
     sim_record_event(s, SIM_FAULT, from, to, blocked ? "block" : "unblock", 5);

@@ -283,6 +283,8 @@ struct sim_link {
 };
 void sim_link_get(const struct sim *s, uint32_t from, uint32_t to, struct sim_link *ret_link);
 void sim_link_set(struct sim *s, uint32_t from, uint32_t to, const struct sim_link *link);
+/* Sets the delay and the bandwidth between a host and its remote clients, in both directions. */
+void sim_client_link_set(struct sim_host *h, uint32_t delay_us, uint32_t bytes_per_ms);
 /* Blocks or unblocks one direction. Connections stall, and break at their timeout (about NET_STALL_MS by default). */
 void sim_link_block(struct sim *s, uint32_t from, uint32_t to, bool blocked);
 /* Sends new connections from `from` to the address of `to` to the host `instead`. 0 ends the redirect. */

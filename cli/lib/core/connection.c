@@ -15,6 +15,11 @@
 #define PING_AFTER_MS 2000
 #define LIVENESS_MS 3000 /* for a connection to become ready, and for a PING */
 #define DOUBLINGS_MAX 4
+#define CONN_TIMERS 2
+#define RACE_AFTER_MS 10
+#define RIVALS_MAX 3 /* each may cost the driver a blocking name lookup */
+
+static struct client_conn *conn_new(struct client *c, uint32_t node);
 
 /* ---- liveness --------------------------------------------------------------------------------------------------- */
 
@@ -75,6 +80,51 @@ int client_conn_open_channel(struct client_conn *conn, struct client_channel *ch
         ping_later(conn);
     }
     return 0;
+}
+
+/* ---- the nearest node ------------------------------------------------------------------------------------------- */
+
+/* If a remote node is slow to accept a connection, a few others are dialled too (as in RFC 8305). The first to accept
+ * continues beside it, and the first to admit the client gets its requests. A login stores that node as its first. */
+static void race_due(struct timer *t) {
+    struct client_conn *conn = CONTAINER(t, struct client_conn, race_timer);
+    struct client *c = conn->client;
+    uint32_t first, rivals = 0;
+    if (conn->state != CLIENT_CONN_CONNECTING || conn->node != c->current) {
+        return;
+    }
+    if (c->now_ms >= t->at_ms + RACE_AFTER_MS) { /* the driver was blocked, so the socket is younger than the timer */
+        timer_start(&c->timers, t, c->now_ms + RACE_AFTER_MS);
+        return;
+    }
+    client_random(c, &first, sizeof(first));
+    for (uint32_t i = 0; i < c->node_count && rivals < RIVALS_MAX; i++) {
+        const uint32_t node = (first % c->node_count + i) % c->node_count;
+        rivals += node != c->current && !c->nodes[node].has_failed && conn_new(c, node);
+    }
+}
+
+/* Closes the connection. Its waiting channels attach again. */
+static void detach_waiting(struct client_conn *conn, int status) {
+    while (!TAILQ_EMPTY(&conn->waiting)) {
+        struct client_channel *ch = TAILQ_FIRST(&conn->waiting);
+        client_conn_remove_channel(ch);
+        ch->state = CHANNEL_DETACHED;
+        client_op_schedule(ch->op);
+    }
+    client_conn_fail(conn, status, NULL);
+}
+
+static void win_race(struct client_conn *winner) {
+    struct client *c = winner->client;
+    struct client_conn *conn;
+    LIST_FOREACH(conn, &c->conns, link) {
+        if (conn->node == c->current && conn->state < CLIENT_CONN_READY && !c->nodes[winner->node].has_failed) {
+            c->current = winner->node;
+            c->remote->endpoints_revision++;
+            detach_waiting(conn, ERR_CLOSED);
+        }
+    }
 }
 
 /* ---- sending ---------------------------------------------------------------------------------------------------- */
@@ -196,6 +246,10 @@ static void become_ready(struct client_conn *conn) {
     struct client_channel *ch;
     conn->state = CLIENT_CONN_READY;
     conn->client->has_connected = true;
+    if (conn->session) {
+        win_race(conn);
+        client_close_unused(conn->client, NULL);
+    }
     ping_later(conn);
     TAILQ_FOREACH(ch, &conn->waiting, waiting_link) {
         client_op_schedule(ch->op);
@@ -210,13 +264,7 @@ static bool may_fall_back(const struct client_conn *conn) {
 /* Closes the connection. Its waiting channels attach again, to a plain connection if `plain`. */
 static void reconnect(struct client_conn *conn, bool plain) {
     conn->client->nodes[conn->node].plain_until_ms = plain ? conn->client->now_ms + CLIENT_PLAIN_MS : 0;
-    while (!TAILQ_EMPTY(&conn->waiting)) {
-        struct client_channel *ch = TAILQ_FIRST(&conn->waiting);
-        client_conn_remove_channel(ch);
-        ch->state = CHANNEL_DETACHED;
-        client_op_schedule(ch->op);
-    }
-    client_conn_fail(conn, ERR_VERSION, NULL);
+    detach_waiting(conn, ERR_VERSION);
 }
 
 /* Release 0.1.0 closes the connection for MULTIPLEX, but so does a node of any release that stops at that moment. Only
@@ -313,6 +361,7 @@ static void socket_connected(struct client_conn *conn) {
     memcpy(m.u.multiplex.acts_for, conn->client->acts_for, sizeof(m.u.multiplex.acts_for));
     client_conn_send(conn, &m);
     if (conn->client->remote) {
+        client_close_unused(conn->client, conn);
         client_session_start(conn);
     }
 }
@@ -370,6 +419,9 @@ static bool output_of(struct client_conn *conn, struct client_output *out) {
         conn->announced = true;
         if (checks_liveness(conn)) {
             timer_start(&c->timers, &conn->timer, c->now_ms + liveness_ms(c));
+        }
+        if (c->remote && !c->remote->credentials.login.logs_in) {
+            timer_start(&c->timers, &conn->race_timer, c->now_ms + RACE_AFTER_MS);
         }
         out->kind = CLIENT_OUTPUT_CONNECT;
         out->endpoint = &c->nodes[conn->node].endpoint;
@@ -439,17 +491,22 @@ struct client_conn *client_conn_find(struct client *c) {
             return conn;
         }
     }
-    conn = malloc(sizeof(*conn));
-    if (!conn || client_reserve_timers(c, 1) != 0) {
+    return conn_new(c, c->current);
+}
+
+static struct client_conn *conn_new(struct client *c, uint32_t node) {
+    struct client_conn *conn = malloc(sizeof(*conn));
+    if (!conn || client_reserve_timers(c, CONN_TIMERS) != 0) {
         free(conn);
         return NULL;
     }
     *conn = (struct client_conn){.client = c,
-                                 .node = c->current,
+                                 .node = node,
                                  .plain = uses_plain(c),
                                  .reads = true,
                                  .driver_reads = true,
-                                 .timer.fire = liveness_due};
+                                 .timer.fire = liveness_due,
+                                 .race_timer.fire = race_due};
     buf_init(&conn->out, OUT_MAX);
     TAILQ_INIT(&conn->waiting);
     LIST_INSERT_HEAD(&c->conns, conn, link);
@@ -465,7 +522,8 @@ void client_conn_free(struct client_conn *conn) {
     }
     LIST_REMOVE(conn, link);
     timer_stop(&c->timers, &conn->timer);
-    c->timers_reserved--;
+    timer_stop(&c->timers, &conn->race_timer);
+    c->timers_reserved -= CONN_TIMERS;
     client_frame_free(c, conn->in.frame);
     client_session_free(conn->session);
     buf_release(&conn->out);

@@ -61,13 +61,20 @@ static void fail_channel(struct client_channel *ch, int status, const char *mess
     client_op_schedule(ch->op);
 }
 
-void client_avoid_node(struct client *c, uint32_t node) {
+void client_close_unused(struct client *c, const struct client_conn *kept) {
     struct client_conn *conn;
-    if (c->current == node) {
-        c->current = (node + 1) % c->node_count;
-        LIST_FOREACH(conn, &c->conns, link) {
+    LIST_FOREACH(conn, &c->conns, link) {
+        if (conn != kept) {
             close_if_unused(conn);
         }
+    }
+}
+
+void client_avoid_node(struct client *c, uint32_t node) {
+    if (c->current == node) {
+        c->nodes[node].has_failed = true;
+        c->current = (node + 1) % c->node_count;
+        client_close_unused(c, NULL);
     }
 }
 

@@ -74,7 +74,7 @@ struct client_conn {
     uint64_t last_id, sending_id, receiving_id;
     uint64_t shared_window, shared_until_ms; /* limits the windows of all downloads; see channel.c */
 
-    struct timer timer;
+    struct timer timer, race_timer;
     uint64_t received_ms, pinged_ms; /* pinged_ms is 0 unless a response to PING is due */
 };
 
@@ -86,6 +86,8 @@ void client_conn_mark_output(struct client_conn *conn);
 struct client_channel *client_conn_channel(const struct client_conn *conn, uint64_t id);
 /* Takes a waiting or open channel off its connection. */
 void client_conn_remove_channel(struct client_channel *ch);
+/* Closes the connections that have no channel and get no new ones, apart from `kept`, which may be NULL. */
+void client_close_unused(struct client *c, const struct client_conn *kept);
 /* Sends new requests to the next node, unless they already avoid this one. */
 void client_avoid_node(struct client *c, uint32_t node);
 /* Ends the connection and its channels. `message` may be NULL. */

@@ -13,6 +13,7 @@ struct client_call;
 struct client_node {
     struct client_endpoint endpoint;
     uint64_t plain_until_ms; /* until then it counts as a release that carries one request at a time on a connection */
+    bool has_failed;         /* so being near does not bring the client back to it */
     bool knocks_for_any;     /* another member may have its address now */
     bool closed_negotiation; /* it closed the last connection without a response to MULTIPLEX */
 };
