@@ -184,13 +184,14 @@ static const struct cli_option options[] = {
      .refusal = "backup: --keep needs a number from 1 to {most}"},
     {"full", 0, NULL, "Read all files again, and repair corrupt blocks in BACKUP.", CLI_FLAG(struct backup_run, full)},
     {"verify", 0, NULL, "Check every snapshot in BACKUP against its checksums, without a swarm.", CLI_NO_FIELD},
+    {CLI_BANDWIDTH_OPTION},
     {"json", 0, NULL, "Print the result as a JSON object.", CLI_FLAG(struct backup_run, json)},
     {0}};
 
 const struct cli_command command_backup = {
     .name = "backup",
     .summary = "back up the whole swarm to a local directory",
-    .synopsis = "  shoal backup [-d DIR] [--keep N] [--full] [--json] BACKUP\n"
+    .synopsis = "  shoal backup [-d DIR] [--keep N] [--full] [--bwlimit RATE] [--json] BACKUP\n"
                 "  shoal backup --verify [--json] BACKUP\n",
     .options = options,
     .description = "Adds a snapshot of the running swarm to the directory BACKUP: files with their old versions and\n"

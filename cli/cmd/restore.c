@@ -292,6 +292,7 @@ static const struct cli_option options[] = {
     {"dry-run", 'n', NULL, "Print what would be done, and change nothing.", CLI_FLAG(struct restore_options, dry_run)},
     {"skip-corrupt", 0, NULL, "Leave out file versions that are corrupt in BACKUP, and exit with 7 if any.",
      CLI_FLAG(struct restore_options, skip_corrupt)},
+    {CLI_BANDWIDTH_OPTION},
     {"force", 0, NULL, "Load a whole snapshot even if the swarm has too little free space for it.",
      CLI_FLAG(struct restore_options, force)},
     {"list", 0, NULL, "List the snapshots. With --snapshot or NAME, list the files in them.",

@@ -46,6 +46,7 @@ static int open_core(struct shoal *s, const struct shoal_open_options *o, const 
                               .credentials = target->remote ? &target->credentials : NULL,
                               .aesgcm = target->remote && noise_aesgcm_available(),
                               .acts_for = target->acts ? target->acts_for : NULL,
+                              .bandwidth = o->bandwidth,
                               .now_ms = shoal_now_ms()};
     int rc = getentropy(p.seed, sizeof(p.seed)) != 0 ? system_failed("getentropy") : client_new(&p, &s->core);
     explicit_bzero(p.seed, sizeof(p.seed));

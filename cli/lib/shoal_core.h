@@ -113,6 +113,7 @@ struct shoal_open_options {
     /* The HOST:PORT of any member that the login or the credentials know, if their addresses no longer work. A login
      * remembers it, until it gets another one or "none". */
     const char *peer;
+    uint64_t bandwidth; /* limits the bytes per second of all uploads and downloads of the handle together; 0: none */
 };
 
 /* Creates a handle, which connects on first use. After a failure *ret_handle is NULL, and shoal_error has the

@@ -72,6 +72,7 @@ struct cli_args {
     const char *swarm;     /* the login that -s names, or NULL */
     bool remote;           /* the command uses a remote swarm, and `dir` is empty */
     bool ciphertext;       /* by an option: it uses encrypted buckets as they are stored */
+    uint64_t bandwidth;    /* --bwlimit, or 0 */
     int operand_count;
     char **operands;
     int after_dashes;     /* the number of words after the first "--", or -1 without one */

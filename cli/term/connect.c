@@ -2,14 +2,18 @@
 
 #include <errno.h>
 #include <poll.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "cli/local/datadir_advice.h"
 #include "cli/local/system_node.h"
 #include "cli/term/interrupt.h"
+#include "cli/term/options.h"
+#include "cli/term/parse.h"
 #include "crypto/check.h"
 
 #define DIRS_MAX 64
+#define BANDWIDTH_MIN 1024
 #define ADVICE_SIZE 1024
 #define AWAIT_INTERVAL_MS 250
 
@@ -33,6 +37,14 @@ int cli_finish(struct shoal_op *op) {
     int exit_code = cli_report(op, shoal_wait(op));
     shoal_op_free(op);
     return exit_code;
+}
+
+int cli_read_bandwidth(const struct cli_value *v) {
+    const bool has_unit = v->text[strspn(v->text, "0123456789.")] != '\0'; /* rsync and rclone would assume KiB */
+    return has_unit && parse_rate(v->text, &v->args->bandwidth) == 0 && v->args->bandwidth >= BANDWIDTH_MIN
+               ? CLI_END
+               : cli_refuse(v->args, "%s: --bwlimit %s: expected at least 1KiB per second, with a unit, such as 2MiB",
+                            v->args->command->name, v->text);
 }
 
 /* The program knows more about a data directory than the library does. `dir` is NULL for a remote swarm. */
@@ -65,10 +77,10 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
         dirs[i + 1] = p.failover_dirs[i];
     }
     /* A remote client knows all nodes of its swarm. */
-    int rc =
-        shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = dirs, .dir_count = args->remote ? 0 : p.failover_count + 1,
-                                 .no_thread = p.no_thread, .swarm = args->swarm, .remote = args->remote),
-                   ret_handle);
+    int rc = shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = dirs,
+                                      .dir_count = args->remote ? 0 : p.failover_count + 1, .no_thread = p.no_thread,
+                                      .swarm = args->swarm, .remote = args->remote, .bandwidth = args->bandwidth),
+                        ret_handle);
     rc = rc ? rc : shoal_set_encryption(*ret_handle, encryption_of(args));
     rc = rc ? rc : shoal_set_interrupt(*ret_handle, interrupt_fd);
     rc = rc || p.lazy ? rc : shoal_finish(shoal_connect(*ret_handle));

@@ -13,6 +13,12 @@ struct cli_connect_params {
     bool quiet;     /* do not print the error */
 };
 
+/* The option row that limits the bandwidth of each handle from cli_connect. */
+struct cli_value;
+int cli_read_bandwidth(const struct cli_value *v);
+#define CLI_BANDWIDTH_OPTION \
+    "bwlimit", 0, "RATE", "Transfer at most RATE bytes per second, such as 2MiB.", .read = cli_read_bandwidth
+
 /* Opens a handle to the swarm that the command's options select, and connects. `params` may be NULL. While
  * `interrupt_fd` is readable, waiting calls return SHOAL_ERR_ABORTED; -1 is none. Returns CLI_DONE, or prints the error
  * and returns its exit code; *ret_handle is NULL then. */

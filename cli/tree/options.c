@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "node/text/text.h"
+#include "cli/term/connect.h"
 #include "cli/tree/filter_file.h"
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/snapshot_listing.h"
@@ -112,6 +113,7 @@ const struct cli_option tree_local_options[] = {
      CLI_FLAG(struct tree_options, owners_given)},
     {"no-owners", 0, NULL, "Ignore owner and group.", CLI_FLAG(struct tree_options, no_owners_given)},
     {"no-xattrs", 0, NULL, "Ignore extended attributes and ACLs.", CLI_FLAG(struct tree_options, no_xattrs_given)},
+    {CLI_BANDWIDTH_OPTION},
     {0}};
 
 const struct cli_option tree_restore_options[] = {

@@ -80,15 +80,16 @@ void pool_start(struct worker_pool *c, const struct pool_params *params) {
     CHECK(pthread_cond_init(&c->has_job, NULL) == 0 && pthread_cond_init(&c->has_space, NULL) == 0);
 }
 
-static bool owns_handle(uint32_t worker) {
-    return worker % POOL_WORKERS_PER_HANDLE == 0;
+/* A bandwidth limit applies to one handle, so all workers then share the first. */
+static bool owns_handle(const struct worker_pool *c, uint32_t worker) {
+    return c->params.args && c->params.args->bandwidth > 0 ? worker == 0 : worker % POOL_WORKERS_PER_HANDLE == 0;
 }
 
 /* Only the first worker is needed, so only its failure is reported. */
 static int add_worker(struct worker_pool *c) {
     const struct cli_connect_params connect = {.lazy = c->worker_count > 0, .quiet = c->worker_count > 0};
     struct pool_worker *w = &c->workers[c->worker_count];
-    bool owns = owns_handle(c->worker_count);
+    bool owns = owns_handle(c, c->worker_count);
     *w = (struct pool_worker){.pool = c, .shoal = owns ? NULL : w[-1].shoal, .block = malloc(UPLOAD_BLOCK)};
     int exit_code =
         owns && c->params.args ? cli_connect(c->params.args, &connect, c->params.interrupt_fd, &w->shoal) : CLI_DONE;
@@ -131,7 +132,7 @@ int pool_finish(struct worker_pool *c) {
         CHECK(pthread_join(c->workers[i].thread, NULL) == 0);
     }
     for (uint32_t i = 0; i < c->worker_count; i++) {
-        shoal_close(owns_handle(i) ? c->workers[i].shoal : NULL);
+        shoal_close(owns_handle(c, i) ? c->workers[i].shoal : NULL);
         free(c->workers[i].block);
     }
     bool gave_up = has_given_up(c); /* an interrupt may have ended the last job */

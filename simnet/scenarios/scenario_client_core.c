@@ -238,6 +238,56 @@ static struct paced_transfer *interrupted_get(struct sim_fixture *d, uint64_t co
     return x;
 }
 
+struct limited_transfers {
+    struct paced_transfer all[3];
+};
+
+static void limited_ready(void *ctx, struct client_op *op) {
+    struct paced_transfer *x = ((struct limited_transfers *)ctx)->all;
+    while (x->op != op) {
+        x++;
+    }
+    transfer_ready(x, op);
+}
+
+/* Runs transfers together on one client. Each must take the time of all, so none is preferred. */
+static void expect_limit(struct sim_fixture *d, enum client_kind kind, uint32_t count, uint64_t rate) {
+    struct limited_transfers *t = fixture_alloc(d, sizeof(*t));
+    const struct sim_driver_params p = {
+        .hosts = (const uint32_t[]){1}, .host_count = 1, .bandwidth = rate, .ready = limited_ready, .ctx = t};
+    const struct client_message put = {.kind = CLIENT_PUT, .u.put = {.name = client_text_of(NAME), .size = FILE_SIZE}};
+    const struct client_message get = {.kind = CLIENT_GET,
+                                       .u.get = {.name = client_text_of(NAME), .length = CLIENT_SIZE_UNKNOWN}};
+    struct sim_driver *driver = sim_driver_new(d->stage.swarm.sim, &p);
+    struct client *c = sim_driver_client(driver);
+    const uint64_t expected_ms = count * FILE_SIZE * 1000 / rate;
+    for (struct paced_transfer *x = t->all; x < t->all + count; x++) {
+        *x = (struct paced_transfer){.sim_fixture = d, .is_put = kind == CLIENT_PUT, .content = 1, .limit = FILE_SIZE};
+        x->op = x->is_put ? client_put(c, NULL, &put, true)
+                          : client_get(c, NULL, &(const struct client_get_params){.request = &get});
+    }
+    for (int tenths = 9; tenths <= 11; tenths += 2) {
+        fixture_run_for(d, expected_ms * (tenths == 9 ? 9 : 2) / 10);
+        for (const struct paced_transfer *x = t->all; x < t->all + count; x++) {
+            script_expect(d->script, x->op->status == (tenths == 9 ? CLIENT_PENDING : 0),
+                          "at %" PRIu64 " bytes a second, a %s has the status %d after %d tenths of its time", rate,
+                          client_kind_name(kind), x->op->status, tenths);
+        }
+    }
+    sim_driver_free(driver);
+}
+
+void scenario_client_bandwidth(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 1});
+    for (uint32_t count = 1; count <= 3; count += 2) {
+        for (uint64_t rate = 20000; rate <= 2000000; rate *= 100) {
+            expect_limit(d, CLIENT_PUT, count, rate);
+            expect_limit(d, CLIENT_GET, count, rate);
+        }
+    }
+    fixture_abandon(d);
+}
+
 void scenario_client_files(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .bits = 1});
     const struct bucket_settings keeps_all = {.changed_ms = 1, .versions = BUCKET_VERSIONS_MAX};

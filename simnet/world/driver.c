@@ -250,6 +250,7 @@ struct sim_driver *sim_driver_new(struct sim *s, const struct sim_driver_params 
                               .credentials = params->credentials,
                               .endpoint_count = params->host_count,
                               .retry_ms = params->retry_ms,
+                              .bandwidth = params->bandwidth,
                               .now_ms = s->now_us / 1000};
     struct prng prng;
     CHECK(d && endpoints && params->ready);

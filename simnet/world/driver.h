@@ -13,6 +13,7 @@ struct sim_driver_params {
     const struct client_credentials *credentials; /* If set, the client is remote and uses `host_count` endpoints. */
     const struct client_endpoint *endpoints;
     uint64_t retry_ms;    /* See struct client_params. */
+    uint64_t bandwidth;   /* Likewise. */
     uint64_t plain_hosts; /* Hosts (bit number % 64) that close the connection on MULTIPLEX, as release 361ed56 does. */
     /* Called when a top-level operation can proceed. It may start and free operations, and free the driver. */
     void (*ready)(void *ctx, struct client_op *op);

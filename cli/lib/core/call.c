@@ -331,7 +331,9 @@ static uint64_t idle_timeout_ms(const struct client_call *call) {
 static void check_idle_timeout(struct client_call *call) {
     const struct client_channel *ch = &call->channel;
     uint64_t limit_ms = idle_timeout_ms(call);
-    if (limit_ms == CLIENT_NEVER || !STAILQ_EMPTY(&ch->responses)) {
+    if (ch->sends_stream && ch->sends_at_ms > call->op.client->now_ms) {
+        client_op_schedule_at(&call->op, ch->sends_at_ms);
+    } else if (limit_ms == CLIENT_NEVER || !STAILQ_EMPTY(&ch->responses)) {
         client_op_schedule_at(&call->op, CLIENT_NEVER);
     } else if (call->op.timer.slot == 0 && call->op.timer.at_ms >= ch->active_ms + limit_ms &&
                call->op.client->now_ms >= ch->active_ms + limit_ms) {

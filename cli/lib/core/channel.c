@@ -62,6 +62,7 @@ void client_channel_open(struct client_channel *ch, struct multiplex_open open, 
     ch->window = open.window;
     ch->credit = conn->plain ? UINT64_MAX : MULTIPLEX_INITIAL_CREDIT;
     ch->active_ms = conn->client->now_ms;
+    ch->sends_at_ms = client_charge(conn->client, 0);
     open.id = ch->id;
     if (!conn->plain) {
         client_conn_send(conn, &(const struct client_message){.kind = CLIENT_OPEN, .u.open = open});
@@ -71,12 +72,13 @@ void client_channel_open(struct client_channel *ch, struct multiplex_open open, 
 
 size_t client_channel_writable(struct client_channel *ch) {
     struct client_conn *conn = ch->conn;
-    if (ch->state != CHANNEL_OPEN || !ch->sends_stream) {
+    if (ch->state != CHANNEL_OPEN || !ch->sends_stream || conn->client->now_ms < ch->sends_at_ms) {
         return 0;
     }
+    const size_t step = throttle_step(&conn->client->throttle), block = step < DATA_BLOCK ? step : DATA_BLOCK;
     ch->blocked = conn->out.size - conn->out_sent >= UNSENT_MAX;
     conn->has_blocked |= ch->blocked;
-    return ch->blocked ? 0 : ch->credit < DATA_BLOCK ? (size_t)ch->credit : DATA_BLOCK;
+    return ch->blocked ? 0 : ch->credit < block ? (size_t)ch->credit : block;
 }
 
 void client_channel_send(struct client_channel *ch, const struct client_message *m) {
@@ -85,6 +87,10 @@ void client_channel_send(struct client_channel *ch, const struct client_message 
     if (m->kind == CLIENT_DATA) {
         CHECK(m->u.data.size <= ch->credit);
         ch->credit -= m->u.data.size;
+        ch->sends_at_ms = client_charge(conn->client, m->u.data.size);
+        if (ch->sends_at_ms > conn->client->now_ms) {
+            client_op_schedule(ch->op);
+        }
     } else {
         CHECK(m->kind == CLIENT_END);
         ch->sends_stream = false;

@@ -35,6 +35,7 @@ struct client_channel {
     bool blocked;                      /* its owner waits for client_channel_writable */
     uint64_t credit;                   /* for its stream */
     uint64_t window, queued, consumed; /* bytes of responses: allowed, in the queue, and not yet returned as credit */
+    uint64_t sends_at_ms;              /* by the bandwidth limit */
     uint64_t active_ms;                /* of the last progress in either direction */
     STAILQ_HEAD(, client_frame) responses;
     TAILQ_ENTRY(client_channel) waiting_link;

@@ -35,6 +35,7 @@ int client_new(const struct client_params *params, struct client **ret_client) {
     c->nodes = nodes;
     c->node_count = params->endpoint_count;
     c->now_ms = params->now_ms;
+    c->throttle.rate = params->bandwidth;
     c->retry_ms = params->retry_ms;
     memcpy(c->seed, params->seed, sizeof(c->seed));
     client_random(c, c->session, sizeof(c->session));

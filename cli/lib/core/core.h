@@ -35,6 +35,7 @@ struct client_params {
     const struct client_credentials *credentials; /* copied; NULL if and only if the endpoints are local */
     bool aesgcm;                                  /* noise_aesgcm_available() */
     const uint8_t *acts_for; /* copied; NULL, or the key of the client whose rights the nodes are to apply */
+    uint64_t bandwidth;      /* bytes per second for all request bodies and downloads together; 0: no limit */
     uint64_t now_ms;
 };
 

@@ -14,7 +14,9 @@
 #include "node/wire/file_layout.h"
 
 #define GET_WINDOW MULTIPLEX_CHUNKS_WINDOW
-#define BATCH_WAIT_MS 50 /* on a slow link, a chunk waits at most this long for the rest of its batch */
+#define BATCH_WAIT_MS 50      /* on a slow link, a chunk waits at most this long for the rest of its batch */
+#define LIMITED_WINDOW_MS 100 /* of content at the bandwidth limit; the node sends that much at full speed */
+#define LIMITED_WINDOW_MIN ((uint64_t)64 * 1024)
 
 struct client_get {
     struct client_op op;
@@ -22,6 +24,7 @@ struct client_get {
     struct client_message request; /* its offset and length are those of the bytes that are still to arrive */
     char name[CLIENT_NAME_MAX];
     uint64_t window;
+    uint64_t reads_at_ms; /* by the bandwidth limit */
     bool resumes, raw;
     uint64_t resumed_size; /* the bytes that client_get_have must supply */
     bool has_head;
@@ -418,10 +421,15 @@ int stored_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret
     if (is_readable(g) && g->hashed < g->resumed_size) {
         client_op_fail(op, ERR_INVALID, "get: the bytes before the offset must be supplied before the rest is read");
     }
+    if (op->status == CLIENT_PENDING && client_now_ms(op->client) < g->reads_at_ms) {
+        client_op_schedule_at(op, g->reads_at_ms);
+        return CLIENT_PENDING;
+    }
     if (is_readable(g)) {
         take_responses(g);
     }
     if (op->status == CLIENT_PENDING && is_readable(g) && deliver(g, ret_bytes, ret_size)) {
+        g->reads_at_ms = client_charge(op->client, *ret_size);
         return 0;
     }
     return op->status == 0 ? CLIENT_DONE : op->status;
@@ -442,6 +450,11 @@ static bool is_for_whole_file(const struct client_message *request) {
     return request->u.get.offset == 0 && request->u.get.length == CLIENT_SIZE_UNKNOWN;
 }
 
+static uint64_t limit_window(const struct client *c, uint64_t window) {
+    const uint64_t most = LIMITED_WINDOW_MIN + c->throttle.rate / (1000 / LIMITED_WINDOW_MS);
+    return c->throttle.rate > 0 && most < window ? most : window;
+}
+
 struct client_op *stored_get(struct client *c, struct client_op *parent, const struct client_get_params *params) {
     static const struct client_op_type type = {.step = get_step, .release = get_release};
     CHECK(params->request->kind == CLIENT_GET);
@@ -454,7 +467,8 @@ struct client_op *stored_get(struct client *c, struct client_op *parent, const s
     g->raw = params->raw;
     g->hasher = params->hasher;
     g->worker = params->worker;
-    g->window = params->window ? params->window : GET_WINDOW;
+    g->window = limit_window(c, params->window ? params->window : GET_WINDOW);
+    g->reads_at_ms = client_charge(c, 0);
     g->call = begin_call(g, params->request, is_for_whole_file(params->request));
     if (!g->call || g->call->status < 0) {
         client_op_fail_as(&g->op, g->call);

@@ -3,6 +3,7 @@
 #define SHOAL_CLIENT_INTERNAL_H
 
 #include "cli/lib/core/op.h"
+#include "node/base/throttle.h"
 
 #define CLIENT_SPARE_FRAMES 16
 #define CLIENT_KNOWN_BUCKETS 64
@@ -43,6 +44,7 @@ struct client {
     bool has_connected;  /* to any node, at any time */
     uint32_t slow_nodes; /* liveness timeouts since the last timely PONG; each doubles the timeout (I14) */
 
+    struct throttle throttle;
     struct timers timers;
     size_t timers_reserved;
     LIST_HEAD(, client_op) ops; /* those without a parent */
@@ -64,6 +66,9 @@ struct client {
 
 /* Makes sure that `count` more timers can start without an allocation. ERR_NOMEM. */
 int client_reserve_timers(struct client *c, size_t count);
+/* Charges bytes to the bandwidth limit. Returns the time at which their transfer may continue, so transfers take turns.
+ */
+uint64_t client_charge(struct client *c, uint64_t bytes);
 /* Runs the steps of all runnable operations. */
 void client_run_ops(struct client *c);
 

@@ -35,6 +35,11 @@ bool client_is_node_failure(int status) {
            status == ERR_MOVED || status == ERR_UNREACHABLE || status == ERR_CLOSED || status == ERR_UNSURE;
 }
 
+uint64_t client_charge(struct client *c, uint64_t bytes) {
+    throttle_charge(&c->throttle, c->now_ms, bytes);
+    return c->now_ms + throttle_wait_ms(&c->throttle, c->now_ms);
+}
+
 int client_reserve_timers(struct client *c, size_t count) {
     int rc = timers_reserve(&c->timers, c->timers_reserved + count);
     c->timers_reserved += rc == 0 ? count : 0;
