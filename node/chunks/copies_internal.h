@@ -17,9 +17,10 @@ struct copies {
         struct copies *copies;
         uint32_t node;
         enum copy_state state;
-        bool given;  /* is sent the bytes, and not only a claim */
-        bool tried;  /* an earlier attempt sent the bytes, and may have stored them whatever its result */
-        bool before; /* it had the chunk before this write sent it */
+        uint64_t request; /* REQUESTED from another node: its id */
+        bool given;       /* is sent the bytes, and not only a claim */
+        bool tried;       /* an earlier attempt sent the bytes, and may have stored them whatever its result */
+        bool before;      /* it had the chunk before this write sent it */
     } all[RAFT_REPLICAS_MAX];
 };
 

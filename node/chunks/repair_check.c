@@ -63,10 +63,9 @@ uint64_t repair_bulk_received(const struct repair *r) {
 
 /* On a narrow link a reference arrives long before its chunk, and a pull would only lengthen the queue. The chunk may
  * still come while bytes flow, and fewer have arrived since the reference than a queue holds. */
-static bool may_be_on_its_way(const struct repair_item *it) {
-    uint64_t received = repair_bulk_received(it->repair);
-    return it->graces > 0 && !it->bad && !it->missing && received - it->received_at_look >= REPAIR_FLOWING &&
-           received - it->received_at_first < PEERS_BULK_UNSENT_MAX;
+static bool may_be_queued(const struct repair_item *it) {
+    return it->graces > 0 && !it->bad && !it->missing &&
+           repair_bulk_received(it->repair) - it->received_at_first < PEERS_BULK_UNSENT_MAX;
 }
 
 void repair_item_grace(struct repair_item *it) {
@@ -98,7 +97,10 @@ static void check_done(struct disk_op *op, int status) {
                 swap_add(r->chunks, &it->digest);
             }
             repair_item_settled(it);
-        } else if (may_be_on_its_way(it)) {
+        } else if (may_be_queued(it) && peers_receives_bulk(r->chunks->params.peers)) {
+            it->graces++; /* A slow link needs more periods, and the queue's size limits them. */
+            repair_item_grace(it);
+        } else if (may_be_queued(it) && repair_bulk_received(r) - it->received_at_look >= REPAIR_FLOWING) {
             repair_item_grace(it);
         } else {
             it->occupied = f->holding != HOLDS_NOTHING;

@@ -230,7 +230,8 @@ static void send_copy(struct chunk_write *c, struct copy *copy, struct buf *requ
     }
     copy->state = COPY_REQUESTED;
     c->refs++;
-    peers_request(c->chunks->params.peers, copy->node, LANE_BULK, OP_CHUNK_PUT, request, CHUNKS_ATTEMPT_MS, sent, copy);
+    copy->request = peers_request(c->chunks->params.peers, copy->node, LANE_BULK, OP_CHUNK_PUT, request,
+                                  CHUNKS_ATTEMPT_MS, sent, copy);
 }
 
 static void send_all(struct chunk_write *c) {
@@ -278,11 +279,22 @@ static bool group_has_moved(struct chunk_write *c) {
            copies_outdated(&c->copies, groups_route(p->groups, c->group));
 }
 
+static bool waits_for_link(const struct chunk_write *c) {
+    bool waits = false;
+    for (const struct copy *copy = c->copies.all; copy < c->copies.all + c->copies.count; copy++) {
+        waits = waits || (copy->state == COPY_REQUESTED && peers_is_delayed(c->chunks->params.peers, copy->request));
+    }
+    return waits;
+}
+
 static void write_fire(struct timer *t) {
     struct chunk_write *c = CONTAINER(t, struct chunk_write, timer);
     CHECK(c->magic == WRITE_MAGIC && c->writer);
     c->refs++;
     if (wanted(c)) {
+        if (waits_for_link(c)) {
+            c->writer->progress_ms = clock_now_ms(c->chunks->params.clock);
+        }
         if (group_has_moved(c)) {
             commit_reference(c, false, referenced);
         }

@@ -93,7 +93,11 @@ struct link {
     size_t first_size;
     struct session *session; /* NULL on an accepted link until a valid knock */
     struct frame_reader frames;
-    struct buf out; /* whole frames queued in this loop iteration */
+    uint64_t frame_began_ms; /* of an incomplete bulk frame; 0: none */
+    uint64_t flows_until_ms; /* bulk bytes have arrived recently */
+    uint64_t slow_until_ms;  /* its bulk frames take long to arrive */
+    uint64_t queued_bytes;   /* passed to the connection so far */
+    struct buf out;          /* whole frames queued in this loop iteration */
     bool out_queued;
     struct timer timer; /* handshake deadline; for a joiner, the deadline of the whole exchange */
     TAILQ_ENTRY(link) link;
@@ -132,6 +136,10 @@ struct request {
     enum lane lane;
     enum peer_op op;
     uint64_t began_ms, timeout_ms;
+    uint64_t ends_at;         /* WAITING: its end in the `queued_bytes` of its link */
+    uint64_t received_before; /* WAITING: the peer's `bulk_received` when it was last seen undelivered */
+    bool was_undelivered;     /* at its last timeout */
+    bool is_delayed;          /* a slow link has extended its timeout */
     struct timer timer;
     struct buf body; /* LOOP, QUEUED: the request's body; DONE: the response's */
     int status;
@@ -163,6 +171,7 @@ struct peer {
     bool mistaken;           /* a different node seems to be at its address; enables the slow search in is_taken */
     struct link *out[LANES]; /* dialled by this node */
     struct link *in[LANES];  /* accepted from the peer */
+    uint64_t bulk_received;  /* bytes */
     struct redial {
         struct timer timer;
         uint32_t backoff_ms;

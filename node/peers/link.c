@@ -8,6 +8,9 @@
 #include "node/base/container.h"
 #include "node/peers/internal.h"
 
+#define SLOW_FRAME_MS 1000
+#define FLOWS_FOR_MS 4000 /* after the last bytes; a sender may hang in the middle of a frame */
+
 static const struct net_handler link_handler;
 
 static void link_fire(struct timer *t) {
@@ -111,6 +114,7 @@ void link_close(struct link *l, const char *why) {
 static int link_reserve(void *ctx, size_t size, uint8_t **ret_buffer) {
     struct link *l = ctx;
     l->peers->params.metrics->peer_sent_bytes[l->lane] += size;
+    l->queued_bytes += size;
     return net_extend(l->conn, size, ret_buffer);
 }
 
@@ -379,6 +383,7 @@ static int link_opened(void *ctx) {
 static int link_frame(void *ctx, const uint8_t *frame, size_t size) {
     struct link *l = ctx;
     enum peer_kind kind;
+    l->frame_began_ms = 0;
     if (l->state != LINK_OPEN) {
         return ERR_CLOSED;
     }
@@ -452,6 +457,32 @@ static bool from_members_host(const struct link *l) {
     return false;
 }
 
+/* On a slow link, a response or a chunk may wait behind others for longer than any fixed timeout. */
+static void note_bulk_received(struct link *l, size_t size) {
+    struct peer *peer = l->state == LINK_OPEN && l->lane == LANE_BULK ? peer_find(l->peers, l->node) : NULL;
+    const uint64_t now_ms = clock_now_ms(l->peers->params.clock);
+    if (!peer) {
+        return;
+    }
+    peer->bulk_received += size;
+    l->frame_began_ms = l->frame_began_ms ? l->frame_began_ms : now_ms;
+    l->flows_until_ms = now_ms + FLOWS_FOR_MS;
+    if (now_ms >= l->frame_began_ms + SLOW_FRAME_MS) {
+        l->slow_until_ms = l->flows_until_ms;
+    }
+}
+
+bool peers_receives_bulk(const struct peers *p) {
+    const uint64_t now_ms = clock_now_ms(p->params.clock);
+    const struct link *l;
+    TAILQ_FOREACH(l, &p->links, link) {
+        if (now_ms < (l->frame_began_ms != 0 ? l->flows_until_ms : l->slow_until_ms)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes, size_t size) {
     struct link *l = owner;
     CHECK(l->magic == LINK_MAGIC);
@@ -468,6 +499,7 @@ static void link_received(void *owner, struct net_conn *c, const uint8_t *bytes,
         return;
     }
     l->peers->params.metrics->peer_received_bytes[l->lane] += size;
+    note_bulk_received(l, size);
     struct session_callbacks cb = {
         .reserve = link_reserve, .plain = link_plain, .opened = link_opened, .ctx = l, .place = link_place};
     size_t taken = 0;

@@ -276,6 +276,10 @@ uint64_t peers_request(struct peers *p, uint32_t node, enum lane lane, enum peer
                        uint64_t timeout_ms, peers_reply_cb *cb, void *ctx);
 /* Cancels a pending request; its callback is not called. The peer may or may not have executed it. */
 void peers_cancel(struct peers *p, uint64_t id);
+/* Whether a bulk request is pending beyond its timeout, because its link is slow. */
+bool peers_is_delayed(const struct peers *p, uint64_t id);
+/* Whether a bulk frame is arriving, or a slow link is between two of them. */
+bool peers_receives_bulk(const struct peers *p);
 void peers_reply(struct peers_call *call, int status, const void *body, size_t size);
 /* From within the `request` event, at most once: keeps `size` > 0 bytes of the body, without a copy where that is
  * possible. The body is not valid after the blob is released. NULL if there is no memory. */

@@ -52,6 +52,8 @@ static int send_on(struct link *l, struct request *r, const struct buf *body) {
     } else {
         link_queue(l);
     }
+    r->ends_at = l->queued_bytes + l->out.size;
+    r->received_before = r->peer->bulk_received;
     return l->out.error;
 }
 
@@ -92,6 +94,30 @@ static void deliver_loop(struct request *r) {
     buf_release(&body);
 }
 
+/* A bulk request is not late while it is still being sent, or while its response may wait in the queue of a slow link.
+ * Sending it again would only lengthen that queue (I14). A link that delivers nothing fails after NET_STALL_MS. */
+static bool waits_for_link(struct request *r) {
+    const struct link *l = r->lane == LANE_BULK && r->peer ? r->peer->out[LANE_BULK] : NULL;
+    if (!l || l->state != LINK_OPEN) {
+        return false;
+    }
+    const bool was_undelivered = r->was_undelivered;
+    r->was_undelivered = l->queued_bytes < r->ends_at + net_undelivered(l->conn);
+    if (r->was_undelivered || was_undelivered) {
+        r->received_before = r->peer->bulk_received;
+        return true;
+    }
+    const struct link *in = r->peer->in[LANE_BULK];
+    return in && clock_now_ms(r->peers->params.clock) < in->slow_until_ms &&
+           r->peer->bulk_received - r->received_before < PEERS_BULK_UNSENT_MAX;
+}
+
+bool peers_is_delayed(const struct peers *p, uint64_t id) {
+    const struct request *r;
+    HASH_FIND(hh, p->requests, &id, sizeof(id), r);
+    return r && r->is_delayed;
+}
+
 static void request_fire(struct timer *t) {
     struct request *r = CONTAINER(t, struct request, timer);
     switch (r->state) {
@@ -105,7 +131,12 @@ static void request_fire(struct timer *t) {
         request_finish(r, ERR_UNREACHABLE, NULL, 0);
         break;
     case REQUEST_WAITING:
-        request_finish(r, ERR_TIMEOUT, NULL, 0);
+        r->is_delayed = waits_for_link(r);
+        if (r->is_delayed) {
+            timer_start(r->peers->params.timers, t, clock_now_ms(r->peers->params.clock) + r->timeout_ms);
+        } else {
+            request_finish(r, ERR_TIMEOUT, NULL, 0);
+        }
         break;
     }
 }

@@ -87,6 +87,8 @@ int net_send_owned(struct net_conn *c, uint8_t *buffer, const uint8_t *bytes, si
  */
 int net_extend(struct net_conn *c, size_t size, uint8_t **ret_buffer);
 size_t net_unsent(const struct net_conn *c);
+/* The same, with the bytes that are in the kernel or on the way. It costs a system call. */
+size_t net_undelivered(const struct net_conn *c);
 /* Stop and restart reading, for back-pressure. */
 void net_pause(struct net_conn *c);
 void net_resume(struct net_conn *c);

@@ -15,6 +15,7 @@
 #define READS_MAX 256   /* the total weight of the reads that run on one connection */
 #define PAGE_WEIGHT 8   /* of a page of rows, against one value or one small file */
 #define RESUME_BATCH 64 /* streams that resume in one turn of the loop */
+#define PONG_EVERY_MS 1000
 
 static struct request_stream *stream_of(struct channel *channel) {
     return CONTAINER(channel, struct request_stream, channel);
@@ -283,7 +284,18 @@ static int stream_open(struct connection *c, const struct client_message *m) {
 
 /* ---- frames of the client --------------------------------------------------------------------------------------- */
 
+/* On a slow link, the client's PING waits behind its upload for longer than the client waits for the PONG. */
+static void show_liveness(struct connection *c) {
+    const uint64_t now_ms = clock_now_ms(c->clients->node->clock);
+    if (c->params.principal->remote && (c->unreported || c->unused_credit > 0) &&
+        now_ms >= c->pong_ms + PONG_EVERY_MS) {
+        c->pong_ms = now_ms;
+        (void)output_send(c, 0, &(const struct client_message){.kind = CLIENT_PONG}, NULL, 0);
+    }
+}
+
 void streams_read_done(struct connection *c) {
+    show_liveness(c);
     struct request_stream *s = c->unreported ? stream_find(c, c->unreported) : NULL;
     c->unreported = 0;
     if (s) {

@@ -78,6 +78,7 @@ struct connection {
     size_t unused_credit;            /* of its uploads, beyond their initial credit */
     uint32_t trials;                 /* uploads that are UPLOAD_ON_TRIAL */
     struct request_streams queued;   /* UPLOAD_QUEUED */
+    uint64_t pong_ms;                /* of the last PONG without a PING */
     struct timer trial_timer;        /* runs while there are such */
 };
 

@@ -1,8 +1,10 @@
 /* Connections: their states, reading, sending, closing. */
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 
 #include "crypto/check.h"
@@ -493,6 +495,16 @@ int net_extend(struct net_conn *c, size_t size, uint8_t **ret_buffer) {
 size_t net_unsent(const struct net_conn *c) {
     CHECK(c->magic == CONN_MAGIC);
     return c->unsent;
+}
+
+size_t net_undelivered(const struct net_conn *c) {
+    uv_os_fd_t fd;
+    int in_kernel = 0;
+    CHECK(c->magic == CONN_MAGIC);
+    if (uv_fileno(&c->handle.base, &fd) == 0) {
+        (void)ioctl(fd, SIOCOUTQ, &in_kernel);
+    }
+    return c->unsent - c->in_flight + uv_stream_get_write_queue_size(&c->handle.stream) + (size_t)in_kernel;
 }
 
 /* --- opening and closing ---------------------------------------------------------------------------------------- */

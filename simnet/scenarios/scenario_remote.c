@@ -418,6 +418,20 @@ void scenario_remote_offers(struct script *s) {
     fixture_end(d);
 }
 
+void scenario_remote_narrow(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES});
+    const struct offered_file f = {.name = "app/1", .content = 2, .size = OFFERED_SIZE};
+    if (!s->failed) {
+        const struct login *login = log_in(d, "app", "");
+        for (uint32_t node = 1; node <= NODES; node++) {
+            sim_client_link_set(fixture_host(d, node), 0, 62);
+        }
+        expect_sent(d, login, f, f.size, f.size);
+        remove_files(d, local_client(d, 1), &f.name, 1);
+    }
+    fixture_end(d);
+}
+
 void scenario_remote_resume(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = NODES, .replicas = 1});
     const struct offered_file f = {.name = "app/1", .content = 2, .size = DROPPED_SIZE, .drop_every = DROP_EVERY};

@@ -47,6 +47,20 @@ void scenario_narrow_put(struct script *s) {
     fixture_end(d);
 }
 
+/* Each link has a third of an uplink of 1 Mbit/s, so a chunk takes longer than any timeout of a put. */
+void scenario_narrow_once(struct script *s) {
+    struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 3, .bits = 3, .unique = true});
+    const uint64_t size = SIZE / 6;
+    narrow(d, 42);
+    script_expect(s, succeeds(d, fixture_send(d, 1, USER_PUT, "large", size, CLIENT_ANY), RESPONSE_MS),
+                  "a file cannot be stored at 1 Mbit/s");
+    fixture_run_for(d, 20000);
+    const uint64_t sent = bulk_bytes(d);
+    script_expect(s, sent < 2 * size + size / 50, "chunks are sent twice: %" PRIu64 " bytes", sent);
+    narrow(d, 0);
+    fixture_end(d);
+}
+
 /* The last put waits behind the others for longer than a put's progress timeout. */
 void scenario_narrow_many(struct script *s) {
     struct sim_fixture *d = sim_fixture_new(s, &(const struct fixture_options){.nodes = 2, .bits = 3, .unique = true});

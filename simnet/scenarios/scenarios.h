@@ -142,6 +142,7 @@
     X(downloads_stalled, "downloads-stalled", "a small read overtakes 200 downloads whose callers stop reading")       \
     X(sites_zones, "sites-zones", "six nodes in three zones, 30 ms apart, read from their own zone")                   \
     X(sites_latency, "sites-latency", "without zones, a node reads from the replica that responds soonest")            \
+    X(narrow_once, "narrow-once", "I14, no chunk is sent twice over an uplink of 1 Mbit/s")                            \
     X(narrow_get, "narrow-get", "I14, a large file is read over links of 3 Mbit/s")                                    \
     X(get_replaced, "get-replaced", "a file is replaced during a get whose connections then break")                    \
     X(tree_removed, "tree-removed", "a leader crashes while it releases a removed file's nested chunk lists")          \
@@ -390,6 +391,7 @@
     X(remote_offers, "remote-offers", "a remote put skips the chunks that its client may read, and no others")         \
     X(remote_resume, "remote-resume", "a remote put continues although its link keeps breaking, and repeats little")   \
     X(remote_nearest, "remote-nearest", "a remote client moves to a nearer node, unless that one hangs")               \
+    X(remote_narrow, "remote-narrow", "a remote put at 0.5 Mbit/s keeps its connection, and sends nothing twice")      \
     X(remote_rights, "remote-rights", "a client with prefixes: listings, compose and deduplication")                   \
     X(remote_revoked, "remote-revoked", "a revocation while a node is isolated, and a restart of all nodes")           \
     X(compressed_copies, "compressed-copies", "compression by claims, in a repair, and a peer's wrong frame")          \

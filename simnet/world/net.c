@@ -463,6 +463,10 @@ void net_set_read_limit(struct net_conn *c, size_t most) {
     c->read_most = most;
 }
 
+size_t net_undelivered(const struct net_conn *c) {
+    return c->out.unsent + c->out.flying;
+}
+
 void net_set_stall_ms(struct net_conn *c, uint32_t stall_ms) {
     c->stall_us = (uint64_t)stall_ms * SIM_MS;
 }

@@ -323,9 +323,9 @@ static uint64_t idle_timeout_ms(const struct client_call *call) {
     if (p->failover_ms != 0 && nodes > 1) {
         return doubled(p->failover_ms, call->failures / nodes);
     }
-    return p->idle_timeout_ms           ? p->idle_timeout_ms
-           : call->channel.sends_stream ? CLIENT_STREAM_TIMEOUT_MS
-                                        : CLIENT_IDLE_TIMEOUT_MS;
+    /* After the END, the node may still have to pass many chunks over a slow link. */
+    const bool is_long = call->channel.sends_stream || call->body_sent > CLIENT_DATA_MAX;
+    return p->idle_timeout_ms ? p->idle_timeout_ms : is_long ? CLIENT_STREAM_TIMEOUT_MS : CLIENT_IDLE_TIMEOUT_MS;
 }
 
 static void check_idle_timeout(struct client_call *call) {
@@ -477,6 +477,7 @@ int client_call_write(struct client_op *op, const uint8_t *bytes, size_t size, s
         client_channel_send(&call->channel, &(const struct client_message){.kind = CLIENT_DATA, .u.data.bytes = bytes});
     } else if (rc == 0) {
         *ret_size = send_data(&call->channel, bytes, size);
+        call->body_sent += *ret_size;
         rc = *ret_size > 0 ? 0 : CLIENT_PENDING;
     }
     return rc;
