@@ -65,6 +65,7 @@
     COMMAND(drain) \
     COMMAND(remove) \
     COMMAND(scrub) \
+    COMMAND(bandwidth) \
     COMMAND(lost) \
     COMMAND(upgrade) \
     COMMAND(vouch) \

@@ -18,6 +18,7 @@ struct lib_admin_op {
     union {
         struct shoal_replica_forecast forecast;
         struct shoal_upgrade upgrade;
+        struct shoal_bandwidth_limits limits;
     };
     struct lib_release {
         struct client_member_versions row;
@@ -110,6 +111,26 @@ struct shoal_op *shoal_node_check_remove(struct shoal *s, uint32_t node, bool fo
 struct shoal_op *shoal_scrub(struct shoal *s, bool start, uint64_t bytes_per_second) {
     const struct client_message m = {.kind = CLIENT_SCRUB, .u.scrub = {.now = start, .rate_bytes = bytes_per_second}};
     return request(s, "scrub", &m, CLIENT_EFFECT_ONCE, NULL);
+}
+
+struct shoal_op *shoal_bandwidth(struct shoal *s, uint64_t upload, uint64_t background) {
+    const struct client_message m = {.kind = CLIENT_BANDWIDTH, .u.bandwidth = {upload, background}};
+    return request(s, "bandwidth", &m, CLIENT_EFFECT_ONCE, NULL);
+}
+
+static int take_limits(struct shoal_op *op, void *ret_limits) {
+    struct lib_admin_op *a = (struct lib_admin_op *)op;
+    const int rc = take_response(op, CLIENT_BANDWIDTH);
+    if (rc == 0) {
+        a->limits =
+            (struct shoal_bandwidth_limits){a->response->u.bandwidth.upload, a->response->u.bandwidth.background};
+    }
+    *(const struct shoal_bandwidth_limits **)ret_limits = rc == 0 ? &a->limits : NULL;
+    return rc;
+}
+
+int shoal_bandwidth_result(struct shoal_op *op, const struct shoal_bandwidth_limits **ret_limits) {
+    return lib_wait(op, &admin_family, take_limits, (void *)ret_limits);
 }
 
 struct shoal_op *shoal_vouch(struct shoal *s) {

@@ -176,6 +176,13 @@ struct shoal_op *shoal_metrics(struct shoal *s);
 int shoal_metrics_result(struct shoal_op *op, const char **ret_text); /* in the text format of Prometheus */
 #define SHOAL_SCRUB_SAME_RATE UINT64_MAX
 struct shoal_op *shoal_scrub(struct shoal *s, bool start, uint64_t bytes_per_second /* 0: automatic */);
+/* Sets the node's limits, in bytes per second, on all that it sends and on its background work. 0 is no limit. */
+#define SHOAL_BANDWIDTH_SAME UINT64_MAX
+struct shoal_op *shoal_bandwidth(struct shoal *s, uint64_t upload, uint64_t background);
+struct shoal_bandwidth_limits {
+    uint64_t upload, background;
+};
+int shoal_bandwidth_result(struct shoal_op *op, const struct shoal_bandwidth_limits **ret_limits);
 /* Confirms that the original of this copied data directory will never run again. */
 struct shoal_op *shoal_vouch(struct shoal *s);
 

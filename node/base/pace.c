@@ -93,9 +93,10 @@ static void earn(struct pace *p, uint64_t now_ms) {
 }
 
 uint64_t pace_wait_ms(struct pace *p, uint64_t now_ms, enum pace_work work) {
+    const uint64_t limit_ms = work == PACE_MOVES ? 0 : throttle_wait_ms(&p->limit, now_ms);
     look(p, now_ms);
-    if (p->rate == 0) {
-        return 0;
+    if (p->rate == 0 || limit_ms > 0) {
+        return limit_ms;
     }
     earn(p, now_ms);
     uint64_t ms = p->debts[work] > 0 ? (uint64_t)p->debts[work] * 1000 / p->rate + 1 : 0;
@@ -105,11 +106,13 @@ uint64_t pace_wait_ms(struct pace *p, uint64_t now_ms, enum pace_work work) {
 void pace_spend(struct pace *p, uint64_t now_ms, enum pace_work work, uint64_t bytes) {
     look(p, now_ms);
     earn(p, now_ms);
+    throttle_charge(&p->limit, now_ms, work == PACE_MOVES ? 0 : bytes);
     p->spent += bytes;
     p->debts[work] += (int64_t)bytes;
 }
 
 void pace_refund(struct pace *p, enum pace_work work, uint64_t bytes) {
+    throttle_refund(&p->limit, bytes);
     p->spent -= bytes < p->spent ? bytes : p->spent;
     p->debts[work] -= (int64_t)bytes;
 }

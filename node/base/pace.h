@@ -8,13 +8,15 @@
  * Each kind of work has its own token bucket, filled at that rate, so that no kind waits for another. Starting work may
  * overdraw the bucket. No more work of that kind starts until the debt is repaid.
  *
- * The caller supplies the time.
+ * The operator's limit applies in addition, to snapshots and chunks together. The caller supplies the time.
  */
 #ifndef SHOAL_PACE_H
 #define SHOAL_PACE_H
 
 #include <stdbool.h>
 #include <stdint.h>
+
+#include "node/base/throttle.h"
 
 #define PACE_RATE_MIN (1024 * 1024) /* minimum bytes per second, so that repair finishes under any load */
 #define PACE_MOVE (256 * 1024)      /* bytes charged for the log entries and syncs of a group move */
@@ -31,6 +33,7 @@ struct pace {
     uint64_t took_us, count;      /* total latency and number of its proposals */
     uint64_t spent, spent_before; /* repair bytes in this window and the last, whose effect may linger */
     uint64_t baseline_us;         /* baseline latency without repair; 0: unknown */
+    struct throttle limit;        /* the operator's */
 };
 
 /* Records the latency of a completed proposal. */

@@ -308,6 +308,9 @@ void link_open_as(struct link *l, enum link_role role, size_t frame_limit) {
     frame_reader_release(&l->frames);
     frame_reader_init(&l->frames, frame_limit);
     l->frames.reserves = role == LINK_MEMBER && l->lane == LANE_BULK;
+    if (l->frames.reserves) {
+        net_set_bulk(l->conn);
+    }
 }
 
 void link_notify_removed(struct link *l, const struct member *row) {

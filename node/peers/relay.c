@@ -212,6 +212,9 @@ static int accept_callee(struct link *l, const struct peer *callee, uint64_t id)
     for (int i = 0; i < ENDS; i++) {
         timer_stop(p->params.timers, &c->ends[i].link->timer);
         meter(c, &c->ends[i]);
+        if (c->lane == LANE_BULK) {
+            net_set_bulk(c->ends[i].link->conn);
+        }
     }
     return 0;
 }

@@ -103,6 +103,8 @@ static void on_started(void *ctx, int status) {
     rescue_start_done(n);
     const struct service_params params = {.clock = n->params.clock,
                                           .timers = &n->timers,
+                                          .disk = n->params.disk,
+                                          .net = n->params.net,
                                           .tuning = n->params.tuning.service,
                                           .metrics = &n->metrics,
                                           .log = n->params.log,
@@ -131,6 +133,7 @@ static void on_started(void *ctx, int status) {
         return;
     }
     files_watch_storing(n->files, service_stored, n->service);
+    service_load_bandwidth(service_node(n->service));
     n->state = NODE_RUNNING;
     chunks_start(n->chunks);
     roster_run(n->roster);

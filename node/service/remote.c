@@ -187,6 +187,7 @@ static void conn_open(struct remote_conn *c) {
     }
     c->state = REMOTE_OPEN;
     s->open++;
+    net_set_bulk(c->net);
     net_set_stall_ms(c->net, STALL_MS);
     announce_to(c);
 }

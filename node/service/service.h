@@ -97,6 +97,8 @@ struct service_tuning {
 struct service_params {
     struct clock *clock;
     struct timers *timers;
+    struct disk *disk;
+    struct net *net;
     struct service_tuning tuning;
     struct metrics *metrics;
     struct log *log;
@@ -120,6 +122,8 @@ int service_new(const struct service_params *params, struct service **ret_servic
 void service_free(struct service *s);
 const struct service_params *service_node(const struct service *s); /* for transports */
 void service_stored(void *service);                                 /* call when files_storing() has decreased */
+/* Applies the stored bandwidth limits, soon. `node` is that of service_node. */
+void service_load_bandwidth(const struct service_params *node);
 /* Responds to an OP_TELEMETRY. */
 void service_serve_telemetry(const struct service_params *node, struct peers_call *call, const uint8_t *body,
                              size_t size);

@@ -19,7 +19,9 @@ static bool conn_made_progress(struct net_conn *c) {
 }
 
 static void conn_on_deadline(struct net_conn *c) {
-    if (c->state == CONN_CONNECTING) {
+    if (c->state == CONN_OPEN) {
+        conn_flush(c);
+    } else if (c->state == CONN_CONNECTING) {
         conn_attempt_failed(c, UV_ETIMEDOUT);
     } else if (c->state == CONN_FLUSHING && conn_made_progress(c) && ++c->close_periods < NET_CLOSE_PERIODS) {
         conn_set_deadline(c, &c->net->closings, NET_CLOSE_MS);
@@ -32,7 +34,7 @@ static void net_on_timer(uv_timer_t *timer) {
     struct net *n = timer->data;
     CHECK(n->magic == NET_MAGIC);
     uint64_t now = uv_now(n->loop);
-    struct conn_queue *queues[] = {&n->attempts, &n->closings};
+    struct conn_queue *queues[] = {&n->attempts, &n->closings, &n->throttled};
     for (size_t i = 0; i < sizeof(queues) / sizeof(queues[0]); i++) {
         struct net_conn *c;
         while ((c = TAILQ_FIRST(queues[i])) != NULL && c->deadline_ms <= now) {
@@ -97,6 +99,7 @@ int net_new(uv_loop_t *loop, struct net **ret_net) {
     TAILQ_INIT(&n->turn);
     TAILQ_INIT(&n->attempts);
     TAILQ_INIT(&n->closings);
+    TAILQ_INIT(&n->throttled);
     SLIST_INIT(&n->listeners);
     CHECK(uv_prepare_init(loop, &n->prepare) == 0);
     CHECK(uv_idle_init(loop, &n->idle) == 0);
@@ -113,6 +116,11 @@ void net_limit(struct net *n, uint32_t conns_max, uint32_t locals_max) {
     CHECK(locals_max > 0 && locals_max <= conns_max && conns_max <= NET_CONNS_MAX);
     n->conns_max = conns_max;
     n->locals_max = locals_max;
+}
+
+void net_set_send_rate(struct net *n, uint64_t rate) {
+    CHECK(n->magic == NET_MAGIC);
+    n->throttle = (struct throttle){.rate = rate};
 }
 
 void net_share_local(struct net *n, gid_t group) {

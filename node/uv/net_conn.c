@@ -16,6 +16,7 @@
 #define SEGMENT_SMALL (1000 - sizeof(struct net_segment))
 #define SEGMENT_LARGE (64 * 1024 - sizeof(struct net_segment))
 #define SEND_IOVS 64
+#define URGENT_DEBT_MAX_MS 250 /* by which other connections may delay the bulk ones */
 
 /* uv_try_write and uv_write count in int: one call of at most SEND_IOVS segments must fit. */
 #define SEND_MAX (64 * 1024 * 1024)
@@ -178,14 +179,11 @@ void net_arm(struct net *n) {
     CHECK(n->magic == NET_MAGIC);
     uint64_t now = uv_now(n->loop);
     uint64_t at = UINT64_MAX;
-    const struct net_conn *attempt = TAILQ_FIRST(&n->attempts);
-    const struct net_conn *closing = TAILQ_FIRST(&n->closings);
+    const struct net_conn *firsts[] = {TAILQ_FIRST(&n->attempts), TAILQ_FIRST(&n->closings),
+                                       TAILQ_FIRST(&n->throttled)};
     const struct net_listener *l;
-    if (attempt) {
-        at = attempt->deadline_ms;
-    }
-    if (closing && closing->deadline_ms < at) {
-        at = closing->deadline_ms;
+    for (size_t i = 0; i < sizeof(firsts) / sizeof(firsts[0]); i++) {
+        at = firsts[i] && firsts[i]->deadline_ms < at ? firsts[i]->deadline_ms : at;
     }
     SLIST_FOREACH(l, &n->listeners, link) {
         if (l->starved && now + NET_ACCEPT_RETRY_MS < at) {
@@ -212,7 +210,7 @@ void conn_clear_deadline(struct net_conn *c) {
  * Counts from now instead of from the start of the loop iteration, because a long iteration would use up the timeout.
  */
 void conn_set_deadline(struct net_conn *c, struct conn_queue *queue, uint64_t after_ms) {
-    CHECK(queue == &c->net->attempts || queue == &c->net->closings);
+    CHECK(queue == &c->net->attempts || queue == &c->net->closings || queue == &c->net->throttled);
     conn_clear_deadline(c);
     c->deadline_ms = uv_hrtime() / 1000000 + after_ms; /* the clock of uv_now */
     c->deadline_queue = queue;
@@ -299,12 +297,12 @@ static void conn_out_drop(struct net_conn *c, size_t size) {
     CHECK(size == 0);
 }
 
-static unsigned conn_out_gather(const struct net_conn *c, uv_buf_t bufs[SEND_IOVS], size_t *ret_size) {
+static unsigned conn_out_gather(const struct net_conn *c, size_t most, uv_buf_t bufs[SEND_IOVS], size_t *ret_size) {
     unsigned count = 0;
     size_t size = 0;
     struct net_segment *s;
     STAILQ_FOREACH(s, &c->out, link) {
-        size_t free_space = SEND_MAX - size;
+        size_t free_space = most - size;
         size_t take = s->end - s->start < free_space ? s->end - s->start : free_space;
         if (count == SEND_IOVS || take == 0) {
             break;
@@ -356,10 +354,10 @@ static void conn_on_written(uv_write_t *request, int uv_error) {
     conn_flush(c);
 }
 
-static void conn_write(struct net_conn *c) {
+static void conn_write(struct net_conn *c, size_t most) {
     uv_buf_t bufs[SEND_IOVS];
     size_t size;
-    unsigned count = conn_out_gather(c, bufs, &size);
+    unsigned count = conn_out_gather(c, most, bufs, &size);
     c->write.data = c;
     int uv_error = uv_write(&c->write, &c->handle.stream, bufs, count, conn_on_written);
     if (uv_error != 0) {
@@ -369,13 +367,42 @@ static void conn_write(struct net_conn *c) {
     }
 }
 
+/* Returns the bytes that the connection may send now, and charges them. After 0 it waits for its deadline. */
+static size_t conn_take_allowance(struct net_conn *c) {
+    struct throttle *t = &c->net->throttle;
+    size_t size = c->unsent < SEND_MAX ? c->unsent : SEND_MAX;
+    if (t->rate == 0 || c->kind != NET_PEER || c->state != CONN_OPEN) {
+        return size;
+    }
+    const uint64_t now_ms = uv_hrtime() / 1000000, wait_ms = throttle_wait_ms(t, now_ms);
+    if (c->bulk && wait_ms > 0 && !c->has_waited) {
+        c->has_waited = true;
+        conn_set_deadline(c, &c->net->throttled, wait_ms);
+        return 0;
+    }
+    c->has_waited = false;
+    const uint64_t debt_left_ms = wait_ms < URGENT_DEBT_MAX_MS ? URGENT_DEBT_MAX_MS - wait_ms : 0;
+    const uint64_t most = c->bulk ? throttle_step(t) : t->rate / 1000 * debt_left_ms;
+    const size_t charged = size < most ? size : (size_t)most;
+    throttle_charge(t, now_ms, charged);
+    return c->bulk ? charged : size;
+}
+
+void net_set_bulk(struct net_conn *c) {
+    CHECK(c->magic == CONN_MAGIC && c->kind == NET_PEER);
+    c->bulk = true;
+}
+
 void conn_flush(struct net_conn *c) {
     CHECK(c->state == CONN_OPEN || c->state == CONN_FLUSHING);
     CHECK(c->in_flight == 0);
     while (c->unsent > 0) {
         uv_buf_t bufs[SEND_IOVS];
-        size_t size;
-        unsigned count = conn_out_gather(c, bufs, &size);
+        size_t size, most = conn_take_allowance(c);
+        if (most == 0) {
+            return;
+        }
+        unsigned count = conn_out_gather(c, most, bufs, &size);
         int sent = uv_try_write(&c->handle.stream, bufs, count);
         if (sent < 0 && sent != UV_EAGAIN) {
             conn_fail(c, sent);
@@ -385,7 +412,7 @@ void conn_flush(struct net_conn *c) {
             conn_out_drop(c, (size_t)sent);
         }
         if (sent < 0 || (size_t)sent < size) {
-            conn_write(c);
+            conn_write(c, most - (sent > 0 ? (size_t)sent : 0));
             return;
         }
     }
@@ -393,7 +420,7 @@ void conn_flush(struct net_conn *c) {
 }
 
 static void conn_enter_turn(struct net_conn *c) {
-    if (c->in_turn || c->in_flight > 0) {
+    if (c->in_turn || c->in_flight > 0 || c->deadline_queue == &c->net->throttled) {
         return;
     }
     CHECK(c->state == CONN_OPEN || c->state == CONN_FLUSHING);
@@ -563,10 +590,11 @@ void net_close(struct net_conn *c) {
         conn_destroy(c, 0);
         return;
     }
-    CHECK(c->in_turn || c->in_flight > 0);
+    CHECK(c->in_turn || c->in_flight > 0 || c->deadline_queue == &c->net->throttled);
     conn_set_state(c, CONN_FLUSHING);
     c->left = c->unsent;
     conn_set_deadline(c, &c->net->closings, NET_CLOSE_MS);
+    conn_enter_turn(c);
     conn_update_reading(c);
 }
 

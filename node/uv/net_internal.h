@@ -26,6 +26,7 @@
 #include <stdbool.h>
 #include <uv.h>
 
+#include "node/base/throttle.h"
 #include "node/port/net.h"
 #include "node/uv/net_addr.h"
 
@@ -87,6 +88,8 @@ struct net_conn {
     bool paused;       /* by net_pause() */
     bool reading;      /* uv_read_start() is in effect */
     bool resolving;    /* `resolve` is pending, so the struct must not be freed */
+    bool bulk;         /* it waits for the send rate */
+    bool has_waited;   /* for that, so it may send one step */
     bool in_turn;      /* waits in net->turn to be flushed */
     union stream_handle handle;
     uv_connect_t connect;
@@ -145,6 +148,8 @@ struct net {
     struct conn_queue turn;
     struct conn_queue attempts; /* this and `closings` each use one timeout, so they are sorted by deadline */
     struct conn_queue closings;
+    struct conn_queue throttled; /* open connections that wait for the send rate; also sorted */
+    struct throttle throttle;
     SLIST_HEAD(, net_listener) listeners;
     LIST_HEAD(, net_lookup) lookups;
     uint32_t conns_max, locals_max;

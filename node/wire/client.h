@@ -33,6 +33,7 @@
 #define CLIENT_DATA_MAX (1024 * 1024)
 #define CLIENT_SIZE_UNKNOWN UINT64_MAX
 #define CLIENT_NEVER UINT64_MAX
+#define CLIENT_BANDWIDTH_MIN ((uint64_t)64 * 1024)
 #define CLIENT_MESSAGE_MAX 512
 #define CLIENT_TEXT_MAX (256 * 1024)
 #define CLIENT_LIST_MAX 500
@@ -179,7 +180,10 @@
     X(FS_REPLY, NOTHING, "", FIELDS(fs_reply))                                                                         \
     X(BUCKET_KEY, BUCKET_KEY_REPLY, "reads the id of a bucket's key; partition 16: from all", FIELDS(bucket_key))      \
     X(BUCKET_KEY_REPLY, NOTHING, "zeros: the bucket is not encrypted", FIELDS(key_reply))                              \
-    X(OFFER, RESULT, "size: that of the chunk if a PUT may skip it (offer.h), or else 0", FIELDS(offer))
+    X(OFFER, RESULT, "size: that of the chunk if a PUT may skip it (offer.h), or else 0", FIELDS(offer))               \
+    X(BANDWIDTH, BANDWIDTH_REPLY, "the node's limits in bytes per second; 0 is none, 2^64-1 is unchanged",             \
+      FIELDS(bandwidth))                                                                                               \
+    X(BANDWIDTH_REPLY, NOTHING, "", FIELDS(bandwidth))
 
 enum client_kind {
 #define CLIENT_KIND_ENUM(id, ...) CLIENT_##id,
@@ -411,6 +415,9 @@ struct client_message {
             bool now;            /* start a pass now */
             uint64_t rate_bytes; /* per second; 0: automatic; CLIENT_SIZE_UNKNOWN: unchanged */
         } scrub;
+        struct client_bandwidth {
+            uint64_t upload, background;
+        } bandwidth;
         struct {
             struct space_text name;
             struct space_keys keys;  /* KEYS, WATCH */

@@ -332,6 +332,8 @@ static const struct field ticket_fields[] = {
     F_BOOL(struct client_ticket, over)};
 static const struct schema ticket_schema = {SCHEMA(struct client_ticket, ticket_fields)};
 
+static const struct field bandwidth_fields[] = {F_UINT(message, u.bandwidth.upload),
+                                                F_UINT(message, u.bandwidth.background)};
 static const struct field scrub_fields[] = {F_BOOL(message, u.scrub.now), F_UINT(message, u.scrub.rate_bytes)};
 
 static const struct field peers_fields[] = {F_UINT(message, u.peers.after)};

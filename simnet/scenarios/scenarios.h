@@ -143,6 +143,7 @@
     X(sites_zones, "sites-zones", "six nodes in three zones, 30 ms apart, read from their own zone")                   \
     X(sites_latency, "sites-latency", "without zones, a node reads from the replica that responds soonest")            \
     X(narrow_once, "narrow-once", "I14, no chunk is sent twice over an uplink of 1 Mbit/s")                            \
+    X(bandwidth, "bandwidth", "a node's limits hold within a tenth, can be changed, and survive a restart")            \
     X(narrow_get, "narrow-get", "I14, a large file is read over links of 3 Mbit/s")                                    \
     X(get_replaced, "get-replaced", "a file is replaced during a get whose connections then break")                    \
     X(tree_removed, "tree-removed", "a leader crashes while it releases a removed file's nested chunk lists")          \

@@ -111,10 +111,20 @@ static uint64_t transmission_us(const struct net_conn *from, size_t size) {
     return link && link->bytes_per_ms > 0 ? (uint64_t)size * SIM_MS / link->bytes_per_ms : 0;
 }
 
+/* Returns the delay for these bytes by the node's send rate. Only bulk connections are charged. */
+static uint64_t throttle_us(const struct net_conn *from, size_t size) {
+    const uint64_t now_ms = from->stream->sim->now_us / SIM_MS;
+    if (!from->bulk || !from->net) {
+        return 0;
+    }
+    throttle_charge(&from->net->throttle, now_ms, size);
+    return throttle_wait_ms(&from->net->throttle, now_ms) * SIM_MS;
+}
+
 static void launch(struct net_conn *from, struct segment *g) {
     struct flow *f = &from->out;
     struct stream *st = from->stream;
-    uint64_t at = st->sim->now_us + stream_delay(st, from, g->size) + 1;
+    uint64_t at = st->sim->now_us + throttle_us(from, g->size) + stream_delay(st, from, g->size) + 1;
     struct path *p = stream_path(st, from);
     g->at_us = at > f->last_at_us ? at : f->last_at_us;
     g->at_us += transmission_us(from, g->size);
@@ -176,6 +186,7 @@ uint8_t *flow_extend(struct net_conn *from, size_t size) {
         f->unsent += size;
     } else {
         f->flying += size;
+        (void)throttle_us(from, size);
         f->last_at_us += transmission_us(from, size); /* Delays the next segment. */
     }
     flow_push(from);

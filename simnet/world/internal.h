@@ -5,6 +5,7 @@
 #include <bsd/sys/queue.h>
 
 #include "crypto/digest.h"
+#include "node/base/throttle.h"
 #include "node/port/clock.h"
 #include "node/port/net.h"
 #include "node/port/random.h"
@@ -72,6 +73,7 @@ struct net {
     } accept[NET_LOCAL + 1];    /* `cb` is NULL if not listening. */
     struct net_conn_list conns; /* Connections not yet closed, in order of creation. */
     uint32_t conn_count;
+    struct throttle throttle;
     uint16_t peer_port;
     bool dead;
     net_found_cb *found;

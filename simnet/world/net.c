@@ -467,6 +467,14 @@ size_t net_undelivered(const struct net_conn *c) {
     return c->out.unsent + c->out.flying;
 }
 
+void net_set_send_rate(struct net *n, uint64_t rate) {
+    n->throttle = (struct throttle){.rate = rate};
+}
+
+void net_set_bulk(struct net_conn *c) {
+    c->bulk = true;
+}
+
 void net_set_stall_ms(struct net_conn *c, uint32_t stall_ms) {
     c->stall_us = (uint64_t)stall_ms * SIM_MS;
 }

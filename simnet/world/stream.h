@@ -51,7 +51,7 @@ struct net_conn {
     struct stream *stream;
     enum end_state state;
     uint32_t host; /* 0 for a client. */
-    bool paused, backed_up;
+    bool paused, backed_up, bulk;
     uint64_t stall_us;                 /* Stall timeout, or 0 for the stream's timeout_us. */
     size_t read_most;                  /* Limit of one delivery, or 0 for none. */
     int status;                        /* Passed to `closed`. */

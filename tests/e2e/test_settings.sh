@@ -74,3 +74,13 @@ start 3
 sleep 2
 kill -0 "$(pid_of 3)" || fail "a node that holds more than it may ends"
 ok "a node that holds more than it may goes on, and lets things go"
+
+refused 2 "expected bytes per second" "a limit that is no rate" shoal 1 bandwidth --upload fast
+refused 2 "with a unit" "a transfer's limit without a unit" shoal 1 get --bwlimit 5000 large -
+refused 1 "at least 64KiB" "a limit that would stall the node" shoal 1 bandwidth --upload 1KiB
+expect 0 "a bandwidth limit" shoal 1 bandwidth --upload 2MiB
+expect 0 "the other limit" shoal 1 bandwidth --background 1MB
+stop_node 1
+start 1
+[ "$(shoal 1 bandwidth --json | jq -c .)" = '{"upload":2097152,"background":1000000}' ] || fail "a restart loses the limits"
+ok "bandwidth limits survive a restart"

@@ -198,6 +198,29 @@ static void a_socket_path_that_does_not_fit_is_refused(void **state) {
     assert_int_equal(net_listen(f->w.net, NET_LOCAL, "", ends_accept, f->all, NULL, 0), ERR_INVALID);
 }
 
+/* At this rate the bulk connections would need far longer than the test may take. */
+static void only_bulk_connections_wait_for_the_send_rate(void **state) {
+    struct fixture *f = *state;
+    struct end *clients[3], *servers[3];
+    listen_peer(f, STAY_QUIET);
+    for (size_t i = 0; i < 3; i++) {
+        pair(f, &clients[i], &servers[i]);
+    }
+    net_set_send_rate(f->w.net, 10000);
+    net_set_bulk(clients[0]->conn);
+    net_set_bulk(clients[1]->conn);
+    for (size_t i = 0; i < 3; i++) {
+        end_send(clients[i], MIB);
+    }
+    RUN(f, servers[2]->received == MIB && servers[0]->received > 2048 && servers[1]->received > 2048);
+    assert_true(servers[0]->received < MIB && servers[1]->received < MIB);
+    end_close(clients[1]);
+    RUN(f, servers[1]->closes == 1);
+    assert_int_equal(servers[1]->received, MIB);
+    net_set_send_rate(f->w.net, 0);
+    RUN(f, servers[0]->received == MIB);
+}
+
 /* --- closing ---------------------------------------------------------------------------------------------------- */
 
 static void a_long_turn_leaves_closing_its_time(void **state) {
@@ -353,6 +376,7 @@ int main(void) {
         TEST(a_file_that_is_no_socket_is_never_removed),
         TEST(a_socket_path_that_does_not_fit_is_refused),
         TEST(a_long_turn_leaves_closing_its_time),
+        TEST(only_bulk_connections_wait_for_the_send_rate),
         TEST(closing_goes_on_while_the_peer_reads),
         TEST(closing_before_the_name_is_resolved_is_just_closed),
         TEST(a_peer_that_resets_is_closed_with_an_error),

@@ -1,0 +1,71 @@
+/* shoal bandwidth: shows or changes the bandwidth limits of the local node. */
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/term/connect.h"
+#include "cli/term/format.h"
+#include "cli/term/json.h"
+#include "cli/term/options.h"
+#include "cli/term/parse.h"
+
+static int read_limit(const struct cli_value *v) {
+    uint64_t *rate = v->field;
+    *rate = 0;
+    if (strcmp(v->text, "none") != 0 &&
+        (parse_rate(v->text, rate) != 0 || *rate == 0 || *rate == SHOAL_BANDWIDTH_SAME)) {
+        return cli_refuse(v->args, "bandwidth: --%s %s: expected bytes per second, such as 2MiB, or none",
+                          v->option->name, v->text);
+    }
+    return CLI_END;
+}
+
+static void print_limit(const char *name, uint64_t rate) {
+    char text[FORMAT_SIZE_MAX];
+    format_size(rate, text);
+    printf("%s: %s%s\n", name, rate > 0 ? text : "no limit", rate > 0 ? "/s" : "");
+}
+
+static int bandwidth_run(struct cli_args *args) {
+    struct shoal_bandwidth_limits wanted = {SHOAL_BANDWIDTH_SAME, SHOAL_BANDWIDTH_SAME};
+    const struct shoal_bandwidth_limits *limits;
+    struct shoal *s;
+    if (cli_parse(args, &wanted) == CLI_STOP || cli_expect_operands(args, 0, 0) == CLI_STOP) {
+        return args->exit;
+    }
+    int exit_code = cli_connect(args, NULL, -1, &s);
+    if (exit_code != CLI_DONE) {
+        return exit_code;
+    }
+    struct shoal_op *op = shoal_bandwidth(s, wanted.upload, wanted.background);
+    const int rc = shoal_bandwidth_result(op, &limits);
+    if (rc == 0 && cli_given(args, "json")) {
+        JSON_LINE(stdout, json_uint("upload", limits->upload), json_uint("background", limits->background));
+    } else if (rc == 0) {
+        print_limit("upload", limits->upload);
+        print_limit("background", limits->background);
+    }
+    exit_code = rc ? cli_report(op, rc) : cli_finish_output();
+    shoal_close(s);
+    return exit_code;
+}
+
+static const struct cli_option options[] = {
+    {"upload", 0, "RATE", "Limit all that the node sends to other nodes and to remote clients.",
+     CLI_FIELD(read_limit, uint64_t, struct shoal_bandwidth_limits, upload)},
+    {"background", 0, "RATE",
+     "Limit the chunks that the node fetches or converts for repair and rebalancing, and the snapshots that it sends.",
+     CLI_FIELD(read_limit, uint64_t, struct shoal_bandwidth_limits, background)},
+    {"json", 0, NULL, "Print {upload, background} in bytes per second; 0 is no limit.", CLI_NO_FIELD},
+    {0}};
+
+const struct cli_command command_bandwidth = {
+    .name = "bandwidth",
+    .summary = "show or change a node's bandwidth limits",
+    .synopsis = "  shoal bandwidth [-d DIR] [--upload RATE] [--background RATE] [--json]\n",
+    .options = options,
+    .description = "RATE is in bytes per second, such as 2MiB, and at least 64KiB; 'none' removes the limit. A change\n"
+                   "takes effect at once and survives restarts. Heartbeats, metadata and files of up to 32 KiB count\n"
+                   "towards the upload limit, but never wait for it.\n",
+    .run = bandwidth_run,
+    .local_only = true,
+};

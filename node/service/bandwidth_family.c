@@ -1,0 +1,86 @@
+/* The node's bandwidth limits. They are a row of LOCAL, and take effect when that row has been read or written. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "crypto/check.h"
+#include "crypto/errors.h"
+#include "node/base/container.h"
+#include "node/service/operation_internal.h"
+
+#define UNCHANGED UINT64_MAX
+#define ROW_SIZE 16
+
+static const struct slice ROW_KEY = {.bytes = (const uint8_t *)"bandwidth", .size = 9};
+
+struct bandwidth_op {
+    struct disk_op op;
+    const struct service_params *node;
+    struct service_request *request; /* NULL at the node's start */
+    struct client_bandwidth wanted, limits;
+};
+
+static bool changes(const struct client_bandwidth *b) {
+    return b->upload != UNCHANGED || b->background != UNCHANGED;
+}
+
+/* A corrupt row counts as no limits, and the next change replaces it. */
+static int row_run(struct txn *t, struct disk_op *op) {
+    struct bandwidth_op *b = CONTAINER(op, struct bandwidth_op, op);
+    uint8_t row[ROW_SIZE];
+    struct slice value;
+    if (txn_get(t, TABLE_LOCAL, ROW_KEY, &value) == 0 && value.size == ROW_SIZE) {
+        b->limits = (struct client_bandwidth){get_u64(value.bytes), get_u64(value.bytes + sizeof(uint64_t))};
+    }
+    b->limits.upload = b->wanted.upload == UNCHANGED ? b->limits.upload : b->wanted.upload;
+    b->limits.background = b->wanted.background == UNCHANGED ? b->limits.background : b->wanted.background;
+    put_u64(row, b->limits.upload);
+    put_u64(row + sizeof(uint64_t), b->limits.background);
+    return changes(&b->wanted) ? txn_put(t, TABLE_LOCAL, ROW_KEY, (struct slice){row, sizeof(row)}) : 0;
+}
+
+static void row_done(struct disk_op *op, int status) {
+    struct bandwidth_op *b = CONTAINER(op, struct bandwidth_op, op);
+    if (status == 0 && (!b->request || changes(&b->wanted))) {
+        net_set_send_rate(b->node->net, b->limits.upload);
+        groups_pace(b->node->groups)->limit = (struct throttle){.rate = b->limits.background};
+    }
+    if (b->request && status == 0) {
+        request_reply(b->request, &(struct client_message){.kind = CLIENT_BANDWIDTH_REPLY, .u.bandwidth = b->limits});
+    } else if (b->request) {
+        request_refuse(b->request, status, err_text(status));
+    }
+    free(b);
+}
+
+static void submit(const struct service_params *node, struct service_request *r, struct client_bandwidth wanted) {
+    struct bandwidth_op *b = calloc(1, sizeof(*b));
+    CHECK(b);
+    *b = (struct bandwidth_op){.op = {.run = row_run, .done = row_done}, .node = node, .request = r, .wanted = wanted};
+    (changes(&wanted) ? disk_write : disk_read_latest)(node->disk, DISK_LOG, &b->op);
+}
+
+void service_load_bandwidth(const struct service_params *node) {
+    submit(node, NULL, (struct client_bandwidth){UNCHANGED, UNCHANGED});
+}
+
+static void bandwidth_begin(struct service_request *r, const struct client_message *m) {
+    const struct client_bandwidth *b = &m->u.bandwidth;
+    if ((b->upload > 0 && b->upload < CLIENT_BANDWIDTH_MIN) ||
+        (b->background > 0 && b->background < CLIENT_BANDWIDTH_MIN)) {
+        request_refuse(r, ERR_INVALID, "a limit must be at least 64KiB per second");
+    } else if (changes(b) && !disk_has_space(r->node->disk, DISK_LOG, ROW_SIZE)) {
+        request_refuse(r, ERR_NO_SPACE, "the node's disk is full; free some space first");
+    } else {
+        submit(r->node, r, *b);
+    }
+}
+
+static void describe_bandwidth(const struct client_message *m, char out[AUDIT_CHANGE_SIZE]) {
+    (void)snprintf(out, AUDIT_CHANGE_SIZE, "%s", changes(&m->u.bandwidth) ? "change the bandwidth limits" : "");
+}
+
+static const struct operation operations[] = {
+    {OPERATION(CLIENT_BANDWIDTH, "bandwidth", bandwidth_begin, ACCESS_ADMIN, NAMES_SWARM),
+     .describe = describe_bandwidth},
+};
+const struct family bandwidth_family = {operations, sizeof(operations) / sizeof(operations[0])};
