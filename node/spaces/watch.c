@@ -53,8 +53,9 @@ struct space_watch {
     uint64_t current_ms;   /* All changes before this time were sent; or WATCH_NEVER. */
     uint32_t busy;         /* Counts outstanding queries and running deliveries, which delay freeing it. */
     bool again, held, ended;
-    bool elsewhere; /* Its next query must go to the leader. */
-    bool by_leader; /* Its last query went to the leader. */
+    bool owes_report; /* It was held at the time of a progress report. */
+    bool elsewhere;   /* Its next query must go to the leader. */
+    bool by_leader;   /* Its last query went to the leader. */
 };
 
 static void watched_free(struct watched *d) {
@@ -256,7 +257,8 @@ static bool pick(struct space_watch *w, const struct space_response *page, struc
 /* Offers a shared page to a watch, which the caller has marked busy. Returns false if the watch cannot use it, and must
  * run its own query. */
 static bool share(struct space_watch *w, const struct space_response *page, const struct rows_reader *rows) {
-    bool idle = w->busy == 1 && !w->held && !w->ended && w->state == WATCH_FOLLOWING;
+    bool must_wait = w->held && page->revision > w->revision;
+    bool idle = w->busy == 1 && !must_wait && !w->ended && w->state == WATCH_FOLLOWING;
     bool same = page->incarnation == w->incarnation && (page->status == 0 || w->revision <= WATCH_ORIGIN);
     bool behind = w->revision < page->since && w->revision < page->revision;
     if (!idle || !same || behind || page->status == ERR_STALE) {
@@ -347,6 +349,7 @@ static void have_leaders_page(void *ctx, int status, const struct raft_config *c
         if (rc == 0) {
             confirm(w, &a, &rows);
         }
+        w->owes_report = reports ? w->held && rc == 0 : w->owes_report;
         if (reports && !w->held && (rc != 0 || w->state == WATCH_FOLLOWING)) {
             send_response(w, (struct space_response){.status = rc ? ERR_UNAVAILABLE : 0}, NULL);
         }
@@ -419,11 +422,18 @@ struct space_watch *spaces_watch(struct spaces *s, const struct spaces_watch_par
     return w;
 }
 
+/* Downloads can keep a connection full at every report. Its client would then take the watch for stale. */
 void spaces_watch_hold(struct space_watch *w, bool held) {
     w->held = held;
-    if (!held && w->again) {
-        send_request(w);
+    if (held) {
+        return;
     }
+    w->busy++;
+    if (w->owes_report && w->state == WATCH_FOLLOWING) {
+        w->owes_report = false;
+        send_response(w, (struct space_response){0}, NULL);
+    }
+    go_on(w);
 }
 
 void spaces_watch_end(struct space_watch *w) {

@@ -55,8 +55,7 @@ static struct raw_client *flood_gets(struct sim_fixture *d) {
 }
 
 /* Some of the gets wait for a chunk slot when the connection becomes full. */
-static struct raw_client *get_without_reading(struct sim_fixture *d) {
-    struct raw_client *c = raw_connect(d, 1, 5);
+static void get_without_reading(struct raw_client *c) {
     if (c->socket) {
         sim_client_pause(c->socket);
     }
@@ -65,8 +64,7 @@ static struct raw_client *get_without_reading(struct sim_fixture *d) {
             c, &(const struct client_message){
                    .kind = CLIENT_GET, .u.get = {.name = client_text_of("file"), .length = CLIENT_SIZE_UNKNOWN}});
     }
-    fixture_run_for(d, 3000);
-    return c;
+    fixture_run_for(c->sim_fixture, 3000);
 }
 
 static struct raw_client *watch_without_reading(struct sim_fixture *d) {
@@ -103,6 +101,28 @@ static void expect_prompt(struct sim_fixture *d, enum user_kind kind, const char
                   "greedy connections delay or fail %s", description);
 }
 
+/* Reports are due every 5 s, and the connection is full for two of them. */
+void scenario_watch_beside_gets(struct script *s) {
+    struct sim_fixture *d = space_fixture_new(s, 3);
+    script_expect(s, fixture_put(d, 1, "file", FILE_SIZE) == 0, "a put fails without faults");
+    (void)space_put_wait(d, 1, "greedy", "a", "1");
+    struct raw_client *c = raw_connect(d, 1, 1);
+    const struct raw_request *watch = raw_open(
+        c, &(const struct client_message){
+               .kind = CLIENT_WATCH, .u.space = {.name = space_test_text("greedy"), .keys.key = space_test_text("a")}});
+    fixture_run_for(d, 1000);
+    get_without_reading(c);
+    fixture_run_for(d, 8000);
+    const uint32_t responses = watch->responses;
+    if (c->socket) {
+        sim_client_resume(c->socket);
+    }
+    fixture_run_for(d, 1000);
+    script_expect(s, watch->responses > responses, "a watch misses its reports while its connection is full");
+    raw_close(c);
+    fixture_end(d);
+}
+
 void scenario_greedy(struct script *s) {
     struct sim_fixture *d = space_fixture_new(s, 3);
     uint8_t *bytes = calloc(1, MULTIPLEX_INITIAL_CREDIT);
@@ -115,7 +135,8 @@ void scenario_greedy(struct script *s) {
     script_expect(s, fixture_put(d, 1, "short", SHORT_SIZE) == 0, "a put fails without faults");
     (void)space_put_wait(d, 1, "greedy", "a", "1");
     struct raw_client *watches = watch_without_reading(d), *uploads = flood_uploads(d, bytes), *gets = flood_gets(d);
-    struct raw_client *unread = get_without_reading(d);
+    struct raw_client *unread = raw_connect(d, 1, 5);
+    get_without_reading(unread);
     struct raw_client *worker = raw_connect(d, 1, 4);
     uint64_t began_us = s->now_us(s->now_ctx);
     struct raw_request *change = raw_transact(worker, "greedy", steps, 3);
