@@ -40,7 +40,9 @@ struct search {
     struct entry *entries;
     struct entry **calls, **returns; /* Indexed by operation. */
     struct entry head;
+    uint64_t *placed;   /* A bit for each operation. */
     uint64_t *row;      /* The current search state, as a row of `memory`. */
+    bool is_greedy;     /* The row omits the placed operations of unknown outcome; see linear_check(). */
     uint32_t *stand_in; /* Per operation: an equivalent one that must be placed first, or NOBODY. */
     struct frame *stack;
     size_t depth;
@@ -133,7 +135,9 @@ static void relink_entry(struct entry *e) {
 }
 
 static void placed_flip(struct search *s, uint32_t op) {
-    s->row[ROW_PLACED + op / 64] ^= (uint64_t)1 << (op % 64);
+    const uint64_t bit = (uint64_t)1 << (op % 64);
+    s->placed[op / 64] ^= bit;
+    s->row[ROW_PLACED + op / 64] ^= s->is_greedy && is_unknown(s, op) ? 0 : bit;
 }
 
 /* Orders interchangeable operations by call time. The earliest can replace any other, so it is placed first. */
@@ -160,9 +164,10 @@ static void search_init(struct search *s) {
     s->calls = calloc(count, sizeof(struct entry *));
     s->returns = calloc(count, sizeof(struct entry *));
     s->row = calloc(s->memory.row_words, sizeof(*s->row));
+    s->placed = calloc(s->memory.row_words - ROW_PLACED, sizeof(*s->placed));
     s->stack = calloc(count, sizeof(*s->stack));
     s->stand_in = calloc(count, sizeof(*s->stand_in));
-    CHECK(s->entries && s->calls && s->returns && s->row && s->stack && s->stand_in);
+    CHECK(s->entries && s->calls && s->returns && s->row && s->placed && s->stack && s->stand_in);
     for (uint32_t i = 0; i < count; i++) {
         CHECK(s->spans[i].call_us <= s->spans[i].return_us);
         s->entries[i * 2] = (struct entry){.at_us = s->spans[i].call_us, .op = i};
@@ -186,6 +191,7 @@ static void search_release(struct search *s) {
     free(s->calls);
     free(s->returns);
     free(s->row);
+    free(s->placed);
     free(s->stack);
     free(s->stand_in);
     free(s->memory.rows);
@@ -214,7 +220,7 @@ static bool wasted(const struct search *s, uint32_t op, uint64_t state_after) {
 }
 
 static bool strands(const struct search *s, uint64_t state_after) {
-    return s->model->strands && state_after != s->state && s->model->strands(s->history, &s->row[ROW_PLACED], s->state);
+    return s->model->strands && state_after != s->state && s->model->strands(s->history, s->placed, s->state);
 }
 
 /* Places this call's operation next, unless the model rejects it, it is pruned, or the state was already visited. */
@@ -222,7 +228,7 @@ static bool try_place(struct search *s, struct entry *call) {
     uint64_t state;
     uint32_t first = s->stand_in[call->op];
     if (!step(s, s->state, call->op, &state) || wasted(s, call->op, state) || strands(s, state) ||
-        (first != NO_OWNER && !linear_placed(&s->row[ROW_PLACED], first))) {
+        (first != NO_OWNER && !linear_placed(s->placed, first))) {
         return false;
     }
     bool unknown = is_unknown(s, call->op);
@@ -294,6 +300,10 @@ static enum linear_verdict search_run(struct search *s, size_t steps_max) {
     return LINEAR_YES;
 }
 
+/*
+ * With many operations of unknown outcome, their subsets can exhaust the steps. A greedy search then continues only
+ * from the first subset that reaches each state. An order that it finds is valid, but its failure proves nothing.
+ */
 enum linear_verdict linear_check(const struct linear_model *model, const void *history, const struct linear_span *spans,
                                  size_t count, size_t steps_max, size_t *ret_deepest) {
     struct search s = {.model = model, .history = history, .spans = spans, .count = count};
@@ -307,5 +317,11 @@ enum linear_verdict linear_check(const struct linear_model *model, const void *h
         *ret_deepest = s.furthest;
     }
     search_release(&s);
+    if (verdict == LINEAR_UNDECIDED) {
+        s = (struct search){.model = model, .history = history, .spans = spans, .count = count, .is_greedy = true};
+        search_init(&s);
+        verdict = search_run(&s, steps_max) == LINEAR_YES ? LINEAR_YES : LINEAR_UNDECIDED;
+        search_release(&s);
+    }
     return verdict;
 }

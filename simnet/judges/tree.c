@@ -72,15 +72,43 @@ static int apply(struct tree_state *s, const struct tree_call *c, uint32_t index
     }
 }
 
+/* The moves of directories, or the calls on files. Neither affects the other, so they are checked separately. */
+struct part {
+    const struct tree_history *history;
+    uint32_t calls[TREE_CALLS_MAX];
+    struct linear_span spans[TREE_CALLS_MAX];
+};
+
+static const struct tree_call *call_of(const struct part *part, uint32_t op) {
+    return &part->history->calls[part->calls[op]];
+}
+
 static bool step(const void *history, uint32_t op, uint64_t *state) {
-    const struct tree_call *c = &((const struct tree_history *)history)->calls[op];
+    const struct part *part = history;
+    const struct tree_call *c = call_of(part, op);
     struct tree_state s;
     memcpy(&s, state, sizeof(s));
-    const int error = apply(&s, c, op);
+    const int error = apply(&s, c, part->calls[op]);
     memcpy(state, &s, sizeof(s));
     return error == c->error;
 }
 
+static enum linear_verdict check_part(const struct tree_history *h, bool moves, size_t *ret_call) {
+    struct part part = {.history = h};
+    size_t count = 0, op = 0;
+    for (uint32_t i = 0; i < h->count; i++) {
+        if ((h->calls[i].kind == TREE_MOVE) == moves) {
+            part.calls[count] = i;
+            part.spans[count++] = h->spans[i];
+        }
+    }
+    const enum linear_verdict verdict =
+        linear_check(&(const struct linear_model){.step = step}, &part, part.spans, count, STEPS_MAX, &op);
+    *ret_call = part.calls[op];
+    return verdict;
+}
+
 enum linear_verdict tree_check(const struct tree_history *h, size_t *ret_call) {
-    return linear_check(&(const struct linear_model){.step = step}, h, h->spans, h->count, STEPS_MAX, ret_call);
+    const enum linear_verdict verdict = check_part(h, true, ret_call);
+    return verdict == LINEAR_YES ? check_part(h, false, ret_call) : verdict;
 }

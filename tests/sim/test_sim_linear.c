@@ -160,6 +160,25 @@ static void the_culprit_is_named(void **state) {
     assert_int_equal(register_check(ops, 4, 2, NULL), LINEAR_UNDECIDED);
 }
 
+/* Operations 0 and 1 write their number plus one, and 2 reads *history. The others count in the upper bits. */
+static bool step_among_counters(const void *history, uint32_t op, uint64_t *state) {
+    if (op != 2) {
+        *state = op < 2 ? (*state & ~(uint64_t)3) | (op + 1) : (*state + 4) % 32;
+    }
+    return op != 2 || *state == *(const uint64_t *)history;
+}
+
+static void a_wrong_early_choice_is_corrected_among_many_unknown_outcomes(void **state) {
+    (void)state;
+    const struct linear_model model = {.step = step_among_counters};
+    struct linear_span spans[43] = {{0, 2}, {1, 2}, {5, 6}};
+    for (size_t i = 3; i < 43; i++) {
+        spans[i] = (struct linear_span){3, LINEAR_NEVER};
+    }
+    assert_int_equal(linear_check(&model, &(uint64_t){1 + 3 * 4}, spans, 43, 200000, NULL), LINEAR_YES);
+    assert_int_equal(linear_check(&model, &(uint64_t){3}, spans, 43, 200000, NULL), LINEAR_UNDECIDED);
+}
+
 /* Simulates a correct register, whose operations take effect at a random time between call and return. */
 static size_t make_history(struct prng *p, struct register_op *ops, size_t count, uint32_t lost_millionths) {
     uint64_t now = 20, there = 0;
@@ -339,6 +358,7 @@ int main(void) {
         cmocka_unit_test(removal_reports_whether_the_name_existed),
         cmocka_unit_test(versions_distinguish_equal_contents),
         cmocka_unit_test(the_culprit_is_named),
+        cmocka_unit_test(a_wrong_early_choice_is_corrected_among_many_unknown_outcomes),
         cmocka_unit_test(many_open_outcomes_can_be_decided),
         cmocka_unit_test(a_known_version_is_only_that_put),
         cmocka_unit_test(random_true_histories_pass_and_broken_ones_fail),
