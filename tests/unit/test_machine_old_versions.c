@@ -292,7 +292,18 @@ static void test_settings_that_changed_last_hold(void **state) {
     assert_int_equal(apply_status(w, bucket_of("b/f", s)), 0);
     s = (struct bucket_settings){.changed_ms = 9, .versions = 8};
     assert_int_equal(apply_status(w, bucket_of("b/f", s)), ERR_STALE);
+    s.versions = 7; /* a retry through a node with a slower clock */
+    assert_int_equal(apply_status(w, bucket_of("b/f", s)), 0);
+    assert_int_equal(shard_of(w, "b/f").settings.changed_ms, 10);
     assert_int_equal(shard_of(w, "b/f").settings.versions, 7);
+    struct command c = bucket_of("b/f", s);
+    c.kind = COMMAND_BUCKET_STORAGE;
+    c.u.bucket.storage = (struct storage_policy){.changed_ms = 10, .compression = COMPRESSION_ZSTD};
+    assert_int_equal(apply_status(w, c), 0);
+    c.u.bucket.storage.changed_ms = 9;
+    assert_int_equal(apply_status(w, c), 0);
+    c.u.bucket.storage.compression = COMPRESSION_NONE;
+    assert_int_equal(apply_status(w, c), ERR_STALE);
     assert_int_equal(apply_status(w, bucket_of("b/f", (struct bucket_settings){0})), 0);
     assert_int_equal(world_rows(w, TABLE_BUCKETS), 0);
 }

@@ -98,6 +98,12 @@ int machine_partition_put(struct apply_context *a, struct bucket_partition *s) {
     return apply_put_row(a, TABLE_BUCKETS, &s->key);
 }
 
+/* A change that is older than the stored one has no effect. It succeeds if both are equal, because a client's retry
+ * through a node with a slower clock is older than its first attempt. */
+static int status_of_older(bool is_equal) {
+    return is_equal ? 0 : ERR_STALE;
+}
+
 static int bucket_set(struct apply_context *a, const struct command *c, struct command_result *r) {
     const struct name *n = &c->u.bucket.bucket;
     const struct bucket_settings *to = &c->u.bucket.settings;
@@ -108,8 +114,10 @@ static int bucket_set(struct apply_context *a, const struct command *c, struct c
         return rc;
     }
     bool forgets = to->changed_ms == 0;
-    if (!forgets && to->changed_ms < s.value.settings.changed_ms) {
-        r->status = ERR_STALE;
+    const struct bucket_settings *has = &s.value.settings;
+    if (!forgets && to->changed_ms < has->changed_ms) {
+        r->status = status_of_older(to->versions == has->versions && to->lasts_ms == has->lasts_ms &&
+                                    to->names_max == has->names_max && to->bytes_max == has->bytes_max);
         return 0;
     }
     s.value.settings = forgets ? BUCKET_SETTINGS_DEFAULT : *to;
@@ -125,11 +133,13 @@ static int bucket_storage(struct apply_context *a, const struct command *c, stru
     if (rc != 0) {
         return rc;
     }
-    if (c->u.bucket.storage.changed_ms < s.value.storage.changed_ms) {
-        r->status = ERR_STALE;
+    const struct storage_policy *to = &c->u.bucket.storage, *has = &s.value.storage;
+    if (to->changed_ms < has->changed_ms) {
+        r->status = status_of_older(to->storage_class == has->storage_class && to->after_ms == has->after_ms &&
+                                    to->compression == has->compression);
         return 0;
     }
-    s.value.storage = c->u.bucket.storage;
+    s.value.storage = *to;
     return machine_partition_put(a, &s);
 }
 
