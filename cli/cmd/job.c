@@ -156,7 +156,7 @@ static int job_logs(struct job_command *j) {
     return job_logs_print(j->shoal, j->view, j->revision, &params);
 }
 
-/* ---- wait, stop, move, rm ---------------------------------------------------------------------------------------- */
+/* ---- wait, run, restart, stop, move, rm -------------------------------------------------------------------------- */
 
 static bool has_finished(struct job_command *j) {
     return job_state_is_final(j->job->state);
@@ -207,6 +207,32 @@ static int job_wait(struct job_command *j) {
                   result[0] != '\0' ? ": " : "", result, j->name);
     }
     return print_result(j, exit_code);
+}
+
+/* The view is from before the request, so the requested run follows all that it lists. */
+static int job_run(struct job_command *j) {
+    const struct shoal_task_info *task;
+    for (size_t i = 0; shoal_pool_task(j->view, j->name, i, &task) == 0; i++) {
+        j->awaited = task->task + 1;
+    }
+    const int exit_code = cli_finish(shoal_job_run(j->shoal, j->args.pool, j->name));
+    return exit_code ? exit_code : job_wait(j);
+}
+
+static bool has_restarted(struct job_command *j) {
+    const struct shoal_task_info *task;
+    bool are_new = true;
+    for (size_t i = 0; shoal_pool_task(j->view, j->name, i, &task) == 0; i++) {
+        are_new &= task->token > j->awaited || task->task >= j->job->spec->count;
+    }
+    return has_finished(j) || (are_new && is_ready(j));
+}
+
+static int job_restart(struct job_command *j) {
+    j->awaited = j->revision;
+    int exit_code = cli_finish(shoal_job_restart(j->shoal, j->args.pool, j->name));
+    exit_code = exit_code ? exit_code : await(j, has_restarted, "restarted");
+    return exit_code ? exit_code : job_wait(j);
 }
 
 static int job_stop(struct job_command *j) {
@@ -356,6 +382,8 @@ static const struct job_verb {
     {"show", job_show, "pool json", true, true},
     {"logs", job_logs, "pool json follow task", true, true},
     {"wait", job_wait, "pool json wait", true, true},
+    {"run", job_run, "pool json wait", true, true},
+    {"restart", job_restart, "pool json wait", true, true},
     {"stop", job_stop, "pool json wait", true, true},
     {"move", job_move, "pool json wait task to", true, true},
     {"rm", job_rm, "pool json", true, true},
@@ -373,7 +401,7 @@ static const struct job_verb *read_arguments(struct job_command *j) {
         verb = strcmp(cli->operands[0], VERBS[i].name) == 0 ? &VERBS[i] : verb;
     }
     if (!verb) {
-        return cli_refuse(cli, "job: expected key, add, ls, show, logs, wait, stop, move or rm"), NULL;
+        return cli_refuse(cli, "job: expected key, add, ls, show, logs, wait, run, restart, stop, move or rm"), NULL;
     }
     if (verb->has_name &&
         cli->operand_count - (verb->run == job_add && cli->after_dashes > 0 ? cli->after_dashes : 0) < 2) {
@@ -438,7 +466,7 @@ const struct cli_command command_job = {
                 "  shoal job [-d DIR] [--json] ls [--all]\n"
                 "  shoal job [-d DIR] [--json] show|rm NAME\n"
                 "  shoal job [-d DIR] [--json] logs NAME [-f] [--task N]\n"
-                "  shoal job [-d DIR] [--json] wait|stop NAME [--wait TIME]\n"
+                "  shoal job [-d DIR] [--json] wait|run|restart|stop NAME [--wait TIME]\n"
                 "  shoal job [-d DIR] [--json] move NAME [--task N] [--to AGENT] [--wait TIME]\n",
     .options = options,
     .description =
@@ -447,7 +475,9 @@ const struct cli_command command_job = {
         "one instance at a time. With --port, service discovery lists it under NAME.\n\n"
         "'show' lists the tasks, and the reason of each agent that cannot take one. 'wait' returns when a\n"
         "service is ready and up to date, when a batch has finished, or after the next run of a periodic job;\n"
-        "its exit status is that of 'shoal run'. 'stop' keeps the job and its logs, and 'rm' removes both.\n",
+        "its exit status is that of 'shoal run'. 'stop' keeps the job and its logs, and 'rm' removes both.\n\n"
+        "'run' starts a periodic job now, and 'restart' replaces the instances of a service one at a time.\n"
+        "Both then wait as 'wait' does.\n",
     .run = job_main,
     .nonempty_values = true,
 };

@@ -14,12 +14,13 @@
 #define SHOAL_JOB_SETTINGS_H
 
 #include "cli/lib/shoal_jobs.h"
+#include "node/wire/job_record.h"
 
 #define JOB_PORTS_MAX 16
 #define JOB_PORT_NAME_MAX 32
 #define JOB_GRANTS_MAX 16
 #define JOB_CHECK_MAX 1024
-#define JOB_NEEDS_MAX 4
+#define JOB_NEEDS_MAX 5
 #define JOB_SETTINGS_ERROR_SIZE 201
 
 /* The features that agents offer and jobs need. */

@@ -210,6 +210,14 @@ struct shoal_op *shoal_job_move(struct shoal *s, const char *pool, const char *n
     return control(s, pool, (struct jobs_control_params){.action = JOBS_MOVE, .name = name, .task = task, .to = to});
 }
 
+struct shoal_op *shoal_job_run(struct shoal *s, const char *pool, const char *name) {
+    return control(s, pool, (struct jobs_control_params){.action = JOBS_RUN_NOW, .name = name});
+}
+
+struct shoal_op *shoal_job_restart(struct shoal *s, const char *pool, const char *name) {
+    return control(s, pool, (struct jobs_control_params){.action = JOBS_RESTART, .name = name});
+}
+
 struct shoal_op *shoal_agent_drain(struct shoal *s, const char *pool, const char *agent, int drain) {
     return control(s, pool,
                    (struct jobs_control_params){.action = JOBS_DRAIN, .name = agent, .drain = (enum jobs_drain)drain});

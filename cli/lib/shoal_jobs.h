@@ -111,7 +111,7 @@ struct shoal_op *shoal_job_submit(struct shoal *s, const char *pool, const struc
 /* Waits until the job is stored. An operation with `attached` continues after that. */
 int shoal_job_submission(struct shoal_op *op, const struct shoal_submission **ret_submission);
 
-/* These three and shoal_agent_drain fail with SHOAL_ERR_NOT_FOUND if there is no such job, task or agent. */
+/* These five and shoal_agent_drain fail with SHOAL_ERR_NOT_FOUND if there is no such job, task or agent. */
 /* Ends when the request is stored. The job has stopped when its state is SHOAL_STATE_STOPPED. */
 struct shoal_op *shoal_job_stop(struct shoal *s, const char *pool, const char *name);
 /* Stops the job, waits until no attempt runs, and removes its records and files. */
@@ -119,6 +119,12 @@ struct shoal_op *shoal_job_remove(struct shoal *s, const char *pool, const char 
 /* Ends when the request is stored. The task has moved when it runs with a higher token. `to` is an agent, or NULL for
  * any other. The error is SHOAL_ERR_PRECONDITION, with the reason, if the task is not running or no such agent fits. */
 struct shoal_op *shoal_job_move(struct shoal *s, const char *pool, const char *name, uint64_t task, const char *to);
+/* Adds a run of a periodic job, outside its schedule. The error is SHOAL_ERR_PRECONDITION, with the reason, if the job
+ * has no schedule, is stopped or has an unfinished run, or if no agent fits. */
+struct shoal_op *shoal_job_run(struct shoal *s, const char *pool, const char *name);
+/* Marks all instances of a service as outdated, so that the agents replace them one at a time. The error is
+ * SHOAL_ERR_PRECONDITION if the job is no service, or is stopped. */
+struct shoal_op *shoal_job_restart(struct shoal *s, const char *pool, const char *name);
 
 enum shoal_drain {
     SHOAL_DRAIN_NONE,  /* cancels a drain */

@@ -27,6 +27,9 @@
 #define JOBS_MEMORY_MAX ((uint64_t)1 << 52)
 #define JOBS_DURATION_MAX_MS ((uint64_t)366 * 24 * 3600 * 1000)
 
+/* The feature of agents since release 0.4.0. A job needs it if an older agent would misread or ignore a part of it. */
+#define JOBS_FEATURE_0_4 "shoal-0.4"
+
 /* ---- names and lists of strings ---- */
 
 bool jobs_name_is_valid(const char *name);
@@ -142,8 +145,8 @@ struct jobs_task_record {
     uint8_t phase, move;
     char agent[JOBS_NAME_SIZE];
     uint64_t lease;
-    uint64_t token; /* a claim writes 0, which stands for the revision of that write */
-    uint64_t generation;
+    uint64_t token;      /* a claim writes 0, which stands for the revision of that write */
+    uint64_t generation; /* a restart writes 0, which makes the instance outdated */
     struct jobs_resources reserves;
     bool ready;
     char previous[JOBS_NAME_SIZE];  /* the agent of a handover, until this attempt is ready */
@@ -153,7 +156,8 @@ struct jobs_task_record {
     uint32_t attempts, failures, quick_failures, evictions;
     uint64_t state_token; /* of the attempt that stored the state directory */
     uint64_t kept_token;  /* the files of earlier attempts are the next to be removed */
-    uint64_t tick_ms, started_ms, ended_ms;
+    uint64_t tick_ms;     /* 0 for a run outside the schedule */
+    uint64_t started_ms, ended_ms;
     int64_t exit_status;
     uint8_t signal;
     uint64_t log_size;

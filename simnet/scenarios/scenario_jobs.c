@@ -196,6 +196,16 @@ static void update_in_turn(struct job_fixture *j, struct sim_job *web) {
                   web->ready_min);
 }
 
+static void restart_in_turn(struct job_fixture *j, struct sim_job *web) {
+    const uint32_t before = started(web);
+    web->ready_min = web->count;
+    job_fixture_control(j, (struct jobs_control_params){.action = JOBS_RESTART, .name = web->name});
+    fixture_run_for(j->sim_fixture, LEASE_END_MS);
+    job_fixture_serves(j, web, web->count);
+    script_expect(j->script, started(web) == before + web->count && web->ready_min == web->count - 1,
+                  "a restart does not replace each instance once, and one at a time");
+}
+
 static void isolate_agents(struct job_fixture *j, const struct sim_job *web) {
     const struct sim_job *single =
         job_fixture_add(j, &(const struct sim_job){.name = "single", .kind = JOBS_SERVICE, .exclusive = true});
@@ -223,6 +233,7 @@ void scenario_jobs_service(struct script *s) {
         script_expect(s, j->pool.agents[i].started == 1, "the instances are not spread over the agents");
     }
     update_in_turn(j, web);
+    restart_in_turn(j, web);
     isolate_agents(j, web);
     sim_agent_crash(&j->pool.agents[0]);
     job_fixture_serves(j, web, 3);
@@ -368,5 +379,55 @@ void scenario_jobs_periodic(struct script *s) {
     pass_until_second(j, 46);
     script_expect(s, started(tick) == 4, "an edited schedule does not fire");
     script_expect(s, job_fixture_job(j, slow)->tasks.count == JOBS_RUNS_KEPT, "old runs are kept");
+    job_fixture_end(j);
+}
+
+static void set_clocks(struct job_fixture *j, int64_t off_ms) {
+    for (uint32_t node = 1; node <= 3; node++) {
+        fixture_set_clock(j->sim_fixture, node, off_ms);
+    }
+    j->pool.agents[0].wall_off_ms = j->pool.agents[1].wall_off_ms = off_ms;
+}
+
+static void run_outside_schedule(struct job_fixture *j) {
+    const struct sim_job *rare = job_fixture_add(
+        j, &(const struct sim_job){.name = "rare", .kind = JOBS_PERIODIC, .schedule = "@yearly", .run_ms = 2000});
+    const struct jobs_control_params run = {.action = JOBS_RUN_NOW, .pool = SIM_POOL, .name = rare->name};
+    for (uint32_t count = 1; count <= JOBS_RUNS_KEPT + 2; count++) {
+        job_fixture_control(j, run);
+        job_fixture_starts(j, rare, count);
+        script_expect(j->script,
+                      job_fixture_run(j, jobs_control(job_fixture_client(j), NULL, &run)) == ERR_PRECONDITION,
+                      "a run is accepted while the last one is unfinished");
+        fixture_run_for(j->sim_fixture, 4000);
+    }
+    script_expect(j->script, job_fixture_job(j, rare)->counts[JOBS_SUCCEEDED] == JOBS_RUNS_KEPT,
+                  "runs outside the schedule fail, or old ones are kept");
+}
+
+void scenario_jobs_clocks(struct script *s) {
+    struct job_fixture *j = job_fixture_new(s, 2, 2);
+    const struct sim_job *tick = job_fixture_add(
+        j,
+        &(const struct sim_job){
+            .name = "tick", .kind = JOBS_PERIODIC, .schedule = "@every 5s", .run_ms = 1, .ahead_ms = 15 * MINUTE_MS});
+    job_fixture_starts(j, tick, 1);
+    script_expect(s, job_fixture_job(j, tick)->counts[JOBS_FAILED] == 0, "the submitter's clock makes ticks fail");
+    set_clocks(j, (int64_t)MINUTE_MS * 60 * 24 * 365);
+    job_fixture_join(j, 1);
+    job_fixture_join(j, 2);
+    fixture_run_for(j->sim_fixture, 20000);
+    script_require(s, job_fixture_job(j, tick)->progress.tick_ms > true_time_ms(j) + MINUTE_MS,
+                   "a tick follows the wrong clock");
+    set_clocks(j, 0);
+    const uint32_t before = started(tick);
+    fixture_run_for(j->sim_fixture, MINUTE_MS + 10000);
+    const struct jobs_job *job = job_fixture_job(j, tick);
+    script_expect(s,
+                  started(tick) - before >= 10 && started(tick) - before <= 15 && job->counts[JOBS_FAILED] == 0 &&
+                      job->progress.tick_ms < true_time_ms(j) + MINUTE_MS,
+                  "%" PRIu32 " runs after the clocks were corrected, or the schedule is still ahead",
+                  started(tick) - before);
+    run_outside_schedule(j);
     job_fixture_end(j);
 }

@@ -268,6 +268,7 @@ void sim_agent_start(struct sim_agent *a) {
     struct jobs_agent_params p = {.pool = SIM_POOL,
                                   .name = name.text,
                                   .record = {.labels = list_of(a->label),
+                                             .features = list_of(JOBS_FEATURE_0_4),
                                              .keys = {a->pool->signer.public_key, IDENTITY_PUBLIC_SIZE},
                                              .capacity.cpu_milli = a->cpu_milli},
                                   .marks = {a->marks.bytes, a->marks.size},
@@ -362,7 +363,7 @@ struct client_op *sim_pool_submit(struct sim_pool *pool, struct client *c, const
     const bool has_items = job->kind == JOBS_BATCH && job->count > 0;
     struct jobs_spec spec = {
         .pool = SIM_POOL,
-        .submitted_ms = SIM_WALL_START_MS + sim_now_us(pool->swarm->sim) / SIM_MS,
+        .submitted_ms = SIM_WALL_START_MS + sim_now_us(pool->swarm->sim) / SIM_MS + job->ahead_ms,
         .kind = (uint8_t)job->kind,
         .command = list_of("work"),
         .selector = list_of(job->label),

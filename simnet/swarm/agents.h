@@ -22,6 +22,7 @@ struct sim_job {
     bool movable, exclusive, attached, has_output, all;
     const char *schedule, *label;
     uint64_t cpu_milli, lifetime_ms;
+    uint64_t ahead_ms; /* The error of the submitter's clock. */
     uint64_t run_ms;   /* A process ends within 10 % of this time, or never if 0. */
     uint32_t failures; /* This many first attempts of each task fail. */
     uint32_t fails_on; /* Every attempt on the agent with this number fails. */

@@ -129,6 +129,10 @@ refused 5 'exit status 5' "wait returns the status of its next run" "$SHOAL" job
 "$SHOAL" job logs tick | grep -qE '^[0-9]+: tock$' || fail "a periodic job has no log"
 expect 0 "editing a schedule" "$SHOAL" job add tick --json --cron '30 5 29 2 *' --time-zone Asia/Kolkata -- true
 jq -e '.next | endswith("-02-29T00:00:00Z")' stdout >/dev/null || fail "the next run is: $(jq .next stdout)"
+await_job tick "the last tick has ended" '.counts.pending + .counts.running == 0'
+expect 0 "a run outside the schedule" "$SHOAL" job run tick --wait 60s
+refused 4 'no schedule' "a run of a service" "$SHOAL" job run pair
+refused 4 'no service' "a restart of a schedule" "$SHOAL" job restart tick
 [ "$("$SHOAL" job ls | awk '$1 == "pair" {print $2, $3, $4} END {print NR}' | paste -sd ,)" = 'service running 2/2,7' ] ||
     fail "the list is: $("$SHOAL" job ls)"
 expect 0 "stop" "$SHOAL" job stop --json pair

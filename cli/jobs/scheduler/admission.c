@@ -209,39 +209,36 @@ void jobs_step_admission(struct jobs_agent *a) {
 static bool is_tick(const struct jobs_agent *a, const struct jobs_spec *spec, uint64_t tick_ms) {
     char error[CRON_ERROR_MAX];
     struct cron cron;
-    return tick_ms > 0 && tick_ms <= jobs_latest_time_ms(a) + CLOCK_SLACK_MS &&
-           tick_ms + CLOCK_SLACK_MS > spec->submitted_ms && jobs_parse_schedule(spec, &cron, error) &&
+    return tick_ms <= jobs_latest_time_ms(a) + CLOCK_SLACK_MS && jobs_parse_schedule(spec, &cron, error) &&
            cron_next(&cron, tick_ms - 1) == tick_ms;
 }
 
 const char *jobs_admit_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task) {
     const struct jobs_spec *spec = &job->job.spec;
     const bool is_periodic = spec->kind == JOBS_PERIODIC;
-    const uint64_t tick_ms = is_periodic ? task->record.tick_ms : 1;
     const char *target = jobs_string_at(spec->targets, task->number);
     struct jobs_mark *mark = jobs_table_find(&a->marks.table, job->admission.mark);
     if (!mark || (!is_periodic && task->number >= spec->count) || (target && strcmp(target, a->name) != 0)) {
         return "refused: the signed job has no such task for this agent";
     }
-    if (is_periodic && !is_tick(a, spec, tick_ms)) {
+    if (is_periodic && task->record.tick_ms != 0 && !is_tick(a, spec, task->record.tick_ms)) {
         return "refused: its time is not a current tick of the schedule; check the clocks";
     }
-    if (spec->kind == JOBS_SERVICE || (spec->has_items && spec->count > 1)) {
+    if (spec->kind != JOBS_BATCH || (spec->has_items && spec->count > 1)) {
         return NULL;
     }
-    if (tick_ms < mark->tick_ms || (tick_ms == mark->tick_ms && !jobs_may_repeat(spec) && !spec->movable)) {
+    if (mark->tick_ms != 0 && !jobs_may_repeat(spec) && !spec->movable) {
         return "refused as a replay: this agent has started it before";
     }
-    mark->tick_ms = tick_ms;
+    mark->tick_ms = 1;
     jobs_marks_changed(&a->marks, mark);
     return NULL;
 }
 
 void jobs_retract_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_start *start) {
     struct jobs_mark *mark = jobs_table_find(&a->marks.table, job->admission.mark);
-    if (mark && mark->generation == start->job.spec.generation &&
-        mark->tick_ms == (start->tick_ms ? start->tick_ms : 1)) {
-        mark->tick_ms--;
+    if (mark && mark->generation == start->job.spec.generation && mark->tick_ms == 1) {
+        mark->tick_ms = 0;
         jobs_marks_changed(&a->marks, mark);
     }
 }

@@ -83,6 +83,7 @@ struct jobs_agent {
     uint64_t wall_offset_ms, swarm_offset_ms; /* from the client's clock, modulo 2^64 */
     bool knows_time;
     uint64_t clock_at_ms, clock_sent_ms;
+    uint64_t clock_read_ms; /* when the last successful reading was requested */
 };
 
 /* ---- agent_state.c ---- */

@@ -179,7 +179,7 @@ static void claim_shown(struct jobs_agent *a, struct jobs_attempt *at, const str
     } else {
         at->state = ATTEMPT_STARTING;
         at->start.number = r->attempts;
-        at->start.tick_ms = r->tick_ms;
+        at->start.tick_ms = spec->kind == JOBS_PERIODIC && r->tick_ms == 0 ? jobs_swarm_time_ms(a) : r->tick_ms;
         at->start.state_token = r->state_token;
         at->start.fenced = spec->kind != JOBS_SERVICE || spec->exclusive;
         discard_history(a, spec, task);

@@ -1,5 +1,5 @@
-/* Stops, removes and moves jobs, and drains agents. Each action decides on a view of the pool, and decides again on a
- * newer one if the conditions of its transaction have failed. */
+/* Stops, removes, moves, restarts and runs jobs, and drains agents. Each action decides on a view of the pool, and
+ * decides again on a newer one if the conditions of its transaction have failed. */
 #include "cli/jobs/scheduler/control.h"
 
 #include <inttypes.h>
@@ -7,6 +7,8 @@
 #include "crypto/errors.h"
 #include "cli/jobs/scheduler/placement.h"
 #include "cli/jobs/scheduler/txn_internal.h"
+
+#define RESTARTS_PER_TXN 50
 
 struct jobs_control {
     struct client_op op;
@@ -17,6 +19,7 @@ struct jobs_control {
     struct jobs_drain_record drain;
     struct client_op *request;
     uint64_t revision; /* of the last response; an older view is of no use */
+    uint64_t resumes;  /* the instance with which a restart continues after the request, or 0 */
     bool erases;       /* the request is the removal itself */
 };
 
@@ -85,6 +88,74 @@ static void request_move(struct jobs_control *k, const struct jobs_job *job) {
     }
 }
 
+/* The run prefers an agent that accepts it, because an older one knows only runs with a tick. */
+static void request_run(struct jobs_control *k, const struct jobs_job *job) {
+    struct jobs_task_record run = {.generation = job->job.spec.generation, .exit_status = -1};
+    struct jobs_progress progress = job->progress;
+    bool has_agent = false, has_older_agent = false;
+    struct jobs_txn t;
+    JOBS_EACH(struct jobs_member, m, k->pool.members) {
+        const bool is_eligible = jobs_is_eligible(job, m, NULL);
+        const bool accepts = is_eligible && jobs_strings_contain(m->record.features, JOBS_FEATURE_0_4);
+        if (accepts && (!has_agent || jobs_fits(job, m, NULL))) {
+            memcpy(run.preferred, m->name, sizeof(run.preferred));
+        }
+        has_agent |= accepts;
+        has_older_agent |= is_eligible && !accepts;
+    }
+    if (job->open > 0 || !has_agent) {
+        client_op_fail(&k->op, ERR_PRECONDITION, "cannot run job %s now: %s; see 'shoal job show %s'", k->name,
+                       job->open > 0     ? "its last run has not finished"
+                       : has_older_agent ? "that needs an agent of release 0.4.0 or later"
+                                         : "no agent fits",
+                       k->name);
+        return;
+    }
+    if (!has_older_agent) {
+        run.preferred[0] = '\0';
+    }
+    jobs_txn_init(&t);
+    jobs_txn_if_job(&t, job);
+    jobs_txn_put(&t, jobs_task_key(k->name, progress.opened++), &jobs_task_schema, &run, 0);
+    jobs_txn_put(&t, jobs_key(k->name, "progress"), &jobs_progress_schema, &progress, 0);
+    send_txn(k, &t);
+}
+
+/* Agents replace outdated instances one at a time, so a restart only has to mark them. */
+static void request_restart(struct jobs_control *k, const struct jobs_job *job) {
+    struct jobs_txn t;
+    uint32_t count = 0;
+    jobs_txn_init(&t);
+    jobs_txn_if(&t, jobs_key(k->name, "spec"), job->revision);
+    k->resumes = 0;
+    JOBS_EACH(struct jobs_task, task, job->tasks) {
+        struct jobs_task_record record = task->record;
+        if (task->number < k->task || task->number >= job->job.spec.count) {
+            continue;
+        }
+        if (count++ == RESTARTS_PER_TXN) {
+            k->resumes = task->number;
+            break;
+        }
+        record.generation = 0;
+        jobs_txn_if(&t, jobs_task_key(k->name, task->number), task->revision);
+        jobs_txn_put(&t, jobs_task_key(k->name, task->number), &jobs_task_schema, &record, 0);
+    }
+    send_txn(k, &t);
+}
+
+static void request_start(struct jobs_control *k, const struct jobs_job *job) {
+    const bool restarts = k->action == JOBS_RESTART;
+    if (job->job.spec.kind != (restarts ? JOBS_SERVICE : JOBS_PERIODIC)) {
+        client_op_fail(&k->op, ERR_PRECONDITION, "job %s %s", k->name,
+                       restarts ? "is no service, so it cannot be restarted" : "has no schedule, so it cannot be run");
+    } else if (job->stopped) {
+        client_op_fail(&k->op, ERR_PRECONDITION, "job %s is stopped; resume it with 'shoal job add'", k->name);
+    } else {
+        (restarts ? request_restart : request_run)(k, job);
+    }
+}
+
 static void request_drain(struct jobs_control *k) {
     struct jobs_txn t;
     if (!jobs_table_find(&k->pool.members, k->name)) {
@@ -112,8 +183,10 @@ static void decide(struct jobs_control *k) {
         client_op_fail(&k->op, ERR_NOT_FOUND, "pool %s has no job %s; see 'shoal job ls'", k->pool.name, k->name);
     } else if (k->action == JOBS_STOP) {
         request_stop(k, job);
-    } else {
+    } else if (k->action == JOBS_MOVE) {
         request_move(k, job);
+    } else {
+        request_start(k, job);
     }
 }
 
@@ -128,11 +201,14 @@ static void control_step(struct client_op *op) {
         k->revision++;
     } else if (k->request && !jobs_await(op, k->request)) {
         return;
-    } else if (k->request && (k->erases || (k->action != JOBS_REMOVE && client_txn_response(k->request, NULL)->held))) {
-        client_op_finish(op);
-        return;
     } else if (k->request) {
-        k->revision = client_txn_response(k->request, NULL)->revision;
+        const struct space_response *response = k->erases ? NULL : client_txn_response(k->request, NULL);
+        if (!response || (k->action != JOBS_REMOVE && response->held && k->resumes == 0)) {
+            client_op_finish(op);
+            return;
+        }
+        k->task = response->held ? k->resumes : k->task;
+        k->revision = response->revision;
     }
     client_op_free(k->request);
     k->request = NULL;
@@ -161,7 +237,7 @@ struct client_op *jobs_control(struct client *c, struct client_op *parent, const
     k->action = params->action;
     jobs_copy_text(k->name, sizeof(k->name), params->name);
     jobs_copy_text(k->to, sizeof(k->to), params->to);
-    k->task = params->task;
+    k->task = params->action == JOBS_MOVE ? params->task : 0;
     k->drain.drain = (uint8_t)params->drain;
     return &k->op;
 }

@@ -25,7 +25,7 @@ struct jobs_submission {
 struct client_op *jobs_submit(struct client *c, struct client_op *parent, const struct jobs_submit_params *params);
 const struct jobs_submission *jobs_submission(const struct client_op *op); /* NULL until the job is stored */
 
-enum jobs_action { JOBS_STOP, JOBS_REMOVE, JOBS_MOVE, JOBS_DRAIN };
+enum jobs_action { JOBS_STOP, JOBS_REMOVE, JOBS_MOVE, JOBS_DRAIN, JOBS_RUN_NOW, JOBS_RESTART };
 
 struct jobs_control_params {
     enum jobs_action action;

@@ -10,7 +10,7 @@ struct jobs_mark {
     char name[JOBS_NAME_SIZE];     /* a digest of the swarm, the pool and the name of the job */
     uint64_t generation, revision; /* the newest specification, and the revision that stored it */
     bool closed;                   /* that generation has finished or was stopped */
-    uint64_t tick_ms;              /* the latest tick that has started here; 1 for the only task of a batch */
+    uint64_t tick_ms;              /* 1 if the only task of a batch has started here */
     uint64_t expires_ms;           /* when all generations have expired; 0: never */
 };
 

@@ -8,6 +8,7 @@
 
 #define CLOCK_EVERY_MS 600000
 #define CLOCK_SLOW_MS 2000 /* a reading that took longer is behind by as much, and is repeated */
+#define AHEAD_MAX_MS 60000 /* a schedule that was served further ahead has followed a wrong clock */
 #define WINDOW_MIN 64      /* claimable tasks of a batch, and one more for each agent */
 #define HISTORY_JOBS 100
 #define HISTORY_JOBS_MAX 1000 /* above this, a batch is removed without the following delay */
@@ -30,6 +31,7 @@ static void read_clock(struct jobs_agent *a, bool is_needed) {
         if (has_time) {
             a->swarm_offset_ms = m->u.result.modified_ms - a->now_ms;
             a->knows_time = true;
+            a->clock_read_ms = a->clock_sent_ms;
         } else {
             jobs_report_failure(a, a->clock);
         }
@@ -50,11 +52,30 @@ static bool has_come(struct jobs_agent *a, uint64_t at_ms) {
     return a->knows_time && wait_ms < JOBS_DURATION_MAX_MS && jobs_is_due(a, a->now_ms + wait_ms);
 }
 
-/* ---- pool tasks -----------------------------------------------------------------------------------------------------
- */
+/* The clock may have been wrong at the last reading, so each change of a schedule's progress waits for a new one. */
+static bool has_read_clock_since(struct jobs_agent *a, uint64_t since_ms) {
+    if (a->clock_read_ms < since_ms && a->clock_read_ms == a->clock_sent_ms) {
+        a->clock_at_ms = 0;
+    }
+    return a->clock_read_ms >= since_ms;
+}
+
+/* ---- pool tasks ------------------------------------------------------------------------------------------------- */
 
 static void write_progress(struct jobs_txn *t, const struct jobs_job *job, const struct jobs_progress *progress) {
     jobs_txn_put(t, jobs_key(job->name, "progress"), &jobs_progress_schema, progress, 0);
+}
+
+static bool is_ahead(const struct jobs_agent *a, const struct jobs_job *job) {
+    return a->knows_time && job->progress.tick_ms > jobs_swarm_time_ms(a) + AHEAD_MAX_MS;
+}
+
+static void remove_oldest_run(struct jobs_agent *a, const struct jobs_job *job, struct jobs_txn *t) {
+    const uint64_t old = ((const struct jobs_task *)job->tasks.entries[0])->number;
+    const struct jobs_path files = jobs_files(a->pool.name, job->name, job->job.spec.id);
+    jobs_txn_keys(t, SPACE_REMOVE, SPACE_ONE, jobs_task_key(job->name, old), NULL);
+    jobs_discard(a, jobs_path("%stask/%" PRIu64 "/", files.text, old), NULL);
+    jobs_discard(a, jobs_path("%sstate/%" PRIu64 "/", files.text, old), NULL);
 }
 
 /* A new schedule starts now, so an edit fires nothing. All missed ticks become one run, and a tick that finds the last
@@ -64,7 +85,12 @@ static void serve_schedule(struct jobs_agent *a, const struct jobs_job *job, str
     struct jobs_progress progress = job->progress;
     char error[CRON_ERROR_MAX];
     struct cron cron;
-    if (progress.generation != spec->generation || !jobs_parse_schedule(spec, &cron, error)) {
+    if (job->tasks.count > JOBS_RUNS_KEPT) { /* after a run outside the schedule */
+        remove_oldest_run(a, job, t);
+        return;
+    }
+    progress.tick_ms = is_ahead(a, job) ? 0 : progress.tick_ms;
+    if (progress.generation != spec->generation || is_ahead(a, job) || !jobs_parse_schedule(spec, &cron, error)) {
         progress.generation = spec->generation;
         progress.tick_ms = jobs_swarm_time_ms(a) > progress.tick_ms ? jobs_swarm_time_ms(a) : progress.tick_ms;
         write_progress(t, job, &progress);
@@ -78,12 +104,8 @@ static void serve_schedule(struct jobs_agent *a, const struct jobs_job *job, str
             .generation = spec->generation, .tick_ms = progress.tick_ms, .exit_status = -1};
         jobs_txn_put(t, jobs_task_key(job->name, progress.opened++), &jobs_task_schema, &run, 0);
     }
-    if (job->open == 0 && progress.opened > JOBS_RUNS_KEPT) {
-        const uint64_t old = progress.opened - JOBS_RUNS_KEPT - 1;
-        const struct jobs_path files = jobs_files(a->pool.name, job->name, spec->id);
-        jobs_txn_keys(t, SPACE_REMOVE, SPACE_ONE, jobs_task_key(job->name, old), NULL);
-        jobs_discard(a, jobs_path("%stask/%" PRIu64 "/", files.text, old), NULL);
-        jobs_discard(a, jobs_path("%sstate/%" PRIu64 "/", files.text, old), NULL);
+    if (job->open == 0 && job->tasks.count == JOBS_RUNS_KEPT) {
+        remove_oldest_run(a, job, t);
     }
     write_progress(t, job, &progress);
 }
@@ -96,7 +118,8 @@ static bool has_expired(struct jobs_agent *a, const struct jobs_job *job) {
 static bool has_task(struct jobs_agent *a, const struct jobs_job *job) {
     const struct jobs_spec *spec = &job->job.spec;
     if (spec->kind == JOBS_PERIODIC) {
-        return has_come(a, job->progress.generation == spec->generation ? job->next_tick_ms : 0);
+        return job->tasks.count > JOBS_RUNS_KEPT || is_ahead(a, job) ||
+               has_come(a, job->progress.generation == spec->generation ? job->next_tick_ms : 0);
     }
     return has_expired(a, job) ||
            (jobs_has_unopened(job) && (!spec->has_items || job->claimable < WINDOW_MIN + a->pool.members.count));
@@ -162,7 +185,8 @@ void jobs_step_pool_tasks(struct jobs_agent *a) {
         needs_clock |= job->job.spec.kind == JOBS_PERIODIC || seems_expired(a, job);
         if (!has_task(a, job)) {
             job->task_ms = 0;
-        } else if (has_turn(a, job) && jobs_slot_is_free(a, &a->task)) {
+        } else if (has_turn(a, job) && jobs_slot_is_free(a, &a->task) &&
+                   (job->job.spec.kind != JOBS_PERIODIC || has_read_clock_since(a, job->task_ms))) {
             run_task(a, job);
         }
     }
