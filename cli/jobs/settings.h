@@ -14,7 +14,6 @@
 #define SHOAL_JOB_SETTINGS_H
 
 #include "cli/lib/shoal_jobs.h"
-#include "node/wire/job_record.h"
 
 #define JOB_PORTS_MAX 16
 #define JOB_PORT_NAME_MAX 32
@@ -28,6 +27,7 @@
 #define FEATURE_PIDS_LIMIT "pids-limit"
 #define FEATURE_CREDENTIALS "credentials"
 #define FEATURE_SANDBOX "sandbox"
+#define FEATURE_0_4 "shoal-0.4" /* everything that an agent of release 0.3.0 would misread or ignore */
 
 struct job_port {
     char name[JOB_PORT_NAME_MAX + 1]; /* as in its environment variable */
