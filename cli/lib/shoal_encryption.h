@@ -5,6 +5,9 @@
  * compositions, transactions, system parts and copies to or from another bucket. A file that was changed without the
  * key gives SHOAL_ERR_CORRUPT. A listing is sorted in memory before it returns its first name.
  *
+ * A request in such a bucket may first need a lookup of its key id. A function that waits for a result also waits for
+ * those lookups, for up to a second or its wait limit; shoal_run does not.
+ *
  * With a key for the bucket, shoal_fs_open fails unless `is_flat` is set. With `is_flat`, the handle does not look for
  * that bucket's key again until the file system is freed. */
 #ifndef SHOAL_ENCRYPTION_H

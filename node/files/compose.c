@@ -374,7 +374,8 @@ static void query_ahead(struct composing *c) {
         struct composed_part *p = &c->parts[c->requested++];
         const struct name name = name_of(c, p);
         const struct version version = p->piece.part > 0 ? (struct version){0} : requested_version(p);
-        const struct query q = files_query_of(&name, &version);
+        struct query q = files_query_of(&name, &version);
+        q.plain_only = c->request.plain_only;
         c->files->parts_requested++;
         c->refs++;
         groups_query(g, groups_of(g, name_position(&q.name)), &q, FILES_TIMEOUT_MS, part_read, p);
@@ -606,6 +607,7 @@ struct composing *files_compose_begin(struct files *f, const struct files_compos
                                                                  .as_object = params->as_object,
                                                                  .upload = c->completes ? no_upload : params->upload,
                                                                  .hides_deduplication = params->hides_deduplication,
+                                                                 .plain_only = params->plain_only,
                                                                  .key = params->key,
                                                                  .more = put_wants,
                                                                  .done = composed,

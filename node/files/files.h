@@ -84,6 +84,18 @@ void files_quota_check(struct files *f, const struct name *name, uint64_t size,
 void files_quota_cancel(struct files *f, const void *ctx); /* cancels the callbacks for `ctx` */
 
 /*
+ * An operation with `plain_only` fails with ERR_ENCRYPTED in an encrypted bucket. It needs FEATURE_ENCRYPTION. A read
+ * leaves the check to the name's group. A change must make it first, because the group logs even a refused command.
+ *
+ * files_knows_plain() returns whether the cache has the name's bucket as not encrypted. Otherwise call
+ * files_check_plain(). The checks of one bucket succeed in the order of their calls.
+ */
+typedef void files_plain_cb(void *ctx, int status);
+bool files_knows_plain(struct files *f, const struct name *name);
+void files_check_plain(struct files *f, const struct name *name, files_plain_cb *done, void *ctx);
+void files_check_plain_cancel(struct files *f, const void *ctx);
+
+/*
  * To put a file, call files_put_begin(), files_put_data() any number of times, and files_put_end(). `done` is called
  * exactly once: at the end, or early after a failure, in which case later data is ignored.
  *
@@ -105,6 +117,7 @@ struct files_put_params {
     struct upload_ref upload; /* it stores this part of an upload to the name */
     bool begins_upload;       /* it stores the record of a new upload, whose id is the version of the result */
     bool hides_deduplication; /* see struct chunk_writer; `before` of the result stays 0 */
+    bool plain_only;
     /* Unless zeros, the put stores its content as one chunk with a reference of this version, and commits no name.
      * `modified_ms` of the result is the time of the reference. */
     struct version chunk_version;
@@ -171,6 +184,7 @@ struct files_get_params {
     uint64_t offset, length;  /* length UINT64_MAX: to the end */
     bool as_object;           /* a marker, or an offset past the end, gives a head and no data */
     bool verifies_inline;     /* the reader verifies a whole inline file with the digest in its head (I8) */
+    bool plain_only;
     void (*head)(void *ctx, const struct files_head *head);
     void (*data)(void *ctx, const uint8_t *bytes, size_t size);
     /* If set, it is offered the content of each whole chunk before `data` is. It returns whether it takes `buffer`,
@@ -207,7 +221,7 @@ struct files_change_params {
     enum name_condition condition; /* to remove: ANY or MATCH; to restore: ANY or ABSENT */
     struct version match;
     struct fence fence;
-    bool as_object, bypass_governance;
+    bool as_object, bypass_governance, plain_only;
     struct version version; /* to remove: only this one, current or not; zeros: none */
     struct attributes_update update;
     struct idempotency_key key;
@@ -237,7 +251,7 @@ struct files_compose_params {
     struct attributes attributes; /* COMPOSE; a copy or a move has at most a summary, which is the new seal */
     struct version sealed;        /* the version of the source that this seal is for */
     struct fence fence;           /* of both names */
-    bool as_object;
+    bool as_object, plain_only;
     struct upload_ref upload;   /* PIECES: the part to store, or with part 0 the upload to complete */
     bool hides_deduplication;   /* as for a put */
     struct idempotency_key key; /* not for a move */
@@ -264,9 +278,9 @@ struct files_stat {
     uint8_t chunk_replicas_min;
 };
 typedef void files_stat_cb(void *ctx, const struct files_stat *stat);
+/* `version` and `as_object` are as for a get. An object's chunk_replicas_min is 0. */
 void files_stat(struct files *f, const char *name, size_t name_size, const struct version *version, bool as_object,
-                files_stat_cb *done,
-                void *ctx); /* version and as_object: as for a get; an object's chunk_replicas_min is 0 */
+                bool plain_only, files_stat_cb *done, void *ctx);
 
 /* The same for the record or a part of a multipart upload. */
 void files_stat_upload(struct files *f, const char *name, size_t name_size, const struct upload_ref *upload,
@@ -281,7 +295,7 @@ typedef void files_list_cb(void *ctx, const struct files_result *result, const s
 struct files_list_params {
     struct client_text prefix,
         after; /* prefix "" or without a slash: bucket default; "bucket/": everything in bucket */
-    bool old_versions;
+    bool old_versions, plain_only;
     bool with_times;              /* past: also when each version ended; needs FEATURE_VERSION_TIMES */
     struct version after_version; /* past: with `after` */
     uint32_t limit;               /* 1 to LISTING_PAGE_MAX */
@@ -299,6 +313,7 @@ struct files_entries_params {
     struct key_bytes after;       /* a key */
     struct version after_version; /* VERSIONS, UPLOADS: with `after`; PARTS: the upload */
     uint32_t after_part;
+    bool plain_only; /* not for PARTS */
     uint32_t limit;
     files_list_cb *done;
     void *ctx;
@@ -309,7 +324,7 @@ void files_entries(struct files *f, const struct files_entries_params *params);
  * FEATURE_COMPRESSION. */
 typedef void files_stored_cb(void *ctx, const struct files_result *result, uint64_t bytes, bool partial);
 void files_stored_size(struct files *f, const char *name, size_t name_size, const struct version *version,
-                       files_stored_cb *done, void *ctx);
+                       bool plain_only, files_stored_cb *done, void *ctx);
 
 /* One page of all buckets, in order. */
 struct files_bucket {

@@ -616,9 +616,10 @@ static void named(void *ctx, int status, const struct raft_config *config, const
 /* Once the head is delivered, the get stays with that version while it is kept or pinned, even if it is replaced. */
 static void get_name(struct files_get *g) {
     struct groups *groups = g->files->params.groups;
-    const struct query q = g->params.as_object && !g->headed
-                               ? files_object_query(&g->name, &g->params.version)
-                               : files_query_of(&g->name, g->headed ? &g->head.version : &g->params.version);
+    struct query q = g->params.as_object && !g->headed
+                         ? files_object_query(&g->name, &g->params.version)
+                         : files_query_of(&g->name, g->headed ? &g->head.version : &g->params.version);
+    q.plain_only = g->params.plain_only;
     CHECK(!g->looking);
     g->looking = true;
     g->refs++;

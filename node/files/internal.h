@@ -35,7 +35,7 @@ struct cached_policy {
     char bucket[NAME_BUCKET_MAX + 1];
     uint64_t read_ms; /* when its query was sent */
     struct storage_policy policy;
-    bool is_fs;
+    bool is_fs, is_encrypted;
 };
 
 TAILQ_HEAD(get_queue, files_get);
@@ -180,6 +180,9 @@ bool policy_is_of_fs(struct files *f, const struct name *n); /* the known one be
 /* After a failure it gets the defaults. */
 typedef void policy_cb(void *ctx, int status, const struct storage_policy *policy, bool is_fs);
 void policy_fetch(struct files *f, const struct name *n, policy_cb *done, void *ctx);
+/* Proposes a command once in the name's group; with `plain_only`, after files_check_plain. */
+void policy_command(struct files *f, const struct name *n, bool plain_only, struct command *c,
+                    const struct idempotency_key *key, groups_command_cb *done, void *ctx);
 void policy_forget(struct files *f, const struct name *n);
 void policy_release(struct files *f);
 

@@ -341,6 +341,7 @@ void files_list(struct files *f, const struct files_list_params *params) {
         return;
     }
     l->query.kind = !params->old_versions ? QUERY_LIST : params->with_times ? QUERY_VERSION_TIMES : QUERY_OLD_VERSIONS;
+    l->query.plain_only = params->plain_only;
     int rc = name_parse_prefix(params->prefix.bytes, params->prefix.size, &l->query.name);
     rc = rc || params->after.size == 0 ? rc : name_parse(params->after.bytes, params->after.size, &after);
     if (rc) {
@@ -394,6 +395,7 @@ void files_entries(struct files *f, const struct files_entries_params *params) {
     }
     l->query.kind = QUERY_ENTRIES;
     l->query.scope = params->scope;
+    l->query.plain_only = params->plain_only;
     *filter = (struct key_filter){.prefix = {l->query.name.key, l->query.name.key_size},
                                   .delimiter = {l->delimiter, params->delimiter.size},
                                   .folder_base = params->folder_base};

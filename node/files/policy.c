@@ -1,11 +1,12 @@
-/* A node's cache of the storage policies of buckets. Entries expire quickly, because nothing notifies a node of a
- * change that was made through another one. */
+/* A node's cache of the storage policies of buckets, and of whether they are encrypted. Entries expire quickly, because
+ * nothing notifies a node of a change that was made through another one. */
 #include <stdlib.h>
 
 #include "node/files/internal.h"
 
 #define POLICY_CACHED_MS 1000
 #define POLICY_TIMEOUT_MS 2000
+#define PLAIN_CACHED_MS 10000 /* the group still refuses a put that a stale entry lets pass */
 
 struct policy_query {
     struct files *files;
@@ -13,6 +14,7 @@ struct policy_query {
     struct name name;
     uint64_t sent_ms;
     policy_cb *done;
+    files_plain_cb *plain; /* instead of `done`; NULL once it has been called */
     void *ctx;
 };
 
@@ -38,6 +40,12 @@ bool policy_is_of_fs(struct files *f, const struct name *n) {
     return c->is_fs && strcmp(c->bucket, n->bucket) == 0;
 }
 
+bool files_knows_plain(struct files *f, const struct name *name) {
+    const struct cached_policy *c = entry_of(f, name);
+    return strcmp(c->bucket, name->bucket) == 0 && !c->is_encrypted &&
+           clock_now_ms(f->params.clock) < c->read_ms + PLAIN_CACHED_MS;
+}
+
 void policy_forget(struct files *f, const struct name *n) {
     *entry_of(f, n) = (struct cached_policy){.read_ms = clock_now_ms(f->params.clock) + 1};
 }
@@ -46,7 +54,10 @@ void policy_forget(struct files *f, const struct name *n) {
 static void remember(const struct policy_query *q, const struct bucket_row *row) {
     struct cached_policy *c = entry_of(q->files, &q->name);
     if (q->sent_ms >= c->read_ms) {
-        *c = (struct cached_policy){.read_ms = q->sent_ms, .policy = row->storage, .is_fs = row->is_fs};
+        *c = (struct cached_policy){.read_ms = q->sent_ms,
+                                    .policy = row->storage,
+                                    .is_fs = row->is_fs,
+                                    .is_encrypted = bucket_key_id_is_set(row->key_id)};
         memcpy(c->bucket, q->name.bucket, sizeof(c->bucket));
     }
 }
@@ -54,6 +65,25 @@ static void remember(const struct policy_query *q, const struct bucket_row *row)
 static void query_free(struct policy_query *q) {
     TAILQ_REMOVE(&q->files->policy_queries, q, link);
     free(q);
+}
+
+static void report_plain(struct policy_query *q, int status) {
+    files_plain_cb *plain = q->plain;
+    q->plain = NULL;
+    if (plain) {
+        plain(q->ctx, status);
+    }
+}
+
+/* Once the cache has the bucket, new changes no longer wait, and must not overtake those that do. Each of these has
+ * sent its own query, because a shared one would make them all depend on one arc. */
+static void resume_in_order(const struct policy_query *answered) {
+    struct policy_query *q;
+    TAILQ_FOREACH(q, &answered->files->policy_queries, link) {
+        if (strcmp(q->name.bucket, answered->name.bucket) == 0) {
+            report_plain(q, 0);
+        }
+    }
 }
 
 static void policy_read(void *ctx, int status, const struct raft_config *config, const uint8_t *result, size_t size) {
@@ -67,20 +97,54 @@ static void policy_read(void *ctx, int status, const struct raft_config *config,
     if (rc == 0) {
         remember(q, &row);
     }
-    q->done(q->ctx, rc, &row.storage, row.is_fs);
+    if (rc == 0 && !bucket_key_id_is_set(row.key_id)) {
+        resume_in_order(q);
+    } else { /* the change itself reports corruption, if it is affected */
+        report_plain(q, rc == 0 ? ERR_ENCRYPTED : rc == ERR_DAMAGED || rc == ERR_CORRUPT ? 0 : rc);
+    }
+    if (q->done) {
+        q->done(q->ctx, rc, &row.storage, row.is_fs);
+    }
     query_free(q);
 }
 
 /* Every partition of a bucket has its policy. That of the name is read, because a put needs that group anyway. */
-void policy_fetch(struct files *f, const struct name *n, policy_cb *done, void *ctx) {
+static struct policy_query *query_begin(struct files *f, const struct name *n, uint64_t timeout_ms, void *ctx) {
     struct groups *g = f->params.groups;
     const struct query shard = {.kind = QUERY_BUCKET, .name = name_without_upload(n), .shard = name_partition(n)};
     struct policy_query *q = calloc(1, sizeof(*q));
     CHECK(q);
-    *q = (struct policy_query){
-        .files = f, .name = *n, .sent_ms = clock_now_ms(f->params.clock), .done = done, .ctx = ctx};
+    *q = (struct policy_query){.files = f, .name = *n, .sent_ms = clock_now_ms(f->params.clock), .ctx = ctx};
     TAILQ_INSERT_TAIL(&f->policy_queries, q, link);
-    groups_query(g, groups_of(g, name_position(n)), &shard, POLICY_TIMEOUT_MS, policy_read, q);
+    groups_query(g, groups_of(g, name_position(n)), &shard, timeout_ms, policy_read, q);
+    return q;
+}
+
+void policy_fetch(struct files *f, const struct name *n, policy_cb *done, void *ctx) {
+    query_begin(f, n, POLICY_TIMEOUT_MS, ctx)->done = done;
+}
+
+void files_check_plain(struct files *f, const struct name *name, files_plain_cb *done, void *ctx) {
+    query_begin(f, name, FILES_TIMEOUT_MS, ctx)->plain = done;
+}
+
+void files_check_plain_cancel(struct files *f, const void *ctx) {
+    struct policy_query *q;
+    TAILQ_FOREACH(q, &f->policy_queries, link) {
+        q->plain = q->ctx == ctx ? NULL : q->plain;
+    }
+}
+
+/* The call waits, and not its caller, so the change is applied even if the client has gone by then. */
+void policy_command(struct files *f, const struct name *n, bool plain_only, struct command *c,
+                    const struct idempotency_key *key, groups_command_cb *done, void *ctx) {
+    struct groups *g = f->params.groups;
+    struct group_call *call =
+        groups_command_once(g, groups_of(g, name_position(n)), c, key, FILES_TIMEOUT_MS, done, ctx);
+    if (plain_only && !files_knows_plain(f, n)) {
+        groups_call_hold(call);
+        files_check_plain(f, n, groups_call_resume, call);
+    }
 }
 
 void policy_release(struct files *f) {

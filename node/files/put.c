@@ -45,18 +45,6 @@ static void put_progress(struct files_put *p) {
     p->writer.progress_ms = clock_now_ms(p->files->params.clock);
 }
 
-void files_will_store(struct files *f, size_t size) {
-    f->storing += size;
-}
-
-void files_stored(struct files *f, size_t size) {
-    CHECK(size <= f->storing);
-    f->storing -= size;
-    if (size > 0 && f->spent && !f->stopped) {
-        f->spent(f->spent_ctx);
-    }
-}
-
 /* Reports the result in a later loop iteration, never from inside a call by the put's owner. */
 static void put_over(struct files_put *p) {
     size_t last = p->last;
@@ -249,7 +237,6 @@ static void put_moved(void *ctx, int status, uint32_t which, const struct comman
 }
 
 static void put_name(struct files_put *p) {
-    struct groups *g = p->files->params.groups;
     struct command c = {.kind = COMMAND_NAME_PUT};
     CHECK(p->state == PUT_CHECKING_QUOTA && TAILQ_EMPTY(&p->chunks)); /* Every chunk is durable before the name. */
     c.u.put.name = p->name;
@@ -277,8 +264,7 @@ static void put_name(struct files_put *p) {
     p->state = PUT_NAMING;
     p->refs++;
     if (!p->moves) {
-        groups_command_once(g, groups_of(g, name_position(&p->name)), &c, &p->params.key, FILES_TIMEOUT_MS, put_named,
-                            p);
+        policy_command(p->files, &p->name, p->params.plain_only, &c, &p->params.key, put_named, p);
     }
 }
 
@@ -362,9 +348,26 @@ static void policy_found(void *ctx, int status, const struct storage_policy *pol
     put_unref(p);
 }
 
+static void plain_checked(void *ctx, int status) {
+    struct files_put *p = ctx;
+    struct storage_policy policy = {0};
+    if (status != 0) {
+        put_fail(p, status, NULL);
+    }
+    if (status != 0 || policy_known(p->files, &p->name, &policy)) {
+        policy_found(p, status, &policy, policy_is_of_fs(p->files, &p->name));
+    } else {
+        policy_fetch(p->files, &p->name, policy_found, p);
+    }
+}
+
 static bool has_policy(struct files_put *p) {
-    if (p->policy == POLICY_UNKNOWN && policy_known(p->files, &p->name, &p->writer.policy) &&
-        !(policy_is_of_fs(p->files, &p->name) && depends_on_layout(p))) {
+    if (p->policy == POLICY_UNKNOWN && p->params.plain_only && !files_knows_plain(p->files, &p->name)) {
+        p->policy = POLICY_REQUESTED;
+        p->refs++;
+        files_check_plain(p->files, &p->name, plain_checked, p);
+    } else if (p->policy == POLICY_UNKNOWN && policy_known(p->files, &p->name, &p->writer.policy) &&
+               !(policy_is_of_fs(p->files, &p->name) && depends_on_layout(p))) {
         p->policy = POLICY_KNOWN;
     } else if (p->policy == POLICY_UNKNOWN) {
         p->policy = POLICY_REQUESTED;
@@ -945,18 +948,6 @@ struct files_put *files_put_begin(struct files *f, const struct files_put_params
         (void)has_policy(p); /* while the first chunk arrives */
     }
     return p;
-}
-
-void files_small_put(struct files *f, const struct name *name, const uint8_t *bytes, size_t size, struct command *out) {
-    CHECK(size <= INLINE_MAX);
-    *out = (struct command){.kind = COMMAND_NAME_PUT};
-    out->u.put.name = *name;
-    put_u64(out->u.put.version.bytes, random_u64(f->params.random));
-    put_u64(out->u.put.version.bytes + sizeof(uint64_t), random_u64(f->params.random));
-    out->u.put.size = size;
-    out->u.put.is_inline = true;
-    out->u.put.bytes = bytes;
-    file_digest_inline(bytes, size, &out->u.put.digest);
 }
 
 void files_put_abandon(struct files_put *p) {

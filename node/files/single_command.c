@@ -211,7 +211,6 @@ static struct command command_of(const struct small *s, const struct files_chang
 }
 
 void files_change(struct files *f, const struct files_change_params *params) {
-    struct groups *g = f->params.groups;
     static const char *const verbs[] = {
         [FILES_REMOVE] = "rm",   [FILES_REMOVE_NOW] = "rm", [FILES_RESTORE] = "undo", [FILES_FORGET] = "rm",
         [FILES_GUARD] = "guard", [FILES_UPDATE] = "update", [FILES_ABORT] = "abort"};
@@ -232,7 +231,19 @@ void files_change(struct files *f, const struct files_change_params *params) {
         return;
     }
     struct command c = command_of(s, params);
-    groups_command_once(g, groups_of(g, name_position(&s->name)), &c, &params->key, FILES_TIMEOUT_MS, changed, s);
+    policy_command(f, &s->name, params->plain_only, &c, &params->key, changed, s);
+}
+
+void files_small_put(struct files *f, const struct name *name, const uint8_t *bytes, size_t size, struct command *out) {
+    CHECK(size <= INLINE_MAX);
+    *out = (struct command){.kind = COMMAND_NAME_PUT};
+    out->u.put.name = *name;
+    put_u64(out->u.put.version.bytes, random_u64(f->params.random));
+    put_u64(out->u.put.version.bytes + sizeof(uint64_t), random_u64(f->params.random));
+    out->u.put.size = size;
+    out->u.put.is_inline = true;
+    out->u.put.bytes = bytes;
+    file_digest_inline(bytes, size, &out->u.put.digest);
 }
 
 /* ---- stat -------------------------------------------------------------------------------------------------------- */
@@ -293,7 +304,7 @@ struct query files_object_query(const struct name *name, const struct version *v
 }
 
 void files_stat(struct files *f, const char *name, size_t name_size, const struct version *version, bool as_object,
-                files_stat_cb *done, void *ctx) {
+                bool plain_only, files_stat_cb *done, void *ctx) {
     struct groups *g = f->params.groups;
     struct small *s = small_new(f, "stat", name, name_size);
     s->stat_done = done;
@@ -306,6 +317,7 @@ void files_stat(struct files *f, const char *name, size_t name_size, const struc
     struct query q = files_query_of(&s->name, version);
     s->missing = q.kind == QUERY_VERSION ? FILES_NO_VERSION : NULL;
     q.kind = as_object ? QUERY_OBJECT : q.kind;
+    q.plain_only = plain_only;
     groups_query(g, groups_of(g, name_position(&s->name)), &q, FILES_TIMEOUT_MS, stated, s);
 }
 

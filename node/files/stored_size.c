@@ -105,7 +105,7 @@ static void version_found(void *ctx, int status, const struct raft_config *confi
 }
 
 void files_stored_size(struct files *f, const char *name, size_t name_size, const struct version *version,
-                       files_stored_cb *done, void *ctx) {
+                       bool plain_only, files_stored_cb *done, void *ctx) {
     struct groups *g = f->params.groups;
     struct stored_size *s = calloc(1, sizeof(*s));
     CHECK(s);
@@ -120,7 +120,8 @@ void files_stored_size(struct files *f, const char *name, size_t name_size, cons
         timer_start(f->params.timers, &s->timer, clock_now_ms(f->params.clock));
         return;
     }
-    const struct query q = files_query_of(&s->name, version);
+    struct query q = files_query_of(&s->name, version);
+    q.plain_only = plain_only;
     s->by_version = q.kind == QUERY_VERSION;
     groups_query(g, groups_of(g, name_position(&s->name)), &q, FILES_TIMEOUT_MS, version_found, s);
 }

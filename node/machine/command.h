@@ -462,6 +462,7 @@ struct query {
     struct key_bytes from; /* The first key. Unless `version` is zero, only its rows after that version are listed. */
     struct feed_request feed;
     struct fs_request fs; /* with `name` from fs_name_of */
+    bool plain_only; /* A read of a bucket's names fails with ERR_ENCRYPTED if it has a key id (FEATURE_ENCRYPTION). */
 };
 void query_encode(const struct query *q, struct buf *out);
 int query_decode(const uint8_t *bytes, size_t size, struct query *out);

@@ -505,10 +505,23 @@ static int page_of_fs_due(const struct query_context *a) {
     return response_page(a, fill_fs_due, page_limit(a->q, BUCKETS_PAGE_MAX), PAGE_BYTES_MAX);
 }
 
+/* A corrupt row of the bucket does not make its files unreadable (I18). */
+static bool is_encrypted(struct txn *t, const struct name *n, unsigned partition) {
+    struct row_key key;
+    struct slice value;
+    struct bucket_value bucket;
+    row_key_bucket(n->bucket, n->bucket_size, partition, &key);
+    return txn_get(t, TABLE_BUCKETS, row_key_slice(&key), &value) == 0 && bucket_value_decode(value, &bucket) == 0 &&
+           bucket_key_id_is_set(bucket.key_id);
+}
+
 static int check_flat(const struct query_context *a, const struct query_row *row) {
     const struct name *n = &a->q->name;
     const unsigned partition = row->belongs == name_belongs ? name_partition(n) : a->q->shard;
     bool is_fs = false;
+    if (a->q->plain_only && is_encrypted(a->t, n, partition)) {
+        return ERR_ENCRYPTED;
+    }
     const bool of_uploads = name_is_upload(n) || (a->q->kind == QUERY_ENTRIES && a->q->scope == LISTING_UPLOADS);
     int rc = row->is_flat && !of_uploads ? fs_has_layout(a->t, n->bucket, n->bucket_size, partition, &is_fs) : 0;
     return is_fs ? ERR_LAYOUT : rc;
@@ -698,9 +711,13 @@ static const struct query_row rows[QUERY_KINDS] = {
 void query_encode(const struct query *q, struct buf *out) {
     CHECK(q->kind < QUERY_KINDS);
     const struct schema *schema = &rows[q->kind].schema;
-    cbor_put_array(out, 1u + schema_items(schema));
+    CHECK(!q->plain_only || rows[q->kind].is_flat);
+    cbor_put_array(out, 1u + schema_items(schema) + q->plain_only);
     cbor_put_uint(out, q->kind);
     schema_put(schema, q, out);
+    if (q->plain_only) {
+        cbor_put_bool(out, true);
+    }
 }
 
 int query_decode(const uint8_t *bytes, size_t size, struct query *out) {
@@ -710,8 +727,11 @@ int query_decode(const uint8_t *bytes, size_t size, struct query *out) {
     uint64_t count = cbor_get_array(&r, UINT8_MAX);
     q.kind = (enum query_kind)cbor_get_uint(&r, QUERY_KINDS - 1);
     const struct query_row *row = &rows[q.kind];
-    cbor_require(&r, count == 1u + schema_items(&row->schema));
+    const uint64_t required = 1u + schema_items(&row->schema);
+    q.plain_only = row->is_flat && count == required + 1;
+    cbor_require(&r, count == required || q.plain_only);
     schema_get(&row->schema, &r, &q);
+    cbor_require(&r, !q.plain_only || cbor_get_bool(&r));
     cbor_require(&r, !r.error && (!row->valid || row->valid(&q)));
     int rc = cbor_finish(&r);
     if (rc == 0) {

@@ -20,6 +20,7 @@ struct commit {
     struct client_part *parts;
     struct command *commands;
     uint32_t count, request_kind; /* parts in total, and those that have passed the quota check */
+    uint32_t plain;               /* parts that are known to be in no encrypted bucket */
     uint32_t first;               /* original index of the part that was swapped to the front */
 };
 
@@ -57,6 +58,8 @@ static const char *reason_of(int status) {
     case ERR_BUSY:
     case ERR_TIMEOUT:
         return "conflict with another transaction, or timeout; nothing was changed, so it is safe to retry";
+    case ERR_ENCRYPTED:
+        return "a transaction cannot include a file in an encrypted bucket; use a conditional put";
     default:
         return err_text(status);
     }
@@ -220,6 +223,32 @@ static void go_on(struct commit *c) {
     }
 }
 
+static void check_buckets(struct commit *c);
+
+static void bucket_checked(void *ctx, int status) {
+    struct commit *c = ctx;
+    if (status != 0) {
+        refuse(c, status, &c->parts[c->plain], reason_of(status));
+        return;
+    }
+    c->plain++;
+    check_buckets(c);
+}
+
+static void check_buckets(struct commit *c) {
+    struct files *f = c->request->node->files;
+    for (; c->plain < c->count; c->plain++) {
+        const uint8_t kind = c->parts[c->plain].kind;
+        const struct command *m = &c->commands[c->plain];
+        const struct name *name = kind == CLIENT_PART_PUT ? &m->u.put.name : &m->u.rm.name;
+        if (kind != CLIENT_PART_SPACE && !files_knows_plain(f, name)) {
+            files_check_plain(f, name, bucket_checked, c);
+            return;
+        }
+    }
+    go_on(c);
+}
+
 static void commit_end(struct commit *c) {
     c->parts = calloc(CLIENT_PARTS_MAX, sizeof(*c->parts));
     c->commands = calloc(CLIENT_PARTS_MAX, sizeof(*c->commands));
@@ -246,7 +275,8 @@ static void commit_end(struct commit *c) {
             audit_steps(c->request, c->parts[i].bytes);
         }
     }
-    go_on(c);
+    c->plain = c->request->channel->plain_only ? 0 : c->count;
+    check_buckets(c);
 }
 
 static void commit_begin(struct service_request *r, const struct client_message *m) {
@@ -273,6 +303,7 @@ static size_t commit_held(const struct service_request *r) {
 
 /* A transaction that has started still runs to completion. */
 static void commit_abandon(struct service_request *r) {
+    files_check_plain_cancel(r->node->files, r->work);
     files_quota_cancel(r->node->files, r->work);
     txns_cancel_callbacks(r->node->txns, r->work);
     commit_free(r->work);

@@ -88,6 +88,7 @@ static void put_begin(struct service_request *r, const struct client_message *m)
                                  .as_object = m->u.put.as_object,
                                  .upload = m->u.put.upload,
                                  .hides_deduplication = hides_deduplication(r),
+                                 .plain_only = r->channel->plain_only,
                                  .key = r->channel->key,
                                  .may_read = hides_deduplication(r) ? may_read : NULL,
                                  .more = put_more,
@@ -202,6 +203,7 @@ static void get_begin(struct service_request *r, const struct client_message *m)
                                  .offset = m->u.get.offset,
                                  .length = m->u.get.length,
                                  .as_object = m->u.get.as_object,
+                                 .plain_only = r->channel->plain_only,
                                  .head = get_head,
                                  .data = get_data,
                                  .take = get_take,
@@ -260,6 +262,7 @@ static void rm_begin(struct service_request *r, const struct client_message *m) 
                                                      .as_object = m->u.put.as_object,
                                                      .version = version_of(m->u.put.version),
                                                      .bypass_governance = m->u.put.bypass_governance,
+                                                     .plain_only = r->channel->plain_only,
                                                      .key = r->channel->key,
                                                      .done = changed,
                                                      .ctx = r});
@@ -272,6 +275,7 @@ static void update_begin(struct service_request *r, const struct client_message 
                                                                      .as_object = m->u.update.as_object,
                                                                      .version = version_of(m->u.update.version),
                                                                      .update = m->u.update.change,
+                                                                     .plain_only = r->channel->plain_only,
                                                                      .key = r->channel->key,
                                                                      .done = changed,
                                                                      .ctx = r});
@@ -282,6 +286,7 @@ static void guard_begin(struct service_request *r, const struct client_message *
                                                                      .name = m->u.put.name.bytes,
                                                                      .name_size = m->u.put.name.size,
                                                                      .fence = m->u.put.fence,
+                                                                     .plain_only = r->channel->plain_only,
                                                                      .done = changed,
                                                                      .ctx = r});
 }
@@ -293,6 +298,7 @@ static void restore_begin(struct service_request *r, const struct client_message
                                                      .name_size = m->u.get.name.size,
                                                      .condition = m->u.get.if_gone ? CONDITION_ABSENT : CONDITION_ANY,
                                                      .match = version_of(m->u.get.version),
+                                                     .plain_only = r->channel->plain_only,
                                                      .key = r->channel->key,
                                                      .done = changed,
                                                      .ctx = r});
@@ -312,6 +318,7 @@ static void copy_begin(struct service_request *r, const struct client_message *m
                                                              .sealed = version_of(m->u.copy.version),
                                                              .fence = m->u.copy.fence,
                                                              .hides_deduplication = hides_deduplication(r),
+                                                             .plain_only = r->channel->plain_only,
                                                              .key = r->channel->key,
                                                              .done = changed,
                                                              .ctx = r});
@@ -335,6 +342,7 @@ static void compose_begin(struct service_request *r, const struct client_message
                                                              .fence = m->u.put.fence,
                                                              .upload = m->u.put.upload,
                                                              .hides_deduplication = hides_deduplication(r),
+                                                             .plain_only = r->channel->plain_only,
                                                              .key = r->channel->key,
                                                              .done = changed,
                                                              .ctx = r});
@@ -363,6 +371,7 @@ static void upload_begin(struct service_request *r, const struct client_message 
                                                                                    .attributes = m->u.put.attributes,
                                                                                    .as_object = m->u.put.as_object,
                                                                                    .begins_upload = true,
+                                                                                   .plain_only = r->channel->plain_only,
                                                                                    .key = r->channel->key,
                                                                                    .done = changed,
                                                                                    .ctx = r}));
@@ -373,6 +382,7 @@ static void upload_abort(struct service_request *r, const struct client_message 
                                                                      .name = m->u.put.name.bytes,
                                                                      .name_size = m->u.put.name.size,
                                                                      .match = version_of(m->u.put.upload.id),
+                                                                     .plain_only = r->channel->plain_only,
                                                                      .key = r->channel->key,
                                                                      .done = changed,
                                                                      .ctx = r});
@@ -410,7 +420,8 @@ static void stat_begin(struct service_request *r, const struct client_message *m
     if (upload_ref_is_set(&m->u.get.upload)) {
         files_stat_upload(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &m->u.get.upload, found, r);
     } else {
-        files_stat(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &version, m->u.get.as_object, found, r);
+        files_stat(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &version, m->u.get.as_object,
+                   r->channel->plain_only, found, r);
     }
 }
 
@@ -424,7 +435,8 @@ static void stored_size_found(void *ctx, const struct files_result *result, uint
 
 static void stored_size_begin(struct service_request *r, const struct client_message *m) {
     const struct version version = version_of(m->u.get.version);
-    files_stored_size(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &version, stored_size_found, r);
+    files_stored_size(r->node->files, m->u.get.name.bytes, m->u.get.name.size, &version, r->channel->plain_only,
+                      stored_size_found, r);
 }
 
 /* ---- buckets ---------------------------------------------------------------------------------------------------- */

@@ -34,6 +34,7 @@ static void list_page(struct service_request *r, const struct client_message *m,
                                                                      .with_times = m->kind == CLIENT_LS_TIMES,
                                                                      .after_version = after_version,
                                                                      .limit = m->u.ls.limit,
+                                                                     .plain_only = r->channel->plain_only,
                                                                      .done = done,
                                                                      .ctx = r});
         return;
@@ -47,6 +48,7 @@ static void list_page(struct service_request *r, const struct client_message *m,
                                                        .after_version = after_version,
                                                        .after_part = m->u.ls.after_part,
                                                        .limit = m->u.ls.limit,
+                                                       .plain_only = r->channel->plain_only,
                                                        .done = done,
                                                        .ctx = r});
 }

@@ -72,6 +72,7 @@ struct channel { /* embedded in its carrier */
     bool crowded;                    /* it has one of the operator's connection slots */
     bool verifies_inline;            /* its client verifies inline files (multiplex.h) */
     bool verifies_chunks;            /* and whole chunks */
+    bool plain_only;                 /* its client has no key for the request's files */
     size_t most;                     /* as last passed to events->read */
     struct clients *clients;
     struct intake_source source; /* while its body is being received */

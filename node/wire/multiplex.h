@@ -26,7 +26,10 @@
  * set `accepts_chunks`. With a window of at least MULTIPLEX_CHUNKS_WINDOW, the node may then send CHUNK before the DATA
  * of a chunk. It has not hashed that content, so the client must compare it with the digest before use (I8). With any
  * window, the same holds for a whole file of 1 to INLINE_MAX bytes that is not composed: it comes in one DATA, and its
- * digest is in the HEAD. The node has verified all other DATA. */
+ * digest is in the HEAD. The node has verified all other DATA.
+ *
+ * From socket protocol 5 on, a client sets `plain_only` if it has no key for the files of the request. In an encrypted
+ * bucket the request then fails with ERR_ENCRYPTED, and the node neither returns ciphertext nor stores content. */
 #ifndef SHOAL_MULTIPLEX_H
 #define SHOAL_MULTIPLEX_H
 
@@ -45,6 +48,7 @@ struct multiplex_open {
     uint64_t floor;      /* the client will not retry any key below this one */
     bool retry;          /* an earlier attempt with this key may have been applied */
     bool accepts_chunks; /* of a GET; see above */
+    bool plain_only;
 };
 
 #endif

@@ -6,6 +6,7 @@ import os
 import resource
 import socket
 import sys
+import time
 
 import cbor2
 
@@ -271,6 +272,21 @@ def check_crowd():
     assert os.environ.get("SANITIZE") or max(samples) < 100
     for c in idle:
         c.ping()
+
+
+def check_plain_only() -> None:
+    """The node holds these puts while it reads the bucket's key id, and their client is gone by then."""
+    c = Connection()
+    frames = []
+    for size in range(1, 21):
+        frames += [[OPEN, size, MIB, 0, 0, False, False, True], put("unseen/file"), [DATA, bytes(size)], [END]]
+    c.send(*frames)
+    c.close()
+    c = Connection()
+    deadline = time.monotonic() + 60
+    while (head := c.next(c.open(get("unseen/file"))))[:2] != [HEAD, 20]:
+        assert time.monotonic() < deadline, head
+        time.sleep(0.05)
 
 
 for check in sys.argv[2:]:

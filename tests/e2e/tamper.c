@@ -5,6 +5,8 @@
  *   swap     exchanges the two, with their seals   graft   gives it the content of the second
  *   rename   moves it over the second              plain   stores it without a seal
  *   foreign  copies it to a name that is not encrypted
+ *
+ * The action `name` only prints the stored name of the first file that is no folder.
  */
 #include <stdio.h>
 #include <string.h>
@@ -68,6 +70,15 @@ int main(int argc, char **argv) {
     CHECK(shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = dirs, .dir_count = 1), &s) == 0);
     CHECK(shoal_set_encryption(s, SHOAL_ENCRYPTION_CIPHERTEXT) == 0);
     struct shoal_op *listing = shoal_list(s, argv[3], NULL);
+    if (strcmp(argv[2], "name") == 0) {
+        const struct shoal_file *f;
+        do {
+            CHECK(shoal_file_next(listing, &f) == 0);
+        } while (f->name[strlen(f->name) - 1] == '/');
+        CHECK(puts(f->name) >= 0);
+        shoal_close(s);
+        return 0;
+    }
     read_next(s, listing, &a);
     read_next(s, listing, &b);
     const int rc = tamper(s, argv[2], &a, &b);

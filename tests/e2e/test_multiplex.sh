@@ -10,3 +10,4 @@ check() { # DESCRIPTION CHECK
 swarm 1
 check 'requests interleave, wait for credit and can be cancelled' interleaving
 check 'a frame that is out of place closes the connection' violations
+check 'puts without a key keep their order, and outlive their client' plain_only

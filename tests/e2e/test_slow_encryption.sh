@@ -112,10 +112,17 @@ refused 4 'only a new one' 'an existing bucket' shoal 1 bucket create --encrypt 
 "$SHOAL" job key >/dev/null 2>&1
 refused 1 'output cannot be' "a job's output" shoal 1 run --out private/MARKER -- true
 
-for command in "put $big private/MARKER" 'ls private/MARKER/' 'get private/MARKER/c out' 'rm private/MARKER/c' \
+stored=$("$TOOLS/tamper" "$work/1" name private/)
+for command in "put $big private/MARKER" 'put tree/MARKER.1 private/MARKER' 'ls private/MARKER/' 'ls -r private/' \
+    'get private/MARKER/c out' 'rm private/MARKER/c' "cat $stored" "stat $stored" "rm $stored" "undo $stored" \
     'sync --delete --back copy private/docs/' 'sync tree private/docs/'; do
     # shellcheck disable=SC2086 # a list
     refused 1 'key is missing' "without the key, $command" elsewhere shoal 1 $command
+done
+refused 1 'conditional put' 'without the key, a transaction' elsewhere shoal 1 txn txn
+for command in "cp $stored public/c" "compose public/c $stored" 'cp public/plain private/MARKER'; do
+    # shellcheck disable=SC2086 # a list
+    refused 1 'bucket is encrypted' "without the key, $command" elsewhere shoal 1 $command
 done
 elsewhere shoal 1 bucket create --encrypt second >second-key 2>/dev/null
 refused 1 'wrong key' 'the key of another bucket' elsewhere shoal 1 bucket key import private <second-key
@@ -145,7 +152,7 @@ for prefix in private/docs/ public/ private/; do
 done
 refused 1 'the whole bucket' 'a prefix in the bucket' "$SHOAL" ls -s to-docs private/
 refused 1 'the whole bucket' 'a hidden bucket' "$SHOAL" ls -s to-public private/
-refused 1 'the whole bucket' 'and no key' env SHOAL_BUCKET_KEYS=no-keys "$SHOAL" cat -s to-public private/MARKER/c
+refused 1 'key is missing' 'a prefix, and no key' env SHOAL_BUCKET_KEYS=no-keys "$SHOAL" ls -s to-docs private/
 refused 1 "'public/plain' is outside" 'a hidden ordinary bucket' "$SHOAL" cat -s to-docs public/plain
 expect 0 'the bucket as the prefix' "$SHOAL" stat -s to-private private/MARKER/c
 

@@ -94,14 +94,13 @@ static inline int finish(struct fixture *f) {
 
 /* --- playing the node ------------------------------------------------------------------------------------------- */
 
-static inline bool begins_with_later_request(int fd) {
+static inline bool begins_with_multiplex(int fd) {
     uint8_t head[PREFIX_SIZE + 3];
     return recv(fd, head, sizeof(head), MSG_PEEK) == sizeof(head) && head[PREFIX_SIZE + 1] == 0x18 &&
-           (head[PREFIX_SIZE + 2] == CLIENT_MULTIPLEX || head[PREFIX_SIZE + 2] == CLIENT_BUCKET_KEY);
+           head[PREFIX_SIZE + 2] == CLIENT_MULTIPLEX;
 }
 
-/* The test plays a node of release 0.1.0, which closes the connection when a client asks for multiplexing or for
- * a bucket's key id. */
+/* The test plays a node of release 0.1.0, which closes the connection when a client asks for multiplexing. */
 static inline void accept_command(struct fixture *f) {
     struct timeval limit = {.tv_sec = 5};
     setsockopt(f->listener, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
@@ -109,7 +108,7 @@ static inline void accept_command(struct fixture *f) {
         f->fd = accept(f->listener, NULL, NULL);
         assert_true(f->fd >= 0);
         setsockopt(f->fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof(limit));
-        if (!begins_with_later_request(f->fd)) {
+        if (!begins_with_multiplex(f->fd)) {
             return;
         }
         close(f->fd);

@@ -185,8 +185,7 @@ static int take_frame(void *ctx, const uint8_t *frame, size_t size) {
     struct client_message m;
     char name[64];
     assert_int_equal(client_decode(frame, size, &m, NULL), 0);
-    /* As release 0.1.0, which gives each client a connection of its own, and has no encrypted buckets. */
-    if (m.kind == CLIENT_MULTIPLEX || m.kind == CLIENT_BUCKET_KEY) {
+    if (m.kind == CLIENT_MULTIPLEX) { /* as release 0.1.0, which gives each client a connection of its own */
         c->node->accepted--;
         return ERR_CLOSED;
     }

@@ -10,6 +10,7 @@
 #include "crypto/errors.h"
 #include "cli/lib/core/call.h"
 #include "cli/lib/core/keyring.h"
+#include "node/wire/protocol.h"
 
 #define MINUTE_MS 60000
 
@@ -19,12 +20,21 @@ struct fixture {
     struct client_conn *conn;           /* the latest one */
     enum client_kind first;             /* the first message on it */
     struct client_message last, before; /* the last two that were sent, without their texts */
+    struct multiplex_open open;         /* of the last one */
     uint64_t now_ms;
 };
 
-static void record(struct fixture *f, const uint8_t *bytes) {
-    f->before = f->last;
-    assert_int_equal(client_decode(bytes + FRAME_PREFIX_SIZE, get_u32(bytes), &f->last, NULL), 0);
+static void record(struct fixture *f, const uint8_t *bytes, size_t size) {
+    for (size_t at = 0; at < size; at += FRAME_PREFIX_SIZE + get_u32(bytes + at)) {
+        struct client_message m;
+        assert_int_equal(client_decode(bytes + at + FRAME_PREFIX_SIZE, get_u32(bytes + at), &m, NULL), 0);
+        if (m.kind == CLIENT_OPEN) {
+            f->open = m.u.open;
+        } else if (m.kind != CLIENT_CANCEL) {
+            f->before = f->last;
+            f->last = m;
+        }
+    }
 }
 
 static void step(struct fixture *f, struct client_event event) {
@@ -43,7 +53,7 @@ static enum client_kind run(struct fixture *f, struct client_event event) {
             is_new = true;
             step(f, (struct client_event){.kind = CLIENT_EVENT_CONNECTED, .conn = out.conn});
         } else if (out.kind == CLIENT_OUTPUT_SEND) {
-            record(f, out.bytes);
+            record(f, out.bytes, out.size);
             f->first = is_new ? f->last.kind : f->first;
             is_new = false;
             step(f, (struct client_event){.kind = CLIENT_EVENT_SENT, .conn = out.conn, .size = out.size});
@@ -64,16 +74,20 @@ static enum client_kind node_closes(struct fixture *f) {
     return run(f, (struct client_event){.kind = CLIENT_EVENT_FAILED, .conn = f->conn, .status = ERR_CLOSED});
 }
 
-static enum client_kind node_refuses(struct fixture *f, int status) {
+static enum client_kind node_sends(struct fixture *f, const struct client_message *m) {
     struct buf frame;
     buf_init(&frame, FRAME_MAX);
-    client_encode(&(const struct client_message){.kind = CLIENT_RESULT, .u.result = {status, .message = {"no", 2}}},
-                  &frame);
+    client_encode(m, &frame);
     enum client_kind first =
         run(f, (struct client_event){
                    .kind = CLIENT_EVENT_RECEIVED, .conn = f->conn, .bytes = frame.bytes, .size = frame.size});
     buf_release(&frame);
     return first;
+}
+
+static enum client_kind node_refuses(struct fixture *f, int status) {
+    return node_sends(
+        f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result = {status, .message = {"no", 2}}});
 }
 
 static int setup(void **state) {
@@ -117,56 +131,100 @@ static void a_later_request_negotiates_again(void **state) {
     assert_int_equal(start_request(f), CLIENT_MULTIPLEX);
 }
 
-/* ---- lookups of keys; an old node has a connection for each request ---- */
+/* ---- the keys of buckets; this machine has one for the bucket "k" only ---- */
 
+static const struct client_message plain_rm = {.kind = CLIENT_RM, .u.put.name = {"b/f", 3}};
+static const struct client_message keyed_rm = {.kind = CLIENT_RM, .u.put.name = {"k/f", 3}};
+static const struct client_message keyed_stat = {.kind = CLIENT_STAT, .u.get.name = {"k/f", 3}};
+static const struct client_message key_id = {.kind = CLIENT_BUCKET_KEY_REPLY, .u.bucket.change.key_id = {1}};
 static int load_status;
 
-static int load_no_key(const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {
-    (void)bucket;
-    (void)out;
+static int load_key(const char *bucket, struct bucket_key *out, char error[CLIENT_ERROR_MAX]) {
+    *out = (struct bucket_key){.id = {1}};
     error[0] = '\0';
-    return load_status;
+    return strcmp(bucket, "k") == 0 ? 0 : load_status;
 }
 
-static void use_keyring(struct fixture *f) {
-    static const struct client_keyring keyring = {.load = load_no_key};
+static void use_keyring(struct fixture *f, uint64_t socket_protocol) {
+    static const struct client_keyring keyring = {.load = load_key};
+    const struct client_message accepted = {.kind = CLIENT_RESULT,
+                                            .u.result = {.message = {"", 0}, .size = socket_protocol}};
     load_status = ERR_NOT_FOUND;
     client_set_keyring(f->client, &keyring);
-    assert_int_equal(node_refuses(f, ERR_VERSION), CLIENT_STAT);
+    (void)node_sends(f, &accepted);
+}
+
+static struct client_op *request(struct fixture *f, const struct client_message *m) {
+    struct client_op *op = client_file_request(f->client, NULL, m, NULL);
+    assert_non_null(op);
+    (void)run(f, (struct client_event){.kind = CLIENT_EVENT_WORK});
+    return op;
+}
+
+static void node_responds(struct fixture *f, uint64_t id, const struct client_message *m) {
+    (void)node_sends(f, &(const struct client_message){.kind = CLIENT_SELECT, .u.control.id = id});
+    (void)node_sends(f, m);
+}
+
+static void without_a_key_a_request_is_sent_at_once(void **state) {
+    struct fixture *f = *state;
+    const struct client_message refusal = {.kind = CLIENT_RESULT, .u.result = {ERR_ENCRYPTED, .message = {"no", 2}}};
+    use_keyring(f, SOCKET_PROTOCOL_NEWEST);
+    const struct client_op *op = request(f, &plain_rm);
+    assert_true(f->last.kind == CLIENT_RM && f->open.plain_only);
+    assert_int_equal(keyring_busy_until_ms(f->client), 0);
+    node_responds(f, f->open.id, &refusal);
+    assert_int_equal(op->status, ERR_ENCRYPTED);
+    assert_non_null(strstr(client_op_error(op), "'shoal bucket key import b'"));
+}
+
+static void a_node_without_encryption_gets_no_field_that_it_would_refuse(void **state) {
+    struct fixture *f = *state;
+    use_keyring(f, SOCKET_PROTOCOL_CHUNKS);
+    (void)request(f, &plain_rm);
+    assert_true(f->last.kind == CLIENT_RM && !f->open.plain_only);
 }
 
 static void a_request_does_not_overtake_one_with_a_slower_lookup(void **state) {
     struct fixture *f = *state;
-    const struct client_message rm = {.kind = CLIENT_RM, .u.put.name = {"b/f", 3}};
-    const struct client_message stat = {.kind = CLIENT_STAT, .u.get.name = {"b/f", 3}};
-    use_keyring(f);
-    assert_non_null(client_file_request(f->client, NULL, &rm, NULL));
-    assert_int_equal(run(f, (struct client_event){.kind = CLIENT_EVENT_WORK}), CLIENT_BUCKET_KEY);
-    assert_non_null(client_file_request(f->client, NULL, &stat, NULL));
-    assert_int_equal(run(f, (struct client_event){.kind = CLIENT_EVENT_WORK}), CLIENT_BUCKET_KEY);
+    use_keyring(f, SOCKET_PROTOCOL_NEWEST);
+    (void)request(f, &keyed_rm);
+    (void)request(f, &keyed_stat);
+    assert_true(f->before.kind == CLIENT_BUCKET_KEY && f->last.kind == CLIENT_BUCKET_KEY);
     assert_true(keyring_busy_until_ms(f->client) > f->now_ms);
-    (void)node_refuses(f, ERR_VERSION);
-    assert_int_equal(f->before.kind, CLIENT_RM);
-    assert_int_equal(f->last.kind, CLIENT_STAT);
+    node_responds(f, f->open.id, &key_id);
+    assert_true(f->before.kind == CLIENT_RM && f->last.kind == CLIENT_STAT && !f->open.plain_only);
     assert_int_equal(keyring_busy_until_ms(f->client), 0);
 }
 
-static int check_plain(struct fixture *f, const char *name) {
-    const struct client_op *op = client_check_plain(f->client, client_text_of(name));
-    (void)run(f, (struct client_event){.kind = CLIENT_EVENT_WORK});
-    if (op->status == CLIENT_PENDING) {
-        assert_true(f->last.kind == CLIENT_BUCKET_KEY && f->last.u.bucket.partition < NAME_PARTITIONS);
-        (void)node_refuses(f, ERR_VERSION);
-    }
-    return op->status;
+static void a_lookup_that_outlives_its_request_has_no_effect(void **state) {
+    struct fixture *f = *state;
+    use_keyring(f, SOCKET_PROTOCOL_NEWEST);
+    struct client_op *late = request(f, &keyed_rm);
+    const uint64_t lookup = f->open.id;
+    client_op_set_deadline(late, ++f->now_ms);
+    (void)run(f, (struct client_event){.kind = CLIENT_EVENT_TICK});
+    assert_int_equal(late->status, ERR_TIMEOUT);
+    assert_int_equal(keyring_busy_until_ms(f->client), 0);
+    node_responds(f, lookup, &key_id);
+    assert_int_equal(f->open.id, lookup);
+
+    (void)request(f, &keyed_stat);
+    node_responds(f, f->open.id, &key_id);
+    assert_true(f->before.kind == CLIENT_BUCKET_KEY && f->last.kind == CLIENT_STAT); /* and never the removal */
+    assert_int_equal(late->status, ERR_TIMEOUT);
+    client_op_free(late);
+    assert_int_equal(keyring_busy_until_ms(f->client), 0);
 }
 
 static void unreachable_keys_stop_only_buckets_that_were_never_plain(void **state) {
-    use_keyring(*state);
-    assert_int_equal(check_plain(*state, "b/f"), 0);
+    struct fixture *f = *state;
+    use_keyring(f, SOCKET_PROTOCOL_NEWEST);
+    assert_int_equal(request(f, &plain_rm)->status, CLIENT_PENDING);
     load_status = ERR_UNREACHABLE;
-    assert_int_equal(check_plain(*state, "b/f"), 0);
-    assert_int_equal(check_plain(*state, "c/f"), ERR_IO);
+    assert_int_equal(request(f, &plain_rm)->status, CLIENT_PENDING);
+    assert_int_equal(request(f, &(const struct client_message){.kind = CLIENT_RM, .u.put.name = {"c/f", 3}})->status,
+                     ERR_IO);
 }
 
 int main(void) {
@@ -175,7 +233,10 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_version_error_means_an_old_node, setup, teardown),
         cmocka_unit_test_setup_teardown(an_overloaded_node_is_not_an_old_node, setup, teardown),
         cmocka_unit_test_setup_teardown(a_later_request_negotiates_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(without_a_key_a_request_is_sent_at_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_node_without_encryption_gets_no_field_that_it_would_refuse, setup, teardown),
         cmocka_unit_test_setup_teardown(a_request_does_not_overtake_one_with_a_slower_lookup, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_lookup_that_outlives_its_request_has_no_effect, setup, teardown),
         cmocka_unit_test_setup_teardown(unreachable_keys_stop_only_buckets_that_were_never_plain, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

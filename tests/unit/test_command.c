@@ -857,6 +857,25 @@ static void test_queries(void **state) {
     }
 }
 
+static void test_only_reads_of_names_exclude_encrypted_buckets(void **state) {
+    (void)state;
+    struct query q = query_sample(QUERY_NAME), back;
+    struct buf b;
+    q.plain_only = true;
+    buf_init(&b, 4096);
+    query_encode(&q, &b);
+    assert_true(query_decode(b.bytes, b.size, &back) == 0 && back.plain_only);
+    b.bytes[b.size - 1]--; /* false, which is encoded by omission */
+    assert_int_equal(query_decode(b.bytes, b.size, &back), ERR_PROTOCOL);
+    buf_clear(&b);
+    q = query_sample(QUERY_BUCKET);
+    query_encode(&q, &b);
+    b.bytes[0]++;
+    cbor_put_bool(&b, true);
+    assert_int_equal(query_decode(b.bytes, b.size, &back), ERR_PROTOCOL);
+    buf_release(&b);
+}
+
 static void test_list_of_everything(void **state) {
     (void)state;
     struct query q = query_sample(QUERY_LIST), back;
@@ -932,6 +951,7 @@ int main(void) {
         cmocka_unit_test(test_count_that_claims_too_much),
         cmocka_unit_test(test_result),
         cmocka_unit_test(test_queries),
+        cmocka_unit_test(test_only_reads_of_names_exclude_encrypted_buckets),
         cmocka_unit_test(test_list_of_everything),
         cmocka_unit_test(test_pages),
     };

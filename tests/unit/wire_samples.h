@@ -475,6 +475,10 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
     } else if (kind == CLIENT_BUCKET_CHANGE && !most) { /* the pinned values */
         m.u.bucket.change.action = BUCKET_CREATE;
         m.u.bucket.change.if_created_ms = 5;
+    } else if (kind == CLIENT_PUT) { /* release 0.3.0 has frozen these two samples; see sample_newest_fields */
+        m.u.put.offered = false;
+    } else if (kind == CLIENT_OPEN) {
+        m.u.open.plain_only = false;
     }
     if (schema->rows) {
         uint8_t *rows = calloc(2, schema->rows->size);
@@ -489,6 +493,15 @@ static inline void sample_client(struct samples *s, enum client_kind kind, bool 
     } else {
         client_encode(&m, &s->buf);
     }
+    sample_done(s, "client", "client", name, FRAME_PREFIX);
+}
+
+static inline void sample_newest_fields(struct samples *s, enum client_kind kind) {
+    struct client_message m = {.kind = kind};
+    char name[64];
+    (void)snprintf(name, sizeof(name), "%s.newest", client_kind_name(kind));
+    schema_fill(client_schema(kind), &m, true);
+    client_encode(&m, &s->buf);
     sample_done(s, "client", "client", name, FRAME_PREFIX);
 }
 
@@ -513,6 +526,8 @@ static inline void samples_each(sample_sink *sink, void *ctx) {
             sample_client(&s, (enum client_kind)kind, true, true);
         }
     }
+    sample_newest_fields(&s, CLIENT_PUT);
+    sample_newest_fields(&s, CLIENT_OPEN);
     buf_release(&s.buf);
 }
 

@@ -7,6 +7,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "cli/lib/core/connection_internal.h"
+#include "cli/lib/core/keyring.h"
 #include "node/wire/client_reader.h"
 
 #define WINDOW_DEFAULT ((uint64_t)64 * 1024)
@@ -56,8 +57,8 @@ static uint64_t doubled(uint64_t ms, uint32_t times) {
 
 /* ---- failures --------------------------------------------------------------------------------------------------- */
 
-/* The verb, and the name with which the request begins. */
-static const char *subject_of(const struct client_call *call, char out[SUBJECT_SIZE]) {
+/* The name with which the request begins, if any. */
+static struct client_text name_of(const struct client_call *call) {
     struct client_text name = {"", 0};
     struct client_message m;
     if (call->request.size > FRAME_PREFIX_SIZE &&
@@ -65,8 +66,15 @@ static const char *subject_of(const struct client_call *call, char out[SUBJECT_S
         const struct schema *s = client_schema(m.kind);
         if (s->count > 0 && s->fields[0].type == FIELD_TEXT) {
             memcpy(&name, (const uint8_t *)&m + s->fields[0].at, sizeof(name));
+        } else if (m.kind == CLIENT_ENTRIES && m.u.ls.prefix.size > 0) {
+            name = m.u.ls.prefix;
         }
     }
+    return name;
+}
+
+static const char *subject_of(const struct client_call *call, char out[SUBJECT_SIZE]) {
+    const struct client_text name = name_of(call);
     (void)snprintf(out, SUBJECT_SIZE, "%s%s%.*s", call->params.verb, name.size > 0 ? " " : "", (int)name.size,
                    name.bytes);
     return out;
@@ -237,6 +245,11 @@ static void end_stream(struct client_call *call, const struct system_part *syste
     client_channel_send(&call->channel, &end);
 }
 
+static bool is_plain_only(const struct client_call *call) {
+    const struct client_keyring *k = call->op.client->keyring;
+    return k && !call->op.is_gated && !(k->reads_ciphertext && call->params.effect == CLIENT_EFFECT_NONE);
+}
+
 static void send_request(struct client_call *call) {
     struct client_channel *ch = &call->channel;
     bool has_stream = call->has_body || call->params.streams;
@@ -249,7 +262,8 @@ static void send_request(struct client_call *call) {
                                         .key = call->key,
                                         .floor = call->key ? TAILQ_FIRST(&call->op.client->keyed)->key : 0,
                                         .retry = call->key != 0 && call->sent,
-                                        .accepts_chunks = call->params.accepts_chunks};
+                                        .accepts_chunks = call->params.accepts_chunks,
+                                        .plain_only = ch->conn->checks_plain && is_plain_only(call)};
     if (!has_stream) {
         request_sent(call, call->key != 0 && !ch->conn->plain);
     }
@@ -285,6 +299,14 @@ static bool is_refusal(const struct client_call *call, const struct client_frame
            (m->u.result.status != 0 || !expects_result || (call->channel.sends_stream && !call->earlier_sent));
 }
 
+/* The node's message does not know how this client would get a key, but it is better for a request with several files.
+ */
+static bool lacks_key(const struct client_call *call, int status) {
+    return status == ERR_ENCRYPTED && is_plain_only(call) && call->kind != CLIENT_COPY &&
+           call->kind != CLIENT_COMPOSE && call->kind != CLIENT_COMPOSE_PIECES &&
+           memchr(name_of(call).bytes, '/', name_of(call).size);
+}
+
 static void refused(struct client_call *call) {
     char message[CLIENT_MESSAGE_MAX + 1];
     call->refusal = client_channel_take(&call->channel);
@@ -294,6 +316,9 @@ static void refused(struct client_call *call) {
         return;
     }
     (void)snprintf(message, sizeof(message), "%.*s", (int)m->u.result.message.size, m->u.result.message.bytes);
+    if (lacks_key(call, m->u.result.status)) {
+        keyring_explain_missing(call->op.client->keyring, name_of(call), message, sizeof(message));
+    }
     /* The node has missed the upgrade or lost its member table, and will soon know better. */
     const bool lags = m->u.result.status == ERR_VERSION && call->op.client->has_seen_fs &&
                       client_response_kind(call->kind) == CLIENT_FS_REPLY;

@@ -25,9 +25,6 @@ struct commit_response {
  * the first one's result. */
 struct client_commit {
     struct client_op op;
-    struct plain_names files;
-    struct buf body; /* until the call starts */
-    bool has_id;
     struct client_op *call;
     struct commit_response *responses; /* of the spaces, and then of the marker */
     uint32_t expected, received;
@@ -126,29 +123,11 @@ static void keep_response(struct client_commit *t, const struct client_message *
     }
 }
 
-static void send_if_plain(struct client_commit *t) {
-    const struct client_call_params p = {.request = &(const struct client_message){.kind = CLIENT_COMMIT},
-                                         .verb = "txn",
-                                         .effect = t->has_id ? CLIENT_EFFECT_IDEMPOTENT : CLIENT_EFFECT_ONCE,
-                                         .body = &t->body,
-                                         .resumes = true,
-                                         .reports_unsure = true};
-    if (plain_names_check(&t->files, &t->op, "txn",
-                          "a transaction cannot include a file in an encrypted bucket; use a conditional put") == 0) {
-        (void)client_op_replace(&t->op, &t->call, client_call(t->op.client, &t->op, &p));
-        buf_release(&t->body);
-    }
-}
-
 static void commit_step(struct client_op *op) {
     struct client_commit *t = (struct client_commit *)op;
     const struct client_message *m;
     struct rows_reader rows;
     int rc = CLIENT_PENDING;
-    if (!t->call) {
-        send_if_plain(t);
-        return;
-    }
     while (op->status == CLIENT_PENDING && (rc = client_call_next(t->call, &m, &rows)) == 0) {
         if (m->kind != CLIENT_RESULT) {
             keep_response(t, m, rows);
@@ -172,8 +151,6 @@ static void commit_release(struct client_op *op) {
         free(t->responses[i].bytes);
     }
     free(t->responses);
-    plain_names_release(&t->files);
-    buf_release(&t->body);
 }
 
 /* ---- the request ------------------------------------------------------------------------------------------------ */
@@ -189,6 +166,8 @@ static bool check_params(struct client_op *op, const struct client_commit_params
         if (p->files[i].name.size > CLIENT_NAME_MAX) {
             client_op_fail(op, ERR_INVALID, "txn: a file name has more than %d bytes", CLIENT_NAME_MAX);
         }
+        keyring_require_no_key(op, "txn", p->files[i].name,
+                               "a transaction cannot include a file in an encrypted bucket; use a conditional put");
     }
     for (uint32_t i = 0; i < p->space_count && op->status == CLIENT_PENDING; i++) {
         const char *refusal = client_steps_refusal(p->spaces[i].steps, p->spaces[i].count, reason);
@@ -256,20 +235,23 @@ struct client_op *client_commit(struct client *c, struct client_op *parent, cons
     }
     t->expected = params->space_count + (params->id ? 1 : 0);
     t->responses = calloc(t->expected + 1, sizeof(*t->responses));
-    t->has_id = params->id != NULL;
-    plain_names_init(&t->files);
-    for (uint32_t i = 0; i < params->file_count; i++) {
-        plain_names_add(&t->files, c, params->files[i].name);
-    }
-    buf_init(&t->body, CLIENT_DATA_MAX);
-    int rc = t->responses ? encode(t, params, &t->body) : ERR_NOMEM;
+    struct buf body;
+    buf_init(&body, CLIENT_DATA_MAX);
+    int rc = t->responses ? encode(t, params, &body) : ERR_NOMEM;
     if (rc == ERR_NOMEM) {
         client_op_fail_as(&t->op, NULL);
     } else if (rc != 0) {
         client_op_fail(&t->op, rc, "txn: the encoded transaction exceeds 1 MiB; split it");
     } else {
-        send_if_plain(t);
+        const struct client_call_params p = {.request = &(const struct client_message){.kind = CLIENT_COMMIT},
+                                             .verb = "txn",
+                                             .effect = params->id ? CLIENT_EFFECT_IDEMPOTENT : CLIENT_EFFECT_ONCE,
+                                             .body = &body,
+                                             .resumes = true,
+                                             .reports_unsure = true};
+        (void)client_op_replace(&t->op, &t->call, client_call(c, &t->op, &p));
     }
+    buf_release(&body);
     return &t->op;
 }
 

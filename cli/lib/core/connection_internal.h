@@ -55,6 +55,7 @@ struct client_conn {
     uint32_t node;
     bool plain;
     bool sends_chunks; /* the node supports accepts_chunks of OPEN */
+    bool checks_plain; /* and plain_only; an older node has no encrypted buckets */
     void *socket;
     struct client_session *session; /* of a remote connection, once its socket has connected */
     LIST_ENTRY(client_conn) link;

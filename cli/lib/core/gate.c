@@ -1,7 +1,8 @@
 /* The entry of every operation of files.h, and so the one place where encryption begins.
  *
- * An operation in a bucket that is known to be plain is the stored operation itself. Any other is a gate: it keeps the
- * arguments while it looks up the bucket's key, and then forwards to a stored or a sealed operation. */
+ * Without a key for its bucket, an operation is the stored one itself, and the node refuses it if the bucket is
+ * encrypted. Any other is a gate: it keeps the arguments while it compares the key with the bucket's key id, and then
+ * forwards to a sealed operation, or to a stored one if the key has been removed meanwhile. */
 #include <string.h>
 
 #include "cli/lib/core/internal.h"
@@ -20,8 +21,6 @@ struct client_gate {
     enum gate_kind kind;
     struct client_op *child;
     struct key_lookup lookup;
-    bool must_be_plain; /* the request cannot be translated, so all its `names` are checked instead */
-    struct plain_names names;
     struct buf frame, body; /* the arguments point into the frame */
     struct client_message request;
     bool has_body, rewindable;
@@ -87,9 +86,7 @@ static void gate_step(struct client_op *op) {
     if (!g->child) {
         const bool lists = g->kind == GATE_LIST;
         const char *verb = lists ? "ls" : stored_verb(&g->request);
-        if (plain_names_check(&g->names, op, verb, g->request.kind == CLIENT_COPY ? NO_COPY : NO_COMPOSE) != 0 ||
-            (!g->must_be_plain &&
-             keyring_lookup(op, &g->lookup, verb, lists ? g->list.prefix : *stored_name_of(&g->request)) != 0)) {
+        if (keyring_lookup(op, &g->lookup, verb, lists ? g->list.prefix : *stored_name_of(&g->request)) != 0) {
             return;
         }
         start_child(g);
@@ -101,7 +98,6 @@ static void gate_step(struct client_op *op) {
 static void gate_release(struct client_op *op) {
     struct client_gate *g = (struct client_gate *)op;
     key_lookup_release(&g->lookup);
-    plain_names_release(&g->names);
     buf_release(&g->frame);
     buf_release(&g->body);
     buf_release(&g->end);
@@ -118,7 +114,7 @@ static struct client_gate *gate_new(struct client *c, struct client_op *parent, 
     }
     struct buf *frame = &g->frame;
     g->kind = kind;
-    plain_names_init(&g->names);
+    g->op.is_gated = true;
     buf_init(frame, SIZE_MAX);
     buf_init(&g->body, SIZE_MAX);
     buf_init(&g->end, SIZE_MAX);
@@ -146,10 +142,6 @@ static bool forwards(const struct client_gate *g) {
     return g->child && (g->op.status >= 0 || g->op.status == g->child->status);
 }
 
-static bool needs_no_gate(struct client *c, struct client_text name, bool only_reads) {
-    return !c->keyring || (only_reads && c->keyring->reads_ciphertext) || keyring_knows_plain(c, name);
-}
-
 /* ---- requests --------------------------------------------------------------------------------------------------- */
 
 static bool in_same_bucket(struct client_text a, struct client_text b) {
@@ -158,32 +150,43 @@ static bool in_same_bucket(struct client_text a, struct client_text b) {
     return slash && b.size >= size && memcmp(a.bytes, b.bytes, size) == 0;
 }
 
-static void add_other_names(struct client_gate *g) {
+/* A request with names that cannot be translated. It fails before it is sent if one of them has a key. */
+static struct client_op *plain_request(struct client *c, struct client_op *parent, struct client_message *m,
+                                       const struct buf *body) {
+    struct client_op *op = stored_request(c, parent, m, body);
+    const char *verb = stored_verb(m), *remedy = body ? NO_COMPOSE : NO_COPY;
     struct cbor_reader r;
     struct piece piece;
-    const char *lines = (const char *)g->body.bytes;
-    if (g->request.kind == CLIENT_COPY) {
-        plain_names_add(&g->names, g->op.client, g->request.u.copy.to);
+    if (!op) {
+        return NULL;
     }
-    cbor_reader_init(&r, g->body.bytes, g->body.size);
-    while (g->request.kind == CLIENT_COMPOSE_PIECES && piece_next(&r, &piece)) {
-        plain_names_add(&g->names, g->op.client, (struct client_text){piece.name.bytes, piece.name.size});
+    keyring_require_no_key(op, verb, *stored_name_of(m), remedy);
+    if (!body) {
+        keyring_require_no_key(op, verb, m->u.copy.to, remedy);
+        return op;
     }
-    for (size_t at = 0, size; g->request.kind == CLIENT_COMPOSE && at < g->body.size; at += size + 1) {
-        const char *newline = memchr(lines + at, '\n', g->body.size - at);
-        size = newline ? (size_t)(newline - lines) - at : g->body.size - at;
-        plain_names_add(&g->names, g->op.client, (struct client_text){lines + at, size});
+    const char *lines = (const char *)body->bytes;
+    cbor_reader_init(&r, body->bytes, body->size);
+    while (m->kind == CLIENT_COMPOSE_PIECES && piece_next(&r, &piece)) {
+        keyring_require_no_key(op, verb, (struct client_text){piece.name.bytes, piece.name.size}, remedy);
     }
+    for (size_t at = 0, size; m->kind == CLIENT_COMPOSE && at < body->size; at += size + 1) {
+        const char *newline = memchr(lines + at, '\n', body->size - at);
+        size = newline ? (size_t)(newline - lines) - at : body->size - at;
+        keyring_require_no_key(op, verb, (struct client_text){lines + at, size}, remedy);
+    }
+    return op;
 }
 
 struct client_op *client_file_request(struct client *c, struct client_op *parent, const struct client_message *request,
                                       const struct buf *body) {
     struct client_message m = *request;
     const struct client_text *name = stored_name_of(&m);
-    const bool composes = m.kind == CLIENT_COMPOSE || m.kind == CLIENT_COMPOSE_PIECES;
-    const bool crosses = m.kind == CLIENT_COPY && !in_same_bucket(m.u.copy.from, m.u.copy.to);
-    if (!c->keyring || !name || (body && body->error) ||
-        (!composes && !crosses && needs_no_gate(c, *name, m.kind == CLIENT_STAT || m.kind == CLIENT_STORED_SIZE))) {
+    if (m.kind == CLIENT_COMPOSE || m.kind == CLIENT_COMPOSE_PIECES ||
+        (m.kind == CLIENT_COPY && !in_same_bucket(m.u.copy.from, m.u.copy.to))) {
+        return plain_request(c, parent, &m, body);
+    }
+    if (!name || (body && body->error) || keyring_lacks_key(c, *name)) {
         return stored_request(c, parent, request, body);
     }
     struct client_gate *g = gate_new(c, parent, GATE_REQUEST, request);
@@ -194,12 +197,8 @@ struct client_op *client_file_request(struct client *c, struct client_op *parent
     if (body) {
         buf_append(&g->body, body->bytes, body->size);
     }
-    g->must_be_plain = composes || crosses;
     if (g->body.error) {
         client_op_fail_as(&g->op, NULL);
-    } else if (g->must_be_plain) {
-        plain_names_add(&g->names, c, *name);
-        add_other_names(g);
     }
     return &g->op;
 }
@@ -225,7 +224,7 @@ struct client_op *client_guard(struct client *c, struct client_op *parent, const
 
 struct client_op *client_put(struct client *c, struct client_op *parent, const struct client_message *request,
                              bool rewindable) {
-    if (needs_no_gate(c, request->u.put.name, false)) {
+    if (keyring_lacks_key(c, request->u.put.name)) {
         return stored_put(c, parent, request, rewindable);
     }
     struct client_gate *g = gate_new(c, parent, GATE_PUT, request);
@@ -271,7 +270,7 @@ int client_put_result(struct client_op *op, const struct client_message **ret_re
 /* ---- downloads -------------------------------------------------------------------------------------------------- */
 
 struct client_op *client_get(struct client *c, struct client_op *parent, const struct client_get_params *params) {
-    if (needs_no_gate(c, params->request->u.get.name, true)) {
+    if (keyring_lacks_key(c, params->request->u.get.name)) {
         return stored_get(c, parent, params);
     }
     struct client_gate *g = gate_new(c, parent, GATE_GET, params->request);
@@ -309,7 +308,7 @@ int client_get_read(struct client_op *op, const uint8_t **ret_bytes, size_t *ret
 /* ---- listings --------------------------------------------------------------------------------------------------- */
 
 struct client_op *client_list(struct client *c, struct client_op *parent, const struct client_list_params *params) {
-    if (needs_no_gate(c, params->prefix, true)) {
+    if (keyring_lacks_key(c, params->prefix)) {
         return stored_list(c, parent, params);
     }
     struct client_gate *g = gate_new(c, parent, GATE_LIST, NULL);

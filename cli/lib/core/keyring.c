@@ -45,11 +45,11 @@ static bool is_known(struct client *c, const char *bucket, const uint8_t id[BUCK
     return c->now_ms < k->until_ms && strcmp(k->name, bucket) == 0 && memcmp(k->key_id, id, sizeof(k->key_id)) == 0;
 }
 
-static void remember(struct client *c, const struct name *n, const uint8_t id[BUCKET_KEY_ID_SIZE]) {
+static void remember(struct client *c, const struct name *n, const uint8_t id[BUCKET_KEY_ID_SIZE], uint64_t for_ms) {
     struct client_known_bucket *k = slot_of(c, n->bucket);
     memcpy(k->name, n->bucket, n->bucket_size + 1);
     memcpy(k->key_id, id, sizeof(k->key_id));
-    k->until_ms = c->now_ms + KNOWN_MS;
+    k->until_ms = c->now_ms + for_ms;
 }
 
 /* An unreachable directory may hold a key, unless this client has found none there before. */
@@ -79,27 +79,42 @@ void key_pin_release(struct key_pin *pin) {
     bucket_key_release(&pin->key);
 }
 
-/* Keys are not cached, so one that was stored a moment ago is used. */
-bool keyring_knows_plain(struct client *c, struct client_text name) {
-    char error[CLIENT_ERROR_MAX];
-    struct bucket_key key;
-    struct name n;
-    if (!c->keyring || !bucket_of(name, &n)) {
-        return true;
-    }
-    const bool is_plain = is_known(c, n.bucket, no_id) && keyring_load(c, n.bucket, &key, error) == ERR_NOT_FOUND;
-    bucket_key_release(&key);
-    return is_plain;
-}
-
-/* ---- a lookup --------------------------------------------------------------------------------------------------- */
-
 static int fail(struct client_op *owner, int status, const char *verb, struct client_text name, const char *cause) {
     char shown[NAME_SHOWN_SIZE];
     name_show(name.bytes, name.size, shown);
     client_op_fail(owner, status, "%s %s: %s", verb, shown, cause);
     return status;
 }
+
+/* Returns as keyring_load. Keys are not cached, so one that was stored a moment ago is used. */
+static int find_key(struct client *c, struct client_text name, char error[CLIENT_ERROR_MAX]) {
+    struct bucket_key key;
+    struct name n;
+    if (!c->keyring || !bucket_of(name, &n)) {
+        return ERR_NOT_FOUND;
+    }
+    const int rc = keyring_load(c, n.bucket, &key, error);
+    bucket_key_release(&key);
+    if (rc == ERR_NOT_FOUND && !is_known(c, n.bucket, no_id)) {
+        remember(c, &n, no_id, 0); /* only for keyring_load, because no node has confirmed it */
+    }
+    return rc;
+}
+
+bool keyring_lacks_key(struct client *c, struct client_text name) {
+    char error[CLIENT_ERROR_MAX];
+    return find_key(c, name, error) == ERR_NOT_FOUND;
+}
+
+void keyring_require_no_key(struct client_op *op, const char *verb, struct client_text name, const char *remedy) {
+    char error[CLIENT_ERROR_MAX];
+    const int rc = find_key(op->client, name, error);
+    if (rc != ERR_NOT_FOUND) {
+        (void)fail(op, rc ? rc : ERR_ENCRYPTED, verb, name, rc ? error : remedy);
+    }
+}
+
+/* ---- a lookup --------------------------------------------------------------------------------------------------- */
 
 /* The lookup reads the partition that the request needs anyway, so an unavailable arc affects no further names. */
 static unsigned partition_of(const struct key_lookup *l, struct name *n, struct client_text name) {
@@ -123,14 +138,10 @@ static int request_id(struct client_op *owner, struct key_lookup *l, const char 
 }
 
 static int fail_for_id(struct client_op *owner, const struct key_lookup *l, const char *bucket, const uint8_t *id) {
-    const char *refusal = owner->client->keyring->refusal;
-    if (!l->has_key && refusal) {
-        client_op_fail(owner, ERR_ENCRYPTED, "bucket %s is encrypted, and %s", bucket, refusal);
-    } else if (!l->has_key) {
-        client_op_fail(owner, ERR_ENCRYPTED,
-                       "bucket %s is encrypted, and its key is missing on this machine; run 'shoal bucket key import "
-                       "%s' with the recovery key",
-                       bucket, bucket);
+    char error[CLIENT_ERROR_MAX];
+    if (!l->has_key) {
+        keyring_explain_missing(owner->client->keyring, client_text_of(bucket), error, sizeof(error));
+        client_op_fail(owner, ERR_ENCRYPTED, "%s", error);
     } else if (bucket_key_id_is_set(id)) {
         client_op_fail(owner, ERR_ENCRYPTED,
                        "this machine has the wrong key for bucket %s; run 'shoal bucket key forget %s', and import the "
@@ -181,7 +192,7 @@ static int take_id(struct client_op *owner, struct key_lookup *l, const struct n
     }
     const uint8_t *id = rc == 0 ? m->u.bucket.change.key_id : no_id;
     if (memcmp(id, l->has_key ? l->key.id : no_id, BUCKET_KEY_ID_SIZE) == 0) {
-        remember(owner->client, n, id);
+        remember(owner->client, n, id, KNOWN_MS);
         client_op_free(l->call);
         l->call = NULL;
         resume_in_order(owner->client);
@@ -247,62 +258,38 @@ int keyring_lookup(struct client_op *owner, struct key_lookup *l, const char *ve
     return request_id(owner, l, n.bucket, partition_of(l, &n, name), verb);
 }
 
-/* ---- names that must be plain ----------------------------------------------------------------------------------- */
-
-void plain_names_init(struct plain_names *p) {
-    *p = (struct plain_names){0};
-    buf_init(&p->names, SIZE_MAX);
-}
-
-void plain_names_add(struct plain_names *p, struct client *c, struct client_text name) {
-    if (!keyring_knows_plain(c, name)) {
-        buf_append(&p->names, name.bytes, name.size);
-        buf_append(&p->names, "", 1);
-    }
-}
-
-int plain_names_check(struct plain_names *p, struct client_op *owner, const char *verb, const char *remedy) {
-    if (p->names.error) {
-        client_op_fail_as(owner, NULL);
-        return ERR_NOMEM;
-    }
-    while (p->checked < p->names.size) {
-        const struct client_text name = client_text_of((const char *)p->names.bytes + p->checked);
-        const int rc = keyring_lookup(owner, &p->lookup, verb, name);
-        if (rc != 0 || p->lookup.has_key) {
-            return rc ? rc : fail(owner, ERR_ENCRYPTED, verb, name, remedy);
-        }
-        p->checked += name.size + 1;
-    }
-    return 0;
-}
-
-void plain_names_release(struct plain_names *p) {
-    buf_release(&p->names);
-    key_lookup_release(&p->lookup);
-}
+/* ---- a check without a request ---------------------------------------------------------------------------------- */
 
 struct plain_check {
     struct client_op op;
-    struct plain_names names;
+    struct key_lookup lookup;
+    size_t size;
+    char name[];
 };
 
 static void check_step(struct client_op *op) {
-    if (plain_names_check(&((struct plain_check *)op)->names, op, "check", "the bucket is encrypted") == 0) {
+    struct plain_check *p = (struct plain_check *)op;
+    const struct client_text name = {p->name, p->size};
+    if (keyring_lookup(op, &p->lookup, "check", name) != 0) {
+        return;
+    }
+    if (p->lookup.has_key) {
+        (void)fail(op, ERR_ENCRYPTED, "check", name, "the bucket is encrypted");
+    } else {
         client_op_finish(op);
     }
 }
 
 static void check_release(struct client_op *op) {
-    plain_names_release(&((struct plain_check *)op)->names);
+    key_lookup_release(&((struct plain_check *)op)->lookup);
 }
 
 struct client_op *client_check_plain(struct client *c, struct client_text name) {
     static const struct client_op_type type = {.step = check_step, .release = check_release};
-    struct plain_check *p = client_op_new(c, NULL, &type, sizeof(*p));
+    struct plain_check *p = client_op_new(c, NULL, &type, sizeof(*p) + name.size);
     if (p) {
-        plain_names_init(&p->names);
-        plain_names_add(&p->names, c, name);
+        p->size = name.size;
+        memcpy(p->name, name.bytes, name.size);
     }
     return p ? &p->op : NULL;
 }

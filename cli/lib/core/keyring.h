@@ -1,7 +1,10 @@
-/* Decides whether a bucket is encrypted, before any of its names is sent. A client without a keyring sees every bucket
- * as it is stored. */
+/* Decides whether to encrypt for a bucket. Without a key for it, requests are sent at once with `plain_only`
+ * (node/wire/multiplex.h). A client without a keyring sees every bucket as it is stored. */
 #ifndef SHOAL_CLIENT_KEYRING_H
 #define SHOAL_CLIENT_KEYRING_H
+
+#include <stdio.h>
+#include <string.h>
 
 #include "cli/lib/core/files.h"
 #include "crypto/bucket_key.h"
@@ -14,6 +17,21 @@ struct client_keyring {
     const char *refusal;                /* without `load`: the cause and the remedy for an encrypted bucket */
     bool reads_ciphertext;              /* only changes are refused */
 };
+
+/* Writes the error for a name in an encrypted bucket whose key this client lacks. */
+static inline void keyring_explain_missing(const struct client_keyring *k, struct client_text name, char *out,
+                                           size_t size) {
+    const char *slash = memchr(name.bytes, '/', name.size);
+    const int length = (int)(slash ? (size_t)(slash - name.bytes) : name.size);
+    if (k->refusal) {
+        (void)snprintf(out, size, "bucket %.*s is encrypted, and %s", length, name.bytes, k->refusal);
+    } else {
+        (void)snprintf(out, size,
+                       "bucket %.*s is encrypted, and its key is missing on this machine; run 'shoal bucket key import "
+                       "%.*s' with the recovery key",
+                       length, name.bytes, length, name.bytes);
+    }
+}
 
 /* The keyring must outlive the client, and may be NULL. */
 void client_set_keyring(struct client *c, const struct client_keyring *keyring);
@@ -48,24 +66,15 @@ void key_lookup_release(struct key_lookup *l);
 /* Until this time, a driver should keep running to send the requests that wait for a lookup. 0: there are none. */
 uint64_t keyring_busy_until_ms(const struct client *c);
 
-/* Whether the bucket of this name or prefix is known not to be encrypted, so that no lookup is needed. */
-bool keyring_knows_plain(struct client *c, struct client_text name);
+/* Whether this machine certainly has no key for the bucket of this name or prefix. */
+bool keyring_lacks_key(struct client *c, struct client_text name);
+/* For a name that a request would send as it is. Fails `op` with this remedy if there is a key for its bucket. */
+void keyring_require_no_key(struct client_op *op, const char *verb, struct client_text name, const char *remedy);
 /* For the step of `owner`. Returns 0 when `has_key` tells whether the name's bucket is encrypted, or CLIENT_PENDING. It
  * fails the owner and returns the error if the key is missing or is not the bucket's. */
 int keyring_lookup(struct client_op *owner, struct key_lookup *l, const char *verb, struct client_text name);
 
-/* Names that a request would send as they are. */
-struct plain_names {
-    struct buf names; /* each is terminated */
-    size_t checked;
-    struct key_lookup lookup;
-};
-void plain_names_init(struct plain_names *p);
-void plain_names_add(struct plain_names *p, struct client *c, struct client_text name);
-/* As keyring_lookup for each name, but fails with this remedy if one is in an encrypted bucket. */
-int plain_names_check(struct plain_names *p, struct client_op *owner, const char *verb, const char *remedy);
-void plain_names_release(struct plain_names *p);
-/* An operation that only checks one name. */
+/* An operation that fails if the name's bucket is encrypted. It does not send the name. */
 struct client_op *client_check_plain(struct client *c, struct client_text name);
 
 #endif

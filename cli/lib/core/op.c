@@ -184,6 +184,7 @@ void *client_op_new(struct client *c, struct client_op *parent, const struct cli
                              .type = type,
                              .client = c,
                              .parent = parent,
+                             .is_gated = parent && parent->is_gated,
                              .timer.fire = timer_fired,
                              .deadline.fire = deadline_passed};
     if (parent) {

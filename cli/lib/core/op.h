@@ -37,7 +37,8 @@ struct client_op {
     struct client *client;
     struct client_op *parent;
     char *error;
-    bool changes; /* it has sent a request that may change the swarm */
+    bool changes;  /* it has sent a request that may change the swarm */
+    bool is_gated; /* it or an ancestor has compared the local key with the bucket's (gate.c) */
     bool detached, runnable, ready;
     struct timer timer, deadline;
     LIST_HEAD(, client_op) children;

@@ -395,12 +395,14 @@ static int number_by_key(struct command *c, const struct idempotency_key *key) {
     return rc;
 }
 
-void groups_command_once(struct groups *g, uint32_t group, struct command *c, const struct idempotency_key *key,
-                         uint64_t timeout_ms, groups_command_cb *cb, void *ctx) {
+struct group_call *groups_command_once(struct groups *g, uint32_t group, struct command *c,
+                                       const struct idempotency_key *key, uint64_t timeout_ms, groups_command_cb *cb,
+                                       void *ctx) {
     if (key->key == 0) {
         groups_sequence(g, c);
-        command_begin(g, group, c, timeout_ms, cb, ctx)->seq = c->seq;
-        return;
+        struct group_call *call = command_begin(g, group, c, timeout_ms, cb, ctx);
+        call->seq = c->seq;
+        return call;
     }
     int rc = number_by_key(c, key);
     struct group_call *call = command_begin(g, group, c, timeout_ms, cb, ctx);
@@ -408,4 +410,17 @@ void groups_command_once(struct groups *g, uint32_t group, struct command *c, co
     if (key->retry && call->status == 0) {
         mark_as_retry(call);
     }
+    return call;
+}
+
+void groups_call_hold(struct group_call *call) {
+    CHECK(call->attempts == 0);
+    timer_stop(call->groups->params.timers, &call->timer);
+}
+
+void groups_call_resume(void *call, int status) {
+    struct group_call *c = call;
+    CHECK(c->attempts == 0 && c->timer.slot == 0);
+    c->status = c->status ? c->status : status;
+    timer_start(c->groups->params.timers, &c->timer, clock_now_ms(c->groups->params.clock));
 }
