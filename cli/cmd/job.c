@@ -1,4 +1,5 @@
 /* shoal job: adds services and periodic jobs, and inspects and controls jobs of any kind. */
+#include <getopt.h>
 #include <inttypes.h>
 #include <pwd.h>
 #include <stdlib.h>
@@ -6,8 +7,11 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cli/jobs/job_file.h"
 #include "cli/jobs/job_logs.h"
+#include "cli/jobs/job_metrics.h"
 #include "cli/jobs/job_print.h"
+#include "cli/jobs/kept_inputs.h"
 #include "cli/jobs/submit_files.h"
 #include "cli/jobs/submit_key.h"
 #include "cli/jobs/time_zone.h"
@@ -20,6 +24,7 @@
 #include "crypto/digest.h"
 
 #define EXPLAIN_AFTER_MS 2000 /* without a change in the pool */
+#define HEALTHY_DEFAULT_MS 10000
 
 struct job_command {
     struct submit_args args;
@@ -45,24 +50,37 @@ static int find_job(struct job_command *j) {
     return CLI_DONE;
 }
 
-/* Waits for a view of at least this revision, and finds the job in it if there is a name. */
-static int open_view(struct job_command *j, uint64_t revision) {
+/* Waits for a view of at least this revision. */
+static int open_pool(struct job_command *j, uint64_t revision) {
     int exit_code = j->shoal ? CLI_DONE : cli_connect(j->args.cli, NULL, -1, &j->shoal), rc;
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
+    shoal_op_free(j->view);
     j->view = shoal_pool_watch(j->shoal, j->args.pool);
     do {
         rc = shoal_pool_next(j->view, &j->revision);
     } while (rc == 0 && j->revision < revision);
-    return rc ? cli_report(j->view, rc) : j->name ? find_job(j) : CLI_DONE;
+    return rc ? cli_report(j->view, rc) : CLI_DONE;
 }
 
-static void explain_wait(struct job_command *j) {
+static int open_view(struct job_command *j, uint64_t revision) {
+    const int exit_code = open_pool(j, revision);
+    return exit_code ? exit_code : find_job(j);
+}
+
+static void explain_wait(struct job_command *j, bool gives_up) {
     const struct shoal_job_info *job;
-    if (!j->explained && shoal_pool_job(j->view, j->name, 0, &job) == 0 && job->pending > 0 &&
-        (job->running == 0 || job->spec->kind == SHOAL_SERVICE)) {
+    if (shoal_pool_job(j->view, j->name, 0, &job) != 0) {
+        return;
+    }
+    const bool is_service = job->spec->kind == SHOAL_SERVICE;
+    if (!j->explained && ((job->pending > 0 && (job->running == 0 || is_service)) || (is_service && job->obstacle))) {
         j->explained = job_print_obstacles(j->view, j->name);
+    }
+    const struct job_history history = job_history(j->view, job);
+    if (gives_up && is_service && history.result[0] != '\0') {
+        cli_error("job %s has an instance that is not ready: %s", j->name, history.result);
     }
 }
 
@@ -75,7 +93,7 @@ static int await(struct job_command *j, bool (*reached)(struct job_command *j), 
             return exit_code;
         }
         if (rc == SHOAL_PENDING || left_ms == 0) {
-            explain_wait(j);
+            explain_wait(j, left_ms == 0);
         }
         if (left_ms == 0) {
             cli_error("job %s has not %s within the time of --wait; see 'shoal job show %s'", j->name, goal, j->name);
@@ -138,8 +156,15 @@ static int job_key(struct job_command *j) {
 }
 
 static int job_ls(struct job_command *j) {
-    const int exit_code = open_view(j, 0);
-    if (exit_code == CLI_DONE) {
+    const bool as_metrics = cli_given(j->args.cli, "metrics");
+    if (cli_check_options(j->args.cli, "with --metrics", as_metrics ? cli_given(j->args.cli, "json all") : 0, 0) ==
+        CLI_STOP) {
+        return CLI_USAGE;
+    }
+    const int exit_code = open_pool(j, 0);
+    if (exit_code == CLI_DONE && as_metrics) {
+        job_metrics_print(j->view, j->args.pool ? j->args.pool : "default");
+    } else if (exit_code == CLI_DONE) {
         job_print_list(j->view, cli_given(j->args.cli, "all"), j->args.json);
     }
     return exit_code ? exit_code : cli_finish_output();
@@ -147,6 +172,15 @@ static int job_ls(struct job_command *j) {
 
 static int job_show(struct job_command *j) {
     job_print_details(j->view, j->name, j->args.json);
+    return cli_finish_output();
+}
+
+static int job_export(struct job_command *j) {
+    if (j->job->spec->kind == SHOAL_BATCH) {
+        cli_error("job %s comes from 'shoal run'; only services and periodic jobs can be exported", j->name);
+        return CLI_PRECONDITION;
+    }
+    job_file_print(j->job->spec);
     return cli_finish_output();
 }
 
@@ -165,6 +199,14 @@ static bool has_finished(struct job_command *j) {
 static bool is_ready(struct job_command *j) {
     return has_finished(j) || (j->job->ready >= j->job->spec->count && j->job->running <= j->job->spec->count &&
                                j->job->outdated == 0 && j->job->pending == 0);
+}
+
+/* After a rollback it waits for the old version, if an agent can start that. */
+static bool has_settled(struct job_command *j) {
+    if (j->job->update_failure && (!j->job->rolled_back || j->job->obstacle)) {
+        return true;
+    }
+    return is_ready(j) && !j->job->updating;
 }
 
 /* Sets `task` to the first finished run from `awaited` on. */
@@ -186,9 +228,14 @@ static int job_wait(struct job_command *j) {
     for (size_t i = 0; kind == SHOAL_PERIODIC && shoal_pool_task(j->view, j->name, i, &task) == 0; i++) {
         j->awaited = job_state_is_final(task->state) && task->task >= j->awaited ? task->task + 1 : j->awaited;
     }
-    int exit_code = kind == SHOAL_SERVICE    ? await(j, is_ready, "become ready")
+    int exit_code = kind == SHOAL_SERVICE    ? await(j, has_settled, "become ready")
                     : kind == SHOAL_PERIODIC ? await(j, run_has_finished, "finished a run")
                                              : await(j, has_finished, "finished");
+    if ((exit_code == CLI_DONE || exit_code == JOB_EXIT_TIMEOUT) && find_job(j) == CLI_DONE && j->job->update_failure) {
+        cli_error("job %s: the update has failed%s: %s; see 'shoal job logs %s'", j->name,
+                  j->job->rolled_back ? ", and was rolled back" : "", j->job->update_failure, j->name);
+        return print_result(j, CLI_FAILED);
+    }
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
@@ -232,7 +279,11 @@ static int job_restart(struct job_command *j) {
     j->awaited = j->revision;
     int exit_code = cli_finish(shoal_job_restart(j->shoal, j->args.pool, j->name));
     exit_code = exit_code ? exit_code : await(j, has_restarted, "restarted");
-    return exit_code ? exit_code : job_wait(j);
+    if (exit_code == CLI_DONE && has_finished(j)) {
+        cli_error("job %s was stopped during its restart", j->name);
+        exit_code = CLI_FAILED;
+    }
+    return exit_code ? exit_code : print_result(j, CLI_DONE);
 }
 
 static int job_stop(struct job_command *j) {
@@ -312,7 +363,7 @@ static int check_kind(struct job_command *j, char zone_rules[TIME_ZONE_RULES_MAX
     struct shoal_job_spec *spec = &j->args.spec;
     uint64_t next_ms;
     spec->kind = spec->schedule ? SHOAL_PERIODIC : SHOAL_SERVICE;
-    const char *refused = spec->schedule ? "count check check-every exclusive wait" : "time-zone tries out";
+    const char *refused = spec->schedule ? "count check check-every exclusive min-healthy wait" : "time-zone tries out";
     if (cli_check_options(j->args.cli, spec->schedule ? "with --cron" : "without --cron",
                           cli_given(j->args.cli, refused), 0) == CLI_STOP) {
         return CLI_STOP;
@@ -330,17 +381,51 @@ static int check_kind(struct job_command *j, char zone_rules[TIME_ZONE_RULES_MAX
 
 static int report_added(struct job_command *j, const struct shoal_submission *submission) {
     char next[FORMAT_TIME_MAX];
-    int exit_code = open_view(j, submission->revision);
-    if (exit_code == CLI_DONE && !j->args.json) {
-        const uint64_t next_ms = job_next_ms(j->job);
-        format_time(next_ms, next);
-        printf("%s job %s%s%s\n", submission->updated ? "updated" : "added", j->name,
-               next_ms != 0 ? "; its next run is at " : "", next_ms != 0 ? next : "");
-    }
+    const int exit_code = open_view(j, submission->revision);
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
+    const uint64_t next_ms = j->job->obstacle ? 0 : job_next_ms(j->job);
+    format_time(next_ms, next);
+    if (!j->args.json) {
+        printf("%s job %s%s%s\n",
+               submission->unchanged ? "unchanged"
+               : submission->updated ? "updated"
+                                     : "added",
+               j->name, next_ms != 0 ? "; its next run is at " : "", next_ms != 0 ? next : "");
+        (void)fflush(stdout);
+    }
+    if (j->job->obstacle) {
+        cli_error("warning: job %s cannot start until an agent fits: %s", j->name, j->job->obstacle);
+    }
+    if (submission->guarded && !submission->rolls_back) {
+        cli_error("warning: this update cannot be rolled back, because the last good version has another key");
+    }
     return cli_given(j->args.cli, "wait") ? job_wait(j) : print_result(j, CLI_DONE);
+}
+
+/* By default, the healthy times of all instances take at most half of the time of --wait. */
+static uint64_t healthy_time_ms(const struct submit_args *a) {
+    const uint64_t share_ms = 1 + a->wait_ms / 2 / (a->spec.count ? a->spec.count : 1);
+    return a->parsed.healthy_ms ? a->parsed.healthy_ms : share_ms < HEALTHY_DEFAULT_MS ? share_ms : HEALTHY_DEFAULT_MS;
+}
+
+static int submit(struct job_command *j, const struct shoal_job_secret *secret, struct shoal_job_pin *pins) {
+    struct submit_args *a = &j->args;
+    const struct shoal_submission *submission;
+    const struct shoal_job_info *old;
+    struct kept_inputs kept;
+    kept_inputs_init(&kept, shoal_pool_job(j->view, j->name, 0, &old) == 0 ? old : NULL, pins, a->inputs.count);
+    a->spec.pins = pins;
+    a->spec.healthy_ms = a->spec.kind == SHOAL_SERVICE ? healthy_time_ms(a) : 0;
+    struct shoal_op *op = shoal_job_submit(j->shoal, a->pool, &a->spec, secret);
+    const int rc = shoal_job_submission(op, &submission);
+    if (rc != 0) {
+        const int exit_code = cli_report(op, rc);
+        return rc == SHOAL_ERR_INVALID ? CLI_USAGE : exit_code;
+    }
+    kept_inputs_store(&kept, j->shoal, &a->spec, submission);
+    return report_added(j, submission);
 }
 
 static int job_add(struct job_command *j) {
@@ -348,7 +433,6 @@ static int job_add(struct job_command *j) {
     char zone_rules[TIME_ZONE_RULES_MAX];
     struct shoal_job_secret secret;
     struct shoal_job_pin *pins = NULL;
-    const struct shoal_submission *submission;
     a->spec.name = j->name;
     if (check_kind(j, zone_rules) == CLI_STOP || submit_args_finish(a, 2) == CLI_STOP ||
         submit_files_check(a, NULL) == CLI_STOP) {
@@ -356,15 +440,32 @@ static int job_add(struct job_command *j) {
     }
     int exit_code = submit_key_load(a->key_path, &secret) ? cli_connect(a->cli, NULL, -1, &j->shoal) : CLI_FAILED;
     exit_code = exit_code ? exit_code : submit_files_pin(a, NULL, j->shoal, &pins);
+    /* Only the inputs need the present job. The submission reports an invalid pool. */
+    j->view = exit_code == CLI_DONE ? shoal_pool_watch(j->shoal, a->pool) : NULL;
     if (exit_code == CLI_DONE) {
-        a->spec.pins = pins;
-        struct shoal_op *op = shoal_job_submit(j->shoal, a->pool, &a->spec, &secret);
-        const int rc = shoal_job_submission(op, &submission);
-        exit_code = rc ? cli_report(op, rc) : report_added(j, submission);
-        exit_code = rc == SHOAL_ERR_INVALID ? CLI_USAGE : exit_code;
+        (void)shoal_pool_next(j->view, NULL);
+        exit_code = submit(j, &secret, pins);
     }
     explicit_bzero(&secret, sizeof(secret));
     free(pins);
+    return exit_code;
+}
+
+/* The file becomes the command line of 'add', so both have the same options and the same checks. */
+static int job_apply(struct job_command *j) {
+    struct cli_args *cli = j->args.cli;
+    struct submit_list words = {0};
+    int exit_code = CLI_USAGE;
+    if (job_file_read(j->name, &words)) {
+        cli->argc = (int)words.count;
+        cli->argv = words.items;
+        cli->rows.count = 0;
+        optind = 0;
+        const bool is_valid = cli_parse(cli, j) == CLI_END;
+        j->name = is_valid ? cli->operands[1] : NULL;
+        exit_code = is_valid ? job_add(j) : cli->exit;
+    }
+    submit_list_release(&words);
     return exit_code;
 }
 
@@ -378,7 +479,9 @@ static const struct job_verb {
 } VERBS[] = {
     {"key", job_key, "key json", false, false},
     {"add", job_add, NULL, true, false},
-    {"ls", job_ls, "pool json all", false, false},
+    {"apply", job_apply, "pool json key wait", true, false},
+    {"export", job_export, "pool json", true, true},
+    {"ls", job_ls, "pool json all metrics", false, false},
     {"show", job_show, "pool json", true, true},
     {"logs", job_logs, "pool json follow task", true, true},
     {"wait", job_wait, "pool json wait", true, true},
@@ -401,16 +504,20 @@ static const struct job_verb *read_arguments(struct job_command *j) {
         verb = strcmp(cli->operands[0], VERBS[i].name) == 0 ? &VERBS[i] : verb;
     }
     if (!verb) {
-        return cli_refuse(cli, "job: expected key, add, ls, show, logs, wait, run, restart, stop, move or rm"), NULL;
+        return cli_refuse(
+                   cli, "job: expected key, add, apply, export, ls, show, logs, wait, run, restart, stop, move or rm"),
+               NULL;
     }
     if (verb->has_name &&
         cli->operand_count - (verb->run == job_add && cli->after_dashes > 0 ? cli->after_dashes : 0) < 2) {
-        return cli_refuse(cli, "job %s: the name of the job is missing", verb->name), NULL;
+        return cli_refuse(cli, "job %s: the name of the %s is missing", verb->name,
+                          verb->run == job_apply ? "file" : "job"),
+               NULL;
     }
     (void)snprintf(where, sizeof(where), "with '%s'", verb->name);
     j->name = verb->has_name ? cli->operands[1] : NULL;
     const uint64_t refused =
-        verb->options ? cli_given_except(cli, verb->options) : cli_given(cli, "all follow task to");
+        verb->options ? cli_given_except(cli, verb->options) : cli_given(cli, "all metrics follow task to");
     return cli_expect_operands(cli, 1, verb->run == job_add ? cli->argc : 1 + verb->has_name) == CLI_END &&
                    cli_check_options(cli, where, refused, 0) == CLI_END
                ? verb
@@ -440,6 +547,8 @@ static const struct cli_option options[] = {
      CLI_FIELD(submit_read_setting, struct submit_list, struct job_command, args.settings)},
     {"check-every", 0, "TIME", "Wait TIME between checks.",
      CLI_FIELD(submit_read_setting, struct submit_list, struct job_command, args.settings)},
+    {"min-healthy", 0, "TIME", "Continue an update when a new instance has been ready for TIME (default 10s).",
+     CLI_FIELD(submit_read_setting, struct submit_list, struct job_command, args.settings)},
     {"exclusive", 0, NULL, "Stop an instance whose agent loses the swarm, so that two never overlap.",
      CLI_FLAG(struct job_command, args.spec.exclusive)},
     {"cron", 0, "SCHEDULE", "Run COMMAND periodically: '0 3 * * *', @daily or '@every 90s'.",
@@ -448,6 +557,7 @@ static const struct cli_option options[] = {
      CLI_TEXT(struct job_command, args.spec.zone)},
     {CLI_INCLUDE(submit_options, struct job_command, args)},
     {"all", 0, NULL, "List the finished jobs of 'shoal run' too.", CLI_NO_FIELD},
+    {"metrics", 0, NULL, "List the jobs as metrics, in the text format of Prometheus.", CLI_NO_FIELD},
     {"follow", 'f', NULL, "Keep printing new output until the job has finished.", CLI_NO_FIELD},
     {"task", 0, "N", "Select one task or instance, numbered from 0.", CLI_COUNT(struct job_command, task, 0, INT64_MAX),
      SUBMIT_TAKES("a number from 'shoal job show'")},
@@ -463,8 +573,9 @@ const struct cli_command command_job = {
     .synopsis = "  shoal job [--json] key [--key FILE]\n"
                 "  shoal job [-d DIR] [--json] add NAME [--count N] [--check CHECK] [OPTION...] -- COMMAND...\n"
                 "  shoal job [-d DIR] [--json] add NAME --cron SCHEDULE [--time-zone ZONE] [OPTION...] -- COMMAND...\n"
-                "  shoal job [-d DIR] [--json] ls [--all]\n"
-                "  shoal job [-d DIR] [--json] show|rm NAME\n"
+                "  shoal job [-d DIR] [--json] apply FILE [--wait TIME]\n"
+                "  shoal job [-d DIR] [--json] ls [--all|--metrics]\n"
+                "  shoal job [-d DIR] [--json] show|export|rm NAME\n"
                 "  shoal job [-d DIR] [--json] logs NAME [-f] [--task N]\n"
                 "  shoal job [-d DIR] [--json] wait|run|restart|stop NAME [--wait TIME]\n"
                 "  shoal job [-d DIR] [--json] move NAME [--task N] [--to AGENT] [--wait TIME]\n",
@@ -472,12 +583,13 @@ const struct cli_command command_job = {
     .description =
         "'key' creates your signing key unless it exists, and prints the line for the agents' trust file.\n\n"
         "'add' with the name of an existing job replaces all its options and resumes it. A service is updated\n"
-        "one instance at a time. With --port, service discovery lists it under NAME.\n\n"
+        "one instance at a time, and rolled back if a new one ends. With --port, service discovery lists it\n"
+        "under NAME. 'export' prints a job as JSON, and 'apply' adds such a file, or standard input for -.\n\n"
         "'show' lists the tasks, and the reason of each agent that cannot take one. 'wait' returns when a\n"
         "service is ready and up to date, when a batch has finished, or after the next run of a periodic job;\n"
         "its exit status is that of 'shoal run'. 'stop' keeps the job and its logs, and 'rm' removes both.\n\n"
         "'run' starts a periodic job now, and 'restart' replaces the instances of a service one at a time.\n"
-        "Both then wait as 'wait' does.\n",
+        "Both wait for the result.\n",
     .run = job_main,
     .nonempty_values = true,
 };

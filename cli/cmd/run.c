@@ -24,7 +24,7 @@
 struct run_command {
     struct submit_args args;
     const char *list_path; /* NULL without --each */
-    bool nul_separated, detach, no_stdin;
+    bool nul_separated, detach, passes_stdin, no_stdin;
     struct task_list list;
     const char **items;
     char name[SHOAL_JOB_NAME_MAX + 1];
@@ -93,12 +93,14 @@ static int read_arguments(struct run_command *r) {
         cli_check_options(a->cli, "with --all", a->spec.all ? cli_given(a->cli, "each out movable") : 0, 0) ==
             CLI_STOP ||
         cli_check_options(a->cli, "with --detach", r->detach ? cli_given(a->cli, "wait") : 0, 0) == CLI_STOP ||
-        cli_check_options(a->cli, "without --each", r->list_path ? 0 : cli_given(a->cli, "null"), 0) == CLI_STOP) {
+        cli_check_options(a->cli, "without --each", r->list_path ? 0 : cli_given(a->cli, "null"), 0) == CLI_STOP ||
+        cli_check_options(a->cli, "with --stdin", r->passes_stdin ? cli_given(a->cli, "each no-stdin") : 0, 0) ==
+            CLI_STOP) {
         return CLI_STOP;
     }
     /* A list may take days, and must outlast an outage between this command and the swarm. */
     a->spec.attached = !r->detach && !r->list_path;
-    if (a->spec.attached && !r->no_stdin && run_stdin_is_present()) {
+    if (r->passes_stdin || (a->spec.attached && !r->no_stdin && run_stdin_is_present())) {
         request_stdin(a);
     }
     if (!a->spec.name) {
@@ -122,6 +124,20 @@ static void print_submission(const struct run_command *r, const struct shoal_sub
     }
 }
 
+/* Standard input is not read by default: in a script it may be endless, or belong to an enclosing loop. */
+static int detach(struct run_command *r, const struct shoal_submission *submission, int signal_fd) {
+    const char *nonce = r->args.parsed.stdin_nonce;
+    if (nonce && !run_stdin_send(r->shoal, &r->secret, submission->files, nonce, signal_fd)) {
+        const bool is_stopped = cli_finish(shoal_job_stop(r->shoal, r->args.pool, r->args.spec.name)) == CLI_DONE;
+        cli_error("job %s has not received all its input%s", r->args.spec.name, is_stopped ? ", and is stopped" : "");
+        return CLI_FAILED;
+    }
+    if (!nonce && !r->no_stdin && !r->list_path && run_stdin_has_data()) {
+        cli_error("run: warning: a detached job gets no standard input; pass it with --stdin, or confirm with -n");
+    }
+    return cli_finish_output();
+}
+
 static int submit_and_follow(struct run_command *r, int signal_fd) {
     const struct shoal_submission *submission;
     struct run_stdin input = {0};
@@ -135,7 +151,12 @@ static int submit_and_follow(struct run_command *r, int signal_fd) {
     }
     print_submission(r, submission);
     if (r->detach) {
-        return cli_finish_output();
+        return detach(r, submission, signal_fd);
+    }
+    if (r->list_path) { /* a closed terminal ends this command, and leaves the list running */
+        sigset_t hangup;
+        CHECK(sigemptyset(&hangup) == 0 && sigaddset(&hangup, SIGHUP) == 0);
+        CHECK(pthread_sigmask(SIG_UNBLOCK, &hangup, NULL) == 0);
     }
     CHECK(shoal_set_interrupt(r->shoal, signal_fd) == 0);
     if (r->args.parsed.stdin_nonce) {
@@ -195,7 +216,7 @@ static int run_main(struct cli_args *args) {
 }
 
 static const struct cli_option options[] = {
-    {"all", 0, NULL, "Run COMMAND on every agent, and prefix its lines with the agent's name.",
+    {"all", 0, NULL, "Run COMMAND on every agent that is not draining, and prefix its lines with the agent's name.",
      CLI_FLAG(struct run_command, args.spec.all)},
     {"each", 0, "LIST",
      "Run one task for each line of the local file LIST, or of standard input for -. The line replaces {} in "
@@ -212,6 +233,8 @@ static const struct cli_option options[] = {
      CLI_DURATION(struct run_command, args.wait_ms, 0, UINT64_MAX), SUBMIT_TAKES("a time, such as 30s")},
     {"expires", 0, "TIME", "Start no task later than TIME from now (default 1d, or 7d with --each).",
      CLI_DURATION(struct run_command, args.spec.lifetime_ms, 1, UINT64_MAX), SUBMIT_TAKES("a time, such as 2h")},
+    {"stdin", 0, NULL, "Pass standard input to COMMAND even with --detach, which then waits for its end.",
+     CLI_FLAG(struct run_command, passes_stdin)},
     {"no-stdin", 'n', NULL, "Do not pass standard input to COMMAND.", CLI_FLAG(struct run_command, no_stdin)},
     {"json", 0, NULL, "Print lines with the events submitted, output and finished.",
      CLI_FLAG(struct run_command, args.json)},

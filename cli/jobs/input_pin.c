@@ -1,10 +1,13 @@
 #include "cli/jobs/input_pin.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "cli/term/command.h"
 #include "cli/tree/safe_path.h"
+#include "crypto/check.h"
+#include "crypto/digest.h"
 #include "node/base/s3_record.h"
 
 int input_fetch(struct shoal *s, const char *name, struct shoal_version version, int fd, struct shoal_digest *out,
@@ -47,4 +50,71 @@ int input_pin(struct shoal *s, const char *name, const struct shoal_file *file, 
         cli_error(S3_RECORD_CIPHERTEXT_WARNING, name);
     }
     return file->composed || has_master_key ? input_fetch(s, name, file->version, -1, out, error) : 0;
+}
+
+/* ---- directories ------------------------------------------------------------------------------------------------- */
+
+bool input_is_directory(const char *name) {
+    return name[0] != '\0' && name[strlen(name) - 1] == '/';
+}
+
+static int compare_names(const void *a, const void *b) {
+    return strcmp(*(char *const *)a, *(char *const *)b);
+}
+
+/* The order of a listing depends on the kind of bucket, so this sorts it. */
+static int list_files(struct shoal *s, const char *directory, char ***ret_names, size_t *ret_count,
+                      char error[INPUT_ERROR_SIZE]) {
+    const size_t key_size = strlen(strchr(directory, '/') + 1);
+    struct shoal_op *op = shoal_list(s, directory, NULL);
+    const struct shoal_file *file;
+    char **names = NULL;
+    size_t count = 0;
+    int rc;
+    while ((rc = shoal_file_next(op, &file)) == 0) {
+        if (strlen(file->key) <= key_size || input_is_directory(file->key)) {
+            continue;
+        }
+        if ((count & (count + 1)) == 0) {
+            names = (char **)reallocarray((void *)names, 2 * count + 2, sizeof(*names));
+        }
+        CHECK(names && asprintf(&names[count++], "%s%s", directory, file->key + key_size) >= 0);
+    }
+    if (rc < 0) {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "%s", shoal_op_error(op));
+    } else if (names) {
+        qsort((void *)names, count, sizeof(*names), compare_names);
+    } else {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "the directory %s has no files in the swarm", directory);
+    }
+    shoal_op_free(op);
+    *ret_names = names;
+    *ret_count = count;
+    return rc < 0 ? rc : names ? 0 : SHOAL_ERR_NOT_FOUND;
+}
+
+int input_walk(struct shoal *s, const char *directory, input_visitor *visit, void *ctx, struct shoal_digest *out,
+               char error[INPUT_ERROR_SIZE]) {
+    struct shoal_hasher *hasher = shoal_hasher_new();
+    char **names;
+    size_t count;
+    int rc = list_files(s, directory, &names, &count, error);
+    for (size_t i = 0; i < count; i++) {
+        const char *path = names[i] + strlen(directory);
+        struct shoal_digest digest = {0};
+        rc = rc ? rc : visit(ctx, names[i], path, &digest, error);
+        shoal_hasher_add(hasher, path, strlen(path) + 1);
+        shoal_hasher_add(hasher, &digest, sizeof(digest));
+        free(names[i]);
+    }
+    free((void *)names);
+    CHECK(hasher && shoal_hasher_finish(hasher, out) == 0);
+    return rc;
+}
+
+void input_kept_name(const char *files, const char *input, const struct shoal_job_pin *pin,
+                     char out[SHOAL_NAME_MAX + 1]) {
+    char digest[HEX_SIZE(sizeof(pin->digest.bytes))];
+    hex_encode(pin->digest.bytes, sizeof(pin->digest.bytes), digest);
+    (void)snprintf(out, SHOAL_NAME_MAX + 1, "%sin/%s%s", files, digest, input_is_directory(input) ? "/" : "");
 }

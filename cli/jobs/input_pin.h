@@ -2,7 +2,7 @@
 #ifndef SHOAL_JOB_INPUT_PIN_H
 #define SHOAL_JOB_INPUT_PIN_H
 
-#include "cli/lib/shoal.h"
+#include "cli/lib/shoal_jobs.h"
 
 #define INPUT_ERROR_SIZE 1536
 
@@ -13,5 +13,19 @@ int input_pin(struct shoal *s, const char *name, const struct shoal_file *file, 
 /* Writes the content to `fd`, or nowhere if that is -1, and computes its digest. `version` may be all zeros. */
 int input_fetch(struct shoal *s, const char *name, struct shoal_version version, int fd, struct shoal_digest *out,
                 char error[INPUT_ERROR_SIZE]);
+
+/* An input or an output whose name ends with a slash stands for all files below it. */
+bool input_is_directory(const char *name);
+/* Handles the stored file `name`, which has this path below the directory, and returns the digest of its content. */
+typedef int input_visitor(void *ctx, const char *name, const char *path, struct shoal_digest *out,
+                          char error[INPUT_ERROR_SIZE]);
+/* Visits the files of a stored directory. Its pin is the digest of their paths and digests, in the order of the paths.
+ * The error is SHOAL_ERR_NOT_FOUND if it has none. */
+int input_walk(struct shoal *s, const char *directory, input_visitor *visit, void *ctx, struct shoal_digest *out,
+               char error[INPUT_ERROR_SIZE]);
+
+/* The name under which a service or a periodic job, with this prefix of its files, keeps a copy of an input. */
+void input_kept_name(const char *files, const char *input, const struct shoal_job_pin *pin,
+                     char out[SHOAL_NAME_MAX + 1]);
 
 #endif

@@ -30,10 +30,15 @@ uint64_t job_next_ms(const struct shoal_job_info *job) {
 
 /* ---- results ----------------------------------------------------------------------------------------------------- */
 
+static bool job_task_is_unhealthy(const struct shoal_task_info *task) {
+    return task->state == SHOAL_STATE_RUNNING && task->message &&
+           strncmp(task->message, JOB_UNHEALTHY_PREFIX, strlen(JOB_UNHEALTHY_PREFIX)) == 0;
+}
+
 void job_task_result(const struct shoal_task_info *task, char out[JOB_RESULT_SIZE]) {
     const char *message = task->message ? task->message : "", *name = sigabbrev_np(task->signal);
     char end[48] = "";
-    if (task->state == SHOAL_STATE_LOST) {
+    if (task->state == SHOAL_STATE_LOST || job_task_is_unhealthy(task)) {
         end[0] = '\0'; /* the status may be that of an earlier attempt */
     } else if (task->signal != 0 && name) {
         (void)snprintf(end, sizeof(end), "killed by SIG%s", name);
@@ -44,6 +49,23 @@ void job_task_result(const struct shoal_task_info *task, char out[JOB_RESULT_SIZ
     }
     const bool both = message[0] != '\0' && end[0] != '\0';
     (void)snprintf(out, JOB_RESULT_SIZE, "%s%s%s%s", message, both ? " (" : "", end, both ? ")" : "");
+}
+
+struct job_history job_history(struct shoal_op *view, const struct shoal_job_info *job) {
+    struct job_history history = {.state = SHOAL_STATE_PENDING};
+    const struct shoal_task_info *task;
+    for (size_t i = 0; job->spec->kind != SHOAL_BATCH && shoal_pool_task(view, job->spec->name, i, &task) == 0; i++) {
+        const bool is_last_run =
+            job->spec->kind == SHOAL_PERIODIC && job_state_is_final(task->state) && task->state != SHOAL_STATE_STOPPED;
+        const bool is_failing = job->spec->kind == SHOAL_SERVICE && !task->ready && !job_state_is_final(task->state) &&
+                                (task->failures > 0 || job_task_is_unhealthy(task));
+        if (is_last_run || is_failing) {
+            history.state = is_last_run ? task->state : SHOAL_STATE_FAILED;
+            job_task_result(task, history.result);
+        }
+        history.succeeded_ms = task->state == SHOAL_STATE_SUCCEEDED ? task->ended_ms : history.succeeded_ms;
+    }
+    return history;
 }
 
 int job_task_exit_code(const struct shoal_task_info *task) {
@@ -102,10 +124,22 @@ void job_print_members(struct json_writer *w, const struct shoal_job_info *job) 
                     json_big_uint("outdated", job->outdated), json_big_uint("succeeded", job->succeeded),
                     json_big_uint("failed", job->failed), json_big_uint("lost", job->lost),
                     json_big_uint("stopped", job->stopped));
+    JSON_PUT(w, optional_text("obstacle", job->obstacle));
+    if (spec->kind == SHOAL_SERVICE) {
+        JSON_PUT(w, json_bool("updating", job->updating), json_bool("rolled_back", job->rolled_back),
+                 optional_text("update_failure", job->update_failure));
+    }
     if (spec->kind == SHOAL_PERIODIC) {
         JSON_PUT(w, optional_text("schedule", spec->schedule), optional_text("time_zone", spec->zone),
                  optional_time("next", job_next_ms(job)), json_big_uint("skipped", job->skipped));
     }
+}
+
+static void print_history_members(struct json_writer *w, struct shoal_op *view, const struct shoal_job_info *job) {
+    const struct job_history history = job_history(view, job);
+    const char *state = history.state != SHOAL_STATE_PENDING ? shoal_job_state_name(history.state) : NULL;
+    JSON_PUT(w, optional_text("last_state", state), optional_text("last_result", history.result),
+             optional_time("last_success", history.succeeded_ms));
 }
 
 void job_print_task_members(struct json_writer *w, const struct shoal_task_info *task) {
@@ -126,6 +160,7 @@ void job_print_detail_members(struct json_writer *w, struct shoal_op *view, cons
     const struct shoal_task_info *task;
     const struct shoal_agent_info *agent;
     job_print_members(w, job);
+    print_history_members(w, view, job);
     JSON_PUT(w, json_hex("key", job->key.bytes, sizeof(job->key.bytes)), optional_time("expires", job->expires_ms),
              json_texts("on", spec->selector, SIZE_MAX), json_texts("environment", spec->environment, SIZE_MAX),
              json_texts("inputs", spec->inputs, SIZE_MAX), json_texts("outputs", spec->outputs, SIZE_MAX),
@@ -196,6 +231,25 @@ static void describe_progress(const struct shoal_job_info *job, char *out, size_
     }
 }
 
+/* A job without problems has no notes. */
+static void append_problems(struct shoal_op *view, const struct shoal_job_info *job, char *out, size_t size) {
+    const struct job_history history = job_history(view, job);
+    const size_t used = strlen(out);
+    char outdated[40] = "";
+    if (job->outdated > 0 && job->spec->kind == SHOAL_SERVICE) {
+        (void)snprintf(outdated, sizeof(outdated), ", %" PRIu64 " outdated", job->outdated);
+    }
+    (void)snprintf(out + used, size - used, "%s%s%s%s", outdated,
+                   job->rolled_back      ? ", rolled back"
+                   : job->update_failure ? ", update failed"
+                                         : "",
+                   history.state < SHOAL_STATE_FAILED  ? ""
+                   : job->spec->kind == SHOAL_SERVICE  ? ", failing"
+                   : history.state == SHOAL_STATE_LOST ? ", last run lost"
+                                                       : ", last run failed",
+                   job->obstacle && job->spec->kind != SHOAL_BATCH ? ", no agent fits" : "");
+}
+
 static bool is_listed(const struct shoal_job_info *job, bool all) {
     return all || job->spec->kind != SHOAL_BATCH || !job_state_is_final(job->state) ||
            strncmp(job->spec->name, JOB_UNNAMED_PREFIX, strlen(JOB_UNNAMED_PREFIX)) != 0;
@@ -212,13 +266,15 @@ void job_print_list(struct shoal_op *view, bool all, bool json) {
         printf("%-*s  %-8s  %-9s  %-25s  COMMAND\n", width, "NAME", "KIND", "STATE", "PROGRESS");
     }
     for (size_t i = 0; shoal_pool_job(view, NULL, i, &job) == 0; i++) {
-        char progress[64];
+        char progress[128];
         if (is_listed(job, all) && json) {
             json_open_object(&list, NULL);
             job_print_members(&list, job);
+            print_history_members(&list, view, job);
             json_close(&list);
         } else if (is_listed(job, all)) {
             describe_progress(job, progress, sizeof(progress));
+            append_problems(view, job, progress, sizeof(progress));
             cell(job->spec->name, width);
             printf("%-8s  %-9s  %-25s  ", kind_name(job->spec->kind), shoal_job_state_name(job->state), progress);
             print_words(job->spec->command);
@@ -236,7 +292,14 @@ static void print_field(const char *name, shoal_strings words) {
     }
 }
 
-static void print_fields(const struct shoal_job_info *job) {
+static void print_note(const char *name, const char *start, const char *text) {
+    if (text && text[0] != '\0') {
+        printf("%-13s%s", name, start);
+        cell(text, 0);
+    }
+}
+
+static void print_fields(struct shoal_op *view, const struct shoal_job_info *job) {
     const struct shoal_job_spec *spec = job->spec;
     char progress[64], time[FORMAT_TIME_MAX], memory[FORMAT_SIZE_MAX], key[HEX_SIZE(sizeof(job->key.bytes))];
     describe_progress(job, progress, sizeof(progress));
@@ -249,6 +312,13 @@ static void print_fields(const struct shoal_job_info *job) {
     printf("state:       %s, %s\n", shoal_job_state_name(job->state), progress);
     printf("tasks:       %" PRIu64 " pending, %" PRIu64 " running, %" PRIu64 " failed, %" PRIu64 " lost\n",
            job->pending, job->running, job->failed, job->lost);
+    if (job->outdated > 0) {
+        printf("outdated:    %" PRIu64 " of the running tasks\n", job->outdated);
+    }
+    print_note("update:", job->rolled_back ? "rolled back, because " : "failed, because ", job->update_failure);
+    print_note("update:", "", job->updating && !job->update_failure ? "in progress" : NULL);
+    print_note("last result:", "", job_history(view, job).result);
+    print_note("obstacle:", "", job->obstacle);
     print_field("command:", spec->command);
     print_field("schedule:", (const char *[]){spec->schedule, spec->zone && spec->zone[0] ? spec->zone : "UTC", NULL});
     if (job->skipped > 0) {
@@ -299,7 +369,7 @@ void job_print_details(struct shoal_op *view, const char *name, bool json) {
         return;
     }
     const bool finished = job_state_is_final(job->state);
-    print_fields(job);
+    print_fields(view, job);
     for (; shoal_pool_agent(view, name, count, &agent) == 0; count++) {
         width = wider(width, agent->name);
     }

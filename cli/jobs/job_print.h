@@ -6,7 +6,8 @@
 #include "cli/lib/shoal_jobs.h"
 #include "cli/term/json.h"
 
-#define JOB_UNNAMED_PREFIX "run-" /* of the names that 'shoal run' chooses */
+#define JOB_UNNAMED_PREFIX "run-"                       /* of the names that 'shoal run' chooses */
+#define JOB_UNHEALTHY_PREFIX "the health check fails: " /* of the message of a running instance */
 #define JOB_RESULT_SIZE 320
 #define JOB_EXIT_TIMEOUT 75 /* --wait has passed */
 
@@ -31,6 +32,13 @@ bool job_print_obstacles(struct shoal_op *view, const char *name);
 
 /* Describes how the last attempt ended, such as "exit status 3"; empty if none has. */
 void job_task_result(const struct shoal_task_info *task, char out[JOB_RESULT_SIZE]);
+/* The last finished run of a periodic job, or an instance of a service that is failing. */
+struct job_history {
+    int state; /* SHOAL_STATE_PENDING without one */
+    char result[JOB_RESULT_SIZE];
+    uint64_t succeeded_ms; /* the end of the last successful run that the pool keeps, or 0 */
+};
+struct job_history job_history(struct shoal_op *view, const struct shoal_job_info *job);
 /* The exit status that stands for a finished task, and for a finished job of several tasks. */
 int job_task_exit_code(const struct shoal_task_info *task);
 int job_exit_code(const struct shoal_job_info *job);

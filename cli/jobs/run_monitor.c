@@ -21,6 +21,7 @@
 struct task_reports {
     uint32_t attempts; /* whose end has been reported */
     bool finished;
+    bool explained; /* with --all: why its agent does not start it */
 };
 
 struct run_monitor {
@@ -30,9 +31,9 @@ struct run_monitor {
     struct run_batch batch;
     struct task_reports *reports;
     struct run_outcome outcome;
-    bool has_view, has_started, explained;
+    bool has_view, has_started, has_targets, explained;
     bool stopping, stop_sent, gave_up;
-    uint64_t start_by_ms, idle_since_ms, logs_failing_since_ms;
+    uint64_t began_ms, start_by_ms, idle_since_ms, logs_failing_since_ms;
 };
 
 /* ---- tasks ------------------------------------------------------------------------------------------------------- */
@@ -124,10 +125,38 @@ static void print_summary(struct run_monitor *m, const struct shoal_job_info *jo
     }
 }
 
+/* Finds the task of an agent in a job for all agents; NULL if it has none. */
+static const struct shoal_task_info *task_on(const struct run_monitor *m, const char *agent) {
+    const struct shoal_task_info *task;
+    for (size_t i = 0; shoal_pool_task(m->p.view, m->name, i, &task) == 0; i++) {
+        if (task->task < m->p.submission->task_count && strcmp(task->agent, agent) == 0) {
+            return task;
+        }
+    }
+    return NULL;
+}
+
+static void explain_targets(struct run_monitor *m, const struct shoal_job_info *job) {
+    const struct shoal_agent_info *agent;
+    const bool is_late = shoal_now_ms() - m->began_ms >= EXPLAIN_AFTER_MS && job->pending > 0;
+    for (size_t i = 0; (is_late || !m->has_targets) && shoal_pool_agent(m->p.view, m->name, i, &agent) == 0; i++) {
+        const struct shoal_task_info *task = agent->reason ? task_on(m, agent->name) : NULL;
+        if (!task && !m->has_targets && agent->drain != SHOAL_DRAIN_NONE && agent->is_selected) {
+            cli_error("warning: agent %s is draining, so the command does not run there", agent->name);
+        } else if (task && is_late && task->state == SHOAL_STATE_PENDING && !m->reports[task->task].explained) {
+            cli_error("job %s is waiting: agent %s: %s", m->name, agent->name, agent->reason);
+            m->reports[task->task].explained = true;
+        }
+    }
+    m->has_targets = true;
+}
+
 static void note_progress(struct run_monitor *m, const struct shoal_job_info *job) {
     const uint64_t now_ms = shoal_now_ms();
     m->has_started |= job->running + job->succeeded + job->failed + job->lost > 0;
-    if (job->running > 0 || job_state_is_final(job->state)) {
+    if (m->p.args->spec.all) {
+        explain_targets(m, job);
+    } else if (job->running > 0 || job_state_is_final(job->state)) {
         m->idle_since_ms = now_ms;
     } else if (!m->explained && !m->stopping && now_ms - m->idle_since_ms >= EXPLAIN_AFTER_MS) {
         m->explained = job_print_obstacles(m->p.view, m->name);
@@ -207,8 +236,13 @@ static bool take_signal(struct run_monitor *m) {
     return first;
 }
 
+/* A list continues without its terminal, also if no SIGHUP arrives. */
+static bool has_lost_terminal(const struct run_monitor *m) {
+    return m->p.list && m->follow.write_error == EIO;
+}
+
 static void stop_if_needed(struct run_monitor *m) {
-    m->stopping |= m->follow.write_error != 0 || m->p.input->failed;
+    m->stopping |= (m->follow.write_error != 0 && !has_lost_terminal(m)) || m->p.input->failed;
     if (m->stopping && !m->stop_sent) {
         const int rc = shoal_finish(shoal_job_stop(m->p.shoal, m->p.args->pool, m->name));
         m->stop_sent = rc == 0 || rc == SHOAL_ERR_NOT_FOUND;
@@ -239,6 +273,7 @@ struct run_outcome run_monitor(const struct run_monitor_params *params) {
     struct run_monitor m = {.p = *params,
                             .name = a->spec.name,
                             .reports = calloc(params->submission->task_count + 1, sizeof(*m.reports)),
+                            .began_ms = shoal_now_ms(),
                             .start_by_ms = submit_args_deadline(a),
                             .idle_since_ms = shoal_now_ms()};
     CHECK(m.reports);

@@ -27,6 +27,16 @@ bool run_stdin_is_present(void) {
     return foreground < 0 || foreground == getpgrp();
 }
 
+bool run_stdin_has_data(void) {
+    struct pollfd input = {.fd = STDIN_FILENO, .events = POLLIN};
+    struct stat st;
+    if (fstat(STDIN_FILENO, &st) != 0) {
+        return false;
+    }
+    return S_ISREG(st.st_mode) ? lseek(STDIN_FILENO, 0, SEEK_CUR) < st.st_size
+                               : S_ISFIFO(st.st_mode) && poll(&input, 1, 0) >= 0 && input.revents != POLLHUP;
+}
+
 /* Waits for input, and takes as much as is there. Returns false after an error, or if the thread must stop. */
 static bool read_segment(struct run_stdin *in, uint8_t *bytes, size_t *ret_size, bool *ret_ended) {
     struct pollfd fds[] = {{.fd = STDIN_FILENO, .events = POLLIN}, {.fd = in->stop_fd, .events = POLLIN}};
@@ -67,16 +77,27 @@ static bool send_segment(struct run_stdin *in, const uint8_t *bytes, size_t size
     return rc == 0;
 }
 
-static void *forward(void *ctx) {
-    struct run_stdin *in = ctx;
+static bool send_all(struct run_stdin *in) {
     uint8_t *bytes = malloc(STDIN_SEGMENT_MAX);
-    bool ended = false;
+    bool ended = false, sent;
     size_t size;
     CHECK(bytes);
-    while (read_segment(in, bytes, &size, &ended) && send_segment(in, bytes, size) && size > 0) {
-    }
+    do {
+        sent = read_segment(in, bytes, &size, &ended) && send_segment(in, bytes, size);
+    } while (sent && size > 0);
     free(bytes);
+    return sent;
+}
+
+static void *forward(void *in) {
+    (void)send_all(in);
     return NULL;
+}
+
+bool run_stdin_send(struct shoal *s, const struct shoal_job_secret *secret, const char *files, const char *nonce,
+                    int stop_fd) {
+    return send_all(&(struct run_stdin){
+        .shoal = s, .secret = secret, .stream = {.files = files, .nonce = nonce}, .stop_fd = stop_fd});
 }
 
 void run_stdin_start(struct run_stdin *in, struct shoal *s, const struct shoal_job_secret *secret, const char *files,

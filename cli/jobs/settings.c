@@ -16,6 +16,14 @@
 #define PIDS_MAX (1u << 22)
 #define PORT_NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-"
 
+void job_settings_need(struct job_settings *s, const char *feature) {
+    size_t i = 0;
+    while (s->needs[i] && strcmp(s->needs[i], feature) != 0) {
+        i++;
+    }
+    s->needs[i] = feature;
+}
+
 /* Each of these returns NULL, or the problem with the value. */
 
 static const char *set_port(struct job_settings *s, const char *value) {
@@ -77,6 +85,11 @@ static const char *set_timeout(struct job_settings *s, const char *value) {
     return read_duration(value, CHECK_EVERY_MIN_MS, &s->timeout_ms);
 }
 
+static const char *set_min_healthy(struct job_settings *s, const char *value) {
+    job_settings_need(s, FEATURE_0_4);
+    return read_duration(value, CHECK_EVERY_MIN_MS, &s->healthy_ms);
+}
+
 static const char *set_signal(struct job_settings *s, const char *value) {
     static const struct {
         const char *name;
@@ -119,9 +132,16 @@ static bool apply(struct job_settings *s, const char *setting, char error[JOB_SE
     static const struct {
         const char *name;
         const char *(*set)(struct job_settings *s, const char *value);
-    } rows[] = {{"port", set_port},       {"check", set_check},     {"check-every", set_check_every},
-                {"timeout", set_timeout}, {"signal", set_signal},   {"pids", set_pids},
-                {"grant", set_grant},     {"sandbox", set_sandbox}, {"stdin", set_stdin}};
+    } rows[] = {{"port", set_port},
+                {"check", set_check},
+                {"check-every", set_check_every},
+                {"timeout", set_timeout},
+                {"signal", set_signal},
+                {"pids", set_pids},
+                {"grant", set_grant},
+                {"sandbox", set_sandbox},
+                {"stdin", set_stdin},
+                {"min-healthy", set_min_healthy}};
     const size_t size = strcspn(setting, "=");
     const char *value = setting + size + (setting[size] == '=');
     const char *problem = "unknown setting; upgrade the agent";
@@ -173,12 +193,12 @@ bool job_settings_parse(const struct shoal_job_spec *spec, struct job_settings *
         (void)snprintf(error, JOB_SETTINGS_ERROR_SIZE, "--check '%.64s' needs a port; add --port NAME", out->check);
         return false;
     }
-    const char *const needs[JOB_NEEDS_MAX] = {
-        spec->memory_bytes ? FEATURE_MEMORY_LIMIT : NULL, out->pids ? FEATURE_PIDS_LIMIT : NULL,
-        out->grant_count ? FEATURE_CREDENTIALS : NULL, out->sandbox ? FEATURE_SANDBOX : NULL};
-    for (size_t i = 0, count = 0; i < JOB_NEEDS_MAX; i++) {
+    const char *const needs[] = {spec->memory_bytes ? FEATURE_MEMORY_LIMIT : NULL,
+                                 out->pids ? FEATURE_PIDS_LIMIT : NULL, out->grant_count ? FEATURE_CREDENTIALS : NULL,
+                                 out->sandbox ? FEATURE_SANDBOX : NULL};
+    for (size_t i = 0; i < sizeof(needs) / sizeof(needs[0]); i++) {
         if (needs[i]) {
-            out->needs[count++] = needs[i];
+            job_settings_need(out, needs[i]);
         }
     }
     return check_paths(spec->inputs, "--in", error) && check_paths(spec->outputs, "--out", error);

@@ -9,6 +9,7 @@
  *     pids=NUMBER         The most processes and threads.
  *     grant=PREFIX        Client credentials with write access to this prefix. Repeatable.
  *     sandbox=yes         Run under bubblewrap.
+ *     min-healthy=DURATION  The submitter's record of `healthy_ms`.
  *     stdin=NONCE         Pass on standard input; see stdin_stream.h. */
 #ifndef SHOAL_JOB_SETTINGS_H
 #define SHOAL_JOB_SETTINGS_H
@@ -41,6 +42,7 @@ struct job_settings {
     size_t port_count, grant_count;
     const char *check;                         /* or NULL */
     uint64_t check_every_ms, timeout_ms, pids; /* the last two may be 0, for no limit */
+    uint64_t healthy_ms;                       /* 0: the default */
     int stop_signal;
     bool sandbox;
     const char *stdin_nonce;              /* NULL without standard input */
@@ -51,6 +53,8 @@ struct job_settings {
  * ignores a limit of a later release. Returns false with a message that names the setting as an option. */
 bool job_settings_parse(const struct shoal_job_spec *spec, struct job_settings *out,
                         char error[JOB_SETTINGS_ERROR_SIZE]);
+/* Adds a feature to `needs`, unless it is there. */
+void job_settings_need(struct job_settings *s, const char *feature);
 /* Whether a stored file's name is also a relative path that stays below a directory. */
 bool job_path_is_safe(const char *name);
 /* The path of an HTTP check, or NULL for any other check. */

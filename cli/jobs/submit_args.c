@@ -12,12 +12,18 @@
 #define GRACE_MAX_MS 86400000
 #define S3_SCHEME "s3://"
 
-/* `value` may be NULL. */
-static void list_add(struct submit_list *list, const char *name, const char *value) {
+void submit_list_add(struct submit_list *list, const char *name, const char *value) {
     list->items = reallocarray(list->items, list->count + 2, sizeof(*list->items));
     CHECK(list->items);
     CHECK(asprintf(&list->items[list->count++], "%s%s%s", name, value ? "=" : "", value ? value : "") >= 0);
     list->items[list->count] = NULL;
+}
+
+void submit_list_release(struct submit_list *list) {
+    for (size_t i = 0; i < list->count; i++) {
+        free(list->items[i]);
+    }
+    free(list->items);
 }
 
 void submit_args_init(struct submit_args *a, struct cli_args *cli) {
@@ -29,30 +35,35 @@ void submit_args_init(struct submit_args *a, struct cli_args *cli) {
 void submit_args_release(struct submit_args *a) {
     struct submit_list *const lists[] = {&a->selector, &a->environment, &a->inputs, &a->outputs, &a->settings};
     for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
-        for (size_t k = 0; k < lists[i]->count; k++) {
-            free(lists[i]->items[k]);
-        }
-        free(lists[i]->items);
+        submit_list_release(lists[i]);
     }
 }
 
 void submit_args_add_setting(struct submit_args *a, const char *name, const char *value) {
-    list_add(&a->settings, name, value);
+    submit_list_add(&a->settings, name, value);
 }
 
-/* job_settings_parse checks the value. */
+/* job_settings_parse checks the value. Sorting by name keeps the order of options from changing a job. */
 int submit_read_setting(const struct cli_value *v) {
-    list_add(v->field, v->option->name, v->text ? v->text : "yes");
+    struct submit_list *list = v->field;
+    submit_list_add(list, v->option->name, v->text ? v->text : "yes");
+    for (char **at = &list->items[list->count - 1];
+         at > list->items && strncmp(at[-1], *at, strlen(v->option->name) + 1) > 0; at--) {
+        char *later = at[-1];
+        at[-1] = *at;
+        *at = later;
+    }
     return CLI_END;
 }
 
 static int read_selector(const struct cli_value *v) {
-    list_add(v->field, v->text, NULL);
+    submit_list_add(v->field, v->text, NULL);
     return CLI_END;
 }
 
 static int read_file(const struct cli_value *v) {
-    list_add(v->field, v->text + (strncmp(v->text, S3_SCHEME, strlen(S3_SCHEME)) == 0 ? strlen(S3_SCHEME) : 0), NULL);
+    submit_list_add(v->field, v->text + (strncmp(v->text, S3_SCHEME, strlen(S3_SCHEME)) == 0 ? strlen(S3_SCHEME) : 0),
+                    NULL);
     return CLI_END;
 }
 
@@ -61,7 +72,7 @@ static int read_variable(const struct cli_value *v) {
     if (value == v->text || (*value == '\0' && !getenv(v->text))) {
         return cli_refuse_value(v);
     }
-    list_add(v->field, v->text, *value != '\0' ? NULL : getenv(v->text));
+    submit_list_add(v->field, v->text, *value != '\0' ? NULL : getenv(v->text));
     explicit_bzero(value, strlen(value)); /* every user can read the command line */
     return CLI_END;
 }

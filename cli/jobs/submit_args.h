@@ -10,6 +10,10 @@ struct submit_list { /* it owns its strings, and ends with NULL */
     size_t count;
 };
 
+/* Appends NAME=VALUE, or only the name if `value` is NULL. */
+void submit_list_add(struct submit_list *list, const char *name, const char *value);
+void submit_list_release(struct submit_list *list);
+
 struct submit_args {
     struct cli_args *cli;
     const char *pool, *key_path; /* NULL: the default */

@@ -15,29 +15,66 @@
 
 static const struct shoal_job_pin unpinned;
 
+struct input_target {
+    const struct task_files *files;
+    const char *path; /* of the file or the directory, in the workspace */
+    struct shoal_version version;
+};
+
+static int fetch_file(void *ctx, const char *name, const char *below, struct shoal_digest *out,
+                      char error[INPUT_ERROR_SIZE]) {
+    const struct input_target *target = ctx;
+    const struct workspace *w = target->files->launch->workspace;
+    char path[SHOAL_NAME_MAX + 1];
+    if (snprintf(path, sizeof(path), "%s%s", target->path, below) >= (int)sizeof(path) || !job_path_is_safe(path)) {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "%s is not a valid path", name);
+        return SHOAL_ERR_INVALID;
+    }
+    const int fd = workspace_make_parents(w, path) ? workspace_open(w, path, O_WRONLY | O_CREAT | O_TRUNC) : -1;
+    if (fd < 0) {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "cannot create %s: %s", path, strerror(errno));
+        return SHOAL_ERR_IO;
+    }
+    const int rc = input_fetch(target->files->shoal, name, target->version, fd, out, error);
+    close(fd);
+    return rc;
+}
+
+/* The error is SHOAL_ERR_PRECONDITION if the content does not match the pin. */
+static int fetch_from(struct input_target target, const char *name, const struct shoal_job_pin *pin,
+                      char error[INPUT_ERROR_SIZE]) {
+    struct shoal_digest digest;
+    const int rc = input_is_directory(name) ? input_walk(target.files->shoal, name, fetch_file, &target, &digest, error)
+                                            : fetch_file(&target, name, "", &digest, error);
+    return rc == 0 && memcmp(&pin->digest, &unpinned.digest, sizeof(digest)) != 0 &&
+                   memcmp(&digest, &pin->digest, sizeof(digest)) != 0
+               ? SHOAL_ERR_PRECONDITION
+               : rc;
+}
+
+/* The job's own copy goes first. It may be missing or incomplete, but never has a file too many. */
 static bool fetch_input(struct task_files *t, const char *name, const struct shoal_job_pin *pin,
                         char message[JOB_MESSAGE_SIZE]) {
-    const struct workspace *w = t->launch->workspace;
-    char error[INPUT_ERROR_SIZE];
-    struct shoal_digest digest;
-    const int fd = workspace_make_parents(w, name) ? workspace_open(w, name, O_WRONLY | O_CREAT | O_TRUNC) : -1;
-    if (fd < 0) {
-        return job_fail(message, "cannot create the input %.120s: %s", name, strerror(errno));
+    const struct input_target current = {t, name, unpinned.version};
+    char kept[SHOAL_NAME_MAX + 1], error[INPUT_ERROR_SIZE];
+    int rc = SHOAL_ERR_NOT_FOUND;
+    if (t->attempt->spec->kind != SHOAL_BATCH) {
+        input_kept_name(t->attempt->job_files, name, pin, kept);
+        rc = fetch_from(current, kept, pin, error);
     }
-    const bool pinned = memcmp(&pin->digest, &unpinned.digest, sizeof(digest)) != 0;
-    int rc = input_fetch(t->shoal, name, pin->version, fd, &digest, error);
-    if (rc == SHOAL_ERR_NOT_FOUND && pinned) { /* the same content may have been stored again */
-        rc = input_fetch(t->shoal, name, unpinned.version, fd, &digest, error);
+    if ((rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) &&
+        memcmp(&pin->version, &unpinned.version, sizeof(pin->version)) != 0) {
+        rc = fetch_from((struct input_target){t, name, pin->version}, name, pin, error);
     }
-    close(fd);
-    if (rc != 0) {
-        t->permanent = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_INVALID;
-        return job_fail(message, "input: %s", error);
+    if (rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) { /* the same content may have been stored again */
+        rc = fetch_from(current, name, pin, error);
     }
-    t->permanent = pinned && memcmp(&digest, &pin->digest, sizeof(digest)) != 0;
-    return !t->permanent ||
-           job_fail(message, "input %.100s does not match the digest that the job has signed; submit the job again",
-                    name);
+    t->permanent = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_INVALID || rc == SHOAL_ERR_PRECONDITION;
+    if (rc == SHOAL_ERR_PRECONDITION) {
+        return job_fail(message, "input %.100s does not match the digest that the job has signed; submit the job again",
+                        name);
+    }
+    return rc == 0 || job_fail(message, "input: %s", error);
 }
 
 bool task_files_fetch(struct task_files *t, char message[JOB_MESSAGE_SIZE]) {

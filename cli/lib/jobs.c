@@ -88,6 +88,9 @@ static const char *spec_refusal(const struct shoal_job_spec *o, const char *pool
     if (o->item_count > JOBS_TASKS_MAX || o->lifetime_ms > JOBS_DURATION_MAX_MS) {
         return "a batch has at most 1000000 items, and a lifetime of at most a year";
     }
+    if (o->healthy_ms > JOBS_DURATION_MAX_MS) {
+        return "the healthy time is above a year";
+    }
     for (size_t i = 0; i < o->item_count; i++) {
         if (!o->items || !o->items[i]) {
             return "an item is NULL";
@@ -160,7 +163,8 @@ struct shoal_op *shoal_job_submit(struct shoal *s, const char *pool, const struc
     if (list.error == ERR_TOO_LARGE) {
         (void)lib_refuse(op, ERR_TOO_LARGE, "job %s: the task list has more than 256 MiB; split the batch", o.name);
     } else {
-        const struct jobs_submit_params p = {.spec = &core, .signer = &signer, .all = o.all};
+        const struct jobs_submit_params p = {
+            .spec = &core, .signer = &signer, .all = o.all, .healthy_ms = o.healthy_ms};
         struct client_op *submit = arena.error || list.error ? NULL : jobs_submit(s->core, NULL, &p);
         (void)(o.attached ? lib_renewing_started : lib_started)(op, submit);
     }
@@ -181,7 +185,10 @@ static int take_submission(struct shoal_op *op, void *ret_submission) {
                                      .revision = r->revision,
                                      .task_count = r->count,
                                      .files = r->files.text,
-                                     .updated = r->updated};
+                                     .updated = r->updated,
+                                     .unchanged = r->unchanged,
+                                     .guarded = r->guarded,
+                                     .rolls_back = r->rolls_back};
     *(const struct shoal_submission **)ret_submission = out;
     return 0;
 }

@@ -13,7 +13,7 @@ struct lib_pool {
     struct shoal_job_info job;
     struct shoal_task_info task;
     struct shoal_agent_info agent;
-    struct jobs_path job_files, task_files, message;
+    struct jobs_path job_files, task_files, message, obstacle;
     char reason[JOBS_REASON_SIZE];
 };
 
@@ -78,6 +78,21 @@ static int find_job(struct shoal_op *op, const char *name, const struct jobs_job
 
 /* ---- jobs ------------------------------------------------------------------------------------------------------- */
 
+static const char *obstacle_of(struct lib_pool *p, const struct jobs_job *job) {
+    char reason[JOBS_REASON_SIZE];
+    const char *obstacle = NULL;
+    JOBS_EACH(struct jobs_member, m, jobs_watch_pool(p->base.core)->members) {
+        if (jobs_is_eligible(job, m, reason)) {
+            return NULL;
+        }
+        if (m->lease != 0 && (!obstacle || jobs_is_selected(&job->job.spec, m->name, &m->record))) {
+            p->obstacle = jobs_path("agent %s: %.180s", m->name, reason);
+            obstacle = p->obstacle.text;
+        }
+    }
+    return obstacle ? obstacle : "the pool has no agent";
+}
+
 static void describe_job(struct lib_pool *p, const struct jobs_job *job) {
     const struct jobs_spec *spec = &job->job.spec;
     const uint64_t *counts = job->counts;
@@ -100,7 +115,16 @@ static void describe_job(struct lib_pool *p, const struct jobs_job *job) {
                                 .lost = counts[JOBS_LOST],
                                 .stopped = counts[JOBS_STOPPED],
                                 .next_ms = job->stopped || job->next_tick_ms == CLIENT_NEVER ? 0 : job->next_tick_ms,
-                                .skipped = job->progress.skipped};
+                                .skipped = job->progress.skipped,
+                                .obstacle = job->finished ? NULL : obstacle_of(p, job),
+                                .updating = jobs_is_updating(job),
+                                .rolled_back = jobs_was_rolled_back(job)};
+    if (job->update.failure[0] != '\0' && (p->job.updating || p->job.rolled_back)) {
+        p->job.update_failure = job->update.failure;
+    }
+    if (!spec->has_items && spec->list.size == 1 + (size_t)jobs_string_count(spec->inputs) * JOBS_PIN_SIZE) {
+        p->spec.pins = (const struct shoal_job_pin *)(spec->list.bytes + 1);
+    }
     memcpy(p->job.key.bytes, job->job.key, sizeof(p->job.key.bytes));
     JOBS_EACH(struct jobs_task, task, job->tasks) {
         p->job.ready += task->phase == JOBS_RUNNING && task->record.ready;
@@ -215,7 +239,8 @@ static int take_agent(struct shoal_op *op, void *arg) {
                                          .attempts = m->attempts,
                                          .drain = m->drain == JOBS_DRAIN_NONE && m->record.leaving ? JOBS_DRAIN_MOVE
                                                                                                    : m->drain,
-                                         .reason = job && !jobs_fits(job, m, p->reason) ? p->reason : NULL};
+                                         .reason = job && !jobs_fits(job, m, p->reason) ? p->reason : NULL,
+                                         .is_selected = job && jobs_is_selected(&job->job.spec, m->name, &m->record)};
     *(const struct shoal_agent_info **)q->result = &p->agent;
     return p->agent_arena.error;
 }

@@ -7,6 +7,7 @@
  * The files of a job lie under jobs/POOL/NAME/ID/, and are removed with it:
  *
  *     tasks.DIGEST           a long task list
+ *     in/DIGEST              a copy of an input of a service or a periodic job
  *     stdin/...              standard input, in segments that shoal_job_sign_input has signed
  *     task/TASK/TOKEN/log/   the output of an attempt; at least the last SHOAL_ATTEMPTS_KEPT of a task are kept
  *     task/TASK/TOKEN/out/N  its output files, until they are published
@@ -85,7 +86,7 @@ struct shoal_job_spec {
     const char *const *items;
     size_t item_count;
     const struct shoal_job_pin *pins; /* any kind: one for each input, for each item in turn; NULL: none is pinned */
-    bool all;                         /* instead of items: one task on each agent that now matches the selector */
+    bool all;                         /* instead of items: one task on each selected agent that is not draining */
     bool attached;                    /* the job stops 15 seconds after the submitting operation is freed or cut off */
     uint64_t lifetime_ms;             /* no attempt starts later; the default is a day, and a week with `items` */
 
@@ -95,6 +96,10 @@ struct shoal_job_spec {
     const char *schedule;   /* periodic: as in crontab(5) */
     const char *zone;       /* its name, for display */
     const char *zone_rules; /* its offsets from UTC, in seconds: "OFFSET SINCE:OFFSET ..."; the default is UTC */
+
+    /* Service: guards this update, unless it is 0, and is not signed. Each new instance must stay ready for this long
+     * before the next is replaced. If one ends, the agents return to the last good version that this key has signed. */
+    uint64_t healthy_ms;
 };
 
 struct shoal_submission {
@@ -103,6 +108,9 @@ struct shoal_submission {
     uint64_t task_count;
     const char *files; /* "jobs/POOL/NAME/ID/" */
     bool updated;
+    bool unchanged;  /* the job was there already, and nothing restarts */
+    bool guarded;    /* by `healthy_ms`; that needs a service that has worked, and an agent of release 0.4.0 */
+    bool rolls_back; /* the guarded update has a version to return to */
 };
 /* Adds a job, or updates and resumes a service or a periodic job. The error is SHOAL_ERR_EXISTS if the name belongs to
  * a batch or to a job of another kind, and SHOAL_ERR_NOT_FOUND if `all` matches no agent. */
@@ -150,15 +158,19 @@ enum shoal_job_state {
 const char *shoal_job_state_name(int state); /* "pending", "running" and so on */
 
 struct shoal_job_info {
-    const struct shoal_job_spec *spec; /* with its defaults, and without `items` and `pins` */
+    const struct shoal_job_spec *spec; /* with its defaults, and without `items` and their `pins` */
     int state;
     uint64_t id, generation;
     const char *files;
     struct shoal_job_key key;
     uint64_t submitted_ms, expires_ms;                                         /* since 1970; 0: it does not expire */
     uint64_t tasks, pending, running, ready, succeeded, failed, lost, stopped; /* periodic: of the recent runs */
-    uint64_t outdated;         /* running tasks of an older generation */
-    uint64_t next_ms, skipped; /* periodic: the next tick, or 0; the ticks that found the previous run unfinished */
+    uint64_t outdated;          /* running tasks of an older generation */
+    uint64_t next_ms, skipped;  /* periodic: the next tick, or 0; the ticks that found the previous run unfinished */
+    const char *obstacle;       /* why no agent could start a task even if it were idle, or NULL */
+    bool updating;              /* a guarded update has not yet replaced all instances with healthy ones */
+    bool rolled_back;           /* the last update has failed, and `spec` is the version before it */
+    const char *update_failure; /* why the last update has failed, or NULL */
 };
 struct shoal_task_info {
     uint64_t task;
@@ -184,6 +196,7 @@ struct shoal_agent_info {
     uint32_t attempts;
     int drain;
     const char *reason; /* why a further task of the given job does not fit; NULL if it does, or without a job */
+    bool is_selected;   /* by the selector of the given job */
 };
 
 /* Follows a pool with one watch. shoal_pool_next waits for the first complete view, and afterwards for a changed one.

@@ -161,6 +161,12 @@ static const struct field progress_fields[] = {F_UINT(T, id),         F_UINT(T, 
 const struct schema jobs_progress_schema = {SCHEMA(T, progress_fields)};
 #undef T
 
+#define T struct jobs_update_record
+static const struct field update_fields[] = {F_UINT(T, generation), F_RANGE(T, healthy_ms, 0, JOBS_DURATION_MAX_MS),
+                                             F_STRING(T, failure)};
+const struct schema jobs_update_schema = {SCHEMA(T, update_fields)};
+#undef T
+
 static bool is_name_or_empty(const char *name) {
     return name[0] == '\0' || jobs_name_is_valid(name);
 }
@@ -293,6 +299,32 @@ const char *jobs_spec_refusal(const struct jobs_spec *s) {
         return "the task list has more than 256 MiB; split the batch";
     }
     return kind_refusal(s);
+}
+
+static bool are_equal(struct space_bytes a, struct space_bytes b) {
+    return a.size == b.size && (a.size == 0 || memcmp(a.bytes, b.bytes, a.size) == 0);
+}
+
+bool jobs_is_same_job(const struct jobs_signed *a, const struct jobs_signed *b) {
+    const struct jobs_spec *x = &a->spec, *y = &b->spec;
+    return memcmp(a->key, b->key, sizeof(a->key)) == 0 && x->id == y->id && x->kind == y->kind &&
+           are_equal(x->command, y->command) && are_equal(x->environment, y->environment) &&
+           are_equal(x->settings, y->settings) && are_equal(x->needs, y->needs) &&
+           are_equal(x->selector, y->selector) && are_equal(x->inputs, y->inputs) &&
+           are_equal(x->outputs, y->outputs) && are_equal(x->schedule, y->schedule) &&
+           x->reserves.cpu_milli == y->reserves.cpu_milli && x->reserves.memory_bytes == y->reserves.memory_bytes &&
+           x->grace_ms == y->grace_ms && x->tries == y->tries && x->count == y->count && x->movable == y->movable &&
+           x->exclusive == y->exclusive && digest_equal(&x->list_digest, &y->list_digest);
+}
+
+const char *jobs_setting(const struct jobs_spec *spec, const char *name, const char *previous) {
+    const size_t size = strlen(name);
+    for (const char *s = previous; (s = jobs_string_next(spec->settings, s)) != NULL;) {
+        if (strncmp(s, name, size) == 0 && s[size] == '=') {
+            return s + size + 1;
+        }
+    }
+    return NULL;
 }
 
 bool jobs_parse_schedule(const struct jobs_spec *periodic, struct cron *out, char error[CRON_ERROR_MAX]) {

@@ -96,6 +96,10 @@ void jobs_spec_sign(const struct jobs_spec *spec, const struct identity *signer,
 /* The result points into the record, and its signature has not been verified. ERR_PROTOCOL. */
 int jobs_signed_decode(struct space_bytes record, struct jobs_signed *out);
 bool jobs_signature_is_valid(const struct jobs_signed *job);
+/* Whether two submissions of a service or a periodic job differ at most in their generation and their time. */
+bool jobs_is_same_job(const struct jobs_signed *a, const struct jobs_signed *b);
+/* The value of the first setting with this name after the value `previous`, which may be NULL; or NULL. */
+const char *jobs_setting(const struct jobs_spec *spec, const char *name, const char *previous);
 bool jobs_parse_schedule(const struct jobs_spec *periodic, struct cron *out, char error[CRON_ERROR_MAX]);
 struct jobs_path jobs_list_file(const struct jobs_spec *spec);
 struct jobs_path jobs_attempt_files(const struct jobs_spec *spec, const char *folder, uint64_t task, uint64_t token);
@@ -113,6 +117,14 @@ struct jobs_progress {
     bool expired;
     uint64_t generation, tick_ms; /* the schedule of this generation has been served up to this time */
     uint64_t skipped;
+};
+
+/* ---- job/NAME/update ---- */
+
+struct jobs_update_record {
+    uint64_t generation;             /* of the new specification; that of its fallback is one higher */
+    uint64_t healthy_ms;             /* for which each new instance must stay ready */
+    char failure[JOBS_MESSAGE_SIZE]; /* "" until one has failed */
 };
 
 /* ---- job/NAME/task/NUMBER ---- */
@@ -185,7 +197,7 @@ struct jobs_drain_record {
 };
 
 extern const struct schema jobs_progress_schema, jobs_task_schema, jobs_refusal_schema, jobs_agent_schema,
-    jobs_drain_schema;
+    jobs_drain_schema, jobs_update_schema;
 
 /* A record is the CBOR array [JOBS_FORMAT, [fields]]. Decoding gives ERR_PROTOCOL and a zeroed result for any other. */
 void jobs_record_encode(const struct schema *schema, const void *record, struct buf *out);

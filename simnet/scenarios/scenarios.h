@@ -376,6 +376,7 @@
     X(jobs_tries, "jobs-tries", "failures and evictions of tasks, and a finished batch on new agents")                 \
     X(jobs_history, "jobs-history", "a job whose submitter is gone, and the removal of large and of old jobs")         \
     X(jobs_service, "jobs-service", "good and broken updates of a service, an outage, and instances that crash")       \
+    X(jobs_update, "jobs-update", "guarded updates of services on one agent and on two, and their rollbacks")          \
     X(jobs_drain, "jobs-drain", "a drain of the only agent, and of one with all instances of a service")               \
     X(jobs_move, "jobs-move", "load balancing to a new agent, and five moves of a task with its state")                \
     X(jobs_periodic, "jobs-periodic", "ticks with wrong clocks, slow runs, an outage and an edited schedule")          \

@@ -94,6 +94,21 @@ static struct sim_job *find_job(struct sim_pool *pool, const char *name) {
     return job;
 }
 
+static void misbehave(struct sim_process *p) {
+    const struct sim_job *job = p->job;
+    const struct sim_process *other;
+    if (job->bad_version && jobs_strings_contain(p->start->job.spec.environment, job->bad_version)) {
+        p->result.exit_status = job->bad_status;
+        sim_at(sim_of(p->agent), &p->exit, now_us(p->agent) + 1 + job->bad_ms * SIM_MS);
+    }
+    LIST_FOREACH(other, &p->agent->processes, link) {
+        if (job->needs_lock && other->job == job && other->judged->alive) {
+            p->result.exit_status = 1;
+            sim_at(sim_of(p->agent), &p->exit, now_us(p->agent) + 1);
+        }
+    }
+}
+
 static void process_start(struct sim_agent *a, struct jobs_start *start) {
     struct sim_process *p = calloc(1, sizeof(*p));
     struct sim_job *job = find_job(a->pool, start->job.spec.name);
@@ -123,6 +138,7 @@ static void process_start(struct sim_agent *a, struct jobs_start *start) {
         const uint64_t run_us = job->run_ms * SIM_MS;
         sim_at(sim_of(a), &p->exit, now_us(a) + 1 + run_us * 9 / 10 + prng_below(&a->pool->prng, run_us / 5 + 1));
     }
+    misbehave(p);
     if (job->kind == JOBS_SERVICE && !job->is_broken) {
         sim_at(sim_of(a), &p->ready, now_us(a) + READY_US);
     }
@@ -360,12 +376,15 @@ struct client_op *sim_pool_submit(struct sim_pool *pool, struct client *c, const
                                   const struct identity *signer) {
     const struct jobs_path output = jobs_path("results/%s/{}", job->name);
     const struct jobs_path schedule = jobs_path("%s%c%c", job->schedule ? job->schedule : "", '\0', '\0');
+    const struct jobs_path now = jobs_path("%" PRIu64, sim_now_us(pool->swarm->sim));
     const bool has_items = job->kind == JOBS_BATCH && job->count > 0;
     struct jobs_spec spec = {
         .pool = SIM_POOL,
         .submitted_ms = SIM_WALL_START_MS + sim_now_us(pool->swarm->sim) / SIM_MS + job->ahead_ms,
         .kind = (uint8_t)job->kind,
         .command = list_of("work"),
+        .environment = list_of(job->version ? job->version : now.text),
+        .settings = list_of(job->setting),
         .selector = list_of(job->label),
         .outputs = list_of(job->has_output ? output.text : NULL),
         .schedule = {(const uint8_t *)schedule.text, job->schedule ? strlen(job->schedule) + 3 : 0},
@@ -390,7 +409,8 @@ struct client_op *sim_pool_submit(struct sim_pool *pool, struct client *c, const
     spec.list = (struct space_bytes){list.bytes, list.size};
     spec.expires_ms =
         job->kind == JOBS_BATCH ? spec.submitted_ms + (job->lifetime_ms ? job->lifetime_ms : LIFETIME_MS) : 0;
-    const struct jobs_submit_params p = {.spec = &spec, .signer = signer ? signer : &pool->signer, .all = job->all};
+    const struct jobs_submit_params p = {
+        .spec = &spec, .signer = signer ? signer : &pool->signer, .all = job->all, .healthy_ms = job->healthy_ms};
     struct client_op *op = jobs_submit(c, NULL, &p);
     buf_release(&list);
     return op;

@@ -22,11 +22,17 @@ struct sim_job {
     bool movable, exclusive, attached, has_output, all;
     const char *schedule, *label;
     uint64_t cpu_milli, lifetime_ms;
-    uint64_t ahead_ms; /* The error of the submitter's clock. */
-    uint64_t run_ms;   /* A process ends within 10 % of this time, or never if 0. */
-    uint32_t failures; /* This many first attempts of each task fail. */
-    uint32_t fails_on; /* Every attempt on the agent with this number fails. */
-    bool is_broken;    /* Its processes never become ready. */
+    const char *version, *setting; /* Without a version, each submission differs from the last. */
+    uint64_t healthy_ms;
+    uint64_t ahead_ms;       /* The error of the submitter's clock. */
+    uint64_t run_ms;         /* A process ends within 10 % of this time, or never if 0. */
+    uint32_t failures;       /* This many first attempts of each task fail. */
+    uint32_t fails_on;       /* Every attempt on the agent with this number fails. */
+    const char *bad_version; /* Its processes exit with `bad_status` after `bad_ms`. */
+    int bad_status;
+    uint64_t bad_ms;
+    bool needs_lock; /* A process fails beside another one on the same agent. */
+    bool is_broken;  /* Its processes never become ready. */
     struct judged_job judged;
     uint32_t ready_min; /* The fewest ready processes since this was set. */
 };

@@ -110,7 +110,7 @@ part_drain() {
 add_web() { # VERSION [OPTION...]
     local version=$1
     shift
-    "$SHOAL" job add web --port http --check tcp --check-every 200ms --wait 120s "$@" -- \
+    "$SHOAL" job add web --port http --check tcp --check-every 200ms --min-healthy 1s --wait 120s "$@" -- \
         /usr/bin/python3 -S "$shared/job_service.py" serve "$version" "$shared" >/dev/null || fail "web $version is not ready"
 }
 

@@ -161,9 +161,9 @@ static void update_view(struct jobs_agent *a) {
 }
 
 static void agent_step(struct client_op *op) {
-    static void (*const parts[])(struct jobs_agent *) = {update_view,         jobs_step_registration,
-                                                         jobs_step_admission, jobs_step_attempts,
-                                                         jobs_step_claims,    jobs_step_pool_tasks};
+    static void (*const parts[])(struct jobs_agent *) = {
+        update_view,      jobs_step_registration, jobs_step_admission, jobs_step_attempts,
+        jobs_step_claims, jobs_step_pool_tasks,   jobs_step_updates};
     struct jobs_agent *a = (struct jobs_agent *)op;
     a->now_ms = client_now_ms(op->client);
     a->wake_ms = CLIENT_NEVER;

@@ -77,6 +77,10 @@ struct jobs_agent {
     uint64_t download_at_ms;
     struct jobs_slot refusal;
 
+    /* update.c */
+    struct jobs_slot update;
+    bool may_not_roll_back;
+
     /* pool_tasks.c */
     struct jobs_slot task, erasure;
     struct client_op *clock;
@@ -113,6 +117,7 @@ void jobs_step_admission(struct jobs_agent *a);
 void jobs_step_attempts(struct jobs_agent *a);
 void jobs_step_claims(struct jobs_agent *a);
 void jobs_step_pool_tasks(struct jobs_agent *a);
+void jobs_step_updates(struct jobs_agent *a);
 
 /* ---- admission.c ---- */
 
@@ -137,8 +142,23 @@ void jobs_attempt_free(struct jobs_agent *a, struct jobs_attempt *at);
 void jobs_commit(struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job,
                  const struct jobs_task *task);
 
+/* ---- update.c ---- */
+
+/* When a ready instance has been ready for long enough to replace another. */
+uint64_t jobs_healthy_at_ms(const struct jobs_job *job, const struct jobs_task *task);
+/* Whether the attempt would be the same if it started now. */
+bool jobs_is_current(const struct jobs_attempt *at, const struct jobs_job *job);
+/* Whether this only instance of a service may have its successor beside it, on the same agent. */
+bool jobs_may_overlap(const struct jobs_attempt *at, const struct jobs_job *job);
+/* Whether such a successor may have failed because of the old instance, and gets another attempt without it. */
+bool jobs_may_have_collided(const struct jobs_job *job, const struct jobs_task *task);
+
 /* ---- moves.c ---- */
 
+/* Whether the instances that the service wants, except `task`, are ready, and with `updated` also of its last
+ * generation. An instance that no agent could start does not count, because it would block the others for ever. */
+bool jobs_others_are_ready(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task,
+                           bool updated);
 /* Why a running attempt that holds its claim must stop now. */
 enum jobs_stop jobs_stop_reason(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task);
 /* Begins or cancels an update or a move of such an attempt, if it is time for that. */

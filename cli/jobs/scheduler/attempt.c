@@ -212,11 +212,16 @@ static void follow_unclaimed(struct jobs_agent *a, struct jobs_attempt *at, cons
     struct jobs_txn t;
     if (!task || job->stopped || task->number >= job->job.spec.count || job->job.spec.id != at->start.job.spec.id) {
         stop(at, JOBS_STOP_REQUESTED);
-    } else if (task->phase == JOBS_RUNNING && task->record.ready) {
+    } else if (task->phase == JOBS_RUNNING && task->record.ready &&
+               (!jobs_is_updating(job) || jobs_is_due(a, jobs_healthy_at_ms(job, task)))) {
         stop(at, JOBS_STOP_REPLACED);
+    } else if (jobs_may_have_collided(job, task)) {
+        stop(at, JOBS_STOP_UPDATE);
     } else if (is_free && task->phase == JOBS_WAITING && at->stop == JOBS_STOP_NONE && !jobs_is_draining(a->self) &&
                task->record.state_token == at->start.state_token &&
-               (task->record.phase == JOBS_RUNNING || jobs_is_due(a, jobs_retry_at_ms(job, task) + TAKE_BACK_MS))) {
+               (task->record.phase == JOBS_RUNNING ||
+                (jobs_was_rolled_back(job) && task->record.generation == job->update.generation) ||
+                jobs_is_due(a, jobs_retry_at_ms(job, task) + TAKE_BACK_MS))) {
         struct jobs_task_record record = task->record;
         memcpy(record.agent, a->name, sizeof(record.agent));
         record.lease = a->lease;
@@ -243,7 +248,7 @@ static void follow(struct jobs_agent *a, struct jobs_attempt *at) {
         drop(a, at);
         return;
     }
-    if (task) {
+    if (task && (holds || !jobs_may_overlap(at, job))) {
         task->attempt = at;
     }
     if (holds) {

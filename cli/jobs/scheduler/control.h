@@ -11,13 +11,17 @@ struct jobs_submit_params {
      * is the whole list, of any size. */
     const struct jobs_spec *spec;
     const struct identity *signer;
-    bool all; /* one task on each selected agent */
+    bool all;            /* one task on each selected agent that is not draining */
+    uint64_t healthy_ms; /* guards the update of a service that works, unless it is 0; see update.c */
 };
 
 struct jobs_submission {
     uint64_t id, generation, revision;
     uint32_t count;
     bool updated;
+    bool unchanged;  /* the job was there already, and keeps its generation */
+    bool guarded;    /* the update waits for healthy instances */
+    bool rolls_back; /* and has a fallback */
     struct jobs_path files;
 };
 

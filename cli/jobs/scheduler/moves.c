@@ -4,16 +4,12 @@
 #include "cli/jobs/scheduler/agent_internal.h"
 #include "cli/jobs/scheduler/placement.h"
 
-#define SETTLE_MS 1000 /* an instance must have been ready for this long before the next one stops */
-
 static bool is_mobile(const struct jobs_spec *spec) {
     return spec->kind == JOBS_SERVICE || spec->movable;
 }
 
-/* Whether the other instances that the service wants are ready, and with `updated` also of its last generation. An
- * instance that no agent could start does not count, because it would block the others for ever. */
-static bool others_are_ready(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task,
-                             bool updated) {
+bool jobs_others_are_ready(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task,
+                           bool updated) {
     JOBS_EACH(struct jobs_task, other, job->tasks) {
         const struct jobs_task_record *r = &other->record;
         const bool needs_start = other->phase == JOBS_WAITING || (updated && r->generation != job->job.spec.generation);
@@ -21,7 +17,8 @@ static bool others_are_ready(struct jobs_agent *a, const struct jobs_job *job, c
             (needs_start && !jobs_has_destination(&a->pool, job, other, true))) {
             continue;
         }
-        if (needs_start || !r->ready || r->move == JOBS_MOVE_STOPPING || !jobs_is_due(a, other->seen_ms + SETTLE_MS)) {
+        if (needs_start || !r->ready || r->move == JOBS_MOVE_STOPPING ||
+            !jobs_is_due(a, jobs_healthy_at_ms(job, other))) {
             return false;
         }
     }
@@ -34,7 +31,7 @@ enum jobs_stop jobs_stop_reason(struct jobs_agent *a, const struct jobs_job *job
     const bool is_service = spec->kind == JOBS_SERVICE;
     const bool is_surplus = is_service && task->number >= spec->count;
     if (job->stopped ||
-        (is_surplus && (!task->record.ready || a->record.leaving || others_are_ready(a, job, task, true)))) {
+        (is_surplus && (!task->record.ready || a->record.leaving || jobs_others_are_ready(a, job, task, true)))) {
         return JOBS_STOP_REQUESTED;
     }
     if (task->record.move == JOBS_MOVE_STOPPING) {
@@ -89,7 +86,7 @@ static enum jobs_move next_move(struct jobs_agent *a, const struct jobs_attempt 
         (to = balance_target(a, at, job, task)) == NULL) {
         return r->move;
     }
-    if (is_service && (r->ready || to) && !others_are_ready(a, job, task, false)) {
+    if (is_service && (r->ready || to) && !jobs_others_are_ready(a, job, task, false)) {
         return r->move;
     }
     if (to) {
@@ -102,9 +99,22 @@ void jobs_consider_move(struct jobs_agent *a, struct jobs_attempt *at, const str
                         const struct jobs_task *task) {
     struct jobs_task_record record = task->record;
     struct jobs_txn t;
-    record.move = (uint8_t)next_move(a, at, job, task, &record);
-    if (record.move == task->record.move) {
+    /* After a rollback, an instance that was never replaced is up to date again. */
+    const bool is_restored = job->job.spec.kind == JOBS_SERVICE && record.generation != 0 &&
+                             record.generation != job->job.spec.generation && jobs_is_current(at, job);
+    record.move = is_restored ? JOBS_MOVE_NONE : (uint8_t)next_move(a, at, job, task, &record);
+    if (is_restored) {
+        record.generation = job->job.spec.generation;
+    } else if (record.move == task->record.move) {
         return;
+    }
+    /* Without its claim, the instance runs until its successor is ready, which this agent may now start. */
+    if (record.move == JOBS_MOVE_STOPPING && record.ready && jobs_may_overlap(at, job) &&
+        jobs_fits(job, a->self, NULL)) {
+        record.phase = JOBS_WAITING;
+        record.move = JOBS_MOVE_NONE;
+        record.ready = false;
+        memcpy(record.previous, a->name, sizeof(record.previous));
     }
     if (record.move == JOBS_MOVE_NONE) {
         record.preferred[0] = '\0';

@@ -77,6 +77,7 @@ static void job_release(struct jobs_job *job) {
     jobs_table_release(&job->tasks);
     jobs_table_release(&job->refusals);
     free(job->bytes);
+    free(job->fallback);
 }
 
 static void find_next_tick(struct jobs_job *job) {
@@ -163,6 +164,12 @@ static int apply_job(struct jobs_pool *pool, const char *name, char *leaf, const
         (void)jobs_record_decode(&jobs_progress_schema, row->value, &job->progress);
         job->progress_revision = row->version != 0 ? row->changed : 0;
         find_next_tick(job);
+    } else if (strcmp(leaf, "update") == 0) {
+        (void)jobs_record_decode(&jobs_update_schema, row->value, &job->update);
+        job->update_revision = row->version != 0 ? row->changed : 0;
+    } else if (strcmp(leaf, "fallback") == 0) {
+        rc = keep_value(row, &job->fallback);
+        job->fallback_size = rc == 0 && row->version != 0 ? row->value.size : 0;
     } else if (strcmp(leaf, "stop") == 0) {
         job->has_stop = row->version != 0;
     } else if (strcmp(leaf, "owner") == 0) {
@@ -173,7 +180,7 @@ static int apply_job(struct jobs_pool *pool, const char *name, char *leaf, const
         rc = apply_refusal(job, rest, row);
     }
     if (job->revision == 0 && job->progress_revision == 0 && !job->has_stop && !job->has_owner &&
-        job->tasks.count == 0 && job->refusals.count == 0) {
+        job->update_revision == 0 && job->fallback_size == 0 && job->tasks.count == 0 && job->refusals.count == 0) {
         job_release(job);
         jobs_table_remove(&pool->jobs, name);
     }

@@ -64,6 +64,10 @@ struct jobs_job {
     uint64_t progress_revision;
     uint64_t next_tick_ms; /* CLIENT_NEVER unless it is periodic and its schedule has been started */
     bool has_stop, has_owner;
+    struct jobs_update_record update;
+    uint64_t update_revision;
+    uint8_t *fallback; /* a signed specification */
+    size_t fallback_size;
     struct jobs_table tasks, refusals;
     bool has_changed; /* since the facts were derived */
     /* Derived: */
@@ -115,6 +119,14 @@ static inline bool jobs_is_claimable(const struct jobs_job *job, const struct jo
     return task->phase == JOBS_WAITING ||
            (task->phase == JOBS_RUNNING && task->record.move == JOBS_MOVE_HANDOVER && !job->stopped &&
             job->job.spec.kind == JOBS_SERVICE && task->number < job->job.spec.count);
+}
+/* A guarded update lasts until its instances are healthy, or until it is rolled back; see update.c. */
+static inline bool jobs_is_updating(const struct jobs_job *job) {
+    return job->update_revision != 0 && job->readable && !job->has_stop && job->job.spec.kind == JOBS_SERVICE &&
+           job->update.generation == job->job.spec.generation;
+}
+static inline bool jobs_was_rolled_back(const struct jobs_job *job) {
+    return job->update.failure[0] != '\0' && job->update.generation + 1 == job->job.spec.generation;
 }
 /* Whether the job has tasks that are still to get a record. */
 bool jobs_has_unopened(const struct jobs_job *job);

@@ -36,10 +36,13 @@ static void record_stop(const struct jobs_attempt *at, const struct jobs_spec *s
     jobs_copy_text(r->message, sizeof(r->message), jobs_stop_text(at->stop));
 }
 
-static void record_restart(const struct jobs_attempt *at, struct jobs_task_record *r) {
+/* Any failure before the end of an update counts as quick, which makes the update fail. */
+static void record_restart(const struct jobs_agent *a, const struct jobs_attempt *at, struct jobs_task_record *r) {
+    const struct jobs_job *job = jobs_find_job(&a->pool, at->job);
+    const bool is_quick = at->ended_ms - at->started_ms < QUICK_FAILURE_MS || (job && jobs_is_updating(job));
     r->phase = JOBS_WAITING;
     r->failures++;
-    r->quick_failures = at->ended_ms - at->started_ms < QUICK_FAILURE_MS ? r->quick_failures + 1 : 0;
+    r->quick_failures = is_quick ? r->quick_failures + 1 : 0;
     r->delay_ms = backoff_ms(r->quick_failures);
     r->avoids = r->quick_failures > 0 && r->quick_failures % QUICK_FAILURES_TO_MOVE == 0;
     jobs_copy_text(r->preferred, sizeof(r->preferred), r->avoids ? "" : r->agent);
@@ -66,7 +69,7 @@ static void record_result(const struct jobs_agent *a, const struct jobs_attempt 
     if (at->stop != JOBS_STOP_NONE) {
         record_stop(at, spec, r);
     } else if (spec->kind == JOBS_SERVICE) {
-        record_restart(at, r);
+        record_restart(a, at, r);
     } else if (result->failed || result->not_started || result->exit_status != 0 || result->signal != 0) {
         record_failure(at, spec, r);
     } else {

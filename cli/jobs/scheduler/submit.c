@@ -11,6 +11,8 @@
 
 #define CONFLICTS_MAX 16
 
+enum { LIST_AGENTS, LIST_DRAINS, LIST_JOB, LISTINGS };
+
 enum submit_state { SUBMIT_READING, SUBMIT_CREATING, SUBMIT_STORING, SUBMIT_WRITING, SUBMIT_ATTACHED };
 
 struct jobs_submit {
@@ -20,8 +22,9 @@ struct jobs_submit {
     struct buf strings, list, targets; /* to which the specification points */
     struct identity signer;
     bool all;
-    struct jobs_pool pool; /* only the keys of this job, and with `all` those of the agents */
-    struct client_op *request, *agents, *status;
+    uint64_t healthy_ms;
+    struct jobs_pool pool; /* only the keys of this job and of the agents that the submission depends on */
+    struct client_op *request, *listings[LISTINGS], *status;
     uint32_t reads;
     uint64_t replaces; /* the revision of the specification that this one updates, or 0 */
     struct jobs_submission result;
@@ -32,18 +35,28 @@ static void send_txn(struct jobs_submit *s, enum submit_state state, struct jobs
     jobs_replace(&s->op, &s->request, jobs_txn_send(t, &s->op, s->pool.space.text));
 }
 
+static void list_keys(struct jobs_submit *s, int listing, const char *prefix) {
+    const struct client_keys_params p = {.space = s->pool.space.text,
+                                         .keys = {.span = SPACE_PREFIX, .key = space_text_from(prefix)},
+                                         .missing = CLIENT_KEYS_NEED_NOTHING};
+    jobs_replace(&s->op, &s->listings[listing], client_keys(s->op.client, &s->op, &p));
+}
+
 static void read_job(struct jobs_submit *s) {
-    const struct client_keys_params agents = {.space = s->pool.space.text,
-                                              .keys = {.span = SPACE_PREFIX, .key = space_text_from("agent/")},
-                                              .missing = CLIENT_KEYS_NEED_NOTHING};
     struct jobs_txn t;
     if (s->reads++ == CONFLICTS_MAX) {
         client_op_fail(&s->op, ERR_BUSY, "job %s: other submitters keep changing it; retry", s->spec.name);
         return;
     }
     jobs_pool_release(&s->pool);
+    if (s->all || s->healthy_ms != 0) {
+        list_keys(s, LIST_AGENTS, "agent/");
+    }
     if (s->all) {
-        jobs_replace(&s->op, &s->agents, client_keys(s->op.client, &s->op, &agents));
+        list_keys(s, LIST_DRAINS, "drain/");
+    }
+    if (s->spec.kind != JOBS_BATCH) {
+        list_keys(s, LIST_JOB, jobs_key(s->spec.name, "").text);
     }
     jobs_txn_init(&t);
     jobs_txn_keys(&t, SPACE_GET, SPACE_ONE, jobs_key(s->spec.name, "spec"), NULL);
@@ -51,16 +64,94 @@ static void read_job(struct jobs_submit *s) {
     send_txn(s, SUBMIT_READING, &t);
 }
 
-static void write_job(struct jobs_submit *s) {
-    const struct jobs_spec *spec = &s->spec;
-    struct jobs_txn t;
+/* ---- writing ---------------------------------------------------------------------------------------------------- */
+
+static void put_signed(const struct jobs_submit *s, struct jobs_txn *t, const char *leaf,
+                       const struct jobs_spec *spec) {
     struct buf record;
     buf_init(&record, SPACE_VALUE_MAX);
     jobs_spec_sign(spec, &s->signer, &record);
+    t->data.error = t->data.error ? t->data.error : record.error;
+    jobs_txn_put(t, jobs_key(spec->name, leaf), NULL, &(const struct space_bytes){record.bytes, record.size}, 0);
+    buf_release(&record);
+}
+
+/* Any member can write the space, so the submitter relies only on a job that it has signed itself, for this place. */
+static bool is_own(const struct jobs_submit *s, const struct jobs_signed *job) {
+    const struct jobs_spec *spec = &job->spec;
+    return memcmp(job->key, s->signer.public_key, sizeof(job->key)) == 0 && spec->id == s->spec.id &&
+           spec->kind == s->spec.kind && memcmp(spec->swarm, s->spec.swarm, sizeof(spec->swarm)) == 0 &&
+           strcmp(spec->pool, s->spec.pool) == 0 && strcmp(spec->name, s->spec.name) == 0 &&
+           jobs_signature_is_valid(job);
+}
+
+/* A new generation is also the remedy for a stop, a refusal and a failed update. */
+static bool is_unchanged(const struct jobs_submit *s, const struct jobs_job *old) {
+    struct jobs_signed job = {.spec = s->spec};
+    memcpy(job.key, s->signer.public_key, sizeof(job.key));
+    JOBS_EACH(struct jobs_refusal, refusal, old->refusals) {
+        if (refusal->record.revision == old->revision) {
+            return false;
+        }
+    }
+    return !old->has_stop && !(jobs_is_updating(old) && old->update.failure[0] != '\0') &&
+           jobs_is_same_job(&job, &old->job) && is_own(s, &old->job);
+}
+
+/* Only an agent of this release ends a guarded update. A service that has never worked needs no guard. */
+static bool needs_guard(const struct jobs_submit *s, const struct jobs_job *old) {
+    bool has_agent = false, has_worked = jobs_is_updating(old) || jobs_was_rolled_back(old);
+    JOBS_EACH(struct jobs_member, m, s->pool.members) {
+        has_agent |= jobs_strings_contain(m->record.features, JOBS_FEATURE_0_4);
+    }
+    JOBS_EACH(struct jobs_task, task, old->tasks) {
+        has_worked |= task->record.ready;
+    }
+    return s->healthy_ms != 0 && has_agent && has_worked && !old->has_stop;
+}
+
+/* The last good specification is the fallback of an unfinished update, and otherwise the present one. */
+static void guard_update(struct jobs_submit *s, const struct jobs_job *old, struct jobs_txn *t) {
+    const struct jobs_update_record update = {.generation = s->spec.generation, .healthy_ms = s->healthy_ms};
+    struct jobs_signed good = old->job;
+    s->result.guarded = needs_guard(s, old);
+    s->result.rolls_back = s->result.guarded &&
+                           (!jobs_is_updating(old) ||
+                            jobs_signed_decode((struct space_bytes){old->fallback, old->fallback_size}, &good) == 0) &&
+                           is_own(s, &good);
+    if (s->result.guarded) {
+        jobs_txn_put(t, jobs_key(old->name, "update"), &jobs_update_schema, &update, 0);
+    } else {
+        jobs_txn_keys(t, SPACE_REMOVE, SPACE_ONE, jobs_key(old->name, "update"), NULL);
+    }
+    if (s->result.rolls_back) {
+        good.spec.generation = s->spec.generation + 1;
+        put_signed(s, t, "fallback", &good.spec);
+    } else {
+        jobs_txn_keys(t, SPACE_REMOVE, SPACE_ONE, jobs_key(old->name, "fallback"), NULL);
+    }
+}
+
+static void write_job(struct jobs_submit *s) {
+    const struct jobs_spec *spec = &s->spec;
+    const struct jobs_job *old = jobs_find_job(&s->pool, spec->name);
+    struct jobs_txn t;
     jobs_txn_init(&t);
-    t.data.error = record.error;
     jobs_txn_if(&t, jobs_key(spec->name, "spec"), s->replaces);
-    jobs_txn_put(&t, jobs_key(spec->name, "spec"), NULL, &(const struct space_bytes){record.bytes, record.size}, 0);
+    s->result = (struct jobs_submission){.unchanged = old && is_unchanged(s, old)};
+    if (old && s->result.unchanged) {
+        s->spec.generation = old->job.spec.generation;
+        jobs_txn_if(&t, jobs_key(spec->name, "stop"), 0);
+        if (jobs_was_rolled_back(old)) {
+            jobs_txn_keys(&t, SPACE_REMOVE, SPACE_ONE, jobs_key(spec->name, "update"), NULL);
+        }
+        send_txn(s, SUBMIT_WRITING, &t);
+        return;
+    }
+    if (old && spec->kind == JOBS_SERVICE) {
+        guard_update(s, old, &t);
+    }
+    put_signed(s, &t, "spec", spec);
     jobs_txn_keys(&t, SPACE_REMOVE, SPACE_ONE, jobs_key(spec->name, "stop"), NULL);
     if (s->replaces == 0) {
         jobs_txn_if(&t, jobs_key(spec->name, "progress"), 0);
@@ -70,7 +161,6 @@ static void write_job(struct jobs_submit *s) {
         jobs_txn_lease(&t, SPACE_GRANT, JOBS_OWNER_TTL_MS);
         jobs_txn_put(&t, jobs_key(spec->name, "owner"), NULL, NULL, LEASE_NEW);
     }
-    buf_release(&record);
     send_txn(s, SUBMIT_WRITING, &t);
 }
 
@@ -82,18 +172,22 @@ static void apply_row(struct jobs_submit *s, const struct space_row *row) {
     }
 }
 
-static bool have_agents(struct jobs_submit *s) {
+static bool have_listings(struct jobs_submit *s) {
     struct space_row row;
-    while (s->agents && client_keys_next(s->agents, &row) == 0) {
-        apply_row(s, &row);
+    bool are_complete = true;
+    for (int i = 0; i < LISTINGS; i++) {
+        while (s->listings[i] && client_keys_next(s->listings[i], &row) == 0) {
+            apply_row(s, &row);
+        }
+        are_complete &= !s->listings[i] || jobs_await(&s->op, s->listings[i]);
     }
-    return !s->agents || jobs_await(&s->op, s->agents);
+    return are_complete;
 }
 
 static void select_targets(struct jobs_submit *s) {
     buf_clear(&s->targets);
     JOBS_EACH(struct jobs_member, m, s->pool.members) {
-        if (jobs_is_selected(&s->spec, m->name, &m->record)) {
+        if (!jobs_is_draining(m) && jobs_is_selected(&s->spec, m->name, &m->record)) {
             buf_append(&s->targets, m->name, strlen(m->name) + 1);
         }
     }
@@ -102,7 +196,8 @@ static void select_targets(struct jobs_submit *s) {
     if (s->targets.error) {
         client_op_fail_as(&s->op, NULL);
     } else if (s->spec.count == 0) {
-        client_op_fail(&s->op, ERR_NOT_FOUND, "pool %s has no matching agent; see 'shoal agent ls'", s->pool.name);
+        client_op_fail(&s->op, ERR_NOT_FOUND, "pool %s has no matching agent that takes work; see 'shoal agent ls'",
+                       s->pool.name);
     } else if (jobs_spec_refusal(&s->spec)) {
         client_op_fail(&s->op, ERR_INVALID, "job %s: %s", s->spec.name, jobs_spec_refusal(&s->spec));
     }
@@ -117,7 +212,7 @@ static void choose_generation(struct jobs_submit *s, uint64_t revision) {
                        s->spec.name, s->spec.name);
     }
     s->replaces = old ? old->revision : 0;
-    s->spec.generation = revision + 1;
+    s->spec.generation = (revision > s->replaces ? revision : s->replaces) + 1; /* a listing may be newer */
     s->spec.id = old ? old->progress.id : s->spec.generation;
 }
 
@@ -162,6 +257,9 @@ static void job_written(struct jobs_submit *s) {
                                          .revision = response->revision,
                                          .count = s->spec.count,
                                          .updated = s->replaces != 0,
+                                         .unchanged = s->result.unchanged,
+                                         .guarded = s->result.guarded,
+                                         .rolls_back = s->result.rolls_back,
                                          .files = jobs_files(s->spec.pool, s->spec.name, s->spec.id)};
     if (s->spec.attached) {
         s->state = SUBMIT_ATTACHED;
@@ -179,7 +277,7 @@ static void submit_step(struct client_op *op) {
         client_op_fail_as(op, s->status);
     }
     const bool has_no_space = s->state == SUBMIT_READING && s->request->status == ERR_NOT_FOUND;
-    if (rc != 0 || !have_agents(s) || (!has_no_space && !jobs_await(op, s->request))) {
+    if (rc != 0 || !have_listings(s) || (!has_no_space && !jobs_await(op, s->request))) {
         return;
     }
     if (s->state == SUBMIT_READING) {
@@ -238,6 +336,7 @@ struct client_op *jobs_submit(struct client *c, struct client_op *parent, const 
     }
     s->signer = *params->signer;
     s->all = params->all;
+    s->healthy_ms = params->healthy_ms;
     if (copy_spec(s, params->spec) != 0) {
         client_op_fail_as(&s->op, NULL);
     } else if ((refusal = submit_refusal(&s->spec, error)) != NULL) {

@@ -1,0 +1,143 @@
+#include "cli/jobs/job_file.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "cli/term/json.h"
+#include "node/text/text.h"
+
+#define FILE_SIZE_MAX ((size_t)1 << 20)
+#define WORD_SIZE 40
+
+/* The options that a file may set. Those of the connection and the key are not among them. */
+static const char *const option_names[] = {"count",     "check",  "check-every", "min-healthy", "exclusive", "cron",
+                                           "time-zone", "on",     "in",          "out",         "env",       "tries",
+                                           "cpus",      "memory", "pids",        "timeout",     "signal",    "grace",
+                                           "movable",   "port",   "grant",       "sandbox",     NULL};
+
+/* ---- printing ---------------------------------------------------------------------------------------------------- */
+
+static struct json_member optional_list(const char *key, shoal_strings list) {
+    return json_if(list && list[0], json_texts(key, list, SIZE_MAX));
+}
+
+static void print_setting(struct json_writer *w, shoal_strings settings, const char *name) {
+    const size_t size = strlen(name);
+    struct submit_list values = {0};
+    for (; settings && *settings; settings++) {
+        if (strncmp(*settings, name, size) == 0 && (*settings)[size] == '=') {
+            submit_list_add(&values, *settings + size + 1, NULL);
+        }
+    }
+    if (values.count > 0) {
+        JSON_PUT(w, strcmp(name, "sandbox") == 0 ? json_bool(name, true)
+                    : values.count == 1          ? json_text(name, values.items[0])
+                                                 : optional_list(name, (shoal_strings)values.items));
+    }
+    submit_list_release(&values);
+}
+
+void job_file_print(const struct shoal_job_spec *spec) {
+    struct json_writer w = json_begin_object(stdout);
+    const bool is_service = spec->kind == SHOAL_SERVICE;
+    const bool in_seconds = spec->grace_ms % 1000 == 0;
+    char grace[WORD_SIZE];
+    (void)snprintf(grace, sizeof(grace), "%" PRIu64 "%s", spec->grace_ms / (in_seconds ? 1000 : 1),
+                   in_seconds ? "s" : "ms");
+    json_set_gap(&w, JSON_ONE_PER_LINE);
+    JSON_PUT(&w, json_text("name", spec->name), json_texts("command", spec->command, SIZE_MAX),
+             is_service ? json_uint("count", spec->count) : json_text("cron", spec->schedule),
+             json_if(spec->zone && spec->zone[0] != '\0', json_text("time-zone", spec->zone)),
+             json_if(!is_service, json_uint("tries", spec->tries)), optional_list("on", spec->selector),
+             optional_list("env", spec->environment), optional_list("in", spec->inputs),
+             optional_list("out", spec->outputs), json_decimal("cpus", spec->cpu_milli / 1000.0),
+             json_if(spec->memory_bytes != 0, json_uint("memory", spec->memory_bytes)), json_text("grace", grace),
+             json_if(spec->movable, json_bool("movable", true)),
+             json_if(spec->exclusive, json_bool("exclusive", true)));
+    for (shoal_strings name = option_names; *name; name++) {
+        print_setting(&w, spec->settings, *name);
+    }
+    json_end(&w);
+}
+
+/* ---- reading ----------------------------------------------------------------------------------------------------- */
+
+static bool add_option(struct submit_list *words, const char *name, const json_t *value) {
+    char option[WORD_SIZE], number[WORD_SIZE];
+    const bool is_flag = strcmp(name, "exclusive") == 0 || strcmp(name, "movable") == 0 || strcmp(name, "sandbox") == 0;
+    if (is_flag ? !json_is_boolean(value) : !json_is_string(value) && !json_is_number(value)) {
+        return false;
+    }
+    (void)snprintf(option, sizeof(option), "--%s", name);
+    (void)snprintf(number, sizeof(number), "%.16g", json_number_value(value));
+    if (!json_is_false(value)) {
+        submit_list_add(words, option, json_is_number(value) ? number : json_string_value(value));
+    }
+    return true;
+}
+
+/* Returns NULL, or the problem with the member. */
+static const char *add_member(struct submit_list *words, const char *name, const json_t *value) {
+    shoal_strings known = option_names;
+    while (*known && strcmp(*known, name) != 0) {
+        known++;
+    }
+    if (!*known) {
+        return "is no option that describes a job; see 'shoal help job'";
+    }
+    for (size_t i = 0; i < (json_is_array(value) ? json_array_size(value) : 1); i++) {
+        if (!add_option(words, name, json_is_array(value) ? json_array_get(value, i) : value)) {
+            return "has the wrong type: a flag takes true or false, and another option a string or a number";
+        }
+    }
+    return NULL;
+}
+
+static bool add_job(const char *path, json_t *job, struct submit_list *words) {
+    const char *name = json_string_value(json_object_get(job, "name")), *key, *problem;
+    const json_t *command = json_object_get(job, "command");
+    json_t *value;
+    bool is_valid = name && name[0] != '-' && json_array_size(command) > 0;
+    for (size_t i = 0; i < json_array_size(command); i++) {
+        is_valid &= json_is_string(json_array_get(command, i));
+    }
+    if (!is_valid) {
+        cli_error("%s: expected an object with a valid \"name\", and \"command\" as an array of strings", path);
+        return false;
+    }
+    submit_list_add(words, "job", NULL);
+    submit_list_add(words, "add", NULL);
+    submit_list_add(words, name, NULL);
+    json_object_foreach(job, key, value) {
+        if (strcmp(key, "name") != 0 && value != command && (problem = add_member(words, key, value)) != NULL) {
+            cli_error("%s: \"%.64s\" %s", path, key, problem);
+            return false;
+        }
+    }
+    submit_list_add(words, "--", NULL);
+    for (size_t i = 0; i < json_array_size(command); i++) {
+        submit_list_add(words, json_string_value(json_array_get(command, i)), NULL);
+    }
+    return true;
+}
+
+bool job_file_read(const char *path, struct submit_list *words) {
+    struct text text;
+    json_error_t error;
+    const int cause = strcmp(path, "-") == 0 ? text_read(STDIN_FILENO, FILE_SIZE_MAX, TEXT_LINES, &text)
+                                             : text_load(path, FILE_SIZE_MAX, &text);
+    if (cause != 0) {
+        cli_error("cannot read the job file %s: %s", path, text_strerror(cause));
+        return false;
+    }
+    json_t *job = json_loadb(text.bytes, text.size, JSON_REJECT_DUPLICATES, &error);
+    if (!job) {
+        cli_error("%s, line %d: invalid JSON: %s", path, error.line, error.text);
+    }
+    const bool is_valid = job && add_job(path, job, words);
+    json_decref(job);
+    text_release(&text);
+    return is_valid;
+}

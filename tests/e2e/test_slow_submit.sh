@@ -1,0 +1,111 @@
+#!/bin/sh
+# Updates of services, failures that must show, and the features of lists, with one node.
+# shellcheck shell=dash source=tests/e2e/lib.sh disable=SC2015,SC2016 # fail exits; the jobs' shells expand their variables
+. "$(dirname "$0")/lib.sh"
+# shellcheck source=tests/e2e/jobs_lib.sh
+. "$e2e/jobs_lib.sh"
+export SHOAL_DATA="$work/1"
+cd "$work" || exit 1
+exec </dev/null
+
+listed_as() { # JOB PATTERN
+    "$SHOAL" job ls | grep -E "^$1 " | grep -qE -- "$2" || fail "expected '$2' for $1 in: $("$SHOAL" job ls)"
+}
+
+has_metric() { # METRIC JOB VALUE
+    "$SHOAL" job ls --metrics | grep -qxF "shoal_job_$1{pool=\"default\",name=\"$2\"} $3" ||
+        fail "$1 of $2 is not $3: $("$SHOAL" job ls --metrics)"
+}
+
+found 1 --arcs 4
+start_agent ant --cpus 4
+
+# --- updates, with one agent ---
+
+expect 0 "a service" "$SHOAL" job add one --timeout 1h --signal INT --wait 60s -- sleep 600
+token=$(job_json one '.tasks[0].token')
+expect 0 "the same again" "$SHOAL" job add one --signal INT --timeout 1h --wait 60s -- sleep 600
+prints 'unchanged job one\n'
+refused 1 'rolled back: .*slep' "a typo" "$SHOAL" job add one --wait 60s -- slep 600
+job_shows one ".command[0] == \"sleep\" and .tasks[0].token == $token and .tasks[0].ready" ||
+    fail "the working instance was replaced: $(job_json one .)"
+listed_as one '1/1 ready, rolled back'
+has_metric update_failed one 1
+"$SHOAL" job export one >one.json || fail "cannot export"
+expect 0 "the exported file changes nothing" "$SHOAL" job apply one.json --wait 60s
+prints 'unchanged job one\n'
+has_metric update_failed one 0
+expect 0 "a restart" "$SHOAL" job restart one --wait 60s
+job_shows one ".tasks[0].token > $token and .tasks[0].ready" || fail "the instance has not restarted"
+
+echo '{"name": "three", "count": 3, "cpus": 0.25, "env": ["A=1"], "movable": false, "command": ["sleep", "600"]}' >three.json
+expect 0 "a file on standard input" "$SHOAL" job apply - --wait 60s <three.json
+refused 1 'rolled back: .*exit status 3' "a version that dies after it was ready" \
+    "$SHOAL" job add three --count 3 --min-healthy 1h --wait 60s -- sh -c 'sleep 2; exit 3'
+job_shows three '.environment == ["A=1"] and .cpus == 0.25 and ([.tasks[] | select(.attempts == 1)] | length == 2)' ||
+    fail "the update has gone on: $(job_json three .)"
+echo '{"name": "x", "key": "other.key", "command": ["true"]}' >bad.json
+refused 2 '"key" is no option' "a file that chooses the key" "$SHOAL" job apply bad.json
+echo '{"name": "x", "count": 0, "command": ["true"]}' >bad.json
+refused 2 'count takes a number' "a file with a bad value" "$SHOAL" job apply bad.json
+
+"$SHOAL" job key --key other.key >/dev/null 2>&1
+expect 0 "an update that no agent trusts" "$SHOAL" job add one --key other.key -- sleep 601
+complains 'does not trust'
+listed_as one '1/1 ready, 1 outdated, no agent fits'
+has_metric instances_outdated one 1
+"$SHOAL" job rm one && "$SHOAL" job rm three || fail "cannot remove the services"
+
+# --- schedules ---
+
+"$SHOAL" bucket create tools versions=0 >/dev/null && echo 'echo first' | "$SHOAL" put - tools/run.sh >/dev/null ||
+    fail "cannot store a script"
+expect 0 "a schedule with an input" "$SHOAL" job add daily --cron @yearly --in tools/run.sh -- sh tools/run.sh
+echo 'exit 4' | "$SHOAL" put - tools/run.sh >/dev/null || fail "cannot replace the script"
+expect 0 "its run after the input was replaced" "$SHOAL" job run daily --wait 60s
+has_metric failing daily 0
+for version in 5 6; do
+    echo "exit $version" | "$SHOAL" put - tools/run.sh >/dev/null || fail "cannot replace the script"
+    expect 0 "the new input" "$SHOAL" job add daily --cron @yearly --in tools/run.sh -- sh tools/run.sh
+done
+[ "$("$SHOAL" ls -r jobs/default/daily/ | grep -c /in/)" -eq 2 ] || fail "copies of old inputs pile up"
+expect 6 "a run that fails" "$SHOAL" job run daily --wait 60s
+listed_as daily 'last run failed'
+job_shows daily '.last_result == "exit status 6" and .last_success != null' || fail "the history is: $(job_json daily .)"
+has_metric failing daily 1
+expect 0 "a schedule that no agent trusts" "$SHOAL" job add daily --cron @yearly --key other.key -- true
+prints 'updated job daily\n'
+complains 'does not trust'
+has_metric blocked daily 1
+refused 4 'no agent fits' "a run of it" "$SHOAL" job run daily
+
+# --- standard input, a closed terminal, and drained agents ---
+
+echo data >data
+expect 0 "input for a detached job" "$SHOAL" run --detach -- cat <data
+complains 'gets no standard input'
+expect 0 "with --stdin" "$SHOAL" run --detach --stdin --name fed -- cat <data
+"$SHOAL" job wait fed && [ "$("$SHOAL" job logs fed)" = data ] || fail "the input has not arrived"
+
+seq 2 >two
+env --default-signal=HUP "$SHOAL" run --name hung --each two -- \
+    sh -c 'until [ -e "$1/go" ]; do sleep 0.05; done' sh "$shared" {} &
+runner=$! pids="$pids $!"
+await_job hung "the list starts" '.counts.running == 2'
+signal HUP "$runner"
+wait "$runner"
+touch "$shared/go"
+expect 0 "a list outlives its terminal" "$SHOAL" job wait hung --wait 60s
+
+start_agent bee --cpus 1
+"$SHOAL" agent drain bee >/dev/null || fail "cannot drain"
+expect 0 "--all with a drained agent" "$SHOAL" run --all -- echo here
+prints 'ant: here\n'
+complains 'agent bee is draining'
+"$SHOAL" agent drain bee --cancel >/dev/null || fail "cannot end the drain"
+"$SHOAL" run --all --name wide --cpus 2 -- true 2>wide.log &
+pids="$pids $!"
+wait_for 60 "--all names the agent that it waits for" grep -q 'waiting: agent bee: .*CPUs' wide.log
+"$SHOAL" job stop wide || fail "cannot stop the job"
+
+stop_agents
