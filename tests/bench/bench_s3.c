@@ -1,13 +1,14 @@
-/* A light load generator for an S3 server on the loopback address; s3.sh uses it. Each client has one connection, and
- * a thread unless it gets small objects. Requests have Signature Version 4 and an unsigned payload. Any status but 200
- * or 206 ends the run.
+/* A light load generator for an S3 server on the loopback address; s3.sh and versus.sh use it. Each client has one
+ * connection, and a thread unless it gets small objects. Requests have Signature Version 4 and an unsigned payload. Any
+ * status but 200 or 206 ends the run.
  *
  *     bench_s3 PORT create BUCKET
  *     bench_s3 PORT put BUCKET CLIENTS SECONDS COUNT SIZE    objects with distinct content, in 1,000 folders
  *     bench_s3 PORT get BUCKET CLIENTS SECONDS COUNT SIZE    the first COUNT of those, in rounds
  *     bench_s3 PORT list BUCKET QUERY COUNT                  the query is in canonical form
  *     bench_s3 PORT upload BUCKET CLIENTS FILE               a multipart upload
- *     bench_s3 PORT download BUCKET CLIENTS FILE             in ranges; only the size of the file is used
+ *     bench_s3 PORT download BUCKET CLIENTS FILE             in ranges, or whole for one client; uses only the file's
+ * size bench_s3 PORT compare BUCKET FILE                      a download that must equal the file
  *
  * The keys are in $AWS_ACCESS_KEY_ID and $AWS_SECRET_ACCESS_KEY. It prints one line of JSON. */
 #include <bsd/stdlib.h>
@@ -63,6 +64,7 @@ struct client {
     uint64_t index, start_us; /* of the request in progress */
     bool was_sent;
     uint8_t *content;
+    bool compares; /* the response with the file */
     char etag[ETAG_SIZE];
     size_t received;
     char body[BUFFER_SIZE + 1]; /* a longer response overwrites its start */
@@ -129,6 +131,10 @@ static void read_bytes(struct client *c, size_t size) {
         size_t at = c->received % BUFFER_SIZE, step = size < BUFFER_SIZE - at ? size : BUFFER_SIZE - at;
         if (fread(c->body + at, 1, step, c->in) != step) {
             errx(1, "a response ends early");
+        }
+        if (c->compares &&
+            (c->received + step > c->load->size || memcmp(c->body + at, c->load->content + c->received, step) != 0)) {
+            errx(1, "the response differs from the file after byte %zu", c->received);
         }
         c->body[at + step] = '\0';
         c->received += step;
@@ -262,6 +268,15 @@ static void download_part(struct client *c, uint64_t index) {
     }
 }
 
+static void download_whole(struct load *l, bool compares) {
+    struct client *c = client_new(l);
+    c->compares = compares;
+    request(c, "GET", "/large", "", "", NULL, 0);
+    if (c->received != l->size) {
+        errx(1, "the object has %zu bytes, not %zu", c->received, l->size);
+    }
+}
+
 /* Returns false when the run is over. */
 static bool take_request(struct client *c) {
     struct load *l = c->load;
@@ -392,6 +407,12 @@ static void run_mode(struct load *l, const char *mode, int count, char **args) {
         l->step = upload_part;
         map_file(l, args[1]);
         upload(l, number(args[0], 1, CLIENTS_MAX));
+    } else if (strcmp(mode, "compare") == 0 && count == 1) {
+        map_file(l, args[0]);
+        download_whole(l, true);
+    } else if (strcmp(mode, "download") == 0 && count == 2 && strcmp(args[0], "1") == 0) {
+        map_file(l, args[1]);
+        download_whole(l, false);
     } else if (strcmp(mode, "download") == 0 && count == 2) {
         l->step = download_part;
         map_file(l, args[1]);

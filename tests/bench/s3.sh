@@ -50,13 +50,7 @@ note() { # WHAT VALUE
 start_shoal() {
     swarm 3
     await_leaders
-    "$shoal" key new bench -d "$dir/1" --create-buckets --json >"$dir/key"
-    AWS_ACCESS_KEY_ID=$(jq -r .access_key "$dir/key")
-    AWS_SECRET_ACCESS_KEY=$(jq -r .secret_key "$dir/key")
-    background gateway "$shoal" s3 -d "$dir/1" --listen 127.0.0.1:0
-    gateway=$!
-    retry grep -q '^ready:' "$dir/gateway.log"
-    port=$(sed -n 's/^ready:.*://p' "$dir/gateway.log")
+    start_gateway
     retry load create bench
 }
 

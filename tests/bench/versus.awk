@@ -70,6 +70,11 @@ END {
     ratio("coded get to /dev/null, s / MinIO's get", median("coded get to /dev/null, s", "this"),
           median("get to /dev/null, s", "MinIO"))
     own_ratio("plain synced write of 3 copies, s", "put, s")
+    for (r = 1; r <= row_count; r++) {
+        if (rows[r] ~ /^S3 3-copy put.*, s$/) {
+            own_ratio("plain synced write of 3 copies, s", rows[r])
+        }
+    }
     own_ratio("coded get to /dev/null, s", "coded get with a node down, s")
     own_ratio("compressed put of a tar, disk use", "put of a tar, disk use")
     own_ratio("compressed put of random data, s", "put, s")

@@ -12,10 +12,12 @@
 #   OWN    this build (default build/release)
 #   RUNS   the number of turns (default 5)
 #   SIZE   the size of the large file in MiB (default 1024); it needs five times as much disk space
-#   PARTS  default "plain large coded compress small minio"
+#   PARTS  default "plain large coded s3 compress small minio"
 #            plain     a synced write of three times SIZE with dd
 #            large     put and warm get with three copies
 #            coded     the same with erasure coding at write, and a get with one node down
+#            s3        multipart put and warm get through the gateway, coded and with three copies, for each of STREAMS
+#                      (default "1 4"); with "minio", MinIO gets the same requests
 #            compress  the disk use of a tar of TREE (default /usr/include), and the put of random data
 #            small     4 KiB writes and reads by 64 clients, for DURATION seconds each (default 3)
 #            minio     put and get with MinIO, if minio and mc are in PATH; with "small", also bench_s3's requests
@@ -34,8 +36,9 @@ bench=$(dirname "$0")
 own=${OWN:-$bench/../../build/release}
 runs=${RUNS:-5}
 size=${SIZE:-1024}
-parts=${PARTS:-plain large coded compress small minio}
+parts=${PARTS:-plain large coded s3 compress small minio}
 duration=${DURATION:-3}
+stream_counts=${STREAMS:-1 4}
 
 fail() {
     echo "versus.sh: $1" >&2
@@ -90,17 +93,22 @@ disk_kib() {
     du -skc "$dir/1" "$dir/2" "$dir/3" | awk 'END {print $1}'
 }
 
-# Also notes the servers' CPU time, and the growth of their directories as a multiple of the size of the file.
+timed_with_cpu() { # ROW COMMAND...
+    settle
+    began_cpu_ms=$spent_ms
+    timed "$@"
+    settle
+    note "$1, CPU s of the servers" "$(calculate "($spent_ms - $began_cpu_ms) / 1000")"
+}
+
+# Also notes the growth of the servers' directories as a multiple of the size of the file.
 timed_put() { # ROW FILE COMMAND...
     title=$1
     bytes=$(wc -c <"$2")
     shift 2
     settle
-    began_cpu_ms=$spent_ms
     began_kib=$(disk_kib)
-    timed "$title" "$@"
-    settle
-    note "$title, CPU s of the nodes" "$(calculate "($spent_ms - $began_cpu_ms) / 1000")"
+    timed_with_cpu "$title" "$@"
     note "$title, disk use" "$(calculate "($(disk_kib) - $began_kib) * 1024 / $bytes")"
 }
 
@@ -109,7 +117,7 @@ timed_gets() { # ROW COMMAND...
     title=$1
     shift
     "$@" >/dev/null 2>"$top/errors" || fail "$system: $title: $(tail -n 3 "$top/errors")"
-    timed "$title" "$@"
+    timed_with_cpu "$title" "$@"
 }
 
 check_copy() {
@@ -169,6 +177,30 @@ part_coded() {
     [ "$run" -gt 1 ] || { "$shoal" get -d "$dir/2" bench/file "$dir/copy" 2>/dev/null && check_copy; }
 }
 
+s3_transfers() { # TITLE PORT
+    timed_put "$1 put, $streams at a time" "$top/random" "$own/bench_s3" "$2" upload bench "$streams" "$top/random"
+    timed_gets "$1 get, $streams at a time" "$own/bench_s3" "$2" download bench "$streams" "$top/random"
+    [ "$run" -gt 1 ] || "$own/bench_s3" "$2" compare bench "$top/random" >/dev/null
+}
+
+through_gateway() { # TITLE SETTING...
+    swarm 3
+    await_leaders
+    title=$1
+    shift
+    bucket "$@" || return 0
+    start_gateway
+    s3_transfers "$title" "$port"
+}
+
+part_s3_coded() {
+    through_gateway "S3 coded" class=coded after=0
+}
+
+part_s3_copies() {
+    through_gateway "S3 3-copy"
+}
+
 # The tar is stored in the first run only, because its disk use does not vary.
 part_compress() {
     swarm 3
@@ -203,11 +235,20 @@ minio_client() {
         mc --config-dir "$top/mc" --quiet "$@"
 }
 
-part_minio() {
+start_minio() {
     export AWS_ACCESS_KEY_ID=bench AWS_SECRET_ACCESS_KEY=bench-secret
     minio_start
     retry minio_client mb --ignore-existing peer/bench >/dev/null
     retry minio_healthy
+}
+
+part_s3_minio() {
+    start_minio
+    s3_transfers "S3 coded" "$MINIO_PORT"
+}
+
+part_minio() {
+    start_minio
     timed_put "put" "$top/random" minio_client cp "$top/random" peer/bench/file
     timed_gets "get to /dev/null" minio_client cat peer/bench/file
     timed "get to a file" minio_client cp peer/bench/file "$dir/copy"
@@ -258,32 +299,45 @@ clear_part() {
     mkdir "$dir"
 }
 
-# Prints one line for each turn of a run: SYSTEM|PART|BUILD. Figures that are compared are measured close together.
+list_builds() { # PART TURN BUILD...
+    wanted=$1
+    turn=$2
+    shift 2
+    echo "this|$turn|$own|${streams:-}"
+    for other in "$@"; do
+        build=${other%:*}
+        if [ "$build" = "$other" ] || listed "$wanted" "$(echo "${other##*:}" | tr , ' ')"; then
+            echo "$(basename "$(realpath "$build" | sed 's|/build/[^/]*$||')")|$turn|$build|${streams:-}"
+        fi
+    done
+}
+
+# Prints one line for each turn of a run: SYSTEM|PART|BUILD|STREAMS. Figures that are compared are measured close together.
 list_turns() { # BUILD...
-    for part in plain compress large minio coded cold small micro start; do
+    for part in compress large plain s3 minio coded cold small micro start; do
         listed "$part" "$parts" || continue
         case $part in
         plain) echo "this|plain|$own" ;;
         minio) echo "MinIO|minio|" ;;
-        *)
-            echo "this|$part|$own"
-            for other in "$@"; do
-                build=${other%:*}
-                if [ "$build" = "$other" ] || listed "$part" "$(echo "${other##*:}" | tr , ' ')"; then
-                    echo "$(basename "$(realpath "$build" | sed 's|/build/[^/]*$||')")|$part|$build"
-                fi
+        s3)
+            for streams in $stream_counts; do
+                list_builds s3 s3_copies "$@"
+                list_builds s3 s3_coded "$@"
+                ! listed minio "$parts" || echo "MinIO|s3_minio||$streams"
             done
             ;;
+        *) list_builds "$part" "$part" "$@" ;;
         esac
     done
 }
 
 for part in $parts; do
-    listed "$part" "plain large coded compress small minio cold micro start" || fail "unknown part '$part' in PARTS"
+    listed "$part" "plain large coded s3 compress small minio cold micro start" || fail "unknown part '$part' in PARTS"
 done
 for other in "$own" "$@"; do
     [ -x "${other%:*}/shoal" ] || fail "${other%:*}/shoal does not exist; build it first"
 done
+! listed s3 "$parts" || [ -x "$own/bench_s3" ] || fail "$own/bench_s3 does not exist; build it first"
 if listed minio "$parts"; then
     if command -v minio >/dev/null && command -v mc >/dev/null; then
         isolate "$@"
@@ -299,7 +353,7 @@ dir=$top/part
 head -c "${size}M" /dev/urandom >"$top/random"
 list_turns "$@" >"$top/turns"
 for run in $(seq "$runs"); do
-    while IFS='|' read -r system part build <&3; do
+    while IFS='|' read -r system part build streams <&3; do
         shoal=$build/shoal
         clear_part
         "part_$part"
