@@ -18,6 +18,7 @@ struct hash_batch {
 struct hashing {
     const struct chunks_params *params;
     struct timer turn_end; /* due at once, so that the jobs of one turn of the loop start together */
+    struct timer deadline; /* of hashing_flush_within; it runs only while jobs are queued */
     STAILQ_HEAD(, hash_job) queue;
     size_t queued;
     size_t flushed; /* the first jobs of the queue */
@@ -78,6 +79,9 @@ static void batch_start(struct hashing *h) {
         STAILQ_REMOVE_HEAD(&h->queue, link);
     }
     h->flushed -= h->flushed < b->count ? h->flushed : b->count;
+    if (h->queued == 0) {
+        timer_stop(h->params->timers, &h->deadline);
+    }
     h->running++;
     h->params->metrics->digest_batches++;
     h->params->metrics->digest_chunks += b->count;
@@ -103,6 +107,17 @@ void hashing_flush(struct hashing *h) {
     schedule(h);
 }
 
+static void deadline_passed(struct timer *t) {
+    hashing_flush(CONTAINER(t, struct hashing, deadline));
+}
+
+void hashing_flush_within(struct hashing *h, uint64_t wait_ms) {
+    const uint64_t at_ms = clock_now_ms(h->params->clock) + wait_ms;
+    if (!h->stopped && h->queued > 0 && (h->deadline.slot == 0 || at_ms < h->deadline.at_ms)) {
+        timer_start(h->params->timers, &h->deadline, at_ms);
+    }
+}
+
 void hashing_submit(struct hashing *h, struct hash_job *job) {
     hashing_defer(h, job);
     hashing_flush(h);
@@ -116,6 +131,7 @@ int hashing_new(const struct chunks_params *params, struct hashing **ret_hashing
     }
     h->params = params;
     h->turn_end.fire = turn_ended;
+    h->deadline.fire = deadline_passed;
     STAILQ_INIT(&h->queue);
     *ret_hashing = h;
     return 0;
@@ -124,13 +140,14 @@ int hashing_new(const struct chunks_params *params, struct hashing **ret_hashing
 void hashing_stop(struct hashing *h) {
     h->stopped = true;
     timer_stop(h->params->timers, &h->turn_end);
+    timer_stop(h->params->timers, &h->deadline);
     STAILQ_INIT(&h->queue);
     h->queued = h->flushed = 0;
 }
 
 void hashing_free(struct hashing *h) {
     if (h) {
-        timer_stop(h->params->timers, &h->turn_end);
+        hashing_stop(h);
         free(h);
     }
 }

@@ -1,11 +1,10 @@
-/* Hashes chunks on the disk port's pool, several at once, because digest_many is fastest with full vector lanes. No job
- * ever waits for a timer:
+/* Hashes chunks on the disk port's pool, several at once, because digest_many is fastest with full vector lanes.
  *
  * - A full batch starts in the same turn of the loop.
  * - A partial batch starts when no other batch is running, if it has been flushed.
  *
- * hashing_submit flushes. hashing_defer does not: it is for a job whose result is not needed before other work ends,
- * and the caller must call hashing_flush when that work ends. */
+ * hashing_submit flushes. hashing_defer does not: it is for a job that further ones are likely to follow, and the
+ * caller must flush it later. */
 #ifndef SHOAL_CHUNKS_HASHING_H
 #define SHOAL_CHUNKS_HASHING_H
 
@@ -33,5 +32,7 @@ void hashing_free(struct hashing *h); /* after the disk has stopped; NULL is fin
 void hashing_submit(struct hashing *h, struct hash_job *job);
 void hashing_defer(struct hashing *h, struct hash_job *job);
 void hashing_flush(struct hashing *h);
+/* Flushes after this time at the latest, unless the queued jobs have started by then. */
+void hashing_flush_within(struct hashing *h, uint64_t wait_ms);
 
 #endif

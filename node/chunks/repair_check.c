@@ -11,6 +11,7 @@
 #include "node/machine/files/marks.h"
 
 #define REPAIR_FLOWING (CHUNK_PLAIN_MAX / 4) /* bytes per grace period that show a transfer in progress */
+#define GRACE_STEPS 8
 
 static struct check *check_of(struct disk_op *op) {
     return CONTAINER(op, struct check, op);
@@ -68,10 +69,13 @@ static bool may_be_queued(const struct repair_item *it) {
            repair_bulk_received(it->repair) - it->received_at_first < PEERS_BULK_UNSENT_MAX;
 }
 
+/* Periods end only at certain times, so that the chunks of a stream share their checks. */
 void repair_item_grace(struct repair_item *it) {
+    const struct chunks_params *p = &it->repair->chunks->params;
+    const uint64_t step_ms = p->tuning.grace_ms / GRACE_STEPS + 1;
     it->graces--;
     it->received_at_look = repair_bulk_received(it->repair);
-    repair_item_wait(it, it->repair->chunks->params.tuning.grace_ms);
+    repair_item_wait(it, p->tuning.grace_ms + step_ms - 1 - (clock_now_ms(p->clock) + p->tuning.grace_ms) % step_ms);
 }
 
 static void check_done(struct disk_op *op, int status) {

@@ -29,6 +29,7 @@
 #define WRITE_RETRY_MS 200       /* pause before a request to a node is retried */
 #define WRITE_MOVED_MS 1000      /* after a commit of the reference, before it may be committed again */
 #define WRITE_REFERENCE_MS 20000 /* for the reference to be committed */
+#define WRITE_BATCH_MS 40        /* in which a client on a gigabit link sends the other chunks of a batch */
 #define WRITE_WHOLE_MS 5000      /* for which a writer does not code after a voter has failed it */
 
 struct chunk_write {
@@ -76,11 +77,14 @@ static void write_unref(struct chunk_write *c) {
 
 /*
  * While most of a stream's chunks are on their way to the disks, the next ones can wait to fill a hashing batch at no
- * cost in speed. Each of the former ends in write_finish, which decides again.
+ * cost in speed. Each of the former ends in write_finish, which decides again. Otherwise they wait briefly, because the
+ * chunks of a batch also share their messages and syncs.
  */
 static void hash_unless_busy(struct chunk_writer *w) {
-    if (w->unhashed > 0 && (!w->streams || w->over || w->unhashed >= w->hashed)) {
+    if (w->unhashed > 0 && (!w->streams || w->over)) {
         hashing_flush(w->chunks->hashing);
+    } else if (w->unhashed > 0 && w->unhashed >= w->hashed) {
+        hashing_flush_within(w->chunks->hashing, WRITE_BATCH_MS);
     }
 }
 

@@ -1,4 +1,4 @@
-/* When the queue of chunks to be hashed starts a batch. The test is the clock and the pool; time never advances. */
+/* When the queue of chunks to be hashed starts a batch. The test is the clock and the pool. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -18,6 +18,10 @@ struct disk {
     size_t started, finished;
 };
 
+struct clock {
+    uint64_t now_ms;
+};
+
 struct test_job {
     struct hash_job job;
     uint8_t bytes[1000];
@@ -26,6 +30,7 @@ struct test_job {
 
 struct hashing_fixture {
     struct disk disk;
+    struct clock clock;
     struct timers timers;
     struct metrics metrics;
     struct chunks_params params;
@@ -35,8 +40,7 @@ struct hashing_fixture {
 };
 
 uint64_t clock_now_ms(const struct clock *c) {
-    (void)c;
-    return 1;
+    return c->now_ms;
 }
 
 void disk_work(struct disk *d, struct disk_op *op) {
@@ -62,7 +66,7 @@ static void add(struct hashing_fixture *f, size_t count, void (*queue)(struct ha
 
 /* Ends the turn of the loop, and compares the totals. */
 static void expect_started(struct hashing_fixture *f, uint64_t batches, uint64_t chunks) {
-    timers_run(&f->timers, 1);
+    timers_run(&f->timers, f->clock.now_ms);
     assert_int_equal(timers_next(&f->timers), UINT64_MAX);
     assert_int_equal(f->disk.started, batches);
     assert_int_equal(f->metrics.digest_batches, batches);
@@ -80,7 +84,7 @@ static int set_up(void **state) {
     struct hashing_fixture *f = *state = test_calloc(1, sizeof(*f));
     timers_init(&f->timers, NULL, NULL);
     f->params = (struct chunks_params){
-        .disk = &f->disk, .timers = &f->timers, .metrics = &f->metrics, .tuning.hash_lanes = LANES};
+        .disk = &f->disk, .clock = &f->clock, .timers = &f->timers, .metrics = &f->metrics, .tuning.hash_lanes = LANES};
     return crypto_init() || hashing_new(&f->params, &f->hashing);
 }
 
@@ -121,6 +125,25 @@ static void deferred_jobs_start_when_they_fill_the_lanes(void **state) {
     expect_started(*state, 2, LANES + 1);
 }
 
+static void deferred_jobs_start_at_the_earliest_deadline(void **state) {
+    struct hashing_fixture *f = *state;
+    add(f, 2, hashing_defer);
+    hashing_flush_within(f->hashing, 40);
+    hashing_flush_within(f->hashing, 5);
+    hashing_flush_within(f->hashing, 20);
+    timers_run(&f->timers, f->clock.now_ms = 4);
+    assert_int_equal(f->disk.started, 0);
+    timers_run(&f->timers, f->clock.now_ms = 5);
+    expect_started(f, 1, 2);
+}
+
+static void a_full_batch_cancels_the_deadline(void **state) {
+    add(*state, 1, hashing_defer);
+    hashing_flush_within(((struct hashing_fixture *)*state)->hashing, 40);
+    add(*state, LANES - 1, hashing_defer);
+    expect_started(*state, 1, LANES);
+}
+
 static void a_submitted_job_takes_deferred_ones_along(void **state) {
     add(*state, 2, hashing_defer);
     add(*state, 1, hashing_submit);
@@ -152,6 +175,8 @@ int main(void) {
         HASHING_TEST(jobs_of_one_turn_start_together),
         HASHING_TEST(a_partial_batch_waits_for_the_running_one),
         HASHING_TEST(deferred_jobs_start_when_they_fill_the_lanes),
+        HASHING_TEST(deferred_jobs_start_at_the_earliest_deadline),
+        HASHING_TEST(a_full_batch_cancels_the_deadline),
         HASHING_TEST(a_submitted_job_takes_deferred_ones_along),
         HASHING_TEST(a_long_queue_runs_in_bounded_rounds),
         HASHING_TEST(nothing_starts_after_a_stop),
