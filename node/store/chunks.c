@@ -7,7 +7,7 @@
 #include "crypto/errors.h"
 #include "node/base/buf.h"
 #include "node/store/compress.h"
-#include "node/store/prefetch_internal.h"
+#include "node/store/bulk_read_internal.h"
 #include "node/store/store.h"
 
 #define CHUNK_LENGTH_SIZE 8
@@ -51,9 +51,9 @@ static size_t piece_size(const struct held_copy *c, size_t piece) {
 /* ---- reading ---- */
 
 /* A piece that fails its checksum, or that the disk cannot return, makes the copy corrupt. */
-static int piece_get(const struct held_copy *c, size_t piece, struct slice *ret_value) {
+static int piece_get(const struct held_copy *c, size_t piece, struct txn_destination to, struct slice *ret_value) {
     uint8_t key[CHUNK_KEY_SIZE];
-    int rc = txn_get(c->txn, TABLE_CHUNKS, piece_key(c, piece, key), ret_value);
+    int rc = txn_get_into(c->txn, TABLE_CHUNKS, piece_key(c, piece, key), to, ret_value);
     return rc == ERR_DAMAGED || rc == ERR_IO ? ERR_CORRUPT : rc;
 }
 
@@ -82,7 +82,7 @@ static int find_copy(struct txn *t, const struct digest *d, enum chunk_form last
     int rc = ERR_NOT_FOUND;
     for (enum chunk_form form = CHUNK_WHOLE; form <= last && rc == ERR_NOT_FOUND; form++) {
         *out = (struct held_copy){.txn = t, .digest = d, .form = form};
-        rc = piece_get(out, 0, ret_first);
+        rc = piece_get(out, 0, (struct txn_destination){0}, ret_first);
     }
     if (rc != 0) {
         return rc;
@@ -107,11 +107,12 @@ static int read_pieces(const struct held_copy *c, struct slice value, uint8_t *o
     prefetch_rest(c);
     for (size_t piece = 0; piece_offset(c, piece) < c->size; piece++) {
         size_t at = piece_offset(c, piece), size = piece_size(c, piece), prefix = piece == 0 ? CHUNK_LENGTH_SIZE : 0;
-        int rc = piece == 0 ? 0 : piece_get(c, piece, &value);
+        const struct txn_destination to = {out ? out + at : NULL, out ? c->size - at : 0};
+        int rc = piece == 0 ? 0 : piece_get(c, piece, to, &value);
         if (rc != 0 || value.size != prefix + size) {
             return rc == 0 || rc == ERR_NOT_FOUND ? ERR_CORRUPT : rc;
         }
-        if (out) {
+        if (out && value.bytes != to.bytes) {
             memcpy(out + at, value.bytes + prefix, size);
         }
         differs = differs || (expected && memcmp(expected + at, value.bytes + prefix, size) != 0);

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include "node/store/file_read_internal.h"
@@ -84,9 +85,16 @@ static bool in_map(const struct map_read *r, const uint8_t *at) {
     return r->base && mdb_env_info(r->env, &info) == 0 && at >= r->base && at < r->base + info.me_mapsize;
 }
 
+static bool is_cached(const uint8_t *at) {
+    const uintptr_t address = (uintptr_t)at;
+    unsigned char cached = 0;
+    return mincore((void *)(address - address % (uintptr_t)sysconf(_SC_PAGESIZE)), 1, &cached) == 0 && (cached & 1);
+}
+
+/* The advice visits every page, even a cached one. The last page shows best whether an earlier read has covered all. */
 void map_prefetch(const struct map_read *r, const void *at, size_t size) {
     mdb_filehandle_t fd;
-    if (size > 0 && in_map(r, at) && mdb_env_get_fd(r->env, &fd) == 0) {
+    if (size > 0 && in_map(r, at) && !is_cached((const uint8_t *)at + size - 1) && mdb_env_get_fd(r->env, &fd) == 0) {
         (void)posix_fadvise(fd, (off_t)((const uint8_t *)at - r->base), (off_t)size, POSIX_FADV_WILLNEED);
     }
 }
@@ -128,6 +136,12 @@ int map_read(struct map_read *r, const void *at, size_t size, const uint8_t **re
     r->loans = loan;
     *ret_bytes = loan->bytes;
     return read_file(r, (uint64_t)(bytes - r->base), size, loan->bytes);
+}
+
+int map_read_into(const struct map_read *r, const void *at, size_t size, uint8_t *out, const uint8_t **ret_bytes) {
+    const bool reads = in_map(r, at);
+    *ret_bytes = reads ? out : at;
+    return reads ? read_file(r, (uint64_t)((const uint8_t *)at - r->base), size, out) : 0;
 }
 
 void map_read_end(struct map_read *r) {

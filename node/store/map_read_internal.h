@@ -32,6 +32,8 @@ struct map_read {
  * page that this transaction has modified are returned in place. Errors: HEAP_ROW_CORRUPT (read error), ENOMEM.
  */
 int map_read(struct map_read *r, const void *at, size_t size, const uint8_t **ret_bytes);
+/* The same, but reads into `out` and not into a buffer of its own. */
+int map_read_into(const struct map_read *r, const void *at, size_t size, uint8_t *out, const uint8_t **ret_bytes);
 void map_read_end(struct map_read *r);
 /* Starts to read these bytes into the page cache, if they lie in the map. */
 void map_prefetch(const struct map_read *r, const void *at, size_t size);

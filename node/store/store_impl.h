@@ -4,6 +4,7 @@
 
 #include <stdbool.h>
 
+#include "node/store/bulk_read_internal.h"
 #include "node/store/store.h"
 
 /*
@@ -35,6 +36,7 @@ struct txn {
     /* The slices last returned to the caller, while they are valid. A put must not take its input from them. */
     struct slice lent_key;
     struct slice lent_value;
+    struct txn_destination destination; /* of the `get` in progress */
 };
 
 struct store_ops {
@@ -76,6 +78,8 @@ uint64_t store_lmdb_file_bytes(const struct store *base); /* up to its last page
  * validate arguments nor compute or verify checksums.
  */
 int txn_get_stored(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_stored);
+int txn_get_stored_into(struct txn *t, enum txn_table table, struct slice key, struct txn_destination to,
+                        struct slice *ret_stored);
 int txn_seek_stored(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key,
                     struct slice *ret_stored);
 int txn_put_stored(struct txn *t, enum txn_table table, struct slice key, struct slice value, struct slice sum);

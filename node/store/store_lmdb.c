@@ -142,6 +142,9 @@ static int follow(struct lmdb_txn *t, enum txn_table table, const MDB_val *key, 
         return heap_follow(&t->heap, table, key, row, ret_stored);
     }
     *ret_stored = to_slice(*row);
+    if (row->mv_size >= LARGE_MIN && row->mv_size <= t->base.destination.capacity) {
+        return map_read_into(&t->read, row->mv_data, row->mv_size, t->base.destination.bytes, &ret_stored->bytes);
+    }
     return row->mv_size < LARGE_MIN ? 0 : map_read(&t->read, row->mv_data, row->mv_size, &ret_stored->bytes);
 }
 

@@ -21,7 +21,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/store/disk_budget.h"
-#include "node/store/prefetch_internal.h"
+#include "node/store/bulk_read_internal.h"
 #include "node/store/store_impl.h"
 
 #define PATH_SIZE 4096
@@ -163,7 +163,7 @@ static int span_txn_get(struct txn *base, enum txn_table table, struct slice key
     int rc = ERR_NOT_FOUND;
     for (unsigned i = 0; i < files_of(t, table) && rc == ERR_NOT_FOUND; i++) {
         rc = begin_in(t, i);
-        rc = rc ? rc : txn_get_stored(t->txns[i], table, key, ret_stored);
+        rc = rc ? rc : txn_get_stored_into(t->txns[i], table, key, base->destination, ret_stored);
     }
     return rc;
 }

@@ -6,7 +6,7 @@
 #include "crypto/check.h"
 #include "crypto/errors.h"
 #include "node/base/buf.h"
-#include "node/store/prefetch_internal.h"
+#include "node/store/bulk_read_internal.h"
 #include "node/store/store_impl.h"
 
 /* Estimated memory for the B-tree pages that one write modifies. It is below a page because nearby writes share one. */
@@ -81,8 +81,16 @@ static int verify(enum txn_table table, struct slice key, struct slice stored, s
 
 /* ---- stored bytes ------------------------------------------------------------------------------------------------ */
 
+int txn_get_stored_into(struct txn *t, enum txn_table table, struct slice key, struct txn_destination to,
+                        struct slice *ret_stored) {
+    t->destination = to;
+    int rc = t->error ? t->error : txn_result(t, t->ops->get(t, table, key, ret_stored));
+    t->destination = (struct txn_destination){0};
+    return rc;
+}
+
 int txn_get_stored(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_stored) {
-    return t->error ? t->error : txn_result(t, t->ops->get(t, table, key, ret_stored));
+    return txn_get_stored_into(t, table, key, (struct txn_destination){0}, ret_stored);
 }
 
 int txn_seek_stored(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_key,
@@ -102,13 +110,14 @@ int txn_put_stored(struct txn *t, enum txn_table table, struct slice key, struct
 
 /* ---- rows -------------------------------------------------------------------------------------------------------- */
 
-int txn_get(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_value) {
+int txn_get_into(struct txn *t, enum txn_table table, struct slice key, struct txn_destination to,
+                 struct slice *ret_value) {
     struct slice stored, value;
     CHECK(table < TABLE_COUNT);
     if (!key_valid(key)) {
         return ERR_INVALID;
     }
-    int rc = txn_get_stored(t, table, key, ret_value ? &stored : NULL);
+    int rc = txn_get_stored_into(t, table, key, to, ret_value ? &stored : NULL);
     if (!ret_value) {
         return rc;
     }
@@ -118,6 +127,10 @@ int txn_get(struct txn *t, enum txn_table table, struct slice key, struct slice 
         *ret_value = value;
     }
     return rc;
+}
+
+int txn_get(struct txn *t, enum txn_table table, struct slice key, struct slice *ret_value) {
+    return txn_get_into(t, table, key, (struct txn_destination){0}, ret_value);
 }
 
 int txn_put(struct txn *t, enum txn_table table, struct slice key, struct slice value) {
