@@ -9,6 +9,7 @@
 #include "cli/gateways/s3/metrics.h"
 #include "cli/gateways/s3/request.h"
 #include "cli/gateways/s3/auth/signature.h"
+#include "cli/gateways/s3/body/digester.h"
 #include "node/base/container.h"
 
 /* What all requests of a gateway share. */
@@ -24,6 +25,7 @@ struct s3_service {
     const struct s3_hosts *hosts;
     const struct s3_proxies *proxies;
     struct s3_signing_cache signing_keys;
+    struct s3_digesters digesters;
     struct s3_metrics metrics;
     uint64_t next_id;
     size_t buffered_bytes;  /* see s3_reserve */

@@ -233,7 +233,7 @@ int s3_gateway_run(struct shoal *s, const struct s3_gateway_options *options) {
     }
     (void)signal(SIGPIPE, SIG_IGN);
     heap_reuse_buffers(HEAP_KEPT_MIB);
-    g->service.loop = &g->loop;
+    g->service.loop = g->service.digesters.loop = &g->loop;
     g->service.shoal = s;
     g->service.webhooks = &options->webhooks;
     g->service.region = options->region;

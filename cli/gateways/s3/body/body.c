@@ -186,7 +186,7 @@ void s3_stream_body(struct s3_request *r, const struct s3_body_options *options,
     b->complete = options->complete;
     b->digests.checksum.algorithm = p->checksum.algorithm ? p->checksum.algorithm : options->checksum;
     unsigned algorithms = 1U << S3_MD5 | 1U << b->digests.checksum.algorithm | (p->has_sha256 ? 1U << S3_SHA256 : 0);
-    b->digester = s3_digester_new(c->service->loop, algorithms, p->size, digester_progressed, c);
+    b->digester = s3_digester_new(&c->service->digesters, algorithms, p->size, digester_progressed, c);
     if (p->chunked) {
         b->chunked = s3_alloc(r, sizeof(*b->chunked));
         s3_chunked_init(b->chunked, p->chunks_signed ? &c->credentials : NULL,

@@ -6,8 +6,17 @@
 
 #include "cli/gateways/s3/body/hash.h"
 
-/* `algorithms` has the bit 1 << algorithm for each digest. `progressed` is called from the loop after each block. */
-struct s3_digester *s3_digester_new(uv_loop_t *loop, unsigned algorithms, uint64_t expected_size,
+#define S3_LONG_BODIES_MAX 8
+
+/* What the digesters of one loop share. The owner sets `loop`, and the rest to zero. */
+struct s3_digesters {
+    uv_loop_t *loop;
+    struct s3_digester *long_bodies[S3_LONG_BODIES_MAX];
+};
+
+/* `algorithms` has the bit 1 << algorithm for each digest, and includes MD5. `progressed` is called from the loop after
+ * each block. */
+struct s3_digester *s3_digester_new(struct s3_digesters *all, unsigned algorithms, uint64_t expected_size,
                                     void (*progressed)(void *ctx), void *ctx);
 /* It may be called at any time, also from `progressed`. */
 void s3_digester_free(struct s3_digester *d);

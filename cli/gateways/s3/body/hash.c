@@ -120,20 +120,28 @@ static uint64_t crc64_by_tables(uint64_t crc, const uint8_t *bytes, size_t size)
 }
 
 #ifdef __x86_64__
-/* Folds at least one block of 16 bytes into a block with the same remainder (Gopal et al., "Fast CRC Computation for
- * Generic Polynomials Using PCLMULQDQ Instruction"). The factors are x^191 and x^127 modulo the polynomial. */
+#define FOLDED_BLOCKS 4 /* independent sums hide the latency of the multiplication */
+#define FOLDED_SIZE (FOLDED_BLOCKS * sizeof(__m128i))
+
+/* Folds a multiple of 64 bytes into 64 with the same remainder (Gopal et al., "Fast CRC Computation for Generic
+ * Polynomials Using PCLMULQDQ Instruction"). The factors are x^575 and x^511 modulo the polynomial. */
 __attribute__((target("pclmul"))) static uint64_t crc64_by_folding(uint64_t crc, const uint8_t *bytes, size_t size) {
-    static const uint64_t powers[2] = {0xeadc41fd2ba3d420, 0x21e9761e252621ac};
-    __m128i factors, sum, block;
+    static const uint64_t powers[2] = {0x0c32cdb31e18a84a, 0x62242240ace5045a};
+    __m128i factors, sums[FOLDED_BLOCKS], block;
     memcpy(&factors, powers, sizeof(factors));
-    memcpy(&sum, bytes, sizeof(sum));
-    sum = _mm_xor_si128(sum, _mm_cvtsi64_si128((long long)crc));
-    for (size_t at = sizeof(block); at < size; at += sizeof(block)) {
-        memcpy(&block, bytes + at, sizeof(block));
-        block = _mm_xor_si128(block, _mm_clmulepi64_si128(sum, factors, 0x00));
-        sum = _mm_xor_si128(block, _mm_clmulepi64_si128(sum, factors, 0x11));
+    memcpy(sums, bytes, sizeof(sums));
+    sums[0] = _mm_xor_si128(sums[0], _mm_cvtsi64_si128((long long)crc));
+    for (size_t at = sizeof(sums); at < size; at += sizeof(sums)) {
+#pragma GCC unroll 4
+        for (size_t i = 0; i < FOLDED_BLOCKS; i++) {
+            memcpy(&block, bytes + at + i * sizeof(block), sizeof(block));
+            block = _mm_xor_si128(block, _mm_clmulepi64_si128(sums[i], factors, 0x00));
+            sums[i] = _mm_xor_si128(block, _mm_clmulepi64_si128(sums[i], factors, 0x11));
+        }
     }
-    return crc64_by_tables(0, (const uint8_t *)&sum, sizeof(sum));
+    uint8_t folded[FOLDED_SIZE];
+    memcpy(folded, sums, sizeof(folded));
+    return crc64_by_tables(0, folded, sizeof(folded));
 }
 #endif
 
@@ -141,8 +149,8 @@ static uint64_t crc64_nvme(uint64_t crc, const uint8_t *bytes, size_t size) {
     size_t folded = 0;
     crc = ~crc;
 #ifdef __x86_64__
-    if (size >= sizeof(__m128i) && __builtin_cpu_supports("pclmul")) {
-        folded = size - size % sizeof(__m128i);
+    if (size >= FOLDED_SIZE && __builtin_cpu_supports("pclmul")) {
+        folded = size - size % FOLDED_SIZE;
         crc = crc64_by_folding(crc, bytes, folded);
     }
 #endif
