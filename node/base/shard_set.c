@@ -15,14 +15,15 @@ static bool contains(const struct shard_set *set, const uint8_t *bytes, size_t s
     return false;
 }
 
-int shard_set_add(struct shard_set *set, uint32_t from, uint8_t *bytes, size_t size) {
-    int rc = set->count < SHARD_SET_MAX ? shard_parse(bytes, size, &set->at[set->count].info) : ERR_TOO_LARGE;
-    if (rc || contains(set, bytes, size)) {
-        free(bytes);
+int shard_set_add(struct shard_set *set, uint32_t from, struct blob *shard) {
+    int rc =
+        set->count < SHARD_SET_MAX ? shard_parse(shard->bytes, shard->size, &set->at[set->count].info) : ERR_TOO_LARGE;
+    if (rc || contains(set, shard->bytes, shard->size)) {
+        blob_unref(shard);
         return rc;
     }
     set->at[set->count].from = from;
-    set->at[set->count++].blob = blob_take(bytes, size);
+    set->at[set->count++].blob = shard;
     return 0;
 }
 

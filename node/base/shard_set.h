@@ -16,10 +16,10 @@ struct shard_set {
 };
 
 /*
- * Takes ownership of `bytes`, also after an error, and ignores a duplicate. ERR_CORRUPT if they are not a shard;
+ * Takes over the reference, also after an error, and ignores a duplicate. ERR_CORRUPT if it is not a shard;
  * ERR_TOO_LARGE if the set is full.
  */
-int shard_set_add(struct shard_set *set, uint32_t from, uint8_t *bytes, size_t size);
+int shard_set_add(struct shard_set *set, uint32_t from, struct blob *shard);
 /* `out` gets its own references to the shards. */
 void shard_set_copy(const struct shard_set *set, struct shard_set *out);
 void shard_set_release(struct shard_set *set);

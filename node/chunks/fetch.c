@@ -28,6 +28,7 @@
 /* at once: the missing shards, and one more for each that is late */
 #define FETCH_REQUESTS_MAX (2 * (SHARD_K_MAX - 1))
 #define OTHER_ZONE_MS 500 /* another zone is used only if it saves this much time */
+#define FETCH_BATCH_MS 5  /* for which a full chunk waits to be hashed with those of other fetches */
 #define SIMILAR_MS 10     /* nodes are similar up to twice the response time, plus this */
 
 enum attempt_kind { ATTEMPT_LOCAL, ATTEMPT_WHOLE, ATTEMPT_SHARDS };
@@ -150,9 +151,9 @@ static void note_failure(struct fetch *x, int status) {
     }
 }
 
-/* Takes over the bytes. A node with a shard does not have the chunk, if no further shards are found. */
-static void keep_shard(struct fetch *x, uint32_t from, uint8_t *bytes, size_t size) {
-    int rc = shard_set_add(&x->shards, from, bytes, size);
+/* Takes over the reference. A node with a shard does not have the chunk, if no further shards are found. */
+static void keep_shard(struct fetch *x, uint32_t from, struct blob *shard) {
+    int rc = shard ? shard_set_add(&x->shards, from, shard) : ERR_NOMEM;
     note_failure(x, rc ? rc : ERR_NOT_FOUND);
 }
 
@@ -278,7 +279,7 @@ static void attempt_done(struct disk_op *op, int status) {
         k->bytes = NULL;
     } else {
         if (status == 0) {
-            keep_shard(x, FETCH_LOCAL, k->bytes, k->size);
+            keep_shard(x, FETCH_LOCAL, blob_take(k->bytes, k->size));
             k->bytes = NULL;
         } else {
             note_failure(x, status);
@@ -303,6 +304,16 @@ static void attempt_hashed(struct hash_job *job, int status) {
     attempt_verified(k, status || digest_equal(&job->digest, &k->digest) ? status : ERR_CORRUPT);
 }
 
+static bool others_are_fetching(const struct fetch_attempt *k) {
+    const struct fetch *x;
+    TAILQ_FOREACH(x, &k->chunks->fetches, link) {
+        if (!x->look || !x->look->hash.bytes) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void attempt_assembled(struct disk_op *op, int status) {
     struct fetch_attempt *k = (struct fetch_attempt *)op;
     if (k->chunks->stopped || k->found_shard) {
@@ -311,7 +322,12 @@ static void attempt_assembled(struct disk_op *op, int status) {
         attempt_verified(k, status);
     } else {
         k->hash = (struct hash_job){.bytes = k->bytes, .size = k->size, .done = attempt_hashed};
-        hashing_submit(k->chunks->hashing, &k->hash);
+        hashing_defer(k->chunks->hashing, &k->hash);
+        if (k->size == CHUNK_STORED_MAX && others_are_fetching(k)) {
+            hashing_flush_within(k->chunks->hashing, FETCH_BATCH_MS);
+        } else {
+            hashing_flush(k->chunks->hashing);
+        }
     }
 }
 
@@ -374,13 +390,14 @@ static void take_response(struct fetch *x, uint32_t from, int status, const uint
         x->candidates[x->candidate_count++] = from; /* in case the pending verification fails */
         return;
     }
-    uint8_t *bytes = status ? NULL : malloc(size);
-    if (!bytes) {
-        note_failure(x, status ? status : ERR_NOMEM);
-    } else if (shard_is(memcpy(bytes, body, size), size)) {
-        keep_shard(x, from, bytes, size);
+    const bool is_shard = !status && shard_is(body, size);
+    uint8_t *bytes = status || is_shard ? NULL : malloc(size);
+    if (is_shard) {
+        keep_shard(x, from, peers_keep_response(x->chunks->params.peers, body, size));
+    } else if (bytes) {
+        verify_whole(x, from, memcpy(bytes, body, size), size);
     } else {
-        verify_whole(x, from, bytes, size);
+        note_failure(x, status ? status : ERR_NOMEM);
     }
     advance(x);
 }

@@ -436,7 +436,7 @@ void files_put_data(struct files_put *p, const uint8_t *bytes, size_t size) {
     }
     while (size > 0 && p->state == PUT_FILLING) {
         if (p->fill.size == 0) {
-            (void)buf_extend(&p->fill, CHUNK_HEADER_SIZE);
+            put_begin_fill(p);
         }
         size_t free_space = CHUNK_STORED_MAX - p->fill.size;
         size_t take = size < free_space ? size : free_space;

@@ -81,6 +81,9 @@ struct files_put {
     struct tree_put *tree; /* it has continued there; the state is then OVER */
 };
 
+/* put_fill.c. Starts the empty `fill` with space for a header. A failure sets its error. */
+void put_begin_fill(struct files_put *p);
+
 /* What tree_put.c needs from put.c. */
 struct put_calls {
     void (*store)(struct files *f, const struct files_put_params *params, const uint8_t *bytes, size_t size);

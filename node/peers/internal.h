@@ -285,6 +285,7 @@ struct peers {
     struct incarnation_claim claim;
     uint64_t record;                              /* counter of this node's newest durable journal record */
     struct known_incarnation *incarnations_known; /* by node */
+    struct frame_reader *responding;              /* during the callback of a response: the reader that delivered it */
     struct located *located;
     bool located_dirty;
     bool located_news; /* some announcement may be waiting to be forwarded */

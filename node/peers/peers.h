@@ -284,6 +284,8 @@ void peers_reply(struct peers_call *call, int status, const void *body, size_t s
 /* From within the `request` event, at most once: keeps `size` > 0 bytes of the body, without a copy where that is
  * possible. The body is not valid after the blob is released. NULL if there is no memory. */
 struct blob *peers_keep(struct peers_call *call, const uint8_t *bytes, size_t size);
+/* The same for the body of a response, from within its peers_reply_cb. */
+struct blob *peers_keep_response(struct peers *p, const uint8_t *bytes, size_t size);
 
 /* Returns true if messages flow in both directions, or the peer is distant (pruning.c) and not reported as unreachable.
  * True for this node itself. */

@@ -288,9 +288,15 @@ int reply_frame(struct link *l, const uint8_t *frame, size_t size) {
         if (r->lane == LANE_BULK && r->peer && reply.status == 0) {
             restart_later_timeouts(r);
         }
+        p->responding = &l->frames;
         request_finish(r, reply.status, reply.body, members_only ? 0 : reply.body_size);
+        p->responding = NULL;
     }
     return 0; /* a response to a request that is no longer pending is not an error */
+}
+
+struct blob *peers_keep_response(struct peers *p, const uint8_t *bytes, size_t size) {
+    return frame_reader_keep(p->responding, bytes, size);
 }
 
 /* ---- incoming requests ------------------------------------------------------------------------------------------- */

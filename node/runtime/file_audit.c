@@ -223,7 +223,7 @@ static int collect_shard(struct file_audit *a) {
     if (!bytes) {
         return ERR_NOMEM;
     }
-    int rc = shard_set_add(&a->shards, a->disks_tried, memcpy(bytes, a->stored, a->size), a->size);
+    int rc = shard_set_add(&a->shards, a->disks_tried, blob_take(memcpy(bytes, a->stored, a->size), a->size));
     unsigned missing = shard_set_missing(&a->shards);
     a->shards_missing = missing > 0 ? missing : 1; /* if the rebuild fails */
     return rc == 0 && missing == 0 ? 0 : ERR_NOT_FOUND;

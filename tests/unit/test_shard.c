@@ -210,7 +210,7 @@ static void rebuild_combines_only_shards_with_equal_k(void **state) {
 static int add_copy(struct shard_set *set, struct shard shard) {
     uint8_t *bytes = malloc(shard.size);
     assert_non_null(bytes);
-    return shard_set_add(set, set->count + 1, memcpy(bytes, shard.bytes, shard.size), shard.size);
+    return shard_set_add(set, set->count + 1, blob_take(memcpy(bytes, shard.bytes, shard.size), shard.size));
 }
 
 static void a_set_counts_different_shards_of_one_k(void **state) {
