@@ -112,11 +112,12 @@ timed_put() { # ROW FILE COMMAND...
     note "$title, disk use" "$(calculate "($(disk_kib) - $began_kib) * 1024 / $bytes")"
 }
 
-# The first get fills the page cache.
+# The first get may use other copies than the second, so the servers' files are read into the page cache as well.
 timed_gets() { # ROW COMMAND...
     title=$1
     shift
     "$@" >/dev/null 2>"$top/errors" || fail "$system: $title: $(tail -n 3 "$top/errors")"
+    find "$dir" -type f -size +1M -exec cat {} + >/dev/null 2>&1 || true # a server may delete a file meanwhile
     timed_with_cpu "$title" "$@"
 }
 
