@@ -17,6 +17,7 @@
 #include "cli/term/parse.h"
 #include "node/system/system.h"
 
+#define GRACE_MS 10000 /* after --wait; a script needs the result more than a punctual end */
 #define RETRY_DELAY_MS 1000
 #define TRIES_MAX 1000000
 
@@ -209,6 +210,7 @@ static int queue_run(struct cli_args *args) {
     if (cli_parse(args, &q) == CLI_STOP || cli_expect_operands(args, 2, args->argc) == CLI_STOP) {
         return args->exit;
     }
+    q.options.grace_ms = q.wait_ms > 0 ? GRACE_MS : 0;
     bool works = strcmp(args->operands[0], "pop") == 0 && args->operand_count > 2 && !q.options.failed;
     int (*run)(struct queue *) = works ? queue_work : verb_of(&q);
     q.name = args->operands[1];

@@ -44,11 +44,13 @@ const struct cli_option lock_common_options[] = {
     {0}};
 
 int lock_command_parse(struct lock_command *c, struct cli_args *args) {
-    *c = (struct lock_command){
-        .args = args,
-        .options = {.size = sizeof(c->options), .ttl_ms = SHOAL_TTL_DEFAULT_MS, .guards = c->guards},
-        .wait_ms = SHOAL_FOREVER,
-        .grace_ms = SUPERVISOR_NEVER};
+    *c = (struct lock_command){.args = args,
+                               .options = {.size = sizeof(c->options),
+                                           .ttl_ms = SHOAL_TTL_DEFAULT_MS,
+                                           .guards = c->guards,
+                                           .grace_ms = SHOAL_FOREVER},
+                               .wait_ms = SHOAL_FOREVER,
+                               .grace_ms = SUPERVISOR_NEVER};
     return cli_parse(args, c);
 }
 

@@ -15,6 +15,8 @@
 #include "cli/lib/core/call.h"
 #include "node/system/system.h"
 
+#define UNDO_WAIT_MS 1000
+
 const char *shoal_release(void) {
     return SHOAL_VERSION;
 }
@@ -115,6 +117,16 @@ int shoal_open_for(const struct shoal_open_options *options, const char *client_
     return open_handle(options, key, ret_handle);
 }
 
+static void finish_undoing(struct shoal *s) {
+    const uint64_t until_ms = shoal_now_ms() + UNDO_WAIT_MS;
+    struct lib_waiter w;
+    lib_waiter_init(&w, false);
+    while (client_is_undoing(s->core) && shoal_now_ms() < until_ms) {
+        lib_waiter_block(s, &w, until_ms);
+    }
+    lib_waiter_release(s, &w);
+}
+
 /* The last flush sends the requests that the freed operations leave behind, such as the release of a lock. */
 void shoal_close(struct shoal *s) {
     if (!s) {
@@ -131,6 +143,7 @@ void shoal_close(struct shoal *s) {
     }
     if (!LIST_EMPTY(&s->sockets)) {
         lib_flush(s);
+        finish_undoing(s);
     }
     pthread_mutex_unlock(&s->mutex);
     client_free(s->core);

@@ -68,6 +68,7 @@ struct shoal_op {
     void *ctx;
     struct lib_waiter *waiter;
     bool due;
+    bool reported;      /* a call has returned 0 */
     struct buf scratch; /* for the strings of the current result */
     LIST_ENTRY(shoal_op) link;
     TAILQ_ENTRY(shoal_op) due_link;

@@ -2,7 +2,14 @@
 #include "cli/lib/spaces_internal.h"
 #include "crypto/errors.h"
 
-const struct lib_family lib_holder_family = {.size = sizeof(struct lib_holder)};
+static void holder_release(struct shoal_op *op) {
+    const struct lib_holder_type *type = ((struct lib_holder *)op)->type;
+    if (op->core && !op->reported && type->undo) {
+        type->undo(op->core);
+    }
+}
+
+const struct lib_family lib_holder_family = {.size = sizeof(struct lib_holder), .release = holder_release};
 
 struct shoal_op *shoal_lease_renew(struct shoal *s, const char *space, uint64_t lease) {
     const struct client_renew_params p = {.space = space, .lease = lease};

@@ -10,6 +10,10 @@ _Static_assert(SHOAL_HOLDER_MAX == CLIENT_HOLDER_MAX && SHOAL_LIMIT_MAX == CLIEN
                    (int)SHOAL_KIND_BARRIER == CLIENT_BARRIER,
                "the public limits and kinds are those of the core");
 
+uint64_t lib_grace_ms(uint64_t given_ms, uint64_t wait_ms) {
+    return given_ms > 0 || wait_ms == 0 ? given_ms : SHOAL_GRACE_MS;
+}
+
 const char *lib_holder_name(const char *given, char out[CLIENT_HOLDER_MAX + 1]) {
     char host[CLIENT_HOLDER_MAX / 2] = "";
     (void)gethostname(host, sizeof(host) - 1);
@@ -40,6 +44,7 @@ static struct shoal_op *join(struct shoal *s, struct client_lock_params p, const
     }
     p.holder = lib_holder_name(o.holder, holder);
     p.ttl_ms = o.ttl_ms ? o.ttl_ms : SHOAL_TTL_DEFAULT_MS;
+    p.grace_ms = lib_grace_ms(o.grace_ms, p.wait_ms);
     p.shared = o.shared;
     p.guards = o.guards;
     p.guard_count = (uint32_t)o.guard_count;

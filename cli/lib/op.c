@@ -177,6 +177,7 @@ static int take(struct shoal_op *op, const struct lib_family *family, lib_attemp
     if (corked && rc == 0 && op->wait_ms == SHOAL_FOREVER) {
         drain(s, op->core);
     }
+    op->reported |= rc == 0;
     op->status = rc < 0 && !op->error && op->core->status >= 0 ? rc : op->status;
     pthread_mutex_unlock(&s->mutex);
     return rc;
@@ -295,6 +296,9 @@ void shoal_op_free(struct shoal_op *op) {
         struct shoal *s = op->handle;
         pthread_mutex_lock(&s->mutex);
         lib_op_destroy(op);
+        if (client_is_undoing(s->core)) {
+            (void)lib_keep_running(s); /* without the thread, the undo continues with the next call */
+        }
         if (s->dispatching == 0) {
             lib_flush(s);
         }

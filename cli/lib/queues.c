@@ -32,7 +32,8 @@ static void abandon(struct client_op *take) {
     client_job_settle(take, CLIENT_JOB_ABANDONED);
 }
 
-static const struct lib_holder_type job_type = {.state = client_job_state, .unlock = abandon};
+static const struct lib_holder_type job_type = {
+    .state = client_job_state, .unlock = abandon, .undo = client_queue_undo};
 
 static struct shoal_op *take_value(struct shoal *s, const char *name, uint64_t wait_ms, bool pops,
                                    const struct shoal_queue_options *options) {
@@ -47,6 +48,7 @@ static struct shoal_op *take_value(struct shoal *s, const char *name, uint64_t w
     const struct client_take_params p = {.name = name,
                                          .mode = pops ? pop : claim,
                                          .wait_ms = wait_ms,
+                                         .grace_ms = lib_grace_ms(o.grace_ms, wait_ms),
                                          .holder = lib_holder_name(o.holder, holder),
                                          .ttl_ms = o.ttl_ms ? o.ttl_ms : SHOAL_TTL_DEFAULT_MS,
                                          .tries_max = o.tries ? o.tries : TRIES_DEFAULT,

@@ -21,7 +21,11 @@ extern "C" {
  *
  * A wait that lasts longer than `wait_ms` fails with SHOAL_ERR_TIMEOUT. A held lock fails with SHOAL_ERR_EXPIRED as
  * soon as it is no longer certain, so shoal_wait and shoal_op_notify report its loss. Freeing the operation releases
- * the lock without waiting for the response. */
+ * the lock without waiting for the response.
+ *
+ * If the node is slow or does not respond, a wait for a lock or a value ends `grace_ms` after `wait_ms`, with a
+ * transient error. The default is SHOAL_GRACE_MS, or SHOAL_FOREVER if `wait_ms` is 0, which makes one whole attempt. */
+#define SHOAL_GRACE_MS 800
 #define SHOAL_HOLDER_MAX 199 /* bytes */
 #define SHOAL_LIMIT_MAX 1000 /* holders of a semaphore, or parties of a barrier */
 #define SHOAL_GUARDS_MAX 64
@@ -35,6 +39,7 @@ struct shoal_lock_options {
     const char *const *guards; /* lock: first make these files refuse writes with a lower token, or without one */
     size_t guard_count;
     uint64_t token; /* take over the disowned lock with this token; `ttl_ms` must be the same as before */
+    uint64_t grace_ms;
 };
 struct shoal_op *shoal_lock(struct shoal *s, const char *name, uint64_t wait_ms, const struct shoal_lock_options *o);
 /* All clients must give the same limit; another one is SHOAL_ERR_PRECONDITION. */
@@ -77,6 +82,7 @@ struct shoal_queue_options {
     bool by_receipt;         /* take: do not renew the claim; any process can end it with shoal_queue_settle */
     bool failed;             /* pop, list: use the failed list */
     uint8_t padding[6];
+    uint64_t grace_ms; /* pop, take: as for a lock */
 };
 struct shoal_queue_job {
     const char *space, *key; /* putting the value there undoes a pop */
@@ -92,7 +98,9 @@ enum shoal_outcome {
 /* shoal_txn_result has the revision of a push, and shoal_key_next the values of a list. `id` may be NULL. */
 struct shoal_op *shoal_queue_push(struct shoal *s, const char *name, const void *value, size_t size, const char *id);
 struct shoal_op *shoal_queue_list(struct shoal *s, const char *name, const struct shoal_queue_options *o);
-/* The first removes a value, and the second claims one. Both fail with SHOAL_ERR_NOT_FOUND after `wait_ms`. */
+/* The first removes a value, and the second claims one. Both fail with SHOAL_ERR_NOT_FOUND after `wait_ms`. If the
+ * operation is freed before any call with it has returned 0, the library returns the value to its place, without
+ * using a try. That needs the handle to stay open until the node has responded. */
 struct shoal_op *shoal_queue_pop(struct shoal *s, const char *name, uint64_t wait_ms,
                                  const struct shoal_queue_options *o);
 struct shoal_op *shoal_queue_take(struct shoal *s, const char *name, uint64_t wait_ms,

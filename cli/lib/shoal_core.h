@@ -102,9 +102,9 @@ struct shoal_open_options {
     /* How long a request is retried after its first failure. The default is 30 seconds, and no retry with a single
      * local node. */
     uint64_t retry_ms;
-    /* The library normally starts one thread, with all signals blocked, when it first has a lease to renew, and
-     * hashes large downloads on several. With this set it starts none, and the caller must be waiting in the library,
-     * or call shoal_run, for as long as it holds a lease. */
+    /* The library normally starts one thread, with all signals blocked, when it first has a lease to renew or a value
+     * to return, and hashes large downloads on several. With this set it starts none, and the caller must be waiting in
+     * the library, or call shoal_run, for as long as it holds a lease. */
     bool no_thread;
     const char *swarm;       /* the name of a login */
     const char *credentials; /* the text from shoal_export_credentials or 'shoal login --print' */
@@ -119,7 +119,8 @@ struct shoal_open_options {
 /* Creates a handle, which connects on first use. After a failure *ret_handle is NULL, and shoal_error has the
  * cause. */
 int shoal_open(const struct shoal_open_options *options, struct shoal **ret_handle);
-/* Frees the handle and all its operations. No other thread may be using it. NULL is fine. */
+/* Frees the handle and all its operations. No other thread may be using it. NULL is fine. It waits up to a second if
+ * the value or the lock of a cancelled wait is still being returned. */
 void shoal_close(struct shoal *s);
 /* The message of the calling thread's last failure in a function that leaves no operation behind, such as shoal_open
  * or shoal_finish. It is one line with the object, the cause and the remedy. */

@@ -31,6 +31,7 @@ struct lib_holder_type {
     int (*state)(const struct client_op *core, struct client_lease *out);
     void (*unlock)(struct client_op *core); /* optional, as is the next; both may be called again */
     void (*disown)(struct client_op *core);
+    void (*undo)(struct client_op *core); /* optional: the operation is freed, and has never reported a success */
 };
 
 /* An operation that shoal_lease_state accepts: a keep-alive, a lock or a job. */
@@ -47,6 +48,8 @@ struct shoal_op *lib_renewing_started(struct shoal_op *op, struct client_op *cor
 
 /* ---- locks.c ---- */
 
+/* The core's `grace_ms`. A wait of 0 has no default, because one attempt on a distant node can take longer. */
+uint64_t lib_grace_ms(uint64_t given_ms, uint64_t wait_ms);
 /* Returns `given`, or if that is NULL, the host name and process ID in `out`. */
 const char *lib_holder_name(const char *given, char out[CLIENT_HOLDER_MAX + 1]);
 

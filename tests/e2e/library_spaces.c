@@ -119,6 +119,27 @@ static void check_queue(struct shoal *s) {
     EXPECT(shoal_finish(shoal_queue_pop(s, "q", 0, NULL)) == SHOAL_ERR_NOT_FOUND);
 }
 
+/* The second take sees the value only after the first one has been reversed. With one try, it must not have used any.
+ */
+static void check_unseen_value_returns(struct shoal *s, bool pops) {
+    const struct shoal_queue_options *options =
+        SHOAL_OPTIONS(shoal_queue_options, .ttl_ms = SHOAL_TTL_MAX_MS, .tries = 1);
+    const struct shoal_queue_job *job;
+    EXPECT(shoal_finish(shoal_queue_push(s, "unseen", "v", 1, NULL)) == 0);
+    struct shoal_op *unseen = (pops ? shoal_queue_pop : shoal_queue_take)(s, "unseen", SHOAL_FOREVER, options);
+    for (bool is_taken = false; !is_taken;) {
+        const struct shoal_key *key;
+        struct shoal_op *keys = shoal_kv_list(s, "queue/unseen", pops ? "item/" : "taken/", NULL);
+        is_taken = shoal_key_next(keys, &key) == (pops ? SHOAL_DONE : 0);
+        shoal_op_free(keys);
+    }
+    shoal_op_free(unseen);
+    struct shoal_op *take = shoal_queue_take(s, "unseen", 60000, options);
+    EXPECT(shoal_queue_job(take, &job) == 0 && job->tries == 1 && strcmp(job->value, "v") == 0);
+    EXPECT(shoal_queue_finish(take, SHOAL_QUEUE_DONE) == 0);
+    shoal_op_free(take);
+}
+
 static void follow(struct shoal *s) {
     const struct shoal_watch_event *event;
     const struct shoal_lease *lease;
@@ -150,6 +171,8 @@ int main(int argc, char **argv) {
         check_keep_alive(s);
         check_lock(s);
         check_queue(s);
+        check_unseen_value_returns(s, true);
+        check_unseen_value_returns(s, false);
     }
     shoal_close(s);
     return 0;

@@ -49,6 +49,7 @@ struct client {
     size_t timers_reserved;
     LIST_HEAD(, client_op) ops; /* those without a parent */
     TAILQ_HEAD(, client_op) runnable, ready;
+    size_t undo_count; /* unfinished operations of client_op_begin_undo */
 
     LIST_HEAD(, client_conn) conns;
     TAILQ_HEAD(, client_conn) outputs; /* connections that may have an output */

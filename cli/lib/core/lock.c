@@ -51,6 +51,7 @@ struct client_lock {
     uint64_t expires_ms; /* of the lease; a release is pointless afterwards */
 
     uint64_t wait_until_ms;
+    struct client_grace grace;
     uint64_t response_until_ms; /* the queue is read once, even if the wait has ended */
     bool has_joined, has_read;
     uint32_t attempts;
@@ -478,6 +479,26 @@ static void wait_ended(struct client_lock *l) {
     }
 }
 
+/* The release or the withdrawal continues in the background. */
+static void grace_ended(struct client_lock *l) {
+    if (l->outcome == 0 && (l->state < LOCK_WITHDRAWING || l->rejoins)) {
+        give_up_on_node(l);
+    }
+    if (l->state >= LOCK_WITHDRAWING) {
+        client_op_detach(l->request);
+        l->request = NULL;
+    }
+    if (l->slot.kind == CLIENT_BARRIER && l->state != LOCK_RELEASING) {
+        fail_unsure(l);
+    } else {
+        slot_left(l);
+    }
+}
+
+static uint64_t grace_due_ms(struct client_lock *l) {
+    return l->was_held ? CLIENT_NEVER : client_grace_due_ms(&l->grace, now_of(l), l->wait_until_ms);
+}
+
 static void lock_step(struct client_op *op) {
     struct client_lock *l = (struct client_lock *)op;
     const uint64_t now_ms = now_of(l);
@@ -487,13 +508,23 @@ static void lock_step(struct client_op *op) {
         states[l->state].ended(l);
     } else if (now_ms >= give_up_at_ms(l)) {
         wait_ended(l);
+    } else if (now_ms >= grace_due_ms(l)) {
+        grace_ended(l);
     } else if (l->request && states[l->state].pending) {
         states[l->state].pending(l);
     } else if (!l->request && now_ms >= l->pause_until_ms) {
         states[l->state].idle(l);
     }
     const bool pauses = !l->request && now_ms < l->pause_until_ms;
-    client_op_schedule_at(op, client_earlier(give_up_at_ms(l), pauses ? l->pause_until_ms : CLIENT_NEVER));
+    const uint64_t due_ms = client_earlier(give_up_at_ms(l), grace_due_ms(l));
+    client_op_schedule_at(op, client_earlier(due_ms, pauses ? l->pause_until_ms : CLIENT_NEVER));
+}
+
+static void lock_stop(struct client_op *op) {
+    struct client_lock *l = (struct client_lock *)op;
+    if (l->request && l->state == LOCK_JOINING && l->request->changes && l->request->status >= 0) {
+        lock_slot_undo_join(&l->request, &l->slot);
+    }
 }
 
 static void lock_release(struct client_op *op) {
@@ -536,11 +567,12 @@ static bool take_params(struct client_lock *l, const struct client_lock_params *
 }
 
 struct client_op *client_lock(struct client *c, struct client_op *parent, const struct client_lock_params *params) {
-    static const struct client_op_type type = {.step = lock_step, .release = lock_release};
+    static const struct client_op_type type = {.step = lock_step, .stop = lock_stop, .release = lock_release};
     struct client_lock *l = client_op_new(c, parent, &type, sizeof(*l));
     if (l && take_params(l, params)) {
         l->ttl_ms = params->ttl_ms;
         l->wait_until_ms = client_after(client_now_ms(c), params->wait_ms);
+        l->grace.duration_ms = params->grace_ms;
         l->slot.token = params->token;
         l->adopted = params->token != 0;
     }

@@ -19,6 +19,7 @@ struct client_lock_params {
     const char *holder; /* shown in listings */
     uint64_t ttl_ms;
     uint64_t wait_ms;          /* then it fails with ERR_TIMEOUT; CLIENT_NEVER: no limit */
+    uint64_t grace_ms;         /* it ends at most this long after that, even if no node responds; 0: no limit */
     uint32_t limit;            /* the holders of a semaphore, or the parties of a barrier */
     bool shared;               /* holds together with the shared clients before the first exclusive one */
     const char *const *guards; /* files that refuse lower tokens before the lock counts as held */

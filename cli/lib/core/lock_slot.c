@@ -135,6 +135,7 @@ struct client_op *lock_slot_scan(struct client_op *parent, const struct lock_slo
 struct slot_release {
     struct client_op op;
     struct lock_slot slot;
+    struct client_op *join; /* only for lock_slot_undo_join */
     struct client_op *txn;
 };
 
@@ -184,6 +185,28 @@ struct client_op *lock_slot_release(struct client *c, struct client_op *parent, 
     r->slot = *slot;
     send_release(r, until_ms);
     return &r->op;
+}
+
+static void undo_join_step(struct client_op *op) {
+    struct slot_release *r = (struct slot_release *)op;
+    struct lock_joined joined;
+    if (r->txn) {
+        release_step(op);
+    } else if (r->join->status == 0 && lock_slot_joined(r->join, &joined)) {
+        r->slot.token = joined.token;
+        send_release(r, client_now_ms(op->client) + LOCK_RESPONSE_MS);
+    } else if (r->join->status != CLIENT_PENDING) {
+        client_op_finish(op);
+    }
+}
+
+void lock_slot_undo_join(struct client_op **join, const struct lock_slot *slot) {
+    static const struct client_op_type type = {.step = undo_join_step};
+    struct slot_release *r = client_op_new((*join)->client, NULL, &type, sizeof(*r));
+    if (r) {
+        r->slot = *slot;
+        r->join = client_op_begin_undo(&r->op, join);
+    }
 }
 
 struct client_op *client_lock_release(struct client *c, struct client_op *parent, const char *name, uint64_t token) {

@@ -105,6 +105,7 @@ static void stop(struct client_op *op, int status) {
         return;
     }
     op->status = status;
+    op->client->undo_count -= op->undoes;
     timer_stop(&op->client->timers, &op->timer);
     timer_stop(&op->client->timers, &op->deadline);
     if (op->type->stop) {
@@ -212,6 +213,25 @@ void client_op_detach(struct client_op *op) {
         op->detached = true;
         enqueue(op);
     }
+}
+
+struct client_op *client_op_begin_undo(struct client_op *op, struct client_op **request) {
+    CHECK(op->status == CLIENT_PENDING && !op->undoes);
+    struct client_op *child = request ? *request : NULL;
+    op->undoes = true;
+    op->client->undo_count++;
+    client_op_detach(op);
+    if (child) {
+        *request = NULL;
+        LIST_REMOVE(child, sibling);
+        LIST_INSERT_HEAD(&op->children, child, sibling);
+        child->parent = op;
+    }
+    return child;
+}
+
+bool client_is_undoing(const struct client *c) {
+    return c->undo_count > 0;
 }
 
 void client_op_free(struct client_op *op) {

@@ -39,7 +39,7 @@ struct client_op {
     char *error;
     bool changes;  /* it has sent a request that may change the swarm */
     bool is_gated; /* it or an ancestor has compared the local key with the bucket's (gate.c) */
-    bool detached, runnable, ready;
+    bool detached, undoes, runnable, ready;
     struct timer timer, deadline;
     LIST_HEAD(, client_op) children;
     LIST_ENTRY(client_op) sibling;
@@ -56,6 +56,8 @@ void client_op_detach(struct client_op *op);
 const char *client_op_error(const struct client_op *op);
 /* At that time the operation fails: with ERR_UNSURE if it has sent a change, else with ERR_TIMEOUT. */
 void client_op_set_deadline(struct client_op *op, uint64_t at_ms);
+/* Whether the change of a cancelled operation is still being reversed. The driver should keep running until then. */
+bool client_is_undoing(const struct client *c);
 
 /* ---- for the implementations of operations ---------------------------------------------------------------------- */
 
@@ -68,6 +70,9 @@ void client_op_schedule(struct client_op *op);
 void client_op_schedule_at(struct client_op *op, uint64_t at_ms);
 /* Reports progress to the parent, or else to the driver. */
 void client_op_notify(struct client_op *op);
+/* Detaches `op`, which reverses a change of a cancelled operation. Unless `request` is NULL, *request is that change:
+ * it becomes a child of `op`, is set to NULL and is returned. A `stop` function can thus keep its child running. */
+struct client_op *client_op_begin_undo(struct client_op *op, struct client_op **request);
 
 /* These three end the operation, stop its unfinished children and notify. They do nothing after the first call. */
 void client_op_finish(struct client_op *op);

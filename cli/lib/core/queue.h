@@ -27,6 +27,7 @@ struct client_take_params {
     const char *name;
     enum client_take_mode mode;
     uint64_t wait_ms;   /* for a value; then it fails with ERR_NOT_FOUND */
+    uint64_t grace_ms;  /* as in client_lock_params; it then fails with ERR_TIMEOUT or ERR_UNSURE */
     const char *holder; /* this and the rest apply only to claims */
     uint64_t ttl_ms, tries_max;
     uint64_t retry_delay_ms; /* CLIENT_TAKE_HOLD: after a failure, the value is not delivered for this long */
@@ -47,11 +48,13 @@ enum client_job_outcome {
 };
 
 /* A held job fails with ERR_EXPIRED when its lease is no longer certain. Freeing it ends the claim in the background.
- */
+ * A take that fails or is freed while its request is under way is reversed in the background. */
 struct client_op *client_queue_take(struct client *c, struct client_op *parent,
                                     const struct client_take_params *params);
 /* Returns NULL until a value has been taken. */
 const struct client_job *client_queue_job(const struct client_op *op);
+/* Reverses a take whose value the caller has not seen. The operation must be freed next. */
+void client_queue_undo(struct client_op *op);
 /* As client_lock_state. */
 int client_job_state(const struct client_op *op, struct client_lease *out);
 /* Ends a held job, and then the operation. It cancels one that is still waiting, with ERR_ABORTED. */

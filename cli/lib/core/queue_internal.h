@@ -44,4 +44,9 @@ struct queue_claim {
 struct client_op *queue_end_claim(struct client *c, struct client_op *parent, const struct queue_claim *claim,
                                   enum client_job_outcome outcome, const struct space_bytes *last_value);
 
+/* Reverses a take in the background. `popped_from` is the constant prefix of a popped key, or NULL for a claim. It
+ * takes over `value`, and the transaction *claiming; if `claiming` is NULL, the take has succeeded. */
+void queue_undo_take(struct client *c, struct client_op **claiming, const struct queue_claim *claim,
+                     const char *popped_from, struct buf *value);
+
 #endif

@@ -34,6 +34,7 @@ struct queue_take {
     enum client_take_mode mode;
     char holder[CLIENT_HOLDER_MAX + 1];
     uint64_t tries_max, wait_until_ms;
+    struct client_grace grace;
     struct client_op *request; /* of the current state; when HELD, it renews the lease */
     uint64_t entered_ms;
 
@@ -85,7 +86,6 @@ static void pause_briefly(struct queue_take *t) {
     t->state = TAKE_PAUSED;
     t->entered_ms = now_of(t);
     t->races = 0;
-    client_op_schedule_at(&t->op, t->entered_ms + RECONNECT_MS);
 }
 
 /* An unknown outcome is not retried, because the value may have been removed. */
@@ -107,7 +107,6 @@ static void await_change(struct queue_take *t) {
         .space = t->claim.space, .keys = client_prefix(""), .revision = t->read_revision};
     t->races = 0;
     enter(t, TAKE_WATCHING, client_watch(t->op.client, &t->op, &p));
-    client_op_schedule_at(&t->op, t->wait_until_ms);
 }
 
 static void take_changes(struct queue_take *t) {
@@ -258,8 +257,8 @@ static void claim_ended(struct queue_take *t) {
 
 /* ---- the operation ---------------------------------------------------------------------------------------------- */
 
-static void take_step(struct client_op *op) {
-    struct queue_take *t = (struct queue_take *)op;
+static void advance(struct queue_take *t) {
+    struct client_op *op = &t->op;
     const bool has_ended = t->request->status != CLIENT_PENDING;
     switch (t->state) {
     case TAKE_READING_CLAIMS:
@@ -299,6 +298,41 @@ static void take_step(struct client_op *op) {
     }
 }
 
+static bool has_sent_claim(const struct queue_take *t) {
+    return t->state == TAKE_CLAIMING && t->request && t->request->changes && t->request->status >= 0;
+}
+
+static void take_step(struct client_op *op) {
+    struct queue_take *t = (struct queue_take *)op;
+    advance(t);
+    const uint64_t due_ms =
+        t->state < TAKE_HELD ? client_grace_due_ms(&t->grace, now_of(t), t->wait_until_ms) : CLIENT_NEVER;
+    if (now_of(t) < due_ms) {
+        const uint64_t state_due_ms = t->state == TAKE_WATCHING ? t->wait_until_ms
+                                      : t->state == TAKE_PAUSED ? t->entered_ms + RECONNECT_MS
+                                                                : CLIENT_NEVER;
+        client_op_schedule_at(op, client_earlier(due_ms, state_due_ms));
+    } else if (pops(t) && has_sent_claim(t)) {
+        client_op_fail(op, ERR_UNSURE, "%s: timeout: the node did not respond, so a value may have been removed",
+                       t->claim.space);
+    } else {
+        client_op_fail(op, ERR_TIMEOUT, "%s: timeout: the node did not respond, or has no quorum; check 'shoal status'",
+                       t->claim.space);
+    }
+}
+
+static void undo(struct queue_take *t, struct client_op **claiming) {
+    queue_undo_take(t->op.client, claiming, &t->claim, pops(t) ? items_of(t) : NULL, &t->value);
+    t->claim.receipt = 0;
+}
+
+static void take_stop(struct client_op *op) {
+    struct queue_take *t = (struct queue_take *)op;
+    if (op->status < 0 && has_sent_claim(t)) {
+        undo(t, &t->request);
+    }
+}
+
 static void take_release(struct client_op *op) {
     struct queue_take *t = (struct queue_take *)op;
     if (t->state == TAKE_HELD && t->claim.receipt != 0) {
@@ -311,7 +345,7 @@ static void take_release(struct client_op *op) {
 
 struct client_op *client_queue_take(struct client *c, struct client_op *parent,
                                     const struct client_take_params *params) {
-    static const struct client_op_type type = {.step = take_step, .release = take_release};
+    static const struct client_op_type type = {.step = take_step, .stop = take_stop, .release = take_release};
     struct queue_take *t = client_op_new(c, parent, &type, sizeof(*t));
     if (!t) {
         return NULL;
@@ -319,6 +353,7 @@ struct client_op *client_queue_take(struct client *c, struct client_op *parent,
     t->mode = params->mode;
     t->tries_max = params->tries_max;
     t->wait_until_ms = client_after(client_now_ms(c), params->wait_ms);
+    t->grace.duration_ms = params->grace_ms;
     t->claim = (struct queue_claim){.ttl_ms = params->ttl_ms, .retry_delay_ms = params->retry_delay_ms};
     buf_init(&t->claimed, CLAIMS_BYTES_MAX);
     buf_init(&t->value, SPACE_VALUE_MAX);
@@ -338,6 +373,13 @@ struct client_op *client_queue_take(struct client *c, struct client_op *parent,
 const struct client_job *client_queue_job(const struct client_op *op) {
     const struct queue_take *t = (const struct queue_take *)op;
     return t->has_job ? &t->job : NULL;
+}
+
+void client_queue_undo(struct client_op *op) {
+    struct queue_take *t = (struct queue_take *)op;
+    if (t->has_job && t->state != TAKE_SETTLING && (pops(t) || t->claim.receipt != 0)) {
+        undo(t, NULL);
+    }
 }
 
 int client_job_state(const struct client_op *op, struct client_lease *out) {

@@ -78,3 +78,11 @@ uint64_t client_row_number(const struct space_row *row) {
     }
     return strtoull(text, NULL, 10);
 }
+
+uint64_t client_grace_due_ms(struct client_grace *g, uint64_t now_ms, uint64_t wait_until_ms) {
+    if (g->duration_ms == 0 || now_ms < wait_until_ms) {
+        return g->duration_ms == 0 ? CLIENT_NEVER : wait_until_ms;
+    }
+    g->until_ms = g->until_ms ? g->until_ms : client_after(now_ms, g->duration_ms);
+    return g->until_ms;
+}

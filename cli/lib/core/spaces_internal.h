@@ -55,4 +55,13 @@ static inline uint64_t client_after(uint64_t at_ms, uint64_t ms) {
     return ms > CLIENT_NEVER - at_ms ? CLIENT_NEVER : at_ms + ms;
 }
 
+/* The time that a wait gets for its last requests. It counts from the step that notices the end of the wait, so a
+ * caller that was busy meanwhile does not use it up. */
+struct client_grace {
+    uint64_t duration_ms; /* 0: no limit */
+    uint64_t until_ms;
+};
+/* Returns the time of the next call. The grace period is over if that is not later than `now_ms`. */
+uint64_t client_grace_due_ms(struct client_grace *g, uint64_t now_ms, uint64_t wait_until_ms);
+
 #endif

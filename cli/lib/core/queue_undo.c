@@ -1,0 +1,68 @@
+/* Reverses a take whose value never reached the caller. A popped value returns to its position, and a claim ends
+ * without using a try. */
+#include "cli/lib/core/queue_internal.h"
+
+#define RETRY_MS 10000
+
+struct queue_undo {
+    struct client_op op;
+    struct client_op *claiming; /* NULL once the take is known to have succeeded */
+    struct client_op *undoing;
+    struct queue_claim claim;
+    const char *popped_from;
+    struct buf value;
+};
+
+static void send_undo(struct queue_undo *u) {
+    struct queue_steps s = {.position = &u->claim.position};
+    if (u->popped_from) {
+        queue_add_change(&s, SPACE_PUT, u->popped_from)->value = (struct space_bytes){u->value.bytes, u->value.size};
+    } else {
+        queue_add_condition(&s, SPACE_IF_LEASE, QUEUE_CLAIMS, u->claim.receipt);
+        struct space_step *step = queue_add_change(&s, SPACE_ADD, QUEUE_TRIES);
+        step->add = -1;
+        step->most = INT64_MAX;
+        s.all[s.count++] = client_lease_step(SPACE_RELEASE, u->claim.receipt);
+    }
+    const struct client_txn_params p = {.space = u->claim.space,
+                                        .steps = s.all,
+                                        .count = s.count,
+                                        .persist_until_ms = client_now_ms(u->op.client) + RETRY_MS};
+    (void)client_op_replace(&u->op, &u->undoing, client_txn(u->op.client, &u->op, &p));
+}
+
+static void undo_step(struct client_op *op) {
+    struct queue_undo *u = (struct queue_undo *)op;
+    if (u->undoing) {
+        if (client_op_await(op, u->undoing)) {
+            client_op_finish(op);
+        }
+    } else if (!u->claiming) {
+        send_undo(u);
+    } else if (client_op_await(op, u->claiming)) {
+        const struct space_response *a = client_txn_response(u->claiming, NULL);
+        u->claim.receipt = a->revision;
+        if (a->held) {
+            send_undo(u);
+        } else {
+            client_op_finish(op);
+        }
+    }
+}
+
+static void undo_release(struct client_op *op) {
+    buf_release(&((struct queue_undo *)op)->value);
+}
+
+void queue_undo_take(struct client *c, struct client_op **claiming, const struct queue_claim *claim,
+                     const char *popped_from, struct buf *value) {
+    static const struct client_op_type type = {.step = undo_step, .release = undo_release};
+    struct queue_undo *u = client_op_new(c, NULL, &type, sizeof(*u));
+    if (u) {
+        u->claim = *claim;
+        u->popped_from = popped_from;
+        u->value = *value;
+        buf_init(value, 0);
+        u->claiming = client_op_begin_undo(&u->op, claiming);
+    }
+}
