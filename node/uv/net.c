@@ -8,6 +8,8 @@
 #include "node/uv/net_internal.h"
 #include "node/uv/uv_ports_internal.h"
 
+#define READ_ALIGNMENT 64
+
 /* --- deadlines -------------------------------------------------------------------------------------------------- */
 
 /* Whether any queued bytes were sent since the last call. */
@@ -86,7 +88,9 @@ int net_new(uv_loop_t *loop, struct net **ret_net) {
     if (!n) {
         return ERR_NOMEM;
     }
-    n->read_buffer = malloc(NET_READ_MAX);
+    /* The kernel copies from the start of pages. On AMD Zen 3, that is nine times slower if the destination lies 1 to 31
+     * bytes into a page, as a large block of malloc does. */
+    n->read_buffer = aligned_alloc(READ_ALIGNMENT, NET_READ_MAX);
     if (!n->read_buffer) {
         free(n);
         return ERR_NOMEM;
