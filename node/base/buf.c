@@ -7,6 +7,7 @@
 #include "crypto/errors.h"
 
 #define BUF_CAPACITY_MIN 256 /* most messages fit, so they are allocated once */
+#define BUF_SPARE 64         /* after a large append, so that the fields behind it do not move it */
 
 void buf_init(struct buf *b, size_t limit) {
     *b = (struct buf){.limit = limit};
@@ -31,7 +32,7 @@ static void buf_reserve(struct buf *b, size_t needed) {
         capacity = BUF_CAPACITY_MIN < b->limit ? BUF_CAPACITY_MIN : b->limit;
     }
     if (capacity < needed) {
-        capacity = needed;
+        capacity = b->limit - needed > BUF_SPARE ? needed + BUF_SPARE : b->limit;
     }
     uint8_t *bytes = realloc(b->bytes, capacity);
     if (!bytes) {

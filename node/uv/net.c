@@ -88,8 +88,8 @@ int net_new(uv_loop_t *loop, struct net **ret_net) {
     if (!n) {
         return ERR_NOMEM;
     }
-    /* The kernel copies from the start of pages. On AMD Zen 3, that is nine times slower if the destination lies 1 to 31
-     * bytes into a page, as a large block of malloc does. */
+    /* The kernel copies from the start of pages. On AMD Zen 3, that is nine times slower if the destination lies 1 to
+     * 31 bytes into a page, as a large block of malloc does. */
     n->read_buffer = aligned_alloc(READ_ALIGNMENT, NET_READ_MAX);
     if (!n->read_buffer) {
         free(n);
