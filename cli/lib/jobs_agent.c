@@ -75,7 +75,9 @@ struct shoal_op *shoal_agent_join(struct shoal *s, const char *pool, const struc
         .marks = {o.marks, o.marks_size},
         .ttl_ms = o.ttl_ms ? o.ttl_ms : TTL_DEFAULT_MS,
         .balance_ms = o.balance_ms ? o.balance_ms : BALANCE_DEFAULT_MS,
-        .wall_ms = sys_wall_ms()};
+        .wall_ms = sys_wall_ms(),
+        .lease = o.lease,
+        .deadline_ms = o.deadline_at_ms};
     jobs_copy_text(p.record.host, sizeof(p.record.host), o.host ? o.host : o.name);
     jobs_copy_text(p.record.zone, sizeof(p.record.zone), o.zone);
     (void)lib_renewing_started(op, arena.error ? NULL : jobs_agent(s->core, NULL, &p));
@@ -107,6 +109,8 @@ static struct lib_started_attempt *attempt_new(struct lib_agent *agent, struct j
         .number = start->number,
         .tick_ms = start->tick_ms,
         .fenced = start->fenced,
+        .checkpoint = start->checkpoint.bytes,
+        .checkpoint_size = start->checkpoint.size,
         .job_files = lib_arena_text(arena, jobs_files(spec->pool, spec->name, spec->id).text),
         .files = lib_arena_text(arena, jobs_attempt_files(spec, "task", start->task, start->token).text),
         .state_to = lib_arena_text(arena, jobs_attempt_files(spec, "state", start->task, start->token).text)};
@@ -137,7 +141,8 @@ static int take_event(struct shoal_op *op, void *ret_event) {
                                               .bytes = e.bytes.bytes,
                                               .size = e.bytes.size,
                                               .replace = e.replace,
-                                              .message = e.message};
+                                              .message = e.message,
+                                              .lease = e.lease};
     *(const struct shoal_agent_event **)ret_event = &agent->event;
     return 0;
 }
@@ -170,6 +175,7 @@ static int report_end(struct shoal_op *op, void *arg) {
                                        .permanent = r.permanent,
                                        .unsignalled = r.unsignalled,
                                        .state_stored = r.state_stored,
+                                       .lost = r.lost,
                                        .message = r.message,
                                        .log_size = r.log_size};
     jobs_attempt_ended(op->core, at->core, &result);
@@ -179,6 +185,50 @@ static int report_end(struct shoal_op *op, void *arg) {
 
 int shoal_attempt_ended(struct shoal_op *op, struct shoal_attempt *attempt, const struct shoal_attempt_result *result) {
     return lib_wait(op, &agent_family, report_end, &(struct lib_attempt_report){.attempt = attempt, .result = result});
+}
+
+struct lib_adoption {
+    struct space_bytes checkpoint;
+    int stop_reason;
+    struct shoal_attempt **ret_attempt;
+};
+
+static int adopt(struct shoal_op *op, void *arg) {
+    const struct lib_adoption *adoption = arg;
+    struct jobs_start *start;
+    const int rc = op->core->status != CLIENT_PENDING ? ERR_INVALID
+                                                      : jobs_agent_adopt(op->core, adoption->checkpoint,
+                                                                         (enum jobs_stop)adoption->stop_reason, &start);
+    if (rc != 0) {
+        return rc;
+    }
+    *adoption->ret_attempt = start->driver = attempt_new((struct lib_agent *)op, start);
+    if (!start->driver) {
+        client_op_fail_as(op->core, NULL);
+    }
+    return start->driver ? 0 : ERR_NOMEM;
+}
+
+int shoal_agent_adopt(struct shoal_op *op, const void *checkpoint, size_t size, int stop_reason,
+                      struct shoal_attempt **ret_attempt) {
+    return lib_wait(op, &agent_family, adopt, &(struct lib_adoption){{checkpoint, size}, stop_reason, ret_attempt});
+}
+
+static int find_token(struct shoal_op *op, void *token) {
+    return jobs_agent_holds(op->core, *(const uint64_t *)token) ? 0 : CLIENT_DONE;
+}
+
+bool shoal_agent_holds(struct shoal_op *op, uint64_t token) {
+    return lib_wait(op, &agent_family, find_token, &token) == 0;
+}
+
+static int set_fault(struct shoal_op *op, void *reason) {
+    jobs_agent_set_fault(op->core, *(const char **)reason);
+    return 0;
+}
+
+int shoal_agent_set_fault(struct shoal_op *op, const char *reason) {
+    return lib_wait(op, &agent_family, set_fault, (void *)&reason);
 }
 
 static int replace_keys(struct shoal_op *op, void *keys) {

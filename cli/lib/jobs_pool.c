@@ -202,7 +202,8 @@ static int take_task(struct shoal_op *op, void *arg) {
                                        .attempts = r->attempts,
                                        .failures = r->failures,
                                        .evictions = r->evictions,
-                                       .tick_ms = r->tick_ms};
+                                       .tick_ms = r->tick_ms,
+                                       .state_token = r->state_token};
     *(const struct shoal_task_info **)q->result = &p->task;
     return 0;
 }
@@ -240,7 +241,8 @@ static int take_agent(struct shoal_op *op, void *arg) {
                                          .drain = m->drain == JOBS_DRAIN_NONE && m->record.leaving ? JOBS_DRAIN_MOVE
                                                                                                    : m->drain,
                                          .reason = job && !jobs_fits(job, m, p->reason) ? p->reason : NULL,
-                                         .is_selected = job && jobs_is_selected(&job->job.spec, m->name, &m->record)};
+                                         .is_selected = job && jobs_is_selected(&job->job.spec, m->name, &m->record),
+                                         .fault = m->fault[0] != '\0' ? m->fault : NULL};
     *(const struct shoal_agent_info **)q->result = &p->agent;
     return p->agent_arena.error;
 }

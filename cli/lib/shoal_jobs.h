@@ -88,7 +88,7 @@ struct shoal_job_spec {
     const struct shoal_job_pin *pins; /* any kind: one for each input, for each item in turn; NULL: none is pinned */
     bool all;                         /* instead of items: one task on each selected agent that is not draining */
     bool attached;                    /* the job stops 15 seconds after the submitting operation is freed or cut off */
-    uint64_t lifetime_ms;             /* no attempt starts later; the default is a day, and a week with `items` */
+    uint64_t lifetime_ms; /* no task has its first start later; the default is a day, and a week with `items` */
 
     uint32_t count; /* service: instances; the default is 1 */
     bool exclusive; /* service: an instance stops when its agent loses the swarm, and never overlaps its successor */
@@ -186,7 +186,8 @@ struct shoal_task_info {
     const char *message;
     uint64_t log_size;
     uint32_t attempts, failures, evictions;
-    uint64_t tick_ms; /* periodic */
+    uint64_t tick_ms;     /* periodic */
+    uint64_t state_token; /* of the last attempt that has stored its state directory, or 0 */
 };
 struct shoal_agent_info {
     const char *name, *host, *zone;
@@ -197,6 +198,7 @@ struct shoal_agent_info {
     int drain;
     const char *reason; /* why a further task of the given job does not fit; NULL if it does, or without a job */
     bool is_selected;   /* by the selector of the given job */
+    const char *fault;  /* why it takes no tasks although it runs, or NULL */
 };
 
 /* Follows a pool with one watch. shoal_pool_next waits for the first complete view, and afterwards for a changed one.
@@ -224,6 +226,9 @@ struct shoal_agent_options {
     size_t marks_size;
     uint64_t ttl_ms;     /* of its lease; the default is 10 seconds */
     uint64_t balance_ms; /* between moves for load balancing; the default is 30 seconds */
+    /* To continue an earlier run with the same name and `ttl_ms`: its last `lease` and `deadline_at_ms`. That run must
+     * have exited, and the caller must adopt each of its attempts for which shoal_agent_holds was still true. */
+    uint64_t lease, deadline_at_ms;
 };
 
 /* It is valid from SHOAL_AGENT_START until shoal_attempt_ended. Its signature has been verified. */
@@ -242,6 +247,8 @@ struct shoal_attempt {
     const char *state_from; /* the prefix of the state directory to restore, or NULL */
     const char *state_to;   /* the prefix under which to store it */
     void *user;             /* the caller's; NULL at first */
+    const void *checkpoint; /* for shoal_agent_adopt */
+    size_t checkpoint_size;
 };
 
 enum shoal_agent_event_kind {
@@ -249,7 +256,7 @@ enum shoal_agent_event_kind {
     SHOAL_AGENT_STOP,      /* `attempt`, `reason`, `grace_ms`; it may be repeated with a grace of 0 */
     SHOAL_AGENT_DEADLINE,  /* `deadline_at_ms`; after each renewal of the lease, and before the first start */
     SHOAL_AGENT_SAVE,      /* `bytes`: append them to the marks, or `replace` those; sync before the next start */
-    SHOAL_AGENT_JOINED,    /* the agent is registered and has a view of the pool; also after an outage */
+    SHOAL_AGENT_JOINED,    /* `lease`; the agent is registered and has a view of the pool; also after an outage */
     SHOAL_AGENT_NOTICE     /* `message`, for the log: a refused job, a lost lease, a name that is in use */
 };
 enum shoal_stop_reason {
@@ -270,22 +277,24 @@ struct shoal_agent_event {
     size_t size;
     bool replace;
     const char *message;
+    uint64_t lease;
 };
 
 struct shoal_attempt_result {
     size_t size;
     int exit_status, signal; /* it has succeeded if both are 0, `failed` is false, and it was not stopped */
     bool failed;             /* the start, a limit, a health check or an output has failed; see `message` */
-    bool not_started;        /* the command was never executed, so the status is 126, 127 or -1; implies `failed` */
+    bool not_started;        /* never executed, and `failed`: the status is 126, 127 or -1, which uses no try */
     bool permanent;          /* another try cannot succeed, as with an input that does not match its digest */
     bool unsignalled;        /* it had ended by itself before a stop took effect, so its result counts */
     bool state_stored;       /* the state directory is complete under `state_to` */
     const char *message;     /* at most 200 bytes are kept */
     uint64_t log_size;       /* in bytes; it tells a reader when the log is complete */
+    bool lost;               /* the caller has stopped it by itself, because the lease was about to end */
 };
 
 /* Registers an agent and claims tasks for it. It outlasts any outage of the swarm, and waits while its name is in use.
- * The caller must first have ended the processes of an earlier run. */
+ * The caller must first have ended the processes of an earlier run, or adopt them. */
 struct shoal_op *shoal_agent_join(struct shoal *s, const char *pool, const struct shoal_agent_options *options);
 /* Returns SHOAL_DONE once the agent has left. */
 int shoal_agent_next(struct shoal_op *op, const struct shoal_agent_event **ret_event);
@@ -294,6 +303,15 @@ int shoal_attempt_ready(struct shoal_op *op, struct shoal_attempt *attempt, bool
 /* Call it once for each start, when all processes are dead and the log and, after a success, all outputs are stored.
  * The library commits the result if the attempt still holds the claim, and then moves the outputs to their names. */
 int shoal_attempt_ended(struct shoal_op *op, struct shoal_attempt *attempt, const struct shoal_attempt_result *result);
+/* Continues an attempt of an earlier run, as if SHOAL_AGENT_START had reported it. Use a handle with `no_thread`, and
+ * call this before the handle runs again. `stop_reason` is that of the attempt's last SHOAL_AGENT_STOP, or 0. Fails
+ * with SHOAL_ERR_INVALID if the checkpoint is unreadable, or belongs to another pool. */
+int shoal_agent_adopt(struct shoal_op *op, const void *checkpoint, size_t size, int stop_reason,
+                      struct shoal_attempt **ret_attempt);
+/* Whether the attempt with this token runs, or has a result that may still be committed. */
+bool shoal_agent_holds(struct shoal_op *op, uint64_t token);
+/* Makes the agent claim nothing, and shows the reason to observers. Its attempts continue. NULL ends that. */
+int shoal_agent_set_fault(struct shoal_op *op, const char *reason);
 /* Replaces the trusted keys. The agent evicts the attempts of jobs whose key is no longer among them.
  * Fails with SHOAL_ERR_INVALID for more than 256 keys, or after the agent has left. */
 int shoal_agent_trust(struct shoal_op *op, const struct shoal_job_key *trusted, size_t trusted_count);

@@ -381,6 +381,10 @@
     X(jobs_move, "jobs-move", "load balancing to a new agent, and five moves of a task with its state")                \
     X(jobs_periodic, "jobs-periodic", "ticks with wrong clocks, slow runs, an outage and an edited schedule")          \
     X(jobs_clocks, "jobs-clocks", "a schedule after clocks that were ahead, and runs outside a schedule")              \
+    X(jobs_restart, "jobs-restart", "a list and services through restarts of their agents, and outages of nodes")      \
+    X(jobs_broken, "jobs-broken", "an agent with a full disk, and its recovery")                                       \
+    X(jobs_expiry, "jobs-expiry", "moves, drains and retries of tasks after their job has expired")                    \
+    X(jobs_starved, "jobs-starved", "a large service and a command beside a list that fills the pool")                 \
     X(jobs_trust, "jobs-trust", "jobs that a member has replayed, altered or signed, and each agent's reason")         \
     X(crowd, "crowd", "I13, I14, clients stall in the middle of a put, beside one that works")                         \
     X(retried, "retried", "I5, I6, requests with an idempotency key that are retried through another node")            \

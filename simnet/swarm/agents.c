@@ -22,6 +22,8 @@ struct sim_process {
     struct sim_agent *agent;
     struct sim_job *job;
     struct jobs_start *start;
+    struct buf checkpoint;
+    enum jobs_stop stop;
     struct judged_attempt *judged;
     struct jobs_result result;
     struct event exit, ready;
@@ -83,6 +85,7 @@ static void process_is_ready(struct event *e) {
 static void process_free(struct sim_process *p) {
     process_end(p, KILLED);
     LIST_REMOVE(p, link);
+    buf_release(&p->checkpoint);
     free(p);
 }
 
@@ -122,6 +125,8 @@ static void process_start(struct sim_agent *a, struct jobs_start *start) {
     const char *violation;
     CHECK(p);
     *p = (struct sim_process){.agent = a, .job = job, .start = start};
+    buf_init(&p->checkpoint, SIZE_MAX);
+    buf_append(&p->checkpoint, start->checkpoint.bytes, start->checkpoint.size);
     p->judged = judged_job_start(&job->judged, &attempt, &violation);
     p->result.exit_status = start->number <= job->failures || a->number == job->fails_on;
     if (start->item && strtoull(start->item, NULL, 10) != start->task) {
@@ -196,21 +201,29 @@ static void deadline_passes(struct event *e) {
 }
 
 static void take_event(struct sim_agent *a, const struct jobs_event *e) {
-    if (e->kind == JOBS_EVENT_START) {
+    if (e->kind == JOBS_EVENT_START && a->is_full) {
+        const struct jobs_result result = {.exit_status = -1, .failed = true, .not_started = true, .unsignalled = true};
+        jobs_agent_set_fault(a->op, "the disk is full");
+        jobs_attempt_ended(a->op, e->attempt, &result);
+    } else if (e->kind == JOBS_EVENT_START) {
         process_start(a, e->attempt);
     } else if (e->kind == JOBS_EVENT_STOP) {
         sim_note(sim_of(a), "agent %" PRIu32 ": %s/%" PRIu64 " is %s", a->number, e->attempt->job.spec.name,
                  e->attempt->task, jobs_stop_text(e->reason));
+        ((struct sim_process *)e->attempt->driver)->stop = e->reason;
         process_stop(e->attempt->driver, e->grace_ms);
     } else if (e->kind == JOBS_EVENT_DEADLINE) {
+        a->deadline_ms = e->deadline_ms;
         sim_at(sim_of(a), &a->deadline, e->deadline_ms * SIM_MS > now_us(a) ? e->deadline_ms * SIM_MS : now_us(a));
     } else if (e->kind == JOBS_EVENT_SAVE) {
         a->marks.size = e->replace ? 0 : a->marks.size;
         buf_append(&a->marks, e->bytes.bytes, e->bytes.size);
     } else if (e->kind == JOBS_EVENT_NOTICE) {
         sim_note(sim_of(a), "agent %" PRIu32 ": %s", a->number, e->message);
+    } else if (e->kind == JOBS_EVENT_JOINED) {
+        a->joined = true;
+        a->lease = e->lease;
     }
-    a->joined |= e->kind == JOBS_EVENT_JOINED;
 }
 
 static void serve(void *ctx, struct client_op *op) {
@@ -230,6 +243,11 @@ static void serve(void *ctx, struct client_op *op) {
         sim_agent_crash(a);
         return;
     }
+    LIST_FOREACH_SAFE(p, &a->results, link, next) {
+        if (!jobs_agent_holds(a->op, p->judged->token)) {
+            process_free(p);
+        }
+    }
     LIST_FOREACH_SAFE(p, &a->processes, link, next) {
         if (p->judged->alive && p->reported_ready != p->judged->ready) {
             p->reported_ready = p->judged->ready;
@@ -237,7 +255,8 @@ static void serve(void *ctx, struct client_op *op) {
         } else if (!p->judged->alive && has_uploaded(p)) {
             client_op_free(p->upload);
             jobs_attempt_ended(a->op, p->start, &p->result);
-            process_free(p);
+            LIST_REMOVE(p, link);
+            LIST_INSERT_HEAD(&a->results, p, link);
         }
     }
 }
@@ -257,6 +276,10 @@ void sim_agent_crash(struct sim_agent *a) {
         next = LIST_NEXT(p, link);
         process_free(p);
     }
+    for (struct sim_process *p = LIST_FIRST(&a->results), *next; p; p = next) {
+        next = LIST_NEXT(p, link);
+        process_free(p);
+    }
     if (a->driver) {
         sim_note(sim_of(a), "agent %" PRIu32 " is down", a->number);
     }
@@ -267,14 +290,14 @@ void sim_agent_crash(struct sim_agent *a) {
     a->driver = NULL;
     a->op = NULL;
     a->joined = false;
-    a->resumes_us = 0;
+    a->resumes_us = a->lease = 0;
 }
 
 static struct space_bytes list_of(const char *text) {
     return (struct space_bytes){(const uint8_t *)text, text ? strlen(text) + 1 : 0};
 }
 
-void sim_agent_start(struct sim_agent *a) {
+static void begin_run(struct sim_agent *a) {
     const struct sim_driver_params driver = {.hosts = a->hosts,
                                              .host_count = a->host_count,
                                              .retry_ms = a->host_count > 1 ? CLIENT_RETRY_MS : 0,
@@ -290,12 +313,51 @@ void sim_agent_start(struct sim_agent *a) {
                                   .marks = {a->marks.bytes, a->marks.size},
                                   .ttl_ms = a->ttl_ms,
                                   .balance_ms = BALANCE_MS,
-                                  .wall_ms = wall_ms(a)};
+                                  .wall_ms = wall_ms(a),
+                                  .lease = a->lease,
+                                  .deadline_ms = a->deadline_ms};
     jobs_copy_text(p.record.host, sizeof(p.record.host), a->machine ? a->machine : name.text);
-    sim_agent_crash(a);
     a->driver = sim_driver_new(sim_of(a), &driver);
     a->op = jobs_agent(sim_driver_client(a->driver), NULL, &p);
     CHECK(a->op);
+}
+
+void sim_agent_start(struct sim_agent *a) {
+    sim_agent_crash(a);
+    begin_run(a);
+}
+
+static void adopt(struct sim_agent *a, struct sim_process *p) {
+    const struct space_bytes checkpoint = {p->checkpoint.bytes, p->checkpoint.size};
+    CHECK(jobs_agent_adopt(a->op, checkpoint, p->stop, &p->start) == 0);
+    p->start->driver = p;
+    p->upload = NULL;
+    p->reported_ready = p->judged->alive && p->judged->ready;
+    jobs_attempt_ready(a->op, p->start, p->reported_ready);
+}
+
+void sim_agent_restart(struct sim_agent *a) {
+    struct sim_process *p;
+    if (!a->driver || now_us(a) <= a->resumes_us) {
+        return;
+    }
+    sim_note(sim_of(a), "agent %" PRIu32 " restarts", a->number);
+    sim_driver_free(a->driver);
+    begin_run(a);
+    LIST_FOREACH(p, &a->processes, link) {
+        adopt(a, p);
+    }
+    LIST_FOREACH(p, &a->results, link) {
+        adopt(a, p);
+        jobs_attempt_ended(a->op, p->start, &p->result);
+    }
+    wake(a, 0);
+}
+
+void sim_agent_repair(struct sim_agent *a) {
+    (void)sim_driver_client(a->driver);
+    a->is_full = false;
+    jobs_agent_set_fault(a->op, NULL);
 }
 
 void sim_agent_suspend(struct sim_agent *a, uint64_t ms) {

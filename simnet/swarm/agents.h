@@ -48,10 +48,12 @@ struct sim_agent {
     struct client_op *op;
     struct buf marks;
     uint64_t resumes_us, nap_max_ms;
+    uint64_t lease, deadline_ms;
     bool joined;
+    bool is_full; /* Its disk is full, so it starts nothing, and reports a fault after the first failure. */
     uint32_t started;
     struct event work, deadline, nap;
-    LIST_HEAD(, sim_process) processes;
+    LIST_HEAD(, sim_process) processes, results; /* The latter have ended, and may not be committed yet. */
 };
 
 struct sim_pool {
@@ -79,7 +81,9 @@ int sim_output_check(struct sim_pool *pool, struct client_op *read, const struct
 
 /* A start first kills the processes of an earlier run, and ends that run. */
 void sim_agent_start(struct sim_agent *a);
-void sim_agent_crash(struct sim_agent *a); /* Crashes the whole machine. */
+void sim_agent_crash(struct sim_agent *a);   /* Crashes the whole machine. */
+void sim_agent_restart(struct sim_agent *a); /* Crashes only the agent. The next run adopts its processes. */
+void sim_agent_repair(struct sim_agent *a);  /* Clears `is_full` and the fault. */
 void sim_agent_suspend(struct sim_agent *a, uint64_t ms);
 /* Repeatedly suspends the agent for up to `nap_max_ms`, as on a busy machine, until its next crash. */
 void sim_agent_slow_down(struct sim_agent *a, uint64_t nap_max_ms);

@@ -1,4 +1,4 @@
-/* Jobs on agents that crash, are suspended, lose connections, leave and are drained. Beside the rules of
+/* Jobs on agents that crash, restart, are suspended, lose connections, leave and are drained. Beside the rules of
  * judges/attempts.h, the checks are:
  *   - Every batch finishes.
  *   - A task with retries succeeds, unless it is evicted JOBS_EVICTIONS_MAX times.
@@ -115,7 +115,7 @@ static struct client_op *keeper_start(struct task *t, struct client *c) {
     (void)c;
     for (struct sim_agent *a = s->pool.agents; a < s->pool.agents + s->pool.agent_count; a++) {
         const bool strikes = s->group.working && prng_below(&t->prng, s->group.pool->fault_gap_us) < SIM_SECOND / 2;
-        const uint64_t fault = strikes ? prng_below(&t->prng, 3) : UINT64_MAX;
+        const uint64_t fault = strikes ? prng_below(&t->prng, 4) : UINT64_MAX;
         if (!a->driver || !has_node(a)) {
             start_agent(s, a, &t->prng);
         } else if (fault == 0) {
@@ -124,6 +124,8 @@ static struct client_op *keeper_start(struct task *t, struct client *c) {
             sim_agent_suspend(a, prng_below(&t->prng, SUSPEND_MAX_MS));
         } else if (fault == 2) {
             sim_agent_leave(a, prng_below(&t->prng, SUSPEND_MAX_MS));
+        } else if (fault == 3) {
+            sim_agent_restart(a);
         } else if (!s->group.working) {
             sim_driver_cut(a->driver, 0, 0);
         }

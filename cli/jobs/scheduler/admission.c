@@ -8,6 +8,8 @@
 #include "cli/jobs/scheduler/placement.h"
 
 #define CLOCK_SLACK_MS ((uint64_t)10 * 60 * 1000)
+#define MARK_EXTENSION_MS ((uint64_t)3600 * 1000)
+#define EXPIRED "it has expired; submit it again, or check the agent's clock"
 
 static void refuse(struct jobs_agent *a, struct jobs_job *job, const char *reason) {
     if (reason && !job->admission.refusal && !job->finished) {
@@ -18,6 +20,21 @@ static void refuse(struct jobs_agent *a, struct jobs_job *job, const char *reaso
 
 /* ---- the specification ------------------------------------------------------------------------------------------ */
 
+bool jobs_has_expired(const struct jobs_agent *a, const struct jobs_spec *spec) {
+    return spec->expires_ms != 0 && jobs_latest_time_ms(a) >= spec->expires_ms;
+}
+
+static bool has_task_after_expiry(const struct jobs_job *job) {
+    JOBS_EACH(struct jobs_task, task, job->tasks) {
+        if (jobs_outlasts_expiry(&job->job.spec, &task->record)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Any member can claim that a task has started before. An expired job therefore continues only on an agent that saw it
+ * in time, unless it is movable: such a job must reach new agents, as a service does. */
 static const char *check_spec(struct jobs_agent *a, const struct jobs_job *job) {
     const struct jobs_spec *spec = &job->job.spec;
     if (!jobs_is_trusted(&a->record, job->job.key)) {
@@ -28,6 +45,10 @@ static const char *check_spec(struct jobs_agent *a, const struct jobs_job *job) 
     }
     if (memcmp(spec->swarm, a->swarm, sizeof(a->swarm)) != 0 || strcmp(spec->pool, a->pool.name) != 0) {
         return "it was signed for another swarm or pool; submit it again";
+    }
+    const struct jobs_mark *mark = jobs_table_find(&a->marks.table, job->admission.mark);
+    if (jobs_has_expired(a, spec) && !spec->movable && (!mark || mark->generation < spec->generation)) {
+        return EXPIRED;
     }
     return jobs_marks_admit(&a->marks, spec, job->revision);
 }
@@ -49,8 +70,8 @@ static void check_job(struct jobs_agent *a, struct jobs_job *job) {
     const struct jobs_spec *spec = &job->job.spec;
     if (!verdict->checked) {
         verdict->checked = true;
-        refuse(a, job, check_spec(a, job));
         jobs_mark_name(spec, verdict->mark);
+        refuse(a, job, check_spec(a, job));
     }
     struct jobs_mark *mark = verdict->refusal ? NULL : jobs_table_find(&a->marks.table, verdict->mark);
     const bool is_closed = job->finished || job->stopped;
@@ -60,8 +81,11 @@ static void check_job(struct jobs_agent *a, struct jobs_job *job) {
     } else if (mark && mark->closed && !is_closed) {
         refuse(a, job, "it is a replay: it has finished or was stopped before; submit it again");
     }
-    if (spec->expires_ms != 0 && jobs_latest_time_ms(a) >= spec->expires_ms) {
-        refuse(a, job, "it has expired; submit it again, or check the agent's clock");
+    if (!is_closed && jobs_has_expired(a, spec) && !has_task_after_expiry(job)) {
+        refuse(a, job, EXPIRED);
+    } else if (!is_closed && mark && mark->expires_ms != 0 && mark->expires_ms <= jobs_latest_time_ms(a)) {
+        mark->expires_ms = jobs_latest_time_ms(a) + MARK_EXTENSION_MS;
+        jobs_marks_changed(&a->marks, mark);
     }
     if (!verdict->refusal && !is_for_agent(a, job)) {
         verdict->refusal = "it is meant for other agents";
@@ -220,6 +244,9 @@ const char *jobs_admit_start(struct jobs_agent *a, const struct jobs_job *job, c
     struct jobs_mark *mark = jobs_table_find(&a->marks.table, job->admission.mark);
     if (!mark || (!is_periodic && task->number >= spec->count) || (target && strcmp(target, a->name) != 0)) {
         return "refused: the signed job has no such task for this agent";
+    }
+    if (jobs_has_expired(a, spec) && !jobs_outlasts_expiry(spec, &task->record)) {
+        return "refused: " EXPIRED;
     }
     if (is_periodic && task->record.tick_ms != 0 && !is_tick(a, spec, task->record.tick_ms)) {
         return "refused: its time is not a current tick of the schedule; check the clocks";

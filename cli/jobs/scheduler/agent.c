@@ -70,6 +70,7 @@ static void take_event(struct jobs_agent *a, uint64_t wall_ms, struct jobs_event
         break;
     default:
         a->join_is_due = false;
+        e->lease = a->lease;
     }
 }
 
@@ -94,7 +95,7 @@ void jobs_attempt_ready(struct client_op *op, struct jobs_start *attempt, bool r
     client_op_schedule(op);
 }
 
-/* After the deadline the driver kills a fenced attempt by itself, which is no failure of the task. */
+/* For the deadline the driver kills a fenced attempt by itself, which is no failure of the task. */
 void jobs_attempt_ended(struct client_op *op, struct jobs_start *attempt, const struct jobs_result *result) {
     const struct jobs_agent *a = (struct jobs_agent *)op;
     struct jobs_attempt *at = CONTAINER(attempt, struct jobs_attempt, start);
@@ -108,10 +109,26 @@ void jobs_attempt_ended(struct client_op *op, struct jobs_start *attempt, const 
     if ((result->unsignalled || (at->stop_is_due && !at->is_killed)) && attempt->job.spec.kind != JOBS_SERVICE) {
         at->stop = JOBS_STOP_NONE;
     }
-    if (at->stop == JOBS_STOP_NONE && !has_succeeded && !result->unsignalled && attempt->fenced &&
-        at->ended_ms >= a->reported_deadline_ms) {
+    if (at->stop == JOBS_STOP_NONE && (result->lost || (!has_succeeded && !result->unsignalled && attempt->fenced &&
+                                                        at->ended_ms >= a->reported_deadline_ms))) {
         at->stop = JOBS_STOP_LOST;
     }
+    client_op_schedule(op);
+}
+
+bool jobs_agent_holds(const struct client_op *op, uint64_t token) {
+    const struct jobs_attempt *at;
+    TAILQ_FOREACH(at, &((const struct jobs_agent *)op)->attempts, link) {
+        if (at->start.token == token) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void jobs_agent_set_fault(struct client_op *op, const char *reason) {
+    struct jobs_agent *a = (struct jobs_agent *)op;
+    jobs_copy_text(a->fault, sizeof(a->fault), reason);
     client_op_schedule(op);
 }
 
@@ -208,6 +225,9 @@ struct client_op *jobs_agent(struct client *c, struct client_op *parent, const s
     a->record = params->record;
     jobs_copy_lists(lists, sizeof(lists) / sizeof(lists[0]), &a->strings);
     a->ttl_ms = params->ttl_ms;
+    a->lease = params->lease;
+    a->deadline_ms = a->lease ? params->deadline_ms : 0;
+    a->resumed_revision = a->lease ? JOBS_RESUMING : 0;
     a->balance_ms = params->balance_ms < JOBS_DURATION_MAX_MS ? params->balance_ms : JOBS_DURATION_MAX_MS;
     a->evict_at_ms = a->idle_ms = CLIENT_NEVER;
     a->wall_offset_ms = params->wall_ms - client_now_ms(c);

@@ -8,7 +8,8 @@
 #include "cli/jobs/scheduler/marks_internal.h"
 #include "cli/jobs/scheduler/txn_internal.h"
 
-#define JOBS_RETRY_MS 250 /* before a failed request is sent again */
+#define JOBS_RETRY_MS 250        /* before a failed request is sent again */
+#define JOBS_RESUMING UINT64_MAX /* as `resumed_revision`: the swarm has not confirmed the earlier run's lease yet */
 
 /* One request at a time. The next may follow when the view includes its effect. */
 struct jobs_slot {
@@ -26,7 +27,7 @@ enum attempt_state { ATTEMPT_CLAIMING, ATTEMPT_STARTING, ATTEMPT_RUNNING, ATTEMP
 struct jobs_attempt {
     struct jobs_start start;
     enum attempt_state state;
-    struct buf bytes; /* the specification and the entry of the task list, to which `start` points */
+    struct buf bytes; /* its checkpoint, to which `start` points */
     char job[JOBS_NAME_SIZE];
     struct jobs_resources reserves; /* until the view shows its claim */
     struct jobs_slot slot;
@@ -39,6 +40,8 @@ struct jobs_attempt {
     struct client_op *move; /* of the output `published` */
     uint32_t published;
     bool may_have_moved; /* that output may have been published by an earlier request */
+    bool has_next;       /* its result was sent together with a claim of the task `next` */
+    uint64_t next;
     TAILQ_ENTRY(jobs_attempt) link;
 };
 
@@ -60,6 +63,8 @@ struct jobs_agent {
     uint64_t lease;
     uint64_t deadline_ms, reported_deadline_ms; /* fenced attempts must be dead by then */
     struct jobs_member *self;                   /* NULL unless the view is complete and shows its lease */
+    uint64_t resumed_revision;                  /* an older view may show claims that an earlier run has completed */
+    char fault[JOBS_MESSAGE_SIZE];
     bool joined, join_is_due;
     bool keys_unpublished; /* the view does not show the keys of the last jobs_agent_trust yet */
     uint64_t evict_at_ms;  /* while it is leaving */
@@ -127,14 +132,28 @@ static inline bool jobs_is_admitted(const struct jobs_job *job) {
 }
 /* Discards the verdicts that the keys of this new record change. */
 void jobs_review_trust(struct jobs_agent *a, const struct jobs_agent_record *record);
+bool jobs_has_expired(const struct jobs_agent *a, const struct jobs_spec *spec); /* by either clock */
 /* Records that an admitted task starts. Returns NULL, or the reason why it must not. */
 const char *jobs_admit_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_task *task);
-/* Undoes that for an attempt that was stopped before its command ran. */
+/* Undoes that for an attempt whose command has not run. */
 void jobs_retract_start(struct jobs_agent *a, const struct jobs_job *job, const struct jobs_start *start);
 
 /* ---- attempt.c ---- */
 
+/* Fails the agent and returns NULL if memory runs out. */
+struct jobs_attempt *jobs_attempt_new(struct jobs_agent *a, const struct jobs_job *job, struct jobs_task *task);
 void jobs_attempt_free(struct jobs_agent *a, struct jobs_attempt *at);
+
+/* ---- checkpoint.c ---- */
+
+/* Fills in `start` with copies, because the view may drop the job at any time. Returns false if memory runs out. */
+bool jobs_attempt_copy(const struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job,
+                       const struct jobs_task_record *claim);
+
+/* ---- claims.c ---- */
+
+/* May add a claim of another task of the list to the transaction that commits this attempt's success. */
+void jobs_claim_next(struct jobs_agent *a, struct jobs_attempt *at, const struct jobs_job *job, struct jobs_txn *t);
 
 /* ---- result.c ---- */
 

@@ -1,4 +1,4 @@
-/* Claims tasks, and follows each attempt from its claim to its end. */
+/* Follows each attempt from its claim to its end. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -19,7 +19,7 @@ static void drop(struct jobs_agent *a, struct jobs_attempt *at) {
     jobs_attempt_free(a, at);
 }
 
-static struct jobs_attempt *attempt_new(struct jobs_agent *a, const struct jobs_job *job, struct jobs_task *task) {
+struct jobs_attempt *jobs_attempt_new(struct jobs_agent *a, const struct jobs_job *job, struct jobs_task *task) {
     struct jobs_attempt *at = calloc(1, sizeof(*at));
     if (!at) {
         client_op_fail_as(&a->op, NULL);
@@ -32,66 +32,6 @@ static struct jobs_attempt *attempt_new(struct jobs_agent *a, const struct jobs_
     TAILQ_INSERT_TAIL(&a->attempts, at, link);
     task->attempt = at;
     return at;
-}
-
-/* ---- claiming --------------------------------------------------------------------------------------------------- */
-
-static void begin_record(const struct jobs_agent *a, const struct jobs_spec *spec, const struct jobs_task *task,
-                         struct jobs_task_record *r) {
-    if (task->holder) {
-        memcpy(r->previous, task->holder->name, sizeof(r->previous));
-    } else if (r->phase == JOBS_RUNNING) {
-        r->evictions++;
-        jobs_copy_text(r->message, sizeof(r->message), jobs_path("agent %s was lost", r->agent).text);
-    }
-    r->attempts++;
-    r->kept_token = r->attempts % JOBS_ATTEMPTS_KEPT == 1 ? r->token : r->kept_token;
-    r->quick_failures = r->generation == spec->generation ? r->quick_failures : 0;
-    r->phase = JOBS_RUNNING;
-    r->move = JOBS_MOVE_NONE;
-    r->token = r->delay_ms = r->ended_ms = 0;
-    r->generation = spec->generation;
-    r->reserves = spec->reserves;
-    r->ready = r->avoids = false;
-    r->preferred[0] = '\0';
-    r->started_ms = jobs_swarm_time_ms(a);
-}
-
-/* The claim of a task that was left in PUBLISHING keeps its token, and only completes the publication. */
-static void claim(void *ctx, struct jobs_job *job, struct jobs_task *task) {
-    struct jobs_agent *a = ctx;
-    struct jobs_task_record record = task->record;
-    struct jobs_attempt *at = jobs_is_admitted(job) ? attempt_new(a, job, task) : NULL;
-    struct jobs_txn t;
-    if (!at) {
-        return;
-    }
-    if (record.phase != JOBS_PUBLISHING) {
-        begin_record(a, &job->job.spec, task, &record);
-    }
-    memcpy(record.agent, a->name, sizeof(record.agent));
-    record.lease = a->lease;
-    jobs_txn_task(&t, a, job, task, &record);
-    jobs_txn_if(&t, jobs_key(job->name, "spec"), job->revision);
-    jobs_txn_if(&t, jobs_key(job->name, "stop"), 0);
-    if (job->job.spec.attached) {
-        jobs_txn_if_exists(&t, jobs_key(job->name, "owner"));
-    }
-    jobs_slot_send(a, &at->slot, &t);
-}
-
-void jobs_step_claims(struct jobs_agent *a) {
-    struct jobs_plan plan = {.self = a->self, .now_ms = a->now_ms, .wake_ms = a->wake_ms, .claim = claim, .ctx = a};
-    const struct jobs_attempt *at;
-    if (!a->self || a->record.leaving || a->now_ms >= a->deadline_ms) {
-        return;
-    }
-    TAILQ_FOREACH(at, &a->attempts, link) {
-        plan.claiming.cpu_milli += at->reserves.cpu_milli;
-        plan.claiming.memory_bytes += at->reserves.memory_bytes;
-    }
-    jobs_plan(&a->pool, &plan);
-    (void)jobs_is_due(a, plan.wake_ms);
 }
 
 /* ---- starting and stopping -------------------------------------------------------------------------------------- */
@@ -113,21 +53,6 @@ static void stop(struct jobs_attempt *at, enum jobs_stop reason) {
         at->stop_is_due = true;
         at->is_killed = kills;
     }
-}
-
-/* The attempt keeps its own copies, because the view may drop the job at any time. */
-static bool copy_task(struct jobs_attempt *at, const struct jobs_job *job) {
-    const struct jobs_spec *spec = &job->job.spec;
-    const uint32_t *offset = &job->admission.offsets[spec->has_items ? at->start.task : 0];
-    buf_append(&at->bytes, job->bytes, job->size);
-    buf_append(&at->bytes, job->admission.list + offset[0], offset[1] - offset[0]);
-    if (at->bytes.error || jobs_signed_decode((struct space_bytes){at->bytes.bytes, job->size}, &at->start.job) != 0) {
-        return false;
-    }
-    const char *item = (const char *)at->bytes.bytes + job->size;
-    at->start.item = spec->has_items ? item : NULL;
-    at->start.pins = (const uint8_t *)item + strlen(item) + 1;
-    return true;
 }
 
 static void discard_history(struct jobs_agent *a, const struct jobs_spec *spec, const struct jobs_task *task) {
@@ -171,17 +96,13 @@ static void claim_shown(struct jobs_agent *a, struct jobs_attempt *at, const str
         end_unstarted(at, job->stopped ? JOBS_STOP_REQUESTED : JOBS_STOP_UPDATE, NULL);
     } else if (r->phase == JOBS_RUNNING && (refusal = jobs_admit_start(a, job, task)) != NULL) {
         end_unstarted(at, JOBS_STOP_NONE, refusal);
-    } else if (!copy_task(at, job)) {
+    } else if (!jobs_attempt_copy(a, at, job, r)) {
         client_op_fail_as(&a->op, NULL);
     } else if (r->phase == JOBS_PUBLISHING) {
         at->state = ATTEMPT_ENDED;
         at->may_have_moved = true;
     } else {
         at->state = ATTEMPT_STARTING;
-        at->start.number = r->attempts;
-        at->start.tick_ms = spec->kind == JOBS_PERIODIC && r->tick_ms == 0 ? jobs_swarm_time_ms(a) : r->tick_ms;
-        at->start.state_token = r->state_token;
-        at->start.fenced = spec->kind != JOBS_SERVICE || spec->exclusive;
         discard_history(a, spec, task);
     }
 }
@@ -259,13 +180,17 @@ static void follow(struct jobs_agent *a, struct jobs_attempt *at) {
     }
     if (holds && (at->state == ATTEMPT_STARTING || at->state == ATTEMPT_RUNNING)) {
         follow_running(a, at, job, task, is_free);
-    } else if (at->state == ATTEMPT_RUNNING && at->start.fenced) {
+    } else if (at->state == ATTEMPT_RUNNING && (at->start.fenced || at->start.job.spec.kind != JOBS_SERVICE)) {
         stop(at, JOBS_STOP_LOST);
     } else if (at->state == ATTEMPT_RUNNING) {
         follow_unclaimed(a, at, job, task, is_free);
     }
     if (holds && is_free && at->state == ATTEMPT_ENDED) {
         jobs_commit(a, at, job, task);
+    }
+    struct jobs_task *next = holds && at->has_next ? jobs_find_task(job, at->next) : NULL;
+    if (next && next->phase == JOBS_WAITING && !next->attempt) {
+        next->attempt = at; /* keeps the plan away from it */
     }
 }
 
@@ -302,11 +227,11 @@ void jobs_step_attempts(struct jobs_agent *a) {
     TAILQ_FOREACH_SAFE(at, &a->attempts, link, next) {
         follow(a, at);
     }
-    /* A claim whose request seemed to fail may still have been applied. */
+    /* These claims came with a result, were sent by an earlier run, or were applied although they seemed to fail. */
     JOBS_EACH(struct jobs_job, job, a->pool.jobs) {
         for (size_t i = 0; i < job->tasks.count && !job->finished; i++) {
             struct jobs_task *task = job->tasks.entries[i];
-            if (task->holder == a->self && !task->attempt && (at = attempt_new(a, job, task)) != NULL) {
+            if (task->holder == a->self && !task->attempt && (at = jobs_attempt_new(a, job, task)) != NULL) {
                 follow(a, at);
             }
         }

@@ -38,7 +38,7 @@ static enum jobs_phase unclaimed_phase(const struct jobs_pool *pool, const struc
     if (spec->targets.size > 0 && r->phase != JOBS_PUBLISHING && !live_agent(pool, r)) {
         return JOBS_LOST;
     }
-    return job->progress.expired ? JOBS_FAILED : JOBS_WAITING;
+    return job->progress.expired && !jobs_outlasts_expiry(spec, r) ? JOBS_FAILED : JOBS_WAITING;
 }
 
 static void derive_task(const struct jobs_pool *pool, struct jobs_job *job, struct jobs_task *task) {

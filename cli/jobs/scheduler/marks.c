@@ -78,8 +78,9 @@ const char *jobs_marks_admit(struct jobs_marks *marks, const struct jobs_spec *s
     if (!is_new && spec->generation == mark->generation) {
         return revision == mark->revision ? NULL : "it is a replay of an earlier submission; submit it again";
     }
-    if (spec->expires_ms == 0 || is_new || (mark->expires_ms != 0 && spec->expires_ms > mark->expires_ms)) {
-        mark->expires_ms = spec->expires_ms;
+    const uint64_t expires_ms = spec->movable ? 0 : spec->expires_ms;
+    if (expires_ms == 0 || is_new || (mark->expires_ms != 0 && expires_ms > mark->expires_ms)) {
+        mark->expires_ms = expires_ms;
     }
     mark->generation = spec->generation;
     mark->revision = revision;

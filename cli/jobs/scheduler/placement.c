@@ -91,6 +91,9 @@ bool jobs_is_eligible(const struct jobs_job *job, const struct jobs_member *m, c
     if (jobs_is_draining(m)) {
         return refuse(reason, "it is draining");
     }
+    if (m->fault[0] != '\0') {
+        return refuse(reason, "it is broken: %s", m->fault);
+    }
     return has_space(m, (struct jobs_resources){0}, spec->reserves, reason);
 }
 
@@ -178,7 +181,8 @@ static bool score(const struct jobs_job *job, const struct jobs_task *task, cons
                   struct jobs_score *out) {
     const struct jobs_spec *spec = &job->job.spec;
     const struct jobs_task_record *r = &task->record;
-    const struct jobs_resources used = sum_of(m->planned, spec->reserves);
+    const struct jobs_resources used =
+        sum_of(spec->has_items ? sum_of(m->planned, m->held_back) : m->planned, spec->reserves);
     if (!m->eligible || m == task->holder || used.cpu_milli > m->record.capacity.cpu_milli ||
         used.memory_bytes > m->record.capacity.memory_bytes) {
         return false;
@@ -235,16 +239,36 @@ uint64_t jobs_retry_at_ms(const struct jobs_job *job, const struct jobs_task *ta
     return task->seen_ms + (task->record.generation == job->job.spec.generation ? task->record.delay_ms : 0);
 }
 
+/* An instance that has to wait keeps capacity on one agent, or a list would refill each slot that becomes free. */
+static void hold_back(struct jobs_pool *pool, const struct jobs_job *job, const struct jobs_task *task) {
+    const struct jobs_resources needed = job->job.spec.reserves;
+    struct jobs_member *best = NULL;
+    JOBS_EACH(struct jobs_member, m, pool->members) {
+        const struct jobs_resources steady = sum_of(m->steady, m->held_back);
+        if (m->eligible && m != task->holder && has_space(m, steady, needed, NULL) &&
+            (!best || load_of(m, steady) < load_of(best, sum_of(best->steady, best->held_back)))) {
+            best = m;
+        }
+    }
+    if (best) {
+        best->held_back = sum_of(best->held_back, needed);
+    }
+}
+
 static void plan_job(struct jobs_pool *pool, struct jobs_plan *plan, struct jobs_job *job) {
     const struct jobs_spec *spec = &job->job.spec;
     prepare(pool, job, NULL);
     JOBS_EACH(struct jobs_task, task, job->tasks) {
-        if (!jobs_is_claimable(job, task) || task->attempt || !is_due(plan, jobs_retry_at_ms(job, task))) {
+        if (!jobs_is_claimable(job, task) || task->attempt) {
             continue;
         }
-        struct jobs_member *m = choose(pool, plan, job, task);
-        if (!m && spec->has_items) {
+        const bool may_start = is_due(plan, jobs_retry_at_ms(job, task));
+        struct jobs_member *m = may_start ? choose(pool, plan, job, task) : NULL;
+        if (!m && may_start && spec->has_items) {
             return; /* the pool is full for all its tasks */
+        }
+        if (!m && may_start && spec->kind == JOBS_SERVICE) {
+            hold_back(pool, job, task);
         }
         if (!m) {
             continue;
@@ -274,6 +298,7 @@ void jobs_plan(struct jobs_pool *pool, struct jobs_plan *plan) {
     }
     JOBS_EACH(struct jobs_member, m, pool->members) {
         m->planned = m == plan->self ? sum_of(m->reserved, plan->claiming) : m->reserved;
+        m->held_back = (struct jobs_resources){0};
     }
     for (int priority = 0; priority <= 2; priority++) {
         JOBS_EACH(struct jobs_job, job, pool->jobs) {
@@ -282,6 +307,16 @@ void jobs_plan(struct jobs_pool *pool, struct jobs_plan *plan) {
             }
         }
     }
+}
+
+bool jobs_is_outranked(const struct jobs_pool *pool, const struct jobs_job *list, const struct jobs_member *m) {
+    JOBS_EACH(struct jobs_job, job, pool->jobs) {
+        if (job->claimable > 0 && (priority_of(job) < priority_of(list) || strcmp(job->name, list->name) < 0) &&
+            jobs_is_eligible(job, m, NULL)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Only long-lived tasks count, because a passing batch must not move anything. Each move lowers the higher of two

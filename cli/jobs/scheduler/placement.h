@@ -28,6 +28,8 @@ struct jobs_plan {
 /* Assigns each claimable task to the best agent that still fits, and calls `claim` for the tasks of `self`. Those
  * include the tasks that better agents have left unclaimed for too long. */
 void jobs_plan(struct jobs_pool *pool, struct jobs_plan *plan);
+/* Whether the plan could give a free slot of the agent to another job before it gives it to this list. */
+bool jobs_is_outranked(const struct jobs_pool *pool, const struct jobs_job *list, const struct jobs_member *m);
 /* The time before which a task is not claimed, because its last attempt has failed. */
 uint64_t jobs_retry_at_ms(const struct jobs_job *job, const struct jobs_task *task);
 

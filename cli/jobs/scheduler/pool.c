@@ -64,6 +64,15 @@ static int apply_member(struct jobs_pool *pool, const char *name, bool is_drain,
     return 0;
 }
 
+/* The key has the agent's lease, and follows the agent's key in a listing. */
+static void apply_fault(struct jobs_member *m, const struct space_row *row) {
+    struct jobs_refusal_record record;
+    if (m) {
+        (void)jobs_record_decode(&jobs_refusal_schema, row->value, &record);
+        jobs_copy_text(m->fault, sizeof(m->fault), row->version != 0 ? record.reason : NULL);
+    }
+}
+
 /* ---- jobs ------------------------------------------------------------------------------------------------------- */
 
 static void clear_admission(struct jobs_job *job) {
@@ -197,6 +206,8 @@ int jobs_pool_apply(struct jobs_pool *pool, const struct space_row *row, uint64_
         return apply_member(pool, name, false, row, now_ms);
     } else if ((name = after(key, "drain/")) != NULL && jobs_name_is_valid(name)) {
         return apply_member(pool, name, true, row, now_ms);
+    } else if ((name = after(key, "fault/")) != NULL && jobs_name_is_valid(name)) {
+        apply_fault(jobs_table_find(&pool->members, name), row);
     } else if ((name = after(key, "job/")) != NULL && (slash = strchr(name, '/')) != NULL) {
         *slash = '\0';
         return jobs_name_is_valid(name) ? apply_job(pool, name, slash + 1, row, now_ms) : 0;

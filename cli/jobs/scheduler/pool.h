@@ -15,13 +15,14 @@ struct jobs_member { /* an agent, or the drain request for an absent one */
     struct jobs_agent_record record;
     uint8_t *bytes; /* to which the record points */
     uint8_t drain;
-    uint64_t seen_ms; /* when this view received the record */
+    char fault[JOBS_MESSAGE_SIZE]; /* why it can start nothing, or "" */
+    uint64_t seen_ms;              /* when this view received the record */
     uint64_t hash, host_hash, zone_hash;
     /* Derived: */
     struct jobs_resources reserved, steady; /* by all its tasks, and by its services and movable tasks */
     uint32_t attempts;
     /* Working state of placement.c: */
-    struct jobs_resources planned;
+    struct jobs_resources planned, held_back; /* the latter from lists, for instances that do not fit yet */
     bool eligible;
     uint32_t siblings[3]; /* instances of one service in its zone, on its host and on the agent itself */
 };
@@ -111,6 +112,10 @@ struct jobs_task *jobs_find_task(const struct jobs_job *job, uint64_t number);
 /* Whether a task may start again after its attempt was evicted or lost. */
 static inline bool jobs_may_repeat(const struct jobs_spec *spec) {
     return spec->kind == JOBS_SERVICE || spec->tries > 1;
+}
+/* The expiry of a batch limits only the first start of a task. */
+static inline bool jobs_outlasts_expiry(const struct jobs_spec *spec, const struct jobs_task_record *r) {
+    return r->attempts > 0 && (spec->movable || jobs_may_repeat(spec));
 }
 static inline bool jobs_is_draining(const struct jobs_member *member) {
     return member->drain != JOBS_DRAIN_NONE || member->record.leaving;

@@ -4,6 +4,9 @@
 #include "cli/jobs/scheduler/agent_internal.h"
 
 #define MARGIN_SHARE 10 /* of the lease, left for the driver to kill processes */
+#define RENEW_AS_MS                                                                                   \
+    10000 /* a longer lease is renewed as often as this one, so that most of it is left for an outage \
+           */
 
 static void forget_lease(struct jobs_agent *a) {
     if (!a->record.leaving) {
@@ -11,12 +14,13 @@ static void forget_lease(struct jobs_agent *a) {
     }
     client_op_free(a->keeper);
     a->keeper = NULL;
-    a->lease = a->deadline_ms = 0;
+    a->lease = a->deadline_ms = a->resumed_revision = 0;
     a->joined = false;
 }
 
 static void keep_lease(struct jobs_agent *a) {
-    const struct client_keep_alive_params p = {.space = a->pool.space.text, .lease = a->lease, .ttl_ms = a->ttl_ms};
+    const struct client_keep_alive_params p = {
+        .space = a->pool.space.text, .lease = a->lease, .ttl_ms = a->ttl_ms < RENEW_AS_MS ? a->ttl_ms : RENEW_AS_MS};
     if (a->keeper && a->keeper->status == ERR_EXPIRED) {
         forget_lease(a);
         return;
@@ -27,7 +31,7 @@ static void keep_lease(struct jobs_agent *a) {
     if (!a->keeper || a->keeper->status < 0) {
         jobs_replace(&a->op, &a->keeper, client_lease_keep_alive(a->op.client, &a->op, &p));
     } else if (client_lease_state(a->keeper)->until_ms != 0) {
-        a->deadline_ms = client_lease_state(a->keeper)->until_ms - a->ttl_ms / MARGIN_SHARE;
+        a->deadline_ms = client_lease_state(a->keeper)->renewed_ms + a->ttl_ms - a->ttl_ms / MARGIN_SHARE;
     }
 }
 
@@ -47,13 +51,21 @@ static bool knows_swarm(struct jobs_agent *a) {
 }
 
 static void write_record(struct jobs_agent *a) {
+    const uint64_t lease = a->lease ? a->lease : LEASE_NEW;
+    struct jobs_refusal_record fault = {0};
     struct jobs_txn t;
     jobs_txn_init(&t);
     jobs_txn_if_agent(&t, a->name, a->lease);
     if (a->lease == 0) {
         jobs_txn_lease(&t, SPACE_GRANT, a->ttl_ms);
     }
-    jobs_txn_put(&t, jobs_path("agent/%s", a->name), &jobs_agent_schema, &a->record, a->lease ? a->lease : LEASE_NEW);
+    jobs_txn_put(&t, jobs_path("agent/%s", a->name), &jobs_agent_schema, &a->record, lease);
+    if (a->fault[0] != '\0') {
+        memcpy(fault.reason, a->fault, sizeof(fault.reason));
+        jobs_txn_put(&t, jobs_path("fault/%s", a->name), &jobs_refusal_schema, &fault, lease);
+    } else {
+        jobs_txn_keys(&t, SPACE_REMOVE, SPACE_ONE, jobs_path("fault/%s", a->name), NULL);
+    }
     jobs_slot_send(a, &a->registration, &t);
 }
 
@@ -85,27 +97,38 @@ static void leave(struct jobs_agent *a, bool is_free) {
     }
 }
 
+static void take_response(struct jobs_agent *a, const struct space_response *response) {
+    if (a->resumed_revision == JOBS_RESUMING && response->held) {
+        a->resumed_revision = response->revision;
+    } else if (a->resumed_revision == JOBS_RESUMING) {
+        forget_lease(a);
+    } else if (a->lease == 0 && !a->record.leaving && response->held) {
+        a->lease = response->revision;
+    }
+}
+
 void jobs_step_registration(struct jobs_agent *a) {
-    const struct client_op *request = a->registration.op;
-    if (a->lease == 0 && !a->record.leaving && request && request->status == 0 &&
-        client_txn_response(request, NULL)->held) {
-        a->lease = client_txn_response(request, NULL)->revision;
+    if (a->registration.op && a->registration.op->status == 0) {
+        take_response(a, client_txn_response(a->registration.op, NULL));
     }
     const bool is_free = jobs_slot_is_free(a, &a->registration);
     struct jobs_member *m = jobs_find_member(&a->pool, a->name);
     if (a->lease != 0 && a->pool.complete && a->pool.revision >= a->lease && (!m || m->lease != a->lease)) {
         forget_lease(a);
     }
-    if (a->lease != 0) {
+    if (a->lease != 0 && a->resumed_revision != JOBS_RESUMING) {
         keep_lease(a);
     }
-    a->self = a->pool.complete && m && m->lease == a->lease ? m : NULL;
+    a->self = a->pool.complete && a->pool.revision >= a->resumed_revision && m && m->lease == a->lease ? m : NULL;
     a->join_is_due |= a->self && !a->joined;
     a->joined |= a->self != NULL;
     a->keys_unpublished &= !a->self || !has_keys(&a->self->record, a->record.keys);
+    if (a->resumed_revision == JOBS_RESUMING && is_free && knows_swarm(a)) {
+        write_record(a);
+    }
     if (a->record.leaving) {
         leave(a, is_free);
-    } else if (a->keys_unpublished && a->self && is_free) {
+    } else if (a->self && is_free && (a->keys_unpublished || strcmp(a->self->fault, a->fault) != 0)) {
         write_record(a);
     } else if (a->lease == 0 && is_free && knows_swarm(a) && a->pool.complete) {
         if (m) {

@@ -9,6 +9,7 @@
 
 #define QUICK_FAILURE_MS 10000 /* an instance that ends sooner has failed quickly */
 #define QUICK_FAILURES_TO_MOVE 3
+#define FALSE_STARTS_MAX 10 /* of a task that no agent could start, because it may be the cause */
 #define BACKOFF_FIRST_MS 250
 #define BACKOFF_DOUBLINGS_MAX 7 /* 32 seconds */
 
@@ -33,7 +34,10 @@ static void record_stop(const struct jobs_attempt *at, const struct jobs_spec *s
     if (at->stop == JOBS_STOP_UPDATE && r->preferred[0] == '\0') {
         memcpy(r->preferred, r->agent, sizeof(r->preferred));
     }
-    jobs_copy_text(r->message, sizeof(r->message), jobs_stop_text(at->stop));
+    if (!spec->movable || !at->result.failed || at->result.state_stored || at->result.not_started ||
+        at->stop == JOBS_STOP_LOST) { /* otherwise the message explains the missing state */
+        jobs_copy_text(r->message, sizeof(r->message), jobs_stop_text(at->stop));
+    }
 }
 
 /* Any failure before the end of an update counts as quick, which makes the update fail. */
@@ -55,6 +59,18 @@ static void record_failure(const struct jobs_attempt *at, const struct jobs_spec
     r->avoids = true;
 }
 
+/* The agent has not got as far as trying the command, so the task uses no try and goes to another agent. */
+static bool is_false_start(const struct jobs_result *result) {
+    return result->not_started && !result->permanent && result->exit_status < 0;
+}
+
+static void record_false_start(struct jobs_task_record *r) {
+    r->phase = ++r->quick_failures < FALSE_STARTS_MAX ? JOBS_WAITING : JOBS_FAILED;
+    r->failures += r->phase == JOBS_FAILED;
+    r->delay_ms = backoff_ms(r->quick_failures - 1);
+    r->avoids = true;
+}
+
 static void record_result(const struct jobs_agent *a, const struct jobs_attempt *at, const struct jobs_spec *spec,
                           struct jobs_task_record *r) {
     const struct jobs_result *result = &at->result;
@@ -70,6 +86,8 @@ static void record_result(const struct jobs_agent *a, const struct jobs_attempt 
         record_stop(at, spec, r);
     } else if (spec->kind == JOBS_SERVICE) {
         record_restart(a, at, r);
+    } else if (is_false_start(result)) {
+        record_false_start(r);
     } else if (result->failed || result->not_started || result->exit_status != 0 || result->signal != 0) {
         record_failure(at, spec, r);
     } else {
@@ -82,6 +100,9 @@ static void write_task(struct jobs_agent *a, struct jobs_attempt *at, const stru
     const bool is_dropped = record->phase == JOBS_SUCCEEDED && job->job.spec.count > JOBS_RESULTS_KEPT;
     struct jobs_txn t;
     jobs_txn_task(&t, a, job, task, is_dropped ? NULL : record);
+    if (task->phase == JOBS_RUNNING && (record->phase == JOBS_SUCCEEDED || record->phase == JOBS_PUBLISHING)) {
+        jobs_claim_next(a, at, job, &t);
+    }
     jobs_slot_send(a, &at->slot, &t);
 }
 
@@ -155,7 +176,7 @@ void jobs_commit(struct jobs_agent *a, struct jobs_attempt *at, const struct job
     } else if (record.phase == JOBS_PUBLISHING) {
         publish(a, at, job, task);
     } else {
-        if (at->result.not_started && at->stop != JOBS_STOP_NONE) {
+        if (is_false_start(&at->result) || (at->result.not_started && at->stop != JOBS_STOP_NONE)) {
             jobs_retract_start(a, job, &at->start);
         }
         record_result(a, at, at->bytes.size > 0 ? &at->start.job.spec : &job->job.spec, &record);
