@@ -1,4 +1,5 @@
 /* shoal agent: runs jobs on this machine, and lists and drains agents. */
+#include <errno.h>
 #include <limits.h>
 #include <sched.h>
 #include <stdio.h>
@@ -8,13 +9,15 @@
 
 #include "cli/jobs/agent.h"
 #include "cli/jobs/agent_admin.h"
+#include "cli/jobs/runner.h"
 #include "cli/term/connect.h"
 #include "cli/term/options.h"
 #include "cli/term/parse.h"
+#include "crypto/check.h"
 
 #define SYSTEM_DIR "/var/lib/shoal-agent"
 #define DRAIN_DEFAULT_MS 30000
-#define TTL_DEFAULT_MS 10000
+#define TTL_DEFAULT_MS 30000
 #define CPUS_MAX 100000
 #define MILLI 1000
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
@@ -131,9 +134,10 @@ static int administer(struct agent_command *c, bool drains) {
     return exit_code;
 }
 
-static int agent_run(struct cli_args *args) {
+static int parse_and_run(struct cli_args *args, char **argv) {
     struct agent_command c = {.args = args};
     set_defaults(&c);
+    c.options.argv = argv;
     if (cli_parse(args, &c) == CLI_STOP) {
         return args->exit;
     }
@@ -145,6 +149,20 @@ static int agent_run(struct cli_args *args) {
         return administer(&c, strcmp(verb, "drain") == 0);
     }
     return cli_refuse(args, "agent: expected ls, drain or only options, not '%s'", verb);
+}
+
+/* The parser reorders the words, so a restart needs a copy. */
+static int agent_run(struct cli_args *args) {
+    if (args->argc == 4 && strcmp(args->argv[1], RUNNER_VERB) == 0) {
+        runner_main(args->argv[2], args->argv[3]);
+    }
+    char **argv = (char **)calloc((size_t)args->argc + 2, sizeof(*argv));
+    CHECK(argv);
+    argv[0] = program_invocation_name;
+    memcpy((void *)(argv + 1), (const void *)args->argv, (size_t)args->argc * sizeof(*argv));
+    const int exit_code = parse_and_run(args, argv);
+    free((void *)argv);
+    return exit_code;
 }
 
 static const struct cli_option options[] = {
@@ -178,7 +196,7 @@ static const struct cli_option options[] = {
      .nonempty = true},
     {"drain-time", 0, "TIME", "Give tasks this long to move or finish when the agent stops (30s).",
      CLI_FIELD(read_duration, uint64_t, struct agent_command, options.drain_ms)},
-    {"ttl", 0, "TIME", "Give up the agent's tasks when it is unreachable for this long (10s).",
+    {"ttl", 0, "TIME", "Give up the agent's tasks when it is unreachable for this long (30s).",
      CLI_DURATION(struct agent_command, options.ttl_ms, SHOAL_TTL_MIN_MS, SHOAL_TTL_MAX_MS),
      .refusal = "agent: --ttl '{value}': expected a duration from 2s to 24h"},
     {"force", 0, NULL, "Make a drain also stop the tasks that cannot move.", CLI_NO_FIELD},
@@ -196,7 +214,8 @@ const struct cli_command command_agent = {
                 "  shoal agent drain [-d DIR] [--pool POOL] [--force | --cancel] [--wait TIME] [--json] [NAME]\n",
     .options = options,
     .description = "The agent prints a line that starts with 'ready:' when it has joined its pool. SIGTERM or SIGINT\n"
-                   "drains and stops it, and a second signal ends the drain time. SIGHUP rereads FILE.\n\n"
+                   "drains and stops it, and a second signal ends the drain time. SIGHUP rereads FILE. SIGUSR2\n"
+                   "restarts the agent with the installed program, and its tasks keep running.\n\n"
                    "Start the agent as root. USER must not be root, and must have no access to the node. Limits on\n"
                    "memory and processes need a cgroup (version 2) that contains only the agent, as in its systemd\n"
                    "unit. Without one, jobs with such limits do not run on this agent.\n\n"

@@ -337,6 +337,11 @@ static int job_move(struct job_command *j) {
                   j->name);
         return CLI_PRECONDITION;
     }
+    if (j->job->spec->movable && task->state_token < j->awaited) {
+        cli_error("task %" PRIu64 " of job %s has restarted on %s without its latest state: %s", j->task, j->name,
+                  task->agent, task->message);
+        return CLI_FAILED;
+    }
     if (j->args.json) {
         struct json_writer w = json_begin_object(stdout);
         job_print_task_members(&w, task);

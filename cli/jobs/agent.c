@@ -1,43 +1,35 @@
 #include "cli/jobs/agent.h"
 
-#include <bsd/sys/queue.h>
 #include <errno.h>
 #include <inttypes.h>
-#include <poll.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/signalfd.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "cli/jobs/agent_metrics.h"
+#include "cli/jobs/lease_record.h"
 #include "cli/jobs/marks.h"
 #include "cli/jobs/polled.h"
-#include "cli/jobs/runner.h"
+#include "cli/jobs/runners.h"
 #include "cli/jobs/site_setup.h"
 #include "cli/jobs/trust.h"
 #include "cli/proc/notify.h"
+#include "cli/proc/process.h"
 #include "cli/term/connect.h"
 #include "crypto/check.h"
-#include "node/system/system.h"
 
 #define METRICS_INTERVAL_MS 1000
-#define REPLACE_RETRY_MS 1000
 #define CLEANUP_WAIT_MS 10000 /* for the runners, after the agent has left */
-
-struct agent_child {
-    struct shoal_attempt *attempt; /* NULL once its end is reported */
-    struct runner_orders *orders;
-    pid_t pid;              /* a child that is not yet reaped, so the number cannot be stale; or 0 */
-    int fd;                 /* its reports, or -1 */
-    uint64_t replace_at_ms; /* without a process: when to start the one that ends the attempt */
-    LIST_ENTRY(agent_child) link;
-};
+#define CHECK_INTERVAL_MS 1000
+#define PAUSE_MS_MAX 30000
+#define EXTEND_INTERVAL_MS 10000
+#define EXTEND_TIMEOUT "EXTEND_TIMEOUT_USEC=60000000"
 
 struct agent {
+    struct runners runners;
     const struct agent_options *options;
     struct site site;
     struct site_offer offer;
@@ -45,101 +37,87 @@ struct agent {
     struct shoal *shoal;
     struct shoal_op *membership;
     int signal_fd;
-    LIST_HEAD(, agent_child) children;
-    size_t child_count;
-    uint64_t deadline_at_ms;
     uint64_t exit_at_ms; /* SHOAL_FOREVER until the agent has left */
     int exit_code;
     bool leaving;
+    uint64_t extend_at_ms;
+    uint64_t check_at_ms, pause_ms; /* the pause follows a fault, and grows until an attempt starts */
     struct agent_metrics metrics, metrics_written;
     uint64_t metrics_at_ms;
 };
 
-/* ---- runners ----------------------------------------------------------------------------------------------------- */
+/* ---- faults of the machine --------------------------------------------------------------------------------------- */
 
-/* Returns 0 or an errno. */
-static int spawn(const struct agent *a, struct agent_child *c, bool replace) {
-    int ends[2];
-    if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) != 0) {
-        return errno;
+static void set_fault(struct agent *a, const char *reason) {
+    if (reason && !a->metrics.broken) {
+        site_log("error", "taking no tasks: %s", reason);
+    } else if (!reason && a->metrics.broken) {
+        site_log("info", "taking tasks again");
     }
-    const struct runner_params params = {
-        .site = &a->site, .attempt = c->attempt, .orders = c->orders, .report_fd = ends[1], .agent = getpid()};
-    const pid_t pid = fork();
-    const int error = pid < 0 ? errno : 0;
-    if (pid == 0) {
-        (replace ? runner_replace : runner_run)(&params);
+    if (reason || a->metrics.broken) {
+        (void)shoal_agent_set_fault(a->membership, reason);
     }
-    close(ends[1]);
-    if (pid < 0) {
-        close(ends[0]);
-    } else {
-        c->pid = pid;
-        c->fd = ends[0];
-    }
-    return error;
+    a->metrics.broken = reason != NULL;
 }
 
-static void child_free(struct agent *a, struct agent_child *c) {
-    LIST_REMOVE(c, link);
-    a->child_count--;
-    CHECK(munmap(c->orders, sizeof(*c->orders)) == 0);
-    sys_close(c->fd);
-    free(c);
+static bool sync_marks(struct agent *a, char message[JOB_MESSAGE_SIZE]) {
+    const int error = marks_sync(&a->marks);
+    return error == 0 || job_fail(message, "cannot write %s/%s: %s", a->site.dir, a->marks.name, strerror(error));
 }
 
-static void signal_child(const struct agent_child *c, int number) {
-    if (c->pid > 0) {
-        (void)kill(c->pid, number);
+/* A healthy agent checks whenever it is awake anyway. Other faults than those of the disk show only in the next start.
+ */
+static uint64_t check_disk(struct agent *a) {
+    char message[JOB_MESSAGE_SIZE];
+    if (shoal_now_ms() >= a->check_at_ms) {
+        a->check_at_ms = shoal_now_ms() + CHECK_INTERVAL_MS;
+        set_fault(a, site_has_space(&a->site, message) && sync_marks(a, message) ? NULL : message);
+    }
+    return a->metrics.broken ? a->check_at_ms : SHOAL_FOREVER;
+}
+
+static void note_start(struct agent *a, const struct slot_end *end) {
+    if (end->is_fault && !a->metrics.broken) {
+        a->pause_ms = a->pause_ms ? earlier_ms(2 * a->pause_ms, PAUSE_MS_MAX) : CHECK_INTERVAL_MS;
+        a->check_at_ms = shoal_now_ms() + a->pause_ms;
+        set_fault(a, end->message);
+    } else if (!end->result.not_started) {
+        a->pause_ms = 0;
     }
 }
 
-static void end_attempt(struct agent *a, struct shoal_attempt *attempt, const struct runner_report *report) {
-    struct shoal_attempt_result result = report->result;
+/* ---- attempts ---------------------------------------------------------------------------------------------------- */
+
+static void end_attempt(struct runners *runners, struct shoal_attempt *attempt, const struct slot_end *end) {
+    struct agent *a = (struct agent *)runners;
+    struct shoal_attempt_result result = end->result;
     struct agent_metrics *m = &a->metrics;
     const bool succeeded = !result.failed && result.unsignalled && result.exit_status == 0;
-    const bool stopped = !result.unsignalled && (!result.failed || result.not_started);
+    const bool stopped = result.lost || (!result.unsignalled && (!result.failed || result.not_started));
     result.size = sizeof(result);
-    result.message = report->message;
+    result.message = end->message;
     m->attempts_running--;
     m->attempts_succeeded_total += succeeded;
     m->attempts_stopped_total += stopped;
     m->attempts_failed_total += !succeeded && !stopped;
     m->start_failures_total += result.not_started && !stopped;
-    m->out_of_memory_total += report->out_of_memory;
+    m->out_of_memory_total += end->out_of_memory;
     m->log_bytes_total += result.log_size;
-    if (result.failed && !stopped) {
-        site_log("warning", "job %s, task %" PRIu64 ": %s", attempt->spec->name, attempt->task, report->message);
+    if (result.failed && (!stopped || result.lost)) {
+        site_log("warning", "job %s, task %" PRIu64 ": %s", attempt->spec->name, attempt->task, end->message);
     }
+    note_start(a, end);
     (void)shoal_attempt_ended(a->membership, attempt, &result);
 }
 
 static void start_attempt(struct agent *a, struct shoal_attempt *attempt) {
-    struct runner_report failure = {
-        .result = {.exit_status = -1, .failed = true, .not_started = true, .unsignalled = true}};
-    struct agent_child *c = calloc(1, sizeof(*c));
-    struct runner_orders *orders =
-        mmap(NULL, sizeof(*orders), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    CHECK(c && orders != MAP_FAILED);
-    *c = (struct agent_child){.attempt = attempt, .orders = orders, .fd = -1};
-    orders->deadline_at_ms = a->deadline_at_ms;
-    LIST_INSERT_HEAD(&a->children, c, link);
-    a->child_count++;
+    struct slot_end failure = {.result = {.exit_status = -1, .failed = true, .not_started = true, .unsignalled = true}};
     a->metrics.attempts_running++;
     a->metrics.attempts_started_total++;
-    int error = marks_sync(&a->marks);
-    if (error != 0) {
-        (void)job_fail(failure.message, "cannot write %s/%s: %s", a->site.dir, a->marks.name, strerror(error));
-    } else if ((error = spawn(a, c, false)) != 0) {
-        (void)job_fail(failure.message, "cannot start a process: %s", strerror(error));
-    }
-    if (error != 0) {
-        child_free(a, c);
-        end_attempt(a, attempt, &failure);
-        return;
-    }
-    attempt->user = c;
-    if (attempt->item[0] == '\0') { /* a long task list would flood the log */
+    failure.is_fault = !sync_marks(a, failure.message);
+    if (failure.is_fault || !runners_start(&a->runners, attempt, &failure)) {
+        end_attempt(&a->runners, attempt, &failure);
+    } else if (attempt->item[0] == '\0') { /* a long task list would flood the log */
         site_log("info", "job %s, task %" PRIu64 ": starting %s, signed by the key %02x%02x%02x%02x",
                  attempt->spec->name, attempt->task, attempt->spec->command[0], attempt->key.bytes[0],
                  attempt->key.bytes[1], attempt->key.bytes[2], attempt->key.bytes[3]);
@@ -147,67 +125,15 @@ static void start_attempt(struct agent *a, struct shoal_attempt *attempt) {
 }
 
 static void stop_attempt(const struct shoal_agent_event *e) {
-    const struct agent_child *c = e->attempt->user;
     site_log("info", "job %s, task %" PRIu64 ": stopping: %s", e->attempt->spec->name, e->attempt->task,
              shoal_stop_reason_text(e->reason));
-    c->orders->grace_ms = e->grace_ms;
-    c->orders->stop_reason = e->reason;
-    signal_child(c, RUNNER_SIGNAL_STOP);
-}
-
-static void child_exited(struct agent *a, struct agent_child *c) {
-    int status = 0;
-    (void)waitpid(c->pid, &status, 0);
-    if (!c->attempt) {
-        child_free(a, c);
-        return;
-    }
-    site_log("error", "job %s, task %" PRIu64 ": its runner has died with status %d", c->attempt->spec->name,
-             c->attempt->task, WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status));
-    close(c->fd);
-    c->fd = -1;
-    c->pid = 0;
-}
-
-static void read_report(struct agent *a, struct agent_child *c) {
-    struct runner_report report;
-    if (recv(c->fd, &report, sizeof(report), 0) != (ssize_t)sizeof(report)) {
-        child_exited(a, c);
-    } else if (c->attempt && report.kind == RUNNER_ENDED) {
-        end_attempt(a, c->attempt, &report);
-        c->attempt = NULL;
-    } else if (c->attempt) {
-        (void)shoal_attempt_ready(a->membership, c->attempt, report.kind == RUNNER_READY);
-    }
-}
-
-static uint64_t replace_dead_runners(const struct agent *a) {
-    uint64_t due_ms = SHOAL_FOREVER;
-    struct agent_child *c;
-    LIST_FOREACH(c, &a->children, link) {
-        if (c->pid == 0 && shoal_now_ms() >= c->replace_at_ms) {
-            c->replace_at_ms = shoal_now_ms() + REPLACE_RETRY_MS;
-            (void)spawn(a, c, true);
-        }
-        due_ms = c->pid == 0 ? earlier_ms(due_ms, c->replace_at_ms) : due_ms;
-    }
-    return due_ms;
+    runners_stop(e->attempt, e->reason, e->grace_ms);
 }
 
 /* ---- the library's events ---------------------------------------------------------------------------------------- */
 
-static void move_deadline(struct agent *a, uint64_t deadline_at_ms) {
-    const struct agent_child *c;
-    a->deadline_at_ms = deadline_at_ms;
-    LIST_FOREACH(c, &a->children, link) {
-        c->orders->deadline_at_ms = deadline_at_ms;
-        if (c->attempt && c->attempt->fenced) {
-            signal_child(c, RUNNER_SIGNAL_DEADLINE);
-        }
-    }
-}
-
-static void joined(struct agent *a) {
+static void joined(struct agent *a, uint64_t lease) {
+    lease_record_store(&a->site, a->options->pool, lease);
     if (a->metrics.joins_total++ > 0) {
         site_log("info", "registered again in the pool %s", a->options->pool);
         return;
@@ -224,11 +150,11 @@ static void handle_event(struct agent *a, const struct shoal_agent_event *e) {
     } else if (e->kind == SHOAL_AGENT_STOP) {
         stop_attempt(e);
     } else if (e->kind == SHOAL_AGENT_DEADLINE) {
-        move_deadline(a, e->deadline_at_ms);
+        runners_set_deadline(&a->runners, e->deadline_at_ms);
     } else if (e->kind == SHOAL_AGENT_SAVE) {
         marks_change(&a->marks, e->bytes, e->size, e->replace);
     } else if (e->kind == SHOAL_AGENT_JOINED) {
-        joined(a);
+        joined(a, e->lease);
     } else if (e->kind == SHOAL_AGENT_NOTICE) {
         a->metrics.notices_total++;
         site_log("warning", "%s", e->message);
@@ -237,20 +163,20 @@ static void handle_event(struct agent *a, const struct shoal_agent_event *e) {
 
 static void take_events(struct agent *a) {
     const struct shoal_agent_event *e;
-    struct agent_child *c;
     int rc;
     (void)shoal_run(a->shoal, 0);
     while ((rc = shoal_agent_next(a->membership, &e)) == 0) {
         handle_event(a, e);
     }
-    if (a->marks.durable_size != a->marks.content.size && a->marks.content.size > 0) {
+    if (a->marks.durable_size != a->marks.content.size && a->marks.content.size > 0 && !a->metrics.broken) {
         (void)marks_sync(&a->marks); /* the next start reports a failure */
     }
     if (rc != SHOAL_PENDING && a->exit_at_ms == SHOAL_FOREVER) {
         a->exit_code = cli_report(a->membership, rc);
         a->exit_at_ms = rc == SHOAL_DONE ? shoal_now_ms() + CLEANUP_WAIT_MS : 0;
-        LIST_FOREACH(c, &a->children, link) {
-            c->attempt = NULL;
+        if (rc == SHOAL_DONE) {
+            lease_record_store(&a->site, a->options->pool, 0);
+            runners_retire(&a->runners);
         }
     }
 }
@@ -270,6 +196,17 @@ static void reload_trust(const struct agent *a) {
     }
 }
 
+/* This is no different from a crash: the runners keep all that the next agent needs. */
+static void restart(const struct agent *a) {
+    if (a->leaving) {
+        site_log("warning", "not restarting: the agent is leaving the pool");
+        return;
+    }
+    site_log("info", "restarting as %s", process_program());
+    execv(process_program(), a->options->argv);
+    site_log("error", "cannot restart: %s", strerror(errno));
+}
+
 static void take_signal(struct agent *a) {
     struct signalfd_siginfo taken;
     if (read(a->signal_fd, &taken, sizeof(taken)) <= 0) {
@@ -279,11 +216,24 @@ static void take_signal(struct agent *a) {
         reload_trust(a);
         return;
     }
+    if (taken.ssi_signo == SIGUSR2) {
+        restart(a);
+        return;
+    }
     site_log("info",
              a->leaving ? "stopping all attempts" : "leaving the pool; a second signal stops all attempts at once");
     notify("STOPPING=1");
     (void)shoal_agent_leave(a->membership, a->leaving ? 0 : a->options->drain_ms);
     a->leaving = true;
+}
+
+/* The drain time and the jobs' grace periods can exceed any fixed timeout of systemd. */
+static uint64_t extend_stop_timeout(struct agent *a) {
+    if (a->leaving && shoal_now_ms() >= a->extend_at_ms) {
+        a->extend_at_ms = shoal_now_ms() + EXTEND_INTERVAL_MS;
+        notify(EXTEND_TIMEOUT);
+    }
+    return a->leaving ? a->extend_at_ms : SHOAL_FOREVER;
 }
 
 static uint64_t write_metrics(struct agent *a) {
@@ -296,30 +246,21 @@ static uint64_t write_metrics(struct agent *a) {
     a->metrics_written = a->metrics;
     a->metrics_at_ms = shoal_now_ms() + METRICS_INTERVAL_MS;
     const int error = agent_metrics_write(&a->metrics, a->site.dir_fd, a->options->pool, a->site.name);
-    if (error != 0) {
+    if (error != 0 && !a->metrics.broken) {
         site_log("warning", "cannot write %s/" AGENT_METRICS_FILE ": %s", a->site.dir, strerror(error));
     }
     return SHOAL_FOREVER;
 }
 
 static void wait_once(struct agent *a, uint64_t due_ms) {
-    enum { SWARM, SIGNALS, CHILDREN };
-    struct pollfd *fds = calloc(CHILDREN + a->child_count, sizeof(*fds));
-    struct agent_child *c, *next;
-    size_t count = CHILDREN;
+    enum { SWARM, SIGNALS, RUNNERS };
+    struct pollfd *fds = calloc(RUNNERS + a->runners.count, sizeof(*fds));
     CHECK(fds);
     fds[SWARM] = (struct pollfd){.fd = shoal_fd(a->shoal), .events = POLLIN};
     fds[SIGNALS] = (struct pollfd){.fd = a->signal_fd, .events = POLLIN};
-    LIST_FOREACH(c, &a->children, link) {
-        fds[count++] = (struct pollfd){.fd = c->fd, .events = POLLIN};
-    }
-    (void)poll(fds, count, polled_timeout(a->shoal, due_ms));
-    count = CHILDREN;
-    LIST_FOREACH_SAFE(c, &a->children, link, next) {
-        if (fds[count++].revents) {
-            read_report(a, c);
-        }
-    }
+    runners_poll_fds(&a->runners, &fds[RUNNERS]);
+    (void)poll(fds, RUNNERS + a->runners.count, polled_timeout(a->shoal, due_ms));
+    runners_take_reports(&a->runners, &fds[RUNNERS]);
     if (fds[SIGNALS].revents) {
         take_signal(a);
     }
@@ -327,27 +268,23 @@ static void wait_once(struct agent *a, uint64_t due_ms) {
 }
 
 static void serve(struct agent *a) {
-    for (take_events(a); a->exit_at_ms == SHOAL_FOREVER || (a->child_count > 0 && shoal_now_ms() < a->exit_at_ms);
+    for (take_events(a); a->exit_at_ms == SHOAL_FOREVER || (a->runners.count > 0 && shoal_now_ms() < a->exit_at_ms);
          take_events(a)) {
-        const uint64_t due_ms = a->exit_at_ms == SHOAL_FOREVER ? replace_dead_runners(a) : a->exit_at_ms;
-        wait_once(a, earlier_ms(due_ms, write_metrics(a)));
+        const uint64_t due_ms =
+            a->exit_at_ms == SHOAL_FOREVER ? earlier_ms(runners_step(&a->runners), check_disk(a)) : a->exit_at_ms;
+        wait_once(a, earlier_ms(earlier_ms(due_ms, extend_stop_timeout(a)), write_metrics(a)));
     }
     a->metrics_at_ms = 0;
     (void)write_metrics(a);
-    while (!LIST_EMPTY(&a->children)) {
-        child_free(a, LIST_FIRST(&a->children));
-    }
 }
 
-/* Runners inherit the mask, so a signal that is sent right after the fork waits for them. */
-static int take_over_signals(void) {
+/* Runners inherit the mask, and so does a restart. Until it has joined, an agent only postpones SIGHUP and SIGUSR2. */
+static sigset_t block_signals(bool has_joined) {
     sigset_t set;
-    CHECK(sigemptyset(&set) == 0 && sigaddset(&set, SIGTERM) == 0 && sigaddset(&set, SIGINT) == 0);
-    CHECK(sigaddset(&set, SIGHUP) == 0);
-    const int fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
-    CHECK(fd >= 0 && sigaddset(&set, RUNNER_SIGNAL_DEADLINE) == 0 && sigprocmask(SIG_BLOCK, &set, NULL) == 0);
-    CHECK(signal(SIGPIPE, SIG_IGN) != SIG_ERR);
-    return fd;
+    CHECK(sigemptyset(&set) == 0 && sigaddset(&set, SIGHUP) == 0 && sigaddset(&set, SIGUSR2) == 0);
+    CHECK(!has_joined || (sigaddset(&set, SIGTERM) == 0 && sigaddset(&set, SIGINT) == 0));
+    CHECK(sigprocmask(SIG_SETMASK, &set, NULL) == 0 && signal(SIGPIPE, SIG_IGN) != SIG_ERR);
+    return set;
 }
 
 static int join(struct agent *a, const struct trust *trust) {
@@ -361,13 +298,21 @@ static int join(struct agent *a, const struct trust *trust) {
     if (rc != 0) {
         return cli_report_last(rc);
     }
-    a->signal_fd = take_over_signals();
-    a->membership = polled(shoal_agent_join(
+    const sigset_t signals = block_signals(true);
+    a->signal_fd = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
+    CHECK(a->signal_fd >= 0);
+    a->membership = a->runners.membership = polled(shoal_agent_join(
         a->shoal, o->pool,
         SHOAL_OPTIONS(shoal_agent_options, .name = o->name, .host = a->site.host, .zone = a->offer.zone,
                       .labels = o->labels, .features = a->offer.features, .cpu_milli = o->cpu_milli,
                       .memory_bytes = o->memory_bytes, .trusted = trust->keys, .trusted_count = trust->count,
-                      .marks = a->marks.content.bytes, .marks_size = a->marks.content.size, .ttl_ms = o->ttl_ms)));
+                      .marks = a->marks.content.bytes, .marks_size = a->marks.content.size, .ttl_ms = o->ttl_ms,
+                      .lease = lease_record_load(&a->site, o->pool), .deadline_at_ms = a->runners.deadline_at_ms)));
+    const size_t adopted = runners_adopt(&a->runners);
+    a->metrics.attempts_running += adopted;
+    if (adopted > 0) {
+        site_log("info", "adopted %zu %s of the previous agent", adopted, adopted == 1 ? "attempt" : "attempts");
+    }
     serve(a);
     close(a->signal_fd);
     shoal_close(a->shoal);
@@ -375,18 +320,27 @@ static int join(struct agent *a, const struct trust *trust) {
 }
 
 int agent_serve(const struct agent_options *options) {
-    struct agent a = {.options = options, .exit_at_ms = SHOAL_FOREVER};
+    struct agent a = {
+        .runners = {.site = &a.site, .ended = end_attempt}, .options = options, .exit_at_ms = SHOAL_FOREVER};
     struct trust trust;
+    int exit_code = CLI_USAGE;
     if (!trust_load(options->trust, false, &trust)) {
         return CLI_USAGE;
     }
     umask(022); /* jobs must be able to enter their directories */
     CHECK(signal(SIGCHLD, SIG_DFL) != SIG_ERR);
-    int exit_code = site_open(&a.site, options, &a.offer);
+    (void)block_signals(false);
+    if (site_open(&a.site, options)) {
+        if (!runners_recover(&a.runners)) {
+            lease_record_store(&a.site, options->pool, 0);
+        }
+        exit_code = site_survey(&a.site, options, a.runners.count > 0, &a.offer);
+    }
     if (exit_code == CLI_DONE) {
         exit_code = join(&a, &trust);
     }
+    site_close(&a.site, a.runners.count > 0);
+    runners_release(&a.runners);
     marks_release(&a.marks);
-    site_close(&a.site);
     return exit_code;
 }

@@ -12,7 +12,10 @@
 #define CELL_SIZE 48
 
 static const char *state_of(const struct shoal_agent_info *a) {
-    return a->drain == SHOAL_DRAIN_NONE ? "active" : a->attempts > 0 ? "draining" : "drained";
+    if (a->drain == SHOAL_DRAIN_NONE) {
+        return a->fault ? "broken" : "active";
+    }
+    return a->attempts > 0 ? "draining" : "drained";
 }
 
 void agent_print_json(struct json_writer *w, const struct shoal_agent_info *a) {
@@ -21,7 +24,7 @@ void agent_print_json(struct json_writer *w, const struct shoal_agent_info *a) {
         json_text("zone", a->zone), json_uint("attempts", a->attempts), json_decimal("cpus", a->cpu_milli / MILLI),
         json_decimal("cpus_reserved", a->cpu_milli_reserved / MILLI), json_big_uint("memory", a->memory_bytes),
         json_big_uint("memory_reserved", a->memory_bytes_reserved), json_texts("labels", a->labels, SIZE_MAX),
-        json_texts("features", a->features, SIZE_MAX));
+        json_texts("features", a->features, SIZE_MAX), json_text("fault", a->fault));
 }
 
 static void print_cell(const char *text, int width) {
@@ -57,6 +60,12 @@ static void print_table(struct shoal_op *view) {
            "CPUS", "MEMORY");
     for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
         print_line(a, name_width, host_width);
+    }
+    (void)fflush(stdout);
+    for (size_t i = 0; shoal_pool_agent(view, NULL, i, &a) == 0; i++) {
+        if (a->fault) {
+            cli_error("agent %s takes no tasks: %s", a->name, a->fault);
+        }
     }
 }
 

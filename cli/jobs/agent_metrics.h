@@ -10,6 +10,7 @@
 // clang-format off
 #define AGENT_METRICS(X) \
     X(attempts_running, gauge, "Attempts that have started and not ended.") \
+    X(broken, gauge, "1 while a fault of its machine, such as a full disk, keeps the agent from taking tasks.") \
     X(attempts_started_total, counter, "Attempts that the agent has claimed.") \
     X(attempts_succeeded_total, counter, "Attempts that ended by themselves with status 0.") \
     X(attempts_failed_total, counter, "Attempts that failed, including failed starts.") \

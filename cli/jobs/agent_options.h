@@ -8,6 +8,7 @@
 
 struct agent_options {
     const struct cli_args *args;
+    char **argv; /* the whole command line, for a restart */
     const char *user, *trust, *pool, *name, *dir, *bwrap;
     const char *address, *zone; /* NULL: those of the node, or of the route to the swarm */
     const char *labels[AGENT_LABELS_MAX + 1];

@@ -76,6 +76,7 @@ bool grant_revoke(struct shoal *s, const struct workspace *w) {
         site_log("warning", "cannot revoke the client %s: %s", name, shoal_error());
         return false;
     }
+    (void)unlinkat(w->fd, LAUNCH_CREDENTIALS_NAME, 0);
     (void)unlinkat(w->fd, CLIENT_RECORD, 0);
     return true;
 }

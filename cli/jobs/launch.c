@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <limits.h>
 #include <netinet/in.h>
 #include <stdarg.h>
@@ -23,6 +24,11 @@
 #define EXIT_CANNOT_EXECUTE 126
 #define SANDBOX_READY "+"
 #define UNIT_ENVIRONMENT "/etc/shoal/agent.conf"
+#define RESOLVER_FILE "/etc/resolv.conf"
+#define LINKS_MAX 8
+
+static const char *const visible_directories[] = {
+    "/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/opt", "/etc", "/run/systemd/resolve", NULL};
 
 /* This runs inside the finished sandbox, so its report tells a failure of bubblewrap from one of the command. */
 static const char sandbox_script[] =
@@ -52,6 +58,7 @@ static void release_words(struct launch_words *words) {
         free(words->all[i]);
     }
     free(words->all);
+    *words = (struct launch_words){0};
 }
 
 /* ---- the environment --------------------------------------------------------------------------------------------- */
@@ -182,32 +189,76 @@ static void add_mount(struct launch_words *words, const char *option, const char
     add_word(words, "%s/%s", directory, name);
 }
 
+/* Bubblewrap must be able to read every directory above a mount. This cuts the path, from the offset `start` on, after
+ * the first one that the job's user cannot read, such as the agent's own. */
+static void cut_at_unreadable(const struct job_account *account, char *path, size_t start) {
+    account_enter(account);
+    for (char *slash = path + start; (slash = strchr(slash + 1, '/'));) {
+        *slash = '\0';
+        const int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (fd < 0) {
+            break;
+        }
+        close(fd);
+        *slash = '/';
+    }
+    account_leave(account);
+}
+
 /* Hides the secrets below a directory that the sandbox shows. The directory may be a symbolic link. */
 static void add_masks(struct launch *l, const char *visible) {
-    char real[PATH_MAX];
+    char real[PATH_MAX], path[PATH_MAX];
     const size_t size = realpath(visible, real) ? strlen(real) : 0;
-    for (char **path = l->hidden.all; size > 0 && *path; path++) {
+    for (char **secret = l->hidden.all; size > 0 && *secret; secret++) {
         struct stat st;
-        if (strncmp(*path, real, size) == 0 && (*path)[size] == '/' && stat(*path, &st) == 0) {
+        if (strncmp(*secret, real, size) != 0 || (*secret)[size] != '/') {
+            continue;
+        }
+        (void)snprintf(path, sizeof(path), "%s", *secret);
+        cut_at_unreadable(&l->workspace->site->account, path, size);
+        if (stat(path, &st) == 0) {
             add_words(&l->wrapper, S_ISDIR(st.st_mode) ? (const char *const[]){"--tmpfs", NULL}
                                                        : (const char *const[]){"--ro-bind", "/dev/null", NULL});
-            add_word(&l->wrapper, "%s%s", visible, *path + size);
+            add_word(&l->wrapper, "%s%s", visible, path + size);
         }
     }
 }
 
+static bool is_visible(const char *path) {
+    char copy[PATH_MAX], real[PATH_MAX];
+    (void)snprintf(copy, sizeof(copy), "%s", path);
+    bool found = false;
+    for (shoal_strings dir = realpath(dirname(copy), real) ? visible_directories : NULL; dir && *dir; dir++) {
+        found |= strncmp(real, *dir, strlen(*dir)) == 0 && strchr("/", real[strlen(*dir)]);
+    }
+    return found;
+}
+
+/* The file is often a link into /run. It is then mounted where the link leaves the visible directories. */
+static void add_resolver(struct launch_words *words) {
+    char path[PATH_MAX] = RESOLVER_FILE, target[PATH_MAX], copy[PATH_MAX];
+    for (int links = 0; links < LINKS_MAX && is_visible(path); links++) {
+        const ssize_t size = readlink(path, target, sizeof(target));
+        memcpy(copy, path, sizeof(copy));
+        if (size <= 0 || snprintf(path, sizeof(path), "%s%s%.*s", target[0] == '/' ? "" : dirname(copy),
+                                  target[0] == '/' ? "" : "/", (int)size, target) >= PATH_MAX) {
+            return;
+        }
+    }
+    add_words(words, (const char *const[]){"--ro-bind-try", RESOLVER_FILE, path, NULL});
+}
+
 /* Bubblewrap itself does not get the job's environment, where PATH or LD_PRELOAD could replace it. */
 static void add_sandbox(struct launch *l) {
-    static const char *const visible[] = {
-        "/usr", "/bin", "/sbin", "/lib", "/lib32", "/lib64", "/opt", "/etc", "/run/systemd/resolve"};
     const char *const path = l->workspace->path;
     struct launch_words *words = &l->wrapper;
     add_words(words, (const char *const[]){l->workspace->site->bwrap, "--unshare-all", "--share-net", "--new-session",
                                            "--proc", "/proc", "--dev", "/dev", "--tmpfs", "/tmp", NULL});
-    for (size_t i = 0; i < sizeof(visible) / sizeof(visible[0]); i++) {
-        add_words(words, (const char *const[]){"--ro-bind-try", visible[i], visible[i], NULL});
-        add_masks(l, visible[i]);
+    for (shoal_strings dir = visible_directories; *dir; dir++) {
+        add_words(words, (const char *const[]){"--ro-bind-try", *dir, *dir, NULL});
+        add_masks(l, *dir);
     }
+    add_resolver(words);
     /* An agent that is not root shares its user with the job, and must be able to trust the workspace's own entries. */
     add_words(words, (const char *const[]){"--tmpfs", path, NULL});
     for (shoal_strings name = workspace_job_directories; *name; name++) {
@@ -230,10 +281,18 @@ static void add_sandbox(struct launch *l) {
     l->confinement.environment = l->wrapper_environment.all;
 }
 
-bool launch_init(struct launch *l, const struct workspace *w, const struct shoal_attempt *attempt,
-                 const struct job_settings *settings, char message[JOB_MESSAGE_SIZE]) {
+static void release_attempt(struct launch *l) {
+    release_words(&l->environment);
+    release_words(&l->wrapper);
+    release_words(&l->wrapper_private);
+    release_words(&l->wrapper_environment);
+}
+
+bool launch_prepare(struct launch *l, const struct workspace *w, const struct shoal_attempt *attempt,
+                    const struct job_settings *settings, char message[JOB_MESSAGE_SIZE]) {
     const struct job_account *a = &w->site->account;
-    *l = (struct launch){.workspace = w};
+    release_attempt(l);
+    l->workspace = w;
     (void)snprintf(l->directory, sizeof(l->directory), "%s/work", w->path);
     add_variables(l, attempt, settings);
     if (!add_ports(l, settings, message)) {
@@ -246,10 +305,14 @@ bool launch_init(struct launch *l, const struct workspace *w, const struct shoal
                                           .group_count = a->group_count,
                                           .environment = l->environment.all,
                                           .directory = l->directory,
-                                          .cgroup = w->cgroup};
-    find_secrets(l);
-    if (w->site->separates && !namespaces_open(&l->confinement.namespaces, l->hidden.all, w->path)) {
-        return job_fail(message, "cannot create namespaces: %s", strerror(errno));
+                                          .cgroup = w->cgroup,
+                                          .namespaces = l->confinement.namespaces};
+    if (l->hidden.count == 0) {
+        find_secrets(l);
+        if (w->site->separates && !namespaces_open(&l->confinement.namespaces, l->hidden.all, w->path)) {
+            l->lacks_namespaces = true;
+            return job_fail(message, "cannot create namespaces: %s", strerror(errno));
+        }
     }
     if (settings->sandbox || w->site->always_sandbox) {
         add_sandbox(l);
@@ -258,12 +321,9 @@ bool launch_init(struct launch *l, const struct workspace *w, const struct shoal
 }
 
 void launch_release(struct launch *l) {
-    release_words(&l->environment);
+    release_attempt(l);
     release_words(&l->hidden);
-    release_words(&l->wrapper);
-    release_words(&l->wrapper_private);
     namespaces_close(&l->confinement.namespaces);
-    release_words(&l->wrapper_environment);
 }
 
 /* ---- starting ---------------------------------------------------------------------------------------------------- */

@@ -18,12 +18,14 @@ struct launch {
     struct confinement confinement;
     struct launch_words environment, hidden, wrapper, wrapper_environment, wrapper_private;
     char directory[WORKSPACE_PATH_SIZE + 8];
-    uint16_t first_port; /* or 0 */
+    uint16_t first_port;   /* or 0 */
+    bool lacks_namespaces; /* launch_prepare has failed to create them */
 };
 
-/* Returns false with a message; call launch_release in any case. */
-bool launch_init(struct launch *l, const struct workspace *w, const struct shoal_attempt *attempt,
-                 const struct job_settings *settings, char message[JOB_MESSAGE_SIZE]);
+/* A zeroed launch can serve several attempts of one job in one workspace, which then share the namespaces. Returns
+ * false with a message; call launch_release in any case. */
+bool launch_prepare(struct launch *l, const struct workspace *w, const struct shoal_attempt *attempt,
+                    const struct job_settings *settings, char message[JOB_MESSAGE_SIZE]);
 void launch_release(struct launch *l);
 /* Starts a command, and waits until it has been executed. The caller fills in `params`, except for the command and the
  * confinement. `error_fd` is a non-blocking descriptor that reads the command's standard error, where a sandbox

@@ -2,10 +2,10 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
-#include <sys/signalfd.h>
-#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -13,56 +13,77 @@
 #include "cli/jobs/instance.h"
 #include "cli/jobs/log_writer.h"
 #include "cli/jobs/polled.h"
+#include "cli/jobs/slot.h"
 #include "cli/jobs/stdin_feeder.h"
 #include "cli/jobs/task_files.h"
 #include "cli/proc/process.h"
 #include "cli/term/format.h"
 #include "crypto/check.h"
+#include "node/system/system.h"
 
 #define SPOOL_BYTES ((uint64_t)64 << 20)
 #define BATCH_SEGMENT_BYTES ((size_t)960 * 1024)
 #define SERVICE_SEGMENT_BYTES ((size_t)224 * 1024)
 #define ATTACHED_LOG_DELAY_MS 20
 #define LOG_DELAY_MS 1000
-#define LOG_FLUSH_TIMEOUT_MS 15000
+#define LOG_FLUSH_TIMEOUT_MS 30000
 #define PIPE_READS_MAX 64     /* after the command's end; another job of the same user could keep writing */
 #define FENCE_TERM_DIVISOR 10 /* the signals come this fraction of the lease's time before its end */
 #define FENCE_KILL_DIVISOR 50
+#define LOOK_DIVISOR 10  /* the runner looks at the deadline and for its agent after this fraction of the lease, */
+#define LOOK_MS_MAX 1000 /* or after this time */
 #define REVOKE_RETRY_MS 5000
 #define CPU_WEIGHT_MAX 10000
 #define MILLI_PER_WEIGHT 10 /* one CPU gets the kernel's default weight, 100 */
+#define SERVICE_WEIGHT_FACTOR 10
 
 struct runner {
-    struct runner_params params;
-    const struct shoal_job_spec *spec;
-    struct job_settings settings;
+    /* These last for all its attempts. */
+    struct slot *slot;
+    struct site site;
     struct shoal *shoal;
-    int stop_fd, deadline_fd; /* signalfds */
+    int stop_fd;
+    uint64_t attended_ms; /* when it last saw an agent */
+    bool is_orphaned, has_leftovers;
     struct workspace workspace;
     struct launch launch;
+    struct supervisor supervisor;
+
+    const struct shoal_attempt *attempt; /* the agent may overwrite it once its end is reported */
+    const struct shoal_job_spec *spec;
+    struct job_settings settings;
     struct task_files files;
     char log_folder[SHOAL_NAME_MAX + 1];
     struct job_log log;
     struct stdin_feeder feeder;
     struct job_instance instance;
-    struct supervisor supervisor;
     int output_fds[2]; /* standard output and error; -1 after their end */
     struct supervisor_deadline deadline;
     uint64_t timeout_at_ms, signalled_ms; /* the latter is 0 until the stop signal is sent */
-    bool reported_ready;
-    struct runner_report end;
+    struct slot_end end;
 };
 
-static void send_report(const struct runner *r, const struct runner_report *report) {
-    (void)send(r->params.report_fd, report, sizeof(*report), MSG_NOSIGNAL); /* the agent may be gone */
+static void wake_agent(void) {
+    (void)(write(RUNNER_REPORTS_FD, "", 1) == 1); /* the next agent reads the slot anyway */
 }
 
-static bool is_orphaned(const struct runner *r) {
-    return getppid() != r->params.agent;
+static int look_ms(const struct runner *r) {
+    return (int)earlier_ms(r->site.ttl_ms / LOOK_DIVISOR, LOOK_MS_MAX);
 }
 
-static bool must_stop(const struct runner *r) {
-    return r->params.orders->stop_reason != 0 || is_orphaned(r);
+/* A runner that has never had an attempt is of no use to the next agent. */
+static bool is_orphaned(struct runner *r) {
+    struct pollfd reader = {.fd = RUNNER_REPORTS_FD};
+    if (poll(&reader, 1, 0) <= 0) {
+        r->attended_ms = shoal_now_ms();
+    } else if (r->slot->assigned == 0 || shoal_now_ms() >= r->attended_ms + r->site.ttl_ms) {
+        r->is_orphaned = true;
+    }
+    return r->is_orphaned;
+}
+
+static bool must_stop(struct runner *r) {
+    return r->slot->stop_reason != 0 || is_orphaned(r);
 }
 
 /* Keeps the first cause. */
@@ -73,66 +94,51 @@ static void fail(struct runner *r, const char *message) {
     r->end.result.failed = true;
 }
 
-static int open_signal(int number) {
-    sigset_t set;
-    CHECK(sigemptyset(&set) == 0 && sigaddset(&set, number) == 0);
-    return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
-}
-
 /* ---- before the command ------------------------------------------------------------------------------------------ */
 
-/* Its own session keeps the agent's terminal, and the signals from it, away from the job. */
-static void runner_init(struct runner *r, const struct runner_params *params) {
-    *r = (struct runner){.params = *params, .spec = params->attempt->spec, .output_fds = {-1, -1}};
-    r->end = (struct runner_report){.kind = RUNNER_ENDED, .result = {.size = sizeof(r->end.result), .exit_status = -1}};
-    process_close_from(STDERR_FILENO + 1, params->report_fd, params->site->attempts_fd);
-    CHECK(setsid() > 0 && prctl(PR_SET_PDEATHSIG, RUNNER_SIGNAL_STOP) == 0);
-    (void)prctl(PR_SET_NAME, "shoal-runner");
-    r->stop_fd = open_signal(RUNNER_SIGNAL_STOP);
-    r->deadline_fd = open_signal(RUNNER_SIGNAL_DEADLINE);
-    CHECK(r->stop_fd >= 0 && r->deadline_fd >= 0);
-    workspace_init(&r->workspace, params->site, params->attempt->token);
-    if (site_connect(params->site, &r->shoal) != 0) {
-        fail(r, shoal_error());
-    }
-}
-
+/* A service waits for requests, and must then run at once, however many tasks of a list keep the processors busy. */
 static struct cgroup_limits limits_of(const struct runner *r) {
-    const uint64_t weight = earlier_ms(r->spec->cpu_milli / MILLI_PER_WEIGHT, CPU_WEIGHT_MAX);
+    const uint64_t share = r->spec->cpu_milli > MILLI_PER_WEIGHT ? r->spec->cpu_milli / MILLI_PER_WEIGHT : 1;
+    const uint64_t weight = r->spec->kind == SHOAL_SERVICE ? share * SERVICE_WEIGHT_FACTOR : share;
     return (struct cgroup_limits){.memory_bytes = r->spec->memory_bytes,
                                   .pids = r->settings.pids,
-                                  .cpu_weight = !r->params.site->controllers.cpu ? 0
-                                                : weight > 0                     ? weight
-                                                                                 : 1};
+                                  .cpu_weight = r->site.controllers.cpu ? earlier_ms(weight, CPU_WEIGHT_MAX) : 0};
 }
 
 /* A stop interrupts the downloads. */
 static bool prepare(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
-    const struct shoal_attempt *a = r->params.attempt;
+    const struct shoal_attempt *a = r->attempt;
     if (!job_settings_parse(r->spec, &r->settings, message)) {
         r->end.result.permanent = true;
         return false;
     }
     const struct cgroup_limits limits = limits_of(r);
+    if (r->has_leftovers) {
+        return job_fail(message, "cannot remove the files of the previous task");
+    }
+    if (!site_has_space(&r->site, message) || !workspace_fill(&r->workspace, &limits, message)) {
+        r->end.is_fault = true;
+        return false;
+    }
     r->files = (struct task_files){.shoal = r->shoal, .attempt = a, .launch = &r->launch};
     CHECK(shoal_set_interrupt(r->shoal, r->stop_fd) == 0);
     const bool prepared =
-        workspace_create(&r->workspace, &limits, message) &&
-        launch_init(&r->launch, &r->workspace, a, &r->settings, message) && task_files_fetch(&r->files, message) &&
-        (!a->state_from || task_files_restore_state(&r->files, message)) &&
+        !must_stop(r) && launch_prepare(&r->launch, &r->workspace, a, &r->settings, message) &&
+        task_files_fetch(&r->files, message) && (!a->state_from || task_files_restore_state(&r->files, message)) &&
         (r->settings.grant_count == 0 || grant_issue(r->shoal, &r->workspace, r->spec, &r->settings, message));
     CHECK(shoal_set_interrupt(r->shoal, -1) == 0);
     r->end.result.permanent = r->files.permanent;
+    r->end.is_fault = r->launch.lacks_namespaces;
     return must_stop(r) ? job_fail(message, "stopped before the start") : prepared;
 }
 
 static struct supervisor_deadline deadline_of(const struct runner *r) {
-    const struct runner_orders *o = r->params.orders;
+    const struct slot *o = r->slot;
     const uint64_t lease_ms = o->deadline_at_ms;
     struct supervisor_deadline d = {SUPERVISOR_NEVER, SUPERVISOR_NEVER};
-    if (r->params.attempt->fenced) {
-        d.term_ms = lease_ms - earlier_ms(lease_ms, r->params.site->ttl_ms / FENCE_TERM_DIVISOR);
-        d.kill_ms = lease_ms - earlier_ms(lease_ms, r->params.site->ttl_ms / FENCE_KILL_DIVISOR);
+    if (r->attempt->fenced) {
+        d.term_ms = lease_ms - earlier_ms(lease_ms, r->site.ttl_ms / FENCE_TERM_DIVISOR);
+        d.kill_ms = lease_ms - earlier_ms(lease_ms, r->site.ttl_ms / FENCE_KILL_DIVISOR);
     }
     if (r->signalled_ms != 0 && o->stop_reason != 0 && o->grace_ms < r->spec->grace_ms) {
         d.kill_ms = earlier_ms(d.kill_ms, r->signalled_ms + o->grace_ms);
@@ -144,9 +150,9 @@ static struct supervisor_deadline deadline_of(const struct runner *r) {
  */
 static bool open_pipe(const struct runner *r, int own_end, int *ret_own, int *ret_job) {
     int ends[2];
-    account_enter(&r->params.site->account);
+    account_enter(&r->site.account);
     const int rc = pipe2(ends, O_CLOEXEC);
-    account_leave(&r->params.site->account);
+    account_leave(&r->site.account);
     if (rc != 0) {
         return false;
     }
@@ -160,6 +166,8 @@ static bool start_command(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
                                   .deadline = deadline_of(r),
                                   .grace_ms = r->spec->grace_ms,
                                   .background = SUPERVISOR_KILL,
+                                  .linger_ms = r->spec->kind == SHOAL_SERVICE ? 0 : r->spec->grace_ms,
+                                  .in_series = r->spec->item_count > 0,
                                   .stop_signal = r->settings.stop_signal};
     int input = -1;
     const bool opened = (r->settings.stdin_nonce ? open_pipe(r, 1, &input, &p.stdio[0])
@@ -172,9 +180,10 @@ static bool start_command(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
     for (int fd = 0; fd <= STDERR_FILENO; fd++) {
         (void)close(p.stdio[fd]);
     }
+    r->end.is_fault = !started && r->supervisor.result.status == 0;
     r->deadline = p.deadline;
     r->timeout_at_ms = r->settings.timeout_ms ? shoal_now_ms() + r->settings.timeout_ms : SHOAL_FOREVER;
-    stdin_feeder_init(&r->feeder, r->shoal, r->params.attempt, r->settings.stdin_nonce, input);
+    stdin_feeder_init(&r->feeder, r->shoal, r->attempt, r->settings.stdin_nonce, input);
     return started;
 }
 
@@ -200,7 +209,7 @@ static void check_limits(struct runner *r) {
 
 /* An instance leaves service discovery before it gets the signal, unless the stop allows no time. */
 static uint64_t step_stop(struct runner *r) {
-    const struct runner_orders *o = r->params.orders;
+    const struct slot *o = r->slot;
     check_limits(r);
     if (must_stop(r) || r->end.result.failed) {
         instance_leave(&r->instance);
@@ -225,11 +234,11 @@ static uint64_t step(struct runner *r) {
     (void)shoal_run(r->shoal, 0);
     const uint64_t due_ms = earlier_ms(job_log_step(&r->log), stdin_feeder_step(&r->feeder));
     const uint64_t stop_ms = step_stop(r);
-    if (r->spec->kind == SHOAL_SERVICE && r->instance.ready != r->reported_ready) {
-        r->reported_ready = r->instance.ready;
-        send_report(r, &(const struct runner_report){.kind = r->reported_ready ? RUNNER_READY : RUNNER_NOT_READY});
+    if (r->spec->kind == SHOAL_SERVICE && r->instance.ready != r->slot->ready) {
+        r->slot->ready = r->instance.ready;
+        wake_agent();
     }
-    return earlier_ms(due_ms, stop_ms);
+    return earlier_ms(earlier_ms(due_ms, stop_ms), shoal_now_ms() + (uint64_t)look_ms(r));
 }
 
 /* Returns whether it has read something. */
@@ -244,14 +253,12 @@ static bool read_output(struct runner *r, int index) {
 }
 
 static void watch_command(struct runner *r) {
-    enum { SUPERVISOR, STOP, DEADLINE, OUTPUT, ERROR, INPUT, SWARM, INSTANCE, COUNT = INSTANCE + INSTANCE_FDS };
+    enum { SUPERVISOR, STOP, OUTPUT, ERROR, INPUT, SWARM, INSTANCE, COUNT = INSTANCE + INSTANCE_FDS };
     for (;;) {
         const uint64_t due_ms = step(r);
         const bool reads = !job_log_is_busy(&r->log);
-        struct signalfd_siginfo taken;
         struct pollfd fds[COUNT] = {[SUPERVISOR] = {.fd = r->supervisor.fd, .events = POLLIN},
                                     [STOP] = {.fd = r->stop_fd, .events = POLLIN},
-                                    [DEADLINE] = {.fd = r->deadline_fd, .events = POLLIN},
                                     [OUTPUT] = {.fd = reads ? r->output_fds[0] : -1, .events = POLLIN},
                                     [ERROR] = {.fd = reads ? r->output_fds[1] : -1, .events = POLLIN},
                                     [INPUT] = {.fd = stdin_feeder_fd(&r->feeder), .events = POLLOUT},
@@ -261,10 +268,7 @@ static void watch_command(struct runner *r) {
         if (fds[SUPERVISOR].revents) {
             return;
         }
-        for (int i = STOP; i <= DEADLINE; i++) {
-            while (fds[i].revents && read(fds[i].fd, &taken, sizeof(taken)) > 0) {
-            }
-        }
+        (void)(fds[STOP].revents && slot_drain(r->stop_fd));
         for (int i = OUTPUT; i <= ERROR; i++) {
             (void)(fds[i].revents && !job_log_is_busy(&r->log) && read_output(r, i - OUTPUT));
         }
@@ -290,9 +294,15 @@ static void take_result(struct runner *r) {
     } else if (s->start_error != 0) {
         (void)job_fail(message, "cannot start a process: %s", strerror(s->start_error));
         fail(r, message);
-        result->not_started = true;
+        result->not_started = r->end.is_fault = true;
+        result->exit_status = -1;
     } else if (s->cut_short && r->signalled_ms == 0) {
-        fail(r, "killed: the agent could not renew its lease in time, or the supervisor has died");
+        result->lost = shoal_now_ms() >= r->deadline.term_ms;
+        fail(r,
+             result->lost ? "killed: the agent could not renew its lease in time" : "killed: the supervisor has died");
+    } else if (s->killed && result->unsignalled && s->status == 0 && r->spec->outputs && r->spec->outputs[0]) {
+        fail(r, "the outputs may be incomplete: processes outlived the command by the grace period, and were killed; "
+                "wait for them, or raise --grace");
     }
 }
 
@@ -314,21 +324,43 @@ static void finish_streams(struct runner *r) {
     }
 }
 
+static bool lease_is_overdue(const struct runner *r) {
+    return shoal_now_ms() >= r->slot->deadline_at_ms;
+}
+
+/* An outage of the swarm must not fail a command that has succeeded. */
+static bool collect_outputs(struct runner *r, char message[JOB_MESSAGE_SIZE]) {
+    while (!task_files_collect(&r->files, message)) {
+        if (!lease_is_overdue(r)) {
+            return false;
+        }
+        while (lease_is_overdue(r)) {
+            if (must_stop(r)) {
+                r->end.result.lost = true;
+                return false;
+            }
+            (void)poll(NULL, 0, look_ms(r));
+        }
+    }
+    return true;
+}
+
 static void store_files(struct runner *r) {
     struct shoal_attempt_result *result = &r->end.result;
-    const int reason = r->params.orders->stop_reason;
+    const int reason = r->slot->stop_reason;
     const bool may_commit = !is_orphaned(r) && reason != SHOAL_STOP_LOST && !result->not_started;
     char message[JOB_MESSAGE_SIZE];
-    if (may_commit && r->spec->movable && r->params.attempt->state_to) {
+    if (may_commit && r->spec->movable && r->attempt->state_to) {
         result->state_stored = task_files_store_state(&r->files, message);
         if (!result->state_stored) {
             fail(r, message);
         }
     }
-    workspace_unlock(&r->workspace);
-    if (!result->failed && result->unsignalled && result->exit_status == 0 &&
-        !(may_commit ? task_files_collect(&r->files, message) : job_fail(message, "the agent has lost its lease"))) {
-        fail(r, message);
+    if (!result->failed && result->unsignalled && result->exit_status == 0) {
+        result->lost = !may_commit && r->spec->outputs && r->spec->outputs[0];
+        if (result->lost || !collect_outputs(r, message)) {
+            fail(r, result->lost ? "the agent has lost its lease" : message);
+        }
     }
     if (!job_log_flush(&r->log, LOG_FLUSH_TIMEOUT_MS)) {
         site_log("warning", "job %s: the end of its output was not stored: %s", r->spec->name,
@@ -337,24 +369,8 @@ static void store_files(struct runner *r) {
     result->log_size = r->log.size_bytes;
 }
 
-/* If the client cannot be revoked, the workspace stays, and the next agent retries. */
-static _Noreturn void finish(struct runner *r) {
-    bool revoked = grant_revoke(r->shoal, &r->workspace);
-    workspace_unlock(&r->workspace);
-    send_report(r, &r->end);
-    while (!revoked && !is_orphaned(r)) {
-        (void)poll(NULL, 0, REVOKE_RETRY_MS);
-        revoked = grant_revoke(r->shoal, &r->workspace);
-    }
-    shoal_close(r->shoal);
-    if (revoked) {
-        workspace_remove(&r->workspace);
-    }
-    _exit(0);
-}
-
 static void run_command(struct runner *r) {
-    (void)snprintf(r->log_folder, sizeof(r->log_folder), "%slog/", r->params.attempt->files);
+    (void)snprintf(r->log_folder, sizeof(r->log_folder), "%slog/", r->attempt->files);
     job_log_init(&r->log,
                  &(const struct job_log_params){.shoal = r->shoal,
                                                 .folder = r->log_folder,
@@ -371,26 +387,111 @@ static void run_command(struct runner *r) {
     job_log_release(&r->log);
 }
 
-void runner_run(const struct runner_params *params) {
-    struct runner r;
-    char message[JOB_MESSAGE_SIZE] = "";
-    runner_init(&r, params);
-    if (r.shoal && prepare(&r, message) && start_command(&r, message)) {
-        run_command(&r);
-    } else {
-        fail(&r, message);
-        r.end.result.not_started = true;
-        r.end.result.exit_status = r.supervisor.result.status != 0 ? process_exit_code(r.supervisor.result.status) : -1;
-        r.end.result.unsignalled = !must_stop(&r);
-    }
-    launch_release(&r.launch);
-    finish(&r);
+/* ---- one attempt after another ----------------------------------------------------------------------------------- */
+
+static void begin_attempt(struct runner *r) {
+    (void)slot_drain(r->stop_fd);
+    r->end = (struct slot_end){.result = {.size = sizeof(r->end.result), .exit_status = -1}};
+    r->supervisor.result = (struct supervisor_result){0};
+    r->output_fds[0] = r->output_fds[1] = -1;
+    r->signalled_ms = 0;
 }
 
-void runner_replace(const struct runner_params *params) {
-    struct runner r;
-    runner_init(&r, params);
-    workspace_reclaim(&r.workspace);
-    fail(&r, "the agent's process for this attempt has died; see the agent's log");
+static void report_end(const struct runner *r) {
+    r->slot->end = r->end;
+    r->slot->ended++;
+    wake_agent();
+}
+
+/* The page cache and the shared memory of a task would count against the next one's limit, so that gets a new cgroup.
+ */
+static void run_attempt(struct runner *r) {
+    char message[JOB_MESSAGE_SIZE] = "";
+    begin_attempt(r);
+    r->attempt = slot_get_attempt(r->slot);
+    r->spec = r->attempt->spec;
+    if (!r->shoal && site_connect(&r->site, &r->shoal) != 0) {
+        r->end.is_fault = !job_fail(message, "%s", shoal_error());
+    }
+    if (r->shoal && prepare(r, message) && start_command(r, message)) {
+        run_command(r);
+    } else {
+        fail(r, message);
+        r->end.result.not_started = true;
+        r->end.result.exit_status =
+            r->supervisor.result.status != 0 ? process_exit_code(r->supervisor.result.status) : -1;
+        r->end.result.unsignalled = !must_stop(r);
+    }
+    sys_close(r->output_fds[0]);
+    sys_close(r->output_fds[1]);
+    const bool limits_memory = r->spec->memory_bytes != 0;
+    r->end.result.lost |= r->is_orphaned && !r->end.result.unsignalled;
+    const bool reusable = grant_revoke(r->shoal, &r->workspace) && r->supervisor.next && !r->end.result.failed;
+    r->slot->reusable = reusable && !r->is_orphaned;
+    report_end(r);
+    r->has_leftovers = !workspace_clear(&r->workspace);
+    cgroup_remove(limits_memory ? r->workspace.cgroup : "");
+}
+
+static void replace_runner(struct runner *r) {
+    workspace_reclaim(&r->workspace);
+    if (r->slot->assigned != 0) {
+        begin_attempt(r);
+        fail(r, "the agent's process for this attempt has died; see the agent's log");
+        report_end(r);
+    }
+}
+
+/* Returns false if the runner is to exit. */
+static bool await_attempt(struct runner *r) {
+    while (r->slot->ended == r->slot->assigned) {
+        if (r->slot->retires || is_orphaned(r)) {
+            return false;
+        }
+        (void)poll(&(struct pollfd){.fd = RUNNER_ORDERS_FD, .events = POLLIN}, 1, look_ms(r));
+        (void)slot_drain(RUNNER_ORDERS_FD);
+    }
+    return true;
+}
+
+/* The workspace stays for the next agent if a result may be uncommitted, or if a client cannot be revoked. */
+static _Noreturn void finish(struct runner *r) {
+    supervisor_end_series(&r->supervisor);
+    launch_release(&r->launch);
+    (void)(r->shoal || site_connect(&r->site, &r->shoal) == 0);
+    bool revoked;
+    while (!(revoked = grant_revoke(r->shoal, &r->workspace)) && !is_orphaned(r)) {
+        (void)poll(NULL, 0, REVOKE_RETRY_MS);
+    }
+    shoal_close(r->shoal);
+    if (revoked && (r->slot->retires || (r->slot->assigned == 0 && !r->slot->replaces))) {
+        workspace_remove(&r->workspace);
+    }
+    _exit(0);
+}
+
+/* Without its slot, the runner cannot have started anything: its agent has died just after creating it. */
+void runner_main(const char *name, const char *number) {
+    struct runner r = {.slot = slot_attach((int)strtol(number, NULL, 10), name), .attended_ms = shoal_now_ms()};
+    if (!r.slot) {
+        (void)unlinkat(RUNNER_WORKSPACE_FD, SLOT_LINK, 0);
+        cli_error("agent: only an agent can start a runner");
+        _exit(CLI_USAGE);
+    }
+    (void)prctl(PR_SET_NAME, "shoal-runner");
+    process_close_from(RUNNER_FDS_END, -1, -1);
+    r.site = *slot_get_site(r.slot);
+    r.site.dir_fd = -1;
+    r.site.attempts_fd = openat(RUNNER_WORKSPACE_FD, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    r.stop_fd = openat(RUNNER_WORKSPACE_FD, SLOT_STOP, O_RDWR | O_NONBLOCK | O_CLOEXEC);
+    CHECK(r.site.attempts_fd >= 0 && r.stop_fd >= 0 && signal(SIGPIPE, SIG_IGN) != SIG_ERR);
+    workspace_init(&r.workspace, &r.site, name);
+    r.workspace.fd = RUNNER_WORKSPACE_FD;
+    if (r.slot->replaces) {
+        replace_runner(&r);
+    }
+    while (await_attempt(&r)) {
+        run_attempt(&r);
+    }
     finish(&r);
 }

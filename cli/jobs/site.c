@@ -1,20 +1,38 @@
 #include "cli/jobs/site.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/statvfs.h>
 #include <time.h>
 
 #include "cli/term/format.h"
 
 #define RETRY_MS 30000
+#define FREE_BYTES_MIN ((uint64_t)1 << 20)
+#define FREE_FILES_MIN 32
 #define LOG_TEXT_SIZE 1024
 
 int site_connect(const struct site *site, struct shoal **ret_handle) {
-    const char *const dirs[] = {site->args->dir};
-    return shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = dirs, .dir_count = site->args->remote ? 0 : 1,
-                                    .retry_ms = RETRY_MS, .no_thread = true, .swarm = site->args->swarm,
-                                    .remote = site->args->remote),
+    return shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = &site->node_dir, .dir_count = site->node_dir ? 1 : 0,
+                                    .retry_ms = RETRY_MS, .no_thread = true, .swarm = site->login,
+                                    .remote = !site->node_dir),
                       ret_handle);
+}
+
+/* The space that is reserved for root does not count. A file system without limits reports totals of 0. */
+bool site_has_space(const struct site *site, char message[JOB_MESSAGE_SIZE]) {
+    struct statvfs fs;
+    if (fstatvfs(site->attempts_fd, &fs) != 0) {
+        return job_fail(message, "cannot use %.150s: %s", site->dir, strerror(errno));
+    }
+    if (fs.f_flag & ST_RDONLY) {
+        return job_fail(message, "the disk of %.150s is read-only", site->dir);
+    }
+    const bool is_full = (fs.f_blocks > 0 && fs.f_bavail * fs.f_frsize < FREE_BYTES_MIN) ||
+                         (fs.f_files > 0 && fs.f_favail < FREE_FILES_MIN);
+    return !is_full || job_fail(message, "the disk of %.150s is full", site->dir);
 }
 
 bool job_fail(char message[JOB_MESSAGE_SIZE], const char *format, ...) {

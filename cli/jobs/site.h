@@ -12,7 +12,7 @@
 #define JOB_MESSAGE_SIZE 201 /* the reason for an attempt's failure */
 
 struct site {
-    const struct cli_args *args; /* they select the swarm */
+    const char *node_dir, *login; /* they select the swarm; the first is NULL for a remote one */
     const char *name;
     uint64_t ttl_ms;           /* of the agent's lease */
     char host[SITE_HOST_SIZE]; /* at which others reach the jobs; an IPv6 address has brackets */
@@ -28,6 +28,8 @@ struct site {
 
 /* Opens a handle without a thread, which connects on first use and outlasts a restart of the node. */
 int site_connect(const struct site *site, struct shoal **ret_handle);
+/* Returns false with a message if the disk is too full for a job, or is read-only. */
+bool site_has_space(const struct site *site, char message[JOB_MESSAGE_SIZE]);
 /* Formats a message, and returns false. */
 bool job_fail(char message[JOB_MESSAGE_SIZE], const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Writes a line with the time to standard error. */

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 #include <limits.h>
 #include <netdb.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,9 +24,23 @@
 #define CGROUP_RECORD "cgroup" /* a symbolic link to the agent's cgroup */
 #define CGROUP_PREFIX "shoal-agent-"
 #define NODE_SOCKET "shoal.sock"
-#define PROBE_TOKEN 0 /* no claim has this revision */
+#define PROBE_NAME ".probe" /* this workspace stays, so that an agent can start again on a full disk */
+#define LOCK_TRIES 100
+#define LOCK_RETRY_MS 10
+#define CONNECT_RETRY_MS 250
 
 /* ---- the directory and the user ---------------------------------------------------------------------------------- */
+
+/* A child of the previous agent holds the lock until it has become a runner. */
+static bool lock_directory(int fd) {
+    for (int tries = 1; flock(fd, LOCK_EX | LOCK_NB) != 0; tries++) {
+        if (tries == LOCK_TRIES) {
+            return false;
+        }
+        (void)poll(NULL, 0, LOCK_RETRY_MS);
+    }
+    return true;
+}
 
 static bool open_directory(struct site *site, const char *dir) {
     char path[PATH_MAX];
@@ -36,7 +51,7 @@ static bool open_directory(struct site *site, const char *dir) {
     }
     if (snprintf(site->dir, sizeof(site->dir), "%s", path) >= (int)sizeof(site->dir)) {
         cli_error("agent: the path of the directory %s is too long; choose another with --dir", dir);
-    } else if (flock(site->dir_fd, LOCK_EX | LOCK_NB) != 0) {
+    } else if (!lock_directory(site->dir_fd)) {
         cli_error("agent: another agent is using %s; give each agent its own --dir", path);
     } else if (!site->account.is_own && account_controls(&site->account, path)) {
         cli_error("agent: the user %s can change %s or a directory above it; choose a --dir that only root can change",
@@ -83,39 +98,32 @@ static bool check_account(const struct site *site, const struct agent_options *o
 
 /* ---- leftovers of an earlier agent ------------------------------------------------------------------------------- */
 
-/* Without a handle this only kills, which must not wait for the swarm. */
 static void sweep(const struct site *site, struct shoal *s) {
-    const int fd = openat(site->attempts_fd, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    DIR *dir = fd >= 0 ? fdopendir(fd) : NULL;
-    for (const struct dirent *e; dir && (e = readdir(dir));) {
-        struct workspace w;
-        workspace_init(&w, site, strtoull(e->d_name, NULL, 16));
-        if (strcmp(w.name, e->d_name) != 0) {
-            continue;
-        }
-        if (!s) {
-            site_log("info", "ending the attempt in %s, which an earlier agent has left", w.path);
-        }
-        workspace_reclaim(&w);
-        if (s && grant_revoke(s, &w)) {
+    DIR *dir = workspace_list(site);
+    for (struct workspace w; workspace_next(dir, site, &w);) {
+        w.fd = workspace_open_directory(&w);
+        if (w.fd >= 0 && flock(w.fd, LOCK_EX | LOCK_NB) == 0 && grant_revoke(s, &w)) {
             workspace_remove(&w);
-        } else if (w.fd >= 0) {
-            close(w.fd);
         }
-    }
-    if (dir) {
-        closedir(dir);
+        sys_close(w.fd);
     }
 }
 
 /* The name is random, so after a reboot the recorded path cannot belong to another program. */
+static void find_cgroup(struct site *site) {
+    (void)(readlinkat(site->dir_fd, CGROUP_RECORD, site->cgroup, sizeof(site->cgroup) - 1) > 0);
+    if (!strstr(site->cgroup, "/" CGROUP_PREFIX) || access(site->cgroup, F_OK) != 0) {
+        site->cgroup[0] = '\0';
+    }
+}
+
+/* The old cgroup also stays if the agent is inside it, after a restart in place. */
 static void replace_cgroup(struct site *site) {
     char name[sizeof(CGROUP_PREFIX) + 16];
     uint64_t unique;
-    (void)(readlinkat(site->dir_fd, CGROUP_RECORD, site->cgroup, sizeof(site->cgroup) - 1) > 0);
-    sweep(site, NULL);
-    if (strstr(site->cgroup, "/" CGROUP_PREFIX)) {
-        cgroup_remove(site->cgroup);
+    cgroup_remove(site->cgroup);
+    if (access(site->cgroup, F_OK) == 0) {
+        return;
     }
     (void)unlinkat(site->dir_fd, CGROUP_RECORD, 0);
     CHECK(getrandom(&unique, sizeof(unique), 0) == sizeof(unique));
@@ -125,7 +133,6 @@ static void replace_cgroup(struct site *site) {
         cgroup_remove(site->cgroup);
         site->cgroup[0] = '\0';
     }
-    site->controllers = cgroup_delegate(site->cgroup);
 }
 
 /* ---- features ---------------------------------------------------------------------------------------------------- */
@@ -134,15 +141,16 @@ static void replace_cgroup(struct site *site) {
 static bool probe(const struct site *site, bool sandbox, char message[JOB_MESSAGE_SIZE]) {
     static const char *const command[] = {"/bin/sh", "-c", ":", NULL};
     const struct shoal_job_spec spec = {.name = "probe"};
-    const struct shoal_attempt attempt = {.spec = &spec, .pool = "", .item = "", .token = PROBE_TOKEN};
+    const struct shoal_attempt attempt = {.spec = &spec, .pool = "", .item = ""};
     struct workspace w;
     struct launch l = {0};
-    workspace_init(&w, site, PROBE_TOKEN);
-    const bool works = workspace_create(&w, &(const struct cgroup_limits){0}, message) &&
-                       launch_init(&l, &w, &attempt, &(const struct job_settings){.sandbox = sandbox}, message) &&
+    workspace_init(&w, site, PROBE_NAME);
+    const bool works = workspace_create(&w, message) && workspace_fill(&w, &(const struct cgroup_limits){0}, message) &&
+                       launch_prepare(&l, &w, &attempt, &(const struct job_settings){.sandbox = sandbox}, message) &&
                        launch_run(&l, command, -1, -1, message);
     launch_release(&l);
-    workspace_remove(&w);
+    cgroup_remove(w.cgroup);
+    sys_close(w.fd);
     return works;
 }
 
@@ -260,20 +268,46 @@ static bool find_location(struct site *site, const struct agent_options *o, stru
     return site->host[0] != '\0';
 }
 
-int site_open(struct site *site, const struct agent_options *o, struct site_offer *out) {
-    struct shoal *s;
-    *site = (struct site){.args = o->args,
+bool site_open(struct site *site, const struct agent_options *o) {
+    *site = (struct site){.node_dir = o->args->remote ? NULL : o->args->dir,
+                          .login = o->args->swarm,
                           .name = o->name,
                           .ttl_ms = o->ttl_ms,
                           .dir_fd = -1,
                           .attempts_fd = -1,
                           .bwrap = o->bwrap,
                           .always_sandbox = o->sandbox};
-    *out = (struct site_offer){0};
     if (!account_adopt(o->user, &site->account) || !check_account(site, o) || !open_directory(site, o->dir)) {
-        return CLI_USAGE;
+        return false;
     }
-    replace_cgroup(site);
+    find_cgroup(site);
+    return true;
+}
+
+/* An agent that exited now would abandon its runners. */
+static void await_swarm(const struct site *site) {
+    struct shoal *s;
+    int rc;
+    while (site_connect(site, &s) == 0) {
+        rc = shoal_finish(shoal_connect(s));
+        shoal_close(s);
+        if (rc == 0 || !shoal_status_is_transient(rc)) {
+            return;
+        }
+        site_log("warning", "waiting for a node: %s", shoal_status_text(rc));
+        (void)poll(NULL, 0, CONNECT_RETRY_MS);
+    }
+}
+
+int site_survey(struct site *site, const struct agent_options *o, bool has_runners, struct site_offer *out) {
+    struct shoal *s;
+    *out = (struct site_offer){0};
+    if (has_runners) {
+        await_swarm(site);
+    } else {
+        replace_cgroup(site);
+    }
+    site->controllers = cgroup_delegate(site->cgroup);
     int exit_code = cli_connect(o->args, &(const struct cli_connect_params){.no_thread = true}, -1, &s);
     if (exit_code == CLI_DONE) {
         sweep(site, s);
@@ -284,8 +318,8 @@ int site_open(struct site *site, const struct agent_options *o, struct site_offe
     return exit_code;
 }
 
-void site_close(struct site *site) {
-    cgroup_remove(site->cgroup);
+void site_close(struct site *site, bool has_runners) {
+    cgroup_remove(has_runners ? "" : site->cgroup);
     sys_close(site->attempts_fd);
     sys_close(site->dir_fd);
 }

@@ -11,6 +11,7 @@
 #include "cli/jobs/output_check.h"
 
 #define STATE_ARCHIVE "state.tar"
+#define UPLOAD_TRIES 3
 #define UPLOAD_BLOCK_SIZE ((size_t)128 * 1024)
 
 static const struct shoal_job_pin unpinned;
@@ -122,15 +123,17 @@ static bool upload(struct shoal *s, int fd, const char *name, const char *label,
     if (fstat(fd, &st) != 0) {
         return job_fail(message, "cannot read %.120s: %s", label, strerror(errno));
     }
-    struct shoal_op *op = shoal_put(
-        s, name, SHOAL_OPTIONS(shoal_change_options, .expected_size = (uint64_t)st.st_size, .rewindable = true));
-    do {
-        rc = send_content(op, fd, st.st_size, &error);
-    } while (rc == SHOAL_REWIND);
+    int tries = 0;
+    do { /* the library repeats no put that may have succeeded, but only this attempt writes the name */
+        struct shoal_op *op = shoal_put(
+            s, name, SHOAL_OPTIONS(shoal_change_options, .expected_size = (uint64_t)st.st_size, .rewindable = true));
+        while ((rc = send_content(op, fd, st.st_size, &error)) == SHOAL_REWIND) {
+        }
+        shoal_op_free(op);
+    } while (error == 0 && shoal_status_is_transient(rc) && ++tries < UPLOAD_TRIES);
     if (rc != 0) {
         (void)job_fail(message, "cannot store %.60s: %s", label, error ? strerror(error) : shoal_status_text(rc));
     }
-    shoal_op_free(op);
     return rc == 0;
 }
 

@@ -3,7 +3,6 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -11,6 +10,7 @@
 #include <unistd.h>
 
 #include "cli/tree/safe_path.h"
+#include "crypto/check.h"
 #include "node/system/system.h"
 
 #define WORK_PATH_SIZE (SHOAL_NAME_MAX + 8)
@@ -18,9 +18,9 @@
 
 const char *const workspace_job_directories[] = {"work", "state", "tmp", NULL};
 
-void workspace_init(struct workspace *w, const struct site *site, uint64_t token) {
+void workspace_init(struct workspace *w, const struct site *site, const char *name) {
     *w = (struct workspace){.site = site, .fd = -1};
-    (void)snprintf(w->name, sizeof(w->name), "%016" PRIx64, token);
+    (void)snprintf(w->name, sizeof(w->name), "%s", name);
     (void)snprintf(w->path, sizeof(w->path), "%s/attempts/%s", site->dir, w->name);
     if (site->cgroup[0] != '\0') {
         (void)snprintf(w->cgroup, sizeof(w->cgroup), "%s/%s", site->cgroup, w->name);
@@ -31,36 +31,56 @@ static int open_directory(int at, const char *name) {
     return openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
 }
 
-bool workspace_create(struct workspace *w, const struct cgroup_limits *limits, char message[JOB_MESSAGE_SIZE]) {
+DIR *workspace_list(const struct site *site) {
+    const int fd = open_directory(site->attempts_fd, ".");
+    DIR *listing = fd >= 0 ? fdopendir(fd) : NULL;
+    CHECK(listing);
+    return listing;
+}
+
+bool workspace_next(DIR *listing, const struct site *site, struct workspace *out) {
+    for (const struct dirent *e; (e = readdir(listing));) {
+        if (strlen(e->d_name) == WORKSPACE_NAME_SIZE - 1 && e->d_name[strspn(e->d_name, "0123456789abcdef")] == '\0') {
+            workspace_init(out, site, e->d_name);
+            return true;
+        }
+    }
+    closedir(listing);
+    return false;
+}
+
+bool workspace_create(struct workspace *w, char message[JOB_MESSAGE_SIZE]) {
+    return (sys_make_directory(w->site->attempts_fd, w->name, 0711) &&
+            (w->fd = open_directory(w->site->attempts_fd, w->name)) >= 0 && flock(w->fd, LOCK_EX) == 0) ||
+           job_fail(message, "cannot create a directory in %s/attempts: %s", w->site->dir, strerror(errno));
+}
+
+bool workspace_fill(const struct workspace *w, const struct cgroup_limits *limits, char message[JOB_MESSAGE_SIZE]) {
     const struct job_account *a = &w->site->account;
-    bool made = mkdirat(w->site->attempts_fd, w->name, 0711) == 0 &&
-                (w->fd = open_directory(w->site->attempts_fd, w->name)) >= 0 && flock(w->fd, LOCK_EX) == 0;
-    for (const char *const *name = workspace_job_directories; made && *name; name++) {
-        made = mkdirat(w->fd, *name, 0700) == 0 &&
-               (a->is_own || fchownat(w->fd, *name, a->uid, a->gid, AT_SYMLINK_NOFOLLOW) == 0);
+    for (const char *const *name = workspace_job_directories; *name; name++) {
+        if (!sys_make_directory(w->fd, *name, 0700) ||
+            (!a->is_own && fchownat(w->fd, *name, a->uid, a->gid, AT_SYMLINK_NOFOLLOW) != 0)) {
+            return job_fail(message, "cannot create %s/%s: %s", w->path, *name, strerror(errno));
+        }
     }
-    if (!made) {
-        return job_fail(message, "cannot create %s: %s", w->path, strerror(errno));
-    }
-    if (w->cgroup[0] != '\0' && mkdir(w->cgroup, 0755) != 0) {
+    if (w->cgroup[0] != '\0' && !sys_make_directory(AT_FDCWD, w->cgroup, 0755)) {
         return job_fail(message, "cannot create the cgroup %s: %s", w->cgroup, strerror(errno));
     }
     const char *setting = cgroup_limit(w->cgroup, limits);
     return !setting || job_fail(message, "cannot enforce the limit %s: %s", setting, strerror(errno));
 }
 
-void workspace_reclaim(struct workspace *w) {
-    w->fd = open_directory(w->site->attempts_fd, w->name);
+int workspace_open_directory(const struct workspace *w) {
+    return open_directory(w->site->attempts_fd, w->name);
+}
+
+void workspace_reclaim(const struct workspace *w) {
     (void)cgroup_kill(w->cgroup);
-    while (w->fd >= 0 && flock(w->fd, LOCK_EX) != 0 && errno == EINTR) {
+    while (flock(w->fd, LOCK_EX) != 0 && errno == EINTR) {
     }
     if (cgroup_kill(w->cgroup)) {
         cgroup_wait_empty(w->cgroup);
     }
-}
-
-void workspace_unlock(const struct workspace *w) {
-    (void)flock(w->fd, LOCK_UN);
 }
 
 /* ---- removing ---------------------------------------------------------------------------------------------------- */
@@ -96,12 +116,22 @@ static bool remove_entries(int top, int at, const char *name, unsigned depth) {
     return changed;
 }
 
-static void remove_job_directory(const struct workspace *w, const char *name) {
-    for (bool changed = true; changed && unlinkat(w->fd, name, AT_REMOVEDIR) != 0 && errno != ENOENT;) {
+static bool remove_job_directory(const struct workspace *w, const char *name) {
+    bool changed = true;
+    while (changed && unlinkat(w->fd, name, AT_REMOVEDIR) != 0 && errno != ENOENT) {
         account_enter(&w->site->account);
         changed = remove_entries(-1, w->fd, name, 0);
         account_leave(&w->site->account);
     }
+    return changed;
+}
+
+bool workspace_clear(const struct workspace *w) {
+    bool cleared = true;
+    for (const char *const *name = workspace_job_directories; *name; name++) {
+        cleared &= remove_job_directory(w, *name);
+    }
+    return cleared;
 }
 
 void workspace_remove(struct workspace *w) {
@@ -109,9 +139,7 @@ void workspace_remove(struct workspace *w) {
     if (w->fd < 0) {
         return;
     }
-    for (const char *const *name = workspace_job_directories; *name; name++) {
-        remove_job_directory(w, *name);
-    }
+    (void)workspace_clear(w);
     DIR *dir = fdopendir(w->fd);
     for (const struct dirent *e; dir && (e = readdir(dir));) {
         (void)unlinkat(w->fd, e->d_name, 0);

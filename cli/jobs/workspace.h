@@ -1,12 +1,15 @@
-/* The directory and the cgroup of one attempt, both named after its token.
+/* The directory and the cgroup of a runner. Both have a random name.
  *
- *     attempts/TOKEN/    the agent's; locked with flock(2) for as long as a process of the attempt can exist
- *         work/          the job's current directory and $HOME
+ *     attempts/NAME/     the agent's; locked with flock(2) for as long as a process of the runner can exist
+ *         work/          the job's current directory and $HOME; this and the next two are new for each attempt
  *         state/ tmp/    $SHOAL_STATE and $TMPDIR
  *
- * The agent stores no process ids, so it can never signal a stranger that has inherited one. */
+ * slot.h lists its other entries. The agent stores no process ids, so it can never signal a stranger that has inherited
+ * one. */
 #ifndef SHOAL_JOB_WORKSPACE_H
 #define SHOAL_JOB_WORKSPACE_H
+
+#include <dirent.h>
 
 #include "cli/jobs/site.h"
 
@@ -22,13 +25,20 @@ struct workspace {
 
 extern const char *const workspace_job_directories[]; /* those that the job can write; it ends with NULL */
 
-void workspace_init(struct workspace *w, const struct site *site, uint64_t token);
-/* Creates and locks it. Returns false with a message; call workspace_remove in any case. */
-bool workspace_create(struct workspace *w, const struct cgroup_limits *limits, char message[JOB_MESSAGE_SIZE]);
-/* Opens one that a dead runner has left, kills its processes and waits until they are gone. */
-void workspace_reclaim(struct workspace *w);
-/* Declares that the attempt starts no further process. */
-void workspace_unlock(const struct workspace *w);
+void workspace_init(struct workspace *w, const struct site *site, const char *name);
+/* Lists the workspaces. workspace_next initializes the next one, or closes the listing and returns false. */
+DIR *workspace_list(const struct site *site);
+bool workspace_next(DIR *listing, const struct site *site, struct workspace *out);
+/* Creates the directory unless it exists, and locks it. Returns false with a message. */
+bool workspace_create(struct workspace *w, char message[JOB_MESSAGE_SIZE]);
+/* Creates the directories and the cgroup of an attempt. Returns false with a message. */
+bool workspace_fill(const struct workspace *w, const struct cgroup_limits *limits, char message[JOB_MESSAGE_SIZE]);
+/* Removes those directories. Returns false if something remains. */
+bool workspace_clear(const struct workspace *w);
+/* Returns a new descriptor of the directory, or -1 with errno. */
+int workspace_open_directory(const struct workspace *w);
+/* Kills the processes of an open one that a dead runner has left, waits until they are gone, and locks it. */
+void workspace_reclaim(const struct workspace *w);
 void workspace_remove(struct workspace *w);
 
 /* The next two act as the job's user below work/, and follow no symbolic link. */

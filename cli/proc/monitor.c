@@ -5,6 +5,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -27,14 +28,15 @@
 
 struct command_monitor {
     const struct supervisor_params *params;
-    char cgroup[CGROUP_PATH_SIZE]; /* that contains only the command, or "" */
+    const struct monitor_command *next; /* NULL without a series */
+    char cgroup[CGROUP_PATH_SIZE];      /* that contains only the command, or "" */
     int socket_fd, signal_fd, timer_fd;
     int start_fd;     /* an eventfd that lets the command start */
     int *start_error; /* shared with the command until it execs */
     pid_t command, group;
     pid_t own_group; /* `group` if it is not the caller's, otherwise 0 */
     struct supervisor_deadline deadline;
-    uint64_t grace_end_ms;
+    uint64_t grace_end_ms, linger_end_ms;
     bool exited;      /* the command was reaped */
     bool terminating; /* SIGTERM was sent */
     bool orphaned;    /* the caller is gone */
@@ -89,18 +91,22 @@ static bool has_terminal(void) {
     return fd >= 0;
 }
 
-static bool start_command(struct command_monitor *m) {
-    const pid_t self = getpid();
-    const bool shares_group = has_terminal();
-    bool in_cgroup;
+static bool open_monitor(struct command_monitor *m) {
     sigset_t exits;
     CHECK(sigemptyset(&exits) == 0 && sigaddset(&exits, SIGCHLD) == 0);
     m->signal_fd = signalfd(-1, &exits, SFD_CLOEXEC | SFD_NONBLOCK);
     m->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC);
-    m->start_fd = eventfd(0, EFD_CLOEXEC);
     m->start_error = mmap(NULL, sizeof(int), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (m->signal_fd < 0 || m->timer_fd < 0 || m->start_fd < 0 || m->start_error == MAP_FAILED ||
-        prctl(PR_SET_CHILD_SUBREAPER, 1) != 0) {
+    return m->signal_fd >= 0 && m->timer_fd >= 0 && m->start_error != MAP_FAILED &&
+           prctl(PR_SET_CHILD_SUBREAPER, 1) == 0;
+}
+
+static bool start_command(struct command_monitor *m) {
+    const pid_t self = getpid();
+    const bool is_detached = getsid(0) == self, shares_group = !is_detached && has_terminal();
+    bool in_cgroup;
+    m->start_fd = eventfd(0, EFD_CLOEXEC);
+    if (m->start_fd < 0) {
         return false;
     }
     m->command = cgroup_fork(m->params->confinement ? m->params->confinement->cgroup : m->cgroup, &in_cgroup);
@@ -117,7 +123,7 @@ static bool start_command(struct command_monitor *m) {
     }
     /* A signal to the caller's process group or session must not reach the monitor. Until that is so,
      * one SIGKILL could end the monitor and the backstop, and the command's children would outlive them. */
-    CHECK(setsid() > 0 && eventfd_write(m->start_fd, 1) == 0);
+    CHECK((is_detached || setsid() > 0) && eventfd_write(m->start_fd, 1) == 0);
     /* The monitor must not hold pipes or sockets open that others wait on. */
     CHECK(dup2(m->socket_fd, STDIN_FILENO) >= 0);
     m->socket_fd = STDIN_FILENO;
@@ -195,6 +201,7 @@ static bool reap(struct command_monitor *m) {
         if (pid == m->command && !m->exited) {
             m->exited = true;
             m->result.status = status;
+            m->linger_end_ms = sys_boot_ms() + m->params->linger_ms;
             int signal = process_exit_code(status) - 128;
             if (is_interrupt(signal)) {
                 terminate_uninterrupted(m, signal);
@@ -229,10 +236,12 @@ static bool supervise(struct command_monitor *m) {
         if (m->result.cut_short && !m->terminating) {
             terminate(m, (struct descendants_filter){0}, SUPERVISOR_NEVER);
         }
-        if (m->exited && !m->terminating && m->params->background != SUPERVISOR_WAIT) {
+        const bool lingers = m->exited && !m->terminating && m->params->background != SUPERVISOR_WAIT;
+        if (lingers && sys_boot_ms() >= m->linger_end_ms) {
             return m->params->background == SUPERVISOR_KILL;
         }
-        if (!sleep_until(m, m->result.cut_short ? kill_ms : earlier(kill_ms, m->deadline.term_ms))) {
+        const uint64_t wake_ms = lingers ? earlier(kill_ms, m->linger_end_ms) : kill_ms;
+        if (!sleep_until(m, m->result.cut_short ? wake_ms : earlier(wake_ms, m->deadline.term_ms))) {
             m->result.cut_short = true;
             return true;
         }
@@ -256,23 +265,72 @@ static void release_cgroup(const struct command_monitor *m) {
     }
 }
 
-static _Noreturn void run_monitor(struct command_monitor *m) {
+static void run_to_end(struct command_monitor *m) {
     if (!start_command(m)) {
         fail_to_start(m->socket_fd);
     }
-    if (supervise(m)) {
+    m->result.killed = supervise(m);
+    if (m->result.killed) {
         (void)cgroup_kill(m->cgroup);
         descendants_kill(m->own_group, m->exited ? 0 : m->command, &m->result.status);
     }
     release_cgroup(m);
     m->result.start_error = *m->start_error;
     (void)send(m->socket_fd, &m->result, sizeof(m->result), MSG_NOSIGNAL); /* the caller may be gone */
+}
+
+/* Skips late requests for the previous command. Returns false at the end of the series. The descriptors arrive in
+ * rising order above 0, so the command can move them to 0, 1 and 2 in turn. */
+static bool receive_next(struct command_monitor *m, struct supervisor_params *p, struct confinement *c) {
+    struct monitor_request r;
+    union monitor_control control;
+    struct msghdr message = {.msg_iov = &(struct iovec){&r, sizeof(r)}, .msg_iovlen = 1, .msg_control = &control};
+    int fds[MONITOR_FDS] = {0};
+    do {
+        message.msg_controllen = sizeof(control);
+        if (recvmsg(m->socket_fd, &message, MSG_CMSG_CLOEXEC) != (ssize_t)sizeof(r) ||
+            (message.msg_flags & MSG_CTRUNC)) {
+            return false;
+        }
+    } while (message.msg_controllen == 0);
+    memcpy(fds, control.bytes + CMSG_LEN(0), control.header.cmsg_len - CMSG_LEN(0));
+    memcpy(p->stdio, fds, sizeof(p->stdio));
+    p->argv = m->next->argv;
+    c->environment = m->next->environment;
+    c->wrapper = m->next->wrapper;
+    c->private_arguments = m->next->private_arguments;
+    c->report_fd = fds[MONITOR_REPORT];
+    c->namespaces = (struct namespaces){fds[MONITOR_MOUNT], fds[MONITOR_USER]};
+    m->deadline = r.deadline;
+    m->grace_end_ms = SUPERVISOR_NEVER;
+    m->exited = m->terminating = false;
+    m->result = (struct supervisor_result){0};
+    return true;
+}
+
+static _Noreturn void run_monitor(struct command_monitor *m) {
+    if (!open_monitor(m)) {
+        fail_to_start(m->socket_fd);
+    }
+    run_to_end(m);
+    if (m->next) {
+        struct supervisor_params params = *m->params;
+        struct confinement confinement = *params.confinement;
+        params.confinement = &confinement;
+        m->params = &params;
+        while (monitor_continues(&m->result) && receive_next(m, &params, &confinement)) {
+            run_to_end(m);
+        }
+    }
     _exit(0);
 }
 
-void monitor_run(int socket_fd, const struct supervisor_params *params) {
-    struct command_monitor m = {
-        .params = params, .socket_fd = socket_fd, .deadline = params->deadline, .grace_end_ms = SUPERVISOR_NEVER};
+void monitor_run(int socket_fd, const struct supervisor_params *params, const struct monitor_command *next) {
+    struct command_monitor m = {.params = params,
+                                .next = next,
+                                .socket_fd = socket_fd,
+                                .deadline = params->deadline,
+                                .grace_end_ms = SUPERVISOR_NEVER};
     int status = -1;
     CHECK(signal(SIGCHLD, SIG_DFL) != SIG_ERR);
     /* Under a name of their own, both processes survive 'killall shoal' for long enough to stop the command. */

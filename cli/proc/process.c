@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/auxv.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
@@ -43,6 +44,10 @@ const char *process_exec_error(const char *program, int error) {
     }
     return head[strcspn(head, "\r\n")] == '\r' ? "the script has Windows line endings (CRLF); convert them to LF"
                                                : "the interpreter in its #! line is missing";
+}
+
+const char *process_program(void) {
+    return (const char *)getauxval(AT_EXECFN); // NOLINT(performance-no-int-to-ptr)
 }
 
 bool process_has_proc(void) {

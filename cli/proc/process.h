@@ -16,6 +16,8 @@ struct process_info {
 int process_exit_code(int status);
 /* Describes a failure of execvp(3). ENOENT also has causes other than a missing program, which this names. */
 const char *process_exec_error(const char *program, int error);
+/* The path by which this program was executed. */
+const char *process_program(void);
 /* Whether /proc is mounted and shows this PID namespace. */
 bool process_has_proc(void);
 /* Reads /proc/PID/stat. Returns false if the process is not visible there. */

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -10,7 +12,48 @@
 #include "cli/proc/monitor_internal.h"
 #include "crypto/check.h"
 
-int supervisor_start(struct supervisor *s, const struct supervisor_params *params) {
+/* Sets *used beyond the text if the list does not fit. */
+static char **share_words(struct monitor_command *next, size_t *used, char *const *words) {
+    size_t count = 0, size = sizeof(*words);
+    for (; words && words[count]; count++) {
+        size += sizeof(*words) + strlen(words[count]) + 1;
+    }
+    const size_t start = *used;
+    *used += size + (sizeof(*words) - size % sizeof(*words));
+    if (!words || *used > sizeof(next->text)) {
+        return NULL;
+    }
+    char **copy = (char **)(next->text + start), *at = (char *)(copy + count + 1);
+    for (size_t i = 0; i < count; i++) {
+        copy[i] = at;
+        at = mempcpy(at, words[i], strlen(words[i]) + 1);
+    }
+    copy[count] = NULL;
+    return copy;
+}
+
+static bool continue_series(const struct supervisor *s, const struct supervisor_params *p) {
+    const struct confinement *c = p->confinement;
+    const int fds[MONITOR_FDS] = {p->stdio[0],          p->stdio[1], p->stdio[2], c->report_fd, c->namespaces.mount_fd,
+                                  c->namespaces.user_fd};
+    const size_t size = c->namespaces.mount_fd ? sizeof(fds) : MONITOR_MOUNT * sizeof(int);
+    struct monitor_request r = {.deadline = p->deadline};
+    union monitor_control control = {.bytes = {0}};
+    const struct msghdr m = {.msg_iov = &(struct iovec){&r, sizeof(r)},
+                             .msg_iovlen = 1,
+                             .msg_control = &control,
+                             .msg_controllen = CMSG_SPACE(size)};
+    size_t used = 0;
+    s->next->argv = share_words(s->next, &used, p->argv);
+    s->next->environment = share_words(s->next, &used, c->environment);
+    s->next->wrapper = share_words(s->next, &used, c->wrapper);
+    s->next->private_arguments = share_words(s->next, &used, c->private_arguments);
+    control.header = (struct cmsghdr){.cmsg_len = CMSG_LEN(size), .cmsg_level = SOL_SOCKET, .cmsg_type = SCM_RIGHTS};
+    memcpy(control.bytes + CMSG_LEN(0), fds, size);
+    return used <= sizeof(s->next->text) && sendmsg(s->fd, &m, MSG_NOSIGNAL) > 0;
+}
+
+static int start_processes(struct supervisor *s, const struct supervisor_params *params, struct monitor_command *next) {
     int ends[2];
     sigset_t all, before;
     CHECK(params->argv || params->function);
@@ -23,7 +66,7 @@ int supervisor_start(struct supervisor *s, const struct supervisor_params *param
     int error = errno;
     if (backstop == 0) {
         close(ends[0]);
-        monitor_run(ends[1], params);
+        monitor_run(ends[1], params, next);
     }
     CHECK(sigprocmask(SIG_SETMASK, &before, NULL) == 0);
     close(ends[1]);
@@ -32,8 +75,40 @@ int supervisor_start(struct supervisor *s, const struct supervisor_params *param
         errno = error;
         return -1;
     }
-    *s = (struct supervisor){.fd = ends[0], .backstop = backstop};
+    *s = (struct supervisor){.fd = ends[0], .backstop = backstop, .next = next};
     return 0;
+}
+
+int supervisor_start(struct supervisor *s, const struct supervisor_params *params) {
+    if (!params->in_series) {
+        return start_processes(s, params, NULL);
+    }
+    CHECK(params->argv && params->confinement && params->confinement->report_fd != 0);
+    s->result = (struct supervisor_result){0};
+    if (s->next && continue_series(s, params)) {
+        return 0;
+    }
+    supervisor_end_series(s);
+    struct monitor_command *next =
+        mmap(NULL, sizeof(*next), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    const int rc = next == MAP_FAILED ? -1 : start_processes(s, params, next);
+    CHECK(rc == 0 || next == MAP_FAILED || munmap(next, sizeof(*next)) == 0);
+    return rc;
+}
+
+static void release(struct supervisor *s) {
+    (void)shutdown(s->fd, SHUT_WR);
+    while (waitpid(s->backstop, NULL, 0) < 0 && errno == EINTR) {
+    }
+    close(s->fd);
+    CHECK(!s->next || munmap(s->next, sizeof(*s->next)) == 0);
+    *s = (struct supervisor){.fd = -1, .result = s->result};
+}
+
+void supervisor_end_series(struct supervisor *s) {
+    if (s->next) {
+        release(s);
+    }
 }
 
 /* A request fails only if the monitor has finished or is killing everything, so it no longer matters. */
@@ -60,9 +135,7 @@ void supervisor_wait(struct supervisor *s) {
     if (size != (ssize_t)sizeof(s->result)) {
         s->result = (struct supervisor_result){.status = W_EXITCODE(0, SIGKILL), .cut_short = true};
     }
-    while (waitpid(s->backstop, NULL, 0) < 0 && errno == EINTR) {
+    if (!s->next || !monitor_continues(&s->result)) {
+        release(s);
     }
-    close(s->fd);
-    s->fd = -1;
-    s->backstop = 0;
 }

@@ -6,6 +6,6 @@ if [ -z "${SHOAL_TEST_ISOLATED:-}" ]; then
         echo 'skip: namespaces need root'
         exit 77
     }
-    SHOAL_TEST_ISOLATED=1 exec unshare --mount --net sh "$0"
+    SHOAL_TEST_ISOLATED=1 exec unshare --mount --net sh "$0" "$@"
 fi
 ip link set lo up || exit 1

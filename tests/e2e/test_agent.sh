@@ -47,6 +47,7 @@ chmod 755 bwrap
 on_machine_of() {
     shift
     trap '' USR2
+    ulimit -Sn "$(ulimit -Hn)"
     LEAKED=1 exec "$@" 7<trust
 }
 start_agent ant --bwrap "$work/bwrap"
@@ -65,6 +66,8 @@ prints '0\n1\n2\n3\n' # the last is that of ls
 echo word >word
 expect 0 "which it can open by name" job 'cat /dev/stdin >/dev/stdout; : >/dev/stderr' <word
 prints 'word\n'
+expect 0 "a limit on descriptors that suits select(2)" job 'ulimit -Sn; ulimit -Hn'
+prints "1024\n$(ulimit -Hn)\n"
 expect 0 "a clean environment" "$SHOAL" run --env SHOAL_RANK=7 --env LANG=C --port web -- env
 [ "$(grep -v '^SHOAL_' stdout | cut -d = -f 1 | sort | xargs)" = 'HOME LANG PATH PORT TMPDIR USER' ] &&
     [ "$(grep -E '^(LANG|SHOAL_(RANK|COUNT|DATA))=' stdout | sort | xargs)" = 'LANG=C SHOAL_COUNT=1 SHOAL_RANK=0' ] &&
@@ -72,7 +75,7 @@ expect 0 "a clean environment" "$SHOAL" run --env SHOAL_RANK=7 --env LANG=C --po
 cp "$SHOAL" "$shared/shoal"
 [ -s 1/identity ] || fail "the node has no key file"
 expect 0 "the node's key and socket are out of reach" job '! cat "$1/../1/identity" && ! "$1/shoal" ls -d "$1/../1"'
-expect 0 "a process that outlives the command" job 'exec 9>"$1/left"; flock 9; setsid sleep 600 >/dev/null 2>&1 &'
+expect 0 "a process that outlives the command" job --grace 100ms 'exec 9>"$1/left"; flock 9; setsid sleep 600 >/dev/null 2>&1 &'
 flock -n 9 9<"$shared/left" || fail "that process still runs"
 refused 137 'timeout' "--timeout, and a job that ignores the signal" \
     job --timeout 1s --grace 100ms 'trap "" TERM; sleep 600'
@@ -90,6 +93,15 @@ refused 1 'symbolic link' "an output below a link" job --out res/key 'rmdir res;
 refused 1 'not a regular file' "an output that is a pipe" job --out res/key 'mkfifo res/key'
 refused 1 'Permission denied' "an output that the job cannot read" job --out res/key 'touch res/key; chmod 0 res/key'
 [ -z "$("$SHOAL" ls res/ 2>/dev/null)" ] || fail "such an output was published"
+expect 0 "a writer that outlives the command" job --out res/late '{ echo one; sleep 0.3; echo two; } >res/late &'
+[ "$("$SHOAL" cat res/late | xargs)" = 'one two' ] || fail "its output is truncated"
+refused 1 'may be incomplete' "a writer that must be killed" job --grace 100ms --out res/cut 'sleep 600 >res/cut &'
+! "$SHOAL" stat res/cut >/dev/null 2>&1 || fail "its output was published"
+seq 20 >list
+expect 0 "the tasks of a list" "$SHOAL" run --each list -- sh -c \
+    'echo "$1$(ls -A . "$TMPDIR" | grep left) $SHOAL_ITEM $PPID" && touch left "$TMPDIR/left" && chmod 0 .' sh {}
+[ "$(cut -d ' ' -f 1,2 stdout)" = "$(paste -d ' ' list list)" ] || fail "a task sees an earlier one: $(cat stdout)"
+[ "$(cut -d ' ' -f 3 stdout | sort -u | wc -l)" -lt 20 ] || fail "no runner has taken a second task"
 mkdir -m 777 "$shared/kept" && touch "$shared/kept/file"
 expect 0 "a job leaves links, and deep and closed directories" \
     job 'ln -s "$1/kept" link; mkdir -p "$(seq -s / 150)" closed/inner; chmod 0 closed/inner closed .'
@@ -270,6 +282,11 @@ start_agent cat --user 54321
 expect 0 "a job cannot read its agent's credentials" job 'cat /opt/credentials /opt/public'
 prints 'public\n'
 stop_agents
+start_agent eel --user 54321 --dir /opt/eel
+has_feature sandbox || fail "an agent with --dir under /opt offers no sandbox"
+expect 0 "a sandbox with --dir under /opt" job --sandbox 'touch file; ls /opt/eel/attempts | wc -l; ! grep -s . /opt/credentials'
+prints '1\n'
+stop_agents
 chown 54321 opt
 as='setpriv --reuid 54321 --regid 54321 --clear-groups'
 start_agent dog --user 54321 --dir /opt/dog --sandbox
@@ -278,4 +295,18 @@ run job --cpus 0.1 'cat /opt/credentials /opt/dog/attempts/*/work/password /opt/
 prints 'public\n'
 ok "nor can a sandboxed job of an agent that is not root"
 release
+stop_agents
+
+# --- a machine whose /etc/resolv.conf is a link ---
+
+mkdir -p etc/upper etc/work resolver && echo 'nameserver 127.0.0.1' >resolver/conf && ln -s "..$work/resolver/conf" etc/upper/resolv.conf
+on_machine_of() {
+    shift
+    exec unshare --mount sh -c 'mount -t overlay -o "lowerdir=/etc,upperdir=$0/upper,workdir=$0/work" none /etc && exec "$@"' \
+        "$work/etc" "$@"
+}
+(on_machine_of fox true) 2>/dev/null || exit 0
+start_agent fox
+expect 0 "the sandbox shows the target of that link" job --sandbox 'cat /etc/resolv.conf'
+prints 'nameserver 127.0.0.1\n'
 stop_agents

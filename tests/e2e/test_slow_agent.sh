@@ -46,7 +46,7 @@ is_refused replayed 'replay|already|before|older'
 expect 0 "a later job" "$SHOAL" run -- true
 [ "$(cat "$shared/ran")" = honest-replayed ] || fail "these have run: $(cat "$shared/ran")"
 
-# --- no process outlives its agent ---
+# --- no process outlives its agent's lease ---
 
 # The job's processes hold a lock on $shared/NAME, and ignore the stop signal.
 hold() { # NAME [OPTION...]
@@ -70,11 +70,13 @@ await_job runner "the attempt of a killed runner does not end" '.state == "faile
 has_ended runner || fail "the attempt has ended before its processes"
 ok "a killed runner fails its attempt"
 
-hold suspended
+hold suspended --tries 2
 signal STOP "$(agent_pid ant)"
 wait_for 60 "the job of a suspended agent is killed" has_ended suspended
 signal CONT "$(agent_pid ant)"
-ok "a task ends with the lease of its suspended agent"
+await_job suspended "it does not start again, or has used a try" '.tasks[0] | .attempts == 2 and .failures == 0'
+"$SHOAL" job rm suspended >/dev/null || fail "cannot remove that job"
+ok "a task that may be repeated ends with the lease of its suspended agent"
 
 setpriv --reuid nobody --clear-groups sleep 600 &
 stranger=$! pids="$pids $!"
@@ -128,6 +130,23 @@ has_both_links() {
 }
 wait_for 30 "links in the state directory come back as links" has_both_links
 "$SHOAL" job rm web >/dev/null || fail "cannot remove the service"
+
+start_agent bee
+"$SHOAL" run --detach --name locked --movable -- sh -c 'mkdir -m 0 "$SHOAL_STATE/closed"; touch "$1/closed"; exec sleep 600' \
+    sh "$shared" >/dev/null || fail "cannot submit"
+wait_for 60 "the movable job starts" test -e "$shared/closed"
+refused 1 'without its latest state: .*tar' "a move whose state cannot be stored" "$SHOAL" job move locked --wait 60s
+"$SHOAL" job rm locked >/dev/null || fail "cannot remove that job"
+
+# This stands in for systemd.
+python3 -c 'import socket, sys
+s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); s.bind(sys.argv[1])
+while not s.recv(100).startswith(b"EXTEND_TIMEOUT_USEC="): pass' "$work/notify" &
+systemd=$! pids="$pids $!"
+wait_for 30 "the socket exists" test -S notify
+NOTIFY_SOCKET=$work/notify start_agent cat
+signal TERM "$(agent_pid cat)"
+wait_for 30 "a stopping agent extends the timeout of its unit" gone "$systemd"
 
 # --- output ---
 
