@@ -8,7 +8,7 @@
 #include "cli/backup/inodes.h"
 #include "cli/backup/listing.h"
 #include "cli/term/command.h"
-#include "cli/term/name_escape.h"
+#include "node/base/name_escape.h"
 #include "crypto/check.h"
 #include "node/base/buf.h"
 #include "node/system/system.h"

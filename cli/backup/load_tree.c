@@ -16,7 +16,7 @@
 #include "cli/backup/inodes.h"
 #include "cli/backup/load.h"
 #include "cli/term/format.h"
-#include "cli/term/name_escape.h"
+#include "node/base/name_escape.h"
 #include "crypto/check.h"
 #include "node/base/buf.h"
 

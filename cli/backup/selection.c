@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "cli/term/format.h"
-#include "cli/term/name_escape.h"
+#include "node/base/name_escape.h"
 #include "crypto/check.h"
 
 #define SCHEME "s3://"

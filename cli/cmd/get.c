@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "cli/term/interrupt.h"
-#include "cli/term/name_escape.h"
+#include "node/base/name_escape.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"
 #include "cli/tree/output.h"

@@ -7,6 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "cli/jobs/item_log.h"
 #include "cli/jobs/job_file.h"
 #include "cli/jobs/job_logs.h"
 #include "cli/jobs/job_metrics.h"
@@ -123,7 +124,7 @@ static int print_result(struct job_command *j, int exit_code) {
     return exit_code ? exit_code : cli_finish_output();
 }
 
-/* ---- key, ls, show, logs ----------------------------------------------------------------------------------------- */
+/* ---- key, ls, show, export, items, logs -------------------------------------------------------------------------- */
 
 static int job_key(struct job_command *j) {
     struct shoal_job_secret secret;
@@ -182,6 +183,14 @@ static int job_export(struct job_command *j) {
     }
     job_file_print(j->job->spec);
     return cli_finish_output();
+}
+
+static int job_items(struct job_command *j) {
+    if (j->job->spec->item_count == 0) {
+        cli_error("job %s has no list; see 'shoal job show %s'", j->name, j->name);
+        return CLI_PRECONDITION;
+    }
+    return item_log_print(j->shoal, j->view, j->job, j->args.json);
 }
 
 static int job_logs(struct job_command *j) {
@@ -488,6 +497,7 @@ static const struct job_verb {
     {"export", job_export, "pool json", true, true},
     {"ls", job_ls, "pool json all metrics", false, false},
     {"show", job_show, "pool json", true, true},
+    {"items", job_items, "pool json", true, true},
     {"logs", job_logs, "pool json follow task", true, true},
     {"wait", job_wait, "pool json wait", true, true},
     {"run", job_run, "pool json wait", true, true},
@@ -509,8 +519,8 @@ static const struct job_verb *read_arguments(struct job_command *j) {
         verb = strcmp(cli->operands[0], VERBS[i].name) == 0 ? &VERBS[i] : verb;
     }
     if (!verb) {
-        return cli_refuse(
-                   cli, "job: expected key, add, apply, export, ls, show, logs, wait, run, restart, stop, move or rm"),
+        return cli_refuse(cli, "job: expected key, add, apply, export, ls, show, items, logs, wait, run, restart, "
+                               "stop, move or rm"),
                NULL;
     }
     if (verb->has_name &&
@@ -580,7 +590,7 @@ const struct cli_command command_job = {
                 "  shoal job [-d DIR] [--json] add NAME --cron SCHEDULE [--time-zone ZONE] [OPTION...] -- COMMAND...\n"
                 "  shoal job [-d DIR] [--json] apply FILE [--wait TIME]\n"
                 "  shoal job [-d DIR] [--json] ls [--all|--metrics]\n"
-                "  shoal job [-d DIR] [--json] show|export|rm NAME\n"
+                "  shoal job [-d DIR] [--json] show|items|export|rm NAME\n"
                 "  shoal job [-d DIR] [--json] logs NAME [-f] [--task N]\n"
                 "  shoal job [-d DIR] [--json] wait|run|restart|stop NAME [--wait TIME]\n"
                 "  shoal job [-d DIR] [--json] move NAME [--task N] [--to AGENT] [--wait TIME]\n",
@@ -593,6 +603,7 @@ const struct cli_command command_job = {
         "'show' lists the tasks, and the reason of each agent that cannot take one. 'wait' returns when a\n"
         "service is ready and up to date, when a batch has finished, or after the next run of a periodic job;\n"
         "its exit status is that of 'shoal run'. 'stop' keeps the job and its logs, and 'rm' removes both.\n\n"
+        "'items' prints the job log of a list, for 'shoal run --joblog FILE --resume'.\n\n"
         "'run' starts a periodic job now, and 'restart' replaces the instances of a service one at a time.\n"
         "Both wait for the result.\n",
     .run = job_main,

@@ -10,7 +10,7 @@
 #include "cli/term/format.h"
 #include "cli/term/json.h"
 #include "cli/term/meta_args.h"
-#include "cli/term/name_escape.h"
+#include "node/base/name_escape.h"
 #include "cli/coord/lock_fence.h"
 #include "cli/term/name_args.h"
 #include "cli/term/options.h"

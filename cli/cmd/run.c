@@ -7,6 +7,7 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "cli/jobs/item_log.h"
 #include "cli/jobs/job_print.h"
 #include "cli/jobs/run_monitor.h"
 #include "cli/jobs/submit_files.h"
@@ -20,11 +21,14 @@
 #include "crypto/digest.h"
 
 #define NAME_RANDOM_BYTES 6
+#define AS_ARGUMENT "pass it as an argument: sh -c '... \"$1\" ...' sh {}"
 
 struct run_command {
     struct submit_args args;
     const char *list_path; /* NULL without --each */
-    bool nul_separated, detach, passes_stdin, no_stdin;
+    const char *log_path;  /* NULL without --joblog */
+    struct item_log log;
+    bool resumes, shows_progress, nul_separated, detach, passes_stdin, no_stdin;
     struct task_list list;
     const char **items;
     char name[SHOAL_JOB_NAME_MAX + 1];
@@ -36,24 +40,81 @@ struct run_command {
 
 /* ---- arguments --------------------------------------------------------------------------------------------------- */
 
-static bool any_has_placeholder(shoal_strings list) {
-    while (list && *list && !strstr(*list, TASK_PLACEHOLDER)) {
+/* Returns the first placeholder that only a template has, or else any, or NULL. */
+static const char *find_placeholder(const struct shoal_job_spec *spec) {
+    const shoal_strings lists[] = {spec->command, spec->inputs, spec->outputs};
+    const char *found = NULL;
+    for (size_t i = 0; i < sizeof(lists) / sizeof(lists[0]); i++) {
+        for (shoal_strings word = lists[i]; word && *word; word++) {
+            for (const char *at = *word; (at = placeholder_find(at, true, NULL)) != NULL; at++) {
+                found = found && found[1] != '}' ? found : at;
+            }
+        }
+    }
+    return found;
+}
+
+static bool any_contains(shoal_strings list, const char *text) {
+    while (list && *list && !strstr(*list, text)) {
         list++;
     }
     return list && *list;
 }
 
+/* Without --template, {.} and the like are ordinary text, as they were in release 0.3.0. */
+static int check_placeholders(struct submit_args *a) {
+    const struct shoal_job_spec *spec = &a->spec;
+    const char *found = find_placeholder(spec);
+    const bool has_item =
+        any_contains(spec->command, "{}") || any_contains(spec->inputs, "{}") || any_contains(spec->outputs, "{}");
+    if (task_reaches_shell(spec->command, (size_t)a->cli->after_dashes, a->parsed.is_template)) {
+        return cli_refuse(a->cli, "run: {} is inside a shell script, where an item would run as code; " AS_ARGUMENT);
+    }
+    if (found && found[1] != '}' && !a->parsed.is_template) {
+        cli_error("run: %s%.*s} is replaced only with --template", has_item ? "warning: " : "",
+                  (int)strcspn(found, "}"), found);
+        a->cli->exit = CLI_USAGE;
+        return has_item ? CLI_END : CLI_STOP;
+    }
+    if (!found && !has_item && !any_contains(spec->command, "SHOAL_ITEM")) {
+        cli_error("run: warning: the command has no {}, so it gets each item only in $SHOAL_ITEM");
+    }
+    return CLI_END;
+}
+
+static bool is_listed(shoal_strings list, const char *text) {
+    while (list && *list && strcmp(*list, text) != 0) {
+        list++;
+    }
+    return list && *list;
+}
+
+/* An argument that names an input or an output is a path. */
+static int check_items(struct submit_args *a, const struct task_list *list) {
+    shoal_strings command = a->spec.command;
+    bool has_warned = false;
+    for (size_t i = 0; command[i]; i++) {
+        const bool is_path = is_listed(a->spec.inputs, command[i]) || is_listed(a->spec.outputs, command[i]);
+        for (const struct task_item *item = list->items; !is_path && item < list->items + list->count; item++) {
+            const enum task_risk risk = task_risk_of(command, i, a->parsed.is_template, item->text);
+            if (risk == TASK_IS_CODE) {
+                return cli_refuse(a->cli, "run: line %zu of the list would run as code in '%.60s'; " AS_ARGUMENT,
+                                  item->line, command[i]);
+            }
+            if (risk == TASK_MAY_BE_CODE && !has_warned) {
+                cli_error(
+                    "run: warning: line %zu of the list puts special characters into '%.60s'; if that is code, make "
+                    "{} an argument of its own, or use $SHOAL_ITEM",
+                    item->line, command[i]);
+                has_warned = true;
+            }
+        }
+    }
+    return CLI_END;
+}
+
 static int read_list(struct run_command *r) {
-    struct shoal_job_spec *spec = &r->args.spec;
     char error[TASK_LIST_ERROR_SIZE];
-    if (task_reaches_shell(spec->command, (size_t)r->args.cli->after_dashes)) {
-        return cli_refuse(r->args.cli, "run: {} is inside a shell script, where an item would run as code; pass it as "
-                                       "an argument: sh -c '... \"$1\" ...' sh {}");
-    }
-    if (!any_has_placeholder(spec->command) && !any_has_placeholder(spec->inputs) &&
-        !any_has_placeholder(spec->outputs)) {
-        return cli_refuse(r->args.cli, "run: --each needs {} in the command, which each item replaces");
-    }
     const bool is_stdin = strcmp(r->list_path, "-") == 0;
     const int fd = is_stdin ? STDIN_FILENO : open(r->list_path, O_RDONLY | O_CLOEXEC);
     const bool valid = fd >= 0 && task_list_read(&r->list, fd, r->nul_separated, error);
@@ -63,11 +124,6 @@ static int read_list(struct run_command *r) {
     }
     if (fd >= 0 && !is_stdin) {
         close(fd);
-    }
-    spec->items = r->items = calloc(r->list.count + 1, sizeof(*r->items));
-    CHECK(r->items);
-    for (; spec->item_count < r->list.count; spec->item_count++) {
-        r->items[spec->item_count] = r->list.items[spec->item_count].text;
     }
     return valid ? CLI_END : CLI_STOP;
 }
@@ -92,8 +148,13 @@ static int read_arguments(struct run_command *r) {
     if (cli_parse(a->cli, r) == CLI_STOP ||
         cli_check_options(a->cli, "with --all", a->spec.all ? cli_given(a->cli, "each out movable") : 0, 0) ==
             CLI_STOP ||
-        cli_check_options(a->cli, "with --detach", r->detach ? cli_given(a->cli, "wait") : 0, 0) == CLI_STOP ||
-        cli_check_options(a->cli, "without --each", r->list_path ? 0 : cli_given(a->cli, "null"), 0) == CLI_STOP ||
+        cli_check_options(a->cli, "with --detach",
+                          r->detach ? cli_given(a->cli, r->resumes ? "wait progress" : "wait progress joblog") : 0,
+                          0) == CLI_STOP ||
+        cli_check_options(a->cli, "without --each",
+                          r->list_path ? 0 : cli_given(a->cli, "null template jobs halt joblog progress"),
+                          0) == CLI_STOP ||
+        cli_check_options(a->cli, "without --joblog", r->log_path ? 0 : cli_given(a->cli, "resume"), 0) == CLI_STOP ||
         cli_check_options(a->cli, "with --stdin", r->passes_stdin ? cli_given(a->cli, "each no-stdin") : 0, 0) ==
             CLI_STOP) {
         return CLI_STOP;
@@ -106,7 +167,9 @@ static int read_arguments(struct run_command *r) {
     if (!a->spec.name) {
         choose_name(r);
     }
-    if (submit_args_finish(a, 0) == CLI_STOP || (r->list_path && read_list(r) == CLI_STOP)) {
+    if (submit_args_finish(a, 0) == CLI_STOP ||
+        (r->list_path &&
+         (check_placeholders(a) == CLI_STOP || read_list(r) == CLI_STOP || check_items(a, &r->list) == CLI_STOP))) {
         return CLI_STOP;
     }
     return submit_files_check(a, r->list_path ? &r->list : NULL);
@@ -164,6 +227,8 @@ static int submit_and_follow(struct run_command *r, int signal_fd) {
     }
     const struct run_outcome outcome = run_monitor(&(struct run_monitor_params){.args = &r->args,
                                                                                 .list = r->list_path ? &r->list : NULL,
+                                                                                .log = r->log_path ? &r->log : NULL,
+                                                                                .shows_progress = r->shows_progress,
                                                                                 .shoal = r->shoal,
                                                                                 .view = view,
                                                                                 .submission = submission,
@@ -174,6 +239,15 @@ static int submit_and_follow(struct run_command *r, int signal_fd) {
     return outcome.exit_code != CLI_DONE || r->signal != 0 ? outcome.exit_code : cli_finish_output();
 }
 
+static void set_items(struct run_command *r) {
+    struct shoal_job_spec *spec = &r->args.spec;
+    spec->items = r->items = calloc(r->list.count + 1, sizeof(*r->items));
+    CHECK(r->items);
+    for (; spec->item_count < r->list.count; spec->item_count++) {
+        r->items[spec->item_count] = r->list.items[spec->item_count].text;
+    }
+}
+
 static int execute(struct run_command *r) {
     struct interrupt interrupt;
     if (!submit_key_load(r->args.key_path, &r->secret)) {
@@ -182,6 +256,16 @@ static int execute(struct run_command *r) {
     if (r->list_path && r->list.count == 0) {
         cli_error("run: warning: the list %s is empty, so nothing was run", r->list_path);
         return CLI_DONE;
+    }
+    if (r->log_path && !item_log_open(&r->log, r->log_path, r->resumes, &r->list)) {
+        return CLI_FAILED;
+    }
+    if (r->list_path && r->list.count == 0) {
+        cli_error("run: every item has succeeded before, so nothing was run");
+        return CLI_DONE;
+    }
+    if (r->list_path) {
+        set_items(r);
     }
     int exit_code = cli_connect(r->args.cli, NULL, -1, &r->shoal);
     exit_code = exit_code ? exit_code : submit_files_pin(&r->args, r->list_path ? &r->list : NULL, r->shoal, &r->pins);
@@ -206,7 +290,8 @@ static int execute(struct run_command *r) {
 static int run_main(struct cli_args *args) {
     struct run_command r = {0};
     submit_args_init(&r.args, args);
-    const int exit_code = read_arguments(&r) == CLI_STOP ? r.args.cli->exit : execute(&r);
+    int exit_code = read_arguments(&r) == CLI_STOP ? r.args.cli->exit : execute(&r);
+    exit_code = item_log_close(&r.log) || exit_code != CLI_DONE ? exit_code : CLI_FAILED;
     explicit_bzero(&r.secret, sizeof(r.secret));
     free(r.pins);
     free(r.items);
@@ -215,15 +300,29 @@ static int run_main(struct cli_args *args) {
     return exit_code;
 }
 
+#define SETTING CLI_FIELD(submit_read_setting, struct submit_list, struct run_command, args.settings)
+
 static const struct cli_option options[] = {
     {"all", 0, NULL, "Run COMMAND on every agent that is not draining, and prefix its lines with the agent's name.",
      CLI_FLAG(struct run_command, args.spec.all)},
     {"each", 0, "LIST",
      "Run one task for each line of the local file LIST, or of standard input for -. The line replaces {} in "
-     "COMMAND, --in and --out.",
+     "COMMAND, --in and --out, and is in $SHOAL_ITEM.",
      CLI_TEXT(struct run_command, list_path)},
     {"null", 0, NULL, "Separate the items of LIST by NUL bytes, and keep their blanks.",
      CLI_FLAG(struct run_command, nul_separated)},
+    {"template", 0, NULL,
+     "Also replace {.} with the item without its extension, {/} with its last component, {/.} with that without the "
+     "extension, {//} with its directory, and {{}} with a literal {}.",
+     SETTING},
+    {"jobs", 'j', "N", "Run at most N tasks of the list at a time, on all agents together.", SETTING},
+    {"halt", 0, NULL, "Stop the list, also its running tasks, when a task has failed.", SETTING},
+    {"joblog", 0, "FILE", "Write a line for each finished task, with its result and its item.",
+     CLI_TEXT(struct run_command, log_path)},
+    {"resume", 0, NULL, "Skip the items that have succeeded according to --joblog, and append to that file.",
+     CLI_FLAG(struct run_command, resumes)},
+    {"progress", 0, NULL, "Show the progress of the list on standard error.",
+     CLI_FLAG(struct run_command, shows_progress)},
     {CLI_INCLUDE(submit_options, struct run_command, args)},
     {"name", 0, "NAME", "Name the job (default: run- and a random suffix).",
      CLI_TEXT(struct run_command, args.spec.name)},

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/term/name_escape.h"
+#include "node/base/name_escape.h"
 #include "cli/term/parse.h"
 #include "node/base/codec.h"
 

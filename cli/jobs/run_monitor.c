@@ -11,6 +11,7 @@
 
 #include "cli/jobs/job_print.h"
 #include "cli/jobs/run_batch.h"
+#include "cli/jobs/run_progress.h"
 #include "cli/term/json.h"
 #include "crypto/check.h"
 
@@ -29,6 +30,7 @@ struct run_monitor {
     const char *name;
     struct follow follow;
     struct run_batch batch;
+    struct run_progress progress;
     struct task_reports *reports;
     struct run_outcome outcome;
     bool has_view, has_started, has_targets, explained;
@@ -199,6 +201,9 @@ static bool inspect(struct run_monitor *m, uint64_t *next_at_ms) {
     const bool finished = job_state_is_final(job->state);
     const uint64_t finished_tasks = job->succeeded + job->failed + job->lost;
     note_progress(m, job);
+    if (m->p.log) {
+        item_log_update(m->p.log, m->p.view, job);
+    }
     rc = visit_tasks(m);
     if (m->p.list) {
         rc = run_batch_print(&m->batch, &m->follow, finished_tasks, finished);
@@ -206,7 +211,11 @@ static bool inspect(struct run_monitor *m, uint64_t *next_at_ms) {
         rc = finished ? follow_finish(&m->follow) : follow_poll(&m->follow, next_at_ms);
     }
     m->outcome.finished = finished;
-    if (!logs_are_settled(m, rc, finished) || !finished) {
+    const bool has_ended = logs_are_settled(m, rc, finished) && finished;
+    if (m->p.shows_progress) {
+        run_progress_show(&m->progress, job, has_ended);
+    }
+    if (!has_ended) {
         return false;
     }
     print_summary(m, job);
@@ -254,6 +263,7 @@ static void watch(struct run_monitor *m) {
         const uint64_t now_ms = shoal_now_ms(), wait_ms = next_at_ms > now_ms ? next_at_ms - now_ms : 0;
         uint64_t revision;
         const int rc = shoal_pool_next(shoal_op_set_wait(m->p.view, wait_ms < TICK_MS ? wait_ms : TICK_MS), &revision);
+        run_progress_clear(&m->progress);
         if (rc < 0 && rc != SHOAL_ERR_ABORTED) {
             explain_departure(m, shoal_op_error(m->p.view));
             m->outcome.exit_code = CLI_UNSURE;

@@ -2,6 +2,7 @@
 #ifndef SHOAL_CLI_JOBS_RUN_MONITOR_H
 #define SHOAL_CLI_JOBS_RUN_MONITOR_H
 
+#include "cli/jobs/item_log.h"
 #include "cli/jobs/run_stdin.h"
 #include "cli/jobs/submit_args.h"
 #include "cli/jobs/task_list.h"
@@ -9,6 +10,8 @@
 struct run_monitor_params {
     const struct submit_args *args;
     const struct task_list *list; /* NULL without --each */
+    struct item_log *log;         /* NULL without --joblog */
+    bool shows_progress;
     struct shoal *shoal;
     struct shoal_op *view; /* of shoal_pool_watch */
     const struct shoal_submission *submission;

@@ -123,6 +123,24 @@ static const char *set_sandbox(struct job_settings *s, const char *value) {
     return strcmp(value, "yes") == 0 ? NULL : "expected yes";
 }
 
+static const char *set_jobs(struct job_settings *s, const char *value) {
+    uint64_t count;
+    job_settings_need(s, FEATURE_0_4);
+    return parse_count(value, 1, SHOAL_JOB_TASKS_MAX, &count) == 0 && value[strspn(value, "0123456789")] == '\0'
+               ? NULL
+               : "expected a number from 1 to 1000000";
+}
+
+static const char *set_new_flag(struct job_settings *s, const char *value) {
+    job_settings_need(s, FEATURE_0_4);
+    return strcmp(value, "yes") == 0 ? NULL : "expected yes";
+}
+
+static const char *set_template(struct job_settings *s, const char *value) {
+    s->is_template = true;
+    return set_new_flag(s, value);
+}
+
 static const char *set_stdin(struct job_settings *s, const char *value) {
     s->stdin_nonce = value;
     return strlen(value) == STDIN_NONCE_LENGTH ? NULL : "expected a nonce of 32 characters";
@@ -141,7 +159,10 @@ static bool apply(struct job_settings *s, const char *setting, char error[JOB_SE
                 {"grant", set_grant},
                 {"sandbox", set_sandbox},
                 {"stdin", set_stdin},
-                {"min-healthy", set_min_healthy}};
+                {"min-healthy", set_min_healthy},
+                {"jobs", set_jobs},
+                {"halt", set_new_flag},
+                {"template", set_template}};
     const size_t size = strcspn(setting, "=");
     const char *value = setting + size + (setting[size] == '=');
     const char *problem = "unknown setting; upgrade the agent";
@@ -163,7 +184,7 @@ bool job_path_is_safe(const char *name) {
             return false;
         }
         at += size;
-        if (*at == '\0') {
+        if (*at == '\0' || at[1] == '\0') {
             return true;
         }
     }

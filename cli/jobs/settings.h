@@ -10,6 +10,9 @@
  *     grant=PREFIX        Client credentials with write access to this prefix. Repeatable.
  *     sandbox=yes         Run under bubblewrap.
  *     min-healthy=DURATION  The submitter's record of `healthy_ms`.
+ *     jobs=NUMBER         The most tasks that run at once. The scheduler reads this setting and the next two.
+ *     halt=yes            The first failed task stops the job.
+ *     template=yes        The job has all placeholders of node/base/placeholder.h.
  *     stdin=NONCE         Pass on standard input; see stdin_stream.h. */
 #ifndef SHOAL_JOB_SETTINGS_H
 #define SHOAL_JOB_SETTINGS_H
@@ -44,7 +47,7 @@ struct job_settings {
     uint64_t check_every_ms, timeout_ms, pids; /* the last two may be 0, for no limit */
     uint64_t healthy_ms;                       /* 0: the default */
     int stop_signal;
-    bool sandbox;
+    bool sandbox, is_template;
     const char *stdin_nonce;              /* NULL without standard input */
     const char *needs[JOB_NEEDS_MAX + 1]; /* for the specification; ends with NULL */
 };
@@ -55,7 +58,7 @@ bool job_settings_parse(const struct shoal_job_spec *spec, struct job_settings *
                         char error[JOB_SETTINGS_ERROR_SIZE]);
 /* Adds a feature to `needs`, unless it is there. */
 void job_settings_need(struct job_settings *s, const char *feature);
-/* Whether a stored file's name is also a relative path that stays below a directory. */
+/* Whether the name of a stored file or directory is also a relative path that stays below a directory. */
 bool job_path_is_safe(const char *name);
 /* The path of an HTTP check, or NULL for any other check. */
 const char *job_check_path(const char *check);

@@ -100,8 +100,9 @@ static int read_cpus(const struct cli_value *v) {
 const struct cli_option submit_options[] = {
     {"on", 0, "NAME", "Use only agents with this name or label. If repeated, all must match.",
      LIST(read_selector, selector)},
-    {"in", 0, "NAME", "Fetch this stored file to the relative path NAME before the start.", LIST(read_file, inputs)},
-    {"out", 0, "NAME", "Store the file at the relative path NAME after COMMAND has succeeded.",
+    {"in", 0, "NAME", "Fetch this stored file, or the directory NAME/, to that relative path first.",
+     LIST(read_file, inputs)},
+    {"out", 0, "NAME", "Store the file at this relative path, or the directory NAME/, if COMMAND succeeds.",
      LIST(read_file, outputs)},
     {"env", 0, "NAME[=VALUE]", "Set a variable for COMMAND; without a VALUE, copy it from this shell.",
      LIST(read_variable, environment), SUBMIT_TAKES("NAME=VALUE, or the name of a variable that is set")},

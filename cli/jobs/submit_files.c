@@ -7,18 +7,32 @@
 #include "cli/jobs/input_pin.h"
 #include "cli/jobs/output_check.h"
 #include "crypto/check.h"
+#include "node/base/name_escape.h"
 
 #define STATS_IN_FLIGHT 64
 #define PLACE_SIZE 48
+#define ESCAPE_GROWTH 3 /* an escape has this many bytes */
 
 /* The files of one kind are numbered task by task. */
 static size_t file_count(const struct submit_list *names, const struct task_list *list) {
     return names->count * (list ? list->count : 1);
 }
 
-static char *file_name(const struct submit_list *names, const struct task_list *list, size_t index) {
-    return task_expand(names->items[index % names->count],
-                       list ? list->items[index / names->count].text : TASK_PLACEHOLDER);
+/* Returns the stored name, which the caller frees. `ret_is_escaped` may be NULL. */
+static char *file_name(const struct submit_args *a, const struct submit_list *names, const struct task_list *list,
+                       size_t index, bool *ret_is_escaped) {
+    struct buf path;
+    buf_init(&path, SIZE_MAX);
+    placeholder_expand(names->items[index % names->count], list ? list->items[index / names->count].text : NULL,
+                       a->parsed.is_template, &path);
+    const size_t size = ESCAPE_GROWTH * path.size + 1;
+    char *name = malloc(size);
+    CHECK(name && !path.error && name_escape_unless_text((const char *)path.bytes, name, size));
+    if (ret_is_escaped) {
+        *ret_is_escaped = strlen(name) >= path.size;
+    }
+    buf_release(&path);
+    return name;
 }
 
 /* The start of an error message about this file. */
@@ -33,11 +47,21 @@ static const char *place_of(const struct submit_list *names, const struct task_l
 
 /* ---- checking names ---------------------------------------------------------------------------------------------- */
 
+static bool is_valid(const char *name) {
+    char file[SHOAL_NAME_MAX + 2];
+    (void)snprintf(file, sizeof(file), "%s%s", name, input_is_directory(name) ? "x" : "");
+    return shoal_check_name(file, strlen(file), NULL) == 0 && job_path_is_safe(name);
+}
+
 static int check_names(struct submit_args *a, const struct submit_list *names, const struct task_list *list) {
     int rc = CLI_END;
     for (size_t i = 0; rc == CLI_END && i < file_count(names, list); i++) {
-        char place[PLACE_SIZE], *name = file_name(names, list, i);
-        if (shoal_check_name(name, strlen(name), NULL) != 0 || !job_path_is_safe(name)) {
+        bool is_escaped;
+        char place[PLACE_SIZE], *name = file_name(a, names, list, i, &is_escaped);
+        if (is_escaped || input_is_directory(name)) {
+            job_settings_need(&a->parsed, FEATURE_0_4);
+        }
+        if (!is_valid(name)) {
             rc = cli_refuse(a->cli,
                             "%s: %sinvalid name '%.200s' for --%s: use the name of a stored file, BUCKET/KEY, without "
                             "'.' or '..' as a component",
@@ -66,11 +90,13 @@ static int check_outputs_differ(struct submit_args *a, const struct task_list *l
     int rc = CLI_END;
     CHECK(outputs);
     for (size_t i = 0; i < count; i++) {
-        outputs[i] = (struct output_name){file_name(&a->outputs, list, i), list->items[i / a->outputs.count].line};
+        outputs[i] =
+            (struct output_name){file_name(a, &a->outputs, list, i, NULL), list->items[i / a->outputs.count].line};
     }
     qsort(outputs, count, sizeof(*outputs), compare_outputs);
     for (size_t i = 0; i < count; i++) {
-        if (rc == CLI_END && i + 1 < count && strcmp(outputs[i].name, outputs[i + 1].name) == 0) {
+        if (rc == CLI_END && i + 1 < count && !input_is_directory(outputs[i].name) &&
+            strcmp(outputs[i].name, outputs[i + 1].name) == 0) {
             rc = cli_refuse(a->cli,
                             "%s: lines %zu and %zu of the list both write %.200s; put {} into --out, and list each "
                             "item once",
@@ -82,7 +108,20 @@ static int check_outputs_differ(struct submit_args *a, const struct task_list *l
     return rc;
 }
 
-int submit_files_check(struct submit_args *a, const struct task_list *list) {
+/* Whether an item starts a component of a name, where its "./" would be invalid. */
+static bool starts_component(const struct submit_args *a, const struct submit_list *names) {
+    bool found = false;
+    for (size_t i = 0; i < names->count; i++) {
+        const char *at = placeholder_find(names->items[i], a->parsed.is_template, NULL);
+        found |= at && (at == names->items[i] || at[-1] == '/');
+    }
+    return found;
+}
+
+int submit_files_check(struct submit_args *a, struct task_list *list) {
+    if (list && (starts_component(a, &a->inputs) || starts_component(a, &a->outputs))) {
+        task_list_drop_dots(list);
+    }
     if (check_names(a, &a->inputs, list) == CLI_STOP || check_names(a, &a->outputs, list) == CLI_STOP) {
         return CLI_STOP;
     }
@@ -92,23 +131,45 @@ int submit_files_check(struct submit_args *a, const struct task_list *list) {
 /* ---- pinning inputs ---------------------------------------------------------------------------------------------- */
 
 /* An input without a placeholder is the same for all tasks. */
-static bool repeats_first_task(const struct submit_list *inputs, size_t index) {
-    return index >= inputs->count && !strstr(inputs->items[index % inputs->count], TASK_PLACEHOLDER);
+static bool repeats_first_task(const struct submit_args *a, size_t index) {
+    return index >= a->inputs.count &&
+           !placeholder_find(a->inputs.items[index % a->inputs.count], a->parsed.is_template, NULL);
+}
+
+static int pin_file(struct shoal *s, const char *name, struct shoal_op *stat, struct shoal_job_pin *out,
+                    char error[INPUT_ERROR_SIZE]) {
+    const struct shoal_file *file;
+    const int rc = shoal_file_info(stat, &file);
+    if (rc == 0) {
+        out->version = file->version;
+        return input_pin(s, name, file, &out->digest, error);
+    }
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        (void)snprintf(error, INPUT_ERROR_SIZE,
+                       "the input %s is not in the swarm; store it with 'shoal put', or end a directory with a slash",
+                       name);
+    } else {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "%s", shoal_op_error(stat));
+    }
+    return rc;
+}
+
+static int pin_member(void *s, const char *name, const char *path, struct shoal_digest *out,
+                      char error[INPUT_ERROR_SIZE]) {
+    struct shoal_op *stat = shoal_stat(s, name, NULL);
+    struct shoal_job_pin pin = {0};
+    const int rc = pin_file(s, name, stat, &pin, error);
+    (void)path;
+    *out = pin.digest;
+    shoal_op_free(stat);
+    return rc;
 }
 
 static int pin_one(const struct submit_args *a, const struct task_list *list, struct shoal *s, size_t index,
                    struct shoal_op *stat, struct shoal_job_pin *out) {
-    char error[INPUT_ERROR_SIZE], place[PLACE_SIZE], *name = file_name(&a->inputs, list, index);
-    const struct shoal_file *file;
-    int rc = shoal_file_info(stat, &file);
-    if (rc == 0) {
-        out->version = file->version;
-        rc = input_pin(s, name, file, &out->digest, error);
-    } else if (rc == SHOAL_ERR_NOT_FOUND) {
-        (void)snprintf(error, sizeof(error), "the input %s is not in the swarm; store it with 'shoal put'", name);
-    } else {
-        (void)snprintf(error, sizeof(error), "%s", shoal_op_error(stat));
-    }
+    char error[INPUT_ERROR_SIZE], place[PLACE_SIZE], *name = file_name(a, &a->inputs, list, index, NULL);
+    const int rc = input_is_directory(name) ? input_walk(s, name, pin_member, s, &out->digest, error)
+                                            : pin_file(s, name, stat, out, error);
     if (rc != 0) {
         cli_error("%s: %s%s", a->cli->command->name, place_of(&a->inputs, list, index, place), error);
     }
@@ -120,7 +181,7 @@ static int check_output_buckets(const struct submit_args *a, const struct task_l
     struct output_check check = {0};
     int rc = 0;
     for (size_t i = 0; rc == 0 && i < file_count(&a->outputs, list); i++) {
-        char *name = file_name(&a->outputs, list, i);
+        char *name = file_name(a, &a->outputs, list, i, NULL);
         rc = output_check(&check, s, name);
         free(name);
     }
@@ -140,12 +201,12 @@ int submit_files_pin(const struct submit_args *a, const struct task_list *list, 
     CHECK(pins || count == 0);
     for (size_t i = 0, started = 0; i < count && exit_code == CLI_DONE; i++) {
         for (; started < count && started < i + STATS_IN_FLIGHT; started++) {
-            char *name = file_name(&a->inputs, list, started);
+            char *name = file_name(a, &a->inputs, list, started, NULL);
             stats[started % STATS_IN_FLIGHT] =
-                repeats_first_task(&a->inputs, started) ? NULL : shoal_stat(s, name, NULL);
+                repeats_first_task(a, started) || input_is_directory(name) ? NULL : shoal_stat(s, name, NULL);
             free(name);
         }
-        if (repeats_first_task(&a->inputs, i)) {
+        if (repeats_first_task(a, i)) {
             pins[i] = pins[i % a->inputs.count];
         } else {
             exit_code = pin_one(a, list, s, i, stats[i % STATS_IN_FLIGHT], &pins[i]);

@@ -5,8 +5,9 @@
 #include "cli/jobs/submit_args.h"
 #include "cli/jobs/task_list.h"
 
-/* Refuses an invalid name, and two tasks with the same output. Returns CLI_END or CLI_STOP. */
-int submit_files_check(struct submit_args *a, const struct task_list *list);
+/* Refuses an invalid name, and two tasks with the same output file. It drops the "./" of items that become names.
+ * Returns CLI_END or CLI_STOP. */
+int submit_files_check(struct submit_args *a, struct task_list *list);
 /* Pins all inputs. The caller frees *ret_pins in any case. Returns CLI_DONE, or prints the error and returns its exit
  * code. */
 int submit_files_pin(const struct submit_args *a, const struct task_list *list, struct shoal *s,

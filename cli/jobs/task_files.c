@@ -1,5 +1,6 @@
 #include "cli/jobs/task_files.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -9,6 +10,11 @@
 
 #include "cli/jobs/input_pin.h"
 #include "cli/jobs/output_check.h"
+#include "cli/tree/metadata.h"
+#include "cli/tree/safe_path.h"
+#include "crypto/check.h"
+#include "node/base/codec.h"
+#include "node/base/name_escape.h"
 
 #define STATE_ARCHIVE "state.tar"
 #define UPLOAD_TRIES 3
@@ -31,6 +37,7 @@ static int fetch_file(void *ctx, const char *name, const char *below, struct sho
         (void)snprintf(error, INPUT_ERROR_SIZE, "%s is not a valid path", name);
         return SHOAL_ERR_INVALID;
     }
+    name_unescape(path + strlen(target->path));
     const int fd = workspace_make_parents(w, path) ? workspace_open(w, path, O_WRONLY | O_CREAT | O_TRUNC) : -1;
     if (fd < 0) {
         (void)snprintf(error, INPUT_ERROR_SIZE, "cannot create %s: %s", path, strerror(errno));
@@ -54,18 +61,22 @@ static int fetch_from(struct input_target target, const char *name, const struct
 }
 
 /* The job's own copy goes first. It may be missing or incomplete, but never has a file too many. */
-static bool fetch_input(struct task_files *t, const char *name, const struct shoal_job_pin *pin,
+static bool fetch_input(struct task_files *t, const char *path, const struct shoal_job_pin *pin,
                         char message[JOB_MESSAGE_SIZE]) {
-    const struct input_target current = {t, name, unpinned.version};
-    char kept[SHOAL_NAME_MAX + 1], error[INPUT_ERROR_SIZE];
+    const struct input_target current = {t, path, unpinned.version};
+    char name[SHOAL_NAME_MAX + 1], kept[SHOAL_NAME_MAX + 1], error[INPUT_ERROR_SIZE];
     int rc = SHOAL_ERR_NOT_FOUND;
+    if (!name_escape_unless_text(path, name, sizeof(name))) {
+        t->permanent = true;
+        return job_fail(message, "the name of an input is too long");
+    }
     if (t->attempt->spec->kind != SHOAL_BATCH) {
         input_kept_name(t->attempt->job_files, name, pin, kept);
         rc = fetch_from(current, kept, pin, error);
     }
     if ((rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) &&
         memcmp(&pin->version, &unpinned.version, sizeof(pin->version)) != 0) {
-        rc = fetch_from((struct input_target){t, name, pin->version}, name, pin, error);
+        rc = fetch_from((struct input_target){t, path, pin->version}, name, pin, error);
     }
     if (rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) { /* the same content may have been stored again */
         rc = fetch_from(current, name, pin, error);
@@ -117,7 +128,8 @@ static int send_content(struct shoal_op *op, int fd, off_t size, int *ret_error)
     return rc ? rc : shoal_wait(op);
 }
 
-static bool upload(struct shoal *s, int fd, const char *name, const char *label, char message[JOB_MESSAGE_SIZE]) {
+static bool upload(struct shoal *s, int fd, const char *name, const char *label, uint32_t flags,
+                   char message[JOB_MESSAGE_SIZE]) {
     struct stat st;
     int rc, error = 0;
     if (fstat(fd, &st) != 0) {
@@ -125,8 +137,9 @@ static bool upload(struct shoal *s, int fd, const char *name, const char *label,
     }
     int tries = 0;
     do { /* the library repeats no put that may have succeeded, but only this attempt writes the name */
-        struct shoal_op *op = shoal_put(
-            s, name, SHOAL_OPTIONS(shoal_change_options, .expected_size = (uint64_t)st.st_size, .rewindable = true));
+        struct shoal_op *op = shoal_put(s, name,
+                                        SHOAL_OPTIONS(shoal_change_options, .expected_size = (uint64_t)st.st_size,
+                                                      .rewindable = true, .attributes.mode = flags));
         while ((rc = send_content(op, fd, st.st_size, &error)) == SHOAL_REWIND) {
         }
         shoal_op_free(op);
@@ -152,18 +165,80 @@ static const char *output_problem(int error) {
     }
 }
 
+/* `below` is the path within an output directory, or "". */
+static bool collect_file(const struct task_files *t, size_t index, const char *below, char message[JOB_MESSAGE_SIZE]) {
+    const char *output = t->attempt->spec->outputs[index];
+    char path[SHOAL_NAME_MAX + 1], name[SHOAL_NAME_MAX + 1];
+    const size_t size =
+        (size_t)snprintf(name, sizeof(name), "%sout/%zu%s", t->attempt->files, index, below[0] != '\0' ? "/" : "");
+    if (snprintf(path, sizeof(path), "%s%s", output, below) >= (int)sizeof(path) ||
+        !name_escape(below, name + size, sizeof(name) - size)) {
+        return job_fail(message, "output %.100s: %s", path, strerror(ENAMETOOLONG));
+    }
+    const int fd = workspace_open(t->launch->workspace, path, O_RDONLY);
+    if (fd < 0) {
+        return job_fail(message, "output %.100s: %s", path, output_problem(errno));
+    }
+    const bool is_escaped = name_has_escapes(name) || !cbor_is_text((const uint8_t *)output, strlen(output));
+    const bool stored = upload(t->shoal, fd, name, path, is_escaped ? METADATA_ESCAPED : 0, message);
+    close(fd);
+    return stored;
+}
+
+/* Stores the files of one directory of an output, and appends the terminated paths of its subdirectories to `queue`. */
+static bool collect_entries(const struct task_files *t, size_t index, const char *below, struct buf *queue,
+                            char message[JOB_MESSAGE_SIZE]) {
+    const struct workspace *w = t->launch->workspace;
+    char path[PATH_MAX];
+    (void)snprintf(path, sizeof(path), "work/%s%s", t->attempt->spec->outputs[index], below);
+    path[strlen(path) - 1] = '\0'; /* the slash */
+    account_enter(&w->site->account);
+    const int fd = safe_open(w->fd, path, O_RDONLY | O_DIRECTORY);
+    int error = errno;
+    account_leave(&w->site->account);
+    DIR *directory = fd >= 0 ? fdopendir(fd) : NULL;
+    CHECK(directory || fd < 0);
+    bool stored = true;
+    for (const struct dirent *entry;
+         directory && stored && (errno = 0, entry = readdir(directory), error = errno, entry);) {
+        struct stat st;
+        const bool is_directory = fstatat(fd, entry->d_name, &st, AT_SYMLINK_NOFOLLOW) == 0 && S_ISDIR(st.st_mode);
+        char inner[SHOAL_NAME_MAX + 1];
+        if (snprintf(inner, sizeof(inner), "%s%s%s", below, entry->d_name, is_directory ? "/" : "") >=
+            (int)sizeof(inner)) {
+            stored = job_fail(message, "output %.100s: %s", inner, strerror(ENAMETOOLONG));
+        } else if (!is_directory) {
+            stored = collect_file(t, index, inner, message);
+        } else if (job_path_is_safe(entry->d_name)) {
+            buf_append(queue, inner, strlen(inner) + 1);
+        }
+    }
+    if (directory) {
+        closedir(directory);
+    }
+    return stored &&
+           (error == 0 || job_fail(message, "output %.100s: %s", path + strlen("work/"), output_problem(error)));
+}
+
+static bool collect_directory(const struct task_files *t, size_t index, char message[JOB_MESSAGE_SIZE]) {
+    char below[SHOAL_NAME_MAX + 1];
+    struct buf queue;
+    buf_init(&queue, SIZE_MAX);
+    bool stored = collect_entries(t, index, "", &queue, message);
+    for (size_t at = 0; stored && at < queue.size; at += strlen(below) + 1) {
+        (void)snprintf(below, sizeof(below), "%s", (const char *)queue.bytes + at);
+        stored = collect_entries(t, index, below, &queue, message);
+    }
+    CHECK(!queue.error);
+    buf_release(&queue);
+    return stored;
+}
+
 bool task_files_collect(const struct task_files *t, char message[JOB_MESSAGE_SIZE]) {
     shoal_strings outputs = t->attempt->spec->outputs;
     bool stored = true;
     for (size_t i = 0; stored && outputs && outputs[i]; i++) {
-        char name[SHOAL_NAME_MAX + 1];
-        const int fd = workspace_open(t->launch->workspace, outputs[i], O_RDONLY);
-        if (fd < 0) {
-            return job_fail(message, "output %.100s: %s", outputs[i], output_problem(errno));
-        }
-        (void)snprintf(name, sizeof(name), "%sout/%zu", t->attempt->files, i);
-        stored = upload(t->shoal, fd, name, outputs[i], message);
-        close(fd);
+        stored = input_is_directory(outputs[i]) ? collect_directory(t, i, message) : collect_file(t, i, "", message);
     }
     return stored;
 }
@@ -204,7 +279,7 @@ bool task_files_store_state(const struct task_files *t, char message[JOB_MESSAGE
     }
     (void)snprintf(name, sizeof(name), "%s" STATE_ARCHIVE, t->attempt->state_to);
     const bool stored =
-        launch_run(t->launch, pack, -1, fd, message) && upload(t->shoal, fd, name, "the state", message);
+        launch_run(t->launch, pack, -1, fd, message) && upload(t->shoal, fd, name, "the state", 0, message);
     close(fd);
     return stored;
 }

@@ -1,5 +1,6 @@
 #include "cli/jobs/task_list.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,15 +12,16 @@
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
-static bool add_item(struct task_list *list, const char *text, size_t size, size_t line,
+static bool add_item(struct task_list *list, const char *text, size_t size, size_t line, bool is_exact,
                      char error[TASK_LIST_ERROR_SIZE]) {
     if (list->count == TASK_LIST_ITEMS_MAX) {
         (void)snprintf(error, TASK_LIST_ERROR_SIZE, "it has more than %d items; split it", TASK_LIST_ITEMS_MAX);
     } else if (size > TASK_ITEM_MAX) {
         (void)snprintf(error, TASK_LIST_ERROR_SIZE, "line %zu is longer than %d bytes; put one item on each line", line,
                        TASK_ITEM_MAX);
-    } else if (!cbor_is_text((const uint8_t *)text, size)) {
-        (void)snprintf(error, TASK_LIST_ERROR_SIZE, "line %zu is not UTF-8; save the list as UTF-8", line);
+    } else if (!is_exact && !cbor_is_text((const uint8_t *)text, size)) {
+        (void)snprintf(error, TASK_LIST_ERROR_SIZE,
+                       "line %zu is not UTF-8; save the list as UTF-8, or pass exact bytes with --null", line);
     } else {
         if ((list->count & (list->count + 1)) == 0) {
             list->items = reallocarray(list->items, 2 * list->count + 2, sizeof(*list->items));
@@ -37,7 +39,7 @@ static bool split(struct task_list *list, size_t total, bool nul_separated, char
         next = at + strcspn(at, nul_separated ? "" : "\n");
         *next++ = '\0';
         const char *item = nul_separated ? at : text_trim(at);
-        if (item[0] != '\0' && !add_item(list, item, strlen(item), line, error)) {
+        if (item[0] != '\0' && !add_item(list, item, strlen(item), line, nul_separated, error)) {
             return false;
         }
     }
@@ -63,17 +65,15 @@ void task_list_release(struct task_list *list) {
     *list = (struct task_list){0};
 }
 
-/* ---- placeholders ------------------------------------------------------------------------------------------------ */
-
-char *task_expand(const char *pattern, const char *item) {
-    char *text = malloc(strlen(pattern) + strlen(pattern) / 2 * strlen(item) + 1), *to = text;
-    CHECK(text);
-    for (const char *found; (found = strstr(pattern, TASK_PLACEHOLDER)); pattern = found + strlen(TASK_PLACEHOLDER)) {
-        to = stpcpy(mempcpy(to, pattern, (size_t)(found - pattern)), item);
+void task_list_drop_dots(struct task_list *list) {
+    for (struct task_item *item = list->items; item < list->items + list->count; item++) {
+        if (strncmp(item->text, "./", 2) == 0 && item->text[2] != '\0' && item->text[2] != '-') {
+            item->text += 2;
+        }
     }
-    memcpy(to, pattern, strlen(pattern) + 1);
-    return text;
 }
+
+/* ---- items that could run as code -------------------------------------------------------------------------------- */
 
 static bool is_shell(const char *path) {
     static const char *const shells[] = {"sh", "ash", "bash", "dash", "ksh", "mksh", "zsh", "csh", "tcsh", "fish"};
@@ -87,7 +87,7 @@ static bool is_shell(const char *path) {
 
 /* The script is the first operand after the shell's options, if they include -c. The shell may follow a wrapper such as
  * env or timeout. */
-bool task_reaches_shell(const char *const *argv, size_t count) {
+bool task_reaches_shell(const char *const *argv, size_t count, bool is_template) {
     for (size_t shell = 0; shell < count; shell++) {
         bool has_script = false;
         size_t at = shell + 1;
@@ -97,9 +97,57 @@ bool task_reaches_shell(const char *const *argv, size_t count) {
                 at += strpbrk(argv[at], "oO") != NULL; /* as in "-o pipefail" */
             }
         }
-        if (has_script && at < count && strstr(argv[at], TASK_PLACEHOLDER)) {
+        if (has_script && at < count && placeholder_find(argv[at], is_template, NULL)) {
             return true;
         }
     }
     return false;
+}
+
+static bool is_plain(const char *item) {
+    while (*item != '\0' && (!isascii(*item) || isalnum((unsigned char)*item) || strchr(" _-.,/:=+@%", *item))) {
+        item++;
+    }
+    return *item == '\0';
+}
+
+static bool is_command_line(const char *const *argv, size_t index) {
+    bool found = strncmp(argv[index], "--command=", strlen("--command=")) == 0;
+    for (size_t i = index; !found && i > 0 && argv[i - 1][0] == '-'; i--) {
+        const char *option = argv[i - 1];
+        found = option[1] == '-' ? strcmp(option, "--command") == 0 : option[strlen(option) - 1] == 'c';
+    }
+    return found && strpbrk(argv[index], " \t\n;|<>(");
+}
+
+/* The quotation mark that is open at `end`, by the rules of the shell, or NUL. */
+static char open_quote(const char *script, const char *end) {
+    char quote = '\0';
+    for (const char *at = script; at < end; at++) {
+        if (*at == '\\' && quote != '\'') {
+            at++;
+        } else if (*at == quote) {
+            quote = '\0';
+        } else if (quote == '\0' && (*at == '"' || *at == '\'')) {
+            quote = *at;
+        }
+    }
+    return quote;
+}
+
+enum task_risk task_risk_of(const char *const *argv, size_t index, bool is_template, const char *item) {
+    const char *argument = argv[index];
+    size_t size;
+    const char *at = placeholder_find(argument, is_template, &size);
+    if (!at || size == strlen(argument) || is_plain(item)) {
+        return TASK_IS_TEXT;
+    }
+    for (; at && is_command_line(argv, index); at = placeholder_find(at + size, is_template, &size)) {
+        const char quote = open_quote(argument, at);
+        if (quote == '\'' ? strchr(item, quote) != NULL
+                          : strpbrk(item, quote == '"' ? "`\"" : "`;|&<>\n") || strstr(item, "$(")) {
+            return TASK_IS_CODE;
+        }
+    }
+    return TASK_MAY_BE_CODE;
 }

@@ -6,14 +6,15 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define TASK_PLACEHOLDER "{}"
+#include "node/base/placeholder.h"
+
 #define TASK_LIST_BYTES_MAX ((size_t)128 << 20)
 #define TASK_LIST_ITEMS_MAX 1000000
 #define TASK_ITEM_MAX 4096 /* bytes */
 #define TASK_LIST_ERROR_SIZE 256
 
 struct task_item {
-    const char *text; /* UTF-8 */
+    const char *text; /* UTF-8, unless the list is separated by NUL */
     size_t line;      /* from 1 */
 };
 
@@ -29,9 +30,18 @@ struct task_list {
 bool task_list_read(struct task_list *list, int fd, bool nul_separated, char error[TASK_LIST_ERROR_SIZE]);
 void task_list_release(struct task_list *list);
 
-/* Replaces each placeholder with the item. The caller frees the result. */
-char *task_expand(const char *pattern, const char *item);
-/* Whether the command gives a shell a script with a placeholder, as in "sh -c 'echo {}'". */
-bool task_reaches_shell(const char *const *argv, size_t count);
+/* Removes the "./" with which find(1) starts its paths, unless the rest would look like an option. */
+void task_list_drop_dots(struct task_list *list);
+
+/* Whether the command gives a known shell a script with a placeholder, as in "sh -c 'echo {}'". */
+bool task_reaches_shell(const char *const *argv, size_t count, bool is_template);
+
+/* No list of programs can tell which arguments are code, so this judges the item and its place instead. */
+enum task_risk {
+    TASK_IS_TEXT,     /* it is the whole argument, or has only characters that end no word or string in any language */
+    TASK_MAY_BE_CODE, /* any other */
+    TASK_IS_CODE      /* the argument is a command line after -c or --command, and the item breaks out of its quoting */
+};
+enum task_risk task_risk_of(const char *const *argv, size_t index, bool is_template, const char *item);
 
 #endif

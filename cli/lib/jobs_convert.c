@@ -33,19 +33,24 @@ const char *lib_arena_text(struct lib_arena *arena, const char *text) {
     return copy ? memcpy(copy, text, strlen(text) + 1) : NULL;
 }
 
-shoal_strings lib_arena_strings(struct lib_arena *arena, struct space_bytes list, const char *item) {
+static shoal_strings expand_strings(struct lib_arena *arena, struct space_bytes list, const char *item,
+                                    bool is_template) {
     const char **strings = (const char **)allocate(arena, (jobs_string_count(list) + (size_t)1) * sizeof(*strings));
     struct buf text;
     size_t count = 0;
     buf_init(&text, SIZE_MAX);
     for (const char *s = NULL; strings && (s = jobs_string_next(list, s)) != NULL;) {
         buf_clear(&text);
-        jobs_expand(s, item, &text);
+        placeholder_expand(s, item, is_template, &text);
         arena->error = text.error ? text.error : arena->error;
         strings[count++] = text.error ? NULL : lib_arena_text(arena, (const char *)text.bytes);
     }
     buf_release(&text);
     return strings;
+}
+
+shoal_strings lib_arena_strings(struct lib_arena *arena, struct space_bytes list) {
+    return expand_strings(arena, list, NULL, false);
 }
 
 struct space_bytes lib_arena_list(struct lib_arena *arena, shoal_strings strings) {
@@ -65,13 +70,13 @@ void lib_job_spec(struct lib_arena *arena, const struct jobs_spec *spec, const c
     *out = (struct shoal_job_spec){.size = sizeof(*out),
                                    .name = spec->name,
                                    .kind = spec->kind,
-                                   .command = lib_arena_strings(arena, spec->command, item),
-                                   .environment = lib_arena_strings(arena, spec->environment, NULL),
-                                   .settings = lib_arena_strings(arena, spec->settings, NULL),
-                                   .needs = lib_arena_strings(arena, spec->needs, NULL),
-                                   .selector = lib_arena_strings(arena, spec->selector, NULL),
-                                   .inputs = lib_arena_strings(arena, spec->inputs, item),
-                                   .outputs = lib_arena_strings(arena, spec->outputs, item),
+                                   .command = expand_strings(arena, spec->command, item, jobs_is_template(spec)),
+                                   .environment = lib_arena_strings(arena, spec->environment),
+                                   .settings = lib_arena_strings(arena, spec->settings),
+                                   .needs = lib_arena_strings(arena, spec->needs),
+                                   .selector = lib_arena_strings(arena, spec->selector),
+                                   .inputs = expand_strings(arena, spec->inputs, item, jobs_is_template(spec)),
+                                   .outputs = expand_strings(arena, spec->outputs, item, jobs_is_template(spec)),
                                    .cpu_milli = (uint32_t)spec->reserves.cpu_milli,
                                    .memory_bytes = spec->reserves.memory_bytes,
                                    .grace_ms = spec->grace_ms,

@@ -13,9 +13,9 @@ struct lib_arena {
 };
 void lib_arena_release(struct lib_arena *arena); /* leaves it empty and usable */
 const char *lib_arena_text(struct lib_arena *arena, const char *text);
-/* Unless `item` is NULL, it replaces "{}" in each string. */
-shoal_strings lib_arena_strings(struct lib_arena *arena, struct space_bytes list, const char *item);
-/* The result has no items and no pins, and points into `spec` and the arena. */
+shoal_strings lib_arena_strings(struct lib_arena *arena, struct space_bytes list);
+/* Unless `item` is NULL, it replaces the placeholders. The result has no items and no pins, and points into `spec` and
+ * the arena. */
 void lib_job_spec(struct lib_arena *arena, const struct jobs_spec *spec, const char *item, struct shoal_job_spec *out);
 
 /* The reverse: a list of the core, in the arena. */

@@ -13,7 +13,7 @@ struct lib_pool {
     struct shoal_job_info job;
     struct shoal_task_info task;
     struct shoal_agent_info agent;
-    struct jobs_path job_files, task_files, message, obstacle;
+    struct jobs_path job_files, task_files, list_file, message, obstacle;
     char reason[JOBS_REASON_SIZE];
 };
 
@@ -99,6 +99,7 @@ static void describe_job(struct lib_pool *p, const struct jobs_job *job) {
     lib_arena_release(&p->job_arena);
     lib_job_spec(&p->job_arena, spec, NULL, &p->spec);
     p->job_files = jobs_files(spec->pool, spec->name, spec->id);
+    p->list_file = jobs_list_file(spec);
     p->job =
         (struct shoal_job_info){.spec = &p->spec,
                                 .state = state_of(jobs_job_phase(job)),
@@ -118,7 +119,11 @@ static void describe_job(struct lib_pool *p, const struct jobs_job *job) {
                                 .skipped = job->progress.skipped,
                                 .obstacle = job->finished ? NULL : obstacle_of(p, job),
                                 .updating = jobs_is_updating(job),
-                                .rolled_back = jobs_was_rolled_back(job)};
+                                .rolled_back = jobs_was_rolled_back(job),
+                                .opened = job->progress.opened,
+                                .list = spec->list.size > 0 ? spec->list.bytes : NULL,
+                                .list_size = spec->list_size,
+                                .list_file = p->list_file.text};
     if (job->update.failure[0] != '\0' && (p->job.updating || p->job.rolled_back)) {
         p->job.update_failure = job->update.failure;
     }
@@ -231,8 +236,8 @@ static int take_agent(struct shoal_op *op, void *arg) {
     p->agent = (struct shoal_agent_info){.name = m->name,
                                          .host = m->record.host,
                                          .zone = m->record.zone,
-                                         .labels = lib_arena_strings(&p->agent_arena, m->record.labels, NULL),
-                                         .features = lib_arena_strings(&p->agent_arena, m->record.features, NULL),
+                                         .labels = lib_arena_strings(&p->agent_arena, m->record.labels),
+                                         .features = lib_arena_strings(&p->agent_arena, m->record.features),
                                          .cpu_milli = (uint32_t)m->record.capacity.cpu_milli,
                                          .cpu_milli_reserved = (uint32_t)m->reserved.cpu_milli,
                                          .memory_bytes = m->record.capacity.memory_bytes,

@@ -10,7 +10,7 @@
  *     in/DIGEST              a copy of an input of a service or a periodic job
  *     stdin/...              standard input, in segments that shoal_job_sign_input has signed
  *     task/TASK/TOKEN/log/   the output of an attempt; at least the last SHOAL_ATTEMPTS_KEPT of a task are kept
- *     task/TASK/TOKEN/out/N  its output files, until they are published
+ *     task/TASK/TOKEN/out/N  its output files, until they are published; those of a directory are below out/N/
  *     state/TASK/TOKEN/      the state directory that it has stored
  *
  * TASK is decimal, and TOKEN has 16 hexadecimal digits. */
@@ -171,6 +171,12 @@ struct shoal_job_info {
     bool updating;              /* a guarded update has not yet replaced all instances with healthy ones */
     bool rolled_back;           /* the last update has failed, and `spec` is the version before it */
     const char *update_failure; /* why the last update has failed, or NULL */
+    uint64_t opened;            /* batch: a task below this number has succeeded unless it is listed */
+    /* Batch: each terminated item is followed by its pins. `list` is NULL if they are in the file. Neither is verified.
+     */
+    const void *list;
+    size_t list_size;
+    const char *list_file;
 };
 struct shoal_task_info {
     uint64_t task;

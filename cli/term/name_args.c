@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/term/name_escape.h"
+#include "node/base/name_escape.h"
 #include "cli/term/parse.h"
 #include "crypto/check.h"
 #include "crypto/errors.h"

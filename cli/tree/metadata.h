@@ -20,7 +20,7 @@
 #define METADATA_LINK_ID_SIZE 16
 
 enum metadata_flag {
-    METADATA_ESCAPED = 1 << 16,   /* the name is to be decoded, see cli/term/name_escape.h */
+    METADATA_ESCAPED = 1 << 16,   /* the name is to be decoded, see node/base/name_escape.h */
     METADATA_RECORD = 1 << 17,    /* the record is present; only in the encoding */
     METADATA_OWNER = 1 << 18,     /* uid and gid are known; both are 0 without a record */
     METADATA_SPARSE = 1 << 19,    /* the file had holes */

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 
 #include "cli/lib/shoal_gateway.h"
-#include "cli/term/name_escape.h"
+#include "node/base/name_escape.h"
 #include "cli/tree/worker_pool.h"
 #include "cli/tree/snapshot_listing.h"
 #include "crypto/check.h"

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/term/name_escape.h"
+#include "node/base/name_escape.h"
 #include "cli/tree/metadata_io.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/safe_path.h"

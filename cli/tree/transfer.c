@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 
 #include "cli/term/format.h"
-#include "cli/term/name_escape.h"
+#include "node/base/name_escape.h"
 #include "cli/tree/filter_review.h"
 #include "cli/tree/remote_index.h"
 #include "cli/tree/secret_file.h"

@@ -159,8 +159,8 @@ static bool names_allowed(struct rights_check *c, enum rights_names names, const
 /* ---- jobs ------------------------------------------------------------------------------------------------------- */
 
 /* The items of a list may be in a file, so every name that the pattern can give must be allowed. */
-static bool job_file_allowed(struct rights_check *c, const char *pattern) {
-    const char *item = strstr(pattern, "{}");
+static bool job_file_allowed(struct rights_check *c, const struct jobs_spec *spec, const char *pattern) {
+    const char *item = placeholder_find(pattern, jobs_is_template(spec), NULL);
     if (!item) {
         return file_allowed(c, client_text_of(pattern));
     }
@@ -194,10 +194,10 @@ static bool job_allowed(struct rights_check *c, const struct space_step *step) {
     const struct jobs_path service = jobs_path("service/%s", spec->name);
     bool allowed = true;
     for (const char *name = NULL; allowed && (name = jobs_string_next(spec->inputs, name)) != NULL;) {
-        allowed = job_file_allowed(c, name);
+        allowed = job_file_allowed(c, spec, name);
     }
     for (const char *name = NULL; allowed && (name = jobs_string_next(spec->outputs, name)) != NULL;) {
-        allowed = job_file_allowed(c, name);
+        allowed = job_file_allowed(c, spec, name);
     }
     for (const char *setting = NULL; allowed && (setting = jobs_string_next(spec->settings, setting)) != NULL;) {
         if (strncmp(setting, "grant=", strlen("grant=")) == 0) {

@@ -67,14 +67,6 @@ void jobs_copy_lists(struct space_bytes *const *lists, size_t count, struct buf 
     }
 }
 
-void jobs_expand(const char *pattern, const char *item, struct buf *out) {
-    for (const char *at; item && (at = strstr(pattern, "{}")) != NULL; pattern = at + 2) {
-        buf_append(out, pattern, (size_t)(at - pattern));
-        buf_append(out, item, strlen(item));
-    }
-    buf_append(out, pattern, strlen(pattern) + 1);
-}
-
 void jobs_copy_text(char *out, size_t size, const char *text) {
     size_t used = 0;
     while (text && *text != '\0') {

@@ -4,6 +4,7 @@
 #define SHOAL_JOBS_RECORD_H
 
 #include "crypto/identity.h"
+#include "node/base/placeholder.h"
 #include "node/wire/cron.h"
 #include "node/wire/space.h"
 
@@ -42,8 +43,6 @@ uint32_t jobs_string_count(struct space_bytes list);
 bool jobs_strings_contain(struct space_bytes list, const char *text);
 /* Copies the lists into an empty buffer, and points them there. Errors are those of the buffer. */
 void jobs_copy_lists(struct space_bytes *const *lists, size_t count, struct buf *out);
-/* Appends the terminated pattern, with the item in place of each "{}". A NULL item leaves the pattern unchanged. */
-void jobs_expand(const char *pattern, const char *item, struct buf *out);
 
 /* A key or a file name. */
 struct jobs_path {
@@ -100,6 +99,10 @@ bool jobs_signature_is_valid(const struct jobs_signed *job);
 bool jobs_is_same_job(const struct jobs_signed *a, const struct jobs_signed *b);
 /* The value of the first setting with this name after the value `previous`, which may be NULL; or NULL. */
 const char *jobs_setting(const struct jobs_spec *spec, const char *name, const char *previous);
+/* Whether the job has all placeholders of node/base/placeholder.h. */
+static inline bool jobs_is_template(const struct jobs_spec *spec) {
+    return jobs_setting(spec, "template", NULL) != NULL;
+}
 bool jobs_parse_schedule(const struct jobs_spec *periodic, struct cron *out, char error[CRON_ERROR_MAX]);
 struct jobs_path jobs_list_file(const struct jobs_spec *spec);
 struct jobs_path jobs_attempt_files(const struct jobs_spec *spec, const char *folder, uint64_t task, uint64_t token);

@@ -98,10 +98,38 @@ static void race_claims(struct job_fixture *j) {
     }
 }
 
+struct limit_watch {
+    const struct job_fixture *sim_fixture;
+    const struct sim_job *job;
+    uint32_t *alive_max;
+};
+
+static bool has_finished_within_limit(const void *ctx) {
+    const struct limit_watch *w = ctx;
+    const uint32_t alive = judged_job_count(&w->job->judged, 0).alive;
+    *w->alive_max = alive > *w->alive_max ? alive : *w->alive_max;
+    return job_fixture_job(w->sim_fixture, w->job)->finished;
+}
+
+static void limit_and_halt(struct job_fixture *j) {
+    uint32_t alive_max = 0;
+    const struct sim_job *limited =
+        job_fixture_add(j, &(const struct sim_job){.name = "limited", .count = 20, .setting = "jobs=2", .run_ms = 200});
+    (void)fixture_run_until(j->sim_fixture, 60000, has_finished_within_limit,
+                            &(const struct limit_watch){j, limited, &alive_max});
+    job_fixture_finishes(j, limited, JOBS_SUCCEEDED);
+    script_expect(j->script, alive_max == 2, "%" PRIu32 " tasks have run at once, not 2", alive_max);
+    const struct sim_job *halted = job_fixture_add(
+        j, &(const struct sim_job){.name = "halted", .count = 20, .setting = "halt=yes", .failures = 1});
+    job_fixture_finishes(j, halted, JOBS_FAILED);
+    script_expect(j->script, started(halted) <= 6, "a task has started after the first failure");
+}
+
 void scenario_jobs_claims(struct script *s) {
     struct job_fixture *j = job_fixture_new(s, 3, 3);
     lose_claims(j);
     race_claims(j);
+    limit_and_halt(j);
     job_fixture_end(j);
 }
 

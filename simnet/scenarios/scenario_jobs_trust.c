@@ -115,7 +115,7 @@ static void alter(struct job_fixture *j) {
     jobs_spec_sign(&other, &j->pool.signer, &other_spec);
     buf_init(&list, SIZE_MAX);
     for (uint32_t i = 0; i < listed->count; i++) {
-        jobs_expand(jobs_path("+%019" PRIu32, i).text, NULL, &list);
+        placeholder_expand(jobs_path("+%019" PRIu32, i).text, NULL, false, &list);
     }
     const struct jobs_path name = jobs_list_file(&job_fixture_job(j, listed)->job.spec);
     const struct client_message put = {.kind = CLIENT_PUT,

@@ -465,7 +465,7 @@ struct client_op *sim_pool_submit(struct sim_pool *pool, struct client *c, const
     struct buf list;
     buf_init(&list, SIZE_MAX);
     for (uint32_t i = 0; i < (has_items ? job->count : 1); i++) {
-        jobs_expand(jobs_path("%020" PRIu32, i).text, NULL, &list);
+        placeholder_expand(jobs_path("%020" PRIu32, i).text, NULL, false, &list);
     }
     memcpy(spec.name, job->name, sizeof(spec.name));
     spec.list = (struct space_bytes){list.bytes, list.size};

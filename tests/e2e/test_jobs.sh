@@ -19,7 +19,10 @@ refused 2 'takes a number of cores' "a decimal comma" "$SHOAL" run --cpus 1,5 --
 refused 2 "prefix without '" "a pattern as a grant" "$SHOAL" run --grant 'app/*' -- true
 printf 'a\nb\na\n' >twice
 refused 2 'as an argument' "{} in a shell script" "$SHOAL" run --each twice -- sh -c 'echo {}'
-refused 2 'needs \{\}' "a list without {}" "$SHOAL" run --each twice -- echo
+refused 2 'only with --template' "{.} without its option" "$SHOAL" run --each twice -- echo '{.}'
+printf 'a\n$(id)\n' >code
+refused 2 'line 2 .* as code' "code for flock" "$SHOAL" run --each code -- flock F -c 'echo {}'
+refused 2 'line 2 .* as code' "code after an option of bash" "$SHOAL" run --each code -- bash --rcfile F -c 'echo {}'
 refused 2 'lines 1 and 3' "two tasks with one output" "$SHOAL" run --each twice --out 'res/{}' -- true
 echo ../x >climbs
 refused 2 'line 1 of the list' "an item that leaves the directory" "$SHOAL" run --each climbs --in 'data/{}' -- true

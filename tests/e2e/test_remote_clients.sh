@@ -152,6 +152,7 @@ refused 1 "secret/" "a grant outside the prefixes" submit dev --grant s3://secre
 echo tree/large >"$work/list"
 expect 0 "a list within the prefixes" submit dev --each "$work/list" --in 'app/{}' --out 'app/{}.gz'
 refused 1 "can leave this client" "a list that could leave them" submit dev --each "$work/list" --out 'jobs/default{}'
+refused 1 "can leave this client" "a template that could leave them" submit dev --each "$work/list" --template --out 'jobs/default{.}'
 refused 1 "service/web" "a service outside the prefixes" "$SHOAL" job -s dev add web --port http -- true
 
 # --- monitors ---------------------------------------------------------------------------------------------------------

@@ -108,4 +108,53 @@ pids="$pids $!"
 wait_for 60 "--all names the agent that it waits for" grep -q 'waiting: agent bee: .*CPUs' wide.log
 "$SHOAL" job stop wide || fail "cannot stop the job"
 
+# --- lists ---
+
+seq 6 >six
+expect 0 "-j" "$SHOAL" run --each six -j 2 --progress -- sh -c \
+    'mkdir "$1/slot$SHOAL_ITEM" && sleep 0.1 && ls "$1" | grep -c slot && rmdir "$1/slot$SHOAL_ITEM"' sh "$shared"
+[ "$(sort -n stdout | tail -n 1)" -le 2 ] || fail "more than two tasks have run at once: $(cat stdout)"
+complains '6/6 done, 0 failed'
+expect 1 "--halt" "$SHOAL" run --name halted --each six -j 1 --halt --joblog log -- sh -c 'echo $1; [ $1 != 3 ]' sh {}
+prints '1\n2\n3\n'
+[ "$(cut -f 2,3,7 log | sed -n '3,5p' | paste -s | tr '\t' ' ')" = 'succeeded 0 2 failed 1 3 stopped - 4' ] ||
+    fail "the log is: $(cat log)"
+"$SHOAL" job items halted | sort >stored.log && sort log | cmp -s - stored.log || fail "the stored log is: $(cat stored.log)"
+printf '9\tsucceeded\t0\tant\t-\t-\t6' >>log
+expect 0 "--resume, after a torn line" "$SHOAL" run --each six --joblog log --resume -- echo {}
+prints '3\n4\n5\n6\n'
+expect 0 "nothing remains" "$SHOAL" run --each six --joblog log --resume -- false {}
+refused 1 'another kind of file' "the list in place of the log" "$SHOAL" run --each six --joblog two --resume -- echo {}
+
+seq -f 'item %020g' 300 >many
+expect 1 "a list that keeps no successful tasks" "$SHOAL" run --name many --each many --joblog log -- \
+    test {} != "$(sed -n 7p many)"
+[ "$(grep -c succeeded log)" -eq 299 ] && [ "$("$SHOAL" job items many | grep -c succeeded)" -eq 299 ] ||
+    fail "the logs are incomplete"
+expect 0 "only its failed item" "$SHOAL" run --each many --joblog log --resume -- echo {}
+sed -n 7p many | cmp -s - stdout || fail "these items have run: $(cat stdout)"
+
+echo a/b.txt >path
+expect 0 "the parts of a path" "$SHOAL" run --each path --template -- echo '{.}' '{/}' '{//}' '{/.}' '{{}}'
+prints 'a/b b.txt a b {}\n'
+expect 0 "the same without --template" "$SHOAL" run --each path -- echo {} '{.}'
+prints 'a/b.txt {.}\n'
+complains 'only with --template'
+
+latin=$(printf 'M\374ller')
+mkdir -p tree/deep && echo 1 >"tree/$latin.txt" && echo 2 >tree/deep/b.txt && "$SHOAL" put -r tree tree/ >/dev/null ||
+    fail "cannot store a tree"
+(cd tree && find . -type f -print0) >found
+expect 0 "the output of find" "$SHOAL" run --each found --null --template --in 'tree/{}' --out 'copy/{.}.new' -- \
+    cp 'tree/{}' 'copy/{.}.new'
+"$SHOAL" get -r copy/ copy >/dev/null && [ "$(cat "copy/$latin.new" copy/deep/b.new | paste -s)" = "$(printf '1\t2')" ] ||
+    fail "the outputs are: $(find copy)"
+expect 0 "directories" "$SHOAL" run --in tree/ --out whole/sub/ -- cp -r tree/. whole/sub
+"$SHOAL" get -r whole/sub/ whole >/dev/null && diff -r tree whole || fail "the directory has changed"
+refused 1 'symbolic link' "a link in a directory" "$SHOAL" run --out links/ -- ln -s /etc links/etc
+refused 3 'has no files' "a missing directory" "$SHOAL" run --in tree/none/ -- true
+expect 0 "a schedule with a directory" "$SHOAL" job add daily --cron @yearly --in tree/deep/ -- sh -c 'exit $(cat tree/deep/*)'
+echo 3 | "$SHOAL" put - tree/deep/c.txt >/dev/null || fail "cannot add a file"
+expect 2 "its run after the directory has changed" "$SHOAL" job run daily --wait 60s
+
 stop_agents

@@ -75,11 +75,12 @@ static void bad_and_unknown_settings_are_refused(void **state) {
 
 static void names_cannot_leave_the_directory(void **state) {
     (void)state;
-    static const char *const bad[] = {"", "/a", "a/", "a//b", ".", "..", "a/../b", "a/./b", "a/.."};
+    static const char *const bad[] = {"", "/", "/a", "a//", "../", "a//b", ".", "..", "a/../b", "a/./b", "a/.."};
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
         assert_false(job_path_is_safe(bad[i]));
     }
     assert_true(job_path_is_safe("a/.../..b/.c"));
+    assert_true(job_path_is_safe("directory/"));
 }
 
 static bool load_trust(const char *text, struct trust *out) {

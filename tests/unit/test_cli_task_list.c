@@ -16,7 +16,10 @@
 
 #define ASSERT_LIST(text, nul_separated, expected) assert_list(text, sizeof(text) - 1, nul_separated, expected)
 #define REACHES_SHELL(...) \
-    task_reaches_shell((const char *[]){__VA_ARGS__}, sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *))
+    task_reaches_shell((const char *[]){__VA_ARGS__}, sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *), false)
+/* Of the last argument. */
+#define RISK(item, ...) \
+    task_risk_of((const char *[]){__VA_ARGS__}, sizeof((const char *[]){__VA_ARGS__}) / sizeof(char *) - 1, false, item)
 
 /* `expected` has "LINE=ITEM|" for each item, or is a part of the error. */
 static void assert_list(const char *text, size_t size, bool nul_separated, const char *expected) {
@@ -48,6 +51,7 @@ static void lists_are_read_as_people_save_them(void **state) {
     ASSERT_LIST("\xfe\xff\0x\0\n", false, "1=x|");
     ASSERT_LIST("# $(x) 'y'\n", false, "1=# $(x) 'y'|");
     ASSERT_LIST(" a\n\0\0b\0", true, "1= a\n|3=b|");
+    ASSERT_LIST("M\xfcller\0", true, "1=M\xfcller|");
 }
 
 static void unreadable_lists_are_refused_with_their_line(void **state) {
@@ -60,15 +64,49 @@ static void unreadable_lists_are_refused_with_their_line(void **state) {
     assert_list(long_line, sizeof(long_line), false, "line 1 is longer");
 }
 
+static void assert_expansion(const char *pattern, const char *item, bool is_template, const char *expected) {
+    struct buf text;
+    buf_init(&text, SIZE_MAX);
+    placeholder_expand(pattern, item, is_template, &text);
+    assert_string_equal((const char *)text.bytes, expected);
+    buf_release(&text);
+}
+
 static void placeholders_are_replaced_once(void **state) {
-    static const char *const cases[][3] = {{"{}{}", "{}$&%s", "{}$&%s{}$&%s"},
-                                           {"{x} {.} {{}} {", "i", "{x} {.} {i} {"}};
+    (void)state;
+    assert_expansion("{}{}", "{}$&%s", false, "{}$&%s{}$&%s");
+    assert_expansion("{x} {.} {{}} {", "i", false, "{x} {.} {i} {");
+    assert_expansion("{x} {{.}} {{}} {{} {", "i", true, "{x} {.} {} {i {");
+    assert_null(placeholder_find("{{}} {{//}} {x}", true, NULL));
+    assert_string_equal(placeholder_find("{{}}{/.}", true, NULL), "{/.}");
+}
+
+/* These are the results of GNU parallel. */
+static void a_template_has_the_parts_of_a_path(void **state) {
+    static const char *const cases[][2] = {{"a/b.c/d.tar.gz", "a/b.c/d.tar|d.tar.gz|a/b.c|d.tar"},
+                                           {"a.b/c", "a.b/c|c|a.b|c"},
+                                           {"./.rc", "./|.rc|.|"},
+                                           {"name", "name|name|.|name"},
+                                           {"/x.", "/x|x.|/|x"},
+                                           {"a//b/", "a//b/||a|"}};
     (void)state;
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        char *text = task_expand(cases[i][0], cases[i][1]);
-        assert_string_equal(text, cases[i][2]);
-        free(text);
+        assert_expansion("{.}|{/}|{//}|{/.}", cases[i][0], true, cases[i][1]);
     }
+}
+
+static void an_item_is_judged_by_its_place(void **state) {
+    (void)state;
+    assert_int_equal(RISK("$(id)", "flock", "F", "-c", "echo {}"), TASK_IS_CODE);
+    assert_int_equal(RISK("a;id", "bash", "--rcfile", "F", "-xc", "--", "cat<{}"), TASK_IS_CODE);
+    assert_int_equal(RISK("`id`", "su", "--command=echo \"{}\""), TASK_IS_CODE);
+    assert_int_equal(RISK("');id('", "python3", "-c", "print('{}')"), TASK_IS_CODE);
+    assert_int_equal(RISK("a&b (1)", "python3", "-c", "print('{}')"), TASK_MAY_BE_CODE);
+    assert_int_equal(RISK("$(id)", "ssh", "host", "echo {}"), TASK_MAY_BE_CODE);
+    assert_int_equal(RISK("b/;e id", "sed", "s/a/{}/"), TASK_MAY_BE_CODE);
+    assert_int_equal(RISK("a&b", "gzip", "-c", "texts/{}"), TASK_MAY_BE_CODE);
+    assert_int_equal(RISK("$(id)", "wc", "-c", "{}"), TASK_IS_TEXT);
+    assert_int_equal(RISK("M\xc3\xbcller 1.txt", "flock", "F", "-c", "echo {}"), TASK_IS_TEXT);
 }
 
 static void a_placeholder_in_a_shell_script_is_found(void **state) {
@@ -103,6 +141,8 @@ int main(void) {
         cmocka_unit_test(lists_are_read_as_people_save_them),
         cmocka_unit_test(unreadable_lists_are_refused_with_their_line),
         cmocka_unit_test(placeholders_are_replaced_once),
+        cmocka_unit_test(a_template_has_the_parts_of_a_path),
+        cmocka_unit_test(an_item_is_judged_by_its_place),
         cmocka_unit_test(a_placeholder_in_a_shell_script_is_found),
         cmocka_unit_test(a_zone_name_gives_the_offsets_of_tzdata),
     };

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "cli/term/meta_args.h"
-#include "cli/term/name_escape.h"
+#include "node/base/name_escape.h"
 #include "cli/tree/filter.h"
 #include "cli/tree/filter_file.h"
 #include "cli/tree/hard_links.h"

@@ -106,7 +106,7 @@ static const struct jobs_task *find_next(const struct jobs_agent *a, const struc
         if (task->phase != JOBS_WAITING) {
             continue;
         }
-        if (task->record.attempts > 0 || left-- == 0) {
+        if (task->record.attempts > 0 || task->is_held || left-- == 0) {
             break; /* the plan places a retry */
         }
         if (task->number % classes == own && !is_being_claimed(a, job, task->number)) {

@@ -1,4 +1,6 @@
-/* Removes the files and the records that a job no longer needs. */
+/* Removes the files and the records that a job no longer needs, and moves the files of an output directory. */
+#include <stdio.h>
+
 #include "crypto/errors.h"
 #include "cli/lib/core/files.h"
 #include "cli/jobs/scheduler/txn_internal.h"
@@ -11,9 +13,23 @@
 struct jobs_purge {
     struct client_op op;
     struct jobs_path before; /* "": no limit */
-    struct client_op *list;  /* NULL after its end */
+    char to[CLIENT_NAME_MAX +
+            1]; /* "", or the prefix to which the files move, in place of their first `from_size` bytes */
+    size_t from_size;
+    struct client_op *list; /* NULL after its end */
     struct client_op *removals[REMOVALS_MAX];
 };
+
+static struct client_op *remove_file(struct jobs_purge *p, struct client_text name) {
+    struct client_message m = {.kind = CLIENT_RM, .u.put = {.name = name, .removal = CLIENT_RM_NOW}};
+    char to[2 * sizeof(p->to)];
+    if (p->to[0] != '\0' && name.size >= p->from_size) {
+        (void)snprintf(to, sizeof(to), "%s%.*s", p->to, (int)(name.size - p->from_size), name.bytes + p->from_size);
+        m = (struct client_message){.kind = CLIENT_COPY,
+                                    .u.copy = {.from = name, .to = client_text_of(to), .moves = true}};
+    }
+    return client_file_request(p->op.client, &p->op, &m, NULL);
+}
 
 /* Returns NULL if no further name is available now. */
 static struct client_op *remove_next(struct jobs_purge *p) {
@@ -21,10 +37,8 @@ static struct client_op *remove_next(struct jobs_purge *p) {
     const int rc = p->list ? client_list_next(p->list, &listed) : CLIENT_PENDING;
     if (rc == 0 &&
         (p->before.text[0] == '\0' || client_name_order(listed.entry.name, client_text_of(p->before.text)) < 0)) {
-        const struct client_message m = {.kind = CLIENT_RM,
-                                         .u.put = {.name = listed.entry.name, .removal = CLIENT_RM_NOW}};
         struct client_op *removal = NULL;
-        jobs_replace(&p->op, &removal, client_file_request(p->op.client, &p->op, &m, NULL));
+        jobs_replace(&p->op, &removal, remove_file(p, listed.entry.name));
         return removal;
     }
     if (rc < 0) {
@@ -59,6 +73,15 @@ struct client_op *jobs_purge(struct client *c, struct client_op *parent, const c
         const struct client_list_params params = {.prefix = client_text_of(prefix)};
         p->before = jobs_path("%s", before ? before : "");
         jobs_replace(&p->op, &p->list, client_list(c, &p->op, &params));
+    }
+    return p ? &p->op : NULL;
+}
+
+struct client_op *jobs_move_files(struct client_op *parent, const char *from, const char *to) {
+    struct jobs_purge *p = (struct jobs_purge *)jobs_purge(parent->client, parent, from, NULL);
+    if (p) {
+        (void)snprintf(p->to, sizeof(p->to), "%s", to);
+        p->from_size = strlen(from);
     }
     return p ? &p->op : NULL;
 }

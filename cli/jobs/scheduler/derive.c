@@ -63,8 +63,9 @@ static void derive_task(const struct jobs_pool *pool, struct jobs_job *job, stru
     if (spec->kind != JOBS_SERVICE || task->number < spec->count || task->holder) {
         job->counts[task->phase]++;
     }
+    task->is_held = task->phase == JOBS_WAITING && job->running_max != 0 && job->open >= job->running_max;
     job->open += task->phase < JOBS_SUCCEEDED;
-    job->claimable += jobs_is_claimable(job, task);
+    job->claimable += jobs_is_claimable(job, task) || task->is_held;
 }
 
 bool jobs_has_unopened(const struct jobs_job *job) {
@@ -107,6 +108,9 @@ enum jobs_phase jobs_job_phase(const struct jobs_job *job) {
     const uint64_t *counts = job->counts;
     if (!job->finished) {
         return counts[JOBS_RUNNING] + counts[JOBS_PUBLISHING] > 0 ? JOBS_RUNNING : JOBS_WAITING;
+    }
+    if (job->halts && counts[JOBS_FAILED] > 0) {
+        return JOBS_FAILED;
     }
     if (job->job.spec.kind != JOBS_BATCH || (job->stopped && counts[JOBS_STOPPED] > 0)) {
         return JOBS_STOPPED;

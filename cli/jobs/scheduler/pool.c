@@ -108,6 +108,11 @@ static int apply_spec(struct jobs_job *job, const struct space_row *row) {
     job->readable = jobs_signed_decode((struct space_bytes){job->bytes, job->size}, &job->job) == 0 &&
                     job->revision != 0 && strcmp(job->job.spec.name, job->name) == 0;
     job->hash = hash_of(job->name);
+    job->running_max = 0;
+    for (const char *limit = NULL; (limit = jobs_setting(&job->job.spec, "jobs", limit)) != NULL;) {
+        job->running_max = strtoull(limit, NULL, 10);
+    }
+    job->halts = jobs_setting(&job->job.spec, "halt", NULL) != NULL;
     job->finished = false;
     clear_admission(job);
     find_next_tick(job);

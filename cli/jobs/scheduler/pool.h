@@ -33,6 +33,7 @@ struct jobs_task {
     struct jobs_task_record record;
     /* Derived: */
     enum jobs_phase phase;      /* WAITING also if the claim has ended and the task may be claimed again */
+    bool is_held;               /* it waits because of the job's `running_max` */
     struct jobs_member *holder; /* NULL unless it is RUNNING or PUBLISHING */
     /* Working state of the agent that owns the view: */
     struct jobs_attempt *attempt;
@@ -61,6 +62,8 @@ struct jobs_job {
     uint8_t *bytes; /* of the record, to which `job` points */
     size_t size;
     uint64_t hash;
+    uint64_t running_max; /* only this many unfinished tasks, the first in their order, may be claimed; 0: all */
+    bool halts;           /* the first failed task stops it */
     struct jobs_progress progress;
     uint64_t progress_revision;
     uint64_t next_tick_ms; /* CLIENT_NEVER unless it is periodic and its schedule has been started */
@@ -121,7 +124,7 @@ static inline bool jobs_is_draining(const struct jobs_member *member) {
     return member->drain != JOBS_DRAIN_NONE || member->record.leaving;
 }
 static inline bool jobs_is_claimable(const struct jobs_job *job, const struct jobs_task *task) {
-    return task->phase == JOBS_WAITING ||
+    return (task->phase == JOBS_WAITING && !task->is_held) ||
            (task->phase == JOBS_RUNNING && task->record.move == JOBS_MOVE_HANDOVER && !job->stopped &&
             job->job.spec.kind == JOBS_SERVICE && task->number < job->job.spec.count);
 }

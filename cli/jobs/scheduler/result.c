@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "crypto/errors.h"
+#include "node/base/name_escape.h"
 #include "cli/lib/core/files.h"
 #include "cli/jobs/scheduler/agent_internal.h"
 
@@ -102,6 +103,8 @@ static void write_task(struct jobs_agent *a, struct jobs_attempt *at, const stru
     jobs_txn_task(&t, a, job, task, is_dropped ? NULL : record);
     if (task->phase == JOBS_RUNNING && (record->phase == JOBS_SUCCEEDED || record->phase == JOBS_PUBLISHING)) {
         jobs_claim_next(a, at, job, &t);
+    } else if (job->halts && record->phase == JOBS_FAILED) {
+        jobs_txn_put(&t, jobs_key(job->name, "stop"), NULL, NULL, 0);
     }
     jobs_slot_send(a, &at->slot, &t);
 }
@@ -111,18 +114,22 @@ static void write_task(struct jobs_agent *a, struct jobs_attempt *at, const stru
 static void move_output(struct jobs_agent *a, struct jobs_attempt *at, const char *pattern) {
     const struct jobs_path files = jobs_attempt_files(&at->start.job.spec, "task", at->start.task, at->start.token);
     const struct jobs_path staged = jobs_path("%sout/%" PRIu32, files.text, at->published);
-    struct client_op *move = NULL;
-    struct buf name;
-    buf_init(&name, SIZE_MAX);
-    jobs_expand(pattern, at->start.item, &name);
-    if (!name.error) {
-        const struct client_message m = {
-            .kind = CLIENT_COPY,
-            .u.copy = {.from = client_text_of(staged.text), .to = client_text_of((char *)name.bytes), .moves = true}};
-        move = client_file_request(a->op.client, &a->op, &m, NULL);
+    char name[CLIENT_NAME_MAX + 1];
+    struct buf path;
+    buf_init(&path, SIZE_MAX);
+    placeholder_expand(pattern, at->start.item, jobs_is_template(&at->start.job.spec), &path);
+    if (path.error || !name_escape_unless_text((const char *)path.bytes, name, sizeof(name))) {
+        name[0] = '\0'; /* the request fails */
     }
-    jobs_replace(&a->op, &at->move, move);
-    buf_release(&name);
+    const struct client_message m = {
+        .kind = CLIENT_COPY,
+        .u.copy = {.from = client_text_of(staged.text), .to = client_text_of(name), .moves = true}};
+    jobs_replace(&a->op, &at->move,
+                 path.error ? NULL
+                 : name[0] != '\0' && name[strlen(name) - 1] == '/'
+                     ? jobs_move_files(&a->op, jobs_path("%s/", staged.text).text, name)
+                     : client_file_request(a->op.client, &a->op, &m, NULL));
+    buf_release(&path);
 }
 
 /* ERR_STALE is temporary: the move raced with an earlier move of the same output, which may have succeeded. */

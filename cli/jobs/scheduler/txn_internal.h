@@ -46,6 +46,8 @@ struct client_op *jobs_put_file(struct client_op *parent, const char *name, cons
 
 /* cleanup.c: removes the files with this prefix, or only those that sort before `before`. */
 struct client_op *jobs_purge(struct client *c, struct client_op *parent, const char *prefix, const char *before);
+/* Moves the files with the prefix `from` to the prefix `to`. A repetition moves those that remain. */
+struct client_op *jobs_move_files(struct client_op *parent, const char *from, const char *to);
 /* Removes the records and the files of a finished job. ERR_PRECONDITION if the job has changed since this view. */
 struct client_op *jobs_erase(struct client_op *parent, const struct jobs_pool *pool, const struct jobs_job *job);
 

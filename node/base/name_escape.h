@@ -11,6 +11,8 @@
 
 /* Writes the terminated stored form of a local path. Returns false if it does not fit into out_size bytes. */
 bool name_escape(const char *path, char *out, size_t out_size);
+/* The same for a job's input or output, whose name is stored as it is if it is UTF-8. */
+bool name_escape_unless_text(const char *path, char *out, size_t out_size);
 /* Decodes in place. It never produces NUL, '/' or '.', so the result has the same path components. */
 void name_unescape(char *name);
 bool name_has_escapes(const char *name);

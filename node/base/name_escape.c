@@ -1,4 +1,4 @@
-#include "cli/term/name_escape.h"
+#include "node/base/name_escape.h"
 
 #include <stdint.h>
 #include <string.h>
@@ -46,6 +46,17 @@ bool name_escape(const char *path, char *out, size_t out_size) {
     }
     out[used] = '\0';
     return true;
+}
+
+bool name_escape_unless_text(const char *path, char *out, size_t out_size) {
+    const size_t size = strlen(path);
+    if (!cbor_is_text((const uint8_t *)path, size)) {
+        return name_escape(path, out, out_size);
+    }
+    if (size < out_size) {
+        memcpy(out, path, size + 1);
+    }
+    return size < out_size;
 }
 
 void name_unescape(char *name) {

@@ -1,0 +1,253 @@
+#include "cli/jobs/item_log.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+#include <uthash.h>
+
+#include "cli/jobs/job_print.h"
+#include "cli/term/command.h"
+#include "cli/term/format.h"
+#include "cli/term/connect.h"
+#include "crypto/check.h"
+
+#define HEADER "TASK\tSTATE\tSTATUS\tAGENT\tSTARTED\tSECONDS\tITEM\n"
+#define COLUMNS 7
+#define ESCAPED_SIZE (4 * TASK_ITEM_MAX + 1)
+
+/* A large batch keeps no record of a successful task, so the log uses the last view in which it ran. */
+struct task_sight {
+    uint64_t task, started_ms;
+    char agent[SHOAL_JOB_NAME_MAX + 1];
+};
+
+static const char *escape(const char *item, char out[ESCAPED_SIZE]) {
+    char *to = out;
+    for (size_t i = 0; i < TASK_ITEM_MAX && item[i] != '\0'; i++) {
+        const unsigned char c = (unsigned char)item[i];
+        to += snprintf(to, sizeof("\\x00"), c < ' ' || c == 0x7f || c == '\\' ? "\\x%02x" : "%c", c);
+    }
+    *to = '\0';
+    return out;
+}
+
+/* ---- writing ----------------------------------------------------------------------------------------------------- */
+
+static void write_line(const struct item_log *log, const struct shoal_task_info *task) {
+    char item[ESCAPED_SIZE], status[16] = "-", started[FORMAT_TIME_MAX] = "-", seconds[32] = "-";
+    if (log->json) {
+        struct json_writer w = json_begin_object(log->out);
+        job_print_task_members(&w, task);
+        JSON_PUT(&w, json_text("item", log->list->items[task->task].text));
+        json_end(&w);
+        return;
+    }
+    if (job_state_is_final(task->state) && task->state != SHOAL_STATE_STOPPED) {
+        (void)snprintf(status, sizeof(status), "%d", job_task_exit_code(task));
+    }
+    if (task->started_ms != 0) {
+        format_time(task->started_ms, started);
+    }
+    if (task->started_ms != 0 && task->ended_ms >= task->started_ms) {
+        (void)snprintf(seconds, sizeof(seconds), "%.3f", (double)(task->ended_ms - task->started_ms) / 1000);
+    }
+    fprintf(log->out, "%" PRIu64 "\t%s\t%s\t%s\t%s\t%s\t%s\n", task->task, shoal_job_state_name(task->state), status,
+            task->agent[0] != '\0' ? task->agent : "-", started, seconds,
+            escape(log->list->items[task->task].text, item));
+}
+
+/* `task` is NULL if the view does not list it. */
+static void visit(struct item_log *log, const struct shoal_job_info *job, struct task_sight sight,
+                  const struct shoal_task_info *task) {
+    const int state = sight.task < job->opened         ? SHOAL_STATE_SUCCEEDED
+                      : job_state_is_final(job->state) ? SHOAL_STATE_STOPPED
+                                                       : SHOAL_STATE_PENDING;
+    const struct shoal_task_info unlisted = {.task = sight.task,
+                                             .state = state,
+                                             .agent = sight.agent,
+                                             .started_ms = sight.started_ms,
+                                             .exit_status = state == SHOAL_STATE_SUCCEEDED ? 0 : -1};
+    if (!task || log->lists_all || job_state_is_final(task->state)) {
+        write_line(log, task ? task : &unlisted);
+        return;
+    }
+    const bool runs = task->state == SHOAL_STATE_RUNNING;
+    sight.started_ms = runs ? task->started_ms : 0;
+    (void)snprintf(sight.agent, sizeof(sight.agent), "%s", runs ? task->agent : "");
+    buf_append(&log->open, &sight, sizeof(sight));
+}
+
+/* The earlier sights, the newly opened tasks and the tasks of the view are all in order, so one pass merges them. */
+void item_log_update(struct item_log *log, struct shoal_op *view, const struct shoal_job_info *job) {
+    const uint64_t end = log->lists_all || job->opened > log->list->count ? log->list->count : job->opened;
+    const struct shoal_task_info *task;
+    struct buf earlier = log->open;
+    size_t index = 0;
+    int rc = shoal_pool_task(view, job->spec->name, index, &task);
+    buf_init(&log->open, SIZE_MAX);
+    for (size_t at = 0; at < earlier.size || log->next < end; at += sizeof(struct task_sight)) {
+        struct task_sight sight = {.task = log->next};
+        if (at < earlier.size) {
+            memcpy(&sight, earlier.bytes + at, sizeof(sight));
+        } else {
+            log->next++;
+        }
+        while (rc == 0 && task->task < sight.task) {
+            rc = shoal_pool_task(view, job->spec->name, ++index, &task);
+        }
+        CHECK(rc >= 0);
+        visit(log, job, sight, rc == 0 && task->task == sight.task ? task : NULL);
+    }
+    CHECK(!log->open.error);
+    buf_release(&earlier);
+    (void)fflush(log->out);
+}
+
+/* ---- the file ---------------------------------------------------------------------------------------------------- */
+
+/* Returns the item of a complete line that records a success, or NULL. */
+static char *successful_item(char *line) {
+    const bool is_complete = strchr(line, '\n') != NULL;
+    const char *state = NULL;
+    for (int column = 0; column < COLUMNS - 1; column++) {
+        const char *text = strsep(&line, "\t");
+        state = column == 1 ? text : state;
+    }
+    return is_complete && line && strcmp(state, shoal_job_state_name(SHOAL_STATE_SUCCEEDED)) == 0
+               ? strsep(&line, "\r\n")
+               : NULL;
+}
+
+struct logged_item {
+    char *text;
+    size_t unused; /* successes; an item that is listed twice must have succeeded twice */
+    UT_hash_handle hh;
+};
+
+static void drop_logged(struct logged_item *logged, struct task_list *list) {
+    struct logged_item *item;
+    size_t kept = 0;
+    for (size_t i = 0; i < list->count; i++) {
+        char escaped[ESCAPED_SIZE];
+        (void)escape(list->items[i].text, escaped);
+        HASH_FIND_STR(logged, escaped, item);
+        if (item && item->unused > 0) {
+            item->unused--;
+        } else {
+            list->items[kept++] = list->items[i];
+        }
+    }
+    list->count = kept;
+    item = logged;
+    HASH_CLEAR(hh, logged);
+    for (struct logged_item *next; item; item = next) {
+        next = item->hh.next;
+        free(item->text);
+        free(item);
+    }
+}
+
+static void count_success(struct logged_item **logged, const char *text) {
+    struct logged_item *item;
+    HASH_FIND_STR(*logged, text, item);
+    if (!item) {
+        item = calloc(1, sizeof(*item));
+        CHECK(item && (item->text = strdup(text)) != NULL);
+        HASH_ADD_KEYPTR(hh, *logged, item->text, strlen(item->text), item);
+    }
+    item->unused++;
+}
+
+/* Returns the size of the complete lines, or -1 if the file is no log. */
+static off_t read_log(FILE *file, struct task_list *list) {
+    struct logged_item *logged = NULL;
+    char *line = NULL;
+    size_t capacity = 0;
+    off_t total = 0;
+    for (ssize_t size; total >= 0 && (size = getline(&line, &capacity, file)) > 0;) {
+        total = total == 0 && strncmp(line, HEADER, strlen(HEADER) - 1) != 0
+                    ? -1
+                    : total + (line[size - 1] == '\n' ? size : 0);
+        const char *text = successful_item(line);
+        if (text) {
+            count_success(&logged, text);
+        }
+    }
+    free(line);
+    drop_logged(logged, list);
+    return total;
+}
+
+bool item_log_open(struct item_log *log, const char *path, bool resumes, struct task_list *list) {
+    *log = (struct item_log){.out = fopen(path, resumes ? "a+e" : "we"), .list = list};
+    const off_t size = log->out && resumes ? read_log(log->out, list) : 0;
+    if (!log->out || ferror(log->out) || size < 0 ||
+        (resumes && (ftruncate(fileno(log->out), size) != 0 || fseek(log->out, 0, SEEK_END) != 0)) ||
+        (size == 0 && (fputs(HEADER, log->out) < 0 || fflush(log->out) != 0))) {
+        cli_error("run: cannot use %s as the job log: %s", path,
+                  size < 0 ? "it is another kind of file" : strerror(errno));
+        return false;
+    }
+    return true;
+}
+
+bool item_log_close(struct item_log *log) {
+    const bool has_failed = log->out && ferror(log->out);
+    const bool is_complete = (!log->out || fclose(log->out) == 0) && !has_failed;
+    buf_release(&log->open);
+    if (!is_complete) {
+        cli_error("run: the job log is incomplete, because a write has failed; 'shoal job items' prints it again");
+    }
+    return is_complete;
+}
+
+/* ---- a stored list ----------------------------------------------------------------------------------------------- */
+
+static int fetch_list(struct shoal *s, const struct shoal_job_info *job, struct buf *out) {
+    struct shoal_op *op = shoal_get(s, job->list_file, NULL);
+    const uint8_t *bytes;
+    size_t size;
+    int rc = 0;
+    while (!out->error && (rc = shoal_read(op, &bytes, &size)) == 0) {
+        buf_append(out, bytes, size);
+    }
+    const int exit_code = rc < 0 ? cli_report(op, rc) : CLI_DONE;
+    shoal_op_free(op);
+    return exit_code;
+}
+
+static bool index_list(const struct shoal_job_spec *spec, const struct buf *stored, struct task_list *out) {
+    size_t pins_size = 0;
+    for (shoal_strings input = spec->inputs; input && *input; input++) {
+        pins_size += sizeof(struct shoal_job_pin);
+    }
+    out->items = calloc(spec->item_count, sizeof(*out->items));
+    CHECK(out->items);
+    for (size_t at = 0;
+         out->count < spec->item_count && at < stored->size && memchr(stored->bytes + at, '\0', stored->size - at);) {
+        const char *text = out->items[out->count++].text = (const char *)stored->bytes + at;
+        at += strlen(text) + 1 + pins_size;
+    }
+    return out->count == spec->item_count;
+}
+
+int item_log_print(struct shoal *s, struct shoal_op *view, const struct shoal_job_info *job, bool json) {
+    struct task_list list = {0};
+    struct item_log log = {.out = stdout, .list = &list, .json = json, .lists_all = true};
+    struct buf stored;
+    buf_init(&stored, job->list_size);
+    buf_append(&stored, job->list, job->list ? job->list_size : 0);
+    int exit_code = job->list ? CLI_DONE : fetch_list(s, job, &stored);
+    if (exit_code == CLI_DONE && index_list(job->spec, &stored, &list)) {
+        fputs(json ? "" : HEADER, stdout);
+        item_log_update(&log, view, job);
+    } else if (exit_code == CLI_DONE) {
+        cli_error("the stored list of job %s is corrupt", job->spec->name);
+        exit_code = CLI_FAILED;
+    }
+    task_list_release(&list);
+    buf_release(&stored);
+    return exit_code ? exit_code : cli_finish_output();
+}
