@@ -12,9 +12,17 @@
  * node leads the group. */
 enum walk_state { WALK_WAITING, WALK_QUEUED, WALK_READING, WALK_WORKING };
 
+/* A node has thousands of walks that wait for their next turn, so a walk has this only from its first page to its last.
+ */
+struct walk_cursor {
+    struct leader_task_page page; /* Must be the first member. */
+    struct leader_task *task;
+};
+
 /* The walk of one group. */
 struct leader_task_walk {
-    struct leader_task_page page; /* Must be the first member. */
+    uint32_t group;
+    struct leader_task_page *page; /* Of a struct walk_cursor, or NULL. */
     struct leader_task *task;
     UT_hash_handle hh;
     TAILQ_ENTRY(leader_task_walk) link; /* In task->line, unless WAITING. */
@@ -50,7 +58,7 @@ static void leave_line(struct leader_task_walk *w) {
 }
 
 static void item_free(struct leader_task_walk *w, struct leader_task_item *i) {
-    TAILQ_REMOVE(&w->page.items, i, link);
+    TAILQ_REMOVE(&w->page->items, i, link);
     if (w->task->params.over) {
         w->task->params.over(i);
     }
@@ -60,10 +68,11 @@ static void item_free(struct leader_task_walk *w, struct leader_task_item *i) {
 static void walk_free(struct leader_task_walk *w) {
     leave_line(w);
     timer_stop(w->task->params.groups->params.timers, &w->timer);
-    while (!TAILQ_EMPTY(&w->page.items)) {
-        item_free(w, TAILQ_FIRST(&w->page.items));
+    while (w->page && !TAILQ_EMPTY(&w->page->items)) {
+        item_free(w, TAILQ_FIRST(&w->page->items));
     }
     HASH_DEL(w->task->walks, w);
+    free(w->page);
     free(w);
 }
 
@@ -84,7 +93,7 @@ static void walk_fire(struct timer *t) {
 /* ---- items ------------------------------------------------------------------------------------------------------ */
 
 static struct leader_task *leader_task_of(const struct leader_task_item *i) {
-    return ((const struct leader_task_walk *)i->page)->task;
+    return ((const struct walk_cursor *)i->page)->task;
 }
 
 void leader_task_wait(struct leader_task_item *i) {
@@ -124,7 +133,7 @@ static bool give_command(struct leader_task *d, struct leader_task_item *i) {
 
 static void item_work(struct leader_task_walk *w, struct leader_task_item *i) {
     struct leader_task *d = w->task;
-    bool more = !i->failed && is_led(d, w->page.group);
+    bool more = !i->failed && is_led(d, w->group);
     while (more && d->command_count < d->params.commands_max) {
         more = give_command(d, i);
     }
@@ -136,14 +145,23 @@ static void item_work(struct leader_task_walk *w, struct leader_task_item *i) {
 
 /* ---- pages ------------------------------------------------------------------------------------------------------ */
 
+static struct leader_task_page *cursor_new(const struct leader_task_walk *w) {
+    struct walk_cursor *c = calloc(1, sizeof(*c));
+    CHECK(c && !w->page);
+    c->task = w->task;
+    c->page.group = w->group;
+    TAILQ_INIT(&c->page.items);
+    return &c->page;
+}
+
 static void read_rows(struct leader_task_walk *w, int rc, bool more) {
     const struct leader_task_params *p = &w->task->params;
     struct leader_task_item *i;
-    while (rc == 0 && (p->build_query || TAILQ_EMPTY(&w->page.items))) {
-        rc = p->row(p->ctx, &w->page);
+    while (rc == 0 && (p->build_query || TAILQ_EMPTY(&w->page->items))) {
+        rc = p->row(p->ctx, w->page);
     }
-    TAILQ_FOREACH(i, &w->page.items, link) {
-        i->page = &w->page;
+    TAILQ_FOREACH(i, &w->page->items, link) {
+        i->page = w->page;
     }
     w->state = WALK_WORKING;
     w->more = rc == 0 || (rc == ERR_NOT_FOUND && more);
@@ -154,8 +172,8 @@ static void page_read(void *ctx, int status, const struct raft_config *config, c
     struct leader_task_walk *w = ctx;
     (void)config;
     CHECK(w->state == WALK_READING);
-    int rc = status ? status : page_open(result, size, &w->page.rows);
-    read_rows(w, rc, rc == 0 && w->page.rows.more && w->page.rows.left > 0);
+    int rc = status ? status : page_open(result, size, &w->page->rows);
+    read_rows(w, rc, rc == 0 && w->page->rows.more && w->page->rows.left > 0);
     leader_task_work(w->task);
 }
 
@@ -164,14 +182,14 @@ static void page_read(void *ctx, int status, const struct raft_config *config, c
 static void read_page(struct leader_task_walk *w) {
     struct leader_task *d = w->task;
     struct query q = {.from_start = !w->more};
-    CHECK(d->page_count < d->params.pages_max && TAILQ_EMPTY(&w->page.items));
     if (!w->more) {
         w->again = w->failed = false;
-        w->page.position = 0;
+        w->page = cursor_new(w);
     }
+    CHECK(d->page_count < d->params.pages_max && TAILQ_EMPTY(&w->page->items));
     w->state = WALK_READING;
     d->page_count++;
-    if (!w->more && d->params.wanted && !d->params.wanted(d->params.ctx, w->page.group)) {
+    if (!w->more && d->params.wanted && !d->params.wanted(d->params.ctx, w->group)) {
         read_rows(w, ERR_NOT_FOUND, false);
         return;
     }
@@ -179,8 +197,8 @@ static void read_page(struct leader_task_walk *w) {
         read_rows(w, 0, false);
         return;
     }
-    d->params.build_query(d->params.ctx, &w->page, &q);
-    groups_query_local(d->params.groups, w->page.group, &q, page_read, w);
+    d->params.build_query(d->params.ctx, w->page, &q);
+    groups_query_local(d->params.groups, w->group, &q, page_read, w);
 }
 
 static void page_over(struct leader_task_walk *w) {
@@ -188,7 +206,11 @@ static void page_over(struct leader_task_walk *w) {
     leave_line(w);
     if (w->more) {
         walk_after(w, p->pause_ms);
-    } else if (w->failed) {
+        return;
+    }
+    free(w->page);
+    w->page = NULL;
+    if (w->failed) {
         walk_after(w, p->retry_ms);
     } else if (w->again || p->every_ms > 0) {
         walk_after(w, w->again ? p->delay_ms : p->every_ms);
@@ -199,11 +221,11 @@ static void page_over(struct leader_task_walk *w) {
 
 static void walk_work(struct leader_task_walk *w) {
     struct leader_task_item *i, *next;
-    for (i = TAILQ_FIRST(&w->page.items); i; i = next) {
+    for (i = TAILQ_FIRST(&w->page->items); i; i = next) {
         next = TAILQ_NEXT(i, link);
         item_work(w, i);
     }
-    if (TAILQ_EMPTY(&w->page.items)) {
+    if (TAILQ_EMPTY(&w->page->items)) {
         page_over(w);
     }
 }
@@ -212,7 +234,7 @@ static void leader_task_work(struct leader_task *d) {
     struct leader_task_walk *w, *next;
     for (w = TAILQ_FIRST(&d->line); w && !d->params.groups->stopped; w = next) {
         next = TAILQ_NEXT(w, link);
-        if (w->state == WALK_QUEUED && !is_led(d, w->page.group)) {
+        if (w->state == WALK_QUEUED && !is_led(d, w->group)) {
             walk_free(w);
             continue;
         }
@@ -247,11 +269,10 @@ void leader_task_due(struct leader_task *d, uint32_t group) {
     }
     w = calloc(1, sizeof(*w));
     CHECK(w); /* There is at most one walk per group. */
-    w->page.group = group;
+    w->group = group;
     w->task = d;
     w->timer.fire = walk_fire;
-    TAILQ_INIT(&w->page.items);
-    HASH_ADD(hh, d->walks, page.group, sizeof(w->page.group), w);
+    HASH_ADD(hh, d->walks, group, sizeof(w->group), w);
     walk_after(w, d->params.every_ms + d->params.delay_ms);
 }
 
