@@ -221,6 +221,7 @@ struct replica {
     bool querying;            /* An inquiry is running (inquiry.c). */
     bool compare_holds;       /* Applying is paused until compare.c has opened a view of the state. */
     bool handed_over;         /* Received a leadership transfer since it last led. */
+    bool pins_journal;        /* The journal has had to rewrite entries since the last compaction. */
     uint64_t steps, led_term; /* For groups_summary. */
     uint64_t log_bytes;       /* Size of the retained log, as included in the sum in struct groups. */
     struct {

@@ -552,6 +552,53 @@ static inline uint64_t replica_here(struct fixture *f) {
     return info.here ? info.replica : 0;
 }
 
+/* Encodes a root group's state with a founded swarm as one snapshot piece for replica `to`. */
+static inline void root_piece(struct fixture *f, uint64_t from, uint64_t to, struct buf *out) {
+    const struct machine_arc arc = {.root = true};
+    struct command c = {.kind = COMMAND_ROOT_INIT};
+    struct machine_effects effects = {0};
+    struct machine_cursor cursor;
+    struct store *store;
+    struct txn *t;
+    struct buf bytes, result, rows;
+    buf_init(&bytes, BODY_MAX);
+    buf_init(&result, BODY_MAX);
+    buf_init(&rows, BODY_MAX);
+    c.u.init.settings = (struct swarm_settings){.bits = BITS, .replicas = 1};
+    memcpy(c.u.init.settings.swarm, f->swarm, sizeof(f->swarm));
+    c.u.init.settings.swarm[0] = 1;
+    c.u.init.founder = *members_find(f->members, 1);
+    command_encode(&c, &bytes);
+    assert_int_equal(store_open_mem(&store), 0);
+    assert_int_equal(store_begin(store, true, &t), 0);
+    assert_int_equal(machine_apply(t, &arc, (struct machine_time){1000, 1000},
+                                   (struct machine_place){.index = 1, .term = 1}, bytes.bytes, bytes.size, &result,
+                                   &effects),
+                     0);
+    machine_cursor_init(&cursor);
+    assert_int_equal(machine_export(t, &arc, &cursor, MACHINE_PIECE_MAX, &rows), 0);
+    assert_true(cursor.done && rows.size > 0 && !rows.error);
+    struct snapshot_piece piece = {.from = from,
+                                   .to = to,
+                                   .term = 3,
+                                   .index = 10,
+                                   .index_term = 2,
+                                   .stamp_ms = 1000,
+                                   .config = {.index = 7, .next_id = 20, .count = 2},
+                                   .last = true,
+                                   .bytes = rows.bytes,
+                                   .size = rows.size};
+    piece.config.replicas[0] = (struct raft_replica){.id = from == to ? 1 : from, .node = LEADER, .flags = RAFT_VOTER};
+    piece.config.replicas[1] = (struct raft_replica){.id = to, .node = 1, .flags = RAFT_LEARNER};
+    snapshot_piece_encode(&piece, out);
+    store_abort(t);
+    store_close(store);
+    machine_effects_release(&effects);
+    buf_release(&bytes);
+    buf_release(&result);
+    buf_release(&rows);
+}
+
 static inline void restart(struct fixture *f) {
     sim_host_crash(sim_host(f->sim, 1), SIM_CRASH_PROCESS);
     sim_host_start(sim_host(f->sim, 1));

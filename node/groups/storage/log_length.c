@@ -82,13 +82,14 @@ static bool all_reachable(const struct replica *r, uint64_t ms) {
 
 /* Returns the index up to which entries should leave memory. Once the log is long enough, these are the applied entries
  * that every active replica has, unless one lags by more than log_bytes_max. That limit is stretched for entries that
- * follow a snapshot in transfer, and for a voter that is catching up. */
+ * follow a snapshot in transfer, and for a voter that is catching up. A short log is compacted too if
+ * the journal would otherwise rewrite it in every cycle. */
 static uint64_t compactable(struct replica *r, const struct raft_status *st) {
     const struct groups *g = r->groups;
     const struct groups_tuning *tuning = &g->params.tuning;
     uint64_t base = st->first - 1, upto = r->saved;
-    if (r->missing != RAFT_INTACT || upto <= base ||
-        (st->last - base < tuning->compact_entries && st->log_bytes < g->compact_bytes)) {
+    const bool is_short = st->last - base < tuning->compact_entries && st->log_bytes < g->compact_bytes;
+    if (r->missing != RAFT_INTACT || upto <= base || (is_short && !(r->pins_journal && all_reachable(r, 0)))) {
         return base;
     }
     const struct raft_progress *slowest = r->leading ? slowest_voter(r, st) : NULL;
@@ -120,6 +121,7 @@ void replica_compact(struct replica *r) {
     struct raft_event ev = {.kind = RAFT_EV_COMPACT, .index = backlog_keep(r, compactable(r, &st))};
     if (ev.index >= st.first && replica_step(r, &ev) == 0) {
         persist_compact(r);
+        r->pins_journal = false;
     }
 }
 
@@ -130,7 +132,7 @@ void log_length_review(struct groups *g) {
         struct replica *r = g->replicas[i];
         if (!r) {
             backlog_discard(g, i);
-        } else if (g->disks[i].backlog || r->log_bytes > g->compact_bytes) {
+        } else if (g->disks[i].backlog || r->log_bytes > g->compact_bytes || r->pins_journal) {
             if (now >= r->time.at_ms + GROUPS_FLOOR_STALE_MS && all_reachable(r, GROUPS_FLOOR_STALE_MS)) {
                 r->floor = r->commit;
             }

@@ -119,7 +119,8 @@ static bool write_again(struct groups *g, struct log_op *p, const struct journal
     uint64_t first, last;
     bool needed = run_needed(g, run, &first, &last);
     CHECK(needed);
-    const struct replica *r = g->replicas[run->group];
+    struct replica *r = g->replicas[run->group];
+    r->pins_journal = true;
     struct persist_item *it = persist_item_new(r->group, (uint32_t)(last - first + 1));
     it->id = r->id;
     it->first = first;
