@@ -11,7 +11,7 @@
 
 #define SAMPLE_SIZE 1000 /* enough for the widest loop of libcrypto, and a partial block */
 #define GCM_FUNCTIONS(X)  \
-    X(EVP_aes_256_gcm)    \
+    X(EVP_CIPHER_fetch)   \
     X(EVP_CIPHER_CTX_new) \
     X(EVP_CIPHER_CTX_free) X(EVP_CIPHER_CTX_ctrl) X(EVP_CipherInit_ex) X(EVP_CipherUpdate) X(EVP_CipherFinal_ex)
 
@@ -20,14 +20,15 @@ static _Thread_local struct {
 #define DECLARE(name) __typeof__(name) *(name);
     GCM_FUNCTIONS(DECLARE)
 #undef DECLARE
-    size_t seen_bytes; /* counts up to LIBCRYPTO_GCM_LOAD_BYTES */
+    EVP_CIPHER *cipher; /* fetched once, because that costs as much as a short record */
+    size_t seen_bytes;  /* counts up to LIBCRYPTO_GCM_LOAD_BYTES */
     bool usable;
 } gcm;
 
 /* A context lasts for one record, so that no copy of a key outlives its session. NULL if there is no memory. */
 static EVP_CIPHER_CTX *context_new(const struct gcm_record *r, bool seals) {
     EVP_CIPHER_CTX *context = gcm.EVP_CIPHER_CTX_new();
-    if (context && gcm.EVP_CipherInit_ex(context, gcm.EVP_aes_256_gcm(), NULL, r->key, r->nonce, seals) != 1) {
+    if (context && gcm.EVP_CipherInit_ex(context, gcm.cipher, NULL, r->key, r->nonce, seals) != 1) {
         gcm.EVP_CIPHER_CTX_free(context);
         return NULL;
     }
@@ -85,7 +86,8 @@ static bool load(void) {
 #define RESOLVE(name) resolved = resolved && (gcm.name = dlsym(library, #name)) != NULL;
     GCM_FUNCTIONS(RESOLVE)
 #undef RESOLVE
-    return resolved && agrees_with_libsodium();
+    gcm.cipher = resolved ? gcm.EVP_CIPHER_fetch(NULL, "AES-256-GCM", NULL) : NULL;
+    return gcm.cipher && agrees_with_libsodium();
 }
 
 static bool takes(const struct gcm_record *r) {

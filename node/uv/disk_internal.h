@@ -87,9 +87,10 @@ struct pool_lane {
     struct op_queue queue; /* pool_mutex */
     bool has_store;        /* constant; without one, operations run without a transaction */
     enum disk_env env;
-    struct txn *view; /* a view's transaction; NULL: begin one for each operation */
-    bool busy;        /* pool_mutex; a view is read by one thread at a time */
-    unsigned taken;   /* pool_mutex; threads running operations of this lane */
+    struct txn *view;        /* a view's transaction; NULL: begin one for each operation */
+    bool busy;               /* pool_mutex; a view is read by one thread at a time */
+    unsigned taken;          /* pool_mutex; threads running operations of this lane */
+    uint64_t pushed, popped; /* pool_mutex; operations so far */
 };
 
 struct disk_view {

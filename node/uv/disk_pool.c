@@ -31,8 +31,22 @@ static bool others_wait(const struct disk *d, const struct pool_lane *own) {
     return false;
 }
 
-/* Waits for the next operation, and returns it with its lane. Returns NULL when the pool is stopping. */
-static struct disk_op *pool_take(struct disk *d, bool was_slow, struct pool_lane **ret_lane) {
+/* A thread's state between operations. Beginning a transaction and finding its tables costs more than a small read. */
+struct pool_thread {
+    struct pool_lane *lane;
+    struct txn *txn;
+    uint64_t covers; /* the lane's operations up to this one were submitted before `txn` began, and so may use it */
+    bool was_slow;
+};
+
+static struct disk_op *lane_pop(struct pool_lane *lane) {
+    lane->popped++;
+    lane->taken++;
+    return ops_pop(&lane->queue);
+}
+
+/* Waits for the next operation. Returns NULL when the pool is stopping. */
+static struct disk_op *pool_take(struct disk *d, struct pool_thread *t) {
     struct disk_op *op = NULL;
     uv_mutex_lock(&d->pool_mutex);
     struct pool_lane *lane = pool_next_lane(d);
@@ -41,12 +55,12 @@ static struct disk_op *pool_take(struct disk *d, bool was_slow, struct pool_lane
         lane = pool_next_lane(d);
     }
     if (!d->pool_stop) {
-        op = ops_pop(&lane->queue);
-        lane->taken++;
+        op = lane_pop(lane);
         lane->busy = lane->view != NULL;
-        *ret_lane = lane;
+        t->lane = lane;
+        t->covers = lane->pushed;
     }
-    const bool wakes = op && (others_wait(d, lane) || (was_slow && lane->queue.first));
+    const bool wakes = op && (others_wait(d, lane) || (t->was_slow && lane->queue.first));
     uv_mutex_unlock(&d->pool_mutex);
     if (wakes) {
         uv_cond_signal(&d->pool_wake);
@@ -54,18 +68,27 @@ static struct disk_op *pool_take(struct disk *d, bool was_slow, struct pool_lane
     return op;
 }
 
-static int pool_run(struct disk *d, const struct pool_lane *lane, struct disk_op *op) {
-    struct txn *txn;
-    if (!lane->has_store || lane->view) {
-        return op_run(lane->view, op);
+/* Returns another read of the metadata that may use the thread's transaction, or NULL. */
+static struct disk_op *pool_take_covered(struct disk *d, const struct pool_thread *t) {
+    uv_mutex_lock(&d->pool_mutex);
+    struct disk_op *op = !d->pool_stop && t->lane->popped < t->covers ? lane_pop(t->lane) : NULL;
+    uv_mutex_unlock(&d->pool_mutex);
+    return op;
+}
+
+static int pool_run(struct disk *d, struct pool_thread *t, struct disk_op *op) {
+    if (!t->lane->has_store || t->lane->view) {
+        return op_run(t->lane->view, op);
     }
-    int rc = store_begin(d->stores[lane->env], false, &txn);
-    if (rc != 0) {
-        return rc;
+    int rc = t->txn ? 0 : store_begin(d->stores[t->lane->env], false, &t->txn);
+    return rc ? rc : op_run(t->txn, op);
+}
+
+static void end_txn(struct pool_thread *t) {
+    if (t->txn) {
+        store_abort(t->txn);
+        t->txn = NULL;
     }
-    rc = op->run(txn, op);
-    store_abort(txn);
-    return rc;
 }
 
 /*
@@ -91,14 +114,19 @@ static void pool_finish(struct disk *d, struct pool_lane *lane, struct disk_op *
 
 void pool_main(void *disk) {
     struct disk *d = disk;
-    struct pool_lane *lane;
-    struct disk_op *op;
-    bool was_slow = false;
-    while ((op = pool_take(d, was_slow, &lane)) != NULL) {
+    struct pool_thread t = {0};
+    struct disk_op *op = pool_take(d, &t);
+    while (op) {
         const uint64_t began_ns = uv_hrtime();
-        op->status = pool_run(d, lane, op);
-        was_slow = uv_hrtime() - began_ns > SLOW_READ_NS;
-        pool_finish(d, lane, op);
+        op->status = pool_run(d, &t, op);
+        t.was_slow = uv_hrtime() - began_ns > SLOW_READ_NS;
+        const bool continues = t.lane == &d->lanes[DISK_META] && op->status == 0 && !t.was_slow;
+        struct disk_op *next = continues ? pool_take_covered(d, &t) : NULL;
+        if (!next) {
+            end_txn(&t);
+        }
+        pool_finish(d, t.lane, op);
+        op = next ? next : pool_take(d, &t);
     }
 }
 
@@ -116,6 +144,7 @@ static void pool_submit(struct disk *d, struct pool_lane *lane, struct disk_op *
     op_begins(d, op, lane->has_store ? (int)lane->env : DISK_ENVS);
     uv_mutex_lock(&d->pool_mutex);
     ops_push(&lane->queue, op);
+    lane->pushed++;
     uv_mutex_unlock(&d->pool_mutex);
     if (lane == &d->lanes[DISK_META]) {
         d->unannounced_reads++;

@@ -169,6 +169,9 @@ void net_free(struct net *n) {
         SLIST_REMOVE_HEAD(&n->listeners, link);
         free(l);
     }
+    while (n->spare_count > 0) {
+        free(n->spare[--n->spare_count]);
+    }
     free(n->read_buffer);
     n->magic = 0;
     free(n);

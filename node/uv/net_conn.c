@@ -110,7 +110,12 @@ int conn_new(struct net *n, enum net_kind kind, enum conn_state state, struct ne
     return 0;
 }
 
-static void segment_free(struct net_segment *s) {
+/* Nearly every turn of a busy loop needs a few large segments, and the last ones are still in the processor's cache. */
+static void segment_free(struct net *n, struct net_segment *s) {
+    if (s->bytes == s->own && s->capacity == SEGMENT_LARGE && n->spare_count < NET_SPARE_SEGMENTS) {
+        n->spare[n->spare_count++] = s;
+        return;
+    }
     if (s->bytes != s->own) {
         free(s->bytes);
     }
@@ -126,7 +131,7 @@ void conn_free(struct net_conn *c) {
     while (!STAILQ_EMPTY(&c->out)) {
         struct net_segment *s = STAILQ_FIRST(&c->out);
         STAILQ_REMOVE_HEAD(&c->out, link);
-        segment_free(s);
+        segment_free(c->net, s);
     }
     uv_freeaddrinfo(c->addrs);
     c->magic = 0;
@@ -292,7 +297,7 @@ static void conn_out_drop(struct net_conn *c, size_t size) {
             break;
         }
         STAILQ_REMOVE_HEAD(&c->out, link);
-        segment_free(s);
+        segment_free(c->net, s);
     }
     CHECK(size == 0);
 }
@@ -429,9 +434,10 @@ static void conn_enter_turn(struct net_conn *c) {
     c->in_turn = true;
 }
 
-static struct net_segment *segment_new(size_t size) {
+static struct net_segment *segment_new(struct net *n, size_t size) {
     size_t capacity = size <= SEGMENT_SMALL ? SEGMENT_SMALL : size <= SEGMENT_LARGE ? SEGMENT_LARGE : size;
-    struct net_segment *s = malloc(sizeof(*s) + capacity);
+    struct net_segment *s =
+        capacity == SEGMENT_LARGE && n->spare_count > 0 ? n->spare[--n->spare_count] : malloc(sizeof(*s) + capacity);
     if (!s) {
         return NULL;
     }
@@ -468,7 +474,7 @@ int net_send(struct net_conn *c, const uint8_t *bytes, size_t size) {
     size_t free_space = tail ? tail->capacity - tail->end : 0;
     size_t first = size < free_space ? size : free_space;
     if (size > first) {
-        struct net_segment *s = segment_new(size - first);
+        struct net_segment *s = segment_new(c->net, size - first);
         if (!s) {
             return ERR_NOMEM;
         }
@@ -507,7 +513,7 @@ int net_extend(struct net_conn *c, size_t size, uint8_t **ret_buffer) {
     }
     struct net_segment *tail = STAILQ_LAST(&c->out, net_segment, link);
     if (!tail || tail->capacity - tail->end < size) {
-        tail = segment_new(size);
+        tail = segment_new(c->net, size);
         if (!tail) {
             return ERR_NOMEM;
         }

@@ -136,6 +136,8 @@ struct net_discovery {
     size_t sent_size;
 };
 
+#define NET_SPARE_SEGMENTS 4
+
 struct net {
     uint32_t magic;
     uv_loop_t *loop;
@@ -161,6 +163,8 @@ struct net {
     struct net_discovery discovery;
     char self[NET_ADDR_SIZE]; /* the last result of net_address(), or "" */
     char *read_buffer;        /* shared, because libuv delivers each read before it requests another buffer */
+    struct net_segment *spare[NET_SPARE_SEGMENTS];
+    uint32_t spare_count;
 };
 
 /* Each file calls only those listed before it. net.c calls all of them. */

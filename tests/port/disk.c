@@ -559,6 +559,26 @@ static void an_unrefusable_write_fails_a_full_disk_and_keeps_earlier_commits(voi
     free(b);
 }
 
+/* The earlier reads may share a transaction that began before the write. */
+static void a_read_behind_many_others_sees_the_last_write(void **state) {
+    enum { ROWS = 20, READS = 20000 };
+    struct fixture *f = *state;
+    write_some(f, DISK_META, 0, ROWS);
+    struct probe *write = probes_new(f, 1, run_write), *reads = probes_new(f, READS + 1, run_count);
+    const uint32_t before = f->done;
+    for (uint32_t i = 0; i < READS; i++) {
+        read_committed(f, DISK_META, &reads[i]);
+    }
+    write->number = ROWS;
+    write_plain(f, DISK_META, write);
+    WORLD_WAIT(f->w, write->status != NOT_DONE);
+    read_committed(f, DISK_META, &reads[READS]);
+    wait_done(f, before + READS + 2);
+    assert_int_equal(reads[READS].found, ROWS + 1);
+    free(write);
+    free(reads);
+}
+
 static void a_disk_at_rest_is_whole_and_in_its_place(void **state) {
     struct fixture *f = *state;
     uint8_t born[DISK_FINGERPRINT_SIZE], again[DISK_FINGERPRINT_SIZE];
@@ -585,6 +605,7 @@ static const struct CMUnitTest tests[] = {
     TEST(a_write_takes_the_lazy_ones_along),
     TEST(completed_writes_are_durable),
     TEST(reads_see_only_whole_committed_transactions),
+    TEST(a_read_behind_many_others_sees_the_last_write),
     TEST(work_and_reads_report_their_status_and_do_not_fail_the_disk),
     TEST(a_view_stands_still_while_writes_go_on),
     TEST(views_are_limited_and_each_reads_its_environment),
