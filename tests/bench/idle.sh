@@ -2,7 +2,7 @@
 # idle.sh [NODES] [SECONDS] [DIR]: what nodes cost that nobody asks for anything. Prints how long they took to start, one
 # after the other. Once all arcs are healthy it waits for SETTLE seconds (default 70: what is given back after a while
 # is), and then prints for each node, over SECONDS: the time it ran on a processor, how often a thread of it was woken, and
-# its private memory.
+# its private and resident memory.
 #   SHOAL   the program (default build/release/shoal)
 #   AT      a command that is run before that, with the processes' numbers: a profiler, say
 #   ARCS    of the swarm
@@ -51,7 +51,7 @@ measure() {
         n=$((n + 1))
         spent "$pid" | cat "$dir/$pid.before" - | tr '\n' ' ' | awk -v n="$n" -v s="$seconds" \
             '{printf "node %d: %.2f %% of a core, woken %.1f times a second, ", n, ($3 - $1) / s / 10000, ($4 - $2) / s}'
-        echo "$(private_mib "$pid") MiB private"
+        echo "$(private_mib "$pid") MiB private, $(awk '/^Rss/ {printf "%.1f", $2 / 1024}' "/proc/$pid/smaps_rollup") MiB resident"
     done
 }
 

@@ -7,6 +7,7 @@
 #   PATH=$PWD/build/peers/bin:$PATH sh tests/bench/s3.sh
 #
 #   SYSTEMS    default "shoal minio garage seaweedfs"
+#   RUNS       how often each system is run, in turn; the table has the medians (default 1)
 #   ONLY_SMALL if set, only the small requests are measured
 #   DURATION   seconds of each run of small requests (default 10)
 #   CLIENTS    of those runs, and streams of the memory test (default 64)
@@ -174,7 +175,7 @@ shoal_only() {
     note "page of 1,000 folders, median ms" "$(result .p50_ms)"
 }
 
-for system in $systems; do
+for system in $(for _ in $(seq "${RUNS:-1}"); do echo "$systems"; done); do
     dir=$top/$system
     mkdir "$dir"
     AWS_ACCESS_KEY_ID=GK$(random_hex 12) # the format that Garage requires
@@ -192,7 +193,11 @@ done
 
 awk -F '|' -v systems="$systems" '
     !($1 in seen) {seen[$1]; rows[++count] = $1}
-    {value[$1, $2] = $3}
+    {
+        for (i = ++runs[$1, $2]; i > 1 && sorted[$1, $2, i - 1] > $3 + 0; i--) sorted[$1, $2, i] = sorted[$1, $2, i - 1]
+        sorted[$1, $2, i] = $3 + 0
+        value[$1, $2] = (sorted[$1, $2, int((runs[$1, $2] + 1) / 2)] + sorted[$1, $2, int(runs[$1, $2] / 2) + 1]) / 2
+    }
     END {
         columns = split(systems, name, " ")
         for (c = 1; c <= columns; c++) {
@@ -204,5 +209,12 @@ awk -F '|' -v systems="$systems" '
             line = "| " rows[r] " |"
             for (c = 1; c <= columns; c++) line = line " " value[rows[r], name[c]] " |"
             print line
+        }
+        for (r = 1; r <= count; r++) {
+            best = 0
+            for (c = 1; c <= columns; c++) if (name[c] != "shoal" && value[rows[r], name[c]] > best) best = value[rows[r], name[c]]
+            if (rows[r] ~ /T\/s/ && best && value[rows[r], "shoal"]) {
+                printf "\n%s: Shoal makes %.2f times as many as the best other system.\n", rows[r], value[rows[r], "shoal"] / best
+            }
         }
     }' "$top/figures"
