@@ -73,7 +73,7 @@ static int check_placeholders(struct submit_args *a) {
     if (found && found[1] != '}' && !a->parsed.is_template) {
         cli_error("run: %s%.*s} is replaced only with --template", has_item ? "warning: " : "",
                   (int)strcspn(found, "}"), found);
-        a->cli->exit = CLI_USAGE;
+        a->cli->exit = has_item ? CLI_DONE : CLI_USAGE;
         return has_item ? CLI_END : CLI_STOP;
     }
     if (!found && !has_item && !any_contains(spec->command, "SHOAL_ITEM")) {

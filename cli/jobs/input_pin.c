@@ -52,6 +52,24 @@ int input_pin(struct shoal *s, const char *name, const struct shoal_file *file, 
     return file->composed || has_master_key ? input_fetch(s, name, file->version, -1, out, error) : 0;
 }
 
+int input_pin_stat(struct shoal *s, const char *name, struct shoal_op *stat, struct shoal_job_pin *out,
+                   char error[INPUT_ERROR_SIZE]) {
+    const struct shoal_file *file;
+    const int rc = shoal_file_info(stat, &file);
+    if (rc == 0) {
+        out->version = file->version;
+        return input_pin(s, name, file, &out->digest, error);
+    }
+    if (rc == SHOAL_ERR_NOT_FOUND) {
+        (void)snprintf(error, INPUT_ERROR_SIZE,
+                       "the input %s is not in the swarm; store it with 'shoal put', or end a directory with a slash",
+                       name);
+    } else {
+        (void)snprintf(error, INPUT_ERROR_SIZE, "%s", shoal_op_error(stat));
+    }
+    return rc;
+}
+
 /* ---- directories ------------------------------------------------------------------------------------------------- */
 
 bool input_is_directory(const char *name) {
@@ -110,6 +128,22 @@ int input_walk(struct shoal *s, const char *directory, input_visitor *visit, voi
     free((void *)names);
     CHECK(hasher && shoal_hasher_finish(hasher, out) == 0);
     return rc;
+}
+
+static int pin_member(void *s, const char *name, const char *path, struct shoal_digest *out,
+                      char error[INPUT_ERROR_SIZE]) {
+    struct shoal_op *stat = shoal_stat(s, name, NULL);
+    struct shoal_job_pin pin = {0};
+    const int rc = input_pin_stat(s, name, stat, &pin, error);
+    (void)path;
+    *out = pin.digest;
+    shoal_op_free(stat);
+    return rc;
+}
+
+int input_pin_directory(struct shoal *s, const char *directory, struct shoal_digest *out,
+                        char error[INPUT_ERROR_SIZE]) {
+    return input_walk(s, directory, pin_member, s, out, error);
 }
 
 void input_kept_name(const char *files, const char *input, const struct shoal_job_pin *pin,

@@ -10,6 +10,9 @@
  * hashed. Returns 0 or an error of shoal.h, with a message. */
 int input_pin(struct shoal *s, const char *name, const struct shoal_file *file, struct shoal_digest *out,
               char error[INPUT_ERROR_SIZE]);
+/* The same, with the pending result of shoal_stat. */
+int input_pin_stat(struct shoal *s, const char *name, struct shoal_op *stat, struct shoal_job_pin *out,
+                   char error[INPUT_ERROR_SIZE]);
 /* Writes the content to `fd`, or nowhere if that is -1, and computes its digest. `version` may be all zeros. */
 int input_fetch(struct shoal *s, const char *name, struct shoal_version version, int fd, struct shoal_digest *out,
                 char error[INPUT_ERROR_SIZE]);
@@ -23,6 +26,7 @@ typedef int input_visitor(void *ctx, const char *name, const char *path, struct 
  * The error is SHOAL_ERR_NOT_FOUND if it has none. */
 int input_walk(struct shoal *s, const char *directory, input_visitor *visit, void *ctx, struct shoal_digest *out,
                char error[INPUT_ERROR_SIZE]);
+int input_pin_directory(struct shoal *s, const char *directory, struct shoal_digest *out, char error[INPUT_ERROR_SIZE]);
 
 /* The name under which a service or a periodic job, with this prefix of its files, keeps a copy of an input. */
 void input_kept_name(const char *files, const char *input, const struct shoal_job_pin *pin,

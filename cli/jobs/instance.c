@@ -14,6 +14,8 @@
 #define FAILURES_UNTIL_CRITICAL 2
 #define FAILURES_UNTIL_RESTART 30
 #define START_PERIOD_MS 300000 /* the least time for passing the first check */
+#define REASON_AFTER_MS 2000   /* since the start, when most services fail their first checks */
+#define REASON_EVERY_MS 10000  /* because each new reason is a write to the pool */
 #define LEAVE_TIMEOUT_MS 3000
 #define LEAVE_LINGER_MS 500
 
@@ -25,6 +27,7 @@ void instance_init(struct job_instance *i, struct shoal *s, const struct shoal_j
                                .service = spec->kind == SHOAL_SERVICE && launch->first_port != 0 ? spec->name : NULL,
                                .confinement = launch->confinement,
                                .started_ms = now_ms,
+                               .reason_at_ms = now_ms + REASON_AFTER_MS,
                                .check_at_ms = now_ms + (settings->check ? FIRST_CHECK_MS : UNCHECKED_UPTIME_MS)};
     i->confinement.shares_cgroup = true;
     (void)snprintf(i->address, sizeof(i->address), "%s:%u", launch->workspace->site->host, launch->first_port);
@@ -56,6 +59,13 @@ static void check_finished(struct job_instance *i) {
     const bool starting = i->passed_ms == 0;
     i->check_at_ms = now_ms + (starting ? earlier_ms(every_ms, (now_ms - i->started_ms) / 2) : every_ms);
     i->hopeless = i->failures >= FAILURES_UNTIL_RESTART && (!starting || now_ms - i->started_ms >= START_PERIOD_MS);
+    if (i->healthy) {
+        i->reason[0] = '\0';
+        i->reason_at_ms = 0;
+    } else if (now_ms >= i->reason_at_ms) {
+        (void)job_fail(i->reason, "%s", i->check.reason);
+        i->reason_at_ms = now_ms + REASON_EVERY_MS;
+    }
 }
 
 static uint64_t step_check(struct job_instance *i) {

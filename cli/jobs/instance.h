@@ -18,13 +18,14 @@ struct job_instance {
     char address[HEALTH_ADDRESS_MAX], check_text[JOB_CHECK_MAX + HEALTH_ADDRESS_MAX + 8];
     struct confinement confinement;
     struct health_check check;
-    uint64_t started_ms, check_at_ms, passed_ms, register_at_ms, left_at_ms;
+    uint64_t started_ms, check_at_ms, passed_ms, register_at_ms, left_at_ms, reason_at_ms;
     unsigned failures; /* of consecutive checks */
     bool healthy, listed_healthy, leaving;
     struct shoal_op *registration;
 
-    bool ready;    /* it is healthy and listed */
-    bool hopeless; /* it has failed its check for so long that it must be restarted; see check.reason */
+    bool ready;                    /* it is healthy and listed */
+    char reason[JOB_MESSAGE_SIZE]; /* why it is not healthy, or "" */
+    bool hopeless;                 /* it has failed its check for so long that it must be restarted; see check.reason */
 };
 
 void instance_init(struct job_instance *i, struct shoal *s, const struct shoal_job_spec *spec,

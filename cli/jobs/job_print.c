@@ -30,15 +30,10 @@ uint64_t job_next_ms(const struct shoal_job_info *job) {
 
 /* ---- results ----------------------------------------------------------------------------------------------------- */
 
-static bool job_task_is_unhealthy(const struct shoal_task_info *task) {
-    return task->state == SHOAL_STATE_RUNNING && task->message &&
-           strncmp(task->message, JOB_UNHEALTHY_PREFIX, strlen(JOB_UNHEALTHY_PREFIX)) == 0;
-}
-
 void job_task_result(const struct shoal_task_info *task, char out[JOB_RESULT_SIZE]) {
     const char *message = task->message ? task->message : "", *name = sigabbrev_np(task->signal);
     char end[48] = "";
-    if (task->state == SHOAL_STATE_LOST || job_task_is_unhealthy(task)) {
+    if (task->state == SHOAL_STATE_LOST || task->unhealthy) {
         end[0] = '\0'; /* the status may be that of an earlier attempt */
     } else if (task->signal != 0 && name) {
         (void)snprintf(end, sizeof(end), "killed by SIG%s", name);
@@ -58,7 +53,7 @@ struct job_history job_history(struct shoal_op *view, const struct shoal_job_inf
         const bool is_last_run =
             job->spec->kind == SHOAL_PERIODIC && job_state_is_final(task->state) && task->state != SHOAL_STATE_STOPPED;
         const bool is_failing = job->spec->kind == SHOAL_SERVICE && !task->ready && !job_state_is_final(task->state) &&
-                                (task->failures > 0 || job_task_is_unhealthy(task));
+                                (task->failures > 0 || task->unhealthy);
         if (is_last_run || is_failing) {
             history.state = is_last_run ? task->state : SHOAL_STATE_FAILED;
             job_task_result(task, history.result);

@@ -6,8 +6,7 @@
 #include "cli/lib/shoal_jobs.h"
 #include "cli/term/json.h"
 
-#define JOB_UNNAMED_PREFIX "run-"                       /* of the names that 'shoal run' chooses */
-#define JOB_UNHEALTHY_PREFIX "the health check fails: " /* of the message of a running instance */
+#define JOB_UNNAMED_PREFIX "run-" /* of the names that 'shoal run' chooses */
 #define JOB_RESULT_SIZE 320
 #define JOB_EXIT_TIMEOUT 75 /* --wait has passed */
 

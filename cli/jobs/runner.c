@@ -234,7 +234,9 @@ static uint64_t step(struct runner *r) {
     (void)shoal_run(r->shoal, 0);
     const uint64_t due_ms = earlier_ms(job_log_step(&r->log), stdin_feeder_step(&r->feeder));
     const uint64_t stop_ms = step_stop(r);
-    if (r->spec->kind == SHOAL_SERVICE && r->instance.ready != r->slot->ready) {
+    if (r->spec->kind == SHOAL_SERVICE &&
+        (r->instance.ready != r->slot->ready || strcmp(r->instance.reason, r->slot->health) != 0)) {
+        memcpy(r->slot->health, r->instance.reason, sizeof(r->slot->health));
         r->slot->ready = r->instance.ready;
         wake_agent();
     }

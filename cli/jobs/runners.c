@@ -200,6 +200,8 @@ static void take_report(struct runners *all, struct runner_handle *h) {
         h->attempt = NULL;
         h->due_ms = shoal_now_ms() + IDLE_MS;
         all->ended(all, attempt, &h->slot->end);
+    } else if (attempt && !h->slot->ready && h->slot->health[0] != '\0') {
+        (void)shoal_attempt_unhealthy(all->membership, attempt, h->slot->health);
     } else if (attempt) {
         (void)shoal_attempt_ready(all->membership, attempt, h->slot->ready);
     }

@@ -49,8 +49,9 @@ struct slot {
     uint8_t checkpoint[SLOT_CHECKPOINT_MAX];
     /* The runner writes these. */
     _Atomic uint64_t ended;
-    _Atomic bool ready;    /* the instance of a service is */
-    _Atomic bool reusable; /* it can take another task of the same list */
+    _Atomic bool ready;            /* the instance of a service is */
+    _Atomic bool reusable;         /* it can take another task of the same list */
+    char health[JOB_MESSAGE_SIZE]; /* why that instance fails its check, or ""; the last byte stays 0 */
     struct slot_end end;
 
     /* These pass only from an agent to a runner that it has started itself. */

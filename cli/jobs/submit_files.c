@@ -136,40 +136,11 @@ static bool repeats_first_task(const struct submit_args *a, size_t index) {
            !placeholder_find(a->inputs.items[index % a->inputs.count], a->parsed.is_template, NULL);
 }
 
-static int pin_file(struct shoal *s, const char *name, struct shoal_op *stat, struct shoal_job_pin *out,
-                    char error[INPUT_ERROR_SIZE]) {
-    const struct shoal_file *file;
-    const int rc = shoal_file_info(stat, &file);
-    if (rc == 0) {
-        out->version = file->version;
-        return input_pin(s, name, file, &out->digest, error);
-    }
-    if (rc == SHOAL_ERR_NOT_FOUND) {
-        (void)snprintf(error, INPUT_ERROR_SIZE,
-                       "the input %s is not in the swarm; store it with 'shoal put', or end a directory with a slash",
-                       name);
-    } else {
-        (void)snprintf(error, INPUT_ERROR_SIZE, "%s", shoal_op_error(stat));
-    }
-    return rc;
-}
-
-static int pin_member(void *s, const char *name, const char *path, struct shoal_digest *out,
-                      char error[INPUT_ERROR_SIZE]) {
-    struct shoal_op *stat = shoal_stat(s, name, NULL);
-    struct shoal_job_pin pin = {0};
-    const int rc = pin_file(s, name, stat, &pin, error);
-    (void)path;
-    *out = pin.digest;
-    shoal_op_free(stat);
-    return rc;
-}
-
 static int pin_one(const struct submit_args *a, const struct task_list *list, struct shoal *s, size_t index,
                    struct shoal_op *stat, struct shoal_job_pin *out) {
     char error[INPUT_ERROR_SIZE], place[PLACE_SIZE], *name = file_name(a, &a->inputs, list, index, NULL);
-    const int rc = input_is_directory(name) ? input_walk(s, name, pin_member, s, &out->digest, error)
-                                            : pin_file(s, name, stat, out, error);
+    const int rc = input_is_directory(name) ? input_pin_directory(s, name, &out->digest, error)
+                                            : input_pin_stat(s, name, stat, out, error);
     if (rc != 0) {
         cli_error("%s: %s%s", a->cli->command->name, place_of(&a->inputs, list, index, place), error);
     }

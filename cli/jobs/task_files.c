@@ -60,27 +60,39 @@ static int fetch_from(struct input_target target, const char *name, const struct
                : rc;
 }
 
-/* The job's own copy goes first. It may be missing or incomplete, but never has a file too many. */
+/* Each source replaces the content from the previous one. The same content may have been stored again. */
+static int fetch_one_file(struct input_target target, const char *name, const char *kept,
+                          const struct shoal_job_pin *pin, char error[INPUT_ERROR_SIZE]) {
+    int rc = kept ? fetch_from(target, kept, pin, error) : SHOAL_ERR_NOT_FOUND;
+    if ((rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) &&
+        memcmp(&pin->version, &unpinned.version, sizeof(pin->version)) != 0) {
+        rc = fetch_from((struct input_target){target.files, target.path, pin->version}, name, pin, error);
+    }
+    return rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION ? fetch_from(target, name, pin, error) : rc;
+}
+
+/* It fetches from one source only, because a wrong one would leave files behind. The copy may still be incomplete. */
+static int fetch_directory(struct input_target target, const char *name, const char *kept,
+                           const struct shoal_job_pin *pin, char error[INPUT_ERROR_SIZE]) {
+    struct shoal_digest digest;
+    const int rc = kept ? input_pin_directory(target.files->shoal, kept, &digest, error) : SHOAL_ERR_NOT_FOUND;
+    if (rc != 0 && rc != SHOAL_ERR_NOT_FOUND) {
+        return rc;
+    }
+    return fetch_from(target, rc == 0 && memcmp(&digest, &pin->digest, sizeof(digest)) == 0 ? kept : name, pin, error);
+}
+
 static bool fetch_input(struct task_files *t, const char *path, const struct shoal_job_pin *pin,
                         char message[JOB_MESSAGE_SIZE]) {
     const struct input_target current = {t, path, unpinned.version};
     char name[SHOAL_NAME_MAX + 1], kept[SHOAL_NAME_MAX + 1], error[INPUT_ERROR_SIZE];
-    int rc = SHOAL_ERR_NOT_FOUND;
     if (!name_escape_unless_text(path, name, sizeof(name))) {
         t->permanent = true;
         return job_fail(message, "the name of an input is too long");
     }
-    if (t->attempt->spec->kind != SHOAL_BATCH) {
-        input_kept_name(t->attempt->job_files, name, pin, kept);
-        rc = fetch_from(current, kept, pin, error);
-    }
-    if ((rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) &&
-        memcmp(&pin->version, &unpinned.version, sizeof(pin->version)) != 0) {
-        rc = fetch_from((struct input_target){t, path, pin->version}, name, pin, error);
-    }
-    if (rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_PRECONDITION) { /* the same content may have been stored again */
-        rc = fetch_from(current, name, pin, error);
-    }
+    input_kept_name(t->attempt->job_files, name, pin, kept);
+    const int rc = (input_is_directory(name) ? fetch_directory : fetch_one_file)(
+        current, name, t->attempt->spec->kind != SHOAL_BATCH ? kept : NULL, pin, error);
     t->permanent = rc == SHOAL_ERR_NOT_FOUND || rc == SHOAL_ERR_INVALID || rc == SHOAL_ERR_PRECONDITION;
     if (rc == SHOAL_ERR_PRECONDITION) {
         return job_fail(message, "input %.100s does not match the digest that the job has signed; submit the job again",

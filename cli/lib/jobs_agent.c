@@ -32,6 +32,7 @@ struct lib_agent {
 struct lib_attempt_report {
     struct shoal_attempt *attempt;
     bool ready;
+    const char *reason;
     const struct shoal_attempt_result *result;
 };
 
@@ -159,6 +160,17 @@ static int report_ready(struct shoal_op *op, void *arg) {
 
 int shoal_attempt_ready(struct shoal_op *op, struct shoal_attempt *attempt, bool ready) {
     return lib_wait(op, &agent_family, report_ready, &(struct lib_attempt_report){.attempt = attempt, .ready = ready});
+}
+
+static int report_unhealthy(struct shoal_op *op, void *arg) {
+    const struct lib_attempt_report *report = arg;
+    jobs_attempt_unhealthy(op->core, ((struct lib_started_attempt *)report->attempt)->core, report->reason);
+    return 0;
+}
+
+int shoal_attempt_unhealthy(struct shoal_op *op, struct shoal_attempt *attempt, const char *reason) {
+    return lib_wait(op, &agent_family, report_unhealthy,
+                    &(struct lib_attempt_report){.attempt = attempt, .reason = reason ? reason : ""});
 }
 
 static int report_end(struct shoal_op *op, void *arg) {

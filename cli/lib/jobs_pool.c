@@ -208,7 +208,8 @@ static int take_task(struct shoal_op *op, void *arg) {
                                        .failures = r->failures,
                                        .evictions = r->evictions,
                                        .tick_ms = r->tick_ms,
-                                       .state_token = r->state_token};
+                                       .state_token = r->state_token,
+                                       .unhealthy = task->phase == JOBS_RUNNING && jobs_is_unhealthy(r)};
     *(const struct shoal_task_info **)q->result = &p->task;
     return 0;
 }

@@ -192,8 +192,9 @@ struct shoal_task_info {
     const char *message;
     uint64_t log_size;
     uint32_t attempts, failures, evictions;
-    uint64_t tick_ms;     /* periodic */
+    uint64_t tick_ms;     /* periodic; 0 for a run outside the schedule */
     uint64_t state_token; /* of the last attempt that has stored its state directory, or 0 */
+    bool unhealthy;       /* a running instance fails its check, and `message` has the reason */
 };
 struct shoal_agent_info {
     const char *name, *host, *zone;
@@ -306,6 +307,8 @@ struct shoal_op *shoal_agent_join(struct shoal *s, const char *pool, const struc
 int shoal_agent_next(struct shoal_op *op, const struct shoal_agent_event **ret_event);
 /* The following functions do not wait. An instance of a service is ready while it passes its check and is listed. */
 int shoal_attempt_ready(struct shoal_op *op, struct shoal_attempt *attempt, bool ready);
+/* Reports that it is not ready because it fails its check. Each new reason is a write to the pool. */
+int shoal_attempt_unhealthy(struct shoal_op *op, struct shoal_attempt *attempt, const char *reason);
 /* Call it once for each start, when all processes are dead and the log and, after a success, all outputs are stored.
  * The library commits the result if the attempt still holds the claim, and then moves the outputs to their names. */
 int shoal_attempt_ended(struct shoal_op *op, struct shoal_attempt *attempt, const struct shoal_attempt_result *result);

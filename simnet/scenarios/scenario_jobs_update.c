@@ -71,6 +71,9 @@ void scenario_jobs_update(struct script *s) {
     struct job_fixture *j = job_fixture_new(s, 2, 1);
     update_on_one_agent(j);
     job_fixture_join(j, 2);
+    struct sim_job *lone =
+        add_service(j, (struct sim_job){.name = "lone", .count = 1, .bad_status = 1, .bad_ms = 6000});
+    update(j, lone, "bad", (struct update_outcome){"first", 1, 1});
     struct sim_job *web = add_service(j, (struct sim_job){.name = "web", .count = 3, .bad_status = 1, .bad_ms = 6000});
     update(j, web, "bad", (struct update_outcome){"first", 2, 2});
     update(j, web, "second", (struct update_outcome){"second", 3, 2});

@@ -49,6 +49,15 @@ refused 2 '"key" is no option' "a file that chooses the key" "$SHOAL" job apply 
 echo '{"name": "x", "count": 0, "command": ["true"]}' >bad.json
 refused 2 'count takes a number' "a file with a bad value" "$SHOAL" job apply bad.json
 
+touch "$shared/well"
+expect 0 "a service with a check" "$SHOAL" job add checked --check "cat $shared/well" --check-every 100ms --wait 60s -- sleep 600
+rm "$shared/well"
+await_job checked "the reason of the check shows" '.last_result // "" | test("health check fails: .*No such file")'
+listed_as checked '0/1 ready, failing'
+has_metric failing checked 1
+touch "$shared/well"
+await_job checked "the reason goes" '.tasks[0].ready and .tasks[0].message == null'
+
 "$SHOAL" job key --key other.key >/dev/null 2>&1
 expect 0 "an update that no agent trusts" "$SHOAL" job add one --key other.key -- sleep 601
 complains 'does not trust'
@@ -156,5 +165,11 @@ refused 3 'has no files' "a missing directory" "$SHOAL" run --in tree/none/ -- t
 expect 0 "a schedule with a directory" "$SHOAL" job add daily --cron @yearly --in tree/deep/ -- sh -c 'exit $(cat tree/deep/*)'
 echo 3 | "$SHOAL" put - tree/deep/c.txt >/dev/null || fail "cannot add a file"
 expect 2 "its run after the directory has changed" "$SHOAL" job run daily --wait 60s
+kept=$("$SHOAL" ls -r jobs/default/daily/ | sed -n 's|/b.txt$||p')
+"$SHOAL" rm tree/deep/c.txt >/dev/null && echo 9 | "$SHOAL" put - "$kept/planted" >/dev/null || fail "cannot plant a file"
+expect 0 "a version that counts its files" "$SHOAL" job add daily --cron @yearly --in tree/deep/ -- \
+    sh -c 'exit $(ls tree/deep | wc -l)'
+expect 1 "a file that was added to the job's copy is not fetched" "$SHOAL" job run daily --wait 60s
+complains 'exit status 1'
 
 stop_agents

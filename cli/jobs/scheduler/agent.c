@@ -92,7 +92,14 @@ int jobs_agent_next(struct client_op *op, uint64_t wall_ms, struct jobs_event *o
 
 void jobs_attempt_ready(struct client_op *op, struct jobs_start *attempt, bool ready) {
     CONTAINER(attempt, struct jobs_attempt, start)->ready = ready;
+    CONTAINER(attempt, struct jobs_attempt, start)->health[0] = '\0';
     client_op_schedule(op);
+}
+
+void jobs_attempt_unhealthy(struct client_op *op, struct jobs_start *attempt, const char *reason) {
+    struct jobs_attempt *at = CONTAINER(attempt, struct jobs_attempt, start);
+    jobs_attempt_ready(op, attempt, false);
+    jobs_copy_text(at->health, sizeof(at->health), jobs_path(JOBS_UNHEALTHY "%.200s", reason).text);
 }
 
 /* For the deadline the driver kills a fenced attempt by itself, which is no failure of the task. */

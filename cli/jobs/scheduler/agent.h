@@ -79,6 +79,7 @@ bool jobs_agent_holds(const struct client_op *op, uint64_t token);
 /* Stops claims and publishes the reason. NULL ends that. */
 void jobs_agent_set_fault(struct client_op *op, const char *reason);
 void jobs_attempt_ready(struct client_op *op, struct jobs_start *attempt, bool ready);
+void jobs_attempt_unhealthy(struct client_op *op, struct jobs_start *attempt, const char *reason);
 void jobs_attempt_ended(struct client_op *op, struct jobs_start *attempt, const struct jobs_result *result);
 /* Replaces record.keys with a copy of at most JOBS_KEYS_MAX keys. ERR_TOO_LARGE and ERR_NOMEM change nothing. */
 int jobs_agent_trust(struct client_op *op, struct space_bytes keys);

@@ -32,6 +32,7 @@ struct jobs_attempt {
     struct jobs_resources reserves; /* until the view shows its claim */
     struct jobs_slot slot;
     bool ready;
+    char health[JOBS_MESSAGE_SIZE]; /* its message while it fails its check, or "" */
     enum jobs_stop stop;
     bool stop_is_due, is_killed;
     uint64_t started_ms, ended_ms;

@@ -118,8 +118,14 @@ static void follow_running(struct jobs_agent *a, struct jobs_attempt *at, const 
         return;
     }
     record.ready = at->ready && at->stop == JOBS_STOP_NONE;
+    if (at->health[0] != '\0' || jobs_is_unhealthy(&record)) {
+        jobs_copy_text(record.message, sizeof(record.message), at->health);
+    }
     if (record.ready != task->record.ready && (record.ready || record.move != JOBS_MOVE_STOPPING)) {
         record.previous[0] = '\0';
+        jobs_txn_task(&t, a, job, task, &record);
+        jobs_slot_send(a, &at->slot, &t);
+    } else if (at->stop == JOBS_STOP_NONE && strcmp(record.message, task->record.message) != 0) {
         jobs_txn_task(&t, a, job, task, &record);
         jobs_slot_send(a, &at->slot, &t);
     } else if (at->stop == JOBS_STOP_NONE) {

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#define ROLLBACK_WAIT_MS 1000   /* for an only instance, which may still run, to take its task back */
 #define RANKS_MAX 8             /* agents of lower ranks wait equally long */
 #define PREFERENCE_WAIT_MS 5000 /* before an agent overrides the destination of a move */
 #define BALANCE_PERCENT 80      /* a move must leave its target below this share of the source's load */
@@ -236,7 +237,11 @@ static struct jobs_member *choose(struct jobs_pool *pool, struct jobs_plan *plan
 /* ---- planning --------------------------------------------------------------------------------------------------- */
 
 uint64_t jobs_retry_at_ms(const struct jobs_job *job, const struct jobs_task *task) {
-    return task->seen_ms + (task->record.generation == job->job.spec.generation ? task->record.delay_ms : 0);
+    const struct jobs_task_record *r = &task->record;
+    if (jobs_was_rolled_back(job) && r->generation == job->update.generation && job->job.spec.count == 1) {
+        return task->seen_ms + ROLLBACK_WAIT_MS;
+    }
+    return task->seen_ms + (r->generation == job->job.spec.generation ? r->delay_ms : 0);
 }
 
 /* An instance that has to wait keeps capacity on one agent, or a list would refill each slot that becomes free. */

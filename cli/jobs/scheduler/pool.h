@@ -3,6 +3,8 @@
 #ifndef SHOAL_JOBS_POOL_H
 #define SHOAL_JOBS_POOL_H
 
+#include <string.h>
+
 #include "cli/lib/core/op.h"
 #include "node/wire/job_record.h"
 #include "cli/jobs/scheduler/table.h"
@@ -119,6 +121,11 @@ static inline bool jobs_may_repeat(const struct jobs_spec *spec) {
 /* The expiry of a batch limits only the first start of a task. */
 static inline bool jobs_outlasts_expiry(const struct jobs_spec *spec, const struct jobs_task_record *r) {
     return r->attempts > 0 && (spec->movable || jobs_may_repeat(spec));
+}
+/* The message of a running instance starts like this while it fails its check. */
+#define JOBS_UNHEALTHY "the health check fails: "
+static inline bool jobs_is_unhealthy(const struct jobs_task_record *r) {
+    return strncmp(r->message, JOBS_UNHEALTHY, strlen(JOBS_UNHEALTHY)) == 0;
 }
 static inline bool jobs_is_draining(const struct jobs_member *member) {
     return member->drain != JOBS_DRAIN_NONE || member->record.leaving;
