@@ -90,18 +90,6 @@ void files_leader(struct files *f, uint32_t group, bool leading) {
     }
 }
 
-void files_will_store(struct files *f, size_t size) {
-    f->storing += size;
-}
-
-void files_stored(struct files *f, size_t size) {
-    CHECK(size <= f->storing);
-    f->storing -= size;
-    if (size > 0 && f->spent && !f->stopped) {
-        f->spent(f->spent_ctx);
-    }
-}
-
 size_t files_storing(const struct files *f) {
     return f->storing;
 }

@@ -45,6 +45,18 @@ static void put_progress(struct files_put *p) {
     p->writer.progress_ms = clock_now_ms(p->files->params.clock);
 }
 
+void files_will_store(struct files *f, size_t size) {
+    f->storing += size;
+}
+
+void files_stored(struct files *f, size_t size) {
+    CHECK(size <= f->storing);
+    f->storing -= size;
+    if (size > 0 && f->spent && !f->stopped) {
+        f->spent(f->spent_ctx);
+    }
+}
+
 /* Reports the result in a later loop iteration, never from inside a call by the put's owner. */
 static void put_over(struct files_put *p) {
     size_t last = p->last;
