@@ -15,6 +15,7 @@
 
 #define WORK_PATH_SIZE (SHOAL_NAME_MAX + 8)
 #define REMOVE_DEPTH_MAX 32
+#define DOT_ENTRIES 2
 
 const char *const workspace_job_directories[] = {"work", "state", "tmp", NULL};
 
@@ -126,10 +127,26 @@ static bool remove_job_directory(const struct workspace *w, const char *name) {
     return changed;
 }
 
+static bool is_unused(const struct workspace *w, const char *name) {
+    const int fd = open_directory(w->fd, name);
+    struct stat st;
+    DIR *dir = fd >= 0 && fstat(fd, &st) == 0 && (st.st_mode & ALLPERMS) == 0700 ? fdopendir(fd) : NULL;
+    if (!dir) {
+        sys_close(fd);
+        return false;
+    }
+    int entries = 0;
+    while (entries <= DOT_ENTRIES && readdir(dir)) {
+        entries++;
+    }
+    closedir(dir);
+    return entries == DOT_ENTRIES;
+}
+
 bool workspace_clear(const struct workspace *w) {
     bool cleared = true;
     for (const char *const *name = workspace_job_directories; *name; name++) {
-        cleared &= remove_job_directory(w, *name);
+        cleared &= is_unused(w, *name) || remove_job_directory(w, *name);
     }
     return cleared;
 }
@@ -139,7 +156,9 @@ void workspace_remove(struct workspace *w) {
     if (w->fd < 0) {
         return;
     }
-    (void)workspace_clear(w);
+    for (const char *const *name = workspace_job_directories; *name; name++) {
+        (void)remove_job_directory(w, *name);
+    }
     DIR *dir = fdopendir(w->fd);
     for (const struct dirent *e; dir && (e = readdir(dir));) {
         (void)unlinkat(w->fd, e->d_name, 0);

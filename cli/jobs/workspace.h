@@ -1,7 +1,7 @@
 /* The directory and the cgroup of a runner. Both have a random name.
  *
  *     attempts/NAME/     the agent's; locked with flock(2) for as long as a process of the runner can exist
- *         work/          the job's current directory and $HOME; this and the next two are new for each attempt
+ *         work/          the job's current directory and $HOME; this and the next two are empty for each attempt
  *         state/ tmp/    $SHOAL_STATE and $TMPDIR
  *
  * slot.h lists its other entries. The agent stores no process ids, so it can never signal a stranger that has inherited
@@ -33,7 +33,8 @@ bool workspace_next(DIR *listing, const struct site *site, struct workspace *out
 bool workspace_create(struct workspace *w, char message[JOB_MESSAGE_SIZE]);
 /* Creates the directories and the cgroup of an attempt. Returns false with a message. */
 bool workspace_fill(const struct workspace *w, const struct cgroup_limits *limits, char message[JOB_MESSAGE_SIZE]);
-/* Removes those directories. Returns false if something remains. */
+/* Removes those directories, unless they are empty and can serve the next attempt. Returns false if something remains.
+ */
 bool workspace_clear(const struct workspace *w);
 /* Returns a new descriptor of the directory, or -1 with errno. */
 int workspace_open_directory(const struct workspace *w);

@@ -31,6 +31,9 @@ if grep -qw cpu "$cgroup/cgroup.controllers"; then
     expect 0 "the CPU weight follows --cpus" "$SHOAL" run --cpus 2.5 -- sh -c \
         'cat "/sys/fs/cgroup$(sed -n "s/^0:://p" /proc/self/cgroup)/cpu.weight"'
     prints '250\n'
+    "$SHOAL" job add web --cpus 0.5 --wait 60s -- sh -c \
+        'cat "/sys/fs/cgroup$(sed -n "s/^0:://p" /proc/self/cgroup)/cpu.weight" >"$1/weight"; exec sleep 600' sh "$shared" &&
+        [ "$(cat "$shared/weight")" -eq 500 ] && "$SHOAL" job rm web || fail "a service lacks its higher weight"
 fi
 refused 137 'out of memory.*32(\.0)? MiB' "a job over its memory limit" "$SHOAL" run --memory 32MiB -- sh -c \
     'tail /dev/zero; touch "$1/survived"' sh "$shared"

@@ -78,6 +78,16 @@ await_job suspended "it does not start again, or has used a try" '.tasks[0] | .a
 "$SHOAL" job rm suspended >/dev/null || fail "cannot remove that job"
 ok "a task that may be repeated ends with the lease of its suspended agent"
 
+hold plain
+hold repeated --tries 2
+stop_node 1
+wait_for 60 "a job that may be repeated is killed without its node" has_ended repeated
+start 1
+await_job repeated "it does not start again, or has used a try" '.tasks[0] | .attempts == 2 and .failures == 0'
+! has_ended plain && job_shows plain '.state == "running"' || fail "a plain job has not outlasted the outage"
+"$SHOAL" job rm repeated >/dev/null && "$SHOAL" job rm plain >/dev/null || fail "cannot remove those jobs"
+ok "an outage of the node uses no try, and stops no plain job"
+
 setpriv --reuid nobody --clear-groups sleep 600 &
 stranger=$! pids="$pids $!"
 hold orphan --grant app/
