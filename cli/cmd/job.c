@@ -53,7 +53,7 @@ static int find_job(struct job_command *j) {
 
 /* Waits for a view of at least this revision. */
 static int open_pool(struct job_command *j, uint64_t revision) {
-    int exit_code = j->shoal ? CLI_DONE : cli_connect(j->args.cli, NULL, -1, &j->shoal), rc;
+    int exit_code = j->shoal ? CLI_DONE : cli_connect_lasting(j->args.cli, &j->shoal), rc;
     if (exit_code != CLI_DONE) {
         return exit_code;
     }
@@ -452,7 +452,7 @@ static int job_add(struct job_command *j) {
         submit_files_check(a, NULL) == CLI_STOP) {
         return a->cli->exit;
     }
-    int exit_code = submit_key_load(a->key_path, &secret) ? cli_connect(a->cli, NULL, -1, &j->shoal) : CLI_FAILED;
+    int exit_code = submit_key_load(a->key_path, &secret) ? cli_connect_lasting(a->cli, &j->shoal) : CLI_FAILED;
     exit_code = exit_code ? exit_code : submit_files_pin(a, NULL, j->shoal, &pins);
     /* Only the inputs need the present job. The submission reports an invalid pool. */
     j->view = exit_code == CLI_DONE ? shoal_pool_watch(j->shoal, a->pool) : NULL;

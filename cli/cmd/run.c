@@ -267,7 +267,7 @@ static int execute(struct run_command *r) {
     if (r->list_path) {
         set_items(r);
     }
-    int exit_code = cli_connect(r->args.cli, NULL, -1, &r->shoal);
+    int exit_code = cli_connect_lasting(r->args.cli, &r->shoal);
     exit_code = exit_code ? exit_code : submit_files_pin(&r->args, r->list_path ? &r->list : NULL, r->shoal, &r->pins);
     if (exit_code != CLI_DONE) {
         shoal_close(r->shoal);

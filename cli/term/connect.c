@@ -15,6 +15,7 @@
 #define DIRS_MAX 64
 #define BANDWIDTH_MIN 1024
 #define ADVICE_SIZE 1024
+#define RESTART_RETRY_MS 30000
 #define AWAIT_INTERVAL_MS 250
 
 int cli_report(const struct shoal_op *op, int status) {
@@ -77,10 +78,11 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
         dirs[i + 1] = p.failover_dirs[i];
     }
     /* A remote client knows all nodes of its swarm. */
-    int rc = shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = dirs,
-                                      .dir_count = args->remote ? 0 : p.failover_count + 1, .no_thread = p.no_thread,
-                                      .swarm = args->swarm, .remote = args->remote, .bandwidth = args->bandwidth),
-                        ret_handle);
+    int rc =
+        shoal_open(SHOAL_OPTIONS(shoal_open_options, .dirs = dirs, .dir_count = args->remote ? 0 : p.failover_count + 1,
+                                 .no_thread = p.no_thread, .retry_ms = p.retry_ms, .swarm = args->swarm,
+                                 .remote = args->remote, .bandwidth = args->bandwidth),
+                   ret_handle);
     rc = rc ? rc : shoal_set_encryption(*ret_handle, encryption_of(args));
     rc = rc ? rc : shoal_set_interrupt(*ret_handle, interrupt_fd);
     rc = rc || p.lazy ? rc : shoal_finish(shoal_connect(*ret_handle));
@@ -92,6 +94,16 @@ int cli_connect(const struct cli_args *args, const struct cli_connect_params *pa
         *ret_handle = NULL;
     }
     return cli_exit_of(rc);
+}
+
+/* The first handle does not retry, so a missing node is reported at once. A remote handle retries anyway. */
+int cli_connect_lasting(const struct cli_args *args, struct shoal **ret_handle) {
+    const int exit_code = cli_connect(args, NULL, -1, ret_handle);
+    if (exit_code != CLI_DONE || args->remote) {
+        return exit_code;
+    }
+    shoal_close(*ret_handle);
+    return cli_connect(args, &(const struct cli_connect_params){.retry_ms = RESTART_RETRY_MS}, -1, ret_handle);
 }
 
 static int connect_patiently(const struct cli_args *args, struct shoal *s, int interrupt_fd) {

@@ -8,9 +8,10 @@
 struct cli_connect_params {
     const char *const *failover_dirs; /* other local nodes, tried after the one that the options select */
     size_t failover_count;
-    bool no_thread; /* as in shoal_open_options */
-    bool lazy;      /* do not connect yet: the command handles an unreachable node itself */
-    bool quiet;     /* do not print the error */
+    uint64_t retry_ms; /* this and the next are as in shoal_open_options */
+    bool no_thread;
+    bool lazy;  /* do not connect yet: the command handles an unreachable node itself */
+    bool quiet; /* do not print the error */
 };
 
 /* The option row that limits the bandwidth of each handle from cli_connect. */
@@ -24,6 +25,9 @@ int cli_read_bandwidth(const struct cli_value *v);
  * and returns its exit code; *ret_handle is NULL then. */
 int cli_connect(const struct cli_args *args, const struct cli_connect_params *params, int interrupt_fd,
                 struct shoal **ret_handle);
+
+/* As cli_connect, for a command that follows long work: once connected, it outlasts a restart of its local node. */
+int cli_connect_lasting(const struct cli_args *args, struct shoal **ret_handle);
 
 /* As cli_connect with `no_thread`, for a server: it waits for as long as no node is reachable, and ignores SIGHUP from
  * now on. A data directory that does not exist fails at once. A signal to stop gives CLI_DONE and a NULL handle. */

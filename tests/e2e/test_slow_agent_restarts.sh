@@ -47,7 +47,7 @@ done
 serve='echo $$ >>"$1/$SHOAL_JOB"; until [ -e "$1/end" ] && [ "$SHOAL_JOB" = once ]; do sleep 0.2; done; echo complete'
 "$SHOAL" job add web --count 3 --port http --wait 60s -- sh -c "$serve" sh "$shared" >/dev/null &&
     "$SHOAL" job add single --exclusive --wait 60s -- sh -c "$serve" sh "$shared" >/dev/null || fail "a service does not start"
-"$SHOAL" run --name once --on agent1 -- sh -c "$serve" sh "$shared" >once.out 2>once.log &
+"$SHOAL" run --data "$work/1" --name once --on agent1 -- sh -c "$serve" sh "$shared" >once.out 2>once.log &
 once=$! pids="$pids $!"
 wait_for 60 "the command starts" has_lines "$shared/once" 1
 

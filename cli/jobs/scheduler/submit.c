@@ -11,6 +11,8 @@
 
 #define CONFLICTS_MAX 16
 
+#define OWNER_RENEW_AS_MS 6000 /* the owner renews as often as for such a lease, to leave time for an outage */
+
 enum { LIST_AGENTS, LIST_DRAINS, LIST_JOB, LISTINGS };
 
 enum submit_state { SUBMIT_READING, SUBMIT_CREATING, SUBMIT_STORING, SUBMIT_WRITING, SUBMIT_ATTACHED };
@@ -247,7 +249,7 @@ static void job_read(struct jobs_submit *s) {
 static void job_written(struct jobs_submit *s) {
     const struct space_response *response = client_txn_response(s->request, NULL);
     const struct client_keep_alive_params p = {
-        .space = s->pool.space.text, .lease = response->revision, .ttl_ms = JOBS_OWNER_TTL_MS};
+        .space = s->pool.space.text, .lease = response->revision, .ttl_ms = OWNER_RENEW_AS_MS};
     if (!response->held) {
         read_job(s);
         return;
