@@ -13,6 +13,7 @@
 #include "node/wire/protocol.h"
 
 #define MINUTE_MS 60000
+#define PAUSE_MS 2000 /* longer than any before a retry */
 
 struct fixture {
     struct client *client;
@@ -131,6 +132,26 @@ static void a_later_request_negotiates_again(void **state) {
     assert_int_equal(start_request(f), CLIENT_MULTIPLEX);
 }
 
+static void a_retried_change_does_not_stay_with_a_node_that_seemed_old(void **state) {
+    struct fixture *f = *state;
+    const struct client_message request = {.kind = CLIENT_RM, .u.put.name = {"b/f", 3}};
+    const struct client_call_params p = {
+        .request = &request, .verb = "rm", .effect = CLIENT_EFFECT_ONCE, .retry_ms = MINUTE_MS};
+    (void)node_sends(f, &(const struct client_message){.kind = CLIENT_RESULT, .u.result.size = SOCKET_PROTOCOL_NEWEST});
+    client_op_free(f->call);
+    f->call = client_call(f->client, NULL, &p);
+    (void)run(f, (struct client_event){.kind = CLIENT_EVENT_WORK});
+    assert_int_equal(f->last.kind, CLIENT_RM);
+    (void)node_closes(f);
+    f->now_ms += PAUSE_MS;
+    assert_int_equal(run(f, (struct client_event){.kind = CLIENT_EVENT_TICK}), CLIENT_MULTIPLEX);
+    (void)node_closes(f);
+    (void)node_closes(f);
+    f->first = CLIENT_RM;
+    f->now_ms += PAUSE_MS;
+    assert_int_equal(run(f, (struct client_event){.kind = CLIENT_EVENT_TICK}), CLIENT_MULTIPLEX);
+}
+
 /* ---- the keys of buckets; this machine has one for the bucket "k" only ---- */
 
 static const struct client_message plain_rm = {.kind = CLIENT_RM, .u.put.name = {"b/f", 3}};
@@ -233,6 +254,7 @@ int main(void) {
         cmocka_unit_test_setup_teardown(a_version_error_means_an_old_node, setup, teardown),
         cmocka_unit_test_setup_teardown(an_overloaded_node_is_not_an_old_node, setup, teardown),
         cmocka_unit_test_setup_teardown(a_later_request_negotiates_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_retried_change_does_not_stay_with_a_node_that_seemed_old, setup, teardown),
         cmocka_unit_test_setup_teardown(without_a_key_a_request_is_sent_at_once, setup, teardown),
         cmocka_unit_test_setup_teardown(a_node_without_encryption_gets_no_field_that_it_would_refuse, setup, teardown),
         cmocka_unit_test_setup_teardown(a_request_does_not_overtake_one_with_a_slower_lookup, setup, teardown),

@@ -254,7 +254,9 @@ static void send_request(struct client_call *call) {
     struct client_channel *ch = &call->channel;
     bool has_stream = call->has_body || call->params.streams;
     if (call->sent && call->params.effect == CLIENT_EFFECT_ONCE && ch->conn->plain) {
-        attempt_failed(call, ERR_UNAVAILABLE, NULL); /* this node would ignore the key */
+        /* This node would ignore the key. A node that restarts can seem old, so the next attempt negotiates again. */
+        call->op.client->nodes[ch->node].plain_until_ms = 0;
+        attempt_failed(call, ERR_UNAVAILABLE, NULL);
         return;
     }
     call->params.accepts_chunks &= ch->conn->sends_chunks;
