@@ -287,14 +287,15 @@ bool site_open(struct site *site, const struct agent_options *o) {
 /* An agent that exited now would abandon its runners. */
 static void await_swarm(const struct site *site) {
     struct shoal *s;
-    int rc;
-    while (site_connect(site, &s) == 0) {
-        rc = shoal_finish(shoal_connect(s));
+    for (bool is_first = true; site_connect(site, &s) == 0; is_first = false) {
+        const int rc = shoal_finish(shoal_connect(s));
         shoal_close(s);
         if (rc == 0 || !shoal_status_is_transient(rc)) {
             return;
         }
-        site_log("warning", "waiting for a node: %s", shoal_status_text(rc));
+        if (is_first) {
+            site_log("warning", "waiting for a node: %s", shoal_status_text(rc));
+        }
         (void)poll(NULL, 0, CONNECT_RETRY_MS);
     }
 }

@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -18,6 +19,8 @@
 
 #define STATE_ARCHIVE "state.tar"
 #define UPLOAD_TRIES 3
+#define UPLOAD_RETRY_MS 30000
+#define UPLOAD_PAUSE_MS 250
 #define UPLOAD_BLOCK_SIZE ((size_t)128 * 1024)
 
 static const struct shoal_job_pin unpinned;
@@ -140,6 +143,12 @@ static int send_content(struct shoal_op *op, int fd, off_t size, int *ret_error)
     return rc ? rc : shoal_wait(op);
 }
 
+/* A handle that has never reached its node fails at once, so the tries alone would not outlast a restart. */
+static bool may_retry(int tries, uint64_t began_ms) {
+    (void)poll(NULL, 0, UPLOAD_PAUSE_MS);
+    return tries < UPLOAD_TRIES || shoal_now_ms() < began_ms + UPLOAD_RETRY_MS;
+}
+
 static bool upload(struct shoal *s, int fd, const char *name, const char *label, uint32_t flags,
                    char message[JOB_MESSAGE_SIZE]) {
     struct stat st;
@@ -147,6 +156,7 @@ static bool upload(struct shoal *s, int fd, const char *name, const char *label,
     if (fstat(fd, &st) != 0) {
         return job_fail(message, "cannot read %.120s: %s", label, strerror(errno));
     }
+    const uint64_t began_ms = shoal_now_ms();
     int tries = 0;
     do { /* the library repeats no put that may have succeeded, but only this attempt writes the name */
         struct shoal_op *op = shoal_put(s, name,
@@ -155,7 +165,7 @@ static bool upload(struct shoal *s, int fd, const char *name, const char *label,
         while ((rc = send_content(op, fd, st.st_size, &error)) == SHOAL_REWIND) {
         }
         shoal_op_free(op);
-    } while (error == 0 && shoal_status_is_transient(rc) && ++tries < UPLOAD_TRIES);
+    } while (error == 0 && shoal_status_is_transient(rc) && may_retry(++tries, began_ms));
     if (rc != 0) {
         (void)job_fail(message, "cannot store %.60s: %s", label, error ? strerror(error) : shoal_status_text(rc));
     }

@@ -80,11 +80,16 @@ ok "a task that may be repeated ends with the lease of its suspended agent"
 
 hold plain
 hold repeated --tries 2
+"$SHOAL" run --detach --name late --cpus 0.1 --out res/late -- sh -c \
+    'touch "$1/up" res/late; until [ -e "$1/down" ]; do sleep 0.05; done' sh "$shared" >/dev/null || fail "cannot submit"
+wait_for 60 "the job with an output starts" test -e "$shared/up"
 stop_node 1
+touch "$shared/down"
 wait_for 60 "a job that may be repeated is killed without its node" has_ended repeated
 start 1
 await_job repeated "it does not start again, or has used a try" '.tasks[0] | .attempts == 2 and .failures == 0'
 ! has_ended plain && job_shows plain '.state == "running"' || fail "a plain job has not outlasted the outage"
+expect 0 "a job that has ended during the outage" "$SHOAL" job wait late --wait 60s
 "$SHOAL" job rm repeated >/dev/null && "$SHOAL" job rm plain >/dev/null || fail "cannot remove those jobs"
 ok "an outage of the node uses no try, and stops no plain job"
 
